@@ -92,7 +92,7 @@ check: ## build, vet, and run the tests that need neither root nor other program
 test: ## install what the tests need, then run their short form (as root; TIERS=unit,kernel,system,smoke)
 	@./scripts/test $$(echo '$(TIERS)' | tr , ' ')
 
-long: ## run the long forms, which take hours (as root; ONLY=cross,wine,deadcode,mutants,goals,simulation,scenario,full,race,guest,stress,soak,fuzz,engine,engine-suite,runtimes,systemd,release,site,bare)
+long: ## run the long forms, which take hours (as root; ONLY=cross,wine,deadcode,bpf,mutants,goals,simulation,scenario,full,race,guest,stress,soak,fuzz,engine,engine-suite,runtimes,systemd,release,site,bare)
 	@./scripts/long $(ONLY)
 
 engine: ## the same as make long ONLY=engine
@@ -119,7 +119,7 @@ bench-page: ## measure what docs/performance.md says, and write it: some minutes
 
 bench-path: ## measure the packet path beside Docker and netavark, and write its table in docs/performance.md
 	@./scripts/install-deps bench
-	$(GO) test -run '^$$' -bench GuardPacketPath -benchtime 1x ./test/engine -args -page $(CURDIR)/docs/performance.md
+	LIBNETWORK_DOCKER=$$(./scripts/install-runtime docker) $(GO) test -timeout 1h -run '^$$' -bench GuardPacketPath -benchtime 1x ./test/engine -args -page $(CURDIR)/docs/performance.md
 
 bench-path-guest: ## measure the path that the kernel's WireGuard encrypts, by instructions in the guest
 	$(GO) run ./test/binaries/build -real-intervals bin/guest dnet dnetd dnet-store dnet-relay

@@ -52,6 +52,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	to.AnnounceCount, to.AnnounceInterval, to.NeverUse = d.Announce.Count, d.Announce.Interval, never
 	to.RotateKeys, to.GossipMTU, to.DisableFastPath = d.RotateKeys, d.NetworkControlPlaneMTU, d.DisableFastPath
 	to.Plugins, to.Transient, to.Sockets = pluginOptions(cfg), d.Transient, cfg.DNSSockets
+	to.FlowCache = d.FlowCache
 	to.ConntrackLimit, _ = configfile.ConntrackLimit(d.ConntrackLimit).Parse()
 	to.SetAddress(cfg.Cluster.Address)
 	for _, pool := range pools {

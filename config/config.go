@@ -103,6 +103,9 @@ type DaemonCfg struct {
 	// DisableFastPath turns off the eBPF fast path, which lets established connections between containers bypass the
 	// bridge and the firewall.
 	DisableFastPath bool
+	// FlowCache lets busy TCP connections between containers and the host's uplinks, and all tunnels, skip the firewall
+	// for a second at a time. It needs Linux 6.6, puts eBPF programs on the uplinks, and sets two conntrack sysctls.
+	FlowCache bool
 	// ConntrackLimit is how many connections one container can have open in the host's conntrack table: a number of at
 	// least 100, or "off" or "0" for no limit. Empty means half of the table.
 	ConntrackLimit string

@@ -36,6 +36,7 @@ func ParseConfig(tomlCfgFile string) (*Config, error) {
 	c.Daemon.FirewallBackend, c.Daemon.AcceptMark = d.FirewallBackend, d.AcceptMark
 	c.Daemon.Announce = AnnounceCfg{Count: d.AnnounceCount, Interval: d.AnnounceInterval}
 	c.Daemon.RotateKeys, c.Daemon.DisableFastPath, c.Daemon.ConntrackLimit = d.RotateKeys, d.DisableFastPath, string(d.ConntrackLimit)
+	c.Daemon.FlowCache = d.FlowCache
 	c.Cluster.Discovery, c.Cluster.Address, c.Cluster.Heartbeat = f.Cluster.Discovery, f.Cluster.Address, f.Cluster.Heartbeat
 	c.Orchestration, c.Dnet = f.Orchestration, f.Dnet
 	local, global := f.Scopes.Local.Client, f.Scopes.Global.Client

@@ -77,6 +77,9 @@ type Config struct {
 	// DisableFastPath turns off the eBPF fast path, which lets established connections between containers bypass the
 	// bridge and the firewall.
 	DisableFastPath bool
+	// FlowCache lets busy TCP connections between containers and the host's uplinks, and all tunnels, skip the firewall
+	// for a second at a time. It needs Linux 6.6, puts eBPF programs on the uplinks, and sets two conntrack sysctls.
+	FlowCache bool
 	// ConntrackLimit is how many connections one container can have open in the host's conntrack table; the host drops
 	// the container's new connections beyond that. Zero means half of the table, and a negative value means no limit.
 	ConntrackLimit int

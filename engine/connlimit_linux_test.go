@@ -91,7 +91,7 @@ func TestDatagramsLeaveRoomForTCP(t *testing.T) {
 	}
 }
 
-// An earlier release's forwarder has another name. It is replaced without taking any port off the fast path.
+// An earlier release's programs have another name. They are replaced without taking any port off the fast path.
 func TestFastPathOfAnEarlierReleaseIsUpgraded(t *testing.T) {
 	l := newFastLab(t)
 	tcp, _ := l.connect(7000)
@@ -106,11 +106,14 @@ func TestFastPathOfAnEarlierReleaseIsUpgraded(t *testing.T) {
 		other := must[*fastpath.Table](t)(fastpath.New())
 		defer other.Close()
 		program := must[fastpath.Program](t)(other.Forwarder(nil))
-		return errors.Join(conn.Execute(t.Context(), rtnl.SetProgram(uint32(block), program.FD, fastpath.Version)), conn.Close())
+		ingress, egress, earlier := uint32(block), uint32(block-1), fastpath.Versions()[1]
+		own := must[*fastpath.Table](t)(fastpath.Open(must[uint32](t)(conn.Program(t.Context(), egress, fastpath.Version))))
+		defer own.Close()
+		return errors.Join(conn.Execute(t.Context(), rtnl.SetProgram(ingress, program.FD, earlier), rtnl.SetProgram(egress, own.Learner().FD, earlier)), conn.Close())
 	}))
 	l.config.Transient = true // it repairs nothing, like the CNI plugin
 	l.Engine = must[*engine.Engine](t)(engine.Open(t.Context(), l.config))
-	if found := l.differences(true); strings.Contains(found, "fast path") || !strings.Contains(filter(), fastpath.ForwarderVersion) {
+	if found := l.differences(true); strings.Contains(found, "fast path") || !strings.Contains(filter(), fastpath.Version) {
 		t.Errorf("a repair finds %s, and the filter is\n%s", found, filter())
 	}
 	l.wantPath("after the upgrade", true, tcp...)

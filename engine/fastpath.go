@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -25,3 +26,6 @@ func (e Inside) FastPaths(ctx context.Context) (map[string]netstate.FastPath, er
 	}
 	return out, err
 }
+
+// FlowCache returns where the eBPF flow cache is in use.
+func (e Inside) FlowCache() kernel.FlowCache { return e.host.FlowCache() }

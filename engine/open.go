@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"path/filepath"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -44,6 +45,9 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	}
 	if config.Transient && settings.UserlandProxy {
 		return nil, invalid("userland proxy: a transient engine exits before a client connects; omit it")
+	}
+	if config.Transient && config.FlowCache {
+		return nil, invalid("flow cache: it lasts only as long as its engine, and this one is transient; omit it")
 	}
 	if config.ConntrackLimit > math.MaxInt32 {
 		return nil, invalid("conntrack limit %d: is larger than any conntrack table", config.ConntrackLimit)
@@ -117,6 +121,7 @@ func (e opening) assemble(ctx context.Context) error {
 	e.paths.NoNamespaces = e.portable()
 	e.core = core.New(e.host, e.store, e.log)
 	e.core.RecordFirst, e.core.NoFastPath = e.config.Transient, e.config.DisableFastPath
+	e.core.FlowCache = e.config.FlowCache
 	e.core.Repaired = e.noteRepair
 	e.core.LoadSelf(func(self *cnm.Self) { self.ID = e.id })
 	e.outbox = outbox.New(e.core, e.deliver, e.log)
@@ -144,6 +149,10 @@ func (e opening) assemble(ctx context.Context) error {
 
 // start reconciles the kernel with the records and starts the background work.
 func (e opening) start(ctx context.Context) {
+	// This may restore sysctls, so it precedes the repair, which sets those that networks need.
+	e.host.StartFlowCache(ctx, kernel.FlowCacheOptions{
+		Off: e.config.DisableFastPath, Uplinks: e.config.FlowCache, File: filepath.Join(e.config.ExecRoot, "flowcache-"+ShortID(e.id)),
+	})
 	e.nodeport.Load()
 	repair := &core.Repair{}
 	if keep := e.config.Keep; keep != nil {

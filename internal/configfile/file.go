@@ -72,6 +72,7 @@ type Daemon struct {
 	FirewallBackend     string
 	AcceptMark          string
 	DisableFastPath     bool
+	FlowCache           bool
 	ConntrackLimit      ConntrackLimit
 	DefaultAddressPools []AddressPool
 	AnnounceCount       int

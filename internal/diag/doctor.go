@@ -74,6 +74,7 @@ type examination struct {
 	detained      []complaint
 	loopback      []complaint
 	full          []complaint
+	flowCache     []complaint
 	cluster       clusterHealth
 	underlay      underlay
 	connectionUse connectionUse
@@ -151,6 +152,7 @@ func checks() []examine {
 		{"neighbours", "the neighbour tables have free space", (*examination).checkNeighbors},
 		{"connections", "the conntrack table has free space", (*examination).checkConnections},
 		{"connection-limit", "no container is near its limit of tracked connections", (*examination).checkConnectionLimit},
+		{"flow-cache", "the flow cache is in use where the settings ask for it", func(x *examination) []complaint { return x.flowCache }},
 		{"resolv-conf", "the host has name servers, and those on loopback are running", (*examination).checkResolvConf},
 		{"dns-kill-switch", "no container's own firewall or VPN route stops its DNS queries", func(x *examination) []complaint { return x.detained }},
 		{"cluster-store", "the built-in etcd, if used, has all its members, free space and no alarm", (*examination).checkStore},
@@ -235,6 +237,7 @@ func (x *examination) readContainers(ctx context.Context, e engine.Inside) {
 	x.dropped, x.diverted = x.droppedSources(ctx, e.Engine), x.divertedTunnel(ctx, e)
 	x.connectionUse, x.detained, x.loopback = connectionUseOf(ctx, e), x.detainedContainers(ctx, e), x.loopbackListeners(ctx, e)
 	x.dnsAddress, x.losses, x.storePath = e.Config.DNS.Unmap(), e.Losses(), e.Config.StorePath
+	x.flowCache = flowCacheComplaints(e.FlowCache(), e.Config.FlowCache)
 	x.runtimes = append(x.runtimes, x.checkDNSAddress(e.Naming.OutsideError())...)
 }
 

@@ -130,6 +130,7 @@ func (w *walk) trace(ctx context.Context, o Options) {
 		w.connectFromOutside(ctx, e, client, entrance)
 	}
 	w.whichPath(ctx, o)
+	w.whichCache(ctx, e)
 }
 
 // doubtUnread adds a step for each part of the host that could not be read. Whatever it holds may drop the packet.

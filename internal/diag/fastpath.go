@@ -34,6 +34,8 @@ func (w *walk) whichPath(ctx context.Context, o Options) {
 	}
 	if err != nil {
 		what = "all packets take the full path on this host, through the bridge and the firewall: " + err.Error()
+	} else {
+		what += w.tunnelCache(o.Engine.Inside(), *w.overBridge)
 	}
 	where := fmt.Sprintf("network %q", w.networkName(w.overBridge.from.NetworkID))
 	w.steps = slices.Insert(w.steps, w.overBridge.step, httpapi.Step{Where: where, What: what})
@@ -98,7 +100,7 @@ func (w *walk) member(who string, fast map[string]netstate.FastPath, link string
 				return fmt.Errorf("%s has the rule %q", who, p.Intents[i])
 			}
 		}
-		if !there && len(netstate.FastPaths(w.records.Parts(owner), func(string) netstate.Clearance { return netstate.ClearAll })) > 0 {
+		if !there && len(netstate.FastPaths(w.records.Parts(owner), func(string) netstate.Clearance { return netstate.ClearAll }, false)) > 0 {
 			return fmt.Errorf("the fast path of %q was removed; run dnet repair", link)
 		}
 	}

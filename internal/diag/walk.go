@@ -65,6 +65,8 @@ type walk struct {
 	// firstOut is the link through which the host would route the packet to its original destination, before DNAT. It
 	// is empty if that destination is one of the host's own addresses.
 	firstOut string
+	// routedFrom is the source address with which the packet reached the host, before any masquerading.
+	routedFrom netip.Addr
 	// inherited holds the destination container's endpoints on other networks, whose policies also apply to the packet.
 	// It is set for a port that a sandbox or a service publishes, and is nil for a port that a single endpoint publishes.
 	inherited [][]*cnm.Endpoint

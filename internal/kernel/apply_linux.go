@@ -29,6 +29,7 @@ func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 	}
 	a := &applier{h: h, ctx: ctx, all: changes, known: make(map[netstate.Peer]rtnl.Link)}
 	defer a.leave()
+	defer h.flowCache.invalidate()
 	if slices.ContainsFunc(changes, changesSubnets) {
 		defer h.keepPrecedence(ctx)
 	}
@@ -37,6 +38,9 @@ func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 		if err := a.apply(changes[:n]); err != nil {
 			// Send the steps that are still queued. They precede the failed change, so their error takes priority.
 			return cmp.Or(a.flush(), err)
+		}
+		if changes[0].Namespace == "" { // at once, because a later stage may wait for a container
+			h.flowCache.invalidate()
 		}
 		changes = changes[n:]
 	}

@@ -182,6 +182,7 @@ func (c *connections) work() {
 		if err == nil && len(changedPath) > 0 {
 			err = c.h.fastPaths.forgetNeighbours(context.Background(), c.conn, changedPath)
 		}
+		c.h.flowCache.invalidate()
 		c.mu.Lock()
 		switch {
 		case errors.Is(err, cnm.Unsupported) && c.unable:

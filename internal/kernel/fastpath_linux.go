@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -45,32 +46,63 @@ func (f *fastPaths) find(ctx context.Context, conn *rtnl.Conn) error {
 	if f.looked {
 		return nil
 	}
-	id, err := conn.Program(ctx, f.h.group, fastpath.Version)
-	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
-		return err
-	}
-	if f.looked = true; id != 0 {
-		if f.table, err = fastpath.Open(id); err != nil {
-			f.h.log.Warn("cannot open the fast path of an earlier process; replacing it", "error", err)
-		} else if err := f.upgradeForwarder(ctx, conn); err != nil {
-			f.h.log.Warn("cannot upgrade the fast path in place; a repair replaces it", "error", err)
+	for _, version := range fastpath.Versions() {
+		id, err := conn.Program(ctx, f.h.group, version)
+		if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
+			return err
 		}
+		if id == 0 {
+			continue
+		}
+		if f.table, err = fastpath.Open(id); err == nil && version != fastpath.Version {
+			err = f.upgrade(ctx, conn)
+		}
+		if err != nil {
+			f.h.log.Warn("cannot take over the fast path of an earlier process; replacing it", "error", err)
+		}
+		break
 	}
+	f.looked = true
 	return nil
 }
 
-// upgradeForwarder replaces the forwarder of an earlier release, which uses the same maps, in one step for all ports. The
-// caller holds mu.
-func (f *fastPaths) upgradeForwarder(ctx context.Context, conn *rtnl.Conn) error {
-	block := f.blocks(rtnl.Link{}).Ingress
-	if earlier, err := conn.Program(ctx, block, fastpath.Version); earlier == 0 {
+// upgrade replaces the programs of an earlier release, which use the same maps, in one step for all ports. The learner
+// comes last, because its name tells the next process that the upgrade is done. The caller holds mu.
+func (f *fastPaths) upgrade(ctx context.Context, conn *rtnl.Conn) error {
+	if err := f.table.Reload(); err != nil {
+		f.table.Close()
+		f.table = nil
 		return err
 	}
-	forwarder, err := f.table.Forwarder(func() (uint32, error) { return 0, nil })
+	qdiscs, err := conn.Blocks(ctx)
 	if err != nil {
 		return err
 	}
-	return conn.Execute(ctx, rtnl.SetProgram(block, forwarder.FD, fastpath.ForwarderVersion))
+	blocks := f.blocks(rtnl.Link{})
+	var requests []rtnl.Request
+	if slices.Contains(slices.Collect(maps.Values(qdiscs)), blocks) { // without a port there is no ingress block
+		forwarder, err := f.table.Forwarder(func() (uint32, error) { return 0, nil })
+		if err != nil {
+			return err
+		}
+		requests = append(requests, rtnl.SetProgram(blocks.Ingress, forwarder.FD, fastpath.Version))
+	}
+	return conn.Execute(ctx, append(requests, rtnl.SetProgram(blocks.Egress, f.table.Learner().FD, fastpath.Version))...)
+}
+
+// newCache loads a flow cache that shares the fast path's maps.
+func (f *fastPaths) newCache(ctx context.Context, conn *rtnl.Conn, options fastpath.CacheOptions) (*fastpath.Cache, error) {
+	f.mu.Lock()
+	err := f.prepare(ctx, conn)
+	var shared fastpath.Maps
+	if err = errors.Join(err, f.unable); err == nil {
+		shared = f.table.Maps()
+	}
+	f.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	return fastpath.NewCache(shared, options) // without the lock, which every container's start needs
 }
 
 // prepare finds or creates the fast path's BPF map, unless the host does not support the fast path. The caller holds
@@ -216,8 +248,8 @@ func (f *fastPaths) attachment(ctx context.Context, conn *rtnl.Conn, link rtnl.L
 	if blocks.Ingress == 0 {
 		return out, nil
 	}
-	forwarder, err := f.table.Forwarder(func() (uint32, error) { return conn.Program(ctx, blocks.Ingress, fastpath.ForwarderVersion) })
-	return append(out, rtnl.SetProgram(blocks.Ingress, forwarder.FD, fastpath.ForwarderVersion)), err
+	forwarder, err := f.table.Forwarder(func() (uint32, error) { return conn.Program(ctx, blocks.Ingress, fastpath.Version) })
+	return append(out, rtnl.SetProgram(blocks.Ingress, forwarder.FD, fastpath.Version)), err
 }
 
 // attach sends the netlink requests that attach the fast path's eBPF programs to a link. It reports false if the kernel
@@ -254,6 +286,7 @@ func (a *applier) removeFastPath(c netstate.Change, have netstate.FastPath, link
 		a.h.firewall.connections.switched(entries)
 	}
 	f.mu.Unlock()
+	a.h.flowCache.invalidate()
 	if err != nil || gone {
 		return err
 	}

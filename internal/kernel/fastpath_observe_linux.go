@@ -93,7 +93,7 @@ func (f *fastPaths) running(ctx context.Context, conn *rtnl.Conn) (programs, err
 	if err != nil {
 		return programs{}, err
 	}
-	forwarder, err := conn.Program(ctx, blocks.Ingress, fastpath.ForwarderVersion)
+	forwarder, err := conn.Program(ctx, blocks.Ingress, fastpath.Version)
 	return programs{learner == f.table.Learner().ID, f.table.Uses(forwarder)}, err
 }
 
@@ -132,6 +132,7 @@ func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
 		}
 	}
 	defer f.h.firewall.connections.switched(left)
+	defer f.h.flowCache.invalidate()
 	return f.table.Delete(left...)
 }
 

@@ -144,7 +144,10 @@ func (f *firewall) iptables(backend string) iptables.Options {
 	}
 }
 
-func (f *firewall) table() string { return "libnetwork-" + f.instance }
+// tablePrefix begins the names of all instances' nftables tables.
+const tablePrefix = "libnetwork-"
+
+func (f *firewall) table() string { return tablePrefix + f.instance }
 
 // inside runs fn on a thread in the host's namespace. Processes that fn starts inherit that namespace.
 func (f *firewall) inside(fn func() error) error {

@@ -27,6 +27,7 @@ type host struct {
 	pool         *pool
 	firewall     firewall
 	fastPaths    fastPaths
+	flowCache    flowCache
 	prober       prober
 	sysctls      sysctl.Root
 	log          *slog.Logger
@@ -97,6 +98,7 @@ func Open(options Options) (Host, error) {
 	}
 	h.fastPaths.countsDirect = sync.OnceValue(func() bool { return atLeast(Release(), 6, 7) })
 	h.fastPaths.h, h.prober.fastPaths = h, &h.fastPaths
+	h.flowCache.h, h.flowCache.changed = h, make(chan struct{}, 1)
 	h.resident, h.pool = newResident(h), newPool(h, options.Ready)
 	h.firewall = firewall{h: h, options: options.Firewall, instance: options.Instance, connections: connections{h: h}}
 	if h.openWireGuard = options.WireGuard; h.openWireGuard != nil {

@@ -37,6 +37,10 @@ type Host interface {
 	// The argument of notify lists the [netstate.Part.Owner] of each link that was deleted, or was changed while up. An
 	// empty string in the list stands for a lost address or route.
 	Watch(ctx context.Context, notify func(owners []string)) error
+	// StartFlowCache runs the eBPF flow cache until Close. It may be called once, before Watch, whose events it needs.
+	StartFlowCache(context.Context, FlowCacheOptions)
+	// FlowCache returns where the flow cache is in use. It follows changes to the host's links with a short delay.
+	FlowCache() FlowCache
 	// Firewall returns the host's firewall.
 	Firewall() Firewall
 	// PacketLog returns a reader for the firewall's logged packets and counters.

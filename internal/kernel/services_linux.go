@@ -58,7 +58,7 @@ func (c container) acceptOutOfWindow(namespace string) {
 	s, err := c.h.space(namespace)
 	if err == nil {
 		defer s.release()
-		err = s.sysctls.Write("net/netfilter/nf_conntrack_tcp_be_liberal", "1")
+		err = s.sysctls.Write(keyLiberal, "1")
 	}
 	if err != nil && !errors.Is(err, cnm.NotFound) {
 		c.h.log.Warn("a TCP segment outside the window may reset a connection to a VIP", "namespace", namespace, "error", err)
@@ -109,6 +109,9 @@ func (h *host) resetConnections(ctx context.Context, namespace string, families 
 		if slices.ContainsFunc(families, func(a netip.Addr) bool { return a.Is6() == ipv6 }) {
 			own = append(own, steadyAddresses(addrs, ipv6)...)
 		}
+	}
+	if namespace == "" {
+		defer h.flowCache.invalidate()
 	}
 	return connections.Reset(ctx, own, selected)
 }

@@ -44,6 +44,7 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 		return errors.Join(cnm.Wrap("watch", err), socket.Close())
 	}
 	h.followRules(ctx)
+	h.flowCache.wake() // for the links that came before the watch
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -96,6 +97,7 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 		switch {
 		case errors.Is(err, unix.ENOBUFS):
 			lost[""], overrun, rules = true, true, true // some events were dropped
+			h.flowCache.wake()
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			if socket.SetReadDeadline(time.Time{}) != nil || ctx.Err() != nil {
 				return
@@ -118,9 +120,11 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 				lost[""] = true
 			}
 		}
-		for _, event := range rtnl.ParseLinkEvents(buffer[:max(n, 0)]) {
+		events := rtnl.ParseLinkEvents(buffer[:max(n, 0)])
+		for _, event := range events {
 			links.follow(event)
 		}
+		h.flowCache.notice(buffer[:max(n, 0)], events)
 		rules = rules || rtnl.ChangesRules(buffer[:max(n, 0)])
 		if !gathering && pending() && socket.SetReadDeadline(time.Now().Add(watchPause)) != nil {
 			return

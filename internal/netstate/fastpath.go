@@ -67,10 +67,12 @@ func (f FastPath) String() string {
 // Clearance says which traffic of a network or endpoint may take the fast path, given its firewall rules.
 type Clearance int
 
-// Values of Clearance, from the most to the least permissive: all traffic, only TCP, or none.
+// Values of Clearance, from the most to the least permissive: all traffic, only TCP, only the TCP that the host routes,
+// or none.
 const (
 	ClearAll Clearance = iota
 	ClearTCP
+	ClearRouted
 	ClearNothing
 )
 
@@ -102,6 +104,8 @@ func (i Intent) Clearance() Clearance {
 		return ClearAll
 	case Restrict: // an ingress policy needs only the first segment of a TCP connection, but every UDP datagram
 		return ClearTCP
+	case Isolate: // only a bridge without the Allow rule, and so without a fast path, has such ports
+		return ClearRouted
 	}
 	return ClearNothing
 }
@@ -123,7 +127,10 @@ func Clearances(parts []Part) map[string]Clearance {
 // FastPaths returns the desired fast path state for the eligible host links in parts. The clearance callback says which
 // traffic of a network or endpoint may take the fast path. The callback must consider all of that owner's firewall
 // rules, not only those in parts.
-func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part) {
+//
+// routed includes isolated ports, such as those of the gateway network. Their bridge has no fast path, so only the flow
+// cache has a use for them.
+func FastPaths(parts []Part, clearance func(owner string) Clearance, routed bool) (out []Part) {
 	for _, p := range parts {
 		if p.Namespace != "" || len(p.Links) == 0 {
 			continue
@@ -134,7 +141,8 @@ func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part
 			switch {
 			case l.Kind == Bridge && c == ClearAll:
 				found = append(found, p.bridgeFastPaths(l.Name)...)
-			case l.Kind == Veth && l.Master != "" && !l.Isolated && c != ClearNothing:
+			case l.Kind != Veth || l.Master == "" || c == ClearNothing:
+			case routed || !l.Isolated && c != ClearRouted:
 				found = append(found, p.portFastPaths(l, c)...)
 			}
 		}
@@ -183,7 +191,7 @@ func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
 	if !slices.Contains(p.Intents, Intent{Kind: Bound, Link: l.Name}) || slices.ContainsFunc(p.Limits, func(l Limit) bool { return l.Through != "" }) {
 		return nil
 	}
-	own := FastPath{Link: l.Name, Bridge: l.Master, TCPOnly: c == ClearTCP, Direct: len(p.Limits) == 0}
+	own := FastPath{Link: l.Name, Bridge: l.Master, TCPOnly: c != ClearAll, Direct: len(p.Limits) == 0}
 	for _, i := range p.Intents {
 		if i.Kind != Sender || i.Link != l.Name || i.Source.IsLinkLocalUnicast() {
 			continue

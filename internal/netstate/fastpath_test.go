@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/netstate"
@@ -47,9 +48,15 @@ func TestFastPaths(t *testing.T) {
 		"unknown on a network":   {[]netstate.Part{bridge, beside("o", "future")}, ""},
 	} {
 		clearances := netstate.Clearances(c.parts)
-		derived := netstate.FastPaths(c.parts, func(owner string) netstate.Clearance { return clearances[owner] })
+		derived := netstate.FastPaths(c.parts, func(owner string) netstate.Clearance { return clearances[owner] }, false)
 		if got := netstate.Diff(nil, derived).String(); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+		if strings.HasPrefix(name, "isolated") {
+			derived = netstate.FastPaths(c.parts, func(owner string) netstate.Clearance { return clearances[owner] }, true)
+			if got := netstate.Diff(nil, derived).String(); !strings.HasPrefix(got, whole) {
+				t.Errorf("%s, for the flow cache: got %q, want %q", name, got, whole)
+			}
 		}
 	}
 }

@@ -27,14 +27,20 @@ const (
 
 // TestAttacks has each attacker try everything, and wants of each back end of the packet
 // filter what docs/operations/security.md says.
-func TestAttacks(t *testing.T) { wantTable(t, false) }
+func TestAttacks(t *testing.T) { wantTable(t, nil) }
 
 func TestAttacksWithoutFastPath(t *testing.T) {
 	kerneltest.NeedLong(t)
-	wantTable(t, true)
+	wantTable(t, config.OptionDisableFastPath(true))
 }
 
-func wantTable(t *testing.T, fullPath bool) {
+func TestAttacksWithFlowCache(t *testing.T) {
+	kerneltest.NeedLong(t)
+	wantTable(t, func(c *config.Config) { c.Daemon.FlowCache = true })
+}
+
+// wantTable takes a setting that must change no cell, or nil.
+func wantTable(t *testing.T, setting config.Option) {
 	kerneltest.RequireRoot(t)
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -43,7 +49,7 @@ func wantTable(t *testing.T, fullPath bool) {
 	head, table, _ := strings.Cut(string(text), tableBegin)
 	found := make([][]string, len(attempts()))
 	for _, backend := range []string{config.FirewallNFTables, config.FirewallIPTables} {
-		s := newScene(t, backend, fullPath)
+		s := newScene(t, backend, setting)
 		for _, v6 := range []bool{false, true} {
 			for i, arrived := range play(t, s, v6, table, len(found[0])) {
 				found[i] = append(found[i], arrived)
@@ -56,7 +62,7 @@ func wantTable(t *testing.T, fullPath bool) {
 		today.WriteString(line(a, found[i]))
 	}
 	switch {
-	case *update && !fullPath:
+	case *update && setting == nil:
 		if err := os.WriteFile(page, []byte(head+tableBegin+today.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}

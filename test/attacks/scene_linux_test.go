@@ -67,12 +67,12 @@ func must[T any](t testing.TB) func(T, error) T {
 	}
 }
 
-func newScene(t *testing.T, backend string, fullPath bool) *scene {
+func newScene(t *testing.T, backend string, setting config.Option) *scene {
 	t.Helper()
 	lan := kerneltest.NewLan(t)
 	c := must[libnetwork.NetworkController](t)(libnetwork.New(
 		config.OptionHostNamespace(lan.Host), config.OptionDataDir(t.TempDir()), config.OptionExecRoot(t.TempDir()),
-		config.OptionFirewallBackend(backend), config.OptionDisableFastPath(fullPath)))
+		config.OptionFirewallBackend(backend), setting))
 	t.Cleanup(func() { end(t, c) })
 	network := func(name string) libnetwork.Network {
 		options := map[string]string{"com.docker.network.bridge.name": "br-" + name}

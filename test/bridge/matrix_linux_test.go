@@ -82,7 +82,7 @@ func (s scene) set(t *testing.T, b backend) (*stage, libnetwork.NetworkControlle
 	t.Helper()
 	l := fixture.NewLAN(t)
 	b.prepare(t, l)
-	options := []config.Option{config.OptionFirewallBackend(b.name), config.OptionDisableFastPath(b.fullPath)}
+	options := []config.Option{config.OptionFirewallBackend(b.name), config.OptionDisableFastPath(b.fullPath), func(c *config.Config) { c.Daemon.FlowCache = b.flowCache }}
 	if s.proxy {
 		options = append(options, config.OptionDriverConfig("bridge", map[string]interface{}{"EnableUserlandProxy": true}))
 	}
@@ -337,15 +337,18 @@ type backend struct {
 	name string
 	// bridged: the rules for IP see what bridges pass on too (br_netfilter).
 	bridged bool
-	// fullPath disables the fast path.
-	fullPath bool
+	// fullPath disables the fast path, and flowCache extends it to the uplink.
+	fullPath, flowCache bool
 }
 
 func backends() []backend {
 	var out []backend
 	for _, fullPath := range []bool{false, true}[:kerneltest.Count(1, 2)] {
-		out = append(out, backend{config.FirewallNFTables, false, fullPath}, backend{config.FirewallNFTables, true, fullPath},
-			backend{config.FirewallIPTablesNFT, false, fullPath}, backend{config.FirewallIPTablesLegacy, true, fullPath})
+		out = append(out, backend{config.FirewallNFTables, false, fullPath, false}, backend{config.FirewallNFTables, true, fullPath, false},
+			backend{config.FirewallIPTablesNFT, false, fullPath, false}, backend{config.FirewallIPTablesLegacy, true, fullPath, false})
+	}
+	if kerneltest.Count(0, 1) == 1 {
+		out = append(out, backend{config.FirewallNFTables, true, false, true}, backend{config.FirewallIPTablesNFT, false, false, true})
 	}
 	return out
 }

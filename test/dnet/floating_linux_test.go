@@ -99,7 +99,7 @@ func (m *machine) unplug(port string, cut bool) {
 func TestFloatingAddress(t *testing.T) {
 	kerneltest.NeedLong(t)
 	t.Parallel()
-	for name, prepare := range map[string]func(*testing.T, []*machine){"plain": func(*testing.T, []*machine) {}, "beside strict rules": strict} {
+	for name, prepare := range map[string]func(*testing.T, []*machine){"plain": func(*testing.T, []*machine) {}, "beside strict rules": strict, "with the flow cache": cached} {
 		t.Run(name, func(t *testing.T) {
 			beside(t, 3)
 			hosts, client := floatingCluster(t, func(hosts []*machine) { prepare(t, hosts) })

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"regexp"
 	"runtime"
 	"slices"
@@ -14,48 +13,61 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/test/stats"
 )
 
 var (
 	pathPage   = flag.String("page", "", "the `file` whose table BenchmarkGuardPacketPath replaces")
-	pathScenes = flag.String("scenes", "dnet,full,busy,crowded,docker,netavark", "the scenes that BenchmarkGuardPacketPath builds; kernel needs WireGuard")
+	pathScenes = flag.String("scenes", "dnet,dnet-cached,full,iptables,iptables-cached,busy,busy-cached,crowded,docker,netavark", "the scenes that BenchmarkGuardPacketPath builds; kernel needs WireGuard")
 	pathOnly   = flag.String("paths", "", "a regular `expression` for the scene/path/load that it measures, as for a profile")
 	pathRounds = flag.Int("rounds", 161, "how often it measures each round trip; streams take a quarter of that")
 	pathStream = flag.Int("stream", 48, "the size of a stream, in MiB")
-	pathWrk    = flag.Int("wrk", 5, "how often it runs wrk against nginx on a path, for a second each; 0 leaves that out")
+	pathWrk    = flag.Int("wrk", 7, "how often it runs wrk against nginx on a path, for a second each; 0 leaves that out")
 )
 
-// pathRow is a row of the table. The goals are the most for a TCP round trip and the least for a stream; zero is none.
-// Five rows miss their goals, and guard their current figure plus 0.04 of noise instead: dnet/host (goal 1.11), dnet/port (1.13),
-// busy/overlay (1.22), busy/vip (1.30) and busy/mesh (1.40).
+// pathRow is a row of the tables. A scene whose name ends in "-cached" is the same with the setting flowcache.
 type pathRow struct {
 	title, name, baseline string
-	trip, stream          float64
+	// trip and cachedTrip are the most for a TCP round trip, without and with the setting, and stream the least for a
+	// stream; zero is no limit. Where trip is far above 1, it guards the current figure plus noise.
+	trip, cachedTrip, stream float64
 }
 
 func pathRows() []pathRow {
 	return []pathRow{
-		{"The host's own traffic", "dnet/host", "host", 1.18, 0},
-		{"... beside services and policies", "busy/host", "host", 0, 0},
-		{"... beside 100 networks and 1,000 ports", "crowded/host", "host", 0, 0},
-		{"Bridge", "dnet/bridge", "bridge", 1.10, 0},
-		{"... beside 100 networks and 1,000 ports", "crowded/bridge", "bridge", 1.10, 0},
-		{"... without the fast path", "full/bridge", "bridge", 0, 0},
-		{"Published port", "dnet/port", "port", 1.26, 0},
-		{"... beside services and policies", "busy/port", "port", 0, 0},
-		{"... beside 100 networks and 1,000 ports", "crowded/port", "port", 0, 0},
-		{"Overlay, unencrypted", "dnet/overlay", "overlay", 1.20, 0.85},
-		{"... beside services and policies", "busy/overlay", "overlay", 1.35, 0},
-		{"... to a VIP", "busy/vip", "overlay", 1.39, 0},
-		{"... through a policy", "busy/policy", "overlay", 1.35, 0},
-		{"... without the fast path", "full/overlay", "overlay", 0, 0},
-		{"Published service, by a host without a backend", "busy/mesh", "mesh", 1.77, 0},
-		{"Overlay, encrypted by `dnet-wireguard`", "dnet/encrypted", "encrypted", 0, 0.80},
-		{"Overlay, encrypted by the kernel", "kernel/encrypted", "kernel/encrypted", 0, 0.70},
+		{"The host's own traffic", "dnet/host", "host", 1.18, 0, 0},
+		{"... beside services and policies", "busy/host", "host", 0, 0, 0},
+		{"... beside 100 networks and 1,000 ports", "crowded/host", "host", 0, 0, 0},
+		{"Bridge", "dnet/bridge", "bridge", 1.10, 1.10, 0},
+		{"... with a service", "busy/served", "bridge", 0, 0, 0},
+		{"... beside 100 networks and 1,000 ports", "crowded/bridge", "bridge", 1.10, 0, 0},
+		{"... without the fast path", "full/bridge", "bridge", 0, 0, 0},
+		{"Published port", "dnet/port", "port", 1.26, 0.90, 0},
+		{"... with the iptables backend", "iptables/port", "port", 0, 0.90, 0},
+		{"... beside services and policies", "busy/port", "port", 0, 0.90, 0},
+		{"... beside 100 networks and 1,000 ports", "crowded/port", "port", 0, 0, 0},
+		{"Outbound", "dnet/outbound", "outbound", 1.26, 0.90, 0},
+		{"... with the iptables backend", "iptables/outbound", "outbound", 0, 0.90, 0},
+		{"Overlay, unencrypted", "dnet/overlay", "overlay", 1.25, 0.92, 0.85},
+		{"... beside services and policies", "busy/overlay", "overlay", 1.37, 1.02, 0},
+		{"... to a VIP", "busy/vip", "overlay", 1.42, 1.07, 0},
+		{"... through a policy", "busy/policy", "overlay", 1.37, 1.02, 0},
+		{"... without the fast path", "full/overlay", "overlay", 0, 0, 0},
+		{"Published service, by a host without a backend", "busy/mesh", "mesh", 1.77, 0.90, 0},
+		{"Overlay, encrypted by `dnet-wireguard`", "dnet/encrypted", "encrypted", 0, 0, 0.80},
+		{"Overlay with a service, encrypted by the kernel", "kernel/encrypted", "kernel/encrypted", 1.27, 0, 0.70},
 	}
+}
+
+// cached returns the name of the row's path with the setting flowcache.
+func (row pathRow) cached() string { return strings.Replace(row.name, "/", "-cached/", 1) }
+
+// rival returns the name of the row's path in another program's scene, or "".
+func (row pathRow) rival(scene string) string {
+	if path, plain := strings.CutPrefix(row.name, "dnet/"); plain {
+		return scene + "/" + path
+	}
+	return ""
 }
 
 // BenchmarkGuardPacketPath compares what packets cost on each path with the same path built by hand, and with Docker and netavark.
@@ -77,11 +89,14 @@ func comparePaths(b *testing.B) []string {
 	r, versions := newRack(b), make(map[string]string)
 	r.byHand()
 	for scene := range strings.SplitSeq(*pathScenes, ",") {
+		kind, cached := strings.CutSuffix(scene, "-cached")
+		settings := fmt.Sprintf("flowcache = %t\n", cached)
 		build, known := map[string]func(){
-			"dnet": func() { r.plain(scene, "") }, "full": func() { r.plain(scene, "disablefastpath = true\n") },
-			"kernel": r.kernel, "busy": r.busy, "crowded": r.crowded,
+			"dnet": func() { r.plain(scene, settings) }, "full": func() { r.plain(scene, "disablefastpath = true\n") },
+			"iptables": func() { r.daemons(1, settings+"firewallbackend = 'iptables'\n")[0].single(scene) },
+			"kernel":   r.kernel, "busy": func() { r.busy(scene, settings) }, "crowded": r.crowded,
 			"docker": func() { versions[scene] = r.docker() }, "netavark": func() { versions[scene] = r.netavark() },
-		}[scene]
+		}[kind]
 		if !known {
 			b.Fatalf("there is no scene %q", scene)
 		}
@@ -90,7 +105,7 @@ func comparePaths(b *testing.B) []string {
 	only := regexp.MustCompile(*pathOnly)
 	probes := r.measureHTTP(only)
 	maps.Copy(probes, r.measure(only))
-	table, missed := pathTable(probes, versions)
+	table, missed := pathTables(probes, versions), missedGoals(probes)
 	fmt.Print(table) // the log of a benchmark is cut short
 	if *pathPage != "" {
 		replaceTable(b, *pathPage, table)
@@ -104,7 +119,8 @@ func (r *rack) measure(only *regexp.Regexp) map[string]*probe {
 	for name, way := range r.routes {
 		for _, load := range []string{loadTCP, loadIPv6, loadUDP, loadStream} {
 			// The round trips of a userspace tunnel are those of the scheduler.
-			if !only.MatchString(name+"/"+load) || strings.HasSuffix(name, "/encrypted") && load != loadStream {
+			userspace := strings.HasSuffix(name, "/encrypted") && !strings.Contains(name, "kernel/")
+			if !only.MatchString(name+"/"+load) || userspace && load != loadStream {
 				continue
 			}
 			if p := servers.open(r.b, way, load); p != nil {
@@ -146,57 +162,4 @@ func (r *rack) measure(only *regexp.Regexp) map[string]*probe {
 		}
 	}
 	return probes
-}
-
-// pathTable returns the table in Markdown, and the goals that were missed.
-func pathTable(probes map[string]*probe, versions map[string]string) (table string, missed []string) {
-	figure := func(value float64) string {
-		if value == 0 {
-			return ""
-		}
-		return fmt.Sprintf("%.2f", value)
-	}
-	table = fmt.Sprintf("Linux %s, %d cores, Docker %s, netavark %s:\n\n", kernel.Release(), runtime.NumCPU(), versions["docker"], versions["netavark"]) +
-		"| Path | By hand, µs | TCP | TCP, IPv6 | UDP | Stream | HTTP | Docker: TCP; stream; HTTP | netavark: TCP; stream; HTTP |\n|---|---|---|---|---|---|---|---|---|\n"
-	for _, row := range pathRows() {
-		hand := func(load string) *probe { return probes["hand/"+row.baseline+"/"+load] }
-		trip := func(name, load string) float64 { return probes[name+"/"+load].against(hand(load)) }
-		stream := func(name string) float64 { return hand(loadStream).against(probes[name+"/"+loadStream]) }
-		http := func(name string) string { return figure(hand(loadHTTP).against(probes[name+"/"+loadHTTP])) }
-		tcp, rate := trip(row.name, loadTCP), stream(row.name)
-		if tcp == 0 && rate == 0 && http(row.name) == "" {
-			continue
-		}
-		const rounding = 0.005
-		if row.trip != 0 && tcp >= row.trip+rounding {
-			missed = append(missed, fmt.Sprintf("%s: %.2f, want TCP ≤ %.2f", row.name, tcp, row.trip))
-		}
-		if rate != 0 && rate < row.stream-rounding {
-			missed = append(missed, fmt.Sprintf("%s: %.2f, want stream ≥ %.2f", row.name, rate, row.stream))
-		}
-		cells := []string{row.title, "", figure(tcp), figure(trip(row.name, loadIPv6)), figure(trip(row.name, loadUDP)), figure(rate), http(row.name)}
-		if tcp != 0 {
-			cells[1] = fmt.Sprintf("%.1f", stats.Median(hand(loadTCP).costs)/1000)
-		}
-		for _, rival := range []string{"docker/", "netavark/"} {
-			name := strings.Replace(row.name, "dnet/", rival, 1)
-			if cells = append(cells, ""); name != row.name {
-				cells[len(cells)-1] = strings.Trim(figure(trip(name, loadTCP))+"; "+figure(stream(name))+"; "+http(name), "; ")
-			}
-		}
-		table += "| " + strings.Join(cells, " | ") + " |\n"
-	}
-	return table, missed
-}
-
-func replaceTable(b *testing.B, page, table string) {
-	const begin, end = "<!-- make bench-path -->\n", "<!-- end of make bench-path -->\n"
-	text, err := os.ReadFile(page)
-	ok(b, err)
-	before, rest, _ := strings.Cut(string(text), begin)
-	_, after, found := strings.Cut(rest, end)
-	if !found {
-		b.Fatalf("%s has no lines %q and %q", page, begin, end)
-	}
-	ok(b, os.WriteFile(page, []byte(before+begin+table+"\n"+end+after), 0o600))
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -15,40 +16,42 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// httpRoutes matches the routes that wrk measures. Each takes a second per round, so variants of a path are left out.
-const httpRoutes = `^((hand|dnet|docker|netavark)/(bridge|port|overlay)|hand/mesh|busy/(vip|mesh))$`
+// httpRoutes matches what wrk measures. Each takes a second per round, so variants of a path are left out.
+const httpRoutes = `^((hand|dnet|dnet-cached|docker|netavark)/port/.*|(hand|dnet|docker|netavark)/bridge/http|(hand|docker|busy|busy-cached)/overlay/.*|` +
+	`(hand|busy|busy-cached)/mesh/http)$`
 
 // nginxConfig takes the file for the process ID. One process answers each request from memory.
 const nginxConfig = `daemon off; master_process off; pid %s; events {}
 http { access_log off; keepalive_requests 1000000; server { listen 80; return 200 ok; } }`
 
-// measureHTTP returns probes by "scene/path/http", whose costs are the nanoseconds per request of wrk against nginx. It must run
-// before anything else listens on the servers' port 80.
+// measureHTTP returns probes by "scene/path/load", whose costs are the CPU nanoseconds per request of wrk against nginx. It must
+// run before anything else listens on the servers' port 80.
 func (r *rack) measureHTTP(only *regexp.Regexp) map[string]*probe {
 	wanted := regexp.MustCompile(httpRoutes)
-	names := slices.DeleteFunc(slices.Collect(maps.Keys(r.routes)), func(name string) bool {
-		return *pathWrk == 0 || !wanted.MatchString(name) || !only.MatchString(name+"/"+loadHTTP)
-	})
 	probes, servers := make(map[string]*probe), make(map[string]*testhost.Process)
-	for _, name := range names {
-		way := r.routes[name]
-		if servers[way.server] == nil {
-			servers[way.server] = r.startNginx(way.server)
+	for path, way := range r.routes {
+		for _, name := range []string{path + "/" + loadHTTP, path + "/" + loadConnections} {
+			if *pathWrk == 0 || !wanted.MatchString(name) || !only.MatchString(name) {
+				continue
+			}
+			if servers[way.server] == nil {
+				servers[way.server] = r.startNginx(way.server)
+			}
+			err := testhost.Await(kerneltest.Limit, "nginx on "+name, func() error {
+				_, err := get(way.client, way.ipv4())
+				return err
+			})
+			if err != nil {
+				r.b.Fatalf("%v\n%s", err, servers[way.server].Log)
+			}
+			probes[name] = &probe{}
 		}
-		err := testhost.Await(kerneltest.Limit, "nginx on "+name, func() error {
-			_, err := get(way.client, way.ipv4())
-			return err
-		})
-		if err != nil {
-			r.b.Fatalf("%v\n%s", err, servers[way.server].Log)
-		}
-		probes[name+"/"+loadHTTP] = &probe{}
 	}
+	names := slices.Collect(maps.Keys(probes))
 	for range *pathWrk {
 		rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		for _, name := range names {
-			p := probes[name+"/"+loadHTTP]
-			p.costs = append(p.costs, 1e9/r.requestRate(r.routes[name]))
+			probes[name].costs = append(probes[name].costs, r.requestCost(r.routes[filepath.Dir(name)], filepath.Base(name)))
 		}
 	}
 	for _, server := range servers {
@@ -61,19 +64,24 @@ func (r *rack) startNginx(namespace string) *testhost.Process {
 	h := testhost.NewIdle(r.b, namespace)
 	ok(r.b, os.MkdirAll("/var/lib/nginx", 0o755)) // for its temporary files; /var/lib is private to the test
 	ok(r.b, os.WriteFile(h.Dir+"/conf", fmt.Appendf(nil, nginxConfig, h.Dir+"/pid"), 0o600))
-	return h.Start(r.b, "nginx", exec.Command("nginx", "-e", "stderr", "-c", h.Dir+"/conf"))
+	return h.Start(r.b, "nginx", exec.Command("taskset", "--cpu-list", "0", "nginx", "-e", "stderr", "-c", h.Dir+"/conf"))
 }
 
-// requestRate returns the requests per second that wrk completes over 32 open connections.
-func (r *rack) requestRate(way route) float64 {
-	out := testhost.Run(r.b, way.client, "wrk", "--threads", "1", "--connections", "32", "--duration", "1s", "http://"+way.ipv4()+"/")
+// requestCost returns the CPU time of a request while wrk has 32 connections open. wrk and nginx share one CPU, so that none
+// of that time goes into waking another.
+func (r *rack) requestCost(way route, load string) float64 {
+	arguments := []string{"taskset", "--cpu-list", "0", "wrk", "--threads", "1", "--connections", "32", "--duration", "1s", "http://" + way.ipv4() + "/"}
+	if load == loadConnections {
+		arguments = append(arguments, "--header", "Connection: close")
+	}
+	out := testhost.Run(r.b, way.client, arguments...)
 	found := regexp.MustCompile(`Requests/sec: +([1-9][0-9.]*)`).FindStringSubmatch(out)
 	if found == nil || regexp.MustCompile(`Socket errors|Non-2xx`).MatchString(out) {
 		r.b.Fatalf("wrk's requests failed:\n%s", out)
 	}
 	rate, err := strconv.ParseFloat(found[1], 64)
 	ok(r.b, err)
-	return rate
+	return 1e9 / rate // that CPU is never idle
 }
 
 // ipv4 returns the route's IPv4 address and port.

@@ -26,6 +26,8 @@ const (
 	loadUDP    = "udp"
 	loadStream = "stream"
 	loadHTTP   = "http"
+	// loadConnections is HTTP with a connection for each request.
+	loadConnections = "connections"
 )
 
 // route is a way from one namespace to port 80 of another. It has an address and port for each family that it carries.

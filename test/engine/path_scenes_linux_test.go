@@ -75,6 +75,11 @@ func (r *rack) through(name, host string, port uint16, server string) {
 	r.routes[name] = route{r.client, server, globalAddresses(r.b, host, rackLink, port)}
 }
 
+// outbound adds the route from a container to the outside.
+func (r *rack) outbound(name, client string) {
+	r.routes[name] = route{client, r.client, globalAddresses(r.b, r.client, rackLink, 80)}
+}
+
 // onlyIPv4 is for networks without IPv6, whose ports a proxy may serve.
 func (r *rack) onlyIPv4(name string) {
 	whole := r.routes[name]
@@ -111,8 +116,10 @@ func (r *rack) byHand() {
 		nft 'table inet t { chain in { type nat hook prerouting priority -100
 				meta l4proto { tcp, udp } dnat ip to th dport map { 81 : 10.9.3.1 . 80, 82 : 10.8.0.2 . 80 }
 				meta l4proto { tcp, udp } dnat ip6 to th dport map { 81 : fd09:3::1 . 80, 82 : fd08::2 . 80 }; }
-			chain out { type nat hook postrouting priority 100; oif clear masquerade; }; }'`)
-	r.through("hand/port", hosts[2], 81, attach(2, "local", 1))
+			chain out { type nat hook postrouting priority 100; oif clear masquerade; iif local masquerade; }; }'`)
+	server := attach(2, "local", 1)
+	r.through("hand/port", hosts[2], 81, server)
+	r.outbound("hand/outbound", server)
 	r.through("hand/mesh", hosts[2], 82, far)
 	r.wireGuardByHand([2]string(hosts[:2]), near, attach(1, "local", 1))
 }
@@ -238,6 +245,7 @@ func (d racked) single(scene string) {
 	d.through(scene+"/host", d.host, 80, d.host)
 	d.between(scene+"/bridge", d.container("local", "client", ""), server)
 	d.through(scene+"/port", d.host, 81, server)
+	d.outbound(scene+"/outbound", server)
 }
 
 // overlay adds the path of a new overlay network, and returns the client.
@@ -252,32 +260,36 @@ func (r *rack) plain(scene, settings string) {
 	hosts := r.daemons(2, settings)
 	hosts[0].single(scene)
 	r.overlay(hosts, scene, "overlay")
-	if _, there := r.routes["hand/encrypted"]; there && settings == "" {
+	if _, there := r.routes["hand/encrypted"]; there && scene == "dnet" {
 		r.overlay(hosts, scene, "encrypted")
 	}
 }
 
-// kernel has an overlay network that the kernel encrypts.
+// kernel has an overlay network that the kernel encrypts, and on it a service.
 func (r *rack) kernel() {
 	if _, there := r.routes["hand/kernel/encrypted"]; !there {
 		r.b.Fatal("this kernel has no WireGuard; make bench-path-guest runs the scene in one that has")
 	}
 	hosts := r.daemons(2, "")
 	r.overlay(hosts, "kernel", "encrypted")
+	hosts[1].container("encrypted", "backend", "--service web")
+	hosts[0].await("dns --container encrypted0 web")
 	for _, d := range hosts {
 		r.gather(d.host)
 	}
 }
 
 // busy has a service, published on all hosts, and a policy.
-func (r *rack) busy() {
-	hosts := r.daemons(3, "")
-	hosts[1].single("busy")
-	client := r.overlay(hosts, "busy", "overlay")
+func (r *rack) busy(scene, settings string) {
+	hosts := r.daemons(3, settings)
+	hosts[1].single(scene)
+	hosts[1].dnet("network create --ipv6 served")
+	r.between(scene+"/served", hosts[1].container("served", "asking", ""), hosts[1].container("served", "answering", "--service local"))
+	client := r.overlay(hosts, scene, "overlay")
 	backend := hosts[1].container("overlay", "backend", "--service web --publish-service 82:80 --publish-service 82:80/udp")
-	r.between("busy/policy", client, hosts[1].container("overlay", "guarded", ""))
+	r.between(scene+"/policy", client, hosts[1].container("overlay", "guarded", ""))
 	hosts[0].dnet("policy create p.overlay --to name=guarded --from name=overlay0 --port 80/tcp --port 80/udp")
-	r.through("busy/mesh", hosts[2].host, 82, backend)
+	r.through(scene+"/mesh", hosts[2].host, 82, backend)
 	vip := route{client: client, server: backend}
 	for range kerneltest.Poll(kerneltest.Limit) {
 		vip.to = nil
@@ -290,7 +302,7 @@ func (r *rack) busy() {
 			break
 		}
 	}
-	r.routes["busy/vip"] = vip
+	r.routes[scene+"/vip"] = vip
 }
 
 // crowded has 100 more networks, each with a container that publishes ten ports.
@@ -320,6 +332,8 @@ func (r *rack) docker() string {
 	r.between("docker/bridge", box(manager, "client", "--network=local"), server)
 	r.through("docker/port", manager.Host, 81, server)
 	r.onlyIPv4("docker/port")
+	r.outbound("docker/outbound", server)
+	r.onlyIPv4("docker/outbound")
 	r.between("docker/overlay", box(manager, "near", "--network=app"), box(worker, "far", "--network=app"))
 	return manager.dockerDo("version", "--format", "{{.Server.Version}}")
 }
@@ -350,5 +364,6 @@ func (r *rack) netavark() string {
 	r.through("netavark/host", host, 80, host)
 	r.between("netavark/bridge", inside[1], inside[0])
 	r.through("netavark/port", host, 81, inside[0])
+	r.outbound("netavark/outbound", inside[0])
 	return strings.TrimPrefix(strings.TrimSpace(string(version)), "netavark ")
 }

@@ -126,6 +126,9 @@ func (h *host) start() error {
 		backend = "iptables"
 	}
 	settings := fmt.Appendf(nil, "[daemon]\nfirewallbackend = %q\ndisablefastpath = %t\n", backend, h.FullPath)
+	if h.FlowCache { // an earlier release would refuse the key
+		settings = append(settings, "flowcache = true\n"...)
+	}
 	if h.ConnectionLimit > 0 {
 		settings = fmt.Appendf(settings, "conntracklimit = %d\n", h.ConnectionLimit)
 	}

@@ -18,6 +18,7 @@ var (
 	seeds      = flag.Uint64("seeds", 0, "run the seeds from 1 to this instead of the fixed ones")
 	shrinkTime = flag.Duration("shrink", 3*time.Minute, "how long to shrink a failed scenario")
 	patience   = flag.Duration("patience", kerneltest.Limit, "how long a change may take to reach all hosts")
+	flowCache  = flag.Bool("flowcache", false, "give every host of the seeds the setting flowcache")
 	inspect    = flag.String("inspect", "", "a shell command to run on each host after a failure")
 )
 
@@ -52,6 +53,11 @@ func TestGenerated(t *testing.T) {
 	}
 	subtests(t, all, func(seed uint64) string { return fmt.Sprint("seed=", seed) }, func(t *testing.T, seed uint64) {
 		s, o := model.Generate(seed), o
+		for i := range s.Hosts {
+			if *flowCache {
+				s.Hosts[i].FullPath, s.Hosts[i].FlowCache = false, true
+			}
+		}
 		if s.Hosts[0].Runtime != model.NoRuntime {
 			o.programs, o.podman = binaries.Dir(t, "dnet-netavark"), kerneltest.Conda(t, "podman")
 		}

@@ -41,6 +41,7 @@ func kernelTests() []selection {
 	return []selection{
 		{dir: "test/bridge"},
 		{dir: "test/overlay"},
+		{dir: "test/flowcache"},
 		{dir: "engine"},
 		{dir: "dhcp"},
 		{dir: "test/crash"},
@@ -82,6 +83,7 @@ func runsUnderWine(file string) bool {
 func slowInGuest() []selection {
 	return []selection{
 		{dir: "test/dnet", only: []string{"TestSiteMatrixByKernel"}},
+		{dir: "test/flowcache", only: []string{"TestDataIsIntactThroughCards"}},
 		{dir: "test/crash", only: []string{
 			"TestIPvlanFailures", "TestVLANFailures", "TestKilledOnIPvlan", "TestKilledOnVLAN",
 		}},
@@ -113,10 +115,10 @@ func shortForm(tree testTree) form {
 	}}
 }
 
-// firstInLongForms are the packages that a long form starts first. test/egress is idle for ten minutes, and the next four mostly wait
+// firstInLongForms are the packages that a long form starts first. The first two are idle for ten minutes, and the next four mostly wait
 // for hosts, so each gets a job of its own. The others have tests for the guest, which runs beside the rest.
 func firstInLongForms() []selection {
-	return whole("test/egress", "test/dnet", "test/cni", "test/scenario", "test/engine", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/crash")
+	return whole("test/egress", "test/flowcache", "test/dnet", "test/cni", "test/scenario", "test/engine", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/crash")
 }
 
 // compilerTests are the packages that read the tree or run the go command.
@@ -127,8 +129,10 @@ func compilerTests() []selection {
 // fullForm is `make long ONLY=full`. Real processes run without the race detector, which doubles their CPU time: starved
 // daemons miss their deadlines. The unit tier comes later, so that it runs beside the guest's last tests.
 func fullForm(tree testTree) form {
-	named := slices.Concat(firstInLongForms(), whole("test/simulation"), compilerTests())
+	large := []string{"TestHostCostsTheSameInALargeCluster"} // the detector makes its 128 hosts ten times slower
+	named := slices.Concat(firstInLongForms(), whole("test/simulation"), []selection{{dir: "test/rig", only: large}}, compilerTests())
 	unit, rest := splitByMain(tree, unlisted(tree, named))
+	unit = append(unit, selection{dir: "test/rig", skip: large})
 	unit = append(unit, selection{dir: "internal/kernel/kerneltest", only: []string{"TestRaceInKilledProcess"}}) // built only with the detector
 	return form{guest: quickGuests, tiers: []tier{
 		{name: "system", jobs: 7, budget: 1600 * time.Second, packages: append(named, rest...)},

@@ -54,7 +54,7 @@ func newHost(t *testing.T, number int, programs string) *host {
 		h.cutPower(t)
 		check(t, os.RemoveAll(h.disk))
 	})
-	for _, directory := range []string{"etc/docker", "work", "projects"} {
+	for _, directory := range []string{"etc/default", "etc/docker", "work", "projects"} {
 		check(t, os.MkdirAll(filepath.Join(h.disk, directory), 0o755))
 	}
 	settings := `"log-level": "warn", "exec-opts": ["native.cgroupdriver=cgroupfs"]`
@@ -62,6 +62,9 @@ func newHost(t *testing.T, number int, programs string) *host {
 		settings += `, "firewall-backend": "nftables"`
 	}
 	h.write(t, "etc/docker/daemon.json", fmt.Sprintf(`{%s, "cgroup-parent": "/%s"}`, settings, h.cgroup))
+	if os.Getenv("LIBNETWORK_FLOW_CACHE") != "" {
+		h.write(t, "etc/default/libnetwork.toml", "[daemon]\nflowcache = true\n")
+	}
 	h.write(t, "etc/resolv.conf", "nameserver "+testhost.Router+"\n")
 	return h
 }

@@ -4,28 +4,46 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 
+	"github.com/cilium/ebpf/asm"
 	"golang.org/x/sys/cpu"
 
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A daemon keeps the programs of an earlier one whose filters have the same names.
+// A daemon keeps the programs of an earlier one whose filters have the same name.
 func TestVersionNamesThePrograms(t *testing.T) {
-	for _, c := range []struct {
-		program      code
-		name, pinned string
-	}{
-		{learner(3, 4), Version, "libnetwork-fastpath-1 0d8a0cb35fb68b69"},
-		{forwarder(3, 4), ForwarderVersion, "libnetwork-fastpath-1.1 8dab7fe96d8793de"},
-	} {
-		encoded, err := encode(c.program)
-		if err != nil {
+	const pinned = "libnetwork-fastpath-2 726e157cf0e2993f"
+	spec, err := loadForward()
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum := sha256.New()
+	for _, name := range []string{forwardProgDnetForwarder, forwardProgDnetLearner} {
+		if err := spec.Programs[name].Instructions.Marshal(sum, spec.ByteOrder); err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprintf("%s %.8x", c.name, sha256.Sum256(encoded)); !cpu.IsBigEndian && got != c.pinned {
-			t.Errorf("the program is %q, and was %q: change the name with it, and both here", got, c.pinned)
+	}
+	if got := fmt.Sprintf("%s %.8x", Version, sum.Sum(nil)); !cpu.IsBigEndian && got != pinned {
+		t.Errorf("the programs are %q, and were %q: change the name with them, add the old one to Versions, and change both here", got, pinned)
+	}
+}
+
+// The C code has its own copies of these values.
+func TestProgramsAgreeWithGo(t *testing.T) {
+	spec, err := loadForward()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m := spec.Maps[forwardMapDnetMembers]; m.KeySize != keySize || m.ValueSize != valueSize {
+		t.Errorf("the member table has keys of %d bytes and values of %d", m.KeySize, m.ValueSize)
+	}
+	for _, want := range []int64{netstate.FastPathPriority, int64(FlowTime)} {
+		uses := func(i asm.Instruction) bool { return i.Constant == want || i.Constant == want+1 } // > N compiles to >= N+1
+		if !slices.ContainsFunc(spec.Programs[forwardProgDnetForwarder].Instructions, uses) {
+			t.Errorf("the forwarder does not use the constant %#x", want)
 		}
 	}
 }

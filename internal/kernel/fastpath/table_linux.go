@@ -3,18 +3,22 @@ package fastpath
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/cilium/ebpf"
 )
 
-const (
-	// mostEntries is the capacity of the BPF map of links and addresses that may use the fast path. The map's buckets
-	// take 1 MiB. If the map has no room for a link, that link's traffic takes the normal path.
-	mostEntries = 1 << 16
-	// mostFlows is the capacity of the UDP flow map, about 1 MiB. When it is full the least recently used flow is
-	// evicted, and its next datagram goes through the bridge and firewall.
-	mostFlows = 1 << 13
-)
+// Version is the name of the tc filters of both programs. It must be changed whenever one of them changes, so that a
+// daemon replaces the programs of another release. A test enforces that.
+const Version = "libnetwork-fastpath-2"
+
+// Versions returns the names of the learner's filter under which [Open] can take over the maps, the current one first.
+func Versions() []string { return []string{Version, "libnetwork-fastpath-1"} }
+
+// FlowTime is how long a flow skips the firewall before one of its packets has to pass it again.
+const FlowTime = time.Second
 
 // Program is a loaded eBPF program.
 type Program struct {
@@ -24,98 +28,146 @@ type Program struct {
 
 // Table holds the fast path's eBPF maps and programs for one host. It is not safe for concurrent use.
 type Table struct {
-	members, flows     int
-	learner, forwarder Program // forwarder.ID is zero until that program is first needed
+	maps               Maps
+	members            *ebpf.Map
+	learner, forwarder program // the forwarder is zero until it is first needed
+}
+
+// Maps holds eBPF maps by name.
+type Maps map[string]*ebpf.Map
+
+// program is a loaded program, and the IDs of the maps that it refers to, in ascending order.
+type program struct {
+	*ebpf.Program
+	id   ebpf.ProgramID
+	maps []ebpf.MapID
+}
+
+func identify(p *ebpf.Program) (program, error) {
+	info, err := p.Info()
+	if err != nil {
+		return program{}, errors.Join(fmt.Errorf("describe eBPF program: %w", err), p.Close())
+	}
+	id, _ := info.ID() // every kernel with the fast path reports both
+	used, _ := info.MapIDs()
+	slices.Sort(used)
+	return program{p, id, used}, nil
+}
+
+func openProgram(id uint32) (program, error) {
+	p, err := ebpf.NewProgramFromID(ebpf.ProgramID(id))
+	if err != nil {
+		return program{}, err
+	}
+	return identify(p)
 }
 
 // New creates a Table with empty maps, and loads its two eBPF programs. It needs CAP_BPF and CAP_NET_ADMIN in the
 // initial user namespace.
 func New() (*Table, error) {
-	t := &Table{members: -1, flows: -1, learner: Program{FD: -1}, forwarder: Program{FD: -1}}
-	var err error
-	if t.members, err = createMap("dnet_members", unix.BPF_MAP_TYPE_HASH, keySize, valueSize, mostEntries, unix.BPF_F_NO_PREALLOC); err == nil {
-		t.flows, err = createMap("dnet_flows", unix.BPF_MAP_TYPE_LRU_HASH, flowSize, 8, mostFlows, 0)
-	}
-	if err == nil {
-		t.learner, err = identify(load("dnet_learner", learner(t.members, t.flows)))
-	}
-	if err == nil {
-		err = t.loadForwarder()
-	}
-	if err != nil {
+	t := &Table{maps: make(Maps)}
+	if err := t.Reload(); err != nil {
 		t.Close()
 		return nil, err
 	}
 	return t, nil
 }
 
-// Open opens the fast path's eBPF maps that an earlier process of the same [Version] created. It finds them through
-// learnerID, the ID of that process's program for recording UDP flows (see [Table.Learner]). It needs CAP_SYS_ADMIN.
+// Open opens the maps that an earlier process created. It finds them through the ID of that process's learner, which
+// it keeps. If that is not of this [Version], the caller must call [Table.Reload]. Open needs CAP_SYS_ADMIN.
 func Open(learnerID uint32) (*Table, error) {
-	t := &Table{members: -1, flows: -1, learner: Program{ID: learnerID}, forwarder: Program{FD: -1}}
-	var maps [2]uint32
-	var err error
-	if t.learner.FD, err = begin(learnerID).call(unix.BPF_PROG_GET_FD_BY_ID); err == nil {
-		_, maps, err = describe(t.learner.FD)
-	}
-	if err == nil {
-		t.members, err = begin(maps[0]).call(unix.BPF_MAP_GET_FD_BY_ID)
-	}
-	if err == nil {
-		t.flows, err = begin(maps[1]).call(unix.BPF_MAP_GET_FD_BY_ID)
-	}
-	if err != nil {
+	t := &Table{maps: make(Maps)}
+	if err := t.open(learnerID); err != nil {
 		t.Close()
 		return nil, fmt.Errorf("open eBPF program %d: %w", learnerID, err)
 	}
 	return t, nil
 }
 
-func identify(fd int, err error) (Program, error) {
-	if err != nil {
-		return Program{FD: -1}, err
+func (t *Table) open(learnerID uint32) (err error) {
+	if t.learner, err = openProgram(learnerID); err != nil {
+		return err
 	}
-	id, _, err := describe(fd)
-	return Program{fd, id}, err
+	for _, id := range t.learner.maps {
+		m, err := ebpf.NewMapFromID(id)
+		if err != nil {
+			return err
+		}
+		info, err := m.Info()
+		if err != nil {
+			return errors.Join(err, m.Close())
+		}
+		t.maps[info.Name] = m
+	}
+	if t.members = t.maps[forwardMapDnetMembers]; t.members == nil {
+		return errors.New("it has no member table")
+	}
+	return nil
 }
 
+// Reload replaces both programs with this release's. It keeps the maps, and creates those that are missing.
+func (t *Table) Reload() error {
+	if err := t.load(&t.learner, forwardProgDnetLearner); err != nil {
+		return err
+	}
+	return t.load(&t.forwarder, forwardProgDnetForwarder)
+}
+
+// load replaces one program.
+func (t *Table) load(into *program, name string) error {
+	spec, err := loadForward()
+	if err != nil {
+		return err
+	}
+	loaded, err := loadSome(spec, t.maps, name)
+	if err != nil {
+		return err
+	}
+	defer loaded.Close()
+	for name := range spec.Maps {
+		if t.maps[name] == nil {
+			t.maps[name] = loaded.DetachMap(name)
+		}
+	}
+	t.members = t.maps[forwardMapDnetMembers]
+	into.close()
+	*into, err = identify(loaded.DetachProgram(name))
+	return err
+}
+
+// Maps returns the table's maps, which stay open until Close.
+func (t *Table) Maps() Maps { return maps.Clone(t.maps) }
+
 // Learner returns the program that records UDP flows, for the tc egress of bridge ports.
-func (t *Table) Learner() Program { return t.learner }
+func (t *Table) Learner() Program { return Program{t.learner.FD(), uint32(t.learner.id)} }
 
 // Forwarder returns the eBPF program that redirects frames, to be attached to the tc ingress of bridge ports. The
 // callback must return the ID of the program that is currently attached. Forwarder reuses that program if the program
 // uses this Table's maps, and otherwise loads a new one.
 func (t *Table) Forwarder(attached func() (id uint32, err error)) (Program, error) {
-	if t.forwarder.ID != 0 {
-		return t.forwarder, nil
+	if t.forwarder.id == 0 {
+		id, err := attached()
+		if err == nil && !t.Uses(id) {
+			err = t.load(&t.forwarder, forwardProgDnetForwarder)
+		}
+		if err != nil {
+			return Program{}, err
+		}
 	}
-	id, err := attached()
-	if err == nil && !t.Uses(id) {
-		err = t.loadForwarder()
-	}
-	return t.forwarder, err
-}
-
-func (t *Table) loadForwarder() (err error) {
-	t.forwarder, err = identify(load("dnet_forwarder", forwarder(t.members, t.flows)))
-	return err
+	return Program{t.forwarder.FD(), uint32(t.forwarder.id)}, nil
 }
 
 // Uses reports whether the forwarder program with the given ID uses this table's maps.
 func (t *Table) Uses(forwarderID uint32) bool {
-	if t.forwarder.ID != 0 || forwarderID == 0 {
-		return forwarderID != 0 && forwarderID == t.forwarder.ID
+	if t.forwarder.id != 0 || forwarderID == 0 {
+		return forwarderID != 0 && forwarderID == uint32(t.forwarder.id)
 	}
-	fd, err := begin(forwarderID).call(unix.BPF_PROG_GET_FD_BY_ID)
-	if err != nil {
+	p, err := openProgram(forwarderID)
+	if err != nil || !slices.Equal(p.maps, t.learner.maps) {
+		p.close()
 		return false
 	}
-	_, its, itsErr := describe(fd)
-	if _, ours, err := describe(t.learner.FD); err != nil || itsErr != nil || its != ours {
-		_ = unix.Close(fd) // nothing was written
-		return false
-	}
-	t.forwarder = Program{fd, forwarderID}
+	t.forwarder = p
 	return true
 }
 
@@ -123,7 +175,7 @@ func (t *Table) Uses(forwarderID uint32) bool {
 func (t *Table) Put(entries ...Entry) error {
 	for _, e := range entries {
 		key, value := e.encode()
-		if err := onElement(unix.BPF_MAP_UPDATE_ELEM, t.members, key, value); err != nil {
+		if err := t.members.Put(key, value); err != nil {
 			return fmt.Errorf("update eBPF map: %w", err)
 		}
 	}
@@ -133,7 +185,7 @@ func (t *Table) Put(entries ...Entry) error {
 // Find looks up the stored entry that has the same key as e, and reports whether there is one.
 func (t *Table) Find(e Entry) (Entry, bool) {
 	key, value := e.encode()
-	err := onElement(unix.BPF_MAP_LOOKUP_ELEM, t.members, key, value)
+	err := t.members.Lookup(key, value)
 	return decode(key, value), err == nil
 }
 
@@ -145,7 +197,7 @@ func (t *Table) Delete(entries ...Entry) error {
 			continue
 		}
 		key, _ := e.encode()
-		if err := onElement(unix.BPF_MAP_DELETE_ELEM, t.members, key, nil); err != nil && !errors.Is(err, unix.ENOENT) {
+		if err := t.members.Delete(key); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
 			return fmt.Errorf("delete from eBPF map: %w", err)
 		}
 	}
@@ -155,27 +207,27 @@ func (t *Table) Delete(entries ...Entry) error {
 // All returns all entries of the BPF map of links and addresses that may use the fast path, grouped by link index.
 func (t *Table) All() (map[int][]Entry, error) {
 	out := make(map[int][]Entry)
-	var previous []byte
-	for {
-		key, value := make([]byte, keySize), make([]byte, valueSize)
-		if err := onElement(unix.BPF_MAP_GET_NEXT_KEY, t.members, previous, key); errors.Is(err, unix.ENOENT) {
-			return out, nil
-		} else if err != nil {
-			return nil, fmt.Errorf("read eBPF map: %w", err)
-		}
-		if onElement(unix.BPF_MAP_LOOKUP_ELEM, t.members, key, value) == nil {
-			e := decode(key, value)
-			out[e.Link] = append(out[e.Link], e)
-		}
-		previous = key
+	key, value := make([]byte, keySize), make([]byte, valueSize)
+	rows := t.members.Iterate()
+	for rows.Next(key, value) {
+		e := decode(key, value)
+		out[e.Link] = append(out[e.Link], e)
 	}
+	if err := rows.Err(); err != nil {
+		return nil, fmt.Errorf("read eBPF map: %w", err)
+	}
+	return out, nil
 }
 
 // Close releases the descriptors. Attached programs keep running.
 func (t *Table) Close() {
-	for _, fd := range []int{t.members, t.flows, t.learner.FD, t.forwarder.FD} {
-		if fd >= 0 {
-			_ = unix.Close(fd) // closing a BPF descriptor reports no useful error
-		}
+	for _, m := range t.maps {
+		_ = m.Close() // closing a BPF descriptor reports no useful error
 	}
+	t.learner.close()
+	t.forwarder.close()
+}
+
+func (p program) close() {
+	_ = p.Close() // closing a BPF descriptor reports no useful error
 }

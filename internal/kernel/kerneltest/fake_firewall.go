@@ -95,6 +95,14 @@ func (f *Fake) Ports() kernel.Ports { return fakePorts{f} }
 // Hostname returns the name of the real host.
 func (*Fake) Hostname() (string, error) { return os.Hostname() }
 
+// StartFlowCache does nothing, because the fake carries no packets.
+func (*Fake) StartFlowCache(context.Context, kernel.FlowCacheOptions) {}
+
+// FlowCache reports that there is none.
+func (*Fake) FlowCache() kernel.FlowCache {
+	return kernel.FlowCache{Unavailable: kernel.Absent("eBPF")}
+}
+
 type fakePorts struct{ f *Fake }
 
 func (fakePorts) Do(fn func() error) error { return fn() }

@@ -31,12 +31,13 @@ type Expression struct {
 	Data []byte
 }
 
-// List returns a chain's rules in order. socket must be a NETLINK_NETFILTER socket.
+// List returns a chain's rules in order, or those of all the table's chains if chain is empty. socket must be a NETLINK_NETFILTER socket.
 func List(socket *netlink.Conn, family byte, table, chain string) ([]Rule, error) {
-	attributes, err := netlink.MarshalAttributes([]netlink.Attribute{
-		{Type: unix.NFTA_RULE_TABLE, Data: append([]byte(table), 0)},
-		{Type: unix.NFTA_RULE_CHAIN, Data: append([]byte(chain), 0)},
-	})
+	names := []netlink.Attribute{{Type: unix.NFTA_RULE_TABLE, Data: append([]byte(table), 0)}}
+	if chain != "" {
+		names = append(names, netlink.Attribute{Type: unix.NFTA_RULE_CHAIN, Data: append([]byte(chain), 0)})
+	}
+	attributes, err := netlink.MarshalAttributes(names)
 	if err != nil {
 		return nil, err
 	}

@@ -96,6 +96,14 @@ func (Host) Ports() sys.Ports { return ports{} }
 // Hostname returns the host name.
 func (Host) Hostname() (string, error) { return os.Hostname() }
 
+// StartFlowCache does nothing.
+func (Host) StartFlowCache(context.Context, kernel.FlowCacheOptions) {}
+
+// FlowCache reports that there is none.
+func (Host) FlowCache() kernel.FlowCache {
+	return kernel.FlowCache{Unavailable: Unsupported("the flow cache")}
+}
+
 // Features returns a Prober that reports every kernel feature as Unsupported.
 func (Host) Features() sys.Prober { return prober{} }
 

@@ -66,3 +66,12 @@ func ChangesAddresses(datagram []byte) (changes bool) {
 	})
 	return changes
 }
+
+// ChangesPaths reports whether a datagram contains a notification that may change where packets go. Those about
+// neighbours do not count, because they come all the time.
+func ChangesPaths(datagram []byte) (changes bool) {
+	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
+		changes = changes || m.Type != unix.RTM_NEWNEIGH && m.Type != unix.RTM_DELNEIGH && m.Type != unix.RTM_GETNEIGH
+	})
+	return changes
+}

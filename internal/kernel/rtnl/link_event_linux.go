@@ -17,8 +17,8 @@ type LinkEvent struct {
 	Port []byte
 	// Queue is true if the link's root qdisc has changed, and ReversePath is true if its rp_filter sysctl has.
 	Queue, ReversePath bool
-	// Unhooked is true if the link's clsact or ingress qdisc was deleted.
-	Unhooked bool
+	// Hooked is true if the link has got a clsact or ingress qdisc, and Unhooked if that was deleted.
+	Hooked, Unhooked bool
 	// Unpinned is true if the bridge has deleted a static FDB entry of this port.
 	Unpinned bool
 	// Block is the index of a shared tc block from which a filter was deleted. Such an event concerns no single link,
@@ -57,7 +57,7 @@ func parseLinkEvent(kind uint16, body []byte) (LinkEvent, bool) {
 		if len(body) >= nl.SizeofTcMsg {
 			header := nl.DeserializeTcMsg(body)
 			if header.Parent == handleIngress {
-				return LinkEvent{Index: int(header.Ifindex), Unhooked: true}, kind == unix.RTM_DELQDISC
+				return LinkEvent{Index: int(header.Ifindex), Hooked: kind == unix.RTM_NEWQDISC, Unhooked: kind == unix.RTM_DELQDISC}, true
 			}
 			return LinkEvent{Index: int(header.Ifindex), Queue: true}, header.Parent == rootQueue
 		}

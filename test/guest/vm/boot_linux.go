@@ -28,6 +28,18 @@ func wanted() []string {
 	}
 }
 
+// The guest has two network cards of each of these models, without drivers until a test loads them.
+func cards() []string { return []string{"virtio-net-pci", "e1000"} }
+
+// wires connects each pair of cards, in a network namespace of the emulator's own, and then runs its arguments. A virtio
+// card has offloads only on a TAP device.
+const wires = `sysctl -qew net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0 net.ipv6.conf.default.disable_ipv6=1
+for wire in 0 1; do
+	ip link add wire$wire up type bridge
+	for end in 0 1; do ip tuntap add tap$wire$end mode tap vnet_hdr; ip link set tap$wire$end master wire$wire up; done
+done
+exec "$@"`
+
 // Machine selects a guest.
 type Machine struct {
 	// Kernel is a Debian package.
@@ -73,7 +85,7 @@ func Boot(ctx context.Context, m Machine, next func() job.Program, report func(j
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", m.arguments(kernel, initrd, console, events)...)
+	cmd := exec.CommandContext(ctx, "unshare", append([]string{"--net", "sh", "-ec", wires, "sh", "qemu-system-x86_64"}, m.arguments(kernel, initrd, console, events)...)...)
 	var complaints bytes.Buffer
 	cmd.Stderr = &complaints
 	if err := startWithPriority(cmd); err != nil {
@@ -162,6 +174,12 @@ func (m Machine) arguments(k *guestKernel, initrd, console, events string) []str
 		"-chardev", "pipe,id=events,path=" + events, "-device", "virtserialport,chardev=events,name=" + job.Port,
 		"-fsdev", "local,id=root,path=/,security_model=none,readonly=on,multidevs=remap",
 		"-device", "virtio-9p-pci,fsdev=root,mount_tag=" + job.Root,
+	}
+	for wire, model := range cards() {
+		for end := range 2 {
+			tap := fmt.Sprintf("tap%d%d", wire, end)
+			all = append(all, "-netdev", fmt.Sprintf("tap,id=%s,ifname=%[1]s,script=no,downscript=no", tap), "-device", model+",romfile=,netdev="+tap)
+		}
 	}
 	if m.Icount { // Idle time is not skipped (sleep=off): timeouts would expire while the guest waits for this machine's files.
 		all = append(all, "-icount", "shift=0")

@@ -29,8 +29,8 @@ const (
 )
 
 // complete is the file in a kernel's folder that says that all of it is there; it holds the
-// release.
-const complete = "complete"
+// release. Its number changes with what download keeps.
+const complete = "complete-2"
 
 // getKernel returns one from the cache, or downloads it. Two at once wait for each other.
 func getKernel(ctx context.Context, pkg string) (*guestKernel, error) {
@@ -95,7 +95,11 @@ func (k *guestKernel) download(ctx context.Context, pkg, folder string) error {
 		return errors.Join(err, fmt.Errorf("%s holds kernels %q and modules %q; want one of each", name, images, modules))
 	}
 	k.release = filepath.Base(modules[0])
-	// What networks have nothing to do with is most of it.
+	// What networks have nothing to do with is most of it. Of the cards' drivers, only the emulated one stays.
+	drivers := filepath.Join(modules[0], "kernel/drivers/net")
+	if err := os.Rename(filepath.Join(drivers, "ethernet/intel/e1000"), filepath.Join(drivers, "e1000")); err != nil {
+		return err
+	}
 	for _, part := range []string{"sound", "drivers/gpu", "drivers/media", "drivers/staging", "drivers/infiniband", "drivers/net/ethernet", "drivers/net/wireless", "drivers/scsi", "drivers/usb", "drivers/iio", "drivers/hwmon"} {
 		if err := os.RemoveAll(filepath.Join(modules[0], "kernel", part)); err != nil {
 			return err

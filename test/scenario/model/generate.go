@@ -55,6 +55,7 @@ func Generate(seed uint64) Scenario {
 	}
 	for i := range g.world.Hosts { // draws nothing, so the seed's other choices stay
 		g.world.Hosts[i].FullPath = (seed+uint64(i))%3 == 2
+		g.world.Hosts[i].FlowCache = (seed+uint64(i))%3 == 1
 	}
 	if g.sites = seed > LANSeeds && seed <= SiteSeeds; g.sites {
 		g.spread()

@@ -16,8 +16,8 @@ type Host struct {
 	Runtime          Runtime
 	// Upstream makes the router the host's DNS server.
 	Upstream bool
-	// FullPath disables the fast path.
-	FullPath bool
+	// FullPath disables the fast path, and FlowCache is the setting that extends it to the uplinks.
+	FullPath, FlowCache bool
 	// ConnectionLimit is the setting conntracklimit; zero for the default.
 	ConnectionLimit int
 	// Disk gives the daemon a disk that can hang, and that loses what was not synced with the power.

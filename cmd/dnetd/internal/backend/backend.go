@@ -50,7 +50,7 @@ func engineConfig(f *configfile.File) (engine.Config, error) {
 	out := engine.Config{
 		DataDir: d.DataDir, ExecRoot: d.ExecRoot, HostNamespace: d.HostNamespace, DefaultDriver: d.DefaultDriver,
 		Firewall: d.FirewallBackend, AnnounceCount: d.AnnounceCount, AnnounceInterval: d.AnnounceInterval,
-		RotateKeys: d.RotateKeys, DisableFastPath: d.DisableFastPath, Bridge: bridgeOptions(&f.Dnet),
+		RotateKeys: d.RotateKeys, DisableFastPath: d.DisableFastPath, FlowCache: d.FlowCache, Bridge: bridgeOptions(&f.Dnet),
 	}
 	pools, never, err := configfile.ParsePools(d.DefaultAddressPools, d.NeverUse)
 	if err != nil {

@@ -1,0 +1,93 @@
+package conntrack
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// TCP flags of an entry's direction, from include/uapi/linux/netfilter/nf_conntrack_tcp.h.
+const (
+	tcpUnacknowledged = 0x10 // IP_CT_TCP_FLAG_DATA_UNACKNOWLEDGED
+	tcpHighestACK     = 0x20 // IP_CT_TCP_FLAG_MAXACK_SET, against which a RST is checked
+)
+
+// closingSeconds is the kernel's longest default timeout for a TCP connection that has begun to close.
+const closingSeconds = 120
+
+// Keep mends the entries of established TCP connections of which conntrack has missed segments. Such an entry may have
+// seen data but not its ACK, and then expires in minutes. Keep gives it the timeout, in seconds, and turns off its
+// window checks. The callback is asked about both directions of each connection, and selects it by either.
+func (c *Conn) Keep(ctx context.Context, seconds uint32, selected func(Connection) bool) error {
+	const op = "conntrack: keep idle connections"
+	kept := make(map[string]bool) // by tuple and ID
+	identity := func(e *entry) string { return string(e.name.original) + string(e.name.id) }
+	err := c.update(ctx, func(e *entry, request []byte) []byte {
+		if e.state != tcpEstablished || !selected(e.original.connection()) && !selected(e.reply.connection()) {
+			return nil
+		}
+		kept[identity(e)] = true
+		var tcp []byte
+		for _, direction := range []uint16{tcpFlagsOriginal, tcpFlagsReply} {
+			tcp = appendAttribute(tcp, direction, []byte{tcpLiberal, tcpLiberal | tcpUnacknowledged | tcpHighestACK}) // flags and mask
+		}
+		return appendNested(withTimeout(request, seconds), attributeProtocol, appendNested(nil, protocolTCP, tcp))
+	})
+	if err != nil || len(kept) == 0 {
+		return cnm.Wrap(op, explain(err))
+	}
+	// A connection that closed between the dump and the update must not keep the long timeout.
+	return cnm.Wrap(op, explain(c.update(ctx, func(e *entry, request []byte) []byte {
+		if e.state == tcpEstablished || e.timeout <= closingSeconds || !kept[identity(e)] {
+			return nil
+		}
+		return withTimeout(request, closingSeconds)
+	})))
+}
+
+func (t tuple) connection() Connection { return Connection{t.protocol, t.source, t.destination} }
+
+func withTimeout(request []byte, seconds uint32) []byte {
+	return appendAttribute(request, attributeTimeout, binary.BigEndian.AppendUint32(nil, seconds))
+}
+
+// update offers the callback a request that names each TCP entry. It sends those that the callback completes and returns.
+func (c *Conn) update(ctx context.Context, complete func(e *entry, request []byte) []byte) error {
+	var refused error
+	for _, ipv6 := range []bool{false, true} {
+		var requests [][]byte
+		err := c.read(ctx, filter{ipv6: ipv6, original: tuple{protocol: unix.IPPROTO_TCP}}, func() { requests = nil }, func(e *entry) {
+			if e.original.protocol != unix.IPPROTO_TCP {
+				return
+			}
+			request := appendNested(newMessage(messageNew, ipv6), attributeOriginal, e.name.original)
+			if e.name.zone != nil {
+				request = appendAttribute(request, attributeZone, e.name.zone)
+			}
+			if request = complete(e, request); request != nil {
+				requests = append(requests, request)
+			}
+		})
+		for batch := range slices.Chunk(requests, batchSize) {
+			if err != nil {
+				break
+			}
+			err = retry(ctx, func() error {
+				return c.execute(batch, func([]byte) {}, func(err error) {
+					if !errors.Is(err, unix.ENOENT) {
+						refused = err
+					}
+				})
+			})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return refused
+}

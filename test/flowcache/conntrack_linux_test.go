@@ -1,0 +1,180 @@
+package flowcache
+
+import (
+	"errors"
+	"io"
+	"net"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cilium/ebpf"
+	"github.com/cilium/ebpf/link"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
+)
+
+// impatient shortens conntrack's timeout for unacknowledged data, and with it the time between sweeps. Entries are not
+// picked up in midstream, so a connection whose entry expires is lost.
+const (
+	impatient     = "sysctl -qw net.netfilter.nf_conntrack_tcp_timeout_unacknowledged=5 net.netfilter.nf_conntrack_tcp_loose=0"
+	beyondTimeout = 6 * time.Second
+)
+
+// renew waits until the cache carries the connections again.
+func (l *lab) renew(pairs ...pair) {
+	l.Helper()
+	for _, p := range pairs {
+		l.wantCached(p)
+	}
+}
+
+// idleConnectionsLive leaves conntrack with data whose ACK has taken the cache, and lets the connections rest.
+func idleConnectionsLive(l *lab, idle time.Duration, names ...string) {
+	var pairs []pair
+	for _, name := range names {
+		p := l.dial(name, len(pairs)%2)
+		l.exchange(p, trips, 11)
+		pairs = append(pairs, p)
+	}
+	time.Sleep(idle)
+	for _, p := range pairs {
+		if err := errors.Join(pass(p.server, p.client, 11, 5*time.Second), pass(p.client, p.server, 11, 5*time.Second)); err != nil {
+			l.Errorf("%s, after %v: %v", p.name, idle, err)
+		}
+	}
+}
+
+func TestIdleConnectionsLive(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, setup{hosts: 2, script: impatient})
+	l.overlay("plain")
+	l.hot("plain-mesh", 0)
+	idleConnectionsLive(l, beyondTimeout, "outbound", "outbound", "port", "port", "plain-mesh", "plain-mesh", "plain-returning")
+}
+
+func TestIdleConnectionsLiveForTenMinutes(t *testing.T) {
+	kerneltest.NeedLong(t)
+	t.Parallel()
+	l := newLab(t, setup{hosts: 1})
+	l.hot("port", 0)
+	idleConnectionsLive(l, 10*time.Minute, "outbound", "outbound", "port", "port")
+}
+
+func reset(conn net.Conn) error { return errors.Join(conn.(*net.TCPConn).SetLinger(0), conn.Close()) }
+
+func wantReset(t *testing.T, conn net.Conn) {
+	t.Helper()
+	fixture.OK(t, conn.SetReadDeadline(time.Now().Add(kerneltest.Limit)))
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("after the other end's reset: %v", err)
+	}
+}
+
+func TestConntrackFollowsTheEnd(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, setup{hosts: 1, script: impatient})
+	wantState := func(p pair, want string) {
+		t.Helper()
+		fixture.Eventually(t, "the state "+want, func() bool { state, _ := l.tracked(p); return state == want })
+	}
+	for _, clientFirst := range []bool{true, false} {
+		p := l.hot("port", 0)
+		one, other := p.client, p.server
+		if !clientFirst {
+			one, other = other, one
+		}
+		fixture.OK(t, one.(*net.TCPConn).CloseWrite())
+		if _, err := other.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+			t.Fatalf("after a half close: %v", err)
+		}
+		wantState(p, "CLOSE_WAIT")
+		fixture.OK(t, pass(other, one, 1<<20, kerneltest.Limit))
+		fixture.OK(t, other.Close())
+		wantState(p, "TIME_WAIT")
+	}
+
+	// Conntrack may not believe a RST whose sequence number is news to it. No sweep may then keep the entry.
+	p, idle := l.hot("port", 0), l.hot("port", 0)
+	l.renew(p)
+	fixture.OK(t, reset(p.server))
+	wantReset(t, p.client)
+	l.renew(idle)
+	fixture.Eventually(t, "a sweep", func() bool { _, seconds := l.tracked(idle); return seconds > 300 })
+	time.Sleep(2 * time.Second) // another sweep
+	if state, seconds := l.tracked(p); seconds > 300 {
+		t.Errorf("after a reset the entry is %s for %d s", state, seconds)
+	}
+}
+
+// After 2 GiB, a RST's sequence number seems to precede the last ACK that conntrack has seen.
+func TestResetAfterLongStream(t *testing.T) {
+	kerneltest.NeedLong(t)
+	l := newLab(t, setup{hosts: 1})
+	p := l.hot("port", 0)
+	const size = 3 << 30
+	fixture.OK(t, errors.Join(p.client.SetDeadline(time.Time{}), p.server.SetDeadline(time.Time{})))
+	go func() {
+		for block, left := make([]byte, 1<<20), size; left > 0; left -= len(block) {
+			_, _ = p.server.Write(block) // the reader reports a failure
+		}
+	}()
+	fixture.OK(t, p.client.SetReadDeadline(time.Now().Add(5*time.Minute)))
+	fixture.Must[int64](t)(io.CopyBuffer(struct{ io.Writer }{io.Discard}, io.LimitReader(p.client, size), make([]byte, 1<<20)))
+	fixture.OK(t, reset(p.server))
+	wantReset(t, p.client)
+}
+
+// programs returns how many tcx programs the first host's uplink has.
+func (l *lab) programs() (count int) {
+	l.Helper()
+	fixture.OK(l, kerneltest.Do(l.machines[first], func() error {
+		found, err := net.InterfaceByName(uplink)
+		if err != nil {
+			return err
+		}
+		for _, hook := range []ebpf.AttachType{ebpf.AttachTCXIngress, ebpf.AttachTCXEgress} {
+			result, err := link.QueryPrograms(link.QueryOptions{Target: found.Index, Attach: hook})
+			if err != nil {
+				return err
+			}
+			count += len(result.Programs)
+		}
+		return nil
+	}))
+	return count
+}
+
+func TestSwitchingKeepsConnections(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, setup{hosts: 1, script: impatient})
+	pairs := []pair{l.hot("port", 0), l.hot("outbound", 1)}
+	for _, p := range pairs {
+		l.exchange(p, 1, 16<<20) // far beyond the window that conntrack knows
+	}
+	if got, count := l.sysctls(), l.programs(); got != "1 1" || count != 2 {
+		t.Errorf("with the setting, the sysctls are %s, and the uplink has %d programs", got, count)
+	}
+	fixture.Must[[]engine.Difference](t)(l.engines[first].Repair(t.Context(), engine.RepairOptions{}))
+	l.restart(func(*engine.Config) {})
+	l.renew(pairs...)
+
+	l.restart(func(c *engine.Config) {
+		time.Sleep(beyondTimeout) // with no engine to sweep
+		c.FlowCache = false
+	})
+	for _, p := range pairs {
+		fixture.OK(t, pass(p.server, p.client, 11, kerneltest.Limit))
+		l.wantFullPath("without the setting", p)
+		l.exchange(p, 1, 1<<20)
+	}
+	files, _ := filepath.Glob(l.configs[first].ExecRoot + "/flowcache*")
+	if got, count := l.sysctls(), l.programs(); got != "0 0" || count != 0 || len(files) > 0 {
+		t.Errorf("without the setting, the sysctls are %s, the uplink has %d programs, and the files are %q", got, count, files)
+	}
+	l.restart(func(c *engine.Config) { c.FlowCache = true })
+	l.renew(pairs...)
+}
