@@ -26,8 +26,8 @@ const (
 	longWait  = 3 * time.Second
 )
 
-// longestEvent is the maximum size of an event in bytes, far above any real event.
-const longestEvent = 1 << 20
+// maxEvent is the maximum size of an event in bytes, far above any real event.
+const maxEvent = 1 << 20
 
 // EventOptions selects the events to stream.
 type EventOptions struct {
@@ -144,7 +144,7 @@ func (c *Client) stream(ctx context.Context, after *uint64, options EventOptions
 func messages(from io.Reader) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		lines := bufio.NewScanner(from)
-		lines.Buffer(make([]byte, 4096), longestEvent)
+		lines.Buffer(make([]byte, 4096), maxEvent)
 		var data []string
 		for lines.Scan() {
 			line := strings.TrimSuffix(lines.Text(), "\r")

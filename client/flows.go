@@ -47,11 +47,11 @@ func (r request) local(local bool) request {
 // Flows fetches all pages of the report. The result's More field is therefore true only if new flows arrive faster than
 // they can be read.
 func (c *Client) Flows(ctx context.Context, f FlowFilter) (httpapi.FlowReport, error) {
-	const mostPages = 100 // a safety limit, high enough to fetch a host's whole flow table
+	const maxPages = 100 // a safety limit, high enough to fetch a host's whole flow table
 	all := []httpapi.Flow{}
 	for page := 1; ; page++ {
 		report, err := c.flowPage(ctx, f)
-		if all, f.After = append(all, report.Flows...), report.Cursor; err != nil || !report.More || page == mostPages {
+		if all, f.After = append(all, report.Flows...), report.Cursor; err != nil || !report.More || page == maxPages {
 			report.Flows = all
 			report.Compact()
 			return report, err

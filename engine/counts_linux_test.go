@@ -19,8 +19,8 @@ import (
 // What a container may cost, with some room: a program that makes more of these for each container has become
 // slower on each machine, however fast the one is that the tests run on.
 const (
-	mostDatagrams   = 7   // of netlink
-	mostSystemCalls = 150 // those by which threads wait for each other are left out
+	maxDatagrams   = 7   // of netlink
+	maxSystemCalls = 150 // those by which threads wait for each other are left out
 )
 
 const (
@@ -69,8 +69,8 @@ func TestCostOfAttach(t *testing.T) {
 	commits := count(during, `fdatasync\(`) / 2
 	datagrams := count(during, `send(to|msg|mmsg)\([^\n]*AF_NETLINK`)
 	t.Logf("%d processes, %d commits, %d netlink datagrams, %d system calls", processes, commits, datagrams, total(during))
-	if processes != 0 || commits != 1 || datagrams > mostDatagrams || total(during) > mostSystemCalls {
-		t.Errorf("want 0 processes, 1 commit, at most %d datagrams and %d system calls; they were\n%s", mostDatagrams, mostSystemCalls, during)
+	if processes != 0 || commits != 1 || datagrams > maxDatagrams || total(during) > maxSystemCalls {
+		t.Errorf("want 0 processes, 1 commit, at most %d datagrams and %d system calls; they were\n%s", maxDatagrams, maxSystemCalls, during)
 	}
 }
 

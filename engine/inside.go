@@ -118,12 +118,14 @@ func (e Inside) CarriesMulticast(n *Network) bool { return e.attach.CarriesMulti
 func (e Inside) PathMTUs() map[string]int { return e.agent.Underlay.PathMTUs() }
 
 // Elsewhere returns the endpoints that other hosts have in a network.
-func (e Inside) Elsewhere(networkID string) []*cluster.Place {
-	return slices.Collect(maps.Values(e.agent.Places(networkID)))
+func (e Inside) Elsewhere(networkID string) []*cluster.RemoteEndpoint {
+	return slices.Collect(maps.Values(e.agent.RemoteEndpoints(networkID)))
 }
 
 // Places returns the endpoints that other hosts have in a network, keyed by endpoint ID.
-func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.agent.Places(networkID) }
+func (e Inside) Places(networkID string) map[string]*cluster.RemoteEndpoint {
+	return e.agent.RemoteEndpoints(networkID)
+}
 
 // Received returns the number of bytes received from each other host over WireGuard, keyed by that host's public key.
 // It returns nil if there are no encrypted networks.

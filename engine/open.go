@@ -105,7 +105,7 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 		HostNamespace: e.config.HostNamespace, Instance: ShortID(e.id), Log: e.log,
 		Firewall: kernel.FirewallOptions{
 			Backend: e.config.Firewall, AcceptMark: e.config.AcceptMark, AcceptMask: e.config.AcceptMask,
-			LoopbackProxied: settings.UserlandProxy, Brief: e.config.Transient, ConnectionLimit: e.config.ConntrackLimit,
+			LoopbackProxied: settings.UserlandProxy, Transient: e.config.Transient, ConnectionLimit: e.config.ConntrackLimit,
 		},
 	})
 	if err != nil {
@@ -159,7 +159,7 @@ func (e opening) start(ctx context.Context) {
 		repair.Keep = func(sb *cnm.Sandbox) bool { return keep(sb.ID) }
 	}
 	// A failed repair is not fatal: the records are intact, and it can be retried.
-	if err := e.repair(plugin.Haste(ctx), repair); err != nil {
+	if err := e.repair(plugin.NoRetry(ctx), repair); err != nil {
 		e.log.Error("restore: some records could not be applied; try Repair", "error", err)
 	}
 	e.dropTemporary(ctx)

@@ -92,7 +92,7 @@ func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm
 // OwnService returns the record of a service so that this host can modify it. Only the host that stores a service's
 // record can modify it, so if that is another host, the record is moved to this host first.
 func (e Inside) OwnService(ctx context.Context, n *Network, id string) (*Endpoint, error) {
-	if e.shared != nil && e.shared.Places(n.ID)[id] != nil {
+	if e.shared != nil && e.shared.RemoteEndpoints(n.ID)[id] != nil {
 		if err := e.shared.ForgetTaken(ctx); err != nil { // drop any stale local record of the service
 			return nil, err
 		}

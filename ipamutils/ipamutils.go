@@ -91,9 +91,9 @@ func configure(chosen *[]*net.IPNet, fallback []*net.IPNet, supplies []*NetworkT
 	return nil
 }
 
-// mostSubnets limits the number of subnets that a list of ranges may be split into. Each takes about 60 bytes of
+// maxSubnets limits the number of subnets that a list of ranges may be split into. Each takes about 60 bytes of
 // memory.
-const mostSubnets = 1 << 20
+const maxSubnets = 1 << 20
 
 // split divides the address ranges into subnets, in order.
 func split(supplies []*NetworkToSplit) ([]*net.IPNet, error) {
@@ -111,8 +111,8 @@ func split(supplies []*NetworkToSplit) ([]*net.IPNet, error) {
 			return nil, types.BadRequestErrorf("default address pool %q: cannot be cut into subnets of size %d; choose a size from %d to %d",
 				supply.Base, supply.Size, base.Bits(), length)
 		}
-		if bits := supply.Size - base.Bits(); bits > 20 || len(out)+1<<bits > mostSubnets {
-			return nil, types.BadRequestErrorf("default address pool %q: gives more than %d subnets of size %d; choose a smaller size", supply.Base, mostSubnets, supply.Size)
+		if bits := supply.Size - base.Bits(); bits > 20 || len(out)+1<<bits > maxSubnets {
+			return nil, types.BadRequestErrorf("default address pool %q: gives more than %d subnets of size %d; choose a smaller size", supply.Base, maxSubnets, supply.Size)
 		}
 		out = append(out, cut(base.Masked(), supply.Size)...)
 	}

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// checkEach is how often a client sends itself a keepalive frame through the relay server.
-	checkEach = 500 * time.Millisecond
+	// checkInterval is how often a client sends itself a keepalive frame through the relay server.
+	checkInterval = 500 * time.Millisecond
 	// silentChecks is how many keepalive intervals may pass without any frame before the client reconnects.
 	silentChecks = 5
 	// udpLead is how long a client tries to reach a relay server over UDP before it also tries TLS.
@@ -49,7 +49,7 @@ func startClient(config *relay.Config, server relay.Server, deliver func(*client
 			for s := c.connect(ctx, true); s != nil; {
 				s = c.use(ctx, s)
 			}
-			time.Sleep(checkEach)
+			time.Sleep(checkInterval)
 		}
 	}()
 	return c
@@ -193,7 +193,7 @@ func (c *client) use(ctx context.Context, s *session) *session {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(checkEach):
+		case <-time.After(checkInterval):
 		}
 		if heard.Swap(false) {
 			silent = 0
@@ -209,7 +209,7 @@ func (c *client) use(ctx context.Context, s *session) *session {
 }
 
 func (c *client) receive(s *session, heard *atomic.Bool) {
-	buffer := make(frame, 2*longestFrame)
+	buffer := make(frame, 2*maxFrame)
 	for {
 		n, _, err := s.allocation.ReadFrom(buffer)
 		if err != nil {

@@ -9,8 +9,8 @@ import (
 
 const (
 	headerBytes = 12
-	// longestFrame is the largest payload that pion/turn carries, in bytes.
-	longestFrame = 1536
+	// maxFrame is the largest payload that pion/turn carries, in bytes.
+	maxFrame = 1536
 	// queued is the maximum number of frames in the queue for one host. Further frames are dropped, so that a slow host
 	// does not delay the others.
 	queued = 512

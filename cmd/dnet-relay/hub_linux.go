@@ -86,7 +86,7 @@ type port struct {
 
 // WriteTo forwards a frame from this host to the host in the frame's header.
 func (p *port) WriteTo(data []byte, _ net.Addr) (int, error) {
-	if len(data) < headerBytes || len(data) > longestFrame {
+	if len(data) < headerBytes || len(data) > maxFrame {
 		return len(data), nil
 	}
 	p.hub.mu.RLock()

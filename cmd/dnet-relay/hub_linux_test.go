@@ -35,7 +35,7 @@ func TestHubServesClusterHostsOnly(t *testing.T) {
 		t.Error("a replaced allocation still sends")
 	}
 	sendTo(a, "b")
-	got := make(frame, longestFrame)
+	got := make(frame, maxFrame)
 	if n, _, err := b.ReadFrom(got); err != nil || n != headerBytes+1 || got.host() != relay.IDOf("a") {
 		t.Errorf("received %x, %v", got[:n], err)
 	}

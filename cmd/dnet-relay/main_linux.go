@@ -15,8 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
-// lookEach is how often the configuration is checked for changes.
-const lookEach = 200 * time.Millisecond
+// lookInterval is how often the configuration is checked for changes.
+const lookInterval = 200 * time.Millisecond
 
 func main() {
 	if len(os.Args) != 2 || os.Args[1] == "" || os.Args[1][0] == '-' {
@@ -51,7 +51,7 @@ func run(directory relay.Directory) error {
 	server := newServer()
 	var read fs.FileInfo
 	var config *relay.Config
-	for complaint := ""; ; time.Sleep(lookEach) {
+	for complaint := ""; ; time.Sleep(lookInterval) {
 		info, err := os.Stat(directory.File())
 		if err == nil && (read == nil || !os.SameFile(info, read) || !info.ModTime().Equal(read.ModTime())) {
 			if config, err = directory.Read(); err == nil {

@@ -14,14 +14,14 @@ const (
 	partHeaderBytes = 5
 	// partBytes is the payload size of a fragment. It keeps the fragment's frame within IPv6's minimum path MTU.
 	partBytes = 1200
-	// mostParts is the maximum number of fragments per packet, enough for the longest UDP datagram.
-	mostParts = 1<<16/partBytes + 1
+	// maxParts is the maximum number of fragments per packet, enough for the longest UDP datagram.
+	maxParts = 1<<16/partBytes + 1
 )
 
 // split puts a packet into one frame, or fragments it into several if it is too large. The caller fills in the frame
 // headers.
 func split(packet []byte, serial uint16) (out []frame) {
-	if headerBytes+len(packet) <= longestFrame {
+	if headerBytes+len(packet) <= maxFrame {
 		return []frame{append(make(frame, headerBytes, headerBytes+len(packet)), packet...)}
 	}
 	count := (len(packet) + partBytes - 1) / partBytes
@@ -52,7 +52,7 @@ func (j *joiner) join(from route, body []byte) []byte {
 	if body[0] != partMark {
 		return body
 	}
-	if len(body) <= partHeaderBytes || body[4] > mostParts {
+	if len(body) <= partHeaderBytes || body[4] > maxParts {
 		return nil
 	}
 	serial, index, count := binary.BigEndian.Uint16(body[1:]), body[3], body[4]

@@ -26,10 +26,10 @@ func joinAll(j *joiner, from route, frames []frame) (packets [][]byte) {
 
 func TestPacketsOfAnySize(t *testing.T) {
 	var j joiner
-	for serial, size := range []int{1, longestFrame - headerBytes, longestFrame - headerBytes + 1, 2 * partBytes, 9102, 65507} {
+	for serial, size := range []int{1, maxFrame - headerBytes, maxFrame - headerBytes + 1, 2 * partBytes, 9102, 65507} {
 		packet := packetOf(size, 0)
 		frames := split(packet, uint16(serial))
-		if slices.ContainsFunc(frames, func(f frame) bool { return len(f) > longestFrame }) {
+		if slices.ContainsFunc(frames, func(f frame) bool { return len(f) > maxFrame }) {
 			t.Errorf("%d bytes: a frame is too long", size)
 		}
 		if got := joinAll(&j, route{}, frames); len(got) != 1 || !bytes.Equal(got[0], packet) || len(j.pending) != 0 {

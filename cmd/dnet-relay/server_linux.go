@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/udpbatch"
 )
 
-// mostStreams is the maximum number of TLS connections per listen address.
-const mostStreams = 1024
+// maxStreams is the maximum number of TLS connections per listen address.
+const maxStreams = 1024
 
 // server relays packets for other hosts. It has a separate socket for each local IP address, so that replies come from
 // the address to which the client sent its request.
@@ -70,7 +70,7 @@ func (s *server) listen(at string, folder membership.Directory) (*turn.Server, e
 		LoggerFactory:     silent(),
 		PacketConnConfigs: []turn.PacketConnConfig{{PacketConn: udp, RelayAddressGenerator: s.hub, PermissionHandler: onlyHub}},
 		ListenerConfigs: []turn.ListenerConfig{
-			{Listener: streams{membership.Bound(tcp, mostStreams), config}, RelayAddressGenerator: s.hub, PermissionHandler: onlyHub},
+			{Listener: streams{membership.Bound(tcp, maxStreams), config}, RelayAddressGenerator: s.hub, PermissionHandler: onlyHub},
 		},
 	})
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // streamSilence is the timeout for a read or write on a TLS connection. A healthy connection never reaches it, because
-// clients send keepalive frames much more often (see checkEach).
+// clients send keepalive frames much more often (see checkInterval).
 const streamSilence = 15 * time.Second
 
 // stream wraps a TLS connection to put a timeout, streamSilence, on every read and write.

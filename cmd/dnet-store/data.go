@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// compareEach is how often the member compares its data with that of the others.
-	compareEach = time.Hour
+	// compareInterval is how often the member compares its data with that of the others.
+	compareInterval = time.Hour
 	// moveTime is the timeout for changing the member's address.
 	moveTime = 30 * time.Second
 )
@@ -24,8 +24,8 @@ const (
 // is done. etcd's database has no checksums, so nothing else shows a flipped bit in a record. etcd's own check would
 // also stop a sound member that meets a damaged one.
 func compareData(ctx context.Context, folder membership.Directory, access membership.Access, member *etcdserver.EtcdServer) error {
-	for retry := (backoff.Backoff{First: time.Second, Max: compareEach}); ctx.Err() == nil; {
-		pause := compareEach
+	for retry := (backoff.Backoff{First: time.Second, Max: compareInterval}); ctx.Err() == nil; {
+		pause := compareInterval
 		if host, err := folder.Load(); err == nil && len(host.Stores) >= members.Enough {
 			outvoted, known := false, false
 			if own, _, err := member.KV().HashStorage().HashByRev(0); err == nil {

@@ -24,8 +24,8 @@ import (
 const peerSocket = "peers.sock"
 
 const (
-	// mostPeers is the maximum number of peer connections. Each member opens several.
-	mostPeers = 256
+	// maxPeers is the maximum number of peer connections. Each member opens several.
+	maxPeers = 256
 	// greetTime is the timeout for the TLS handshake.
 	greetTime = 10 * time.Second
 	// peerSilence is the timeout for each write on a proxied connection between etcd members.
@@ -54,7 +54,7 @@ func openPeerDoor(folder membership.Directory, host *membership.Host, member *et
 		return nil, err
 	}
 	d := &peerDoor{member: member, tls: configuration, initial: host.Peers}
-	bounded := membership.Bound(listener, mostPeers)
+	bounded := membership.Bound(listener, maxPeers)
 	go func() {
 		for {
 			conn, err := bounded.Accept()

@@ -5,9 +5,9 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// probePeersEach is the interval of etcd's peer probes. It can be long, because their only use here is to warn of clock
+// probePeersInterval is the interval of etcd's peer probes. It can be long, because their only use here is to warn of clock
 // drift.
-const probePeersEach = 10 * time.Minute
+const probePeersInterval = 10 * time.Minute
 
 // proberInterval is how often etcd measures the round trip to each other member. Every probe opens a TLS connection,
 // and at etcd's default of 4 s the probes made up a third of an idle member's traffic. etcd has no setting for the

@@ -19,10 +19,10 @@ import (
 // What a start may cost. When this was written it was 81 kB and the work of two and a half
 // trivial programs; with the daemon linked in, 634 kB and four and a half.
 const (
-	// mostInitialised is how many bytes the packages may ask for before main.
-	mostInitialised = 160_000
-	// mostTrivial is how many times the processor time of a program that does nothing.
-	mostTrivial = 4.0
+	// maxInitialised is how many bytes the packages may ask for before main.
+	maxInitialised = 160_000
+	// maxTrivial is how many times the processor time of a program that does nothing.
+	maxTrivial = 4.0
 )
 
 // build builds a program as `make dnet` does.
@@ -84,7 +84,7 @@ func testInitialisation(t testing.TB, dnet string) {
 	if len(costs) < 10 {
 		t.Fatalf("only %d packages are listed:\n%s", len(costs), out)
 	}
-	if total <= mostInitialised {
+	if total <= maxInitialised {
 		return
 	}
 	slices.SortFunc(costs, func(a, b cost) int { return cmp.Compare(b.bytes, a.bytes) })
@@ -92,7 +92,7 @@ func testInitialisation(t testing.TB, dnet string) {
 	for _, c := range costs[:10] {
 		_, _ = fmt.Fprintf(&worst, "\n%8d %s", c.bytes, c.name)
 	}
-	t.Errorf("packages ask for %d bytes before main, more than %d; most is asked by%s", total, mostInitialised, &worst)
+	t.Errorf("packages ask for %d bytes before main, more than %d; most is asked by%s", total, maxInitialised, &worst)
 }
 
 // testProcessor compares the processor time of a start with that of a program that does
@@ -112,7 +112,7 @@ func testProcessor(t testing.TB, dnet string) {
 		}
 	}
 	t.Logf("a trivial program takes %s of the processor, dnet %s", best[0], best[1])
-	if best[1].Seconds() > mostTrivial*best[0].Seconds() {
-		t.Errorf("dnet takes %s of the processor to start, more than %g times the %s of a program that does nothing", best[1], mostTrivial, best[0])
+	if best[1].Seconds() > maxTrivial*best[0].Seconds() {
+		t.Errorf("dnet takes %s of the processor to start, more than %g times the %s of a program that does nothing", best[1], maxTrivial, best[0])
 	}
 }

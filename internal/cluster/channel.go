@@ -19,7 +19,7 @@ import (
 // Channels returns the IPsec security associations between this host and each of the others, for encrypted swarm
 // networks. The swarm manager provides three keys, and replaces the oldest every 12 hours. A host sends with the second
 // oldest key and accepts all three, so hosts can rotate in any order.
-func Channels(local netip.Addr, others []netip.Addr, port uint16, keys []Key) ([]netstate.Channel, error) {
+func Channels(local netip.Addr, others []netip.Addr, port uint16, keys []Key) ([]netstate.SAPair, error) {
 	if err := CheckChannel(local); err != nil {
 		return nil, err
 	}
@@ -30,21 +30,21 @@ func Channels(local netip.Addr, others []netip.Addr, port uint16, keys []Key) ([
 	if err != nil {
 		return nil, err
 	}
-	var out []netstate.Channel
+	var out []netstate.SAPair
 	for _, remote := range others {
 		remote = remote.Unmap()
 		if !remote.Is4() || remote == local {
 			continue // skip this host, and hosts without IPv4, which cannot be in an encrypted network
 		}
-		c := netstate.Channel{Local: local, Remote: remote, Port: port, Sends: association(local, remote, keys[min(1, len(keys)-1)])}
+		c := netstate.SAPair{Local: local, Remote: remote, Port: port, Sends: association(local, remote, keys[min(1, len(keys)-1)])}
 		for _, key := range keys {
 			c.Takes = append(c.Takes, association(remote, local, key))
 		}
 		slices.SortFunc(c.Takes, func(a, b netstate.Association) int { return cmp.Compare(a.SPI, b.SPI) })
 		out = append(out, c)
 	}
-	slices.SortFunc(out, func(a, b netstate.Channel) int { return a.Remote.Compare(b.Remote) })
-	return slices.CompactFunc(out, func(a, b netstate.Channel) bool { return a.Remote == b.Remote }), nil
+	slices.SortFunc(out, func(a, b netstate.SAPair) int { return a.Remote.Compare(b.Remote) })
+	return slices.CompactFunc(out, func(a, b netstate.SAPair) bool { return a.Remote == b.Remote }), nil
 }
 
 // CheckChannel returns an error unless local is an IPv4 address, which encrypted swarm networks require.

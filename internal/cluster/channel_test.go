@@ -29,7 +29,7 @@ func TestChannelNumberIsDockers(t *testing.T) {
 func TestChannelsOutliveRotations(t *testing.T) {
 	a, b := netip.MustParseAddr("10.9.0.1"), netip.MustParseAddr("10.9.0.2")
 	rings := [][]cluster.Key{channelKeys(3, 1, 2), channelKeys(4, 2, 3), channelKeys(5, 3, 4)}
-	channel := func(local, remote netip.Addr, keys []cluster.Key) netstate.Channel {
+	channel := func(local, remote netip.Addr, keys []cluster.Key) netstate.SAPair {
 		all, err := cluster.Channels(local, []netip.Addr{remote, local, remote}, 4789, keys)
 		if err != nil || len(all) != 1 {
 			t.Fatalf("channels %v, %v", all, err)
@@ -39,7 +39,7 @@ func TestChannelsOutliveRotations(t *testing.T) {
 	for i := range rings {
 		for _, j := range []int{i, min(i+1, len(rings)-1)} {
 			one, other := channel(a, b, rings[i]), channel(b, a, rings[j])
-			for _, pair := range [][2]netstate.Channel{{one, other}, {other, one}} {
+			for _, pair := range [][2]netstate.SAPair{{one, other}, {other, one}} {
 				if !slices.ContainsFunc(pair[1].Takes, pair[0].Sends.Same) {
 					t.Errorf("rings %d and %d: %s cannot read what %s sends", i, j, pair[1], pair[0])
 				}

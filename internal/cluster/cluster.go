@@ -29,10 +29,10 @@ const (
 	Reads = cnm.OneInterfaceFormat
 )
 
-// Place is the record of an endpoint in the form that its host shares with the other hosts.
-type Place = cnm.Remote
+// RemoteEndpoint is the record of an endpoint in the form that its host shares with the other hosts.
+type RemoteEndpoint = cnm.RemoteEndpoint
 
-// ShortNode formats a host identifier, such as Place.Node, for display. An ID is cut to 12 characters. An IP address,
+// ShortNode formats a host identifier, such as RemoteEndpoint.Node, for display. An ID is cut to 12 characters. An IP address,
 // which gossip uses to identify hosts, is returned whole.
 func ShortNode(node string) string {
 	if _, err := netip.ParseAddr(node); err == nil {
@@ -92,7 +92,7 @@ type Host struct {
 	// Suspects has the IDs of the hosts that this host watches for the others, and finds down. The others then probe them.
 	Suspects []string `json:"suspects,omitempty"`
 	// Questions are the host's pending requests to other hosts.
-	Questions []Question `json:"questions,omitempty"`
+	Questions []Request `json:"questions,omitempty"`
 	// Endpoints is the number of the host's endpoints on cluster networks.
 	Endpoints int `json:"-"`
 	// Networks has the sorted IDs of the cluster networks in which the host has endpoints.
@@ -107,8 +107,8 @@ type Host struct {
 // that another host has taken over.
 func (h Host) Current() bool { return h.Reads >= EgressVersion }
 
-// Question is a request from one host to others, sent through the cluster store.
-type Question struct {
+// Request is a request from one host to others, sent through the cluster store.
+type Request struct {
 	// Serial is the request's sequence number. It increases with each request from the same host.
 	Serial int64 `json:"serial"`
 	// To has the IDs of the hosts that should answer. If empty, all hosts answer, including the sender.
@@ -135,19 +135,19 @@ type Admission struct {
 // Admissions is the store key prefix of Admission records. The host ID follows it.
 const Admissions = "global/admission/"
 
-// Places holds endpoint records by network ID, then endpoint ID. It has an entry for each of the host's networks, even
+// RemoteEndpoints holds endpoint records by network ID, then endpoint ID. It has an entry for each of the host's networks, even
 // for a network without endpoints.
-type Places map[string]map[string]*Place
+type RemoteEndpoints map[string]map[string]*RemoteEndpoint
 
 // Table sends the records of this host's endpoints to the other hosts, and keeps a local copy of theirs.
 type Table interface {
 	// Run keeps the table up to date until ctx is done. It retries updates that fail.
 	Run(ctx context.Context)
-	// Look notifies the table that this host's endpoints may have changed.
-	Look()
-	// Places returns the endpoints that other hosts have in a network, by ID, or nil if they are not known yet. The
+	// SyncAll notifies the table that this host's endpoints may have changed.
+	SyncAll()
+	// RemoteEndpoints returns the endpoints that other hosts have in a network, by ID, or nil if they are not known yet. The
 	// caller owns the map.
-	Places(networkID string) map[string]*Place
+	RemoteEndpoints(networkID string) map[string]*RemoteEndpoint
 }
 
 // Provider is an external cluster manager, such as swarm mode. It supplies this node's membership status and this

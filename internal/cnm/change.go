@@ -39,7 +39,7 @@ type Change struct {
 	// so it is never rolled back. The same is true of the fields Elsewhere, Programmed, RoutingMeshes, Health and Drained.
 	Cluster *Cluster
 	// Elsewhere holds the changes to the records that list other hosts' endpoints. There is one record per network.
-	Elsewhere []Pair[Elsewhere]
+	Elsewhere []Pair[RemoteEndpoints]
 	// Programmed lists the networks whose kernel state has caught up with other hosts.
 	Programmed []Programmed
 	// RoutingMeshes updates the ports that a Docker Swarm publishes.
@@ -52,9 +52,9 @@ type Change struct {
 	Messages []Pair[Message]
 	// Source is the path of a runtime's network namespace, which the change bind-mounts as the namespace of a sandbox.
 	Source string
-	// Here is true if the change applies only to this host's copies of multi-host networks and their services. The
+	// LocalOnly is true if the change applies only to this host's copies of multi-host networks and their services. The
 	// copies on other hosts are not affected.
-	Here bool
+	LocalOnly bool
 	// Repair marks a change that leaves the records as they are and reconciles the kernel with them, as after a
 	// restart. A failed step is logged and retried at the next repair; the other steps continue.
 	Repair bool
@@ -74,10 +74,10 @@ type Change struct {
 
 	backends []*Endpoint
 
-	beside []func(context.Context) error
-	then   []func(context.Context) error
-	done   []func()
-	late   []func(context.Context)
+	during        []func(context.Context) error
+	beforePublish []func(context.Context) error
+	afterPublish  []func()
+	afterUnlock   []func(context.Context)
 }
 
 // About prefixes err with c.Subjects[id], the text that names a record in error messages. If there is no such text, it
@@ -89,24 +89,24 @@ func (c *Change) About(id string, err error) error {
 	return err
 }
 
-// Done registers a function to call as soon as the change is committed. The function cannot fail.
-func (c *Change) Done(do func()) { c.done = append(c.done, do) }
+// AfterPublish registers a function to call as soon as the change is committed. The function cannot fail.
+func (c *Change) AfterPublish(do func()) { c.afterPublish = append(c.afterPublish, do) }
 
-// DoDone calls the post-commit callbacks that were registered with [Change.Done], in order.
-func (c *Change) DoDone() {
-	for _, do := range c.done {
+// RunAfterPublish calls the post-commit callbacks that were registered with [Change.AfterPublish], in order.
+func (c *Change) RunAfterPublish() {
+	for _, do := range c.afterPublish {
 		do()
 	}
 }
 
-// Beside registers a function to run concurrently with the store write and the kernel changes, so it must depend on
+// During registers a function to run concurrently with the store write and the kernel changes, so it must depend on
 // neither. If it fails, the whole change is rolled back.
-func (c *Change) Beside(do func(context.Context) error) { c.beside = append(c.beside, do) }
+func (c *Change) During(do func(context.Context) error) { c.during = append(c.during, do) }
 
-// DoBeside calls the callbacks that were registered with [Change.Beside] to run concurrently with the commit. It calls
+// RunDuring calls the callbacks that were registered with [Change.During] to run concurrently with the commit. It calls
 // them in order, and stops at the first error.
-func (c *Change) DoBeside(ctx context.Context) error {
-	for _, do := range c.beside {
+func (c *Change) RunDuring(ctx context.Context) error {
+	for _, do := range c.during {
 		if err := do(ctx); err != nil {
 			return err
 		}
@@ -114,14 +114,16 @@ func (c *Change) DoBeside(ctx context.Context) error {
 	return nil
 }
 
-// Then registers a function to call once the kernel state matches the records. If it fails, the whole change is rolled
+// BeforePublish registers a function to call once the kernel state matches the records. If it fails, the whole change is rolled
 // back.
-func (c *Change) Then(do func(context.Context) error) { c.then = append(c.then, do) }
+func (c *Change) BeforePublish(do func(context.Context) error) {
+	c.beforePublish = append(c.beforePublish, do)
+}
 
-// DoThen calls the callbacks that were registered with [Change.Then] to run once the kernel is updated. It calls them
+// RunBeforePublish calls the callbacks that were registered with [Change.BeforePublish] to run once the kernel is updated. It calls them
 // in order, and stops at the first error.
-func (c *Change) DoThen(ctx context.Context) error {
-	for _, do := range c.then {
+func (c *Change) RunBeforePublish(ctx context.Context) error {
+	for _, do := range c.beforePublish {
 		if err := do(ctx); err != nil {
 			return err
 		}
@@ -129,15 +131,15 @@ func (c *Change) DoThen(ctx context.Context) error {
 	return nil
 }
 
-// Later registers a function to call after the change is committed and its record locks are released, but before the
+// AfterUnlock registers a function to call after the change is committed and its record locks are released, but before the
 // operation returns.
-func (c *Change) Later(do func(context.Context)) { c.late = append(c.late, do) }
+func (c *Change) AfterUnlock(do func(context.Context)) { c.afterUnlock = append(c.afterUnlock, do) }
 
-// DoLate calls the callbacks that were registered with [Change.Later] to run once the locks are released. It also
+// RunAfterUnlock calls the callbacks that were registered with [Change.AfterUnlock] to run once the locks are released. It also
 // unregisters them, so that each runs only once.
-func (c *Change) DoLate(ctx context.Context) {
-	late := c.late
-	c.late = nil
+func (c *Change) RunAfterUnlock(ctx context.Context) {
+	late := c.afterUnlock
+	c.afterUnlock = nil
 	for _, do := range late {
 		do(ctx)
 	}
@@ -217,9 +219,9 @@ func (c *Change) Since(networks, endpoints int) *Change {
 func (c *Change) Take(part *Change) {
 	c.Messages = append(c.Messages, part.Messages...)
 	c.Health = append(c.Health, part.Health...)
-	c.then = append(c.then, part.then...)
-	c.done = append(c.done, part.done...)
-	c.late = append(c.late, part.late...)
+	c.beforePublish = append(c.beforePublish, part.beforePublish...)
+	c.afterPublish = append(c.afterPublish, part.afterPublish...)
+	c.afterUnlock = append(c.afterUnlock, part.afterUnlock...)
 	c.Keep = append(c.Keep, part.Keep...)
 }
 

@@ -192,7 +192,7 @@ func (b PortBinding) check() error {
 }
 
 // checkIngressPorts validates and returns the service ports that are published on all hosts. If there are at most
-// mostIngressPorts ports, each gets its own binding, because hosts of an earlier release do not understand ranges.
+// maxIngressPorts ports, each gets its own binding, because hosts of an earlier release do not understand ranges.
 // Otherwise consecutive ports are merged into ranges.
 func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 	var out []PortBinding
@@ -226,7 +226,7 @@ func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 			out = append(out, b)
 		}
 	}
-	if count <= mostIngressPorts {
+	if count <= maxIngressPorts {
 		return singlePorts(out), nil
 	}
 	return out, checkIngressRanges(out)
@@ -242,8 +242,8 @@ func singlePorts(ranges []PortBinding) (out []PortBinding) {
 }
 
 func checkIngressRanges(ranges []PortBinding) error {
-	if len(ranges) > mostIngressPorts {
-		return invalid("a service can publish %d ports or ranges of ports; publish fewer", mostIngressPorts)
+	if len(ranges) > maxIngressPorts {
+		return invalid("a service can publish %d ports or ranges of ports; publish fewer", maxIngressPorts)
 	}
 	for _, b := range ranges {
 		if b.HostIP.IsLoopback() && b.Count() > MostProxiedPorts {
@@ -270,9 +270,9 @@ func (b PortBinding) checkIngressAddress() error {
 	return nil
 }
 
-// mostIngressPorts is the maximum number of ports and port ranges that a service may publish. Each one needs a few
+// maxIngressPorts is the maximum number of ports and port ranges that a service may publish. Each one needs a few
 // hundred nftables map elements on every host.
-const mostIngressPorts = 64
+const maxIngressPorts = 64
 
 // MostProxiedPorts is the maximum number of ports in a service's published range that is also served on the host's
 // loopback address. The userland proxy that serves that address needs a socket for each port.

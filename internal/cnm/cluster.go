@@ -66,10 +66,10 @@ func (n Node) Sources() (out []netip.Addr) {
 }
 
 // Remotes holds other hosts' containers and services, by endpoint ID.
-type Remotes = immutable.Map[string, *Remote]
+type Remotes = immutable.Map[string, *RemoteEndpoint]
 
-// Elsewhere records the endpoints that other hosts have in one network.
-type Elsewhere struct {
+// RemoteEndpoints records the endpoints that other hosts have in one network.
+type RemoteEndpoints struct {
 	NetworkID string
 	Endpoints Remotes
 	// Down is the set of IDs of the unreachable hosts. Fenced is the set of IDs of the hosts whose traffic this host
@@ -84,7 +84,7 @@ type Elsewhere struct {
 	Cursor map[string]int64
 }
 
-func (e *Elsewhere) endpoints() Remotes {
+func (e *RemoteEndpoints) endpoints() Remotes {
 	if e == nil {
 		return Remotes{}
 	}
@@ -93,13 +93,13 @@ func (e *Elsewhere) endpoints() Remotes {
 
 // ChangedRemotes iterates over the endpoints that a pair creates, changes or deletes, by ID. Its cost does not depend on
 // how many others the network has.
-func ChangedRemotes(p Pair[Elsewhere]) iter.Seq2[string, immutable.Difference[*Remote]] {
+func ChangedRemotes(p Pair[RemoteEndpoints]) iter.Seq2[string, immutable.Difference[*RemoteEndpoint]] {
 	return immutable.Diff(p.Was.endpoints(), p.Is.endpoints())
 }
 
 // HostsChanged reports whether a pair makes a network's remote endpoints known or unknown, or changes which of their hosts are
 // down or lost.
-func HostsChanged(p Pair[Elsewhere]) bool {
+func HostsChanged(p Pair[RemoteEndpoints]) bool {
 	return p.Was == nil || p.Is == nil || !maps.Equal(p.Was.Down, p.Is.Down) || !maps.Equal(p.Was.Lost, p.Is.Lost)
 }
 
@@ -107,7 +107,7 @@ func HostsChanged(p Pair[Elsewhere]) bool {
 // its policies. This host acknowledges that to the other hosts.
 type Programmed struct {
 	NetworkID string
-	// Cursor is the [Elsewhere.Cursor] of that version.
+	// Cursor is the [RemoteEndpoints.Cursor] of that version.
 	Cursor         map[string]int64
 	PolicyRevision int
 	// Connected is false while a host's WireGuard peer is missing. Only the released addresses are then acknowledged,
@@ -116,13 +116,13 @@ type Programmed struct {
 }
 
 // Forwarding records the remote endpoints for which this host's kernel has FDB and neighbour entries in a network. It
-// is updated in a separate commit, after [Elsewhere], which holds the latest known endpoints. The separate record lets
+// is updated in a separate commit, after [RemoteEndpoints], which holds the latest known endpoints. The separate record lets
 // a concurrent policy change work from the entries that the kernel really has.
 type Forwarding struct {
 	NetworkID string
 	Endpoints Remotes
 	// Source is the record that Endpoints was taken from. Local and Encrypted describe the tunnel that they were selected for.
-	Source    *Elsewhere
+	Source    *RemoteEndpoints
 	Local     netip.Addr
 	Encrypted bool
 	// ByAddress and ByMAC count the Endpoints that have each address.
@@ -145,7 +145,7 @@ func (r *Records) putLearned(c *Change, changes backendChanges) {
 	}
 	for _, p := range c.Elsewhere {
 		r.indexRemote(p, changes)
-		put(r.elsewhere, p, func(e *Elsewhere) string { return e.NetworkID })
+		put(r.elsewhere, p, func(e *RemoteEndpoints) string { return e.NetworkID })
 	}
 	for _, p := range c.RoutingMeshes {
 		put(r.meshes, p, func(m *RoutingMesh) string { return m.NetworkID })
@@ -196,7 +196,7 @@ func (v *View) Legacy() []string {
 // prune anything until then.
 //
 // Deprecated: For use within this module only.
-func (v *View) Elsewhere(networkID string) *Elsewhere {
+func (v *View) Elsewhere(networkID string) *RemoteEndpoints {
 	v.records.mu.RLock()
 	defer v.records.mu.RUnlock()
 	return v.records.elsewhere[networkID]
@@ -215,7 +215,7 @@ func PublishersOf(v *View, networkID string) Remotes {
 // Remotes returns a copy of the other hosts' endpoints in a network by ID, or nil until they are known.
 //
 // Deprecated: For use within this module only.
-func (v *View) Remotes(networkID string) map[string]*Remote {
+func (v *View) Remotes(networkID string) map[string]*RemoteEndpoint {
 	if e := v.Elsewhere(networkID); e != nil {
 		return maps.Collect(e.Endpoints.All())
 	}

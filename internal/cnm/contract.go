@@ -46,7 +46,7 @@ type Feature interface {
 	Parts(*View, *Change) ([]netstate.Part, error)
 	// Follow reacts to a committed change: it frees the old records' resources and updates whatever depends on the new
 	// records, such as DNS names. It is called in reverse feature order, and cannot fail. It must not wait for anything
-	// that a container can delay; use Change.Later for that. The view shows the state after the change.
+	// that a container can delay; use Change.AfterUnlock for that. The view shows the state after the change.
 	Follow(context.Context, *View, *Change)
 }
 

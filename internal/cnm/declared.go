@@ -14,8 +14,8 @@ type Addition struct {
 	Ports  []PortBinding     `json:"ports,omitempty"`
 }
 
-// longestName is the maximum length of a DNS name, in bytes.
-const longestName = 253
+// maxName is the maximum length of a DNS name, in bytes.
+const maxName = 253
 
 // CheckNewName validates a name or alias that a command or declaration is about to create. Do not use it when looking up
 // an existing object, whose name may come from the legacy API or an earlier release, which have looser rules.
@@ -23,8 +23,8 @@ func CheckNewName(what, name string) error {
 	switch {
 	case strings.TrimSpace(name) == "":
 		return invalid("%s %q: must not be empty", what, name)
-	case len(name) > longestName:
-		return invalid("%s %q: is longer than %d bytes", what, name[:12]+"...", longestName)
+	case len(name) > maxName:
+		return invalid("%s %q: is longer than %d bytes", what, name[:12]+"...", maxName)
 	case strings.ContainsFunc(name, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
 		return invalid("%s %q: must not have spaces or characters that cannot be printed", what, name)
 	case strings.HasPrefix(name, "-"):

@@ -218,7 +218,7 @@ type directoryCache struct {
 	mu sync.Mutex // guards what follows; taken before Records.mu
 	Directory
 	// elsewhere is the record of the other hosts' endpoints that the Directory includes.
-	elsewhere *Elsewhere
+	elsewhere *RemoteEndpoints
 }
 
 // DirectoryOf returns the current Directory of a network. It ignores the view's uncommitted changes. The cost is
@@ -232,7 +232,7 @@ func DirectoryOf(v *View, networkID string) Directory {
 	ids, is := cache.stale, r.elsewhere[networkID]
 	cache.stale = make(map[string]bool)
 	r.mu.Unlock()
-	for id := range changedElsewhere(Pair[Elsewhere]{cache.elsewhere, is}) {
+	for id := range changedElsewhere(Pair[RemoteEndpoints]{cache.elsewhere, is}) {
 		ids[id] = true
 	}
 	changes, committed := make(map[string]*Named, len(ids)), r.View()
@@ -261,7 +261,7 @@ func (r *Records) directoryCache(networkID string) *directoryCache {
 }
 
 // changedElsewhere iterates over the IDs of the remote endpoints that have changed, or whose host has gone down or come up.
-func changedElsewhere(p Pair[Elsewhere]) iter.Seq[string] {
+func changedElsewhere(p Pair[RemoteEndpoints]) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for id := range ChangedRemotes(p) {
 			if !yield(id) {
@@ -280,7 +280,7 @@ func changedElsewhere(p Pair[Elsewhere]) iter.Seq[string] {
 }
 
 // named returns the entry for an endpoint ID, or nil if that is neither a service nor connected.
-func named(v *View, networkID, id string, remote *Elsewhere) *Named {
+func named(v *View, networkID, id string, remote *RemoteEndpoints) *Named {
 	ep := v.Endpoint(id)
 	if ep != nil && ep.NetworkID == networkID {
 		if one, is := NamesOf(v, ep); is {

@@ -46,13 +46,13 @@ type Destination struct {
 const (
 	destinationService = "service:"
 	destinationLookup  = "lookup:"
-	// longestKeepOpen is the maximum of Egress.KeepOpen. Every supported kernel accepts a timeout this long.
-	longestKeepOpen = 30 * 24 * time.Hour
+	// maxKeepOpen is the maximum of Egress.KeepOpen. Every supported kernel accepts a timeout this long.
+	maxKeepOpen = 30 * 24 * time.Hour
 	// widestNameRange is the maximum size of a port range in a destination that is a DNS name. The size is limited
 	// because each resolved address needs one firewall entry per port.
 	widestNameRange = 64
-	// longestDomain is the maximum length of a DNS name in text form (RFC 1035 section 2.3.4).
-	longestDomain = 253
+	// maxDomain is the maximum length of a DNS name in text form (RFC 1035 section 2.3.4).
+	maxDomain = 253
 )
 
 // ParseEgress parses the destinations of an egress policy. The single word "none" allows no destination.
@@ -80,7 +80,7 @@ func ParseKeepOpen(text string) (time.Duration, error) {
 		return 0, nil
 	}
 	d, err := time.ParseDuration(text)
-	if err != nil || d < netstate.GrantIdleTime || d > longestKeepOpen {
+	if err != nil || d < netstate.GrantIdleTime || d > maxKeepOpen {
 		return 0, invalid("keep-open %q: want a duration from 5m to 720h, such as 30m or 24h", text)
 	}
 	return d, nil
@@ -225,11 +225,11 @@ func (d Destination) checkName() error {
 func PlainDomain(name string) bool {
 	for label := range strings.SplitSeq(name, ".") {
 		odd := strings.ContainsFunc(label, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' })
-		if odd || label == "" || len(label) > longestPolicyName {
+		if odd || label == "" || len(label) > maxPolicyName {
 			return false
 		}
 	}
-	return len(name) <= longestDomain
+	return len(name) <= maxDomain
 }
 
 // String formats the destination in the syntax of ParseDestination.

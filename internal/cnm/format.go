@@ -96,7 +96,7 @@ func PortRequirements(ports []PortBinding) (out []Requirement) {
 	for _, b := range ports {
 		if r := b.HostPorts(); b.Count() > 1 {
 			out = append(out, Requirement{ServiceRangesFormat,
-				fmt.Sprintf("the port range %d-%d in a service with more than %d ports", r.First, r.Last, mostIngressPorts)})
+				fmt.Sprintf("the port range %d-%d in a service with more than %d ports", r.First, r.Last, maxIngressPorts)})
 		}
 	}
 	for _, address := range FloatingAddresses(ports) {

@@ -140,10 +140,10 @@ func (r *Records) eachName(ep *Endpoint, do func(map[nameKey]map[string]*Endpoin
 
 // indexRemote updates the indexes of other hosts' services and published ports in one network. It reads the previous state
 // from the records, so call it before they change.
-func (r *Records) indexRemote(p Pair[Elsewhere], changes backendChanges) {
+func (r *Records) indexRemote(p Pair[RemoteEndpoints], changes backendChanges) {
 	networkID := p.one().NetworkID
 	publishers := r.publishers[networkID]
-	for id, d := range ChangedRemotes(Pair[Elsewhere]{r.elsewhere[networkID], p.Is}) {
+	for id, d := range ChangedRemotes(Pair[RemoteEndpoints]{r.elsewhere[networkID], p.Is}) {
 		if publishers = publishers.Without(id); d.Is.Publishes() {
 			publishers = publishers.With(id, d.Is)
 		}
@@ -170,7 +170,7 @@ func (r *Records) indexRemote(p Pair[Elsewhere], changes backendChanges) {
 }
 
 // checksOf returns the health check of another host's service, under each of its names. It returns nil for other records.
-func checksOf(r *Remote) map[string]string {
+func checksOf(r *RemoteEndpoint) map[string]string {
 	if r == nil || !r.Service {
 		return nil
 	}

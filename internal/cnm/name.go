@@ -5,12 +5,12 @@ import (
 	"unicode"
 )
 
-// longestID is the maximum length of an ID in bytes. IDs are used as file names, so it equals NAME_MAX.
-const longestID = 255
+// maxID is the maximum length of an ID in bytes. IDs are used as file names, so it equals NAME_MAX.
+const maxID = 255
 
 // CheckID returns an error unless id is safe to use as a store key and as a file name.
 func CheckID(id string) error {
-	if id == "" || len(id) > longestID || id == "." || id == ".." {
+	if id == "" || len(id) > maxID || id == "." || id == ".." {
 		return ErrInvalidID(id)
 	}
 	for _, r := range id {

@@ -50,8 +50,8 @@ func failing(id, reason string) *Change {
 	return &Change{Health: []Pair[Health]{{Is: &Health{EndpointID: id, Service: "web", Reason: reason}}}}
 }
 
-func remoteWeb(check string, more map[string]*Remote, down ...string) *Change {
-	e := &Elsewhere{NetworkID: "app", Down: make(map[string]bool), Endpoints: immutable.Of(map[string]*Remote{
+func remoteWeb(check string, more map[string]*RemoteEndpoint, down ...string) *Change {
+	e := &RemoteEndpoints{NetworkID: "app", Down: make(map[string]bool), Endpoints: immutable.Of(map[string]*RemoteEndpoint{
 		"s": {Node: "far", Names: []string{"site", "web"}, Service: true, ServiceOptions: ServiceOptions{HealthCheck: check}},
 	})}
 	for id, r := range more {
@@ -60,7 +60,7 @@ func remoteWeb(check string, more map[string]*Remote, down ...string) *Change {
 	for _, node := range down {
 		e.Down[node] = true
 	}
-	return &Change{Elsewhere: []Pair[Elsewhere]{{Is: e}}}
+	return &Change{Elsewhere: []Pair[RemoteEndpoints]{{Is: e}}}
 }
 
 func TestHealthFollowsTheCheck(t *testing.T) {
@@ -108,7 +108,7 @@ func TestDrainEndsAfterTheReset(t *testing.T) {
 }
 
 func TestBackendsOfHostThatIsDown(t *testing.T) {
-	s, far := newSite(t), map[string]*Remote{"three": {Node: "far", Names: []string{"three", "web"}}}
+	s, far := newSite(t), map[string]*RemoteEndpoint{"three": {Node: "far", Names: []string{"three", "web"}}}
 	s.step("up", remoteWeb("", far), "one two", "one= three= two=")
 	s.step("down", remoteWeb("", far, "far"), "", "one= three="+BackendHostDown+" two=")
 	s.Put(s.edit("one", func(ep *Endpoint) { ep.Disabled = true }))

@@ -218,16 +218,16 @@ func (p *Policy) Check() error {
 	return nil
 }
 
-// longestPolicyName is the maximum length of a policy name in bytes, the same as for a DNS label (RFC 1035 section
+// maxPolicyName is the maximum length of a policy name in bytes, the same as for a DNS label (RFC 1035 section
 // 2.3.4).
-const longestPolicyName = 63
+const maxPolicyName = 63
 
 func checkPolicyName(name string) error {
 	word := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_'
 	}
-	if name == "" || len(name) > longestPolicyName || strings.ContainsFunc(name, func(r rune) bool { return !word(r) }) {
-		return invalid("policy %q: want a name of 1 to %d letters, digits, '-' and '_'", name, longestPolicyName)
+	if name == "" || len(name) > maxPolicyName || strings.ContainsFunc(name, func(r rune) bool { return !word(r) }) {
+		return invalid("policy %q: want a name of 1 to %d letters, digits, '-' and '_'", name, maxPolicyName)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func (c PortClaim) Covers(protocol uint8, floating netip.Addr, port uint16) bool
 // SetPorts copies an endpoint's published service ports to its shared record. Hosts of earlier releases ignore claims
 // and give a port to the first service by name, so the ports that the service waits for are hidden from them. Ranges
 // and floating addresses are never hidden, because other checks depend on their form.
-func (p *Remote) SetPorts(ep *Endpoint) {
+func (p *RemoteEndpoint) SetPorts(ep *Endpoint) {
 	p.IngressPorts, p.PortClaims = ep.IngressPorts, ep.PortClaims
 	waits := func(b PortBinding) bool {
 		return slices.ContainsFunc(ep.PortClaims, func(c PortClaim) bool { return c.Waiting && c.Covers(b.Protocol, netip.Addr{}, b.HostPort) })
@@ -44,7 +44,7 @@ func (p *Remote) SetPorts(ep *Endpoint) {
 }
 
 // Ports returns the service ports that the endpoint publishes, including those that the service waits for.
-func (p *Remote) Ports() []PortBinding {
+func (p *RemoteEndpoint) Ports() []PortBinding {
 	if len(p.AllPorts) > 0 {
 		return p.AllPorts
 	}

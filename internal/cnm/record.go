@@ -406,8 +406,8 @@ type ParentUpdate struct {
 // NameOfContainer returns the DNS name for a container ID: the first 12 characters of a hexadecimal or overlong ID, and
 // any other ID unchanged.
 func NameOfContainer(id string) string {
-	const short, longestLabel = 12, 63 // maximum length of a DNS label: RFC 1035 section 2.3.4
-	if len(id) > longestLabel || strings.Trim(id, "0123456789abcdef") == "" {
+	const short, maxLabel = 12, 63 // maximum length of a DNS label: RFC 1035 section 2.3.4
+	if len(id) > maxLabel || strings.Trim(id, "0123456789abcdef") == "" {
 		return id[:min(short, len(id))]
 	}
 	return id

@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Remote is the record of an endpoint or service in the form that is shared with other hosts.
-type Remote struct {
+// RemoteEndpoint is the record of an endpoint or service in the form that is shared with other hosts.
+type RemoteEndpoint struct {
 	Schema    int    `json:"schema"`
 	Node      string `json:"node"`
 	NetworkID string `json:"networkID"`
@@ -44,7 +44,7 @@ type Remote struct {
 	// and otherwise the one named by MemberOf.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
 	MemberOf     string        `json:"memberOf,omitempty"`
-	// AllPorts is set if IngressPorts leaves out ports that the service waits for; see [Remote.SetPorts].
+	// AllPorts is set if IngressPorts leaves out ports that the service waits for; see [RemoteEndpoint.SetPorts].
 	AllPorts   []PortBinding `json:"allPorts,omitempty"`
 	PortClaims []PortClaim   `json:"portClaims,omitempty"`
 	// Reached4 and Reached6 are true if the endpoint's host can forward external IPv4 or IPv6 traffic to it.
@@ -80,7 +80,7 @@ type Declaration struct {
 }
 
 // ServiceRecord reconstructs the Endpoint record that the owning host keeps for this service.
-func (p *Remote) ServiceRecord(n *Network, id string) *Endpoint {
+func (p *RemoteEndpoint) ServiceRecord(n *Network, id string) *Endpoint {
 	ep := &Endpoint{
 		Schema: SchemaVersion, ID: id, Name: p.Name, NetworkID: n.ID, Created: p.Declared.Created, Labels: p.Declared.Labels, Source: p.Declared.Source,
 		MyAliases: p.Names[min(1, len(p.Names)):], Balanced: true, Implied: p.Implied, ServiceOptions: p.ServiceOptions,
@@ -99,7 +99,7 @@ func (p *Remote) ServiceRecord(n *Network, id string) *Endpoint {
 }
 
 // Publishes reports whether the endpoint publishes or keeps ports for a service. It may be nil.
-func (p *Remote) Publishes() bool { return p != nil && len(p.Ports())+len(p.PortClaims) > 0 }
+func (p *RemoteEndpoint) Publishes() bool { return p != nil && len(p.Ports())+len(p.PortClaims) > 0 }
 
 // PoolOf returns the network's pool that contains address, or the zero Pool if none does.
 func PoolOf(n *Network, address netip.Addr) Pool {
@@ -112,21 +112,21 @@ func PoolOf(n *Network, address netip.Addr) Pool {
 }
 
 // Equal reports whether two endpoints look the same to other hosts.
-func (p *Remote) Equal(o *Remote) bool {
+func (p *RemoteEndpoint) Equal(o *RemoteEndpoint) bool {
 	return p.Node == o.Node && p.Name == o.Name && p.MAC == o.MAC && p.Host == o.Host && p.Container == o.Container && p.Ended == o.Ended &&
 		maps.Equal(p.Labels, o.Labels) && slices.Equal(p.Networks, o.Networks) && slices.Equal(p.Names, o.Names) && slices.Equal(p.Addresses, o.Addresses) &&
 		p.Rights == o.Rights && p.HostAccess == o.HostAccess && p.sameService(o) && p.sameBackend(o) && p.samePorts(o)
 }
 
-func (p *Remote) sameService(o *Remote) bool {
+func (p *RemoteEndpoint) sameService(o *RemoteEndpoint) bool {
 	return p.Service == o.Service && p.ServiceOptions.Equal(o.ServiceOptions) && p.HandedOver == o.HandedOver &&
 		p.Implied == o.Implied && p.Declared.Source == o.Declared.Source && maps.Equal(p.Declared.Labels, o.Declared.Labels)
 }
 
-func (p *Remote) samePorts(o *Remote) bool {
+func (p *RemoteEndpoint) samePorts(o *RemoteEndpoint) bool {
 	return slices.Equal(p.IngressPorts, o.IngressPorts) && slices.Equal(p.AllPorts, o.AllPorts) && slices.Equal(p.PortClaims, o.PortClaims)
 }
 
-func (p *Remote) sameBackend(o *Remote) bool {
+func (p *RemoteEndpoint) sameBackend(o *RemoteEndpoint) bool {
 	return p.Backend == o.Backend && p.MemberOf == o.MemberOf && maps.Equal(p.Withheld, o.Withheld) && p.Reached4 == o.Reached4 && p.Reached6 == o.Reached6
 }

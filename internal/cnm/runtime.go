@@ -143,7 +143,7 @@ func HolderOf(ep *Endpoint, sb *Sandbox) string {
 // RemoteName returns the name that a container on another host has in its runtime, or "" if it is unknown. The name is
 // taken from the label [LabelName], which lists the container's name and aliases, one per line. Docker and podman names
 // come before the aliases, and containerd names come after them.
-func RemoteName(p *Remote) string {
+func RemoteName(p *RemoteEndpoint) string {
 	names := slices.DeleteFunc(strings.Split(p.Labels[LabelName], "\n"), func(name string) bool { return name == "" || name == p.Container || name == p.Name })
 	if last := len(names) - 1; last >= 0 && names[last] == p.MemberOf {
 		names = names[:last]

@@ -7,7 +7,7 @@ import (
 
 func TestRemoteName(t *testing.T) {
 	id := strings.Repeat("ab", 32)
-	for want, p := range map[string]Remote{
+	for want, p := range map[string]RemoteEndpoint{
 		"shop-api-1": {Container: "docker-" + id, Name: id, MemberOf: "web", Labels: map[string]string{LabelEngineNamespace: "/key", LabelName: "shop-api-1\napi\nweb"}},
 		"web":        {Container: "docker-" + id, Name: id, MemberOf: "web", Labels: map[string]string{LabelEngineNamespace: "/key", LabelName: "web\nweb"}},
 		"cache":      {Container: id, Name: id, Labels: map[string]string{LabelPodmanName: "cache", LabelName: id + "\ncache\n" + id[:12]}},

@@ -40,7 +40,7 @@ type Self struct {
 	SwarmAddress netip.Addr
 	// SAs are the IPsec security associations of encrypted Swarm networks. While SAs is nil, the associations already
 	// in the kernel are left alone.
-	SAs []netstate.Channel
+	SAs []netstate.SAPair
 }
 
 // Underlay describes the path from this host to the others that share its store. MTUs are in bytes.

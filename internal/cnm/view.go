@@ -23,7 +23,7 @@ type Records struct {
 
 	self       *Self
 	cluster    *Cluster
-	elsewhere  map[string]*Elsewhere
+	elsewhere  map[string]*RemoteEndpoints
 	forwarding map[string]*Forwarding
 	meshes     map[string]*RoutingMesh
 	sources    map[string]*PolicySources
@@ -37,7 +37,7 @@ func NewRecords() *Records {
 	return &Records{
 		networks: make(map[string]*Network), endpoints: make(map[string]*Endpoint), sandboxes: make(map[string]*Sandbox),
 		of: make(map[string][]*Endpoint), in: make(map[string]map[string]*Endpoint),
-		self: &Self{}, elsewhere: make(map[string]*Elsewhere), forwarding: make(map[string]*Forwarding),
+		self: &Self{}, elsewhere: make(map[string]*RemoteEndpoints), forwarding: make(map[string]*Forwarding),
 		meshes: make(map[string]*RoutingMesh), serviceIndex: newServiceIndex(),
 		sources: make(map[string]*PolicySources), directories: make(map[string]*directoryCache),
 	}

@@ -117,7 +117,7 @@ func (c *Core) Do(ctx context.Context, op Operation) (*cnm.Change, error) {
 		if err != nil || change == nil {
 			return nil, err
 		}
-		change.DoLate(context.WithoutCancel(ctx))
+		change.RunAfterUnlock(context.WithoutCancel(ctx))
 		return change, nil
 	}
 }
@@ -156,7 +156,7 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	}
 	done = c.underWay.add(change, wanted)
 	beside := make(chan error, 1)
-	go func() { beside <- change.DoBeside(ctx) }()
+	go func() { beside <- change.RunDuring(ctx) }()
 	err = c.storeAndApply(ctx, &u, change, there, wanted)
 	if besideErr := <-beside; err == nil {
 		err = besideErr
@@ -164,11 +164,11 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := change.DoThen(ctx); err != nil {
+	if err := change.RunBeforePublish(ctx); err != nil {
 		return err
 	}
 	c.records.Put(change)
-	change.DoDone()
+	change.RunAfterPublish()
 	c.follow(context.WithoutCancel(ctx), change)
 	c.queueStale(change, before.Self())
 	return nil

@@ -26,7 +26,7 @@ func (c *Core) CreateNetwork(ctx context.Context, draft *cnm.Network, here bool)
 		if here && v.Network(draft.ID) != nil {
 			return nil, nil
 		}
-		return &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: draft}}, Here: here}, nil
+		return &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: draft}}, LocalOnly: here}, nil
 	}})
 	return err
 }
@@ -35,14 +35,14 @@ func (c *Core) CreateNetwork(ctx context.Context, draft *cnm.Network, here bool)
 // deleted from all hosts. Set the parameter named "here" to delete only this host's copy.
 func (c *Core) DeleteNetwork(ctx context.Context, id string, here bool) error {
 	deletion := func(v *cnm.View) (*cnm.Change, error) {
-		change, n := &cnm.Change{Here: here}, v.Network(id)
+		change, n := &cnm.Change{LocalOnly: here}, v.Network(id)
 		if n == nil {
 			return change, cnm.ErrNoSuchNetwork(id)
 		}
 		change.Networks = []cnm.Pair[cnm.Network]{{Was: n}}
 		// Also delete any rules for remote hosts that a previous process left behind and that no record describes.
 		if n.TunnelID != 0 && v.Forwarding(id) == nil {
-			change.Then(func(ctx context.Context) error { return c.sweepOwner(ctx, n.Owner()) })
+			change.BeforePublish(func(ctx context.Context) error { return c.sweepOwner(ctx, n.Owner()) })
 		}
 		for _, ep := range v.EndpointsOf(id) {
 			if v.IsHostAccess(ep) {
@@ -107,7 +107,7 @@ func (c *Core) setPolicies(ctx context.Context, id string, here bool, edit func(
 			return nil, err
 		}
 		draft.NumberPolicies(v)
-		return &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Was: n, Is: &draft}}, Here: here}, nil
+		return &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Was: n, Is: &draft}}, LocalOnly: here}, nil
 	}})
 	return err
 }
@@ -354,7 +354,7 @@ func (c *Core) CopyService(ctx context.Context, draft *cnm.Endpoint) error {
 		if v.Endpoint(draft.ID) != nil {
 			return nil, nil
 		}
-		return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: draft}}, Here: true}, nil
+		return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: draft}}, LocalOnly: true}, nil
 	}})
 	return err
 }
@@ -363,7 +363,7 @@ func (c *Core) CopyService(ctx context.Context, draft *cnm.Endpoint) error {
 func (c *Core) ForgetService(ctx context.Context, id string) error {
 	_, err := c.Do(ctx, Operation{Locks: lockMember(id), Edit: func(v *cnm.View) (*cnm.Change, error) {
 		if ep := v.Endpoint(id); ep != nil && ep.Balanced {
-			return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: ep}}, Here: true}, nil
+			return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: ep}}, LocalOnly: true}, nil
 		}
 		return nil, nil
 	}})

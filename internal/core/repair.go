@@ -411,7 +411,7 @@ func (c *Core) Take(ctx context.Context) error {
 		}
 		change.DropUnchanged()
 		c.records.Put(change)
-		change.DoDone()
+		change.RunAfterPublish()
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ type rekeying struct {
 
 func (h *rekeying) Reserve(_ context.Context, _ *undo.Stack, _ *cnm.View, c *cnm.Change) error {
 	if c.Self.Is != nil && h.applied != nil {
-		c.Then(func(context.Context) error { return h.applied() })
+		c.BeforePublish(func(context.Context) error { return h.applied() })
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func AnswerHosts(o Options) {
 	m := &meter{Options: o, heard: make(map[cluster.PublicKey]time.Time), failing: make(map[cluster.PublicKey]time.Time)}
 	store.Handle(shared.Requests, "faults", (&reporter{Options: o}).report)
 	store.Handle(shared.Requests, "connect", func(ctx context.Context, from string, ports []uint16) measurement {
-		return m.connectToServices(ctx, from, ports[:min(len(ports), mostConnections)])
+		return m.connectToServices(ctx, from, ports[:min(len(ports), maxConnections)])
 	})
 	store.Handle(shared.Requests, "port", m.connectToPort)
 	store.Handle(shared.Requests, "packet", func(ctx context.Context, _ string, p packet) (out measurement) {

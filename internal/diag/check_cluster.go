@@ -48,7 +48,7 @@ type lag struct{ host, hostName, network string }
 func healthOf(e engine.Inside) clusterHealth {
 	h := clusterHealth{member: e.Shared != nil, failures: e.Failures()}
 	if h.member {
-		h.outage, h.live, h.trouble, h.peers, h.legacy = e.Shared.Outage(), e.Shared.Live(), e.Shared.Trouble(), e.Agent.Peers(), e.Shared.Legacy()
+		h.outage, h.live, h.trouble, h.peers, h.legacy = e.Shared.Outage(), e.Shared.Synced(), e.Shared.PublishError(), e.Agent.Peers(), e.Shared.Legacy()
 		h.paths, h.ignored = pathsOf(e), e.Shared.Ignored()
 	}
 	return h

@@ -17,9 +17,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// mostClients is how many other hosts are asked to open test connections to this one. Several are asked because hosts
+// maxClients is how many other hosts are asked to open test connections to this one. Several are asked because hosts
 // that run an older release do not support the request.
-const mostClients = 3
+const maxClients = 3
 
 // attempt is the result of test connections to one of this host's published ports.
 type attempt struct {
@@ -50,7 +50,7 @@ func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 			}
 		}
 	}
-	x.attempts = x.cluster.askClients(ctx, e, outside, hostQuestion{Connect: ports[outside][:min(len(ports[outside]), mostConnections)]}, mostClients)
+	x.attempts = x.cluster.askClients(ctx, e, outside, hostQuestion{Connect: ports[outside][:min(len(ports[outside]), maxConnections)]}, maxClients)
 	ports[outside] = slices.DeleteFunc(ports[outside], func(port uint16) bool {
 		return slices.ContainsFunc(x.attempts, func(a attempt) bool { return a.Port == port })
 	})
@@ -148,7 +148,7 @@ func (h *clusterHealth) askClients(ctx context.Context, e engine.Inside, outside
 }
 
 func (c connections) plausible() bool {
-	return min(c.Refused, c.Lost) >= 0 && max(c.Tried, c.Refused, c.Lost) <= mostPerPort && c.Refused+c.Lost <= c.Tried
+	return min(c.Refused, c.Lost) >= 0 && max(c.Tried, c.Refused, c.Lost) <= maxPerPort && c.Refused+c.Lost <= c.Tried
 }
 
 // checkServiceConnections reports each published port at which test connections failed, and lists the ports that were

@@ -17,9 +17,9 @@ import (
 const (
 	// connectTime is the timeout for test connections. It allows for one lost SYN.
 	connectTime = 2500 * time.Millisecond
-	// mostPerPort and mostConnections limit the test connections of one check, per port and in total. Each port gets at
+	// maxPerPort and maxConnections limit the test connections of one check, per port and in total. Each port gets at
 	// least one.
-	mostPerPort, mostConnections = 8, 512
+	maxPerPort, maxConnections = 8, 512
 )
 
 // connections counts the results of test connections to one published port. Tried is zero if the port was not tested
@@ -55,7 +55,7 @@ func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports 
 		}
 		c := connections{Port: port}
 		if admits(e, service, source) { // try several connections, because each one reaches only one backend
-			c.Tried = max(1, min(2*backends(service)-1, mostPerPort, mostConnections/len(ports)))
+			c.Tried = max(1, min(2*backends(service)-1, maxPerPort, maxConnections/len(ports)))
 		}
 		out = append(out, c)
 	}
@@ -155,7 +155,7 @@ func (m *meter) connectBack(ctx context.Context, asker string, try func(e engine
 func (m *meter) connectToServices(ctx context.Context, asker string, ports []uint16) measurement {
 	return m.connectBack(ctx, asker, func(e engine.Inside, source, to netip.Addr) []connections {
 		wanted := slices.DeleteFunc(e.ServicePorts(netstate.TCP), func(port uint16) bool { return !slices.Contains(ports, port) })
-		return connect(ctx, e, source, to, wanted[:min(len(wanted), mostConnections)])
+		return connect(ctx, e, source, to, wanted[:min(len(wanted), maxConnections)])
 	})
 }
 

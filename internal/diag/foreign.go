@@ -62,7 +62,7 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 // that host did not answer.
 func (w *walk) atBackendHost(ctx context.Context, e engine.Inside, id, name string, there *arrival) {
 	if there != nil && there.Refused {
-		w.tell(name, there.Steps[:min(len(there.Steps), mostSteps)], drop)
+		w.tell(name, there.Steps[:min(len(there.Steps), maxSteps)], drop)
 		w.arrived, w.next = false, relayedAdvice(there.Next)
 		return
 	}
@@ -74,7 +74,7 @@ func (w *walk) atBackendHost(ctx context.Context, e engine.Inside, id, name stri
 	case there == nil:
 		w.doubt(fmt.Sprintf("host %q", name), "its daemon did not report whether its firewall and policies allow the packet", "")
 	case there.Unsure || there.Unheard:
-		w.tell(name, there.Steps[:min(len(there.Steps), mostSteps)], "")
+		w.tell(name, there.Steps[:min(len(there.Steps), maxSteps)], "")
 		w.undecided, w.noListener = w.undecided || there.Unsure, w.noListener || there.Unheard
 		w.next = doctorThere
 	}

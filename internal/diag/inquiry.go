@@ -29,10 +29,10 @@ const (
 	askedDiskTime = 2 * time.Second
 	// inquiryTime is how long doctor waits for other hosts to report their faults.
 	inquiryTime = askedDiskTime + answerTime
-	// mostFaults limits the faults that are taken from one host.
-	mostFaults = 3
-	// mostSkew is the largest difference between two hosts' clocks that is not reported. It is far above the time that an answer takes.
-	mostSkew = 5 * time.Minute
+	// maxFaults limits the faults that are taken from one host.
+	maxFaults = 3
+	// maxSkew is the largest difference between two hosts' clocks that is not reported. It is far above the time that an answer takes.
+	maxSkew = 5 * time.Minute
 )
 
 // faultReport is a host's answer to hostQuestion.Faults.
@@ -132,7 +132,7 @@ func (h *clusterHealth) inquire(ctx context.Context, o Options) map[string]inqui
 		one.asked = slices.Contains(asked, p.ID)
 		if text, answered := answers[p.ID]; answered && json.Unmarshal(text, &one.faultReport) == nil {
 			one.answered, one.alive = true, true
-			one.Faults = one.Faults[:min(len(one.Faults), mostFaults)]
+			one.Faults = one.Faults[:min(len(one.Faults), maxFaults)]
 			e.Shared.Heard(p.ID)
 		}
 		out[p.ID] = one
@@ -213,7 +213,7 @@ func (x *examination) faultsOf(p agent.Peer) (out []complaint) {
 	for _, fault := range found.Faults {
 		out = append(out, warn(doctorThere, "host %q reports: %s", name, plain(fault)))
 	}
-	if skew := time.Until(found.Now); !found.Now.IsZero() && skew.Abs() > mostSkew {
+	if skew := time.Until(found.Now); !found.Now.IsZero() && skew.Abs() > maxSkew {
 		way := map[bool]string{false: "behind", true: "ahead of"}[skew > 0]
 		out = append(out, warn("set the wrong one, as with NTP", "the clock of host %q is %s %s this host's", name, skew.Abs().Round(time.Minute), way))
 	}

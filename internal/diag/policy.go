@@ -52,7 +52,7 @@ func (w *walk) inherit(b *cnm.PortBinding, entry *cnm.Endpoint) {
 
 // pingable reports whether policies allow an endpoint to ping a container on another host. If they do not, a ping
 // cannot be used to test the tunnel between the hosts.
-func pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.Place, at netip.Addr) bool {
+func pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.RemoteEndpoint, at netip.Addr) bool {
 	v := e.View()
 	n, source := v.Network(from.NetworkID), from.IPv4.Addr()
 	if at.Is6() {

@@ -51,9 +51,9 @@ type arrival struct {
 }
 
 const (
-	// Another host's answer to a trace request is shown to the user, so its size is limited. mostSteps is the maximum
-	// number of trace steps, and longestStep is the maximum length of a step's text in bytes.
-	mostSteps, longestStep = 10, 500
+	// Another host's answer to a trace request is shown to the user, so its size is limited. maxSteps is the maximum
+	// number of trace steps, and maxStep is the maximum length of a step's text in bytes.
+	maxSteps, maxStep = 10, 500
 	// pingTime is the timeout for pinging a remote container, enough for two rounds of pings.
 	pingTime = 2*echo.Limit + 500*time.Millisecond
 )
@@ -305,25 +305,25 @@ func (o Options) askReceiver(ctx context.Context, p packet) (httpapi.ClusterReac
 	if err != nil || there == nil {
 		return r, nil, err
 	}
-	there.Steps, there.Filters = there.Steps[:min(len(there.Steps), mostSteps)], there.Filters[:min(len(there.Filters), mostSteps)]
+	there.Steps, there.Filters = there.Steps[:min(len(there.Steps), maxSteps)], there.Filters[:min(len(there.Filters), maxSteps)]
 	return r, there, nil
 }
 
-// plain removes control characters from text sent by another host, and truncates it to longestStep bytes.
+// plain removes control characters from text sent by another host, and truncates it to maxStep bytes.
 func plain(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}
 		return -1
-	}, text[:min(len(text), longestStep)])
+	}, text[:min(len(text), maxStep)])
 	return strings.ToValidUTF8(text, "")
 }
 
 // placeOf returns the record of another host's endpoint at an address in a network, or nil if there is none.
-func placeOf(e *engine.Engine, networkID string, address netip.Addr) *cluster.Place {
+func placeOf(e *engine.Engine, networkID string, address netip.Addr) *cluster.RemoteEndpoint {
 	places := e.Inside().Elsewhere(networkID)
-	i := slices.IndexFunc(places, func(p *cluster.Place) bool { return slices.Contains(p.Addresses, address) })
+	i := slices.IndexFunc(places, func(p *cluster.RemoteEndpoint) bool { return slices.Contains(p.Addresses, address) })
 	if i < 0 {
 		return nil
 	}

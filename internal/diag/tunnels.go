@@ -74,7 +74,9 @@ func pingTests(e *engine.Engine) []pingTest {
 			way.otherwise = v.Sandbox(members[1].SandboxID).NamespacePath()
 		}
 		places := e.Inside().Elsewhere(n.ID)
-		slices.SortFunc(places, func(a, b *cluster.Place) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name)) })
+		slices.SortFunc(places, func(a, b *cluster.RemoteEndpoint) int {
+			return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name))
+		})
 		first := len(out)
 		for _, p := range places {
 			j := slices.IndexFunc(p.Addresses, func(a netip.Addr) bool {
@@ -182,7 +184,7 @@ func unpingedNetworks(e *engine.Engine, tests []pingTest) (out []string) {
 	v := e.View()
 	for _, n := range v.Networks() {
 		here := slices.ContainsFunc(v.EndpointsOf(n.ID), func(ep *cnm.Endpoint) bool { return ep.SandboxID != "" })
-		missed := func(p *cluster.Place) bool { return p.Host.IsValid() && !covered[[2]string{n.ID, p.Node}] }
+		missed := func(p *cluster.RemoteEndpoint) bool { return p.Host.IsValid() && !covered[[2]string{n.ID, p.Node}] }
 		if here && n.TunnelID != 0 && !n.Ingress && slices.ContainsFunc(e.Inside().Elsewhere(n.ID), missed) {
 			out = append(out, n.Name)
 		}

@@ -43,7 +43,7 @@ type walk struct {
 	hostID string
 
 	// elsewhere returns the endpoints that other hosts have in a network. It is nil if the trace does not need them.
-	elsewhere func(networkID string) []*cluster.Place
+	elsewhere func(networkID string) []*cluster.RemoteEndpoint
 
 	from      string       // placeHost, placeOutside or placeContainer
 	container *cnm.Sandbox // set if from is placeContainer

@@ -24,15 +24,15 @@ type confirmation struct {
 	Before httpapi.Apply `json:"before"`
 }
 
-// longestConfirm is the maximum time that a "dnet apply" request may allow for its confirmation.
-const longestConfirm = 7 * 24 * time.Hour
+// maxConfirm is the maximum time that a "dnet apply" request may allow for its confirmation.
+const maxConfirm = 7 * 24 * time.Hour
 
 // applyConfirmed applies a "dnet apply" declaration. If in.ConfirmSeconds is nonzero, the declaration is rolled back
 // unless it is confirmed within that time. If in.ConfirmSeconds is zero, the declaration is final, and the call
 // confirms any pending declaration with the same in.Owner.
 func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report httpapi.ApplyReport, err error) {
-	if !(in.ConfirmSeconds >= 0 && in.ConfirmSeconds <= longestConfirm.Seconds()) {
-		return report, invalid("confirm_seconds %g: want 0 to %g", in.ConfirmSeconds, longestConfirm.Seconds())
+	if !(in.ConfirmSeconds >= 0 && in.ConfirmSeconds <= maxConfirm.Seconds()) {
+		return report, invalid("confirm_seconds %g: want 0 to %g", in.ConfirmSeconds, maxConfirm.Seconds())
 	}
 	release, err := s.declaring.Acquire(ctx, quote("owner", in.Owner))
 	if err != nil {

@@ -85,10 +85,10 @@ func parseAliases(aliases []string) (map[string]string, error) {
 	return out, nil
 }
 
-// mostPorts is the maximum number of ports that one request may publish. It equals the number of TCP ports. A limit is
+// maxPorts is the maximum number of ports that one request may publish. It equals the number of TCP ports. A limit is
 // needed because a few bytes of request can name a range of many ports, each of which needs memory and a socket on the
 // host.
-const mostPorts = 1<<16 - 1
+const maxPorts = 1<<16 - 1
 
 // bindings converts the API's port mappings to the engine's port bindings. If a mapping gives a range of container
 // ports but no host ports, each container port gets any free host port.
@@ -110,8 +110,8 @@ func bindings(ports []httpapi.PortMapping) ([]engine.PortBinding, error) {
 			return nil, err
 		}
 		for _, b := range bindings {
-			if count += b.Count(); count > mostPorts {
-				return nil, invalid("ports: more than %d; publish fewer", mostPorts)
+			if count += b.Count(); count > maxPorts {
+				return nil, invalid("ports: more than %d; publish fewer", maxPorts)
 			}
 			b.Held = held
 			out = append(out, b)

@@ -28,7 +28,7 @@ import (
 type service struct {
 	id, name, networkID string
 	here                *engine.Endpoint
-	there               *cluster.Place // nil for a local endpoint
+	there               *cluster.RemoteEndpoint // nil for a local endpoint
 }
 
 func (s *Server) servicesHere(networkID string) (out []service) {

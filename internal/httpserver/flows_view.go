@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// longestFlowAnswer is the maximum size of one page of flows sent to another host, in bytes. Answers through the
+// maxFlowAnswer is the maximum size of one page of flows sent to another host, in bytes. Answers through the
 // cluster store are limited to 256 KiB.
-const longestFlowAnswer = 200 << 10
+const maxFlowAnswer = 200 << 10
 
 // flowPage returns the next page of this host's flows that match q.
 func (s *Server) flowPage(q flowQuery, remote bool) (reply flowReply) {
@@ -30,7 +30,7 @@ func (s *Server) flowPage(q flowQuery, remote bool) (reply flowReply) {
 		view := views.flow(f)
 		if remote {
 			text, _ := json.Marshal(view) // cannot fail for this type
-			if size += len(text); size > longestFlowAnswer && len(reply.Flows) > 0 {
+			if size += len(text); size > maxFlowAnswer && len(reply.Flows) > 0 {
 				more = true
 				break
 			}

@@ -66,7 +66,7 @@ type reached struct {
 // readHosts returns the hosts in the cluster store. If lastView is true and the store is unreachable, it returns the
 // hosts from this host's cached copy instead, and the stale result is true.
 func (s *Server) readHosts(ctx context.Context, lastView bool) (hosts []engine.ClusterHost, stale bool, err error) {
-	if shared := s.engine.Shared; !lastView || shared == nil || !shared.Offline() {
+	if shared := s.engine.Shared; !lastView || shared == nil || !shared.NoQuorum() {
 		if hosts, err = s.engine.Cluster().Hosts(ctx); !lastView || !errors.Is(err, cnm.Unavailable) {
 			return hosts, false, err
 		}

@@ -37,8 +37,8 @@ const (
 	actionMembership = "membership"
 )
 
-// longestDrain is the maximum time that a backend may drain, in seconds: a week.
-const longestDrain = 7 * 24 * 3600
+// maxDrain is the maximum time that a backend may drain, in seconds: a week.
+const maxDrain = 7 * 24 * 3600
 
 func (s *Server) drainMember(r *request) (any, error) {
 	_, err := s.onMember(r, serviceRequest{Action: actionDrain, Seconds: r.body.(*httpapi.MemberDrain).Seconds})
@@ -91,8 +91,8 @@ func (s *Server) serveMember(ctx context.Context, ep *engine.Endpoint, asked *se
 	case actionEnable:
 		return reply, s.engine.EnableMember(ctx, ep)
 	case actionDrain:
-		if !(asked.Seconds >= 0 && asked.Seconds <= longestDrain) {
-			return nil, invalid("seconds %g: want 0 to %d", asked.Seconds, longestDrain)
+		if !(asked.Seconds >= 0 && asked.Seconds <= maxDrain) {
+			return nil, invalid("seconds %g: want 0 to %d", asked.Seconds, maxDrain)
 		}
 		return reply, s.engine.DrainMember(ctx, ep, time.Duration(asked.Seconds*float64(time.Second)))
 	}

@@ -101,7 +101,7 @@ const laggingTime = 2 * time.Second
 
 // lagging returns a warning for each host that does not enforce a network's current policies yet.
 func (s *Server) lagging(ctx context.Context, n *engine.Network) (warnings []string) {
-	if s.engine.Shared == nil || s.engine.Shared.Away() {
+	if s.engine.Shared == nil || s.engine.Shared.Failing() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, laggingTime)

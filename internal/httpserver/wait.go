@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// defaultWait and longestWait are the default and the maximum timeout of a wait for the cluster.
-	defaultWait, longestWait = 30 * time.Second, 24 * time.Hour
-	// longestReason limits each reason that another host gives for being behind, in characters.
-	longestReason = 500
+	// defaultWait and maxWait are the default and the maximum timeout of a wait for the cluster.
+	defaultWait, maxWait = 30 * time.Second, 24 * time.Hour
+	// maxReason limits each reason that another host gives for being behind, in characters.
+	maxReason = 500
 )
 
 // waitCluster answers when all live hosts have applied the cluster's state, or with an error that names the others.
@@ -25,7 +25,7 @@ func (s *Server) waitCluster(r *request) (any, error) {
 	if r.query.Has("timeout") {
 		var err error
 		text := r.query.Get("timeout")
-		if timeout, err = time.ParseDuration(text); err != nil || timeout <= 0 || timeout > longestWait {
+		if timeout, err = time.ParseDuration(text); err != nil || timeout <= 0 || timeout > maxWait {
 			return nil, invalid("timeout %q: want a positive duration of at most 24h, such as 30s", text)
 		}
 	}
@@ -66,7 +66,7 @@ func (s *Server) waitCluster(r *request) (any, error) {
 func printableReasons(reasons []string) string {
 	var out []string
 	for _, reason := range reasons {
-		out = append(out, fmt.Sprintf("%.*s", longestReason, printable(strings.ReplaceAll(reason, "\n", "; "))))
+		out = append(out, fmt.Sprintf("%.*s", maxReason, printable(strings.ReplaceAll(reason, "\n", "; "))))
 	}
 	return strings.Join(out, "; ")
 }

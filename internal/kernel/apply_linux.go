@@ -99,7 +99,7 @@ func stageOf(c netstate.Change) stage {
 		return stageSysctl
 	case netstate.Intent:
 		return stageFilter
-	case netstate.Channel:
+	case netstate.SAPair:
 		return stageChannel
 	case netstate.Table:
 		return stageTable

@@ -133,7 +133,7 @@ func (h *host) readIPsec(ctx context.Context, conn *rtnl.Conn) (t ipsecTables, e
 	return t, err
 }
 
-// observeChannels reads our IPsec SAs and policies from the kernel, and returns them as one [netstate.Channel] per
+// observeChannels reads our IPsec SAs and policies from the kernel, and returns them as one [netstate.SAPair] per
 // remote host. Incomplete channels are included.
 func (h *host) observeChannels(ctx context.Context, s *openNamespace) ([]netstate.Part, error) {
 	var t ipsecTables
@@ -154,11 +154,11 @@ func (h *host) observeChannels(ctx context.Context, s *openNamespace) ([]netstat
 }
 
 // channels groups the SAs and policies into one channel per pair of hosts.
-func (t ipsecTables) channels() (out []netstate.Channel) {
-	find := func(local, remote netip.Addr) *netstate.Channel {
-		i := slices.IndexFunc(out, func(c netstate.Channel) bool { return c.Local == local && c.Remote == remote })
+func (t ipsecTables) channels() (out []netstate.SAPair) {
+	find := func(local, remote netip.Addr) *netstate.SAPair {
+		i := slices.IndexFunc(out, func(c netstate.SAPair) bool { return c.Local == local && c.Remote == remote })
 		if i < 0 {
-			i, out = len(out), append(out, netstate.Channel{Local: local, Remote: remote})
+			i, out = len(out), append(out, netstate.SAPair{Local: local, Remote: remote})
 		}
 		return &out[i]
 	}
@@ -178,7 +178,7 @@ func (t ipsecTables) channels() (out []netstate.Channel) {
 	for _, c := range out {
 		slices.SortFunc(c.Takes, func(a, b netstate.Association) int { return cmp.Compare(a.SPI, b.SPI) })
 	}
-	slices.SortFunc(out, func(a, b netstate.Channel) int { return cmp.Or(a.Local.Compare(b.Local), a.Remote.Compare(b.Remote)) })
+	slices.SortFunc(out, func(a, b netstate.SAPair) int { return cmp.Or(a.Local.Compare(b.Local), a.Remote.Compare(b.Remote)) })
 	return out
 }
 
@@ -198,7 +198,7 @@ func (a *applier) channels(run netstate.Changes) error {
 	}
 	plan := channelPlan{there: there, host: a.h}
 	for _, c := range run {
-		if channel := c.Object.(netstate.Channel); c.Verb == netstate.Add {
+		if channel := c.Object.(netstate.SAPair); c.Verb == netstate.Add {
 			plan.add(c, channel)
 		} else {
 			plan.remove(c, channel)
@@ -251,7 +251,7 @@ type channelPlan struct {
 	replaces bool
 }
 
-func (p *channelPlan) add(change netstate.Change, c netstate.Channel) {
+func (p *channelPlan) add(change netstate.Change, c netstate.SAPair) {
 	sends := []rtnl.State{{From: c.Local, To: c.Remote, Association: c.Sends, Request: p.host.outboundReqID()}}
 	var takes []rtnl.State
 	for _, a := range c.Takes {
@@ -266,7 +266,7 @@ func (p *channelPlan) add(change netstate.Change, c netstate.Channel) {
 	p.leave(change, c, sends, takes, c.Port)
 }
 
-func (p *channelPlan) remove(change netstate.Change, c netstate.Channel) {
+func (p *channelPlan) remove(change netstate.Change, c netstate.SAPair) {
 	p.leave(change, c, nil, nil, 0)
 }
 
@@ -292,7 +292,7 @@ func sameState(a, b rtnl.State) bool { return a.To == b.To && a.SPI == b.SPI }
 
 // leave plans the deletion of the IPsec SAs and policies between the channel's two hosts, except those still wanted.
 // The wanted ones are the outbound SAs in "sends", the inbound SAs in "takes", and the policy for the given port.
-func (p *channelPlan) leave(change netstate.Change, c netstate.Channel, sends, takes []rtnl.State, port uint16) {
+func (p *channelPlan) leave(change netstate.Change, c netstate.SAPair, sends, takes []rtnl.State, port uint16) {
 	for _, policy := range p.there.policies {
 		if policy.From == c.Local && policy.To == c.Remote && policy.Port != port {
 			p.goes = append(p.goes, step{change: change, request: rtnl.RemovePolicy(policy), tolerate: gone})

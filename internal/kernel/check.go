@@ -54,12 +54,12 @@ func checkTunnel(t netstate.Tunnel) error {
 
 // Upper bounds on the burst of a bandwidth limit.
 const (
-	// mostBurst is the maximum burst of a bandwidth limit, in bytes. The burst plus the queue size must fit the
+	// maxBurst is the maximum burst of a bandwidth limit, in bytes. The burst plus the queue size must fit the
 	// kernel's 32-bit limit field.
-	mostBurst = 1 << 30
-	// longestSeconds is the maximum time that sending a burst may take at the limit's rate. The kernel stores that time
+	maxBurst = 1 << 30
+	// maxSeconds is the maximum time that sending a burst may take at the limit's rate. The kernel stores that time
 	// as a 32-bit count of 64 ns ticks.
-	longestSeconds = 270
+	maxSeconds = 270
 )
 
 // CheckLimit returns an error if a bandwidth limit's rate or burst is out of range.
@@ -67,8 +67,8 @@ func CheckLimit(l netstate.Limit) error {
 	switch {
 	case l.Rate < netstate.LeastRate || l.Rate > netstate.MostRate || l.Rate%8 != 0:
 		return fmt.Errorf("rate %d: want a multiple of 8, %d to %d bits per second", l.Rate, uint64(netstate.LeastRate), uint64(netstate.MostRate))
-	case l.Burst == 0 || l.Burst > mostBurst || uint64(l.Burst)*8/l.Rate > longestSeconds:
-		return fmt.Errorf("burst %d: want 1 to %d bytes, and no more than pass in %d seconds", l.Burst, mostBurst, longestSeconds)
+	case l.Burst == 0 || l.Burst > maxBurst || uint64(l.Burst)*8/l.Rate > maxSeconds:
+		return fmt.Errorf("burst %d: want 1 to %d bytes, and no more than pass in %d seconds", l.Burst, maxBurst, maxSeconds)
 	}
 	return nil
 }

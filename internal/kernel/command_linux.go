@@ -71,5 +71,5 @@ func (l *lastLine) Write(p []byte) (int, error) {
 func (l *lastLine) String() string {
 	text := strings.TrimSpace(string(l.tail))
 	text = text[strings.LastIndexAny(text, "\r\n")+1:]
-	return strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text[:min(len(text), longestLine)], ""), unicode.IsControl), " ")
+	return strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text[:min(len(text), maxLine)], ""), unicode.IsControl), " ")
 }

@@ -30,9 +30,9 @@ const (
 const (
 	ipv4Header = 20
 	udpHeader  = 8
-	// longestFrame is the receive buffer size. It is well above 576 bytes, the default maximum of a DHCP message (RFC
+	// maxFrame is the receive buffer size. It is well above 576 bytes, the default maximum of a DHCP message (RFC
 	// 2131 section 2).
-	longestFrame = 9000
+	maxFrame = 9000
 )
 
 // clientSocket implements cnm.ClientSocket. It reads DHCP replies from a packet socket. A UDP socket would not receive
@@ -161,7 +161,7 @@ func dhcpAnswers(transaction uint32) []bpf.Instruction {
 		bpf.LoadIndirect{Off: port, Size: 2}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: dhcpClientPort, SkipTrue: 5},
 		bpf.LoadIndirect{Off: message, Size: 1}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: reply, SkipTrue: 3},
 		bpf.LoadIndirect{Off: idOfExchange, Size: 4}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: transaction, SkipTrue: 1},
-		bpf.RetConstant{Val: longestFrame},
+		bpf.RetConstant{Val: maxFrame},
 		bpf.RetConstant{Val: 0},
 	}
 }
@@ -246,7 +246,7 @@ func (s *clientSocket) Receive(ctx context.Context, until time.Time) ([]byte, er
 	}
 	stop := context.AfterFunc(ctx, func() { _ = s.packets.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
-	frame := make([]byte, longestFrame)
+	frame := make([]byte, maxFrame)
 	for {
 		n, err := s.packets.Read(frame)
 		switch {

@@ -20,7 +20,7 @@ import (
 const (
 	electionMagic           = "dn"
 	flagWatched, flagCutOff = 1, 2
-	longestElectionFrame    = 256
+	maxElectionFrame        = 256
 )
 
 // Neighbour discovery (RFC 4861 section 4): message types, option types, and offsets in a frame.
@@ -54,7 +54,7 @@ func (f electionFrames) etherType() uint16 {
 func (f electionFrames) filter() []bpf.Instruction {
 	address := f.address.AsSlice()
 	last := binary.BigEndian.Uint32(address[len(address)-4:])
-	verdicts := []bpf.Instruction{bpf.RetConstant{Val: longestElectionFrame}, bpf.RetConstant{Val: 0}}
+	verdicts := []bpf.Instruction{bpf.RetConstant{Val: maxElectionFrame}, bpf.RetConstant{Val: 0}}
 	if f.address.Is4() {
 		return append([]bpf.Instruction{
 			bpf.LoadAbsolute{Off: ethernetHeader + arpSenderIP, Size: 4}, bpf.JumpIf{Cond: bpf.JumpEqual, Val: last, SkipTrue: 3},

@@ -20,9 +20,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// mostElectionFrames is the maximum number of frames read in one call, so that a flood cannot starve the reader's
+// maxElectionFrames is the maximum number of frames read in one call, so that a flood cannot starve the reader's
 // timers.
-const mostElectionFrames = 256
+const maxElectionFrames = 256
 
 // electionSocket implements sys.ElectionSocket. As a packet socket, it is independent of the host's firewall.
 type electionSocket struct {
@@ -94,8 +94,8 @@ func (s *electionSocket) Receive(ctx context.Context, until time.Time) (out []ne
 
 // drain returns the messages that have arrived, without waiting.
 func (s *electionSocket) drain(fd int) (out []netstate.ElectionMessage, err error) {
-	frame := make([]byte, longestElectionFrame)
-	for range mostElectionFrames {
+	frame := make([]byte, maxElectionFrame)
+	for range maxElectionFrames {
 		n, from, err := unix.Recvfrom(fd, frame, 0)
 		if errors.Is(err, unix.EAGAIN) {
 			break

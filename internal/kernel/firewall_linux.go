@@ -76,7 +76,7 @@ func (f *firewall) use(ctx context.Context) (filter, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !f.options.Brief {
+	if !f.options.Transient {
 		if f.zone, err = f.openZone(ctx, opened); err != nil {
 			return nil, errors.Join(err, opened.Close())
 		}
@@ -95,7 +95,7 @@ func (f *firewall) use(ctx context.Context) (filter, error) {
 // warn logs a warning if another program's rules drop forwarded packets that our rules accept.
 func (f *firewall) warn(ctx context.Context, opened filter) {
 	own, ok := opened.(*nft.Filter)
-	if !ok || f.options.Brief {
+	if !ok || f.options.Transient {
 		return // the iptables backend needs no warning, because our rules come first in the chain
 	}
 	obstacles, err := own.Obstacles(ctx)
@@ -121,7 +121,7 @@ func (f *firewall) openNFT(tables nft.Tables) (*nft.Filter, error) {
 	return nft.Open(nft.Options{
 		Table: f.table(), Tables: tables, Namespace: s.namespace.FD(), ConnectionLimit: limit,
 		AcceptMark: f.options.AcceptMark, AcceptMask: f.options.AcceptMask, LoopbackProxied: f.options.LoopbackProxied,
-		Brief: f.options.Brief, KeepPackets: process.InUserNamespace(), IPsec: s.hasIPsec(),
+		Transient: f.options.Transient, KeepPackets: process.InUserNamespace(), IPsec: s.hasIPsec(),
 	})
 }
 
@@ -191,12 +191,12 @@ func channeled(c netstate.Change) bool {
 
 // zoneFor returns the firewalld zone to update for the changes, or nil if there is none.
 //
-// To save time, a short-lived process (options.Brief) connects to firewalld and reads the firewall only if the changes
+// To save time, a short-lived process (options.Transient) connects to firewalld and reads the firewall only if the changes
 // add or remove a network. Only such changes affect the zone, or create or delete our firewall table.
 func (f *firewall) zoneFor(ctx context.Context, filter filter, changes netstate.Changes) (*zone, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.options.Brief || f.zone != nil || !slices.ContainsFunc(changes, changesInbound) {
+	if !f.options.Transient || f.zone != nil || !slices.ContainsFunc(changes, changesInbound) {
 		return f.zone, nil
 	}
 	if _, err := filter.Observe(ctx); err != nil {

@@ -56,8 +56,8 @@ type host struct {
 	spaces   sync.WaitGroup // counts the namespaces that were added to open and are not closed yet
 }
 
-// longestInstance is the maximum length of an instance name, in bytes.
-const longestInstance = 64
+// maxInstance is the maximum length of an instance name, in bytes.
+const maxInstance = 64
 
 // validInstance reports whether name is a valid instance name. It avoids a regular expression, because compiling one
 // would slow the start of short-lived processes.
@@ -68,7 +68,7 @@ func validInstance(name string) bool {
 			return false
 		}
 	}
-	return name != "" && len(name) <= longestInstance
+	return name != "" && len(name) <= maxInstance
 }
 
 // Open returns the Host that the options describe. Opening needs no privileges. Most changes need CAP_NET_ADMIN, and

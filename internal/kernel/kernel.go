@@ -179,8 +179,8 @@ type FirewallOptions struct {
 	Bus string
 	// LoopbackProxied turns off DNAT for ports published on the host's loopback, because a userland proxy serves them.
 	LoopbackProxied bool
-	// Brief indicates a process that exits after one operation, such as the CNI plugin. The firewall then assumes that
+	// Transient indicates a process that exits after one operation, such as the CNI plugin. The firewall then assumes that
 	// earlier processes' rules are still installed. It also does not warn when other programs' rules drop our packets.
 	// If our tables turn out to be missing, Apply returns NotFound until Observe is called or a network is added.
-	Brief bool
+	Transient bool
 }

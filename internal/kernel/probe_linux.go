@@ -17,9 +17,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// mostProbeFrames is the maximum number of frames that one Receive reads, and probeRoom is the socket's receive buffer
+// maxProbeFrames is the maximum number of frames that one Receive reads, and probeRoom is the socket's receive buffer
 // size in bytes.
-const mostProbeFrames, probeRoom = 4096, 1 << 20
+const maxProbeFrames, probeRoom = 4096, 1 << 20
 
 // probeSocket implements ProbeSocket. The socket is bound to one tunnel link, so containers' ARP traffic cannot fill
 // its receive buffer.
@@ -92,7 +92,7 @@ func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 // probes, that they can reach the cluster store.
 func (s *probeSocket) Receive() (answered, synced []netstate.MAC) {
 	message, probe := make([]byte, arpLength), netstate.ProbeAddress().AsSlice()
-	for range mostProbeFrames {
+	for range maxProbeFrames {
 		n, err := unix.Read(s.fd, message)
 		if err != nil {
 			break

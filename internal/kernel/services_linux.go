@@ -236,15 +236,15 @@ type firstLine struct {
 	done bool
 }
 
-// longestLine is how much of a command's output is kept, in bytes.
-const longestLine = 200
+// maxLine is how much of a command's output is kept, in bytes.
+const maxLine = 200
 
 // Write appends p up to the end of the first line, and discards everything after it. It never fails.
 func (f *firstLine) Write(p []byte) (int, error) {
 	if !f.done {
 		line, _, ended := bytes.Cut(p, []byte("\n"))
-		f.text = append(f.text, line[:min(len(line), longestLine-len(f.text))]...)
-		f.done = ended || len(f.text) == longestLine
+		f.text = append(f.text, line[:min(len(line), maxLine-len(f.text))]...)
+		f.done = ended || len(f.text) == maxLine
 	}
 	return len(p), nil
 }

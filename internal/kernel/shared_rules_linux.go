@@ -31,7 +31,7 @@ type dockerRules struct {
 // traffic to.
 func (f *firewall) inbound(ctx context.Context) (out []netstate.Intent, err error) {
 	f.wanted.mu.Lock()
-	known := f.wanted.read && !f.options.Brief
+	known := f.wanted.read && !f.options.Transient
 	for o := range f.wanted.intents {
 		if known && o.intent.Kind == netstate.Inbound {
 			out = append(out, o.intent)
@@ -60,7 +60,7 @@ func (f *firewall) followShared(ctx context.Context, changes netstate.Changes) e
 		f.syncDockerOrWarn(ctx)
 		return f.syncTransit(ctx, slices.ContainsFunc(changes, func(c netstate.Change) bool { return changesInbound(c) && c.Verb == netstate.Remove }))
 	}
-	if f.options.Brief { // a short-lived process must check the forwarding sysctls itself, since no daemon watches them
+	if f.options.Transient { // a short-lived process must check the forwarding sysctls itself, since no daemon watches them
 		return f.liftTransit(ctx)
 	}
 	return nil

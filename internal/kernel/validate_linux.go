@@ -47,7 +47,7 @@ func (h *host) validateChange(c netstate.Change) error {
 		return validateIndexed(c.Verb, o.Link)
 	case netstate.Forward:
 		return validateForward(c.Verb, o)
-	case netstate.Channel:
+	case netstate.SAPair:
 		return validateChannel(c.Namespace, o)
 	case netstate.Table:
 		return validateTable(c, o)
@@ -69,7 +69,7 @@ func (h *host) validateChange(c netstate.Change) error {
 	return errors.New("there is nothing to change")
 }
 
-func validateChannel(namespace string, c netstate.Channel) error {
+func validateChannel(namespace string, c netstate.SAPair) error {
 	if namespace != "" || !c.Local.Is4() || !c.Remote.Is4() {
 		return errors.New("channels are the host's, and between IPv4 addresses")
 	}

@@ -34,7 +34,7 @@ const (
 	Write Verb = "write"
 )
 
-// Object is what a change is about: a [Link], [Addr], [Route], [Neighbor], [Forward], [Channel],
+// Object is what a change is about: a [Link], [Addr], [Route], [Neighbor], [Forward], [SAPair],
 // [Limit], [FastPath], [Sysctl], [Intent] or [Table].
 type Object interface {
 	fmt.Stringer

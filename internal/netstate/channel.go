@@ -14,10 +14,10 @@ import (
 // names cannot contain a colon.
 const ChannelOwner = "parent/:channels"
 
-// Channel is the IPsec state that encrypts VXLAN traffic between this host and another: ESP in transport mode (RFC
+// SAPair is the IPsec state that encrypts VXLAN traffic between this host and another: ESP in transport mode (RFC
 // 4303) with AES-GCM (RFC 4106). It applies only to tunnels with Tunnel.Channel set; other traffic between the hosts is
 // unaffected.
-type Channel struct {
+type SAPair struct {
 	// Local is this host's IPv4 address, and Remote the other host's.
 	Local  netip.Addr `json:"local"`
 	Remote netip.Addr `json:"remote"`
@@ -52,14 +52,14 @@ func (a Association) Same(b Association) bool {
 }
 
 // same reports whether c and o are equivalent, so that no kernel change is needed.
-func (c Channel) same(o Channel) bool {
+func (c SAPair) same(o SAPair) bool {
 	return c.Local == o.Local && c.Remote == o.Remote && c.Port == o.Port && c.Sends.Same(o.Sends) && slices.EqualFunc(c.Takes, o.Takes, Association.Same)
 }
 
-func (Channel) object() {}
+func (SAPair) object() {}
 
 // String returns the channel as "channel LOCAL to REMOTE port PORT spi SPI takes SPI,...", with numbers in base 16.
-func (c Channel) String() string {
+func (c SAPair) String() string {
 	takes := make([]string, len(c.Takes))
 	for i, a := range c.Takes {
 		takes[i] = fmt.Sprintf("%08x", a.SPI)

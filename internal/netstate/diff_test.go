@@ -83,7 +83,7 @@ func onParent(id, namespace string) []netstate.Part {
 
 // encryptedNetwork leads to a container on another host by a channel, with keys of these numbers.
 func encryptedNetwork(keys ...byte) []netstate.Part {
-	c := netstate.Channel{Local: addr("192.0.2.1"), Remote: addr("192.0.2.2"), Port: 4789}
+	c := netstate.SAPair{Local: addr("192.0.2.1"), Remote: addr("192.0.2.2"), Port: 4789}
 	for _, key := range keys {
 		c.Takes = append(c.Takes, netstate.Association{SPI: 256 + uint32(key), Key: netstate.Secret(rune('a' + key))})
 		if len(c.Takes) < 3 {
@@ -99,7 +99,7 @@ func encryptedNetwork(keys ...byte) []netstate.Part {
 			Forwards: []netstate.Forward{{Link: "vx-1", MAC: mac(7), Host: addr("192.0.2.2")}},
 			Intents:  []netstate.Intent{{Kind: netstate.Tunneled, TunnelID: 4097, Port: 4789, Channeled: true}},
 		},
-		{Owner: netstate.ChannelOwner, Channels: []netstate.Channel{c}},
+		{Owner: netstate.ChannelOwner, Channels: []netstate.SAPair{c}},
 	}
 }
 

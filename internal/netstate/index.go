@@ -115,7 +115,7 @@ type index struct {
 	routes    table[routeKey, Route]
 	neighbors table[neighborKey, Neighbor]
 	forwards  table[forwardKey, Forward]
-	channels  table[channelKey, Channel]
+	channels  table[channelKey, SAPair]
 	limits    table[limitKey, Limit]
 	sysctls   table[sysctlKey, Sysctl]
 	intents   table[intentKey, Intent]
@@ -156,7 +156,7 @@ func (x *index) add(p Part) {
 		x.forwards.put(keyOfForward(p.Namespace, f), owned[Forward]{p.Owner, p.Namespace, f})
 	}
 	for _, c := range p.Channels {
-		x.channels.put(channelKey{c.Local, c.Remote}, owned[Channel]{p.Owner, p.Namespace, c})
+		x.channels.put(channelKey{c.Local, c.Remote}, owned[SAPair]{p.Owner, p.Namespace, c})
 	}
 	if p.KeepForwards {
 		x.keeps[p.Owner] = true

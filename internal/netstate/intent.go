@@ -50,7 +50,7 @@ type Intent struct {
 	// Encrypted makes a rule of the kind Tunneled accept the network's VXLAN traffic only from encrypted tunnels. Those
 	// are the links that have a rule of the kind Encrypting.
 	Encrypted bool `json:"encrypted,omitempty"`
-	// Channeled makes a rule of the kind Tunneled allow the network's VXLAN traffic only through an IPsec [Channel].
+	// Channeled makes a rule of the kind Tunneled allow the network's VXLAN traffic only through an IPsec [SAPair].
 	Channeled bool `json:"channeled,omitempty"`
 	// PolicyNumber identifies the network policy that the rule belongs to. Rules of the kinds Restrict, Permit and
 	// PermitPorts use it, as do the rules of egress policies.

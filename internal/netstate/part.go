@@ -26,7 +26,7 @@ type Part struct {
 	Neighbors []Neighbor `json:"neighbors,omitempty"`
 	Forwards  []Forward  `json:"forwards,omitempty"`
 	// Channels are the IPsec channels to other hosts. They appear only in a Part whose Owner is [ChannelOwner].
-	Channels []Channel `json:"channels,omitempty"`
+	Channels []SAPair `json:"channels,omitempty"`
 	// KeepForwards is true while the other hosts' endpoints are not known yet. Diff then does not remove this owner's
 	// existing state for remote containers: FDB entries, neighbours, IPsec channels, and the firewall rules (Admit,
 	// Permit and Reach) for remote addresses.

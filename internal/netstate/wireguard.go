@@ -72,9 +72,9 @@ type WireGuardPeer struct {
 	Endpoint netip.AddrPort
 	// Sources are the addresses that the peer may send from (its allowed IPs).
 	Sources []netip.Addr
-	// Greet is true if keepalives are to be sent to the peer at once and then frequently. The keepalives confirm a new
+	// Keepalive is true if keepalives are to be sent to the peer at once and then frequently. The keepalives confirm a new
 	// key before traffic depends on it.
-	Greet bool
+	Keepalive bool
 	// Steered is true if Endpoint is only an initial guess, which NAT traversal later replaces (see [Course]).
 	Steered bool
 	// Down is true if the peer does not answer liveness probes.

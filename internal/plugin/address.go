@@ -88,12 +88,12 @@ func parseAddress(text string) (address, error) {
 	return address{}, invalid("address %.100q: %s", text, want)
 }
 
-// longestPath is the maximum length of a socket path in bytes: sockaddr_un's field minus the NUL (unix(7)).
-const longestPath = 107
+// maxPath is the maximum length of a socket path in bytes: sockaddr_un's field minus the NUL (unix(7)).
+const maxPath = 107
 
 func checkLength(path string) error {
-	if len(path) > longestPath {
-		return invalid("socket %.120q: its path has %d bytes, and %d can be connected to", path, len(path), longestPath)
+	if len(path) > maxPath {
+		return invalid("socket %.120q: its path has %d bytes, and %d can be connected to", path, len(path), maxPath)
 	}
 	return nil
 }

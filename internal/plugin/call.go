@@ -72,13 +72,13 @@ func (p *Plugin) has(s *session) bool {
 // and Internal if the response is invalid. In these three cases, MayHaveHappened is true for the error. An error that
 // the plugin reports is an *Error, and a missing method is NotImplemented.
 func (p *Plugin) Call(ctx context.Context, method string, request, reply any) error {
-	return inHaste(ctx).reached(ctx, p.name, func(ctx context.Context) error { return p.call(ctx, method, request, reply, false) })
+	return noRetryOf(ctx).reached(ctx, p.name, func(ctx context.Context) error { return p.call(ctx, method, request, reply, false) })
 }
 
 // Repeat calls an idempotent plugin method. Unlike [Plugin.Call], it sends the request again if the plugin restarts
 // before it has answered.
 func (p *Plugin) Repeat(ctx context.Context, method string, request, reply any) error {
-	return inHaste(ctx).reached(ctx, p.name, func(ctx context.Context) error { return p.call(ctx, method, request, reply, true) })
+	return noRetryOf(ctx).reached(ctx, p.name, func(ctx context.Context) error { return p.call(ctx, method, request, reply, true) })
 }
 
 func (p *Plugin) call(ctx context.Context, method string, request, reply any, repeat bool) error {
@@ -139,12 +139,12 @@ func (s *session) exchange(ctx context.Context, method string, body []byte, repl
 		return s.failure(ctx, timed, err)
 	}
 	defer response.Body.Close() //nolint:errcheck // it was only read
-	answer, err := io.ReadAll(io.LimitReader(response.Body, longestReply+1))
+	answer, err := io.ReadAll(io.LimitReader(response.Body, maxReply+1))
 	if err != nil {
 		return s.failure(ctx, timed, err)
 	}
-	if len(answer) > longestReply {
-		return protocolError("the answer is longer than %d bytes", longestReply)
+	if len(answer) > maxReply {
+		return protocolError("the answer is longer than %d bytes", maxReply)
 	}
 	return decode(response.StatusCode, answer, reply)
 }
@@ -202,8 +202,8 @@ func ended(ctx context.Context) error {
 
 // Bounds of the exponential backoff between attempts.
 const (
-	firstWait   = 50 * time.Millisecond
-	longestWait = 4 * time.Second
+	firstWait = 50 * time.Millisecond
+	maxWait   = 4 * time.Second
 )
 
 // retry calls the attempt callback until it succeeds, fails permanently or times out. If the "missing" parameter is
@@ -212,7 +212,7 @@ const (
 func (p *Plugin) retry(ctx context.Context, missing, repeat bool, attempt func() error) error {
 	limit := p.registry.options.RetryFor
 	until := time.Now().Add(limit)
-	for pause := (backoff.Backoff{First: firstWait, Max: longestWait}); ; {
+	for pause := (backoff.Backoff{First: firstWait, Max: maxWait}); ; {
 		err := attempt()
 		var early unsent
 		again := errors.As(err, &early) && (errors.Is(err, cnm.Unavailable) || errors.Is(err, errRestarted) || missing && errors.Is(err, cnm.NotFound)) ||

@@ -14,14 +14,14 @@ import (
 
 // Limits on what is read from the plugin directories.
 const (
-	// longestName is the maximum length of a plugin name. It keeps a socket's path below the 108 bytes of sockaddr_un
+	// maxName is the maximum length of a plugin name. It keeps a socket's path below the 108 bytes of sockaddr_un
 	// (unix(7)) in the usual directories. If the path contains the name twice, as in NAME/NAME.sock, only a name of
 	// half this length fits.
-	longestName = 64
-	// longestFile is the maximum size in bytes of a .spec or .json file, far more than one needs.
-	longestFile = 64 << 10
-	// mostEntries is the maximum number of entries read from a plugin directory.
-	mostEntries = 4096
+	maxName = 64
+	// maxFile is the maximum size in bytes of a .spec or .json file, far more than one needs.
+	maxFile = 64 << 10
+	// maxEntries is the maximum number of entries read from a plugin directory.
+	maxEntries = 4096
 )
 
 // checkName rejects a plugin name that is not a plain file name.
@@ -29,13 +29,13 @@ func checkName(name string) error {
 	if ValidName(name) {
 		return nil
 	}
-	return cnm.E("", cnm.Invalid, fmt.Errorf("is not a valid plugin name: want 1 to %d letters, digits, '_', '.' and '-', the first a letter or digit", longestName))
+	return cnm.E("", cnm.Invalid, fmt.Errorf("is not a valid plugin name: want 1 to %d letters, digits, '_', '.' and '-', the first a letter or digit", maxName))
 }
 
 // ValidName reports whether a plugin can have the name: 1 to 64 letters, digits, '_', '.'
 // and '-', of which the first is a letter or digit.
 func ValidName(name string) bool {
-	if name == "" || len(name) > longestName {
+	if name == "" || len(name) > maxName {
 		return false
 	}
 	for i, r := range []byte(name) {
@@ -114,12 +114,12 @@ func readTrusted(path string) ([]byte, error) {
 		return nil, cnm.E("", cnm.Internal, err)
 	}
 	defer f.Close() //nolint:errcheck // it was only read
-	content, err := io.ReadAll(io.LimitReader(f, longestFile+1))
+	content, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	switch {
 	case err != nil:
 		return nil, cnm.E("", cnm.Internal, err)
-	case len(content) > longestFile:
-		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is longer than %d bytes", path, longestFile))
+	case len(content) > maxFile:
+		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is longer than %d bytes", path, maxFile))
 	}
 	return content, nil
 }
@@ -134,7 +134,7 @@ func entries(folder string) ([]fs.DirEntry, error) {
 		return nil, err
 	}
 	defer f.Close() //nolint:errcheck // it was only read
-	found, err := f.ReadDir(mostEntries)
+	found, err := f.ReadDir(maxEntries)
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}

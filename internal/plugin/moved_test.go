@@ -27,7 +27,7 @@ func TestForeignPluginMoves(t *testing.T) {
 					<-giveUp
 					return nil, errors.New("connection refused")
 				}})
-				if _, err := r.Wait(plugin.Haste(t.Context()), "mesh", "NetworkDriver"); !errors.Is(err, cnm.Unavailable) {
+				if _, err := r.Wait(plugin.NoRetry(t.Context()), "mesh", "NetworkDriver"); !errors.Is(err, cnm.Unavailable) {
 					t.Fatalf("at the start: %v", err)
 				}
 				const callers = 3

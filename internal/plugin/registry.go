@@ -151,7 +151,7 @@ func (r *Registry) Wait(ctx context.Context, name, implements string) (*Plugin, 
 }
 
 func (r *Registry) get(ctx context.Context, name, implements string, wait bool) (found *Plugin, err error) {
-	err = inHaste(ctx).reached(ctx, name, func(ctx context.Context) (err error) {
+	err = noRetryOf(ctx).reached(ctx, name, func(ctx context.Context) (err error) {
 		found, err = r.find(ctx, name, implements, wait)
 		return err
 	})

@@ -11,11 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// longestReply is the maximum reply size in bytes, far more than any method needs.
-const longestReply = 1 << 20
+// maxReply is the maximum reply size in bytes, far more than any method needs.
+const maxReply = 1 << 20
 
-// longestText limits how many bytes of a plugin's message go into an error.
-const longestText = 512
+// maxText limits how many bytes of a plugin's message go into an error.
+const maxText = 512
 
 // NotImplemented is the error for a method that the plugin does not have, which it answers with 404. Its kind is
 // Unsupported.
@@ -153,8 +153,8 @@ func decode(status int, answer []byte, reply any) error {
 
 func answeredError(status int, text string) error {
 	text = strings.ToValidUTF8(text, "?")
-	if len(text) > longestText {
-		text = strings.ToValidUTF8(text[:longestText], "") + "..."
+	if len(text) > maxText {
+		text = strings.ToValidUTF8(text[:maxText], "") + "..."
 	}
 	e := &Error{Text: text, Status: status}
 	return cnm.E("", e.kind(), e)

@@ -36,10 +36,10 @@ func FuzzDecode(f *testing.F) {
 		var answered *Error
 		if is := errors.As(err, &answered); is && MayHaveHappened(err) {
 			t.Errorf("the plugin refused, and it may have happened: %v", err)
-		} else if is && (len(answered.Text) > longestText+len("...") || !utf8.ValidString(answered.Text)) {
+		} else if is && (len(answered.Text) > maxText+len("...") || !utf8.ValidString(answered.Text)) {
 			t.Errorf("%d bytes of the plugin's own words", len(answered.Text))
 		}
-		if len(err.Error()) > 10*longestText || !utf8.ValidString(err.Error()) {
+		if len(err.Error()) > 10*maxText || !utf8.ValidString(err.Error()) {
 			t.Errorf("the error has %d bytes", len(err.Error()))
 		}
 	})

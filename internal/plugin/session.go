@@ -20,12 +20,12 @@ import (
 
 // Limits on a session's connections and replies.
 const (
-	mostConnections = 64
+	maxConnections  = 64
 	idleConnections = 4
 	idleTime        = time.Minute
-	longestHeader   = 64 << 10 // bytes
-	mostTypes       = 32
-	longestType     = 128 // bytes
+	maxHeader       = 64 << 10 // bytes
+	maxTypes        = 32
+	maxType         = 128 // bytes
 )
 
 // session is one activation of a plugin, and the connections made since. It ends when the plugin restarts, which shows
@@ -156,15 +156,15 @@ func (s *session) activate(ctx context.Context) error {
 	}
 	s.transport = &http.Transport{
 		DialContext: s.dial, DialTLSContext: s.dial,
-		DisableCompression: true, MaxResponseHeaderBytes: longestHeader,
-		MaxConnsPerHost: mostConnections, MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: idleTime,
+		DisableCompression: true, MaxResponseHeaderBytes: maxHeader,
+		MaxConnsPerHost: maxConnections, MaxIdleConnsPerHost: idleConnections, IdleConnTimeout: idleTime,
 	}
 	var reply struct{ Implements []string }
 	if err := s.exchange(ctx, activateMethod, nil, &reply); err != nil {
 		return unsent{fmt.Errorf("%s: %w", activateMethod, err)}
 	}
-	if len(reply.Implements) > mostTypes || slices.ContainsFunc(reply.Implements, func(t string) bool { return len(t) > longestType }) {
-		return unsent{cnm.E(activateMethod, cnm.Internal, fmt.Errorf("the answer names more than %d types, or one longer than %d bytes", mostTypes, longestType))}
+	if len(reply.Implements) > maxTypes || slices.ContainsFunc(reply.Implements, func(t string) bool { return len(t) > maxType }) {
+		return unsent{cnm.E(activateMethod, cnm.Internal, fmt.Errorf("the answer names more than %d types, or one longer than %d bytes", maxTypes, maxType))}
 	}
 	s.implements = reply.Implements
 	return nil

@@ -16,8 +16,8 @@ import (
 // except root and our own can replace it. A user could replace the file by writing to it, by writing to a directory in
 // its path, or through a symbolic link.
 
-// mostLinks is the maximum number of symbolic links followed in a path.
-const mostLinks = 16
+// maxLinks is the maximum number of symbolic links followed in a path.
+const maxLinks = 16
 
 func untrusted(path, format string, values ...any) error {
 	return cnm.E("", cnm.Forbidden, fmt.Errorf("file %q: %s", path, fmt.Sprintf(format, values...)))
@@ -83,8 +83,8 @@ func (w *walk) step() error {
 	if err != nil {
 		return cnm.E("", cnm.Internal, err)
 	}
-	if w.links++; w.links > mostLinks {
-		return untrusted(w.given, "leads through more than %d symbolic links", mostLinks)
+	if w.links++; w.links > maxLinks {
+		return untrusted(w.given, "leads through more than %d symbolic links", maxLinks)
 	}
 	if filepath.IsAbs(target) {
 		w.at = rootOf(target)

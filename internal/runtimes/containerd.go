@@ -21,9 +21,9 @@ const (
 	// containerdTime is the total timeout for the requests to containerd about one container. The container cannot
 	// start until they finish.
 	containerdTime = 10 * time.Second
-	// longestCNIID is the maximum length in bytes of the container ID that ctr or nerdctl passes to CNI. That ID is a
+	// maxCNIID is the maximum length in bytes of the container ID that ctr or nerdctl passes to CNI. That ID is a
 	// containerd namespace, a dash and a containerd ID. The two parts have at most 76 bytes each.
-	longestCNIID = 2*76 + 1
+	maxCNIID = 2*76 + 1
 	// nerdctlPrefix is the prefix of nerdctl's internal labels, and nerdctlIDLength the length of its container IDs.
 	nerdctlPrefix, nerdctlIDLength = "nerdctl/", 64
 	// labelsReported marks a CNI endpoint whose container's labels have been read from containerd. It is stored in the
@@ -57,7 +57,7 @@ func ContainerdSocket() string {
 // labels.
 func (c Containerd) Describe(ctx context.Context, n *cnm.Network, sb *cnm.Sandbox, isNew bool, ep *cnm.Endpoint) error {
 	id := ep.Labels[cnm.LabelCNIContainer]
-	if ep.Labels[cnm.LabelPodmanName] != "" || !strings.Contains(id, "-") || len(id) > longestCNIID {
+	if ep.Labels[cnm.LabelPodmanName] != "" || !strings.Contains(id, "-") || len(id) > maxCNIID {
 		return nil
 	}
 	if isNew {

@@ -18,8 +18,8 @@ import (
 const (
 	// largestDocument limits the size of an image index, manifest or configuration in bytes, as registries do.
 	largestDocument = 4 << 20
-	// mostDocuments limits the documents read for one image. An index lists about two manifests per platform.
-	mostDocuments = 128
+	// maxDocuments limits the documents read for one image. An index lists about two manifests per platform.
+	maxDocuments = 128
 )
 
 // containerdImage returns the keys of the labels that a container inherited from its image. containerd records only the
@@ -66,7 +66,7 @@ type document struct {
 // platformLabels returns an image's labels for each platform that containerd has pulled.
 func platformLabels(ctx context.Context, conn *grpc.ClientConn, digest string) (out []map[string]string, _ error) {
 	for queue, i := []string{digest}, 0; i < len(queue); i++ {
-		if len(queue) > mostDocuments {
+		if len(queue) > maxDocuments {
 			return nil, errors.New("the image has too many manifests")
 		}
 		d, err := readDocument(ctx, conn, queue[i])

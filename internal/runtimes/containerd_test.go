@@ -74,7 +74,7 @@ func TestOtherHostsLearnNameThatIsAlsoHostName(t *testing.T) {
 	sb := &cnm.Sandbox{}
 	ep := &cnm.Endpoint{Anonymous: true, MyAliases: []string{"mail", id[:12]}, Labels: map[string]string{cnm.LabelCNIContainer: "default-" + id}}
 	err := socket.Describe(t.Context(), &cnm.Network{}, sb, true, ep)
-	if got := cnm.RemoteName(&cnm.Remote{Container: "default-" + id, Labels: cnm.LabelsOf(ep, sb)}); err != nil || got != "mail" {
+	if got := cnm.RemoteName(&cnm.RemoteEndpoint{Container: "default-" + id, Labels: cnm.LabelsOf(ep, sb)}); err != nil || got != "mail" {
 		t.Errorf("other hosts call it %q, %v", got, err)
 	}
 }

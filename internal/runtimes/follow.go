@@ -31,8 +31,8 @@ const (
 	// startTime is the maximum time that a new container may take to get its network namespace. A container that still
 	// has none after this time is considered to have exited.
 	startTime = 5 * time.Minute
-	// Failed attempts are retried with exponential backoff, from firstPause up to longestPause.
-	firstPause, longestPause = 50 * time.Millisecond, 2 * time.Second
+	// Failed attempts are retried with exponential backoff, from firstPause up to maxPause.
+	firstPause, maxPause = 50 * time.Millisecond, 2 * time.Second
 )
 
 // Options configures Follow.
@@ -191,12 +191,12 @@ func (f *follower) wake(ctx context.Context, id string) {
 }
 
 func (f *follower) work(ctx context.Context, r *runtime, id string) {
-	retry := backoff.Backoff{First: firstPause, Max: longestPause}
+	retry := backoff.Backoff{First: firstPause, Max: maxPause}
 	for pause := retry.Next(); ctx.Err() == nil; {
 		if sb := f.Engine.View().Sandbox(id); sb != nil {
 			err := f.update(ctx, r, sb)
 			// Do not report the first few failures. They are normal if a container fails to start or exits at once.
-			if err != nil && !errors.Is(err, errAgain) && (pause == longestPause || absent(r)) {
+			if err != nil && !errors.Is(err, errAgain) && (pause == maxPause || absent(r)) {
 				f.failed(ctx, r, sb, err)
 			}
 			if err != nil && !absent(r) { // do not retry without the runtime's socket; watch schedules a new inspection once the socket appears
@@ -276,7 +276,7 @@ func (f *follower) watch(ctx context.Context, r *runtime) {
 			err := events(ctx, l)
 			f.Log.Debug("the events of a runtime have ended", "runtime", r.name, "error", err)
 		}
-		_ = backoff.Sleep(ctx, longestPause)
+		_ = backoff.Sleep(ctx, maxPause)
 	}
 }
 

@@ -97,7 +97,7 @@ func FollowNetworks(ctx context.Context, o Options) {
 		for wanted() {
 			w := &networkWatcher{Options: o, containers: make(map[string]attached), stale: make(map[string]bool)}
 			if w.watch(ctx); wanted() {
-				_ = backoff.Sleep(ctx, longestPause)
+				_ = backoff.Sleep(ctx, maxPause)
 			}
 		}
 	}
@@ -195,7 +195,7 @@ func (w *networkWatcher) wake(ctx context.Context, id string) {
 		return
 	}
 	w.group.Go(func() {
-		for retry := (backoff.Backoff{First: firstPause, Max: longestPause}); ctx.Err() == nil; {
+		for retry := (backoff.Backoff{First: firstPause, Max: maxPause}); ctx.Err() == nil; {
 			c, err := w.read(ctx, id)
 			if err != nil {
 				_ = backoff.Sleep(ctx, retry.Next())

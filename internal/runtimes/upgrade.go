@@ -23,7 +23,7 @@ func (f *follower) wakeAfterUpgrade(ctx context.Context, id string, needs []cnm.
 	f.awaitsUpgrade[id] = true
 	f.group.Go(func() {
 		for unmet() {
-			if backoff.Sleep(ctx, longestPause) != nil {
+			if backoff.Sleep(ctx, maxPause) != nil {
 				return
 			}
 		}

@@ -22,7 +22,7 @@ func BenchmarkGuardRoundTrips(b *testing.B) {
 	// A single run takes 10 to 20 round trips: etcd queues a linearizable read behind the one in flight, and the start polls for
 	// acknowledgements. The limits, for etcd's leader and the slowest follower, are the current figures, 13 and 15, and 3 more for the
 	// spread of the median.
-	const mostOnLeader, mostOnFollower = 16, 18
+	const maxOnLeader, maxOnFollower = 16, 18
 	const roundTrip, runs = 100 * time.Millisecond, 15
 	for b.Loop() {
 		hosts, oneWay := newServingCluster(b), new(atomic.Int64)
@@ -49,8 +49,8 @@ func BenchmarkGuardRoundTrips(b *testing.B) {
 		leader, follower := slices.Min(trips), slices.Max(trips)
 		b.ReportMetric(leader, "trips-leader")
 		b.ReportMetric(follower, "trips-follower")
-		if leader < 1 || leader > mostOnLeader || follower > mostOnFollower {
-			b.Errorf("the hosts wait for %.1f round trips; want 1 to %d on the leader, and at most %d elsewhere", trips, mostOnLeader, mostOnFollower)
+		if leader < 1 || leader > maxOnLeader || follower > maxOnFollower {
+			b.Errorf("the hosts wait for %.1f round trips; want 1 to %d on the leader, and at most %d elsewhere", trips, maxOnLeader, maxOnFollower)
 		}
 	}
 }

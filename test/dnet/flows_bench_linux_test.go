@@ -18,7 +18,7 @@ import (
 // BenchmarkGoalFlows records 10,000 TCP connections a second from ten containers while a follower prints them. The daemon may grow by
 // 50 MB, and each connection is either in a flow or counted as missed. A scan makes each connection a flow of its own.
 func BenchmarkGoalFlows(b *testing.B) {
-	const clients, rate, seconds, mostMB = 10, 10000, 10, 50
+	const clients, rate, seconds, maxMB = 10, 10000, 10, 50
 	for name, ports := range map[string]int{"service": 1, "scan": rate * seconds / clients} {
 		b.Run(name, func(b *testing.B) {
 			m := newMachine(b, kerneltest.NewNamespace(b))
@@ -70,8 +70,8 @@ func BenchmarkGoalFlows(b *testing.B) {
 			if took > seconds*time.Second*21/20 {
 				b.Errorf("the clients took %v for the connections of %d seconds; is the machine idle?", took, seconds)
 			}
-			if peak-before > mostMB || ports == 1 && missed > 0 {
-				b.Errorf("the daemon has grown by %.0f MB and missed %d connections; want %d MB at most", peak-before, missed, mostMB)
+			if peak-before > maxMB || ports == 1 && missed > 0 {
+				b.Errorf("the daemon has grown by %.0f MB and missed %d connections; want %d MB at most", peak-before, missed, maxMB)
 			}
 		})
 	}

@@ -22,7 +22,7 @@ import (
 // leader's, then a follower's. The first start follows the freeze at once, so it has to notice it. A fourth host has no member.
 // It needs programs with the intervals of a release.
 func BenchmarkGoalFrozenMember(b *testing.B) {
-	const starts, slowest, mostRatio = 50, 5 * time.Second, 2
+	const starts, slowest, maxRatio = 50, 5 * time.Second, 2
 	for b.Loop() {
 		hosts, disks := newClusterOnDisks(b, 4)
 		healthy := stats.Median(timeStarts(hosts, starts))
@@ -39,8 +39,8 @@ func BenchmarkGoalFrozenMember(b *testing.B) {
 			b.Logf("the %s's disk hangs; the first starts take %v", role, took[:6])
 			worst, ratio := slices.Max(took), float64(stats.Median(took))/float64(healthy)
 			b.ReportMetric(worst.Seconds(), "s-slowest-"+role)
-			if b.ReportMetric(ratio, "x-median-"+role); worst > slowest || ratio > mostRatio {
-				b.Errorf("the slowest start takes %v, and the median %.1f times the healthy one; want at most %v and %d", worst, ratio, slowest, mostRatio)
+			if b.ReportMetric(ratio, "x-median-"+role); worst > slowest || ratio > maxRatio {
+				b.Errorf("the slowest start takes %v, and the median %.1f times the healthy one; want at most %v and %d", worst, ratio, slowest, maxRatio)
 			}
 			left = hosts[sick]
 			awaitCatchUp(b, left, hosts[(sick+1)%3])

@@ -21,8 +21,8 @@ import (
 	"github.com/docker/libnetwork/test/storeserver"
 )
 
-// mostMiB is the memory that a daemon may take at the sizes of these benchmarks.
-const mostMiB = 150
+// maxMiB is the memory that a daemon may take at the sizes of these benchmarks.
+const maxMiB = 150
 
 // calm waits until the daemon uses less than 2 % of a core, and returns what it has used.
 func (m *machine) calm() (used time.Duration) {
@@ -66,8 +66,8 @@ func (m *machine) wantSmallPeak(b *testing.B) {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.daemon.Process.Pid))
 		_, after, _ := strings.Cut(string(text), "VmHWM:")
 		kib, _ := strconv.Atoi(strings.TrimSpace(strings.SplitN(after, "kB", 2)[0]))
-		if b.ReportMetric(float64(kib>>10), unit); err != nil || kib == 0 || kib>>10 > mostMiB {
-			b.Errorf("%d %s, want at most %d: %v", kib>>10, unit, mostMiB, err)
+		if b.ReportMetric(float64(kib>>10), unit); err != nil || kib == 0 || kib>>10 > maxMiB {
+			b.Errorf("%d %s, want at most %d: %v", kib>>10, unit, maxMiB, err)
 		}
 	}
 	check("MiB-peak")
@@ -119,7 +119,7 @@ func BenchmarkGoalListServices(b *testing.B) {
 	for b.Loop() {
 		r := newRecordedNetwork(b)
 		r.there.dnet("service", "create", "web.app")
-		r.retire(func(p cluster.Place) bool { return p.Service })
+		r.retire(func(p cluster.RemoteEndpoint) bool { return p.Service })
 		among := func(count int) float64 {
 			r.grow(count)
 			r.here.says(fmt.Sprint("copy", count), "service", "ls", "--balanced")
@@ -134,7 +134,7 @@ func BenchmarkGoalListServices(b *testing.B) {
 func BenchmarkGoalStartElsewhere(b *testing.B) {
 	for b.Loop() {
 		r := newRecordedNetwork(b)
-		r.retire(func(p cluster.Place) bool { return p.Name == "seed" })
+		r.retire(func(p cluster.RemoteEndpoint) bool { return p.Name == "seed" })
 		add := func(count int) {
 			r.grow(count)
 			r.here.await("the name", func() error {
@@ -156,7 +156,7 @@ func BenchmarkGoalStartElsewhere(b *testing.B) {
 func BenchmarkGoalPolicyMemory(b *testing.B) {
 	for b.Loop() {
 		r := newRecordedNetwork(b)
-		r.retire(func(p cluster.Place) bool { return p.Name == "seed" })
+		r.retire(func(p cluster.RemoteEndpoint) bool { return p.Name == "seed" })
 		r.grow(1000)
 		r.here.declare("{networks: {app: {external: true, policies: {%s}}}}", `p%d: {from: ["tier=back"], ports: ["%[1]d"]}`, 300)
 		if listed := strings.Count(run(b, r.here.host, "nft", "list", "ruleset"), r.address(1000).String()); listed == 0 {
@@ -172,7 +172,7 @@ type recordedNetwork struct {
 	b           *testing.B
 	here, there *machine
 	store       cnm.Store
-	like        cluster.Place
+	like        cluster.RemoteEndpoint
 	count       int
 }
 
@@ -193,12 +193,12 @@ func newRecordedNetwork(b *testing.B) *recordedNetwork {
 }
 
 // retire stops the second daemon, and picks the record that grow copies.
-func (r *recordedNetwork) retire(pick func(cluster.Place) bool) {
+func (r *recordedNetwork) retire(pick func(cluster.RemoteEndpoint) bool) {
 	r.there.stop(syscall.SIGTERM)
 	err := r.store.View(r.b.Context(), func(tx cnm.Tx) error {
 		entries, err := tx.List("global/endpoint/")
 		for _, entry := range entries {
-			var p cluster.Place
+			var p cluster.RemoteEndpoint
 			if err = errors.Join(err, json.Unmarshal(entry.Value, &p)); pick(p) {
 				r.like = p
 			}

@@ -42,8 +42,8 @@ func (m *machine) complains(wanted ...string) {
 // unreported is what "dnet why" says if the destination's daemon does not answer in time.
 const unreported = "its daemon did not report"
 
-// mostWhyRetries is how many of a machine's traces may lack the other daemon's part.
-const mostWhyRetries = 2
+// maxWhyRetries is how many of a machine's traces may lack the other daemon's part.
+const maxWhyRetries = 2
 
 // why returns a trace that includes the answer of the destination's daemon. The command waits only 2.5 s for that answer,
 // which a daemon on a busy machine can miss. More misses than a few mean that the daemon answers only sometimes.
@@ -54,10 +54,10 @@ func (m *machine) why(from, to string) string {
 		if !strings.Contains(out, unreported) {
 			return out
 		}
-		if m.whyRetries++; m.whyRetries > mostWhyRetries {
+		if m.whyRetries++; m.whyRetries > maxWhyRetries {
 			m.t.Fatalf("%d traces have lacked the other daemon's part:\n%s\n%s", m.whyRetries, out, m.daemon.log)
 		}
-		m.t.Logf("why %s %s: the other daemon did not report; retry %d of %d", from, to, m.whyRetries, mostWhyRetries)
+		m.t.Logf("why %s %s: the other daemon did not report; retry %d of %d", from, to, m.whyRetries, maxWhyRetries)
 	}
 }
 

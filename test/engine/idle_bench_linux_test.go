@@ -78,7 +78,7 @@ func (c idleCost) String() string {
 
 // BenchmarkGoalIdleHost counts the wake-ups of a host that is in no cluster, and has one container with a published port.
 func BenchmarkGoalIdleHost(b *testing.B) {
-	const mostWakeups = 5 // a second
+	const maxWakeups = 5 // a second
 	kerneltest.RequireRoot(b)
 	ok(b, mountProc())
 	for b.Loop() {
@@ -86,8 +86,8 @@ func BenchmarkGoalIdleHost(b *testing.B) {
 		d.dnet("network create local")
 		d.container("local", "server", "--publish 81:80")
 		cost := idleCosts(b, []*testhost.Host{d.scratch})[0]
-		if b.ReportMetric(cost.wakeups, "wakeups/s"); cost.wakeups > mostWakeups {
-			b.Errorf("an idle host takes %v; want at most %d wake-ups", cost, mostWakeups)
+		if b.ReportMetric(cost.wakeups, "wakeups/s"); cost.wakeups > maxWakeups {
+			b.Errorf("an idle host takes %v; want at most %d wake-ups", cost, maxWakeups)
 		}
 	}
 }
@@ -97,7 +97,7 @@ func BenchmarkGoalIdleHost(b *testing.B) {
 // intervals of a release.
 func BenchmarkGuardIdleMember(b *testing.B) {
 	// The goals, Swarm's CPU time and 0.4 GB a day, are missed. These guard the current figures, 2.3 and 0.77.
-	const mostCPU, mostGigabytes = 2.6, 0.85
+	const maxCPU, maxGigabytes = 2.6, 0.85
 	kerneltest.RequireRoot(b)
 	ok(b, mountProc())
 	for b.Loop() {
@@ -105,11 +105,11 @@ func BenchmarkGuardIdleMember(b *testing.B) {
 		ours, theirs := costs[0], costs[1]
 		fmt.Printf("dnet: %v\nSwarm: %v\n", ours, theirs) // a benchmark that fails reports no metrics
 		ratio := ours.cpu / theirs.byProgram["dockerd"]   // without containerd, which a host would run beside dnet too
-		if b.ReportMetric(ratio, "cpu/swarm"); ratio > mostCPU {
-			b.Errorf("a member takes %.2f times the CPU time of a Swarm manager; want at most %v", ratio, mostCPU)
+		if b.ReportMetric(ratio, "cpu/swarm"); ratio > maxCPU {
+			b.Errorf("a member takes %.2f times the CPU time of a Swarm manager; want at most %v", ratio, maxCPU)
 		}
-		if b.ReportMetric(ours.gigabytesADay(), "GB/day"); ours.gigabytesADay() > mostGigabytes {
-			b.Errorf("a member sends and receives %.2f GB a day; want at most %v", ours.gigabytesADay(), mostGigabytes)
+		if b.ReportMetric(ours.gigabytesADay(), "GB/day"); ours.gigabytesADay() > maxGigabytes {
+			b.Errorf("a member sends and receives %.2f GB a day; want at most %v", ours.gigabytesADay(), maxGigabytes)
 		}
 	}
 }

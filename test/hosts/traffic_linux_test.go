@@ -85,15 +85,15 @@ func (a *bare) Follow(_ context.Context, v *cnm.View, _ *cnm.Change) {
 	}
 }
 
-func placeOf(n *cnm.Network, host int, name string) cluster.Place {
-	return cluster.Place{
+func placeOf(n *cnm.Network, host int, name string) cluster.RemoteEndpoint {
+	return cluster.RemoteEndpoint{
 		Schema: cluster.RecordVersion, Node: hostID(host), NetworkID: n.ID, Name: name, Container: name, Names: []string{name}, Published: 1,
 		MAC: netstate.MAC{2, 4: byte(host >> 8), 5: byte(host)}, Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 9, byte(host >> 8), byte(host)})},
 	}
 }
 
 // connect records a container with the name and addresses of a place, and returns the change that deletes it.
-func (a *bare) connect(id string, p cluster.Place) (disconnect *cnm.Change) {
+func (a *bare) connect(id string, p cluster.RemoteEndpoint) (disconnect *cnm.Change) {
 	sb := &cnm.Sandbox{ID: id, ContainerID: p.Name}
 	ep := &cnm.Endpoint{ID: id, Name: p.Name, NetworkID: p.NetworkID, SandboxID: id, MAC: p.MAC, IPv4: netip.PrefixFrom(p.Addresses[0], 16)}
 	a.Local.Core.Learn(&cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: sb}}})
@@ -200,7 +200,7 @@ func newAgents(b *testing.B, count int) (all []*bare, stop func()) {
 func awaitQuiet(b *testing.B, started []*bare) {
 	end := time.Now().Add(5 * time.Minute)
 	for _, a := range started {
-		for !a.Table.Live() || len(slices.DeleteFunc(a.Table.Others(), func(h cluster.Host) bool { return !h.Quiet })) < len(started)-1 {
+		for !a.Table.Synced() || len(slices.DeleteFunc(a.Table.Others(), func(h cluster.Host) bool { return !h.Quiet })) < len(started)-1 {
 			if time.Sleep(time.Second); time.Now().After(end) {
 				b.Fatalf("%d hosts do not end their heartbeats", len(started))
 			}

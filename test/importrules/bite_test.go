@@ -153,15 +153,15 @@ func TestSizesBite(t *testing.T) {
 		name, source string
 		complaints   int
 	}{
-		{"a.go", "package x\n" + function(longestFunction), 0},
-		{"a.go", "package x\n" + function(longestFunction+1), 1},
-		{"a.go", "package x\n\ntype y int\n\nfunc (y) f() {" + strings.Repeat("\n", longestFunction) + "}\n", 1},
-		{"a_test.go", "package x\n" + function(longestTestFunction), 0},
-		{"a_test.go", "package x\n" + function(longestTestFunction+1), 1},
-		{"a.go", "package x" + strings.Repeat("\n", longestFile), 0},
-		{"a.go", "package x" + strings.Repeat("\n", longestFile+1), 1},
-		{"a.go", "package x" + strings.Repeat("\n// more", longestFile), 1},
-		{"a_test.go", "package x" + strings.Repeat("\n", longestFile+1), 1},
+		{"a.go", "package x\n" + function(maxFunction), 0},
+		{"a.go", "package x\n" + function(maxFunction+1), 1},
+		{"a.go", "package x\n\ntype y int\n\nfunc (y) f() {" + strings.Repeat("\n", maxFunction) + "}\n", 1},
+		{"a_test.go", "package x\n" + function(maxTestFunction), 0},
+		{"a_test.go", "package x\n" + function(maxTestFunction+1), 1},
+		{"a.go", "package x" + strings.Repeat("\n", maxFile), 0},
+		{"a.go", "package x" + strings.Repeat("\n", maxFile+1), 1},
+		{"a.go", "package x" + strings.Repeat("\n// more", maxFile), 1},
+		{"a_test.go", "package x" + strings.Repeat("\n", maxFile+1), 1},
 	} {
 		if got := tooLong(parse(t, "x", test.name, test.source)); len(got) != test.complaints {
 			t.Errorf("%s of %d lines: %d complaints, want %d: %q",

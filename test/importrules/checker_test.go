@@ -132,12 +132,12 @@ func cut(pkg string) (folder, name string, nested bool) {
 
 func tooLong(f file) []string {
 	var out []string
-	if lines := f.set.File(f.syntax.FileStart).LineCount(); lines > longestFile {
-		out = append(out, fmt.Sprintf("%s: has %d lines, more than %d", f.name, lines, longestFile))
+	if lines := f.set.File(f.syntax.FileStart).LineCount(); lines > maxFile {
+		out = append(out, fmt.Sprintf("%s: has %d lines, more than %d", f.name, lines, maxFile))
 	}
-	longest := longestFunction
+	longest := maxFunction
 	if f.isTest() {
-		longest = longestTestFunction
+		longest = maxTestFunction
 	}
 	for _, function := range functions(f) {
 		from, to := f.set.Position(function.Pos()), f.set.Position(function.End())

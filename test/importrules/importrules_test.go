@@ -239,9 +239,9 @@ var testLibraries = []string{
 
 // Limits, in lines.
 const (
-	longestFile         = 500
-	longestFunction     = 80
-	longestTestFunction = 120
+	maxFile         = 500
+	maxFunction     = 80
+	maxTestFunction = 120
 )
 
 func TestImports(t *testing.T) {

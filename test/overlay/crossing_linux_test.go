@@ -95,7 +95,7 @@ func crossHandshakes(t *testing.T) {
 	}
 	e := wireguard.New(host.Ports().Do)
 	for i, link := range links {
-		must(e.Set(ctx, netstate.Encryption{Link: link, Key: secrets[i], Port: ports[i], Peers: []netstate.WireGuardPeer{{Key: keys[1-i], Endpoint: via, Greet: true}}}))
+		must(e.Set(ctx, netstate.Encryption{Link: link, Key: secrets[i], Port: ports[i], Peers: []netstate.WireGuardPeer{{Key: keys[1-i], Endpoint: via, Keepalive: true}}}))
 	}
 	handshakes := &liveness.Handshakes{WireGuard: e, Steer: e.Steer}
 	select {

@@ -38,7 +38,7 @@ func TestFullCluster(t *testing.T) {
 
 		member.Stop()
 		member.Start()
-		await(c, "the member to follow the store again", member.Shared.Live)
+		await(c, "the member to follow the store again", member.Shared.Synced)
 		labelled(member, n, "web", "web")
 
 		late.Stop()

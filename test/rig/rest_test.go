@@ -103,7 +103,7 @@ func withFullDisk(t *testing.T, test func(c *rig.Cluster, kept, old *rig.Contain
 }
 
 // remembered restarts the second host without quorum, and returns the endpoints of other hosts that it knows then.
-func remembered(c *rig.Cluster, n *engine.Network) map[string]*cnm.Remote {
+func remembered(c *rig.Cluster, n *engine.Network) map[string]*cnm.RemoteEndpoint {
 	two := c.Hosts()[1]
 	c.Store.SetQuorum(false)
 	two.Kill()

@@ -159,7 +159,7 @@ func TestReceiptsAreRewrittenAfterARestore(t *testing.T) {
 }
 
 // putCopies writes records of containers that are like one of another host, from the first number to the last.
-func putCopies(c *rig.Cluster, like *cluster.Place, first, last int) {
+func putCopies(c *rig.Cluster, like *cluster.RemoteEndpoint, first, last int) {
 	must(c, c.Store.Client(new(rig.Uplink)).Update(c.T.Context(), func(tx cnm.Tx) (err error) {
 		for i := first; i <= last; i++ {
 			p := *like

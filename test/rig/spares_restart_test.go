@@ -36,7 +36,7 @@ func TestSparesOutlastRestarts(t *testing.T) {
 			for _, sb := range here.View().Sandboxes() {
 				must(c, here.DeleteSandbox(c.T.Context(), sb))
 			}
-			await(c, "the outage", here.Shared.Offline)
+			await(c, "the outage", here.Shared.NoQuorum)
 		}
 		var had []netip.Prefix
 		for round := range 3 {

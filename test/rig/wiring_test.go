@@ -155,7 +155,7 @@ func wiringOf(c *rig.Cluster) *wiring {
 }
 
 func TestWiringHasNoCycle(t *testing.T) {
-	const mostCallbacks = 25
+	const maxCallbacks = 25
 	rig.RunDaemons(t, 0, func(c *rig.Cluster) {
 		w, total := wiringOf(c), 0
 		wanted := []node{{internal + "feature/gateway", "Feature"}, {internal + "cluster/ipam", "Ledger"}, {internal + "cluster/nat/paths", "Finder"}}
@@ -173,8 +173,8 @@ func TestWiringHasNoCycle(t *testing.T) {
 		for count := range maps.Values(w.callbacks) {
 			total += count
 		}
-		if c.T.Logf("%d callbacks: %v", total, w.callbacks); total > mostCallbacks {
-			c.T.Errorf("got %d callbacks, want at most %d", total, mostCallbacks)
+		if c.T.Logf("%d callbacks: %v", total, w.callbacks); total > maxCallbacks {
+			c.T.Errorf("got %d callbacks, want at most %d", total, maxCallbacks)
 		}
 	})
 }

@@ -160,7 +160,7 @@ func usesUnclaimedAddress(s *site) {
 	client := s.admin.MustAttach(n, engine.Endpoint{Name: "lan-client"}).Endpoint
 	s.worker.Stop()
 	address, mac := netip.MustParseAddr("198.51.100.7"), netstate.MAC{2, 0, 0, 0, 0, 7}
-	s.must(s.put(s.gate, record.Endpoints+n.ID+"/e", cluster.Place{
+	s.must(s.put(s.gate, record.Endpoints+n.ID+"/e", cluster.RemoteEndpoint{
 		Schema: cluster.RecordVersion, Node: s.gate.worker.ID, NetworkID: n.ID, Name: cnm.YieldedName("any", "e"), Names: []string{"squatter"},
 		Addresses: []netip.Addr{address}, MAC: mac, Host: s.worker.Address(),
 	}))
@@ -172,7 +172,7 @@ func usesUnclaimedAddress(s *site) {
 
 func changesHandedService(s *site) {
 	id, node := s.serviceOf("web"), s.gate.worker.ID
-	s.must(s.other.Shared.HandOver(s.t.Context(), s.network.ID, id, node, false, func(tx cnm.Tx, p *cluster.Place) error {
+	s.must(s.other.Shared.HandOver(s.t.Context(), s.network.ID, id, node, false, func(tx cnm.Tx, p *cluster.RemoteEndpoint) error {
 		return shared.Transfer(tx, s.network.Subnets4[0].Pool.ID, p.Addresses[0], node)
 	}))
 	client, vip := s.attach(s.admin, engine.Endpoint{Name: "visitor"}), s.admin.Places(s.network.ID)[id].Addresses[0]

@@ -94,7 +94,7 @@ func runSite(t *testing.T, test func(*site), pluginDirs ...string) {
 		for _, h := range hosts {
 			h.Start()
 		}
-		await(c, "the store", func() bool { return !slices.ContainsFunc(hosts, func(h *rig.Host) bool { return !h.Shared.Live() }) })
+		await(c, "the store", func() bool { return !slices.ContainsFunc(hosts, func(h *rig.Host) bool { return !h.Shared.Synced() }) })
 		test(s)
 	})
 }

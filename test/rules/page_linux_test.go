@@ -70,13 +70,13 @@ func (s scenario) page(t *testing.T, d dumps) string {
 // Bounds of the number of steps of a way: fewer explain nothing, and more are not read.
 const (
 	fewestSteps = 3
-	mostSteps   = 8
+	maxSteps    = 8
 )
 
 func (w way) text(t *testing.T, steps []string, known map[string]bool) string {
 	t.Helper()
-	if len(steps) < fewestSteps || len(steps) > mostSteps {
-		t.Errorf("%s: has %d steps, want %d to %d", w.packet, len(steps), fewestSteps, mostSteps)
+	if len(steps) < fewestSteps || len(steps) > maxSteps {
+		t.Errorf("%s: has %d steps, want %d to %d", w.packet, len(steps), fewestSteps, maxSteps)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "\n%s:\n\n", wrap("**"+w.packet+"**", ""))

@@ -166,14 +166,14 @@ func (g *generator) take(list *[]event) event {
 	return e
 }
 
-const mostHosts = 30
+const maxHosts = 30
 
 func generate(seed uint64) history {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), history: history{previous: -1}}
 	// The cost grows with the square of the size, so large clusters are rare.
 	switch n := g.IntN(200); {
 	case n == 0:
-		g.hosts = 13 + g.IntN(mostHosts-12)
+		g.hosts = 13 + g.IntN(maxHosts-12)
 	case n < 12:
 		g.hosts = 6 + g.IntN(7)
 	default:
@@ -319,7 +319,7 @@ func (g *generator) addFault(k kind) {
 		e.host = max(g.previous, 0)
 	case joinHost:
 		e.host = g.hosts + g.count(joinHost)
-		if e.host >= mostHosts {
+		if e.host >= maxHosts {
 			return
 		}
 		g.members = append(g.members, e.host)

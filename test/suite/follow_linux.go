@@ -25,14 +25,14 @@ type testEvent struct {
 	Elapsed float64
 }
 
-// longestLine bounds a line of test output.
-const longestLine = 16 << 20
+// maxLine bounds a line of test output.
+const maxLine = 16 << 20
 
 // readTests calls do for each event; lines that are none are what the go command itself
 // says.
 func readTests(from io.Reader, do func(testEvent), other func(line string)) error {
 	lines := bufio.NewScanner(from)
-	lines.Buffer(nil, longestLine)
+	lines.Buffer(nil, maxLine)
 	for lines.Scan() {
 		var e testEvent
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {

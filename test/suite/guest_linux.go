@@ -17,8 +17,8 @@ import (
 // enginePackage runs Docker Engines, which take minutes in a guest.
 const enginePackage = "test/engine"
 
-// mostPackages is more than the tree has, so that adding to a queue never blocks.
-const mostPackages = 4096
+// maxPackages is more than the tree has, so that adding to a queue never blocks.
+const maxPackages = 4096
 
 // queue runs tests in one guest, beside the tests on this machine. The guest starts with the first of them.
 type queue struct {
@@ -33,7 +33,7 @@ func (q *queue) add(ctx context.Context, tests []skippedTest) {
 		return
 	}
 	if q.packages == nil {
-		q.packages, q.result = make(chan []skippedTest, mostPackages), make(chan error)
+		q.packages, q.result = make(chan []skippedTest, maxPackages), make(chan error)
 		go func() { q.result <- q.run(ctx) }()
 	}
 	q.packages <- tests

@@ -60,9 +60,9 @@ func (c *cluster) rollingUpdates(t *testing.T) {
 	c.awaitApplication(t)
 }
 
-// longestRefusal bounds the median time for which Docker's stop of a backend refuses new connections. The goal is 20 ms, which
+// maxRefusal bounds the median time for which Docker's stop of a backend refuses new connections. The goal is 20 ms, which
 // three hosts on two cores miss.
-const longestRefusal = 65 * time.Millisecond
+const maxRefusal = 65 * time.Millisecond
 
 // BenchmarkGuardUpdate measures for how long each update of one nginx refuses new connections. A backend that is disabled first,
 // as podman's is by its stop hook, must refuse none.
@@ -96,7 +96,7 @@ func BenchmarkGuardUpdate(b *testing.B) {
 	b.ReportMetric(stats.Median(afterStop), "refused-ms")
 	b.ReportMetric(slices.Max(afterStop), "longest-ms")
 	b.ReportMetric(slices.Max(afterDisable), "disabled-ms")
-	if stats.Median(afterStop) > longestRefusal.Seconds()*1000 || slices.Max(afterDisable) > 0 {
-		b.Errorf("connections were refused for %.1f ms after a stop, and %.1f ms after a disable; want a median of at most %s, and none", afterStop, afterDisable, longestRefusal)
+	if stats.Median(afterStop) > maxRefusal.Seconds()*1000 || slices.Max(afterDisable) > 0 {
+		b.Errorf("connections were refused for %.1f ms after a stop, and %.1f ms after a disable; want a median of at most %s, and none", afterStop, afterDisable, maxRefusal)
 	}
 }

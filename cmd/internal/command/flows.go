@@ -87,8 +87,8 @@ func (a *app) listFlows(ctx context.Context, c *client.Client, filter client.Flo
 	return nil
 }
 
-// mostFollowed is the maximum number of flows whose connection counts are remembered while following flows.
-const mostFollowed = 1 << 17
+// maxFollowed is the maximum number of flows whose connection counts are remembered while following flows.
+const maxFollowed = 1 << 17
 
 func (a *app) followFlows(ctx context.Context, c *client.Client, filter client.FlowFilter, form *formatter) error {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM) // catch signals so that the recording is stopped on exit
@@ -106,7 +106,7 @@ func (a *app) followFlows(ctx context.Context, c *client.Client, filter client.F
 			continue
 		}
 		a.warnOfFlowHosts(hosts, report.Hosts)
-		if hosts = report.Hosts; len(shown) > mostFollowed {
+		if hosts = report.Hosts; len(shown) > maxFollowed {
 			clear(shown)
 		}
 		for _, f := range report.Flows {

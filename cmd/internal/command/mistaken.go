@@ -35,7 +35,7 @@ func otherCommand(cmd *cobra.Command, word string) string {
 	elsewhere := commandsCalled(cmd.Root(), word)
 	near := spelling.Near(word, here)
 	if len(elsewhere) > 0 {
-		return spelling.Meant(elsewhere[:min(len(elsewhere), mostCommands)])
+		return spelling.Meant(elsewhere[:min(len(elsewhere), maxCommands)])
 	}
 	if len(near) > 0 {
 		return spelling.Meant(near)
@@ -43,8 +43,8 @@ func otherCommand(cmd *cobra.Command, word string) string {
 	return "available: " + strings.Join(here, ", ")
 }
 
-// mostCommands is the maximum number of suggestions when several commands have the name that the user typed.
-const mostCommands = 3
+// maxCommands is the maximum number of suggestions when several commands have the name that the user typed.
+const maxCommands = 3
 
 // commandsCalled returns the full paths of all commands with the given name or alias. Those for containers, networks and endpoints
 // come first.

@@ -16,7 +16,7 @@ import (
 // guessed.
 const (
 	leastToken = 16
-	mostToken  = 1024
+	maxToken   = 1024
 )
 
 // ReadToken reads a bearer token from a file, and trims surrounding white space. The file must belong to root or the current user, and
@@ -47,13 +47,13 @@ func ReadToken(path string) (string, error) {
 			return fail("belongs to user %d; chown it to root", owner)
 		}
 	}
-	text, err := io.ReadAll(io.LimitReader(file, 2*mostToken))
+	text, err := io.ReadAll(io.LimitReader(file, 2*maxToken))
 	if err != nil {
 		return fail("%w", err)
 	}
 	token := strings.TrimSpace(string(text))
-	if len(token) < leastToken || len(token) > mostToken {
-		return fail("has %d characters; want a token of %d to %d", len(token), leastToken, mostToken)
+	if len(token) < leastToken || len(token) > maxToken {
+		return fail("has %d characters; want a token of %d to %d", len(token), leastToken, maxToken)
 	}
 	// The token must match the b64token syntax of RFC 6750, section 2.1.
 	if !regexp.MustCompile(`^[A-Za-z0-9._~+/-]+=*$`).MatchString(token) {

@@ -14,8 +14,8 @@ import (
 const (
 	// flowWindow is how long a flow is shown after its last connection.
 	flowWindow = 5 * time.Minute
-	// mostFlows is the maximum number of flows in a response. The web page cannot show more.
-	mostFlows = 200
+	// maxFlows is the maximum number of flows in a response. The web page cannot show more.
+	maxFlows = 200
 	// flowsFor is how long the flows are cached, since fetching them queries all hosts.
 	flowsFor = 2 * time.Second
 )
@@ -49,7 +49,7 @@ func (s *server) flows(r *http.Request) (recentFlows, error) {
 	slices.SortFunc(report.Flows, func(a, b httpapi.Flow) int {
 		return cmp.Or(slices.Index(order, a.Verdict)-slices.Index(order, b.Verdict), cmp.Compare(b.Count, a.Count), cmp.Compare(a.ID, b.ID))
 	})
-	s.recent.last = recentFlows{Flows: report.Flows[:min(len(report.Flows), mostFlows)], Total: len(report.Flows), Hosts: report.Hosts}
+	s.recent.last = recentFlows{Flows: report.Flows[:min(len(report.Flows), maxFlows)], Total: len(report.Flows), Hosts: report.Hosts}
 	s.recent.at = time.Now()
 	return s.recent.last, nil
 }

@@ -53,7 +53,7 @@ func (a *Agent) acknowledge(all []cnm.Programmed) {
 // for their successors.
 func (a *Agent) holdAddresses(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
-		ended := cnm.Leaves(p) || p.Is == nil && p.Was.Implied && !c.Here
+		ended := cnm.Leaves(p) || p.Is == nil && p.Was.Implied && !c.LocalOnly
 		if !ended || a.options.Transient || !isGlobal(v.Network(p.Was.NetworkID)) {
 			continue
 		}
@@ -83,14 +83,14 @@ func (a *Agent) followSelf(p cnm.Pair[cnm.Self]) {
 		a.selfChanged()
 	case was.RotationWaits != is.RotationWaits || !slices.Equal(was.Subnets, is.Subnets),
 		!slices.Equal(was.Segments, is.Segments) || !slices.Equal(was.Candidacies, is.Candidacies):
-		a.Table.Report()
+		a.Table.PublishHost()
 	}
 }
 
 // recheckNetworks queues a comparison with the cluster store after this host has changed a cluster network. The store is
 // written first, so the watch may have reported a later change, such as a restore, before the local commit.
 func (a *Agent) recheckNetworks(c *cnm.Change) {
-	if !c.Here && !c.Repair && !a.options.Transient && slices.ContainsFunc(c.Networks, changesGlobal) {
+	if !c.LocalOnly && !c.Repair && !a.options.Transient && slices.ContainsFunc(c.Networks, changesGlobal) {
 		a.core.Queue.Add(local.KindNetworks, "")
 	}
 }
@@ -98,7 +98,7 @@ func (a *Agent) recheckNetworks(c *cnm.Change) {
 // selfChanged handles a change of this host's address or keys. It writes the new values to the cluster store. It also
 // recomputes this host's records of the other hosts, because the paths to those hosts depend on the new values.
 func (a *Agent) selfChanged() {
-	a.Table.Report()
+	a.Table.PublishHost()
 	a.learnHosts()
 }
 
@@ -107,7 +107,7 @@ func (a *Agent) selfChanged() {
 func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	if slices.ContainsFunc(c.Networks, changesGlobal) {
 		for _, table := range a.tables {
-			table.Look()
+			table.SyncAll()
 		}
 		return
 	}
@@ -126,9 +126,9 @@ func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	}
 	for _, table := range a.tables {
 		if table == cluster.Table(a.Table) {
-			a.Table.LookAt(concerned)
+			a.Table.Sync(concerned)
 		} else {
-			table.Look()
+			table.SyncAll()
 		}
 	}
 }
@@ -141,17 +141,17 @@ func changesGlobal(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGl
 // containers and its disabled backends.
 func (a *Agent) awaitOthers(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Networks {
-		if !c.Here && isGlobal(p.Was) && p.Is != nil && p.Was.PolicyRevision != p.Is.PolicyRevision {
-			c.Later(func(ctx context.Context) { a.Table.Acks.AwaitPolicies(ctx, p.Is) })
+		if !c.LocalOnly && isGlobal(p.Was) && p.Is != nil && p.Was.PolicyRevision != p.Is.PolicyRevision {
+			c.AfterUnlock(func(ctx context.Context) { a.Table.Acks.AwaitPolicies(ctx, p.Is) })
 		}
 	}
 	for _, p := range c.Endpoints {
 		if cnm.Joins(p) && !c.Repair && v.Network(p.Is.NetworkID).TunnelID != 0 {
-			c.Later(func(ctx context.Context) { a.Table.Acks.Await(ctx, p.Is.NetworkID, p.Is.ID) })
+			c.AfterUnlock(func(ctx context.Context) { a.Table.Acks.Await(ctx, p.Is.NetworkID, p.Is.ID) })
 		}
 		// The caller may stop a backend as soon as it is disabled.
 		if cnm.ChangesMembership(p) && p.Is.Disabled && !p.Was.Disabled && v.Network(p.Is.NetworkID).TunnelID != 0 && v.IsBackend(p.Is) {
-			c.Later(func(ctx context.Context) { a.Table.Acks.AwaitWithheld(ctx, p.Is.NetworkID, p.Is.ID) })
+			c.AfterUnlock(func(ctx context.Context) { a.Table.Acks.AwaitWithheld(ctx, p.Is.NetworkID, p.Is.ID) })
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 func (a *Agent) probe(ctx context.Context) {
 	defer a.monitor.Close()
 	for {
-		result := a.monitor.Tick(ctx, a.Table.ProbeTargets(a.hasClients), a.Table.Live() && !a.Table.Away())
+		result := a.monitor.Tick(ctx, a.Table.ProbeTargets(a.hasClients), a.Table.Synced() && !a.Table.Failing())
 		for _, node := range result.Heard {
 			a.Table.Heard(node)
 		}
@@ -24,7 +24,7 @@ func (a *Agent) probe(ctx context.Context) {
 			a.Local.HostsChanged() // the resulting refresh also repairs a tunnel that is missing the other host's key
 		}
 		if result.NeighbourChanged {
-			a.Table.Report()
+			a.Table.PublishHost()
 		}
 		if result.Unanswered || rotating(a.core.View()) {
 			a.core.Queue.Add(kindHandshakes, "")

@@ -63,12 +63,12 @@ func (a *Agent) learn(what extent, networks []*cnm.Network) {
 		change.Cluster = a.Table.Cluster()
 	}
 	for _, n := range networks {
-		pair := cnm.Pair[cnm.Elsewhere]{Was: v.Elsewhere(n.ID), Is: a.remote(n.ID, v.Network(n.ID))}
+		pair := cnm.Pair[cnm.RemoteEndpoints]{Was: v.Elsewhere(n.ID), Is: a.remote(n.ID, v.Network(n.ID))}
 		if what == learnAnew {
 			pair.Was = nil
 		}
 		if pair.Was == nil && pair.Is == nil {
-			pair.Was = &cnm.Elsewhere{NetworkID: n.ID} // use a placeholder, so that each cnm.Feature is still notified about this network
+			pair.Was = &cnm.RemoteEndpoints{NetworkID: n.ID} // use a placeholder, so that each cnm.Feature is still notified about this network
 		}
 		change.Elsewhere = append(change.Elsewhere, pair)
 	}
@@ -80,8 +80,8 @@ func (a *Agent) learn(what extent, networks []*cnm.Network) {
 // remote returns the other hosts' endpoints in the network with the given ID, as one record. The parameter n is this
 // host's copy of the network, or nil if this host has no copy. The result is nil in two cases: the endpoints are not
 // known yet, or the network has neither a local copy nor remote endpoints.
-func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
-	out := &cnm.Elsewhere{NetworkID: id, Down: make(map[string]bool), Fenced: make(map[string]bool), Lost: make(map[string]bool)}
+func (a *Agent) remote(id string, n *cnm.Network) *cnm.RemoteEndpoints {
+	out := &cnm.RemoteEndpoints{NetworkID: id, Down: make(map[string]bool), Fenced: make(map[string]bool), Lost: make(map[string]bool)}
 	clustered := n != nil && a.Table != nil
 	if clustered {
 		out.Cursor = a.Table.Acks.Cursor(id) // read the cursor before the endpoints, so that it never covers a change that they lack
@@ -120,7 +120,7 @@ func (a *Agent) remotes(networkID string) (all cnm.Remotes, hosts []string, know
 	if a.Member == nil {
 		return all, hosts, known
 	}
-	gossiped := a.Member.Places(networkID)
+	gossiped := a.Member.RemoteEndpoints(networkID)
 	for id, r := range gossiped {
 		if all.Get(id) == nil {
 			all = all.With(id, r)
@@ -129,9 +129,9 @@ func (a *Agent) remotes(networkID string) (all cnm.Remotes, hosts []string, know
 	return all, hosts, known || gossiped != nil
 }
 
-// Places returns the other hosts' endpoints in a network, including placeholder records that only reserve a name. It
+// RemoteEndpoints returns the other hosts' endpoints in a network, including placeholder records that only reserve a name. It
 // returns nil until the endpoints are known.
-func (a *Agent) Places(networkID string) map[string]*cnm.Remote {
+func (a *Agent) RemoteEndpoints(networkID string) map[string]*cnm.RemoteEndpoint {
 	all, _, known := a.remotes(networkID)
 	if !known {
 		return nil

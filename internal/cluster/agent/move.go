@@ -46,11 +46,11 @@ func moveMessage(ep *cnm.Endpoint) *cnm.Message {
 // takeBack recreates an endpoint on this host after its move to another host was not confirmed. It does nothing if the
 // endpoint already exists, here or on another host.
 func (a *Agent) takeBack(ctx context.Context, m *cnm.Message) error {
-	if left := time.Until(m.NotBefore); left > 0 && left <= moveTimeout || !a.Table.Live() || a.Table.Away() { // a longer wait means the clock was set back
+	if left := time.Until(m.NotBefore); left > 0 && left <= moveTimeout || !a.Table.Synced() || a.Table.Failing() { // a longer wait means the clock was set back
 		return cnm.E("", cnm.Conflict, errors.New("the other host may still create the endpoint"))
 	}
 	was, v := m.Endpoint, a.core.View()
-	if v.Network(was.NetworkID) == nil || v.Endpoint(was.ID) != nil || a.Places(was.NetworkID)[was.ID] != nil {
+	if v.Network(was.NetworkID) == nil || v.Endpoint(was.ID) != nil || a.RemoteEndpoints(was.NetworkID)[was.ID] != nil {
 		return nil
 	}
 	a.options.Log.Warn("another host requested an endpoint but did not take it over; it stays here", "endpoint", was.Name)

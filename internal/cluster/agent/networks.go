@@ -19,12 +19,12 @@ func (a *Agent) syncNetworks(ctx context.Context) error {
 	a.following.Lock()
 	defer a.following.Unlock()
 	there := a.Table.Networks()
-	if a.left || there == nil || a.Table.Away() {
+	if a.left || there == nil || a.Table.Failing() {
 		return nil // a.Table queues another sync when the cluster store is reachable again
 	}
 	defer a.markMatched()
 	for len(a.unsettled) > 0 {
-		if err := a.settle(ctx, a.unsettled[0]); errors.Is(err, cnm.Conflict) || a.Table.Away() {
+		if err := a.settle(ctx, a.unsettled[0]); errors.Is(err, cnm.Conflict) || a.Table.Failing() {
 			return core.ErrPending
 		}
 		a.unsettled = a.unsettled[1:] // ignore other errors here: the outbox (the retry queue) reports them
@@ -32,7 +32,7 @@ func (a *Agent) syncNetworks(ctx context.Context) error {
 	var errs []error
 	var pending error
 	note := func(name string, err error) {
-		if errors.Is(err, cnm.Conflict) || err != nil && a.Table.Away() {
+		if errors.Is(err, cnm.Conflict) || err != nil && a.Table.Failing() {
 			pending = core.ErrPending
 		} else {
 			errs = append(errs, cnm.Wrap(fmt.Sprintf("network %q", name), err))
@@ -135,7 +135,7 @@ func (a *Agent) reclaim(ctx context.Context, n *cnm.Network) error {
 	}
 	a.options.Log.Warn("the cluster store lacked a network of this host, which has claimed it again", "network", n.Name)
 	a.claims.Verify()
-	a.Table.Look()
+	a.Table.SyncAll()
 	return nil
 }
 

@@ -15,7 +15,7 @@ import (
 // local store is authoritative. If the process dies between the writes to the two stores, a message in the persistent
 // retry queue (the outbox) later corrects the cluster store.
 func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
-	if a.Table == nil || c.Repair || c.Here {
+	if a.Table == nil || c.Repair || c.LocalOnly {
 		return nil
 	}
 	if err := a.checkUnencrypted(v.With(c), c); err != nil {
@@ -34,7 +34,7 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 		case p.Is == nil:
 			err = a.options.Outbox.Make(ctx, u, c, outbox.Call{
 				Do:   func(ctx context.Context) error { return a.Table.ReleaseNetwork(ctx, p.Was) },
-				Undo: func(ctx context.Context) error { defer a.Table.Look(); return a.Table.ClaimNetwork(ctx, p.Was) },
+				Undo: func(ctx context.Context) error { defer a.Table.SyncAll(); return a.Table.ClaimNetwork(ctx, p.Was) },
 				Open: func(error) bool { return false }, Back: &cnm.Message{Claim: cnm.ClaimDelete, Network: p.Was},
 			})
 		case p.Was.PolicyRevision != p.Is.PolicyRevision:
@@ -67,7 +67,7 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 		if p.Was != nil {
 			release, err := a.Table.MarkStarting(ctx, p.Is)
 			u.Push("publish the endpoint again", func(context.Context) error { release(); return nil })
-			if c.Done(release); err != nil {
+			if c.AfterPublish(release); err != nil {
 				return err
 			}
 		}
@@ -120,12 +120,12 @@ func (a *Agent) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
 func (a *Agent) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Network]) {
 	m := &cnm.Message{Claim: cnm.ClaimPolicies, Network: &cnm.Network{ID: p.Is.ID, Name: p.Is.Name, PolicyRevision: p.Is.PolicyRevision}}
 	c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})
-	c.Then(func(ctx context.Context) error {
+	c.BeforePublish(func(ctx context.Context) error {
 		if err := a.Table.ChangePolicies(ctx, p.Was.PolicyRevision, p.Is); err != nil {
 			return err
 		}
 		u.Push("roll back the policies on other hosts", func(ctx context.Context) error { return a.Table.ChangePolicies(ctx, p.Is.PolicyRevision, p.Was) })
-		c.Done(func() { a.options.Outbox.Drop(ctx, m) })
+		c.AfterPublish(func() { a.options.Outbox.Drop(ctx, m) })
 		return nil
 	})
 }
@@ -168,15 +168,15 @@ func (a *Agent) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.
 			return err
 		}
 		if release != nil {
-			c.Done(release)
+			c.AfterPublish(release)
 		}
 		edited = edited || p.Was == nil && p.Is.Balanced && !p.Is.Implied && release != nil
 	}
 	if len(gone) > 0 {
-		c.Later(func(ctx context.Context) { a.Table.ReleaseEndpoints(ctx, gone) })
+		c.AfterUnlock(func(ctx context.Context) { a.Table.ReleaseEndpoints(ctx, gone) })
 	}
 	if edited { // write the service to the cluster store now, so that it survives if this host fails right after the command; a failed write is retried
-		c.Later(func(ctx context.Context) { _ = a.Table.Flush(ctx) })
+		c.AfterUnlock(func(ctx context.Context) { _ = a.Table.Flush(ctx) })
 	}
 	return nil
 }

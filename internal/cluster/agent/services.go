@@ -35,7 +35,7 @@ func (a *Agent) takeService(ctx context.Context, n *cnm.Network, id string, remo
 }
 
 func (a *Agent) handOver(ctx context.Context, n *cnm.Network, id, to string, removed bool) error {
-	return a.Table.HandOver(ctx, n.ID, id, to, removed, func(tx cnm.Tx, p *cluster.Place) error {
+	return a.Table.HandOver(ctx, n.ID, id, to, removed, func(tx cnm.Tx, p *cluster.RemoteEndpoint) error {
 		for _, address := range p.Addresses {
 			// Ignore NotFound: an address from an IPAM plugin has no pool in the cluster store.
 			if err := shared.Transfer(tx, cnm.PoolOf(n, address).ID, address, to); err != nil && !errors.Is(err, cnm.NotFound) {
@@ -51,7 +51,7 @@ func (a *Agent) handOver(ctx context.Context, n *cnm.Network, id, to string, rem
 func (a *Agent) adoptQueued(ctx context.Context, scope string) error {
 	networkID, id, _ := strings.Cut(scope, "/")
 	err := a.adopt(ctx, networkID, id)
-	if err != nil && a.Table.Away() {
+	if err != nil && a.Table.Failing() {
 		return core.ErrPending
 	}
 	return err
@@ -88,7 +88,7 @@ func (a *Agent) adopt(ctx context.Context, networkID, id string) error {
 // heir returns the ID of the host that should take over this host's services when this host leaves the cluster. It
 // returns "" if no host is suitable.
 func (a *Agent) heir() string {
-	if a.Table.Away() {
+	if a.Table.Failing() {
 		return ""
 	}
 	peers := slices.DeleteFunc(a.Peers(), func(p Peer) bool { return !p.Current() })

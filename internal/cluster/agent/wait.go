@@ -25,8 +25,8 @@ const (
 	roundTime = 5 * time.Second
 	// answerTime is how much longer its answer may take to arrive.
 	answerTime = time.Second
-	// mostReasons limits the reasons that one host gives for being behind.
-	mostReasons = 5
+	// maxReasons limits the reasons that one host gives for being behind.
+	maxReasons = 5
 )
 
 // WaitState says how far a host has got in [Agent.Wait].
@@ -115,7 +115,7 @@ func (a *Agent) applyAll(ctx context.Context, limit time.Duration, detailed bool
 		}
 	}
 	out.Reasons = slices.Compact(out.Reasons)
-	out.Reasons = out.Reasons[:min(len(out.Reasons), mostReasons)]
+	out.Reasons = out.Reasons[:min(len(out.Reasons), maxReasons)]
 	return out
 }
 
@@ -230,7 +230,7 @@ func (w *waiter) note(id string, b backlog) {
 	if b.Done {
 		w.set(id, Done, nil)
 	} else {
-		w.set(id, Behind, b.Reasons[:min(len(b.Reasons), mostReasons)])
+		w.set(id, Behind, b.Reasons[:min(len(b.Reasons), maxReasons)])
 	}
 }
 

@@ -121,10 +121,10 @@ func (k *Keeper) takeHeld(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	ready := func() bool { return c.state == spare || c.acknowledged && !c.busy }
 	k.Table.AwaitFor(ctx, patience, func() bool {
 		at, c, _ = k.held(r)
-		return c == nil || k.Table.Offline() || ready() || slices.ContainsFunc(c.unaware, k.Table.Down)
+		return c == nil || k.Table.NoQuorum() || ready() || slices.ContainsFunc(c.unaware, k.Table.Down)
 	})
 	switch {
-	case c == nil || k.Table.Offline() || !ready():
+	case c == nil || k.Table.NoQuorum() || !ready():
 		return netip.Addr{}, ctx.Err()
 	case c.state == spare: // no other host has seen it in use
 		return k.takeSpare(n, r), nil

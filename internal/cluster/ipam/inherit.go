@@ -26,7 +26,7 @@ func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
 }
 
 // inherit transfers to this host the addresses that a removed host had allocated from a pool. It skips the addresses
-// that the removed host had only reserved in advance (its spares), because other hosts have never seen those in use.
+// that the removed host had only as spares, because other hosts have never seen those in use.
 func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node string) error {
 	claims, err := k.Claims(ctx, poolID)
 	if err != nil {

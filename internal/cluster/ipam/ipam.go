@@ -92,7 +92,7 @@ const (
 type claim struct {
 	state
 	// endpoint is the ID of the endpoint that uses the address, or used it last. rights is a hash of that endpoint's
-	// names and labels (cnm.Remote.Rights). Each field is empty if its value is unknown.
+	// names and labels (cnm.RemoteEndpoint.Rights). Each field is empty if its value is unknown.
 	endpoint, rights string
 	// release identifies the deletion of the endpoint that used this address. The other hosts must acknowledge that
 	// deletion before the address is reused. The field is nil until the endpoint's record has been deleted from the

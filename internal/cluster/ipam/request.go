@@ -29,7 +29,7 @@ const (
 //  1. an address that was just released on this host by an endpoint with the same names and labels;
 //  2. the address that is held for the container's name;
 //  3. a free address from the cluster store;
-//  4. if the store is unreachable, a spare address that this host has claimed in advance.
+//  4. if the store is unreachable, one of this host's spares.
 func (k *Keeper) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	r.Address = r.Address.Unmap()
 	k.mu.Lock()
@@ -52,7 +52,7 @@ func (k *Keeper) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.
 	}
 	var allocated cnm.Address
 	var err error
-	if !k.Table.Offline() {
+	if !k.Table.NoQuorum() {
 		allocated, err = k.allocate(ctx, r)
 	}
 	if !allocated.Prefix.IsValid() && (err == nil || errors.Is(err, cnm.Unavailable)) {
@@ -132,7 +132,7 @@ func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bo
 // the requesting endpoint. It returns the zero Addr if there is no such address. Without quorum it skips addresses that
 // another host may have taken over.
 func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequest) (netip.Addr, error) {
-	offline := k.Table.Offline()
+	offline := k.Table.NoQuorum()
 	same := func(c *claim) bool {
 		return c.state == resting && r.Rights != "" && c.rights == r.Rights && (!offline || !c.offered)
 	}

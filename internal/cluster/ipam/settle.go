@@ -18,7 +18,7 @@ import (
 // hosts have acknowledged the release. Their receipts queue it again; it returns core.ErrPending while it waits for
 // anything else.
 func (k *Keeper) settle(ctx context.Context) error {
-	if k.Table.Away() || !k.Table.Live() {
+	if k.Table.Failing() || !k.Table.Synced() {
 		// Once the cluster store is reachable, Verify queues this work again. Save the holds now: the last hosts of a
 		// cluster that shuts down stop their containers without quorum.
 		return k.save(ctx)
@@ -26,12 +26,12 @@ func (k *Keeper) settle(ctx context.Context) error {
 	var errs []error
 	pending := false
 	for _, step := range []func(context.Context) error{k.verify, k.settleClaims, k.liftFences, k.stock} {
-		if err := step(ctx); errors.Is(err, core.ErrPending) || k.Table.Away() {
+		if err := step(ctx); errors.Is(err, core.ErrPending) || k.Table.Failing() {
 			pending = true
 		} else {
 			errs = append(errs, err)
 		}
-		if k.Table.Away() {
+		if k.Table.Failing() {
 			break
 		}
 	}
@@ -167,7 +167,7 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 		}
 		if errors.Is(err, core.ErrPending) {
 			pending = true
-		} else if errs = append(errs, err); k.Table.Away() {
+		} else if errs = append(errs, err); k.Table.Failing() {
 			break
 		}
 	}

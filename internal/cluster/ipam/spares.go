@@ -18,12 +18,12 @@ const (
 	// can start while the store has no quorum. The host also claims one address for each Docker, Podman or CNI
 	// container. When such a container restarts, it may look like a new container and need a new address.
 	baseSpares = 4
-	// These constants limit where spare addresses, which a host claims in advance, are taken from. Spares come from the
+	// These constants limit where spares are taken from. Spares come from the
 	// end of a pool's range. The last topGap addresses are skipped, because people like to assign those by hand. Only
-	// the first 2^mostBits addresses of a range are considered. A range with fewer than 2^leastBits addresses gets no
+	// the first 2^maxBits addresses of a range are considered. A range with fewer than 2^leastBits addresses gets no
 	// spares.
-	topGap              = 16
-	mostBits, leastBits = 16, 6
+	topGap             = 16
+	maxBits, leastBits = 16, 6
 )
 
 // stock claims spare addresses in advance, so that containers can start while the cluster store has no quorum. The
@@ -71,7 +71,7 @@ func (k *Keeper) stock(ctx context.Context) error {
 // address.
 //
 // Withdraw also records a hash of each endpoint's names and labels, which ReleaseAddress reads later.
-func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, outage *store.Outage) error {
+func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.RemoteEndpoint, outage *store.Outage) error {
 	v := l.Core.View()
 	records := make(map[key]string) // maps each address to the store key of its endpoint; the key ends with the endpoint's ID
 	for record, p := range places {
@@ -128,7 +128,7 @@ func (k *Keeper) ofRuntimes(n *cnm.Network) (count int) {
 	return count
 }
 
-// spares returns the addresses that this host has reserved in advance in a pool. It forgets those that another host has
+// spares returns this host's spares in a pool. It forgets those that another host has
 // taken over.
 func (k *Keeper) spares(n *cnm.Network, poolID string) (out []key) {
 	k.mu.Lock()
@@ -150,7 +150,7 @@ func (k *Keeper) spares(n *cnm.Network, poolID string) (out []key) {
 // example, it returns 8 for an IPv4 /24.
 func spareBits(n *cnm.Network, poolID string) int {
 	within := automatic(n, poolID)
-	return min(within.Addr().BitLen()-within.Bits(), mostBits)
+	return min(within.Addr().BitLen()-within.Bits(), maxBits)
 }
 
 func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string, count int) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// This file lets a host ask another host to give up a spare address, one that the other host has reserved in advance.
+// This file lets a host ask another host to give up a spare.
 // That is needed when a user requests the address with "--ip". Taking over the address directly in the cluster store
 // would be unsafe: an owner that cannot reach the store gives its spare addresses to containers without telling anyone.
 

@@ -80,13 +80,13 @@ func (h *Host) RecordOf(self *cnm.Self) cluster.Host {
 }
 
 // Endpoints returns the shared records of this host's endpoints in all cluster networks.
-func (h *Host) Endpoints() cluster.Places {
-	v, out := h.Core.View(), make(cluster.Places)
+func (h *Host) Endpoints() cluster.RemoteEndpoints {
+	v, out := h.Core.View(), make(cluster.RemoteEndpoints)
 	for _, n := range v.Networks() {
 		if n.Scope != cnm.Global {
 			continue
 		}
-		out[n.ID] = make(map[string]*cnm.Remote)
+		out[n.ID] = make(map[string]*cnm.RemoteEndpoint)
 		for _, ep := range v.EndpointsOf(n.ID) {
 			out[n.ID][ep.ID] = h.remote(v, n, ep)
 		}
@@ -95,7 +95,7 @@ func (h *Host) Endpoints() cluster.Places {
 }
 
 // Endpoint returns the shared record of one of this host's endpoints, or nil if there is none.
-func (h *Host) Endpoint(networkID, id string) *cnm.Remote {
+func (h *Host) Endpoint(networkID, id string) *cnm.RemoteEndpoint {
 	v := h.Core.View()
 	n, ep := v.Network(networkID), v.Endpoint(id)
 	if n == nil || n.Scope != cnm.Global || ep == nil || ep.NetworkID != networkID {
@@ -106,8 +106,8 @@ func (h *Host) Endpoint(networkID, id string) *cnm.Remote {
 
 // remote builds the record that this host publishes to other hosts for a local endpoint. Agent.Follow must detect every
 // change to the data that this method reads, or the published record goes stale.
-func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote {
-	r := &cnm.Remote{Schema: cluster.RecordVersion, Node: v.Self().ID, NetworkID: n.ID, Name: ep.Name}
+func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.RemoteEndpoint {
+	r := &cnm.RemoteEndpoint{Schema: cluster.RecordVersion, Node: v.Self().ID, NetworkID: n.ID, Name: ep.Name}
 	if ep.Yielded {
 		r.Name = cnm.YieldedName(ep.Name, ep.ID)
 	}

@@ -31,8 +31,8 @@ const (
 	joinTimeout        = 10 * time.Second
 	maxHeaderSize      = 8 << 10
 	maxBodySize        = 16 << 10
-	// longestName is the maximum length of a host's name or ID, in bytes.
-	longestName = 255
+	// maxName is the maximum length of a host's name or ID, in bytes.
+	maxName = 255
 )
 
 // URL paths of the join server. New hosts use joinPath. Hosts that have joined use renewPath to renew a certificate,
@@ -363,8 +363,8 @@ func (d *JoinServer) checkWorker(ctx context.Context, k *joinRequest) error {
 func (k *joinRequest) check() error {
 	printable := func(r rune) bool { return r > ' ' && r <= unicode.MaxASCII && unicode.IsPrint(r) }
 	for what, text := range map[string]string{"id": k.ID, "name": k.Name} {
-		if text == "" || len(text) > longestName || strings.ContainsFunc(text, func(r rune) bool { return !printable(r) }) {
-			return cnm.E("", cnm.Invalid, fmt.Errorf("%s of the host: want 1 to %d printable characters", what, longestName))
+		if text == "" || len(text) > maxName || strings.ContainsFunc(text, func(r rune) bool { return !printable(r) }) {
+			return cnm.E("", cnm.Invalid, fmt.Errorf("%s of the host: want 1 to %d printable characters", what, maxName))
 		}
 	}
 	return CheckAddress(k.Address)

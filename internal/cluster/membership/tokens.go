@@ -19,7 +19,7 @@ import (
 const (
 	// DefaultLife is the default lifetime of a join token.
 	DefaultLife = time.Hour
-	longestLife = 30 * 24 * time.Hour
+	maxLife     = 30 * 24 * time.Hour
 	// maxTokens is the maximum number of valid join tokens. It guards against a script that keeps creating tokens.
 	maxTokens = 100
 )
@@ -81,8 +81,8 @@ func (d *JoinServer) enforced(ctx context.Context) error {
 
 func (d *JoinServer) invite(life time.Duration, worker bool) (token ca.Token, expires time.Time, err error) {
 	const op = "create a token"
-	if life <= 0 || life > longestLife {
-		return token, expires, cnm.E(op, cnm.Invalid, fmt.Errorf("time %s: want more than 0 and at most %s", life, longestLife))
+	if life <= 0 || life > maxLife {
+		return token, expires, cnm.E(op, cnm.Invalid, fmt.Errorf("time %s: want more than 0 and at most %s", life, maxLife))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -46,7 +46,7 @@ func unconfirmed(format string, args ...any) error {
 // only if another endpoint also uses it.
 //
 // Endpoints on administrator hosts need no claims, because an administrator could write any claim.
-func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
+func CheckEndpoint(state State, key string, p, was *cluster.RemoteEndpoint) error {
 	networkID, id, _ := strings.Cut(strings.TrimPrefix(key, Endpoints), "/")
 	if p.NetworkID != networkID || cnm.CheckID(networkID) != nil || cnm.CheckID(id) != nil {
 		return errors.New("its key is not that of an endpoint in its network")
@@ -62,7 +62,7 @@ func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
 		return unconfirmed("its network does not exist")
 	}
 	if was == nil || was.Node != p.Node {
-		was = new(cluster.Place)
+		was = new(cluster.RemoteEndpoint)
 	}
 	for _, address := range p.Addresses {
 		if slices.Contains(was.Addresses, address) && !state.Contested(networkID, address, p.Node) {
@@ -80,7 +80,7 @@ func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
 
 // checkForwarding returns an error unless the endpoint's MAC address, tunnel address and IP addresses are all unicast.
 // The kernel would refuse other addresses in an FDB or neighbour entry.
-func checkForwarding(p *cluster.Place) error {
+func checkForwarding(p *cluster.RemoteEndpoint) error {
 	const group = 1 // the multicast bit in a MAC address's first byte (IEEE 802 section 8.2)
 	if p.MAC[0]&group != 0 {
 		return fmt.Errorf("its MAC address %s is not a unicast address", p.MAC)
@@ -101,7 +101,7 @@ func checkForwarding(p *cluster.Place) error {
 //
 // In a network without a tunnel, an IP family for which IPAM allocates no addresses is exempt, because a network plugin
 // may choose any address. Such an address is harmless: it gets no forwarding entry and appears in no policy.
-func checkSubnets(n *cnm.Network, p *cluster.Place) error {
+func checkSubnets(n *cnm.Network, p *cluster.RemoteEndpoint) error {
 	if n == nil {
 		return nil
 	}
@@ -120,7 +120,7 @@ func checkSubnets(n *cnm.Network, p *cluster.Place) error {
 
 // checkOptions returns an error if a worker's endpoint record has settings that a worker's daemon would never publish.
 // Declared services are accepted, because an administrator can transfer a service to a worker.
-func checkOptions(p *cluster.Place) error {
+func checkOptions(p *cluster.RemoteEndpoint) error {
 	switch {
 	case strings.HasPrefix(p.HealthCheck, cnm.CheckByProgram):
 		return errors.New("exec health checks are not allowed on cluster networks")
@@ -143,7 +143,7 @@ func checkOptions(p *cluster.Place) error {
 }
 
 // checkDraft returns an error unless a user could have created the endpoint with the given published ports.
-func checkDraft(p *cluster.Place, ports []cnm.PortBinding) error {
+func checkDraft(p *cluster.RemoteEndpoint, ports []cnm.PortBinding) error {
 	draft := cnm.Endpoint{Name: p.Name, Balanced: p.Service, Service: p.MemberOf, ServiceOptions: p.ServiceOptions, IngressPorts: ports}
 	if err := draft.Check(); err != nil {
 		return err
@@ -174,7 +174,7 @@ func hasTunnelAddress(state State, node string, address netip.Addr) bool {
 
 // checkName returns an error unless the endpoint's name is reserved for it in the cluster store. No reservation is
 // needed for the fallback name (cnm.YieldedName) that a container gets when another host takes over its name.
-func checkName(state State, id string, p, was *cluster.Place) error {
+func checkName(state State, id string, p, was *cluster.RemoteEndpoint) error {
 	kept := was.Node != "" && was.Name == p.Name
 	if !p.Service && (kept || strings.HasSuffix(p.Name, cnm.YieldedName("", id))) {
 		return nil

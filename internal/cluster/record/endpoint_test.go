@@ -42,7 +42,7 @@ func TestEndpointInEachKindOfNetwork(t *testing.T) {
 			record.Hosts + "w":           []byte(`{"schema":3,"id":"w","address":"192.0.2.2"}`),
 			"ipam/pools/GlobalDefault/p": []byte(`{"schema":1,"instance":"i"}`), "ipam/addresses/i/10.0.0.240": []byte(`{"schema":1,"node":"w","spare":true}`),
 		}
-		p, err := record.Decode[cluster.Place]([]byte(`{"schema":3,"node":"w","networkID":"n","name":"web",` + c.fields + "}"))
+		p, err := record.Decode[cluster.RemoteEndpoint]([]byte(`{"schema":3,"node":"w","networkID":"n","name":"web",` + c.fields + "}"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// mostKeys is the maximum number of WireGuard keys in a host record. Each key becomes a WireGuard peer on all other
+	// maxKeys is the maximum number of WireGuard keys in a host record. Each key becomes a WireGuard peer on all other
 	// hosts. A host needs two keys during a rotation.
-	mostKeys = 4
+	maxKeys = 4
 	// rolesVersion is the first version of the shared record format that supports the worker role. Each host advertises
 	// the highest version that it can read in Host.Reads.
 	rolesVersion = 4
@@ -27,7 +27,7 @@ func CheckHost(key string, h *cluster.Host, worker bool) error {
 		return fmt.Errorf("it has the ID %q of another host", h.ID)
 	case h.Address.IsValid() && !isUnicast(h.Address):
 		return fmt.Errorf("its address %s is not a unicast address", h.Address)
-	case len(h.Keys) > mostKeys:
+	case len(h.Keys) > maxKeys:
 		return fmt.Errorf("it has %d WireGuard keys", len(h.Keys))
 	case len(h.Routed) > cnm.MostRouted:
 		return fmt.Errorf("it names %d routed floating addresses", len(h.Routed))

@@ -30,7 +30,7 @@ const (
 func NameKey(networkID, name string) string { return Names + networkID + "/" + url.PathEscape(name) }
 
 // Decode reads a versioned record. The error is Unsupported for a version that this release does not read.
-func Decode[R cnm.Network | cluster.Place | cluster.Host](value []byte) (*R, error) {
+func Decode[R cnm.Network | cluster.RemoteEndpoint | cluster.Host](value []byte) (*R, error) {
 	var head struct {
 		Schema int `json:"schema"`
 	}
@@ -49,7 +49,7 @@ func Decode[R cnm.Network | cluster.Place | cluster.Host](value []byte) (*R, err
 
 // Outline decodes only the fields of an endpoint record that are needed to count or delete it: Node, NetworkID, Name,
 // HostAccess and HandedOver. It accepts any record version. Fields that cannot be read are left empty.
-func Outline(key string, value []byte) *cluster.Place {
+func Outline(key string, value []byte) *cluster.RemoteEndpoint {
 	var head struct {
 		Node       string `json:"node"`
 		Name       string `json:"name"`
@@ -58,7 +58,7 @@ func Outline(key string, value []byte) *cluster.Place {
 	}
 	_ = json.Unmarshal(value, &head) // a field with the wrong type does not stop the others from decoding
 	networkID, _, _ := strings.Cut(strings.TrimPrefix(key, Endpoints), "/")
-	return &cluster.Place{Node: head.Node, NetworkID: networkID, Name: head.Name, HostAccess: head.HostAccess, HandedOver: head.HandedOver}
+	return &cluster.RemoteEndpoint{Node: head.Node, NetworkID: networkID, Name: head.Name, HostAccess: head.HostAccess, HandedOver: head.HandedOver}
 }
 
 // Admission is the record that allows a host to use the built-in etcd. It adds the host's role to [cluster.Admission].

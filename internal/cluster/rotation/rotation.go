@@ -28,9 +28,9 @@ const (
 	handshakeTime = 11 * time.Second
 	// daemonTime is how long after its last heartbeat a daemon still counts as running.
 	daemonTime = 100 * time.Second
-	// longestRotation is the maximum time that a key rotation waits for a host whose daemon is stopped but whose
+	// maxRotation is the maximum time that a key rotation waits for a host whose daemon is stopped but whose
 	// containers still run.
-	longestRotation = 24 * time.Hour
+	maxRotation = 24 * time.Hour
 	// drainTime is how long the old WireGuard key is kept after all hosts have learned the new key's tunnel address.
 	// The delay lets packets in flight arrive.
 	drainTime = time.Second
@@ -103,7 +103,7 @@ func (r *Rotation) Rotate() (number int, err error) {
 		return 0, cnm.E(op, cnm.Unsupported, errors.New("this host has no cluster store"))
 	case self.NoWireGuard != nil:
 		return 0, cnm.Wrap(op, self.NoWireGuard)
-	case !r.Table.Live() || self.Rotation == 0:
+	case !r.Table.Synced() || self.Rotation == 0:
 		return 0, cnm.E(op, cnm.Unavailable, errors.New("the cluster store has not answered yet; try again in a moment"))
 	}
 	number = max(r.latest(r.Table.Others()), self.Rotation) + 1
@@ -167,9 +167,9 @@ var errNotDue = errors.New("the key is not due")
 func (r *Rotation) due(ctx context.Context) (waits string, err error) {
 	hosts, keys := r.Table.Others(), r.keys
 	switch {
-	case !r.Table.Live():
+	case !r.Table.Synced():
 		return "", errNotDue
-	case keys.Changing() && r.Table.Away():
+	case keys.Changing() && r.Table.Failing():
 		return "the store, which does not answer", nil // wait, because without the store all other hosts would seem stopped
 	case keys.Changing() && len(r.encrypted()) == 0:
 		return "", nil // no network is encrypted, so the step need not wait
@@ -255,7 +255,7 @@ func (r *Rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (s
 // handshakes map holds, for each peer, the time of its last handshake with that old key.
 func (r *Rotation) waitsFor(h cluster.Host, handshakes map[cluster.PublicKey]time.Time) bool {
 	age := r.keys.Age()
-	if time.Since(h.Seen) > daemonTime && age > longestRotation {
+	if time.Since(h.Seen) > daemonTime && age > maxRotation {
 		return false // stop waiting: the host's daemon is stopped, and learns the new key when it restarts
 	}
 	connected := func(p cluster.Peer) bool { return time.Since(handshakes[p.Key]) < sessionTime }

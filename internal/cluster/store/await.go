@@ -107,7 +107,7 @@ func (a *Acks) receiptsFrom(networkID string) map[string]receipt {
 
 // within waits for at most awaitTime until done returns true or the store is unreachable. It reports whether either has happened.
 func (a *Acks) within(ctx context.Context, done func() bool) bool {
-	return a.table.AwaitFor(ctx, awaitTime, func() bool { return a.table.Away() || done() })
+	return a.table.AwaitFor(ctx, awaitTime, func() bool { return a.table.Failing() || done() })
 }
 
 // Await waits until every host with containers in a network has acknowledged the local endpoint with the given ID, and
@@ -141,7 +141,7 @@ func (a *Acks) AwaitWithheld(ctx context.Context, networkID, id string) {
 	a.Await(ctx, networkID, id)
 }
 
-// publishedAs returns the publication sequence number (cluster.Place.Published) of a local container's endpoint, or
+// publishedAs returns the publication sequence number (cluster.RemoteEndpoint.Published) of a local container's endpoint, or
 // zero while the store lacks the endpoint.
 func (a *Acks) publishedAs(networkID, id string) int64 {
 	a.table.mu.Lock()
@@ -153,7 +153,7 @@ func (a *Acks) publishedAs(networkID, id string) int64 {
 }
 
 // unaware returns the hosts that have not acknowledged the endpoint yet, each with the latest publication sequence
-// number (cluster.Place.Published) that it has acknowledged.
+// number (cluster.RemoteEndpoint.Published) that it has acknowledged.
 func (a *Acks) unaware(networkID, id string) known {
 	published, receipts := a.publishedAs(networkID, id), a.receiptsFrom(networkID)
 	a.table.mu.Lock()

@@ -32,7 +32,7 @@ func startingMAC() netstate.MAC { return netstate.MAC{0x02} }
 // already includes all earlier address releases.
 func (t *Table) Awaited(networkID string) bool {
 	v := t.local.Core.View()
-	return t.hasOwn(networkID, func(id string, p *cluster.Place) bool {
+	return t.hasOwn(networkID, func(id string, p *cluster.RemoteEndpoint) bool {
 		ep := v.Endpoint(id)
 		return !p.MAC.IsZero() && p.MAC != startingMAC() && ep != nil && ep.SandboxID != ""
 	})
@@ -76,7 +76,7 @@ func (t *Table) Claiming(networkID string) bool {
 
 // hasOwn reports whether the match function returns true for any of this host's endpoints in a network. It returns false
 // until the table has been read from the store. It calls match with mu held.
-func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Place) bool) bool {
+func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.RemoteEndpoint) bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, p := range t.sides[side{networkID, true}].All() {
@@ -93,8 +93,8 @@ func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Place)
 // The caller must call the returned function once the endpoint has joined its sandbox or has failed to, even if
 // MarkStarting returns an error.
 func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release func(), err error) {
-	key := placeKey(ep.NetworkID, ep.ID)
-	if release = t.hold(key); t.Offline() {
+	key := endpointKey(ep.NetworkID, ep.ID)
+	if release = t.hold(key); t.NoQuorum() {
 		return release, nil
 	}
 	unlock, err := t.lockPublishing(ctx) // a concurrent Compare would remove the "starting" mark that is written below
@@ -107,7 +107,9 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 		if p == nil || p.Node != t.Node {
 			return err
 		}
-		return p.edit(tx, func(p *cluster.Place) { p.Schema, p.MAC, p.Published = cluster.RecordVersion, startingMAC(), 0 })
+		return p.edit(tx, func(p *cluster.RemoteEndpoint) {
+			p.Schema, p.MAC, p.Published = cluster.RecordVersion, startingMAC(), 0
+		})
 	})
 	if errors.Is(err, cnm.Unavailable) {
 		err = nil // the store is unreachable: let the container start, using the cached records
@@ -122,8 +124,8 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 // CatchUp fails with cnm.Unavailable if there is no quorum, and with cnm.Timeout if the store answers but its changes
 // do not arrive.
 func (t *Table) CatchUp(ctx context.Context, networkID string) error {
-	starting := func(id string, p *cluster.Place) bool {
-		return p.MAC == startingMAC() && t.claimed[placeKey(networkID, id)] > 0
+	starting := func(id string, p *cluster.RemoteEndpoint) bool {
+		return p.MAC == startingMAC() && t.claimed[endpointKey(networkID, id)] > 0
 	}
 	err := t.awaitView(ctx, func() (bool, error) {
 		// First look for the record that MarkStarting wrote. The store's watch delivers changes in order, so once that

@@ -16,12 +16,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-func placeKey(networkID, id string) string { return keyPlace + networkID + "/" + id }
+func endpointKey(networkID, id string) string { return keyEndpoint + networkID + "/" + id }
 
 func idOf(key string) string { return key[strings.LastIndexByte(key, '/')+1:] }
 
 func networkOf(key string) string {
-	id, _, _ := strings.Cut(strings.TrimPrefix(key, keyPlace), "/")
+	id, _, _ := strings.Cut(strings.TrimPrefix(key, keyEndpoint), "/")
 	return id
 }
 
@@ -44,7 +44,7 @@ func (t *Table) hold(key string) (release func()) {
 
 // storedPlace is a decoded endpoint record together with its raw JSON, which may have fields of a later release.
 type storedPlace struct {
-	cluster.Place
+	cluster.RemoteEndpoint
 	key   string
 	value []byte
 }
@@ -55,7 +55,7 @@ func getPlace(tx cnm.Tx, key string) (*storedPlace, error) {
 	if value == nil {
 		return nil, err
 	}
-	p, err := record.Decode[cluster.Place](value)
+	p, err := record.Decode[cluster.RemoteEndpoint](value)
 	if err != nil {
 		return nil, cnm.Wrap(fmt.Sprintf("record %q", key), err)
 	}
@@ -64,10 +64,10 @@ func getPlace(tx cnm.Tx, key string) (*storedPlace, error) {
 
 // edit calls the "change" callback to modify the endpoint record, and writes the result to the store. It preserves JSON
 // fields that this release does not know.
-func (s *storedPlace) edit(tx cnm.Tx, change func(*cluster.Place)) error {
-	is := s.Place
+func (s *storedPlace) edit(tx cnm.Tx, change func(*cluster.RemoteEndpoint)) error {
+	is := s.RemoteEndpoint
 	change(&is)
-	edited, err := rewriteFields(s.value, &s.Place, &is)
+	edited, err := rewriteFields(s.value, &s.RemoteEndpoint, &is)
 	if err != nil {
 		return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", s.key, err))
 	}
@@ -90,7 +90,7 @@ func (t *Table) rival(tx cnm.Tx, networkID, name, owner string) (*storedPlace, e
 	if owner == "" {
 		return nil, nil
 	}
-	p, err := getPlace(tx, placeKey(networkID, owner))
+	p, err := getPlace(tx, endpointKey(networkID, owner))
 	if p == nil || p.Name != name || p.Node == t.Node && !p.HandedOver {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 		if err = t.needsCurrent(p.Node, "give up the name of its endpoint"); err != nil {
 			return cnm.E("", cnm.Exists, fmt.Errorf("a host that is down has an endpoint of that name: %w", err))
 		}
-		err = p.edit(tx, func(p *cluster.Place) { yield(p, owner) })
+		err = p.edit(tx, func(p *cluster.RemoteEndpoint) { yield(p, owner) })
 	}
 	if err != nil {
 		return err
@@ -128,16 +128,16 @@ func (t *Table) renameLeftover(tx cnm.Tx, networkID, name, id string) error {
 	if id == "" || t.local.Core.View().Endpoint(id) != nil {
 		return nil
 	}
-	p, err := getPlace(tx, placeKey(networkID, id))
+	p, err := getPlace(tx, endpointKey(networkID, id))
 	if p == nil || p.Name != name {
 		return err
 	}
-	return p.edit(tx, func(p *cluster.Place) { yield(p, id) })
+	return p.edit(tx, func(p *cluster.RemoteEndpoint) { yield(p, id) })
 }
 
 // yield gives an endpoint record a generated name (cnm.YieldedName), because another endpoint is taking over its current
 // name. The endpoint's own host computes the same generated name once it learns of the takeover.
-func yield(p *cluster.Place, id string) {
+func yield(p *cluster.RemoteEndpoint, id string) {
 	name := p.Name
 	p.Name = cnm.YieldedName(name, id)
 	if len(p.Names) > 0 {
@@ -153,14 +153,14 @@ func errNameTaken() error {
 // quorum, a container may take any name that is free in the local copy of the store, and the name is reserved later. The
 // caller must call the returned function once the endpoint is stored locally or its creation has failed.
 func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network, ep *cnm.Endpoint) (release func(), err error) {
-	key := placeKey(n.ID, ep.ID)
+	key := endpointKey(n.ID, ep.ID)
 	release = t.hold(key)
-	place := &cluster.Place{Node: t.Node, NetworkID: n.ID, Name: ep.Name}
+	place := &cluster.RemoteEndpoint{Node: t.Node, NetworkID: n.ID, Name: ep.Name}
 	if ep.SandboxID != "" && n.TunnelID != 0 {
 		place.MAC = startingMAC()
 	}
 	place.Schema = placeVersion(place)
-	offline := t.Offline() && !ep.Balanced && t.Places(n.ID) != nil
+	offline := t.NoQuorum() && !ep.Balanced && t.RemoteEndpoints(n.ID) != nil
 	if !offline {
 		err = t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
 			if value, err := get(tx, keyNetwork+n.ID); err != nil {
@@ -178,7 +178,7 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 			}
 			return put(tx, key, place)
 		})
-		offline = errors.Is(err, cnm.Unavailable) && !ep.Balanced && t.Places(n.ID) != nil
+		offline = errors.Is(err, cnm.Unavailable) && !ep.Balanced && t.RemoteEndpoints(n.ID) != nil
 	}
 	if offline {
 		err = t.nameFree(n.ID, ep.Name)
@@ -189,10 +189,10 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 	}
 	u.Push("withdraw the endpoint from other hosts", func(ctx context.Context) error {
 		defer release()
-		if t.Away() {
+		if t.Failing() {
 			return nil // the store is unreachable; Compare deletes the endpoint's record later
 		}
-		return t.remove(ctx, map[string]*cluster.Place{key: place})
+		return t.remove(ctx, map[string]*cluster.RemoteEndpoint{key: place})
 	})
 	return release, nil
 }
@@ -200,7 +200,7 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 // nameFree returns an error if the local copy of the cluster store has a remote endpoint with the given name. It is used
 // instead of claimName while the store is unreachable.
 func (t *Table) nameFree(networkID, name string) error {
-	for _, p := range t.Places(networkID) {
+	for _, p := range t.RemoteEndpoints(networkID) {
 		if p.Name == name {
 			return errNameTaken()
 		}
@@ -211,7 +211,7 @@ func (t *Table) nameFree(networkID, name string) error {
 // Rename claims a new name for an endpoint across the cluster, and releases the old one. The caller must call the
 // returned function once the rename is stored locally or has failed.
 func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, to string) (func(), error) {
-	key := placeKey(networkID, id)
+	key := endpointKey(networkID, id)
 	release := t.hold(key)
 	u.Push("publish the endpoint again", func(context.Context) error { release(); return nil })
 	move := func(ctx context.Context, from, to string) error {
@@ -223,7 +223,7 @@ func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, 
 			if p == nil {
 				return err
 			}
-			return errors.Join(dropName(tx, key, &p.Place), p.edit(tx, func(p *cluster.Place) { rename(p, to) }))
+			return errors.Join(dropName(tx, key, &p.RemoteEndpoint), p.edit(tx, func(p *cluster.RemoteEndpoint) { rename(p, to) }))
 		})
 	}
 	if err := move(ctx, from, to); err != nil {
@@ -235,7 +235,7 @@ func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, 
 
 // rename sets the name in an endpoint record. For a service it also sets the first DNS name, because other hosts
 // require a service's first DNS name to equal its name.
-func rename(p *cluster.Place, name string) {
+func rename(p *cluster.RemoteEndpoint, name string) {
 	if p.Name = name; p.Service && len(p.Names) > 0 {
 		p.Names = append([]string{name}, p.Names[1:]...)
 	}
@@ -244,12 +244,12 @@ func rename(p *cluster.Place, name string) {
 // ReleaseEndpoints removes deleted endpoints from the cluster store. If the store is unreachable, Run removes them
 // later.
 func (t *Table) ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint) {
-	places := make(map[string]*cluster.Place)
+	places := make(map[string]*cluster.RemoteEndpoint)
 	for _, ep := range gone {
-		places[placeKey(ep.NetworkID, ep.ID)] = &cluster.Place{Node: t.Node, NetworkID: ep.NetworkID, Name: ep.Name}
+		places[endpointKey(ep.NetworkID, ep.ID)] = &cluster.RemoteEndpoint{Node: t.Node, NetworkID: ep.NetworkID, Name: ep.Name}
 	}
-	defer t.LookAt(gone)
-	if t.Away() || len(places) == 0 {
+	defer t.Sync(gone)
+	if t.Failing() || len(places) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
@@ -262,7 +262,7 @@ func (t *Table) ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint) {
 // remove deletes endpoints from the cluster store, except those that another host has taken over. When it deletes this
 // host's endpoints from an overlay network, the same transaction increments this host's counter of address releases.
 // Other hosts then acknowledge the counter's new value.
-func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) error {
+func (t *Table) remove(ctx context.Context, gone map[string]*cluster.RemoteEndpoint) error {
 	byNetwork := make(map[string][]string)
 	for _, key := range slices.Sorted(maps.Keys(gone)) {
 		byNetwork[gone[key].NetworkID] = append(byNetwork[gone[key].NetworkID], key)
@@ -294,7 +294,7 @@ func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) erro
 
 // removePlace deletes an endpoint's record and the reservation of its name. The "had" parameter is the record as the
 // caller last saw it. If the endpoint has since moved to another host, removePlace deletes nothing.
-func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err error) {
+func removePlace(tx cnm.Tx, key string, had *cluster.RemoteEndpoint) (removed bool, err error) {
 	value, err := get(tx, key)
 	if err != nil {
 		return false, err
@@ -313,10 +313,10 @@ func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err e
 }
 
 // dropName deletes the record that reserves an endpoint's name, unless another endpoint holds the name now.
-func dropName(tx cnm.Tx, key string, p *cluster.Place) error {
+func dropName(tx cnm.Tx, key string, p *cluster.RemoteEndpoint) error {
 	value, err := get(tx, record.NameKey(p.NetworkID, p.Name))
 	var owner string
-	if value == nil || json.Unmarshal(value, &owner) != nil || placeKey(p.NetworkID, owner) != key {
+	if value == nil || json.Unmarshal(value, &owner) != nil || endpointKey(p.NetworkID, owner) != key {
 		return err // keep a reservation that is unreadable or belongs to another endpoint
 	}
 	return tx.Delete(record.NameKey(p.NetworkID, p.Name))

@@ -10,7 +10,7 @@ import (
 func TestServiceRangeKeepsOlderHostsOut(t *testing.T) {
 	for end, refused := range map[uint16]bool{0: false, 2000: true} {
 		table := &Table{}
-		table.places = map[string]map[string]*cluster.Place{"app": {"web": {IngressPorts: []cnm.PortBinding{{Port: 1000, PortEnd: end, HostPort: 1000}}}}}
+		table.places = map[string]map[string]*cluster.RemoteEndpoint{"app": {"web": {IngressPorts: []cnm.PortBinding{{Port: 1000, PortEnd: end, HostPort: 1000}}}}}
 		if err := table.AdmitsFormat(cluster.EgressVersion); (err != nil) != refused {
 			t.Errorf("ports up to %d: a host of format 4 gets %v", end, err)
 		}

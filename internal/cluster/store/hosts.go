@@ -22,7 +22,7 @@ import (
 const (
 	keyHost = record.Hosts
 	// quietAfter is how long a host counts as alive after its last heartbeat: three heartbeat intervals.
-	quietAfter = 3 * compareEach
+	quietAfter = 3 * compareInterval
 	// offAfter is the period of silence after which a host counts as switched off. Silence means no probe replies and no
 	// writes of its host record. The period gives a running host time to resume heartbeats after its tunnel fails.
 	offAfter = 30 * time.Second
@@ -72,7 +72,7 @@ func (t *Table) report(ctx context.Context) error {
 // while every other host either answers probes or is switched off. They resume when a switched-off host comes back and
 // writes its host record.
 func (t *Table) quiet() (quiet bool, unreached []string) {
-	quiet = t.Live() && len(t.Legacy()) == 0
+	quiet = t.Synced() && len(t.Legacy()) == 0
 	for _, h := range t.Others() {
 		if !t.liveness.Up(h.ID) {
 			quiet, unreached = quiet && time.Since(h.Seen) > offAfter, append(unreached, h.ID)
@@ -142,7 +142,7 @@ func (t *Table) Heard(node string) {
 
 // Overdue returns the hosts whose heartbeats are overdue. Without quorum it returns none.
 func (t *Table) Overdue() []cluster.Host {
-	if t.Away() || !t.Live() {
+	if t.Failing() || !t.Synced() {
 		return nil
 	}
 	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool {
@@ -220,7 +220,7 @@ func (t *Table) Cluster() *cnm.Cluster {
 		for _, p := range h.Keys {
 			node.Peers = append(node.Peers, netstate.WireGuardPeer{
 				Name: node.Name, Key: p.Key, Endpoint: p.Endpoint, Sources: []netip.Addr{p.Key.Address()},
-				Greet: len(h.Keys) > 1, Steered: cluster.Steered(own, h), Down: t.liveness.State(liveness.Path{Node: h.ID, Encrypted: true}) == liveness.Down,
+				Keepalive: len(h.Keys) > 1, Steered: cluster.Steered(own, h), Down: t.liveness.State(liveness.Path{Node: h.ID, Encrypted: true}) == liveness.Down,
 			})
 		}
 		out.Nodes = append(out.Nodes, node)
@@ -253,7 +253,7 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 		t.resync()
 	}
 	if changed {
-		t.Look() // rewrite acknowledgements if needed: their format depends on what the other hosts support
+		t.SyncAll() // rewrite acknowledgements if needed: their format depends on what the other hosts support
 	}
 	return read
 }
@@ -352,7 +352,7 @@ func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 	var hosts, places, admitted []cnm.KeyValue
 	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
 		if hosts, err = tx.List(keyHost); err == nil {
-			places, err = tx.List(keyPlace)
+			places, err = tx.List(keyEndpoint)
 		}
 		if err == nil {
 			admitted, err = tx.List(cluster.Admissions)
@@ -379,7 +379,7 @@ func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 		}
 		byID[id] = h
 	}
-	var all []*cluster.Place
+	var all []*cluster.RemoteEndpoint
 	for _, entry := range places {
 		if p := record.Outline(entry.Key, entry.Value); p.Node != "" {
 			all = append(all, p)
@@ -402,7 +402,7 @@ func (t *Table) LastHosts() []cluster.Host {
 	own := t.local.Record()
 	own.ID, own.Reads = t.Node, cluster.Reads
 	own.Name, _ = t.local.Core.Hostname() // empty on error
-	var all []*cluster.Place
+	var all []*cluster.RemoteEndpoint
 	t.mu.Lock()
 	for _, places := range t.places {
 		all = slices.AppendSeq(all, maps.Values(places))
@@ -412,7 +412,7 @@ func (t *Table) LastHosts() []cluster.Host {
 }
 
 // complete fills in each host's endpoint count, networks and Seen time, and sorts the hosts.
-func (t *Table) complete(out []cluster.Host, places []*cluster.Place) []cluster.Host {
+func (t *Table) complete(out []cluster.Host, places []*cluster.RemoteEndpoint) []cluster.Host {
 	t.mu.Lock()
 	for i := range out {
 		h := &out[i]

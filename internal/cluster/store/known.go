@@ -25,7 +25,7 @@ const (
 )
 
 // known records how many of the other hosts' endpoints one host has applied in one network. It maps each other host's ID
-// to the sequence number (cluster.Place.Published) of the newest endpoint record applied.
+// to the sequence number (cluster.RemoteEndpoint.Published) of the newest endpoint record applied.
 type known map[string]int64
 
 // advances reports whether k acknowledges anything new compared with the "before" parameter. An endpoint sequence number

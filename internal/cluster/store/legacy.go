@@ -97,7 +97,7 @@ func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 
 // placeVersion returns the lowest record format version that can represent an endpoint. The first format version holds
 // only names and addresses. Hosts of an old release (0.1.0) read that version.
-func placeVersion(p *cluster.Place) int {
+func placeVersion(p *cluster.RemoteEndpoint) int {
 	if p.Service || !p.MAC.IsZero() || len(p.IngressPorts) > 0 {
 		return cluster.RecordVersion
 	}

@@ -21,7 +21,7 @@ func TestAdmitsLegacy(t *testing.T) {
 		"private port": {address: netip.MustParseAddr("127.0.0.1"), refused: true},
 	} {
 		table := &Table{others: map[string]cluster.Host{"a": {Reach: c.reach}}}
-		table.places = map[string]map[string]*cluster.Place{"app": {"web": {IngressPorts: []cnm.PortBinding{{HostIP: c.address, HostPort: 8080}}}}}
+		table.places = map[string]map[string]*cluster.RemoteEndpoint{"app": {"web": {IngressPorts: []cnm.PortBinding{{HostIP: c.address, HostPort: 8080}}}}}
 		if err := table.AdmitsLegacy(); errors.Is(err, cnm.Forbidden) != c.refused {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -47,10 +47,10 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 	if err != nil {
 		return err
 	}
-	defer t.Look()
+	defer t.SyncAll()
 	defer unlock()
 	for { // delete endpoints in batches until the rest fit in one commit with the network
-		var own map[string]*cluster.Place
+		var own map[string]*cluster.RemoteEndpoint
 		err := t.store.Update(ctx, func(tx cnm.Tx) (err error) {
 			if own, err = t.onlyOwn(tx, n); err != nil || len(own) > endpointsPerCommit {
 				return err
@@ -85,12 +85,12 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 // onlyOwn returns the endpoint records that may be deleted together with a network, by store key. These are this host's
 // endpoints, and the endpoints through which any host accesses the network (host access). If the network has other
 // endpoints, onlyOwn returns an error that names their hosts.
-func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.Place, error) {
-	entries, err := tx.List(keyPlace + n.ID + "/")
+func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.RemoteEndpoint, error) {
+	entries, err := tx.List(keyEndpoint + n.ID + "/")
 	if err != nil {
 		return nil, err
 	}
-	own, hosts := make(map[string]*cluster.Place), make(map[string]int)
+	own, hosts := make(map[string]*cluster.RemoteEndpoint), make(map[string]int)
 	for _, entry := range entries {
 		p := record.Outline(entry.Key, entry.Value)
 		if p.Node == t.Node && !p.HandedOver || p.HostAccess {
@@ -179,7 +179,7 @@ func (t *Table) FollowNetworks(ctx context.Context) {
 		t.reconsider(changes)
 		t.networksRead.pass()
 		t.local.Core.Queue.Add(local.KindNetworks, "")
-		t.Look()
+		t.SyncAll()
 	})
 }
 

@@ -19,12 +19,12 @@ type Outage struct {
 // Outage returns the current outage, or nil while the store is reachable.
 func (t *Table) Outage() *Outage { return t.outage.Load() }
 
-// Away reports whether the last request to the cluster store failed because the store was unavailable.
-func (t *Table) Away() bool { return t.Outage() != nil }
+// Failing reports whether the last request to the cluster store failed because the store was unavailable.
+func (t *Table) Failing() bool { return t.Outage() != nil }
 
-// Offline reports whether the cluster store is unreachable or has no quorum, so that this host works from cached
+// NoQuorum reports whether the cluster store is unreachable or has no quorum, so that this host works from cached
 // records. It is false if the store answers but denies this host access.
-func (t *Table) Offline() bool {
+func (t *Table) NoQuorum() bool {
 	o := t.Outage()
 	return o != nil && o.offline()
 }
@@ -41,8 +41,8 @@ func (o *Outage) offline() bool {
 	return errors.Is(o.Err, cnm.Unavailable) || errors.Is(o.Err, cnm.Timeout)
 }
 
-// Trouble returns the error that prevents this host from writing its records to the cluster store, or nil.
-func (t *Table) Trouble() error {
+// PublishError returns the error that prevents this host from writing its records to the cluster store, or nil.
+func (t *Table) PublishError() error {
 	if err := t.trouble.Load(); err != nil {
 		return *err
 	}
@@ -112,7 +112,7 @@ func (t *Table) connected() {
 		t.due.Store(true)
 	}
 	t.resync()
-	t.Look()
+	t.SyncAll()
 	t.local.HostsChanged()
 	t.Wake()
 }
@@ -125,7 +125,7 @@ const recheckTime = 500 * time.Millisecond
 func (t *Table) followQuorum(ctx context.Context) {
 	for {
 		pause := intervals.Get().Quorum
-		if t.Away() {
+		if t.Failing() {
 			pause = recheckTime
 		}
 		select {
@@ -149,7 +149,7 @@ func (t *Table) followQuorum(ctx context.Context) {
 		t.connected()
 		if written != nil && written == t.reported.Load() && !bytes.Equal(stored, written.value) {
 			t.outdated.Store(true)
-			t.Report()
+			t.PublishHost()
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 type findings struct {
 	// nameConflicts holds this host's endpoints whose names are reserved by another host. handed holds the services that
 	// other hosts have transferred to this one. Both are indexed by store key.
-	nameConflicts, handed map[string]*cluster.Place
+	nameConflicts, handed map[string]*cluster.RemoteEndpoint
 	// taken is true if another host has taken over one of this host's services.
 	taken bool
 	// lacking is true if the name of one of this host's endpoints was not reserved in the cluster store.
@@ -69,7 +69,7 @@ func (t *Table) yield(ctx context.Context, id string) error {
 // Flush writes all pending changes of this host's endpoints to the cluster store. Unlike Compare, it does not resolve
 // conflicts, so it changes no local records.
 func (t *Table) Flush(ctx context.Context) error {
-	if !t.Live() {
+	if !t.Synced() {
 		return cnm.E("", cnm.Unavailable, errors.New("the cluster store has not answered yet; try again"))
 	}
 	t.allStale.Store(true)
@@ -89,10 +89,10 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	if there == nil {
 		return found, nil // the store was not read yet
 	}
-	found.nameConflicts, found.handed = make(map[string]*cluster.Place), make(map[string]*cluster.Place)
+	found.nameConflicts, found.handed = make(map[string]*cluster.RemoteEndpoint), make(map[string]*cluster.RemoteEndpoint)
 	// Read the local endpoint records only after taking the snapshot above. The snapshot lists the endpoints that
 	// running operations are changing (held). With this order, no other endpoint is read halfway through a change.
-	changed, again := make(map[string]*cluster.Place), []string(nil)
+	changed, again := make(map[string]*cluster.RemoteEndpoint), []string(nil)
 	for key, p := range t.own(stale) {
 		stored := there[key]
 		if delete(there, key); !held[key] && (stored == nil || !stored.Equal(p)) {
@@ -113,7 +113,7 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 		t.stale[key] = true
 	}
 	t.mu.Unlock()
-	maps.DeleteFunc(there, func(key string, p *cluster.Place) bool {
+	maps.DeleteFunc(there, func(key string, p *cluster.RemoteEndpoint) bool {
 		if p.HandedOver {
 			found.handed[key] = p
 		}
@@ -128,7 +128,7 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 
 // writeAll writes the given endpoint records of this host to the store in batches. It records any conflicts with other
 // hosts in the found parameter.
-func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place, found *findings) error {
+func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.RemoteEndpoint, found *findings) error {
 	if t.spares != nil && len(changed) > 0 {
 		if err := t.spares.Withdraw(ctx, changed, t.Outage()); err != nil {
 			return err
@@ -137,7 +137,7 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), endpointsPerCommit) {
 		var last findings // Update may rerun its callback, so keep only the last run's findings
 		err := t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
-			last = findings{nameConflicts: make(map[string]*cluster.Place)}
+			last = findings{nameConflicts: make(map[string]*cluster.RemoteEndpoint)}
 			for _, key := range keys {
 				if err := t.write(tx, key, changed[key], &last); err != nil {
 					return err
@@ -157,20 +157,20 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 // snapshot returns the inputs for one sync of this host's endpoints with the cluster store, and clears t.stale. The
 // "stale" result is the set of keys that may be out of date in the store; nil means all keys. The "there" result has the
 // cached store records for the stale keys. The "held" result is the set of keys that running operations are changing.
-func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[string]bool) {
+func (t *Table) snapshot() (there map[string]*cluster.RemoteEndpoint, held, stale map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	stale, t.stale = t.stale, make(map[string]bool)
 	if !t.placesLive {
 		return nil, nil, nil // dropping the stale keys is safe: all keys are marked stale once the store has been read
 	}
-	there, held = make(map[string]*cluster.Place), make(map[string]bool)
+	there, held = make(map[string]*cluster.RemoteEndpoint), make(map[string]bool)
 	if t.allStale.Swap(false) {
 		stale = nil
 		for networkID, places := range t.places {
 			for id, p := range places {
 				if p.Node == t.Node {
-					there[placeKey(networkID, id)] = p
+					there[endpointKey(networkID, id)] = p
 				}
 			}
 		}
@@ -187,12 +187,12 @@ func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[str
 }
 
 // own builds the shared records of this host's endpoints for the given keys, or for all endpoints if keys is nil.
-func (t *Table) own(keys map[string]bool) map[string]*cluster.Place {
-	out := make(map[string]*cluster.Place)
+func (t *Table) own(keys map[string]bool) map[string]*cluster.RemoteEndpoint {
+	out := make(map[string]*cluster.RemoteEndpoint)
 	if keys == nil {
 		for networkID, places := range t.local.Endpoints() {
 			for id, p := range places {
-				out[placeKey(networkID, id)] = p
+				out[endpointKey(networkID, id)] = p
 			}
 		}
 	}
@@ -206,7 +206,7 @@ func (t *Table) own(keys map[string]bool) map[string]*cluster.Place {
 
 // write stores an endpoint record, and reserves the endpoint's name in the cluster store if it is not reserved yet.
 // Conflicts with other hosts are recorded in the "found" parameter.
-func (t *Table) write(tx cnm.Tx, key string, p *cluster.Place, found *findings) error {
+func (t *Table) write(tx cnm.Tx, key string, p *cluster.RemoteEndpoint, found *findings) error {
 	id := idOf(key)
 	if p.Service {
 		if value, err := get(tx, takenKey(t.Node, id)); value != nil || err != nil {

@@ -70,12 +70,12 @@ func (m *member) set(id, name string) {
 		change.Endpoints[0].Is = &cnm.Endpoint{ID: id, Name: name, NetworkID: "app", SandboxID: id, MAC: netstate.MAC{2}}
 	}
 	c.Learn(change)
-	m.LookAt([]*cnm.Endpoint{{ID: id, NetworkID: "app"}})
+	m.Sync([]*cnm.Endpoint{{ID: id, NetworkID: "app"}})
 	faketime.Wait()
 }
 
 func (m *member) nameAt(id string) string {
-	if p := m.Places("app")[id]; p != nil {
+	if p := m.RemoteEndpoints("app")[id]; p != nil {
 		return p.Name
 	}
 	return ""
@@ -116,7 +116,7 @@ func TestOwnRecordsAreCorrected(t *testing.T) {
 			{"a", `{"schema":3,"node":"here","networkID":"app","name":"other"}`, "web"},
 			{"b", `{"schema":3,"node":"here","networkID":"app","name":"left"}`, ""},
 		} {
-			key := placeKey("app", c.id)
+			key := endpointKey("app", c.id)
 			err := shared.Update(t.Context(), func(tx cnm.Tx) error {
 				if c.value == "" {
 					return tx.Delete(key)

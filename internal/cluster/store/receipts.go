@@ -19,7 +19,7 @@ const keyReceipt = "global/receipt/"
 // receipt is one host's acknowledgement of another's endpoints in a network.
 type receipt struct {
 	Schema int `json:"schema"`
-	// Published is the sequence number (cluster.Place.Published) of the latest endpoint record that the acknowledging
+	// Published is the sequence number (cluster.RemoteEndpoint.Published) of the latest endpoint record that the acknowledging
 	// host has applied.
 	Published int64 `json:"published,omitempty"`
 	// Released acknowledges the other host's address releases up to this value of that host's release counter. The

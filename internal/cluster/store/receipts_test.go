@@ -53,7 +53,7 @@ func write(t *testing.T, shared cnm.Store, pairs ...string) {
 func addHost(t *testing.T, shared cnm.Store, node string, reads int, receipts bool) {
 	t.Helper()
 	write(t, shared, keyHost+node, fmt.Sprintf(`{"schema":3,"id":%q,"reads":%d,"receipts":%t}`, node, reads, receipts),
-		placeKey("app", node), fmt.Sprintf(`{"schema":3,"node":%q,"networkID":"app","name":%[1]q,"mac":"02:00:00:00:00:09","published":1}`, node))
+		endpointKey("app", node), fmt.Sprintf(`{"schema":3,"node":%q,"networkID":"app","name":%[1]q,"mac":"02:00:00:00:00:09","published":1}`, node))
 }
 
 func TestReceipts(t *testing.T) {
@@ -91,7 +91,7 @@ func TestReceipts(t *testing.T) {
 			t.Errorf("with a receipt of a later version %q are unaware: %v", unaware, err)
 		}
 		b.resync() // as after an outage
-		b.Look()
+		b.SyncAll()
 		faketime.Wait()
 		if unaware, err := a.Acks.Unaware(t.Context(), release, false); err != nil || len(unaware) > 0 {
 			t.Errorf("after a resync %q are unaware: %v", unaware, err)

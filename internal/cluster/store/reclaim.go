@@ -33,23 +33,23 @@ func (t *Table) ReclaimServices(ctx context.Context) {
 }
 
 func (t *Table) markLostServices(ctx context.Context) error {
-	places, err := t.list(ctx, keyPlace)
+	places, err := t.list(ctx, keyEndpoint)
 	if err != nil {
 		return err
 	}
-	lost := func(key string, p *cluster.Place) bool {
+	lost := func(key string, p *cluster.RemoteEndpoint) bool {
 		return p.Node == t.Node && p.Service && !p.HandedOver && t.local.Core.View().Endpoint(idOf(key)) == nil
 	}
 	for _, entry := range places {
-		if p, _ := record.Decode[cluster.Place](entry.Value); p == nil || !lost(entry.Key, p) {
+		if p, _ := record.Decode[cluster.RemoteEndpoint](entry.Value); p == nil || !lost(entry.Key, p) {
 			continue
 		}
 		err := t.store.Update(ctx, func(tx cnm.Tx) error {
 			p, err := getPlace(tx, entry.Key)
-			if p == nil || !lost(entry.Key, &p.Place) {
+			if p == nil || !lost(entry.Key, &p.RemoteEndpoint) {
 				return err
 			}
-			return p.edit(tx, func(p *cluster.Place) { p.HandedOver = true })
+			return p.edit(tx, func(p *cluster.RemoteEndpoint) { p.HandedOver = true })
 		})
 		if err != nil {
 			return err

@@ -21,7 +21,7 @@ const (
 // policies, and for any endpoints with the given name. The name may have the form "NAME.NETWORK". Call Refresh before
 // reporting a name as not found. Refresh returns at once while the store is unreachable.
 func (t *Table) Refresh(ctx context.Context, name string) {
-	if t.Away() {
+	if t.Failing() {
 		return
 	}
 	networks, endpoints := t.lookUp(ctx, name)
@@ -59,7 +59,7 @@ func (t *Table) lookUp(ctx context.Context, name string) (networks []*cnm.Networ
 		}
 		for networkID, bare := range names {
 			if id, _ := nameOwner(tx, networkID, bare); id != "" {
-				endpoints = append(endpoints, placeKey(networkID, id))
+				endpoints = append(endpoints, endpointKey(networkID, id))
 			}
 		}
 		return err

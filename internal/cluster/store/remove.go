@@ -45,11 +45,11 @@ func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
 // ForgetHost deletes the endpoints, names and other records of a host that leaves or was revoked. The callback releases
 // the addresses that the host still has allocated.
 func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context.Context, id string) error) error {
-	places, err := t.list(ctx, keyPlace)
+	places, err := t.list(ctx, keyEndpoint)
 	if err != nil {
 		return err
 	}
-	gone := make(map[string]*cluster.Place)
+	gone := make(map[string]*cluster.RemoteEndpoint)
 	for _, entry := range places {
 		if p := record.Outline(entry.Key, entry.Value); p.Node == id {
 			gone[entry.Key] = p

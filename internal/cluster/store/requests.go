@@ -21,8 +21,8 @@ const (
 	keyAnswer = "global/answer/"
 	// answersAtOnce is the maximum number of requests that a host handles concurrently. Further requests get no answer.
 	answersAtOnce = 64
-	// longestAnswer is the maximum size of another host's answer to a request, in bytes.
-	longestAnswer = 256 << 10
+	// maxAnswer is the maximum size of another host's answer to a request, in bytes.
+	maxAnswer = 256 << 10
 )
 
 // reply is a host's answer in the store.
@@ -39,7 +39,7 @@ type Requests struct {
 	table *Table
 
 	mu     sync.Mutex // guards what follows
-	own    []cluster.Question
+	own    []cluster.Request
 	serial int64
 	// silent maps the ID of each unresponsive host to the serial number of the request that it failed to answer. Such a
 	// host is not waited for until it answers that request or a later one.
@@ -49,7 +49,7 @@ type Requests struct {
 
 	// answered has the requests in each host's last record, by host ID. Serial numbers come from the sender's clock, so they
 	// can fall after its restart. Only the goroutine that watches host records uses the map.
-	answered map[string][]cluster.Question
+	answered map[string][]cluster.Request
 	// busy is a semaphore that limits how many requests are answered at a time.
 	busy chan struct{}
 	// swept is the serial number of the last request whose answers this host has deleted from the store, or -1 if it has
@@ -62,7 +62,7 @@ type handler func(ctx context.Context, from string, request json.RawMessage) (js
 
 func newRequests(t *Table) *Requests {
 	return &Requests{
-		table: t, silent: make(map[string]int64), handlers: make(map[string]handler), answered: make(map[string][]cluster.Question),
+		table: t, silent: make(map[string]int64), handlers: make(map[string]handler), answered: make(map[string][]cluster.Request),
 		busy: make(chan struct{}, answersAtOnce), swept: -1,
 	}
 }
@@ -99,7 +99,7 @@ func (q *Requests) handlerFor(request json.RawMessage) (handler, json.RawMessage
 }
 
 // pending returns the requests that wait for answers.
-func (q *Requests) pending() []cluster.Question {
+func (q *Requests) pending() []cluster.Request {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return slices.Clone(q.own)
@@ -112,13 +112,13 @@ const readTime = 5 * time.Second
 // is empty. It waits until all hosts in the "expected" list have answered or ctx is done, and returns the answers by
 // host ID. Ask does not wait for a host that missed an earlier request and has not answered since.
 func (q *Requests) Ask(ctx context.Context, to []string, text any, expected []string) (map[string]json.RawMessage, error) {
-	return q.ask(ctx, &cluster.Question{To: to}, text, expected)
+	return q.ask(ctx, &cluster.Request{To: to}, text, expected)
 }
 
 // ask sends a request to other hosts and watches for their answers. It fills in the serial number and text of the request
 // (the "own" parameter), and publishes the request in this host's record.
-func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, expected []string) (map[string]json.RawMessage, error) {
-	if q.table.Away() {
+func (q *Requests) ask(ctx context.Context, own *cluster.Request, text any, expected []string) (map[string]json.RawMessage, error) {
+	if q.table.Failing() {
 		return nil, cnm.E("", cnm.Unavailable, errors.New("the cluster store, which carries requests between hosts, does not answer; try again when it does"))
 	}
 	body, err := json.Marshal(text)
@@ -133,7 +133,7 @@ func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, exp
 	defer func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
-		q.own = slices.DeleteFunc(q.own, func(other cluster.Question) bool { return other.Serial == own.Serial })
+		q.own = slices.DeleteFunc(q.own, func(other cluster.Request) bool { return other.Serial == own.Serial })
 	}()
 	if err := q.table.report(ctx); err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ func (q *Requests) forgive(hosts ...string) {
 // or an error if the host may still carry out the request.
 func (q *Requests) AskOne(ctx context.Context, host string, text any) (json.RawMessage, error) {
 	q.forgive(host)
-	own := &cluster.Question{To: []string{host}, Once: true}
+	own := &cluster.Request{To: []string{host}, Once: true}
 	answers, err := q.ask(ctx, own, text, own.To)
 	if answers[host] != nil || own.Serial == 0 {
 		return answers[host], err
@@ -200,7 +200,7 @@ func (q *Requests) AskOne(ctx context.Context, host string, text any) (json.RawM
 	if unsure == nil {
 		unsure = q.table.store.View(ctx, func(tx cnm.Tx) error { return absent(tx, acceptedKey(q.table.Node, host, own.Serial), accepted) })
 	} else {
-		q.table.Report()
+		q.table.PublishHost()
 		unsure = fmt.Errorf("the request could not be withdrawn, and may still be carried out: %w", unsure)
 	}
 	if unsure != nil {
@@ -220,7 +220,7 @@ func (q *Requests) accept(ctx context.Context, asker string, serial int64) (aske
 	err = q.table.store.Update(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, keyHost+asker)
 		var h cluster.Host
-		asked = json.Unmarshal(value, &h) == nil && slices.ContainsFunc(h.Questions, func(one cluster.Question) bool { return one.Serial == serial })
+		asked = json.Unmarshal(value, &h) == nil && slices.ContainsFunc(h.Questions, func(one cluster.Request) bool { return one.Serial == serial })
 		if !asked {
 			return err
 		}
@@ -263,7 +263,7 @@ func (q *Requests) readAnswers(ctx context.Context, answers map[string]json.RawM
 // noteAnswer adds a store entry to answers, by host ID, if it answers the request with the given serial.
 func (q *Requests) noteAnswer(answers map[string]json.RawMessage, serial int64, key string, value []byte) {
 	var r reply
-	if len(value) > longestAnswer || json.Unmarshal(value, &r) != nil || r.Version != 0 {
+	if len(value) > maxAnswer || json.Unmarshal(value, &r) != nil || r.Version != 0 {
 		return // an invalid answer counts as none
 	}
 	id := strings.TrimPrefix(key, q.answerPrefix())
@@ -282,7 +282,7 @@ func (q *Requests) answer(ctx context.Context, first bool, h cluster.Host, run f
 	last := q.answered[h.ID]
 	q.answered[h.ID] = h.Questions
 	for _, question := range h.Questions {
-		if slices.ContainsFunc(last, func(seen cluster.Question) bool { return seen.Serial == question.Serial }) {
+		if slices.ContainsFunc(last, func(seen cluster.Request) bool { return seen.Serial == question.Serial }) {
 			continue
 		}
 		if first || len(question.To) > 0 && !slices.Contains(question.To, q.table.Node) {
@@ -322,7 +322,7 @@ func (q *Requests) sweepAnswers(ctx context.Context) error {
 	q.mu.Lock()
 	serial, asking := q.serial, len(q.own) > 0
 	q.mu.Unlock()
-	if asking || q.swept == serial || time.Since(time.Unix(0, serial)) < compareEach {
+	if asking || q.swept == serial || time.Since(time.Unix(0, serial)) < compareInterval {
 		return nil
 	}
 	err := q.deleteAnswers(ctx, q.table.Node)

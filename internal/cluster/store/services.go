@@ -28,7 +28,7 @@ func takenKey(node, id string) string { return keyTaken + node + "/" + id }
 // dropExecCheck removes a health check that runs a command ("exec:") from a service's record in the cluster store.
 // Cluster networks never allow such checks, so the check must be forged. Its command would run as root on the host that
 // takes the service over.
-func dropExecCheck(p *cluster.Place) {
+func dropExecCheck(p *cluster.RemoteEndpoint) {
 	if strings.HasPrefix(p.HealthCheck, cnm.CheckByProgram) {
 		p.HealthCheck = ""
 	}
@@ -39,9 +39,9 @@ func dropExecCheck(p *cluster.Place) {
 //
 // HandOver fails if the service's current host runs a release that is too old for transfers. The "removed" parameter
 // skips this release check; set it if the current host is being removed from the cluster.
-func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed bool, move func(cnm.Tx, *cluster.Place) error) error {
+func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed bool, move func(cnm.Tx, *cluster.RemoteEndpoint) error) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
-		p, err := getPlace(tx, placeKey(networkID, id))
+		p, err := getPlace(tx, endpointKey(networkID, id))
 		switch {
 		case err != nil:
 			return err
@@ -60,8 +60,8 @@ func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed 
 		if to == t.Node {
 			err = tx.Delete(takenKey(to, id))
 		}
-		return errors.Join(err, move(tx, &p.Place), put(tx, takenKey(p.Node, id), count{Schema: cluster.FirstVersion}),
-			p.edit(tx, func(p *cluster.Place) {
+		return errors.Join(err, move(tx, &p.RemoteEndpoint), put(tx, takenKey(p.Node, id), count{Schema: cluster.FirstVersion}),
+			p.edit(tx, func(p *cluster.RemoteEndpoint) {
 				p.Node, p.HandedOver = to, true
 				dropExecCheck(p) // the new host may run an older release that would keep the "exec:" check
 			}))
@@ -70,11 +70,11 @@ func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed 
 
 // HandedOver returns a service's record if the service was transferred to this host and has not been adopted yet.
 // Otherwise it returns nil.
-func (t *Table) HandedOver(ctx context.Context, networkID, id string) (out *cluster.Place, err error) {
+func (t *Table) HandedOver(ctx context.Context, networkID, id string) (out *cluster.RemoteEndpoint, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
-		p, err := getPlace(tx, placeKey(networkID, id))
+		p, err := getPlace(tx, endpointKey(networkID, id))
 		if p != nil && p.Node == t.Node && p.HandedOver {
-			out = &p.Place
+			out = &p.RemoteEndpoint
 			dropExecCheck(out)
 		}
 		return err
@@ -93,13 +93,13 @@ func (t *Table) KeepsService(ctx context.Context, id string) error {
 // takenForgotten reports whether this host has deleted its records of a network's services that other hosts have taken
 // over. It queries the store only about services that the local copy of the store does not assign to this host.
 func (t *Table) takenForgotten(ctx context.Context, networkID string) (bool, error) {
-	live, own := t.Live(), t.OwnPlaces(networkID)
+	live, own := t.Synced(), t.OwnPlaces(networkID)
 	for _, ep := range t.local.Core.View().EndpointsOf(networkID) {
 		if !ep.Balanced || live && own[ep.ID] != nil {
 			continue
 		}
 		if err := t.KeepsService(ctx, ep.ID); errors.Is(err, cnm.Conflict) {
-			t.LookAt([]*cnm.Endpoint{ep})
+			t.Sync([]*cnm.Endpoint{ep})
 			return false, nil
 		} else if err != nil {
 			return false, err
@@ -126,7 +126,7 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 		if unlock(); err != nil {
 			return err
 		}
-		t.Look()
+		t.SyncAll()
 	}
 	return err
 }

@@ -13,16 +13,16 @@ import (
 func TestExecCheckOfAnotherHost(t *testing.T) {
 	for check, want := range map[string]string{"exec:/bin/true": "", "tcp:80": "tcp:80"} {
 		faketime.Test(t, func(t *testing.T) {
-			shared, key := newShared(t), placeKey("app", "db")
+			shared, key := newShared(t), endpointKey("app", "db")
 			here := newMember(t, shared, "here")
 			service := `"schema":1,"networkID":"app","name":"db","names":["db"],"service":true,"healthCheck":"` + check + `"}`
 			write(t, shared, key, `{"node":"worker",`+service)
 			faketime.Wait()
-			if p := here.Places("app")["db"]; p == nil || p.HealthCheck != want {
+			if p := here.RemoteEndpoints("app")["db"]; p == nil || p.HealthCheck != want {
 				t.Errorf("%s: read %+v, want the check %q", check, p, want)
 			}
 
-			if err := here.HandOver(t.Context(), "app", "db", "heir", true, func(cnm.Tx, *cluster.Place) error { return nil }); err != nil {
+			if err := here.HandOver(t.Context(), "app", "db", "heir", true, func(cnm.Tx, *cluster.RemoteEndpoint) error { return nil }); err != nil {
 				t.Fatal(err)
 			}
 			err := shared.View(t.Context(), func(tx cnm.Tx) error {

@@ -182,7 +182,7 @@ func (t *Table) syncPrefix(ctx context.Context, prefix string) error {
 
 // AwaitStore waits while the store is unreachable or has no quorum. It returns the cause of an outage that remains.
 func (t *Table) AwaitStore(ctx context.Context) error {
-	_ = t.Await(ctx, func() bool { return !t.Offline() }) // the outage's error says more
+	_ = t.Await(ctx, func() bool { return !t.NoQuorum() }) // the outage's error says more
 	if outage := t.Outage(); outage != nil {
 		return outage.Err
 	}

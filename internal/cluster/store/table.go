@@ -26,13 +26,13 @@ import (
 
 // Keys in the cluster store. The shared IPAM driver has its own keys next to these.
 const (
-	keyNetwork = record.Networks
-	keyName    = "global/name/" // followed by the network's name, URL-escaped
-	keyPlace   = record.Endpoints
+	keyNetwork  = record.Networks
+	keyName     = "global/name/" // followed by the network's name, URL-escaped
+	keyEndpoint = record.Endpoints
 	// keyReleased is the key prefix of the address release counters. The rest of the key is a network ID and a host ID.
 	// Each counter counts the commits that deleted endpoints of that host in that network.
 	keyReleased = "global/endpoint-released/"
-	// keyEndpoints is the common prefix of the endpoint records (keyPlace) and the address release counters
+	// keyEndpoints is the common prefix of the endpoint records (keyEndpoint) and the address release counters
 	// (keyReleased). One watch on this prefix delivers the changes to both in commit order.
 	keyEndpoints = "global/endpoint"
 	// keyTaken is the key prefix of takeover notices. The rest of the key is a host ID and a service ID. A notice tells
@@ -50,7 +50,7 @@ type Spares interface {
 	// Withdraw removes the endpoints' addresses from the list of spare addresses on disk. It is called before the
 	// endpoints are written to the cluster store, and an error prevents that write. Calls are never concurrent. The outage
 	// argument is nil while the store is reachable.
-	Withdraw(ctx context.Context, endpoints map[string]*cnm.Remote, outage *Outage) error
+	Withdraw(ctx context.Context, endpoints map[string]*cnm.RemoteEndpoint, outage *Outage) error
 }
 
 // Options are the dependencies of a Table.
@@ -135,7 +135,7 @@ type Table struct {
 	// decoded is nil.
 	networks map[string]*cnm.Network
 
-	// published is the last sequence number (cluster.Place.Published) that this host gave to an endpoint record written
+	// published is the last sequence number (cluster.RemoteEndpoint.Published) that this host gave to an endpoint record written
 	// to the cluster store. The publishing lock guards it.
 	published int64
 }

@@ -13,7 +13,7 @@ import (
 // fields is a JSON object.
 type fields map[string]json.RawMessage
 
-func fieldsOf[R cnm.Network | cluster.Place](record *R) (out fields, err error) {
+func fieldsOf[R cnm.Network | cluster.RemoteEndpoint](record *R) (out fields, err error) {
 	value, err := json.Marshal(record)
 	if err == nil {
 		err = json.Unmarshal(value, &out)
@@ -56,7 +56,7 @@ func rewrite(stored []byte, was, is *cnm.Network) (out fields, err error) {
 
 // rewriteFields applies the differences between an endpoint's old and new record to its stored JSON, preserving fields
 // that a newer release added.
-func rewriteFields(stored []byte, was, is *cluster.Place) (out fields, err error) {
+func rewriteFields(stored []byte, was, is *cluster.RemoteEndpoint) (out fields, err error) {
 	before, beforeErr := fieldsOf(was)
 	after, afterErr := fieldsOf(is)
 	if err := errors.Join(beforeErr, afterErr, json.Unmarshal(stored, &out)); err != nil {

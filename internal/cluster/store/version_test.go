@@ -21,11 +21,11 @@ func TestUnreadableRecordsAreNotDeleted(t *testing.T) {
 			c.Key, c.Value, c.Deleted = key, []byte(value), value == ""
 			return []cnm.StoreChange{c}
 		}
-		table.note(i == 0, change(placeKey("a", "e")))
+		table.note(i == 0, change(endpointKey("a", "e")))
 		table.noteHosts(t.Context(), i == 0, change(keyHost+"a"))
 		table.noteNetworks(change(keyNetwork + "a"))
 		want := min(len(value), 1)
-		if got := [3]int{len(table.Places("a")), len(table.Others()), len(table.Networks())}; got != [3]int{want, want, want} {
+		if got := [3]int{len(table.RemoteEndpoints("a")), len(table.Others()), len(table.Networks())}; got != [3]int{want, want, want} {
 			t.Errorf("after %q: %v endpoints, hosts and networks, want %d each", value, got, want)
 		}
 	}

@@ -76,7 +76,7 @@ type refusal struct {
 	err        error
 	// place is the refused endpoint record, decoded, and value is its raw JSON. They are kept so that the record can be
 	// validated again later. Both are nil if the record could not be decoded.
-	place *cluster.Place
+	place *cluster.RemoteEndpoint
 	value []byte
 }
 
@@ -93,7 +93,7 @@ func (t *Table) Ignored() (out []Ignored) {
 	defer t.mu.Unlock()
 	for key, r := range t.refused {
 		one := Ignored{Key: key, Node: r.node, Name: r.name, Err: r.err}
-		if strings.HasPrefix(key, keyPlace) {
+		if strings.HasPrefix(key, keyEndpoint) {
 			one.NetworkID = networkOf(key)
 		}
 		out = append(out, one)
@@ -182,13 +182,13 @@ func (q *inquiry) Worker(node string) bool {
 
 // Contested implements record.State. It reports whether the table has another host's endpoint at the address.
 func (q *inquiry) Contested(networkID string, address netip.Addr, node string) bool {
-	return slices.ContainsFunc(q.t.holders[located{networkID, address}], func(p *cluster.Place) bool { return p.Node != node })
+	return slices.ContainsFunc(q.t.holders[located{networkID, address}], func(p *cluster.RemoteEndpoint) bool { return p.Node != node })
 }
 
 // offer validates a new version of an endpoint record from the cluster store, and puts it into effect if it is valid. A
 // version that cannot be decoded leaves the previous one in effect. The caller holds mu.
 func (t *Table) offer(key string, value []byte, u *update) {
-	p, err := record.Decode[cluster.Place](value)
+	p, err := record.Decode[cluster.RemoteEndpoint](value)
 	was := t.placeAt(key)
 	switch {
 	case err != nil && was != nil && was.Node == t.Node:
@@ -207,7 +207,7 @@ func (t *Table) offer(key string, value []byte, u *update) {
 // current version is removed. A current version that stays is validated again. The caller holds mu.
 func (t *Table) judge(key string, waiting *refusal, u *update) {
 	q, was := &inquiry{t: t}, t.placeAt(key)
-	check := func(p *cluster.Place) error {
+	check := func(p *cluster.RemoteEndpoint) error {
 		if p.Node == t.Node {
 			return nil // skip validation: Compare corrects this host's own records
 		}
@@ -245,7 +245,7 @@ func (t *Table) judge(key string, waiting *refusal, u *update) {
 // address with p, it validates p and those endpoints again. The address's reservation in the cluster store decides
 // which endpoint is valid. A service is always validated again, to check the reservation of its name. The caller holds
 // mu.
-func (t *Table) judgeHolders(p *cluster.Place, u *update) {
+func (t *Table) judgeHolders(p *cluster.RemoteEndpoint, u *update) {
 	keys := []string{t.keys[p]}
 	for _, address := range p.Addresses {
 		for _, other := range t.holders[located{p.NetworkID, address}] {
@@ -383,7 +383,7 @@ func (t *Table) checkHandOver(tx cnm.Tx, p *storedPlace) (err error) {
 		value, getErr := get(tx, key)
 		err = cmp.Or(err, getErr)
 		return value
-	}}, p.key, &p.Place, nil)
+	}}, p.key, &p.RemoteEndpoint, nil)
 	if err == nil && verdict != nil {
 		err = cnm.E("", cnm.Invalid, verdict)
 	}

@@ -55,7 +55,7 @@ func (r reader) see(pairs ...string) {
 func (r reader) want(when, id, want string, ignored int) {
 	r.t.Helper()
 	got := ""
-	if p := r.Places("app")[id]; p != nil {
+	if p := r.RemoteEndpoints("app")[id]; p != nil {
 		got = fmt.Sprint(p.Node, p.Addresses)
 	}
 	if got != want || len(r.Ignored()) != ignored {
@@ -70,7 +70,7 @@ func endpoint(node, name, address, more string) string {
 func claim(node string) string { return `{"schema":1,"node":"` + node + `"}` }
 
 func TestClaimsInAnyOrder(t *testing.T) {
-	r, key := newReader(t), placeKey("app", "e")
+	r, key := newReader(t), endpointKey("app", "e")
 	r.see(key, endpoint("worker", "web", "10.0.0.2", ""))
 	r.want("before its claims", "e", "", 1)
 	r.see(claimKey+"10.0.0.2", claim("worker"))
@@ -83,7 +83,7 @@ func TestClaimsInAnyOrder(t *testing.T) {
 	r.see("global/endname/app/www", `"e"`, claimKey+"10.0.0.2", "", key, endpoint("worker", "www", "10.0.0.2", `,"ended":true`))
 	r.want("after a restore has lost its claim", "e", "worker[10.0.0.2]", 0)
 
-	r.see(claimKey+"10.0.0.2", claim("worker"), placeKey("app", "f"), endpoint("admin", "db", "10.0.0.2", ""))
+	r.see(claimKey+"10.0.0.2", claim("worker"), endpointKey("app", "f"), endpoint("admin", "db", "10.0.0.2", ""))
 	r.want("while the claim is still its own", "e", "worker[10.0.0.2]", 0)
 	r.see(claimKey+"10.0.0.2", claim("admin"))
 	r.want("when another host has the address", "e", "", 1)
@@ -96,7 +96,7 @@ func TestClaimsInAnyOrder(t *testing.T) {
 }
 
 func TestServiceStaysDuringTransfer(t *testing.T) {
-	r, key := newReader(t), placeKey("app", "s")
+	r, key := newReader(t), endpointKey("app", "s")
 	const service = `,"service":true,"healthCheck":"tcp:80"`
 	r.see(key, endpoint("admin", "web", "10.0.0.2", service), "global/endname/app/web", `"s"`, key, endpoint("worker", "web", "10.0.0.2", service))
 	r.want("before the claim has moved", "s", "admin[10.0.0.2]", 1)
@@ -113,8 +113,8 @@ func TestBadRecordIsIgnoredAlone(t *testing.T) {
 		endpoint("worker", "web", "198.51.100.2", ""), endpoint("worker", "web", "10.0.0.2", `,"mac":"ff:ff:ff:ff:ff:ff"`),
 		endpoint("worker", "web", "10.0.0.2", `,"service":true,"implied":true,"healthCheck":"tcp:1"`), endpoint("admin", "web", "198.51.100.2", ""),
 	} {
-		r, key := newReader(t), placeKey("app", "e")
-		r.see(placeKey("app", "f"), endpoint("admin", "db", "10.0.0.3", ""), claimKey+"10.0.0.2", claim("worker"), "global/endname/app/web", `"e"`,
+		r, key := newReader(t), endpointKey("app", "e")
+		r.see(endpointKey("app", "f"), endpoint("admin", "db", "10.0.0.3", ""), claimKey+"10.0.0.2", claim("worker"), "global/endname/app/web", `"e"`,
 			key, endpoint("worker", "web", "10.0.0.2", ""), key, bad)
 		r.want(bad, "e", "", 1)
 		r.want(bad, "f", "admin[10.0.0.3]", 1)
@@ -132,8 +132,8 @@ func networkWith(subnet string) *cnm.Network {
 func TestLastViewIsChecked(t *testing.T) {
 	disk := memory.New()
 	plant(t, disk, keyView, `{"schema":1}`)
-	plant(t, disk, keyView+"/"+placeKey("app", "good"), endpoint("worker", "web", "10.0.0.2", ""))
-	plant(t, disk, keyView+"/"+placeKey("app", "bad"), endpoint("worker", "db", "198.51.100.2", ""))
+	plant(t, disk, keyView+"/"+endpointKey("app", "good"), endpoint("worker", "web", "10.0.0.2", ""))
+	plant(t, disk, keyView+"/"+endpointKey("app", "bad"), endpoint("worker", "db", "198.51.100.2", ""))
 	r := reader{NewBare(memory.New(), disk, "here"), t}
 	r.local.Core.Learn(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: networkWith("10.0.0.0/16")}}})
 	if err := r.Load(t.Context()); err != nil {
@@ -148,14 +148,14 @@ func TestChecksAreIncremental(t *testing.T) {
 	r := newReader(t)
 	for i := range 10_000 {
 		id, address := fmt.Sprint("e", i), fmt.Sprintf("10.0.%d.%d", i/250, i%250+1)
-		if r.see("global/endname/app/"+id, `"`+id+`"`, placeKey("app", id), endpoint("worker", id, address, "")); i%2 == 0 {
+		if r.see("global/endname/app/"+id, `"`+id+`"`, endpointKey("app", id), endpoint("worker", id, address, "")); i%2 == 0 {
 			r.see(claimKey+address, claim("worker"))
 		}
 	}
 	// From here on a check fails for all endpoints but the first few, with a new error for those that wait.
 	before := r.Ignored()
 	r.networks["app"].Subnets4[0].Pool.Prefix = netip.MustParsePrefix("10.0.0.0/29")
-	r.see(claimKey+"10.0.0.2", claim("worker"), placeKey("app", "e0"), endpoint("worker", "e0", "10.0.0.1", `,"ended":true`), claimKey+"10.0.99.1", claim("admin"))
+	r.see(claimKey+"10.0.0.2", claim("worker"), endpointKey("app", "e0"), endpoint("worker", "e0", "10.0.0.1", `,"ended":true`), claimKey+"10.0.99.1", claim("admin"))
 	errorsBefore := make(map[string]bool)
 	for _, ignored := range before {
 		errorsBefore[fmt.Sprint(ignored)] = true
@@ -165,7 +165,7 @@ func TestChecksAreIncremental(t *testing.T) {
 			t.Fatalf("an endpoint was checked again: %v", ignored)
 		}
 	}
-	if places := r.Places("app"); len(places) != 5001 || !places["e0"].Ended {
+	if places := r.RemoteEndpoints("app"); len(places) != 5001 || !places["e0"].Ended {
 		t.Errorf("%d endpoints are in effect, the first as %+v", len(places), places["e0"])
 	}
 }
@@ -181,16 +181,16 @@ func FuzzRecords(f *testing.F) {
 	f.Fuzz(func(t *testing.T, value string) {
 		r := newReader(t)
 		r.noteHosts(t.Context(), true, []cnm.StoreChange{{Key: keyHost + "worker", Value: []byte(value)}})
-		r.see(placeKey("app", "f"), endpoint("admin", "db", "10.0.0.3", ""), placeKey("app", "e"), value, "global/endname/app/web", value,
+		r.see(endpointKey("app", "f"), endpoint("admin", "db", "10.0.0.3", ""), endpointKey("app", "e"), value, "global/endname/app/web", value,
 			claimKey+"10.0.0.2", value, releasedKey("app", "worker"), value, cluster.Admissions+"worker", value, keyNetwork+"other", value,
-			"ipam/pools/GlobalDefault/p", value, placeKey("app", "g"), endpoint("worker", "web", "10.0.0.2", ""))
-		for _, key := range []string{keyHost + "worker", placeKey("app", "e"), cluster.Admissions + "worker", keyAnswer + "here/worker"} {
+			"ipam/pools/GlobalDefault/p", value, endpointKey("app", "g"), endpoint("worker", "web", "10.0.0.2", ""))
+		for _, key := range []string{keyHost + "worker", endpointKey("app", "e"), cluster.Admissions + "worker", keyAnswer + "here/worker"} {
 			plant(t, r.store, key, value)
 		}
 		_, _ = decodeKnown([]byte(value)), decodeReceipt([]byte(value))
 		answersErr := r.Requests.readAnswers(t.Context(), make(map[string]json.RawMessage), 1)
-		if _, err := r.Hosts(t.Context()); err != nil || answersErr != nil || r.Places("app")["f"] == nil || r.Cluster() == nil {
-			t.Errorf("hosts: %v; answers: %v; endpoints: %v", err, answersErr, r.Places("app"))
+		if _, err := r.Hosts(t.Context()); err != nil || answersErr != nil || r.RemoteEndpoints("app")["f"] == nil || r.Cluster() == nil {
+			t.Errorf("hosts: %v; answers: %v; endpoints: %v", err, answersErr, r.RemoteEndpoints("app"))
 		}
 	})
 }

@@ -29,19 +29,19 @@ const (
 type view struct {
 	// places holds the endpoint records, keyed by network ID and then by endpoint ID. It is nil until the records have
 	// been read from the cluster store or from disk.
-	places map[string]map[string]*cluster.Place
+	places map[string]map[string]*cluster.RemoteEndpoint
 	// sides is a second index of the endpoints. For each network it has two maps: one of this host's endpoints, and one
 	// of the other hosts'. They are immutable, so readers need no copy.
 	sides map[side]cnm.Remotes
 	// holders indexes the endpoints by network and address. Two endpoints can share an address while it moves between
 	// them.
-	holders map[located][]*cluster.Place
+	holders map[located][]*cluster.RemoteEndpoint
 	// keys maps each endpoint to its store key.
-	keys map[*cluster.Place]string
+	keys map[*cluster.RemoteEndpoint]string
 	// These maps count endpoints by network ID and then by host ID: all of them, those with a MAC address, those with a tunnel
 	// address, and service backends.
 	present, containers, tunneling, backends map[string]map[string]int
-	// newest has the highest sequence number (cluster.Place.Published) seen from each host in containers.
+	// newest has the highest sequence number (cluster.RemoteEndpoint.Published) seen from each host in containers.
 	newest map[string]known
 	// publishers counts the endpoints that publish a service's ports, by network ID.
 	publishers map[string]int
@@ -73,10 +73,10 @@ type located struct {
 
 func newView() view {
 	return view{
-		holders: make(map[located][]*cluster.Place), released: make(map[string]int64), savedReleased: make(map[string]int64),
+		holders: make(map[located][]*cluster.RemoteEndpoint), released: make(map[string]int64), savedReleased: make(map[string]int64),
 		dirty: make(map[string][]byte), onDisk: make(map[string]bool), containers: make(map[string]map[string]int),
 		backends: make(map[string]map[string]int), ofFirstVersion: make(map[string]int), sides: make(map[side]cnm.Remotes),
-		keys: make(map[*cluster.Place]string), publishers: make(map[string]int), present: make(map[string]map[string]int),
+		keys: make(map[*cluster.RemoteEndpoint]string), publishers: make(map[string]int), present: make(map[string]map[string]int),
 		tunneling: make(map[string]map[string]int), newest: make(map[string]known),
 	}
 }
@@ -96,26 +96,26 @@ func decodeCount(value []byte) int64 {
 	return c.Count
 }
 
-// Live reports whether the table's hosts and endpoints have been read from the cluster store, rather than only loaded
+// Synced reports whether the table's hosts and endpoints have been read from the cluster store, rather than only loaded
 // from disk.
-func (t *Table) Live() bool {
+func (t *Table) Synced() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.placesLive && t.hostsLive
 }
 
-// Places implements cluster.Table. It returns the other hosts' endpoints in a network, keyed by endpoint ID. It returns
+// RemoteEndpoints implements cluster.Table. It returns the other hosts' endpoints in a network, keyed by endpoint ID. It returns
 // nil if those endpoints are not known yet.
-func (t *Table) Places(networkID string) map[string]*cluster.Place {
+func (t *Table) RemoteEndpoints(networkID string) map[string]*cluster.RemoteEndpoint {
 	return t.placesOf(networkID, false)
 }
 
 // OwnPlaces returns this host's endpoints in a network as the store has them.
-func (t *Table) OwnPlaces(networkID string) map[string]*cluster.Place {
+func (t *Table) OwnPlaces(networkID string) map[string]*cluster.RemoteEndpoint {
 	return t.placesOf(networkID, true)
 }
 
-func (t *Table) placesOf(networkID string, own bool) map[string]*cluster.Place {
+func (t *Table) placesOf(networkID string, own bool) map[string]*cluster.RemoteEndpoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.places == nil {
@@ -124,7 +124,7 @@ func (t *Table) placesOf(networkID string, own bool) map[string]*cluster.Place {
 	return maps.Collect(t.sides[side{networkID, own}].All())
 }
 
-// Remotes is like Places, but takes constant time. It also returns the IDs of the hosts that have endpoints in the network.
+// Remotes is like RemoteEndpoints, but takes constant time. It also returns the IDs of the hosts that have endpoints in the network.
 func (t *Table) Remotes(networkID string) (all cnm.Remotes, hosts []string, known bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -137,12 +137,12 @@ type side struct {
 	own       bool
 }
 
-func (t *Table) sideOf(networkID string, p *cluster.Place) side {
+func (t *Table) sideOf(networkID string, p *cluster.RemoteEndpoint) side {
 	return side{networkID, p.Node == t.Node && !p.HandedOver} // a service transferred here is not local until it is adopted
 }
 
 // Holder returns the endpoint, on any host, that has the given address in a network. It returns nil if none is known.
-func (t *Table) Holder(networkID string, address netip.Addr) *cluster.Place {
+func (t *Table) Holder(networkID string, address netip.Addr) *cluster.RemoteEndpoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if all := t.holders[located{networkID, address}]; len(all) > 0 {
@@ -230,7 +230,7 @@ func (t *Table) announce(u *update) {
 func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *update {
 	u := newUpdate(dirty)
 	if t.places == nil {
-		t.places = make(map[string]map[string]*cluster.Place)
+		t.places = make(map[string]map[string]*cluster.RemoteEndpoint)
 	}
 	for _, change := range changes {
 		switch rest, counts := strings.CutPrefix(change.Key, keyReleased); {
@@ -245,7 +245,7 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *
 			} else if t.released[rest] < before { // a restore may have brought back claims that this host has freed
 				t.outdated.Store(true)
 			}
-		case !strings.HasPrefix(change.Key, keyPlace): // ignore unknown keys, which a later release may write
+		case !strings.HasPrefix(change.Key, keyEndpoint): // ignore unknown keys, which a later release may write
 		case change.Deleted:
 			delete(t.refused, change.Key)
 			t.dependOn(change.Key, nil)
@@ -258,19 +258,19 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *
 }
 
 func splitPlaceKey(key string) (networkID, id string) {
-	networkID, id, _ = strings.Cut(strings.TrimPrefix(key, keyPlace), "/")
+	networkID, id, _ = strings.Cut(strings.TrimPrefix(key, keyEndpoint), "/")
 	return networkID, id
 }
 
 // placeAt returns the cached endpoint record for a store key, or nil if there is none. The caller holds mu.
-func (t *Table) placeAt(key string) *cluster.Place {
+func (t *Table) placeAt(key string) *cluster.RemoteEndpoint {
 	networkID, id := splitPlaceKey(key)
 	return t.places[networkID][id]
 }
 
 // admit sets the table's endpoint at key to the given record, or removes it if the record is nil. The value argument is
 // the raw JSON. The caller holds mu.
-func (t *Table) admit(key string, is *cluster.Place, value []byte, u *update) {
+func (t *Table) admit(key string, is *cluster.RemoteEndpoint, value []byte, u *update) {
 	networkID, id := splitPlaceKey(key)
 	was := t.places[networkID][id]
 	if delete(t.keys, was); is != nil {
@@ -279,7 +279,7 @@ func (t *Table) admit(key string, is *cluster.Place, value []byte, u *update) {
 	}
 	t.setPlace(networkID, id, is)
 	u.dirty[key], u.changed = value, true
-	for _, p := range []*cluster.Place{was, is} {
+	for _, p := range []*cluster.RemoteEndpoint{was, is} {
 		if p != nil && p.Node == t.Node {
 			t.stale[key] = true
 		}
@@ -292,7 +292,7 @@ func (t *Table) admit(key string, is *cluster.Place, value []byte, u *update) {
 // concernsFeatures reports whether a change to the endpoint p must be passed on to the rest of the engine, such as DNS
 // and overlay forwarding. It is false for a record that only reserves a name. It is also false for a local container
 // that is not a service backend, because the engine has its own record of that container.
-func (t *Table) concernsFeatures(p *cluster.Place) bool {
+func (t *Table) concernsFeatures(p *cluster.RemoteEndpoint) bool {
 	if p.Service || p.HandedOver || p.Backend || len(p.IngressPorts) > 0 {
 		return true
 	}
@@ -308,7 +308,7 @@ func add(counts map[string]int, key string, delta int) {
 
 // tally updates the view's endpoint counters when endpoint p is added (delta 1) or removed (delta -1). It does nothing
 // if p is nil.
-func (v *view) tally(networkID string, p *cluster.Place, delta int) {
+func (v *view) tally(networkID string, p *cluster.RemoteEndpoint, delta int) {
 	if p == nil {
 		return
 	}
@@ -332,7 +332,7 @@ func (v *view) tally(networkID string, p *cluster.Place, delta int) {
 }
 
 // noteNewest updates v.newest after a container's endpoint was added or removed.
-func (v *view) noteNewest(networkID string, p *cluster.Place) {
+func (v *view) noteNewest(networkID string, p *cluster.RemoteEndpoint) {
 	if v.newest[networkID] == nil {
 		v.newest[networkID] = make(known)
 	}
@@ -355,7 +355,7 @@ func addIn(counts map[string]map[string]int, networkID, node string, delta int) 
 	}
 }
 
-func (t *Table) setPlace(networkID, id string, p *cluster.Place) {
+func (t *Table) setPlace(networkID, id string, p *cluster.RemoteEndpoint) {
 	if was := t.places[networkID][id]; p != nil && p.Backend || was != nil && was.Backend {
 		t.probed = nil
 	}
@@ -368,7 +368,7 @@ func (t *Table) setPlace(networkID, id string, p *cluster.Place) {
 		}
 		for _, address := range was.Addresses {
 			at := located{networkID, address}
-			if t.holders[at] = slices.DeleteFunc(t.holders[at], func(q *cluster.Place) bool { return q == was }); len(t.holders[at]) == 0 {
+			if t.holders[at] = slices.DeleteFunc(t.holders[at], func(q *cluster.RemoteEndpoint) bool { return q == was }); len(t.holders[at]) == 0 {
 				delete(t.holders, at)
 			}
 		}
@@ -380,7 +380,7 @@ func (t *Table) setPlace(networkID, id string, p *cluster.Place) {
 		return
 	}
 	if t.places[networkID] == nil {
-		t.places[networkID] = make(map[string]*cluster.Place)
+		t.places[networkID] = make(map[string]*cluster.RemoteEndpoint)
 	}
 	of := t.sideOf(networkID, p)
 	t.places[networkID][id], t.sides[of] = p, t.sides[of].With(id, p)

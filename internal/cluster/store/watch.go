@@ -15,33 +15,33 @@ const (
 	// releaseTime is the longest that an operation waits for its endpoints and their names to be deleted from the
 	// store.
 	releaseTime = time.Second
-	// compareEach is the interval at which all of this host's endpoints are compared with the store, even without a
+	// compareInterval is the interval at which all of this host's endpoints are compared with the store, even without a
 	// change.
-	compareEach = 30 * time.Second
+	compareInterval = 30 * time.Second
 )
 
-// Look implements cluster.Table. It makes Run compare all of this host's endpoints with the store, and write the
+// SyncAll implements cluster.Table. It makes Run compare all of this host's endpoints with the store, and write the
 // differences.
-func (t *Table) Look() {
+func (t *Table) SyncAll() {
 	t.allStale.Store(true)
 	notify(t.wake)
 }
 
-// LookAt schedules a background sync of the given local endpoints to the cluster store. The list may include deleted
-// endpoints. LookAt is cheaper than [Table.Look], which compares all of this host's endpoints with the store.
-func (t *Table) LookAt(endpoints []*cnm.Endpoint) {
+// Sync schedules a background sync of the given local endpoints to the cluster store. The list may include deleted
+// endpoints. Sync is cheaper than [Table.SyncAll], which compares all of this host's endpoints with the store.
+func (t *Table) Sync(endpoints []*cnm.Endpoint) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, ep := range endpoints {
-		t.stale[placeKey(ep.NetworkID, ep.ID)] = true
+		t.stale[endpointKey(ep.NetworkID, ep.ID)] = true
 	}
 	notify(t.wake)
 }
 
-// Report schedules an immediate write of this host's record.
-func (t *Table) Report() {
+// PublishHost schedules an immediate write of this host's record.
+func (t *Table) PublishHost() {
 	t.due.Store(true)
-	t.Look()
+	t.SyncAll()
 }
 
 // Run implements cluster.Table. It watches the store, and writes this host's records to the store, until ctx is done.
@@ -66,7 +66,7 @@ func (t *Table) Run(ctx context.Context) {
 	group.Go(func() { t.followQuorum(ctx) })
 	group.Go(func() { t.keepSaved(ctx) })
 	group.Go(func() { t.Acks.runWatches(ctx) })
-	compare, heartbeat := time.NewTicker(compareEach), time.NewTicker(intervals.Get().Heartbeat)
+	compare, heartbeat := time.NewTicker(compareInterval), time.NewTicker(intervals.Get().Heartbeat)
 	defer compare.Stop()
 	defer heartbeat.Stop()
 	t.due.Store(true)
@@ -100,7 +100,7 @@ func (t *Table) tryPublish(ctx context.Context) error {
 		return outage.Err
 	}
 	err := t.publish(ctx)
-	before := t.Trouble()
+	before := t.PublishError()
 	if t.trouble.Store(&err); err != nil && ctx.Err() == nil && (before == nil || before.Error() != err.Error()) {
 		t.log.Warn("cannot publish endpoints to other hosts; retrying", "error", err)
 	}
@@ -120,7 +120,7 @@ func (t *Table) publish(ctx context.Context) error {
 	// hosts wait for.
 	err := t.compareStale(ctx)
 	for _, step := range []func(context.Context) error{t.Acks.acknowledge, t.Requests.sweepAnswers, t.Acks.sweepReleased} {
-		if !t.Away() {
+		if !t.Failing() {
 			err = errors.Join(err, step(ctx))
 		}
 	}

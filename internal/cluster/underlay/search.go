@@ -6,9 +6,9 @@ const (
 	// leastPathMTU is the minimum path MTU that a measurement may report. Lower results are not trusted, because ICMP
 	// errors can be forged and some firewalls drop large pings.
 	leastPathMTU = netstate.LeastIPv6MTU
-	// mostProbes is the number of pings of one size that must be lost before that size counts as exceeding the path MTU
+	// maxProbes is the number of pings of one size that must be lost before that size counts as exceeding the path MTU
 	// (MAX_PROBES in RFC 8899 section 5.1.2).
-	mostProbes = 3
+	maxProbes = 3
 )
 
 // search finds a path MTU by sending pings with the Don't Fragment bit set. It uses the MTU from ICMP errors (RFC 1191)
@@ -57,12 +57,12 @@ func (s *search) advance(long, short bool, reported int) (ended bool) {
 			return false
 		}
 	case !short:
-		if s.silent++; s.silent == mostProbes && s.passes == 0 {
+		if s.silent++; s.silent == maxProbes && s.passes == 0 {
 			s.result = s.reported
 		}
-		return s.silent == mostProbes
+		return s.silent == maxProbes
 	default:
-		if s.lost++; s.lost < mostProbes {
+		if s.lost++; s.lost < maxProbes {
 			return false
 		}
 		s.limit, s.unconfirmed = s.size-1, false

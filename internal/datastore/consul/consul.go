@@ -30,8 +30,8 @@ const DefaultPort = 8500
 // Consul's limits on one transaction: the maximum number of operations (documented with the KV verbs), and the maximum
 // request size in bytes (kv_max_value_size).
 const (
-	mostOperations = 64
-	mostBytes      = 512 << 10
+	maxOperations = 64
+	maxBytes      = 512 << 10
 )
 
 // Timeouts for requests to Consul.
@@ -103,8 +103,8 @@ func (s *server) newClient(agent string, options Options) (*api.Client, error) {
 // The Consul client returns such errors for other requests, but discards the status code for transactions.
 type refusals struct{ http.RoundTripper }
 
-// longestReason limits how much of an error response is read, in bytes.
-const longestReason = 1 << 10
+// maxReason limits how much of an error response is read, in bytes.
+const maxReason = 1 << 10
 
 // RoundTrip sends the request. For a request to Consul's /v1/txn endpoint, it turns any HTTP error status except 409
 // Conflict into an api.StatusError.
@@ -114,7 +114,7 @@ func (t refusals) RoundTrip(request *http.Request) (*http.Response, error) {
 		return response, err
 	}
 	defer response.Body.Close() //nolint:errcheck // read only
-	reason, _ := io.ReadAll(io.LimitReader(response.Body, longestReason))
+	reason, _ := io.ReadAll(io.LimitReader(response.Body, maxReason))
 	return nil, api.StatusError{Code: response.StatusCode, Body: strings.TrimSpace(string(reason))}
 }
 
@@ -217,15 +217,15 @@ func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes
 		}
 		operations = append(operations, &api.TxnOp{KV: op})
 	}
-	if len(operations) > mostOperations-1 {
-		return 0, cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d keys: Consul allows %d; write them in several", len(writes), mostOperations-2))
+	if len(operations) > maxOperations-1 {
+		return 0, cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d keys: Consul allows %d; write them in several", len(writes), maxOperations-2))
 	}
 	body, err := json.Marshal(operations)
 	if err != nil {
 		return 0, cnm.E(s.name, cnm.Internal, err)
 	}
-	if size := len(body) + len("\n"); size > mostBytes {
-		return 0, cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d bytes, in base64: Consul allows %d; write them in several", size, mostBytes))
+	if size := len(body) + len("\n"); size > maxBytes {
+		return 0, cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d bytes, in base64: Consul allows %d; write them in several", size, maxBytes))
 	}
 	var next uint64
 	err = s.ask(func(client *api.Client) error {

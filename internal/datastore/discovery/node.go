@@ -32,8 +32,8 @@ func (n Node) String() string {
 
 func compare(a, b Node) int { return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Port, b.Port)) }
 
-// longestHost is the maximum length of a DNS name, in bytes (RFC 1035 section 2.3.4).
-const longestHost = 255
+// maxHost is the maximum length of a DNS name, in bytes (RFC 1035 section 2.3.4).
+const maxHost = 255
 
 // ParseNode parses host:port, or a host without a port. Any other input is an Invalid error.
 func ParseNode(text string) (Node, error) {
@@ -66,7 +66,7 @@ func ParseNode(text string) (Node, error) {
 }
 
 func isName(host string) bool {
-	if host == "" || len(host) > longestHost {
+	if host == "" || len(host) > maxHost {
 		return false
 	}
 	const special = "-._"
@@ -105,8 +105,8 @@ type Watcher interface {
 	Watch(ctx context.Context) iter.Seq2[Change, error]
 }
 
-// mostNodes is the maximum length of a node list.
-const mostNodes = 10_000
+// maxNodes is the maximum length of a node list.
+const maxNodes = 10_000
 
 // Static is a list of nodes that does not change. It implements Watcher.
 type Static []Node
@@ -119,7 +119,7 @@ func ParseStatic(text string) (Static, error) {
 	seen := make(map[Node]bool)
 	for pattern := range strings.SplitSeq(text, ",") {
 		pattern = strings.TrimSpace(pattern)
-		names, err := expand(pattern, mostNodes-len(out))
+		names, err := expand(pattern, maxNodes-len(out))
 		if err != nil {
 			return nil, err
 		}
@@ -166,7 +166,7 @@ func expand(pattern string, most int) ([]string, error) {
 		out, rest = next, after
 	}
 	if len(out) > most {
-		return nil, invalid(pattern, fmt.Sprintf("makes the list longer than %d nodes", mostNodes))
+		return nil, invalid(pattern, fmt.Sprintf("makes the list longer than %d nodes", maxNodes))
 	}
 	return out, nil
 }
@@ -214,7 +214,7 @@ func (s span) numbers(most int) ([]string, error) {
 		return nil, fmt.Errorf("range %s-%s runs backwards", s.first, s.last)
 	}
 	if last-first >= uint64(max(most, 0)) {
-		return nil, fmt.Errorf("range %s-%s makes the list longer than %d nodes", s.first, s.last, mostNodes)
+		return nil, fmt.Errorf("range %s-%s makes the list longer than %d nodes", s.first, s.last, maxNodes)
 	}
 	width := 0
 	if s.first[0] == '0' {

@@ -54,7 +54,7 @@ func FuzzParseStatic(f *testing.F) {
 			}
 			return
 		}
-		if len(nodes) == 0 || len(nodes) > mostNodes {
+		if len(nodes) == 0 || len(nodes) > maxNodes {
 			t.Fatalf("%d nodes", len(nodes))
 		}
 		for _, node := range nodes {

@@ -27,7 +27,7 @@ const (
 const (
 	leastHeartbeat = 50 * time.Millisecond
 	leastTTL       = 100 * time.Millisecond
-	longestTTL     = time.Hour
+	maxTTL         = time.Hour
 )
 
 // Options configure a Registry's heartbeats.
@@ -51,9 +51,9 @@ func (o Options) complete() (Options, error) {
 	case o.Heartbeat == 0:
 		o.Heartbeat = o.TTL / 3
 	}
-	if o.Heartbeat < leastHeartbeat || o.TTL < 2*o.Heartbeat || o.TTL > longestTTL {
+	if o.Heartbeat < leastHeartbeat || o.TTL < 2*o.Heartbeat || o.TTL > maxTTL {
 		return o, cnm.E("", cnm.Invalid, fmt.Errorf("heartbeat %s with time to live %s: the first must be at least %s and at most half of the second, that at most %s",
-			o.Heartbeat, o.TTL, leastHeartbeat, longestTTL))
+			o.Heartbeat, o.TTL, leastHeartbeat, maxTTL))
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)

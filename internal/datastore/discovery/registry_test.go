@@ -216,7 +216,7 @@ func TestHostileRecords(t *testing.T) {
 	if diff := cmp.Diff([]Node{{Host: "a"}}, alive); diff != "" || len(dead) != 0 {
 		t.Errorf("dead %v, alive (-want +got):\n%s", dead, diff)
 	}
-	if alive, dead = judge.look(now.Add(2*longestTTL), s); len(alive) != 0 || len(dead) != 1 {
+	if alive, dead = judge.look(now.Add(2*maxTTL), s); len(alive) != 0 || len(dead) != 1 {
 		t.Errorf("alive %v, dead %v: a time to live has no bound", alive, dead)
 	}
 }

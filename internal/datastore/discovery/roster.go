@@ -85,7 +85,7 @@ func (r *roster) look(now time.Time, s snapshot) (alive []Node, dead []string) {
 			dead = append(dead, name)
 			continue
 		}
-		if len(alive) < mostNodes {
+		if len(alive) < maxNodes {
 			alive = append(alive, node)
 		}
 	}
@@ -108,7 +108,7 @@ func decodeNode(name, text string) (Node, bool) {
 func ttlOf(beat string) time.Duration {
 	var record beatRecord
 	_ = json.Unmarshal([]byte(beat), &record) // on error, the TTL stays zero
-	ttl := time.Duration(min(max(record.TTL, leastTTL.Milliseconds()), longestTTL.Milliseconds())) * time.Millisecond
+	ttl := time.Duration(min(max(record.TTL, leastTTL.Milliseconds()), maxTTL.Milliseconds())) * time.Millisecond
 	return ttl + ttl/2
 }
 

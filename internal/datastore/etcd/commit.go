@@ -27,11 +27,11 @@ const (
 	serverLimit = 128
 	// ownOperations is the number of operations that a commit adds to the caller's writes: one for the key that records
 	// the commit's ID (see slot), and one for the key that marks deletions.
-	ownOperations   = 2
-	mostComparisons = 100
-	mostOperations  = 60
-	// mostWrites is the maximum number of writes in one commit, with etcd transactions nested two deep.
-	mostWrites = mostOperations * mostOperations
+	ownOperations  = 2
+	maxComparisons = 100
+	maxOperations  = 60
+	// maxWrites is the maximum number of writes in one commit, with etcd transactions nested two deep.
+	maxWrites = maxOperations * maxOperations
 )
 
 // slot is an etcd key in which a commit records its ID, so that the client can find out whether the commit succeeded if
@@ -49,11 +49,11 @@ type slot struct {
 // records the ID of its last commit.
 const slotAge = 30 * 24 * time.Hour
 
-// mostCommits is the maximum number of concurrent commits per Store. Every concurrent commit needs a separate etcd key
+// maxCommits is the maximum number of concurrent commits per Store. Every concurrent commit needs a separate etcd key
 // for its ID (see slot), and these keys stay in etcd until the Store is closed.
-const mostCommits = 64
+const maxCommits = 64
 
-// enter blocks until fewer than mostCommits commits are running, and acquires the s.committing semaphore.
+// enter blocks until fewer than maxCommits commits are running, and acquires the s.committing semaphore.
 func (s *Store) enter(ctx context.Context) error {
 	timeout := time.NewTimer(s.options.Timeout)
 	defer timeout.Stop()
@@ -63,7 +63,7 @@ func (s *Store) enter(ctx context.Context) error {
 	case <-ctx.Done():
 		return remotestore.Interrupted(ctx, s.name)
 	case <-timeout.C:
-		return cnm.E(s.name, cnm.Unavailable, fmt.Errorf("%d earlier commits are waiting for a response; %s", mostCommits, s.silenceAdvice()))
+		return cnm.E(s.name, cnm.Unavailable, fmt.Errorf("%d earlier commits are waiting for a response; %s", maxCommits, s.silenceAdvice()))
 	}
 }
 
@@ -101,8 +101,8 @@ func (s *Store) commit(ctx context.Context, r *reader, writes []remotestore.Writ
 	if len(writes) == 0 {
 		return nil // all reads were at one revision, so a read-only update is already consistent
 	}
-	if len(writes) > mostWrites {
-		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d keys, but %d", len(writes), mostWrites))
+	if len(writes) > maxWrites {
+		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d keys, but %d", len(writes), maxWrites))
 	}
 	comparisons := s.comparisons(r)
 	if _, room := nesting(len(comparisons) + 1); len(writes) > room {
@@ -256,7 +256,7 @@ func (s *Store) comparisons(r *reader) []clientv3.Cmp {
 	notSince := func(key string) clientv3.Cmp {
 		return clientv3.Compare(clientv3.ModRevision(key), "<", r.revision+1)
 	}
-	if len(r.keys)+len(r.prefixes) > mostComparisons {
+	if len(r.keys)+len(r.prefixes) > maxComparisons {
 		return s.nothingChanged(r)
 	}
 	var out []clientv3.Cmp
@@ -282,7 +282,7 @@ func (s *Store) nothingChanged(r *reader) []clientv3.Cmp {
 // nesting returns two limits on the number of writes: the limit for one nested etcd transaction, and the limit for the
 // whole commit. Both depend on the number of comparisons in the outer transaction.
 func nesting(comparisons int) (each, all int) {
-	outer := max(comparisons, mostOperations+ownOperations)
+	outer := max(comparisons, maxOperations+ownOperations)
 	return serverLimit - outer, (serverLimit - outer) * (outer - ownOperations)
 }
 
@@ -359,7 +359,7 @@ func (s *Store) forgetSlots(client *clientv3.Client) {
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), min(s.options.Timeout, outcomeTime))
 	defer cancel()
-	for part := range slices.Chunk(free, mostOperations) {
+	for part := range slices.Chunk(free, maxOperations) {
 		var deletions []clientv3.Op
 		for _, sl := range part {
 			if sl.revision != 0 {

@@ -40,7 +40,7 @@ const (
 	keepAlive        = 6 * time.Second
 	keepAliveTimeout = 2 * time.Second
 	connectTimeout   = 2 * time.Second
-	longestBackoff   = time.Second
+	maxBackoff       = time.Second
 )
 
 // Options configure the connection to the servers.
@@ -103,7 +103,7 @@ func Open(address string, options Options) (*Store, error) {
 	}
 	return &Store{
 		name: fmt.Sprintf("etcd store %q", parsed), address: parsed, options: options,
-		process: path.Join(options.Client, hex.EncodeToString(id)), connecting: make(chan struct{}, 1), committing: make(chan struct{}, mostCommits),
+		process: path.Join(options.Client, hex.EncodeToString(id)), connecting: make(chan struct{}, 1), committing: make(chan struct{}, maxCommits),
 		clients: make(map[string]*clientv3.Client), idleCheck: idleCheck,
 	}, nil
 }
@@ -126,7 +126,7 @@ func (s *Store) endpoints() []string {
 
 func (s *Store) newClient(endpoint string) (*clientv3.Client, error) {
 	waits := backoff.DefaultConfig
-	waits.BaseDelay, waits.MaxDelay = 50*time.Millisecond, longestBackoff
+	waits.BaseDelay, waits.MaxDelay = 50*time.Millisecond, maxBackoff
 	dial := []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{
 		Backoff: waits, MinConnectTimeout: min(s.options.Timeout, connectTimeout),
 	}), grpc.WithChainUnaryInterceptor(failFast)}

@@ -72,7 +72,7 @@ type guess struct {
 func (g *guess) Get(key string) ([]byte, bool, error) {
 	value, repeated := g.assumed[key]
 	if !repeated {
-		if len(g.assumed) == mostOperations {
+		if len(g.assumed) == maxOperations {
 			return nil, false, errNotCached
 		}
 		if cached, found := g.cache.get(key); found {
@@ -107,7 +107,7 @@ func (s *Store) tryCached(ctx context.Context, fn func(cnm.Tx) error) (next *rea
 	next = &reader{store: s, ctx: ctx}
 	var response *clientv3.TxnResponse
 	switch {
-	case !failed && len(writes) > 0 && len(writes) <= mostOperations:
+	case !failed && len(writes) > 0 && len(writes) <= maxOperations:
 		c.writes = writes
 		if response, err = s.commitIf(ctx, c); !errors.Is(err, remotestore.ErrLost) {
 			return nil, cnm.Wrap("write", err)

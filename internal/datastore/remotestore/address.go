@@ -16,8 +16,8 @@ const DefaultPrefix = "libnetwork"
 // Limits on a store's address: the maximum number of servers, and the maximum length of the key prefix in bytes. A
 // cluster with more servers would be too slow to reach consensus.
 const (
-	mostServers   = 64
-	longestPrefix = 256
+	maxServers = 64
+	maxPrefix  = 256
 )
 
 // Address is the parsed address of a store: its servers and key prefix.
@@ -53,8 +53,8 @@ func ParseAddress(text string, port int) (Address, error) {
 			return Address{}, cnm.E("", cnm.Invalid, fmt.Errorf("address %q: %w; write host:port, or several with commas between", text, err))
 		}
 		out.Servers = append(out.Servers, server)
-		if len(out.Servers) > mostServers {
-			return Address{}, cnm.E("", cnm.Invalid, fmt.Errorf("address: names more than %d servers", mostServers))
+		if len(out.Servers) > maxServers {
+			return Address{}, cnm.E("", cnm.Invalid, fmt.Errorf("address: names more than %d servers", maxServers))
 		}
 	}
 	return out, nil
@@ -62,8 +62,8 @@ func ParseAddress(text string, port int) (Address, error) {
 
 // checkPrefix rejects a prefix that any of the supported servers would not accept in a path.
 func checkPrefix(prefix string) error {
-	if len(prefix) > longestPrefix {
-		return fmt.Errorf("is longer than %d bytes", longestPrefix)
+	if len(prefix) > maxPrefix {
+		return fmt.Errorf("is longer than %d bytes", maxPrefix)
 	}
 	for element := range strings.SplitSeq(prefix, "/") {
 		if element == "" || strings.Trim(element, ".") == "" {

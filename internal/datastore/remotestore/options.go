@@ -19,7 +19,7 @@ const (
 	// a delay rather than an error.
 	DefaultTimeout = 10 * time.Second
 	leastTimeout   = 10 * time.Millisecond
-	longestTimeout = 10 * time.Minute
+	maxTimeout     = 10 * time.Minute
 	// silentPart is the number by which Options.Timeout is divided while the servers are known to be unresponsive.
 	// Operations still wait a little, since the servers may just be slow.
 	silentPart = 5
@@ -56,8 +56,8 @@ func (o Options) Complete() (Options, error) {
 	if o.Timeout == 0 {
 		o.Timeout = DefaultTimeout
 	}
-	if o.Timeout < leastTimeout || o.Timeout > longestTimeout {
-		return o, cnm.E("", cnm.Invalid, fmt.Errorf("time-out %s: is not from %s to %s", o.Timeout, leastTimeout, longestTimeout))
+	if o.Timeout < leastTimeout || o.Timeout > maxTimeout {
+		return o, cnm.E("", cnm.Invalid, fmt.Errorf("time-out %s: is not from %s to %s", o.Timeout, leastTimeout, maxTimeout))
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)

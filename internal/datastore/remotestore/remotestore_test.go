@@ -57,7 +57,7 @@ func TestParseAddress(t *testing.T) {
 }
 
 // long is a prefix that is too long.
-var long = strings.Repeat("x", longestPrefix+1)
+var long = strings.Repeat("x", maxPrefix+1)
 
 func FuzzParseAddress(f *testing.F) {
 	for _, seed := range []string{"h:1/x", "a,b:2", "[fd00::1]:1", "http://h", "/", ""} {

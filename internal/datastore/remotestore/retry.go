@@ -25,9 +25,9 @@ const (
 // server if the first is unresponsive.
 const attempts = 3
 
-// longestLogged is the number of write conflicts at which Race starts logging. It logs again each time the number
+// maxLogged is the number of write conflicts at which Race starts logging. It logs again each time the number
 // doubles.
-const longestLogged = 8
+const maxLogged = 8
 
 // pause sleeps for a random time between 50% and 100% of b's next backoff interval. It returns early if ctx is done.
 func pause(ctx context.Context, b *backoff.Backoff) error {
@@ -106,7 +106,7 @@ func (o Options) Race(ctx context.Context, store string, attempt func(context.Co
 		if !errors.Is(err, ErrLost) {
 			return err
 		}
-		if n >= longestLogged && n&(n-1) == 0 {
+		if n >= maxLogged && n&(n-1) == 0 {
 			o.Log.Info("store: repeated write conflicts; retrying", "store", store, "tries", n,
 				"for", time.Since(start).Round(time.Millisecond))
 		}

@@ -13,12 +13,12 @@ import (
 // These constants limit the size of the store's commit history. The history is kept in the head, a special entry that
 // every commit rewrites.
 const (
-	mostCommits = 64
-	// mostKeys limits the total number of keys listed in the store's commit history. A commit whose keys do not fit is
+	maxCommits = 64
+	// maxKeys limits the total number of keys listed in the store's commit history. A commit whose keys do not fit is
 	// recorded without them, which forces readers to reload the whole store.
-	mostKeys = 128
-	// mostKeyBytes is the maximum total length, in bytes, of all keys that the store's commit history lists.
-	mostKeyBytes = 16 << 10
+	maxKeys = 128
+	// maxKeyBytes is the maximum total length, in bytes, of all keys that the store's commit history lists.
+	maxKeyBytes = 16 << 10
 )
 
 // formVersion is the format version of the head, the special entry that every commit rewrites.
@@ -57,7 +57,7 @@ func parseHead(value []byte) (head, error) {
 	if err := json.Unmarshal(value, &h); err != nil {
 		return head{}, cnm.E("", cnm.Internal, fmt.Errorf("the store's head is damaged (%w); was it written by another program?", err))
 	}
-	if h.Form != formVersion || len(h.Commits) > mostCommits || uint64(len(h.Commits)) > h.Sequence {
+	if h.Form != formVersion || len(h.Commits) > maxCommits || uint64(len(h.Commits)) > h.Sequence {
 		return head{}, cnm.E("", cnm.Unsupported, fmt.Errorf("the store's head has form %d, not %d: another version wrote it", h.Form, formVersion))
 	}
 	return h, nil
@@ -70,16 +70,16 @@ func (h head) after(id string, writes []remotestore.Write) ([]byte, error) {
 		made.Keys = append(made.Keys, base64.RawURLEncoding.EncodeToString([]byte(w.Key)))
 	}
 	commits := append(h.Commits[:len(h.Commits):len(h.Commits)], made)
-	commits = commits[max(0, len(commits)-mostCommits):]
+	commits = commits[max(0, len(commits)-maxCommits):]
 	// Going from the newest commit to the oldest, keep each commit's list of changed keys until the total exceeds
-	// mostKeys or mostKeyBytes. Drop the lists of the remaining commits.
+	// maxKeys or maxKeyBytes. Drop the lists of the remaining commits.
 	keys, size := 0, 0
 	for i := len(commits) - 1; i >= 0; i-- {
 		for _, key := range commits[i].Keys {
 			keys++
 			size += len(key)
 		}
-		if keys > mostKeys || size > mostKeyBytes {
+		if keys > maxKeys || size > maxKeyBytes {
 			commits[i].Keys, commits[i].Many = nil, true
 		}
 	}

@@ -192,7 +192,7 @@ func TestLateCommit(t *testing.T) {
 	}
 	// So many others have followed that it cannot be known.
 	other := newStore(t, f)
-	for range mostCommits + 1 {
+	for range maxCommits + 1 {
 		appendTo(t, other, "x", "y")
 	}
 	if _, err := s.findOutcome(context.Background(), st, "unknown"); !errors.Is(err, cnm.Internal) {
@@ -269,7 +269,7 @@ func TestHeadModel(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(value) > 2*mostKeyBytes {
+			if len(value) > 2*maxKeyBytes {
 				t.Fatalf("the head has %d bytes", len(value))
 			}
 			if h, err = parseHead(value); err != nil {
@@ -279,7 +279,7 @@ func TestHeadModel(t *testing.T) {
 		}
 		since := rapid.IntRange(0, len(history)).Draw(t, "since")
 		keys, ok := h.since(heads[since])
-		if len(history)-since < mostCommits/2 && len(strings.Join(slices.Concat(history[since:]...), "")) < mostKeyBytes/4 && !ok {
+		if len(history)-since < maxCommits/2 && len(strings.Join(slices.Concat(history[since:]...), "")) < maxKeyBytes/4 && !ok {
 			t.Fatalf("the %d commits since %d are not known", len(history)-since, since)
 		}
 		if !ok {

@@ -97,7 +97,7 @@ func (s *server) open() (*session, error) {
 		return s.session, nil
 	}
 	out := &session{login: make(chan struct{}, 1), changed: make(chan struct{})}
-	conn, events, err := zk.Connect(s.servers, min(max(s.options.Timeout, leastSession), longestSession),
+	conn, events, err := zk.Connect(s.servers, min(max(s.options.Timeout, leastSession), maxSession),
 		zk.WithLogger(silent{}), zk.WithLogInfo(false), zk.WithMaxBufferSize(largestMessage),
 		zk.WithHostProvider(&hosts{}), zk.WithDialer(func(network, address string, timeout time.Duration) (net.Conn, error) {
 			return s.dial(network, address, timeout, out.note)
@@ -154,14 +154,14 @@ func (s *server) dial(network, address string, timeout time.Duration, note func(
 		note(err)
 		return nil, err
 	}
-	return &firstAnswer{Conn: conn, limit: min(max(s.options.AttemptTimeout(), leastAnswer), longestAnswer), note: note}, nil
+	return &firstAnswer{Conn: conn, limit: min(max(s.options.AttemptTimeout(), leastAnswer), maxAnswer), note: note}, nil
 }
 
 // These are the lower and upper bounds of the timeout for a ZooKeeper server to open a session, after it has accepted
 // the connection.
 const (
-	leastAnswer   = time.Second
-	longestAnswer = 5 * time.Second
+	leastAnswer = time.Second
+	maxAnswer   = 5 * time.Second
 )
 
 // firstAnswer is a connection with a short deadline for the server's first response. Without that deadline, the client

@@ -26,12 +26,12 @@ const DefaultPort = 2181
 
 // Size and concurrency limits.
 const (
-	// mostBytes is the maximum size of a commit. Servers and the client accept messages of up to 1 MiB
+	// maxBytes is the maximum size of a commit. Servers and the client accept messages of up to 1 MiB
 	// (jute.maxbuffer).
-	mostBytes = 900 << 10
-	// mostWrites is the maximum number of keys in one commit. The limit leaves room in the ZooKeeper request for the
+	maxBytes = 900 << 10
+	// maxWrites is the maximum number of keys in one commit. The limit leaves room in the ZooKeeper request for the
 	// keys' node paths.
-	mostWrites = 1000
+	maxWrites = 1000
 	// concurrentReads is the maximum number of nodes that Fetch reads in parallel.
 	concurrentReads = 32
 	// largestMessage is the maximum size of a ZooKeeper response in bytes. It is large because a single response lists
@@ -211,9 +211,9 @@ func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes
 	for _, w := range writes {
 		size += len(w.Key) + len(w.Value)
 	}
-	if len(writes) > mostWrites || size > mostBytes {
+	if len(writes) > maxWrites || size > maxBytes {
 		return 0, cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d keys and %d bytes: at most %d and %d; write them in several",
-			len(writes), size, mostWrites, mostBytes))
+			len(writes), size, maxWrites, maxBytes))
 	}
 	if version == 0 {
 		if err := s.makeRoot(ctx); err != nil {
@@ -315,9 +315,9 @@ func (s *server) Close() error {
 	return nil
 }
 
-// leastSession and longestSession bound the ZooKeeper session timeout. That timeout is how long a server waits for a
+// leastSession and maxSession bound the ZooKeeper session timeout. That timeout is how long a server waits for a
 // silent client, and how long the client waits for a silent server.
 const (
-	leastSession   = 2 * time.Second
-	longestSession = 20 * time.Second
+	leastSession = 2 * time.Second
+	maxSession   = 20 * time.Second
 )

@@ -105,17 +105,17 @@ func (f *file) learn(line string) {
 	}
 }
 
-// mostForeign is the maximum number of unrecognised lines that are hashed while looking for our own lines in the marked
+// maxForeign is the maximum number of unrecognised lines that are hashed while looking for our own lines in the marked
 // block. Once it is reached, all remaining lines count as the user's. The limit bounds the work that a container can
 // cause by editing its hosts file.
-const mostForeign = 1 << 14
+const maxForeign = 1 << 14
 
 // foreign finds the lines that the user wrote inside our marked block of the hosts file. It scans one chunk of the
 // block, appends the user's lines to the "pieces" slice, and returns that slice. Our own lines are recognised by their
 // hashes, and are marked as present in f.hashes.
 func (f *file) foreign(pieces []string, piece string) []string {
 	from := 0
-	for at := 0; at < len(piece) && len(f.hashes) > 0 && f.others < mostForeign; {
+	for at := 0; at < len(piece) && len(f.hashes) > 0 && f.others < maxForeign; {
 		next := at + strings.IndexByte(piece[at:], '\n') + 1
 		line := piece[at : next-1]
 		if strings.IndexByte(line, '\t') > 0 { // all our lines contain a tab

@@ -120,7 +120,7 @@ func (f *File) queryOptions() (out Outside) {
 	for _, option := range slices.Concat(f.replaced, f.Options) {
 		if value, ok := strings.CutPrefix(option, "timeout:"); ok {
 			if seconds, err := strconv.Atoi(value); err == nil {
-				out.Timeout = time.Duration(min(max(seconds, 1), longestTimeout)) * time.Second
+				out.Timeout = time.Duration(min(max(seconds, 1), maxTimeout)) * time.Second
 			}
 		}
 		out.Stream = out.Stream || option == "use-vc"
@@ -131,9 +131,9 @@ func (f *File) queryOptions() (out Outside) {
 // Values from resolv.conf(5): the default and maximum of the "timeout" option in seconds, and the default of the
 // "attempts" option.
 const (
-	usualTimeout   = 5
-	longestTimeout = 30
-	usualAttempts  = 2
+	usualTimeout  = 5
+	maxTimeout    = 30
+	usualAttempts = 2
 )
 
 // dropHostOptions removes the resolv.conf options that apply only to the host's own lookups, such as ndots and rotate.

@@ -11,9 +11,9 @@ import (
 	"github.com/miekg/dns"
 )
 
-// mostAttempts limits the messages sent upstream for one client query. The channel that receives the replies has this
+// maxAttempts limits the messages sent upstream for one client query. The channel that receives the replies has this
 // capacity, so it has room for all of them.
-const mostAttempts = 32
+const maxAttempts = 32
 
 // way is one path to an upstream server. A server may have two, which differ in the network namespace that the query is
 // sent from.
@@ -54,7 +54,7 @@ func (t *trip) put(ctx context.Context, s *server, w *way) {
 		w.errors = wayErrors
 	}
 	t.compose(!w.plain)
-	for again := true; again && ctx.Err() == nil && w.errors < wayErrors && t.sent < mostAttempts; {
+	for again := true; again && ctx.Err() == nil && w.errors < wayErrors && t.sent < maxAttempts; {
 		t.sent++
 		x := &attempt{server: s, way: w, sent: time.Now(), edns: t.edns && t.query.raw == nil}
 		x.question, x.done = t.query.question, t.answers
@@ -151,7 +151,7 @@ func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 
 // retryTCP repeats a query over TCP because the UDP answer was truncated. The "part" parameter is the truncated answer.
 func (t *trip) retryTCP(ctx context.Context, x *attempt, part *answer) {
-	if t.sent == mostAttempts {
+	if t.sent == maxAttempts {
 		t.cut = part
 		return
 	}

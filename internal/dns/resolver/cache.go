@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// The cache is split into shards with one lock each. mostShards is well above the usual number of CPUs, to keep lock
+// The cache is split into shards with one lock each. maxShards is well above the usual number of CPUs, to keep lock
 // contention low. A small cache gets fewer shards (see entriesPerShard), because tiny shards would fill unevenly.
 const (
-	mostShards      = 64
+	maxShards       = 64
 	entriesPerShard = 64
 )
 
@@ -43,7 +43,7 @@ type cached struct {
 // newCache returns an empty cache. The "entries" parameter is the maximum number of answers, and "size" is their
 // maximum total size in bytes.
 func newCache(entries, size int) *cache {
-	number := min(max(entries/entriesPerShard, 1), mostShards)
+	number := min(max(entries/entriesPerShard, 1), maxShards)
 	c := &cache{seed: maphash.MakeSeed(), shards: make([]shard, number)}
 	for i := range c.shards {
 		s := &c.shards[i]

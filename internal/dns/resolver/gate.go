@@ -67,8 +67,8 @@ type Resolved struct {
 	TTL     time.Duration
 }
 
-// longestChain is the maximum number of CNAME records that are followed in one answer.
-const longestChain = 16
+// maxChain is the maximum number of CNAME records that are followed in one answer.
+const maxChain = 16
 
 // probeName is the name that Probe queries, which cannot exist (RFC 6761 section 6.4). A Server refuses this name to
 // any client whose queries are filtered by a Gate, and sends whyRefused as the Extended DNS Error text.
@@ -217,7 +217,7 @@ func (s *Server) throughGate(message []byte, q *query) []byte {
 // chainOf returns the CNAME records that lead from name to its canonical name, and the address records of the names in
 // that chain. It ignores all other records.
 func chainOf(name string, records []dns.RR) (out []Resolved) {
-	for range longestChain {
+	for range maxChain {
 		next := ""
 		for _, record := range records {
 			header := record.Header()

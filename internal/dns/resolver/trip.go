@@ -50,7 +50,7 @@ type server struct {
 func newTrip(f *Forwarder, q *query, upstreams []Upstream) *trip {
 	t := &trip{
 		forwarder: f, query: new(query), upstreams: upstreams, began: time.Now(), stretch: stretch(upstreams),
-		answers: make(chan *exchange, mostAttempts),
+		answers: make(chan *exchange, maxAttempts),
 	}
 	t.query.copyFrom(q)
 	t.compose(q.edns)

@@ -110,11 +110,11 @@ func (e *Endpoint) Sysctls(link string) []netstate.Sysctl {
 }
 
 // The default burst size of a bandwidth limit is 10 ms of traffic, because the shaper's timers run late on a busy
-// machine. It is at least leastBurst bytes, which is a few full packets, and at most mostBurst bytes.
+// machine. It is at least leastBurst bytes, which is a few full packets, and at most maxBurst bytes.
 const (
 	burstsPerSecond = 100
 	leastBurst      = 16 << 10
-	mostBurst       = 1 << 30
+	maxBurst        = 1 << 30
 )
 
 // bandwidth reads a rate option in bits per second, and its burst option in bits.
@@ -133,11 +133,11 @@ func bandwidth(d *label.Decoder, name string, mtu int) Bandwidth {
 	}
 	b := Bandwidth{
 		Rate:  rate / bitsPerByte * bitsPerByte,
-		Burst: uint32(min(max(rate/bitsPerByte/burstsPerSecond, leastBurst, largest), mostBurst)),
+		Burst: uint32(min(max(rate/bitsPerByte/burstsPerSecond, leastBurst, largest), maxBurst)),
 	}
 	if d.Has(name + burst) {
 		bits, err := ParseBits(d.String(name + burst))
-		if most := min(mostBurst*bitsPerByte, rate*netstate.LongestBurst); err != nil || bits < largest*bitsPerByte || bits > most {
+		if most := min(maxBurst*bitsPerByte, rate*netstate.LongestBurst); err != nil || bits < largest*bitsPerByte || bits > most {
 			d.Refuse(name+burst, fmt.Sprintf("bits, %d (the largest packet) to %d", largest*bitsPerByte, most))
 		}
 		b.Burst = uint32(bits / bitsPerByte)

@@ -113,7 +113,7 @@ func TestPlan(t *testing.T) {
 // TestOfClusterManager: a network that a cluster's manager has made is one with Docker Engines, whose packets are as long.
 func TestOfClusterManager(t *testing.T) {
 	const option = "com.docker.network.driver.mtu"
-	host := cnm.Self{SwarmAddress: netip.MustParseAddr("192.0.2.1"), SAs: []netstate.Channel{{Local: netip.MustParseAddr("192.0.2.1"), Remote: netip.MustParseAddr("192.0.2.2")}}}
+	host := cnm.Self{SwarmAddress: netip.MustParseAddr("192.0.2.1"), SAs: []netstate.SAPair{{Local: netip.MustParseAddr("192.0.2.1"), Remote: netip.MustParseAddr("192.0.2.2")}}}
 	for _, test := range []struct {
 		options map[string]string
 		want    []string

@@ -9,8 +9,8 @@ import (
 
 // Limits on the options that a plugin adds to a network.
 const (
-	mostOptions   = 256
-	longestOption = 16 << 10 // bytes per key or value
+	maxOptions = 256
+	maxOption  = 16 << 10 // bytes per key or value
 )
 
 // AllocateNetwork asks the plugin to reserve cluster-wide resources for a global-scope network. It returns the options
@@ -36,12 +36,12 @@ func (d *Driver) AllocateNetwork(ctx context.Context, n *cnm.Network) (map[strin
 }
 
 func (d *Driver) merge(options, added map[string]string) error {
-	if len(added) > mostOptions {
-		return d.wrap("AllocateNetwork", refuse("there are %d options; want %d at most", len(added), mostOptions))
+	if len(added) > maxOptions {
+		return d.wrap("AllocateNetwork", refuse("there are %d options; want %d at most", len(added), maxOptions))
 	}
 	for key, value := range added {
-		if key == "" || len(key) > longestOption || len(value) > longestOption {
-			return d.wrap("AllocateNetwork", refuse("option %.60q: is empty or longer than %d bytes", key, longestOption))
+		if key == "" || len(key) > maxOption || len(value) > maxOption {
+			return d.wrap("AllocateNetwork", refuse("option %.60q: is empty or longer than %d bytes", key, maxOption))
 		}
 		options[key] = value
 	}

@@ -127,8 +127,8 @@ func (d *Driver) DeleteEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.End
 	return d.repeat(ctx, "DeleteEndpoint", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, nil)
 }
 
-// mostInfo is how many labels a plugin may return for an endpoint.
-const mostInfo = 256
+// maxInfo is how many labels a plugin may return for an endpoint.
+const maxInfo = 256
 
 // EndpointOperInfo returns the plugin's information about an endpoint, as a map of decoded JSON values. The map is
 // empty if the plugin does not implement this call.
@@ -137,8 +137,8 @@ func (d *Driver) EndpointOperInfo(ctx context.Context, n *cnm.Network, ep *cnm.E
 	if err := ignoreNotImplemented(d.repeat(ctx, "EndpointOperInfo", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, &reply)); err != nil {
 		return nil, err
 	}
-	if len(reply.Value) > mostInfo {
-		return nil, d.wrap("EndpointOperInfo", refuse("there are %d values; want %d at most", len(reply.Value), mostInfo))
+	if len(reply.Value) > maxInfo {
+		return nil, d.wrap("EndpointOperInfo", refuse("there are %d values; want %d at most", len(reply.Value), maxInfo))
 	}
 	return reply.Value, nil
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// mostRoutes is the most static routes that a plugin may return for an endpoint.
-const mostRoutes = 1024
+// maxRoutes is the most static routes that a plugin may return for an endpoint.
+const maxRoutes = 1024
 
-// longestAlias is the maximum length of an interface name on Windows (IF_MAX_STRING_SIZE).
-const longestAlias = 256
+// maxAlias is the maximum length of an interface name on Windows (IF_MAX_STRING_SIZE).
+const maxAlias = 256
 
 // Join calls the plugin's Join method to attach the endpoint to a sandbox, and updates ep from the reply. If the plugin
 // names no link, the endpoint has no interface or addresses in the sandbox. For an internal network, the plugin's
@@ -89,8 +89,8 @@ func accept(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox, own *linkopt
 func record(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
 	ep.Interface = ""
 	if names := reply.InterfaceName; names != nil && names.SrcName != "" {
-		if len(names.SrcName) > longestAlias || strings.ContainsFunc(names.SrcName, unicode.IsControl) {
-			return refuse("interface %.60q: want at most %d bytes, without control characters", names.SrcName, longestAlias)
+		if len(names.SrcName) > maxAlias || strings.ContainsFunc(names.SrcName, unicode.IsControl) {
+			return refuse("interface %.60q: want at most %d bytes, without control characters", names.SrcName, maxAlias)
 		}
 		ep.Interface = names.SrcName
 	}
@@ -161,8 +161,8 @@ const idLength = 11
 
 // setRoutes validates the routes and gateways in the reply, and stores them in the endpoint.
 func setRoutes(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
-	if len(reply.StaticRoutes) > mostRoutes {
-		return refuse("there are %d static routes; want %d at most", len(reply.StaticRoutes), mostRoutes)
+	if len(reply.StaticRoutes) > maxRoutes {
+		return refuse("there are %d static routes; want %d at most", len(reply.StaticRoutes), maxRoutes)
 	}
 	ep.Gateway4, ep.Gateway6, ep.Routes = netip.Addr{}, netip.Addr{}, nil
 	for _, r := range reply.StaticRoutes {

@@ -11,11 +11,11 @@ import (
 // Network options that libnetwork itself implements for all drivers. They are also passed to the plugin, together with
 // the plugin-specific options.
 const (
-	optPrefix    = protocol.LabelInterfacePrefix
-	optMessages  = "com.docker.network.advertise_addr_nmsgs"
-	optInterval  = "com.docker.network.advertise_addr_ms"
-	fieldPrefix  = "ContainerIfacePrefix" // the name of optPrefix in the legacy Go API
-	longestStart = 12                     // longest prefix that leaves room for a three-digit number
+	optPrefix   = protocol.LabelInterfacePrefix
+	optMessages = "com.docker.network.advertise_addr_nmsgs"
+	optInterval = "com.docker.network.advertise_addr_ms"
+	fieldPrefix = "ContainerIfacePrefix" // the name of optPrefix in the legacy Go API
+	maxStart    = 12                     // longest prefix that leaves room for a three-digit number
 )
 
 // checkNetwork validates the network options that libnetwork implements itself: the interface name prefix, and the
@@ -29,7 +29,7 @@ func checkNetwork(n *cnm.Network) (start string, err error) {
 	}
 	d := label.NewDecoder(ours, []string{optPrefix, fieldPrefix}, []string{optMessages}, []string{optInterval})
 	start = d.String(optPrefix)
-	if d.Has(optPrefix) && (len(start) > longestStart || !validLink(start)) {
+	if d.Has(optPrefix) && (len(start) > maxStart || !validLink(start)) {
 		d.Refuse(optPrefix, "1 to 12 characters without blanks, '/', ':' and '%'")
 	}
 	d.Int(optMessages, 0, 3, 0)

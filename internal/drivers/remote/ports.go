@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// mostPorts is the maximum number of published ports for an endpoint on a plugin's network. The plugin protocol has no
+// maxPorts is the maximum number of published ports for an endpoint on a plugin's network. The plugin protocol has no
 // port ranges, so each port is sent as a separate entry.
-const mostPorts = 10_000
+const maxPorts = 10_000
 
 // ProgramExternalConnectivity tells the plugin that the endpoint provides its sandbox's default route, and passes the
 // ports to publish. A plugin that publishes no ports need not implement this call.
@@ -36,8 +36,8 @@ func (d *Driver) RevokeExternalConnectivity(ctx context.Context, n *cnm.Network,
 func portMap(bindings []cnm.PortBinding) ([]protocol.PortBinding, error) {
 	count := 0
 	for _, b := range bindings {
-		if count += b.Count(); count > mostPorts {
-			return nil, cnm.E("", cnm.Invalid, fmt.Errorf("published ports: an endpoint of a plugin can have %d at most; publish fewer", mostPorts))
+		if count += b.Count(); count > maxPorts {
+			return nil, cnm.E("", cnm.Invalid, fmt.Errorf("published ports: an endpoint of a plugin can have %d at most; publish fewer", maxPorts))
 		}
 	}
 	out := make([]protocol.PortBinding, 0, count)

@@ -103,8 +103,8 @@ func kindOf(sb *cnm.Sandbox) string {
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Networks {
 		was, is := p.Was != nil && p.Was.HostAccess, p.Is != nil && p.Is.HostAccess
-		if was != is && !c.Here {
-			c.Later(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindHost, "") })
+		if was != is && !c.LocalOnly {
+			c.AfterUnlock(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindHost, "") })
 		} else if was != is {
 			f.Core.Queue.Add(kindHost, "")
 		}

@@ -18,7 +18,7 @@ const hostContainer = "dnet-host"
 
 // Reserve rejects a change that enables host access on a network where it cannot work.
 func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, _ *cnm.View, c *cnm.Change) error {
-	if c.Repair || c.Here {
+	if c.Repair || c.LocalOnly {
 		return nil
 	}
 	for _, p := range c.Networks {
@@ -109,8 +109,8 @@ func (f *Feature) applyHost(ctx context.Context) error {
 
 // isDomain reports whether a network's name is valid as a DNS routing domain for systemd-resolved.
 func isDomain(name string) bool {
-	const longestLabel = 63 // RFC 1035 section 2.3.4
+	const maxLabel = 63 // RFC 1035 section 2.3.4
 	return !slices.ContainsFunc(strings.Split(name, "."), func(label string) bool {
-		return label == "" || len(label) > longestLabel || strings.ContainsAny(label, `\ `)
+		return label == "" || len(label) > maxLabel || strings.ContainsAny(label, `\ `)
 	})
 }

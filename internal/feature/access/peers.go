@@ -25,7 +25,7 @@ const (
 	// firstPeerPort is the first UDP port tried for a peer. It skips WireGuard's usual port, which the host may use
 	// itself.
 	firstPeerPort = 51821
-	mostPeers     = 256
+	maxPeers      = 256
 )
 
 // storedPeer is the stored form of a WireGuard client, with the private key and subnet number allocated for it.
@@ -111,8 +111,8 @@ func (f *Feature) checkPeer(draft cluster.Client, others []storedPeer) error {
 	switch _, unlinked := f.Host.WireGuard(""); {
 	case unlinked != nil:
 		return unlinked
-	case len(others) >= mostPeers:
-		return cnm.E("", cnm.Exhausted, fmt.Errorf("this host has %d peers already; add it on another host", mostPeers))
+	case len(others) >= maxPeers:
+		return cnm.E("", cnm.Exhausted, fmt.Errorf("this host has %d peers already; add it on another host", maxPeers))
 	case slices.ContainsFunc(others, func(o storedPeer) bool { return o.Name == draft.Name }):
 		return cnm.E("", cnm.Exists, errors.New("a peer with that name already exists on this host; remove it, or choose another name"))
 	case draft.Name == hostContainer:
@@ -147,7 +147,7 @@ func (f *Feature) allocate(ctx context.Context, draft cluster.Client, others []s
 	p = storedPeer{Client: draft, Number: rand.N[uint16](peerNumbers)} //nolint:gosec // it is no secret
 	ports := netstate.PortRange{First: draft.Port, Last: draft.Port}
 	if draft.Port == 0 {
-		ports = netstate.PortRange{First: firstPeerPort, Last: firstPeerPort + 2*mostPeers}
+		ports = netstate.PortRange{First: firstPeerPort, Last: firstPeerPort + 2*maxPeers}
 	}
 	for port := int(ports.First); port <= int(ports.Last); port++ {
 		p.Port = uint16(port)

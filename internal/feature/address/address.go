@@ -78,7 +78,7 @@ func (f *Feature) drop(owner string) {
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Networks {
 		if p.Is == nil {
-			f.queueReleases(c, f.ofNetwork(p.Was, c.Here))
+			f.queueReleases(c, f.ofNetwork(p.Was, c.LocalOnly))
 			continue
 		}
 		if f.hold(u, p.Is.Owner()) {
@@ -97,7 +97,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		n := after.Network(cmp.Or(p.Is, p.Was).NetworkID)
 		switch {
 		case p.Is == nil:
-			if !c.Here {
+			if !c.LocalOnly {
 				f.queueReleases(c, f.ofEndpoint(cmp.Or(n, v.Network(p.Was.NetworkID)), p.Was))
 			}
 		case n == nil:
@@ -106,7 +106,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 				return err
 			}
 		case f.hold(u, p.Is.Owner()):
-		case c.Here: // a service taken over from another host keeps its addresses
+		case c.LocalOnly: // a service taken over from another host keeps its addresses
 		case c.Repair:
 			f.replay(ctx, p.Is.Owner(), func(ctx context.Context) error { return f.restoreEndpoint(ctx, n, p.Is) })
 		default:
@@ -159,7 +159,7 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 				}
 			}
 			f.dropLease(v, p.Was)
-			if !c.Here || f.Drivers.Shared(n) { // keep a plugin's addresses allocated if the service only moves to another host
+			if !c.LocalOnly || f.Drivers.Shared(n) { // keep a plugin's addresses allocated if the service only moves to another host
 				f.release(ctx, f.ofEndpoint(n, p.Was), n != nil && n.Dynamic)
 			}
 			f.drop(p.Was.Owner())
@@ -167,7 +167,7 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	}
 	for _, p := range c.Networks {
 		if p.Is == nil {
-			f.release(ctx, f.ofNetwork(p.Was, c.Here), p.Was.Dynamic)
+			f.release(ctx, f.ofNetwork(p.Was, c.LocalOnly), p.Was.Dynamic)
 			f.drop(p.Was.Owner())
 		}
 	}

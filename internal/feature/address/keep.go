@@ -16,12 +16,12 @@ const (
 	// by deleting and re-creating its endpoint. With the kept lease, the new endpoint gets the same address, and the
 	// DHCP server does not need to probe that address for conflicts.
 	leaseGracePeriod = 30 * time.Second
-	// mostIdle is the maximum interval between two checks for DHCP leases that need renewal. Timers stop while the host
+	// maxIdle is the maximum interval between two checks for DHCP leases that need renewal. Timers stop while the host
 	// is suspended, so a longer timer could fire far too late.
-	mostIdle = time.Minute
-	// leastRetry and mostRetry are the minimum and maximum delay before a failed DHCP renewal is retried. Within these
+	maxIdle = time.Minute
+	// leastRetry and maxRetry are the minimum and maximum delay before a failed DHCP renewal is retried. Within these
 	// bounds, the delay is half of the remaining lease time (RFC 2131 section 4.4.5).
-	leastRetry, mostRetry = 5 * time.Second, 10 * time.Minute
+	leastRetry, maxRetry = 5 * time.Second, 10 * time.Minute
 	// endedRetry is the interval between renewal attempts after a lease has expired.
 	endedRetry = 30 * time.Second
 )
@@ -143,7 +143,7 @@ func (f *Feature) KeepLeases(ctx context.Context) {
 // dueLeases returns the endpoints whose DHCP leases are due for renewal, grouped by host interface. It also returns how
 // long to wait before checking the leases again.
 func (f *Feature) dueLeases() (due map[string][]*cnm.Endpoint, wait time.Duration) {
-	due, wait = make(map[string][]*cnm.Endpoint), mostIdle
+	due, wait = make(map[string][]*cnm.Endpoint), maxIdle
 	now := f.now()
 	for _, ep := range f.Core.View().Endpoints() {
 		if ep.Lease == nil {
@@ -224,7 +224,7 @@ func (f *Feature) failed(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, 
 		return // Feature.renewed has already reported the DHCP server's refusal
 	}
 	if left := ep.Lease.End.Sub(now); left > 0 {
-		wait = min(max(left/2, leastRetry), left, mostRetry)
+		wait = min(max(left/2, leastRetry), left, maxRetry)
 		f.Log.Warn("cannot renew a DHCP lease; retrying", "endpoint", ep.Name, "network", n.Name, "address", ep.IPv4, "ends", ep.Lease.End, "error", err)
 	} else if f.leases.due(ep).Before(ep.Lease.End.Add(time.Nanosecond)) {
 		f.reportLease(n, ep, fmt.Sprintf("the lease of %s has ended, and the address may be another machine's: %v", ep.IPv4.Addr(), err))

@@ -15,8 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// longestClientID is the maximum length in bytes of a DHCP client ID after its type byte (RFC 2132 section 9.14).
-const longestClientID = 254
+// maxClientID is the maximum length in bytes of a DHCP client ID after its type byte (RFC 2132 section 9.14).
+const maxClientID = 254
 
 // clientID returns an endpoint's DHCP client ID. It depends on the names of the network and the endpoint, so a
 // re-created endpoint gets the same address. A renamed endpoint keeps its original ID.
@@ -25,7 +25,7 @@ func (f *Feature) clientID(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) string
 	if slices.ContainsFunc(v.EndpointsOf(n.ID), func(other *cnm.Endpoint) bool { return other.Lease != nil && other.Lease.ClientID == id }) {
 		id = strings.Join([]string{n.Name, ep.Name, ep.ID}, "/")
 	}
-	if len(id) > longestClientID {
+	if len(id) > maxClientID {
 		id = fmt.Sprintf("%x", sha256.Sum256([]byte(id)))
 	}
 	return id

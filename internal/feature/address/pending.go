@@ -41,7 +41,7 @@ func (s *pendingSubnets) note(u *undo.Stack, c *cnm.Change) {
 	}
 	if _, noted := s.of[c]; !noted {
 		u.Push("forget the pending subnets", func(context.Context) error { s.forget(c); return nil })
-		c.Done(func() { s.forget(c) })
+		c.AfterPublish(func() { s.forget(c) })
 	}
 	s.of[c] = slices.DeleteFunc(all, func(p netip.Prefix) bool { return !p.IsValid() || p.Addr().IsUnspecified() })
 }

@@ -87,7 +87,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if p.Was != nil {
 		return nil
 	}
-	if !c.Here {
+	if !c.LocalOnly {
 		if err := v.Require(p.Is.Requirements(), nil); err != nil {
 			return err
 		}
@@ -151,11 +151,11 @@ func (f *Feature) sandbox(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	switch {
 	case p.Is == nil:
 		if p.Was.Namespace.Entered() {
-			c.Then(func(ctx context.Context) error { return f.leaveNamespace(ctx, p.Was.Namespace) })
+			c.BeforePublish(func(ctx context.Context) error { return f.leaveNamespace(ctx, p.Was.Namespace) })
 		}
 		path, _ := p.Was.Labels[cnm.LabelEngineNamespace].(string)
 		if host, ok := namespaces.(forgetter); ok && cmp.Or(p.Was.Runtime.Namespace, path) != "" {
-			c.Later(func(context.Context) { host.Forget(cmp.Or(p.Was.Runtime.Namespace, path)) })
+			c.AfterUnlock(func(context.Context) { host.Forget(cmp.Or(p.Was.Runtime.Namespace, path)) })
 		}
 		return nil
 	case p.Was != nil && p.Was.Namespace.Kind == p.Is.Namespace.Kind:

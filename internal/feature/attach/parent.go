@@ -42,7 +42,7 @@ func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, v *cnm.View, c
 	}
 	release := sync.OnceFunc(func() { <-f.parents })
 	u.Push("unlock the parent links", func(context.Context) error { release(); return nil })
-	c.Later(func(context.Context) { release() })
+	c.AfterUnlock(func(context.Context) { release() })
 	return nil
 }
 

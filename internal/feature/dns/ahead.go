@@ -103,8 +103,8 @@ func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cn
 	u.Push("restore the DNS redirects", func(ctx context.Context) error {
 		return steerAll(ctx, boxes, func() *cnm.View { return before })
 	})
-	c.Then(func(ctx context.Context) error {
-		if err := steerAll(ctx, boxes, func() *cnm.View { return after }); !c.Repair && !c.Here {
+	c.BeforePublish(func(ctx context.Context) error {
+		if err := steerAll(ctx, boxes, func() *cnm.View { return after }); !c.Repair && !c.LocalOnly {
 			return err
 		}
 		return nil
@@ -116,7 +116,7 @@ func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cn
 // may have made them stale.
 func (f *Feature) followRedirects(v *cnm.View, c *cnm.Change) {
 	if boxes := f.steered(v, c); len(boxes) > 0 {
-		c.Later(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.Core.View) }) // steer logs its errors
+		c.AfterUnlock(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.Core.View) }) // steer logs its errors
 	}
 }
 

@@ -137,7 +137,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		switch {
 		case p.Was == nil:
 			u.Push("remove the files", func(context.Context) error { f.forget(p.Is.ID); return nil })
-			c.Beside(func(ctx context.Context) error {
+			c.During(func(ctx context.Context) error {
 				if server := listening[p.Is.ID]; server != nil {
 					<-server // resolv.conf depends on whether the server started
 				}
@@ -149,7 +149,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			})
 		case p.Was.Namespace.Kind == p.Is.Namespace.Kind:
 			u.Push("roll back the files", func(ctx context.Context) error { return b.write(ctx, v, p.Was) })
-			c.Then(func(ctx context.Context) error {
+			c.BeforePublish(func(ctx context.Context) error {
 				// Do not fail the change if the container's hosts or resolv.conf file exceeds the size limit. Only the
 				// container itself can have made the file so large. The next write logs the error.
 				err := b.write(ctx, v.With(c), p.Is)
@@ -210,7 +210,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			continue
 		}
 		b.due.Store(true)
-		c.Later(b.writeDue)
+		c.AfterUnlock(b.writeDue)
 	}
 	f.followRedirects(v, c)
 	if slices.ContainsFunc(c.Networks, hasHostAccess) {

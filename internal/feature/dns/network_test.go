@@ -43,18 +43,18 @@ func TestUpdatedNamesEqualFreshOnes(t *testing.T) {
 	const endpoints = 8
 	names := []string{"web", "Web", "web.app", "db", "tasks", "app", "tasks.web"}
 	log, random := slog.New(slog.DiscardHandler), rand.New(rand.NewPCG(1, 2))
-	learn := func(f *Feature, there *cnm.Elsewhere) {
-		f.Core.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.Elsewhere]{{Was: f.Core.View().Elsewhere("app"), Is: there}}})
+	learn := func(f *Feature, there *cnm.RemoteEndpoints) {
+		f.Core.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.RemoteEndpoints]{{Was: f.Core.View().Elsewhere("app"), Is: there}}})
 	}
 	start := func() *Feature {
 		f := New(Options{Core: core.New(nil, nil, log), Log: log})
 		f.Core.Use(f)
 		return f
 	}
-	updated, there := start(), cnm.Elsewhere{NetworkID: "app"}
+	updated, there := start(), cnm.RemoteEndpoints{NetworkID: "app"}
 	for step := range 1000 {
 		number := random.IntN(endpoints)
-		r := &cnm.Remote{Node: fmt.Sprint(random.IntN(2)), Service: random.IntN(3) == 0, Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, byte(number)})}}
+		r := &cnm.RemoteEndpoint{Node: fmt.Sprint(random.IntN(2)), Service: random.IntN(3) == 0, Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, byte(number)})}}
 		for range random.IntN(4) {
 			r.Names = append(r.Names, names[random.IntN(len(names))])
 		}

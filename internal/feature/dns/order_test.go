@@ -17,7 +17,7 @@ func TestWhoAnswersDockerContainers(t *testing.T) {
 	address := func(text string) []netip.Addr { return []netip.Addr{netip.MustParseAddr(text)} }
 	log := slog.New(slog.DiscardHandler)
 	c := core.New(nil, nil, log)
-	c.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.Elsewhere]{{Is: &cnm.Elsewhere{NetworkID: "app", Endpoints: immutable.Of(map[string]*cnm.Remote{
+	c.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.RemoteEndpoints]{{Is: &cnm.RemoteEndpoints{NetworkID: "app", Endpoints: immutable.Of(map[string]*cnm.RemoteEndpoint{
 		"db": {Names: []string{"db"}, Addresses: address("10.0.0.1")},
 	})}}}})
 	report := cnm.DockerNetworks{

@@ -68,7 +68,7 @@ func (b *sandboxDNS) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, s
 		b.ahead.Store(sb)
 	}
 	b.provisional.Store(true)
-	c.Done(func() { b.provisional.Store(false) })
+	c.AfterPublish(func() { b.provisional.Store(false) })
 	go func() { // the change, or its rollback, waits for this goroutine
 		defer close(done)
 		if packets, streams := b.open(ctx, sb); packets != nil {
@@ -76,7 +76,7 @@ func (b *sandboxDNS) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, s
 		}
 	}()
 	u.Push("stop the DNS server", func(context.Context) error { <-done; b.end(); b.provisional.Store(false); return nil })
-	c.Then(func(context.Context) error { <-done; return nil })
+	c.BeforePublish(func(context.Context) error { <-done; return nil })
 	return done
 }
 

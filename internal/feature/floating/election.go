@@ -27,13 +27,13 @@ const (
 	memory = 3 * holdPause
 	// announcements is how many gratuitous ARPs or neighbour advertisements a host sends after taking the address.
 	announcements = 4
-	// mostConflicts is the number of consecutive conflicts after which this host gives up the floating address. A
+	// maxConflicts is the number of consecutive conflicts after which this host gives up the floating address. A
 	// conflict occurs when another machine answers this host's ElectionHold message, and so shows that both have the
 	// address. If the other machine runs our daemon, the election settles the conflict sooner.
-	mostConflicts = 3
-	// mostCutOff is the number of consecutive holdPause intervals after which a host that reaches no other cluster host
+	maxConflicts = 3
+	// maxCutOff is the number of consecutive holdPause intervals after which a host that reaches no other cluster host
 	// gives up the address. An interval counts only if a standby on the LAN reports that it does reach other hosts.
-	mostCutOff = 5
+	maxCutOff = 5
 )
 
 // election is this host's state in the election for one address.
@@ -225,14 +225,14 @@ func (e *elector) tickAsHolder(ctx context.Context) {
 	e.conflicts, e.cutOffs = countIf(!rival.IsZero(), e.conflicts), countIf(e.cutOff && recent(e.watchedFit), e.cutOffs)
 	e.rival, e.objected = netstate.MAC{}, false
 	switch {
-	case e.conflicts >= mostConflicts:
+	case e.conflicts >= maxConflicts:
 		e.release(ctx, "another machine answers for it")
 		e.follow(rival)
 		if nodeAt(e.feature.Core.View(), e.address, rival) != nil { // the rival is a cluster host with a stopped daemon: announce on its behalf
 			_ = e.socket.Announce(rival) // ignore the error: a neighbour that misses the announcement resolves the address again
 		}
 		return
-	case e.cutOffs >= mostCutOff:
+	case e.cutOffs >= maxCutOff:
 		e.release(ctx, "this host reaches no other host")
 		return
 	case e.conflicts > 0:

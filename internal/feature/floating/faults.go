@@ -12,8 +12,8 @@ const (
 	// doubleTime is how long another host's record must say that it holds the address too before the holder reports that.
 	// A former holder's record says so until it is rewritten, or until its host counts as down, which takes up to 8 s.
 	doubleTime = 10 * time.Second
-	// mostMoves is how often a host takes or loses the address within moveTime before it reports that.
-	mostMoves, moveTime = 4, time.Minute
+	// maxMoves is how often a host takes or loses the address within moveTime before it reports that.
+	maxMoves, moveTime = 4, time.Minute
 )
 
 // faults finds out that the election on a LAN segment does not work, as when the switch drops its messages.
@@ -32,7 +32,7 @@ func (e *elector) fault() string {
 	if other := e.secondHolder(); other != "" {
 		return fmt.Sprintf("host %q reports that it holds the address too", other)
 	}
-	if len(e.moves) >= mostMoves {
+	if len(e.moves) >= maxMoves {
 		return "its holder keeps changing"
 	}
 	return ""

@@ -142,8 +142,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		}
 	}
 	// The next operation may start a container, which must not get a floating address.
-	if !c.Repair && !c.Here && slices.ContainsFunc(c.Endpoints, func(p cnm.Pair[cnm.Endpoint]) bool { return changesList(p, listed) }) {
-		c.Later(f.await)
+	if !c.Repair && !c.LocalOnly && slices.ContainsFunc(c.Endpoints, func(p cnm.Pair[cnm.Endpoint]) bool { return changesList(p, listed) }) {
+		c.AfterUnlock(f.await)
 	}
 	for _, p := range c.Elsewhere {
 		due = due || inUse && cnm.HostsChanged(p) || anyRemote(p, concerns)
@@ -154,9 +154,9 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 }
 
 // anyRemote reports whether another host's endpoint that has changed passes a test, before or after the change.
-func anyRemote(p cnm.Pair[cnm.Elsewhere], test func(service bool, ports []cnm.PortBinding) bool) bool {
+func anyRemote(p cnm.Pair[cnm.RemoteEndpoints], test func(service bool, ports []cnm.PortBinding) bool) bool {
 	for _, d := range cnm.ChangedRemotes(p) {
-		for _, r := range []*cnm.Remote{d.Was, d.Is} {
+		for _, r := range []*cnm.RemoteEndpoint{d.Was, d.Is} {
 			if r != nil && test(r.Service, r.IngressPorts) {
 				return true
 			}

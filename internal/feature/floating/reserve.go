@@ -16,7 +16,7 @@ import (
 // Reserve rejects floating addresses that no host would be able to take, and endpoints that would get a floating address
 // as their own.
 func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
-	if c.Repair || c.Here {
+	if c.Repair || c.LocalOnly {
 		return nil
 	}
 	for _, p := range c.Endpoints {

@@ -13,7 +13,7 @@ import (
 
 // derive returns a Forwarding record with the remote containers that a network's tunnel can send to, and without admitted hosts.
 // It starts from the previous record, which may be nil, so that its cost follows what has changed.
-func derive(was *cnm.Forwarding, there *cnm.Elsewhere, local netip.Addr, encrypted bool) *cnm.Forwarding {
+func derive(was *cnm.Forwarding, there *cnm.RemoteEndpoints, local netip.Addr, encrypted bool) *cnm.Forwarding {
 	was = cmp.Or(was, &cnm.Forwarding{})
 	is := &cnm.Forwarding{
 		NetworkID: there.NetworkID, Source: there, Local: local, Encrypted: encrypted, Endpoints: was.Endpoints, ByAddress: was.ByAddress, ByMAC: was.ByMAC,
@@ -51,7 +51,7 @@ func candidates(was, is *cnm.Forwarding) map[string]bool {
 		}
 		from = nil
 	}
-	for id := range cnm.ChangedRemotes(cnm.Pair[cnm.Elsewhere]{Was: from, Is: is.Source}) {
+	for id := range cnm.ChangedRemotes(cnm.Pair[cnm.RemoteEndpoints]{Was: from, Is: is.Source}) {
 		ids[id] = true
 	}
 	return ids
@@ -60,7 +60,7 @@ func candidates(was, is *cnm.Forwarding) map[string]bool {
 // carries reports whether a tunnel can send to a remote container. Its host must not be fenced off, and its address must be of
 // the tunnel's IP family, because the kernel rejects other entries. For an encrypted network it must also be reached
 // through WireGuard, or the frames would be sent in the clear.
-func carries(f *cnm.Forwarding, r *cnm.Remote) bool {
+func carries(f *cnm.Forwarding, r *cnm.RemoteEndpoint) bool {
 	if !r.Host.IsValid() || r.MAC.IsZero() || f.Source.Fenced[r.Node] {
 		return false
 	}
@@ -68,7 +68,7 @@ func carries(f *cnm.Forwarding, r *cnm.Remote) bool {
 }
 
 // tally adds an endpoint, which may be nil, to a record's counts, or removes it.
-func tally(f *cnm.Forwarding, r *cnm.Remote, delta int) {
+func tally(f *cnm.Forwarding, r *cnm.RemoteEndpoint, delta int) {
 	if r == nil {
 		return
 	}
@@ -95,7 +95,7 @@ func overlaps(was, is *cnm.Forwarding) bool {
 	for _, id := range is.Altered {
 		tally(unaltered, is.Endpoints.Get(id), -1)
 	}
-	shares := func(r *cnm.Remote) bool {
+	shares := func(r *cnm.RemoteEndpoint) bool {
 		if r == nil {
 			return false
 		}

@@ -50,7 +50,7 @@ func (f *Feature) protect(ctx context.Context, due []string) map[string]error {
 	var err error
 	switch self := v.Self(); {
 	case len(networks) == 0 && len(self.SAs) > 0: // clear the record: the kernel's SAs were deleted with the last encrypted network
-		err = f.Core.SetSelf(ctx, func(self *cnm.Self) { self.SAs = []netstate.Channel{} })
+		err = f.Core.SetSelf(ctx, func(self *cnm.Self) { self.SAs = []netstate.SAPair{} })
 	case len(networks) > 0 && self.SwarmAddress.IsValid(): // no SAs are needed until the host has joined the swarm and has an address
 		err = f.commitSAs(ctx, self, slices.Collect(maps.Keys(hosts)))
 	}
@@ -73,5 +73,5 @@ func (f *Feature) commitSAs(ctx context.Context, self *cnm.Self, hosts []netip.A
 	if self.SAs == nil { // first commit: use a repair, because the kernel may still have an earlier process's SAs
 		commit = f.Core.RepairWithSelf
 	}
-	return commit(ctx, func(self *cnm.Self) { self.SAs = append([]netstate.Channel{}, wanted...) })
+	return commit(ctx, func(self *cnm.Self) { self.SAs = append([]netstate.SAPair{}, wanted...) })
 }

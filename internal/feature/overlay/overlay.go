@@ -147,7 +147,7 @@ func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 			continue
 		}
 		// Note the version first, so that it never covers a change that the kernel lacks.
-		versions[id] = cnm.Programmed{NetworkID: id, Cursor: cmp.Or(f.Core.View().Elsewhere(id), &cnm.Elsewhere{}).Cursor, PolicyRevision: n.PolicyRevision}
+		versions[id] = cnm.Programmed{NetworkID: id, Cursor: cmp.Or(f.Core.View().Elsewhere(id), &cnm.RemoteEndpoints{}).Cursor, PolicyRevision: n.PolicyRevision}
 		if errs[id] == nil {
 			errs[id] = f.refresh(ctx, id)
 		}

@@ -36,7 +36,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 		case forwarding == nil:
 			out = append(out, netstate.Part{Owner: n.Owner(), KeepForwards: true})
 		default:
-			var endpoints map[string]*cnm.Remote
+			var endpoints map[string]*cnm.RemoteEndpoint
 			if p, only := changes[id]; only {
 				endpoints = pick(forwarding.Endpoints, p.Is.Altered)
 			} else {
@@ -52,8 +52,8 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	return out, nil
 }
 
-func pick(endpoints cnm.Remotes, ids []string) map[string]*cnm.Remote {
-	out := make(map[string]*cnm.Remote, len(ids))
+func pick(endpoints cnm.Remotes, ids []string) map[string]*cnm.RemoteEndpoint {
+	out := make(map[string]*cnm.RemoteEndpoint, len(ids))
 	for _, id := range ids {
 		if p := endpoints.Get(id); p != nil {
 			out[id] = p
@@ -64,7 +64,7 @@ func pick(endpoints cnm.Remotes, ids []string) map[string]*cnm.Remote {
 
 // entries returns a network's forwarding, neighbour and firewall entries for the other hosts and the given endpoints,
 // in a deterministic order.
-func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwarding, endpoints map[string]*cnm.Remote) (netstate.Part, error) {
+func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwarding, endpoints map[string]*cnm.RemoteEndpoint) (netstate.Part, error) {
 	part := netstate.Part{Owner: n.Owner()}
 	links, err := f.Drivers.NetworkParts(v, n)
 	if err != nil {
@@ -110,7 +110,7 @@ func tunnelsOf(parts []netstate.Part) []netstate.Link {
 }
 
 // tunnelTo returns the name of the VXLAN link that leads to an endpoint's subnet.
-func tunnelTo(n *cnm.Network, tunnels []netstate.Link, p *cnm.Remote) string {
+func tunnelTo(n *cnm.Network, tunnels []netstate.Link, p *cnm.RemoteEndpoint) string {
 	for i := 1; i < len(tunnels); i++ {
 		if slices.ContainsFunc(p.Addresses, n.Subnets4[i].Pool.Prefix.Contains) {
 			return tunnels[i].Name

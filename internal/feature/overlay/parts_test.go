@@ -25,7 +25,7 @@ func (flooding) Network(*cnm.Self, *cnm.Network) ([]netstate.Part, error) {
 // The altered endpoints alone give the same changes as all, also while several have one address.
 func TestAlteredEndpointsSuffice(t *testing.T) {
 	f, n := New(Options{Drivers: &providers.Set{Drivers: map[string]cnm.Driver{"": flooding{}}}}), &cnm.Network{ID: "app", TunnelID: 5000}
-	changes := func(was, is *cnm.Forwarding, some func(cnm.Remotes) map[string]*cnm.Remote) (out []string) {
+	changes := func(was, is *cnm.Forwarding, some func(cnm.Remotes) map[string]*cnm.RemoteEndpoint) (out []string) {
 		var parts [2][]netstate.Part
 		for i, forwarding := range []*cnm.Forwarding{was, is} {
 			part, err := f.entries(cnm.NewRecords().View(), n, forwarding, some(forwarding.Endpoints))
@@ -39,16 +39,16 @@ func TestAlteredEndpointsSuffice(t *testing.T) {
 		}
 		return out
 	}
-	all := func(all cnm.Remotes) map[string]*cnm.Remote { return maps.Collect(all.All()) }
+	all := func(all cnm.Remotes) map[string]*cnm.RemoteEndpoint { return maps.Collect(all.All()) }
 	random, shortened := rand.New(rand.NewPCG(1, 2)), 0
 	number := func(below int) byte { return byte(1 + random.IntN(below)) }
-	was := derive(nil, &cnm.Elsewhere{}, netip.Addr{}, false)
+	was := derive(nil, &cnm.RemoteEndpoints{}, netip.Addr{}, false)
 	for range 1000 {
 		there := *was.Source
 		for range number(2) {
 			id, host := fmt.Sprint(number(12)), netip.AddrFrom4([4]byte{192, 0, 2, number(4)})
 			if there.Endpoints = there.Endpoints.Without(id); number(3) > 1 {
-				there.Endpoints = there.Endpoints.With(id, &cnm.Remote{
+				there.Endpoints = there.Endpoints.With(id, &cnm.RemoteEndpoint{
 					Node: host.String(), MAC: netstate.MAC{2, 5: number(30)}, Host: host, Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, number(30)})},
 				})
 			}
@@ -61,7 +61,7 @@ func TestAlteredEndpointsSuffice(t *testing.T) {
 			t.Fatalf("the record has %v on %v, and a fresh one %v on %v", all(is.Endpoints), is.Hosts, all(fresh.Endpoints), fresh.Hosts)
 		}
 		want := changes(was, is, all)
-		got := changes(was, is, func(all cnm.Remotes) map[string]*cnm.Remote { return pick(all, is.Altered) })
+		got := changes(was, is, func(all cnm.Remotes) map[string]*cnm.RemoteEndpoint { return pick(all, is.Altered) })
 		if !slices.Equal(got, want) {
 			t.Fatalf("the changes are %q, want %q", got, want)
 		}

@@ -84,7 +84,7 @@ func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 			return nil, errUnknown
 		}
 		for _, p := range node.Peers {
-			if p.Greet = p.Greet || rotating; !seen[p.Key] {
+			if p.Keepalive = p.Keepalive || rotating; !seen[p.Key] {
 				seen[p.Key], out = true, append(out, p)
 			}
 		}
@@ -140,7 +140,7 @@ func (f *Feature) configureNewLinks(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 		f.queueEncrypted(v)
 		return nil
 	})
-	c.Then(func(ctx context.Context) error {
+	c.BeforePublish(func(ctx context.Context) error {
 		after := v.With(c)
 		peers, err := f.peers(after)
 		if errors.Is(err, errUnknown) { // the peers are not known yet; Follow queues their configuration

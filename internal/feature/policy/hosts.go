@@ -12,7 +12,7 @@ import (
 // checkHosts returns an error if a change of a cluster network's policies gives a container more of them than another host's
 // release can enforce. The container may be on any host, because it may be recreated on that one.
 func checkHosts(v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Network]) error {
-	if c.Here || p.Is.Scope != cnm.Global || len(v.HostsBelow(cnm.ManyPoliciesFormat)) == 0 {
+	if c.LocalOnly || p.Is.Scope != cnm.Global || len(v.HostsBelow(cnm.ManyPoliciesFormat)) == 0 {
 		return nil
 	}
 	if err := v.Require(p.Is.Requirements(), p.Was.Requirements()); err != nil {

@@ -140,7 +140,7 @@ func permits(policies []uint32, sources []netip.Addr) (out []netstate.Intent) {
 
 // Elsewhere returns the firewall rules that allow traffic from containers on other hosts, for each container that a
 // policy of a local container names as a source.
-func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cnm.Remote) (out []netstate.Intent) {
+func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cnm.RemoteEndpoint) (out []netstate.Intent) {
 	if len(n.Policies) == 0 {
 		return nil
 	}

@@ -72,7 +72,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		return err
 	}
 	u.Push("unblock joins to networks", func(context.Context) error { release(); return nil })
-	c.Done(release)
+	c.AfterPublish(release)
 	if c.Repair {
 		return nil
 	}
@@ -146,7 +146,7 @@ func (f *Feature) check(v, after *cnm.View, c *cnm.Change) error {
 			return err
 		}
 		for _, port := range ports {
-			if err := port.check(sb); err != nil && c.Here {
+			if err := port.check(sb); err != nil && c.LocalOnly {
 				f.Log.Error("a policy that was created on another host is stricter here than it says", "error", err)
 			} else if err != nil {
 				return err

@@ -53,7 +53,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 				f.log.Error("cannot restore published ports; retrying at the next repair", "error", err)
 			}
 			if c.Found != nil {
-				c.Then(func(context.Context) error { f.serveAgain(v.With(c), id); return nil })
+				c.BeforePublish(func(context.Context) error { f.serveAgain(v.With(c), id); return nil })
 			}
 			continue
 		}
@@ -132,7 +132,7 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		draft.Published = slices.Concat(draft.Published, reserved)
 	}
 	if was != nil && was.Namespace.Kind == cnm.Awaited && sb.Namespace.Entered() {
-		c.Then(func(context.Context) error { return f.serve(after, sb) })
+		c.BeforePublish(func(context.Context) error { return f.serve(after, sb) })
 	}
 	if err := f.move(ctx, u, v, c, sb); err != nil {
 		return err
@@ -159,7 +159,7 @@ func (f *Feature) move(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.C
 		}
 	}
 	if to == nil || len(asked) == 0 || f.stranded(after, from, to, asked) {
-		c.Done(func() { f.hold(sb.Owner(), nil) })
+		c.AfterPublish(func() { f.hold(sb.Owner(), nil) })
 		return nil
 	}
 	holder := portmap.Holder{ID: sb.Owner(), Name: fmt.Sprintf("container %q", sb.ContainerID)}
@@ -208,7 +208,7 @@ func (f *Feature) take(ctx context.Context, u *undo.Stack, c *cnm.Change, holder
 		}
 	}
 	if len(groups) == 0 {
-		c.Done(func() { f.hold(holder.ID, nil) })
+		c.AfterPublish(func() { f.hold(holder.ID, nil) })
 		return nil, nil
 	}
 	reservation, err := f.ports.Reserve(ctx, holder, groups)
@@ -218,9 +218,9 @@ func (f *Feature) take(ctx context.Context, u *undo.Stack, c *cnm.Change, holder
 	reservation.Check = f.clientCheck(v, holder, ep)
 	u.Push("release ports", func(context.Context) error { reservation.Release(); return nil })
 	if v.Sandbox(ep.SandboxID).Namespace.Kind != cnm.Awaited {
-		c.Then(func(context.Context) error { return reservation.Serve() })
+		c.BeforePublish(func(context.Context) error { return reservation.Serve() })
 	}
-	c.Done(func() { f.hold(holder.ID, reservation) })
+	c.AfterPublish(func() { f.hold(holder.ID, reservation) })
 	return reservation.Bindings(), nil
 }
 

@@ -49,7 +49,7 @@ func TestHostPortBelongsToOneEndpointUntilItLeaves(t *testing.T) {
 		err := f.Reserve(t.Context(), new(undo.Stack), records.View(), change)
 		if err == nil {
 			records.Learn(change)
-			change.DoDone()
+			change.RunAfterPublish()
 		}
 		return change, err
 	}

@@ -24,7 +24,7 @@ func TestClientThatHasEndedLogsNoError(t *testing.T) {
 	c.Use(New(Options{Core: c, Container: host.Container(), Log: log}))
 	change := manyServices(1, unmounted)
 	c.Learn(change)
-	change.DoLate(t.Context())
+	change.RunAfterUnlock(t.Context())
 	ctx, cancel := context.WithCancel(t.Context())
 	wait := c.Queue.Start(ctx)
 	err := c.Queue.WaitIdle(ctx)

@@ -56,7 +56,7 @@ func changeAmong(t testing.TB, count int) time.Duration {
 	c.Use(f)
 	commit := func(change *cnm.Change) {
 		c.Learn(change)
-		change.DoLate(t.Context())
+		change.RunAfterUnlock(t.Context())
 	}
 	commit(manyServices(count, kerneltest.NewNamespace(t)))
 	ctx, cancel := context.WithCancel(t.Context())

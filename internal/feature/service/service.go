@@ -92,7 +92,7 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 		switch {
 		case p.Is == nil:
 		case p.Is.Balanced:
-			if !c.Here && p.Is != p.Was {
+			if !c.LocalOnly && p.Is != p.Was {
 				err = checkService(after, p)
 			}
 		case p.Was == nil && isService(v, p.Is.NetworkID, p.Is.Name):
@@ -174,11 +174,11 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 		f.followServices(c, p)
 		f.followDrain(p.Was, p.Is)
 		if cnm.ChangesMembership(p) {
-			c.Later(func(ctx context.Context) { f.awaitClients(ctx, p.Is.NetworkID) })
+			c.AfterUnlock(func(ctx context.Context) { f.awaitClients(ctx, p.Is.NetworkID) })
 		}
 	}
 	for id := range stale {
-		c.Later(func(ctx context.Context) {
+		c.AfterUnlock(func(ctx context.Context) {
 			if f.writeVIPs(ctx, id) != nil {
 				f.Core.Queue.Add(kindClient, id)
 			}
@@ -193,7 +193,7 @@ func (f *Feature) followServices(c *cnm.Change, p cnm.Pair[cnm.Endpoint]) {
 			continue
 		}
 		if ep.Service != "" {
-			c.Later(func(ctx context.Context) {
+			c.AfterUnlock(func(ctx context.Context) {
 				if f.settle(ctx, ep.NetworkID, ep.Service) != nil {
 					f.Core.Queue.Add(kindImplied, ep.NetworkID)
 				}
@@ -201,7 +201,7 @@ func (f *Feature) followServices(c *cnm.Change, p cnm.Pair[cnm.Endpoint]) {
 		}
 		f.note(ep)
 	}
-	if ep := cmp.Or(p.Is, p.Was); c.Here && ep.Balanced && (p.Is == nil || p.Was == nil) { // the service moved between hosts, with the same ID
+	if ep := cmp.Or(p.Is, p.Was); c.LocalOnly && ep.Balanced && (p.Is == nil || p.Was == nil) { // the service moved between hosts, with the same ID
 		f.changed(ep.NetworkID)
 	}
 	if p.Was != nil && p.Was.Implied && len(p.Was.PortClaims) > 0 { // it may no longer keep a port
@@ -226,7 +226,7 @@ func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
 }
 
 // concerns reports whether a change of other hosts' endpoints can affect a service.
-func (f *Feature) concerns(networkID string, p cnm.Pair[cnm.Elsewhere]) bool {
+func (f *Feature) concerns(networkID string, p cnm.Pair[cnm.RemoteEndpoints]) bool {
 	f.mu.Lock()
 	has := f.networks[networkID]
 	f.mu.Unlock()

@@ -84,7 +84,7 @@ func balancerOf(v *cnm.View, n *cnm.Network) (*cnm.Sandbox, *cnm.Endpoint) {
 }
 
 // balance updates an ingress network's load balancer to forward to the current tasks.
-func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
+func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string]*cnm.RemoteEndpoint) error {
 	f.balancing.Lock()
 	defer f.balancing.Unlock()
 	v := f.Core.View()
@@ -152,7 +152,7 @@ func (f *Feature) create(ctx context.Context, v *cnm.View, n *cnm.Network) error
 }
 
 // tasksOf returns the network's tasks, on all hosts, that have published ports.
-func tasksOf(v *cnm.View, n *cnm.Network, places map[string]*cnm.Remote) (out []task) {
+func tasksOf(v *cnm.View, n *cnm.Network, places map[string]*cnm.RemoteEndpoint) (out []task) {
 	for _, ep := range v.EndpointsOf(n.ID) {
 		if ep.SandboxID != "" {
 			out = append(out, task{ep.Task, ep.IPv4.Addr(), ep.Disabled})

@@ -70,7 +70,7 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 		if was.IsZero() && is.IsZero() || !c.Repair && reflect.DeepEqual(was, is) {
 			continue
 		}
-		c.Then(func(ctx context.Context) error {
+		c.BeforePublish(func(ctx context.Context) error {
 			if c.Repair { // the namespace may be new, so force a full rewrite
 				f.Core.Hold(core.Scope{Kind: kindRules, ID: id}, core.Kept{})
 			}
@@ -180,7 +180,7 @@ func (f *Feature) reconcile(ctx context.Context, networkID string) error {
 // syncTasks registers a local container as a task of a swarm service if the container's endpoint names that service. It
 // unregisters the container when the swarm itself no longer runs any task of the service, because the swarm managers may
 // then reassign the service's VIP. The container remains an ordinary, non-swarm backend.
-func (f *Feature) syncTasks(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
+func (f *Feature) syncTasks(ctx context.Context, n *cnm.Network, places map[string]*cnm.RemoteEndpoint) error {
 	services := make(map[string]*cnm.Task)
 	for _, p := range places {
 		if p.Service && p.Task != nil {

@@ -17,9 +17,9 @@ const forever = 1<<32 - 1
 // shortest is the minimum interval between renewals, whatever lease times a server sets.
 const shortest = time.Second
 
-// leastMTU is the datagram size that every host must accept (RFC 791). mostRoutes is the maximum number of routes that
+// leastMTU is the datagram size that every host must accept (RFC 791). maxRoutes is the maximum number of routes that
 // are accepted from a DHCP server for one lease.
-const leastMTU, mostRoutes = 576, 256
+const leastMTU, maxRoutes = 576, 256
 
 // granted converts a DHCP offer or acknowledgement to a lease. It ignores all options but the mask, routers, routes,
 // MTU and times.
@@ -71,7 +71,7 @@ func classless(lease *cnm.Lease, routes []*dhcpv4.Route) {
 		bits, _ := r.Dest.Mask.Size()
 		route := cnm.StaticRoute{Destination: netip.PrefixFrom(ipv4(r.Dest.IP), bits).Masked(), NextHop: ipv4(r.Router)}
 		switch usable := subnet.Contains(route.NextHop) && route.NextHop != lease.Address.Addr() && route.NextHop != subnet.Addr() && subnet.Contains(route.NextHop.Next()); {
-		case !route.Destination.IsValid() || len(lease.Routes) == mostRoutes:
+		case !route.Destination.IsValid() || len(lease.Routes) == maxRoutes:
 		case bits == 0:
 			if usable {
 				lease.Gateway = route.NextHop

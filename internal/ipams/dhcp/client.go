@@ -27,8 +27,8 @@ const (
 	// probeTime is how long to wait for a reply to an ARP probe. A reply means that another machine already uses the
 	// address. This wait delays each new lease.
 	probeTime = 150 * time.Millisecond
-	// mostDeclined is how many offered addresses the client declines as already in use before it gives up.
-	mostDeclined = 3
+	// maxDeclined is how many offered addresses the client declines as already in use before it gives up.
+	maxDeclined = 3
 )
 
 // client is the state of one DHCP transaction, which acquires, renews or releases one lease.
@@ -130,7 +130,7 @@ func (c *client) acquire(ctx context.Context) (cnm.Lease, error) {
 		if err != nil {
 			return cnm.Lease{}, err
 		}
-		if declined == mostDeclined || address == want {
+		if declined == maxDeclined || address == want {
 			return cnm.Lease{}, cnm.E("", cnm.Exists, fmt.Errorf("address %s of DHCP server %s: in use by %s; remove it from the server's range", address, offer.Server, holder))
 		}
 	}

@@ -195,7 +195,7 @@ func TestServerInsistsOnUsedAddress(t *testing.T) {
 	faketime.Test(t, func(t *testing.T) {
 		s := &segment{machines: []func(*dhcpv4.DHCPv4) []byte{answering("192.0.2.50")}, holders: map[string]netstate.MAC{"192.0.2.50": {2, 0, 0, 0, 0, 7}}}
 		_, err := New(s).Lease(t.Context(), fresh)
-		if !errors.Is(err, cnm.Exists) || len(s.sent) != 3*mostDeclined || s.sent[2].MessageType() != dhcpv4.MessageTypeDecline {
+		if !errors.Is(err, cnm.Exists) || len(s.sent) != 3*maxDeclined || s.sent[2].MessageType() != dhcpv4.MessageTypeDecline {
 			t.Errorf("after %d messages: %v", len(s.sent), err)
 		}
 	})

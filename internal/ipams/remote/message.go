@@ -13,9 +13,9 @@ import (
 
 // Limits on a plugin's replies.
 const (
-	longestText  = 1024 // bytes in an ID or name
-	mostData     = 64
-	longestDatum = 4096 // bytes per key or value
+	maxText  = 1024 // bytes in an ID or name
+	maxData  = 64
+	maxDatum = 4096 // bytes per key or value
 )
 
 // refuse returns the error for an invalid reply from a buggy or malicious plugin.
@@ -25,16 +25,16 @@ func refuse(format string, values ...any) error {
 
 // validText reports whether text is short enough and has no control characters.
 func validText(text string) bool {
-	return len(text) <= longestText && !strings.ContainsFunc(text, unicode.IsControl)
+	return len(text) <= maxText && !strings.ContainsFunc(text, unicode.IsControl)
 }
 
 func checkData(data map[string]string) error {
-	if len(data) > mostData {
-		return refuse("there are %d data entries; want %d at most", len(data), mostData)
+	if len(data) > maxData {
+		return refuse("there are %d data entries; want %d at most", len(data), maxData)
 	}
 	for key, value := range data {
-		if len(key) > longestDatum || len(value) > longestDatum {
-			return refuse("data entry %.60q: is longer than %d bytes", key, longestDatum)
+		if len(key) > maxDatum || len(value) > maxDatum {
+			return refuse("data entry %.60q: is longer than %d bytes", key, maxDatum)
 		}
 	}
 	return nil

@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// mostOffers is the maximum number of pools requested from a plugin while looking for one that overlaps none of the
+// maxOffers is the maximum number of pools requested from a plugin while looking for one that overlaps none of the
 // prefixes in PoolRequest.Avoid.
-const mostOffers = 64
+const maxOffers = 64
 
 // RequestPool implements cnm.IPAM. It asks the plugin for a pool. The protocol has no way to pass r.Avoid, so the
 // plugin may offer a pool that overlaps r.Avoid. RequestPool then asks again, and holds on to the rejected pool
@@ -37,7 +37,7 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (_ cnm.Pool, 
 			err = fmt.Errorf("%w; %w", err, undo)
 		}
 	}()
-	for range mostOffers {
+	for range maxOffers {
 		var reply protocol.RequestPoolReply
 		if err := p.Call(ctx, method("RequestPool"), request, &reply); err != nil {
 			return cnm.Pool{}, err

@@ -27,7 +27,7 @@ type pool struct {
 	// earlier holds the addresses that this node claimed before its last restart and has not requested again.
 	earlier map[netip.Addr]bool
 	// heat is the pool's collision score. It rises when this host tries to claim an address that another host has just
-	// taken, up to mostHeat.
+	// taken, up to maxHeat.
 	heat int
 }
 
@@ -130,10 +130,10 @@ func (p *pool) abandon(address netip.Addr) bool {
 }
 
 // A pool's collision score (pool.heat) measures how often this host tries to claim an address that another host has
-// just taken. Each collision adds one, up to mostHeat. Each claim without a collision subtracts one with probability
+// just taken. Each collision adds one, up to maxHeat. Each claim without a collision subtracts one with probability
 // 1/coolEach.
 const (
-	mostHeat = 6
+	maxHeat  = 6
 	coolEach = 8
 	// scatterFrom is the collision score (pool.heat) at which this host starts to choose addresses at random. Without
 	// random choice, all hosts would compete for the lowest free address, which only one can get.
@@ -167,7 +167,7 @@ func (p *pool) collided(collided bool) {
 	defer p.mu.Unlock()
 	switch {
 	case collided:
-		p.heat = min(p.heat+1, mostHeat)
+		p.heat = min(p.heat+1, maxHeat)
 	case p.heat > 0 && rand.IntN(coolEach) == 0:
 		p.heat--
 	}

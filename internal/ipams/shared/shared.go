@@ -43,8 +43,8 @@ const (
 	addressKeys = Keys + "addresses/" // followed by poolRecord.Instance, a slash and the address
 )
 
-// longestNode is the maximum length of a node name, in bytes.
-const longestNode = 256
+// maxNode is the maximum length of a node name, in bytes.
+const maxNode = 256
 
 // Options configures the IPAM driver on one host.
 type Options struct {
@@ -80,8 +80,8 @@ type IPAM struct {
 // if options.Node is missing.
 func New(store cnm.Store, replica func() (cnm.IPAM, error), options Options) (*IPAM, error) {
 	const op = "create shared IPAM driver"
-	if options.Node == "" || len(options.Node) > longestNode {
-		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("node %q: needs a name of 1 to %d bytes", options.Node, longestNode))
+	if options.Node == "" || len(options.Node) > maxNode {
+		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("node %q: needs a name of 1 to %d bytes", options.Node, maxNode))
 	}
 	first, err := replica()
 	if err != nil {

@@ -28,8 +28,8 @@ const (
 	steps = 5
 	// The combined size of the IP and ICMP headers in bytes, for IPv4 and IPv6.
 	headers4, headers6 = 28, 48
-	// longestPacket is the maximum size of an IP packet.
-	longestPacket = 1<<16 - 1
+	// maxPacket is the maximum size of an IP packet.
+	maxPacket = 1<<16 - 1
 	// readBuffer is the socket's receive buffer size in bytes. It holds the replies that arrive before the reader runs.
 	readBuffer = 1 << 20
 )
@@ -136,7 +136,7 @@ func (a *asking) send(try int) {
 	if a.is6 {
 		kind, headers = ipv6.ICMPTypeEchoRequest, headers6
 	}
-	data := make([]byte, longestPacket)
+	data := make([]byte, maxPacket)
 	for i, r := range a.requests {
 		a.mu.Lock()
 		due, number := r.To.Is6() == a.is6 && a.answered[i] == 0, try*len(a.requests)+i
@@ -147,7 +147,7 @@ func (a *asking) send(try int) {
 		if !due {
 			continue
 		}
-		size := min(max(r.Size-headers, 0), longestPacket-headers)
+		size := min(max(r.Size-headers, 0), maxPacket-headers)
 		message, err := (&icmp.Message{Type: kind, Body: &icmp.Echo{ID: a.id, Seq: number, Data: data[:size]}}).Marshal(nil)
 		if err == nil {
 			_, _ = a.conn.WriteTo(message, &net.IPAddr{IP: r.To.AsSlice(), Zone: r.To.Zone()})
@@ -161,7 +161,7 @@ func (a *asking) read() {
 	if a.is6 {
 		reply, protocol = ipv6.ICMPTypeEchoReply, 58
 	}
-	buffer := make([]byte, longestPacket)
+	buffer := make([]byte, maxPacket)
 	for {
 		n, from, err := a.conn.ReadFrom(buffer)
 		if errors.Is(err, syscall.EMSGSIZE) {

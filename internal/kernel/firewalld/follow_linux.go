@@ -10,8 +10,8 @@ import (
 
 // Bounds of the exponential backoff between attempts to set up firewalld.
 const (
-	firstWait   = 250 * time.Millisecond
-	longestWait = time.Minute
+	firstWait = 250 * time.Millisecond
+	maxWait   = time.Minute
 )
 
 // signalKind is what a D-Bus signal says about firewalld.
@@ -26,7 +26,7 @@ const (
 
 // follow handles D-Bus signals until the bus connection or the client is closed.
 func (c *Client) follow(signals <-chan *dbus.Signal) {
-	retry := backoff.Backoff{First: firstWait, Max: longestWait}
+	retry := backoff.Backoff{First: firstWait, Max: maxWait}
 	var again <-chan time.Time
 	for {
 		select {

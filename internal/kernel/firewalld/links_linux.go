@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// longestName is the maximum length of a link name: IFNAMSIZ - 1 (linux/if.h).
-const longestName = 15
+// maxName is the maximum length of a link name: IFNAMSIZ - 1 (linux/if.h).
+const maxName = 15
 
 // Add remembers the links and, if firewalld is running, moves them into our zone from any other. A link need not exist
 // yet, and may already be in the zone. If a name is not valid for firewalld, Add returns Invalid and remembers none.
@@ -97,8 +97,8 @@ func (c *Client) each(ctx context.Context, method, verb string, fine, links []st
 
 // check rejects link names that firewalld considers invalid or treats as a pattern, such as one that ends in +.
 func check(link string) error {
-	if link == "" || len(link) > longestName || strings.ContainsAny(link, "/ !*+") {
-		return cnm.E("", cnm.Invalid, fmt.Errorf("link %q: want a name of 1 to %d bytes, without blanks and any of / ! * +", link, longestName))
+	if link == "" || len(link) > maxName || strings.ContainsAny(link, "/ !*+") {
+		return cnm.E("", cnm.Invalid, fmt.Errorf("link %q: want a name of 1 to %d bytes, without blanks and any of / ! * +", link, maxName))
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ type Fake struct {
 	// disturbed holds the callbacks to run when another program changes the firewall.
 	disturbed []func()
 	// channels holds the IPsec channels to other hosts.
-	channels []netstate.Channel
+	channels []netstate.SAPair
 	// lacks holds the features that the fake kernel does not have.
 	lacks map[kernel.Feature]bool
 }
@@ -147,7 +147,7 @@ func (f *Fake) apply(c netstate.Change) error {
 		}
 		s.applyTable(o)
 		return nil
-	case netstate.Channel:
+	case netstate.SAPair:
 		f.applyChannel(c.Verb, o)
 		return nil
 	}

@@ -10,11 +10,11 @@ import (
 
 // channel returns a test IPsec channel to the address 192.0.2.<host>, with one inbound SA for each number in keys. The
 // outbound SA uses the first number.
-func channel(host byte, keys ...byte) netstate.Channel {
+func channel(host byte, keys ...byte) netstate.SAPair {
 	association := func(direction, key byte) netstate.Association {
 		return netstate.Association{SPI: uint32(direction)<<16 | uint32(host)<<8 | uint32(key) + 1<<24, Key: netstate.Secret(strings.Repeat(string(rune(key)), 20))}
 	}
-	c := netstate.Channel{
+	c := netstate.SAPair{
 		Local: netip.AddrFrom4([4]byte{192, 0, 2, 1}), Remote: netip.AddrFrom4([4]byte{192, 0, 2, host}), Port: 4789, Sends: association(1, keys[0]),
 	}
 	for _, key := range keys {
@@ -25,7 +25,7 @@ func channel(host byte, keys ...byte) netstate.Channel {
 
 func testChannels(_ *testing.T, w *world) {
 	w.need(FeatureESP)
-	of := func(channels ...netstate.Channel) []netstate.Part {
+	of := func(channels ...netstate.SAPair) []netstate.Part {
 		return []netstate.Part{{Owner: netstate.ChannelOwner, Channels: channels}}
 	}
 	states := [][]netstate.Part{

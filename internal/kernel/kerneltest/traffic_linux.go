@@ -135,7 +135,7 @@ type Pings struct {
 	stop           func()
 }
 
-const pingEach = 5 * time.Millisecond
+const pingInterval = 5 * time.Millisecond
 
 // StartPings starts pinging an address, with the text as the payload.
 func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pings {
@@ -144,7 +144,7 @@ func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pin
 	if err := Do(namespace, func() (err error) { conn, err = listenAnswers(); return err }); err != nil {
 		t.Fatal(err)
 	}
-	pause := pingEach
+	pause := pingInterval
 	if inGuest() { // at the full rate, the pings would use all of the virtual machine's CPU
 		pause *= 10
 	}
@@ -173,7 +173,7 @@ func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pin
 			select {
 			case <-done:
 				for end := time.Now().Add(Limit); p.answered.Load() < p.sent.Load() && time.Now().Before(end); {
-					time.Sleep(pingEach)
+					time.Sleep(pingInterval)
 				}
 				return
 			case <-time.After(pause):

@@ -32,8 +32,8 @@ const (
 	socketBuffer = 4 << 20
 	// The kernel sends a batch when it has batchBytes, or batchTime hundredths of a second after its first packet.
 	batchBytes, batchTime = 16 << 10, 1
-	// mostNames is the maximum number of bridge port names that a Reader caches.
-	mostNames = 1 << 13
+	// maxNames is the maximum number of bridge port names that a Reader caches.
+	maxNames = 1 << 13
 )
 
 // Reader reads the packets of an nflog group. A group can have only one reader.
@@ -132,7 +132,7 @@ func (r *Reader) name(index uint32) string {
 	if raw.Control(func(fd uintptr) { err = unix.IoctlIfreq(int(fd), unix.SIOCGIFNAME, request) }) == nil && err == nil {
 		name = request.Name()
 	}
-	if len(r.names) >= mostNames {
+	if len(r.names) >= maxNames {
 		clear(r.names)
 	}
 	r.names[index] = name

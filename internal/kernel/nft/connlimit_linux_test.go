@@ -127,7 +127,7 @@ func TestKernelWithoutConnectionLimit(t *testing.T) {
 }
 
 func TestBriefProcessKeepsTheLimit(t *testing.T) {
-	options := nft.Options{Table: "libnetwork-test", ConnectionLimit: limitOf(100), Brief: true}
+	options := nft.Options{Table: "libnetwork-test", ConnectionLimit: limitOf(100), Transient: true}
 	b := newScratch(t, options).bridge(1)
 	b.observed()
 	b.apply(changes(netstate.Add, "network/1", parse(t, "guard br-1")...))

@@ -47,8 +47,8 @@ type Options struct {
 	// ConnectionLimit returns how many connections each container may have open (see [netstate.Count]). A nil function
 	// or a result of zero means no limit. It is called at most once, after the kernel has loaded conntrack.
 	ConnectionLimit func() int
-	// Brief is set by a process that exits after one operation. The Filter then applies changes without first reading
+	// Transient is set by a process that exits after one operation. The Filter then applies changes without first reading
 	// its tables, and reads them only if the kernel rejects a change. If a table is missing, adding a rule returns
 	// NotFound until Observe has been called.
-	Brief bool
+	Transient bool
 }

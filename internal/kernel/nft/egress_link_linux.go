@@ -14,10 +14,10 @@ const (
 	// reportPriority is the packet priority that tags multicast listener reports and router solicitations. Packets with
 	// this tag may reach the bridge, the host and uplinks, but not other containers.
 	reportPriority = 0xfffa << 16
-	// longestARP is the maximum size in bytes of an ARP message: the payload of a frame padded to 64 bytes.
-	// longestDiscovery is the maximum size of an NDP packet: an IPv6 header plus a neighbour solicitation or
+	// maxARP is the maximum size in bytes of an ARP message: the payload of a frame padded to 64 bytes.
+	// maxDiscovery is the maximum size of an NDP packet: an IPv6 header plus a neighbour solicitation or
 	// advertisement with one option (RFC 4861 section 4.3).
-	longestARP, longestDiscovery = 50, 72
+	maxARP, maxDiscovery = 50, 72
 	// IGMP, MLD and NDP message types (RFC 2236, RFC 2710, RFC 3810 and RFC 4861).
 	igmpQuery                                     = 0x11
 	icmp6Report, icmp6RouterSolicit, icmp6Report2 = 131, 133, 143
@@ -35,7 +35,7 @@ func atMost(bytes uint32) match {
 
 // discovery matches neighbour solicitations and advertisements.
 func discovery() match {
-	return all(icmp6Between(icmp6Solicit, icmp6Neighbour), atMost(longestDiscovery))
+	return all(icmp6Between(icmp6Solicit, icmp6Neighbour), atMost(maxDiscovery))
 }
 
 // destinationStart loads the first bytes of the destination address.

@@ -270,7 +270,7 @@ func tagged(suffix string, more ...rule) chain {
 // allowed connection does not depend on its conntrack entry.
 func sends() chain {
 	return chain{name: chainSends, rules: slices.Concat([]rule{
-		static("accept ARP", etherType(unix.ETH_P_ARP), atMost(longestARP), pass()),
+		static("accept ARP", etherType(unix.ETH_P_ARP), atMost(maxARP), pass()),
 		static("accept allowed destinations", jump(chainAllowed)),
 		static("restore the policy tag", tag()),
 	}, linkRules(), []rule{

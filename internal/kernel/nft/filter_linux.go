@@ -88,7 +88,7 @@ func Open(options Options) (*Filter, error) {
 		err = cnm.E("open nftables", cnm.Unsupported, fmt.Errorf("this kernel has no nftables of family inet (CONFIG_NF_TABLES_INET, module nf_tables): %w", err))
 		return nil, errors.Join(err, f.conn.CloseLasting())
 	}
-	if !options.Brief { // a short-lived process probes for connection limit support only if it reads the tables, which is rare
+	if !options.Transient { // a short-lived process probes for connection limit support only if it reads the tables, which is rare
 		f.settleLimit(limitChains)
 	} else {
 		f.routing = routingBySource // assume source routing, because no daemon would notice a routing rule added later
@@ -114,7 +114,7 @@ func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 }
 
 func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
-	if f.options.Brief && f.present == nil {
+	if f.options.Transient && f.present == nil {
 		err := f.attemptWithoutRead(changes)
 		adds := slices.ContainsFunc(changes, func(c netstate.Change) bool { return c.Verb == netstate.Add })
 		switch {

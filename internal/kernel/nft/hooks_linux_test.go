@@ -115,7 +115,7 @@ func (s *scratch) parts() []netstate.Part {
 func TestBriefProcessInstallsWhatItNeeds(t *testing.T) {
 	brief, daemon := newPlainHost(t), newPlainHost(t)
 	for _, text := range []string{"isolate veth2", "relay vx-1", "tunneled 7 port 4788", "loopback br-2", "confine ipv6 br-2", "separate br-3"} {
-		brief.filter = brief.open(nft.Options{Table: "libnetwork-test", Brief: true})
+		brief.filter = brief.open(nft.Options{Table: "libnetwork-test", Transient: true})
 		for _, s := range []*scratch{brief, daemon} {
 			s.apply(changes(netstate.Add, "network/2", parse(t, text)...))
 		}
@@ -148,7 +148,7 @@ func TestReplyRoutingFollowsTheRoutes(t *testing.T) {
 	s.wantChains("after the repair", answers)
 	s.setSourceRouting(false)
 	s.wantChains("without source routing")
-	s.filter = s.open(nft.Options{Table: "libnetwork-test", Brief: true})
+	s.filter = s.open(nft.Options{Table: "libnetwork-test", Transient: true})
 	s.observed()
 	s.wantChains("without a daemon to watch the routes", answers)
 }

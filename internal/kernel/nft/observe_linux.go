@@ -87,7 +87,7 @@ func (f *Filter) noteChanges() bool {
 // load reads the tables into the cached state. The first call also upgrades outdated tables.
 func (f *Filter) load() error {
 	f.upgraded.Do(func() {
-		if f.options.Brief {
+		if f.options.Transient {
 			f.settleLimit(limitChains)
 		}
 		_ = f.upgrade() // after a failed upgrade the tables appear empty, and a later repair fills them

@@ -32,8 +32,8 @@ const (
 	report = 3 // the first of exec.Cmd.ExtraFiles
 	// connectTime is how long pasta may take to set up the network.
 	connectTime = 10 * time.Second
-	// lookEach is how often the keeper process checks whether any process still runs in the namespaces.
-	lookEach = 5 * time.Second
+	// lookInterval is how often the keeper process checks whether any process still runs in the namespaces.
+	lookInterval = 5 * time.Second
 )
 
 // runRole runs this process as the helper that role names; see roleVariable. It returns only on failure.
@@ -122,7 +122,7 @@ func keep(folder string, ready io.Closer) error {
 	if err := errors.Join(file.Truncate(0), writeAt(file, strconv.Itoa(pid)), ready.Close()); err != nil {
 		return err
 	}
-	for idle := 0; idle < 2; time.Sleep(lookEach) {
+	for idle := 0; idle < 2; time.Sleep(lookInterval) {
 		select {
 		case <-ended: // pasta was killed: restart it, so that at least new connections work
 			if relay, ended, err = connect(pid); err != nil {

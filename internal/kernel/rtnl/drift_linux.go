@@ -30,7 +30,7 @@ func kindOptions(kind string) []option {
 		return []option{
 			// The value is a struct br_boolopt_multi: the bits of the boolean options, then a mask of the bits to set.
 			{"no_linklocal_learn", bridgeBooleans, append(nl.Uint32Attr(noLearningLinks), nl.Uint32Attr(noLearningLinks)...)},
-			{"fdb_max_learned", bridgeMostMACs, nl.Uint32Attr(mostLearned)},
+			{"fdb_max_learned", bridgeMostMACs, nl.Uint32Attr(maxLearned)},
 		}
 	case netstate.VXLAN:
 		return []option{{"learning", nl.IFLA_VXLAN_LEARNING, flag(false)}}

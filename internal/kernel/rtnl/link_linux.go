@@ -116,7 +116,7 @@ const (
 	bridgeBooleans  = 46 // IFLA_BR_MULTI_BOOLOPT, since Linux 5.0
 	bridgeMostMACs  = 49 // IFLA_BR_FDB_MAX_LEARNED, since Linux 6.7
 	noLearningLinks = 1 << 0
-	mostLearned     = 8192
+	maxLearned      = 8192
 )
 
 // NewBridge returns a request that creates a bridge in our interface group, and leaves it down. The bridge learns at

@@ -291,15 +291,15 @@ func (t *tableReader) lookup(l *expr.Lookup, loaded register) func(Packet) match
 	return loaded.test(func(key []byte) bool { return find(elements, intervals, key) >= 0 != l.Invert })
 }
 
-// longestMap is the maximum size of a verdict map that is evaluated, because the time grows with the square of the
+// maxMap is the maximum size of a verdict map that is evaluated, because the time grows with the square of the
 // size.
-const longestMap = 1024
+const maxMap = 1024
 
 // verdictMap expands a rule that looks up an nftables verdict map. It returns one copy of r for each map element, with
 // that element's key as an added condition and with that element's verdict.
 func (t *tableReader) verdictMap(r rule, l *expr.Lookup, loaded register) (out []rule) {
 	elements, intervals, ok := t.elements(l.SetName)
-	if !ok || len(elements) > longestMap {
+	if !ok || len(elements) > maxMap {
 		r.when(unknown)
 		r.verdict = Undecided
 		return []rule{r}

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// mostSegments and longestBatch are the kernel's limits on one batch, in datagrams and in bytes respectively.
-	mostSegments = 64
-	longestBatch = 65000
-	// mostQueued is how many bytes may wait to be sent. More are dropped.
-	mostQueued   = 1 << 20
+	// maxSegments and maxBatch are the kernel's limits on one batch, in datagrams and in bytes respectively.
+	maxSegments = 64
+	maxBatch    = 65000
+	// maxQueued is how many bytes may wait to be sent. More are dropped.
+	maxQueued    = 1 << 20
 	socketBuffer = 4 << 20
 )
 
@@ -158,13 +158,13 @@ func (c *Conn) Send(datagram []byte, path Path, alone bool) {
 
 func (q *queue) add(datagram []byte, path Path, alone bool) {
 	start, size := len(q.bytes), len(datagram)
-	if size == 0 || start+size > mostQueued {
+	if size == 0 || start+size > maxQueued {
 		return
 	}
 	q.bytes = append(q.bytes, datagram...)
 	if n := len(q.batches); n > 0 && !alone {
 		last := &q.batches[n-1]
-		if length := last.end - last.start; !last.closed && last.Path == path && size <= last.size && length+size <= longestBatch && length < mostSegments*last.size {
+		if length := last.end - last.start; !last.closed && last.Path == path && size <= last.size && length+size <= maxBatch && length < maxSegments*last.size {
 			last.end, last.closed = len(q.bytes), size < last.size
 			return
 		}

@@ -56,14 +56,14 @@ func TestDatagramsKeepTheirBounds(t *testing.T) {
 
 func TestQueueIsBounded(t *testing.T) {
 	var q queue
-	for i := range 2 * mostQueued / 100 {
+	for i := range 2 * maxQueued / 100 {
 		q.add(make([]byte, 100), Path{}, i == 1)
 	}
-	if len(q.bytes) > mostQueued || q.batches[1].end-q.batches[1].start != 100 {
+	if len(q.bytes) > maxQueued || q.batches[1].end-q.batches[1].start != 100 {
 		t.Errorf("%d bytes are queued, and the datagram that is to go alone is in %+v", len(q.bytes), q.batches[1])
 	}
 	for _, b := range q.batches {
-		if b.end-b.start > mostSegments*b.size {
+		if b.end-b.start > maxSegments*b.size {
 			t.Fatalf("a batch is too long: %+v", b)
 		}
 	}

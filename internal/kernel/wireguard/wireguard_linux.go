@@ -26,7 +26,7 @@ const (
 	// answerTime is the timeout for reading or changing a WireGuard link's configuration. With userspace WireGuard,
 	// another process must answer the request.
 	answerTime = 5 * time.Second
-	// greetTime is the keepalive interval for peers whose new key is not confirmed yet (netstate.WireGuardPeer.Greet).
+	// greetTime is the keepalive interval for peers whose new key is not confirmed yet (netstate.WireGuardPeer.Keepalive).
 	// It equals the interval at which WireGuard retries an unanswered handshake.
 	greetTime = 5 * time.Second
 	// keepaliveTime is the keepalive interval that holds NAT mappings open while the daemon is stopped. Linux forgets
@@ -326,7 +326,7 @@ func sameIPs(have, want []net.IPNet) bool {
 // them on once it has found a path.
 func keepalive(p netstate.WireGuardPeer, have time.Duration) time.Duration {
 	switch {
-	case p.Greet:
+	case p.Keepalive:
 		return greetTime
 	case p.Steered && have != 0:
 		return keepaliveTime

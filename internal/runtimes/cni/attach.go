@@ -19,10 +19,10 @@ import (
 // Timeouts and retry delays for waiting on the daemon. The daemon may still be busy on behalf of another plugin call:
 // it may be creating the same network, or rolling back an ADD that was killed.
 const (
-	longestCreation = 2 * time.Second
-	longestEnding   = 500 * time.Millisecond
-	firstPause      = 5 * time.Millisecond
-	longestPause    = 100 * time.Millisecond
+	maxCreation = 2 * time.Second
+	maxEnding   = 500 * time.Millisecond
+	firstPause  = 5 * time.Millisecond
+	maxPause    = 100 * time.Millisecond
 )
 
 // retryWait is an exponential backoff with a deadline, for waiting on a daemon.
@@ -35,7 +35,7 @@ func (b *backend) patience(longest time.Duration) *retryWait {
 	if b.own != nil {
 		longest = 0 // no other process uses the in-process engine, so there is nothing to wait for
 	}
-	return &retryWait{time.Now().Add(longest), backoff.Backoff{First: firstPause, Max: longestPause}}
+	return &retryWait{time.Now().Add(longest), backoff.Backoff{First: firstPause, Max: maxPause}}
 }
 
 // wait sleeps before the next attempt. It returns false once the deadline has passed or ctx is done.
@@ -51,7 +51,7 @@ func (b *backend) add(ctx context.Context) (httpapi.Endpoint, error) {
 	if !errors.Is(err, cnm.NotFound) && !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Internal) {
 		return made, err
 	}
-	for patience := b.patience(longestEnding); ; {
+	for patience := b.patience(maxEnding); ; {
 		again := false
 		if made, again, err = b.tryAdd(ctx, err); !again || !patience.wait(ctx) {
 			return made, err

@@ -20,7 +20,7 @@ const (
 	DefaultExecRoot = "/run/dnet-cni"
 
 	defaultLockTimeout = 30 * time.Second
-	longestLockTimeout = 10 * time.Minute
+	maxLockTimeout     = 10 * time.Minute
 	defaultDriver      = "bridge"
 	driverOverlay      = "overlay"
 	// largestInput is the maximum configuration size in bytes. GC's list of valid attachments may have thousands of
@@ -178,8 +178,8 @@ func (c *configuration) decodeLocation(o *object) error {
 	if c.network.Name = ours; ours == "" {
 		c.network.Name = c.name
 	}
-	if len(ours) > longestID {
-		return invalid("key \"network\": has %d bytes; want %d at most", len(ours), longestID)
+	if len(ours) > maxID {
+		return invalid("key \"network\": has %d bytes; want %d at most", len(ours), maxID)
 	}
 	for key, path := range map[string]string{"dataDir": c.dataDir, "execRoot": c.execRoot} {
 		if !filepath.IsAbs(path) {
@@ -191,8 +191,8 @@ func (c *configuration) decodeLocation(o *object) error {
 	}
 	if timed {
 		d, err := time.ParseDuration(timeout)
-		if err != nil || d <= 0 || d > longestLockTimeout {
-			return invalid("key \"lockTimeout\" with value %q: want a time up to %s, such as 30s", timeout, longestLockTimeout)
+		if err != nil || d <= 0 || d > maxLockTimeout {
+			return invalid("key \"lockTimeout\" with value %q: want a time up to %s, such as 30s", timeout, maxLockTimeout)
 		}
 		c.lockTimeout = d
 	}

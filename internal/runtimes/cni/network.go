@@ -64,7 +64,7 @@ func (b *backend) find(ctx context.Context, name string) (*httpapi.Network, erro
 // makeNetwork creates the given network, unless another process has already created a matching one. If a network from an
 // earlier configuration conflicts with the new one and has nothing attached, makeNetwork deletes the old network.
 func (b *backend) makeNetwork(ctx context.Context, want *network) (id string, fresh bool, _ error) {
-	for patience := b.patience(longestCreation); ; {
+	for patience := b.patience(maxCreation); ; {
 		is, err := b.find(ctx, want.Name)
 		if is != nil {
 			differs := want.differs(*is)

@@ -27,11 +27,11 @@ type request struct {
 	environment func(string) string
 }
 
-// longestID is the maximum length of a container ID, in bytes. The specification sets no limit; runtimes use 64.
-const longestID = 256
+// maxID is the maximum length of a container ID, in bytes. The specification sets no limit; runtimes use 64.
+const maxID = 256
 
-// longestInterface is IFNAMSIZ minus the NUL (linux/if.h).
-const longestInterface = 15
+// maxInterface is IFNAMSIZ minus the NUL (linux/if.h).
+const maxInterface = 15
 
 // newRequest reads the CNI environment variables. Its error names any that is missing or malformed.
 func newRequest(environment func(string) string) (*request, error) {
@@ -71,17 +71,17 @@ func (r *request) require(names ...string) error {
 	case len(missing) > 0:
 		return badEnvironment("%s: is missing for %s", strings.Join(missing, ", "), r.command)
 	case r.container != "" && !validID(r.container):
-		return badEnvironment("CNI_CONTAINERID %q: want a letter or digit, and then up to %d letters, digits, '_', '.' or '-'", r.container, longestID-1)
+		return badEnvironment("CNI_CONTAINERID %q: want a letter or digit, and then up to %d letters, digits, '_', '.' or '-'", r.container, maxID-1)
 	case r.ifname != "" && !validInterface(r.ifname):
-		return badEnvironment("CNI_IFNAME %q: want 1 to %d characters without blanks, '/', ':' and '%%', and not '.' or '..'", r.ifname, longestInterface)
+		return badEnvironment("CNI_IFNAME %q: want 1 to %d characters without blanks, '/', ':' and '%%', and not '.' or '..'", r.ifname, maxInterface)
 	}
 	return nil
 }
 
 // validID reports whether id is valid according to the section "Parameters" of the CNI specification. An ID starts with
-// a letter or digit, and continues with letters, digits, '_', '.' and '-'. It has at most longestID bytes.
+// a letter or digit, and continues with letters, digits, '_', '.' and '-'. It has at most maxID bytes.
 func validID(id string) bool {
-	if len(id) > longestID {
+	if len(id) > maxID {
 		return false
 	}
 	for i, r := range []byte(id) {
@@ -97,7 +97,7 @@ func validID(id string) bool {
 // net/core/dev.c). A name such as "eth%d" is rejected, because the kernel would expand it as a pattern.
 func validInterface(name string) bool {
 	// Reject invalid UTF-8 too, because the name is stored as JSON.
-	if name == "" || !utf8.ValidString(name) || name == "." || name == ".." || len(name) > longestInterface {
+	if name == "" || !utf8.ValidString(name) || name == "." || name == ".." || len(name) > maxInterface {
 		return false
 	}
 	return !strings.ContainsFunc(name, func(r rune) bool { return r == '/' || r == ':' || r == '%' || r <= ' ' || r == 0x7f })

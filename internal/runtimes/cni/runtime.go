@@ -44,8 +44,8 @@ type attachment struct {
 
 // Maximum numbers of port mappings and DNS aliases that a runtime may pass.
 const (
-	mostPorts   = 1<<16 - 1 // all ports of one protocol
-	mostAliases = 256
+	maxPorts   = 1<<16 - 1 // all ports of one protocol
+	maxAliases = 256
 )
 
 // decodeRuntime reads the per-container settings from the capabilities, "args" and CNI_ARGS, in that order of
@@ -230,8 +230,8 @@ func (o *object) aliases(network string, a *attachment) {
 	for _, alias := range list {
 		a.alias(alias)
 	}
-	if len(a.aliases) > mostAliases {
-		o.refuse("aliases", list, "are more than "+strconv.Itoa(mostAliases))
+	if len(a.aliases) > maxAliases {
+		o.refuse("aliases", list, "are more than "+strconv.Itoa(maxAliases))
 	}
 }
 
@@ -261,8 +261,8 @@ func (o *object) ports(a *attachment) {
 		HostIP        string `json:"hostIP"`
 	}
 	o.take("portMappings", &mappings)
-	if len(mappings) > mostPorts {
-		o.errs = append(o.errs, invalid("key %q: has %d entries; want %d at most", o.path+"portMappings", len(mappings), mostPorts))
+	if len(mappings) > maxPorts {
+		o.errs = append(o.errs, invalid("key %q: has %d entries; want %d at most", o.path+"portMappings", len(mappings), maxPorts))
 		return
 	}
 	for _, m := range mappings {
@@ -297,8 +297,8 @@ func (o *object) ports(a *attachment) {
 // larger one for a pod that sets no burst. Such a pod gets the default burst.
 const unboundedBurst = 1<<31 - 1
 
-// mostKubeletRate is the highest rate that a pod's annotation may have, in bits per second.
-const mostKubeletRate = 1e15
+// maxKubeletRate is the highest rate that a pod's annotation may have, in bits per second.
+const maxKubeletRate = 1e15
 
 // bandwidth reads the "bandwidth" capability. Its units, bits and bits per second, are the same as in the endpoint's
 // options.
@@ -314,7 +314,7 @@ func (o *object) bandwidth(a *attachment) {
 		if a.limits == nil {
 			a.limits = make(map[string]string)
 		}
-		if rate <= mostKubeletRate {
+		if rate <= maxKubeletRate {
 			rate = min(rate, netstate.MostRate)
 		}
 		a.limits[way.rate] = strconv.FormatUint(rate, 10)

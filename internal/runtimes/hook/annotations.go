@@ -20,8 +20,8 @@ const prefix = "dnet."
 // Maximum length in bytes of one setting, and maximum number of networks, in a container's annotations. The number of
 // ports is not limited here, because the daemon checks it.
 const (
-	longestSetting = 64 << 10
-	mostNetworks   = 64
+	maxSetting  = 64 << 10
+	maxNetworks = 64
 )
 
 // Values of the files setting, which says how the container gets its resolv.conf and hosts.
@@ -121,8 +121,8 @@ func names(all []setting) string {
 
 // read splits text into the setting's elements and applies each.
 func (s setting) read(w *request, text string) error {
-	if len(text) > longestSetting {
-		return invalid("is longer than %d bytes", longestSetting)
+	if len(text) > maxSetting {
+		return invalid("is longer than %d bytes", maxSetting)
 	}
 	elements := []string{text}
 	if s.separator != "" {
@@ -149,8 +149,8 @@ func (w *request) complete() error {
 	switch {
 	case len(w.networks) == 0:
 		return invalid("%snetwork: names no network", prefix)
-	case len(w.networks) > mostNetworks:
-		return invalid("%snetwork: names %d networks; the limit is %d", prefix, len(w.networks), mostNetworks)
+	case len(w.networks) > maxNetworks:
+		return invalid("%snetwork: names %d networks; the limit is %d", prefix, len(w.networks), maxNetworks)
 	case len(w.networks) > 1 && (len(w.addresses) > 0 || len(w.aliases) > 0 || w.mac != ""):
 		return invalid("%[1]sip, %[1]smac and %[1]saliases require a single network; "+
 			"write them after its name, as in %[1]snetwork=%[2]s:ip=ADDRESS,alias=NAME", prefix, w.networks[0].network)

@@ -133,7 +133,7 @@ func FuzzRequest(f *testing.F) {
 			}
 			return
 		}
-		if len(w.networks) == 0 || len(w.networks) > mostNetworks || len(w.sandbox.Ports) == 0 {
+		if len(w.networks) == 0 || len(w.networks) > maxNetworks || len(w.sandbox.Ports) == 0 {
 			t.Errorf("%q and %q give %+v", networks, ports, w)
 		}
 		for _, n := range w.networks {

@@ -22,7 +22,7 @@ import (
 const (
 	largestState  = 1 << 20
 	largestConfig = 8 << 20
-	longestID     = 1024
+	maxID         = 1024
 )
 
 // awaitState reads a container's OCI state, and returns a Timeout error if ctx is done first. A read of standard input
@@ -61,7 +61,7 @@ func readState(from io.Reader) (specs.State, error) {
 	if err := json.Unmarshal(text, &state); err != nil {
 		return state, cnm.E("state of the container", cnm.Invalid, err)
 	}
-	if state.ID == "" || len(state.ID) > longestID || strings.ContainsFunc(state.ID, func(r rune) bool {
+	if state.ID == "" || len(state.ID) > maxID || strings.ContainsFunc(state.ID, func(r rune) bool {
 		return r == '/' || unicode.IsControl(r) || unicode.IsSpace(r)
 	}) {
 		return state, invalid("state of the container: id %.40q: must not be empty or contain spaces, slashes or control characters", state.ID)

@@ -66,9 +66,9 @@ func NewNode(host *local.Host, mtu int, sockets cluster.Sockets, log *slog.Logge
 	return n
 }
 
-// Look implements cluster.Table. It wakes Run to reconcile the gossip state with this host's endpoints and the
+// SyncAll implements cluster.Table. It wakes Run to reconcile the gossip state with this host's endpoints and the
 // provider's settings, and does not block.
-func (n *Node) Look() {
+func (n *Node) SyncAll() {
 	select {
 	case n.wake <- struct{}{}:
 	default: // a reconciliation is already pending
@@ -125,12 +125,12 @@ func (n *Node) SetProvider(ctx context.Context, provider cluster.Provider) {
 	n.listening()
 	n.provider, n.listening, n.joined = provider, cancel, ""
 	n.mu.Unlock()
-	n.Look()
+	n.SyncAll()
 	if provider == nil {
 		cancel()
 		return
 	}
-	go provider.Watch(ctx, n.Look) // ends when ctx is done or the provider is replaced
+	go provider.Watch(ctx, n.SyncAll) // ends when ctx is done or the provider is replaced
 }
 
 // Wait blocks until the agent has started or ctx is done. It returns at once if there is no provider.
@@ -168,7 +168,7 @@ func (n *Node) SetKeys(keys []cluster.Key) error {
 	n.keys, n.keyed = ring, true
 	running := n.agent
 	n.mu.Unlock()
-	n.Look()
+	n.SyncAll()
 	if running == nil {
 		return nil
 	}

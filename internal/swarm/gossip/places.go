@@ -13,17 +13,17 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Places implements cluster.Table. It returns the endpoints that other nodes have on a network, by ID. The result also
-// has an entry for each of the cluster manager's services. No host announces these services, so Places derives them
+// RemoteEndpoints implements cluster.Table. It returns the endpoints that other nodes have on a network, by ID. The result also
+// has an entry for each of the cluster manager's services. No host announces these services, so RemoteEndpoints derives them
 // from the endpoint records of their tasks.
-func (n *Node) Places(networkID string) map[string]*cluster.Place {
+func (n *Node) RemoteEndpoints(networkID string) map[string]*cluster.RemoteEndpoint {
 	n.mu.Lock()
 	a, own := n.agent, n.own[networkID]
 	n.mu.Unlock()
 	if a == nil || own == nil { // remote endpoints are unknown until the node attaches to the network
 		return nil
 	}
-	out, others := make(map[string]*cluster.Place), a.Endpoints(networkID)
+	out, others := make(map[string]*cluster.RemoteEndpoint), a.Endpoints(networkID)
 	for id, e := range others {
 		if e.IP.IsValid() {
 			out[id] = e.place(networkID)
@@ -31,7 +31,7 @@ func (n *Node) Places(networkID string) map[string]*cluster.Place {
 	}
 	for id, p := range a.Leads(networkID) {
 		if out[id] == nil { // a peer record without an endpoint record, such as a Docker Engine's load balancer
-			out[id] = &cluster.Place{NetworkID: networkID, Addresses: []netip.Addr{p.IP.Addr().Unmap()}}
+			out[id] = &cluster.RemoteEndpoint{NetworkID: networkID, Addresses: []netip.Addr{p.IP.Addr().Unmap()}}
 		}
 		out[id].MAC, out[id].Host = p.MAC, p.Host
 		out[id].Node = p.Host.String() // identify the node by its address, because gossip node names change with each start
@@ -44,8 +44,8 @@ func (n *Node) Places(networkID string) map[string]*cluster.Place {
 	return out
 }
 
-func (e Endpoint) place(networkID string) *cluster.Place {
-	p := &cluster.Place{NetworkID: networkID, Name: e.Name, Names: e.names(), Addresses: []netip.Addr{e.IP}, Task: e.task()}
+func (e Endpoint) place(networkID string) *cluster.RemoteEndpoint {
+	p := &cluster.RemoteEndpoint{NetworkID: networkID, Name: e.Name, Names: e.names(), Addresses: []netip.Addr{e.IP}, Task: e.task()}
 	if e.Disabled && p.Task != nil {
 		p.Withheld = map[string]string{e.ServiceName: "disabled"}
 	}
@@ -77,7 +77,7 @@ func (e Endpoint) names() (names []string) {
 
 // addService adds the endpoint's service to the given map, if the endpoint is a task of a service. If the service has
 // no virtual IP, its name resolves to the addresses of its tasks.
-func (e Endpoint) addService(networkID string, to map[string]*cluster.Place) {
+func (e Endpoint) addService(networkID string, to map[string]*cluster.RemoteEndpoint) {
 	task := e.task()
 	if task == nil || e.Unmanaged {
 		return
@@ -85,7 +85,7 @@ func (e Endpoint) addService(networkID string, to map[string]*cluster.Place) {
 	id := "service-" + e.ServiceID
 	service := to[id]
 	if service == nil {
-		service = &cluster.Place{NetworkID: networkID, Name: e.ServiceName, Names: []string{e.ServiceName}, Service: true, Task: task}
+		service = &cluster.RemoteEndpoint{NetworkID: networkID, Name: e.ServiceName, Names: []string{e.ServiceName}, Service: true, Task: task}
 		if service.RoundRobin = !e.VirtualIP.IsValid(); !service.RoundRobin {
 			service.Addresses = []netip.Addr{e.VirtualIP}
 		}
@@ -157,13 +157,13 @@ func (n *Node) holdBack(networkID string, endpoints map[string]Endpoint) {
 			return false
 		}
 		n.withdrawn[id] = now.Add(withdrawTime)
-		time.AfterFunc(withdrawTime, n.Look)
+		time.AfterFunc(withdrawTime, n.SyncAll)
 		return true
 	})
 }
 
 // records converts this host's endpoints on a network to the endpoint and peer records to announce.
-func records(places map[string]*cluster.Place) (endpoints map[string]Endpoint, leads map[string]Peer) {
+func records(places map[string]*cluster.RemoteEndpoint) (endpoints map[string]Endpoint, leads map[string]Peer) {
 	endpoints, leads = make(map[string]Endpoint), make(map[string]Peer)
 	for id, p := range places {
 		if len(p.Addresses) == 0 || p.Service {

@@ -58,25 +58,25 @@ func TestLatestPeerCounts(t *testing.T) {
 // What one host says of a task gives another host the service.
 func TestServicesFollowFromTasks(t *testing.T) {
 	address, virtual, host := netip.MustParseAddr("10.77.0.2"), netip.MustParseAddr("10.77.0.9"), netip.MustParseAddr("192.0.2.1")
-	place := &cluster.Place{
+	place := &cluster.RemoteEndpoint{
 		Names: []string{"web.1.x", "web", "www", "0123456789ab"}, Addresses: []netip.Addr{address}, MAC: [6]byte{2, 0x42, 10, 77, 0, 2}, Host: host, Bits: 24,
 		Task: &cnm.Task{Service: "web", ServiceID: "s1", VirtualIP: virtual, Aliases: []string{"www"}},
 	}
-	given := map[string]*cluster.Place{"e1": place, "service": {Service: true, Names: []string{"own"}, Addresses: []netip.Addr{virtual}}}
+	given := map[string]*cluster.RemoteEndpoint{"e1": place, "service": {Service: true, Names: []string{"own"}, Addresses: []netip.Addr{virtual}}}
 	endpoints, leads := records(given)
 	want := Endpoint{Name: "web.1.x", ServiceName: "web", ServiceID: "s1", VirtualIP: virtual, IP: address, Aliases: []string{"www"}, TaskAliases: []string{"0123456789ab"}}
 	same(t, "endpoints", endpoints, map[string]Endpoint{"e1": want})
 	same(t, "what leads there", leads, map[string]Peer{"e1": {IP: netip.PrefixFrom(address, 24), MAC: place.MAC, Host: host}})
 	same(t, "names", want.names(), []string{"web.1.x", "0123456789ab", "web", "www"})
 
-	services := make(map[string]*cluster.Place)
+	services := make(map[string]*cluster.RemoteEndpoint)
 	want.addService("n", services)
 	Endpoint{ServiceName: "removed", ServiceID: "s3", Unmanaged: true}.addService("n", services)
 	Endpoint{Name: "plain"}.addService("n", services)
 	Endpoint{ServiceName: "listed", ServiceID: "s2"}.addService("n", services)
-	listed := &cluster.Place{NetworkID: "n", Name: "listed", Names: []string{"listed"}, Service: true, Task: &cnm.Task{Service: "listed", ServiceID: "s2"}}
+	listed := &cluster.RemoteEndpoint{NetworkID: "n", Name: "listed", Names: []string{"listed"}, Service: true, Task: &cnm.Task{Service: "listed", ServiceID: "s2"}}
 	listed.RoundRobin = true
-	same(t, "services", services, map[string]*cluster.Place{
+	same(t, "services", services, map[string]*cluster.RemoteEndpoint{
 		"service-s1": {NetworkID: "n", Name: "web", Names: []string{"web", "www"}, Service: true, Addresses: []netip.Addr{virtual}, Task: place.Task}, "service-s2": listed,
 	})
 

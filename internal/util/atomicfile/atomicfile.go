@@ -195,12 +195,12 @@ func readAll(file *os.File, limit int) ([]byte, error) {
 	return content.Bytes(), nil
 }
 
-// mostCovered is the maximum number of bytes of a file's old contents that a rewrite overwrites with newlines before
+// maxCovered is the maximum number of bytes of a file's old contents that a rewrite overwrites with newlines before
 // truncating the file. A limit is needed because a container can turn its file into a sparse file of any length.
-const mostCovered = 1 << 20
+const maxCovered = 1 << 20
 
 func overwrite(file *os.File, content []byte, size int64) error {
-	if _, err := file.WriteAt(cover(content, min(size, mostCovered)), 0); err != nil {
+	if _, err := file.WriteAt(cover(content, min(size, maxCovered)), 0); err != nil {
 		return err
 	}
 	return file.Truncate(int64(len(content)))

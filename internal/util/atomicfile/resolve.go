@@ -14,9 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// mostLinks is the maximum number of symbolic links followed in a path, as in the kernel (MAXSYMLINKS in
+// maxLinks is the maximum number of symbolic links followed in a path, as in the kernel (MAXSYMLINKS in
 // include/linux/namei.h).
-const mostLinks = 40
+const maxLinks = 40
 
 // Resolve returns the absolute path of a file, which need not exist yet. It resolves symbolic links in the directory
 // part of the path, such as /var/run. It returns Invalid if such a link is owned by neither root nor the calling user.
@@ -78,7 +78,7 @@ func resolve(path string) (string, error) {
 		if uid, _, known := fileowner.Of(info); known && uid != 0 && uid != os.Geteuid() {
 			return "", fmt.Errorf("%q belongs to user %d: %w", next, uid, plainfile.ErrLink)
 		}
-		if links++; links > mostLinks {
+		if links++; links > maxLinks {
 			return "", &os.PathError{Op: "resolve", Path: path, Err: syscall.ELOOP}
 		}
 		target, err := os.Readlink(next)

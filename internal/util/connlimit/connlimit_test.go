@@ -143,13 +143,13 @@ func TestEquals(t *testing.T) {
 // TestCounts enters and leaves at random, and wants the bounds to be kept, and nothing to
 // be lost: in the end all places can be taken once more.
 func TestCounts(t *testing.T) {
-	const most, mostOfPort = 40, 15
+	const most, maxOfPort = 40, 15
 	random := rand.New(rand.NewPCG(1, 2))
 	all := connlimit.New(most)
 	var ports []*connlimit.Level
 	for range 3 {
 		container := all.Below(0)
-		ports = append(ports, container.Below(mostOfPort), container.Below(mostOfPort))
+		ports = append(ports, container.Below(maxOfPort), container.Below(maxOfPort))
 	}
 	held := make([]map[*connlimit.Place]bool, len(ports))
 	for i := range held {
@@ -179,7 +179,7 @@ func TestCounts(t *testing.T) {
 		sum := 0
 		for _, of := range held {
 			sum += len(of)
-			if len(of) > mostOfPort {
+			if len(of) > maxOfPort {
 				t.Fatalf("a port has %d places", len(of))
 			}
 		}

@@ -21,8 +21,8 @@ const (
 	regular = 30 * time.Second
 	// blind is the polling interval if no inotify watch is available (see the limits in inotify(7)).
 	blind = 2 * time.Second
-	// mostLinks is the maximum number of symbolic links that Linux follows in one path (path_resolution(7)).
-	mostLinks = 40
+	// maxLinks is the maximum number of symbolic links that Linux follows in one path (path_resolution(7)).
+	maxLinks = 40
 )
 
 // Watch calls notify once it is watching, and then whenever the file at the absolute path may have changed, until ctx
@@ -65,7 +65,7 @@ func open(path string) *watcher {
 // if it exists. The "paths" result is a filter: only events for these paths are relevant.
 func way(path string) (watched, paths []string) {
 	at, rest := string(filepath.Separator), split(path)
-	for links := 0; len(rest) > 0 && links < mostLinks; {
+	for links := 0; len(rest) > 0 && links < maxLinks; {
 		next := filepath.Join(at, rest[0])
 		rest = rest[1:]
 		info, err := os.Lstat(next)

@@ -9,8 +9,8 @@ import (
 
 // Limits on how many suggestions and available names are shown.
 const (
-	mostNear  = 3
-	mostThere = 10
+	maxNear  = 3
+	maxThere = 10
 )
 
 // maxEdits is the maximum edit distance of a suggestion. A short name is allowed one edit per three bytes.
@@ -34,7 +34,7 @@ func Near(given string, known []string) []string {
 			names = nil
 		}
 		least = d
-		if len(names) < mostNear && !slices.Contains(names, name) {
+		if len(names) < maxNear && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -100,8 +100,8 @@ func Advice(given string, known []string) string {
 		return "none available"
 	}
 	all := slices.Compact(slices.Sorted(slices.Values(known)))
-	there := "available: " + strings.Join(all[:min(len(all), mostThere)], ", ")
-	if more := len(all) - mostThere; more > 0 {
+	there := "available: " + strings.Join(all[:min(len(all), maxThere)], ", ")
+	if more := len(all) - maxThere; more > 0 {
 		there += fmt.Sprintf(" and %d more", more)
 	}
 	if len(all) == 1 {

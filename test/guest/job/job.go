@@ -67,13 +67,13 @@ type Event struct {
 	Seconds float64 `json:",omitempty"`
 }
 
-// longestLine is far above what one event takes.
-const longestLine = 1 << 20
+// maxLine is far above what one event takes.
+const maxLine = 1 << 20
 
 // ReadEvents calls what is to be done for each event until there are no more.
 func ReadEvents(from io.Reader, do func(Event)) error {
 	lines := bufio.NewScanner(from)
-	lines.Buffer(nil, longestLine)
+	lines.Buffer(nil, maxLine)
 	for lines.Scan() {
 		var e Event
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {

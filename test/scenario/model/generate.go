@@ -26,7 +26,7 @@ const (
 )
 
 // Odd seeds publish their first services as ranges. These start at firstRange, above the single ports, and end below 9000.
-const mostRanges, firstRange = 4, 8700
+const maxRanges, firstRange = 4, 8700
 
 type generator struct {
 	*rand.Rand
@@ -61,7 +61,7 @@ func Generate(seed uint64) Scenario {
 		g.spread()
 	}
 	g.oneInterface = seed%4 == 2
-	g.egress, g.ranges = seed > RuntimeSeeds, int(seed%2)*mostRanges
+	g.egress, g.ranges = seed > RuntimeSeeds, int(seed%2)*maxRanges
 	for i := range g.world.Hosts {
 		g.world.Hosts[i].Upstream = g.egress
 	}

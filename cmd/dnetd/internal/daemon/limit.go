@@ -15,8 +15,8 @@ const refusalTime = 100 * time.Millisecond
 // descriptors are reserved for published ports. The rest are left for containers.
 const clientsPart = 8
 
-// mostClients returns the limit on concurrent API connections.
-func mostClients(configured, descriptors int) int {
+// maxClients returns the limit on concurrent API connections.
+func maxClients(configured, descriptors int) int {
 	if descriptors == 0 { // the descriptor limit is unknown
 		return configured
 	}

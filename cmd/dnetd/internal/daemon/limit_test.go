@@ -13,7 +13,7 @@ import (
 
 func TestMostClients(t *testing.T) {
 	for _, test := range [][3]int{{1024, 0, 1024}, {1024, 1 << 20, 1024}, {1024, 1024, 128}, {7, 1024, 7}, {1024, 3, 1}} {
-		if got := mostClients(test[0], test[1]); got != test[2] {
+		if got := maxClients(test[0], test[1]); got != test[2] {
 			t.Errorf("%d configured, %d descriptors: got %d, want %d", test[0], test[1], got, test[2])
 		}
 	}

@@ -198,7 +198,7 @@ func (d *daemon) listen(ctx context.Context, files []*os.File) (_ []listener, er
 		closeAll(passed)
 		return nil, err
 	}
-	most := mostClients(d.config.Dnet.MaxConnections, process.Descriptors())
+	most := maxClients(d.config.Dnet.MaxConnections, process.Descriptors())
 	clients := connlimit.New(most)
 	var all []listener
 	add := func(l net.Listener, name string) {

@@ -139,7 +139,7 @@ func (r *reconciler) serveMember(ctx context.Context, host *membership.Host, all
 // reading them all from the store.
 func (r *reconciler) settled(all []members.Member, own netip.Addr) bool {
 	table, err := r.table()
-	return err == nil && table.Live() && members.Settled(all, append(table.Administrators(), own))
+	return err == nil && table.Synced() && members.Settled(all, append(table.Administrators(), own))
 }
 
 // followRestore reopens the engine after the store was restored from a backup. Otherwise the engine's watches would

@@ -13,8 +13,8 @@ const (
 	firstSummary, lastSummary = 5 * time.Minute, 24 * time.Hour
 	// forgetAfter is how long a message must be absent before its next occurrence counts as a new fault.
 	forgetAfter = 10 * time.Minute
-	// mostKinds is the maximum number of distinct messages that are tracked.
-	mostKinds = 256
+	// maxKinds is the maximum number of distinct messages that are tracked.
+	maxKinds = 256
 )
 
 // repeats rate-limits etcd's log by kind of message. etcd repeats some warnings with every Raft heartbeat while a
@@ -34,7 +34,7 @@ func (r repeats) admit(line string) (admitted bool, omitted int) {
 	kind, now := kindOf(line), time.Now()
 	m := r[kind]
 	if m == nil {
-		if len(r) >= mostKinds {
+		if len(r) >= maxKinds {
 			clear(r)
 		}
 		m = &repeated{pause: backoff.Backoff{First: firstSummary, Max: lastSummary}}

@@ -88,14 +88,14 @@ func (m *Manager) newJoinServer() (*membership.JoinServer, error) {
 	server, err := membership.NewJoinServer(m.dir, c.borrowStore, m.Log)
 	if err == nil {
 		server.Tunnel, server.Enforced, server.Traverses = c.tunnelAnswers, c.checkRolesEnforced, c.checkNATSupported
-		server.AdmitsOlder, server.MostHosts, server.RemoveHost = c.checkFormat, c.mostHosts, c.removeHost
+		server.AdmitsOlder, server.MostHosts, server.RemoveHost = c.checkFormat, c.maxHosts, c.removeHost
 	}
 	return server, err
 }
 
-// mostHosts returns the maximum number of hosts. While services are published on both encrypted and unencrypted networks, each
+// maxHosts returns the maximum number of hosts. While services are published on both encrypted and unencrypted networks, each
 // host takes two numbers in the connection mark.
-func (c *clusterClient) mostHosts() int {
+func (c *clusterClient) maxHosts() int {
 	publishing := 0
 	if e := c.daemon.Engine(); e != nil {
 		for _, tunnel := range e.View().Self().IngressTunnels {

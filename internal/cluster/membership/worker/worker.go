@@ -183,7 +183,7 @@ func (c *commit) amongHosts(is *cluster.Host) error {
 
 // commands reports whether a request to other hosts might change their state. It returns true for every request except
 // measurements, packet traces and waits, which are known to be read-only.
-func commands(q cluster.Question) bool {
+func commands(q cluster.Request) bool {
 	var harmless struct {
 		Packet json.RawMessage `json:"packet"`
 		Wait   json.RawMessage `json:"wait"`
@@ -214,14 +214,14 @@ func (c *commit) admission(id string, w remotestore.Write) error {
 }
 
 func (c *commit) endpoint(_ string, w remotestore.Write) error {
-	was, found := stored[cluster.Place](c, w.Key)
+	was, found := stored[cluster.RemoteEndpoint](c, w.Key)
 	if found && was.Node != c.ID {
 		return errForeign
 	}
 	if w.Delete {
 		return nil
 	}
-	is, err := record.Decode[cluster.Place](w.Value)
+	is, err := record.Decode[cluster.RemoteEndpoint](w.Value)
 	if err != nil {
 		return err
 	}
@@ -249,7 +249,7 @@ func (c *commit) name(rest string, w remotestore.Write) error {
 	network, _, _ := strings.Cut(rest, "/")
 	prefix := endpoints + network + "/"
 	if holder, found := stored[string](c, w.Key); found {
-		if ep, found := stored[cluster.Place](c, prefix+holder); found && ep.Node != c.ID {
+		if ep, found := stored[cluster.RemoteEndpoint](c, prefix+holder); found && ep.Node != c.ID {
 			return errForeign
 		}
 	}
@@ -260,7 +260,7 @@ func (c *commit) name(rest string, w remotestore.Write) error {
 	if err := json.Unmarshal(w.Value, &id); err != nil {
 		return err
 	}
-	ep, _ := stored[cluster.Place](c, prefix+id)
+	ep, _ := stored[cluster.RemoteEndpoint](c, prefix+id)
 	// The name must be for an endpoint that this worker owns, or that the same commit writes. The worker's permission
 	// to write that endpoint is checked separately.
 	if ep.Node != c.ID && !slices.ContainsFunc(c.writes, func(w remotestore.Write) bool { return w.Key == prefix+id && !w.Delete }) {

@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// mostAddresses is the maximum number of addresses that a host publishes, and the maximum number that this host tries
+// maxAddresses is the maximum number of addresses that a host publishes, and the maximum number that this host tries
 // for each peer. The same limits apply separately to NAT mappings.
-const mostAddresses = 8
+const maxAddresses = 8
 
 // links lists this host's interface addresses, with their prefix lengths.
 type links []netip.Prefix
@@ -38,11 +38,11 @@ func readLinks() (out links) {
 	return out
 }
 
-// addresses returns the addresses to publish, sorted: at most mostAddresses/2 of each IP family.
+// addresses returns the addresses to publish, sorted: at most maxAddresses/2 of each IP family.
 func (l links) addresses() (out []netip.Addr) {
 	count := make(map[bool]int)
 	for _, p := range l {
-		if a := p.Addr(); count[a.Is4()] < mostAddresses/2 && !slices.Contains(out, a) {
+		if a := p.Addr(); count[a.Is4()] < maxAddresses/2 && !slices.Contains(out, a) {
 			count[a.Is4()]++
 			out = append(out, a)
 		}
@@ -68,4 +68,4 @@ func (l links) rank(address netip.Addr) rank {
 	return public
 }
 
-func bounded[T any](all []T) []T { return all[:min(len(all), mostAddresses)] }
+func bounded[T any](all []T) []T { return all[:min(len(all), maxAddresses)] }

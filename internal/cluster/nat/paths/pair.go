@@ -18,13 +18,13 @@ const (
 	// burst is the number of pings that are sent to a new candidate endpoint at one per tick. After that, the candidate
 	// is pinged every seekTicks while no path to the peer works, and every betterTicks while another path works.
 	burst, seekTicks, betterTicks = 12, 4, 12
-	// A WireGuard handshake is restarted up to mostRestarts times, restartTicks apart. The two hosts alternate, because
+	// A WireGuard handshake is restarted up to maxRestarts times, restartTicks apart. The two hosts alternate, because
 	// simultaneous handshakes both fail.
-	mostRestarts, restartTicks = 3, 4
+	maxRestarts, restartTicks = 3, 4
 )
 
-// mostLearned is the maximum number of candidate endpoints that a pair learns from the source addresses of pings.
-const mostLearned = 4
+// maxLearned is the maximum number of candidate endpoints that a pair learns from the source addresses of pings.
+const maxLearned = 4
 
 // rank is the kind of path to a candidate endpoint. A lower rank is preferred.
 type rank int
@@ -112,7 +112,7 @@ func (p *pair) learn(now int64, at netip.AddrPort, r rank) *candidate {
 			learned++
 		}
 	}
-	if learned >= mostLearned {
+	if learned >= maxLearned {
 		i := slices.IndexFunc(p.candidates, func(c *candidate) bool { return c.learned && !c.alive(now) && c != p.current })
 		if i < 0 {
 			return nil
@@ -187,7 +187,7 @@ func (p *pair) steer(now int64, s netstate.Session, r rank, leads bool) (course 
 	if s.Endpoint != p.current.at {
 		course.Endpoint = p.current.at
 	}
-	if s.Met || p.restarts >= mostRestarts {
+	if s.Met || p.restarts >= maxRestarts {
 		return course
 	}
 	if p.restart == 0 {
@@ -204,7 +204,7 @@ func (p *pair) steer(now int64, s netstate.Session, r rank, leads bool) (course 
 
 // restarting reports whether steer has scheduled a handshake restart.
 func (p *pair) restarting() bool {
-	return p.current != nil && p.restart != 0 && p.restarts < mostRestarts
+	return p.current != nil && p.restart != 0 && p.restarts < maxRestarts
 }
 
 func (p *pair) path() cluster.Path {

@@ -97,8 +97,8 @@ func TestHandshakeRestartsTakeTurns(t *testing.T) {
 			}
 		}
 	}
-	if len(restarted) != 2*mostRestarts {
-		t.Errorf("restarts at ticks %v, want %d different ones", restarted, 2*mostRestarts)
+	if len(restarted) != 2*maxRestarts {
+		t.Errorf("restarts at ticks %v, want %d different ones", restarted, 2*maxRestarts)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestLearnedCandidatesAreBounded(t *testing.T) {
 	for port := range uint16(1000) {
 		w.learn(w.now, netip.AddrPortFrom(netip.MustParseAddr("203.0.113.1"), port+1), public)
 	}
-	if got := w.run(1, working); len(w.candidates) != 3+mostLearned || got.Endpoint != working {
+	if got := w.run(1, working); len(w.candidates) != 3+maxLearned || got.Endpoint != working {
 		t.Errorf("%d candidates, path %+v", len(w.candidates), got)
 	}
 }

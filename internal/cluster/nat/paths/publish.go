@@ -37,7 +37,7 @@ func (s *search) publish() {
 	}
 	s.SetStatus(nat.Status{Reach: is, Mixed: mixed, Alone: len(s.peers) == 0, Paths: s.currentPaths(before.Paths), Trouble: before.Trouble})
 	if !is.Equal(&was) || mixed != before.Mixed {
-		s.table.Report()
+		s.table.PublishHost()
 		s.local.HostsChanged()
 	}
 }

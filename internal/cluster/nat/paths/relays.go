@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
-// mostRelays is the maximum number of hosts in a cluster that act as relays.
-const mostRelays = 4
+// maxRelays is the maximum number of hosts in a cluster that act as relays.
+const maxRelays = 4
 
 // relaysOf selects the hosts that act as relays; every host computes the same list. etcd members are preferred, because
 // every host can reach at least one of them.
@@ -29,7 +29,7 @@ func relaysOf(hosts []cluster.Host, members []netip.Addr) []cluster.Host {
 		return 1
 	}
 	slices.SortFunc(out, func(a, b cluster.Host) int { return cmp.Or(order(a)-order(b), cmp.Compare(a.ID, b.ID)) })
-	return out[:min(len(out), mostRelays)]
+	return out[:min(len(out), maxRelays)]
 }
 
 // relayConfig returns the configuration for dnet-relay, or nil if no peer needs NAT traversal.

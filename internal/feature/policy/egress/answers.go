@@ -19,13 +19,13 @@ import (
 const (
 	// portsEach is the maximum number of address and port pairs that one DNS answer opens.
 	portsEach = 1 << 11
-	// mostQueued is the maximum number of (address, port) pairs from one container's DNS answers that may wait for a
+	// maxQueued is the maximum number of (address, port) pairs from one container's DNS answers that may wait for a
 	// firewall update. The maximum bounds how long those updates can delay a policy change. Each answer counts as at
 	// least leastQueued pairs.
-	mostQueued, leastQueued = 4 * portsEach, 8
-	// mostAliases is the maximum number of CNAME aliases that are remembered for a container. At the limit, one eighth
+	maxQueued, leastQueued = 4 * portsEach, 8
+	// maxAliases is the maximum number of CNAME aliases that are remembered for a container. At the limit, one eighth
 	// of the aliases are dropped, starting with those that expire soonest.
-	mostAliases = 1 << 12
+	maxAliases = 1 << 12
 )
 
 var (
@@ -116,7 +116,7 @@ func (c *container) learn(r *rules, a resolver.Answer) map[netip.Addr]holders {
 		}
 		opens := len(r.ports(origin.name)) > 0
 		for _, record := range a.Records {
-			h := holder{name: origin.name, used: now, valid: now.Add(min(record.TTL, longestTTL)), forgeable: a.Forgeable || origin.forgeable}
+			h := holder{name: origin.name, used: now, valid: now.Add(min(record.TTL, maxTTL)), forgeable: a.Forgeable || origin.forgeable}
 			if record.Alias != "" {
 				c.addAlias(r, record.Alias, h)
 			} else if opens && c.f.opens(r.moment, record.Address) {
@@ -130,12 +130,12 @@ func (c *container) learn(r *rules, a resolver.Answer) map[netip.Addr]holders {
 func (c *container) addAlias(r *rules, alias string, h holder) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.aliases[alias] == nil && len(c.aliases) >= mostAliases {
+	if c.aliases[alias] == nil && len(c.aliases) >= maxAliases {
 		until := make(map[string]time.Time, len(c.aliases))
 		for name, all := range c.aliases {
 			until[name] = r.lastOf(all)
 		}
-		for _, name := range slices.SortedFunc(maps.Keys(until), func(a, b string) int { return until[a].Compare(until[b]) })[:mostAliases/8] {
+		for _, name := range slices.SortedFunc(maps.Keys(until), func(a, b string) int { return until[a].Compare(until[b]) })[:maxAliases/8] {
 			delete(c.aliases, name)
 		}
 	}
@@ -151,7 +151,7 @@ func (c *container) open(fresh map[netip.Addr]holders) error {
 	}
 	cost := int64(max(size, leastQueued))
 	defer c.queued.Add(-cost)
-	if c.queued.Add(cost) > mostQueued {
+	if c.queued.Add(cost) > maxQueued {
 		return errBacklog
 	}
 	c.writing.Lock()

@@ -132,9 +132,9 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		}
 		release := sync.OnceFunc(func() { f.editing.Release(1) })
 		u.Push("unblock changes of egress policies", func(context.Context) error { release(); return nil })
-		c.Done(release)
+		c.AfterPublish(release)
 	}
-	if c.Repair || c.Here { // repairs and other hosts' changes cannot be refused; doctor reports their problems
+	if c.Repair || c.LocalOnly { // repairs and other hosts' changes cannot be refused; doctor reports their problems
 		return nil
 	}
 	for _, p := range c.Networks {
@@ -201,13 +201,13 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 	for _, id := range concerned(v, c) {
 		if known, is := f.containers.Load(id); is && known.(*container).learns.Load() {
-			c.Later(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindGrants, id) })
+			c.AfterUnlock(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindGrants, id) })
 		} else if v.Sandbox(id) == nil {
 			f.containers.Delete(id)
 		}
 	}
 	if holds || handsOver(v, c) && f.now.Load().used() {
-		c.Later(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindHold, "") })
+		c.AfterUnlock(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindHold, "") })
 	}
 	if c.Repair && slices.ContainsFunc(c.Applied, func(a netstate.Change) bool { i, _ := a.Object.(netstate.Intent); return i.IsEgress() }) {
 		f.Restore()

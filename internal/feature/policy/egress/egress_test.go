@@ -128,7 +128,7 @@ func testLifeOfGrants(t *testing.T) {
 	for i, c := range []struct {
 		ttl, life time.Duration
 		calls     int
-	}{{time.Second, 5*time.Minute + slack, 1}, {0, 5*time.Minute + slack, 1}, {time.Hour, time.Hour + slack, 2}, {time.Second, time.Hour + slack, 2}, {1000 * time.Hour, longestTTL + slack, 3}} {
+	}{{time.Second, 5*time.Minute + slack, 1}, {0, 5*time.Minute + slack, 1}, {time.Hour, time.Hour + slack, 2}, {time.Second, time.Hour + slack, 2}, {1000 * time.Hour, maxTTL + slack, 3}} {
 		if err := answer(f, address, c.ttl); err != nil || wall.lives[address] != c.life || wall.calls != c.calls {
 			t.Errorf("answer %d: open for %s after %d calls, error %v; want %+v", i, wall.lives[address], wall.calls, err, c)
 		}
@@ -145,9 +145,9 @@ func TestGrantsAreBounded(t *testing.T) {
 	f, wall, _ := newFeature(t, "example.org:443")
 	lasting := netip.MustParseAddr("2001:db8::")
 	address, err := lasting, answer(f, lasting, time.Hour)
-	for i := 0; err == nil && i < mostGrants+100; i++ {
+	for i := 0; err == nil && i < maxGrants+100; i++ {
 		address = address.Next()
-		if err = answer(f, address, time.Minute); len(wall.lives) > mostGrants {
+		if err = answer(f, address, time.Minute); len(wall.lives) > maxGrants {
 			err = fmt.Errorf("%d grants", len(wall.lives))
 		}
 	}

@@ -13,9 +13,9 @@ import (
 
 // This file keeps the firewall in sync with each container's grants: the addresses that DNS answers have allowed.
 
-// mostGrants is the maximum number of (address, port) pairs that DNS answers can allow for one container. When the
+// maxGrants is the maximum number of (address, port) pairs that DNS answers can allow for one container. When the
 // maximum is exceeded, one eighth of the pairs are dropped, starting with those that expire soonest.
-const mostGrants = 1 << 15
+const maxGrants = 1 << 15
 
 // commit updates the firewall entries of the addresses that DNS answers have allowed. The caller holds c.writing.
 //
@@ -107,7 +107,7 @@ func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
 	return r.grantOf(all)
 }
 
-// evict limits the container to mostGrants allowed (address, port) pairs. The "next" map holds the pending firewall
+// evict limits the container to maxGrants allowed (address, port) pairs. The "next" map holds the pending firewall
 // updates. If those would exceed the limit, evict adds updates that revoke addresses, in order of expiry. Addresses that
 // already have a pending update are revoked last.
 func (c *container) evict(next map[netip.Addr]grant) {
@@ -115,14 +115,14 @@ func (c *container) evict(next map[netip.Addr]grant) {
 	for address, is := range next {
 		size += len(is.ports) - len(c.grants[address].ports)
 	}
-	if size <= mostGrants {
+	if size <= maxGrants {
 		return
 	}
 	others := maps.Clone(c.grants)
 	maps.DeleteFunc(others, func(address netip.Addr, _ grant) bool { _, decided := next[address]; return decided })
 	for _, some := range []map[netip.Addr]grant{others, maps.Clone(next)} {
 		for _, address := range slices.SortedFunc(maps.Keys(some), func(a, b netip.Addr) int { return some[a].until.Compare(some[b].until) }) {
-			if size <= mostGrants-mostGrants/8 {
+			if size <= maxGrants-maxGrants/8 {
 				return
 			}
 			next[address], size = grant{}, size-len(some[address].ports)

@@ -95,7 +95,7 @@ func TestForgeableAnswersCountOnlyInAudits(t *testing.T) {
 func TestBacklogIsBounded(t *testing.T) {
 	f, _, _ := newFeature(t, "example.org:443")
 	c, address := f.container("s"), netip.MustParseAddr("2001:db8::")
-	const fit = mostQueued / leastQueued
+	const fit = maxQueued / leastQueued
 	results := make(chan error, fit+1)
 	c.writing.Lock() // as while the firewall is slow
 	for range fit + 1 {

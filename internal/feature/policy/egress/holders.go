@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// longestTTL is the maximum TTL that is honoured in a DNS answer. The TTL sets how long the firewall keeps allowing
+	// maxTTL is the maximum TTL that is honoured in a DNS answer. The TTL sets how long the firewall keeps allowing
 	// an address that gets no traffic.
-	longestTTL = 24 * time.Hour
+	maxTTL = 24 * time.Hour
 	// slack is extra time for which the firewall allows an address from a DNS answer. If the answer is repeated within
 	// this time, the firewall needs no update.
 	slack = 10 * time.Second
-	// mostHolders is the maximum number of DNS names that are remembered for one IP address or CNAME alias.
-	mostHolders = 16
+	// maxHolders is the maximum number of DNS names that are remembered for one IP address or CNAME alias.
+	maxHolders = 16
 )
 
 // holder is an allowed DNS name that has resolved to some IP address or CNAME alias. The address or alias stays allowed
@@ -93,7 +93,7 @@ func (all holders) with(h holder) holders {
 			out = append(out, has)
 		}
 	}
-	if len(out) <= mostHolders {
+	if len(out) <= maxHolders {
 		return out
 	}
 	_, domain, _ := strings.Cut(h.name, ".")
@@ -102,7 +102,7 @@ func (all holders) with(h holder) holders {
 			return slices.Delete(out, i, i+1)
 		}
 	}
-	return out[:mostHolders]
+	return out[:maxHolders]
 }
 
 // without returns a filtered copy of the list. It omits each entry for which the callback returns true.

@@ -248,7 +248,7 @@ func (c peer) reachable(policies []cnm.EgressPolicy, addresses []netip.Addr) (ou
 
 // Elsewhere returns the firewall rules that allow egress traffic to the containers of network n that run on other hosts.
 // It covers the containers that an egress policy lists as destinations.
-func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (out []netstate.Intent) {
+func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.RemoteEndpoint) (out []netstate.Intent) {
 	policies := v.EgressPoliciesInto(n)
 	if len(policies) == 0 {
 		return nil
@@ -269,7 +269,7 @@ func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (o
 
 // backendNames returns the aliases and service names of a container on another host. A service's name is included even
 // if the container currently gets no new connections from that service.
-func backendNames(p *cluster.Place) []string {
+func backendNames(p *cluster.RemoteEndpoint) []string {
 	names := slices.DeleteFunc(slices.Clone(p.Names), func(name string) bool { return name == p.Name || name == cnm.NameOfContainer(p.Container) })
 	return slices.AppendSeq(append(names, p.MemberOf), maps.Keys(p.Withheld))
 }

@@ -16,9 +16,9 @@ import (
 // addresses that are in use, because the firewall does not know the policy's KeepOpen duration. Sweeps run only while
 // at least one address from a DNS answer is allowed.
 
-// longestPause is the maximum time between two sweeps of the addresses that DNS answers have allowed. A sweep reads
+// maxPause is the maximum time between two sweeps of the addresses that DNS answers have allowed. A sweep reads
 // from the firewall when each address was last used, so it must run before the firewall forgets that time.
-const longestPause = netstate.GrantIdleTime - time.Minute
+const maxPause = netstate.GrantIdleTime - time.Minute
 
 // sweeper schedules the periodic removal of expired DNS-allowed addresses.
 type sweeper struct {
@@ -29,9 +29,9 @@ type sweeper struct {
 }
 
 // sweepBy schedules the next removal of expired addresses from the egress allow-list. The removal runs shortly after
-// the given expiry time, or after longestPause if that is sooner.
+// the given expiry time, or after maxPause if that is sooner.
 func (f *Feature) sweepBy(expiry time.Time) {
-	s, pause := &f.sweeper, min(max(time.Until(expiry), 0)+slack, longestPause)
+	s, pause := &f.sweeper, min(max(time.Until(expiry), 0)+slack, maxPause)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	due := time.Now().Add(pause)

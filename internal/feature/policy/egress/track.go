@@ -28,7 +28,7 @@ func (f *Feature) trackOpenConnections(v *cnm.View, c *cnm.Change) {
 		if sb == nil || n == nil || namespaceOf(sb) == "" {
 			continue
 		}
-		c.Later(func(ctx context.Context) {
+		c.AfterUnlock(func(ctx context.Context) {
 			err := f.Firewall.Track(ctx, namespaceOf(sb), cnm.Addresses(ep), func(a netip.Addr) bool { return isNeighbour(n, a) })
 			if err != nil && !errors.Is(err, cnm.NotFound) { // NotFound: the container has exited
 				f.Log.Warn("cannot track open connections; under an egress policy, those that it does not allow stall until the peer sends",

@@ -13,9 +13,9 @@ const (
 	// departedTime is how long logged packets are still attributed to a deleted container. The kernel may deliver the
 	// container's last packets after the deletion.
 	departedTime = 2 * time.Second
-	// mostPeers is the maximum number of entries in the cache that maps an IP address to a flow's source or
+	// maxPeers is the maximum number of entries in the cache that maps an IP address to a flow's source or
 	// destination.
-	mostPeers = 1 << 12
+	maxPeers = 1 << 12
 )
 
 // directory looks up containers for logged packets: local containers by bridge port or address, and remote ones by
@@ -152,7 +152,7 @@ func (a attachment) end(address netip.Addr) End {
 // peer identifies the container, host or external machine that has an address, as seen from the given container and
 // network.
 func (d *directory) peer(from attachment, address netip.Addr) End {
-	if now := d.f.generation.Load(); now != d.generation || len(d.peers) >= mostPeers {
+	if now := d.f.generation.Load(); now != d.generation || len(d.peers) >= maxPeers {
 		d.generation = now
 		clear(d.peers)
 	}

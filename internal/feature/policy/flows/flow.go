@@ -102,7 +102,7 @@ func containerOf(v *cnm.View, sb *cnm.Sandbox) *Container {
 }
 
 // containerAt describes the container of another host's endpoint.
-func containerAt(n *cnm.Network, p *cnm.Remote) *Container {
+func containerAt(n *cnm.Network, p *cnm.RemoteEndpoint) *Container {
 	c := &Container{Node: p.Node, ID: cmp.Or(p.Container, p.Name), shared: true, memberships: []membership{{n.ID, n.Name, p.Labels}}}
 	c.Name = cmp.Or(cnm.RemoteName(p), cnm.ShortenID(c.ID))
 	return c

@@ -200,7 +200,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		f.directory.update(v, ids)
 	}
 	if len(f.unclaimed) > 0 {
-		c.Later(func(context.Context) { f.claim() }) // deferred, so that the egress feature's Follow runs first
+		c.AfterUnlock(func(context.Context) { f.claim() }) // deferred, so that the egress feature's Follow runs first
 	}
 }
 

@@ -40,7 +40,7 @@ func (f *Feature) Observe(l egress.Lookup) {
 	if r == nil || len(r.memberships) == 0 {
 		return
 	}
-	for _, address := range l.Addresses[:min(len(l.Addresses), mostAddresses)] {
+	for _, address := range l.Addresses[:min(len(l.Addresses), maxAddresses)] {
 		r.names.add(l.Name, address)
 		r.names.setHost(address, slices.Contains(l.Host, address))
 	}

@@ -6,11 +6,11 @@ import (
 )
 
 const (
-	// mostAddresses sizes the per-container cache of addresses from DNS answers. The cache has two generations, recent
+	// maxAddresses sizes the per-container cache of addresses from DNS answers. The cache has two generations, recent
 	// and older, and each holds at most this many addresses.
-	mostAddresses = 512
-	// mostNames limits the names remembered for one address.
-	mostNames = 8
+	maxAddresses = 512
+	// maxNames limits the names remembered for one address.
+	maxNames = 8
 )
 
 // names caches the DNS names that a container recently resolved, by address. The zero value is empty.
@@ -43,9 +43,9 @@ func (n *names) add(name string, address netip.Addr) {
 	all := n.of(address)
 	if len(all) == 0 || all[0] != name {
 		others := slices.DeleteFunc(slices.Clone(all), func(other string) bool { return other == name })
-		all = append([]string{name}, others[:min(len(others), mostNames-1)]...)
+		all = append([]string{name}, others[:min(len(others), maxNames-1)]...)
 	}
-	if n.recent == nil || len(n.recent) >= mostAddresses && n.recent[address] == nil {
+	if n.recent == nil || len(n.recent) >= maxAddresses && n.recent[address] == nil {
 		n.recent, n.older = make(map[netip.Addr][]string), n.recent
 	}
 	n.recent[address] = all

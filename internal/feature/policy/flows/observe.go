@@ -12,8 +12,8 @@ import (
 const (
 	// repeatTime is the time window within which packets with the same addresses and ports count as one connection.
 	repeatTime = 10 * time.Second
-	// mostRepeats is the maximum number of recent connections that are remembered in order to avoid counting one twice.
-	mostRepeats = 1 << 12
+	// maxRepeats is the maximum number of recent connections that are remembered in order to avoid counting one twice.
+	maxRepeats = 1 << 12
 )
 
 // repeats remembers recently seen connections, so that a retransmission, further datagrams of a dropped flow, or a
@@ -35,7 +35,7 @@ func (r repeats) has(c connection, now time.Time) bool {
 	if now.Sub(r[c]) < repeatTime {
 		return true
 	}
-	if len(r) >= mostRepeats {
+	if len(r) >= maxRepeats {
 		clear(r)
 	}
 	r[c] = now

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	mostRecordings = 64
+	maxRecordings = 64
 	// LongestRecording is the maximum duration of one recording.
 	LongestRecording = 7 * 24 * time.Hour
 )
@@ -69,13 +69,13 @@ func (f *Feature) Record(ctx context.Context, r Recording) error {
 			renewed, all[i] = reflect.DeepEqual(all[i].Selection, r.Selection), r
 			return all
 		}
-		if full = len(all) >= mostRecordings; full {
+		if full = len(all) >= maxRecordings; full {
 			return all
 		}
 		return append(all, r)
 	})
 	if full {
-		return cnm.E(op, cnm.Exhausted, fmt.Errorf("%d recordings are running; stop some with: dnet flows stop", mostRecordings))
+		return cnm.E(op, cnm.Exhausted, fmt.Errorf("%d recordings are running; stop some with: dnet flows stop", maxRecordings))
 	}
 	if !renewed {
 		f.Core.Queue.Wait(ctx, kind, "")

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// mostFlows is the maximum number of flows in the table; a flow takes about 1 KB.
-	mostFlows = 1 << 13
-	// mostOfOne is the maximum number of flows per sender, so that a port scan evicts only the scanner's own flows.
-	mostOfOne = mostFlows / 4
+	// maxFlows is the maximum number of flows in the table; a flow takes about 1 KB.
+	maxFlows = 1 << 13
+	// maxOfOne is the maximum number of flows per sender, so that a port scan evicts only the scanner's own flows.
+	maxOfOne = maxFlows / 4
 	// keepTime is how long a flow outlives its last connection.
 	keepTime = LongestRecording
 )
@@ -127,8 +127,8 @@ func (t *table) describe(was, is *Container, policies func(*Container, Verdict) 
 // evicts from the sender with the most flows.
 func (t *table) makeRoom(owner string) {
 	from := t.byOwner[owner]
-	if from == nil || from.Len() < mostOfOne {
-		if t.all.Len() < mostFlows {
+	if from == nil || from.Len() < maxOfOne {
+		if t.all.Len() < maxFlows {
 			return
 		}
 		for _, other := range t.byOwner {

@@ -33,15 +33,15 @@ func TestTableIsBounded(t *testing.T) {
 	}
 	connect("quiet", 3)
 	connect("quiet", 3)
-	connect("scanner", 3*mostFlows)
+	connect("scanner", 3*maxFlows)
 	if found, connections := count("quiet"); found != 3 || connections != 6 {
 		t.Errorf("after another container's scan there are %d flows with %d connections, want 3 with 6", found, connections)
 	}
 	for i := range 10 {
-		connect(fmt.Sprint("scanner", i), mostOfOne)
+		connect(fmt.Sprint("scanner", i), maxOfOne)
 	}
-	if found, connections := count(""); found != mostFlows || connections+flows.evicted != added {
-		t.Errorf("%d flows with %d connections, and %d evicted; want %d flows and %d in all", found, connections, flows.evicted, mostFlows, added)
+	if found, connections := count(""); found != maxFlows || connections+flows.evicted != added {
+		t.Errorf("%d flows with %d connections, and %d evicted; want %d flows and %d in all", found, connections, flows.evicted, maxFlows, added)
 	}
 	now = now.Add(keepTime + time.Second)
 	if found, _ := count(""); found+len(flows.entries)+len(flows.byOwner) > 0 {
@@ -52,14 +52,14 @@ func TestTableIsBounded(t *testing.T) {
 func TestNamesAreBounded(t *testing.T) {
 	var resolved names
 	shared := netip.MustParseAddr("192.0.2.1")
-	for i := range 10 * mostAddresses {
+	for i := range 10 * maxAddresses {
 		resolved.add(fmt.Sprint("n", i), shared)
 		resolved.add("changing", netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)}))
 	}
-	if all := resolved.of(shared); len(all) != mostNames || all[0] != fmt.Sprint("n", 10*mostAddresses-1) {
+	if all := resolved.of(shared); len(all) != maxNames || all[0] != fmt.Sprint("n", 10*maxAddresses-1) {
 		t.Errorf("a shared address has the names %q", all)
 	}
-	if size := len(resolved.recent) + len(resolved.older); size > 2*mostAddresses {
+	if size := len(resolved.recent) + len(resolved.older); size > 2*maxAddresses {
 		t.Errorf("%d addresses are remembered", size)
 	}
 }
@@ -109,7 +109,7 @@ func TestFlowsAreChargedToTheirSender(t *testing.T) {
 	}
 	see(server, &Container{ID: "db"}, 5432)
 	for _, scanner := range []*Container{nil, {ID: "a"}, {ID: "b"}, {ID: "c", Node: "far"}, {ID: "d"}} {
-		for port := range mostOfOne + 1 {
+		for port := range maxOfOne + 1 {
 			see(scanner, server, port)
 		}
 	}

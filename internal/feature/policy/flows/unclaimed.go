@@ -12,9 +12,9 @@ import (
 // and the logged packets are kept until the port is matched to a container.
 
 const (
-	// mostUnclaimed is the maximum number of tracked bridge ports whose container is unknown. It is also the maximum
+	// maxUnclaimed is the maximum number of tracked bridge ports whose container is unknown. It is also the maximum
 	// number of logged packets that are kept for each such port.
-	mostUnclaimed = 256
+	maxUnclaimed = 256
 	// unclaimedTime is the minimum time for which packets from an unknown bridge port are kept.
 	unclaimedTime = 30 * time.Second
 )
@@ -32,13 +32,13 @@ type backlog struct {
 func (u unclaimed) add(p netstate.LoggedPacket, now time.Time) {
 	b := u[p.In]
 	if b == nil {
-		if u.expire(now); len(u) >= mostUnclaimed {
+		if u.expire(now); len(u) >= maxUnclaimed {
 			return
 		}
 		b = &backlog{since: now}
 		u[p.In] = b
 	}
-	if len(b.packets) < mostUnclaimed {
+	if len(b.packets) < maxUnclaimed {
 		b.packets = append(b.packets, p)
 	} else {
 		b.lost++

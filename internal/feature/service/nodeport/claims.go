@@ -148,7 +148,7 @@ func (f *Feature) reserveClaims(v *cnm.View, c *cnm.Change) error {
 	}
 	conflicts, err := f.Claim(v, c)
 	if len(conflicts) > 0 {
-		c.Later(f.Await)
+		c.AfterUnlock(f.Await)
 	}
 	return err
 }
@@ -226,7 +226,7 @@ func (f *Feature) setClaims(ctx context.Context, ep *cnm.Endpoint, claims []cnm.
 		if v.Endpoint(ep.ID) != ep {
 			return nil, nil
 		}
-		change := &cnm.Change{Here: true}
+		change := &cnm.Change{LocalOnly: true}
 		change.EditEndpoint(ep).PortClaims = claims
 		return change, nil
 	}})

@@ -43,7 +43,7 @@ func TestHolderOfAPort(t *testing.T) {
 func TestRecordsWithoutClaims(t *testing.T) {
 	ports := []cnm.PortBinding{{Protocol: 6, HostPort: 80, Port: 8080}}
 	record := func(name string) cnm.Remotes {
-		return immutable.Of(map[string]*cnm.Remote{"id": {Name: name, Service: true, IngressPorts: ports}})
+		return immutable.Of(map[string]*cnm.RemoteEndpoint{"id": {Name: name, Service: true, IngressPorts: ports}})
 	}
 	one, two := &cnm.Network{ID: "1", Name: "one"}, &cnm.Network{ID: "2", Name: "two"}
 	conflicts := newContest(append(declared(two, nil, record("a")), declared(one, nil, record("b"))...)).conflicts()
@@ -55,7 +55,7 @@ func TestRecordsWithoutClaims(t *testing.T) {
 // Another host's record may hold any numbers.
 func TestMalformedClaims(t *testing.T) {
 	claims := []cnm.PortClaim{{First: 9, Last: 1, Since: math.MaxInt64, Kept: true}, {Protocol: 6, First: 0, Last: math.MaxUint16, Since: -1}}
-	all := declared(&cnm.Network{}, nil, immutable.Of(map[string]*cnm.Remote{"id": {Name: "odd", Service: true, PortClaims: claims}}))
+	all := declared(&cnm.Network{}, nil, immutable.Of(map[string]*cnm.RemoteEndpoint{"id": {Name: "odd", Service: true, PortClaims: claims}}))
 	if ports, err := published(newContest(all)); len(ports) > 0 || err != nil || claimTime(all) <= 0 {
 		t.Errorf("claims alone publish %v, %v; the next claim has the time %d", ports, err, claimTime(all))
 	}

@@ -89,14 +89,14 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 		if f.Rootless && p.Is != nil && len(p.Is.IngressPorts) > 0 && (p.Was == nil || len(p.Was.IngressPorts) == 0) {
 			return cnm.E("", cnm.Unsupported, errors.New("a rootless daemon cannot publish services; publish the container's port with --publish"))
 		}
-		if p.Is == nil || len(p.Is.IngressPorts) == 0 || c.Repair || c.Here || p.Was != nil && slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts) {
+		if p.Is == nil || len(p.Is.IngressPorts) == 0 || c.Repair || c.LocalOnly || p.Was != nil && slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts) {
 			continue
 		}
 		if err := checkHosts(v, v.With(c).Network(p.Is.NetworkID), p.Is.IngressPorts, cmp.Or(p.Was, &cnm.Endpoint{}).IngressPorts); err != nil {
 			return err
 		}
 	}
-	if c.Repair || c.Here {
+	if c.Repair || c.LocalOnly {
 		return nil
 	}
 	if err := f.checkNumbers(v, c); err != nil {
@@ -132,7 +132,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	// backend or to a backend's former address.
 	if f.followBackends(v, c) && (slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(c.Endpoints, cnm.ChangesMembership)) ||
 		slices.ContainsFunc(policy.ChangedForServices(v, c), f.publishes) {
-		c.Later(f.Await)
+		c.AfterUnlock(f.Await)
 	}
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
@@ -145,7 +145,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 }
 
 // affected reports whether a change of other hosts' endpoints may affect a network's published ports.
-func (f *Feature) affected(networkID string, p cnm.Pair[cnm.Elsewhere]) bool {
+func (f *Feature) affected(networkID string, p cnm.Pair[cnm.RemoteEndpoints]) bool {
 	published := make(map[string]bool)
 	f.mu.Lock()
 	for _, s := range f.services[networkID] {
@@ -155,7 +155,7 @@ func (f *Feature) affected(networkID string, p cnm.Pair[cnm.Elsewhere]) bool {
 	}
 	f.mu.Unlock()
 	isPublished := func(name string) bool { return published[name] }
-	matters := func(r *cnm.Remote) bool {
+	matters := func(r *cnm.RemoteEndpoint) bool {
 		return r != nil && (r.Publishes() || slices.ContainsFunc((&cnm.Named{Names: r.Names, Withheld: r.Withheld}).AllNames(), isPublished))
 	}
 	for _, d := range cnm.ChangedRemotes(p) {
@@ -178,7 +178,7 @@ func (f *Feature) followNetworks(c *cnm.Change) {
 		}
 		// The ingress tunnels are created with the first overlay network, and deleted with the last.
 		if (p.Was == nil || p.Is == nil) && needsTunnel(cmp.Or(p.Was, p.Is)) {
-			c.Later(f.Await)
+			c.AfterUnlock(f.Await)
 		}
 	}
 }

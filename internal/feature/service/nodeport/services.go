@@ -182,7 +182,7 @@ func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known b
 
 // member returns the description of a backend. The "elsewhere" parameter is the record of a backend on another host,
 // and is nil for a local backend.
-func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.Remote) member {
+func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.RemoteEndpoint) member {
 	m := member{id: one.ID, host: one.Host}
 	if elsewhere != nil {
 		m.reached = [2]bool{elsewhere.Reached4, elsewhere.Reached6}

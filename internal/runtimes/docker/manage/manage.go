@@ -104,18 +104,18 @@ const Folder = "/run/docker/plugins"
 // SocketPath returns the path at which Docker looks for the named plugin.
 func SocketPath(name string) string { return filepath.Join(Folder, name+".sock") }
 
-// longestName is the maximum length of a plugin name. It leaves room for the directory in a socket path of at most 107
+// maxName is the maximum length of a plugin name. It leaves room for the directory in a socket path of at most 107
 // bytes (unix(7)).
-const longestName = 64
+const maxName = 64
 
 // CheckName rejects plugin names that Docker would not find, or that would point outside Folder.
 func CheckName(name string) error {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_.-", r)
 	}
-	if name == "" || len(name) > longestName || strings.HasPrefix(name, ".") || strings.ContainsFunc(name, func(r rune) bool { return !plain(r) }) {
+	if name == "" || len(name) > maxName || strings.HasPrefix(name, ".") || strings.ContainsFunc(name, func(r rune) bool { return !plain(r) }) {
 		return cnm.E(fmt.Sprintf("plugin name %q", name), cnm.Invalid, fmt.Errorf(
-			"want 1 to %d letters, digits, '_', '-' and '.', which it does not begin with", longestName))
+			"want 1 to %d letters, digits, '_', '-' and '.', which it does not begin with", maxName))
 	}
 	return nil
 }

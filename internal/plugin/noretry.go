@@ -10,35 +10,35 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// hasteTime is the timeout for plugin calls made with a context from Haste. The timeout also covers asking the
+// noRetryTime is the timeout for plugin calls made with a context from NoRetry. The timeout also covers asking the
 // embedding program, such as Docker Engine, to find the plugin. That lookup could otherwise hang, because the plugin
 // may be waiting for the embedding program to start.
-const hasteTime = time.Second
+const noRetryTime = time.Second
 
-// haste is the state of a context from Haste: the plugins that were found unreachable, which are not tried again.
-type haste struct {
+// noRetry is the state of a context from NoRetry: the plugins that were found unreachable, which are not tried again.
+type noRetry struct {
 	mu   sync.Mutex
 	away map[string]error
 }
 
-type hasteKey struct{}
+type noRetryKey struct{}
 
-// Haste returns a context that makes plugin calls fail fast. Use it for calls that can be repeated later. Calls with
+// NoRetry returns a context that makes plugin calls fail fast. Use it for calls that can be repeated later. Calls with
 // this context do not wait for plugins to start, and an unreachable plugin is not tried again. This lets a program
 // start even if it has queued notifications for plugins that are gone for good.
-func Haste(ctx context.Context) context.Context {
-	return context.WithValue(ctx, hasteKey{}, &haste{away: make(map[string]error)})
+func NoRetry(ctx context.Context) context.Context {
+	return context.WithValue(ctx, noRetryKey{}, &noRetry{away: make(map[string]error)})
 }
 
-// inHaste returns the state that Haste added to ctx, or nil.
-func inHaste(ctx context.Context) *haste {
-	h, _ := ctx.Value(hasteKey{}).(*haste)
+// noRetryOf returns the state that NoRetry added to ctx, or nil.
+func noRetryOf(ctx context.Context) *noRetry {
+	h, _ := ctx.Value(noRetryKey{}).(*noRetry)
 	return h
 }
 
 // reached runs a call to the named plugin, given as a callback, with a short timeout. If the plugin turns out to be
 // unreachable, later calls to it fail at once. If h is nil, the callback runs without these limits.
-func (h *haste) reached(ctx context.Context, name string, do func(context.Context) error) error {
+func (h *noRetry) reached(ctx context.Context, name string, do func(context.Context) error) error {
 	if h == nil {
 		return do(ctx)
 	}
@@ -48,7 +48,7 @@ func (h *haste) reached(ctx context.Context, name string, do func(context.Contex
 	if err != nil {
 		return err
 	}
-	timed, cancel := context.WithTimeoutCause(ctx, hasteTime, cnm.E("", cnm.Unavailable, fmt.Errorf("does not answer within %s", hasteTime)))
+	timed, cancel := context.WithTimeoutCause(ctx, noRetryTime, cnm.E("", cnm.Unavailable, fmt.Errorf("does not answer within %s", noRetryTime)))
 	defer cancel()
 	if err = do(timed); errors.Is(err, cnm.Unavailable) || errors.Is(err, cnm.Timeout) {
 		h.mu.Lock()
