@@ -72,7 +72,8 @@ func (b dnsAdapter) knows(name string) bool {
 }
 
 func addressRecord(header dns.RR_Header, name string, ip net.IP) dns.RR {
-	if header.Name, header.Rrtype = name, dns.TypeA; ip.To4() != nil {
+	header.Name, header.Rrtype = name, dns.TypeA
+	if ip.To4() != nil {
 		return &dns.A{Hdr: header, A: ip}
 	}
 	header.Rrtype = dns.TypeAAAA

@@ -51,7 +51,8 @@ func (c *Client) Flows(ctx context.Context, f FlowFilter) (httpapi.FlowReport, e
 	all := []httpapi.Flow{}
 	for page := 1; ; page++ {
 		report, err := c.flowPage(ctx, f)
-		if all, f.After = append(all, report.Flows...), report.Cursor; err != nil || !report.More || page == maxPages {
+		all, f.After = append(all, report.Flows...), report.Cursor
+		if err != nil || !report.More || page == maxPages {
 			report.Flows = all
 			report.Compact()
 			return report, err

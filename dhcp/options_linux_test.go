@@ -33,7 +33,8 @@ func TestConflictRoutesAndMTU(t *testing.T) {
 			e := l.open(t)
 			n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithDriver(driver), link, engine.WithIPAM("dhcp")))
 			c := must[*engine.Container](t)(e.AddContainer(ctx, "web", engine.WithNetwork(n)))
-			if s.await(t, "DHCPDECLINE"); c.Addresses()[0].String() == used {
+			s.await(t, "DHCPDECLINE")
+			if c.Addresses()[0].String() == used {
 				t.Errorf("the container has %s, too", used)
 			}
 			ok(t, kerneltest.Ping(c.Namespace(), netip.MustParseAddr(behind)))

@@ -120,7 +120,8 @@ func attachCounted(t *testing.T) {
 	var there map[string]bool
 	readyFor := make(map[string]map[string]bool) // by container
 	for i := range 1 + engine.ReadyNamespaces + counted {
-		if name := fmt.Sprint("c", i); i <= engine.ReadyNamespaces {
+		name := fmt.Sprint("c", i)
+		if i <= engine.ReadyNamespaces {
 			attach(name)
 		} else {
 			readyFor[name] = there
@@ -129,7 +130,8 @@ func attachCounted(t *testing.T) {
 			_, _ = syscall.Getpgid(afterAttach)
 		}
 		for end := time.Now().Add(kerneltest.Limit); len(there) < others+i+1+engine.ReadyNamespaces; time.Sleep(10 * time.Millisecond) {
-			if there = openNamespaces(t); time.Now().After(end) {
+			there = openNamespaces(t)
+			if time.Now().After(end) {
 				t.Fatalf("%d namespaces are open beside %d containers, and %d before; %d should be ready", len(there), i+1, others, engine.ReadyNamespaces)
 			}
 		}

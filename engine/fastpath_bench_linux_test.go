@@ -46,7 +46,8 @@ func BenchmarkGuardFastPathAttach(b *testing.B) {
 	for what, both := range took {
 		without, with := slices.Sorted(slices.Values(both[0]))[rounds/2], slices.Sorted(slices.Values(both[1]))[rounds/2]
 		ratio := float64(with) / float64(without)
-		if b.ReportMetric(ratio, what+"-ratio"); ratio > most {
+		b.ReportMetric(ratio, what+"-ratio")
+		if ratio > most {
 			b.Errorf("%s: %s with the fast path and %s without, %.2f times as long; want at most %.2f", what, with, without, ratio, most)
 		}
 	}

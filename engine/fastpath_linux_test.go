@@ -47,7 +47,8 @@ func (l *fastLab) run(namespace string, command ...string) (out string) {
 	l.Helper()
 	ok(l.T, kerneltest.Do(namespace, func() error {
 		text, err := exec.Command(command[0], command[1:]...).CombinedOutput()
-		if out = string(text); err != nil {
+		out = string(text)
+		if err != nil {
 			return fmt.Errorf("%q: %w: %s", command, err, text)
 		}
 		return nil
@@ -253,12 +254,14 @@ func TestFastPathKeepsCountersAndQueues(t *testing.T) {
 	queued := func() int { return count(host, `pfifo .*\n Sent (\d+)`, "tc", "-s", "qdisc") }
 	for range kerneltest.Poll(kerneltest.Limit) {
 		before := queued()
-		if ok(t, echo(tcp[0], kerneltest.Limit)); queued()-before >= 2*1400 && l.differences(true) == "[]" {
+		ok(t, echo(tcp[0], kerneltest.Limit))
+		if queued()-before >= 2*1400 && l.differences(true) == "[]" {
 			break
 		}
 	}
 	before := queued()
-	if l.wantPath("with queues", true, tcp[0]); queued()-before < 2*sent {
+	l.wantPath("with queues", true, tcp[0])
+	if queued()-before < 2*sent {
 		t.Errorf("the operator's queues have seen %d bytes of %d", queued()-before, 2*sent)
 	}
 }

@@ -122,7 +122,8 @@ func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Differe
 		return differences, named("remove a controller's leftovers", err)
 	}
 	r := &core.Repair{DryRun: options.DryRun, Sandbox: options.Sandbox, Progress: options.Progress}
-	if err = e.repair(ctx, r); e.core.Running() == nil {
+	err = e.repair(ctx, r)
+	if e.core.Running() == nil {
 		err = errors.Join(err, e.core.RepairKept(ctx, r))
 	}
 	// Until the cluster store has answered, a restart needs the losses to save this host's services.

@@ -72,7 +72,8 @@ func Build(path, IP, hostname, domainname string, extraContent []Record) error {
 	var records []Record
 	if IP != "" {
 		names := hostname
-		if short, _, dotted := strings.Cut(hostname, "."); domainname != "" {
+		short, _, dotted := strings.Cut(hostname, ".")
+		if domainname != "" {
 			names = hostname + "." + domainname + " " + hostname
 		} else if dotted {
 			names += " " + short

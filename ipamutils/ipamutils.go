@@ -85,7 +85,8 @@ func configure(chosen *[]*net.IPNet, fallback []*net.IPNet, supplies []*NetworkT
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if *chosen = subnets; subnets == nil {
+	*chosen = subnets
+	if subnets == nil {
 		*chosen = fallback
 	}
 	return nil

@@ -103,7 +103,8 @@ func TestDiagnosticHandlers(t *testing.T) {
 	for host, header := range map[string]http.Header{"example.org": {}, "localhost": {"Sec-Fetch-Site": {"cross-site"}}, "127.0.0.1": {"Origin": {"null"}}} {
 		request, response := httptest.NewRequest("GET", "/ready", nil), httptest.NewRecorder()
 		request.Host, request.Header = host, header
-		if server.ServeHTTP(response, request); response.Code != http.StatusForbidden {
+		server.ServeHTTP(response, request)
+		if response.Code != http.StatusForbidden {
 			t.Errorf("%s %v: status %d", host, header, response.Code)
 		}
 	}

@@ -215,7 +215,8 @@ func (c *client) receive(s *session, heard *atomic.Bool) {
 		if err != nil {
 			return
 		}
-		if heard.Store(true); n > headerBytes {
+		heard.Store(true)
+		if n > headerBytes {
 			c.deliver(c, buffer[:n])
 		}
 	}

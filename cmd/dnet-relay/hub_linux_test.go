@@ -31,7 +31,8 @@ func TestHubServesClusterHostsOnly(t *testing.T) {
 		t.Error("a stranger is authenticated with the empty password")
 	}
 	first, a, b := allocate(t, h, "a"), allocate(t, h, "a"), allocate(t, h, "b")
-	if sendTo(first, "b"); len(b.queue) != 0 {
+	sendTo(first, "b")
+	if len(b.queue) != 0 {
 		t.Error("a replaced allocation still sends")
 	}
 	sendTo(a, "b")
@@ -56,7 +57,8 @@ func TestSlowHostHoldsUpNoOther(t *testing.T) {
 	for range 10 * queued {
 		sendTo(a, "slow")
 	}
-	if sendTo(slow, "a"); len(slow.queue) != queued || len(a.queue) != 1 {
+	sendTo(slow, "a")
+	if len(slow.queue) != queued || len(a.queue) != 1 {
 		t.Errorf("%d and %d frames wait", len(slow.queue), len(a.queue))
 	}
 }

@@ -43,7 +43,8 @@ func (s *server) configure(c *relay.Config) (first error) {
 			continue
 		}
 		one, err := s.listen(netip.AddrPortFrom(address, relay.Port).String(), membership.Directory(c.Membership))
-		if first = cmp.Or(first, err); err == nil {
+		first = cmp.Or(first, err)
+		if err == nil {
 			s.at[address] = one
 		}
 	}

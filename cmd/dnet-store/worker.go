@@ -138,7 +138,8 @@ func (s *snapshot) fetch(key string, end []byte) (*pb.RangeResponse, error) {
 // revision, so that the transaction can be made to fail if the key changes after this read.
 func (s *snapshot) Get(key string) ([]byte, bool, error) {
 	response, err := s.fetch(root+key, nil)
-	if s.read[key] = 0; err != nil || len(response.Kvs) == 0 {
+	s.read[key] = 0
+	if err != nil || len(response.Kvs) == 0 {
 		return nil, false, err
 	}
 	s.read[key] = response.Kvs[0].ModRevision

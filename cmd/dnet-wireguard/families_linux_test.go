@@ -44,7 +44,8 @@ func TestPeersOfBothFamilies(t *testing.T) {
 			err = bind.Send([][]byte{{byte(i)}}, to)
 		}
 		got := make([]byte, 1)
-		if _ = peer.SetReadDeadline(time.Now().Add(kerneltest.Limit)); err == nil {
+		_ = peer.SetReadDeadline(time.Now().Add(kerneltest.Limit))
+		if err == nil {
 			_, _, err = peer.ReadFrom(got)
 		}
 		if err != nil || got[0] != byte(i) {

@@ -48,7 +48,8 @@ func newSegmenter(h header, packet []byte) segmenter {
 func (s *segmenter) next(to []byte) int {
 	whole := s.packet
 	if s.gsoType == 0 || whole == nil {
-		if s.packet = nil; len(whole) > len(to) {
+		s.packet = nil
+		if len(whole) > len(to) {
 			return 0
 		}
 		return copy(to, whole)
@@ -73,7 +74,8 @@ func (s *segmenter) next(to []byte) int {
 	if s.done > 0 {
 		tcp[tcpFlags] &^= flagCWR
 	}
-	if s.done++; end < len(whole) {
+	s.done++
+	if end < len(whole) {
 		tcp[tcpFlags] &^= flagFIN | flagPSH
 	} else {
 		s.packet = nil

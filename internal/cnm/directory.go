@@ -112,7 +112,8 @@ func (d Directory) with(changes map[string]*Named) Directory {
 		if was == is || was != nil && is != nil && was.Equal(*is) {
 			continue
 		}
-		if d.down = d.down.Without(id); is != nil && is.Down {
+		d.down = d.down.Without(id)
+		if is != nil && is.Down {
 			d.down = d.down.With(id, is)
 		}
 		d.set(id, is)
@@ -139,7 +140,8 @@ func (d *Directory) set(id string, is *Named) {
 // index edits each set that an entry belongs in.
 func (d *Directory) index(one *Named, edit func(namedSet) namedSet) {
 	called := &d.containersCalled
-	if d.all = edit(d.all); one.Service {
+	d.all = edit(d.all)
+	if one.Service {
 		d.services, called = edit(d.services), &d.servicesCalled
 	}
 	for _, name := range one.AllNames() {

@@ -111,7 +111,8 @@ func ParseDestination(text string) (d Destination, err error) {
 	if d, err = parseTarget(target); err == nil && limited && ports != PolicyEverybody {
 		d.Ports, err = ParsePolicyPorts(ports)
 	}
-	if d.Lookup, d.Network = lookup, network; err == nil {
+	d.Lookup, d.Network = lookup, network
+	if err == nil {
 		err = d.check()
 	} else if strings.HasPrefix(text, policyNetwork) && network == "" {
 		err = errNoContainers()
@@ -255,7 +256,8 @@ func (d Destination) unqualified() string {
 			return target + ":" + PolicyEverybody
 		}
 	case d.Prefix.IsValid():
-		if target = d.Prefix.String(); d.Prefix.IsSingleIP() {
+		target = d.Prefix.String()
+		if d.Prefix.IsSingleIP() {
 			target = d.Prefix.Addr().String()
 		}
 		if limited && d.Prefix.Addr().Is6() {
@@ -317,7 +319,8 @@ func (p *Policy) egressString() string {
 	if len(allow) == 0 {
 		allow = []string{PolicyNobody}
 	}
-	if text += " allow " + strings.Join(allow, " "); p.Egress.KeepOpen != 0 {
+	text += " allow " + strings.Join(allow, " ")
+	if p.Egress.KeepOpen != 0 {
 		text += " keep-open " + p.Egress.KeepOpenText()
 	}
 	if p.Egress.Audit {

@@ -76,7 +76,8 @@ func Wrap(op string, err error) error {
 // At prefixes err with its subject and, unless where is empty, with the position of its declaration, such as
 // "shop.yaml:3".
 func At(where, subject string, err error) error {
-	if err = Wrap(subject, err); where != "" {
+	err = Wrap(subject, err)
+	if where != "" {
 		err = Wrap(where, err)
 	}
 	return err

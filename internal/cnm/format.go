@@ -94,7 +94,8 @@ func (p *Policy) requirements(n *Network) (out []Requirement) {
 // record format would ignore.
 func PortRequirements(ports []PortBinding) (out []Requirement) {
 	for _, b := range ports {
-		if r := b.HostPorts(); b.Count() > 1 {
+		r := b.HostPorts()
+		if b.Count() > 1 {
 			out = append(out, Requirement{ServiceRangesFormat,
 				fmt.Sprintf("the port range %d-%d in a service with more than %d ports", r.First, r.Last, maxIngressPorts)})
 		}

@@ -144,7 +144,8 @@ func (r *Records) indexRemote(p Pair[RemoteEndpoints], changes backendChanges) {
 	networkID := p.one().NetworkID
 	publishers := r.publishers[networkID]
 	for id, d := range ChangedRemotes(Pair[RemoteEndpoints]{r.elsewhere[networkID], p.Is}) {
-		if publishers = publishers.Without(id); d.Is.Publishes() {
+		publishers = publishers.Without(id)
+		if d.Is.Publishes() {
 			publishers = publishers.With(id, d.Is)
 		}
 		was, is := checksOf(d.Was), checksOf(d.Is)
@@ -164,7 +165,8 @@ func (r *Records) indexRemote(p Pair[RemoteEndpoints], changes backendChanges) {
 			r.remote[key][id], changes.names[key] = check, true
 		}
 	}
-	if r.publishers[networkID] = publishers; publishers.Len() == 0 {
+	r.publishers[networkID] = publishers
+	if publishers.Len() == 0 {
 		delete(r.publishers, networkID)
 	}
 }
@@ -218,7 +220,8 @@ func (r *Records) putHealth(c *Change, changes backendChanges) {
 	for key := range changes.names {
 		check, _ := r.serviceCheck(key)
 		for id := range r.backends[key] {
-			if changes.endpoints[id] = true; check == "" {
+			changes.endpoints[id] = true
+			if check == "" {
 				delete(r.health, healthKey{id, key.name})
 			}
 		}

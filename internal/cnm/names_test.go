@@ -96,13 +96,16 @@ func TestDrainEndsAfterTheReset(t *testing.T) {
 		return s.edit("one", func(ep *Endpoint) { ep.Membership = Membership{Disabled: true, DrainUntil: time.Now().Add(-ago)} })
 	}
 	ended := func() bool { return s.View().Backends("app", "web")[0].Ended }
-	if s.step("the time is over", drain(time.Hour), "", "one=drained two="); ended() {
+	s.step("the time is over", drain(time.Hour), "", "one=drained two=")
+	if ended() {
 		t.Error("clients forget connections that are not reset yet")
 	}
-	if s.step("the reset", &Change{Drained: []*Endpoint{s.View().Endpoint("one")}}, "one", "one=drained two="); !ended() {
+	s.step("the reset", &Change{Drained: []*Endpoint{s.View().Endpoint("one")}}, "one", "one=drained two=")
+	if !ended() {
 		t.Error("clients keep connections that are reset")
 	}
-	if s.Put(drain(time.Minute)); ended() {
+	s.Put(drain(time.Minute))
+	if ended() {
 		t.Error("the reset of an earlier drain counts")
 	}
 }

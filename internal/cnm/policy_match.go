@@ -18,7 +18,8 @@ func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 	ingress := false
 	for i := range n.Policies {
 		p := &n.Policies[i]
-		if ingress = ingress || p.Egress == nil; p.Egress == nil && AppliesTo(n, p, labels) {
+		ingress = ingress || p.Egress == nil
+		if p.Egress == nil && AppliesTo(n, p, labels) {
 			out = append(out, p)
 		}
 	}

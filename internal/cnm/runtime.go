@@ -76,7 +76,8 @@ const LabelFullPath = "dnet.fullpath"
 func WantsFullPath(ep *Endpoint, sb *Sandbox) bool {
 	value := ep.Labels[LabelFullPath]
 	if value == "" && sb != nil {
-		if value = sb.Runtime.Labels[LabelFullPath]; sb.Labels[LabelFullPath] != nil {
+		value = sb.Runtime.Labels[LabelFullPath]
+		if sb.Labels[LabelFullPath] != nil {
 			value = fmt.Sprint(sb.Labels[LabelFullPath])
 		}
 	}

@@ -33,7 +33,8 @@ func TestViewIsSorted(t *testing.T) {
 		before := slices.Clone(returned)
 		check("pending", records.View().With(c))
 		records.Put(c)
-		if check("committed", records.View()); !slices.Equal(returned, before) {
+		check("committed", records.View())
+		if !slices.Equal(returned, before) {
 			t.Fatalf("step %d: a returned list has changed", step)
 		}
 	}

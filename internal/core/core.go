@@ -158,7 +158,8 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	beside := make(chan error, 1)
 	go func() { beside <- change.RunDuring(ctx) }()
 	err = c.storeAndApply(ctx, &u, change, there, wanted)
-	if besideErr := <-beside; err == nil {
+	besideErr := <-beside
+	if err == nil {
 		err = besideErr
 	}
 	if err != nil {

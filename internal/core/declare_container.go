@@ -96,7 +96,8 @@ func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c Decl
 	} else if was.Owner == "" || was.Source == is.Source {
 		return
 	}
-	if draft.Additions = slices.DeleteFunc(slices.Clone(sb.Additions), p.added); len(is.Labels)+len(is.Ports) > 0 {
+	draft.Additions = slices.DeleteFunc(slices.Clone(sb.Additions), p.added)
+	if len(is.Labels)+len(is.Ports) > 0 {
 		draft.Additions = append(draft.Additions, is)
 	}
 	p.subject(sb.ID, c.Where, step.String())

@@ -88,7 +88,8 @@ func decodeController(value []byte, known string) (record controllerRecord, dama
 
 func writeController(tx cnm.Tx, record controllerRecord, loss *Loss) error {
 	var b batch
-	if b.put(keyController, record); loss != nil {
+	b.put(keyController, record)
+	if loss != nil {
 		losses, err := readLosses(tx)
 		if err != nil {
 			return err

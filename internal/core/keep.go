@@ -61,7 +61,8 @@ func (h *holdings) set(s Scope, one holding) {
 	if h.of[s.ID] == nil {
 		h.of[s.ID] = make(map[string]holding)
 	}
-	if h.of[s.ID][s.Kind] = one; len(one.Parts) == 0 {
+	h.of[s.ID][s.Kind] = one
+	if len(one.Parts) == 0 {
 		delete(h.of[s.ID], s.Kind)
 	}
 	if len(h.of[s.ID]) == 0 {
@@ -161,7 +162,8 @@ func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Sco
 		}
 		held := c.kept.get(s)
 		changes, failed := c.host.Compare(ctx, held.Parts, deep)
-		if all = append(all, changes...); found != nil && len(changes) > 0 {
+		all = append(all, changes...)
+		if found != nil && len(changes) > 0 {
 			failed = errors.Join(failed, found(s, held, changes))
 		}
 		release()
@@ -223,7 +225,8 @@ func (c *Core) RepairKept(ctx context.Context, r *Repair) (err error) {
 		}
 		limited, cancel := context.WithTimeout(ctx, comparePause)
 		changes, failed := c.compare(limited, id, true, nil)
-		if r.note(c.subject(id), changes); len(changes) > 0 && !r.DryRun {
+		r.note(c.subject(id), changes)
+		if len(changes) > 0 && !r.DryRun {
 			c.Queue.Wait(limited, kindRestore, id)
 			failed = cmp.Or(failed, c.Queue.Err(kindRestore, id))
 		}

@@ -60,7 +60,8 @@ func TestKeepWritesDifferences(t *testing.T) {
 		fails  bool
 		writes int
 	}{{1, false, 1}, {1, false, 0}, {2, true, 1}, {1, false, 1}, {1, false, 0}} {
-		if k.failing.FailAt(0); step.fails {
+		k.failing.FailAt(0)
+		if step.fails {
 			k.failing.FailAt(1)
 		}
 		if err := k.keep(t.Context(), redirect(step.port)); (err != nil) != step.fails || k.failing.Steps() != step.writes {
@@ -100,7 +101,8 @@ func TestKeepStalled(t *testing.T) {
 	if err := k.Keep(t.Context(), Scope{Kind: "test"}, func(*cnm.View) (Kept, error) { return OnHost(netstate.Ingress{}), nil }); err != nil {
 		t.Error(err)
 	}
-	if close(stalled); !errors.Is(<-done, errStopped) {
+	close(stalled)
+	if !errors.Is(<-done, errStopped) {
 		t.Error("the error of a description is lost")
 	}
 }

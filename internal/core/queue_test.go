@@ -27,7 +27,8 @@ func TestQueueRetriesWithBackoff(t *testing.T) {
 			if id == "unknown" {
 				return core.ErrPending
 			}
-			if attempts <- time.Since(start); len(attempts) < 8 {
+			attempts <- time.Since(start)
+			if len(attempts) < 8 {
 				return errors.New("refused")
 			}
 			return nil
@@ -77,7 +78,8 @@ func TestQueueIsolatesStalledScopes(t *testing.T) {
 		q, runs := core.NewQueue(slog.New(slog.DiscardHandler)), make(chan string, 100)
 		release := make(chan struct{})
 		q.Handle("kind", func(_ context.Context, id string) error {
-			if runs <- id; id == "stalled" {
+			runs <- id
+			if id == "stalled" {
 				<-release
 			}
 			return nil

@@ -151,7 +151,8 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 		differences[i] = own.Differences
 		mu.Lock()
 		defer mu.Unlock()
-		if done++; r.Progress != nil {
+		done++
+		if r.Progress != nil {
 			r.Progress(done, total, subject)
 		}
 	}

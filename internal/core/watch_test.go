@@ -61,7 +61,8 @@ func TestLinkRepairBacksOffWhileItsNetworkIsLocked(t *testing.T) {
 		if count := host.observations.Load(); err != nil || count > 250 {
 			t.Errorf("the kernel was observed %d times in %s: %v", count, locked, err)
 		}
-		if time.Sleep(200 * time.Millisecond); !strings.Contains(m.links(t), "br-web") {
+		time.Sleep(200 * time.Millisecond)
+		if !strings.Contains(m.links(t), "br-web") {
 			t.Errorf("after the lock was released, the host has\n%s", m.links(t))
 		}
 	})

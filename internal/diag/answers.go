@@ -98,7 +98,8 @@ func AnswerHosts(o Options) {
 		if p.Ingress == "" {
 			out = m.measure(ctx, false)
 		}
-		if out.Containers = len(o.Engine.View().Sandboxes()); p.Host == o.Engine.ID() || p.Ingress != "" {
+		out.Containers = len(o.Engine.View().Sandboxes())
+		if p.Host == o.Engine.ID() || p.Ingress != "" {
 			out.Packet = new(receive(ctx, o, p))
 		}
 		return out

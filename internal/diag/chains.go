@@ -92,7 +92,8 @@ func (w *walk) hostFilter() filter { return filter{where: placeHost, chains: w.m
 // enters runs the packet through the host's firewall chains that come before DNAT, and reports whether it passes.
 func (w *walk) enters() bool {
 	w.firstOut, w.routedFrom = "", w.source
-	if way, _ := w.machine.Host.Way(w.destination); !w.machine.Host.Local(w.destination) {
+	way, _ := w.machine.Host.Way(w.destination)
+	if !w.machine.Host.Local(w.destination) {
 		w.firstOut = cmp.Or(way.Link, otherLink)
 	}
 	return w.passesEarly(w.hostFilter(), w.packet(w.in, w.firstOut))

@@ -122,7 +122,8 @@ func (x *examination) closedIn(c survey.Chain, uplink string, verdict survey.Ver
 	first = -1
 	add := func(o opening, p survey.Packet) {
 		for port := int(o.ports.First); port <= int(o.ports.Last); port++ {
-			if p.Port = uint16(port); c.Verdict(p) != verdict {
+			p.Port = uint16(port)
+			if c.Verdict(p) != verdict {
 				continue
 			}
 			o.blocked = netstate.PortRange{First: cmp.Or(o.blocked.First, p.Port), Last: p.Port}
@@ -147,7 +148,8 @@ func (x *examination) closedIn(c survey.Chain, uplink string, verdict survey.Ver
 		}
 	}
 	vxlan := opening{protocol: netstate.UDP, ports: netstate.PortRange{First: overlay.UDPPort, Last: overlay.UDPPort}}
-	if outer := (survey.Packet{In: uplink, IPv6: x.underlay.address.Is6()}); coversFamily(c.Family, x.underlay.address) && !x.cluster.paths.behindNAT() {
+	outer := survey.Packet{In: uplink, IPv6: x.underlay.address.Is6()}
+	if coversFamily(c.Family, x.underlay.address) && !x.cluster.paths.behindNAT() {
 		if uplink != otherLink { // behind 1:1 NAT, packets arrive for another address
 			outer.Destination = x.underlay.address
 		}
@@ -158,7 +160,8 @@ func (x *examination) closedIn(c survey.Chain, uplink string, verdict survey.Ver
 			try(vxlan, outer)
 		}
 	}
-	if vxlan.link = netstate.WireGuardPrefix + "*"; c.Family != "ip" && !x.ofFirewalld(c) {
+	vxlan.link = netstate.WireGuardPrefix + "*"
+	if c.Family != "ip" && !x.ofFirewalld(c) {
 		try(vxlan, survey.Packet{In: vxlan.link, IPv6: true})
 	}
 	return closed, first
@@ -181,7 +184,8 @@ func (x *examination) uplinkPorts() (out []opening) {
 // undecidedIn reports whether a chain's verdict on one of the ports depends on something that the packet leaves open.
 func undecidedIn(c survey.Chain, ports netstate.PortRange, p survey.Packet) bool {
 	for port := int(ports.First); port <= int(ports.Last); port++ {
-		if p.Port = uint16(port); c.Verdict(p) == survey.Undecided {
+		p.Port = uint16(port)
+		if c.Verdict(p) == survey.Undecided {
 			return true
 		}
 	}

@@ -172,7 +172,8 @@ func (x *examination) checkServiceConnections() (out []complaint) {
 		}
 	}
 	for _, r := range x.serviceRanges {
-		if ports := r.HostPorts(); netstate.Protocol(r.Protocol) == netstate.TCP {
+		ports := r.HostPorts()
+		if netstate.Protocol(r.Protocol) == netstate.TCP {
 			out = append(out, inform("", "ports %d-%d of service %q were not tried: they are a range", ports.First, ports.Last, r.Service))
 		}
 	}

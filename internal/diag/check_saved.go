@@ -13,7 +13,8 @@ func (x *examination) checkSavedRuleset() (out []complaint) {
 				names = append(names, i.UnsavableLinks()...)
 			}
 		}
-		if slices.Sort(names); len(names) == 0 || !x.filtered {
+		slices.Sort(names)
+		if len(names) == 0 || !x.filtered {
 			continue
 		}
 		for _, name := range slices.Compact(names) {

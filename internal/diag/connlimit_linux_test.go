@@ -205,7 +205,8 @@ func TestConnectionLimitOnEachPath(t *testing.T) {
 		hog := h.add(c.name, options...)
 		check(t, h.engine.WaitIdle(t.Context()))
 		for range kerneltest.Poll(kerneltest.Limit) { // the first packets may wait for neighbour discovery
-			if flood(t, hog.Namespace(), c.to...); h.drops(c.name) > 0 {
+			flood(t, hog.Namespace(), c.to...)
+			if h.drops(c.name) > 0 {
 				break
 			}
 		}
@@ -242,12 +243,14 @@ func TestConnectionLimitFollowsTheSetting(t *testing.T) {
 	h.engine.Close()
 	h.open(t, engine.Config{ConntrackLimit: testLimit})
 	h.wantConnects("the container", h.server.Namespace(), onLan(), true)
-	if flood(t, h.server.Namespace(), onLan()...); h.drops("server") == 0 {
+	flood(t, h.server.Namespace(), onLan()...)
+	if h.drops("server") == 0 {
 		t.Error("a lower limit does not apply to a running container")
 	}
 	h.engine.Close()
 	h.open(t, engine.Config{ConntrackLimit: -1})
-	if flood(t, h.server.Namespace(), onLan()...); h.entries() < 2*testLimit {
+	flood(t, h.server.Namespace(), onLan()...)
+	if h.entries() < 2*testLimit {
 		t.Errorf("without a limit the host tracks only %d connections", h.entries())
 	}
 	if found := h.examine(t)["connection-limit"]; !has(found, httpapi.LevelInfo, "there is no connection limit") {

@@ -195,7 +195,8 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	x.differences, err = o.Engine.Repair(ctx, engine.RepairOptions{DryRun: true})
 	note("records", err)
 	text, err := os.ReadFile(o.resolvConf())
-	if x.resolvConf = string(text); !errors.Is(err, os.ErrNotExist) {
+	x.resolvConf = string(text)
+	if !errors.Is(err, os.ErrNotExist) {
 		note("resolv-conf", err)
 	}
 	x.features, err = kernel.Features(ctx)
@@ -254,7 +255,8 @@ func (x *examination) sendProbes(ctx context.Context, o Options) {
 	x.cluster.findLagging(ctx, e)
 	x.cluster.inquiries = x.cluster.inquire(ctx, o)
 	x.tryServices(ctx, e) // after the inquiry, because a host keeps only its latest answer to each asker
-	if group.Wait(); x.cluster.member {
+	group.Wait()
+	if x.cluster.member {
 		x.cluster.peers, x.cluster.outage = e.Agent.Peers(), e.Shared.Outage() // the probes have taken time, and brought news
 	}
 }

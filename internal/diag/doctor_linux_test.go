@@ -221,7 +221,8 @@ func TestDoctorNamesWhatTheKernelLacks(t *testing.T) {
 	absent := 0
 	for _, f := range features {
 		if !f.Present {
-			if absent++; !has(found, httpapi.LevelInfo, f.Config+", module "+f.Module) {
+			absent++
+			if !has(found, httpapi.LevelInfo, f.Config+", module "+f.Module) {
 				t.Errorf("%s is absent, and the doctor says %+v", f.Feature, found)
 			}
 		}

@@ -28,7 +28,8 @@ func healthyMember() *examination {
 	x.cluster = clusterHealth{member: true, live: true, inquiries: make(map[string]inquiry)}
 	for i, name := range []string{"rack1", "rack2", "rack3"} {
 		address := netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})
-		if x.etcd.Members = append(x.etcd.Members, membership.MemberHealth{Address: address}); i == 0 {
+		x.etcd.Members = append(x.etcd.Members, membership.MemberHealth{Address: address})
+		if i == 0 {
 			x.underlay.address = address
 			continue
 		}
@@ -124,7 +125,8 @@ func TestNoPassWithoutEvidence(t *testing.T) {
 		for i, change := range changes {
 			x := healthyMember()
 			before := passes(x)
-			if change(x); !before || passes(x) {
+			change(x)
+			if !before || passes(x) {
 				t.Errorf("%s, change %d: passes before: %t, and after: %t", check, i, before, passes(x))
 			}
 		}

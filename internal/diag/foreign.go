@@ -158,7 +158,8 @@ func receiveForwarded(ctx context.Context, o Options, p packet) arrival {
 // entersBackend evaluates the firewall and the sockets of the backend that has the packet's destination address, and reports whether
 // the packet passes. The endpoint is nil if the address is on a runtime's own bridge.
 func (w *walk) entersBackend(ctx context.Context, entry *cnm.Endpoint) bool {
-	if w.reached = w.behindUplink(); entry != nil {
+	w.reached = w.behindUplink()
+	if entry != nil {
 		w.reached = w.sandboxes[entry.SandboxID]
 	}
 	if w.reached == nil {

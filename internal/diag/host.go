@@ -45,7 +45,8 @@ func (w *walk) deliver() {
 		}
 		target := netip.AddrPortFrom(b.IP, b.Port+(w.port-b.HostPort))
 		w.step(placeHost, fmt.Sprintf("the userland proxy accepts it and relays it to %s from the host's address", target), "", translate)
-		if w.inherit(b, ep); !w.source.IsLoopback() {
+		w.inherit(b, ep)
+		if !w.source.IsLoopback() {
 			w.proxied = &sender{address: w.source}
 		}
 		w.source, w.in = w.hostAddress(w.bridge(ep), b.IP.Is6()), ""

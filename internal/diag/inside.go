@@ -76,7 +76,8 @@ func (w *walk) entersReceiver(ctx context.Context) bool {
 		return false
 	}
 	p := w.packet(link.Name, "")
-	if p.Translated, p.Service = false, false; w.destination.IsLoopback() || w.source == w.destination {
+	p.Translated, p.Service = false, false
+	if w.destination.IsLoopback() || w.source == w.destination {
 		p.In = ""
 	}
 	return w.passesEarly(f, p) && w.passesLate(f, p)

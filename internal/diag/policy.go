@@ -102,7 +102,8 @@ func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool
 		what = fmt.Sprintf("%s allows %s, but not on %s", strings.Join(sends, " and "), who, w.portText())
 	}
 	w.step(where, what, strings.Join(names, ", "), drop)
-	if w.next = w.permission(selecting[0], from); !from.address.IsValid() {
+	w.next = w.permission(selecting[0], from)
+	if !from.address.IsValid() {
 		w.next = "retry with the source address: " + shellcmd.Line("dnet why ADDRESS", cmp.Or(w.asked, targetText(w.destination.String(), w.port, w.protocol)))
 	}
 	return false

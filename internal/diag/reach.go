@@ -66,7 +66,8 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 			if n == nil && p.Network != "" || !known || p.Microseconds < 0 || p.Size < 0 {
 				continue // the network was deleted, or the answer is implausible
 			}
-			if p.From = h.ID; n != nil {
+			p.From = h.ID
+			if n != nil {
 				p.Network = n.Name
 			}
 			hears[[2]string{p.From, p.To}] = hears[[2]string{p.From, p.To}] || p.Hears

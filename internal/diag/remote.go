@@ -140,7 +140,8 @@ func (w *walk) follow(ctx context.Context, o Options) {
 	r, there, err := o.askReceiver(ctx, p)
 	ping := <-pings
 	name := called(r.Hosts, p.Host)
-	if w.pinged(network, ping); ping.trip != 0 && !w.arrived { // the path is too narrow
+	w.pinged(network, ping)
+	if ping.trip != 0 && !w.arrived { // the path is too narrow
 		if there != nil {
 			w.conclude(name, there)
 		}

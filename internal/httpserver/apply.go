@@ -62,14 +62,16 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 	d.Warn = func(text string) { report.Warnings = append(report.Warnings, text) }
 	for _, name := range slices.Sorted(maps.Keys(in.Networks)) {
 		n, err := s.declaredNetwork(name, in.Networks[name])
-		if n.Where = in.Places["networks/"+name]; err != nil {
+		n.Where = in.Places["networks/"+name]
+		if err != nil {
 			return report, cnm.At(n.Where, quote("network", name), err)
 		}
 		d.Networks = append(d.Networks, n)
 	}
 	for _, name := range slices.Sorted(maps.Keys(in.Services)) {
 		ep, err := declaredService(name, in.Services[name])
-		if ep.Where = in.Places["services/"+name]; err != nil {
+		ep.Where = in.Places["services/"+name]
+		if err != nil {
 			return report, cnm.At(ep.Where, quote("service", name), err)
 		}
 		d.Endpoints = append(d.Endpoints, ep)
@@ -84,7 +86,8 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 		networks := in.Containers[id].Networks
 		for _, name := range slices.Sorted(maps.Keys(networks)) {
 			ep, err := declaredAttachment(id, name, networks[name])
-			if ep.Where = in.Places["containers/"+id+"/networks/"+name]; err != nil {
+			ep.Where = in.Places["containers/"+id+"/networks/"+name]
+			if err != nil {
 				return report, cnm.At(ep.Where, quote("container", id)+" in "+quote("network", name), err)
 			}
 			d.Endpoints = append(d.Endpoints, ep)

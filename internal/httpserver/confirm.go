@@ -51,7 +51,8 @@ func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report 
 		return report, err
 	}
 	is := &confirmation{Schema: cnm.SchemaVersion, Until: time.Now().Add(time.Duration(in.ConfirmSeconds * float64(time.Second))).UTC()}
-	if is.Before = (httpapi.Apply{Owner: in.Owner, Source: in.Source, Declaration: declarationOf(s.engine.View(), in.Owner)}); was != nil {
+	is.Before = (httpapi.Apply{Owner: in.Owner, Source: in.Source, Declaration: declarationOf(s.engine.View(), in.Owner)})
+	if was != nil {
 		is.Before = was.Before // an earlier declaration is still unconfirmed, so keep the last confirmed one as the rollback target
 	}
 	// Store the rollback record before applying. If the process dies between the two steps, the rollback is a harmless

@@ -322,7 +322,8 @@ func (s *Server) takeOver(ctx context.Context, x service, sb *engine.Sandbox, in
 	}
 	if err = s.engine.WhileTaken(ctx, join); err != nil {
 		kept := s.engine.WhileTaken(ctx, func() error { return s.engine.KeepEndpoint(ctx, ep) })
-		if err = errors.Join(err, kept); kept != nil {
+		err = errors.Join(err, kept)
+		if kept != nil {
 			return err // the endpoint's former host will recreate it
 		}
 	}

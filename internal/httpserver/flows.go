@@ -85,7 +85,8 @@ func (r *request) flowQuery() (q flowQuery, err error) {
 	}
 	if text := r.query.Get("port"); text != "" {
 		port, err := strconv.ParseUint(text, 10, 16)
-		if q.Port = uint16(port); err != nil || port == 0 {
+		q.Port = uint16(port)
+		if err != nil || port == 0 {
 			return q, invalid("port %q: want a number from 1 to 65535", text)
 		}
 	}

@@ -19,7 +19,8 @@ func (s *Server) flowHosts(r *request) ([]httpapi.FlowHost, error) {
 	if err != nil || s.engine.Shared == nil {
 		return out, err
 	}
-	if out[0].Name = s.flowHostName(s.engine.ID()); local {
+	out[0].Name = s.flowHostName(s.engine.ID())
+	if local {
 		return out, nil
 	}
 	for _, h := range s.engine.Agent.Peers() {

@@ -276,7 +276,8 @@ func FuzzBodies(f *testing.F) {
 		route := routes[int(which)%len(routes)]
 		method, path, _ := strings.Cut(route, " ")
 		var in httpapi.SandboxCreate
-		if _ = json.Unmarshal([]byte(body), &in); in.HostsPath+in.ResolvConfPath != "" {
+		_ = json.Unmarshal([]byte(body), &in)
+		if in.HostsPath+in.ResolvConfPath != "" {
 			return // what is fuzzed must write no files of this machine
 		}
 		d.furnish()

@@ -43,8 +43,9 @@ func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, 
 	if err == nil && s.mayBeStale(n, key) {
 		// Ask a swarm manager for the network. ManagedNetwork deletes this host's copy of the network if the copy is
 		// stale. If no manager can be reached, the copy is kept, and findNetwork returns it.
-		if current, err := s.engine.Cluster().ManagedNetwork(ctx, key); s.engine.View().Network(n.ID) == nil {
-			return current, cnm.Wrap(quote("network", key), err)
+		current, askErr := s.engine.Cluster().ManagedNetwork(ctx, key)
+		if s.engine.View().Network(n.ID) == nil {
+			return current, cnm.Wrap(quote("network", key), askErr)
 		}
 	}
 	if key == "" || !errors.Is(err, cnm.NotFound) || !s.engine.Cluster().Managed() {

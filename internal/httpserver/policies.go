@@ -69,7 +69,8 @@ func (s *Server) knownPolicy(key string) (found *engine.Network, policy *engine.
 	for _, n := range s.engine.View().Networks() {
 		for i := range n.Policies {
 			p, whole := &n.Policies[i], n.Policies[i].Name+"."+n.Name
-			if known = append(known, whole); key == p.Name || key == whole {
+			known = append(known, whole)
+			if key == p.Name || key == whole {
 				found, policy, fit = n, p, append(fit, whole)
 			}
 		}

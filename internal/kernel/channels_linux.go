@@ -198,7 +198,8 @@ func (a *applier) channels(run netstate.Changes) error {
 	}
 	plan := channelPlan{there: there, host: a.h}
 	for _, c := range run {
-		if channel := c.Object.(netstate.SAPair); c.Verb == netstate.Add {
+		channel := c.Object.(netstate.SAPair)
+		if c.Verb == netstate.Add {
 			plan.add(c, channel)
 		} else {
 			plan.remove(c, channel)

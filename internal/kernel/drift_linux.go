@@ -36,7 +36,8 @@ func (a *applier) undoDrift(c netstate.Change, existing rtnl.Link, want netstate
 	if existing.Drift != "" {
 		a.add(step{change: c, request: rtnl.ResetOptions(existing)}, false)
 	}
-	if existing.Master = a.known[a.key(want.Master)].Index; a.h.leftGroup(existing) {
+	existing.Master = a.known[a.key(want.Master)].Index
+	if a.h.leftGroup(existing) {
 		a.add(step{change: c, request: rtnl.SetLinkGroup(existing.Index, a.h.group)}, false)
 	}
 }
@@ -118,7 +119,8 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 	}
 	// Update the tracked copy of the link. If another program has overwritten the link's alias, keep the old copy,
 	// because its alias still names the link's owner.
-	if owner, _ := t.h.owner(is); e.Deleted || !is.Up {
+	owner, _ := t.h.owner(is)
+	if e.Deleted || !is.Up {
 		delete(t.links, e.Index)
 	} else if owner != "" {
 		t.links[e.Index] = is

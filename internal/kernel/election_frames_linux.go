@@ -129,7 +129,8 @@ func (f electionFrames) decode(frame []byte) (m netstate.ElectionMessage, is boo
 			return m, false
 		}
 		arp := frame[ethernetHeader:]
-		if m.MAC = netstate.MAC(arp[arpSenderMAC:]); bytes.HasPrefix(arp[arpSenderIP:], address) {
+		m.MAC = netstate.MAC(arp[arpSenderMAC:])
+		if bytes.HasPrefix(arp[arpSenderIP:], address) {
 			return m, true
 		} else if !bytes.HasPrefix(arp[arpTargetIP:], address) {
 			return m, false

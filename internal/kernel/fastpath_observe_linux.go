@@ -113,7 +113,8 @@ func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
 		return nil
 	}
 	entries, err := f.table.All()
-	if maps.DeleteFunc(entries, func(index int, _ []fastpath.Entry) bool { return links[index].Index == 0 }); err != nil || len(entries) == 0 {
+	maps.DeleteFunc(entries, func(index int, _ []fastpath.Entry) bool { return links[index].Index == 0 })
+	if err != nil || len(entries) == 0 {
 		return err // if the links have no map entries, we took them off the fast path and removed the qdisc ourselves
 	}
 	qdiscs, err := s.conn.Blocks(ctx)
@@ -138,7 +139,8 @@ func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
 
 func (f *fastPaths) prune(ctx context.Context, conn *rtnl.Conn, entries map[int][]fastpath.Entry, known map[int]rtnl.Link) error {
 	stale := maps.Clone(entries)
-	if maps.DeleteFunc(stale, func(index int, _ []fastpath.Entry) bool { return known[index].Index != 0 }); len(stale) == 0 {
+	maps.DeleteFunc(stale, func(index int, _ []fastpath.Entry) bool { return known[index].Index != 0 })
+	if len(stale) == 0 {
 		return nil
 	}
 	links, err := conn.Links(ctx) // links may have been created since known was read
@@ -157,7 +159,8 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 	out, bridge := netstate.FastPath{Link: link.Name}, 0
 	there := make(map[fastpath.Entry]bool, len(entries))
 	for _, e := range entries {
-		if there[e] = true; e.Receiver {
+		there[e] = true
+		if e.Receiver {
 			continue
 		}
 		bridge, out.Bridge, out.MAC, out.TCPOnly, out.Direct = e.Bridge, p.links[e.Bridge].Name, e.MAC, e.TCPOnly, e.Direct
@@ -204,14 +207,16 @@ func (f *fastPaths) forgetNeighbours(ctx context.Context, tracker *conntrack.Con
 	}
 	defer s.release()
 	var members map[int][]fastpath.Entry
-	if f.mu.Lock(); f.table != nil {
+	f.mu.Lock()
+	if f.table != nil {
 		members, err = f.table.All()
 	}
 	// Also include the links that are queued for the next batch of conntrack deletions. A connection may run between
 	// link A of this batch and link B of the next. The next batch could miss that connection, because by then A may be
 	// in neither the BPF map nor the queue.
 	pending := f.h.firewall.connections.pendingSwitches()
-	if f.mu.Unlock(); err != nil {
+	f.mu.Unlock()
+	if err != nil {
 		return err
 	}
 	remote, err := s.conn.Neighbors(ctx)

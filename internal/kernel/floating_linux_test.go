@@ -59,7 +59,8 @@ func (h segmentHost) hears(t *testing.T, want netstate.ElectionMessage, send fun
 	for end := time.Now().Add(kerneltest.Limit); time.Now().Before(end); {
 		sendErr := send()
 		got, err := h.socket.Receive(t.Context(), time.Now().Add(100*time.Millisecond))
-		if check(t, err); sendErr == nil && slices.Contains(got, want) {
+		check(t, err)
+		if sendErr == nil && slices.Contains(got, want) {
 			return
 		}
 	}
@@ -139,7 +140,8 @@ func TestRoutedFloatingAddress(t *testing.T) {
 		sendUntil := func(what string, done func() bool) {
 			t.Helper()
 			for range kerneltest.Poll(kerneltest.Limit) {
-				if _, _ = flow.Write([]byte("?")); done() { // an error is about an earlier datagram
+				_, _ = flow.Write([]byte("?"))
+				if done() { // an error is about an earlier datagram
 					return
 				}
 			}

@@ -116,7 +116,8 @@ func (p *cachePlan) result(failed map[int]error) (FlowCache, map[int]bool) {
 	}
 	state, followed := p.state, make(map[int]bool, len(p.links))
 	for index, link := range p.links {
-		switch followed[index] = true; {
+		followed[index] = true
+		switch {
 		case p.roles[index] == fastpath.WireGuard:
 			state.WireGuard = append(state.WireGuard, link.Name)
 		case p.roles[index] == fastpath.Uplink:

@@ -123,7 +123,8 @@ func (c *flowCache) run(ctx context.Context, s *openNamespace) {
 		if ctx.Err() != nil {
 			return
 		}
-		if c.report(state, followed); state.Unavailable != nil {
+		c.report(state, followed)
+		if state.Unavailable != nil {
 			return
 		}
 		if sweep == nil && c.options.Uplinks {
@@ -184,7 +185,8 @@ func (c *flowCache) update(ctx context.Context, s *openNamespace) (FlowCache, ma
 		failed = loaded.Attach(plan.roles)
 		return loaded.SetTunnels(plan.tunnels())
 	})
-	if loaded.Invalidate(); err != nil {
+	loaded.Invalidate()
+	if err != nil {
 		c.h.log.Warn("some tunnels do not use the flow cache", "error", err)
 	}
 	return plan.result(failed)
@@ -233,10 +235,11 @@ func (c *flowCache) checkRules(s *openNamespace) error {
 		return c.perPacket
 	}
 	rule, err := nftrules.FindPerPacket(s.namespace.FD(), isOurTable)
+	c.perPacket = nil
 	if err != nil {
 		c.rulesChanged.Store(true)
 		c.perPacket = fmt.Errorf("read the firewall's rules: %w", err)
-	} else if c.perPacket = nil; rule != "" {
+	} else if rule != "" {
 		c.perPacket = fmt.Errorf("%s, which must see every packet", rule)
 	}
 	return c.perPacket

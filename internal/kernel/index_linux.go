@@ -212,19 +212,22 @@ func (a *applier) applyIndexed(c netstate.Change, theirs foreign) error {
 		if theirs.addrs[onLink{link.Index, o.Prefix}] {
 			return nil
 		}
-		if s.request = rtnl.RemoveAddr(link.Index, o.Prefix); add {
+		s.request = rtnl.RemoveAddr(link.Index, o.Prefix)
+		if add {
 			s.request = rtnl.AddAddr(link.Index, o.Prefix)
 		}
 	case netstate.Route:
 		route := rtnl.Route{Link: link.Index, Destination: o.Destination, Gateway: o.Gateway, Metric: o.Metric}
-		if s.request = rtnl.RemoveRoute(route); add {
+		s.request = rtnl.RemoveRoute(route)
+		if add {
 			s.request = rtnl.AddRoute(route)
 		}
 	case netstate.Neighbor:
 		if !add && theirs.neighbors[neighborOn(link.Index, o.IP)] {
 			return nil
 		}
-		if s.request = rtnl.RemoveNeighbor(link.Index, o.IP); add {
+		s.request = rtnl.RemoveNeighbor(link.Index, o.IP)
+		if add {
 			s.request = rtnl.AddNeighbor(link.Index, o.IP, o.MAC)
 		} else {
 			a.h.removals.add(rtnl.Entry{Link: link.Index, IP: o.IP})
@@ -237,7 +240,8 @@ func (a *applier) applyIndexed(c netstate.Change, theirs foreign) error {
 }
 
 func (a *applier) applyForward(s step, tunnel rtnl.Link, f netstate.Forward) error {
-	if s.request = rtnl.RemoveForward(tunnel.Index, f.MAC, f.Host); s.change.Verb == netstate.Add {
+	s.request = rtnl.RemoveForward(tunnel.Index, f.MAC, f.Host)
+	if s.change.Verb == netstate.Add {
 		s.request = rtnl.AddForward(tunnel.Index, f.MAC, f.Host)
 	} else {
 		a.leaveBridge(s.change, tunnel, f.MAC)

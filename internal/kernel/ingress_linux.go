@@ -40,14 +40,16 @@ func (f *firewall) setIngress(table netstate.Ingress, anew bool) error {
 	f.ingress.mu.Lock()
 	defer f.ingress.mu.Unlock()
 	before := f.ingress.want
-	if f.ingress.want = want; anew {
+	f.ingress.want = want
+	if anew {
 		f.ingress.table.Forget()
 	}
 	_, err := f.applyIngress(false)
 	if before == nil || want == nil {
 		f.syncDockerOrWarn(f.h.ctx)
 	}
-	if f.connections.followIngress(before, want); anew && before != nil {
+	f.connections.followIngress(before, want)
+	if anew && before != nil {
 		f.connections.followIngress(nil, want) // reset flows that started while the rules were missing
 	}
 	if anew && want != nil {

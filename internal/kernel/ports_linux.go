@@ -132,7 +132,8 @@ func (p ports) InUse(ctx context.Context, protocol netstate.Protocol, ports nets
 	})
 	used := make([]netstate.PortUse, len(sockets))
 	for i, s := range sockets {
-		if used[i].Address = s.local; ports.First == ports.Last {
+		used[i].Address = s.local
+		if ports.First == ports.Last {
 			used[i].Holder = holder(s.inode)
 		}
 	}

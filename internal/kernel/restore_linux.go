@@ -68,7 +68,8 @@ func (w *wanted) change(ctx context.Context, filter filter, changes netstate.Cha
 		return err
 	}
 	for _, c := range changes {
-		if o := (owned{c.Owner, c.Object.(netstate.Intent)}); c.Verb == netstate.Add {
+		o := owned{c.Owner, c.Object.(netstate.Intent)}
+		if c.Verb == netstate.Add {
 			w.add(o)
 		} else {
 			delete(w.intents, o)
@@ -104,14 +105,16 @@ func (w *wanted) observe(ctx context.Context, filter filter) ([]netstate.Part, e
 func (w *wanted) restore(ctx context.Context, filter filter) (netstate.Changes, error) {
 	// First read the kernel's rules without holding w.mu. Usually no rule is missing, and concurrent firewall changes
 	// should not have to wait for this read.
-	if observed, err := filter.Observe(ctx); err != nil {
+	observed, err := filter.Observe(ctx)
+	if err != nil {
 		return nil, err
-	} else if w.mu.Lock(); len(w.missing(observed)) == 0 {
-		w.mu.Unlock()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.missing(observed)) == 0 {
 		return nil, nil
 	}
-	defer w.mu.Unlock()
-	observed, err := filter.Observe(ctx)
+	observed, err = filter.Observe(ctx)
 	if err != nil {
 		return nil, err
 	}

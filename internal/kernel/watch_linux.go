@@ -107,7 +107,8 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 			if rules {
 				h.followRules(ctx)
 			}
-			if rules = false; len(lost) > 0 {
+			rules = false
+			if len(lost) > 0 {
 				notify(slices.Sorted(maps.Keys(lost)))
 			}
 			clear(lost)

@@ -72,7 +72,8 @@ func (z *zone) follow(ctx context.Context, changes netstate.Changes) error {
 		case c.Verb == netstate.Add:
 			held[i] = true
 		case held[i]:
-			if delete(held, i); len(held) == 0 {
+			delete(held, i)
+			if len(held) == 0 {
 				delete(z.links, i.Link)
 				gone = append(gone, i.Link)
 			}

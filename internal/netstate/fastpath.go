@@ -238,7 +238,8 @@ func (d *differ) addFastPaths(namespace string) {
 	for _, link := range d.to.fastPaths.keys {
 		row := d.to.fastPaths.rows[link]
 		change := row.change(Add)
-		if have := d.from.fastPaths.rows[link].object; d.keepsFastPath(link) {
+		have := d.from.fastPaths.rows[link].object
+		if d.keepsFastPath(link) {
 			if have.Blocked || !have.Aging && have.TCPOnly == row.object.TCPOnly && (row.object.Direct || !have.Direct) {
 				continue
 			}

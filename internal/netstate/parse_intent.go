@@ -101,7 +101,8 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 }
 
 func (p *intentParser) localGateway(i *Intent) {
-	if i.Link = p.next(); p.flag("address") {
+	i.Link = p.next()
+	if p.flag("address") {
 		i.Source = p.address()
 		return
 	}

@@ -74,13 +74,15 @@ func TestStandbyKeepsConnections(t *testing.T) {
 	release()
 
 	ok(echoes(keptClient, keptServer))
-	if ok(echoes(connect("[::1]:80"))); len(asked) == 0 {
+	ok(echoes(connect("[::1]:80")))
+	if len(asked) == 0 {
 		t.Error("the new mapper's policies are not asked about a new client")
 	}
 	if echoes(lostClient, lostServer) == nil {
 		t.Error("a proxy that no mapper has taken over still relays")
 	}
-	if inherited.Release(); echoes(keptClient, keptServer) == nil {
+	inherited.Release()
+	if echoes(keptClient, keptServer) == nil {
 		t.Error("an inherited proxy outlives its reservation")
 	}
 	ok(errors.Join(old.listen(t, "tcp6", "[::]:80"), old.listen(t, "tcp6", "[::]:81")))

@@ -181,7 +181,8 @@ func (f *follower) wake(ctx context.Context, id string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	_, busy := f.again[id]
-	if f.again[id] = busy; !busy {
+	f.again[id] = busy
+	if !busy {
 		f.group.Go(func() { f.work(ctx, r, id) })
 	}
 	if !r.watching {
@@ -207,7 +208,8 @@ func (f *follower) work(ctx context.Context, r *runtime, id string) {
 		}
 		f.mu.Lock()
 		again := f.again[id]
-		if f.again[id] = false; !again {
+		f.again[id] = false
+		if !again {
 			delete(f.again, id)
 		}
 		f.mu.Unlock()

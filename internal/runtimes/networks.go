@@ -96,7 +96,8 @@ func FollowNetworks(ctx context.Context, o Options) {
 	follow := func() {
 		for wanted() {
 			w := &networkWatcher{Options: o, containers: make(map[string]attached), stale: make(map[string]bool)}
-			if w.watch(ctx); wanted() {
+			w.watch(ctx)
+			if wanted() {
 				_ = backoff.Sleep(ctx, maxPause)
 			}
 		}
@@ -191,7 +192,8 @@ func (w *networkWatcher) wake(ctx context.Context, id string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	_, busy := w.stale[id]
-	if w.stale[id] = busy; busy {
+	w.stale[id] = busy
+	if busy {
 		return
 	}
 	w.group.Go(func() {
@@ -211,7 +213,8 @@ func (w *networkWatcher) note(id string, c attached) (current bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !reflect.DeepEqual(w.containers[id], c) {
-		if w.containers[id] = c; !c.State.Running {
+		w.containers[id] = c
+		if !c.State.Running {
 			delete(w.containers, id)
 		}
 		w.publish()

@@ -34,7 +34,8 @@ func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding
 				return nil, err
 			}
 			for _, one := range parsed {
-				if one.HostIP, _ = netip.ParseAddr(b.HostIP); !ours[hostPort{one.Protocol, int(one.HostPort)}] { // an empty HostIP means all host addresses
+				one.HostIP, _ = netip.ParseAddr(b.HostIP)
+				if !ours[hostPort{one.Protocol, int(one.HostPort)}] { // an empty HostIP means all host addresses
 					out = append(out, one)
 				}
 			}

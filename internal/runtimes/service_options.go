@@ -25,7 +25,8 @@ func (s service) optionLabels() (keys []string) {
 
 // over returns a service's options with those of the labels.
 func (s service) over(o cnm.ServiceOptions) cnm.ServiceOptions {
-	if o.HealthCheck = cmp.Or(s.check, o.HealthCheck); s.preferLocal != nil {
+	o.HealthCheck = cmp.Or(s.check, o.HealthCheck)
+	if s.preferLocal != nil {
 		o.PreferLocal = *s.preferLocal
 	}
 	return o

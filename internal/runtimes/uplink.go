@@ -28,7 +28,8 @@ func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *
 	if err != nil {
 		return err
 	}
-	if d.Published = inRanges(ports); !slices.ContainsFunc(d.members, joined) {
+	d.Published = inRanges(ports)
+	if !slices.ContainsFunc(d.members, joined) {
 		return nil
 	}
 	if slices.ContainsFunc(f.siblings(sb), joined) { // the container has several sandboxes, because earlier releases made one per network
@@ -124,7 +125,8 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 			continue
 		}
 		err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
-			if sb.Runtime.Uplink.Gateway = uplink.Gateway; addressed {
+			sb.Runtime.Uplink.Gateway = uplink.Gateway
+			if addressed {
 				sb.Runtime.Uplink = uplink
 			}
 		})

@@ -121,7 +121,8 @@ func (s *space) update(change func() error) error {
 			s.revision = next.revision
 			return nil
 		}
-		if s.manager = nil; !errors.Is(err, datastore.ErrKeyModified) {
+		s.manager = nil
+		if !errors.Is(err, datastore.ErrKeyModified) {
 			return fmt.Errorf("save address space %s: %s", s.name, err.Error()) // no %w: callers would mistake the store error's kind for their request's result
 		}
 	}

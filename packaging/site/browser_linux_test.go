@@ -60,7 +60,8 @@ func TestSiteInBrowser(t *testing.T) {
 			}
 			source, err := fs.ReadFile(site, name)
 			want := strings.Count(string(source), `<pre class="mermaid">`)
-			if total += want; want > 0 {
+			total += want
+			if want > 0 {
 				page := rendered(t, base+name)
 				if drawn := strings.Count(page, `data-processed="true"><svg `); drawn != want || strings.Contains(page, `aria-roledescription="error"`) {
 					t.Errorf("%s: %d of %d diagrams are drawn, or one has a syntax error", name, drawn, want)

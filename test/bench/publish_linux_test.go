@@ -58,7 +58,8 @@ func BenchmarkPublish(b *testing.B) {
 func crowdedHost(b *testing.B, c libnetwork.NetworkController, networks, ports int) libnetwork.Network {
 	for i := range networks {
 		n := fixture.Must[libnetwork.Network](b)(c.NewNetwork("bridge", fmt.Sprint("crowd", i), ""))
-		if each := ports / 100; i < 100 {
+		each := ports / 100
+		if i < 100 {
 			sb := fixture.Must[libnetwork.Sandbox](b)(c.NewSandbox(n.Name(), libnetwork.OptionPortMapping(scattered(10000+2*each*i, each))))
 			fixture.OK(b, fixture.Must[libnetwork.Endpoint](b)(n.CreateEndpoint(n.Name())).Join(sb))
 		}

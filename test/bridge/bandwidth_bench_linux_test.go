@@ -30,7 +30,8 @@ func BenchmarkGoalBandwidth(b *testing.B) {
 			limited, epLimited := fixture.Place(b, c, n, "limited", fixture.Limited("40M", "20M"))
 			other, epOther := fixture.Place(b, c, n, "other")
 			wantRate := func(direction string, want, got float64) {
-				if b.ReportMetric(got/1e6, direction+"-Mbit/s"); got < want*0.9 || got > want*1.1 {
+				b.ReportMetric(got/1e6, direction+"-Mbit/s")
+				if got < want*0.9 || got > want*1.1 {
 					b.Errorf("%s: %.2f Mbit/s, want %.2f", direction, got/1e6, want/1e6)
 				}
 			}

@@ -218,7 +218,8 @@ func (st *stage) try(p probe, timeout time.Duration) string {
 	for k, network := range []string{"tcp", "udp"} {
 		answer, err := kerneltest.Ask(p.path, network, netip.AddrPortFrom(p.address, p.port).String(), timeout)
 		_, address, _ := strings.Cut(answer, " ")
-		if seen[k] = closed; err == nil {
+		seen[k] = closed
+		if err == nil {
 			seen[k] = st.called(address)
 		}
 	}

@@ -75,7 +75,8 @@ func TestBadInput(t *testing.T) {
 		"second of a chain":  {"ADD", k, object{"prevResult": object{"cniVersion": "1.1.0", "interfaces": []object{{"name": "eth0", "sandbox": k.netns}}}}, nil, 7, "must be first"},
 	} {
 		got := m.call(c.command, c.key, c.conf, c.variables...)
-		if m.refused(got, c.code, c.says); t.Failed() {
+		m.refused(got, c.code, c.says)
+		if t.Failed() {
 			t.Fatal("in:", name)
 		}
 	}

@@ -88,7 +88,8 @@ func newMatrixCluster(t *testing.T, r matrixRuntime, network string, all []scene
 		var group sync.WaitGroup
 		group.Go(func() { c.here.do(here) })
 		c.there.do(there)
-		if group.Wait(); t.Failed() {
+		group.Wait()
+		if t.Failed() {
 			t.FailNow()
 		}
 	}

@@ -117,7 +117,8 @@ func (s *subject) resolvesTo(name string, want ...string) func() error {
 	slices.Sort(want)
 	return each(s.fromBothHosts(name), func(r route) error {
 		got, err := r.resolve(r.host)
-		if slices.Sort(got); err == nil && !slices.Equal(got, want) {
+		slices.Sort(got)
+		if err == nil && !slices.Equal(got, want) {
 			err = fmt.Errorf("%s resolves %s to %v, want %v", r.name, r.host, got, want)
 		}
 		return err

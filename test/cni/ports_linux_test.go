@@ -134,7 +134,8 @@ func TestPortsReservedByNerdctl(t *testing.T) {
 			d.must("repair")
 			works()
 			d.prints(0, "port 0.0.0.0:80", "doctor")
-			if d.stop(); strings.Contains(d.Log.String(), "cannot restore published ports") {
+			d.stop()
+			if strings.Contains(d.Log.String(), "cannot restore published ports") {
 				t.Errorf("the daemon tried to bind nerdctl's ports:\n%s", d.Log.String())
 			}
 			d.start()

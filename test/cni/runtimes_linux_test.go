@@ -306,7 +306,8 @@ func (h *shell) open(t testing.TB) {
 	h.t, h.namespace, h.folder = t, kerneltest.NewNamespace(t), t.TempDir()
 	t.Cleanup(func() { // after the shell was killed
 		_ = h.stdin.Close()
-		if text := h.log.String(); t.Failed() {
+		text := h.log.String()
+		if t.Failed() {
 			t.Logf("%s:\n%s", h.title, text[max(0, len(text)-10000):])
 		}
 	})

@@ -88,7 +88,8 @@ func TestCheck(t *testing.T) {
 		m.must(m.call("CHECK", k, again))
 		c.spoil(k, made)
 		got := m.call("CHECK", k, again)
-		if m.refused(got, 105, c.says); t.Failed() {
+		m.refused(got, 105, c.says)
+		if t.Failed() {
 			t.Fatalf("with another %s", name)
 		}
 		m.must(m.call("DEL", k, nil))

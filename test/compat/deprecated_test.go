@@ -109,11 +109,11 @@ func TestPluginPackages(t *testing.T) {
 	defer registry.Close()
 
 	var reply struct{ Scope string }
-	if err := must(registry.Get(t.Context(), "mesh", protocol.NetworkDriver)).Call(t.Context(), protocol.NetworkCapabilities, nil, &reply); reply.Scope != "global" {
+	if err := must(registry.Get(t.Context(), "mesh", protocol.NetworkDriver)).Call(t.Context(), protocol.NetworkCapabilities, nil, &reply); err != nil || reply.Scope != "global" {
 		t.Errorf("got %+v, %v", reply, err)
 	}
 	var listing manage.Listing
-	if err := manage.Ask(t.Context(), fake.Socket(), manage.List, nil, &listing); len(listing.Networks) != 1 {
+	if err := manage.Ask(t.Context(), fake.Socket(), manage.List, nil, &listing); err != nil || len(listing.Networks) != 1 {
 		t.Errorf("got %+v, %v", listing, err)
 	}
 	if err := plugin.Unsettled(errors.New("lost")); !plugin.MayHaveHappened(err) || plugin.MayHaveHappened(plugin.Settled(err)) {

@@ -68,7 +68,8 @@ func watchOutage(b *testing.B, client, address string) (longest func() time.Dura
 			return nil
 		})
 		close(stop)
-		if group.Wait(); err != nil {
+		group.Wait()
+		if err != nil {
 			b.Fatal(err)
 		}
 		return gap
@@ -92,7 +93,8 @@ func BenchmarkGoalFloatingAddress(b *testing.B) {
 			var ours, theirs time.Duration
 			for b.Loop() {
 				floating, vrrp := floatingOutage(b, fault.systemd, fault.clean)
-				if ours, theirs = max(ours, floating), max(theirs, vrrp); floating > fault.goal || !fault.clean && floating > vrrp {
+				ours, theirs = max(ours, floating), max(theirs, vrrp)
+				if floating > fault.goal || !fault.clean && floating > vrrp {
 					b.Errorf("the client was not served for %v, and with keepalived for %v; want at most %v", floating, vrrp, fault.goal)
 				}
 			}
@@ -136,7 +138,8 @@ func floatingOutage(b *testing.B, systemd, clean bool) (floating, vrrp time.Dura
 		}
 		first.stop(syscall.SIGTERM)
 	}
-	if first.unplug("port1", true); !clean {
+	first.unplug("port1", true)
+	if !clean {
 		first.stop(syscall.SIGKILL)
 	}
 	for _, address := range []string{floating4, floating6, vrrpAddress} {

@@ -90,7 +90,8 @@ func connectAtRate(server netip.Addr, ports, rate, seconds int) error {
 		if err = syscall.Bind(fd, &syscall.SockaddrInet4{Port: first + i}); err == nil {
 			err = syscall.Connect(fd, &syscall.SockaddrInet4{Addr: server.As4(), Port: first + i%ports})
 		}
-		if _ = syscall.Close(fd); err != syscall.ECONNREFUSED { //nolint:errorlint // system calls wrap nothing
+		_ = syscall.Close(fd)
+		if err != syscall.ECONNREFUSED { //nolint:errorlint // system calls wrap nothing
 			return fmt.Errorf("connection %d: want it refused: %w", i, err)
 		}
 	}

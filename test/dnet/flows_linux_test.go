@@ -166,7 +166,8 @@ func wantSavedRulesetToLoad(t *testing.T, m *machine) {
 	if err := os.WriteFile(saved, []byte(run(t, m.host, "nft", "list", "ruleset")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if run(t, booted, "nft", "-f", saved); strings.Contains(run(t, booted, "nft", "list", "tables"), "-flows.") {
+	run(t, booted, "nft", "-f", saved)
+	if strings.Contains(run(t, booted, "nft", "list", "tables"), "-flows.") {
 		t.Error("the saved ruleset records")
 	}
 }
@@ -180,7 +181,8 @@ func wantRecordingsToEnd(t *testing.T, m *machine) {
 	m.labeled("shop", "job", "job")
 	m.reaches("job", m.address("shop", "web"), true)
 	m.dnet("container", "rm", "--force", "job")
-	if m.listsFlows("job -> web:80  allowed\n"); m.tracing() {
+	m.listsFlows("job -> web:80  allowed\n")
+	if m.tracing() {
 		t.Error("a deleted container is traced")
 	}
 	m.dnet("flows", "stop")

@@ -39,7 +39,8 @@ func BenchmarkGoalFrozenMember(b *testing.B) {
 			b.Logf("the %s's disk hangs; the first starts take %v", role, took[:6])
 			worst, ratio := slices.Max(took), float64(stats.Median(took))/float64(healthy)
 			b.ReportMetric(worst.Seconds(), "s-slowest-"+role)
-			if b.ReportMetric(ratio, "x-median-"+role); worst > slowest || ratio > maxRatio {
+			b.ReportMetric(ratio, "x-median-"+role)
+			if worst > slowest || ratio > maxRatio {
 				b.Errorf("the slowest start takes %v, and the median %.1f times the healthy one; want at most %v and %d", worst, ratio, slowest, maxRatio)
 			}
 			left = hosts[sick]
@@ -53,7 +54,8 @@ func newClusterOnDisks(b *testing.B, count int) (hosts []*machine, disks []*test
 	hosts = newHosts(b, count, func(m *machine) { disks = append(disks, m.scratch.NewDisk(b)) })
 	line := joinLine(b, hosts[0].dnet("cluster", "init"))
 	for i, m := range hosts[1:] {
-		if m.dnet(line...); i == 1 {
+		m.dnet(line...)
+		if i == 1 {
 			m.keep(3)
 		}
 	}

@@ -86,7 +86,8 @@ func TestPeerPortStopsOnlyFormerMembers(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if _ = answer.Body.Close(); answer.StatusCode != c.want {
+			_ = answer.Body.Close()
+			if answer.StatusCode != c.want {
 				return fmt.Errorf("got %s, want %d", answer.Status, c.want)
 			}
 			return nil

@@ -29,7 +29,8 @@ func (m *machine) calm() (used time.Duration) {
 	const window = 200 * time.Millisecond
 	m.awaitFor(time.Minute, "the daemon to rest", func() error {
 		used = m.cpuTime()
-		if time.Sleep(window); m.cpuTime()-used > window/50 {
+		time.Sleep(window)
+		if m.cpuTime()-used > window/50 {
 			return errors.New("it is busy")
 		}
 		return nil
@@ -53,7 +54,8 @@ func wantRatio(b *testing.B, few, many, most float64) {
 	b.Helper()
 	b.ReportMetric(few, "ms-few")
 	b.ReportMetric(many, "ms-many")
-	if b.ReportMetric(many/few, "ratio"); few <= 0 || many > most*few {
+	b.ReportMetric(many/few, "ratio")
+	if few <= 0 || many > most*few {
 		b.Errorf("%.1f ms against %.1f ms; want at most %v times as much", many, few, most)
 	}
 }
@@ -66,7 +68,8 @@ func (m *machine) wantSmallPeak(b *testing.B) {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.daemon.Process.Pid))
 		_, after, _ := strings.Cut(string(text), "VmHWM:")
 		kib, _ := strconv.Atoi(strings.TrimSpace(strings.SplitN(after, "kB", 2)[0]))
-		if b.ReportMetric(float64(kib>>10), unit); err != nil || kib == 0 || kib>>10 > maxMiB {
+		b.ReportMetric(float64(kib>>10), unit)
+		if err != nil || kib == 0 || kib>>10 > maxMiB {
 			b.Errorf("%d %s, want at most %d: %v", kib>>10, unit, maxMiB, err)
 		}
 	}
@@ -199,7 +202,8 @@ func (r *recordedNetwork) retire(pick func(cluster.RemoteEndpoint) bool) {
 		entries, err := tx.List("global/endpoint/")
 		for _, entry := range entries {
 			var p cluster.RemoteEndpoint
-			if err = errors.Join(err, json.Unmarshal(entry.Value, &p)); pick(p) {
+			err = errors.Join(err, json.Unmarshal(entry.Value, &p))
+			if pick(p) {
 				r.like = p
 			}
 		}

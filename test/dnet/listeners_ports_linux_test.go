@@ -32,7 +32,8 @@ func (l *listening) wantPortsInTable(t *testing.T) {
 			fields := strings.Fields(line)
 			protocol, local := fields[0], fields[4]
 			socket := protocol + " " + local[strings.LastIndex(local, ":")+1:]
-			if open[socket] = true; known[socket] == "" {
+			open[socket] = true
+			if known[socket] == "" {
 				t.Errorf("%s %s is open, and the table of requests lacks it", protocol, local)
 			}
 		}
@@ -82,8 +83,10 @@ func TestListenersInSource(t *testing.T) {
 			return nil
 		}
 		text, err := fs.ReadFile(tree, path)
-		if dir := filepath.Dir(path); listens.Match(text) {
-			if found[dir] = true; known[dir] == "" {
+		dir := filepath.Dir(path)
+		if listens.Match(text) {
+			found[dir] = true
+			if known[dir] == "" {
 				t.Errorf("%s opens a port: add it to the table of requests, and to docs/reference/ports.md", path)
 			}
 		}

@@ -29,7 +29,8 @@ func TestForeignRouteSendsNothingInClear(t *testing.T) {
 
 	run(t, two.host, "nft", "flush", "ruleset")
 	two.await("the route to take effect without the firewall", func() error {
-		if err := ping(); p.wires[0].Datagram(4788) == nil {
+		err := ping()
+		if p.wires[0].Datagram(4788) == nil {
 			return errors.Join(errors.New("no frame arrives"), err)
 		}
 		return nil

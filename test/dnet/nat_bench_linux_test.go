@@ -85,7 +85,8 @@ func BenchmarkGoalSites(b *testing.B) {
 					}
 				}
 			}
-			if b.ReportMetric(longest.Seconds(), "s"); longest > goal.most {
+			b.ReportMetric(longest.Seconds(), "s")
+			if longest > goal.most {
 				b.Errorf("it took %v, want at most %v", longest, goal.most)
 			}
 		})
@@ -124,7 +125,8 @@ func BenchmarkGuardRelayThroughput(b *testing.B) {
 	ratio := took[httpapi.PathDirect].Seconds() / took[httpapi.PathRelayed].Seconds()
 	b.ReportMetric(float64(b.N)*turns*size*8e-6/took[httpapi.PathRelayed].Seconds(), "relayed-Mbit/s")
 	const least = 0.45 // whole runs have 0.5 to 0.8, so the goal of 0.5 is not always met
-	if b.ReportMetric(ratio, "ratio"); ratio < least {
+	b.ReportMetric(ratio, "ratio")
+	if ratio < least {
 		b.Errorf("the relay has %.2f of the direct throughput, want at least %v", ratio, least)
 	}
 }

@@ -48,7 +48,8 @@ func BenchmarkGoalHostDown(b *testing.B) {
 					vip, names = max(vip, v), max(names, n)
 				}
 				b.ReportMetric(vip.Seconds(), "s-VIP")
-				if b.ReportMetric(names.Seconds(), "s-DNS"); max(vip, names) > 3*time.Second {
+				b.ReportMetric(names.Seconds(), "s-DNS")
+				if max(vip, names) > 3*time.Second {
 					b.Errorf("new connections went to the host for %v, and DNS named it for %v; want at most 3s", vip, names)
 				}
 			})
@@ -139,7 +140,8 @@ func cpuTicks(b *testing.B) (idle, all float64) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if all += ticks; i == idleField || i == waitField {
+		all += ticks
+		if i == idleField || i == waitField {
 			idle += ticks
 		}
 	}
@@ -218,7 +220,8 @@ func BenchmarkGoalNoFalseRemoval(b *testing.B) {
 		}
 		busy := 100 - 100*(idle-idleBefore)/(all-allBefore)
 		b.ReportMetric(100*dropped/got, "%loss")
-		if b.ReportMetric(busy, "%busy"); busy < 95 || dropped < 0.015*got {
+		b.ReportMetric(busy, "%busy")
+		if busy < 95 || dropped < 0.015*got {
 			b.Errorf("the CPUs were %.0f %% busy, and %.0f of %.0f packets were lost: too little for the goal", busy, dropped, got)
 		}
 		run(b, hosts[2].host, "ip", "link", "set", "eth0", "down") // both ways of looking do see a removal

@@ -195,7 +195,8 @@ func TestDownHostExhaustsNoPool(t *testing.T) {
 	heir := ""
 	for i := 0; heir == ""; i++ {
 		name := fmt.Sprint("stranger", i)
-		if one.labeled("app", name, name); one.address("app", name) == friend {
+		one.labeled("app", name, name)
+		if one.address("app", name) == friend {
 			heir = name
 		}
 	}

@@ -37,7 +37,8 @@ func BenchmarkGoalFiftyHosts(b *testing.B) {
 		}
 		few, many := bytesAtRest(b, grow(10)), bytesAtRest(b, grow(30))
 		b.ReportMetric(few, "B/s-10")
-		if b.ReportMetric(many, "B/s-30"); few <= 0 || many > flat*few {
+		b.ReportMetric(many, "B/s-30")
+		if few <= 0 || many > flat*few {
 			b.Errorf("a host at rest moves %.0f B/s among 30 and %.0f among 10; want at most %v times as much", many, few, flat)
 		}
 		bootTogether(b, grow(len(hosts)))
@@ -119,7 +120,8 @@ func bootTogether(b *testing.B, hosts []*machine) {
 	b.ReportMetric(time.Since(start).Seconds(), "s-until-up")
 	time.Sleep(time.Until(start.Add(time.Minute)))
 	cores := coresUsed(hosts, 30*time.Second)
-	if b.ReportMetric(cores, "cores"); cores <= 0 || cores > 1 || time.Since(start) > 2*time.Minute {
+	b.ReportMetric(cores, "cores")
+	if cores <= 0 || cores > 1 || time.Since(start) > 2*time.Minute {
 		b.Errorf("%d hosts use %.2f cores, %v after their start", len(hosts), cores, time.Since(start))
 	}
 	for _, m := range hosts {
@@ -150,7 +152,8 @@ func noticeFailure(b *testing.B, hosts []*machine) {
 			return nil
 		}, c.daemon.log)
 		took := time.Since(start)
-		if b.ReportMetric(took.Seconds(), c.unit); took > c.most {
+		b.ReportMetric(took.Seconds(), c.unit)
+		if took > c.most {
 			b.Errorf("%s: %v, want at most %v", c.unit, took, c.most)
 		}
 	}

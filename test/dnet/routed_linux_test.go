@@ -198,7 +198,8 @@ func BenchmarkGoalRoutedAddress(b *testing.B) {
 		s.hosts[first].stop(syscall.SIGKILL)
 		<-time.After(time.Second) // until the connections that were under way have ended
 		took := outage()
-		if longest = max(longest, took); took > goal {
+		longest = max(longest, took)
+		if took > goal {
 			b.Errorf("the client was not served for %v; want at most %v\n%s", took, goal, s.except(first)[0].daemon.log)
 		}
 		for _, m := range s.except(first) {

@@ -21,7 +21,8 @@ func TestServicesOfOtherHosts(t *testing.T) {
 			out, err := m.try("service", "ls", "--network", "app")
 			for candidate := range strings.Lines(out) {
 				fields := strings.Fields(candidate)
-				if line = candidate; len(fields) > 1 && fields[1] == service {
+				line = candidate
+				if len(fields) > 1 && fields[1] == service {
 					for _, word := range words {
 						if !strings.Contains(candidate, word) {
 							return fmt.Errorf("%s: want %q", candidate, words)

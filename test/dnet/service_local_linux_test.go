@@ -72,7 +72,8 @@ func answersFirst(namespace, address, want string) error {
 	if err != nil {
 		return err
 	}
-	if err = c.Close(); c.by != want {
+	err = c.Close()
+	if c.by != want {
 		return fmt.Errorf("%s answers", c.by)
 	}
 	return err

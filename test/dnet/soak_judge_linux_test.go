@@ -104,7 +104,8 @@ func judgeSoak(all []sample, full bool) (problems []string) {
 		}
 		text := fmt.Sprintf("%s: at most %d until %v, and a median of %d from %v; the limit is %d",
 			g.name, before, early[third-1].at.Truncate(time.Second), after, late[0].at.Truncate(time.Second), limit)
-		if fmt.Println(text); after > limit {
+		fmt.Println(text)
+		if after > limit {
 			problems = append(problems, text)
 		}
 	}

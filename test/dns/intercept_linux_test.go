@@ -103,7 +103,7 @@ func (s *sharedAddress) wantEngineBehind() {
 			fixture.Must[int](s.t)(conn.Write([]byte("?")))
 		}
 		answer := make([]byte, len("engine"))
-		if size, err := conn.Read(answer); string(answer) != "engine" {
+		if size, err := conn.Read(answer); string(answer[:size]) != "engine" {
 			s.t.Errorf("a query that we pass on by %s: %q answers: %v", network, answer[:size], err)
 		}
 		fixture.OK(s.t, conn.Close())
@@ -192,7 +192,8 @@ func TestInterceptWithoutTProxy(t *testing.T) {
 	namespace := kerneltest.NewNamespace(t)
 	fixture.Run(t, namespace, "modprobe", "--remove", "nft_tproxy")
 	s := newSharedAddress(t, namespace)
-	if s.gainAndLosePolicy(); s.usesTProxy() {
+	s.gainAndLosePolicy()
+	if s.usesTProxy() {
 		t.Fatal("the kernel has loaded nft_tproxy")
 	}
 	s.wantEngineAfterOff()

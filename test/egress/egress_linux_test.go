@@ -163,7 +163,8 @@ func TestFirstConnections(t *testing.T) {
 		t.Errorf("%d connections to %d addresses: dropped: %q", count, s.serial.Load(), got)
 	}
 	t.Logf("0 of %d first connections lost", count)
-	if s.want(build.Namespace(), remote(), try{"tcp", 80, false}); dropped() == "" {
+	s.want(build.Namespace(), remote(), try{"tcp", 80, false})
+	if dropped() == "" {
 		t.Error("drops are not counted")
 	}
 }

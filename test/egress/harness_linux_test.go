@@ -181,7 +181,8 @@ func (s *site) want(from string, to []netip.Addr, tries ...try) {
 			})
 		}
 	}
-	if group.Wait(); s.Failed() {
+	group.Wait()
+	if s.Failed() {
 		s.Fatal("stopped here")
 	}
 }

@@ -97,7 +97,8 @@ func (s *dnsSite) serveDNS(namespace, address, answer string) {
 		s.mu.Lock()
 		s.asked = append(s.asked, strings.ToLower(q.Name))
 		s.mu.Unlock()
-		if reply.RecursionAvailable = true; !strings.HasSuffix(q.Name, ".example.") {
+		reply.RecursionAvailable = true
+		if !strings.HasSuffix(q.Name, ".example.") {
 			reply.Rcode = dns.RcodeNameError
 		} else if q.Qtype == dns.TypeA {
 			reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET, Ttl: 60}, A: net.ParseIP(answer)}}
@@ -171,7 +172,8 @@ func (s *dnsSite) wantNoLeak(namespace, name string) {
 	for _, socket := range append(sockets, []string{"", "udp", fixture.Embedded}, []string{"", "tcp", fixture.Embedded}) {
 		for _, source := range []net.IP{{127, 0, 0, 1}, {127, 0, 0, 11}, {127, 0, 0, 13}} {
 			client := dns.Client{Net: socket[1], Timeout: 300 * time.Millisecond}
-			if client.Dialer = (&net.Dialer{Timeout: client.Timeout, LocalAddr: &net.UDPAddr{IP: source}}); client.Net == "tcp" {
+			client.Dialer = (&net.Dialer{Timeout: client.Timeout, LocalAddr: &net.UDPAddr{IP: source}})
+			if client.Net == "tcp" {
 				client.Dialer.LocalAddr = &net.TCPAddr{IP: source}
 			}
 			group.Go(func() {
@@ -186,7 +188,8 @@ func (s *dnsSite) wantNoLeak(namespace, name string) {
 			})
 		}
 	}
-	if group.Wait(); s.wasAsked(name) {
+	group.Wait()
+	if s.wasAsked(name) {
 		s.t.Errorf("the query for %s went upstream", name)
 	}
 }
@@ -257,7 +260,8 @@ func (s *dnsSite) names(client string) {
 	s.want(client, "plain", "NXDOMAIN") // Docker's answers are not cached
 
 	internal := s.box("internal", "--network", "back")
-	if s.want(internal, "internal.example", "SERVFAIL"); s.wasAsked("internal.example") {
+	s.want(internal, "internal.example", "SERVFAIL")
+	if s.wasAsked("internal.example") {
 		s.t.Error("a query from an internal network went upstream")
 	}
 }

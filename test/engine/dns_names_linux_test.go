@@ -64,7 +64,8 @@ func (s *dnsSite) order(reference string) {
 	own := s.addressOf("own", "a-own")
 	s.awaitName(ours, "web", own) // it has started after its client
 	s.want(ours, "web.app", s.far["app"])
-	if s.want(ours, "far", s.far["app"]); s.wasAsked("far") {
+	s.want(ours, "far", s.far["app"])
+	if s.wasAsked("far") {
 		s.t.Error("a name of the cluster went upstream")
 	}
 	ok(s.t, s.says(own+` on Docker's own network "a-own"`, "why", "ours", "web:80"))

@@ -29,7 +29,8 @@ func newFirewallSite(t *testing.T) *firewallSite {
 	path, directory := program(t), os.Getenv("LIBNETWORK_DOCKER")
 	if directory == "" {
 		out, err := exec.Command("sh", "../../scripts/install-runtime", "--cached", "docker").CombinedOutput()
-		if directory = strings.TrimSpace(string(out)); err != nil {
+		directory = strings.TrimSpace(string(out))
+		if err != nil {
 			t.Logf("using the installed Docker: %s", out)
 			directory = "/usr/bin"
 		}

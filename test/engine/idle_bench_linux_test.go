@@ -86,7 +86,8 @@ func BenchmarkGoalIdleHost(b *testing.B) {
 		d.dnet("network create local")
 		d.container("local", "server", "--publish 81:80")
 		cost := idleCosts(b, []*testhost.Host{d.scratch})[0]
-		if b.ReportMetric(cost.wakeups, "wakeups/s"); cost.wakeups > maxWakeups {
+		b.ReportMetric(cost.wakeups, "wakeups/s")
+		if cost.wakeups > maxWakeups {
 			b.Errorf("an idle host takes %v; want at most %d wake-ups", cost, maxWakeups)
 		}
 	}
@@ -105,10 +106,12 @@ func BenchmarkGuardIdleMember(b *testing.B) {
 		ours, theirs := costs[0], costs[1]
 		fmt.Printf("dnet: %v\nSwarm: %v\n", ours, theirs) // a benchmark that fails reports no metrics
 		ratio := ours.cpu / theirs.byProgram["dockerd"]   // without containerd, which a host would run beside dnet too
-		if b.ReportMetric(ratio, "cpu/swarm"); ratio > maxCPU {
+		b.ReportMetric(ratio, "cpu/swarm")
+		if ratio > maxCPU {
 			b.Errorf("a member takes %.2f times the CPU time of a Swarm manager; want at most %v", ratio, maxCPU)
 		}
-		if b.ReportMetric(ours.gigabytesADay(), "GB/day"); ours.gigabytesADay() > maxGigabytes {
+		b.ReportMetric(ours.gigabytesADay(), "GB/day")
+		if ours.gigabytesADay() > maxGigabytes {
 			b.Errorf("a member sends and receives %.2f GB a day; want at most %v", ours.gigabytesADay(), maxGigabytes)
 		}
 	}

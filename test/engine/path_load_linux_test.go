@@ -186,7 +186,8 @@ func machineTime(b *testing.B) (sum int64) {
 	text, err := os.ReadFile("/proc/schedstat")
 	ok(b, err)
 	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); strings.HasPrefix(line, "cpu") {
+		fields := strings.Fields(line)
+		if strings.HasPrefix(line, "cpu") {
 			running, err := strconv.ParseInt(fields[7], 10, 64)
 			ok(b, err)
 			sum += running

@@ -99,7 +99,8 @@ func TestSuite(t *testing.T) {
 			t.Errorf("%s passes, though %s: take it off the list", name, reason)
 		}
 	}
-	if slices.Sort(failed); len(failed) > 0 {
+	slices.Sort(failed)
+	if len(failed) > 0 {
 		t.Errorf("these tests pass with the engine that is installed, and fail with this library:\n%s", strings.Join(failed, "\n"))
 	}
 }

@@ -281,7 +281,8 @@ func (m *member) services(manager *site) {
 				if err != nil {
 					return err
 				}
-				if answers[out] = true; len(answers) != 2 {
+				answers[out] = true
+				if len(answers) != 2 {
 					return fmt.Errorf("answers %v", answers)
 				}
 				return nil

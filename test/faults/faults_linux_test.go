@@ -98,7 +98,8 @@ func (c chapter) play(t *testing.T, played, passed *atomic.Int64) {
 					s.report(t)
 				}
 			})
-			if start := time.Now(); s == nil {
+			start := time.Now()
+			if s == nil {
 				s = &site{layout: c.layout}
 				s.open(t)
 				s.awaitHealth(t)
@@ -303,7 +304,8 @@ func TestFaultsAreDocumented(t *testing.T) {
 	causes := make(map[string]bool)
 	for _, c := range catalogue() {
 		for _, f := range c.faults {
-			if causes[f.cause] = true; rows[f.cause] != f.first[0].check {
+			causes[f.cause] = true
+			if rows[f.cause] != f.first[0].check {
 				t.Errorf("the page lacks the row: | SYMPTOM | %s | `%s` | CURE |", f.cause, f.first[0].check)
 			}
 		}

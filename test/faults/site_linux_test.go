@@ -192,7 +192,8 @@ func (h *host) powerOff(t *testing.T) {
 		router.Run(t, fmt.Sprintf("ip link delete host%d || true", h.number)) // a failed boot has no link
 	}
 	check(t, h.machine.PowerOff())
-	if h.machine = nil; h.docker != nil {
+	h.machine = nil
+	if h.docker != nil {
 		check(t, testhost.RemoveCgroup(h.cgroup, kerneltest.Limit))
 	}
 }

@@ -156,7 +156,8 @@ func TestSourcesAreChecked(t *testing.T) {
 		}
 		victim.Send(kerneltest.Frame([6]byte(gateway), other.MAC, kerneltest.Segment(from, to, 1, 1, ack, "forged")))
 		victim.Send(kerneltest.Frame([6]byte(gateway), victim.MAC, kerneltest.Segment(from, to, 1, 1, ack, own)))
-		if fixture.Eventually(t, "the true segment", func() bool { return wire.Saw(own) }); wire.Saw("forged") {
+		fixture.Eventually(t, "the true segment", func() bool { return wire.Saw(own) })
+		if wire.Saw("forged") {
 			t.Errorf("%s: a forged segment has used the connection", p.name)
 		}
 	}

@@ -98,7 +98,8 @@ func newLab(t *testing.T, s setup) *lab {
 	l := &lab{T: t, hub: kerneltest.NewNamespace(t), networks: make(map[string]*engine.Network), paths: make(map[string]path)}
 	l.sh(l.hub, "sysctl -qew net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0; ip link add hub up type bridge")
 	for i := range l.machines {
-		if l.machines[i] = kerneltest.NewNamespace(t); i == first && s.wire != nil {
+		l.machines[i] = kerneltest.NewNamespace(t)
+		if i == first && s.wire != nil {
 			s.wire(l)
 		} else {
 			l.sh(l.hub, "ip link add port%d master hub up type veth peer name %s netns %s", i, uplink, l.machines[i])

@@ -127,7 +127,8 @@ func BenchmarkGoalReachable(b *testing.B) {
 	slices.Sort(took)
 	longest := took[len(took)*99/100]
 	b.ReportMetric(took[len(took)/2].Seconds(), "median-s")
-	if b.ReportMetric(longest.Seconds(), "p99-s"); longest >= time.Second { // when a host is not waited for any longer
+	b.ReportMetric(longest.Seconds(), "p99-s")
+	if longest >= time.Second { // when a host is not waited for any longer
 		b.Errorf("99 %% of the containers take %v", longest)
 	}
 }

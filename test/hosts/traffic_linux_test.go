@@ -201,7 +201,8 @@ func awaitQuiet(b *testing.B, started []*bare) {
 	end := time.Now().Add(5 * time.Minute)
 	for _, a := range started {
 		for !a.Table.Synced() || len(slices.DeleteFunc(a.Table.Others(), func(h cluster.Host) bool { return !h.Quiet })) < len(started)-1 {
-			if time.Sleep(time.Second); time.Now().After(end) {
+			time.Sleep(time.Second)
+			if time.Now().After(end) {
 				b.Fatalf("%d hosts do not end their heartbeats", len(started))
 			}
 		}
@@ -252,7 +253,8 @@ func BenchmarkGoalAgentTraffic(b *testing.B) {
 		b.Log(few, many) // a benchmark that fails reports no metrics
 		for _, unit := range slices.Sorted(maps.Keys(few)) {
 			b.ReportMetric(few[unit], fmt.Sprint(unit, "/", small))
-			if b.ReportMetric(many[unit], fmt.Sprint(unit, "/", large)); few[unit] <= 0 || many[unit] > flat*few[unit] {
+			b.ReportMetric(many[unit], fmt.Sprint(unit, "/", large))
+			if few[unit] <= 0 || many[unit] > flat*few[unit] {
 				b.Errorf("%s: %.0f among %d hosts and %.0f among %d; want at most %v times as much", unit, few[unit], small, many[unit], large, flat)
 			}
 		}

@@ -171,7 +171,8 @@ func (r *runner) runTest(test testID, overlay string) (string, error) {
 // goCommand passes the overlay in GOFLAGS, so that it also reaches the go commands that this one starts.
 func (r *runner) goCommand(overlay string, arguments ...string) error {
 	cmd := exec.Command("go", arguments...)
-	if cmd.Dir = r.root; overlay != "" {
+	cmd.Dir = r.root
+	if overlay != "" {
 		cmd.Env = append(cmd.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+overlay)
 	}
 	if output, err := cmd.CombinedOutput(); err != nil {

@@ -185,7 +185,8 @@ func TestOldAPIIsHereOrExplained(t *testing.T) {
 		if used[i] {
 			continue
 		}
-		if text = p.without(text); !*update {
+		text = p.without(text)
+		if !*update {
 			t.Errorf("%s explains %s, which is as it was; delete that, or run this test with -update", page, p.text)
 		}
 	}

@@ -106,7 +106,8 @@ func crossHandshakes(t *testing.T) {
 	for range kerneltest.Poll(kerneltest.Limit) {
 		must(handshakes.Check(ctx, []cnm.WireGuardLink{{Name: links[0], PublicKey: keys[0]}, {Name: links[1], PublicKey: keys[1]}}))
 		met, err := e.Met(ctx, links[0])
-		if must(err); !met[keys[1]].IsZero() {
+		must(err)
+		if !met[keys[1]].IsZero() {
 			return
 		}
 	}

@@ -127,7 +127,8 @@ func BenchmarkGoalOneInterface(b *testing.B) {
 			ratios = append(ratios, float64(took[0])/float64(took[1]))
 		}
 		ratio := stats.Median(ratios)
-		if b.ReportMetric(ratio, figure.unit); ratio > limit {
+		b.ReportMetric(ratio, figure.unit)
+		if ratio > limit {
 			b.Errorf("%s: one interface takes %.2f times the CPU time of two, want at most %.2f", figure.unit, ratio, limit)
 		}
 	}

@@ -111,7 +111,8 @@ func (s *twoHosts) wantPorts(open bool, c *engine.Container, ports ...uint16) {
 		if e := s.why(0, lanAddress(outsideMachine, 0).String(), lanAddress(0, 0), int(port)); (e.Outcome == httpapi.OutcomeDropped) == open {
 			s.T.Errorf("port %d should be open: %t; why says %+v", port, open, e)
 		}
-		if closed = append(closed, at(lanAddress(0, 0), port)); open {
+		closed = append(closed, at(lanAddress(0, 0), port))
+		if open {
 			wantAnswer(s.T, s.outside, at(lanAddress(0, 0), port), c.ID(), lanAddress(outsideMachine, 0))
 		}
 	}

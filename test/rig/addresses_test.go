@@ -41,11 +41,13 @@ func TestReleasedAddressRests(t *testing.T) {
 		stopped.Stop()
 		stop(c, friend)
 		next := labelled(here, n, "friend", "stranger")
-		if stop(c, next); next.Endpoint.IPv4 == was {
+		stop(c, next)
+		if next.Endpoint.IPv4 == was {
 			c.T.Errorf("a container of the same name with other labels has %s", was)
 		}
 		next = labelled(here, n, "friend", "friend")
-		if stop(c, next); next.Endpoint.IPv4 != was {
+		stop(c, next)
+		if next.Endpoint.IPv4 != was {
 			c.T.Errorf("the same container had %s and has %s", was, next.Endpoint.IPv4)
 		}
 		here.Stop()
@@ -76,7 +78,8 @@ func TestUnreadableNetworkIsKept(t *testing.T) {
 			return tx.Put("global/network/"+n.ID, []byte(`{"schema":999,"id":"`+n.ID+`"}`))
 		}))
 		c.CreateNetwork("later", false)
-		if c.Advance(time.Minute); c.Hosts()[1].View().Network(n.ID) == nil {
+		c.Advance(time.Minute)
+		if c.Hosts()[1].View().Network(n.ID) == nil {
 			c.T.Error("the network is deleted")
 		}
 	})

@@ -90,7 +90,8 @@ func (d *daemon) Reopen(ctx context.Context, change func(context.Context) error)
 	if d.closed {
 		return errors.New("the daemon is shutting down")
 	}
-	if d.Engine().Close(); change != nil {
+	d.Engine().Close()
+	if change != nil {
 		err = change(context.WithoutCancel(ctx))
 	}
 	return errors.Join(err, d.open())

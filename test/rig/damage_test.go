@@ -66,7 +66,8 @@ func wantHosts(c *rig.Cluster, hosts ...*rig.Host) {
 		for _, h := range listed {
 			got = append(got, h.ID+" "+h.Address.String())
 		}
-		if slices.Sort(got); err == nil && !slices.Equal(got, want) {
+		slices.Sort(got)
+		if err == nil && !slices.Equal(got, want) {
 			err = fmt.Errorf("the hosts are %q, want %q", got, want)
 		}
 		return err

@@ -175,7 +175,8 @@ func (s *memberServer) header() *pb.ResponseHeader {
 func (s *memberServer) propose(request func(*etcd) error) (err error) {
 	e := s.etcd
 	e.edit(func() {
-		if err = rpctypes.ErrGRPCNoLeader; e.leader() != 0 && e.find(s.id) != nil {
+		err = rpctypes.ErrGRPCNoLeader
+		if e.leader() != 0 && e.find(s.id) != nil {
 			err = request(e)
 		}
 	})

@@ -45,7 +45,8 @@ func TestFormerHolderIsNoSecondHolder(t *testing.T) {
 		l.Advance(time.Minute)
 		second.PowerOff()
 		l.holderAfter(floatingSettled, l.Hosts())
-		if l.Advance(time.Minute); strings.Contains(l.Trace(), "is failing") {
+		l.Advance(time.Minute)
+		if strings.Contains(l.Trace(), "is failing") {
 			l.T.Error("a host has reported a fault")
 		}
 	})
@@ -68,7 +69,8 @@ func TestElectionWakesOnAddressEvents(t *testing.T) {
 	runFloating(t, 1, "192.0.2.100", func(l floatingLab, h *rig.Host) {
 		own := h.Address()
 		h.SetAddress(netip.MustParseAddr("198.51.100.1"))
-		if l.Advance(time.Millisecond); len(h.Floating()) > 0 {
+		l.Advance(time.Millisecond)
+		if len(h.Floating()) > 0 {
 			l.T.Error("the host keeps the address outside its segment")
 		}
 		l.Advance(1100 * time.Millisecond)
@@ -108,7 +110,8 @@ func TestFloatingAddressIsNoEndpointsAddress(t *testing.T) {
 			c.T.Errorf("a fixed address: %v", err)
 		}
 		first.Uplink.SetCut(true)
-		if c.Advance(floatingSettled); len(second.Floating()) > 0 {
+		c.Advance(floatingSettled)
+		if len(second.Floating()) > 0 {
 			c.T.Error("a host has taken its own endpoint's address")
 		}
 		must(c, second.DeleteEndpoint(c.T.Context(), early, false))

@@ -47,7 +47,8 @@ func TestFormerHolderIsNotReportedAsForeign(t *testing.T) {
 		}
 		l.Advance(floatingSettled)
 		must(l.Cluster, holder.ReleaseFloatingAddresses(l.T.Context()))
-		if l.holderAfter(floatingSettled, l.Hosts()); strings.Contains(l.Trace(), "another machine") {
+		l.holderAfter(floatingSettled, l.Hosts())
+		if strings.Contains(l.Trace(), "another machine") {
 			l.T.Error("a standby has warned of another machine")
 		}
 	})

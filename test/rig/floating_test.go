@@ -150,7 +150,8 @@ func TestFloatingAddressStays(t *testing.T) {
 
 		l.Advance(time.Minute)
 		commits, writes := l.Store.Commits(), holder.DiskWrites()
-		if l.Advance(time.Minute); l.Store.Commits() != commits || holder.DiskWrites() != writes {
+		l.Advance(time.Minute)
+		if l.Store.Commits() != commits || holder.DiskWrites() != writes {
 			l.T.Errorf("at rest there are %d commits and %d writes to the holder's disk", l.Store.Commits()-commits, holder.DiskWrites()-writes)
 		}
 	})
@@ -175,7 +176,8 @@ func TestFloatingAddressGoesWithLastService(t *testing.T) {
 			l.T.Fatal(err)
 		}
 		holder.Start()
-		if l.Advance(floatingSettled); len(l.holders(l.Hosts())) > 0 {
+		l.Advance(floatingSettled)
+		if len(l.holders(l.Hosts())) > 0 {
 			l.T.Errorf("%v still hold the address", l.holders(l.Hosts()))
 		}
 	})
@@ -186,7 +188,8 @@ func TestFloatingAddressLeavesRemovedHost(t *testing.T) {
 	runFloating(t, 3, "192.0.2.100", func(l floatingLab, holder *rig.Host) {
 		others := l.except(holder)
 		hosts, err := others[0].Cluster().Hosts(l.T.Context())
-		if holder.Uplink.Revoke(); err == nil {
+		holder.Uplink.Revoke()
+		if err == nil {
 			err = others[0].Cluster().RemoveHost(l.T.Context(), hosts[slices.IndexFunc(hosts, func(h engine.ClusterHost) bool { return h.ID == holder.ID() })], true)
 		}
 		if err != nil {
@@ -288,7 +291,8 @@ func TestFloatingAddressNeedsCurrentHosts(t *testing.T) {
 		if _, err := l.declare(h, "web", 443); err != nil {
 			c.T.Fatal(err)
 		}
-		if c.Advance(time.Second); !errors.Is(h.Shared.AdmitsFormat(cluster.EgressVersion), engine.Forbidden) {
+		c.Advance(time.Second)
+		if !errors.Is(h.Shared.AdmitsFormat(cluster.EgressVersion), engine.Forbidden) {
 			c.T.Error("an old host may join")
 		}
 	})

@@ -73,7 +73,8 @@ func TestHoldEnds(t *testing.T) {
 		stop(s.Cluster, api)
 		s.Advance(10 * time.Second)
 		writes := s.here.DiskWrites()
-		if s.Advance(time.Minute); s.here.DiskWrites() != writes {
+		s.Advance(time.Minute)
+		if s.here.DiskWrites() != writes {
 			s.T.Error("a host with a held address is not at rest")
 		}
 		s.Advance(time.Minute)

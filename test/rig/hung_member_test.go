@@ -16,7 +16,8 @@ func TestMembersChangeBesideOneThatHangs(t *testing.T) {
 		hosts[0].HangMember()
 		c.Advance(time.Minute)
 		hung := hosts[0].HungRequests()
-		if c.Advance(time.Minute); hosts[0].HungRequests() != hung {
+		c.Advance(time.Minute)
+		if hosts[0].HungRequests() != hung {
 			c.T.Errorf("the member that hangs got %d more requests", hosts[0].HungRequests()-hung)
 		}
 		began := time.Now()

@@ -18,7 +18,8 @@ func TestEndpointMove(t *testing.T) {
 				if err == nil {
 					err = h.Agent.BeginMove(c.T.Context(), before)
 				}
-				if c.Advance(5 * time.Second); err != nil || h.View().Endpoint(before.ID) != nil {
+				c.Advance(5 * time.Second)
+				if err != nil || h.View().Endpoint(before.ID) != nil {
 					t.Fatalf("the endpoint is still here: %v", err)
 				}
 				if test.confirmed {

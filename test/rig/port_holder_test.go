@@ -84,7 +84,8 @@ func (l portLab) local(h *rig.Host, name string) *engine.Network {
 // wantHolder checks the holder after a second, on the given hosts or else on all that run.
 func (l portLab) wantHolder(when, want string, hosts ...*rig.Host) {
 	l.T.Helper()
-	if l.Advance(time.Second); hosts == nil {
+	l.Advance(time.Second)
+	if hosts == nil {
 		hosts = slices.DeleteFunc(slices.Clone(l.Hosts()), func(h *rig.Host) bool { return !h.Running() })
 	}
 	for _, h := range hosts {
@@ -246,7 +247,8 @@ func TestEarlierReleaseSeesOnlyTheHolder(t *testing.T) {
 					seen = append(seen, fmt.Sprint(old.Name, ":", b.HostPort))
 				}
 			}
-			if slices.Sort(seen); strings.Join(seen, " ") != want {
+			slices.Sort(seen)
+			if strings.Join(seen, " ") != want {
 				l.T.Errorf("it sees %q, want %q", seen, want)
 			}
 		}

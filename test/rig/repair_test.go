@@ -29,7 +29,8 @@ func TestRepairOfNothingWritesNoPeers(t *testing.T) {
 		if differences, err := c.Hosts()[0].Repair(c.T.Context(), engine.RepairOptions{}); err != nil || len(differences) > 0 {
 			c.T.Fatalf("the repair finds %v, %v", differences, err)
 		}
-		if c.Advance(time.Second); writes.Load() != 0 {
+		c.Advance(time.Second)
+		if writes.Load() != 0 {
 			c.T.Errorf("the peers were written %d times", writes.Load())
 		}
 	})

@@ -126,13 +126,15 @@ func TestRestartAppliesItsOwnChanges(t *testing.T) {
 		l.forgetView(h)
 		h.Uplink.SetStoreCut(true)
 		must(l.Cluster, h.DeleteNamespace(l.T.Context(), backend.Sandbox.Namespace.Path))
-		if h.Start(); len(takers(h)) > 0 {
+		h.Start()
+		if len(takers(h)) > 0 {
 			l.T.Error("the port leads to a backend that has ended while the daemon was stopped")
 		}
 		h.MustAttach(local, engine.Endpoint{Name: "own2", Service: "own"})
 		h.Stop()
 		h.ResetKernel()
-		if h.Start(); len(takers(h)) != 1 {
+		h.Start()
+		if len(takers(h)) != 1 {
 			l.T.Error("an empty kernel does not get the ports that are known")
 		}
 	})

@@ -180,7 +180,8 @@ func TestAddressesOfRemovedHostRest(t *testing.T) {
 				client, old := all[lags], all[3]
 				client.Host.Uplink.SetLag(2 * time.Second)
 				remove(c, hosts[0], old.Host)
-				if hosts[2].MustAttach(shop, heirOf(old)); resolves(client, old) {
+				hosts[2].MustAttach(shop, heirOf(old))
+				if resolves(client, old) {
 					t.Error("the name of the removed host's container leads to the new holder of its address")
 				}
 			})

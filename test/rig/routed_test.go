@@ -71,7 +71,8 @@ func (l floatingLab) routedAfter(d time.Duration, among []*rig.Host) *rig.Host {
 func (l floatingLab) wantNoAttempt(during func()) {
 	l.T.Helper()
 	before := len(l.Router.Attempts())
-	if during(); len(l.Router.Attempts()) > before {
+	during()
+	if len(l.Router.Attempts()) > before {
 		l.T.Fatalf("there were the attempts %+v", l.Router.Attempts()[before:])
 	}
 }
@@ -102,11 +103,13 @@ func TestRoutedAddressIsAnsweredWhereItIsNamed(t *testing.T) {
 				}
 			}
 			commits, writes := c.Store.Commits(), holder.DiskWrites()
-			if c.Advance(time.Minute); c.Store.Commits() != commits || holder.DiskWrites() != writes {
+			c.Advance(time.Minute)
+			if c.Store.Commits() != commits || holder.DiskWrites() != writes {
 				c.T.Errorf("at rest there are %d commits and %d writes to the holder's disk", c.Store.Commits()-commits, holder.DiskWrites()-writes)
 			}
 			must(c, plain.DeleteEndpoint(c.T.Context(), web, false))
-			if c.Advance(time.Second); len(l.holders(c.Hosts())) > 0 {
+			c.Advance(time.Second)
+			if len(l.holders(c.Hosts())) > 0 {
 				c.T.Errorf("%v still answer", l.holders(c.Hosts()))
 			}
 		})
@@ -124,7 +127,8 @@ func TestRoutedAddressOutsideCluster(t *testing.T) {
 		l := floatingLab{c, n, h.Routed[0].Address}
 		_, err = l.declare(h, "web", 443)
 		must(c, err)
-		if l.routedAfter(time.Minute, c.Hosts()); len(c.Router.Attempts()) != 1 {
+		l.routedAfter(time.Minute, c.Hosts())
+		if len(c.Router.Attempts()) != 1 {
 			c.T.Errorf("the attempts are %+v", c.Router.Attempts())
 		}
 	})
@@ -266,7 +270,8 @@ func TestRoutedCommandIsRepeatedAfterPredecessor(t *testing.T) {
 		l.Advance(2 * time.Second)
 		first.Uplink.SetSide(1)
 		second := l.routedAfter(routedFailover, l.except(first))
-		if l.Advance(routedTimeout - 5*time.Second); l.Router.Route(l.address) != first {
+		l.Advance(routedTimeout - 5*time.Second)
+		if l.Router.Route(l.address) != first {
 			l.T.Fatal("the late command has had no effect")
 		}
 		if got := l.routedAfter(time.Minute, l.except(first)); got != second {
@@ -304,7 +309,8 @@ func TestRoutedAddressNeedsCurrentHosts(t *testing.T) {
 		if err := h.Shared.AdmitsFormat(cnm.FloatingFormat); !errors.Is(err, engine.Forbidden) || !strings.Contains(err.Error(), routedAddress) {
 			c.T.Errorf("an old host joins: %v", err)
 		}
-		if update(join); !strings.Contains(h.FloatingAddresses()[0].Fault, "hosts rack7 run an earlier release") { // through an external store
+		update(join)
+		if !strings.Contains(h.FloatingAddresses()[0].Fault, "hosts rack7 run an earlier release") { // through an external store
 			c.T.Errorf("beside an old host: %+v", h.FloatingAddresses())
 		}
 	})

@@ -66,7 +66,8 @@ func (r *Router) begin(a Attempt) (out Outcome) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a.Number = len(r.attempts)
-	if r.attempts = append(r.attempts, a); r.behave != nil {
+	r.attempts = append(r.attempts, a)
+	if r.behave != nil {
 		out = r.behave(a)
 	}
 	return out

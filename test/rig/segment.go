@@ -125,12 +125,14 @@ func (s *electionSocket) neighbours(to netstate.MAC) []*Host {
 // Send implements sys.ElectionSocket. Each kernel that has the address answers, with or without its daemon.
 func (s *electionSocket) Send(m netstate.ElectionMessage) error {
 	own, to := s.process.host, m.MAC
-	if m.MAC = own.mac(); own.cluster.noProbes.Load() {
+	m.MAC = own.mac()
+	if own.cluster.noProbes.Load() {
 		return nil
 	}
 	for _, h := range s.neighbours(to) {
 		roundTrip := own.Uplink.roundTrip(&h.Uplink)
-		if h.deliver(roundTrip/2, s.address, m); slices.Contains(h.Floating(), s.address) || h.Address() == s.address && h.Kernel() != nil {
+		h.deliver(roundTrip/2, s.address, m)
+		if slices.Contains(h.Floating(), s.address) || h.Address() == s.address && h.Kernel() != nil {
 			own.deliver(roundTrip, s.address, netstate.ElectionMessage{MAC: h.mac()})
 		}
 	}

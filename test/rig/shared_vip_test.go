@@ -47,7 +47,8 @@ func reuseVIP(c *rig.Cluster, oldIsService, declared bool) reusedVIP {
 	draft := withAddress("backend", netip.AddrFrom4([4]byte(append(r.vip.AsSlice()[:3], 100))))
 	draft.Service = "web"
 	r.backend = r.one.MustAttach(r.shop, draft)
-	if c.Advance(time.Second); r.resolve("web") != r.vip {
+	c.Advance(time.Second)
+	if r.resolve("web") != r.vip {
 		c.T.Fatalf("web has the VIP %s, want %s", r.resolve("web"), r.vip)
 	}
 	return r
@@ -92,11 +93,13 @@ func TestImpliedServiceLeavesVIPThatRestoreGaveAway(t *testing.T) {
 				if test.takenOver { // the host has both services before its watch shows the conflict
 					r.one.Uplink.SetLag(4 * time.Second)
 				}
-				if r.restore(); test.takenOver {
+				r.restore()
+				if test.takenOver {
 					_, err := r.one.OwnService(c.T.Context(), r.shop, r.old.ID)
 					must(c, err)
 				}
-				if c.Advance(2 * time.Minute); r.resolve("web") == r.vip {
+				c.Advance(2 * time.Minute)
+				if r.resolve("web") == r.vip {
 					c.T.Errorf("web still has %s, the address of old", r.vip)
 				}
 				r.checkWeb()
@@ -159,7 +162,8 @@ func TestRecreatedServiceLeavesSharedVIPToTheOther(t *testing.T) {
 				if name != "web" || !errors.Is(err, cnm.Exists) { // web has a backend, which may have implied it again first
 					must(c, err)
 				}
-				if c.Advance(time.Minute); r.resolve(name) == r.vip || len(r.one.Failures()) > 0 {
+				c.Advance(time.Minute)
+				if r.resolve(name) == r.vip || len(r.one.Failures()) > 0 {
 					c.T.Errorf("%s has the VIP %s; the failures are %v", name, r.resolve(name), r.one.Failures())
 				}
 				r.checkWeb()

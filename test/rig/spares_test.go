@@ -114,7 +114,8 @@ func TestSpareIsYieldedWhileTunnelIsDown(t *testing.T) {
 		asker := c.AddHost()
 		c.Advance(time.Second)
 		asker.MustAttach(shop, engine.Endpoint{Name: "client"})
-		if c.Advance(time.Minute); !strings.Contains(c.Trace(), "answers no probes") {
+		c.Advance(time.Minute)
+		if !strings.Contains(c.Trace(), "answers no probes") {
 			t.Fatal("the owner is not down")
 		}
 		asker.MustAttach(shop, withAddress("fixed", address))

@@ -56,7 +56,8 @@ func TestSharedVIPStaysWithRemainingService(t *testing.T) {
 		one.Uplink.SetStoreCut(false)
 		c.Advance(time.Minute)
 		must(c, two.DeleteEndpoint(c.T.Context(), rival, false))
-		if c.Advance(time.Second); len(backend.Backends(vip)) != 1 {
+		c.Advance(time.Second)
+		if len(backend.Backends(vip)) != 1 {
 			c.T.Errorf("the VIP of web leads to %v", backend.Backends(vip))
 		}
 	})

@@ -74,7 +74,8 @@ func (t *tunnels) addWireGuard(e netstate.Encryption) {
 
 func (t *tunnels) add(p netstate.Part) {
 	for _, l := range p.Links {
-		if t.links[l.Name] = l; l.Kind == netstate.VXLAN {
+		t.links[l.Name] = l
+		if l.Kind == netstate.VXLAN {
 			t.byVNI[l.Tunnel.ID] = l
 		}
 	}

@@ -86,7 +86,8 @@ func TestWaitCoversHostsThatLag(t *testing.T) {
 		c.Advance(time.Minute)
 		shared := c.Store.Client(new(rig.Uplink))
 		must(c, shared.Update(c.T.Context(), func(tx cnm.Tx) error { return tx.Delete(record.Networks + more.ID) }))
-		if wantWait(c, three, "1m", http.StatusOK, `{"done":["rack3"],"down":["rack1","rack2"]}`); three.Shared.Networks()[more.ID] != nil {
+		wantWait(c, three, "1m", http.StatusOK, `{"done":["rack3"],"down":["rack1","rack2"]}`)
+		if three.Shared.Networks()[more.ID] != nil {
 			c.T.Error("the host has not seen the deletion")
 		}
 	})
@@ -99,7 +100,8 @@ func TestWaitTakesNoTimeAndLeavesHostsAtRest(t *testing.T) {
 		}
 		c.Advance(2 * time.Minute) // the requests and their answers are deleted
 		before := c.Store.Commits()
-		if c.Advance(10 * time.Minute); c.Store.Commits() != before || len(c.Store.List("global/answer/")) > 0 {
+		c.Advance(10 * time.Minute)
+		if c.Store.Commits() != before || len(c.Store.List("global/answer/")) > 0 {
 			c.T.Errorf("%d commits at rest; answers: %v", c.Store.Commits()-before, c.Store.List("global/answer/"))
 		}
 	})
@@ -135,7 +137,8 @@ func TestWaitSkipsAHostThatGoesDown(t *testing.T) {
 			c.T.Errorf("a host that is known to be down delays the wait by %s", took)
 		}
 		three.Start()
-		if c.Advance(0); !one.Shared.Down(three.ID()) {
+		c.Advance(0)
+		if !one.Shared.Down(three.ID()) {
 			c.T.Fatal("the host has already answered a probe")
 		}
 		wantWait(c, one, "1m", http.StatusOK, allDone)

@@ -43,7 +43,8 @@ func targetOf(v reflect.Value) node {
 	slash := strings.LastIndexByte(name, '/') + 1
 	base, rest, _ := strings.Cut(name[slash:], ".")
 	target := node{path: name[:slash] + base}
-	if receiver, _, _ := strings.Cut(rest, "."); strings.HasSuffix(rest, "-fm") {
+	receiver, _, _ := strings.Cut(rest, ".")
+	if strings.HasSuffix(rest, "-fm") {
 		target.name = strings.Trim(receiver, "(*)")
 	}
 	return target
@@ -173,7 +174,8 @@ func TestWiringHasNoCycle(t *testing.T) {
 		for count := range maps.Values(w.callbacks) {
 			total += count
 		}
-		if c.T.Logf("%d callbacks: %v", total, w.callbacks); total > maxCallbacks {
+		c.T.Logf("%d callbacks: %v", total, w.callbacks)
+		if total > maxCallbacks {
 			c.T.Errorf("got %d callbacks, want at most %d", total, maxCallbacks)
 		}
 	})

@@ -185,7 +185,8 @@ func (s *site) wantUnharmed(name string, claimed netip.Addr) {
 		}
 	}
 	_, err := membership.Admissions(s.t.Context(), s.store) // as a join does
-	if s.must(err); len(s.admin.Shared.Legacy()) > 0 {
+	s.must(err)
+	if len(s.admin.Shared.Legacy()) > 0 {
 		s.t.Fatal("the worker passes for an earlier release")
 	}
 }
@@ -244,7 +245,8 @@ func TestRemovedHostIsCutOffAtOnce(t *testing.T) {
 		s.attach(s.worker, engine.Endpoint{Name: "sender", Service: "own"})
 		service, id, start := s.serviceOf("own"), s.worker.ID(), time.Now()
 		s.worker.Stop()
-		if s.wantRemoved(id, s.worker.Address()); time.Since(start) >= 30*time.Second {
+		s.wantRemoved(id, s.worker.Address())
+		if time.Since(start) >= 30*time.Second {
 			s.t.Error("the host was admitted until its time had passed")
 		}
 		if err := s.store.View(s.t.Context(), func(tx cnm.Tx) error { _, err := tx.Get(cluster.Admissions + id); return err }); !errors.Is(err, cnm.NotFound) {

@@ -69,7 +69,8 @@ func asksOthers(s *site) {
 	store.Handle(s.admin.Shared.Requests, "packet", func(context.Context, string, struct{}) string { return "explained" })
 	to := []string{s.admin.ID()}
 	answers, err := s.worker.Shared.Requests.Ask(s.t.Context(), to, map[string]struct{}{"packet": {}}, to)
-	if s.must(err); string(answers[to[0]]) != `"explained"` {
+	s.must(err)
+	if string(answers[to[0]]) != `"explained"` {
 		s.t.Errorf("the answers are %s", answers)
 	}
 }

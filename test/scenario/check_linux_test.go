@@ -88,7 +88,8 @@ func (l *lab) check(p model.Probe, before model.Expectation) error {
 	err := l.converge(p, forbidden, func(time.Duration) error {
 		var late atomic.Pointer[string]
 		t := l.ticket(func(receiver string) {
-			if guard(receiver); !slices.Contains(want.May, receiver) {
+			guard(receiver)
+			if !slices.Contains(want.May, receiver) {
 				late.Store(&receiver)
 			}
 		})

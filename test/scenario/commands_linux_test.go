@@ -157,7 +157,8 @@ func (l *lab) apply(a model.Apply) error {
 		switch s := step.(type) {
 		case model.Network:
 			n := file.at("networks", s.Name)
-			if n["internal"], n["enable_ipv6"] = s.Internal, s.IPv6; s.Overlay {
+			n["internal"], n["enable_ipv6"] = s.Internal, s.IPv6
+			if s.Overlay {
 				n["driver"], n.at("driver_opts")["encrypted"] = "overlay", fmt.Sprint(s.Encrypted)
 				n["host_access"] = s.HostAccess
 			}
@@ -174,14 +175,16 @@ func (l *lab) apply(a model.Apply) error {
 				break
 			}
 			p.list("from", sources(s))
-			if p.list("ports", s.Ports); s.App != "" {
+			p.list("ports", s.Ports)
+			if s.App != "" {
 				p.at("to")["app"] = s.App
 			}
 		case model.Endpoint:
 			e := file.at("containers", s.Container, "networks", s.Network)
 			e.at("labels")["app"] = s.App
 			e.list("aliases", strings.Fields(s.Alias()))
-			if e.list("ports", ports(s.Port)); s.Service != "" {
+			e.list("ports", ports(s.Port))
+			if s.Service != "" {
 				e["service"] = s.Service
 			}
 		}

@@ -40,7 +40,8 @@ func (l *lab) createEgress(p model.Policy) error {
 }
 
 func declareEgress(into object, p model.Policy) {
-	if into["allow"], into["audit"] = destinations(p), p.Audit; p.App != "" {
+	into["allow"], into["audit"] = destinations(p), p.Audit
+	if p.App != "" {
 		into["for"] = "app=" + p.App
 	}
 }
@@ -58,7 +59,8 @@ func (l *lab) serveUpstream() error {
 	handler := func(w dns.ResponseWriter, query *dns.Msg) {
 		q, reply, owner := query.Question[0], new(dns.Msg).SetReply(query), model.Office
 		header := dns.RR_Header{Name: q.Name, Rrtype: dns.TypeCNAME, Class: dns.ClassINET, Ttl: 1}
-		if reply.RecursionAvailable = true; q.Name == model.OutsideName+"." {
+		reply.RecursionAvailable = true
+		if q.Name == model.OutsideName+"." {
 			reply.Answer = []dns.RR{&dns.CNAME{Hdr: header, Target: edge}}
 			header.Name, owner = edge, model.Stranger
 		}

@@ -29,7 +29,8 @@ func TestFlowsOfRuntimes(t *testing.T) {
 			timeout 60 sh -c "$ready" | $engine run --rm -i --name %[2]s%[3]d --network app --label app=%[2]s --cgroup-parent /%[4]s/%s -v /usr:/usr:ro -v /usr/lib:/lib:ro -v /usr/lib64:/lib64:ro \
 				busybox /busybox sh -c '/usr/bin/curl -sS -m 8 http://%s:8080/file; read -r line' 2>&1 || true`,
 			h.networkFlags("app"), label, h.number, l.cgroup(), h, name, ready))
-		if must(err); strings.Contains(said, "hello") != want {
+		must(err)
+		if strings.Contains(said, "hello") != want {
 			t.Errorf("%s fetches from %s: %s; want that it is reached: %v", h, name, said, want)
 		}
 	}

@@ -155,7 +155,8 @@ func (h *host) stop(kill bool) error {
 		return errors.Join(fmt.Errorf("%s: the daemon has exited by itself", h), h.daemon.Wait())
 	}
 	err := h.daemon.Stop(signal)
-	if h.daemon = nil; err != nil {
+	h.daemon = nil
+	if err != nil {
 		return fmt.Errorf("%s: %w", h, err)
 	}
 	return nil

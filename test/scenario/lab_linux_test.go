@@ -104,7 +104,8 @@ func (l *lab) await(what string, holds func(context.Context) error) error {
 		if err == nil {
 			return nil
 		}
-		if time.Sleep(pause); ctx.Err() != nil {
+		time.Sleep(pause)
+		if ctx.Err() != nil {
 			return fmt.Errorf("wait until %s: %w", what, err)
 		}
 	}
@@ -150,7 +151,8 @@ func (l *lab) formCluster() error {
 func (l *lab) close() error {
 	var errs []error
 	for _, h := range l.hosts {
-		if errs = append(errs, h.powerOff()); h.disk != nil {
+		errs = append(errs, h.powerOff())
+		if h.disk != nil {
 			errs = append(errs, h.disk.Close())
 		}
 	}
@@ -214,7 +216,8 @@ func (l *lab) awaitRecords() error {
 			for _, p := range append(policies, egress...) {
 				got = append(got, p.Name)
 			}
-			if slices.Sort(got); !slices.Equal(got, want) {
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
 				return errors.Join(networkErr, policyErr, egressErr, fmt.Errorf("it has %q, want %q", got, want))
 			}
 			return nil

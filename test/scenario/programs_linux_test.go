@@ -75,7 +75,8 @@ func TestEgressOfRealPrograms(t *testing.T) {
 	must(l.step(0, model.Reboot{PowerLoss: true}))
 	run("build")
 	leaked := firsts.Load()
-	if run("free"); leaked != 0 || firsts.Load() == 0 {
+	run("free")
+	if leaked != 0 || firsts.Load() == 0 {
 		t.Errorf("first packets: %d of selected containers have arrived, and %d of others", leaked, firsts.Load()-leaked)
 	}
 	must(together(l.hosts, (*host).checkHealth))
@@ -121,7 +122,8 @@ func (h *host) checkDockerGaps(firsts *atomic.Int64) error {
 		}))
 	}
 	return errors.Join(err, h.lab.await("only the datagram from its own address arrives", func(context.Context) error {
-		if time.Sleep(silence); firsts.Load() != before+1 {
+		time.Sleep(silence)
+		if firsts.Load() != before+1 {
 			return fmt.Errorf("%d have", firsts.Load()-before)
 		}
 		return nil
@@ -172,7 +174,8 @@ func (h *host) runClient(t *testing.T, runtime model.Runtime, network, app strin
 	for _, result := range results {
 		right = right && (result[2] == "yes") == (result[1] == "allowed" || app == "free")
 	}
-	if t.Logf("%s, runtime %q, network %s, app=%s: %d checks", h, runtime, network, app, len(results)); !right {
+	t.Logf("%s, runtime %q, network %s, app=%s: %d checks", h, runtime, network, app, len(results))
+	if !right {
 		t.Errorf("it says\n%s", said)
 	}
 	return err

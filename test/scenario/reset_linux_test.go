@@ -125,7 +125,8 @@ func TestWrittenServices(t *testing.T) {
 		backend("a", 1), backend("b", 2), leaves, model.Restart{Host: 2, Kill: true}, model.Remove{Step: leaves.Endpoints[0]},
 		model.Outage{Host: 1, Fault: model.PoweredOff}, model.Recover{},
 	}, o)
-	if t.Log(o.totals); o.totals.checks[reset] == 0 || o.totals.checks[survives] == 0 {
+	t.Log(o.totals)
+	if o.totals.checks[reset] == 0 || o.totals.checks[survives] == 0 {
 		t.Error("no connection was held")
 	}
 }

@@ -115,7 +115,8 @@ func (l *lab) step(index int, step model.Step) error {
 	}
 	l.mu.Unlock()
 	err = inOrder(func() error { return l.do(step, before) }, l.awaitRecords, l.repeatAdvice, l.readAddresses, held.check)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return err
 	}
 	probes := l.sample(index, l.probes, slices.Collect(maps.Keys(expected)), was)

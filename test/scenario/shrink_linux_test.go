@@ -17,7 +17,8 @@ func shrink(ctx context.Context, s model.Scenario, o options, f *failure, limit 
 		return f
 	}
 	original, isMismatch := errors.AsType[*mismatch](f.cause)
-	if o.patience, o.totals = o.patience/3, new(totals); isMismatch {
+	o.patience, o.totals = o.patience/3, new(totals)
+	if isMismatch {
 		o.only = func(p model.Probe) bool { return p == original.probe }
 	}
 	s.Steps = s.Steps[:f.step+1]

@@ -126,7 +126,8 @@ func TestClaimsOfManyProcesses(t *testing.T) {
 		t.Errorf("%d addresses were claimed, want %d", total, count)
 	}
 	for _, key := range content(t, store) {
-		if at := strings.LastIndex(key, "/"); strings.HasPrefix(key, "ipam/addresses/") {
+		at := strings.LastIndex(key, "/")
+		if strings.HasPrefix(key, "ipam/addresses/") {
 			a := netip.MustParseAddr(key[at+1:])
 			if _, ok := claimed[a]; !ok {
 				t.Errorf("address %s is in the store, and no process has it", a)

@@ -76,7 +76,8 @@ func (s *simulation) storedEndpoints() (out []storedEndpoint) {
 
 func (s *simulation) check() error {
 	for _, h := range s.order {
-		if h.removed = h.Uplink.Revoked(); !h.Running() || h.disconnected || h.delayed || !s.Store.Quorum() {
+		h.removed = h.Uplink.Revoked()
+		if !h.Running() || h.disconnected || h.delayed || !s.Store.Quorum() {
 			h.lastFault = time.Now()
 		}
 		if h.changed.Swap(false) {
@@ -191,7 +192,8 @@ func (s *simulation) answers(c *container) (out []right) {
 	for _, name := range s.queriedNames(c.network.ID) {
 		for _, address := range c.resolve(name) {
 			at := location{c.network.ID, address}
-			if out = append(out, right{at, nameRight, []string{name}}); slices.Contains(serviceNames(), name) {
+			out = append(out, right{at, nameRight, []string{name}})
+			if slices.Contains(serviceNames(), name) {
 				s.noteVIP(at, name)
 			}
 		}
@@ -248,14 +250,16 @@ func (s *simulation) checkStore(endpoints []storedEndpoint, holders map[location
 		names[[2]string{e.NetworkID, e.Name}] = e
 		for _, address := range e.Addresses {
 			at := location{e.NetworkID, address}
-			if s.noteStored(at, e.id); !e.Service {
+			s.noteStored(at, e.id)
+			if !e.Service {
 				continue
 			}
 			s.noteVIP(at, e.Name)
 			if other, twice := addresses[at]; twice && !s.forgotten[at] {
 				return fmt.Errorf("two services have %s: %+v and %+v", address, other, e)
 			}
-			if addresses[at] = e; holders[at] != nil && !s.forgotten[at] {
+			addresses[at] = e
+			if holders[at] != nil && !s.forgotten[at] {
 				return fmt.Errorf("%s has %s, the VIP of %+v", holders[at], address, e)
 			}
 		}

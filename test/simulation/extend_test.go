@@ -37,14 +37,17 @@ func extend(seed uint64, base history) history {
 		if alone && disturbs(e.kind) {
 			continue
 		}
-		if g.follow(e); distant && e.kind == createNetwork {
+		g.follow(e)
+		if distant && e.kind == createNetwork {
 			e.pause += 3 * time.Second // or the next events would find no network
 		}
-		if g.events = append(g.events, e); len(g.networks) == 0 {
+		g.events = append(g.events, e)
+		if len(g.networks) == 0 {
 			continue
 		}
 		if floating && i > 1 && (len(g.objects) == 0 || g.oneIn(8)) {
-			if g.stepFloating(i); !disk && g.previous < 0 && g.oneIn(2) {
+			g.stepFloating(i)
+			if !disk && g.previous < 0 && g.oneIn(2) {
 				g.addOutage()
 			}
 		}
@@ -63,7 +66,8 @@ func disturbs(k kind) bool {
 // placeHosts lists the first members, and may give most of them a distance.
 func (g *generator) placeHosts(distant bool) {
 	for i := range g.hosts {
-		if g.members = append(g.members, i); distant && !g.oneIn(3) {
+		g.members = append(g.members, i)
+		if distant && !g.oneIn(3) {
 			g.distances[i] = pick[time.Duration](g, 10, 80, 150) * time.Millisecond
 		}
 	}
@@ -92,7 +96,8 @@ func (g *generator) follow(e event) {
 		g.networks = append(g.networks, e)
 	case deleteNetwork:
 		for _, service := range g.objects {
-			if service.kind = deleteFloating; inside(service) {
+			service.kind = deleteFloating
+			if inside(service) {
 				g.insert(service)
 			}
 		}
@@ -117,7 +122,8 @@ func (g *generator) stepFloating(number int) {
 		return
 	}
 	e := event{kind: createFloating, host: g.member(), network: pick(g, g.networks...).network, service: fmt.Sprint("door", number)}
-	if e.floating.at = netip.AddrPortFrom(pick(g, floatingAddresses()...), uint16(8000+number)); g.oneIn(3) {
+	e.floating.at = netip.AddrPortFrom(pick(g, floatingAddresses()...), uint16(8000+number))
+	if g.oneIn(3) {
 		e.service = pick(g, serviceNames()...)
 	}
 	e.floating.routed = number%2 == 0

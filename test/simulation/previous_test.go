@@ -80,7 +80,8 @@ func (p *previousRelease) convert(key string, value []byte, writes bool) []byte 
 		fields["reads"] = fmt.Append(nil, previousFormat)
 	}
 	converted, err := json.Marshal(fields)
-	if p.fail(err); writes {
+	p.fail(err)
+	if writes {
 		p.original[string(converted)] = bytes.Clone(value)
 	}
 	return converted

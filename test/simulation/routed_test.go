@@ -25,7 +25,8 @@ func (s *simulation) prepareRouter(h history) {
 	refused := errors.New("refused")
 	outcomes := []rig.Outcome{{Delay: commandTimeout - time.Millisecond}, {}, {Err: refused}, {Delay: time.Second}, {Delay: time.Hour, Err: refused}}
 	s.Router.Behave(func(a rig.Attempt) rig.Outcome {
-		if s.stats.add("checked: a command starts with quorum"); !a.Quorum {
+		s.stats.add("checked: a command starts with quorum")
+		if !a.Quorum {
 			s.fail(fmt.Errorf("%s starts its command without quorum", a.Host))
 		}
 		return outcomes[(a.Number+len(h.events))%len(outcomes)]

@@ -154,7 +154,8 @@ func (s *simulation) wait(d time.Duration) {
 			s.pending--
 			(<-s.finished)()
 		}
-		if s.fail(s.check()); last || d == 0 {
+		s.fail(s.check())
+		if last || d == 0 {
 			return
 		}
 		select {
@@ -182,7 +183,8 @@ func (s *simulation) begin(h *host, what kind, operation func(engine.Inside) err
 			if declares {
 				s.declaring--
 			}
-			if h.changed.Store(true); err != nil {
+			h.changed.Store(true)
+			if err != nil {
 				s.Logf("REFUSED %s: %s: %v", h, what, err)
 				s.fail(s.checkRefusal(h, what, start, err))
 			} else {
@@ -320,7 +322,8 @@ func (s *simulation) powerOff(h *host) {
 func (n networkSpec) draft() engine.Network {
 	draft := rig.Overlay(n.name, n.encrypted)
 	draft.IPAM.IPv4 = []engine.PoolConfig{{Pool: netip.PrefixFrom(address4(n.name, 0), n.bits)}}
-	if draft.EnableIPv6 = n.ipv6; n.ipv6 {
+	draft.EnableIPv6 = n.ipv6
+	if n.ipv6 {
 		draft.IPAM.IPv6 = []engine.PoolConfig{{Pool: netip.MustParsePrefix(fmt.Sprintf("fd00:%d::/64", address4(n.name, 0).As4()[1]))}}
 	}
 	return draft
@@ -375,7 +378,8 @@ func (s *simulation) startContainer(h *host, n *engine.Network, spec containerSp
 	c := &container{containerSpec: spec, host: h, network: n, namespace: path, began: time.Now()}
 	s.containers, s.names[n.ID] = append(s.containers, c), append(s.names[n.ID], spec.name)
 	draft := engine.Endpoint{Name: spec.name, NetworkID: n.ID, Labels: map[string]string{"app": spec.app}, Service: spec.service}
-	if draft.SetAddresses(spec.address, netip.Addr{}, nil); spec.alias != "" {
+	draft.SetAddresses(spec.address, netip.Addr{}, nil)
+	if spec.alias != "" {
 		draft.MyAliases = []string{spec.alias}
 	}
 	sandbox := engine.Sandbox{ContainerID: fmt.Sprint("container-", spec.id), Namespace: engine.Namespace{Kind: engine.Given, Path: path}}
@@ -385,12 +389,14 @@ func (s *simulation) startContainer(h *host, n *engine.Network, spec containerSp
 		attached.Sandbox, attached.Endpoint, err = d.Attach(s.ctx, sandbox, draft)
 		return err
 	}, func(err error) {
-		if s.fail(s.checkStart(c, err)); err != nil {
+		s.fail(s.checkStart(c, err))
+		if err != nil {
 			s.deleteNamespace(c)
 			return
 		}
 		s.Logf("STARTED %s at %s, endpoint %.12s", c, attached.Endpoint.IPv4.Addr(), attached.Endpoint.ID)
-		if c.attached, c.started = attached, time.Now(); c.stopping && slices.Contains(s.containers, c) {
+		c.attached, c.started = attached, time.Now()
+		if c.stopping && slices.Contains(s.containers, c) {
 			c.stopping = false
 			s.stopContainer(c)
 		}

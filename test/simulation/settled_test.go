@@ -34,7 +34,8 @@ func (s *simulation) finish() {
 	s.restartElections()
 	for _, h := range s.order {
 		h.SetDiskFull(false)
-		if h.reconnect(); !h.removed && !h.Running() {
+		h.reconnect()
+		if !h.removed && !h.Running() {
 			h.Start()
 			h.changed.Store(true)
 		}
@@ -45,7 +46,8 @@ func (s *simulation) finish() {
 		s.operate()
 		return cmp.Or(s.idle(), s.converged())
 	})
-	if s.wait(admitTime + syncTime); s.failed() {
+	s.wait(admitTime + syncTime)
+	if s.failed() {
 		return
 	}
 	s.fail(s.converged())

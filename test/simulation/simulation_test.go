@@ -74,7 +74,8 @@ func TestSeeds(t *testing.T) {
 	for range runtime.GOMAXPROCS(0) {
 		group.Go(func() {
 			for seed, exists := nth(next.Add(1) - 1); exists; seed, exists = nth(next.Add(1) - 1) {
-				if ran.Add(1); !t.Run(fmt.Sprint(seed), func(t *testing.T) { testSeed(t, seed, stats) }) {
+				ran.Add(1)
+				if !t.Run(fmt.Sprint(seed), func(t *testing.T) { testSeed(t, seed, stats) }) {
 					failed.Add(1)
 				}
 			}

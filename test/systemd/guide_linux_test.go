@@ -47,7 +47,8 @@ func TestCommandCount(t *testing.T) {
 			}
 		}
 	}
-	if t.Logf("the guide takes %d commands", count); count > goal {
+	t.Logf("the guide takes %d commands", count)
+	if count > goal {
 		t.Errorf("the goal is %d", goal)
 	}
 }

@@ -19,7 +19,8 @@ func serveDNS(t *testing.T) {
 	t.Cleanup(func() { check(t, conn.Close()) })
 	server := &dns.Server{PacketConn: conn, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
 		q, reply := query.Question[0], new(dns.Msg).SetReply(query)
-		if reply.RecursionAvailable = true; q.Qtype == dns.TypeA {
+		reply.RecursionAvailable = true
+		if q.Qtype == dns.TypeA {
 			reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(outsideAnswer)}}
 		}
 		_ = w.WriteMsg(reply) // the client reports a missing reply

@@ -160,7 +160,8 @@ func reached(r httpapi.ClusterReach, id string) (hosts, trips string) {
 		if p.From != id {
 			continue
 		}
-		if tried++; !lost(p) {
+		tried++
+		if !lost(p) {
 			answered++
 		}
 		if p.Microseconds != 0 {
@@ -225,7 +226,8 @@ func (a *app) reachMatrix(r httpapi.ClusterReach, width int) []string {
 			case !p.Whole:
 				text, colour = "mtu", yellow
 			}
-			if text = fmt.Sprintf("%*s", cellWidth, text); colour != "" {
+			text = fmt.Sprintf("%*s", cellWidth, text)
+			if colour != "" {
 				text = string(a.colour(colour, text))
 			}
 			line += text

@@ -106,7 +106,8 @@ func (a *app) followFlows(ctx context.Context, c *client.Client, filter client.F
 			continue
 		}
 		a.warnOfFlowHosts(hosts, report.Hosts)
-		if hosts = report.Hosts; len(shown) > maxFollowed {
+		hosts = report.Hosts
+		if len(shown) > maxFollowed {
 			clear(shown)
 		}
 		for _, f := range report.Flows {

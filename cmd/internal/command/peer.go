@@ -47,7 +47,8 @@ command and is not stored. Each peer has its own UDP port, which must be open on
 	flags.StringVar(&endpoint, "endpoint", "", "`host[:port]` at which the peer reaches this host (default: this host's address)")
 	flags.StringVar(&create.PublicKey, "public-key", "", "the peer's own public `key`, so that its private key never leaves it")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) (err error) {
-		if create.Name = args[0]; len(create.Networks) == 0 {
+		create.Name = args[0]
+		if len(create.Networks) == 0 {
 			return invalid("peer", args[0], "specify the networks that the peer may reach: --network NAME")
 		}
 		host, port, err := parseEndpoint(endpoint)
@@ -74,7 +75,8 @@ command and is not stored. Each peer has its own UDP port, which must be open on
 		}
 		notes := []string{fmt.Sprintf("UDP port %d must be open on this host", peer.Port)}
 		if host == "" {
-			if host = peer.HostAddress.String(); peer.HostAddress.IsPrivate() {
+			host = peer.HostAddress.String()
+			if peer.HostAddress.IsPrivate() {
 				notes = append(notes, "the endpoint "+host+" is a private address; for a peer outside this LAN, change it in the configuration")
 			}
 		}

@@ -50,7 +50,8 @@ func (a *app) policyCreateCommand() *cobra.Command {
 		if dotted && create.Network != "" && create.Network != network {
 			return invalid("policy", args[0], fmt.Sprintf("is in another network than --network %s", create.Network))
 		}
-		if create.Name = name; dotted {
+		create.Name = name
+		if dotted {
 			create.Network = network
 		}
 		if to != "" {

@@ -67,12 +67,14 @@ func (a *app) suggest(ctx context.Context, c *client.Client, in suggest.Input, f
 		return err
 	}
 	for _, n := range networks {
-		if in.Networks = append(in.Networks, n.Name); n.Scope == string(cnm.Global) {
+		in.Networks = append(in.Networks, n.Name)
+		if n.Scope == string(cnm.Global) {
 			in.Shared = append(in.Shared, n.Name)
 		}
 	}
 	out := suggest.Policies(in)
-	if selector := cnm.FormatSelector(in.For); len(out.Networks) == 0 {
+	selector := cnm.FormatSelector(in.For)
+	if len(out.Networks) == 0 {
 		advice := "run the workload after: " + shellcmd.New("dnet flows record").Flag("--for", selector).String()
 		if len(in.Flows) > 0 && !in.Dropped {
 			advice += ", or add --dropped"

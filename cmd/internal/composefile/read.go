@@ -63,7 +63,8 @@ func unread(services types.Services) (notes []string, err error) {
 	for _, service := range services {
 		if service.Deploy != nil {
 			deploy := *service.Deploy
-			if deploy.Replicas = nil; reflect.ValueOf(deploy).IsZero() {
+			deploy.Replicas = nil
+			if reflect.ValueOf(deploy).IsZero() {
 				service.Deploy = nil // do not report "deploy" as ignored: its only key is "replicas", which dnet reads
 			}
 		}
@@ -88,7 +89,8 @@ func unread(services types.Services) (notes []string, err error) {
 		}
 	}
 	for i, format := range []string{"only networks and ports are read; without effect: %s", "set these where the containers are started, not here: %s"} {
-		if slices.Sort(found[i]); len(found[i]) > 0 {
+		slices.Sort(found[i])
+		if len(found[i]) > 0 {
 			notes = append(notes, fmt.Sprintf(format, strings.Join(slices.Compact(found[i]), ", ")))
 		}
 	}

@@ -115,7 +115,8 @@ func (from Source) readCompose(ctx context.Context, f found) (Declared, error) {
 // its line numbers would not match the user's file.
 func dropLines(nodes []*yaml.Node) {
 	for _, node := range nodes {
-		if node.Line = 0; node.Tag == "!!null" {
+		node.Line = 0
+		if node.Tag == "!!null" {
 			node.Value = "" // treat JSON null like a YAML key without a value
 		}
 		dropLines(node.Content)
@@ -153,7 +154,8 @@ func (p *ComposeProject) merge(more httpapi.Apply) error {
 		}
 	}
 	for name, service := range more.Services {
-		if service.Network = p.networkName(service.Network); !insert(&p.Services, name, service) {
+		service.Network = p.networkName(service.Network)
+		if !insert(&p.Services, name, service) {
 			return invalid("%s: service %q is declared twice", more.Places["services/"+name], name)
 		}
 	}

@@ -158,7 +158,8 @@ func obeys(schema object, value any) bool {
 		is = []any{"number"}
 	case []any:
 		items, _ := schema["items"].(object)
-		if is = []any{"array"}; items != nil && slices.ContainsFunc(value, func(one any) bool { return !obeys(items, one) }) {
+		is = []any{"array"}
+		if items != nil && slices.ContainsFunc(value, func(one any) bool { return !obeys(items, one) }) {
 			return false
 		}
 	case object:

@@ -146,10 +146,12 @@ func (n *network) chained(p plugin) {
 
 // interfaces imports the settings of the main CNI plugin, the one that creates the containers' interfaces.
 func (n *network) interfaces(p plugin) error {
-	if n.known(p.Type); n.left {
+	n.known(p.Type)
+	if n.left {
 		return nil
 	}
-	if n.addressManager(cmp.Or(p.IPAM.Type, "none")); n.left {
+	n.addressManager(cmp.Or(p.IPAM.Type, "none"))
+	if n.left {
 		return nil
 	}
 	var ranges []hostLocal

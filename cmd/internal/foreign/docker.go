@@ -55,7 +55,8 @@ func (n *network) docker(text []byte) error {
 		n.EnableIPv4 = in.EnableIPv4
 	}
 	n.Internal, n.Attachable, n.Labels = in.Internal, in.Attachable, withoutOwn(in.Labels)
-	if n.IPAM.Driver, n.IPAM.Options = in.IPAM.Driver, in.IPAM.Options; in.IPAM.Driver == "default" {
+	n.IPAM.Driver, n.IPAM.Options = in.IPAM.Driver, in.IPAM.Options
+	if in.IPAM.Driver == "default" {
 		n.IPAM.Driver = ""
 	}
 	for _, key := range slices.Sorted(maps.Keys(in.Options)) {

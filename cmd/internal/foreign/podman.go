@@ -34,10 +34,12 @@ func (n *network) netavark(text []byte) error {
 	if err := n.decode(text, &in, &in.Name); err != nil {
 		return err
 	}
-	if n.known(in.Driver); n.left {
+	n.known(in.Driver)
+	if n.left {
 		return nil
 	}
-	if n.addressManager(in.IPAMOptions["driver"]); n.left {
+	n.addressManager(in.IPAMOptions["driver"])
+	if n.left {
 		return nil
 	}
 	for _, s := range in.Subnets {

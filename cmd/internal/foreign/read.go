@@ -244,7 +244,8 @@ func (n *network) families(ipv6 *bool) {
 
 // known sets the driver of the imported network. If dnet has no such driver, the network is left out of the import.
 func (n *network) known(driver string) {
-	if n.Driver = driver; !slices.Contains([]string{"bridge", "macvlan", "ipvlan", "overlay"}, driver) {
+	n.Driver = driver
+	if !slices.Contains([]string{"bridge", "macvlan", "ipvlan", "overlay"}, driver) {
 		n.leave("driver %q is not supported", driver)
 	}
 }

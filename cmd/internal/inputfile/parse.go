@@ -57,7 +57,8 @@ func Parse(name string, text []byte) ([]*yaml.Node, error) {
 func CheckUTF8(name string, text []byte) error {
 	number := 0
 	for line := range bytes.Lines(text) {
-		if number++; !utf8.Valid(line) {
+		number++
+		if !utf8.Valid(line) {
 			return invalid("%s: line %d: is not UTF-8; save the file in that encoding", name, number)
 		}
 	}
@@ -83,7 +84,8 @@ func parseYAML(text []byte) (out []*yaml.Node, _ error) {
 func withHint(err error, text []byte) error {
 	wildcard, number := regexp.MustCompile(`^(?:[^#"']|"[^"]*"|'[^']*')*?(?:[-:]\s|[\[,])\s*(\*(?:[.:][^\s,\]}]*)?)(?:[\s,\]}]|$)`), 0
 	for line := range bytes.Lines(text) {
-		if number++; bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("\t")) {
+		number++
+		if bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("\t")) {
 			return fmt.Errorf("%w; line %d is indented with a tab, and YAML needs spaces", err, number)
 		}
 		if !strings.Contains(err.Error(), "expected alphabetic or numeric character") {

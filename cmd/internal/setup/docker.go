@@ -164,7 +164,8 @@ func (s *dockerSetup) editSettings(text string) (string, error) {
 	changed := s.setDNS()
 	if !s.NoDNS {
 		markChanged, err := s.setMark()
-		if changed = changed || markChanged; err != nil {
+		changed = changed || markChanged
+		if err != nil {
 			return text, err
 		}
 	}
@@ -198,7 +199,8 @@ func (s *dockerSetup) setDNS() (changed bool) {
 	if len(s.dockerd.detached) > 0 {
 		s.note("containers on the macvlan or ipvlan networks %s cannot reach %s, and need their own --dns", strings.Join(s.dockerd.detached, ", "), s.address)
 	}
-	if s.ServesDNS = true; changed {
+	s.ServesDNS = true
+	if changed {
 		s.note("all of Docker's containers will ask %s; if this host has a firewall, open port 53 for them with: dnet doctor --fix", s.address)
 		s.note(`an nftables input chain of your own needs this rule for each of docker0, docker_gwbridge and br-*: iifname "docker0" meta l4proto { tcp, udp } th dport 53 accept`)
 	}

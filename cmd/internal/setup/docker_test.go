@@ -79,7 +79,8 @@ func TestCurrentDockerOnAHostThatIsSetUp(t *testing.T) {
 	if plan := setUpWith(t, Options{Root: root}, current); len(plan.Changes)+len(plan.Notes) > 0 {
 		t.Errorf("afterwards: got %+v", plan)
 	}
-	if setUpWith(t, Options{Root: root, DNS: testDNS()}, current); !strings.Contains(read(root, settingsFile), "172.17.0.1") {
+	setUpWith(t, Options{Root: root, DNS: testDNS()}, current)
+	if !strings.Contains(read(root, settingsFile), "172.17.0.1") {
 		t.Error("--dns is ignored")
 	}
 }
@@ -90,7 +91,8 @@ func TestUsersDNSEntryStays(t *testing.T) {
 	write(t, root, map[string]string{settingsFile: settings})
 	for _, o := range []Options{{DNS: testDNS()}, {}, {NoDNS: true}, {Undo: true}} {
 		o.Root = root
-		if setUp(t, o); read(root, settingsFile) != settings {
+		setUp(t, o)
+		if read(root, settingsFile) != settings {
 			t.Fatalf("%+v leaves %q", o, read(root, settingsFile))
 		}
 	}
@@ -128,7 +130,8 @@ func TestByteOrderMarks(t *testing.T) {
 		if got := read(root, configFile); strings.Count(got, "[dnet]") != 1 || !strings.Contains(got, "plugin") {
 			t.Errorf("the configuration becomes %q", got)
 		}
-		if setUp(t, Options{Root: root, Undo: true}); read(root, configFile) != config {
+		setUp(t, Options{Root: root, Undo: true})
+		if read(root, configFile) != config {
 			t.Errorf("undo leaves %q", read(root, configFile))
 		}
 	}

@@ -139,7 +139,8 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 		return err
 	}
 	a.claims = ipam.New(a.pools, ledger, ipam.Options{Local: a.Local, Table: a.Table, Overlay: o.Overlay, Log: o.Log})
-	if a.IPAM = a.claims; o.Transient {
+	a.IPAM = a.claims
+	if o.Transient {
 		a.IPAM = a.pools
 	}
 	a.core.Queue.Handle(local.KindNetworks, func(ctx context.Context, _ string) error { return a.syncNetworks(ctx) })

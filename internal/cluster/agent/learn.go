@@ -72,7 +72,8 @@ func (a *Agent) learn(what extent, networks []*cnm.Network) {
 		}
 		change.Elsewhere = append(change.Elsewhere, pair)
 	}
-	if a.core.Learn(change); a.Table != nil {
+	a.core.Learn(change)
+	if a.Table != nil {
 		a.Table.Wake()
 	}
 }
@@ -87,7 +88,8 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.RemoteEndpoints {
 		out.Cursor = a.Table.Acks.Cursor(id) // read the cursor before the endpoints, so that it never covers a change that they lack
 	}
 	endpoints, hosts, known := a.remotes(id)
-	if out.Endpoints = endpoints; !known || n == nil && endpoints.Len() == 0 {
+	out.Endpoints = endpoints
+	if !known || n == nil && endpoints.Len() == 0 {
 		return nil
 	}
 	if !clustered {

@@ -67,7 +67,8 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 		if p.Was != nil {
 			release, err := a.Table.MarkStarting(ctx, p.Is)
 			u.Push("publish the endpoint again", func(context.Context) error { release(); return nil })
-			if c.AfterPublish(release); err != nil {
+			c.AfterPublish(release)
+			if err != nil {
 				return err
 			}
 		}

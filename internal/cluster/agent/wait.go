@@ -202,7 +202,8 @@ func (w *waiter) round(ctx context.Context) (err error) {
 	if slices.Contains(open, self) {
 		w.note(self, w.applyAll(ctx, limit, true))
 	}
-	if asking.Wait(); err != nil {
+	asking.Wait()
+	if err != nil {
 		return err
 	}
 	for _, id := range others {

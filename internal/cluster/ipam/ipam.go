@@ -376,7 +376,8 @@ func (l *Ledger) ForgetNetwork(n *cnm.Network) {
 		if cnm.PoolOf(n, at.Address).ID != at.Pool {
 			continue
 		}
-		if c.hold = (hold{}); c.state == spare {
+		c.hold = (hold{})
+		if c.state == spare {
 			delete(l.claims, at)
 		}
 	}

@@ -167,7 +167,10 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 		}
 		if errors.Is(err, core.ErrPending) {
 			pending = true
-		} else if errs = append(errs, err); k.Table.Failing() {
+			continue
+		}
+		errs = append(errs, err)
+		if k.Table.Failing() {
 			break
 		}
 	}
@@ -216,7 +219,8 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim) erro
 			return err
 		}
 	}
-	if k.noteProgress(at, c, unaware); len(unaware) == 0 || !polls {
+	k.noteProgress(at, c, unaware)
+	if len(unaware) == 0 || !polls {
 		return nil
 	}
 	return core.ErrPending

@@ -94,7 +94,8 @@ func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.RemoteEndp
 			l.mu.Unlock()
 			return outage.Err
 		}
-		if c.private, l.exposed = false, true; c.state == spare { // just released, but other hosts are about to see it in use
+		c.private, l.exposed = false, true
+		if c.state == spare { // just released, but other hosts are about to see it in use
 			c.state, c.rights, c.release = resting, "", nil
 		}
 	}

@@ -74,7 +74,8 @@ func (h *Handshakes) check(ctx context.Context, link cnm.WireGuardLink) (map[net
 		}
 		a, known := h.attempts[link.Name][key]
 		if !known || !a.met.Equal(met) {
-			if a = (attempt{met: met}); !met.IsZero() {
+			a = (attempt{met: met})
+			if !met.IsZero() {
 				a.received = received[key]
 			}
 		}

@@ -99,11 +99,13 @@ func TestUnansweredEncryptedPathsAreReported(t *testing.T) {
 	if got := reports(firstTicks); got != firstTicks {
 		t.Errorf("%d reports in the %d ticks before the first probe", got, firstTicks)
 	}
-	if reports(10); reports(100) > 0 {
+	reports(10)
+	if reports(100) > 0 {
 		t.Error("a path that answers is reported")
 	}
 	w.lose = func(int) bool { return true }
-	if reports(10); reports(10*downTicks) != 10 {
+	reports(10)
+	if reports(10*downTicks) != 10 {
 		t.Errorf("a path that is down is not reported every %d ticks", downTicks)
 	}
 }

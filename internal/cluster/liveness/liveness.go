@@ -186,7 +186,8 @@ func (m *Monitor) Tick(ctx context.Context, peers map[string]bool, synced bool) 
 		if p.wanted == m.ticks {
 			return false
 		}
-		if delete(m.byMAC, p.mac); p.State == Down {
+		delete(m.byMAC, p.mac)
+		if p.State == Down {
 			out.Changed = append(out.Changed, p.Node)
 		}
 		return true
@@ -237,7 +238,8 @@ func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*
 	}
 	for _, mac := range requests {
 		if p := m.byMAC[mac]; p != nil && p.Encrypted == tunnel.Encrypted {
-			if out.Heard = append(out.Heard, p.Node); p.State == Down {
+			out.Heard = append(out.Heard, p.Node)
+			if p.State == Down {
 				m.Suspect(p.Node)
 			}
 		}

@@ -78,15 +78,18 @@ func TestHostGoesDownAndComesUp(t *testing.T) {
 	w.lose = func(int) bool { return true }
 	w.want(t, intervals.Get().Misses, Up, 0)
 	w.want(t, 1, Down, 1)
-	if w.want(t, int(LostAfter/intervals.Get().Probe)-1, Down, 1); w.Lost(far) {
+	w.want(t, int(LostAfter/intervals.Get().Probe)-1, Down, 1)
+	if w.Lost(far) {
 		t.Error("it is lost too early")
 	}
-	if w.want(t, 1, Down, 2); !w.Lost(far) {
+	w.want(t, 1, Down, 2)
+	if !w.Lost(far) {
 		t.Error("it is not lost")
 	}
 	w.want(t, 100, Down, 2)
 	w.lose = func(int) bool { return false }
-	if w.want(t, 2, Up, 3); w.Lost(far) {
+	w.want(t, 2, Up, 3)
+	if w.Lost(far) {
 		t.Error("it answers, and is still lost")
 	}
 }
@@ -106,7 +109,8 @@ func TestMissingLinkTakesNoHostDown(t *testing.T) {
 
 func TestHostWithoutBackendsIsProbedRarely(t *testing.T) {
 	w := newWire(map[string]bool{far.Node: false})
-	if w.want(t, 1000, Up, 0); w.sent > 1000/idleTicks {
+	w.want(t, 1000, Up, 0)
+	if w.sent > 1000/idleTicks {
 		t.Errorf("%d probes in 1000 ticks", w.sent)
 	}
 	w.lose = func(int) bool { return true }
@@ -115,7 +119,8 @@ func TestHostWithoutBackendsIsProbedRarely(t *testing.T) {
 
 func TestHostOfEarlierReleaseIsNotProbed(t *testing.T) {
 	w := newWire(nil)
-	if w.want(t, 100, Unknown, 0); w.sent > 0 {
+	w.want(t, 100, Unknown, 0)
+	if w.sent > 0 {
 		t.Errorf("%d probes", w.sent)
 	}
 }

@@ -54,7 +54,8 @@ func (h *Host) HostsChanged() { h.Core.Queue.Add(KindLearn, "") }
 // AwaitLearned waits until the remote endpoints received so far for a network have been copied into this host's
 // in-memory records.
 func (h *Host) AwaitLearned(ctx context.Context, networkID string) error {
-	if h.Core.Queue.Wait(ctx, KindLearn, networkID); ctx.Err() != nil {
+	h.Core.Queue.Wait(ctx, KindLearn, networkID)
+	if ctx.Err() != nil {
 		return cnm.E("", cnm.Timeout, context.Cause(ctx))
 	}
 	return nil

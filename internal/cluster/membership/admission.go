@@ -102,7 +102,8 @@ func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name s
 		if own.ID == other.ID && slices.Equal(own.KeySum, other.KeySum) {
 			return false, nil // the host joins again, and has proved who it is by signing its request
 		}
-		if err = collision(own, other); begins {
+		err = collision(own, other)
+		if begins {
 			return err != nil, nil
 		}
 		return false, err

@@ -27,7 +27,8 @@ func (r *Rotation) LoadKeys(ctx context.Context, disk cnm.Store) {
 		r.Log.Error("restore: encrypted networks are unavailable", "error", err)
 	}
 	r.Core.LoadSelf(func(self *cnm.Self) {
-		if self.NoWireGuard = err; err == nil {
+		self.NoWireGuard = err
+		if err == nil {
 			self.WireGuard, self.Rotation = linksFor(r.keys), r.keys.Rotation
 		}
 	})

@@ -73,7 +73,8 @@ func (a *Acks) noteWatched(prefix string, changes []cnm.StoreChange) {
 		if is[releases] != heard[node][releases] {
 			a.table.local.Core.Queue.Add(local.KindClaims, "")
 		}
-		if heard[node] = is; change.Deleted {
+		heard[node] = is
+		if change.Deleted {
 			delete(heard, node)
 		}
 	}
@@ -82,7 +83,8 @@ func (a *Acks) noteWatched(prefix string, changes []cnm.StoreChange) {
 // forgetNetwork ends the watches of a deleted network. The caller holds the table's mu.
 func (a *Acks) forgetNetwork(id string) {
 	for _, prefix := range []string{receiptsOf(id, a.table.Node), knownKey(id, "")} {
-		if delete(a.heard, prefix); a.watches != nil && a.watches.stops[prefix] != nil {
+		delete(a.heard, prefix)
+		if a.watches != nil && a.watches.stops[prefix] != nil {
 			a.watches.stops[prefix]()
 			delete(a.watches.stops, prefix)
 		}
@@ -185,7 +187,8 @@ func (a *Acks) Behind(address netip.Addr) map[string]bool {
 			if p.MAC.IsZero() {
 				continue
 			}
-			if newest[networkID] = max(newest[networkID], p.Published); p.Host == address {
+			newest[networkID] = max(newest[networkID], p.Published)
+			if p.Host == address {
 				out[a.table.Node] = true
 			}
 		}

@@ -94,7 +94,8 @@ func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Remote
 // MarkStarting returns an error.
 func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release func(), err error) {
 	key := endpointKey(ep.NetworkID, ep.ID)
-	if release = t.hold(key); t.NoQuorum() {
+	release = t.hold(key)
+	if t.NoQuorum() {
 		return release, nil
 	}
 	unlock, err := t.lockPublishing(ctx) // a concurrent Compare would remove the "starting" mark that is written below

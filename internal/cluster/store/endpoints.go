@@ -236,7 +236,8 @@ func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, 
 // rename sets the name in an endpoint record. For a service it also sets the first DNS name, because other hosts
 // require a service's first DNS name to equal its name.
 func rename(p *cluster.RemoteEndpoint, name string) {
-	if p.Name = name; p.Service && len(p.Names) > 0 {
+	p.Name = name
+	if p.Service && len(p.Names) > 0 {
 		p.Names = append([]string{name}, p.Names[1:]...)
 	}
 }
@@ -273,7 +274,8 @@ func (t *Table) remove(ctx context.Context, gone map[string]*cluster.RemoteEndpo
 				removed := false
 				for _, key := range keys {
 					done, err := removePlace(tx, key, gone[key])
-					if removed = removed || done; err != nil {
+					removed = removed || done
+					if err != nil {
 						return err
 					}
 				}

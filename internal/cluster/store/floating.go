@@ -25,7 +25,8 @@ func (t *Table) EditHolder(ctx context.Context, address netip.Addr, edit func(*c
 			return err
 		}
 		is = was
-		if edit(&is); is == was {
+		edit(&is)
+		if is == was {
 			return nil
 		}
 		is.Schema = cnm.RoutedFormat

@@ -207,7 +207,8 @@ func (t *Table) Cluster() *cnm.Cluster {
 		hosts[i].Restricted = restricted(t.admissions, h.ID)
 	}
 	t.mu.Unlock()
-	if out.Legacy, out.Formats = t.Legacy(), formats(hosts); known {
+	out.Legacy, out.Formats = t.Legacy(), formats(hosts)
+	if known {
 		out.Nodes = make([]cnm.Node, 0, len(hosts))
 	}
 	for _, h := range hosts {
@@ -269,14 +270,16 @@ func sameHost(a, b cluster.Host) bool {
 // result is false if all the changes were heartbeats. Each heartbeat takes constant time. The caller holds mu.
 func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string][]byte) (read []cluster.Host, changed bool) {
 	before, now := t.others, time.Now()
-	if changed = first; first {
+	changed = first
+	if first {
 		t.listening, t.heard, t.others = now, make(map[string]time.Time), make(map[string]cluster.Host)
 	}
 	own := t.local.Record().Keys
 	for _, change := range changes {
 		last, known := before[change.Key]
 		delete(t.others, change.Key)
-		if delete(t.heard, change.Key); change.Deleted {
+		delete(t.heard, change.Key)
+		if change.Deleted {
 			delete(t.refused, change.Key)
 			dirty[change.Key], changed = nil, changed || known
 			continue
@@ -301,7 +304,8 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 		h.Keys = slices.DeleteFunc(slices.Clone(h.Keys), func(p cluster.Peer) bool {
 			return !p.Endpoint.IsValid() || p.Key == cluster.PublicKey{} || slices.ContainsFunc(own, func(o cluster.Peer) bool { return o.Key == p.Key })
 		})
-		if h.Seen = now; h.ID != t.Node {
+		h.Seen = now
+		if h.ID != t.Node {
 			t.others[change.Key], changed = *h, changed || !known || !sameHost(last, *h)
 		} else {
 			t.recorded, changed = h.Address, changed || known

@@ -196,7 +196,8 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 		return err
 	}
 	for id, newest := range changes {
-		if a.acknowledged[id] = newest; newest == nil {
+		a.acknowledged[id] = newest
+		if newest == nil {
 			delete(a.acknowledged, id)
 		}
 	}

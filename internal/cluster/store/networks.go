@@ -130,7 +130,8 @@ func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) e
 			return cnm.E("", cnm.Conflict, errors.New("another host has changed the network's policies at the same time; try again"))
 		}
 		common.Schema, common.Policies, common.Source, common.PolicyRevision = max(stored.Schema, cluster.RecordVersion), to.Policies, to.Source, from+1
-		if common.HostAccess = to.HostAccess; to.HasEgress() || stored.HasEgress() {
+		common.HostAccess = to.HostAccess
+		if to.HasEgress() || stored.HasEgress() {
 			common.Schema = networkVersion(&common)
 		}
 		edited, err := rewrite(value, stored, &common)
@@ -191,7 +192,8 @@ func (t *Table) noteNetworks(changes []cnm.StoreChange) {
 	}
 	for _, change := range changes {
 		id := strings.TrimPrefix(change.Key, keyNetwork)
-		if delete(t.networks, id); change.Deleted {
+		delete(t.networks, id)
+		if change.Deleted {
 			t.Acks.forgetNetwork(id)
 		} else {
 			t.networks[id], _ = decodeNetwork(id, change.Value) // an undecodable network is stored as nil; ReadNetwork reports the error

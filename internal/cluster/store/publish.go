@@ -95,7 +95,8 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	changed, again := make(map[string]*cluster.RemoteEndpoint), []string(nil)
 	for key, p := range t.own(stale) {
 		stored := there[key]
-		if delete(there, key); !held[key] && (stored == nil || !stored.Equal(p)) {
+		delete(there, key)
+		if !held[key] && (stored == nil || !stored.Equal(p)) {
 			// Derive the record's sequence number from the clock, so that it keeps growing across restarts. If the
 			// clock was set back, other hosts may already have acknowledged a higher number. Acks.Await then does not
 			// wait for those hosts to learn of the endpoint; there is no other effect.

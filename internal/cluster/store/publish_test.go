@@ -94,7 +94,8 @@ func TestOneChangeAmongMany(t *testing.T) {
 		here.derived.Store(0)
 		here.notified.Store(0)
 		for _, name := range []string{"renamed", ""} {
-			if here.set("7", name); there.nameAt("7") != name {
+			here.set("7", name)
+			if there.nameAt("7") != name {
 				t.Errorf("the other host knows %q, want %q", there.nameAt("7"), name)
 			}
 		}

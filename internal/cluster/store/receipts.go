@@ -44,7 +44,8 @@ func (a *Acks) toReceipts(networks map[string]known) map[string]receipt {
 	out := make(map[string]receipt)
 	for networkID, k := range networks {
 		for entry := range k {
-			if node := strings.TrimPrefix(entry, knownReleased); entry != knownPolicies {
+			node := strings.TrimPrefix(entry, knownReleased)
+			if entry != knownPolicies {
 				out[receiptsOf(networkID, node)+a.table.Node] = k.receiptFor(node)
 			}
 		}
@@ -95,7 +96,8 @@ func (a *Acks) noteWritten(keys []string, wanted map[string]receipt) {
 	var newest witness
 	for _, key := range keys {
 		r, is := wanted[key]
-		if a.receipts[key] = r; !is {
+		a.receipts[key] = r
+		if !is {
 			delete(a.receipts, key)
 		} else if newest.key == "" || r.Published > newest.Published {
 			newest = witness{key, r}

@@ -44,7 +44,8 @@ func write(t *testing.T, shared cnm.Store, pairs ...string) {
 		}
 		return err
 	})
-	if faketime.Wait(); err != nil {
+	faketime.Wait()
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -172,7 +173,8 @@ func TestHostWithoutReceipts(t *testing.T) {
 			here.set(id, id)
 			here.set(id, "")
 			r, done, err := here.Acks.Released(t.Context(), "app", id, netip.Addr{})
-			if time.Sleep(2 * saveTime); !done || err != nil {
+			time.Sleep(2 * saveTime)
+			if !done || err != nil {
 				t.Fatal(done, err)
 			}
 			return r
@@ -197,12 +199,14 @@ func TestHostWithoutReceipts(t *testing.T) {
 		second := release("b")
 		wantUnaware("after its upgrade", second, "old")
 		write(t, shared, receiptsOf("app", "here")+"old", `{"schema":1,"released":2}`)
-		if wantUnaware("with its receipt", second); len(listOfThere()) > 0 {
+		wantUnaware("with its receipt", second)
+		if len(listOfThere()) > 0 {
 			t.Errorf("the list %v is left", listOfThere())
 		}
 
 		addHost(t, shared, "old", 4, false)
-		if wantUnaware("after its downgrade", release("c"), "old"); listOfThere()["released/old"] != 7 {
+		wantUnaware("after its downgrade", release("c"), "old")
+		if listOfThere()["released/old"] != 7 {
 			t.Errorf("the list is %v", listOfThere())
 		}
 	})

@@ -26,7 +26,8 @@ func (t *Table) ReclaimServices(ctx context.Context) {
 			t.log.Warn("cannot take this host's lost services back from the cluster store", "error", err)
 			return
 		}
-		if t.disconnected(err); backoff.Sleep(ctx, recheckTime) != nil {
+		t.disconnected(err)
+		if backoff.Sleep(ctx, recheckTime) != nil {
 			return
 		}
 	}

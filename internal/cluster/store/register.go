@@ -33,7 +33,8 @@ func (t *Table) AwaitRoom(ctx context.Context, most int) {
 		case err != nil:
 			t.disconnected(err)
 		default:
-			if pause = intervals.Get().Heartbeat; t.refusal.Swap(&refusal) == nil {
+			pause = intervals.Get().Heartbeat
+			if t.refusal.Swap(&refusal) == nil {
 				t.log.Error("this host stays out of the cluster until the cluster has room for it", "error", refusal)
 			}
 			t.noteOutage(refusal)

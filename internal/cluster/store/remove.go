@@ -16,7 +16,8 @@ import (
 
 // MayRemove returns an error if h is this host or, unless force is set, if h was seen recently.
 func (t *Table) MayRemove(h cluster.Host, force bool) error {
-	if quiet := time.Since(h.Seen); h.ID == t.Node {
+	quiet := time.Since(h.Seen)
+	if h.ID == t.Node {
 		return cnm.E("", cnm.Forbidden, errors.New("it is this host; delete its endpoints instead"))
 	} else if quiet < quietAfter && !force {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("its daemon was last seen %s ago; stop it permanently and try again in %s, or use --force",

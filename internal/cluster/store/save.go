@@ -67,7 +67,8 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	// The disk is no longer reported as full. The entries may now be on disk even if the write failed, so stop treating
 	// the on-disk copy as deleted.
 	default:
-		if t.dropped = (time.Time{}); err == nil {
+		t.dropped = (time.Time{})
+		if err == nil {
 			t.log.Info("the view of the cluster is on disk again")
 		}
 	}

@@ -123,7 +123,8 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 			return err
 		}
 		err = t.store.Update(ctx, func(tx cnm.Tx) error { return tx.Delete(entry.Key) })
-		if unlock(); err != nil {
+		unlock()
+		if err != nil {
 			return err
 		}
 		t.SyncAll()

@@ -75,7 +75,8 @@ func TestEgressPoliciesRaiseTheVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	for revision, want := range []int{cluster.EgressVersion, cluster.RecordVersion} {
-		if n.Policies = []cnm.Policy{{Name: "p"}}; want == cluster.EgressVersion {
+		n.Policies = []cnm.Policy{{Name: "p"}}
+		if want == cluster.EgressVersion {
 			n.Policies[0].Egress = &cnm.Egress{}
 		}
 		changeErr := table.ChangePolicies(t.Context(), revision, n)
@@ -83,7 +84,8 @@ func TestEgressPoliciesRaiseTheVersion(t *testing.T) {
 		if err = errors.Join(changeErr, err); err != nil || stored.Schema != want || stored.HasEgress() != n.HasEgress() {
 			t.Fatalf("stored is %+v, %v; want version %d", stored, err, want)
 		}
-		if table.networks = map[string]*cnm.Network{"a": stored}; (table.AdmitsLegacy() != nil) != n.HasEgress() {
+		table.networks = map[string]*cnm.Network{"a": stored}
+		if (table.AdmitsLegacy() != nil) != n.HasEgress() {
 			t.Errorf("version %d: an older host that joins gets %v", want, table.AdmitsLegacy())
 		}
 	}

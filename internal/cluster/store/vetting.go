@@ -254,7 +254,8 @@ func (t *Table) judgeHolders(p *cluster.RemoteEndpoint, u *update) {
 			}
 		}
 	}
-	if t.dependOn(keys[0], nil); len(keys) == 1 && !p.Service {
+	t.dependOn(keys[0], nil)
+	if len(keys) == 1 && !p.Service {
 		return
 	}
 	for _, key := range keys {
@@ -265,11 +266,13 @@ func (t *Table) judgeHolders(p *cluster.RemoteEndpoint, u *update) {
 // dependOn sets the keys whose change triggers a recheck of the endpoint at key.
 func (v *vetting) dependOn(key string, reads []string) {
 	for _, read := range v.reads[key] {
-		if delete(v.readers[read], key); len(v.readers[read]) == 0 {
+		delete(v.readers[read], key)
+		if len(v.readers[read]) == 0 {
 			delete(v.readers, read)
 		}
 	}
-	if delete(v.reads, key); len(reads) > 0 {
+	delete(v.reads, key)
+	if len(reads) > 0 {
 		v.reads[key] = reads
 	}
 	for _, read := range reads {
@@ -306,11 +309,13 @@ func (t *Table) noteAdmissions(_ bool, changes []cnm.StoreChange) {
 	t.mu.Lock()
 	for _, change := range changes {
 		id := strings.TrimPrefix(change.Key, cluster.Admissions)
-		if delete(t.admissions, id); change.Deleted {
+		delete(t.admissions, id)
+		if change.Deleted {
 			continue
 		}
 		t.admissions[id], _ = record.DecodeAdmission(change.Value) // even on a version error, the role is decoded
-		if t.administrators[id] = !t.admissions[id].Worker; t.admissions[id].Worker && id != t.Node {
+		t.administrators[id] = !t.admissions[id].Worker
+		if t.admissions[id].Worker && id != t.Node {
 			t.claimsNeeded.pass()
 		}
 	}
@@ -324,7 +329,8 @@ func (t *Table) noteAdmissions(_ bool, changes []cnm.StoreChange) {
 func (t *Table) noteEvidence(changes []cnm.StoreChange) {
 	t.mu.Lock()
 	for _, change := range changes {
-		if delete(t.evidence, change.Key); !change.Deleted {
+		delete(t.evidence, change.Key)
+		if !change.Deleted {
 			t.evidence[change.Key] = change.Value
 		}
 	}

@@ -148,7 +148,8 @@ func TestChecksAreIncremental(t *testing.T) {
 	r := newReader(t)
 	for i := range 10_000 {
 		id, address := fmt.Sprint("e", i), fmt.Sprintf("10.0.%d.%d", i/250, i%250+1)
-		if r.see("global/endname/app/"+id, `"`+id+`"`, endpointKey("app", id), endpoint("worker", id, address, "")); i%2 == 0 {
+		r.see("global/endname/app/"+id, `"`+id+`"`, endpointKey("app", id), endpoint("worker", id, address, ""))
+		if i%2 == 0 {
 			r.see(claimKey+address, claim("worker"))
 		}
 	}

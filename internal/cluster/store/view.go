@@ -236,7 +236,8 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *
 		switch rest, counts := strings.CutPrefix(change.Key, keyReleased); {
 		case counts:
 			before := t.released[rest]
-			if t.released[rest] = decodeCount(change.Value); change.Deleted {
+			t.released[rest] = decodeCount(change.Value)
+			if change.Deleted {
 				delete(t.released, rest)
 			}
 			dirty[change.Key] = change.Value
@@ -273,7 +274,8 @@ func (t *Table) placeAt(key string) *cluster.RemoteEndpoint {
 func (t *Table) admit(key string, is *cluster.RemoteEndpoint, value []byte, u *update) {
 	networkID, id := splitPlaceKey(key)
 	was := t.places[networkID][id]
-	if delete(t.keys, was); is != nil {
+	delete(t.keys, was)
+	if is != nil {
 		dropExecCheck(is)
 		t.keys[is] = key
 	}
@@ -337,7 +339,8 @@ func (v *view) noteNewest(networkID string, p *cluster.RemoteEndpoint) {
 		v.newest[networkID] = make(known)
 	}
 	newest := v.newest[networkID]
-	if newest[p.Node] = max(newest[p.Node], p.Published); v.containers[networkID][p.Node] == 0 {
+	newest[p.Node] = max(newest[p.Node], p.Published)
+	if v.containers[networkID][p.Node] == 0 {
 		delete(newest, p.Node)
 	}
 	if len(newest) == 0 {
@@ -350,7 +353,8 @@ func addIn(counts map[string]map[string]int, networkID, node string, delta int) 
 	if counts[networkID] == nil {
 		counts[networkID] = make(map[string]int)
 	}
-	if add(counts[networkID], node, delta); len(counts[networkID]) == 0 {
+	add(counts[networkID], node, delta)
+	if len(counts[networkID]) == 0 {
 		delete(counts, networkID)
 	}
 }
@@ -374,7 +378,8 @@ func (t *Table) setPlace(networkID, id string, p *cluster.RemoteEndpoint) {
 		}
 	}
 	if p == nil {
-		if delete(t.places[networkID], id); len(t.places[networkID]) == 0 {
+		delete(t.places[networkID], id)
+		if len(t.places[networkID]) == 0 {
 			delete(t.places, networkID)
 		}
 		return
@@ -415,7 +420,8 @@ func (t *Table) Load(ctx context.Context) error {
 	var places, hosts []cnm.StoreChange
 	for _, entry := range entries {
 		c := cnm.StoreChange{Key: strings.TrimPrefix(entry.Key, keyView+"/"), Value: entry.Value}
-		if t.onDisk[c.Key] = true; strings.HasPrefix(c.Key, keyHost) {
+		t.onDisk[c.Key] = true
+		if strings.HasPrefix(c.Key, keyHost) {
 			hosts = append(hosts, c)
 		} else {
 			places = append(places, c)

@@ -71,7 +71,8 @@ func (t *Table) Run(ctx context.Context) {
 	defer heartbeat.Stop()
 	t.due.Store(true)
 	for asked := (chan<- error)(nil); ; {
-		if err := t.tryPublish(ctx); asked != nil {
+		err := t.tryPublish(ctx)
+		if asked != nil {
 			asked <- err
 			asked = nil
 		}
@@ -101,7 +102,8 @@ func (t *Table) tryPublish(ctx context.Context) error {
 	}
 	err := t.publish(ctx)
 	before := t.PublishError()
-	if t.trouble.Store(&err); err != nil && ctx.Err() == nil && (before == nil || before.Error() != err.Error()) {
+	t.trouble.Store(&err)
+	if err != nil && ctx.Err() == nil && (before == nil || before.Error() != err.Error()) {
 		t.log.Warn("cannot publish endpoints to other hosts; retrying", "error", err)
 	}
 	return err

@@ -246,7 +246,8 @@ type update struct {
 // end sets the update's result, given the transaction's error.
 func (u *update) end(err error) {
 	u.done = true
-	if u.err = err; u.refusal != nil {
+	u.err = err
+	if u.refusal != nil {
 		u.err = u.refusal
 	}
 }
@@ -302,7 +303,8 @@ func (s *Store) run(op string, transaction func(*bbolt.DB, func(*bbolt.Tx) error
 		for _, u := range all {
 			t.before, t.growth, t.reading = t.before[:0], 0, false
 			u.refusal = u.fn(t)
-			if t.reading = true; u.refusal == nil && t.growth > 0 {
+			t.reading = true
+			if u.refusal == nil && t.growth > 0 {
 				u.refusal = full
 			}
 			if u.refusal == nil {
@@ -347,7 +349,8 @@ type replaced struct{ key, value []byte }
 
 func (t *tx) note(key []byte) {
 	old := bytes.Clone(t.bucket.Get(key))
-	if t.before = append(t.before, replaced{key, old}); old != nil {
+	t.before = append(t.before, replaced{key, old})
+	if old != nil {
 		t.growth -= len(key) + len(old)
 	}
 }

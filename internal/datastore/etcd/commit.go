@@ -185,7 +185,8 @@ func (s *Store) send(ctx context.Context, sl *slot, id string, t transaction) (*
 		}
 		return nil, wrapped
 	}
-	if sl.revision = response.Header.Revision; !response.Succeeded {
+	sl.revision = response.Header.Revision
+	if !response.Succeeded {
 		sl.revision = revisionOf(response.Responses[len(t.reads)].GetResponseRange())
 	}
 	return response, nil

@@ -42,7 +42,8 @@ func (c *cache) get(key string) ([]byte, bool) {
 func (c *cache) set(key string, value []byte, exists bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if delete(c.values, key); !exists || len(value) > cacheValue {
+	delete(c.values, key)
+	if !exists || len(value) > cacheValue {
 		return
 	}
 	if c.values == nil {

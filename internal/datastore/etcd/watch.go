@@ -53,7 +53,8 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 				break
 			}
 			if err != nil {
-				if w.current = false; !yield(nil, cnm.Wrap("watch", err)) {
+				w.current = false
+				if !yield(nil, cnm.Wrap("watch", err)) {
 					return
 				}
 			}

@@ -145,7 +145,8 @@ func testWatchEnd(t *testing.T, f Factory) {
 	closed := make(chan error, 1)
 	var last error
 	for _, err := range s.(cnm.Watcher).Watch(context.Background(), "") {
-		if last = err; err == nil {
+		last = err
+		if err == nil {
 			go func() { closed <- s.Close() }()
 		}
 	}

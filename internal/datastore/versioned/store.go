@@ -307,7 +307,8 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 			switch now := st.below(prefix); {
 			case ctx.Err() != nil:
 			case err != nil:
-				if current = false; !yield(nil, cnm.Wrap("watch", err)) {
+				current = false
+				if !yield(nil, cnm.Wrap("watch", err)) {
 					return
 				}
 			default:

@@ -149,7 +149,8 @@ func (s statements) read(text string) {
 		for end = first; end < len(text) && inAddress(text[end]); {
 			end++
 		}
-		if at = end; end == first || end == len(text) || !isBlank(text[end]) {
+		at = end
+		if end == first || end == len(text) || !isBlank(text[end]) {
 			continue
 		}
 		cost++

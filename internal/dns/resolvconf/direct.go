@@ -22,7 +22,8 @@ func (f *File) Direct(ipv6 bool, resolved func() []netip.Addr) {
 	f.dropUnreachable(ipv6)
 	if len(f.Servers) == 0 && stub {
 		f.Servers = resolved()
-		if f.dropUnreachable(ipv6); len(f.Servers) > 0 {
+		f.dropUnreachable(ipv6)
+		if len(f.Servers) > 0 {
 			f.note("name servers are those of %s", ResolvedPath)
 		}
 	}

@@ -222,7 +222,8 @@ func TestTruncated(t *testing.T) {
 				t.Errorf("%s, by TCP: %s with %d records, want %s with all", test.name, head, len(got.Answer), test.tcp)
 			}
 			got = s.exchange(t, "udp", question("example.com", dns.TypeTXT).SetEdns0(1500, false))
-			if got.Compress = true; test.many && (len(got.Answer) != 6 || !got.Truncated || got.Len() > 1500 || got.IsEdns0() == nil) {
+			got.Compress = true
+			if test.many && (len(got.Answer) != 6 || !got.Truncated || got.Len() > 1500 || got.IsEdns0() == nil) {
 				t.Errorf("%s, with EDNS: %d records in %d bytes, want 6 and an OPT record", test.name, len(got.Answer), got.Len())
 			}
 			got = s.exchange(t, "udp", question("example.com", dns.TypeTXT).SetEdns0(16384, false))

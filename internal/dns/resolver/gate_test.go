@@ -27,7 +27,8 @@ func (g *lateGate) Ask(name string) resolver.Verdict {
 }
 
 func (g *lateGate) Answered(a resolver.Answer) error {
-	if g.answered.Add(int64(len(a.Records))); a.Name == "full.example" {
+	g.answered.Add(int64(len(a.Records)))
+	if a.Name == "full.example" {
 		return errors.New("no room")
 	}
 	return nil

@@ -160,7 +160,8 @@ func (v *View) each(key []byte, fn func(*node) bool) bool {
 		if layer.delegated || layer.final && known {
 			break
 		}
-		if known = true; !fn(at) || layer.final {
+		known = true
+		if !fn(at) || layer.final {
 			break
 		}
 	}

@@ -52,7 +52,8 @@ func Update(n *Names, remove, add Zone) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key, at := range e.nodes {
-		if t.nodes[key] = at; at.records <= 0 {
+		t.nodes[key] = at
+		if at.records <= 0 {
 			delete(t.nodes, key)
 		}
 	}

@@ -82,7 +82,8 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 	if o.direct = decoder.Has(optDirect); o.direct && !n.Dynamic {
 		decoder.Refuse(optDirect, "it unset outside a swarm: service backends already see the client's address")
 	}
-	if o.mtu = linkoption.MTU(decoder, optMTU, n.EnableIPv6); n.Dynamic {
+	o.mtu = linkoption.MTU(decoder, optMTU, n.EnableIPv6)
+	if n.Dynamic {
 		o.mtu = clusterMTU(o.mtu, o.channeled)
 	} else if o.mtu == 0 {
 		switch {
@@ -214,7 +215,8 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	if o.encrypted {
 		// Leave the VXLAN tunnel's source address unspecified. The kernel then uses the address of the WireGuard link
 		// through which it routes each packet.
-		if local = netip.IPv6Unspecified(); c.NoWireGuard != nil {
+		local = netip.IPv6Unspecified()
+		if c.NoWireGuard != nil {
 			return nil, c.NoWireGuard
 		}
 	}

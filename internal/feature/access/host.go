@@ -84,7 +84,8 @@ func (f *Feature) applyHost(ctx context.Context) error {
 	var domains []string
 	networks = slices.DeleteFunc(networks, func(n *cnm.Network) bool {
 		err := checkRoutes(n, routes)
-		if errs = append(errs, cnm.Wrap(fmt.Sprintf("network %q", n.Name), err)); err == nil && isDomain(n.Name) {
+		errs = append(errs, cnm.Wrap(fmt.Sprintf("network %q", n.Name), err))
+		if err == nil && isDomain(n.Name) {
 			domains = append(domains, n.Name)
 		}
 		return err != nil
@@ -97,7 +98,8 @@ func (f *Feature) applyHost(ctx context.Context) error {
 			Labels: map[string]string{cnm.LabelAccess: string(cnm.AccessHost), cnm.LabelHost: name},
 		},
 	})
-	if errs = append(errs, err); sb != nil {
+	errs = append(errs, err)
+	if sb != nil {
 		// Watch for restarts of systemd-resolved before configuring it with SplitDNS below. In the opposite order, a
 		// restart between the two calls would go unnoticed.
 		f.unwatch()

@@ -21,7 +21,8 @@ const (
 // gatewayOf returns the IPv4 and IPv6 addresses that an access sandbox has on the link to its client (the host or a
 // WireGuard peer). The client's own addresses on that link are these addresses plus one.
 func gatewayOf(a cnm.Access) (four, six netip.Prefix) {
-	if four, six = netstate.HostGateway(); a.Kind == cnm.AccessHost {
+	four, six = netstate.HostGateway()
+	if a.Kind == cnm.AccessHost {
 		return four, six
 	}
 	high, low := byte(a.Number>>6), byte(a.Number<<2)+1
@@ -81,7 +82,8 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err er
 		if err != nil {
 			return nil, err
 		}
-		if out = append(out, r.inside(sb)); sb.Access.Kind == cnm.AccessHost {
+		out = append(out, r.inside(sb))
+		if sb.Access.Kind == cnm.AccessHost {
 			out = append(out, r.onHost(sb))
 		}
 	}

@@ -329,7 +329,8 @@ func (a *allocator) endpointAddress(ctx context.Context, subnets []cnm.Subnet, w
 			}
 			return allocated.Prefix, subnet.Pool.ID, nil
 		}
-		if lastErr = err; !errors.Is(err, cnm.Exhausted) {
+		lastErr = err
+		if !errors.Is(err, cnm.Exhausted) {
 			break
 		}
 	}

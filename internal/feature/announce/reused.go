@@ -101,7 +101,8 @@ func (f *Feature) reused(v *cnm.View, c *cnm.Change) announcements {
 	for _, p := range c.Forwarding {
 		if n := v.Network(p.Is.NetworkID); n != nil && f.settingsOf(n).Count > 0 {
 			h := historyOf(n.ID)
-			if h.recordRemote(v, c, n, due); p.Was == nil { // first update: c.Applied omits entries that the kernel already had
+			h.recordRemote(v, c, n, due)
+			if p.Was == nil { // first update: c.Applied omits entries that the kernel already had
 				h.seed(v, n.ID)
 			}
 		}

@@ -37,7 +37,8 @@ func (p Paths) Fill(sb *cnm.Sandbox) {
 	if sb.Namespace.Kind == cnm.Given || sb.Namespace.Kind == cnm.HostNamespace {
 		return
 	}
-	if sb.Namespace.Path = p.Namespace(sb.ID); sb.Namespace.Kind == cnm.Handover {
+	sb.Namespace.Path = p.Namespace(sb.ID)
+	if sb.Namespace.Kind == cnm.Handover {
 		return
 	}
 	directory := filepath.Join(p.Files, sb.ID)

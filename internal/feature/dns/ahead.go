@@ -104,7 +104,8 @@ func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cn
 		return steerAll(ctx, boxes, func() *cnm.View { return before })
 	})
 	c.BeforePublish(func(ctx context.Context) error {
-		if err := steerAll(ctx, boxes, func() *cnm.View { return after }); !c.Repair && !c.LocalOnly {
+		err := steerAll(ctx, boxes, func() *cnm.View { return after })
+		if !c.Repair && !c.LocalOnly {
 			return err
 		}
 		return nil

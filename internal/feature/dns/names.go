@@ -94,7 +94,8 @@ func (b *sandboxDNS) updateScope(v *cnm.View) {
 	})
 	for i, ep := range s.endpoints {
 		n := b.f.network(ep.NetworkID)
-		if s.networks = append(s.networks, n); !b.f.Silent {
+		s.networks = append(s.networks, n)
+		if !b.f.Silent {
 			b.f.current(n, s.outside) // build the names before the first query
 		}
 		for own, name := range ep.Aliases {

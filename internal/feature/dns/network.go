@@ -106,7 +106,8 @@ func affected(was, is cnm.Directory, network string) []string {
 			if one == nil {
 				continue
 			}
-			if ids[one.ID] = true; !one.Service || !sameNames {
+			ids[one.ID] = true
+			if !one.Service || !sameNames {
 				addDependents(ids, is, one, network)
 			}
 		}

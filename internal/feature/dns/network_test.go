@@ -64,7 +64,8 @@ func TestUpdatedNamesEqualFreshOnes(t *testing.T) {
 		if r.RoundRobin = r.Service && random.IntN(3) == 0; r.RoundRobin {
 			r.Addresses = nil
 		}
-		if there.Endpoints = there.Endpoints.With(fmt.Sprint(number), r); random.IntN(5) == 0 {
+		there.Endpoints = there.Endpoints.With(fmt.Sprint(number), r)
+		if random.IntN(5) == 0 {
 			there.Down = map[string]bool{fmt.Sprint(random.IntN(3)): true}
 		}
 		fresh := start()

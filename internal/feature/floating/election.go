@@ -173,7 +173,8 @@ func (e *elector) hearAsHolder(ctx context.Context, m netstate.ElectionMessage) 
 	case netstate.ElectionAnswer:
 		e.rival = m.MAC
 	case netstate.ElectionWatch:
-		if e.watched = time.Now(); !m.CutOff {
+		e.watched = time.Now()
+		if !m.CutOff {
 			e.watchedFit = e.watched
 		}
 		if m.MAC == e.double { // only a standby sends this, so that host's record is out of date

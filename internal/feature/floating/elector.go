@@ -46,7 +46,8 @@ func startElector(ctx context.Context, f *Feature, address netip.Addr, heldOn st
 		for ctx.Err() == nil {
 			woken := e.listen(ctx)
 			for e.locate(ctx); ctx.Err() == nil; {
-				if e.step(ctx, woken); woken.Err() != nil {
+				e.step(ctx, woken)
+				if woken.Err() != nil {
 					break
 				}
 			}
@@ -115,7 +116,8 @@ func (e *elector) locate(ctx context.Context) {
 	if !usable || at.Segment != e.segment {
 		e.closeSocket()
 	}
-	if e.segment = at.Segment; !usable {
+	e.segment = at.Segment
+	if !usable {
 		e.problem = problem
 	} else if e.socket == nil {
 		e.open(ctx)
@@ -130,7 +132,8 @@ func (e *elector) open(ctx context.Context) {
 		time.AfterFunc(locatePause, e.wake)
 		return
 	}
-	if e.socket, e.problem = socket, ""; !e.held {
+	e.socket, e.problem = socket, ""
+	if !e.held {
 		e.election = election{}
 	}
 	e.announcements = 1 // announce once, because the link's MAC address may have changed

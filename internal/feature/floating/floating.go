@@ -290,7 +290,8 @@ func (f *Feature) linkOf(address netip.Addr) string {
 // failure, hold returns the error and queues a retry.
 func (f *Feature) hold(ctx context.Context, address netip.Addr, link string) error {
 	f.mu.Lock()
-	if f.held[address] = link; link == "" {
+	f.held[address] = link
+	if link == "" {
 		delete(f.held, address)
 	}
 	f.mu.Unlock()

@@ -71,7 +71,8 @@ func (r *router) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		woken := r.listen(ctx)
 		next := r.step(ctx)
-		if r.report(); next.IsZero() {
+		r.report()
+		if next.IsZero() {
 			<-woken.Done()
 		} else {
 			_ = backoff.Sleep(woken, time.Until(next)) // the loop checks ctx
@@ -91,9 +92,10 @@ func (r *router) step(ctx context.Context) (next time.Time) {
 		r.since = time.Now()
 	}
 	resigns, succeeds := r.holds() && r.problem != "", !r.holds() && r.problem == "" && !r.feature.isFit(r.address, r.holder.Host)
+	asked := time.Now()
 	if !r.stale.Swap(false) && !r.due() && !resigns && !succeeds {
 		r.suspected = time.Time{}
-	} else if asked := time.Now(); !r.consult(ctx) {
+	} else if !r.consult(ctx) {
 		return time.Now().Add(r.reread.Next())
 	} else if r.due() && time.Since(asked) < confirmTime { // or this process has stalled, and must ask again
 		r.attempt(ctx)
@@ -174,7 +176,8 @@ func (r *router) edit(h *cnm.RouteHolder) {
 	case r.problem != "":
 		r.resign(h)
 	case h.Host == r.self():
-		if h.Timeout = r.route.Timeout; sameTerm(*h, r.holder) && !time.Now().Before(r.repeatAt) {
+		h.Timeout = r.route.Timeout
+		if sameTerm(*h, r.holder) && !time.Now().Before(r.repeatAt) {
 			h.Earlier = 0
 		}
 	case r.mayReplace(r.feature, r.address, *h):
@@ -205,7 +208,8 @@ func (r *router) attempt(ctx context.Context) {
 	default:
 		r.feature.Log.Info("the command has routed a floating address to this host", "address", r.address)
 		r.succeeded, r.commandError, r.attemptAt = true, "", time.Time{}
-		if r.retry.Reset(); start.Before(r.repeatAt) {
+		r.retry.Reset()
+		if start.Before(r.repeatAt) {
 			r.attemptAt = r.repeatAt
 		}
 	}

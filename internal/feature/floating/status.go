@@ -108,7 +108,8 @@ func (s *Status) findHolder(v *cnm.View, name string, own *status) {
 }
 
 func (s *Status) setHolder(node *cnm.Node) {
-	if s.HostID, s.Host = node.ID, node.Name; node.Down {
+	s.HostID, s.Host = node.ID, node.Name
+	if node.Down {
 		s.Fault = fmt.Sprintf("its holder, host %q, is down", node.Name)
 	}
 }

@@ -69,7 +69,8 @@ func (s *succession) note(h cnm.RouteHolder, unfit bool) {
 	if !sameTerm(h, s.holder) {
 		s.since, s.suspected = time.Now(), time.Time{}
 	}
-	if s.holder = h; !unfit {
+	s.holder = h
+	if !unfit {
 		s.suspected = time.Time{}
 	} else if s.suspected.IsZero() {
 		s.suspected = time.Now()

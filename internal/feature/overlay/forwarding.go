@@ -28,7 +28,8 @@ func derive(was *cnm.Forwarding, there *cnm.RemoteEndpoints, local netip.Addr, e
 		if before == now {
 			continue
 		}
-		if is.Endpoints, is.Altered = is.Endpoints.Without(id), append(is.Altered, id); now != nil {
+		is.Endpoints, is.Altered = is.Endpoints.Without(id), append(is.Altered, id)
+		if now != nil {
 			is.Endpoints = is.Endpoints.With(id, now)
 		}
 		tally(is, before, -1)

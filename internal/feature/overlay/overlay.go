@@ -156,7 +156,8 @@ func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 	var done cnm.Change
 	for id, version := range versions {
 		err := f.connected(id, connect)
-		if version.Connected = err == nil; errs[id] == nil && version.Cursor != nil {
+		version.Connected = err == nil
+		if errs[id] == nil && version.Cursor != nil {
 			done.Programmed = append(done.Programmed, version)
 		}
 		errs[id] = cmp.Or(err, errs[id])

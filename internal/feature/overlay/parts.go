@@ -24,7 +24,8 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	ids, changes := c.NetworkIDs(), make(map[string]cnm.Pair[cnm.Forwarding])
 	for _, p := range c.Forwarding {
 		if !slices.Contains(ids, p.Is.NetworkID) {
-			if ids = append(ids, p.Is.NetworkID); p.Was != nil && c.Found == nil {
+			ids = append(ids, p.Is.NetworkID)
+			if p.Was != nil && c.Found == nil {
 				changes[p.Is.NetworkID] = p
 			}
 		}

@@ -47,7 +47,8 @@ func TestAlteredEndpointsSuffice(t *testing.T) {
 		there := *was.Source
 		for range number(2) {
 			id, host := fmt.Sprint(number(12)), netip.AddrFrom4([4]byte{192, 0, 2, number(4)})
-			if there.Endpoints = there.Endpoints.Without(id); number(3) > 1 {
+			there.Endpoints = there.Endpoints.Without(id)
+			if number(3) > 1 {
 				there.Endpoints = there.Endpoints.With(id, &cnm.RemoteEndpoint{
 					Node: host.String(), MAC: netstate.MAC{2, 5: number(30)}, Host: host, Addresses: []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, number(30)})},
 				})

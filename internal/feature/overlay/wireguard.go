@@ -40,7 +40,8 @@ func (f *Feature) connect(ctx context.Context) (reached map[netip.Addr]bool, err
 			reached[source] = true
 		}
 	}
-	if f.reached = reached; err != nil {
+	f.reached = reached
+	if err != nil {
 		f.reached = nil
 	}
 	return reached, err
@@ -84,7 +85,8 @@ func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
 			return nil, errUnknown
 		}
 		for _, p := range node.Peers {
-			if p.Keepalive = p.Keepalive || rotating; !seen[p.Key] {
+			p.Keepalive = p.Keepalive || rotating
+			if !seen[p.Key] {
 				seen[p.Key], out = true, append(out, p)
 			}
 		}

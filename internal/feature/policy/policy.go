@@ -104,7 +104,8 @@ func (f *Feature) lock(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.C
 				uses[id], settled = true, false
 			}
 		}
-		if release = sync.OnceFunc(func() { left(); unlock() }); settled {
+		release = sync.OnceFunc(func() { left(); unlock() })
+		if settled {
 			break
 		}
 		release()
@@ -248,7 +249,8 @@ func (f *Feature) otherSources(v *cnm.View, c *cnm.Change, networkID string, cov
 			return nil, err
 		}
 		one := onHost(ep, parts)
-		if one.dropOthers(v.Members(sb.ID)); one.link != "" {
+		one.dropOthers(v.Members(sb.ID))
+		if one.link != "" {
 			out = append(out, netstate.Part{Owner: ep.Owner(), Intents: permits(lists, one.sources)})
 		}
 	}

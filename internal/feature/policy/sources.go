@@ -31,7 +31,8 @@ func lists(n *cnm.Network) map[uint32]*cnm.Policy {
 	for i := range n.Policies {
 		p := &n.Policies[i]
 		if key := selectorsOf(p); key != "" {
-			if keys[p.Number] = key; first[key] == nil || p.Number < first[key].Number {
+			keys[p.Number] = key
+			if first[key] == nil || p.Number < first[key].Number {
 				first[key] = p
 			}
 		}
@@ -103,7 +104,8 @@ func keepsSources(v *cnm.View, c *cnm.Change, n *cnm.Network, leave func() map[s
 	}
 	dropped := neededBy(v, n, s, c.SandboxIDs())
 	for list := range neededBy(v.With(c), n, s, c.SandboxIDs()) {
-		if delete(dropped, list); !s.InUse[list] {
+		delete(dropped, list)
+		if !s.InUse[list] {
 			return false
 		}
 	}
@@ -188,7 +190,8 @@ func restrict(v *cnm.View, link string, rules cnm.Rules) (out []netstate.Intent)
 		slices.Reverse(group) // the policy that stands for the list has the lowest number
 		for i, number := range group {
 			out = append(out, netstate.Intent{Kind: netstate.Restrict, Link: link, Place: place, PolicyNumber: number})
-			if place++; number == list {
+			place++
+			if number == list {
 				continue
 			}
 			share := netstate.Intent{Kind: netstate.Share, Link: link, PolicyNumber: number, Sources: list}

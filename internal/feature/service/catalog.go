@@ -176,11 +176,13 @@ func (c *catalog) readyBackends(vip netip.Addr) (out backendSet) {
 		if member.Reason != "" || i < 0 {
 			continue
 		}
-		if out.members = append(out.members, member.Addresses[i]); member.Host == "" {
+		out.members = append(out.members, member.Addresses[i])
+		if member.Host == "" {
 			local = append(local, member.Addresses[i])
 		}
 	}
-	if out.affinity = service.Affinity; service.PreferLocal && len(local) > 0 {
+	out.affinity = service.Affinity
+	if service.PreferLocal && len(local) > 0 {
 		out.members = local
 	}
 	slices.SortFunc(out.members, netip.Addr.Compare)
@@ -244,7 +246,8 @@ func sandboxesIn(v *cnm.View, networkID string) (ids []string) {
 func (f *Feature) hasServices(networkID string, has bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.networks[networkID] = has; !has {
+	f.networks[networkID] = has
+	if !has {
 		delete(f.networks, networkID)
 	}
 }

@@ -76,7 +76,8 @@ func (f *Feature) syncChecks(endpointID string) {
 		running[service] = r
 		f.group.Go(func() { f.runCheck(ctx, endpointID, service, check, sync.OnceFunc(func() { close(r.tried) })) })
 	}
-	if f.checks[endpointID] = running; len(running) == 0 {
+	f.checks[endpointID] = running
+	if len(running) == 0 {
 		delete(f.checks, endpointID)
 	}
 }

@@ -29,7 +29,8 @@ func TestClientThatHasEndedLogsNoError(t *testing.T) {
 	wait := c.Queue.Start(ctx)
 	err := c.Queue.WaitIdle(ctx)
 	cancel()
-	if wait(); err != nil || logged.Len() > 0 || len(c.Queue.Failures()) > 0 {
+	wait()
+	if err != nil || logged.Len() > 0 || len(c.Queue.Failures()) > 0 {
 		t.Errorf("error %v, failures %v, and the log:\n%s", err, c.Queue.Failures(), &logged)
 	}
 }

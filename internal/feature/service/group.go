@@ -56,7 +56,8 @@ func (g *group) set(vip netip.Addr, is backendSet) {
 	if len(is.members) == 0 {
 		return
 	}
-	if g.behind[vip] = is; !is.affinity {
+	g.behind[vip] = is
+	if !is.affinity {
 		g.shared.Backends[vip] = is.members
 	}
 }

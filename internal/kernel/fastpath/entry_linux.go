@@ -50,7 +50,8 @@ func Entries(f netstate.FastPath, link, bridge int) (out []Entry) {
 	for _, address := range f.Addresses {
 		e := Entry{Link: link, Bridge: bridge, MAC: f.MAC, Address: address, TCPOnly: f.TCPOnly, Direct: f.Direct}
 		out = append(out, e)
-		if e.Receiver = true; bridge != 0 {
+		e.Receiver = true
+		if bridge != 0 {
 			out = append(out, e)
 		}
 	}

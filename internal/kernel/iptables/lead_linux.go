@@ -53,7 +53,8 @@ func (o Options) lead(f family, saved string) string {
 		switch {
 		case l.table != tableFilter || l.chain != builtinForward:
 		case l.comment == o.leadComment():
-			if old, displaced = append(old, l), displaced || overtaken; l.target != chainUser {
+			old, displaced = append(old, l), displaced || overtaken
+			if l.target != chainUser {
 				led = append(led, l.linkAfter("-i"))
 			}
 		case l.target == o.prefix()+chainForward:

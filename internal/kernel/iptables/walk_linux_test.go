@@ -76,7 +76,8 @@ func (w *walk) next() netstate.Changes {
 func (w *walk) took(made netstate.Changes) {
 	for _, c := range made {
 		key := c.Owner + " " + c.Object.String()
-		if delete(w.model, key); c.Verb == netstate.Add {
+		delete(w.model, key)
+		if c.Verb == netstate.Add {
 			w.model[key] = c
 		}
 	}

@@ -26,7 +26,8 @@ func (f *Fake) applyIntent(c netstate.Change, intent netstate.Intent) error {
 		if c.Verb == netstate.Add {
 			own = insertSorted(own, intent)
 		}
-		if intents[c.Owner] = own; len(own) == 0 {
+		intents[c.Owner] = own
+		if len(own) == 0 {
 			delete(intents, c.Owner)
 		}
 	}

@@ -154,7 +154,8 @@ func onThread(enter func() (moved bool, err error), fn func() error) error {
 // visit moves the calling thread into a namespace, runs fn and moves the thread back. The back result is false if the
 // thread could not return to the process's namespace.
 func visit(enter func() (moved bool, err error), fn func() error) (back bool, err error) {
-	if home.once.Do(openHome); home.err != nil {
+	home.once.Do(openHome)
+	if home.err != nil {
 		return true, errno.Wrap("open the thread's namespace", home.err)
 	}
 	moved, err := enter()

@@ -126,7 +126,8 @@ func TestBalanceIsReplaced(t *testing.T) {
 		{"delete element inet vips backends4 { 10.0.0.201 . 1 }", 0}, {"add element inet vips backends4 { 10.0.0.200 . 4000000000 : 10.0.0.9 }", 0},
 		{"add element inet vips slots4-a { 10.0.0.200 : 10.0.0.9 }", 0}, {"flush map inet vips slots4-a", 1}, {"flush table inet vips", 3},
 	} {
-		if s.run("nsenter", "--net="+space, "nft", c.change); holds() {
+		s.run("nsenter", "--net="+space, "nft", c.change)
+		if holds() {
 			t.Errorf("%s: not noticed", c.change)
 		}
 		if fresh, err := applyIn(space, b); err != nil || len(fresh) != c.fresh || !holds() {

@@ -172,7 +172,8 @@ func (f *Filter) settleLimit(chains func(limit int) []chain) {
 		if l.table != f.sets[setAccounts].Table {
 			continue
 		}
-		if l.chains = append(l.chains, chains(f.limit)...); f.sparesFastPath {
+		l.chains = append(l.chains, chains(f.limit)...)
+		if f.sparesFastPath {
 			l = l.sparingFastPath()
 		}
 		f.layouts[i] = l.withCachedMark()

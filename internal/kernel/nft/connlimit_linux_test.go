@@ -115,7 +115,8 @@ func TestKernelWithoutConnectionLimit(t *testing.T) {
 	b := newBridged(t, 1)
 	b.filter.LimitWithoutKernelSupport(100)
 	b.count(0, 7)
-	if b.flood(0, 200); b.tracked("udp") != 200 {
+	b.flood(0, 200)
+	if b.tracked("udp") != 200 {
 		t.Errorf("%d of 200 flows have passed", b.tracked("udp"))
 	}
 	if _, err := b.filter.ConnectionLimit(); !errors.Is(err, cnm.Unsupported) || !strings.Contains(err.Error(), "CONFIG_NFT_CONNLIMIT") {
@@ -133,7 +134,8 @@ func TestBriefProcessKeepsTheLimit(t *testing.T) {
 	b.apply(changes(netstate.Add, "network/1", parse(t, "guard br-1")...))
 	b.filter = b.open(options)
 	b.count(0, 7)
-	if b.flood(0, 200); b.tracked("udp") > 100 {
+	b.flood(0, 200)
+	if b.tracked("udp") > 100 {
 		t.Errorf("%d flows have passed a limit of 100", b.tracked("udp"))
 	}
 }

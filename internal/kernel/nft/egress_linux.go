@@ -444,14 +444,16 @@ func egressElements(i netstate.Intent) (out []element) {
 	}
 	switch i.Kind {
 	case netstate.Egress:
-		if out = egressPolicies().elements(i); i.Place == 0 {
+		out = egressPolicies().elements(i)
+		if i.Place == 0 {
 			add(setPlaced, linkName(i.Link), nil)
 			add(setConfined, linkName(i.Link), number)
 			add(setConfined+routedSuffix, linkName(i.Link), nil)
 		}
 	case netstate.Enforce, netstate.Audit:
 		for _, table := range []string{"", routedSuffix} {
-			if add(setTags+table, number, nil); i.Kind == netstate.Audit {
+			add(setTags+table, number, nil)
+			if i.Kind == netstate.Audit {
 				add(setAudited+table, number, nil)
 			}
 		}

@@ -87,7 +87,8 @@ func (e elements) lead(how expr.VerdictKind, chain string, key ...[]byte) {
 // add adds an element with the given key fields. Several fields are concatenated, each padded to a multiple of 4 bytes.
 // A single field is not padded.
 func (e elements) add(one nftables.SetElement, key [][]byte) {
-	if one.Key = key[0]; len(key) > 1 {
+	one.Key = key[0]
+	if len(key) > 1 {
 		one.Key = join(key...)
 	}
 	e[string(one.Key)] = one

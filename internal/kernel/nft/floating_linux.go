@@ -32,7 +32,8 @@ func GuardFloating(table string, want netstate.Floating) (closeSocket func() err
 	if err != nil {
 		return nil, err
 	}
-	if l := floatingLayout(table, want); len(want.Addresses) > 0 {
+	l := floatingLayout(table, want)
+	if len(want.Addresses) > 0 {
 		l.make(opened.conn, nil)
 	} else {
 		opened.conn.AddTable(l.table) // add the table first, so that deleting it cannot fail

@@ -158,7 +158,8 @@ const (
 func (f *Filter) SetSourceRouting(bySource bool) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.routing = routingPlain; bySource {
+	f.routing = routingPlain
+	if bySource {
 		f.routing = routingBySource
 	}
 	if f.present != nil {

@@ -234,7 +234,8 @@ func TestIngressWithoutIPv6(t *testing.T) {
 		return strings.Contains(backend.run("nft", "list chain ip6 seen "+chain), "packets 0 ")
 	}
 	for range kerneltest.Poll(kerneltest.Limit) {
-		if _, _ = kerneltest.Ask(m.client, "udp", "[2001:db8::1]:8080", 10*time.Millisecond); !none("before") {
+		_, _ = kerneltest.Ask(m.client, "udp", "[2001:db8::1]:8080", 10*time.Millisecond)
+		if !none("before") {
 			break
 		}
 	}

@@ -62,7 +62,8 @@ const icmp6TooBig = 2
 func newIngressLayout(f family, v ingressVariant) ingressLayout {
 	l := ingressLayout{family: f, variant: v, links: v.links, mark: markFields{v.mask}}
 	address := nftables.TypeIPAddr
-	if l.table = (&nftables.Table{Name: v.table, Family: nftables.TableFamilyIPv4}); f.suffix == ipv6 {
+	l.table = (&nftables.Table{Name: v.table, Family: nftables.TableFamilyIPv4})
+	if f.suffix == ipv6 {
 		address, l.table.Family = nftables.TypeIP6Addr, nftables.TableFamilyIPv6
 	}
 	proto, service, slot := nftables.TypeInetProto, nftables.TypeInetService, typeNumber

@@ -362,7 +362,8 @@ func restriction(i netstate.Intent) []element {
 	case netstate.FilterClients, netstate.AllowClients:
 		return clientElements(i)
 	case netstate.Restrict:
-		if out = inboundPolicies().elements(i); i.Place == 0 {
+		out = inboundPolicies().elements(i)
+		if i.Place == 0 {
 			add(setRestricted, nftables.SetElement{Key: linkName(i.Link)})
 		}
 	case netstate.Share:

@@ -232,7 +232,8 @@ func BenchmarkRestricted(b *testing.B) {
 					} else {
 						one = tenth(exchange(b, n.containers, what, requests))
 					}
-					if took[what] = append(took[what], one); restricted {
+					took[what] = append(took[what], one)
+					if restricted {
 						more[what] = append(more[what], one-took[what][len(took[what])-2])
 					}
 				}

@@ -35,7 +35,8 @@ func TestTagOfAReplacedPolicyIsDropped(t *testing.T) {
 		}
 		for range kerneltest.Poll(kerneltest.Limit) {
 			send("90", "forbidden")
-			if send("80", "allowed"); tap.Saw("allowed") {
+			send("80", "allowed")
+			if tap.Saw("allowed") {
 				break
 			}
 		}

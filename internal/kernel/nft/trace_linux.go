@@ -137,7 +137,8 @@ func (f *Filter) trace(changes netstate.Changes) error {
 	next.present = make(map[entry]bool)
 	maps.Copy(next.present, f.traces.present)
 	for _, c := range changes {
-		if e := (entry{c.Owner, c.Object.(netstate.Intent)}); c.Verb == netstate.Add && isTrace(c) {
+		e := entry{c.Owner, c.Object.(netstate.Intent)}
+		if c.Verb == netstate.Add && isTrace(c) {
 			next.present[e] = true
 		} else {
 			delete(next.present, e)

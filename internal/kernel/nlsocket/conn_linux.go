@@ -81,7 +81,8 @@ func (c *Conn) Exchange(requests [][]byte, each func(index int, reply Message)) 
 		first, last := c.sequence+1, len(requests)-1
 		for i, request := range requests {
 			var flags uint16
-			if c.sequence++; i == last {
+			c.sequence++
+			if i == last {
 				flags = unix.NLM_F_ACK
 			}
 			Seal(request, c.sequence, flags)

@@ -61,7 +61,8 @@ func boundSocket(fd int) (out Socket, is bool) {
 		out.Address = netip.AddrPortFrom(netip.AddrFrom16(local.Addr).Unmap(), uint16(local.Port))
 	}
 	protocol, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PROTOCOL)
-	if out.Protocol = netstate.Protocol(protocol); protocol == unix.IPPROTO_MPTCP { // Go listens with MPTCP, which shares TCP's ports
+	out.Protocol = netstate.Protocol(protocol)
+	if protocol == unix.IPPROTO_MPTCP { // Go listens with MPTCP, which shares TCP's ports
 		out.Protocol = netstate.TCP
 	}
 	_, unconnected := unix.Getpeername(fd)

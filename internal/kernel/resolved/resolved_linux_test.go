@@ -58,7 +58,8 @@ func TestWatch(t *testing.T) {
 	}
 	check(t, bus.Process.Kill())
 	await("the end of the bus")
-	if stop(); len(calls) > 0 {
+	stop()
+	if len(calls) > 0 {
 		t.Errorf("%d reports too many", len(calls))
 	}
 }

@@ -130,7 +130,8 @@ func keep(folder string, ready io.Closer) error {
 			}
 		default:
 		}
-		if idle++; used(pid) {
+		idle++
+		if used(pid) {
 			idle = 0
 		}
 	}

@@ -65,7 +65,8 @@ func (p probe) try() Ability {
 		}
 		// Nothing is cleaned up until the namespace is destroyed, so each probe must give its objects unique names.
 	}
-	if a.Present = err == nil; err != nil {
+	a.Present = err == nil
+	if err != nil {
 		a.Reason = err.Error()
 	}
 	return a

@@ -187,7 +187,8 @@ func (t *surveyor) legacy(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, legacyTime)
 			out, err := run(ctx, t.host, program, "-t", table)
 			cancel()
-			if errs = append(errs, err); err == nil {
+			errs = append(errs, err)
+			if err == nil {
 				t.parseSave(family, table, string(out))
 			}
 		}

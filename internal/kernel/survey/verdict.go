@@ -225,7 +225,8 @@ func (e *evaluation) chain(name string) (out Verdict) {
 	defer func() { e.seen[name] = out }()
 	for _, r := range e.rules[name] {
 		v, final := e.apply(name, r)
-		if out |= v; final {
+		out |= v
+		if final {
 			return out
 		}
 	}

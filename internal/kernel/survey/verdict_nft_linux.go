@@ -326,7 +326,8 @@ func find(elements []nftables.SetElement, intervals bool, key []byte) int {
 			continue
 		}
 		if order := bytes.Compare(e.Key, closest); order > 0 || order == 0 && !e.IntervalEnd {
-			if closest, found = e.Key, i; e.IntervalEnd {
+			closest, found = e.Key, i
+			if e.IntervalEnd {
 				found = -1
 			}
 		}

@@ -50,10 +50,12 @@ func steer(t *testing.T) {
 			break
 		}
 	}
-	if set(true); change(netstate.Course{}) != (netstate.Session{Endpoint: right, Met: true}) {
+	set(true)
+	if change(netstate.Course{}) != (netstate.Session{Endpoint: right, Met: true}) {
 		t.Errorf("a steered peer is %+v", change(netstate.Course{}))
 	}
-	if set(false); change(netstate.Course{}).Endpoint != wrong {
+	set(false)
+	if change(netstate.Course{}).Endpoint != wrong {
 		t.Errorf("a peer that is no longer steered is %+v", change(netstate.Course{}))
 	}
 }

@@ -175,7 +175,8 @@ func (c *configuration) decodeLocation(o *object) error {
 	if !validID(c.name) {
 		return invalid("key \"name\" with value %q: want a letter or digit, and then letters, digits, '_', '.' or '-'", c.name)
 	}
-	if c.network.Name = ours; ours == "" {
+	c.network.Name = ours
+	if ours == "" {
 		c.network.Name = c.name
 	}
 	if len(ours) > maxID {

@@ -52,14 +52,16 @@ func (c *configuration) decodeReference(o *object) {
 		c.option(o, "mtu", optMTU, mtu.String())
 	}
 	var bridge string
-	if o.take("bridge", &bridge); bridge != "" && driver == defaultDriver {
+	o.take("bridge", &bridge)
+	if bridge != "" && driver == defaultDriver {
 		c.option(o, "bridge", optBridge, bridge)
 	} else if bridge != "" {
 		c.ignore(o, "bridge", "it applies only to bridge networks")
 	}
 	for _, key := range [][2]string{{"master", "parent"}, {"mode", driver + "_mode"}} {
 		var value string
-		if o.take(key[0], &value); value != "" && setting.OnLAN(driver) {
+		o.take(key[0], &value)
+		if value != "" && setting.OnLAN(driver) {
 			c.option(o, key[0], key[1], value)
 		} else if value != "" {
 			o.refuse(key[0], value, "needs the key \"driver\" with macvlan or ipvlan")

@@ -76,7 +76,8 @@ func ipNet(p netip.Prefix) net.IPNet {
 func (c *configuration) addDNS(out *types.DNS) {
 	wanted := c.nameResolution()
 	if len(out.Nameservers) == 0 {
-		if out.Nameservers = wanted.Nameservers; c.socket != "" {
+		out.Nameservers = wanted.Nameservers
+		if c.socket != "" {
 			out.Nameservers = []string{resolver}
 			wanted.Options = append(wanted.Options, resolverNdots)
 		}

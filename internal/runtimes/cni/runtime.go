@@ -85,7 +85,8 @@ func (c *configuration) decodeRuntime(o *object, r *request) error {
 // mac sets the attachment's MAC address from the "mac" key. A missing or empty value leaves the address unchanged.
 func (o *object) mac(a *attachment) {
 	var mac string
-	if o.take("mac", &mac); mac != "" {
+	o.take("mac", &mac)
+	if mac != "" {
 		a.mac = mac
 	}
 }

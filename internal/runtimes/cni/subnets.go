@@ -73,7 +73,8 @@ func (o *object) check(key string, s subnet) {
 func (c *configuration) decodeIPAM(o *object) ([]subnet, []setting.Route) {
 	block := o.child("ipam")
 	var kind string
-	if block.take("type", &kind); kind != "" && kind != "host-local" {
+	block.take("type", &kind)
+	if kind != "" && kind != "host-local" {
 		block.refuse("type", kind, "addresses are managed by this plugin: remove the \"ipam\" block, or write it as for \"host-local\"")
 	}
 	var out []subnet
@@ -89,7 +90,8 @@ func (c *configuration) decodeIPAM(o *object) ([]subnet, []setting.Route) {
 		{"resolvConf", "give the name servers in the key \"dns\""},
 	} {
 		var path string
-		if block.take(key[0], &path); path != "" {
+		block.take(key[0], &path)
+		if path != "" {
 			c.ignore(block, key[0], key[1])
 		}
 	}

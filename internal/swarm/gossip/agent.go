@@ -273,7 +273,8 @@ func keep[R any](all map[string]map[string]R, network, id string, value []byte, 
 		if _, known := all[network][id]; !known {
 			return false, err
 		}
-		if delete(all[network], id); len(all[network]) == 0 {
+		delete(all[network], id)
+		if len(all[network]) == 0 {
 			delete(all, network)
 		}
 		return true, err

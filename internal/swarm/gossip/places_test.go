@@ -37,7 +37,8 @@ func TestPeerOnTheWire(t *testing.T) {
 		odd := p
 		change(&odd)
 		got, err := UnmarshalPeer(odd.Marshal())
-		if same(t, what, got, Peer{}); err != nil {
+		same(t, what, got, Peer{})
+		if err != nil {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

@@ -60,7 +60,8 @@ func (d *NetworkDB) change(verb string, action message.Action, table, network, k
 	if action != message.Delete && growth > 0 && d.state.bytes+growth > d.config.MaxBytes {
 		return cnm.E(op, cnm.Exhausted, fmt.Errorf("all entries take %d bytes, of %d at most", d.state.bytes, d.config.MaxBytes))
 	}
-	if value = bytes.Clone(value); action == message.Delete {
+	value = bytes.Clone(value)
+	if action == message.Delete {
 		value = mine.value
 	}
 	d.state.setOwn(n, id, value, action, time.Now())

@@ -122,7 +122,8 @@ func (h *history) do(s step) error {
 	if db == nil {
 		if s.verb == "start" {
 			name := h.names[s.node]
-			if h.lives++; s.a == 0 { // under another name
+			h.lives++
+			if s.a == 0 { // under another name
 				name = fmt.Sprintf("node-%d-%d", s.node, h.lives)
 			}
 			h.begin(s.node, name)

@@ -130,7 +130,8 @@ func TestRoundIsBounded(t *testing.T) {
 	total := 0
 	for range 1000 {
 		out, more := l.round()
-		if total += len(out); len(out) > roundTotal+fanOut*(roundPackets+1) {
+		total += len(out)
+		if len(out) > roundTotal+fanOut*(roundPackets+1) {
 			t.Fatalf("a round has %d packets", len(out))
 		}
 		if !more {

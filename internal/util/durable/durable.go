@@ -27,7 +27,8 @@ func Write(path string, mode fs.FileMode, write func(io.Writer) error) error {
 	if err = write(file); err == nil {
 		err = errors.Join(file.Chmod(mode), file.Sync())
 	}
-	if closeErr := file.Close(); err == nil {
+	closeErr := file.Close()
+	if err == nil {
 		err = closeErr
 	}
 	if err == nil {

@@ -85,7 +85,8 @@ func way(path string) (watched, paths []string) {
 		if err != nil {
 			return watched, paths
 		}
-		if links++; filepath.IsAbs(target) {
+		links++
+		if filepath.IsAbs(target) {
 			at = string(filepath.Separator)
 		}
 		rest = append(split(target), rest...)

@@ -144,7 +144,8 @@ func (n *node[K, V]) without(hash uint64, key K, shift int) *node[K, V] {
 		return &node[K, V]{entries: n.except(key, 0)}
 	}
 	children, i := *n.children, digit(hash, shift)
-	if children[i] = children[i].without(hash, key, shift+digitBits); children == [fanout]*node[K, V]{} {
+	children[i] = children[i].without(hash, key, shift+digitBits)
+	if children == [fanout]*node[K, V]{} {
 		return nil
 	}
 	return &node[K, V]{children: &children}

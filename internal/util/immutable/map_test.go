@@ -17,7 +17,8 @@ func TestVersionsMatchBuiltinMaps(t *testing.T) {
 		next := versions[step]
 		next.model = maps.Clone(next.model)
 		for range random.IntN(20) {
-			if key, value := random.IntN(500), 1+random.IntN(3); random.IntN(300) > step {
+			key, value := random.IntN(500), 1+random.IntN(3)
+			if random.IntN(300) > step {
 				next.Map, next.model[key] = next.With(key, value), value
 			} else {
 				next.Map = next.Without(key)

@@ -93,7 +93,8 @@ func Generate(seed uint64) Scenario {
 
 // randomSteps adds steps of any kind, and ends the outage that they leave.
 func (g *generator) randomSteps(count int) {
-	if g.add(count, g.step); g.world.Outage.Host != 0 {
+	g.add(count, g.step)
+	if g.world.Outage.Host != 0 {
 		g.add(1, func() Step { return Recover{} })
 	}
 }
@@ -131,7 +132,8 @@ func (g *generator) spread() {
 	}
 	for i := range g.world.Hosts {
 		h := &g.world.Hosts[i]
-		if h.Site = pick(g, OnLAN, OnLAN, CloudNAT); i == len(g.world.Hosts)-1 {
+		h.Site = pick(g, OnLAN, OnLAN, CloudNAT)
+		if i == len(g.world.Hosts)-1 {
 			h.Site = pick(g, OnLAN, CloudNAT, HomeNAT, HomeNAT, UDPBlocked)
 		}
 		h.Narrow, h.ExitNode = h.Site != OnLAN && g.percent(50), g.percent(35)
@@ -167,7 +169,8 @@ func (g *generator) name(kind string) string {
 
 // port returns a new host port if one is wanted, and zero otherwise.
 func (g *generator) port(wanted bool) int {
-	if g.serial++; wanted {
+	g.serial++
+	if wanted {
 		return 8000 + g.serial
 	}
 	return 0

@@ -27,7 +27,8 @@ func TestSocketNeverHasAnotherMode(t *testing.T) {
 			default:
 			}
 			if info, err := os.Lstat(path); err == nil {
-				if seen++; info.Mode() != fs.ModeSocket|socketMode {
+				seen++
+				if info.Mode() != fs.ModeSocket|socketMode {
 					t.Errorf("the socket has mode %s", info.Mode())
 					return
 				}

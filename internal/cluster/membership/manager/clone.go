@@ -120,7 +120,8 @@ func (m *Manager) hold(host *membership.Host, successor netip.Addr) {
 // setHeld records why this host is kept out of the cluster, and logs the reason if it has changed.
 func (m *Manager) setHeld(why error) {
 	before := m.current.Held()
-	if m.current.SetHeld(why); before == nil || before.Error() != why.Error() {
+	m.current.SetHeld(why)
+	if before == nil || before.Error() != why.Error() {
 		m.Log.Warn("this host starts no tunnel and publishes nothing", "reason", why)
 	}
 }

@@ -78,7 +78,8 @@ func (m *Manager) holdDamaged(why error) {
 	defer m.mu.Unlock()
 	m.current.SetHeld(why)
 	m.current.SetHost(host)
-	if m.finder = nil; m.dir.Key() != nil && len(host.Stores) > 0 {
+	m.finder = nil
+	if m.dir.Key() != nil && len(host.Stores) > 0 {
 		m.finder, _ = m.newFinder(host) // nil after an error, which leaves only the direct paths
 	}
 	m.stops = append(m.stops, background(context.Background(), func(ctx context.Context) {

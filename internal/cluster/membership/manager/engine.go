@@ -27,7 +27,8 @@ func (m *Manager) Configure(c *engine.Config) (err error) {
 	case host.Local.IsValid(): // behind NAT, the configured address is on no local interface, so detect the address instead
 		c.Address, c.Toward = netip.Addr{}, m.current.Toward
 	case !c.Address.IsValid():
-		if c.Toward = m.current.Toward; host.Named {
+		c.Toward = m.current.Toward
+		if host.Named {
 			c.Address = host.Address
 		}
 	}

@@ -48,7 +48,8 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 		return out, err
 	}
 	m.Log.Info("joined a cluster", "by", in.By, "address", in.Host.Address)
-	if out = (httpapi.ClusterJoined{Name: in.By, Address: in.Host.Address}); in.Host.NAT {
+	out = (httpapi.ClusterJoined{Name: in.By, Address: in.Host.Address})
+	if in.Host.NAT {
 		out.Address, out.NAT = in.Host.Local, true
 	}
 	ctx, cancel := context.WithTimeout(ctx, networksTimeout)

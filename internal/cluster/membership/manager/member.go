@@ -74,7 +74,8 @@ func (m *Manager) startMember(flags ...string) *localMember {
 				report(nil)
 				m.Log.Info("the etcd member is ready")
 			})
-			if settled.Stop(); ctx.Err() != nil {
+			settled.Stop()
+			if ctx.Err() != nil {
 				return
 			}
 			report(cnm.E("run the cluster store on this host", cnm.Unavailable, failure.Err))

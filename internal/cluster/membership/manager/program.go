@@ -113,7 +113,8 @@ func (s storeProgram) copyLog(ctx context.Context, messages io.Reader) (last str
 			continue
 		}
 		message, panicked := strings.CutPrefix(string(line), "panic: ")
-		if crashed = panicked || strings.HasPrefix(message, "fatal error: "); panicked && strings.HasPrefix(last, message) {
+		crashed = panicked || strings.HasPrefix(message, "fatal error: ")
+		if panicked && strings.HasPrefix(last, message) {
 			continue // etcd has logged it just before, with the details
 		}
 		last = string(line)

@@ -57,7 +57,8 @@ func (r *reconciler) run(ctx context.Context) {
 		r.wait = intervals.Get().Members
 		err := r.reconcile(ctx)
 		_ = r.repairFiles() // it logs what it finds; open connections may still work
-		if failed++; err == nil {
+		failed++
+		if err == nil {
 			failed = 0
 		}
 		if failed == failuresToWarn && ctx.Err() == nil {
@@ -217,7 +218,8 @@ func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 		m.current.SetHost(&is)
 		return &is, m.dir.Update(is)
 	}
-	if is.Peers = nil; is.Member {
+	is.Peers = nil
+	if is.Member {
 		is.Peers = peers
 		if err := m.Etcd.Installed(); err != nil {
 			return nil, err

@@ -43,7 +43,8 @@ func (r repeats) admit(line string) (admitted bool, omitted int) {
 		m.pause.Reset()
 		m.due = now
 	}
-	if m.last = now; now.Before(m.due) {
+	m.last = now
+	if now.Before(m.due) {
 		m.omitted++
 		return false, 0
 	}

@@ -36,7 +36,8 @@ type choice struct {
 // among replaces the voting members, and reports whether the one in use has changed. Its successor is this host's own
 // member, or else a random one, so that the members share the load.
 func (c *choice) among(stores []netip.AddrPort) (changed bool) {
-	if c.stores = stores; len(stores) == 0 || slices.Contains(stores, c.inUse) {
+	c.stores = stores
+	if len(stores) == 0 || slices.Contains(stores, c.inUse) {
 		return false
 	}
 	if c.inUse = netip.AddrPortFrom(c.own, membership.StorePort); !slices.Contains(stores, c.inUse) {

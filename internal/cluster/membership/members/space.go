@@ -39,7 +39,8 @@ func (s *Space) Check(ctx context.Context) (cleared bool, err error) {
 	}
 	alarm := slices.ContainsFunc(now.Errors, func(text string) bool { return strings.Contains(text, pb.AlarmType_NOSPACE.String()) })
 	upTo, size := s.earlier, now.DbSize
-	if s.earlier = now.Header.Revision; alarm {
+	s.earlier = now.Header.Revision
+	if alarm {
 		upTo = s.earlier
 	}
 	if (alarm || size > s.floor+(s.Quota-s.floor)/2) && upTo > s.reclaimed {

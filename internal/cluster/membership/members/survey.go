@@ -40,7 +40,8 @@ func askEach[T any](ctx context.Context, stores []netip.AddrPort, access members
 	for i, at := range stores {
 		group.Go(func() {
 			conn, err := grpc.NewClient("passthrough:///"+at.String(), grpc.WithTransportCredentials(credentials.NewTLS(access.TLS)), grpc.WithContextDialer(access.Dial))
-			if out[i].at, out[i].err = at, err; err == nil {
+			out[i].at, out[i].err = at, err
+			if err == nil {
 				out[i].value, out[i].err = ask(ctx, conn)
 				_ = conn.Close() // ignore the error: the reply has already been read
 			}

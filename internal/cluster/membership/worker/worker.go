@@ -103,7 +103,8 @@ func (c *commit) readAfter(key string) []byte {
 		return written[0]
 	}
 	value, found, err := c.state.Get(key)
-	if c.failure = errors.Join(c.failure, err); !found {
+	c.failure = errors.Join(c.failure, err)
+	if !found {
 		return nil
 	}
 	return value

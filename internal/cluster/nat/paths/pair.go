@@ -191,7 +191,8 @@ func (p *pair) steer(now int64, s netstate.Session, r rank, leads bool) (course 
 		return course
 	}
 	if p.restart == 0 {
-		if p.restart = now; !leads {
+		p.restart = now
+		if !leads {
 			p.restart += restartTicks / 2
 		}
 	}

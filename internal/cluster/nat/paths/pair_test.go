@@ -92,7 +92,8 @@ func TestHandshakeRestartsTakeTurns(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		w := newWalk()
 		for range 100 {
-			if w.run(1, atPublic); w.steer(w.now, netstate.Session{Endpoint: atLAN}, lan, leads).Restart {
+			w.run(1, atPublic)
+			if w.steer(w.now, netstate.Session{Endpoint: atLAN}, lan, leads).Restart {
 				restarted[w.now] = true
 			}
 		}

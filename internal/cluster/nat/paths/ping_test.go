@@ -27,7 +27,8 @@ func TestPingIsAuthenticated(t *testing.T) {
 	}
 	for i := range packet {
 		changed := bytes.Clone(packet)
-		if changed[i]++; receiver.sealed(changed) {
+		changed[i]++
+		if receiver.sealed(changed) {
 			t.Errorf("byte %d is not covered", i)
 		}
 	}

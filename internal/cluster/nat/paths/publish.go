@@ -23,7 +23,8 @@ func (s *search) publish() {
 	}
 	before := s.Status()
 	was, is := before.Reach, before.Reach
-	if is.Addresses = nil; s.relaying {
+	is.Addresses = nil
+	if s.relaying {
 		is.Addresses = s.links.addresses()
 	}
 	is.Mappings = s.mappings(was.Mappings)
@@ -52,7 +53,8 @@ func (s *search) currentPaths(before map[string]cluster.Path) map[string]cluster
 			continue
 		}
 		path := p.pairs[ports{s.self.Keys[0].Endpoint.Port(), p.Keys[0].Endpoint.Port()}].path()
-		if out[p.ID] = path; path != before[p.ID] {
+		out[p.ID] = path
+		if path != before[p.ID] {
 			s.Log.Info("the path to a host has changed", "host", p.Name, "endpoint", path.Endpoint, "relay", cluster.ShortNode(path.Relay))
 		}
 	}

@@ -179,14 +179,16 @@ func (s *search) offer(config *relay.Config) {
 	}
 	for _, p := range s.peers {
 		before := p.pairs
-		if p.pairs = make(map[ports]*pair); !p.steered && !s.self.Reach.Testing {
+		p.pairs = make(map[ports]*pair)
+		if !p.steered && !s.self.Reach.Testing {
 			continue
 		}
 		for _, own := range s.self.Keys {
 			for _, other := range p.Keys[:min(len(p.Keys), 2)] {
 				key := ports{own.Endpoint.Port(), other.Endpoint.Port()}
 				one := cmp.Or(before[key], new(pair))
-				if one.recorded = other.Endpoint; p.Reach.NAT {
+				one.recorded = other.Endpoint
+				if p.Reach.NAT {
 					one.recorded = netip.AddrPort{}
 				}
 				one.offer(s.now, append(s.direct(p, other.Endpoint), relays[target{p.ID, key.other}]...))
@@ -264,7 +266,8 @@ func (s *search) ping() {
 }
 
 func (s *search) send(to *peer, at netip.AddrPort, p ping) {
-	if p.From = relay.IDOf(s.Node); s.socket != nil {
+	p.From = relay.IDOf(s.Node)
+	if s.socket != nil {
 		_ = s.socket.Send(p.Port, at, to.secret.seal(p)) // ignore errors such as a missing route: the ping just goes unanswered
 	}
 }

@@ -216,7 +216,8 @@ func (f *Feature) isHost(address netip.Addr) bool {
 	defer h.mu.Unlock()
 	if time.Since(h.read) >= time.Second {
 		found, err := f.Links.HostAddresses(context.Background()) // needs no deadline, because it waits only for the kernel
-		if h.read = time.Now(); err == nil {
+		h.read = time.Now()
+		if err == nil {
 			h.all = make(map[netip.Addr]bool, len(found))
 			for _, a := range found {
 				h.all[a] = true

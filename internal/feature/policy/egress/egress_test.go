@@ -32,11 +32,13 @@ type table struct {
 }
 
 func (f *table) Grant(_ context.Context, grants []netstate.Grant) error {
-	if f.calls++; f.err != nil {
+	f.calls++
+	if f.err != nil {
 		return f.err
 	}
 	for _, g := range grants {
-		if f.lives[g.Address] = g.Life; g.Life == 0 {
+		f.lives[g.Address] = g.Life
+		if g.Life == 0 {
 			delete(f.lives, g.Address)
 		}
 	}
@@ -136,7 +138,8 @@ func testLifeOfGrants(t *testing.T) {
 	// What the firewall has refused is tried again with the next answer.
 	wall.err = errors.New("full")
 	failed := answer(f, address.Next(), 0)
-	if wall.err = nil; failed == nil || answer(f, address.Next(), 0) != nil || wall.lives[address.Next()] == 0 {
+	wall.err = nil
+	if failed == nil || answer(f, address.Next(), 0) != nil || wall.lives[address.Next()] == 0 {
 		t.Errorf("the first answer returns %v, and the second opens %v", failed, wall.lives)
 	}
 }
@@ -147,7 +150,8 @@ func TestGrantsAreBounded(t *testing.T) {
 	address, err := lasting, answer(f, lasting, time.Hour)
 	for i := 0; err == nil && i < maxGrants+100; i++ {
 		address = address.Next()
-		if err = answer(f, address, time.Minute); len(wall.lives) > maxGrants {
+		err = answer(f, address, time.Minute)
+		if len(wall.lives) > maxGrants {
 			err = fmt.Errorf("%d grants", len(wall.lives))
 		}
 	}
@@ -189,7 +193,8 @@ func TestStartingContainer(t *testing.T) {
 		t.Errorf("with the labels: %+v, %+v, hold %v", gate.Ask("example.org"), gate.Ask("example.net"), wantedHold(v))
 	}
 	sb.Runtime.Uplink.Gateway = "veth2"
-	if commit(sb); wantedHold(v) != nil {
+	commit(sb)
+	if wantedHold(v) != nil {
 		t.Error("the hold outlasts the search for the gateway port")
 	}
 }

@@ -73,11 +73,13 @@ func (c *container) store(r *rules, next map[netip.Addr]grant) {
 	var first time.Time
 	c.mu.Lock()
 	for address, is := range next {
-		if c.size += len(is.ports) - len(c.grants[address].ports); len(is.ports) == 0 {
+		c.size += len(is.ports) - len(c.grants[address].ports)
+		if len(is.ports) == 0 {
 			delete(c.grants, address)
 			continue
 		}
-		if c.grants[address] = is; first.IsZero() || is.until.Before(first) {
+		c.grants[address] = is
+		if first.IsZero() || is.until.Before(first) {
 			first = is.until
 		}
 	}
@@ -195,7 +197,8 @@ func (c *container) adopt(ctx context.Context, found map[string][]netstate.Grant
 			is := was.merged(g, then)
 			c.grants[g.Address], c.size = is, c.size+len(is.ports)-len(was.ports)
 		}
-		if delete(found, link); !slices.Contains(c.links, link) {
+		delete(found, link)
+		if !slices.Contains(c.links, link) {
 			c.links = append(slices.Clip(c.links), link)
 		}
 	}

@@ -51,7 +51,8 @@ func TestUseKeepsAddressesOpen(t *testing.T) {
 			}
 			const busy = 2 * time.Hour
 			for passed := time.Minute; passed < busy+2*keepOpen; passed += time.Minute {
-				if <-time.After(time.Minute); passed <= busy {
+				<-time.After(time.Minute)
+				if passed <= busy {
 					wall.used[address] = time.Now()
 				}
 				if err := f.sweep(t.Context(), ""); err != nil || (wall.lives[address] > 0) != (passed <= busy+keepOpen) {
@@ -68,10 +69,12 @@ func TestAnyAllowedNameHoldsAnAddress(t *testing.T) {
 	if err := errors.Join(f.Gate("s", unobserved{}).Answered(answerOf("a.example", address)), f.Gate("s", unobserved{}).Answered(answerOf("b.example", address))); err != nil {
 		t.Fatal(err)
 	}
-	if replace(t, f, records, policy(t, "a.example:443")); wall.lives[address] == 0 {
+	replace(t, f, records, policy(t, "a.example:443"))
+	if wall.lives[address] == 0 {
 		t.Error("the address closes with one of its two names")
 	}
-	if replace(t, f, records, policy(t, "lookup:a.example")); wall.lives[address] != 0 {
+	replace(t, f, records, policy(t, "lookup:a.example"))
+	if wall.lives[address] != 0 {
 		t.Error("the address outlives both names")
 	}
 }

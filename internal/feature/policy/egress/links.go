@@ -31,7 +31,8 @@ func (f *Feature) Problems(ctx context.Context) []string {
 	found := make([][]string, len(all))
 	var group sync.WaitGroup
 	for i, sb := range all {
-		if c := cnm.EgressOf(v, sb); held(v, sb) && time.Since(sb.Created) > startTime {
+		c := cnm.EgressOf(v, sb)
+		if held(v, sb) && time.Since(sb.Created) > startTime {
 			found[i] = []string{fmt.Sprintf("container %q: egress policies may select it and its link to %s is not known, so new containers there reach nothing; "+
 				"give the daemon Docker's API socket, or remove the container", sb.Called(), cnm.GatewayNetwork)}
 		} else if len(c.Policies) > 0 {

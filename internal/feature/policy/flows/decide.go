@@ -114,7 +114,8 @@ func senderOf(from End) *cnm.Sender {
 	}
 	out := &cnm.Sender{Labels: from.Container.labelsIn(from.Network)}
 	for _, m := range from.Container.memberships {
-		if out.Networks = append(out.Networks, m.network); m.network == from.Network {
+		out.Networks = append(out.Networks, m.network)
+		if m.network == from.Network {
 			out.NetworkID = m.networkID
 		}
 	}

@@ -88,7 +88,8 @@ func containerOf(v *cnm.View, sb *cnm.Sandbox) *Container {
 		if n == nil {
 			continue
 		}
-		if m := (membership{n.ID, n.Name, cnm.LabelsOf(ep, sb)}); n.IsGateway() {
+		m := membership{n.ID, n.Name, cnm.LabelsOf(ep, sb)}
+		if n.IsGateway() {
 			gateways = append(gateways, m)
 		} else {
 			c.memberships = append(c.memberships, m)

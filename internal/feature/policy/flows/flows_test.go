@@ -58,7 +58,8 @@ func TestRecordingTracesTheContainersThatItSelects(t *testing.T) {
 				}
 			}
 		}
-		if slices.Sort(got); err != nil || !slices.Equal(got, test.want) {
+		slices.Sort(got)
+		if err != nil || !slices.Equal(got, test.want) {
 			t.Errorf("%s: the traced links are %q, want %q: %v", name, got, test.want, err)
 		}
 	}

@@ -146,7 +146,8 @@ func (t *table) remove(e *entry) {
 	delete(t.entries, e.key)
 	t.all.Remove(e.inAll)
 	own := t.byOwner[e.owner]
-	if own.Remove(e.inOwner); own.Len() == 0 {
+	own.Remove(e.inOwner)
+	if own.Len() == 0 {
 		delete(t.byOwner, e.owner)
 	}
 }

@@ -32,7 +32,8 @@ type backlog struct {
 func (u unclaimed) add(p netstate.LoggedPacket, now time.Time) {
 	b := u[p.In]
 	if b == nil {
-		if u.expire(now); len(u) >= maxUnclaimed {
+		u.expire(now)
+		if len(u) >= maxUnclaimed {
 			return
 		}
 		b = &backlog{since: now}
@@ -85,7 +86,8 @@ func (f *Feature) claim() {
 		if !known {
 			continue
 		}
-		if delete(f.unclaimed, link); covers(f.current(), at.Container) {
+		delete(f.unclaimed, link)
+		if covers(f.current(), at.Container) {
 			f.lost += b.lost
 		}
 		for _, p := range b.packets {

@@ -180,7 +180,8 @@ func (f *Feature) updateClaims(ctx context.Context, _ string) (err error) {
 			}
 		}
 	}
-	if f.expiry = expiry; f.timer != nil {
+	f.expiry = expiry
+	if f.timer != nil {
 		f.timer.Stop()
 	}
 	if len(expiry) > 0 {
@@ -200,7 +201,8 @@ func (f *Feature) keep(outcome *contest, s *service, record *cnm.Endpoint, now i
 		if publishesPort(record.IngressPorts, key) || !needed && !publishesPort(kept, key) {
 			continue
 		}
-		if id := (keptPort{record.ID, key}); !needed {
+		id := keptPort{record.ID, key}
+		if !needed {
 			end := cmp.Or(f.expiry[id], time.Now().Add(keepTime))
 			if !time.Now().Before(end) {
 				f.Log.Info("a service no longer keeps a port for its backends", "service", s.String(), "port", key.port)

@@ -98,7 +98,8 @@ func claimsOn(ports []cnm.PortBinding, since int64) (out []cnm.PortClaim) {
 func appendClaim(claims []cnm.PortClaim, c cnm.PortClaim) []cnm.PortClaim {
 	if last := len(claims) - 1; last >= 0 {
 		next := claims[last]
-		if next.First, next.Last = c.First, c.Last; next == c && int(claims[last].Last)+1 == int(c.First) {
+		next.First, next.Last = c.First, c.Last
+		if next == c && int(claims[last].Last)+1 == int(c.First) {
 			claims[last].Last = c.Last
 			return claims
 		}
@@ -146,7 +147,8 @@ func newContest(all []service) *contest {
 	for i := range all {
 		s := &all[i]
 		for key := range c.parts(slices.Concat(s.ports, s.kept())) {
-			if offer(c.holders, key, s); s.shared() {
+			offer(c.holders, key, s)
+			if s.shared() {
 				offer(c.sharedHolders, key, s)
 			}
 		}

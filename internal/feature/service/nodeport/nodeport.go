@@ -283,7 +283,8 @@ func (f *Feature) at(key portKey, address netip.Addr) (Answer, bool) {
 		if !m.reached[family] {
 			continue
 		}
-		if out.Ready[m.host]++; m.host == "" {
+		out.Ready[m.host]++
+		if m.host == "" {
 			out.Own = append(out.Own, netip.AddrPortFrom(m.targets[family], p.port))
 		}
 	}

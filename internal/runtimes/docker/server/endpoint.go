@@ -432,7 +432,8 @@ func setPorts(sb *engine.Sandbox, members []*engine.Endpoint, chosen *engine.End
 	}
 	sb.PortBindings = ports
 	for _, member := range members {
-		if member.Priority = 0; member.ID == chosen.ID {
+		member.Priority = 0
+		if member.ID == chosen.ID {
 			member.Priority = 1
 		}
 	}

@@ -45,7 +45,8 @@ func TestJoinedNetwork(t *testing.T) {
 	time.Sleep(time.Until(listed.Add(2 * time.Millisecond)))
 	s.call(protocol.CreateNetwork, request(1, "app"), &none)
 	pruned, err := s.server.pruneAt(t.Context(), &manage.PruneRequest{Age: 1}, listed.Add(time.Second))
-	if ok(t, err); len(pruned.Removed) > 0 {
+	ok(t, err)
+	if len(pruned.Removed) > 0 {
 		t.Errorf("removed are %q", pruned.Removed)
 	}
 	s.call(protocol.CreateNetwork, request(1, "app"), &none) // an engine that got no answer asks again

@@ -52,11 +52,13 @@ func parseWanted(r *protocol.CreateNetworkRequest) (wanted, error) {
 func (w *wanted) set(key, text string) error {
 	switch key {
 	case optNetwork:
-		if w.Name = text; text == "" {
+		w.Name = text
+		if text == "" {
 			return invalid("option %q: is empty; name a network of dnet network ls", key)
 		}
 	case optDriver:
-		if w.Driver = text; !pairs(text) {
+		w.Driver = text
+		if !pairs(text) {
 			return invalid("option %q: value %q: with the option %q, want %s or %s", key, text, optNetwork, driverBridge, driverOverlay)
 		}
 	case optSubnet:
