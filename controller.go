@@ -2,11 +2,17 @@ package libnetwork
 
 import (
 	"context"
+	"net"
+	"runtime"
+	"strconv"
 	"sync"
+	"weak"
 
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/netlabel"
 	"github.com/docker/libnetwork/types"
 )
 
@@ -190,6 +196,122 @@ func (c *controller) SandboxDestroy(containerID string) error {
 		if s.ContainerID() == containerID {
 			return s.Delete()
 		}
+	}
+	return nil
+}
+
+// handles caches one handle (the value behind a Network, Endpoint or Sandbox interface) per object, so that callers can
+// compare handles with == and use them as map keys. The references are weak because a repair or another host can delete
+// an object without going through its handle.
+type handles[K comparable, H any] struct {
+	mu   sync.Mutex
+	live map[K]weak.Pointer[H]
+}
+
+func (h *handles[K, H]) get(key K, create func() *H) *H {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if handle := h.live[key].Value(); handle != nil {
+		return handle
+	}
+	if h.live == nil {
+		h.live = make(map[K]weak.Pointer[H])
+	}
+	handle := create()
+	h.live[key] = weak.Make(handle)
+	runtime.AddCleanup(handle, h.forget, key)
+	return handle
+}
+
+func (h *handles[K, H]) forget(key K) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.live[key].Value() == nil { // the key may already refer to a newer handle, which must stay
+		delete(h.live, key)
+	}
+}
+
+// networkKey identifies a network by ID and creation time, because callers can reuse the ID of a deleted network.
+type networkKey struct {
+	id      string
+	created int64
+}
+
+func (c *controller) network(rec *cnm.Network) *network {
+	n := c.networks.get(networkKey{rec.ID, rec.Created.UnixNano()}, func() *network { return &network{c: c} })
+	n.last.Store(rec)
+	return n
+}
+
+func (n *network) endpoint(rec *cnm.Endpoint) *endpoint {
+	ep := n.c.endpoints.get(rec.ID, func() *endpoint { return &endpoint{n: n} })
+	ep.last.Store(rec)
+	return ep
+}
+
+func (c *controller) sandbox(rec *cnm.Sandbox) *sandbox {
+	sb := c.sandboxes.get(rec.ID, func() *sandbox { return &sandbox{c: c} })
+	sb.last.Store(rec)
+	return sb
+}
+
+// These interfaces add methods that libnetwork did not have in 2021. The values returned by New and by its controller
+// implement them:
+//
+//	network, err := controller.(libnetwork.ControllerContext).NewNetworkContext(ctx, "bridge", "web", "")
+//
+// A method whose name ends in Context behaves like the method without that suffix. The context limits how long the
+// method waits for locks and plugins, but does not limit the rollback after an error.
+type (
+	// ControllerContext adds context-aware methods to the NetworkController that New returns.
+	ControllerContext interface {
+		NewNetworkContext(ctx context.Context, networkType, name, id string, options ...NetworkOption) (Network, error)
+		NewSandboxContext(ctx context.Context, containerID string, options ...SandboxOption) (Sandbox, error)
+	}
+	// NetworkContext adds context-aware methods to Network.
+	NetworkContext interface {
+		CreateEndpointContext(ctx context.Context, name string, options ...EndpointOption) (Endpoint, error)
+		DeleteContext(ctx context.Context, options ...NetworkDeleteOption) error
+	}
+	// EndpointContext adds context-aware methods to Endpoint.
+	EndpointContext interface {
+		JoinContext(ctx context.Context, sandbox Sandbox, options ...EndpointOption) error
+		LeaveContext(ctx context.Context, sandbox Sandbox, options ...EndpointOption) error
+		DeleteContext(ctx context.Context, force bool) error
+	}
+	// SandboxContext adds context-aware methods to Sandbox.
+	SandboxContext interface {
+		SetKeyContext(ctx context.Context, key string) error
+		DeleteContext(ctx context.Context) error
+	}
+	// SandboxResolver exposes the counters of a Sandbox's DNS server. Every Sandbox implements it.
+	SandboxResolver interface {
+		// ResolverStatistics returns the counters of the sandbox's DNS server since it started. They count the answered
+		// queries (separately for each source of answers), the failed queries, and the queries that exceeded the
+		// concurrency limit. All counters are zero if the sandbox has no DNS server.
+		ResolverStatistics() resolver.Statistics
+	}
+)
+
+var (
+	_ ControllerContext = (*controller)(nil)
+	_ NetworkContext    = (*network)(nil)
+	_ EndpointContext   = (*endpoint)(nil)
+	_ SandboxContext    = (*sandbox)(nil)
+	_ SandboxResolver   = (*sandbox)(nil)
+)
+
+// checkDefaultBridge returns an error if n is Docker's default network and its custom bridge does not exist. A custom
+// bridge is any bridge other than docker0. Its name comes from Docker's --bridge option, which refers to a bridge that
+// the operator has already created, so a missing bridge indicates a typo.
+func checkDefaultBridge(n *cnm.Network) error {
+	isDefault, _ := strconv.ParseBool(n.Options[netlabel.BridgeDefault]) // ignore the error: the bridge driver rejects values that are not booleans
+	name := n.Options[netlabel.BridgeName]
+	if n.Driver != "bridge" || !isDefault || name == "" || name == "docker0" {
+		return nil
+	}
+	if _, err := net.InterfaceByName(name); err != nil {
+		return types.ForbiddenErrorf("create network %q: bridge %q: does not exist; correct --bridge, or create the bridge first", n.Name, name)
 	}
 	return nil
 }

@@ -3,12 +3,18 @@ package libnetwork
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"maps"
+	"math"
 	"net"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/label"
 	"github.com/docker/libnetwork/netlabel"
 	"github.com/docker/libnetwork/types"
 )
@@ -184,3 +190,329 @@ func (ep *endpoint) DeleteContext(ctx context.Context, force bool) error {
 	}
 	return published(ep.n.c.DeleteEndpoint(ctx, ep.record(), force))
 }
+
+// EndpointOption configures the creation, join or leave of an endpoint.
+type EndpointOption func(ep *endpointSpec)
+
+// endpointSpec collects the result of applying EndpointOptions: the endpoint's settings and any errors.
+type endpointSpec struct {
+	record   cnm.Endpoint
+	priority int // set by JoinOptionPriority
+	// recordWithJoin is set by CreateOptionRecordWithJoin.
+	recordWithJoin bool
+	// The "managed" field is true if a swarm manager created the endpoint's network. The "ingress" field is true if
+	// that network is the swarm's ingress network.
+	managed, ingress bool
+	errs             []error
+}
+
+func (ep *endpointSpec) fail(err error) { ep.errs = append(ep.errs, err) }
+
+func (ep *endpointSpec) apply(options []EndpointOption) error {
+	for _, option := range options {
+		if option != nil {
+			option(ep)
+		}
+	}
+	return joinErrors("", ep.errs)
+}
+
+// CreateOptionIpam requests specific addresses for the endpoint, and passes options to the IPAM driver. If ipV4 or ipV6
+// is nil, the IPAM driver chooses that address.
+func CreateOptionIpam(ipV4, ipV6 net.IP, llIPs []net.IP, ipamOptions map[string]string) EndpointOption {
+	ipamOptions = maps.Clone(ipamOptions)
+	return func(ep *endpointSpec) {
+		linkLocal := make([]netip.Addr, len(llIPs))
+		for i, ip := range llIPs {
+			linkLocal[i] = ep.address(ip)
+		}
+		ep.record.SetAddresses(ep.address(ipV4), ep.address(ipV6), linkLocal)
+		ep.record.IPAMOptions = ipamOptions
+	}
+}
+
+func (ep *endpointSpec) address(ip net.IP) netip.Addr {
+	address, err := addrFrom(ip)
+	if err != nil {
+		ep.fail(err)
+	}
+	return address
+}
+
+// EndpointOptionGeneric sets options by label: netlabel.MacAddress, netlabel.PortMap, netlabel.ExposedPorts,
+// netlabel.DNSServers, and driver-specific ones.
+func EndpointOptionGeneric(generic map[string]interface{}) EndpointOption {
+	generic = maps.Clone(generic)
+	return func(ep *endpointSpec) {
+		options, err := label.Flatten(generic)
+		if err != nil {
+			ep.fail(err)
+		}
+		for key, value := range options {
+			if err := ep.label(key, value); err != nil {
+				ep.fail(fmt.Errorf("option %q: %w", key, err))
+			}
+		}
+	}
+}
+
+func (ep *endpointSpec) label(key string, value any) error {
+	switch key {
+	case netlabel.PortMap:
+		bindings, ok := value.([]types.PortBinding)
+		if !ok {
+			return invalid("value of type %T: want []types.PortBinding", value)
+		}
+		CreateOptionPortMapping(bindings)(ep)
+		return nil
+	case netlabel.ExposedPorts:
+		ports, ok := value.([]types.TransportPort)
+		if !ok {
+			return invalid("value of type %T: want []types.TransportPort", value)
+		}
+		CreateOptionExposedPorts(ports)(ep)
+		return nil
+	case netlabel.DNSServers:
+		servers, ok := value.([]string)
+		if !ok {
+			return invalid("value of type %T: want []string", value)
+		}
+		CreateOptionDNS(servers)(ep)
+		return nil
+	}
+	text, err := label.Text(value)
+	if err != nil {
+		return err
+	}
+	return ep.record.SetOption(key, text)
+}
+
+// CreateOptionExposedPorts records the ports that the container serves.
+func CreateOptionExposedPorts(exposedPorts []types.TransportPort) EndpointOption {
+	ports := portsFrom(exposedPorts)
+	return func(ep *endpointSpec) { ep.record.ExposedPorts = ports }
+}
+
+// CreateOptionPortMapping publishes container ports on the host while the endpoint is in a sandbox. Endpoint.DriverInfo
+// returns the host ports that were allocated.
+func CreateOptionPortMapping(portBindings []types.PortBinding) EndpointOption {
+	bindings, err := bindingsFrom(portBindings)
+	return func(ep *endpointSpec) {
+		if err != nil {
+			ep.fail(err)
+		}
+		ep.record.PortBindings = bindings
+	}
+}
+
+// CreateOptionDNS sets the upstream servers that the embedded DNS server uses for this endpoint's container.
+func CreateOptionDNS(dns []string) EndpointOption {
+	dns = slices.Clone(dns)
+	return func(ep *endpointSpec) { ep.record.DNS = dns }
+}
+
+// CreateOptionLabels sets user labels on the endpoint.
+func CreateOptionLabels(labels map[string]string) EndpointOption {
+	labels = maps.Clone(labels)
+	return func(ep *endpointSpec) { ep.record.Labels = labels }
+}
+
+// CreateOptionAnonymous keeps the endpoint's name out of name resolution.
+func CreateOptionAnonymous() EndpointOption {
+	return func(ep *endpointSpec) { ep.record.Anonymous = true }
+}
+
+// CreateOptionDisableResolution disables the embedded DNS server for the sandbox.
+func CreateOptionDisableResolution() EndpointOption {
+	return func(ep *endpointSpec) { ep.record.DisableResolution = true }
+}
+
+// CreateOptionRecordWithJoin defers storing the endpoint until it joins a sandbox, which saves a commit and its two
+// disk syncs. Use it for endpoints that join immediately. An endpoint that has not joined has no kernel state, and is
+// lost when the process exits.
+func CreateOptionRecordWithJoin() EndpointOption {
+	return func(ep *endpointSpec) { ep.recordWithJoin = true }
+}
+
+// CreateOptionMACFromIP derives the MAC address from the IP address instead of choosing it at random. An explicitly
+// requested MAC address takes precedence.
+func CreateOptionMACFromIP() EndpointOption {
+	return func(ep *endpointSpec) { ep.record.MACFromIP = true }
+}
+
+// CreateOptionAlias adds a DNS alias for another endpoint, identified by name. Only this endpoint's sandbox can resolve
+// the alias.
+func CreateOptionAlias(name string, alias string) EndpointOption {
+	return func(ep *endpointSpec) {
+		if ep.record.Aliases == nil {
+			ep.record.Aliases = make(map[string]string)
+		}
+		ep.record.Aliases[alias] = name
+	}
+}
+
+// CreateOptionMyAlias adds a DNS name for the endpoint, visible in the whole network.
+func CreateOptionMyAlias(alias string) EndpointOption {
+	return func(ep *endpointSpec) { ep.record.MyAliases = append(ep.record.MyAliases, alias) }
+}
+
+// CreateOptionService makes the endpoint a backend of the named service in its network. The library allocates the
+// service's VIP when the first backend is added, so vip must be nil. The id parameter is ignored. The ingressPorts are
+// published for the service on all hosts of a cluster, and the aliases are additional DNS names of the endpoint.
+//
+// In a network created by a swarm manager (NetworkOptionDynamic), the manager owns the service. It supplies the id, the
+// vip and the service's aliases, and publishes ports through its ingress network. The endpoint then receives
+// connections only after Sandbox.EnableService, which Docker calls once the task is healthy.
+func CreateOptionService(name, id string, vip net.IP, ingressPorts []*PortConfig, aliases []string) EndpointOption {
+	return func(ep *endpointSpec) {
+		ports, err := taskPorts(name, ingressPorts)
+		switch {
+		case err != nil:
+			ep.fail(err)
+		case ep.managed:
+			ep.record.Task = &cnm.Task{Service: name, ServiceID: id, VirtualIP: ep.address(vip), Aliases: slices.Clone(aliases)}
+			if ep.ingress {
+				ep.record.Task.Ports = ports
+			}
+			ep.record.MyAliases = append(append(ep.record.MyAliases, name), aliases...)
+			ep.record.Disabled = true
+		case vip != nil:
+			ep.fail(unsupported(fmt.Sprintf("service %q: the library chooses its address", name)))
+		default:
+			for _, p := range ports {
+				ep.record.IngressPorts = append(ep.record.IngressPorts, cnm.PortBinding{Protocol: p.Protocol, Port: p.Target, HostPort: p.Published})
+			}
+			ep.record.Service = name
+			ep.record.MyAliases = append(ep.record.MyAliases, aliases...)
+		}
+	}
+}
+
+func taskPorts(service string, ports []*PortConfig) (out []cnm.TaskPort, _ error) {
+	for _, p := range ports {
+		if p.TargetPort == 0 || max(p.TargetPort, p.PublishedPort) > math.MaxUint16 {
+			return nil, invalid("service %q: port %d published as %d: want 1 to 65535", service, p.TargetPort, p.PublishedPort)
+		}
+		transport, known := map[PortConfig_Protocol]netstate.Protocol{ProtocolTCP: netstate.TCP, ProtocolUDP: netstate.UDP, ProtocolSCTP: netstate.SCTP}[p.Protocol]
+		if !known {
+			return nil, invalid("service %q: port %d has the unknown protocol %d", service, p.TargetPort, p.Protocol)
+		}
+		out = append(out, cnm.TaskPort{Name: p.Name, Protocol: uint8(transport), Target: uint16(p.TargetPort), Published: uint16(p.PublishedPort)})
+	}
+	return out, nil
+}
+
+// CreateOptionLoadBalancer is unsupported, and makes CreateEndpoint fail. Services need no load balancer endpoint in
+// this library; see CreateOptionService.
+func CreateOptionLoadBalancer() EndpointOption {
+	return func(ep *endpointSpec) {
+		ep.fail(unsupported("endpoints that balance load: services have their addresses without them"))
+	}
+}
+
+// JoinOptionPriority sets the endpoint's priority for providing the sandbox's default route. The highest wins, and the
+// default is 0.
+func JoinOptionPriority(prio int) EndpointOption {
+	return func(ep *endpointSpec) { ep.priority = prio }
+}
+
+// This file converts between the loosely typed values of the legacy API, such as net.IP, and the stricter types that
+// the rest of the module uses, such as netip.Addr.
+
+func portsFrom(ports []types.TransportPort) []cnm.Port {
+	var out []cnm.Port
+	for _, p := range ports {
+		out = append(out, cnm.Port{Protocol: uint8(p.Proto), Port: p.Port})
+	}
+	return out
+}
+
+func portsTo(ports []cnm.Port) []types.TransportPort {
+	var out []types.TransportPort
+	for _, p := range ports {
+		out = append(out, types.TransportPort{Proto: types.Protocol(p.Protocol), Port: p.Port})
+	}
+	return out
+}
+
+func bindingsFrom(bindings []types.PortBinding) ([]cnm.PortBinding, error) {
+	var out []cnm.PortBinding
+	for _, b := range bindings {
+		ip, err := addrFrom(b.IP)
+		if err != nil {
+			return nil, err
+		}
+		hostIP, err := addrFrom(b.HostIP)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, cnm.PortBinding{
+			Protocol: uint8(b.Proto), IP: ip, Port: b.Port, HostIP: hostIP, HostPort: b.HostPort, HostPortEnd: b.HostPortEnd,
+		})
+	}
+	return out, nil
+}
+
+func bindingsTo(bindings []cnm.PortBinding) []types.PortBinding {
+	var out []types.PortBinding
+	for _, b := range bindings {
+		for i := range uint16(b.Count()) {
+			one := types.PortBinding{Proto: types.Protocol(b.Protocol), IP: ipTo(b.IP), Port: b.Port + i, HostIP: ipTo(b.HostIP)}
+			if b.HostPort != 0 {
+				one.HostPort, one.HostPortEnd = b.HostPort+i, max(b.HostPort+i, b.HostPortEnd)
+			}
+			out = append(out, one)
+		}
+	}
+	return out
+}
+
+// addrFrom converts a net.IP to a netip.Addr. An empty IP yields the zero Addr.
+func addrFrom(ip net.IP) (netip.Addr, error) {
+	if len(ip) == 0 {
+		return netip.Addr{}, nil
+	}
+	address, ok := netip.AddrFromSlice(ip)
+	if !ok {
+		return netip.Addr{}, invalid("IP address of %d bytes: want 4 or 16", len(ip))
+	}
+	return address.Unmap(), nil
+}
+
+// ipTo converts a netip.Addr to a net.IP. The zero Addr yields nil.
+func ipTo(address netip.Addr) net.IP {
+	if !address.IsValid() {
+		return nil
+	}
+	return net.IP(address.AsSlice())
+}
+
+// ipNetTo converts a prefix to a net.IPNet, keeping the host bits. The zero Prefix yields nil.
+func ipNetTo(prefix netip.Prefix) *net.IPNet {
+	if !prefix.IsValid() {
+		return nil
+	}
+	return &net.IPNet{
+		IP:   ipTo(prefix.Addr()),
+		Mask: net.CIDRMask(prefix.Bits(), prefix.Addr().BitLen()),
+	}
+}
+
+func ipNetsTo(prefixes []netip.Prefix) []*net.IPNet {
+	var out []*net.IPNet
+	for _, p := range prefixes {
+		out = append(out, ipNetTo(p))
+	}
+	return out
+}
+
+// gatewayTo converts a gateway address to a net.IP. The unspecified address, which means an on-link route, yields nil.
+func gatewayTo(address netip.Addr) net.IP {
+	if address.IsUnspecified() {
+		return nil
+	}
+	return ipTo(address)
+}
+
+// quote formats an object's kind and name for an error message, as in `network "web"`.
+func quote(what, name string) string { return fmt.Sprintf("%s %q", what, name) }

@@ -17,15 +17,15 @@ func tree(files map[string]string) fstest.MapFS {
 
 func TestStage(t *testing.T) {
 	checkout := tree(map[string]string{
-		"README.md":          "# Home\n[manual](docs/README.md#start), [`engine`](engine), [code](engine/a.go), [gone](gone.go), `f[T](engine)`\n```\ng[T](engine)\n```\n",
-		"CHANGELOG.md":       "# Changelog",
-		"SECURITY.md":        "# Security",
-		"CONTRIBUTING.md":    "# Contributing",
-		"engine/a.go":        "package engine",
-		indexPage:            "# Manual\nSee [REST](reference/rest-api.md).\n## Start\n- [why](why/README.md), [REST](reference/rest-api.md)",
-		"docs/why/README.md": "# Why\n[one](1.md), [REST](../reference/rest-api.md)",
-		"docs/why/1.md":      "# One",
-		restPage:             "# REST API",
+		"README.md":               "# Home\n[manual](docs/README.md#start), [`engine`](engine), [code](engine/a.go), [gone](gone.go), `f[T](engine)`\n```\ng[T](engine)\n```\n",
+		"CHANGELOG.md":            "# Changelog",
+		".github/SECURITY.md":     "# Security",
+		".github/CONTRIBUTING.md": "# Contributing",
+		"engine/a.go":             "package engine",
+		indexPage:                 "# Manual\nSee [REST](reference/rest-api.md).\n## Start\n- [why](why/README.md), [REST](reference/rest-api.md)",
+		"docs/why/README.md":      "# Why\n[one](1.md), [REST](../reference/rest-api.md)",
+		"docs/why/1.md":           "# One",
+		restPage:                  "# REST API",
 		"httpapi/openapi.json": `{"paths": {"/a/{b}": {"get": {"summary": "show *", "responses": {"200": {"content": {"application/json":
 			{"schema": {"items": {"$ref": "#/components/schemas/Thing"}}}}}}}}},
 			"components": {"schemas": {"Thing": {"required": ["id"], "properties": {"id": {"type": "string", "description": "a|b"}}}}}}`,

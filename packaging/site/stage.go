@@ -26,7 +26,9 @@ var (
 	title      = regexp.MustCompile(`(?m)^\x{feff}?# (.*)$`)
 )
 
-func projectPages() []string { return []string{"CHANGELOG.md", "SECURITY.md", "CONTRIBUTING.md"} }
+func projectPages() []string {
+	return []string{"CHANGELOG.md", ".github/SECURITY.md", ".github/CONTRIBUTING.md"}
+}
 
 // manual is the pages of a checkout.
 type manual struct {
@@ -81,6 +83,7 @@ func readManual(tree fs.FS) (manual, error) {
 
 // pagePath returns the name that a page has among mdBook's sources.
 func pagePath(name string) string {
+	name = strings.Replace(name, ".github/", "project/", 1) // web servers hide such directories
 	if path.Base(name) == "README.md" {
 		return strings.TrimSuffix(name, "README.md") + "index.md"
 	}

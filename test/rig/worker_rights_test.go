@@ -34,7 +34,7 @@ func TestWhatAWorkerCanStillDo(t *testing.T) {
 		"Change or delete a service": changesHandedService, "Use up": usesUp, "Keep released": withholdsReceipts, "Lower the": lowersMTU,
 		"Start a key rotation": startsRotation, "Keep unencrypted": claimsNAT, "Have other hosts send": redirectsTunnel, "Wait for other": waitsForOthers,
 	}
-	page, err := os.ReadFile("../../SECURITY.md")
+	page, err := os.ReadFile("../../.github/SECURITY.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ func readFile(t *testing.T, name string) string {
 // left out, because they name earlier releases and test tools.
 func readPages(t *testing.T) map[string]string {
 	t.Helper()
-	pages := map[string]string{"README.md": readFile(t, "README.md"), "SECURITY.md": readFile(t, "SECURITY.md")}
+	pages := map[string]string{"README.md": readFile(t, "README.md"), ".github/SECURITY.md": readFile(t, ".github/SECURITY.md")}
 	err := fs.WalkDir(repository(), "docs", func(name string, _ fs.DirEntry, err error) error {
 		if name == "docs/internals" {
 			return fs.SkipDir

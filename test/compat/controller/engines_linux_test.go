@@ -1,4 +1,4 @@
-package libnetwork_test
+package controller_test
 
 import (
 	"errors"
