@@ -13,9 +13,6 @@ import (
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/datastore"
 	"github.com/docker/libnetwork/engine"
-	// These blank imports register gossip and all remote stores, so that callers of New need no imports of their own to use
-	// them. Package engine, in contrast, links none of them.
-	_ "github.com/docker/libnetwork/gossip" // for SetClusterProvider
 	hosts "github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
@@ -25,6 +22,10 @@ import (
 	"github.com/docker/libnetwork/internal/legacy/testns"
 	"github.com/docker/libnetwork/internal/plugin"
 	"github.com/docker/libnetwork/internal/util/label"
+
+	// These blank imports register gossip and all remote stores, so that callers of New need no imports of their own to use
+	// them. Package engine, in contrast, links none of them.
+	_ "github.com/docker/libnetwork/gossip"           // for SetClusterProvider
 	_ "github.com/docker/libnetwork/stores/consul"    // provider "consul"
 	_ "github.com/docker/libnetwork/stores/etcd"      // provider "etcd"
 	_ "github.com/docker/libnetwork/stores/zookeeper" // provider "zk"

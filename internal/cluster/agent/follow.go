@@ -126,7 +126,7 @@ func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	}
 	for _, table := range a.tables {
 		if table == cluster.Table(a.Table) {
-			a.Table.Sync(concerned)
+			a.Table.SyncEndpoints(concerned)
 		} else {
 			table.SyncAll()
 		}

@@ -249,7 +249,7 @@ func (t *Table) ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint) {
 	for _, ep := range gone {
 		places[endpointKey(ep.NetworkID, ep.ID)] = &cluster.RemoteEndpoint{Node: t.Node, NetworkID: ep.NetworkID, Name: ep.Name}
 	}
-	defer t.Sync(gone)
+	defer t.SyncEndpoints(gone)
 	if t.Failing() || len(places) == 0 {
 		return
 	}

@@ -70,7 +70,7 @@ func (m *member) set(id, name string) {
 		change.Endpoints[0].Is = &cnm.Endpoint{ID: id, Name: name, NetworkID: "app", SandboxID: id, MAC: netstate.MAC{2}}
 	}
 	c.Learn(change)
-	m.Sync([]*cnm.Endpoint{{ID: id, NetworkID: "app"}})
+	m.SyncEndpoints([]*cnm.Endpoint{{ID: id, NetworkID: "app"}})
 	faketime.Wait()
 }
 

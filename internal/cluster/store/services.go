@@ -99,7 +99,7 @@ func (t *Table) takenForgotten(ctx context.Context, networkID string) (bool, err
 			continue
 		}
 		if err := t.KeepsService(ctx, ep.ID); errors.Is(err, cnm.Conflict) {
-			t.Sync([]*cnm.Endpoint{ep})
+			t.SyncEndpoints([]*cnm.Endpoint{ep})
 			return false, nil
 		} else if err != nil {
 			return false, err

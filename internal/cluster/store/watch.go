@@ -27,9 +27,9 @@ func (t *Table) SyncAll() {
 	notify(t.wake)
 }
 
-// Sync schedules a background sync of the given local endpoints to the cluster store. The list may include deleted
-// endpoints. Sync is cheaper than [Table.SyncAll], which compares all of this host's endpoints with the store.
-func (t *Table) Sync(endpoints []*cnm.Endpoint) {
+// SyncEndpoints schedules a background sync of the given local endpoints to the cluster store. The list may include deleted
+// endpoints. SyncEndpoints is cheaper than [Table.SyncAll], which compares all of this host's endpoints with the store.
+func (t *Table) SyncEndpoints(endpoints []*cnm.Endpoint) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, ep := range endpoints {
