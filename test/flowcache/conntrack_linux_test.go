@@ -148,6 +148,17 @@ func (l *lab) programs() (count int) {
 	return count
 }
 
+// A client that has sent its FIN may still be receiving a download.
+func TestSwitchingKeepsHalfClosedConnections(t *testing.T) {
+	t.Parallel()
+	l := newLab(t, setup{hosts: 1})
+	p := l.hot("port", 0)
+	fixture.OK(t, p.client.(*net.TCPConn).CloseWrite())
+	fixture.OK(t, pass(p.server, p.client, 32<<20, kerneltest.Limit))
+	l.restart(func(c *engine.Config) { c.FlowCache = false })
+	fixture.OK(t, pass(p.server, p.client, 1<<20, kerneltest.Limit))
+}
+
 func TestSwitchingKeepsConnections(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, setup{hosts: 1, script: impatient})

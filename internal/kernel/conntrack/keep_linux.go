@@ -20,23 +20,25 @@ const (
 // closingSeconds is the kernel's longest default timeout for a TCP connection that has begun to close.
 const closingSeconds = 120
 
-// Keep mends the entries of established TCP connections of which conntrack has missed segments. Such an entry may have
-// seen data but not its ACK, and then expires in minutes. Keep gives it the timeout, in seconds, and turns off its
-// window checks. The callback is asked about both directions of each connection, and selects it by either.
+// Keep mends the entries of open TCP connections of which conntrack has missed segments: it turns off their window
+// checks. An established one may have seen data but not its ACK, and would expire in minutes, so it also gets the timeout,
+// in seconds. The callback is asked about both directions of each connection, and selects it by either.
 func (c *Conn) Keep(ctx context.Context, seconds uint32, selected func(Connection) bool) error {
 	const op = "conntrack: keep idle connections"
 	kept := make(map[string]bool) // by tuple and ID
 	identity := func(e *entry) string { return string(e.name.original) + string(e.name.id) }
 	err := c.update(ctx, func(e *entry, request []byte) []byte {
-		if e.state != tcpEstablished || !selected(e.original.connection()) && !selected(e.reply.connection()) {
+		if e.state < tcpEstablished || !e.open() || !selected(e.original.connection()) && !selected(e.reply.connection()) {
 			return nil
 		}
-		kept[identity(e)] = true
+		if e.state == tcpEstablished {
+			kept[identity(e)], request = true, withTimeout(request, seconds)
+		}
 		var tcp []byte
 		for _, direction := range []uint16{tcpFlagsOriginal, tcpFlagsReply} {
 			tcp = appendAttribute(tcp, direction, []byte{tcpLiberal, tcpLiberal | tcpUnacknowledged | tcpHighestACK}) // flags and mask
 		}
-		return appendNested(withTimeout(request, seconds), attributeProtocol, appendNested(nil, protocolTCP, tcp))
+		return appendNested(request, attributeProtocol, appendNested(nil, protocolTCP, tcp))
 	})
 	if err != nil || len(kept) == 0 {
 		return cnm.Wrap(op, explain(err))
