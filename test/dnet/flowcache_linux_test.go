@@ -49,6 +49,7 @@ func TestFlowCacheWithoutDaemon(t *testing.T) {
 	defer conn.Close() //nolint:errcheck // nothing to lose
 	_, err := io.ReadFull(conn, make([]byte, 1))
 	must(err)
+	log := m.daemon.log // the first daemon's, since at times there is none
 	awaitPath := func(what string, cached bool) {
 		t.Helper()
 		m.await(what, func() error {
@@ -60,7 +61,7 @@ func TestFlowCacheWithoutDaemon(t *testing.T) {
 				return fmt.Errorf("the firewall sees %d packets of 100 round trips", seen)
 			}
 			return nil
-		}, m.daemon.log)
+		}, log)
 	}
 	awaitPath("the cache", true)
 	m.listsFlows("192.0.2.50 -> web:81")

@@ -26,7 +26,7 @@ func readPages(t *testing.T, tree fs.FS) map[string]string {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && name != "." && !strings.HasPrefix(name+"/", "docs/"):
+		case entry.IsDir() && name != "." && name != ".github" && !strings.HasPrefix(name+"/", "docs/"):
 			return fs.SkipDir
 		case path.Ext(name) != ".md":
 			return nil

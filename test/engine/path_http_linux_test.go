@@ -70,11 +70,12 @@ func (r *rack) startNginx(namespace string) *testhost.Process {
 // requestCost returns the CPU time of a request while wrk has 32 connections open. wrk and nginx share one CPU, so that none
 // of that time goes into waking another.
 func (r *rack) requestCost(way route, load string) float64 {
-	arguments := []string{"taskset", "--cpu-list", "0", "wrk", "--threads", "1", "--connections", "32", "--duration", "1s", "http://" + way.ipv4() + "/"}
+	header := "Connection: keep-alive"
 	if load == loadConnections {
-		arguments = append(arguments, "--header", "Connection: close")
+		header = "Connection: close"
 	}
-	out := testhost.Run(r.b, way.client, arguments...)
+	out := testhost.Run(r.b, way.client, "taskset", "--cpu-list", "0",
+		"wrk", "--threads", "1", "--connections", "32", "--duration", "1s", "--header", header, "http://"+way.ipv4()+"/")
 	found := regexp.MustCompile(`Requests/sec: +([1-9][0-9.]*)`).FindStringSubmatch(out)
 	if found == nil || regexp.MustCompile(`Socket errors|Non-2xx`).MatchString(out) {
 		r.b.Fatalf("wrk's requests failed:\n%s", out)

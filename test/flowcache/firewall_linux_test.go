@@ -126,10 +126,10 @@ func TestCacheYields(t *testing.T) {
 		{"iptables-nft -A INPUT -m quota --quota 9", "nft delete table ip filter", `table "filter" has a quota rule`},
 		{"nft 'table inet plan { chain c { quota over 9 mbytes drop; }; }'", "nft flush chain inet plan c", `table "plan" has a quota rule`},
 	} {
-		l.on(first, "%s", c.do)
+		fixture.Run(t, l.machines[first], "sh", "-ec", c.do)
 		l.wantSaid("warning: the setting flowcache has no effect", c.reason)
 		l.wantFullPath("after "+c.do, p)
-		l.on(first, "%s", c.undo)
+		fixture.Run(t, l.machines[first], "sh", "-ec", c.undo)
 		l.wantCached(p)
 	}
 	l.label(first, "port", cnm.LabelFullPath, "true")

@@ -216,7 +216,7 @@ func (l *lab) label(host int, container, key, value string) {
 // number returns the first group of a pattern in a command's output.
 func (l *lab) number(namespace, pattern, command string) int {
 	l.Helper()
-	out := l.sh(namespace, "%s", command)
+	out := fixture.Run(l, namespace, "sh", "-ec", command)
 	found := regexp.MustCompile(pattern).FindStringSubmatch(out)
 	if found == nil {
 		l.Fatalf("%s prints no %s:\n%s", command, pattern, out)

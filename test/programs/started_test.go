@@ -21,7 +21,7 @@ type started struct {
 }
 
 // launchers start the program that their arguments name after options.
-var launchers = []string{"nsenter", "unshare", "env", "chroot", "nice", "timeout", "setsid", "sudo", "exec", "xargs"}
+var launchers = []string{"nsenter", "unshare", "env", "chroot", "nice", "timeout", "setsid", "taskset", "sudo", "exec", "xargs"}
 
 var shellOption = regexp.MustCompile(`^-[a-z]*c$`)
 

@@ -31,14 +31,14 @@ func wanted() []string {
 // The guest has two network cards of each of these models, without drivers until a test loads them.
 func cards() []string { return []string{"virtio-net-pci", "e1000"} }
 
-// wires connects each pair of cards, in a network namespace of the emulator's own, and then runs its arguments. A virtio
+// wires connects each pair of cards, in a network namespace of the emulator's own, and then runs the emulator. A virtio
 // card has offloads only on a TAP device.
 const wires = `sysctl -qew net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0 net.ipv6.conf.default.disable_ipv6=1
 for wire in 0 1; do
 	ip link add wire$wire up type bridge
 	for end in 0 1; do ip tuntap add tap$wire$end mode tap vnet_hdr; ip link set tap$wire$end master wire$wire up; done
 done
-exec "$@"`
+exec qemu-system-x86_64 "$@"`
 
 // Machine selects a guest.
 type Machine struct {
@@ -85,7 +85,8 @@ func Boot(ctx context.Context, m Machine, next func() job.Program, report func(j
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "unshare", append([]string{"--net", "sh", "-ec", wires, "sh", "qemu-system-x86_64"}, m.arguments(kernel, initrd, console, events)...)...)
+	cmd := exec.CommandContext(ctx, "unshare", "--net", "sh", "-ec", wires, "sh")
+	cmd.Args = append(cmd.Args, m.arguments(kernel, initrd, console, events)...)
 	var complaints bytes.Buffer
 	cmd.Stderr = &complaints
 	if err := startWithPriority(cmd); err != nil {

@@ -43,7 +43,7 @@ static __always_inline const struct translation *find_translation(struct __sk_bu
 		}
 		// Conntrack must see the ACK of a FIN. After a RST it may still call the connection established, so the sweep
 		// must find neither direction.
-		if (t || h->tcp.flags & TCP_RST)
+		if (!(h->tcp.flags & TCP_SYN))
 			start_probe(skb, STEP_FORGET, skb->ifindex, h);
 		return NULL;
 	}
