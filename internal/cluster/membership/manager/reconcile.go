@@ -189,14 +189,13 @@ func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 	is := *was
 	is.Stores, is.Member, is.MemberID = nil, false, 0
 	var peers []netip.Addr
-	started := false
 	for _, member := range all {
 		peers = append(peers, member.Address)
 		if member.Started && !member.Learner {
 			is.Stores = append(is.Stores, storeEndpoint(member.Address))
 		}
 		if member.Address == is.Address && !is.Worker {
-			is.Member, is.MemberID, started = true, member.ID, member.Started
+			is.Member, is.MemberID = true, member.ID
 		}
 	}
 	if len(is.Stores) == 0 {
@@ -208,9 +207,10 @@ func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 	//   - This host was added to or removed from the member list.
 	//   - The member ID has changed from a nonzero value. (The cluster's first member has ID zero until it learns its
 	//     ID here.)
-	//   - The member has not started yet and its peers have changed. A first start needs the exact peer list.
+	//   - The member has no data yet and its peers have changed. A first start needs the exact peer list. Only the data
+	//     tells: the list may be older than the member's start, or than the loss of its data.
 	replace := is.Member != was.Member || was.MemberID != 0 && is.MemberID != was.MemberID ||
-		is.Member && !started && was.Peers != nil && !slices.Equal(peers, was.Peers)
+		is.Member && !m.dir.HasLog() && was.Peers != nil && !slices.Equal(peers, was.Peers)
 	if !replace && is.MemberID == was.MemberID && slices.Equal(is.Stores, was.Stores) {
 		return was, nil
 	}
