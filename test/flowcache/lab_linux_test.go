@@ -108,7 +108,9 @@ func newLab(t *testing.T, s setup) *lab {
 	}
 	store := shared{memory.New()}
 	for i := range s.hosts {
-		l.on(i, "ip route add default via %s; ip route add default via %s; %s\n%s", lanAddress(outside, 0), lanAddress(outside, 1), watching, s.script)
+		l.on(i, "ip route add default via %s; ip route add default via %s", lanAddress(outside, 0), lanAddress(outside, 1))
+		fixture.Run(t, l.machines[i], "sh", "-ec", watching)
+		fixture.Run(t, l.machines[i], "sh", "-ec", s.script)
 		l.configs[i] = engine.Config{
 			DataDir: t.TempDir(), ExecRoot: fixture.RunFolder(t), HostNamespace: l.machines[i], FlowCache: !s.byDefault,
 			Log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),

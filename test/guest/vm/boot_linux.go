@@ -38,7 +38,7 @@ for wire in 0 1; do
 	ip link add wire$wire up type bridge
 	for end in 0 1; do ip tuntap add tap$wire$end mode tap vnet_hdr; ip link set tap$wire$end master wire$wire up; done
 done
-exec qemu-system-x86_64 "$@"`
+exec env -- qemu-system-x86_64 "$@"`
 
 // Machine selects a guest.
 type Machine struct {
