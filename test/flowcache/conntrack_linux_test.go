@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -79,7 +80,15 @@ func TestConntrackFollowsTheEnd(t *testing.T) {
 	l := newLab(t, setup{hosts: 1, script: impatient})
 	wantState := func(p pair, want string) {
 		t.Helper()
-		fixture.Eventually(t, "the state "+want, func() bool { state, _ := l.tracked(p); return state == want })
+		var states []string
+		for range kerneltest.Poll(kerneltest.Limit) {
+			state, _ := l.tracked(p)
+			if state == want {
+				return
+			}
+			states = append(states, state)
+		}
+		t.Fatalf("conntrack has the states %v, and never %s", slices.Compact(states), want)
 	}
 	for _, clientFirst := range []bool{true, false} {
 		p := l.hot("port", 0)
@@ -87,6 +96,8 @@ func TestConntrackFollowsTheEnd(t *testing.T) {
 		if !clientFirst {
 			one, other = other, one
 		}
+		// Behind unacknowledged data, a tail loss probe would repeat the FIN, which conntrack takes for the other end's.
+		fixture.OK(t, pass(other, one, 11, kerneltest.Limit))
 		fixture.OK(t, one.(*net.TCPConn).CloseWrite())
 		if _, err := other.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 			t.Fatalf("after a half close: %v", err)
