@@ -193,9 +193,9 @@ func (a api) imageLabels(ctx context.Context, id string) (map[string]string, err
 type listener struct {
 	subscribed       func()
 	changed, removed func(id string)
-	// created and signalled are set only for Docker. signalled runs just after a signal has been sent to a container.
-	created   func(id string)
-	signalled func(id string, signal int, at time.Time)
+	// created, paused and signalled are set only for Docker. signalled runs just after a signal has been sent to a container.
+	created, paused func(id string)
+	signalled       func(id string, signal int, at time.Time)
 }
 
 // events passes the runtime's events to l until the stream ends.
@@ -233,6 +233,8 @@ func (a api) events(ctx context.Context, l listener) error {
 			l.removed(event.Actor.ID)
 		case event.Action == "create" && l.created != nil:
 			l.created(event.Actor.ID)
+		case event.Action == "pause" && l.paused != nil:
+			l.paused(event.Actor.ID)
 		case event.Action == "kill" && l.signalled != nil:
 			signal, _ := strconv.Atoi(event.Actor.Attributes["signal"]) // zero is no signal
 			l.signalled(event.Actor.ID, signal, time.Unix(0, event.TimeNano))

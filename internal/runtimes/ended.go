@@ -1,6 +1,7 @@
 package runtimes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -48,6 +49,19 @@ func stopped(sb *cnm.Sandbox, c container, err error) bool {
 	}
 	key := c.NetworkSettings.SandboxKey
 	return !c.State.Running || key != "" && key != namespaceOf(sb)
+}
+
+// markPaused removes a paused container from its services without inspecting it. If the pause has frozen a health check
+// that was about to start, Docker answers no inspection until that check times out.
+func (f *follower) markPaused(ctx context.Context, id string) {
+	for _, sb := range f.Engine.View().Sandboxes() {
+		if sb.Runtime.ID != id {
+			continue
+		}
+		_ = f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { // an inspection follows, and reports errors
+			sb.Runtime.Health = cmp.Or(sb.Runtime.Health, healthPaused)
+		})
+	}
 }
 
 // markStopped removes a stopped container from its services. It always returns an error, to make the caller retry. The

@@ -302,6 +302,12 @@ func (f *follower) dockerEvents(ctx context.Context, common listener) error {
 				_, _ = f.Containers.inspect(ctx, id) // unknown settings only make Containers.Starting more cautious
 			})
 		},
+		paused: func(id string) {
+			f.group.Go(func() {
+				f.markPaused(ctx, id)
+				common.changed(id) // corrects the mark if the event is outdated
+			})
+		},
 		signalled: func(id string, signal int, at time.Time) { f.signalled(ctx, id, signal, at) },
 	})
 }

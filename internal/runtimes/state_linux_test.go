@@ -243,6 +243,18 @@ func (h *dockerHost) awaitGone() {
 	await(h.t, "the records to go", func() bool { return len(h.View().Sandboxes())+len(h.View().Endpoints()) == 0 })
 }
 
+func TestPauseCountsWithoutAnInspection(t *testing.T) {
+	h := newDockerHost(t)
+	h.run("www")
+	h.awaitReady(1)
+	h.awaitSettings("www")
+	h.api.replies.Store("/containers/www/json", "broken")
+	h.api.events <- "pause www"
+	h.awaitReady(0)
+	h.report("www", true) // the container runs again, and no event says so
+	h.awaitReady(1)
+}
+
 // After a boot the namespace is gone, and the repair has left both ends of the veth pair on the host.
 func TestDeadContainerWithoutDocker(t *testing.T) {
 	h := newDockerHost(t)
