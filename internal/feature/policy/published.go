@@ -121,18 +121,28 @@ func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.
 }
 
 // ChangedForServices returns the IDs of the networks for whose services a change may alter the result of [ServiceFilter].
+// With one_interface, that includes all networks of a container whose policies change, or that joins a further network.
 func ChangedForServices(v *cnm.View, c *cnm.Change) []string {
-	changed := Changed(v, c)
-	ids := slices.Clone(changed)
-	for _, id := range changed {
+	ids := Changed(v, c)
+	var sandboxes []string
+	for _, id := range ids {
 		for _, ep := range v.EndpointsOf(id) {
-			members := v.Members(ep.SandboxID)
-			if !slices.ContainsFunc(members, func(m *cnm.Endpoint) bool { return v.Network(m.NetworkID).OneInterface() }) {
-				continue
-			}
-			for _, member := range members {
-				ids = append(ids, member.NetworkID)
-			}
+			sandboxes = append(sandboxes, ep.SandboxID)
+		}
+	}
+	for _, p := range c.Endpoints {
+		joins := p.Is != nil && p.Is.SandboxID != "" && (p.Was == nil || p.Was.SandboxID == "")
+		if joins && !c.Repair && len(v.Members(p.Is.SandboxID)) > 1 {
+			sandboxes = append(sandboxes, p.Is.SandboxID)
+		}
+	}
+	for _, id := range sandboxes {
+		members := v.Members(id)
+		if !slices.ContainsFunc(members, func(m *cnm.Endpoint) bool { return v.Network(m.NetworkID).OneInterface() }) {
+			continue
+		}
+		for _, member := range members {
+			ids = append(ids, member.NetworkID)
 		}
 	}
 	slices.Sort(ids)
