@@ -93,7 +93,7 @@ func (e *Engine) AddressUse(networkID string) ([]SubnetUse, error) {
 	if n == nil {
 		return nil, cnm.ErrNoSuchNetwork(networkID)
 	}
-	use, err := e.addresses.Use(n)
+	use, err := e.addresses.Use(n, e.agent.RemoteEndpoints(n.ID))
 	return use, named("addresses of "+subject(core.OfNetwork(n)), err)
 }
 

@@ -34,6 +34,10 @@ func TestClusterNetworkFillsUp(t *testing.T) {
 	if out, _ := there.try("doctor"); strings.Contains(out, "% full") {
 		t.Errorf("with 4 of 6 addresses in use, doctor says\n%s", out)
 	}
+	here.dnet("endpoint", "create", "tiny", "idle")
+	left(1)
+	here.dnet("endpoint", "rm", "idle")
+	left(2)
 	here.connect("tiny", "fifth")
 	left(1)
 	there.says(`network "tiny" is 83 % full`, "doctor")

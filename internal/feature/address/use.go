@@ -46,8 +46,9 @@ type poolStatus interface {
 	Status(poolID string) (builtin.Status, error)
 }
 
-// Use returns the address usage of each of a network's subnets, IPv4 first.
-func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
+// Use returns the address usage of each of a network's subnets, IPv4 first. remotes holds the other hosts' endpoints by
+// ID, or is nil while they are unknown. The view's would not do: it is not refreshed for endpoints without a container.
+func (f *Feature) Use(n *cnm.Network, remotes map[string]*cnm.RemoteEndpoint) ([]SubnetUse, error) {
 	v := f.Core.View()
 	manager, _, err := f.Drivers.Manager(n.IPAM.Driver)
 	if err != nil {
@@ -70,12 +71,12 @@ func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
 			use.Holders = append(use.Holders, Holder{Address: address, Kind: "auxiliary", Name: name})
 		}
 		use.Holders = append(use.Holders, holders[subnet.Pool.ID]...)
-		use.Holders = append(use.Holders, holdersElsewhere(v, n, use.Pool)...)
+		use.Holders = append(use.Holders, holdersElsewhere(remotes, use.Pool)...)
 		slices.SortFunc(use.Holders, func(a, b Holder) int {
 			return cmp.Or(a.Address.Compare(b.Address), strings.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
 		})
 		if f.Drivers.Shared(n) { // asking the allocator would need a store query
-			use.Available, use.Known = unused(use, idleElsewhere(v, n, use.Pool)), v.Elsewhere(n.ID) != nil
+			use.Available, use.Known = unused(use, idleElsewhere(remotes, n, use.Pool)), remotes != nil
 		} else if tells {
 			status, err := teller.Status(subnet.Pool.ID)
 			if err != nil {
@@ -120,11 +121,11 @@ func broadcast(p netip.Prefix) netip.Addr {
 
 // idleElsewhere counts the other hosts' endpoints without a container, if subnet is the network's only one of its family. Their
 // records do not say which address they hold.
-func idleElsewhere(v *cnm.View, n *cnm.Network, subnet netip.Prefix) (count int) {
+func idleElsewhere(remotes map[string]*cnm.RemoteEndpoint, n *cnm.Network, subnet netip.Prefix) (count int) {
 	if subnet.Addr().Is4() && len(n.Subnets4) > 1 || subnet.Addr().Is6() && len(n.Subnets6) > 1 {
 		return 0
 	}
-	for p := range cnm.RemotesOf(v, n.ID).Values() {
+	for _, p := range remotes {
 		if len(p.Addresses) == 0 && !p.Service {
 			count++
 		}
@@ -133,8 +134,8 @@ func idleElsewhere(v *cnm.View, n *cnm.Network, subnet netip.Prefix) (count int)
 }
 
 // holdersElsewhere returns the addresses in subnet that endpoints on other hosts use.
-func holdersElsewhere(v *cnm.View, n *cnm.Network, subnet netip.Prefix) (out []Holder) {
-	for id, p := range cnm.RemotesOf(v, n.ID).All() {
+func holdersElsewhere(remotes map[string]*cnm.RemoteEndpoint, subnet netip.Prefix) (out []Holder) {
+	for id, p := range remotes {
 		for _, address := range p.Addresses {
 			if subnet.Contains(address) {
 				out = append(out, Holder{Address: address, Kind: "endpoint", Name: p.Name, ID: id, Host: p.Node})
