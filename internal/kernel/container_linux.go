@@ -88,7 +88,7 @@ func (s *openNamespace) subnets(ctx context.Context, names map[int]string) ([]ne
 		out = append(out, netstate.Route{Destination: a.Prefix.Masked(), Link: names[a.Link]})
 	}
 	for _, r := range routes {
-		route := netstate.Route{Destination: r.Destination, Gateway: r.Gateway, Link: names[r.Link], Metric: r.Metric}
+		route := netstate.Route{Destination: r.Destination, Gateway: r.Gateway, Link: names[r.Link], Metric: r.Metric, MTU: r.MTU}
 		if !route.IsDefault() && !r.Unreachable && !route.IsHostAccess() {
 			out = append(out, route)
 		}

@@ -217,7 +217,7 @@ func (a *applier) applyIndexed(c netstate.Change, theirs foreign) error {
 			s.request = rtnl.AddAddr(link.Index, o.Prefix)
 		}
 	case netstate.Route:
-		route := rtnl.Route{Link: link.Index, Destination: o.Destination, Gateway: o.Gateway, Metric: o.Metric}
+		route := rtnl.Route{Link: link.Index, Destination: o.Destination, Gateway: o.Gateway, Metric: o.Metric, MTU: o.MTU}
 		s.request = rtnl.RemoveRoute(route)
 		if add {
 			s.request = rtnl.AddRoute(route)

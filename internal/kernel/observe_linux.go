@@ -282,7 +282,7 @@ func (p *picture) addTables(ctx context.Context, conn *rtnl.Conn) error {
 		}
 		part := p.partOf(r.Link, r.Protocol)
 		part.Routes = append(part.Routes, netstate.Route{
-			Destination: r.Destination, Gateway: r.Gateway, Link: p.links[r.Link].Name, Metric: r.Metric,
+			Destination: r.Destination, Gateway: r.Gateway, Link: p.links[r.Link].Name, Metric: r.Metric, MTU: r.MTU,
 			Only: only[r.Destination] && r.Protocol == rtnl.Protocol,
 		})
 	}

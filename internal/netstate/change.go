@@ -174,7 +174,7 @@ func (l Load) String() string {
 // String returns the address as "addr PREFIX dev LINK".
 func (a Addr) String() string { return fmt.Sprintf("addr %s dev %s", a.Prefix, a.Link) }
 
-// String returns the route as "route DESTINATION [via GATEWAY] dev LINK [metric N] [only]".
+// String returns the route as "route DESTINATION [via GATEWAY] dev LINK [metric N] [mtu N] [only]".
 func (r Route) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "route %s", r.Destination)
@@ -184,6 +184,9 @@ func (r Route) String() string {
 	fmt.Fprintf(&b, " dev %s", r.Link)
 	if r.Metric != 0 {
 		fmt.Fprintf(&b, " metric %d", r.Metric)
+	}
+	if r.MTU != 0 {
+		fmt.Fprintf(&b, " mtu %d", r.MTU)
 	}
 	if r.Only {
 		b.WriteString(" only")

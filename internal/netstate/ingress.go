@@ -1,6 +1,9 @@
 package netstate
 
-import "net/netip"
+import (
+	"crypto/subtle"
+	"net/netip"
+)
 
 // IngressSlots is the number of load-balancing slots of a published port with few backends. A hash of the client's
 // address and port selects the slot, and so the backend.
@@ -100,4 +103,23 @@ type IngressSlot struct {
 	Host int
 	// Target is the local backend for connections that are handled on this host; zero if there is none.
 	Target netip.AddrPort
+}
+
+// NarrowBits returns the bits in which the destination of a [NarrowRoute] differs from the [IngressHost]'s address. It stays
+// within the tunnel's prefix, for which operators may have a routing rule.
+func NarrowBits(ipv6 bool) []byte {
+	if ipv6 {
+		return netip.MustParseAddr("::2:0").AsSlice()
+	}
+	return netip.MustParseAddr("0.0.128.0").AsSlice()
+}
+
+// NarrowRoute returns a second route to an [IngressHost], with IPv6's minimum MTU (RFC 8200 section 5). It carries this
+// host's own datagrams if a backend's network may be narrower than the tunnel. Path MTU discovery cannot serve them: it
+// would teach the route to the published address, which is a local one, and the tunnel's route does the fragmenting.
+func NarrowRoute(host, gateway netip.Addr, link string) Route {
+	bytes := host.AsSlice()
+	subtle.XORBytes(bytes, bytes, NarrowBits(host.Is6()))
+	to, _ := netip.AddrFromSlice(bytes)
+	return Route{Destination: netip.PrefixFrom(to, to.BitLen()), Gateway: gateway, Link: link, MTU: 1280}
 }

@@ -253,6 +253,8 @@ type Route struct {
 	Link    string     `json:"link"`
 	// Metric is the route's metric. Zero selects the kernel's default, which is 0 for IPv4 and 1024 for IPv6.
 	Metric uint32 `json:"metric,omitempty"`
+	// MTU is the route's MTU in bytes. Zero selects the link's.
+	MTU uint32 `json:"mtu,omitempty"`
 	// Only is true if packets to Destination may leave only through Link. While that link is down or missing, the
 	// packets do not fall back to another route.
 	Only bool `json:"only,omitempty"`

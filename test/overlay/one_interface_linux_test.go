@@ -190,6 +190,9 @@ func TestOneInterface(t *testing.T) {
 			}
 		}
 		wantEcho(t, s.Each[0].Host, at(lanAddress(1, family), 8080), 4000) // it returns to the client's own host
+		for _, size := range []int{1450, 4000} {
+			wantEcho(t, s.Each[1].Host, at(lanAddress(1, family), 8080), size) // to the host's own address
+		}
 	}
 }
 

@@ -463,7 +463,7 @@ func testContainer(_ *testing.T, w *world) {
 func testNeighbors(_ *testing.T, w *world) {
 	first := []netstate.Part{bridgePart("br1", "192.0.2.1/24")}
 	first[0].Routes = []netstate.Route{
-		{Destination: netip.MustParsePrefix("203.0.113.0/24"), Gateway: netip.MustParseAddr("198.51.100.7"), Link: "br1", Metric: 9},
+		{Destination: netip.MustParsePrefix("203.0.113.0/24"), Gateway: netip.MustParseAddr("198.51.100.7"), Link: "br1", Metric: 9, MTU: 1300},
 		{Destination: netip.MustParsePrefix("198.51.100.0/24"), Link: "br1"},
 		{Destination: netip.MustParsePrefix("128.0.0.0/1"), Gateway: netip.MustParseAddr("198.51.100.7"), Link: "br1"},
 	}

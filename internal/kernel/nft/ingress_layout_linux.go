@@ -249,15 +249,24 @@ func (l ingressLayout) deciding() []chain {
 // only for packets that have our conntrack mark.
 func (l ingressLayout) routing() []chain {
 	const in, out = "marked-in", "marked-out"
-	to := static("route to the host that the connection mark names",
+	rewrite := slices.Concat(
 		// The conntrack mark must be the first field of the key: the nft program accepts a mask only there.
 		match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, l.mark.mask), &expr.Ct{Key: expr.CtKeyDIRECTION, Register: behindOne}},
-		inMap(setTo), l.writeAddress(l.destination), accept())
+		inMap(setTo), l.writeAddress(l.destination))
+	to := static("route to the host that the connection mark names", rewrite, accept())
+	own := []rule{static("tag the host's own packets, so that the guard table accepts them once they are encapsulated", setPriority(netstate.TunnelPriority))}
+	if l.variant.backendMTU != 0 {
+		narrow := &expr.Bitwise{
+			SourceRegister: register1, DestRegister: register1, Len: l.bytes,
+			Mask: slices.Repeat([]byte{0xff}, int(l.bytes)), Xor: netstate.NarrowBits(l.suffix == ipv6),
+		}
+		own = append(own, static("fragment the host's own datagrams for the backend's network", transport(), equals(byte(netstate.UDP)),
+			rewrite, l.address(l.destination, register1), match{narrow}, l.writeAddress(l.destination), accept()))
+	}
 	return []chain{
 		{name: in, rules: []rule{to,
 			static("reply directly once the client's packets arrive here without a tunnel", l.mark.is(0, l.mark.value(1)), isOriginal(), l.mark.set(hereUnits))}},
-		{name: out, rules: []rule{
-			static("tag the host's own packets, so that the guard table accepts them once they are encapsulated", setPriority(netstate.TunnelPriority)), to}},
+		{name: out, rules: append(own, to)},
 		base("route-in", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeFilter,
 			static("handle packets that another host forwards here", l.over(expr.MetaKeyIIFNAME), goTo(chainCame)),
 			static("route incoming packets of published services", l.marked(), goTo(in))),

@@ -14,6 +14,7 @@ type Route struct {
 	Destination netip.Prefix
 	Gateway     netip.Addr
 	Metric      uint32
+	MTU         uint32
 	Protocol    uint8
 	// Unreachable is true for a route that rejects packets. Other programs' routes of this type are not reported.
 	Unreachable bool
@@ -67,6 +68,9 @@ func routeRequest(kind, flags int, route Route) *nl.NetlinkRequest {
 	if route.Metric > 0 {
 		r.AddData(nl.NewRtAttr(unix.RTA_PRIORITY, nl.Uint32Attr(route.Metric)))
 	}
+	if route.MTU > 0 {
+		r.AddData(nl.NewRtAttr(unix.RTA_METRICS, nl.NewRtAttr(unix.RTAX_MTU, nl.Uint32Attr(route.MTU)).Serialize()))
+	}
 	return r
 }
 
@@ -111,6 +115,8 @@ func parseRoute(body []byte) (Route, bool) {
 			r.Link = int(number(a.value))
 		case unix.RTA_PRIORITY:
 			r.Metric = number(a.value)
+		case unix.RTA_METRICS:
+			r.MTU = routeMTU(a.value)
 		case unix.RTA_TABLE:
 			table = number(a.value)
 		}
@@ -121,4 +127,15 @@ func parseRoute(body []byte) (Route, bool) {
 	r.Destination = netip.PrefixFrom(destination, int(header.Dst_len))
 	listed := table == unix.RT_TABLE_MAIN || r.Protocol == Protocol && table == uint32(tableOf(r.Destination))
 	return r, listed && r.Destination.IsValid() && slices.Contains([]uint8{unix.AF_INET, unix.AF_INET6}, header.Family)
+}
+
+// routeMTU returns the MTU among a route's metrics, or zero.
+func routeMTU(metrics []byte) uint32 {
+	attributes, _ := parseAttributes(metrics) // malformed metrics have none
+	for _, a := range attributes {
+		if a.kind == unix.RTAX_MTU {
+			return number(a.value)
+		}
+	}
+	return 0
 }
