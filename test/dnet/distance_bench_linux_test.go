@@ -16,13 +16,12 @@ import (
 	"github.com/docker/libnetwork/test/stats"
 )
 
-// BenchmarkGuardRoundTrips counts the round trips between hosts that a container's start and exit wait for, on each of three etcd
+// BenchmarkGoalRoundTrips counts the round trips between hosts that a container's start and exit wait for, on each of three etcd
 // members. It divides the time that "dnet run" takes longer between distant hosts by their round-trip time.
-func BenchmarkGuardRoundTrips(b *testing.B) {
-	// A single run takes 10 to 20 round trips: etcd queues a linearizable read behind the one in flight, and the start polls for
-	// acknowledgements. The limits, for etcd's leader and the slowest follower, are the current figures, 13 and 15, and 3 more for the
-	// spread of the median.
-	const maxOnLeader, maxOnFollower = 16, 18
+func BenchmarkGoalRoundTrips(b *testing.B) {
+	// The goals are for medians, on etcd's leader and on the slowest follower. Single runs vary, because etcd queues a
+	// linearizable read behind the one in flight.
+	const maxOnLeader, maxOnFollower = 11, 13
 	const roundTrip, runs = 100 * time.Millisecond, 15
 	for b.Loop() {
 		hosts, oneWay := newServingCluster(b), new(atomic.Int64)
