@@ -126,6 +126,13 @@ func (x *examination) checkPeers() (out []complaint) {
 	return out
 }
 
+const fixTunnel = "allow the tunnel's UDP ports between the hosts, also in a provider's firewall or security group; this shows the direction: dnet cluster top"
+
+func (x *examination) onlyTunnelIsDown(p agent.Peer) bool {
+	state := x.cluster.stateOf(p)
+	return state.Status == httpapi.HostDown && state.Daemon == httpapi.DaemonRunning
+}
+
 // absence returns the finding about a host whose tunnel or daemon does not answer, or nil if both do.
 func (x *examination) absence(p agent.Peer) *complaint {
 	const noProbes = "host %q answers no probes through %s%s: its backends get no new connections"
@@ -135,8 +142,8 @@ func (x *examination) absence(p agent.Peer) *complaint {
 		remove = "; if it is lost: " + shellcmd.Line("dnet cluster rm", p.Name)
 	}
 	switch {
-	case state.Status == httpapi.HostDown && state.Daemon == httpapi.DaemonRunning:
-		return new(warn(x.tunnelAdvice("allow these UDP ports between the hosts, also in a provider's firewall or security group; this shows the direction: dnet cluster top"),
+	case x.onlyTunnelIsDown(p):
+		return new(warn(x.tunnelAdvice(fixTunnel),
 			noProbes, name, downTunnels(p), ", although its daemon runs, so a firewall or a route blocks the tunnel"))
 	case state.Status == httpapi.HostDown:
 		return new(warn(x.tunnelAdvice(fixHost+remove),

@@ -8,20 +8,23 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
 )
 
 // checkFloating reports which host has each floating address, or why none has, and what keeps it from being served.
 func (x *examination) checkFloating() (out []complaint) {
 	for _, a := range x.floating {
 		unheld := "choose an address that no other machine has, and start a host on its segment"
-		faulty := "start the daemon of a holder that is down, or power it off; otherwise check its link, and let the switch pass " +
-			"ARP probes (sender 0.0.0.0) and IPv6 multicast between the hosts"
+		faulty := "check the holder's link, and let the switch pass ARP probes (sender 0.0.0.0) and IPv6 multicast between the hosts"
 		if a.Routed {
 			unheld = "start a host that names it under [[dnet.floating]], and that has quorum"
 			faulty = "the hosts that name it must reach each other and the cluster store, and leave adding the address to dnet; all hosts need this release"
 		}
+		if slices.ContainsFunc(x.cluster.peers, x.onlyTunnelIsDown) { // that host may hold the address, unseen
+			unheld = x.tunnelAdvice(fixTunnel)
+		}
 		if a.Fault != "" {
-			out = append(out, wrong(faulty, "floating address %s: %s", a.Address, plain(a.Fault)))
+			out = append(out, x.floatingFault(a, faulty))
 		}
 		switch {
 		case a.HostID == "":
@@ -37,6 +40,24 @@ func (x *examination) checkFloating() (out []complaint) {
 		}
 	}
 	return append(out, x.routed...)
+}
+
+// floatingFault reports an address's fault. A holder that seems down may serve its clients well, while this host's own
+// tunnels are blocked.
+func (x *examination) floatingFault(a engine.FloatingAddress, fix string) complaint {
+	found := wrong(fix, "floating address %s: %s", a.Address, plain(a.Fault))
+	i := slices.IndexFunc(x.cluster.peers, withID(a.HostID))
+	if i < 0 || a.Routed {
+		return found
+	}
+	switch holder := x.cluster.peers[i]; {
+	case x.onlyTunnelIsDown(holder):
+		found.message += "; its daemon runs, so only the tunnel to it is blocked"
+		found.fix = x.tunnelAdvice(fixTunnel)
+	case x.cluster.stateOf(holder).Status == httpapi.HostDown:
+		found.fix = x.tunnelAdvice("if the other hosts see it down too, start its daemon or power it off")
+	}
+	return found
 }
 
 // routedComplaints checks this host's routed addresses. A standby would otherwise find a missing program only in a failover.

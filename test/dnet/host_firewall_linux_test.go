@@ -1,6 +1,7 @@
 package dnet
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -43,5 +44,30 @@ func TestHostFirewallAdvice(t *testing.T) {
 	second.await("the other container", func() error { return second.fetch("b", "a") }, second.daemon.log)
 	if rules := run(t, first.host, "nft", "list", "table", "inet", "own"); !strings.Contains(rules, "udp dport 100-200 accept") || !strings.Contains(rules, "reject") {
 		t.Errorf("the operator's rules are gone:\n%s", rules)
+	}
+}
+
+// A host that blocks its own tunnels must not blame the holder of a floating address, and is well once "doctor --fix" returns.
+func TestFixOfBlockedTunnels(t *testing.T) {
+	beside(t, 3)
+	hosts := newCluster(t, 3)
+	blocked := hosts[2]
+	hosts[0].dnet("network", "create", "--driver", "overlay", "app")
+	for i, m := range hosts {
+		m.settle()
+		m.serve("app", fmt.Sprint("c", i))
+	}
+	hosts[0].dnet("service", "create", "--publish", "192.0.2.100:80:80", "--floating", "--publish-on", "rack1", "web.app")
+	blocked.says("holds the floating address", "doctor", "--all")
+	hosts[0].dnet("service", "update", "--publish-on", "", "web.app")
+	blocked.settle()
+
+	run(t, blocked.host, "nft", "table inet own { chain in { type filter hook input priority 0; udp dport 4786-4787 drop; }; }")
+	blocked.says("is down", "doctor")
+	if out, _ := blocked.try("doctor"); strings.Contains(out, "power it off") {
+		t.Errorf("doctor blames the holder:\n%s", out)
+	}
+	if out := run(t, blocked.host, "sh", "-c", `"$0" -H "unix://$1" doctor --fix; true`, program(t), blocked.socket); strings.Contains(out, "answers no probes") {
+		t.Errorf("doctor --fix:\n%s", out)
 	}
 }

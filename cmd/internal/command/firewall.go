@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/util/apiconn"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // needsOpening reports whether a finding says that the host's firewall drops traffic of containers or of the cluster.
@@ -44,7 +45,26 @@ func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []http
 		}
 	}
 	a.notef("ufw and firewalld keep these rules. Add those of nft and iptables to your firewall's configuration.\n")
-	return c.Doctor(ctx)
+	return a.doctorAfterFix(ctx, c)
+}
+
+// tunnelTime is how long tunnels may take to answer once their ports are open. WireGuard repeats a handshake after 5 s.
+const tunnelTime = 15 * time.Second
+
+// doctorAfterFix repeats the daemon's checks, for a while if other hosts still seem down.
+func (a *app) doctorAfterFix(ctx context.Context, c *client.Client) ([]httpapi.Finding, error) {
+	aboutPeer := func(f httpapi.Finding) bool { return f.Check == "peers" && f.Level == httpapi.LevelWarning }
+	findings, err := c.Doctor(ctx)
+	if slices.ContainsFunc(findings, aboutPeer) {
+		a.notef("Waiting up to %s for the other hosts to answer.\n", tunnelTime)
+	}
+	for end := time.Now().Add(tunnelTime); slices.ContainsFunc(findings, aboutPeer) && time.Now().Before(end); {
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return nil, err
+		}
+		findings, err = c.Doctor(ctx)
+	}
+	return findings, err
 }
 
 // adviceTime is the timeout for the firewall check that adviseFirewall runs after another command.
