@@ -119,6 +119,7 @@ func (w *walk) trace(ctx context.Context, o Options) {
 	if w.reached != nil && !w.entersReceiver(ctx) {
 		w.reached, w.arrived = nil, false
 	}
+	w.doubtSourceRule(entrance.Addr())
 	w.listening(ctx)
 	if w.remote != nil {
 		w.follow(ctx, o)
@@ -131,6 +132,19 @@ func (w *walk) trace(ctx context.Context, o Options) {
 	}
 	w.whichPath(ctx, o)
 	w.whichCache(ctx, e)
+}
+
+// doubtSourceRule is for a host's connection to a published port at its own address, which is then also the source. After
+// NAT, a routing rule for that source selects a table that seldom has the routes to containers and tunnels.
+func (w *walk) doubtSourceRule(entrance netip.Addr) {
+	if w.from != placeHost || !w.arrived || w.mesh == nil && w.reached == nil || !w.machine.Host.Local(entrance) {
+		return
+	}
+	if slices.ContainsFunc(w.machine.Host.RoutedSources, func(p netip.Prefix) bool { return p.Contains(entrance) }) {
+		family := map[bool]string{false: "-4", true: "-6"}[entrance.Is6()]
+		w.doubt(placeHost, fmt.Sprintf("a routing rule for the source %s may send it out of an uplink", entrance),
+			"connect to another address of this host, or let the main table's routes win: ip "+family+" rule add pref 100 lookup main suppress_prefixlength 0")
+	}
 }
 
 // doubtUnread adds a step for each part of the host that could not be read. Whatever it holds may drop the packet.

@@ -23,8 +23,8 @@ type Rule struct {
 	// applies to only some senders if it matches on source, fwmark, VRF or a link other than the loopback. An inverted
 	// rule is always treated as applying to all senders.
 	Diverts bool
-	// BySource is set if the rule selects by source address.
-	BySource bool
+	// Source is valid if the rule selects by source address.
+	Source netip.Prefix
 }
 
 // AddRule returns a request that adds a routing rule which looks up the destination in the main table. The rule ignores
@@ -73,11 +73,13 @@ func parseRule(body []byte) (rule Rule, ok bool) {
 		destination = netip.IPv6Unspecified()
 	}
 	all := destination
-	rule.BySource = header.Src_len > 0
 	for _, a := range attributes {
 		switch a.kind {
 		case unix.FRA_DST:
 			destination, _ = netip.AddrFromSlice(a.value)
+		case unix.FRA_SRC:
+			source, _ := netip.AddrFromSlice(a.value)
+			rule.Source = netip.PrefixFrom(source, int(header.Src_len))
 		case unix.FRA_PRIORITY:
 			rule.Priority = number(a.value)
 		case unix.FRA_PROTOCOL:
@@ -108,7 +110,7 @@ func (c *Conn) RoutesBySource(ctx context.Context) (bool, error) {
 	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
 		return false, err
 	}
-	if slices.ContainsFunc(rules, func(r Rule) bool { return r.BySource }) {
+	if slices.ContainsFunc(rules, func(r Rule) bool { return r.Source.IsValid() }) {
 		return true, nil
 	}
 	r := nl.NewNetlinkRequest(unix.RTM_GETROUTE, 0)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
@@ -41,6 +42,15 @@ func look(ctx context.Context, namespace *netns.Namespace) (s Space, err error) 
 		}
 		for _, r := range routes {
 			s.Routes = append(s.Routes, Route{Destination: r.Destination, Gateway: r.Gateway, Link: names[r.Link], Metric: r.Metric})
+		}
+		rules, err := conn.Rules(ctx)
+		if err != nil && !errors.Is(err, unix.EOPNOTSUPP) { // a kernel without policy routing has none
+			return err
+		}
+		for _, r := range rules {
+			if r.Source.IsValid() {
+				s.RoutedSources = append(s.RoutedSources, r.Source)
+			}
 		}
 		return s.readNeighbors(names)
 	})

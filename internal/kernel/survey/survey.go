@@ -109,6 +109,8 @@ type Space struct {
 	Links []Link
 	// Routes are the unicast routes of the main tables.
 	Routes []Route
+	// RoutedSources are the source prefixes for which routing rules exist.
+	RoutedSources []netip.Prefix
 	// Neighbors are the neighbour entries that have a link-layer address or are resolving one.
 	Neighbors []Neighbor
 }
