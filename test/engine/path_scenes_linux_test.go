@@ -141,6 +141,7 @@ func (r *rack) wireGuardByHand(hosts [2]string, client, server string) {
 			r.gather(host)
 		}
 		r.between("hand/kernel/encrypted", client, server)
+		r.onlyIPv4("hand/kernel/encrypted")
 		return
 	}
 	for i, host := range hosts {
