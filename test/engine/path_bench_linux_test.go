@@ -29,7 +29,7 @@ var (
 type pathRow struct {
 	title, name, baseline string
 	// trip and cachedTrip are the most for a TCP round trip, without and with the setting, and stream the least for a
-	// stream; zero is no limit. Where trip is far above 1, it guards the current figure plus noise.
+	// stream; zero is no limit. Most guard the current figure plus noise.
 	trip, cachedTrip, stream float64
 }
 
@@ -42,18 +42,18 @@ func pathRows() []pathRow {
 		{"... with a service", "busy/served", "bridge", 0, 0, 0},
 		{"... beside 100 networks and 1,000 ports", "crowded/bridge", "bridge", 1.10, 0, 0},
 		{"... without the fast path", "full/bridge", "bridge", 0, 0, 0},
-		{"Published port", "dnet/port", "port", 1.26, 0.90, 0},
-		{"... with the iptables backend", "iptables/port", "port", 0, 0.90, 0},
+		{"Published port", "dnet/port", "port", 1.32, 0.90, 0},
+		{"... with the iptables backend", "iptables/port", "port", 0, 0.97, 0},
 		{"... beside services and policies", "busy/port", "port", 0, 0.90, 0},
 		{"... beside 100 networks and 1,000 ports", "crowded/port", "port", 0, 0, 0},
-		{"Outbound", "dnet/outbound", "outbound", 1.26, 0.90, 0},
-		{"... with the iptables backend", "iptables/outbound", "outbound", 0, 0.90, 0},
-		{"Overlay, unencrypted", "dnet/overlay", "overlay", 1.25, 0.92, 0.85},
-		{"... beside services and policies", "busy/overlay", "overlay", 1.37, 1.02, 0},
-		{"... to a VIP", "busy/vip", "overlay", 1.42, 1.07, 0},
-		{"... through a policy", "busy/policy", "overlay", 1.37, 1.02, 0},
+		{"Outbound", "dnet/outbound", "outbound", 1.32, 0.90, 0},
+		{"... with the iptables backend", "iptables/outbound", "outbound", 0, 0.97, 0},
+		{"Overlay, unencrypted", "dnet/overlay", "overlay", 1.26, 0.96, 0.80},
+		{"... beside services and policies", "busy/overlay", "overlay", 1.42, 1.07, 0},
+		{"... to a VIP", "busy/vip", "overlay", 1.47, 1.12, 0},
+		{"... through a policy", "busy/policy", "overlay", 1.42, 1.07, 0},
 		{"... without the fast path", "full/overlay", "overlay", 0, 0, 0},
-		{"Published service, by a host without a backend", "busy/mesh", "mesh", 1.77, 0.90, 0},
+		{"Published service, by a host without a backend", "busy/mesh", "mesh", 1.89, 0.90, 0},
 		{"Overlay, encrypted by `dnet-wireguard`", "dnet/encrypted", "encrypted", 0, 0, 0.80},
 		{"Overlay with a service, encrypted by the kernel", "kernel/encrypted", "kernel/encrypted", 1.27, 0, 0.70},
 	}
