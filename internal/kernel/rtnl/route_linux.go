@@ -125,8 +125,12 @@ func parseRoute(body []byte) (Route, bool) {
 		r.Metric = 0
 	}
 	r.Destination = netip.PrefixFrom(destination, int(header.Dst_len))
-	listed := table == unix.RT_TABLE_MAIN || r.Protocol == Protocol && table == uint32(tableOf(r.Destination))
-	return r, listed && r.Destination.IsValid() && slices.Contains([]uint8{unix.AF_INET, unix.AF_INET6}, header.Family)
+	return r, r.isListed(table) && slices.Contains([]uint8{unix.AF_INET, unix.AF_INET6}, header.Family)
+}
+
+// isListed reports whether a route that the kernel has in a table is in the main table, or is one of ours.
+func (r Route) isListed(table uint32) bool {
+	return r.Destination.IsValid() && (table == unix.RT_TABLE_MAIN || r.Protocol == Protocol && table == uint32(tableOf(r.Destination)))
 }
 
 // routeMTU returns the MTU among a route's metrics, or zero.
