@@ -201,7 +201,7 @@ func (c *flowCache) load(ctx context.Context, s *openNamespace) (*fastpath.Cache
 	return loaded, c.watchRules(ctx, s)
 }
 
-// watchRules ends all leases after each nftables transaction, whoever made it.
+// watchRules ends all leases after each nftables transaction, by any program.
 func (c *flowCache) watchRules(ctx context.Context, s *openNamespace) error {
 	concerns := func(m nftevents.Message) bool {
 		switch m.Kind {

@@ -25,8 +25,8 @@ type ingress struct {
 func (f *firewall) ingressTable() string { return f.table() + "-ingress" }
 
 // setIngress writes the nftables table for published service ports, or deletes it if there are no ports. It uses
-// nftables with every firewall backend. If anew is true, it rewrites the whole table instead of only the differences.
-func (f *firewall) setIngress(table netstate.Ingress, anew bool) error {
+// nftables with every firewall backend. If whole is true, it rewrites the entire table instead of only the differences.
+func (f *firewall) setIngress(table netstate.Ingress, whole bool) error {
 	var want *netstate.Ingress
 	if len(table.Ports) > 0 {
 		want = &table
@@ -41,7 +41,7 @@ func (f *firewall) setIngress(table netstate.Ingress, anew bool) error {
 	defer f.ingress.mu.Unlock()
 	before := f.ingress.want
 	f.ingress.want = want
-	if anew {
+	if whole {
 		f.ingress.table.Forget()
 	}
 	_, err := f.applyIngress(false)
@@ -49,10 +49,10 @@ func (f *firewall) setIngress(table netstate.Ingress, anew bool) error {
 		f.syncDockerOrWarn(f.h.ctx)
 	}
 	f.connections.followIngress(before, want)
-	if anew && before != nil {
+	if whole && before != nil {
 		f.connections.followIngress(nil, want) // reset flows that started while the rules were missing
 	}
-	if anew && want != nil {
+	if whole && want != nil {
 		before = nil
 	}
 	if err == nil {

@@ -67,7 +67,8 @@ func TestFixOfBlockedTunnels(t *testing.T) {
 	if out, _ := blocked.try("doctor"); strings.Contains(out, "power it off") {
 		t.Errorf("doctor blames the holder:\n%s", out)
 	}
-	if out := run(t, blocked.host, "sh", "-c", `"$0" -H "unix://$1" doctor --fix; true`, program(t), blocked.socket); strings.Contains(out, "answers no probes") {
+	out := run(t, blocked.host, "sh", "-c", `"$0" -H "unix://$1" doctor --fix; true`, program(t), blocked.socket)
+	if !strings.HasPrefix(out, "+ nft ") || strings.Contains(out, "cluster-ports") || strings.Contains(out, "answers no probes") {
 		t.Errorf("doctor --fix:\n%s", out)
 	}
 }
