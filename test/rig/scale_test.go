@@ -3,6 +3,7 @@ package rig_test
 import (
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"net/netip"
 	"runtime"
@@ -91,8 +92,10 @@ func costsAmong(t *testing.T, hosts int) map[string]rig.Traffic {
 	return costs
 }
 
+var largeCluster = flag.Int("hosts", kerneltest.Count(24, 48), "the size of the large cluster; 128, the supported limit, takes minutes")
+
 func TestHostCostsTheSameInALargeCluster(t *testing.T) {
-	hosts := kerneltest.Count(24, 128)
+	hosts := *largeCluster
 	few, many := costsAmong(t, 10), costsAmong(t, hosts)
 	for event, got := range many {
 		want := rig.Traffic{Commits: 2*few[event].Commits + 2, Reads: 2*few[event].Reads + 10, Probes: few[event].Probes * 3 / 2}

@@ -23,7 +23,7 @@ type tier struct {
 	race bool
 	// raceDaemon makes the tests start a dnetd with the race detector, from the directory in LIBNETWORK_RACE_PROGRAMS.
 	raceDaemon bool
-	// cached lets Go reuse the result of an unchanged package. Such a tier runs whole packages, and has no budget.
+	// cached lets Go reuse the result of an unchanged package. Such a tier can only skip tests, and has no budget.
 	cached bool
 	// keep leaves the test binaries in bin/test, where the go command does not link an unchanged one again.
 	keep bool

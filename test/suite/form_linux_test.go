@@ -165,6 +165,11 @@ func TestCachedTierReusesResults(t *testing.T) {
 	if _, err := unit.run(t.Context(), tree, newReport(&out, func([]skippedTest) {})); err == nil {
 		t.Error("a cached tier ignored a selection of tests")
 	}
+	unit.packages = []selection{{dir: "a", skip: []string{"TestOne"}}}
+	r := newReport(&out, func([]skippedTest) {})
+	if _, err := unit.run(t.Context(), tree, r); err != nil || r.results[testID{"a", "TestOne"}] != "" || r.results[testID{"a", "TestTwo"}] != "pass" {
+		t.Errorf("with TestOne skipped: %v, %v", r.results, err)
+	}
 }
 
 func TestWhichRunUsesTheGuest(t *testing.T) {

@@ -61,12 +61,27 @@ func kernelTests() []selection {
 // sourceTests read the tree or run the go command. Go's test cache cannot see what they depend on,
 // and the race detector makes them ten times slower.
 func sourceTests() []selection {
-	return whole("test/programs", "test/importrules", "cmd/dnet-cni", "test/docs", "test/suite", "test/mutants")
+	return whole("cmd/dnet-cni", "test/docs", "test/suite", "test/mutants")
 }
 
-// fullOnly are the packages that `make test` leaves out.
+// largeOnRig are the rig's tests with many hosts or containers. The race detector makes them ten times slower.
+func largeOnRig() []string {
+	return []string{
+		"TestHostCostsTheSameInALargeCluster", "TestFailoverInALargeCluster", "TestChangeElsewhereCostsWhatChanged", "TestHeldAddressesDoNotFillAPool",
+	}
+}
+
+// rigTests returns the rig's tests that run with the race detector, and those that run without.
+func rigTests() (small, large []selection) {
+	return []selection{{dir: "test/rig", skip: largeOnRig()}}, []selection{{dir: "test/rig", only: largeOnRig()}}
+}
+
+// fullOnly are the packages that `make test` leaves out. `make lint` also runs the last two.
 func fullOnly() []string {
-	return []string{"internal/datastore/consul", "internal/datastore/zookeeper", "packaging", "test/bench", "test/guest/vm", "test/systemd", "test/twin"}
+	return []string{
+		"internal/datastore/consul", "internal/datastore/zookeeper", "packaging", "test/bench", "test/guest/vm", "test/systemd", "test/twin",
+		"test/programs", "test/importrules",
+	}
 }
 
 // inOtherParts are the packages that the full form leaves to another part of `make long`.
@@ -98,7 +113,8 @@ func isSlowInGuest(t skippedTest) bool {
 
 // listedInPlan returns all that this file names.
 func listedInPlan() []selection {
-	return slices.Concat(systemTests(), smokeTests(), kernelTests(), compilerTests(), firstInLongForms(), slowInGuest(), whole(fullOnly()...), whole(inOtherParts()...))
+	_, largeRig := rigTests()
+	return slices.Concat(systemTests(), smokeTests(), kernelTests(), largeRig, compilerTests(), firstInLongForms(), slowInGuest(), whole(fullOnly()...), whole(inOtherParts()...))
 }
 
 // The budgets are about 30 % above what the tiers take on two cores.
@@ -106,10 +122,11 @@ func listedInPlan() []selection {
 // shortForm is `make test`. A package that this file does not name runs as a whole: in the kernel tier if it has
 // a TestMain, otherwise in the unit tier.
 func shortForm(tree testTree) form {
-	unit, kernel := splitByMain(tree, unlisted(tree, slices.Concat(systemTests(), kernelTests(), sourceTests(), whole(fullOnly()...))))
+	smallRig, largeRig := rigTests()
+	unit, kernel := splitByMain(tree, unlisted(tree, slices.Concat(systemTests(), kernelTests(), largeRig, sourceTests(), whole(fullOnly()...))))
 	return form{guest: noGuest, tiers: []tier{
-		{name: "unit", race: true, cached: true, jobs: 3, packages: unit},
-		{name: "kernel", keep: true, jobs: 5, budget: 260 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
+		{name: "unit", race: true, cached: true, jobs: 3, packages: slices.Concat(smallRig, unit)},
+		{name: "kernel", keep: true, jobs: 5, budget: 260 * time.Second, packages: slices.Concat(kernelTests(), largeRig, sourceTests(), kernel)},
 		{name: "system", keep: true, jobs: 3, budget: 100 * time.Second, packages: systemTests()},
 		{name: "smoke", raceDaemon: true, jobs: 1, budget: 15 * time.Second, packages: smokeTests()},
 	}}
@@ -123,21 +140,20 @@ func firstInLongForms() []selection {
 
 // compilerTests are the packages that read the tree or run the go command.
 func compilerTests() []selection {
-	return append(sourceTests(), whole("test/oldapi", "cmd/readme_test", "packaging")...)
+	return append(sourceTests(), whole("test/programs", "test/importrules", "test/oldapi", "cmd/readme_test", "packaging")...)
 }
 
 // fullForm is `make long ONLY=full`. Real processes run without the race detector, which doubles their CPU time: starved
 // daemons miss their deadlines. The unit tier comes later, so that it runs beside the guest's last tests.
 func fullForm(tree testTree) form {
-	large := []string{"TestHostCostsTheSameInALargeCluster"} // the detector makes its 128 hosts ten times slower
-	named := slices.Concat(firstInLongForms(), whole("test/simulation"), []selection{{dir: "test/rig", only: large}}, compilerTests())
+	smallRig, largeRig := rigTests()
+	named := slices.Concat(firstInLongForms(), whole("test/simulation"), largeRig, compilerTests())
 	unit, rest := splitByMain(tree, unlisted(tree, named))
-	unit = append(unit, selection{dir: "test/rig", skip: large})
 	unit = append(unit, selection{dir: "internal/kernel/kerneltest", only: []string{"TestRaceInKilledProcess"}}) // built only with the detector
 	return form{guest: quickGuests, tiers: []tier{
-		{name: "system", jobs: 7, budget: 1600 * time.Second, packages: append(named, rest...)},
+		{name: "system", keep: true, jobs: 7, budget: 1600 * time.Second, packages: append(named, rest...)},
 		{name: "smoke", raceDaemon: true, jobs: 1, packages: smokeTests()},
-		{name: "unit", race: true, jobs: 3, packages: unit},
+		{name: "unit", race: true, keep: true, jobs: 3, packages: slices.Concat(smallRig, unit)},
 	}}
 }
 

@@ -136,12 +136,13 @@ func (t tier) command(ctx context.Context, b batch, number int) (*exec.Cmd, erro
 		return nil, err
 	}
 	wrapper := []string{"'" + self + "'", "exec"}
-	var dirs []string
+	var dirs, skip []string
 	for _, s := range b.packages {
+		if t.cached && s.only != nil {
+			return nil, fmt.Errorf("tier %s is cached, and cannot select tests of %s", t.name, s.dir)
+		}
+		skip = append(skip, s.skip...)
 		for _, flag := range s.flags() {
-			if t.cached {
-				return nil, fmt.Errorf("tier %s is cached, and cannot run a part of %s", t.name, s.dir)
-			}
 			wrapper = append(wrapper, s.dir+":"+flag)
 		}
 		dirs = append(dirs, filepath.Join(root, s.dir))
@@ -161,6 +162,9 @@ func (t tier) command(ctx context.Context, b batch, number int) (*exec.Cmd, erro
 	}
 	if !t.cached {
 		arguments = append(arguments, "-count=1", "-exec", strings.Join(append(wrapper, "--"), " "))
+	} else if skip != nil {
+		// The flag applies to all packages. If another one has a test of the same name, the run fails for its missing result.
+		arguments = append(arguments, "-skip", runPattern(skip))
 	}
 	cmd := exec.CommandContext(ctx, "go", append(arguments, dirs...)...)
 	cmd.Env, cmd.Stderr = env, os.Stderr
