@@ -109,13 +109,13 @@ func TestConntrackFollowsTheEnd(t *testing.T) {
 	}
 
 	// Conntrack may not believe a RST whose sequence number is news to it. No sweep may then keep the entry.
-	p, idle := l.hot("port", 0), l.hot("port", 0)
-	l.renew(p)
+	p := l.hot("port", 0)
 	fixture.OK(t, reset(p.server))
 	wantReset(t, p.client)
-	l.renew(idle)
-	fixture.Eventually(t, "a sweep", func() bool { _, seconds := l.tracked(idle); return seconds > 300 })
-	time.Sleep(2 * time.Second) // another sweep
+	for range 2 { // the second sweep shows that the first has ended
+		idle := l.hot("port", 0)
+		fixture.Eventually(t, "a sweep", func() bool { _, seconds := l.tracked(idle); return seconds > 300 })
+	}
 	if state, seconds := l.tracked(p); seconds > 300 {
 		t.Errorf("after a reset the entry is %s for %d s", state, seconds)
 	}

@@ -36,7 +36,7 @@ var allowedSleeps = map[string]int{
 	"test/dnet/cluster_linux_test.go":                         1,
 	"test/dnet/encrypted_linux_test.go":                       1,
 	"test/dnet/flowcache_linux_test.go":                       1,
-	"test/flowcache/conntrack_linux_test.go":                  3,
+	"test/flowcache/conntrack_linux_test.go":                  2,
 	"test/dnet/ingress_linux_test.go":                         2,
 	"test/dnet/limits_bench_linux_test.go":                    1,
 	"test/dnet/rest_bench_linux_test.go":                      3,
