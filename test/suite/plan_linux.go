@@ -79,14 +79,14 @@ func rigTests() (small, large []selection) {
 // fullOnly are the packages that `make test` leaves out. `make lint` also runs the last two.
 func fullOnly() []string {
 	return []string{
-		"internal/datastore/consul", "internal/datastore/zookeeper", "packaging", "test/bench", "test/guest/vm", "test/systemd", "test/twin",
+		"internal/datastore/consul", "internal/datastore/zookeeper", "packaging", "test/bench", "test/systemd", "test/twin",
 		"test/programs", "test/importrules",
 	}
 }
 
 // inOtherParts are the packages that the full form leaves to another part of `make long`.
 func inOtherParts() []string {
-	return []string{"test/gossip", "test/faults"} // the parts "engine" and "faults"
+	return []string{"test/gossip", "test/faults", "test/guest/vm"} // the parts "engine", "faults" and "guest"
 }
 
 // runsUnderWine reports whether a test file is built only by the part "wine".
@@ -135,7 +135,8 @@ func shortForm(tree testTree) form {
 // firstInLongForms are the packages that a long form starts first. The first two are idle for ten minutes, and the next four mostly wait
 // for hosts, so each gets a job of its own. The others have tests for the guest, which runs beside the rest.
 func firstInLongForms() []selection {
-	return whole("test/egress", "test/flowcache", "test/dnet", "test/cni", "test/scenario", "test/engine", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/crash")
+	return whole("test/egress", "test/flowcache", "test/dnet", "test/cni", "test/scenario", "test/engine",
+		"test/overlay", "engine", "test/macvlan", "internal/kernel/nft", "test/dns", "internal/diag", "test/bridge", "test/crash")
 }
 
 // compilerTests are the packages that read the tree or run the go command.
@@ -168,7 +169,7 @@ func raceForm(tree testTree) form {
 
 // guestForm is `make long ONLY=guest`.
 func guestForm() form {
-	return form{guest: allGuests, tiers: []tier{{name: "guest", jobs: 1, packages: slowInGuest()}}}
+	return form{guest: allGuests, tiers: []tier{{name: "guest", jobs: 1, packages: slices.Concat(whole("test/guest/vm"), slowInGuest())}}}
 }
 
 // whole selects all tests of the packages.

@@ -59,13 +59,30 @@ func (m Machine) limit() time.Duration {
 
 // Boot runs the programs that next returns in a guest, until one has no path, and reports what happens. A
 // guest that ends before it has done all is an error, with what its console said last.
+// Guests take turns: the start and each program wait while another guest is busy.
 func Boot(ctx context.Context, m Machine, next func() job.Program, report func(job.Event)) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
 	kernel, err := getKernel(ctx, m.Kernel)
 	if err != nil {
 		return err
 	}
+	turn, err := kernel.openTurn()
+	if err != nil {
+		return err
+	}
+	defer turn.file.Close() //nolint:errcheck // nothing was written
+	if err := turn.take(); err != nil {
+		return err
+	}
+	return m.run(ctx, kernel, report, func() (job.Program, error) {
+		err := turn.yield()
+		p := next()
+		return p, errors.Join(err, turn.take())
+	})
+}
+
+func (m Machine) run(ctx context.Context, kernel *guestKernel, report func(job.Event), next func() (job.Program, error)) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	folder, err := os.MkdirTemp("", "boot")
 	if err != nil {
 		return err
@@ -103,7 +120,8 @@ func Boot(ctx context.Context, m Machine, next func() job.Program, report func(j
 			report(e)
 			if e.Kind == job.Up || e.Kind == job.Ended {
 				watchdog.Stop()
-				if err := json.NewEncoder(input).Encode(next()); err != nil {
+				p, err := next()
+				if err := errors.Join(err, json.NewEncoder(input).Encode(p)); err != nil {
 					cancel(err)
 				}
 				watchdog.Reset(limit)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -57,5 +58,39 @@ func TestGuestThatTakesTooLong(t *testing.T) {
 	})
 	if !errors.Is(err, over) {
 		t.Errorf("got %v, want %v", err, over)
+	}
+}
+
+// TestGuestsTakeTurns: a guest that waits for its next program lets another one start, and then waits until that one is done.
+func TestGuestsTakeTurns(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	events, otherBegun, other := make(chan string, 4), make(chan struct{}), make(chan error, 1)
+	note := func(name string, e job.Event) {
+		if e.Kind == job.Begun || e.Kind == job.Ended {
+			events <- name
+		}
+	}
+	startOther := sync.OnceFunc(func() {
+		go func() {
+			begun := sync.OnceFunc(func() { close(otherBegun) })
+			defer begun()
+			other <- Boot(t.Context(), Machine{Kernel: StableKernel}, InTurn(job.Program{Path: "/bin/sleep", Args: []string{"3"}}), func(e job.Event) {
+				if note("other", e); e.Kind == job.Begun {
+					begun()
+				}
+			})
+		}()
+		<-otherBegun
+	})
+	programs := InTurn(job.Program{Path: "/bin/true"})
+	next := func() job.Program { startOther(); return programs() }
+	if err := Boot(t.Context(), Machine{Kernel: StableKernel}, next, func(e job.Event) { note("first", e) }); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-other; err != nil {
+		t.Fatal(err)
+	}
+	if got := []string{<-events, <-events, <-events, <-events}; !slices.Equal(got, []string{"other", "other", "first", "first"}) {
+		t.Errorf("the programs began and ended in the order %q", got)
 	}
 }
