@@ -82,8 +82,13 @@ func dataMutants() []mutant {
 	return []mutant{
 		{
 			name: "an address is released without acknowledgements",
-			file: "internal/cluster/ipam/settle.go", from: "case len(unaware) > 0:", to: "case false:",
+			file: "internal/cluster/ipam/settle.go", from: "c.release = &release\n", to: "c.release, release.Count = &release, 0\n",
 			test: testID{"test/rig", "TestReleasedAddressRests"}, says: "a stranger has",
+		},
+		{
+			name: "a host whose watch lags releases an address without acknowledgements",
+			file: "internal/cluster/ipam/settle.go", from: "case len(unaware) > 0:", to: "case false:",
+			test: testID{"test/rig", "TestAddressRestsOnALaggingHost"}, says: "a stranger asked for",
 		},
 		{
 			name: "an optimistic commit overwrites a key that it takes for absent",

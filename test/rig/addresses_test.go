@@ -70,6 +70,34 @@ func TestReleasedAddressRests(t *testing.T) {
 	})
 }
 
+// A host whose watch lags has seen neither its own release nor any receipt. It must not take that for an acknowledgement.
+func TestAddressRestsOnALaggingHost(t *testing.T) {
+	rig.Run(t, 3, func(c *rig.Cluster) {
+		n, hosts := c.CreateNetwork("app", false), c.Hosts()
+		here, stopped, third := hosts[0], hosts[1], hosts[2]
+		must(c, rig.Connected(labelled(here, n, "web", "web"), labelled(stopped, n, "db", "db")))
+		c.Advance(5 * time.Second)
+		here.Uplink.SetLag(10 * time.Minute)
+		friend := labelled(here, n, "friend", "friend")
+		was := friend.Endpoint.IPv4
+		await(c, "the published address", func() bool { return stopped.Shared.Holder(n.ID, was.Addr()) != nil })
+		stopped.Stop()
+		stop(c, friend)
+		c.Advance(3 * time.Minute)
+
+		request := func() error {
+			_, err := third.Attach(c.T.Context(), n, engine.Endpoint{Name: "heir", IPv4: was})
+			return err
+		}
+		if err := request(); !errors.Is(err, cnm.Exists) {
+			c.T.Fatalf("a stranger asked for %s while a daemon is stopped: %v", was, err)
+		}
+		here.Uplink.SetLag(0)
+		stopped.Start()
+		c.Eventually(15*time.Minute, request)
+	})
+}
+
 // A host keeps a network whose record it cannot read, and goes on following others.
 func TestUnreadableNetworkIsKept(t *testing.T) {
 	rig.Run(t, 2, func(c *rig.Cluster) {
