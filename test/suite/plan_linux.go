@@ -64,10 +64,11 @@ func sourceTests() []selection {
 	return whole("cmd/dnet-cni", "test/docs", "test/suite", "test/mutants")
 }
 
-// largeOnRig are the rig's tests with many hosts or containers. The race detector makes them ten times slower.
+// largeOnRig are the rig's tests with many hosts, containers or seeds. The race detector makes them ten times slower.
 func largeOnRig() []string {
 	return []string{
 		"TestHostCostsTheSameInALargeCluster", "TestFailoverInALargeCluster", "TestChangeElsewhereCostsWhatChanged", "TestHeldAddressesDoNotFillAPool",
+		"TestFloatingAddressHasOneHolder",
 	}
 }
 

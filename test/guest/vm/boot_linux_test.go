@@ -75,7 +75,8 @@ func TestGuestsTakeTurns(t *testing.T) {
 			begun := sync.OnceFunc(func() { close(otherBegun) })
 			defer begun()
 			other <- Boot(t.Context(), Machine{Kernel: StableKernel}, InTurn(job.Program{Path: "/bin/sleep", Args: []string{"3"}}), func(e job.Event) {
-				if note("other", e); e.Kind == job.Begun {
+				note("other", e)
+				if e.Kind == job.Begun {
 					begun()
 				}
 			})
