@@ -47,6 +47,14 @@ func kernelTests() []selection {
 		{dir: "test/crash"},
 		{dir: "test/hosts"},
 		{dir: "test/dns"},
+		{dir: "internal/diag"},
+		{dir: "internal/kernel/nft"},
+		{dir: "internal/httpserver"},
+		{dir: "test/networkdb"},
+		{dir: "test/egress"},
+		{dir: "test/remote"},
+		{dir: "test/drift"},
+		{dir: "test/compat/controller"},
 		{dir: "test/simulation"}, // the race detector makes it ten times slower
 		{dir: "internal/kernel/firewalld", skip: []string{
 			"TestTrafficThroughTheRealOne", "TestPublishedPortBesideTheRealOne", "TestDormantUntilItStarts", "TestOperator",
@@ -118,7 +126,7 @@ func listedInPlan() []selection {
 	return slices.Concat(systemTests(), smokeTests(), kernelTests(), largeRig, compilerTests(), firstInLongForms(), slowInGuest(), whole(fullOnly()...), whole(inOtherParts()...))
 }
 
-// The budgets are about 30 % above what the tiers take on two cores.
+// The budgets are about 15 % above what the tiers take on two cores of a 2 GHz Xeon.
 
 // shortForm is `make test`. A package that this file does not name runs as a whole: in the kernel tier if it has
 // a TestMain, otherwise in the unit tier.
@@ -127,8 +135,8 @@ func shortForm(tree testTree) form {
 	unit, kernel := splitByMain(tree, unlisted(tree, slices.Concat(systemTests(), kernelTests(), largeRig, sourceTests(), whole(fullOnly()...))))
 	return form{guest: noGuest, tiers: []tier{
 		{name: "unit", race: true, cached: true, jobs: 3, packages: slices.Concat(smallRig, unit)},
-		{name: "kernel", keep: true, jobs: 5, budget: 260 * time.Second, packages: slices.Concat(kernelTests(), largeRig, sourceTests(), kernel)},
-		{name: "system", keep: true, jobs: 3, budget: 100 * time.Second, packages: systemTests()},
+		{name: "kernel", keep: true, jobs: 5, budget: 520 * time.Second, packages: slices.Concat(kernelTests(), largeRig, sourceTests(), kernel)},
+		{name: "system", keep: true, jobs: 4, budget: 250 * time.Second, packages: systemTests()},
 		{name: "smoke", raceDaemon: true, jobs: 1, budget: 15 * time.Second, packages: smokeTests()},
 	}}
 }
@@ -153,7 +161,7 @@ func fullForm(tree testTree) form {
 	unit, rest := splitByMain(tree, unlisted(tree, named))
 	unit = append(unit, selection{dir: "internal/kernel/kerneltest", only: []string{"TestRaceInKilledProcess"}}) // built only with the detector
 	return form{guest: quickGuests, tiers: []tier{
-		{name: "system", keep: true, jobs: 7, budget: 1600 * time.Second, packages: append(named, rest...)},
+		{name: "system", keep: true, jobs: 7, budget: 3700 * time.Second, packages: append(named, rest...)},
 		{name: "smoke", raceDaemon: true, jobs: 1, packages: smokeTests()},
 		{name: "unit", race: true, keep: true, jobs: 3, packages: slices.Concat(smallRig, unit)},
 	}}
