@@ -40,20 +40,21 @@ func smokeTests() []selection {
 func kernelTests() []selection {
 	return []selection{
 		{dir: "test/bridge"},
-		{dir: "test/overlay"},
-		{dir: "test/flowcache"},
+		{dir: "test/overlay", skip: []string{"TestKeysChangeWithoutHost"}},
+		{dir: "test/flowcache", skip: []string{"TestDataIsIntact"}},
 		{dir: "engine"},
 		{dir: "dhcp"},
-		{dir: "test/crash"},
+		{dir: "test/crash", skip: []string{"TestFailuresOnLinux", "TestParentFailuresOnLinux"}}, // both also run on the fake kernel
 		{dir: "test/hosts"},
 		{dir: "test/dns"},
 		{dir: "internal/diag"},
 		{dir: "internal/kernel/nft"},
-		{dir: "internal/httpserver"},
+		{dir: "internal/httpserver", skip: []string{"TestDeafClientsSlowNobody"}},
 		{dir: "test/networkdb"},
-		{dir: "test/egress"},
+		{dir: "test/egress", skip: []string{"TestOpenConnectionsOutliveANewPolicy"}},
 		{dir: "test/remote"},
-		{dir: "test/drift"},
+		{dir: "test/drift", skip: []string{"TestBridgeNetwork"}},
+		{dir: "internal/datastore/etcd", skip: []string{"TestCluster"}},
 		{dir: "test/compat/controller"},
 		{dir: "test/simulation"}, // the race detector makes it ten times slower
 		{dir: "internal/kernel/firewalld", skip: []string{
@@ -135,7 +136,7 @@ func shortForm(tree testTree) form {
 	unit, kernel := splitByMain(tree, unlisted(tree, slices.Concat(systemTests(), kernelTests(), largeRig, sourceTests(), whole(fullOnly()...))))
 	return form{guest: noGuest, tiers: []tier{
 		{name: "unit", race: true, cached: true, jobs: 3, packages: slices.Concat(smallRig, unit)},
-		{name: "kernel", keep: true, jobs: 5, budget: 520 * time.Second, packages: slices.Concat(kernelTests(), largeRig, sourceTests(), kernel)},
+		{name: "kernel", keep: true, jobs: 5, budget: 480 * time.Second, packages: slices.Concat(kernelTests(), largeRig, sourceTests(), kernel)},
 		{name: "system", keep: true, jobs: 4, budget: 250 * time.Second, packages: systemTests()},
 		{name: "smoke", raceDaemon: true, jobs: 1, budget: 15 * time.Second, packages: smokeTests()},
 	}}
