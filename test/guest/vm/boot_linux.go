@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/docker/libnetwork/internal/kernel/filelock"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/guest/job"
 )
@@ -59,25 +60,31 @@ func (m Machine) limit() time.Duration {
 
 // Boot runs the programs that next returns in a guest, until one has no path, and reports what happens. A
 // guest that ends before it has done all is an error, with what its console said last.
-// Guests take turns: the start and each program wait while another guest is busy.
+//
+// Guests take turns: the start and each program wait while another guest on the machine is busy. Emulators run ahead of all
+// other processes, so two of them would leave almost nothing of two cores to the tests beside them.
 func Boot(ctx context.Context, m Machine, next func() job.Program, report func(job.Event)) error {
 	kernel, err := getKernel(ctx, m.Kernel)
 	if err != nil {
 		return err
 	}
-	turn, err := kernel.openTurn()
+	path := filepath.Join(filepath.Dir(kernel.folder), "turn")
+	turn, err := filelock.Acquire(ctx, path)
 	if err != nil {
 		return err
 	}
-	defer turn.file.Close() //nolint:errcheck // nothing was written
-	if err := turn.take(); err != nil {
-		return err
-	}
-	return m.run(ctx, kernel, report, func() (job.Program, error) {
-		err := turn.yield()
-		p := next()
-		return p, errors.Join(err, turn.take())
+	err = m.run(ctx, kernel, report, func() (p job.Program, err error) {
+		released := turn.Release()
+		p = next()
+		if turn, err = filelock.Acquire(ctx, path); err != nil {
+			return job.Program{}, err
+		}
+		return p, released
 	})
+	if turn != nil {
+		err = errors.Join(err, turn.Release())
+	}
+	return err
 }
 
 func (m Machine) run(ctx context.Context, kernel *guestKernel, report func(job.Event), next func() (job.Program, error)) error {
