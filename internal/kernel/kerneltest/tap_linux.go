@@ -3,9 +3,11 @@ package kerneltest
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"net"
 	"os"
 	"sync"
+	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -17,11 +19,14 @@ import (
 type Tap struct {
 	t      testing.TB
 	socket *os.File
+	raw    syscall.RawConn
 	// MAC is the link's address.
 	MAC netstate.MAC
 
-	mu   sync.Mutex
-	seen [][]byte
+	// mu is held from reading a frame until it is in seen, so that no frame is in neither place.
+	mu     sync.Mutex
+	buffer [64 << 10]byte
+	seen   [][]byte
 }
 
 // NewTap opens a Tap on a link in a namespace. It is closed when the test ends.
@@ -40,6 +45,9 @@ func NewTap(t testing.TB, namespace, link string) *Tap {
 			return err
 		}
 		tap.socket = os.NewFile(uintptr(fd), "packets of "+link)
+		if tap.raw, err = tap.socket.SyscallConn(); err != nil {
+			return err
+		}
 		return unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: uint16(all), Ifindex: found.Index})
 	})
 	if err != nil {
@@ -51,34 +59,38 @@ func NewTap(t testing.TB, namespace, link string) *Tap {
 	return tap
 }
 
-// Close stops the capture early. The recorded frames are kept.
-func (tap *Tap) Close() { _ = tap.socket.Close() }
+// Close stops the capture early. The frames received so far are kept.
+func (tap *Tap) Close() {
+	tap.catchUp()
+	_ = tap.socket.Close()
+}
 
 func htons(n uint16) uint16 { return n<<8 | n>>8 }
 
+// read records frames until the socket is closed, so that the socket's buffer does not overflow.
 func (tap *Tap) read() {
-	raw, err := tap.socket.SyscallConn()
-	if err != nil {
-		return
+	for tap.raw.Read(tap.receive) == nil {
 	}
-	buffer := make([]byte, 64<<10)
-	for {
-		var n int
-		var from unix.Sockaddr
-		failed := raw.Read(func(fd uintptr) bool {
-			n, from, err = unix.Recvfrom(int(fd), buffer, 0)
-			return err != unix.EAGAIN //nolint:errorlint // straight from the system call
-		})
-		if failed != nil {
-			return
+}
+
+// catchUp records the frames that are queued in the socket. On busy CPUs, read can lag behind the test.
+func (tap *Tap) catchUp() {
+	_ = tap.raw.Control(func(fd uintptr) { // fails only after Close
+		for tap.receive(fd) {
 		}
-		// The socket also sees outgoing frames; skip them.
-		if sender, ok := from.(*unix.SockaddrLinklayer); err == nil && ok && sender.Pkttype != unix.PACKET_OUTGOING {
-			tap.mu.Lock()
-			tap.seen = append(tap.seen, bytes.Clone(buffer[:n]))
-			tap.mu.Unlock()
-		}
+	})
+}
+
+// receive records the socket's next frame. It returns false if none is queued.
+func (tap *Tap) receive(fd uintptr) bool {
+	tap.mu.Lock()
+	defer tap.mu.Unlock()
+	n, from, err := unix.Recvfrom(int(fd), tap.buffer[:], 0)
+	// The socket also sees outgoing frames; skip them.
+	if sender, ok := from.(*unix.SockaddrLinklayer); err == nil && ok && sender.Pkttype != unix.PACKET_OUTGOING {
+		tap.seen = append(tap.seen, bytes.Clone(tap.buffer[:n]))
 	}
+	return !errors.Is(err, unix.EAGAIN)
 }
 
 // Send sends frames, padded to Ethernet's minimum length.
@@ -118,6 +130,7 @@ func (tap *Tap) Datagram(port uint16) []byte {
 
 // Find returns the first received frame for which wanted returns true, or nil.
 func (tap *Tap) Find(wanted func(frame []byte) bool) []byte {
+	tap.catchUp()
 	tap.mu.Lock()
 	defer tap.mu.Unlock()
 	for _, frame := range tap.seen {
