@@ -78,7 +78,7 @@ func TestOptionsBesidePreviousRelease(t *testing.T) {
 	check()
 	must(old.upgrade(true))
 	check()
-	must(together(l.hosts, (*host).checkHealth))
+	must(together(l.hosts, (*host).awaitHealth))
 }
 
 // startBackend starts the container SERVICE1 as a backend of a service.

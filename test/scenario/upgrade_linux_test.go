@@ -80,9 +80,13 @@ func (h *host) upgrade(asPackage bool) error {
 		}
 	}
 	delete(h.lab.outdated, h.number)
-	return inOrder(h.start, h.lab.awaitQuorum, h.lab.checkReleases, func() error {
-		return h.lab.await(h.String()+" is healthy", func(context.Context) error { return h.checkHealth() })
-	})
+	return inOrder(h.start, h.lab.awaitQuorum, h.lab.checkReleases, h.awaitHealth)
+}
+
+// awaitHealth is checkHealth for the time after an upgrade. The restart of dnet-wireguard can make a host count as down,
+// and the others read its next probe reply up to two intervals after its packets pass again.
+func (h *host) awaitHealth() error {
+	return h.lab.await(h.String()+" is healthy", func(context.Context) error { return h.checkHealth() })
 }
 
 // Three hosts of the previous release are upgraded one by one. Meanwhile containers talk to each other and to a VIP over an
