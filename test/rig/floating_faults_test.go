@@ -21,18 +21,63 @@ func (l floatingLab) wantFault(want string, hosts []*rig.Host) {
 	}
 }
 
-func TestFloatingAddressBehindFilteringSwitch(t *testing.T) {
-	for want, announcements := range map[string]bool{"keeps changing": false, "holds the address too": true} {
-		runFloating(t, 2, "192.0.2.100", func(l floatingLab, _ *rig.Host) {
-			l.wantFault("", l.Hosts())
-			l.DropFrames(true, announcements)
-			l.Advance(20 * time.Second)
-			l.wantFault(want, l.Hosts())
-			l.DropFrames(false, false)
-			l.holderAfter(70*time.Second, l.Hosts())
-			l.wantFault("", l.Hosts())
-		})
+// wantAnyFault checks that all hosts report some fault all the time.
+func (l floatingLab) wantAnyFault(d time.Duration) {
+	l.T.Helper()
+	const step = 500 * time.Millisecond
+	for range d / step {
+		l.Advance(step)
+		for _, h := range l.Hosts() {
+			if got := h.FloatingAddresses()[0]; got.Fault == "" {
+				l.T.Fatalf("%s reports no fault: %+v", h, got)
+			}
+		}
 	}
+}
+
+// If only probes are dropped, the order of the hosts' timers decides when the address has two holders and when it flaps.
+func TestFloatingAddressBehindFilteringSwitch(t *testing.T) {
+	runFloating(t, 2, "192.0.2.100", func(l floatingLab, _ *rig.Host) {
+		l.wantFault("", l.Hosts())
+		l.DropFrames(true, false)
+		l.Advance(time.Minute)
+		l.wantAnyFault(time.Minute)
+		l.DropFrames(false, false)
+		l.holderAfter(70*time.Second, l.Hosts())
+		l.wantFault("", l.Hosts())
+	})
+}
+
+func TestFloatingAddressHasTwoHoldersOnAndOff(t *testing.T) {
+	runFloating(t, 2, "192.0.2.100", func(l floatingLab, _ *rig.Host) {
+		l.DropFrames(true, true)
+		l.Advance(20 * time.Second)
+		l.wantFault("holds the address too", l.Hosts())
+		l.DropFrames(false, false)
+		l.wantAnyFault(3 * time.Second)
+		l.holderAfter(0, l.Hosts())
+		l.wantFault("had two holders", l.Hosts())
+		l.DropFrames(true, true)
+		l.wantAnyFault(20 * time.Second)
+		l.DropFrames(false, false)
+		l.holderAfter(70*time.Second, l.Hosts())
+		l.wantFault("", l.Hosts())
+	})
+}
+
+func TestFloatingAddressFlaps(t *testing.T) {
+	runFloating(t, 1, "192.0.2.100", func(l floatingLab, h *rig.Host) {
+		own := h.Address()
+		for _, want := range []string{"", "keeps changing"} {
+			h.SetAddress(netip.MustParseAddr("198.51.100.1"))
+			l.Advance(time.Second)
+			h.SetAddress(own)
+			l.holderAfter(floatingSettled, l.Hosts())
+			l.wantFault(want, l.Hosts())
+		}
+		l.Advance(time.Minute)
+		l.wantFault("", l.Hosts())
+	})
 }
 
 // The record of a former holder says that it holds the address for as long as that host cannot rewrite it.

@@ -22,18 +22,24 @@ type faults struct {
 	// zero if there is no such host.
 	double  netstate.MAC
 	doubled time.Time
+	// reported is when this host last reported a second holder.
+	reported time.Time
 	// moves has the times at which this host has lately taken or lost the address.
 	moves []time.Time
 }
 
-// fault returns what is wrong with the election, or "".
+// fault returns what is wrong with the election, or "". One cause can alternate between both symptoms, so each counts for moveTime.
 func (e *elector) fault() string {
 	e.moves = slices.DeleteFunc(e.moves, func(t time.Time) bool { return time.Since(t) > moveTime })
 	if other := e.secondHolder(); other != "" {
+		e.reported = time.Now()
 		return fmt.Sprintf("host %q reports that it holds the address too", other)
 	}
 	if len(e.moves) >= maxMoves {
 		return "its holder keeps changing"
+	}
+	if time.Since(e.reported) <= moveTime {
+		return "it had two holders within the last minute"
 	}
 	return ""
 }
