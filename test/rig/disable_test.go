@@ -13,6 +13,18 @@ import (
 	"github.com/docker/libnetwork/test/rig"
 )
 
+// slowVIPs makes each write of a container's VIP rules take 100 ms of virtual time, and returns the count of those that have ended.
+func slowVIPs(c *rig.Cluster) *atomic.Int64 {
+	written := new(atomic.Int64)
+	c.OnApply(func(_ *rig.Host, changes netstate.Changes) {
+		if slices.ContainsFunc(changes, func(change netstate.Change) bool { _, is := change.Object.(netstate.Balancers); return is }) {
+			time.Sleep(100 * time.Millisecond)
+			written.Add(1)
+		}
+	})
+	return written
+}
+
 func TestDisableReturnsAfterTheClientsRules(t *testing.T) {
 	rig.Run(t, 1, func(c *rig.Cluster) {
 		h, n := c.Hosts()[0], c.CreateNetwork("shop", true)
@@ -20,13 +32,7 @@ func TestDisableReturnsAfterTheClientsRules(t *testing.T) {
 		h.MustAttach(n, engine.Endpoint{Name: "green", Service: "web"})
 		h.MustAttach(n, engine.Endpoint{Name: "visitor"})
 		c.Advance(5 * time.Second)
-		var written atomic.Int64
-		c.OnApply(func(_ *rig.Host, changes netstate.Changes) {
-			if slices.ContainsFunc(changes, func(change netstate.Change) bool { _, is := change.Object.(netstate.Balancers); return is }) {
-				time.Sleep(100 * time.Millisecond) // a slow kernel, in virtual time
-				written.Add(1)
-			}
-		})
+		written := slowVIPs(c)
 		if err := h.DisableMember(c.T.Context(), blue.Endpoint); err != nil || written.Load() != 3 {
 			c.T.Errorf("got the error %v, and new rules in %d of 3 containers", err, written.Load())
 		}
@@ -42,9 +48,46 @@ func TestDisableReturnsAfterOtherHostsKnow(t *testing.T) {
 		c.Advance(5 * time.Second)
 		vip := here.Services(c.T.Context(), n.ID)[0].Addresses[0]
 		there.Uplink.SetLag(300 * time.Millisecond)
+		written := slowVIPs(c)
 		must(c, here.DisableMember(c.T.Context(), blue.Endpoint))
+		if written.Load() != 3 {
+			c.T.Errorf("%d of 3 containers have new rules", written.Load())
+		}
 		if backends := visitor.Backends(vip); len(backends) == 0 || slices.Contains(backends, addressOf(blue)) {
 			c.T.Errorf("the other host still balances over %v", backends)
+		}
+	})
+}
+
+// A host without containers acknowledges nothing, but forwards a published port.
+func TestDisableReturnsAfterOtherHostsPorts(t *testing.T) {
+	runRestart(t, func(l portLab, hosts []*rig.Host) {
+		blue, _, front := l.start(hosts[0], l.shop, "web"), l.start(hosts[1], l.shop, "web"), hosts[2]
+		l.Advance(5 * time.Second)
+		front.Uplink.SetLag(300 * time.Millisecond)
+		before := takers(front)
+		must(l.Cluster, blue.Host.DisableMember(l.T.Context(), blue.Endpoint))
+		if after := takers(front); len(before) != 2 || len(after) != 1 {
+			l.T.Errorf("%s sent connections to the hosts %v, and now sends them to %v", front, before, after)
+		}
+	})
+}
+
+func TestDisableWaitsOnceForAStoppedDaemon(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		here, there, n := c.Hosts()[0], c.Hosts()[1], c.CreateNetwork("shop", true)
+		blue := here.MustAttach(n, engine.Endpoint{Name: "blue", Service: "web", IngressPorts: servicePorts(8080)})
+		green := here.MustAttach(n, engine.Endpoint{Name: "green", Service: "web"})
+		there.MustAttach(n, engine.Endpoint{Name: "visitor"})
+		c.Advance(5 * time.Second)
+		there.Kill()
+		disable := func(backend *rig.Container) time.Duration {
+			began := time.Now()
+			must(c, here.DisableMember(c.T.Context(), backend.Endpoint))
+			return time.Since(began)
+		}
+		if first, second := disable(blue), disable(green); first > 1500*time.Millisecond || second > 100*time.Millisecond {
+			c.T.Errorf("the first backend took %s, and the second %s", first, second)
 		}
 	})
 }

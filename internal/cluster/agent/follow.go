@@ -151,7 +151,7 @@ func (a *Agent) awaitOthers(v *cnm.View, c *cnm.Change) {
 		}
 		// The caller may stop a backend as soon as it is disabled.
 		if cnm.ChangesMembership(p) && p.Is.Disabled && !p.Was.Disabled && v.Network(p.Is.NetworkID).TunnelID != 0 && v.IsBackend(p.Is) {
-			c.AfterUnlock(func(ctx context.Context) { a.Table.Acks.AwaitWithheld(ctx, p.Is.NetworkID, p.Is.ID) })
+			c.AfterUnlock(func(ctx context.Context) { a.awaitDisabled(ctx, p.Is) })
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -131,9 +132,9 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 }
 
 // AwaitWithheld is Await for a local backend that has just been disabled. It first waits, for at most awaitTime, until the
-// cluster store has the backend's new record.
-func (a *Acks) AwaitWithheld(ctx context.Context, networkID, id string) {
-	a.within(ctx, func() bool {
+// cluster store has the backend's new record. It returns false if that wait has timed out.
+func (a *Acks) AwaitWithheld(ctx context.Context, networkID, id string) bool {
+	inTime := a.within(ctx, func() bool {
 		own := a.table.local.Endpoint(networkID, id)
 		a.table.mu.Lock()
 		defer a.table.mu.Unlock()
@@ -141,6 +142,23 @@ func (a *Acks) AwaitWithheld(ctx context.Context, networkID, id string) {
 		return own == nil || p != nil && maps.Equal(p.Withheld, own.Withheld)
 	})
 	a.Await(ctx, networkID, id)
+	return inTime
+}
+
+// Balancers returns the IDs of the other hosts that may send connections to a network's backends: those with containers in it,
+// or all if it publishes a service. It leaves out hosts that are down or have missed an acknowledgement.
+func (a *Acks) Balancers(networkID string) []string {
+	nodes := a.withContainers(networkID, a.table.Node)
+	a.table.mu.Lock()
+	if a.table.publishers[networkID] > 0 {
+		nodes = nil
+		for _, h := range a.table.others {
+			nodes = append(nodes, h.ID)
+		}
+	}
+	nodes = slices.DeleteFunc(nodes, func(node string) bool { _, silent := a.silent[node]; return silent })
+	a.table.mu.Unlock()
+	return slices.DeleteFunc(nodes, a.table.Down)
 }
 
 // publishedAs returns the publication sequence number (cluster.RemoteEndpoint.Published) of a local container's endpoint, or
