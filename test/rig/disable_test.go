@@ -59,18 +59,28 @@ func TestDisableReturnsAfterOtherHostsKnow(t *testing.T) {
 	})
 }
 
-// A host without containers acknowledges nothing, but forwards a published port.
+// A host without containers acknowledges nothing, but forwards a published port. It cannot make up for an acknowledgement that it once missed.
 func TestDisableReturnsAfterOtherHostsPorts(t *testing.T) {
-	runRestart(t, func(l portLab, hosts []*rig.Host) {
-		blue, _, front := l.start(hosts[0], l.shop, "web"), l.start(hosts[1], l.shop, "web"), hosts[2]
-		l.Advance(5 * time.Second)
-		front.Uplink.SetLag(300 * time.Millisecond)
-		before := takers(front)
-		must(l.Cluster, blue.Host.DisableMember(l.T.Context(), blue.Endpoint))
-		if after := takers(front); len(before) != 2 || len(after) != 1 {
-			l.T.Errorf("%s sent connections to the hosts %v, and now sends them to %v", front, before, after)
-		}
-	})
+	for _, missed := range []bool{false, true} {
+		runRestart(t, func(l portLab, hosts []*rig.Host) {
+			blue, _, front := l.start(hosts[0], l.shop, "web"), l.start(hosts[1], l.shop, "web"), hosts[2]
+			if missed {
+				visitor := front.MustAttach(l.shop, engine.Endpoint{Name: "visitor"})
+				l.Advance(time.Second)
+				front.Stop()
+				blue.Host.MustAttach(l.shop, engine.Endpoint{Name: "unseen"})
+				front.Start()
+				l.stop(visitor)
+			}
+			l.Advance(5 * time.Second)
+			front.Uplink.SetLag(300 * time.Millisecond)
+			before := takers(front)
+			must(l.Cluster, blue.Host.DisableMember(l.T.Context(), blue.Endpoint))
+			if after := takers(front); len(before) != 2 || len(after) != 1 {
+				l.T.Errorf("missed %t: %s sent connections to the hosts %v, and now sends them to %v", missed, front, before, after)
+			}
+		})
+	}
 }
 
 func TestDisableWaitsOnceForAStoppedDaemon(t *testing.T) {

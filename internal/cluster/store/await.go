@@ -146,17 +146,16 @@ func (a *Acks) AwaitWithheld(ctx context.Context, networkID, id string) bool {
 }
 
 // Balancers returns the IDs of the other hosts that may send connections to a network's backends: those with containers in it,
-// or all if it publishes a service. It leaves out hosts that are down or have missed an acknowledgement.
-func (a *Acks) Balancers(networkID string) []string {
-	nodes := a.withContainers(networkID, a.table.Node)
+// or all if it publishes a service. It leaves out hosts that are down or owe an acknowledgement there.
+func (a *Acks) Balancers(networkID string) (nodes []string) {
 	a.table.mu.Lock()
-	if a.table.publishers[networkID] > 0 {
-		nodes = nil
-		for _, h := range a.table.others {
+	for _, h := range a.table.others {
+		_, silent := a.silent[h.ID]
+		acknowledges := a.table.containers[networkID][h.ID] > 0
+		if acknowledges && !silent || !acknowledges && a.table.publishers[networkID] > 0 {
 			nodes = append(nodes, h.ID)
 		}
 	}
-	nodes = slices.DeleteFunc(nodes, func(node string) bool { _, silent := a.silent[node]; return silent })
 	a.table.mu.Unlock()
 	return slices.DeleteFunc(nodes, a.table.Down)
 }
