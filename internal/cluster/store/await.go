@@ -146,7 +146,7 @@ func (a *Acks) AwaitWithheld(ctx context.Context, networkID, id string) bool {
 }
 
 // Balancers returns the IDs of the other hosts that may send connections to a network's backends: those with containers in it,
-// or all if it publishes a service. It leaves out hosts that are down or owe an acknowledgement there.
+// or all if it publishes a service. It leaves out hosts that are down, and those with containers in it that owe any acknowledgement.
 func (a *Acks) Balancers(networkID string) (nodes []string) {
 	a.table.mu.Lock()
 	for _, h := range a.table.others {
