@@ -21,12 +21,9 @@ const (
 	// RecordVersion is the highest format version of shared records that release 0.2.0 can read. That release treats a
 	// record of a higher version as deleted. No higher version is written while any host of the cluster runs that release.
 	RecordVersion = 3
-	// EgressVersion is the record version of a network with egress policies.
-	EgressVersion = 4
 	// Reads is the highest format version of shared records that this release can read. Each host advertises its value
-	// to the others. An option that needs a newer format is refused until all hosts can read that format; see
-	// [cnm.Requirement].
-	Reads = cnm.OneInterfaceFormat
+	// to the others. The value also says what else the host can do; see [cnm.Ability].
+	Reads = cnm.OwnFormat
 )
 
 // RemoteEndpoint is the record of an endpoint in the form that its host shares with the other hosts.
@@ -102,10 +99,18 @@ type Host struct {
 	Restricted bool `json:"-"`
 }
 
-// Current reports whether the host runs a release that supports egress policies (0.3.0 or later). Such a host
-// answers liveness probes, and acknowledges address releases and policy changes. It also stops using a name or service
-// that another host has taken over.
-func (h Host) Current() bool { return h.Reads >= EgressVersion }
+// Can reports whether the host's release has an ability.
+//
+// Deprecated: For use within this module only.
+func (h Host) Can(a cnm.Ability) bool {
+	if a == cnm.CanReceipts {
+		return h.Receipts
+	}
+	return h.Reads >= a.Format()
+}
+
+// Current reports whether the host runs release 0.3.0 or later.
+func (h Host) Current() bool { return h.Can(cnm.CanProbe) }
 
 // Request is a request from one host to others, sent through the cluster store.
 type Request struct {

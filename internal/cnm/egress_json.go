@@ -20,7 +20,7 @@ type storedEgress struct {
 	KeepOpen     time.Duration `json:"keepOpen,omitempty"`
 }
 
-// isRecent reports whether the destination uses an option that only hosts with EgressOptionsFormat or later understand.
+// isRecent reports whether the destination uses an option that only hosts with CanEgressOptions understand.
 func (d Destination) isRecent() bool { return d.Lookup || d.Network != "" }
 
 // MarshalJSON implements json.Marshaler.

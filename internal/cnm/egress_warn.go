@@ -44,10 +44,10 @@ func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID s
 	warn := func(cause WarningCause, text string) {
 		out = append(out, Warning{cause, fmt.Sprintf("policy %q: %s", p.Name+"."+n.Name, text)})
 	}
-	if needs := p.requirements(n); len(needs) > 0 {
-		if hosts := v.HostsBelow(needs[0].Format); len(hosts) > 0 {
+	if len(p.requirements(n)) > 0 {
+		if hosts := HostsWithout(v, CanEgressOptions); len(hosts) > 0 {
 			warn(OldHosts, "hosts "+strings.Join(hosts, ", ")+" run an earlier release, which ignores keep-open, lookup: and network: and so allows less; "+
-				"upgrade them to 0.4.0 or later")
+				"upgrade them to "+CanEgressOptions.Release()+" or later")
 		}
 	}
 	entries := v.hostsEntries(n, p)

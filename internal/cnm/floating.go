@@ -7,9 +7,6 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// FloatingFormat is the record format version that added PortBinding.Floating.
-const FloatingFormat = 5
-
 // Candidacy is one host's status as a candidate for a floating address. Hosts share it to show users which host holds
 // the address. The election on a LAN segment does not use the shared status.
 type Candidacy struct {

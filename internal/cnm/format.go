@@ -6,25 +6,11 @@ import (
 	"strings"
 )
 
-// Each host of a cluster advertises its record format version, a number that grows with each release that adds options
-// to shared records.
-
-// EgressOptionsFormat is the record format version that added Egress.KeepOpen, Destination.Lookup and
-// Destination.Network.
-const EgressOptionsFormat = 5
-
-// ServiceRangesFormat is the record format version that added port ranges (PortEnd) to the published ports of services.
-const ServiceRangesFormat = 5
-
-// PreferLocalFormat is the record format version that added ServiceOptions.PreferLocal.
-const PreferLocalFormat = 6
-
-// ManyPoliciesFormat is the first record format version whose hosts enforce more than FewPolicies ingress or egress
-// policies on a container.
-const ManyPoliciesFormat, FewPolicies = 6, 16 //nolint:revive // the one is defined by the other
+// FewPolicies is the number of ingress or egress policies that a host without CanManyPolicies enforces on a container.
+const FewPolicies = 16
 
 // Requirement states the minimum record format version that every host must support before an option can be used. All
-// hosts meet the zero Requirement.
+// hosts meet the zero Requirement. [Ability.For] returns one.
 type Requirement struct {
 	Format int
 	// Option is the option's name, for error messages.
@@ -38,7 +24,7 @@ func (n *Network) Requirements() (out []Requirement) {
 		return nil
 	}
 	if _, given := n.oneInterfaceOption(); given { // earlier releases refuse the option's name, whatever its value
-		out = append(out, Requirement{OneInterfaceFormat, fmt.Sprintf("the option %s of network %q", OptOneInterface, n.Name)})
+		out = append(out, CanOneInterface.For(fmt.Sprintf("the option %s of network %q", OptOneInterface, n.Name)))
 	}
 	for i := range n.Policies {
 		out = append(out, n.Policies[i].requirements(n)...)
@@ -56,7 +42,7 @@ func (n *Network) crowdedSelectors() (out []Requirement) {
 	for _, target := range n.Policies {
 		selector := FormatSelector(target.To)
 		if !seen[selector] && CountPolicies(n, target.To).Most() > FewPolicies {
-			out = append(out, Requirement{ManyPoliciesFormat, fmt.Sprintf("more than %d policies for the containers %q of network %q", FewPolicies, selector, n.Name)})
+			out = append(out, CanManyPolicies.For(fmt.Sprintf("more than %d policies for the containers %q of network %q", FewPolicies, selector, n.Name)))
 		}
 		seen[selector] = true
 	}
@@ -69,7 +55,7 @@ func ServiceRequirements(o ServiceOptions) []Requirement {
 	if !o.PreferLocal {
 		return nil
 	}
-	return []Requirement{{PreferLocalFormat, "prefer-local"}}
+	return []Requirement{CanPreferLocal.For("prefer-local")}
 }
 
 func (p *Policy) requirements(n *Network) (out []Requirement) {
@@ -77,7 +63,7 @@ func (p *Policy) requirements(n *Network) (out []Requirement) {
 		return nil
 	}
 	need := func(option string) {
-		out = append(out, Requirement{EgressOptionsFormat, fmt.Sprintf("%s in policy %q", option, p.Name+"."+n.Name)})
+		out = append(out, CanEgressOptions.For(fmt.Sprintf("%s in policy %q", option, p.Name+"."+n.Name)))
 	}
 	if p.Egress.KeepOpen != 0 {
 		need("keep-open")
@@ -96,12 +82,12 @@ func PortRequirements(ports []PortBinding) (out []Requirement) {
 	for _, b := range ports {
 		r := b.HostPorts()
 		if b.Count() > 1 {
-			out = append(out, Requirement{ServiceRangesFormat,
-				fmt.Sprintf("the port range %d-%d in a service with more than %d ports", r.First, r.Last, maxIngressPorts)})
+			out = append(out, CanServiceRanges.For(
+				fmt.Sprintf("the port range %d-%d in a service with more than %d ports", r.First, r.Last, maxIngressPorts)))
 		}
 	}
 	for _, address := range FloatingAddresses(ports) {
-		out = append(out, Requirement{FloatingFormat, "the floating address " + address.String()})
+		out = append(out, CanFloat.For("the floating address "+address.String()))
 	}
 	return out
 }
@@ -133,16 +119,8 @@ func (v *View) Require(wanted, existing []Requirement) error {
 	for _, r := range wanted {
 		if hosts := v.HostsBelow(r.Format); len(hosts) > 0 && !slices.Contains(existing, r) {
 			return E("", Unsupported, fmt.Errorf("%s: hosts %s run an earlier release, which does not support it; upgrade them to %s or later, or remove them",
-				r.Option, strings.Join(hosts, ", "), r.release()))
+				r.Option, strings.Join(hosts, ", "), releaseOf(r.Format)))
 		}
 	}
 	return nil
-}
-
-// release returns the first release that meets the requirement.
-func (r Requirement) release() string {
-	if r.Format < OneInterfaceFormat {
-		return "0.4.0"
-	}
-	return "0.5.0"
 }

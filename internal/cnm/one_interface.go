@@ -12,9 +12,6 @@ import (
 // their default route in the network, and need no second interface on the default gateway network.
 const OptOneInterface = "one_interface"
 
-// OneInterfaceFormat is the record format version that added OptOneInterface.
-const OneInterfaceFormat = 6
-
 // oneInterfaceOption returns the value of OptOneInterface in an overlay network, and whether the option is there.
 func (n *Network) oneInterfaceOption() (value string, given bool) {
 	if n == nil || n.Driver != "overlay" {

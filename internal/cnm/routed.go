@@ -10,9 +10,6 @@ import (
 	"time"
 )
 
-// RoutedFormat is the record format version that added routed floating addresses.
-const RoutedFormat = 6
-
 const (
 	// MostRouted is the maximum number of routed floating addresses that one host may name.
 	MostRouted = 64
@@ -89,7 +86,7 @@ func NamesRouted(v *View, address netip.Addr) (named, trusted bool) {
 func RoutedRequirements(v *View, addresses ...netip.Addr) (out []Requirement) {
 	for _, address := range addresses {
 		if named, _ := NamesRouted(v, address); named {
-			out = append(out, Requirement{RoutedFormat, "the routed floating address " + address.String()})
+			out = append(out, CanRoute.For("the routed floating address "+address.String()))
 		}
 	}
 	return out

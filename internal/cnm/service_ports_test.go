@@ -38,7 +38,7 @@ func TestServicePortRanges(t *testing.T) {
 			}
 		}
 		records := NewRecords()
-		records.Put(&Change{Cluster: &Cluster{Formats: map[string]int{"old": 4, "new": ServiceRangesFormat}}})
+		records.Put(&Change{Cluster: &Cluster{Formats: map[string]int{"old": 4, "new": CanServiceRanges.Format()}}})
 		err := records.View().Require(PortRequirements(c.want), nil)
 		if refused := err != nil && strings.Contains(err.Error(), "hosts old run"); refused != (len(c.want) == 1) {
 			t.Errorf("%s: beside a host of format 4: %v", name, err)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -292,7 +291,7 @@ func TestFloatingAddressNeedsCurrentHosts(t *testing.T) {
 			c.T.Fatal(err)
 		}
 		c.Advance(time.Second)
-		if !errors.Is(h.Shared.AdmitsFormat(cluster.EgressVersion), engine.Forbidden) {
+		if !errors.Is(h.Shared.AdmitsFormat(cnm.CanEgress.Format()), engine.Forbidden) {
 			c.T.Error("an old host may join")
 		}
 	})

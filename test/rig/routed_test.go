@@ -302,11 +302,11 @@ func TestRoutedAddressNeedsCurrentHosts(t *testing.T) {
 			c.T.Errorf("beside an old host: %v", err)
 		}
 		update(func(tx cnm.Tx) error { return tx.Delete(key) })
-		must(c, h.Shared.AdmitsFormat(cnm.FloatingFormat))
+		must(c, h.Shared.AdmitsFormat(cnm.CanFloat.Format()))
 		_, err := l.declare(h, "web", 443)
 		must(c, err)
 		c.Advance(time.Second)
-		if err := h.Shared.AdmitsFormat(cnm.FloatingFormat); !errors.Is(err, engine.Forbidden) || !strings.Contains(err.Error(), routedAddress) {
+		if err := h.Shared.AdmitsFormat(cnm.CanFloat.Format()); !errors.Is(err, engine.Forbidden) || !strings.Contains(err.Error(), routedAddress) {
 			c.T.Errorf("an old host joins: %v", err)
 		}
 		update(join)

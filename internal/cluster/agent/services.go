@@ -91,7 +91,7 @@ func (a *Agent) heir() string {
 	if a.Table.Failing() {
 		return ""
 	}
-	peers := slices.DeleteFunc(a.Peers(), func(p Peer) bool { return !p.Current() })
+	peers := slices.DeleteFunc(a.Peers(), func(p Peer) bool { return !p.Can(cnm.CanYield) })
 	if len(peers) == 0 {
 		return ""
 	}

@@ -71,7 +71,7 @@ type joinRequest struct {
 // format returns the highest format version of cluster store records that the joining host can read.
 func (k *joinRequest) format() int {
 	if k.Roles {
-		return max(k.Reads, cluster.EgressVersion)
+		return max(k.Reads, cnm.CanRoles.Format())
 	}
 	return cluster.RecordVersion
 }

@@ -11,14 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-const (
-	// maxKeys is the maximum number of WireGuard keys in a host record. Each key becomes a WireGuard peer on all other
-	// hosts. A host needs two keys during a rotation.
-	maxKeys = 4
-	// rolesVersion is the first version of the shared record format that supports the worker role. Each host advertises
-	// the highest version that it can read in Host.Reads.
-	rolesVersion = 4
-)
+// maxKeys is the maximum number of WireGuard keys in a host record. Each key becomes a WireGuard peer on all other
+// hosts. A host needs two keys during a rotation.
+const maxKeys = 4
 
 // CheckHost validates the host record at key. It applies stricter rules to a worker.
 func CheckHost(key string, h *cluster.Host, worker bool) error {
@@ -45,7 +40,7 @@ func CheckHost(key string, h *cluster.Host, worker bool) error {
 		return fmt.Errorf("its address %s is a loopback address", h.Address)
 	case h.Reach != nil && h.Reach.Relay:
 		return errors.New("a worker does not relay")
-	case h.Reads < rolesVersion: // a falsely low version would make the other hosts turn off newer features
+	case !h.Can(cnm.CanRoles): // a falsely low version would make the other hosts turn off newer features
 		return errors.New("it claims a release that has no workers")
 	}
 	return nil

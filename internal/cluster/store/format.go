@@ -24,7 +24,7 @@ func formats(hosts []cluster.Host) map[string]int {
 // AdmitsFormat returns an error if the cluster uses an option that a joining host would ignore. The format parameter is
 // the highest record format version that the joining host can read.
 func (t *Table) AdmitsFormat(format int) error {
-	if format < cluster.EgressVersion {
+	if format < cnm.CanEgress.Format() {
 		if err := t.AdmitsLegacy(); err != nil {
 			return err
 		}

@@ -107,7 +107,7 @@ func (t *Table) ProbeTargets(hasClients func(networkID string) bool) map[string]
 	}
 	t.probed, t.probedFor = make(map[string]bool, len(t.others)), used
 	for _, h := range t.others {
-		if h.Current() {
+		if h.Can(cnm.CanProbe) {
 			t.probed[h.ID] = routes
 		}
 	}

@@ -65,19 +65,20 @@ func (t *Table) AdmitsLegacy() error {
 	return nil
 }
 
-func (t *Table) isLegacy(node string) bool {
+// can reports whether a host has an ability. One without a host record has none.
+func (t *Table) can(node string, a cnm.Ability) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return node != t.Node && !t.others[keyHost+node].Current()
+	return node == t.Node || t.others[keyHost+node].Can(a)
 }
 
-// needsCurrent returns an Unsupported error if the given host runs an old release (see [Table.Legacy]). The what
-// parameter names the unsupported action in the error message.
-func (t *Table) needsCurrent(node, what string) error {
-	if !t.isLegacy(node) {
+// needs returns an Unsupported error if a host lacks an ability. The what parameter names the action in the message.
+func (t *Table) needs(node string, a cnm.Ability, what string) error {
+	if t.can(node, a) {
 		return nil
 	}
-	return cnm.E("", cnm.Unsupported, fmt.Errorf("host %q runs an earlier release, which cannot %s; upgrade it to 0.3.0 or later, or remove it", t.NameOf(node), what))
+	return cnm.E("", cnm.Unsupported, fmt.Errorf("host %q runs an earlier release, which cannot %s; upgrade it to %s or later, or remove it",
+		t.NameOf(node), what, a.Release()))
 }
 
 // LegacyTime is how long a host of an old release is given to see a change that a request waits for.
@@ -107,10 +108,10 @@ func placeVersion(p *cluster.RemoteEndpoint) int {
 // networkVersion returns the lowest record version that can represent a network.
 func networkVersion(n *cnm.Network) int {
 	if n.OneInterface() {
-		return cnm.OneInterfaceFormat
+		return cnm.CanOneInterface.Format()
 	}
 	if n.HasEgress() {
-		return cluster.EgressVersion
+		return cnm.CanEgress.Format()
 	}
 	later := n.TunnelID != 0 || n.PolicyRevision > 0 || len(n.Policies) > 0 || n.ConfigOnly || n.ConfigFrom != "" || n.IPv6FromMAC || n.Temporary ||
 		n.BalancerIP.IsValid() || n.IPAM.Driver == cnm.DHCP

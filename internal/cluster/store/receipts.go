@@ -129,7 +129,7 @@ func (a *Acks) usesReceipts() bool {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
 	for _, h := range a.table.others {
-		if !h.Receipts {
+		if !h.Can(cnm.CanReceipts) {
 			return false
 		}
 	}

@@ -88,7 +88,7 @@ func (a *Acks) Pending(r Release) (unaware []string, polls bool) {
 		return nil, true
 	}
 	for node, acknowledged := range a.receiptsFrom(r.NetworkID) {
-		legacy := a.table.isLegacy(node)
+		legacy := !a.table.can(node, cnm.CanAcknowledge)
 		if legacy && !a.table.legacyKnows(node, r.At, false) || !legacy && acknowledged.Released < r.Count {
 			unaware, polls = append(unaware, node), polls || legacy
 		}
@@ -115,7 +115,7 @@ func (a *Acks) Progress(ctx context.Context, r Release, urgent bool) (unaware []
 		return err
 	})
 	return slices.DeleteFunc(nodes, func(node string) bool {
-		if a.table.isLegacy(node) {
+		if !a.table.can(node, cnm.CanAcknowledge) {
 			return a.table.legacyKnows(node, r.At, urgent)
 		}
 		return err == nil && there[node].Released >= min(r.Count, stored)
@@ -135,7 +135,7 @@ func (a *Acks) Lagging(ctx context.Context, n *cnm.Network) ([]string, error) {
 // lagging removes from nodes the hosts whose acknowledgements cover a network's policies.
 func (a *Acks) lagging(nodes []string, n *cnm.Network, there map[string]known) []string {
 	return slices.DeleteFunc(nodes, func(node string) bool {
-		if a.table.isLegacy(node) {
+		if !a.table.can(node, cnm.CanAcknowledge) {
 			return a.table.legacyKnows(node, time.Time{}, true)
 		}
 		return there[node][knownPolicies] >= int64(n.PolicyRevision)

@@ -50,7 +50,7 @@ func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed 
 		case p.Node == to:
 			return nil
 		case p.Node != t.Node && !removed:
-			if err := t.needsCurrent(p.Node, "hand a service to another host"); err != nil {
+			if err := t.needs(p.Node, cnm.CanYield, "hand a service to another host"); err != nil {
 				return err
 			}
 		}

@@ -74,9 +74,9 @@ func TestEgressPoliciesRaiseTheVersion(t *testing.T) {
 	if err := table.ClaimNetwork(t.Context(), n); err != nil {
 		t.Fatal(err)
 	}
-	for revision, want := range []int{cluster.EgressVersion, cluster.RecordVersion} {
+	for revision, want := range []int{cnm.CanEgress.Format(), cluster.RecordVersion} {
 		n.Policies = []cnm.Policy{{Name: "p"}}
-		if want == cluster.EgressVersion {
+		if want == cnm.CanEgress.Format() {
 			n.Policies[0].Egress = &cnm.Egress{}
 		}
 		changeErr := table.ChangePolicies(t.Context(), revision, n)
@@ -93,7 +93,7 @@ func TestEgressPoliciesRaiseTheVersion(t *testing.T) {
 
 // TestHostsOfFormat4 covers release 0.3.0, which lacks only the newer options of egress policies.
 func TestHostsOfFormat4(t *testing.T) {
-	table, old := newTable(), cluster.Host{ID: "old", Name: "old", Reads: cluster.EgressVersion}
+	table, old := newTable(), cluster.Host{ID: "old", Name: "old", Reads: cnm.CanEgress.Format()}
 	table.others = map[string]cluster.Host{keyHost + old.ID: old}
 	if !old.Current() || len(table.Legacy()) > 0 {
 		t.Errorf("current: %t; legacy hosts: %q", old.Current(), table.Legacy())

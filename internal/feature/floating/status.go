@@ -165,7 +165,7 @@ func (s *Status) findRoutedHolder(v *cnm.View, name string, own *status) {
 
 // routedFault returns why a routed address cannot fail over as it should, or "".
 func (f *Feature) routedFault(v *cnm.View, d *declaration, own *status) string {
-	switch old := v.HostsBelow(cnm.RoutedFormat); {
+	switch old := cnm.HostsWithout(v, cnm.CanRoute); {
 	case len(old) > 0 && d.global: // a host has joined through an external store, or the configuration came after the service
 		return fmt.Sprintf("hosts %s run an earlier release, which does not support routed addresses", strings.Join(old, ", "))
 	case withoutQuorum(v):

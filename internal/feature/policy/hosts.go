@@ -12,7 +12,7 @@ import (
 // checkHosts returns an error if a change of a cluster network's policies gives a container more of them than another host's
 // release can enforce. The container may be on any host, because it may be recreated on that one.
 func checkHosts(v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Network]) error {
-	if c.LocalOnly || p.Is.Scope != cnm.Global || len(v.HostsBelow(cnm.ManyPoliciesFormat)) == 0 {
+	if c.LocalOnly || p.Is.Scope != cnm.Global || len(cnm.HostsWithout(v, cnm.CanManyPolicies)) == 0 {
 		return nil
 	}
 	if err := v.Require(p.Is.Requirements(), p.Was.Requirements()); err != nil {
@@ -22,7 +22,7 @@ func checkHosts(v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Network]) error {
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		was, is := before[name], after[name]
 		if is.Ingress > max(was.Ingress, cnm.FewPolicies) || is.Egress > max(was.Egress, cnm.FewPolicies) {
-			return v.Require([]cnm.Requirement{{Format: cnm.ManyPoliciesFormat, Option: fmt.Sprintf("more than %d policies for the container %s", cnm.FewPolicies, name)}}, nil)
+			return v.Require([]cnm.Requirement{cnm.CanManyPolicies.For(fmt.Sprintf("more than %d policies for the container %s", cnm.FewPolicies, name))}, nil)
 		}
 	}
 	return nil

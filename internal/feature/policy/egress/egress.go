@@ -156,7 +156,7 @@ func checkHosts(v *cnm.View, p cnm.Pair[cnm.Network]) error {
 	if !p.Is.HasEgress() || p.Is.Scope != cnm.Global {
 		return nil
 	}
-	if hosts := v.Legacy(); len(hosts) > 0 && !p.Was.HasEgress() {
+	if hosts := cnm.HostsWithout(v, cnm.CanEgress); len(hosts) > 0 && !p.Was.HasEgress() {
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release, which has no egress policies; upgrade them to 0.3.0 or later, or remove them", strings.Join(hosts, ", ")))
 	}
 	return v.Require(p.Is.Requirements(), p.Was.Requirements())
