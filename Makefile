@@ -92,7 +92,7 @@ check: ## build, vet, and run the tests that need neither root nor other program
 test: ## install what the tests need, then run their short form (as root; TIERS=unit,kernel,system,smoke)
 	@./scripts/test $$(echo '$(TIERS)' | tr , ' ')
 
-long: ## run the long forms, which take hours (as root; ONLY=cross,wine,deadcode,bpf,mutants,goals,simulation,scenario,full,race,guest,stress,soak,fuzz,engine,engine-suite,runtimes,systemd,release,site,bare)
+long: ## run the long forms, which take hours (as root; ONLY=cross,wine,deadcode,bpf,mutants,goals,simulation,scenario,histories,full,race,guest,stress,soak,fuzz,engine,engine-suite,runtimes,systemd,release,site,bare)
 	@./scripts/long $(ONLY)
 
 engine: ## the same as make long ONLY=engine

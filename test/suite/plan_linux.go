@@ -60,6 +60,7 @@ func kernelTests() []selection {
 		{dir: "internal/kernel/firewalld", skip: []string{
 			"TestTrafficThroughTheRealOne", "TestPublishedPortBesideTheRealOne", "TestDormantUntilItStarts", "TestOperator",
 		}},
+		{dir: "test/histories", only: []string{"TestModel"}},
 		{dir: "test/faults", only: []string{"TestFaultsAreDocumented"}},
 		{dir: "test/oldapi", skip: []string{"TestProgramBuildsWithOneMoreLine"}},
 		{dir: "cmd/readme_test", skip: []string{"TestNewModule"}},
@@ -96,7 +97,7 @@ func fullOnly() []string {
 
 // inOtherParts are the packages that the full form leaves to another part of `make long`.
 func inOtherParts() []string {
-	return []string{"test/gossip", "test/faults", "test/guest/vm"} // the parts "engine", "faults" and "guest"
+	return []string{"test/gossip", "test/histories", "test/faults", "test/guest/vm"} // the parts "engine", "histories", "faults" and "guest"
 }
 
 // runsUnderWine reports whether a test file is built only by the part "wine".

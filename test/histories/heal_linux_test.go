@@ -1,0 +1,275 @@
+package histories
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+const (
+	// doctorInterval is the pause between two rounds of doctor. Advice is followed once two rounds have given it.
+	doctorInterval = 3 * time.Second
+	// lostTime is how long hosts must lack quorum before the operator turns to the manual.
+	lostTime = 20 * time.Second
+	// healTime is how long the hosts may stay apart after the operator's last command.
+	healTime = 100 * time.Second
+	// mostCommands ends advice that goes round in circles.
+	mostCommands = 12
+)
+
+// status is what the operator sees on a host.
+type status struct {
+	view
+	host     *host
+	findings []httpapi.Finding
+}
+
+// examine runs doctor on all hosts, and keeps the warnings and errors.
+func (l *lab) examine() []status {
+	all := make([]status, len(l.hosts))
+	var group sync.WaitGroup
+	for i, h := range l.hosts {
+		group.Go(func() {
+			ctx, cancel := context.WithTimeout(l.t.Context(), 2*kerneltest.Limit)
+			defer cancel()
+			findings, err := h.api.Doctor(ctx)
+			if err != nil {
+				findings = []httpapi.Finding{{Check: "stored-data", Level: httpapi.LevelError, Message: "doctor fails: " + err.Error()}}
+			}
+			findings = slices.DeleteFunc(findings, func(f httpapi.Finding) bool {
+				return f.Level != httpapi.LevelWarning && f.Level != httpapi.LevelError
+			})
+			all[i] = status{h.view(), h, findings}
+		})
+	}
+	group.Wait()
+	return all
+}
+
+func describe(all []status) string {
+	var out strings.Builder
+	for _, s := range all {
+		fmt.Fprintf(&out, "\n  %s: %+v", s.host, s.view)
+		for _, f := range s.findings {
+			if f.Check != "data-dir" && f.Check != "resolv-conf" { // scratch hosts always have these
+				fmt.Fprintf(&out, "\n    %s %s: %s; fix: %s", f.Level, f.Check, f.Message, f.Fix)
+			}
+		}
+	}
+	return out.String()
+}
+
+// advice is a command that doctor names for a host: to recover, to leave, or to join by another host.
+type advice struct {
+	kind     kind
+	host, by *host
+}
+
+const leave kind = "leave"
+
+var (
+	joinThere = regexp.MustCompile(`run on 192\.0\.2\.(\d) the line that "dnet cluster token" prints here`)
+	joinHere  = regexp.MustCompile(`run here the line that "dnet cluster token" prints on 192\.0\.2\.(\d)`)
+)
+
+func (l *lab) adviceIn(all []status) (found []advice) {
+	for _, s := range all {
+		for _, f := range s.findings {
+			there, here := joinThere.FindStringSubmatch(f.Fix), joinHere.FindStringSubmatch(f.Fix)
+			switch {
+			case f.Level != httpapi.LevelError:
+			case there != nil:
+				found = append(found, advice{join, l.host(int(there[1][0] - '0')), s.host})
+			case here != nil:
+				found = append(found, advice{join, s.host, l.host(int(here[1][0] - '0'))})
+			case strings.Contains(f.Fix, `run "dnet cluster recover" here`):
+				found = append(found, advice{kind: recovery, host: s.host})
+			case strings.Contains(f.Message+f.Fix, `"dnet cluster leave --force"`):
+				found = append(found, advice{kind: leave, host: s.host})
+			}
+		}
+	}
+	return found
+}
+
+// follow reports whether the advised command succeeded.
+func (l *lab) follow(a advice) bool {
+	switch a.kind {
+	case recovery:
+		return l.takeOver(a.host, "recover")
+	case leave:
+		_, err := a.host.dnet("cluster", "leave", "--force")
+		l.model.dismiss(a.host.number, nil)
+		return err == nil
+	}
+	hadQuorum := a.host.view().quorum
+	joined := l.join(a.host, a.by)
+	if joined && !hadQuorum {
+		l.model.dismiss(a.host.number, nil)
+	}
+	return joined
+}
+
+// heal starts and connects all hosts, and follows advice until they are one cluster. It returns false if nothing is left to
+// make a cluster from.
+func (l *lab) heal() bool {
+	for _, h := range l.hosts {
+		if h.cut {
+			l.play(step{kind: reconnect, host: h.number})
+		}
+		if h.machine == nil {
+			l.play(step{kind: boot, host: h.number})
+		}
+	}
+	l.note("heal")
+	var before []advice
+	lastCommand, lastQuorum := time.Now(), time.Now()
+	for commands := 0; ; {
+		apart := testhost.Await(doctorInterval, "one cluster", func() error { return united(l.hosts) })
+		l.observe()
+		all := l.examine()
+		if apart == nil && !slices.ContainsFunc(all, status.hasBadData) {
+			if apart = l.agree(); apart == nil {
+				return true
+			}
+		}
+		if commands > mostCommands || time.Since(lastCommand) > healTime {
+			l.t.Fatalf("split: after %d commands, the hosts are not one sound cluster: %v%s", commands, apart, describe(all))
+		}
+		if slices.ContainsFunc(all, func(s status) bool { return s.quorum }) {
+			lastQuorum = time.Now()
+		}
+		now := l.adviceIn(all)
+		lasting := slices.DeleteFunc(slices.Clone(now), func(a advice) bool { return !slices.Contains(before, a) })
+		before = now
+		acted := false
+		switch {
+		case len(lasting) > 0:
+			l.note("follow doctor%s", describe(all))
+			acted = slices.ContainsFunc(lasting, l.follow)
+		case len(now) > 0:
+		case time.Since(lastQuorum) > lostTime:
+			l.note("no host has quorum%s", describe(all))
+			if acted = l.rebuild(); !acted && l.destroyed() {
+				return false
+			}
+		default:
+			acted = l.bringIn(all, time.Since(lastCommand) > lostTime)
+		}
+		if acted {
+			commands++
+			before, lastCommand, lastQuorum = nil, time.Now(), time.Now()
+		}
+	}
+}
+
+func (s status) hasBadData() bool {
+	return slices.ContainsFunc(s.findings, func(f httpapi.Finding) bool { return f.Check == "stored-data" && f.Level == httpapi.LevelError })
+}
+
+// rebuild does what the manual says about lost quorum: recover on a surviving member, or else restore the latest backup, or a copy.
+func (l *lab) rebuild() bool {
+	if slices.ContainsFunc(l.hosts, func(h *host) bool { return inUseOn(h.disk()) != nil && l.takeOver(h, "recover") }) {
+		return true
+	}
+	return slices.ContainsFunc(l.hosts, func(h *host) bool {
+		sources, _ := filepath.Glob(filepath.Join(h.disk(), copiesDir, "*")) // the pattern is valid
+		for i, source := range sources {
+			sources[i] = filepath.Join("/var/lib", copiesDir, filepath.Base(source))
+		}
+		for _, number := range slices.Sorted(maps.Keys(l.backups)) {
+			sources = append(sources, l.backups[number])
+		}
+		return len(sources) > 0 && l.takeOver(h, "restore", sources[len(sources)-1])
+	})
+}
+
+// destroyed reports whether the history has left neither a backup nor a disk with an acknowledged change.
+func (l *lab) destroyed() bool {
+	return len(l.backups) == 0 && !slices.ContainsFunc(l.model.changes, func(c *change) bool { return len(l.model.holders(c)) > 0 })
+}
+
+// bringIn joins one host that is in no cluster. After a restore, the manual says the same for a host that does not find the
+// cluster. Until it is late, the operator waits for the other hosts to agree.
+func (l *lab) bringIn(all []status, late bool) bool {
+	inside := slices.DeleteFunc(slices.Clone(all), func(s status) bool { return s.outside })
+	if !late && slices.ContainsFunc(inside, func(s status) bool { return !s.quorum || !slices.Equal(s.ids, inside[0].ids) }) {
+		return false
+	}
+	for _, s := range all {
+		if s.outside || (late && l.restored && !s.quorum) {
+			if slices.ContainsFunc(inside, func(by status) bool { return by.quorum && l.follow(advice{join, s.host, by.host}) }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// agree makes a change, and waits until all hosts list it, and the same policies and services.
+func (l *lab) agree() error {
+	l.markers++
+	name := fmt.Sprintf("mark%03d", l.markers)
+	last := &change{object: "policy " + name + "." + network, value: name}
+	if _, err := l.host(1).dnet(last.command()...); err != nil {
+		return err
+	}
+	return testhost.Await(settleTime, "the same policies and services on all hosts", func() error {
+		want, err := l.host(1).inForce()
+		for _, h := range l.hosts[1:] {
+			got, hostErr := h.inForce()
+			if err = errors.Join(err, hostErr); err == nil && (got[last.object] != name || !maps.Equal(got, want)) {
+				err = fmt.Errorf("%s has %v, and h1 has %v", h, got, want)
+			}
+		}
+		return err
+	})
+}
+
+var lackingChange = regexp.MustCompile(`(the removal of )?(policy|service) mark\d+\.` + network + `|and \d+ more`)
+
+// judge compares the healed cluster with the model. A host may need a moment to publish its services or to read a copy.
+func (l *lab) judge() {
+	var all []status
+	err := testhost.Await(settleTime, "each change to be in force or reported", func() error {
+		all = l.examine()
+		inForce, err := l.host(1).inForce()
+		if violations := l.model.judge(inForce, l.reported(all)); err == nil && violations != nil {
+			err = fmt.Errorf("\n%s\nin force: %v", strings.Join(violations, "\n"), inForce)
+		}
+		return err
+	})
+	l.note("the end%s", describe(all))
+	l.must(err)
+}
+
+// reported returns the changes that doctor finds in copies. A list that is cut short may have any that the host has set aside.
+func (l *lab) reported(all []status) set[string] {
+	reported := make(set[string])
+	for _, s := range all {
+		for _, f := range s.findings {
+			_, list, _ := strings.Cut(f.Message, "has changes that the cluster lacks:")
+			for _, item := range lackingChange.FindAllString(list, -1) {
+				reported[item] = true
+				if strings.HasSuffix(item, " more") {
+					aside := asideOn(s.host.disk())
+					for _, c := range l.model.changes {
+						reported[c.String()] = reported[c.String()] || aside[c.marker]
+					}
+				}
+			}
+		}
+	}
+	return reported
+}

@@ -1,0 +1,158 @@
+package histories
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+var (
+	seeds   = flag.String("seeds", "1-40", "the seeds to run, such as 3,7,20-29")
+	keepDir = flag.String("logs", "", "a directory outside /run and /var/lib for each seed's steps and whole logs")
+)
+
+// logTail is how many lines of each host's log a failure prints.
+const logTail = 60
+
+func TestMain(m *testing.M) { kerneltest.Main(m) }
+
+func TestHistories(t *testing.T) {
+	kerneltest.NeedLong(t)
+	kerneltest.RequireRoot(t)
+	all, err := parseSeeds(*seeds)
+	if err != nil {
+		t.Fatal(err)
+	}
+	programs := binaries.Dir(t)
+	// All start at once, and wait for their hosts. That limit replaces the one of t.Parallel.
+	var group sync.WaitGroup
+	for _, seed := range all {
+		group.Go(func() {
+			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+				h := generate(seed)
+				testhost.Reserve(t, h.hosts)
+				l := newLab(t, seed, programs, h.hosts)
+				l.open(h)
+				for _, s := range h.steps {
+					l.play(s)
+				}
+				if l.heal() {
+					l.judge()
+				} else {
+					t.Log("the history has destroyed all data")
+				}
+				t.Logf("%d steps and %d changes in %.0f s", len(h.steps), len(l.model.changes), time.Since(l.began).Seconds())
+			})
+		})
+	}
+	group.Wait()
+}
+
+func parseSeeds(list string) (all []uint64, err error) {
+	for item := range strings.SplitSeq(list, ",") {
+		from, to, isRange := strings.Cut(item, "-")
+		if !isRange {
+			to = from
+		}
+		first, firstErr := strconv.ParseUint(from, 10, 32)
+		last, lastErr := strconv.ParseUint(to, 10, 32)
+		if firstErr != nil || lastErr != nil || last < first {
+			return nil, fmt.Errorf("-seeds %s: want numbers and ranges, such as 3,7,20-29", list)
+		}
+		for seed := first; seed <= last; seed++ {
+			all = append(all, seed)
+		}
+	}
+	return all, nil
+}
+
+// lab is the hosts of one history, on a LAN of their own. Only the test's goroutine changes it.
+type lab struct {
+	t             *testing.T
+	seed          uint64
+	programs, dir string
+	router        *testhost.Machine
+	hosts         []*host
+	model         *model
+	// markers counts those that have been given out.
+	markers int
+	// backups has the file of each backup that succeeded, by its number.
+	backups  map[int]string
+	restored bool
+	began    time.Time
+	journal  strings.Builder
+}
+
+func newLab(t *testing.T, seed uint64, programs string, hosts int) *lab {
+	l := &lab{t: t, seed: seed, programs: programs, model: newModel(), backups: make(map[int]string), began: time.Now()}
+	var err error
+	l.dir, err = os.MkdirTemp("/run", "lab")
+	l.must(err)
+	l.router, err = testhost.Boot(`sysctl -qe net.bridge.bridge-nf-call-iptables=0 net.ipv4.ip_forward=0
+		ip link add lan up address 02:00:00:00:00:fe type bridge; ip addr add ` + testhost.Router + "/24 dev lan")
+	l.must(err)
+	for i := range hosts {
+		l.hosts = append(l.hosts, &host{lab: l, number: i + 1, images: make(map[int]image)})
+	}
+	t.Cleanup(func() {
+		for _, h := range l.hosts {
+			if err := h.powerOff(); err != nil {
+				t.Error(err)
+			}
+		}
+		l.report()
+		l.must(errors.Join(l.router.PowerOff(), os.RemoveAll(l.dir)))
+	})
+	return l
+}
+
+func (l *lab) host(number int) *host { return l.hosts[number-1] }
+
+func (l *lab) must(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// note adds a line to the journal, with the time as in the hosts' logs.
+func (l *lab) note(format string, arguments ...any) {
+	fmt.Fprintf(&l.journal, "%s %s\n", time.Now().Format("15:04:05.0"), fmt.Sprintf(format, arguments...))
+}
+
+// report prints the steps and the logs of a failed history, and keeps those of any history if asked.
+func (l *lab) report() {
+	files := map[string]string{"steps": l.journal.String()}
+	text := "steps:\n" + l.journal.String()
+	for _, h := range l.hosts {
+		log, _ := os.ReadFile(h.log()) // a host that never booted has none
+		files[h.String()+".log"] = string(log)
+		lines := strings.SplitAfter(string(log), "\n")
+		text += fmt.Sprintf("--- the log of %s\n%s", h, strings.Join(lines[max(0, len(lines)-logTail):], ""))
+	}
+	if l.t.Failed() {
+		l.t.Logf("%srepeat: sudo LIBNETWORK_LONG=1 go test ./test/histories -args -seeds %d -logs DIRECTORY", text, l.seed)
+	}
+	if *keepDir == "" {
+		return
+	}
+	dir := filepath.Join(*keepDir, fmt.Sprint("seed", l.seed))
+	err := os.MkdirAll(dir, 0o755)
+	for name, content := range files {
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
+	}
+	if err != nil {
+		l.t.Error(err)
+	}
+}

@@ -1,0 +1,231 @@
+package histories
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+const (
+	pidFile = "/run/libnetwork/pid"
+	// copiesDir is where a host sets etcd data aside, below its disk.
+	copiesDir = "libnetwork/cluster-copies"
+	// askTime bounds a request that only reads. Without quorum, it may get no answer.
+	askTime = 5 * time.Second
+)
+
+// host is a machine whose disk is its /var/lib.
+type host struct {
+	lab    *lab
+	number int
+	// machine is nil while the host is off.
+	machine *testhost.Machine
+	daemon  *testhost.Process
+	api     *client.Client
+	cut     bool
+	// images has what each snapshot holds, by its number.
+	images map[int]image
+}
+
+func (h *host) String() string  { return fmt.Sprint("h", h.number) }
+func (h *host) address() string { return fmt.Sprint("192.0.2.", h.number) }
+func (h *host) disk() string    { return filepath.Join(h.lab.dir, h.String()) }
+func (h *host) log() string     { return h.disk() + ".log" }
+func (h *host) socket() string  { return "unix://" + h.machine.File("/run/libnetwork/dnet.sock") }
+func (h *host) online() bool    { return h.machine != nil && !h.cut }
+
+func (h *host) snapshotDir(number int) string { return fmt.Sprintf("%s.snapshot%d", h.disk(), number) }
+
+func (h *host) boot() {
+	l := h.lab
+	machine, err := testhost.Boot(fmt.Sprintf(`mkdir -p %[1]s /run/libnetwork; mount --bind %[1]s /var/lib; mount -t proc proc /proc
+		mount -t tmpfs -o mode=755 run /run/libnetwork; echo %[2]s >/proc/sys/kernel/hostname`, h.disk(), h))
+	l.must(err)
+	h.machine = machine
+	h.api, err = client.New(h.socket())
+	l.must(err)
+	l.must(l.router.Shell(fmt.Sprintf("ip link add %s up type veth peer name eth0 netns %s", h, machine.Namespace())))
+	h.setCut(h.cut)
+	l.must(machine.Shell(fmt.Sprintf(`ip link set lo up; ip link set eth0 address 02:00:00:00:00:0%d up
+		ip addr add %s/24 dev eth0; ip route add default via %s`, h.number, h.address(), testhost.Router)))
+	h.start()
+}
+
+// setCut takes the host's port out of the LAN or puts it back. The host keeps its carrier.
+func (h *host) setCut(cut bool) {
+	h.cut = cut
+	master := "master lan"
+	if cut {
+		master = "nomaster"
+	}
+	if h.machine != nil {
+		h.lab.must(h.lab.router.Shell(fmt.Sprintf("ip link set %s %s", h, master)))
+	}
+}
+
+// start runs the daemon below a shell, because nsenter would stop itself when a snapshot stops its child.
+func (h *host) start() {
+	var err error
+	h.daemon, err = h.machine.StartDaemon(pidFile, fmt.Sprintf(`sh -c '%s/dnetd >>%s 2>&1 & echo $! >%s; wait $!'`, h.lab.programs, h.log(), pidFile))
+	h.lab.must(err)
+	h.lab.must(testhost.Await(2*kerneltest.Limit, "the daemon of "+h.String(), func() error {
+		_, err := ask(h, h.api.Info)
+		return err
+	}))
+}
+
+func (h *host) restart() {
+	h.lab.must(h.daemon.Stop(syscall.SIGTERM))
+	h.start()
+}
+
+// powerOff pulls the cable first, so that other hosts see no connection close.
+func (h *host) powerOff() error {
+	if h.machine == nil {
+		return nil
+	}
+	var exited error
+	if h.daemon != nil && !h.daemon.Running() {
+		exited = fmt.Errorf("the daemon of %s has exited by itself", h)
+	}
+	err := errors.Join(exited, h.lab.router.Shell("ip link delete "+h.String()), h.machine.PowerOff())
+	if h.daemon != nil {
+		_ = h.daemon.Wait() // it was killed
+	}
+	h.api.Close()
+	h.machine, h.daemon = nil, nil
+	return err
+}
+
+// snapshot copies the disk at one moment: the daemon and its children are stopped meanwhile.
+func (h *host) snapshot(number int) {
+	script := fmt.Sprintf("cp -a --sparse=always %s %s", h.disk(), h.snapshotDir(number))
+	if h.machine == nil {
+		h.lab.must(h.lab.router.Shell(script))
+		return
+	}
+	h.lab.must(h.machine.Shell(fmt.Sprintf(`daemon=$(cat %s); kill -STOP $daemon
+		children=$(grep -slE "^PPid:.$daemon$" /proc/[0-9]*/status | cut -d / -f 3)
+		for child in $children; do kill -STOP $child; done
+		%s; kill -CONT $children $daemon`, pidFile, script)))
+}
+
+// replaceDisk powers the host off, and gives it a copy of a snapshot, or an empty disk for the number 0.
+func (h *host) replaceDisk(number int) {
+	h.lab.must(errors.Join(h.powerOff(), os.RemoveAll(h.disk())))
+	if number == 0 {
+		h.lab.must(os.Mkdir(h.disk(), 0o755))
+		return
+	}
+	h.lab.must(h.lab.router.Shell(fmt.Sprintf("cp -a --sparse=always %s %s", h.snapshotDir(number), h.disk())))
+}
+
+var markerPattern = regexp.MustCompile(`mark\d{3}`)
+
+// markersIn returns the markers in the etcd databases below a directory, or nil if there is no database.
+func markersIn(dir string) (found set[string]) {
+	// A daemon may move files meanwhile. What is missed is only not demanded.
+	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+		if filepath.Base(path) == "db" {
+			if found == nil {
+				found = make(set[string])
+			}
+			data, _ := os.ReadFile(path)
+			for _, marker := range markerPattern.FindAll(data, -1) {
+				found[string(marker)] = true
+			}
+		}
+		return nil
+	})
+	return found
+}
+
+func inUseOn(disk string) set[string] {
+	return markersIn(filepath.Join(disk, "libnetwork/cluster/store"))
+}
+func asideOn(disk string) set[string] { return markersIn(filepath.Join(disk, copiesDir)) }
+
+// dnet runs a command, and notes it and its output.
+func (h *host) dnet(arguments ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(h.lab.t.Context(), 4*kerneltest.Limit)
+	defer cancel()
+	command := exec.CommandContext(ctx, filepath.Join(h.lab.programs, "dnet"), arguments...)
+	command.Env = append(os.Environ(), "DNET_HOST="+h.socket())
+	out, err := command.CombinedOutput()
+	result := "ok"
+	if err != nil {
+		result = err.Error()
+	}
+	h.lab.note("  %s$ dnet %s: %s: %.500s", h, brief(strings.Join(arguments, " ")), result, brief(string(out)))
+	h.lab.must(ctx.Err())
+	return string(out), err
+}
+
+var tokenPattern = regexp.MustCompile(`dnet-1-\S+`)
+
+// brief puts a text on one line, without its tokens.
+func brief(text string) string {
+	return tokenPattern.ReplaceAllString(strings.Join(strings.Fields(text), " "), "TOKEN")
+}
+
+func ask[T any](h *host, request func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(h.lab.t.Context(), askTime)
+	defer cancel()
+	return request(ctx)
+}
+
+// view is the cluster as one host lists it.
+type view struct {
+	// outside is true for a host that is in no cluster.
+	outside, quorum bool
+	// ids are sorted. members counts the etcd members that run.
+	ids     []string
+	members int
+}
+
+func (h *host) view() (v view) {
+	if _, err := os.Stat(filepath.Join(h.disk(), "libnetwork/cluster/host.json")); err != nil {
+		return view{outside: true}
+	}
+	hosts, err := ask(h, h.api.Hosts)
+	v.quorum = err == nil && len(hosts) > 0
+	for _, other := range hosts {
+		v.ids = append(v.ids, fmt.Sprintf("%s=%.6s", other.Name, other.ID))
+		v.quorum = v.quorum && other.Status != httpapi.HostNoQuorum
+		if other.Store && other.Etcd == httpapi.EtcdRunning {
+			v.members++
+		}
+	}
+	slices.Sort(v.ids)
+	return v
+}
+
+// inForce returns the value of each policy and service that the host lists.
+func (h *host) inForce() (map[string]string, error) {
+	return ask(h, func(ctx context.Context) (map[string]string, error) {
+		values := make(map[string]string)
+		policies, policyErr := h.api.Policies(ctx, network)
+		for _, p := range policies {
+			values["policy "+p.Name+"."+network] = p.Name
+		}
+		services, serviceErr := h.api.BalancedServices(ctx, network)
+		for _, s := range services {
+			values["service "+s.Name+"."+network] = slices.Max(append(s.Aliases, s.Name))
+		}
+		return values, errors.Join(policyErr, serviceErr)
+	})
+}

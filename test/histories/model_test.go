@@ -1,0 +1,200 @@
+package histories
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// set is a set of hosts, by number, or of markers.
+type set[T comparable] map[T]bool
+
+func setOf[T comparable](items ...T) set[T] {
+	s := make(set[T])
+	for _, item := range items {
+		s[item] = true
+	}
+	return s
+}
+
+// change is a command on a policy or a service. One that was not acknowledged may have taken effect, but need not last.
+type change struct {
+	// object is the name that doctor uses, such as "policy mark001.app".
+	object string
+	// value is the marker that the object has after the change; empty for a removal.
+	value string
+	// marker is the text by which a database is known to have the change. A removal has that of the change after it.
+	marker       string
+	acknowledged bool
+	// keepers are the members that keep the change in force. It is nil once the history has allowed their displacement.
+	keepers set[int]
+}
+
+// String returns the change as doctor lists it.
+func (c *change) String() string {
+	if c.value == "" {
+		return "the removal of " + c.object
+	}
+	return c.object
+}
+
+// model knows which disks hold which changes. Only the history's own steps take a change from a disk.
+type model struct {
+	changes []*change
+	// disks has the markers that each host has stored, whether in use or set aside.
+	disks map[int]set[string]
+	// reverted are the hosts that have gone back to a snapshot.
+	reverted set[int]
+	// founders are the hosts that have recovered or restored the cluster. The value is false once a host has lost that data.
+	founders map[int]bool
+	// quorum are the members that stored the last change, and have not been disturbed since.
+	quorum set[int]
+}
+
+func newModel() *model {
+	return &model{disks: make(map[int]set[string]), reverted: make(set[int]), founders: make(map[int]bool)}
+}
+
+// observe notes the markers in a host's etcd data: that in use, and that set aside.
+func (m *model) observe(host int, inUse, aside set[string]) {
+	if m.disks[host] == nil {
+		m.disks[host] = make(set[string])
+	}
+	maps.Copy(m.disks[host], inUse)
+	maps.Copy(m.disks[host], aside)
+	for _, c := range m.changes {
+		if c.keepers != nil && inUse[c.marker] {
+			c.keepers[host] = true
+		}
+	}
+}
+
+// acknowledge notes that members have stored a change. They may be displaced if all are reverted, or if a recovery or a
+// restore has made a cluster that they are not part of.
+func (m *model) acknowledge(c *change, members set[int]) {
+	c.acknowledged = true
+	sound := false
+	for host := range members {
+		sound = sound || !m.reverted[host]
+	}
+	for host, intact := range m.founders {
+		sound = sound && intact && members[host]
+	}
+	if sound {
+		c.keepers, m.quorum = maps.Clone(members), maps.Clone(members)
+	}
+}
+
+// disturb notes that a host stops, or is cut off.
+func (m *model) disturb(host int) { delete(m.quorum, host) }
+
+// hasQuorum reports whether the cluster is certain to have quorum. It has at most three members.
+func (m *model) hasQuorum() bool { return len(m.quorum) >= 2 }
+
+// dismiss notes that the operator has taken a member's data out of use, except for some markers.
+func (m *model) dismiss(host int, except set[string]) {
+	m.disturb(host)
+	if m.founders[host] {
+		m.founders[host] = false
+	}
+	for _, c := range m.changes {
+		if c.keepers[host] && !except[c.marker] {
+			delete(c.keepers, host)
+			if len(c.keepers) < 2 {
+				c.keepers = nil
+			}
+		}
+	}
+}
+
+func (m *model) wipe(host int) {
+	m.dismiss(host, nil)
+	delete(m.disks, host)
+	delete(m.reverted, host)
+}
+
+// image is what a snapshot holds.
+type image struct{ all, inUse set[string] }
+
+func (m *model) revert(host int, to image) {
+	m.dismiss(host, to.inUse)
+	m.disks[host], m.reverted[host] = maps.Clone(to.all), true
+}
+
+// takeOver notes a recovery or a restore, which are the commands that warn. The host now has these markers in use.
+func (m *model) takeOver(host int, inUse set[string]) {
+	m.founders[host], m.quorum = true, nil
+	for _, c := range m.changes {
+		if c.keepers != nil && inUse[c.marker] {
+			c.keepers = setOf(host)
+		} else {
+			c.keepers = nil
+		}
+	}
+}
+
+// holders returns the hosts whose disks must still hold a change.
+func (m *model) holders(c *change) []int {
+	hosts := slices.Sorted(maps.Keys(m.disks))
+	return slices.DeleteFunc(hosts, func(host int) bool { return !c.acknowledged || !m.disks[host][c.marker] })
+}
+
+// judge returns the violations, given the value of each object in force and the changes that doctor reports in copies.
+// A later change of the same object stands in for an earlier one.
+func (m *model) judge(inForce map[string]string, reported set[string]) (violations []string) {
+	for i, c := range m.changes {
+		applied, listed := false, false
+		for _, later := range m.changes[i:] {
+			if later.object == c.object {
+				applied = applied || inForce[c.object] == later.value
+				listed = listed || reported[later.String()]
+			}
+		}
+		switch holders := m.holders(c); {
+		case applied:
+		case len(holders) > 0 && !listed:
+			violations = append(violations, fmt.Sprintf("lost: %s (%s) is neither in force nor reported, and hosts %v had it", c, c.marker, holders))
+		case c.keepers != nil:
+			violations = append(violations, fmt.Sprintf("displaced: %s (%s) is not in force, and no command warned members %v",
+				c, c.marker, slices.Sorted(maps.Keys(c.keepers))))
+		}
+	}
+	return violations
+}
+
+func TestModel(t *testing.T) {
+	const object = "policy a.app"
+	before := image{setOf("a"), setOf("a")}
+	for name, test := range map[string]struct {
+		history  func(*model)
+		reported bool
+		want     string
+	}{
+		"nothing happens":    {func(*model) {}, false, "lost"},
+		"one is reverted":    {func(m *model) { m.revert(1, before) }, true, "displaced"},
+		"two are reverted":   {func(m *model) { m.revert(1, before); m.revert(2, before) }, true, ""},
+		"no copy is kept":    {func(m *model) { m.revert(1, before); m.wipe(2) }, false, "lost"},
+		"all are destroyed":  {func(m *model) { m.revert(1, before); m.wipe(2); m.wipe(3) }, false, ""},
+		"an old backup":      {func(m *model) { m.takeOver(1, setOf("a")) }, true, ""},
+		"a current recovery": {func(m *model) { m.takeOver(1, setOf("a", "b")) }, true, "displaced"},
+	} {
+		m := newModel()
+		m.changes = []*change{{object: object, value: "a", marker: "a"}, {object: object, marker: "b"}}
+		for _, c := range m.changes {
+			m.acknowledge(c, setOf(1, 2, 3))
+		}
+		for host := 1; host <= 3; host++ {
+			m.observe(host, setOf("a", "b"), nil)
+		}
+		test.history(m)
+		if got := m.judge(nil, nil); got != nil {
+			t.Errorf("%s, and the removal is in force: %q", name, got)
+		}
+		got := m.judge(map[string]string{object: "a"}, set[string]{"the removal of " + object: test.reported})
+		if verdict, _, _ := strings.Cut(strings.Join(got, "\n"), ":"); verdict != test.want {
+			t.Errorf("%s, and the removal is undone: %q, want %q", name, got, test.want)
+		}
+	}
+}
