@@ -75,8 +75,9 @@ func TestAddressRestsOnALaggingHost(t *testing.T) {
 	rig.Run(t, 3, func(c *rig.Cluster) {
 		n, hosts := c.CreateNetwork("app", false), c.Hosts()
 		here, stopped, third := hosts[0], hosts[1], hosts[2]
-		must(c, rig.Connected(labelled(here, n, "web", "web"), labelled(stopped, n, "db", "db")))
+		web, db := labelled(here, n, "web", "web"), labelled(stopped, n, "db", "db")
 		c.Advance(5 * time.Second)
+		must(c, rig.Connected(web, db))
 		here.Uplink.SetLag(10 * time.Minute)
 		friend := labelled(here, n, "friend", "friend")
 		was := friend.Endpoint.IPv4
