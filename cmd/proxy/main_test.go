@@ -61,7 +61,7 @@ func TestBadFlags(t *testing.T) {
 // TestProgram runs the program as its users do.
 func TestProgram(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "proxy")
-	if out, err := exec.Command("go", "build", "-o", program, ".").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, ".").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	target, err := net.Listen("tcp", "127.0.0.1:0")

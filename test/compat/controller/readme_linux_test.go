@@ -30,7 +30,7 @@ func TestReadmePublishes(t *testing.T) {
 	}
 	program := filepath.Join(t.TempDir(), "main")
 	fixture.OK(t, os.WriteFile(program+".go", []byte(source), 0o600))
-	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", program, program+".go").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, program+".go").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	var out, complaints bytes.Buffer
