@@ -1,0 +1,168 @@
+package demo
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+func TestMain(m *testing.M) { kerneltest.Main(m) }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// demo is a run of the script, in a process group of its own, as in a terminal.
+type demo struct {
+	*exec.Cmd
+	keyboard io.Writer
+	log      kerneltest.Log
+	ended    chan error
+}
+
+// start starts the demo, and checks at the end of the test that it has left nothing behind.
+func start(t *testing.T, programs string, env ...string) *demo {
+	t.Helper()
+	testhost.Reserve(t, 3)
+	temporary := t.TempDir()
+	before := traces(t, temporary)
+	d := &demo{Cmd: exec.Command("../../scripts/demo", programs), ended: make(chan error, 1)}
+	d.Env = append([]string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + temporary}, env...)
+	d.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	d.Stdout, d.Stderr = &d.log, &d.log
+	var err error
+	d.keyboard, err = d.StdinPipe()
+	check(t, err)
+	check(t, d.Start())
+	go func() {
+		d.ended <- d.Wait()
+		close(d.ended)
+	}()
+	t.Cleanup(func() {
+		_ = d.Process.Kill() // it has ended, unless the test has failed
+		<-d.ended
+		if after := traces(t, temporary); after != before {
+			t.Errorf("the machine has\n%s\nand had before\n%s", after, before)
+		}
+		if t.Failed() {
+			t.Log(d.log.String())
+		}
+	})
+	return d
+}
+
+// traces lists what the demo could leave on its machine, which is this test's namespaces.
+func traces(t *testing.T, temporary string) string {
+	t.Helper()
+	out, err := exec.Command("sh", "-ec", `ip address; nft list ruleset; cat /proc/mounts /proc/sys/kernel/hostname; find /run /var/lib "$0"`, temporary).CombinedOutput()
+	check(t, err)
+	return string(out)
+}
+
+// await waits until the demo has printed a text.
+func (d *demo) await(t *testing.T, text string) {
+	t.Helper()
+	for range kerneltest.Poll(10 * kerneltest.Limit) {
+		if strings.Contains(d.log.String(), text) {
+			return
+		}
+		if len(d.ended) > 0 {
+			break
+		}
+	}
+	t.Fatalf("the demo has not printed %q", text)
+}
+
+// processes returns the directories in /proc of all that descends from the demo.
+func (d *demo) processes(t *testing.T) (dirs []string) {
+	t.Helper()
+	files, err := filepath.Glob("/proc/[0-9]*/status")
+	check(t, err)
+	parents, field := make(map[string]string), regexp.MustCompile(`\nPPid:\t(\d+)`)
+	for _, file := range files {
+		if status, err := os.ReadFile(file); err == nil { // others have exited
+			parents[filepath.Dir(file)] = "/proc/" + string(field.FindSubmatch(status)[1])
+		}
+	}
+	for dir := range parents {
+		for above := dir; above != ""; above = parents[above] {
+			if above == fmt.Sprint("/proc/", d.Process.Pid) {
+				dirs = append(dirs, dir)
+			}
+		}
+	}
+	return dirs
+}
+
+// end ends the demo by an action, and checks its exit status and that its processes are gone.
+func (d *demo) end(t *testing.T, status int, action func() error) {
+	t.Helper()
+	processes := d.processes(t)
+	if len(processes) < 10 {
+		t.Fatalf("three hosts have only the processes %s", processes)
+	}
+	check(t, action())
+	if err := <-d.ended; d.ProcessState.ExitCode() != status {
+		t.Errorf("the demo ended with %v, want status %d", err, status)
+	}
+	for _, dir := range processes {
+		if line, err := os.ReadFile(dir + "/cmdline"); err == nil {
+			t.Errorf("%s is left: %q", dir, line)
+		}
+	}
+}
+
+func TestDemoKeepsItsHosts(t *testing.T) {
+	d := start(t, binaries.Dir(t), "KEEP=1")
+	d.await(t, "Every check has passed")
+	d.await(t, "host3: sudo ")
+	shells := regexp.MustCompile(`(?m)^(host\d): sudo (.*)$`).FindAllStringSubmatch(d.log.String(), -1)
+	if len(shells) != 3 {
+		t.Fatalf("the shells are %q", shells)
+	}
+	for _, line := range shells {
+		shell := exec.Command("sh", "-c", line[2])
+		shell.Env = []string{"PATH=/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin"}
+		shell.Stdin = strings.NewReader("uname -n; dnet run --network shop --label role=client -- curl -sS --max-time 5 --retry 10 --retry-all-errors http://web/")
+		out, err := shell.CombinedOutput()
+		if err != nil || !strings.HasPrefix(string(out), line[1]+"\n") || !strings.Contains(string(out), "hello from") {
+			t.Errorf("%s: %v: %s", line[0], err, out)
+		}
+	}
+	d.end(t, 0, func() error {
+		_, err := io.WriteString(d.keyboard, "\n")
+		return err
+	})
+}
+
+func TestInterruptedDemo(t *testing.T) {
+	d := start(t, binaries.Dir(t))
+	d.await(t, "$ dnet cluster join")
+	d.end(t, 130, func() error { return syscall.Kill(-d.Process.Pid, syscall.SIGINT) })
+}
+
+// TestDemoNoticesPlainText gives the demo a dnet that creates the network without encryption.
+func TestDemoNoticesPlainText(t *testing.T) {
+	kerneltest.NeedLong(t)
+	programs := t.TempDir()
+	check(t, os.CopyFS(filepath.Join(programs, "real"), os.DirFS(binaries.Dir(t))))
+	wrapper := "#!/bin/sh\n[ \"$1 $2\" != 'network create' ] || set -- \"$@\" --encrypt=false\nexec \"${0%/*}/real/dnet\" \"$@\"\n"
+	check(t, os.WriteFile(filepath.Join(programs, "dnet"), []byte(wrapper), 0o755))
+	d := start(t, programs)
+	if err := <-d.ended; err == nil || !strings.Contains(d.log.String(), "lines match 'secret', and 0 should") {
+		t.Errorf("the demo ended with %v, and has not found the request in its capture", err)
+	}
+}

@@ -1,0 +1,2 @@
+// Package demo tests scripts/demo, which `make demo` runs.
+package demo
