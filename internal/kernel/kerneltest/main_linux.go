@@ -50,6 +50,12 @@ func Enter() error {
 
 // again re-executes this program in new namespaces and returns its exit status.
 func again() int {
+	removeTempDir, err := reserveTempDir()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "kerneltest:", err)
+		return 1
+	}
+	defer removeTempDir()
 	command := exec.Command("/proc/self/exe", os.Args[1:]...)
 	command.Args[0] = os.Args[0]
 	command.Stdin, command.Stdout, command.Stderr = os.Stdin, os.Stdout, os.Stderr
@@ -87,6 +93,9 @@ func again() int {
 func furnish() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
+	}
+	if err := mountTempDir(); err != nil {
+		return err
 	}
 	folders := []string{"/run", "/var/lib"}
 	if _, err := os.Stat("/etc/docker"); err == nil { // hide it: dockerd would write its key there and read the machine's settings
