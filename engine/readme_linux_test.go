@@ -13,29 +13,37 @@ import (
 )
 
 // TestReadme builds the first program of the README as it stands, and runs it twice: the second run follows one that was
-// killed. Its page is fetched from another machine.
+// killed. Another engine has the default directories open meanwhile, as an installed daemon does.
 func TestReadme(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	l := kerneltest.NewLan(t)
+	daemon := must[*engine.Engine](t)(engine.Open(t.Context(), engine.Config{HostNamespace: l.Host}))
+	defer daemon.Close()
+	shop := must[*engine.Network](t)(daemon.EnsureNetwork(t.Context(), "shop"))
+	defer func() { ok(t, daemon.DeleteNetwork(t.Context(), shop)) }()
+	links := func() string { return string(must[[]byte](t)(outputIn(l.Host, "ip", "-oneline", "-4", "address"))) }
+	before := links()
+
 	_, source, _ := strings.Cut(string(must[[]byte](t)(os.ReadFile("../README.md"))), "```go\n")
 	source, _, _ = strings.Cut(source, "```\n")
 	program := filepath.Join(t.TempDir(), "main")
 	ok(t, os.WriteFile(program+".go", []byte(source), 0o600))
-	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", program, program+".go").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", program, program+".go").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for _, end := range []syscall.Signal{syscall.SIGKILL, syscall.SIGINT} {
 		var log kerneltest.Log
 		command := exec.Command(program)
+		command.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
 		command.Stdout, command.Stderr, command.SysProcAttr = &log, &log, &syscall.SysProcAttr{Setpgid: true}
 		ok(t, kerneltest.Do(l.Host, command.Start))
-		for _, from := range []string{l.Remote, l.Host} {
-			// Until the server listens, the kernel refuses a connection, or the userland proxy resets it.
-			fetch := exec.Command("curl", "--silent", "--show-error", "--retry", "60", "--retry-delay", "1", "--retry-all-errors", "--max-time", "30", "http://"+kerneltest.HostIPv4+":8080/")
-			var page []byte
-			if err := kerneltest.Do(from, func() (err error) { page, err = fetch.CombinedOutput(); return err }); err != nil || !strings.Contains(string(page), "Directory listing") {
-				t.Errorf("%v: %s; the program: %s", err, page, log.String())
-			}
+		// Until the server listens, the kernel refuses a connection, or the userland proxy resets it.
+		page, err := outputIn(l.Host, "curl", "-sS", "--retry", "60", "--retry-delay", "1", "--retry-all-errors", "--max-time", "30", "http://127.0.0.1:8081/")
+		if err != nil || !strings.Contains(string(page), "Directory listing") || strings.Contains(string(page), "<li>") {
+			t.Errorf("want an empty directory, got %v: %s; the program: %s", err, page, log.String())
+		}
+		if page, _ := outputIn(l.Remote, "curl", "-sS", "--max-time", "30", "http://"+kerneltest.HostIPv4+":8081/"); !strings.HasPrefix(string(page), "curl: (7)") {
+			t.Errorf("another machine is not refused: %s", page)
 		}
 		ok(t, command.Process.Signal(end))
 		if err := command.Wait(); (err == nil) != (end == syscall.SIGINT) {
@@ -44,10 +52,15 @@ func TestReadme(t *testing.T) {
 		// What it ran outlives it when it is killed.
 		_ = syscall.Kill(-command.Process.Pid, syscall.SIGKILL)
 	}
-	e := must[*engine.Engine](t)(engine.Open(t.Context(), engine.Config{HostNamespace: l.Host}))
-	defer e.Close()
-	if left := e.View().Sandboxes(); len(left) > 0 {
-		t.Errorf("a program that is interrupted leaves %+v", left)
+	if after := links(); after != before {
+		t.Errorf("a program that is interrupted leaves\n%swhere there was\n%s", after, before)
 	}
-	ok(t, e.DeleteNetwork(t.Context(), must[*engine.Network](t)(e.Network("web"))))
+}
+
+func outputIn(namespace string, arguments ...string) (out []byte, err error) {
+	err = kerneltest.Do(namespace, func() error {
+		out, err = exec.Command(arguments[0], arguments[1:]...).CombinedOutput()
+		return err
+	})
+	return out, err
 }

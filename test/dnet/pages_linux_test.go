@@ -66,7 +66,26 @@ func onBothSides(t *testing.T, path, written string, count int) {
 	}
 }
 
-func TestReadme(t *testing.T) { onBothSides(t, "README.md", "shop", 3) }
+func TestReadme(t *testing.T) {
+	for _, step := range pages.Read(t, "../../README.md") {
+		if step.Terminal {
+			t.Fatalf("a block with prompts cannot be pasted: %s", step.Text)
+		}
+	}
+	onBothSides(t, "README.md", "shop", 3)
+}
+
+// TestReadmeExposesNothing pastes the first example up to its clean-up, in a directory that holds a secret.
+func TestReadmeExposesNothing(t *testing.T) {
+	beside(t, 2)
+	example, _, found := strings.Cut(pages.Read(t, "../../README.md")[0].Text, "dnet rm ")
+	if !found {
+		t.Fatal("the example does not remove its container")
+	}
+	follow(t, newHosts(t, 2), "```sh\n# host1\ntouch secret\n"+example+"```\n"+
+		"```sh\n# host1\necho \"secrets: $(curl -sS http://127.0.0.1:8080/ 2>&1 | grep -c -e secret -e curl:)\"\n#> secrets: 0\n```\n"+
+		"```sh\n# host2\ncurl -s --max-time 20 http://192.0.2.1:8080/ || echo status $?\n#> status 7\n```\n")
+}
 
 func TestRunPage(t *testing.T) { onBothSides(t, "docs/guides/dnet-run.md", "web", 1) }
 
