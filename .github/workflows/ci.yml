@@ -15,10 +15,11 @@ jobs:
   test:
     runs-on: ubuntu-latest
     timeout-minutes: 90
-    # The tests need Debian 12, and root to create their namespaces.
+    # The tests need Debian 12, and root to create their namespaces. In a cgroup namespace of its own, the job's processes
+    # would be in its root, and the runtimes could enable no controller below that.
     container:
       image: golang:1.26-bookworm
-      options: --privileged --init
+      options: --privileged --init --cgroupns=host
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
