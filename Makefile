@@ -6,7 +6,7 @@ GO ?= go
 export GOFLAGS := $(GOFLAGS) -buildvcs=false
 
 .DEFAULT_GOAL := help
-.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb rpm packages release site check test long engine engine-suite lint bench bench-page bench-path bench-path-guest fuzz demo
+.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb rpm packages release site check test race long engine engine-suite lint bench bench-page bench-path bench-path-guest fuzz demo demo-tools
 
 help: ## list the verbs
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -22,22 +22,25 @@ OUT ?= bin
 VERSION ?= $(shell ./scripts/version)
 PREFIX ?= /usr/local
 
+PROGRAMS = dnet dnetd dnet-compose dnet-store dnet-wireguard dnet-relay dnet-hook
+BUILT = $(PROGRAMS) dnet-netavark
+GO_BUILD = . ./scripts/go-settings && ./scripts/progress $(GO) build
+
 # The second program is the daemon, which the first one finds beside itself, as the daemon does the others.
 dnet: ## build the programs dnet, dnetd, dnet-compose, dnet-store, dnet-wireguard, dnet-relay, dnet-hook and dnet-netavark, static, into bin/ (VERSION=)
 	@mkdir -p $(OUT)
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -X github.com/docker/libnetwork/cmd/internal/version.stamp=$(VERSION)' -o $(OUT)/ ./cmd/dnet ./cmd/dnetd ./cmd/dnet-compose ./cmd/dnet-store ./cmd/dnet-wireguard ./cmd/dnet-relay ./cmd/dnet-hook ./cmd/dnet-netavark
+	$(GO_BUILD) -ldflags '-s -w -X github.com/docker/libnetwork/cmd/internal/version.stamp=$(VERSION)' -o $(OUT)/ $(addprefix ./cmd/,$(BUILT))
 
 # The second program is for hosts with a daemon: it starts faster, and becomes the first one otherwise.
 dnet-cni: ## build the CNI plugins dnet-cni and dnet-cni-client, static, into bin/
 	@mkdir -p $(OUT)
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o $(OUT)/ ./cmd/dnet-cni ./cmd/dnet-cni-client
+	$(GO_BUILD) -ldflags '-s -w' -o $(OUT)/ ./cmd/dnet-cni ./cmd/dnet-cni-client
 
 # It is a module of its own, as it links the library of swarms.
 dnet-swarm: ## build the program dnet-swarm, static, into bin/, which brings a host into a Docker Swarm
 	@mkdir -p bin
-	cd swarm && CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o ../bin/dnet-swarm .
+	$(GO_BUILD) -C swarm -ldflags '-s -w' -o ../bin/dnet-swarm .
 
-PROGRAMS = dnet dnetd dnet-compose dnet-store dnet-wireguard dnet-relay dnet-hook
 UNITS = dnet.service dnet.socket dnet-plugin.service
 
 install: dnet dnet-cni ## install the programs, CNI plugins, units, man pages and completions (PREFIX=/usr/local, DESTDIR=)
@@ -55,7 +58,7 @@ install: dnet dnet-cni ## install the programs, CNI plugins, units, man pages an
 		install -m 755 bin/dnet-swarm '$(DESTDIR)$(PREFIX)/bin' && \
 		sed 's,/usr/libexec/dnet/,$(PREFIX)/bin/,' packaging/dnet-swarm.service >'$(DESTDIR)$(PREFIX)/lib/systemd/system/dnet-swarm.service'; \
 	fi
-	$(GO) run ./cmd/internal/manpages -version '$(VERSION)' '$(DESTDIR)$(PREFIX)/share/man/man8'
+	. ./scripts/go-settings && $(GO) run ./cmd/internal/manpages -version '$(VERSION)' '$(DESTDIR)$(PREFIX)/share/man/man8'
 	install -m 644 packaging/dnet-hook.8 '$(DESTDIR)$(PREFIX)/share/man/man8'
 	$(OUT)/dnet completion bash >'$(DESTDIR)$(PREFIX)/share/bash-completion/completions/dnet'
 
@@ -89,8 +92,11 @@ check: ## build, vet, and run the tests that need neither root nor other program
 	$(GO) vet ./...
 	@[ "$$(id -u)" -ne 0 ] || user="unshare --user --map-user=65534 --map-group=65534"; set -x; $(GO) test -exec "$$user" ./...
 
-test: ## install what the tests need, then run their short form (as root; TIERS=unit,kernel,system,smoke)
+test: ## install what the tests need, then run their short form (as root; TIERS=unit,kernel,system)
 	@./scripts/test $$(echo '$(TIERS)' | tr , ' ')
+
+race: ## run the unit and smoke tests of make test again, with the race detector (as root; TIERS=unit,smoke)
+	@./scripts/test --race $$(echo '$(TIERS)' | tr , ' ')
 
 long: ## run the long forms, which take hours (as root; ONLY=cross,wine,deadcode,bpf,mutants,goals,simulation,scenario,histories,full,race,guest,stress,soak,fuzz,engine,engine-suite,runtimes,systemd,release,site,bare)
 	@./scripts/long $(ONLY)
@@ -103,7 +109,7 @@ engine-suite: ## the same as make long ONLY=engine-suite
 
 lint: ## check format, style and the import rules
 	@./scripts/lint
-	$(GO) test -count=1 ./test/importrules ./test/programs
+	. ./scripts/go-settings && $(GO) test -count=1 ./test/importrules ./test/programs
 
 bench: ## measure, for benchstat (BENCH=regexp, COUNT=5, BENCHTIME=1s)
 	@./scripts/bench
@@ -130,7 +136,12 @@ bench-path-guest: ## measure the path that the kernel's WireGuard encrypts, by i
 fuzz: ## run each fuzz target for a while (FUZZTIME=20s)
 	@./scripts/fuzz
 
-demo: ## two networks and three containers in a host of their own, with a restart (as root)
+demo: ## show a cluster of three hosts in namespaces: encryption, a service, a policy and a power cut (as root; KEEP=1 keeps the hosts)
 	@[ "$$(id -u)" -eq 0 ] || { echo "make demo makes network namespaces, which needs root: sudo make demo" >&2; exit 1; }
-	@echo "compiling the demo, which takes some minutes the first time"
-	$(GO) run ./test/demo
+	@./scripts/install-deps certificates
+	@echo "building the programs, which takes some minutes the first time"
+	@$(MAKE) --no-print-directory --silent -j 2 demo-tools dnet OUT=bin/demo BUILT='dnet dnetd dnet-store dnet-wireguard dnet-relay'
+	@./scripts/demo bin/demo
+
+demo-tools:
+	@./scripts/install-deps demo

@@ -3,9 +3,12 @@
 package binaries
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -95,37 +98,61 @@ type Options struct {
 	Race bool
 	// RealIntervals keeps the polling intervals of a release.
 	RealIntervals bool
+	// Log, if not nil, gets what the go command prints. Otherwise that is part of the error.
+	Log io.Writer
+}
+
+// batch is the programs of one go command, which compiles and links them side by side.
+type batch struct {
+	module, output string
+	race           bool
 }
 
 // Build builds programs into dir, an absolute path.
 func (o Options) Build(dir string, names ...string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/docker/libnetwork").Output()
+	if err != nil {
+		return fmt.Errorf("find the source of %s: %w", names[0], err)
+	}
+	var batches []batch
+	packages := make(map[batch][]string)
 	for _, name := range names {
-		if err := o.build(dir, name); err != nil {
+		module, pkg := source(name)
+		b := batch{module: filepath.Join(strings.TrimSpace(string(root)), module), output: dir + "/", race: o.Race && name == "dnetd"}
+		if path.Base(pkg) != name {
+			b.output += name
+		}
+		if packages[b] == nil {
+			batches = append(batches, b)
+		}
+		packages[b] = append(packages[b], pkg)
+	}
+	for _, b := range batches {
+		if err := o.build(b, packages[b]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (o Options) build(dir, name string) error {
-	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/docker/libnetwork").Output()
-	if err != nil {
-		return fmt.Errorf("find the source of %s: %w", name, err)
-	}
+func (o Options) build(b batch, packages []string) error {
 	link := "-ldflags=-s -w"
 	if !o.RealIntervals {
 		link += " " + intervals.Shorten
 	}
-	arguments, cgo := []string{"build", "-trimpath", "-buildvcs=false", link, "-o", filepath.Join(dir, name)}, "0"
-	if o.Race && name == "dnetd" {
+	arguments, cgo := []string{"build", "-trimpath", "-buildvcs=false", link, "-o", b.output}, "0"
+	if b.race {
 		arguments, cgo = append(arguments, "-race"), "1"
 	}
-	module, pkg := source(name)
-	build := exec.Command("go", append(arguments, pkg)...)
-	build.Dir = filepath.Join(strings.TrimSpace(string(root)), module)
+	var out strings.Builder
+	build := exec.Command("go", append(arguments, packages...)...)
+	build.Dir, build.Stderr = b.module, cmp.Or[io.Writer](o.Log, &out)
 	build.Env = append(build.Environ(), "CGO_ENABLED="+cgo)
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build %s: %w: %s", name, err, out)
+	if err := build.Run(); err != nil {
+		return fmt.Errorf("build %s: %w: %s", strings.Join(packages, " "), err, &out)
 	}
 	return nil
 }

@@ -64,7 +64,8 @@ func testCommand(arguments []string) (*exec.Cmd, error) {
 		}
 	}
 	// Tests that call the compiler do so without cgo, and thus share the build cache of the programs.
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	// The compiler's settings for the garbage collector would let each daemon grow too large.
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOGC=400", "GOMEMLIMIT=off")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd, nil

@@ -14,6 +14,8 @@ import (
 type form struct {
 	tiers []tier
 	guest guestUse
+	// reportRest makes a run say how many tests only the full form has.
+	reportRest bool
 }
 
 // tier is a set of packages that run with the same flags.
@@ -27,6 +29,8 @@ type tier struct {
 	cached bool
 	// keep leaves the test binaries in bin/test, where the go command does not link an unchanged one again.
 	keep bool
+	// waits says that the tests leave the CPU idle for long, so the next tier is compiled meanwhile.
+	waits bool
 	// jobs is the number of packages that run at once on two cores.
 	jobs int
 	// budget is the CPU time of the tests, without compiling, above which the run warns.
@@ -102,6 +106,8 @@ func formNamed(name string, tree testTree) (form, error) {
 	switch name {
 	case "short":
 		return shortForm(tree), nil
+	case "short-race":
+		return shortRaceForm(tree), nil
 	case "full":
 		return fullForm(tree), nil
 	case "race":
@@ -109,17 +115,32 @@ func formNamed(name string, tree testTree) (form, error) {
 	case "guest":
 		return guestForm(), nil
 	}
-	return form{}, fmt.Errorf("unknown command %q; want short, full, race, guest or check", name)
+	return form{}, fmt.Errorf("unknown command %q; want short, short-race, full, race, guest or check", name)
 }
 
-// keepTiers drops the tiers that are not named. Without names it keeps all.
-func (f *form) keepTiers(names []string) error {
-	for _, name := range names {
-		if !slices.ContainsFunc(f.tiers, func(t tier) bool { return t.name == name }) {
-			return fmt.Errorf("there is no tier %q", name)
+// keep drops all but the named tiers and packages. Without names it keeps all.
+func (f *form) keep(names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	var kept []tier
+	known := make(map[string]bool)
+	for _, t := range f.tiers {
+		known[t.name] = true
+		t.packages = slices.DeleteFunc(slices.Clone(t.packages), func(s selection) bool {
+			known[s.dir] = true
+			return !slices.Contains(names, t.name) && !slices.Contains(names, s.dir)
+		})
+		if len(t.packages) > 0 {
+			kept = append(kept, t)
 		}
 	}
-	f.tiers = slices.DeleteFunc(f.tiers, func(t tier) bool { return len(names) > 0 && !slices.Contains(names, t.name) })
+	for _, name := range names {
+		if !known[name] {
+			return fmt.Errorf("%q is neither a tier nor a package of one", name)
+		}
+	}
+	f.tiers = kept
 	return nil
 }
 

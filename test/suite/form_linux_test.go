@@ -5,10 +5,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // scratchTree writes files into a new directory, and reads its tests.
@@ -55,6 +58,50 @@ func TestPlanCoversTheTree(t *testing.T) {
 	if err := checkPlan(tree); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestMakeRaceRepeatsTestsOfMakeTest(t *testing.T) {
+	tree, err := readTree("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	short := shortForm(tree)
+	for _, tier := range short.tiers {
+		if tier.race || tier.raceDaemon {
+			t.Errorf("the tier %s of make test compiles the tree a second time", tier.name)
+		}
+	}
+	plain := short.expected(tree)
+	for id := range shortRaceForm(tree).expected(tree) {
+		if !plain[id] && slices.Contains(tree[id.Package].tests, id.Test) {
+			t.Errorf("make test does not run %v", id)
+		}
+	}
+}
+
+func TestKeep(t *testing.T) {
+	f := form{tiers: []tier{{name: "one", packages: whole("a", "b")}, {name: "two", packages: whole("c", "d")}, {name: "three", packages: whole("e")}}}
+	if err := f.keep([]string{"one", "typo"}); err == nil {
+		t.Error("an unknown name is accepted")
+	}
+	want := []tier{{name: "one", packages: whole("a", "b")}, {name: "two", packages: whole("d")}}
+	if err := f.keep([]string{"one", "d"}); err != nil || !reflect.DeepEqual(f.tiers, want) {
+		t.Errorf("got %+v, %v", f.tiers, err)
+	}
+}
+
+func TestHeartbeatFillsPauses(t *testing.T) {
+	var out kerneltest.Log
+	h := &heartbeat{out: &out, interval: time.Millisecond}
+	h.begin(tier{name: "unit", packages: whole("a", "b")})
+	defer h.end()
+	h.packageEnded()
+	for range kerneltest.Poll(kerneltest.Limit) {
+		if strings.Count(out.String(), "1 of 2 packages done\n") > 1 {
+			return
+		}
+	}
+	t.Errorf("a silent tier printed %q", out.String())
 }
 
 func TestTestInNoFormIsAnError(t *testing.T) {

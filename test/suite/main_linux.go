@@ -1,11 +1,14 @@
 // Command suite runs the project's tests in tiers, reports their CPU time, and fails if a test did not run.
-// The scripts behind `make test` and `make long` start it at the top of the tree.
+// The scripts behind `make test`, `make race` and `make long` start it at the top of the tree.
 //
 //	suite short [TIER...]          the tests of make test
+//	suite short-race [TIER...]     the tests of make race
 //	suite full [TIER...]           every test, and the guest
 //	suite race [TIER...]           the same, with the race detector wherever it can run
 //	suite guest                    the tests that take minutes in the guest
 //	go test -json | suite check    show results, and run skipped tests in the guest
+//
+// A package's directory may stand in place of a tier.
 package main
 
 import (
@@ -32,7 +35,7 @@ func main() {
 
 func command(ctx context.Context, arguments []string) error {
 	if len(arguments) == 0 {
-		return errors.New("want short, full, race, guest or check")
+		return errors.New("want short, short-race, full, race, guest or check")
 	}
 	if arguments[0] == "check" {
 		skips := newSkips(ctx, allGuests)
@@ -50,7 +53,7 @@ func command(ctx context.Context, arguments []string) error {
 	if err != nil {
 		return err
 	}
-	if err := f.keepTiers(arguments[1:]); err != nil {
+	if err := f.keep(arguments[1:]); err != nil {
 		return err
 	}
 	return f.run(ctx, tree, os.Stdout)

@@ -13,13 +13,13 @@ import (
 func systemTests() []selection {
 	return []selection{
 		{dir: "test/scenario"},
-		{dir: "test/dnet", only: []string{
-			"TestReadme", "TestRunPage", "TestClusterInTwoCommands", "TestWorker", "TestPublishedService", "TestPolicyCluster",
+		{dir: "test/dnet", only: append(smokeTests()[0].only,
+			"TestReadme", "TestReadmeExposesNothing", "TestRunPage", "TestClusterInTwoCommands", "TestWorker", "TestPublishedService", "TestPolicyCluster",
 			"TestHostStartsWithoutQuorum", "TestClusterWait", "TestEgressCommands", "TestApply", "TestPluginCreatesOverlay",
 			"TestListeners", "TestListenersInSource",
 			"TestDoctorConnectsToServices", "TestHostnameResolves", "TestPeerDoesNotReachHost", "TestForwardedUDPFlowsMove",
 			"TestPodmanCreatesOverlay", "TestServiceExistsAlready", "TestPreferLocal",
-		}},
+		)},
 		{dir: "test/engine", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks", "TestDNSInsideDockerContainers", "TestDNSAddressOnTheHost"}},
 		{dir: "test/cni", only: []string{
 			"TestPodman5", "TestDaemon", "TestPackets", "TestNetavark", "TestPortsOnOverlay", "TestPortsReservedByNerdctl", "TestPortsReservedByPodman",
@@ -27,10 +27,11 @@ func systemTests() []selection {
 		}},
 		{dir: "test/hook", only: []string{"TestContainerGetsItsNetworks"}},
 		{dir: "test/compat"},
+		{dir: "test/demo"},
 	}
 }
 
-// smokeTests run in `make test` against a daemon with the race detector.
+// smokeTests are among the system tests, and `make race` runs them against a daemon with the race detector.
 func smokeTests() []selection {
 	return []selection{{dir: "test/dnet", only: []string{"TestTrafficGoesOn", "TestService", "TestNetworkOfTwoHosts"}}}
 }
@@ -130,15 +131,28 @@ func listedInPlan() []selection {
 
 // The budgets are about 15 % above what the tiers take on two cores of a 2 GHz Xeon.
 
-// shortForm is `make test`. A package that this file does not name runs as a whole: in the kernel tier if it has
-// a TestMain, otherwise in the unit tier.
+// unlistedInShortForm returns the packages that this file does not name for `make test`. They run as a whole: in the kernel
+// tier if they have a TestMain, otherwise in the unit tier.
+func unlistedInShortForm(tree testTree) (unit, kernel []selection) {
+	return splitByMain(tree, unlisted(tree, slices.Concat(systemTests(), kernelTests(), sourceTests(), whole("test/rig"), whole(fullOnly()...))))
+}
+
+// shortForm is `make test`. It has the build settings of the programs throughout, so that no package is compiled twice.
 func shortForm(tree testTree) form {
-	smallRig, largeRig := rigTests()
-	unit, kernel := splitByMain(tree, unlisted(tree, slices.Concat(systemTests(), kernelTests(), largeRig, sourceTests(), whole(fullOnly()...))))
+	unit, kernel := unlistedInShortForm(tree)
+	return form{guest: noGuest, reportRest: true, tiers: []tier{
+		{name: "unit", cached: true, jobs: 3, packages: append(whole("test/rig"), unit...)},
+		{name: "system", keep: true, waits: true, jobs: 4, budget: 280 * time.Second, packages: systemTests()},
+		{name: "kernel", keep: true, jobs: 5, budget: 480 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
+	}}
+}
+
+// shortRaceForm is `make race`.
+func shortRaceForm(tree testTree) form {
+	smallRig, _ := rigTests()
+	unit, _ := unlistedInShortForm(tree)
 	return form{guest: noGuest, tiers: []tier{
 		{name: "unit", race: true, cached: true, jobs: 3, packages: slices.Concat(smallRig, unit)},
-		{name: "kernel", keep: true, jobs: 5, budget: 480 * time.Second, packages: slices.Concat(kernelTests(), largeRig, sourceTests(), kernel)},
-		{name: "system", keep: true, jobs: 4, budget: 250 * time.Second, packages: systemTests()},
 		{name: "smoke", raceDaemon: true, jobs: 1, budget: 15 * time.Second, packages: smokeTests()},
 	}}
 }

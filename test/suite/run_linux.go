@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/docker/libnetwork/test/binaries"
@@ -22,28 +23,79 @@ import (
 // run runs the tiers, also after one has failed.
 func (f form) run(ctx context.Context, tree testTree, out io.Writer) error {
 	skips := newSkips(ctx, f.guest)
-	r := newReport(out, skips.add)
+	progress := &heartbeat{out: out, interval: quietLimit}
+	r := newReport(progress, func(skipped []skippedTest) {
+		progress.packageEnded()
+		skips.add(skipped)
+	})
 	var (
-		errs  []error
-		costs []string
+		errs           []error
+		costs, results string
 	)
-	for _, t := range f.tiers {
+	for i, t := range f.tiers {
 		r.printf("-- %s\n", t.name)
 		clear(r.cpu)
-		start := time.Now()
+		clear(r.results)
+		start, stopCompiling := time.Now(), func() {}
+		if t.waits && i+1 < len(f.tiers) {
+			stopCompiling = f.tiers[i+1].compileAhead(ctx, tree)
+		}
+		progress.begin(t)
 		total, err := t.run(ctx, tree, r)
+		progress.end()
+		stopCompiling()
 		if ctx.Err() != nil {
 			return errors.Join(ctx.Err(), skips.finish(io.Discard))
 		}
 		errs = append(errs, err, r.missing(t.expected(tree)))
-		costs = append(costs, t.cost(time.Since(start), total, r.cpu))
+		costs += t.cost(time.Since(start), total, r.cpu)
+		results += fmt.Sprintf("%s, %s: %s\n", t.name, t.detector(), r.summary())
 	}
 	errs = append(errs, r.err(), skips.finish(out))
-	if rest := len(fullForm(tree).expected(tree)) - len(f.expected(tree)); rest > 0 && f.guest == noGuest {
+	if rest := len(fullForm(tree).expected(tree)) - len(f.expected(tree)); rest > 0 && f.reportRest {
 		r.printf("LEFT OUT: %d more tests (make long ONLY=full)\n", rest)
 	}
-	r.printf("%s%s\n", strings.Join(costs, ""), r.summary())
+	r.printf("%s%s", costs, results)
 	return errors.Join(errs...)
+}
+
+// detector says where the tier has the race detector.
+func (t tier) detector() string {
+	switch {
+	case t.race:
+		return "with the race detector"
+	case t.raceDaemon:
+		return "with the race detector in dnetd"
+	}
+	return "without the race detector"
+}
+
+// compileAhead fills the build cache for a tier without the race detector, with CPU time that no other process wants.
+// Errors are left to the tier's own run, which also compiles the rest.
+func (t tier) compileAhead(ctx context.Context, tree testTree) (stop func()) {
+	arguments := []string{"-n", "19", "go", "list", "-export", "-test", "-deps"}
+	for _, s := range t.packages {
+		if tree[s.dir].module == "." {
+			arguments = append(arguments, "./"+s.dir)
+		}
+	}
+	// An interrupted go list neither ends its compilers nor removes its files.
+	temporary, err := os.MkdirTemp("", "ahead")
+	if err != nil {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	cmd := exec.CommandContext(ctx, "nice", arguments...)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOTMPDIR="+temporary)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	done := make(chan error)
+	go func() { done <- cmd.Run() }()
+	return func() {
+		cancel()
+		<-done
+		_ = os.RemoveAll(temporary)
+	}
 }
 
 // missing returns an error for the tests that have no result.

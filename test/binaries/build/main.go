@@ -14,7 +14,7 @@ import (
 )
 
 func main() {
-	var options binaries.Options
+	options := binaries.Options{Log: os.Stderr}
 	flag.BoolVar(&options.Race, "race", false, "build the daemon with the race detector")
 	flag.BoolVar(&options.RealIntervals, "real-intervals", false, "keep the polling intervals of a release")
 	flag.Parse()
