@@ -115,7 +115,8 @@ func (d *demo) end(t *testing.T, status int, action func() error) {
 		t.Fatalf("three hosts have only the processes %s", processes)
 	}
 	check(t, action())
-	if err := <-d.ended; d.ProcessState.ExitCode() != status {
+	err := <-d.ended
+	if d.ProcessState.ExitCode() != status {
 		t.Errorf("the demo ended with %v, want status %d", err, status)
 	}
 	for _, dir := range processes {
