@@ -136,6 +136,9 @@ func (s *Store) newClient(endpoint string) (*clientv3.Client, error) {
 	if s.options.Dial != nil {
 		dial = append(dial, grpc.WithContextDialer(s.options.Dial))
 	}
+	if s.options.Metadata != nil {
+		dial = append(dial, grpc.WithPerRPCCredentials(remotestore.Metadata(s.options.Metadata)))
+	}
 	return clientv3.New(clientv3.Config{
 		Endpoints: []string{endpoint}, TLS: s.options.TLS.Clone(),
 		Username: s.options.Username, Password: s.options.Password,

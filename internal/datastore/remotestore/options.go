@@ -40,6 +40,8 @@ type Options struct {
 	Servers func() []string
 	// Dial, if not nil, opens the connections to etcd, instead of dialling directly or through a web proxy.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Metadata, if not nil, returns gRPC metadata for each request to etcd. It must not block.
+	Metadata func() map[string]string
 	// Client is an optional name for this etcd client. Each commit writes a bookkeeping key, and the key's name
 	// includes Client. This lets etcd's access control restrict each client to its own bookkeeping keys.
 	Client string
@@ -50,6 +52,17 @@ type Options struct {
 	// silent points to a flag that is true while the servers do not answer. The Complete method allocates the flag.
 	silent *atomic.Bool
 }
+
+// Metadata makes gRPC's credentials.PerRPCCredentials of a function like Options.Metadata.
+type Metadata func() map[string]string
+
+// GetRequestMetadata returns the metadata for one request.
+func (m Metadata) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	return m(), nil
+}
+
+// RequireTransportSecurity returns false, because the metadata is no secret.
+func (Metadata) RequireTransportSecurity() bool { return false }
 
 // Complete checks the options and fills in the defaults.
 func (o Options) Complete() (Options, error) {
