@@ -1,0 +1,146 @@
+package lineage
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/record"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// RestoredKey is the record that a restore writes last.
+const RestoredKey = "global/restored"
+
+// Entry is a record, with the etcd revisions at which it was created and last changed.
+type Entry struct {
+	Key     string `json:"key"`
+	Value   []byte `json:"value"`
+	Created int64  `json:"created"`
+	Changed int64  `json:"changed"`
+}
+
+// Dump is one copy of the data.
+type Dump struct {
+	History History `json:"history"`
+	Entries []Entry `json:"entries"`
+}
+
+// DeclaredPrefixes returns the key prefixes that [Dump.Content] reads.
+func DeclaredPrefixes() []string {
+	return []string{record.Networks, record.Endpoints, cluster.Admissions, RestoredKey}
+}
+
+// Content is what operators have declared in one copy of the data: networks, services, policies and hosts. Containers
+// are left out, because their hosts publish them again.
+type Content struct {
+	history History
+	// items are keyed by kind and name, so that a change which was repeated by hand counts as present.
+	items map[string]item
+	// restored is the revision at which the last restore ended, or 0.
+	restored int64
+}
+
+type item struct {
+	value            string
+	created, changed int64
+	// network and born are set for a policy, which has the revisions of its network's record.
+	network string
+	born    time.Time
+}
+
+// Content returns what is declared in d. It passes over records that this release cannot read.
+func (d Dump) Content() *Content {
+	c := &Content{history: d.History, items: make(map[string]item)}
+	networks := make(map[string]string)
+	for _, e := range d.Entries {
+		switch {
+		case e.Key == RestoredKey:
+			c.restored = e.Changed
+		case strings.HasPrefix(e.Key, cluster.Admissions):
+			if a, err := record.DecodeAdmission(e.Value); err == nil {
+				c.items["host "+a.Name+" at "+a.Address.String()] = item{created: e.Created, changed: e.Changed}
+			}
+		case strings.HasPrefix(e.Key, record.Networks):
+			if n, err := record.Decode[cnm.Network](e.Value); err == nil {
+				networks[n.ID] = n.Name
+				c.addNetwork(e, n)
+			}
+		}
+	}
+	for _, e := range d.Entries {
+		if !strings.HasPrefix(e.Key, record.Endpoints) {
+			continue
+		}
+		if p, err := record.Decode[cluster.RemoteEndpoint](e.Value); err == nil && p.Service && !p.Implied {
+			declared := cluster.RemoteEndpoint{Names: p.Names, IngressPorts: p.Ports(), ServiceOptions: p.ServiceOptions, Labels: p.Declared.Labels}
+			c.items["service "+p.Name+"."+networks[p.NetworkID]] = item{value: encode(declared), created: e.Created, changed: e.Changed}
+		}
+	}
+	return c
+}
+
+func (c *Content) addNetwork(e Entry, n *cnm.Network) {
+	name := "network " + n.Name
+	declared := cnm.Network{Driver: n.Driver, Labels: n.Labels, Options: n.Options, Internal: n.Internal, EnableIPv6: n.EnableIPv6, HostAccess: n.HostAccess}
+	c.items[name] = item{value: encode(declared), created: e.Created, changed: e.Changed}
+	for _, p := range n.Policies {
+		born := p.Created
+		p.Created, p.Number, p.Source = time.Time{}, 0, ""
+		c.items["policy "+p.Name+"."+n.Name] = item{value: encode(p), created: e.Created, changed: e.Changed, network: name, born: born}
+	}
+}
+
+func encode[R cnm.Network | cnm.Policy | cluster.RemoteEndpoint](r R) string {
+	text, _ := json.Marshal(r) // it was decoded from JSON
+	return string(text)
+}
+
+// HasNetworks reports whether anything but hosts is declared.
+func (c *Content) HasNetworks() bool {
+	for name := range c.items {
+		if strings.HasPrefix(name, "network ") {
+			return true
+		}
+	}
+	return false
+}
+
+// Lacks names the changes that a copy has and c does not, sorted. A copy that is merely older has none. Written is the
+// time of the copy's last write. Ordered is false if the histories cannot be trusted, because a release that keeps none
+// may have recovered the cluster. Where the fork is not known, every difference that could be such a change is named.
+func (c *Content) Lacks(kept *Content, written time.Time, ordered bool) (out []string) {
+	ofKept, own, shared := part(kept.history, c.history)
+	// The copy's records have changed on its own branch after the revision since. Those of c that were created by the
+	// revision until existed before the fork.
+	since, until := int64(0), kept.history.Revision
+	if ordered && shared {
+		if ofKept.within(own) {
+			return nil
+		}
+		until = min(ofKept.end, own.end)
+		if !ofKept.renumbered() {
+			since = until
+		}
+	}
+	if own.renumbered() {
+		until = c.restored
+	}
+	for name, there := range kept.items {
+		if here, has := c.items[name]; there.changed > since && (!has || here.value != there.value) {
+			out = append(out, name)
+		}
+	}
+	for name, here := range c.items {
+		if _, has := kept.items[name]; has || here.created > until {
+			continue
+		}
+		if network, has := kept.items[here.network]; here.network == "" || (has && network.changed > since && !here.born.After(written)) {
+			out = append(out, "the removal of "+name)
+		}
+	}
+	slices.Sort(out)
+	return out
+}

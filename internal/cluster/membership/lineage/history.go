@@ -1,0 +1,109 @@
+package lineage
+
+import (
+	"encoding/json"
+	"slices"
+)
+
+// HistoryKey is the etcd key of the History. It lies outside the records' prefix, so workers cannot write it, and the
+// backups of releases that do not keep it up to date do not have it.
+const HistoryKey = "libnetwork.history"
+
+// maxRuns is how many runs a History keeps. Copies that are further apart than that cannot be ordered.
+const maxRuns = 64
+
+// Run begins when an etcd member starts, before that member serves a client. Data forks only at the start of a member,
+// so each branch begins with a run that the other lacks. Equal revisions alone say nothing: both branches count on.
+type Run struct {
+	// ID is random.
+	ID string `json:"id"`
+	// After is the last revision of the run before.
+	After int64 `json:"after,omitempty"`
+	// Restored is true if the run began with a restore, which numbers the revisions anew.
+	Restored bool `json:"restored,omitempty"`
+}
+
+// History is the past of one copy of the data.
+type History struct {
+	Generation Generation `json:"generation,omitzero"`
+	Runs       []Run      `json:"runs,omitempty"`
+	// Revision is the etcd revision that the copy has reached.
+	Revision int64 `json:"revision,omitempty"`
+}
+
+// DecodeHistory reads the value of HistoryKey, which was written at one revision and read at another. A value that is
+// missing or cannot be read gives a history without runs.
+func DecodeHistory(value []byte, written, read int64) History {
+	var h History
+	if json.Unmarshal(value, &h) != nil {
+		h = History{}
+	}
+	// The writer could not know which revision its write would get.
+	if last := len(h.Runs) - 1; last >= 0 && !h.Runs[last].Restored {
+		h.Runs[last].After = written - 1
+	}
+	h.Revision = read
+	return h
+}
+
+// Begin returns the value of HistoryKey with one more run, which has the given ID.
+func (h History) Begin(id string, restored bool) []byte {
+	h.Runs = append(slices.Clone(h.Runs), Run{ID: id, After: h.Revision, Restored: restored})
+	h.Runs, h.Revision = h.Runs[max(0, len(h.Runs)-maxRuns):], 0
+	value, _ := json.Marshal(h) // cannot fail
+	return value
+}
+
+// branch is one history's side of the last run that two histories share.
+type branch struct {
+	// end is the last revision of that run, and later has the runs after it.
+	end   int64
+	later []Run
+}
+
+func (h History) branchAfter(run int) branch {
+	if later := h.Runs[run+1:]; len(later) > 0 {
+		return branch{later[0].After, later}
+	}
+	return branch{end: h.Revision}
+}
+
+// within reports whether the other branch has all that b has.
+func (b branch) within(o branch) bool { return len(b.later) == 0 && b.end <= o.end }
+
+func (b branch) renumbered() bool {
+	return slices.ContainsFunc(b.later, func(r Run) bool { return r.Restored })
+}
+
+// part returns both sides of the last shared run. Ordered is false if that run may have been dropped from a history.
+func part(a, b History) (ofA, ofB branch, ordered bool) {
+	for i, run := range slices.Backward(a.Runs) {
+		if j := slices.IndexFunc(b.Runs, func(r Run) bool { return r.ID == run.ID }); j >= 0 {
+			return a.branchAfter(i), b.branchAfter(j), true
+		}
+	}
+	return a.branchAfter(-1), b.branchAfter(-1), len(a.Runs) < maxRuns && len(b.Runs) < maxRuns
+}
+
+// Forked reports whether each history is known to have writes that the other lacks.
+func Forked(a, b History) bool {
+	ofA, ofB, ordered := part(a, b)
+	return ordered && !ofA.within(ofB) && !ofB.within(ofA)
+}
+
+// Succession asks the only member of a recovered or restored cluster to begin a generation.
+type Succession struct {
+	// Above is the highest generation that any host has reported.
+	Above uint64 `json:"above"`
+	// Backup is the history of the backup, in a restore.
+	Backup *History `json:"backup,omitempty"`
+}
+
+// Begin is like [History.Begin], for the first run of the generation.
+func (s Succession) Begin(h History, id string) []byte {
+	if s.Backup != nil {
+		h = *s.Backup
+	}
+	h.Generation = Generation{Number: max(h.Generation.Number, s.Above) + 1, Origin: id}
+	return h.Begin(id, s.Backup != nil)
+}

@@ -1,0 +1,102 @@
+// Package lineage decides which of two states of the built-in etcd descends from the other. Raft assumes that no member
+// ever forgets. A reverted disk, a recovery and a restore all break that, and leave hosts with data that has forked.
+//
+// [Known] says whom a host obeys, [History] where two copies of the data have parted, and [Report] whether two members
+// may exchange Raft traffic. The package does no I/O.
+package lineage
+
+import (
+	"encoding/json"
+	"maps"
+)
+
+// Generation counts the recoveries and restores of a cluster. It is zero until the first.
+type Generation struct {
+	Number uint64 `json:"number,omitempty"`
+	// Origin is random. It tells apart two recoveries that could not see each other, and so chose the same number.
+	Origin string `json:"origin,omitempty"`
+}
+
+// Stage is how far an etcd member has come. It only rises, because etcd never uses a member's ID again.
+type Stage uint8
+
+// The stages of a member, in order.
+const (
+	Unknown Stage = iota
+	Learner
+	Voter
+	Removed
+)
+
+// Known is what a host has seen of the etcd membership. The zero Known accepts every member. It is never modified.
+type Known struct {
+	Generation Generation `json:"generation,omitzero"`
+	// Members has the stage of each member, by ID. Members that were removed before the last one was added are left out:
+	// whoever knows a member's random ID also knows all earlier changes.
+	Members map[uint64]Stage `json:"members,omitempty"`
+}
+
+// Names in gRPC metadata. A client sends its Known with each request, and a member answers with its Generation.
+const (
+	KnownKey      = "dnet-known"
+	GenerationKey = "dnet-generation"
+)
+
+// Metadata returns k as gRPC metadata.
+func (k Known) Metadata() map[string]string {
+	text, _ := json.Marshal(k) // cannot fail
+	return map[string]string{KnownKey: string(text)}
+}
+
+// Equal reports whether both know the same.
+func (k Known) Equal(o Known) bool {
+	return k.Generation == o.Generation && maps.Equal(k.Members, o.Members)
+}
+
+// SucceededBy reports whether a store is a successor of what k knows: it has a higher generation, or the same one and
+// every change of membership. The stage function returns the stage that a member has in that store.
+func (k Known) SucceededBy(generation Generation, stage func(id uint64) Stage) bool {
+	if generation != k.Generation {
+		return generation.Number > k.Generation.Number
+	}
+	for id, known := range k.Members {
+		if stage(id) < known {
+			return false
+		}
+	}
+	return true
+}
+
+// Learn returns what is known after a successor with quorum has listed its members.
+func (k Known) Learn(generation Generation, listed map[uint64]Stage) Known {
+	out := Known{Generation: generation, Members: maps.Clone(listed)}
+	if generation != k.Generation {
+		return out
+	}
+	added := false
+	for id := range listed {
+		added = added || k.Members[id] == Unknown
+	}
+	for id, stage := range k.Members {
+		if listed[id] == Unknown && (stage != Removed || !added) {
+			out.Members[id] = Removed
+		}
+	}
+	return out
+}
+
+// Merge returns what k and o know together. Of two generations, the higher one counts, and k's if neither is higher.
+func (k Known) Merge(o Known) Known {
+	switch {
+	case o.Generation.Number > k.Generation.Number:
+		return o
+	case o.Generation != k.Generation:
+		return k
+	}
+	out := Known{Generation: k.Generation, Members: make(map[uint64]Stage)}
+	maps.Copy(out.Members, k.Members)
+	for id, stage := range o.Members {
+		out.Members[id] = max(stage, out.Members[id])
+	}
+	return out
+}
