@@ -13,8 +13,12 @@ type ClusterCreate struct {
 	// daemon resolves it to an IP address once, and does not follow later changes.
 	AddressName string `json:"address_name,omitempty"`
 	// Backup is the path of a backup file on the daemon's host, as produced by GET /cluster/backup. The cluster is
-	// restored from that file. If Backup is empty, a new cluster is created.
+	// restored from that file. The path of etcd data that a host has set aside works too. If Backup is empty, a new
+	// cluster is created.
 	Backup string `json:"backup,omitempty"`
+	// Force restores Backup although this host has etcd data, which is set aside. It does not overrule other members
+	// that have quorum.
+	Force bool `json:"force,omitempty"`
 }
 
 // ClusterInvite is the body of POST /cluster/tokens, which creates a join token.
@@ -38,6 +42,8 @@ const (
 type ClusterRecovered struct {
 	// Dropped are the addresses of the hosts that are no longer etcd members. They remain hosts of the cluster.
 	Dropped []netip.Addr `json:"dropped"`
+	// Written is when this host's etcd member last received a change. Later changes are not in force.
+	Written time.Time `json:"written,omitzero"`
 	// Warning is set if the recovered cluster has lost an ability. For example, without the CA key it cannot admit
 	// hosts or renew certificates.
 	Warning string `json:"warning,omitempty"`

@@ -14,10 +14,11 @@ import (
 
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/client/pkg/v3/types"
-	"go.etcd.io/etcd/server/v3/etcdserver"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
 )
 
 // peerSocket is the Unix socket on which etcd receives peer traffic. It is in the membership directory, which only root can enter.
@@ -35,16 +36,16 @@ const (
 )
 
 // peerDoor is a proxy in front of etcd's peer port. etcd would accept any host with a cluster certificate; the proxy admits only etcd
-// members, and cuts a host off when it stops being one.
+// members whose logs fit this one's, and cuts a host off when it stops being one.
 type peerDoor struct {
-	member *etcdserver.EtcdServer
-	tls    *tls.Config
+	*peering
+	tls *tls.Config
 	// initial lists the etcd members at the time when this one was added.
 	initial []netip.Addr
 }
 
 // openPeerDoor starts the peer proxy on this host's address, and returns a function that stops it.
-func openPeerDoor(folder membership.Directory, host *membership.Host, member *etcdserver.EtcdServer) (stop func(), err error) {
+func openPeerDoor(folder membership.Directory, host *membership.Host, peers *peering) (stop func(), err error) {
 	configuration, err := folder.ServerTLS()
 	if err != nil {
 		return nil, err
@@ -53,7 +54,7 @@ func openPeerDoor(folder membership.Directory, host *membership.Host, member *et
 	if err != nil {
 		return nil, err
 	}
-	d := &peerDoor{member: member, tls: configuration, initial: host.Peers}
+	d := &peerDoor{peering: peers, tls: members.OfferReports(configuration), initial: host.Peers}
 	bounded := membership.Bound(listener, maxPeers)
 	go func() {
 		for {
@@ -81,8 +82,25 @@ func (d *peerDoor) serve(raw net.Conn) {
 	if err != nil {
 		return
 	}
-	if host.Worker || !d.keeps(host.Address) {
-		d.refuse(conn)
+	if members.WantsReport(conn) {
+		if !host.Worker { // an admission cannot be required: a reverted member does not know the hosts that have joined since
+			members.Answer(conn, func(q lineage.Question) *lineage.Report { return d.answer(host.Address, q) })
+		}
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), greetTime)
+	defer cancel()
+	if !d.await(ctx) {
+		return
+	}
+	if host.Worker {
+		d.refuse(conn, true)
+		return
+	}
+	peer, err := d.meet(host.Address)
+	admitted := func() bool { return !peer.refused.Load() && d.keeps(host.Address) }
+	if !admitted() {
+		d.refuse(conn, givesNoReport(err))
 		return
 	}
 	_ = conn.SetDeadline(time.Time{})
@@ -94,17 +112,18 @@ func (d *peerDoor) serve(raw net.Conn) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		d.pass(inner, conn, host.Address)
+		d.pass(inner, conn, admitted)
 		_, _ = conn.Close(), inner.Close()
 	}()
-	d.pass(conn, inner, host.Address)
+	d.pass(conn, inner, admitted)
 	_, _ = conn.Close(), inner.Close()
 	<-done
 }
 
-// refuse answers a request from a host that is not in the local member list. The status 410 Gone makes the sender's etcd
-// member stop, so it needs proof that the sender is out of date: the local list may be the stale one.
-func (d *peerDoor) refuse(conn net.Conn) {
+// refuse answers a request that does not pass. The status 410 Gone makes the sender's etcd member stop, so it needs proof
+// that the sender is out of date: the local list may be the stale one. It is only for a sender that gives no report. The
+// others find out for themselves whether this member is their successor.
+func (d *peerDoor) refuse(conn net.Conn, mayStop bool) {
 	request, err := http.ReadRequest(bufio.NewReader(io.LimitReader(conn, peerBuffer)))
 	if err != nil {
 		return
@@ -113,21 +132,21 @@ func (d *peerDoor) refuse(conn net.Conn) {
 	// A restore gives the cluster a new ID. The former members keep the old one.
 	replaced := request.Header.Get("X-Etcd-Cluster-ID") != d.member.Cluster().ID().String() && d.member.Leader() != 0
 	status := "503 Service Unavailable"
-	if err == nil && (d.member.IsIDRemoved(uint64(sender)) || replaced) {
+	if mayStop && err == nil && (d.member.IsIDRemoved(uint64(sender)) || replaced) {
 		status = "410 Gone"
 	}
 	// etcd ignores a reply without a compatible server version.
 	_, _ = io.WriteString(conn, "HTTP/1.1 "+status+"\r\nX-Server-Version: "+version.Version+"\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
 }
 
-// pass copies a peer connection in one direction, for as long as the host is an etcd member.
-func (d *peerDoor) pass(to, from net.Conn, host netip.Addr) {
+// pass copies a peer connection in one direction, for as long as the peer is admitted.
+func (d *peerDoor) pass(to, from net.Conn, admitted func() bool) {
 	buffer := make([]byte, peerBuffer)
 	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
 			_ = to.SetWriteDeadline(time.Now().Add(peerSilence))
-			if !d.keeps(host) {
+			if !admitted() {
 				return
 			}
 			if _, err := to.Write(buffer[:n]); err != nil {

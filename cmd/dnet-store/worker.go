@@ -31,7 +31,7 @@ const (
 // These etcd key prefixes must match the key layout of package datastore/etcd.
 const (
 	// root is the key prefix of records.
-	root = remotestore.DefaultPrefix + "/"
+	root = members.Root
 	// slots is the etcd key prefix of commit markers. A client writes a marker in a transaction, so that it can later
 	// find out whether the transaction was committed.
 	slots = remotestore.DefaultPrefix + ".commits/"

@@ -1,14 +1,16 @@
 package diag
 
 import (
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
 )
 
-// checkStoredData reports damaged files of the cluster membership, lost local records, and an etcd member of this host
-// that does not run.
-func (x *examination) checkStoredData() (out []complaint) {
+// checkStoredData reports damaged files of the cluster membership, lost local records, an etcd member of this host
+// that does not run, and data that has parted from the cluster's.
+func (x *examination) checkStoredData() []complaint {
+	out := slices.Concat(x.replaced, x.checkForks())
 	if h := x.etcd; h != nil {
 		for _, d := range h.Damage {
 			out = append(out, damagedFile(d))
@@ -50,11 +52,12 @@ func failingMember(h *membership.Health) complaint {
 	switch {
 	case !h.Failure.Data:
 	case h.Tolerance() >= 0:
-		say, fix = warn, "wait: it gets its data again from the other members, which have quorum"
+		say, fix = warn, "wait: it sets its data aside, and gets that of the other members, which have quorum"
 	case len(h.Members) == 1 && h.Failure.Voter:
 		fix = `it is the only member, so restore a backup here with "dnet cluster restore"`
 	default:
-		fix = "start the other etcd members, and check the path to them: it gets its data again once they have quorum"
+		fix = "start the other etcd members, and check the path to them: it gets their data once they have quorum; " +
+			"if they run and have none, recover on one that has no such error, or restore a backup: see docs/operations/backup.md"
 	}
 	return say(fix, "this host's etcd member is not running: %s", plain(h.Failure.Err.Error()))
 }

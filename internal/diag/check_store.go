@@ -77,6 +77,9 @@ func (x *examination) checkStore() (out []complaint) {
 	default:
 		out = append(out, inform("", "%d of %d etcd members are available; the fault tolerance is %d", up, len(h.Members), tolerance))
 	}
+	for _, learner := range h.Learners {
+		out = append(out, waitingLearner(learner, h.Learners))
+	}
 	if largest.Quota > 0 {
 		say, fix := inform, ""
 		if largest.Size*100 > largest.Quota*fullPercent {
@@ -101,6 +104,19 @@ const (
 	fixClocks   = "check the clocks of this host and of that one: a certificate is out of date"
 	fixNoQuorum = "start the members, or restore the path to them: they may have quorum without this host; only if they are gone for good, see docs/operations/backup.md"
 )
+
+// waitingLearner returns the finding about a member that does not vote yet. Learners are promoted together, so one that
+// works may wait for another.
+func waitingLearner(l membership.Learner, all []membership.Learner) complaint {
+	const fix = "open TCP ports 2386 to 2388 on that host, and run there: dnet doctor; or join another administrator host, which takes its place"
+	switch {
+	case l.Err != nil:
+		return warn(fix, "the etcd learner at %s does not become a voting member: %s", l.Address, plain(l.Err.Error()))
+	case time.Since(l.Since) > membership.LearnerTime && !slices.ContainsFunc(all, func(o membership.Learner) bool { return o.Err != nil }):
+		return warn(fix, "the etcd learner at %s has not become a voting member in %s", l.Address, time.Since(l.Since).Round(time.Minute))
+	}
+	return inform("", "the etcd learner at %s does not vote yet", l.Address)
+}
 
 // unavailable returns the finding about an etcd member that serves no requests.
 func (x *examination) unavailable(m membership.MemberHealth) complaint {

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
+	"os"
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
@@ -38,6 +39,10 @@ type Options struct {
 	// Cluster returns the state of the built-in etcd, or nil if the host is not in a cluster that uses it. The field
 	// itself may be nil.
 	Cluster func(context.Context) *membership.Health
+	// Forks returns the etcd data that this host has set aside, and the members that have split off. It may be nil.
+	Forks func(context.Context) membership.Forks
+	// Database is the engine's store file as it was opened, or nil if there is none.
+	Database os.FileInfo
 	// Members returns the addresses of the built-in etcd's members, without asking them. It may be nil.
 	Members func() []netip.Addr
 	// Disk is shared by all diagnoses of one daemon. If it is nil, each uses its own.

@@ -38,7 +38,10 @@ type examination struct {
 	// dnsAddress is the address of the daemon's DNS server on the host, or zero if there is none.
 	dnsAddress netip.Addr
 	// etcd is the health of the built-in etcd. It is nil unless this host is in a cluster that uses the built-in etcd.
-	etcd *membership.Health
+	etcd  *membership.Health
+	forks membership.Forks
+	// replaced has the finding about a database that is no longer the file at its path.
+	replaced []complaint
 	// defaultNetwork is the name of the configured default network, or empty.
 	defaultNetwork string
 	features       []kernel.FeatureStatus
@@ -201,6 +204,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	}
 	x.features, err = kernel.Features(ctx)
 	note("features", err)
+	x.replaced = replacedDatabase(e.Config.StorePath, o.Database)
 	x.readContainers(ctx, e)
 	x.sendProbes(ctx, o)
 	return causesFirst(append(out, x.all()...)), nil
@@ -251,6 +255,9 @@ func (x *examination) sendProbes(ctx context.Context, o Options) {
 	x.unpinged = unpingedNetworks(o.Engine, x.crossings)
 	var group sync.WaitGroup
 	group.Go(func() { x.etcd = o.etcd(ctx) })
+	if o.Forks != nil {
+		group.Go(func() { x.forks = o.Forks(ctx) })
+	}
 	group.Go(func() { cross(ctx, x.crossings) })
 	x.cluster.findLagging(ctx, e)
 	x.cluster.inquiries = x.cluster.inquire(ctx, o)

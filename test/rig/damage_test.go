@@ -99,6 +99,7 @@ func TestMemberGetsItsDataAgain(t *testing.T) {
 			}
 			awaitHealth(c, h, tolerant)
 			awaitMembers(c, hosts, hosts...)
+			wantCopies(c, h, i) // the first has had no data
 			if after, err := membership.In(h.Membership().DataDir).Load(); err != nil || after.MemberID == before.MemberID {
 				c.T.Errorf("the member runs under its old ID, whose votes it has forgotten: %v", err)
 			}
@@ -150,8 +151,7 @@ func TestOnlyMemberWithDamagedDataIsRestored(t *testing.T) {
 		awaitHealth(c, h, func(h *membership.Health) bool { return h.Failure != nil })
 		_, err := h.Membership().Create(c.T.Context(), backup)
 		must(c, err)
-		_, err = os.Stat(clusterFile(h, "store.damaged/member/wal/0.wal"))
-		must(c, err)
+		wantCopies(c, h, 1)
 		wantWorking(c, "after", h)
 	})
 }

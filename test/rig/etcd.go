@@ -94,7 +94,7 @@ func peerURLOf(host netip.Addr) string {
 	return "https://" + netip.AddrPortFrom(host, membership.PeerPort).String()
 }
 
-// HangMember makes the host's etcd member answer no more requests, while its connections stay open.
+// HangMember makes the host's etcd member complete no more requests, while its connections stay open.
 func (h *Host) HangMember() {
 	e := h.cluster.etcd
 	e.edit(func() { e.hanging[peerURLOf(h.Address())] = true })
@@ -103,13 +103,14 @@ func (h *Host) HangMember() {
 // HungRequests returns how many requests the host's etcd member has left unanswered.
 func (h *Host) HungRequests() int64 { return h.hungRequests.Load() }
 
-// hang is a grpc.UnaryServerInterceptor that holds the requests of a member that hangs.
+// hang is a grpc.UnaryServerInterceptor that holds the requests of a member that hangs. Like etcd, that still tells its
+// status, from memory.
 func (h hostEtcd) hang(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	e := h.host.cluster.etcd
 	e.mu.Lock()
 	hangs := e.hanging[peerURLOf(h.host.Address())]
 	e.mu.Unlock()
-	if !hangs {
+	if _, status := request.(*pb.StatusRequest); !hangs || status {
 		return handle(ctx, request)
 	}
 	h.host.hungRequests.Add(1)
@@ -144,6 +145,11 @@ func (h hostEtcd) Run(ctx context.Context, dir membership.Directory, flags []str
 		return err
 	}
 	defer l.Close() //nolint:errcheck // it never fails
+	stopReports, err := h.serveReports(dir, host.Address, tls)
+	if err != nil {
+		return err
+	}
+	defer stopReports()
 	e := h.host.cluster.etcd
 	m := &memberServer{etcd: e, id: e.start(host, slices.Contains(flags, membership.RecoverFlag))}
 	if m.id == 0 {
@@ -153,6 +159,7 @@ func (h hostEtcd) Run(ctx context.Context, dir membership.Directory, flags []str
 	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(tls)), grpc.UnaryInterceptor(h.hang))
 	pb.RegisterClusterServer(server, m)
 	pb.RegisterMaintenanceServer(server, m)
+	pb.RegisterKVServer(server, m)
 	defer server.Stop()
 	defer context.AfterFunc(ctx, server.Stop)()
 	ready()
@@ -163,6 +170,7 @@ func (h hostEtcd) Run(ctx context.Context, dir membership.Directory, flags []str
 type memberServer struct {
 	pb.UnimplementedClusterServer
 	pb.UnimplementedMaintenanceServer
+	pb.UnimplementedKVServer
 	etcd *etcd
 	id   uint64
 }

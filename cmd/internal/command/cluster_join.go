@@ -150,7 +150,8 @@ func (a *app) clusterLeaveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "leave", Short: "Remove this host from its cluster",
 		Long: `Remove this host from its cluster and release its names and addresses. Local networks are not
-affected. The cluster ends when its last etcd member leaves.`,
+affected. The cluster ends when its last etcd member leaves. If this host has etcd data that may be
+the newest, it keeps a copy, and says where.`,
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 			left, err := c.LeaveCluster(ctx, force)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/connlimit"
 )
@@ -28,7 +29,9 @@ const maxTunnels = 1024
 
 // Access holds the TLS configuration and dialer with which a host connects to the etcd members.
 type Access struct {
-	TLS    *tls.Config
+	TLS *tls.Config
+	// Known returns what the host has seen of the etcd membership. Clients send it with each request.
+	Known  func() lineage.Known
 	client Client
 	host   *Host
 }
@@ -42,7 +45,16 @@ func (c Client) Access(host *Host) (Access, error) {
 	if err != nil {
 		return Access{}, err
 	}
-	return Access{TLS: configuration, client: c, host: host}, nil
+	return Access{TLS: configuration, Known: func() lineage.Known { return host.Known }, client: c, host: host}, nil
+}
+
+// Metadata returns the gRPC metadata of a request to etcd.
+func (a Access) Metadata() map[string]string { return a.Known().Metadata() }
+
+// Knowing returns an Access whose requests need a successor of known. Every member serves the zero Known.
+func (a Access) Knowing(known lineage.Known) Access {
+	a.Known = func() lineage.Known { return known }
+	return a
 }
 
 // Dial opens a plain connection to the etcd member at the given IP:port address. The caller runs TLS on top of it.

@@ -175,7 +175,8 @@ func collision(own, other *Admission) error {
 		return cnm.E("", cnm.Exists, fmt.Errorf("host %q at %s has the same identity as this one, as cloned machines do: stop the daemon here, and start it with an empty data dir; "+
 			"or if that is this host at an earlier address, remove it there with: %s", other.Name, other.Address, free))
 	case own.ID != other.ID && own.Address == other.Address:
-		return cnm.E("", cnm.Exists, fmt.Errorf("host %q has the address %s in this cluster; if that host is gone, or was this one before a reinstall, remove it there with: %s",
+		return cnm.E("", cnm.Exists, fmt.Errorf("host %q has the address %s in this cluster; if it is this one, and its data directory is not mounted, mount that and restart the daemon; "+
+			"if that host is gone, or was this one before a reinstall, remove it there with: %s",
 			other.Name, other.Address, free))
 	}
 	return nil

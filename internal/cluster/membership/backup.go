@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -28,12 +31,14 @@ type Backup struct {
 	Authority    []byte         `json:"authority"`
 	AuthorityKey []byte         `json:"authority_key"`
 	Records      []cnm.KeyValue `json:"records"`
+	// History is that of the store just before the records were read. Releases before 0.6.0 omit it.
+	History lineage.History `json:"history,omitzero"`
 }
 
 // Backup writes the CA's certificate and key, and all store records, as JSON.
-func (d *JoinServer) Backup(ctx context.Context, store cnm.Store, to io.Writer) (err error) {
+func (d *JoinServer) Backup(ctx context.Context, store cnm.Store, history lineage.History, to io.Writer) (err error) {
 	const op = "back up the cluster"
-	b := Backup{Version: backupVersion}
+	b := Backup{Version: backupVersion, History: history}
 	if b.Authority, b.AuthorityKey, err = d.authority.PEM(); err != nil {
 		return cnm.Wrap(op, err)
 	}
@@ -68,6 +73,34 @@ func ReadBackup(path string) (*Backup, error) {
 	return b, nil
 }
 
+// Backup makes a backup of a copy, whose data is in dump.
+func (d Data) Backup(dump *lineage.Dump) (*Backup, error) {
+	b := &Backup{Version: backupVersion, History: dump.History}
+	var errs [2]error
+	b.Authority, errs[0] = os.ReadFile(d.file(authorityFile))
+	b.AuthorityKey, errs[1] = os.ReadFile(d.file(authorityKeyFile))
+	if err := errors.Join(errs[:]...); err != nil {
+		return nil, cnm.E(fmt.Sprintf("copy %q", string(d)), cnm.Invalid, fmt.Errorf("%w; copy that file there from the directory \"cluster\" of an etcd member", err))
+	}
+	for _, entry := range dump.Entries {
+		b.Records = append(b.Records, cnm.KeyValue{Key: entry.Key, Value: entry.Value})
+	}
+	return b, nil
+}
+
+// Administrators returns the addresses of the backup's administrator hosts. Its etcd members were among them.
+func (b *Backup) Administrators() (out []netip.Addr) {
+	for _, entry := range b.Records {
+		if !strings.HasPrefix(entry.Key, cluster.Admissions) {
+			continue
+		}
+		if a, _ := record.DecodeAdmission(entry.Value); !a.Worker && a.Address.IsValid() { // what can be read is enough
+			out = append(out, a.Address)
+		}
+	}
+	return out
+}
+
 // Restore writes the backup's records into an empty store. It writes the admission records last, because they give
 // other hosts access, and no host should read a partly restored store.
 func (b *Backup) Restore(ctx context.Context, store cnm.Store) error {
@@ -79,8 +112,7 @@ func (b *Backup) Restore(ctx context.Context, store cnm.Store) error {
 			records = append(records, record)
 		}
 	}
-	records = append(records, b.restoredHosts())
-	for some := range slices.Chunk(append(records, admissions...), restoredAtOnce) {
+	for some := range slices.Chunk(slices.Concat(records, admissions, []cnm.KeyValue{b.restoredHosts()}), restoredAtOnce) {
 		err := store.Update(ctx, func(tx cnm.Tx) error {
 			for _, record := range some {
 				if err := tx.Put(record.Key, record.Value); err != nil {

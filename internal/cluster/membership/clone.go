@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"log/slog"
 	"net"
@@ -45,35 +44,20 @@ func (f Directory) identify(hello *tls.ClientHelloInfo) (*tls.Certificate, error
 	return &pair, err
 }
 
-// ServeIdentity serves the join port on a host without a join server. It only completes TLS handshakes, which prove the
-// host's identity. It closes the listener when ctx is done.
+// ServeIdentity serves the join port on a host without a join server. Its TLS handshakes prove the host's identity, and
+// it tells only the host's Standing. It closes the listener when ctx is done.
 func (f Directory) ServeIdentity(ctx context.Context, listener net.Listener, log *slog.Logger) error {
 	identify := func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return f.identify(&tls.ClientHelloInfo{ServerName: identityName})
 	}
-	return serve(ctx, listener, http.NotFoundHandler(), &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: identify}, log)
+	return serve(ctx, listener, http.HandlerFunc(f.serveStanding), &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: identify, ClientAuth: tls.RequestClientCert}, log)
 }
 
 // Answers reports whether the daemon of host h is running at h.Address, which it must prove with its certificate.
 func (c Client) Answers(ctx context.Context, h ca.Host) bool {
-	trusted, err := c.TLS()
-	if err != nil {
-		return false
-	}
 	ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
 	defer cancel()
-	conn, err := dialTLS(ctx, c.Network, netip.AddrPortFrom(h.Address, JoinPort).String(), &tls.Config{
-		MinVersion: tls.VersionTLS13, ServerName: identityName,
-		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection checks the chain, and the ID in place of the name
-		VerifyConnection: func(state tls.ConnectionState) error {
-			leaf := state.PeerCertificates[0]
-			if leaf.Subject.CommonName != h.ID {
-				return ca.ErrStranger
-			}
-			_, err := leaf.Verify(x509.VerifyOptions{Roots: trusted.RootCAs, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
-			return err
-		},
-	})
+	conn, err := c.dialHost(ctx, netip.AddrPortFrom(h.Address, JoinPort).String(), func(there ca.Host) bool { return there.ID == h.ID })
 	if err == nil {
 		_ = conn.Close() // only the handshake was needed
 	}

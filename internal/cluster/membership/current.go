@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"sync/atomic"
+
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 )
 
 // Current is the in-memory copy of this host's membership. The membership manager writes it. The engine, the etcd
@@ -13,6 +15,7 @@ type Current struct {
 	host      atomic.Pointer[Host]
 	access    atomic.Pointer[Access]
 	endpoints atomic.Pointer[[]string]
+	known     atomic.Pointer[lineage.Known]
 	held      atomic.Pointer[error]
 }
 
@@ -35,6 +38,7 @@ func (c *Current) SetHost(host *Host) {
 			endpoints = slices.Concat(endpoints[first:], endpoints[:first])
 		}
 		c.endpoints.Store(&endpoints)
+		c.known.Store(&host.Known)
 	}
 	c.host.Store(host)
 }
@@ -46,11 +50,17 @@ func (c *Current) Credentials() (*Host, Access) {
 	if access := c.access.Load(); access != nil {
 		return host, *access
 	}
-	return host, Access{}
+	return host, Access{}.Knowing(lineage.Known{})
 }
 
-// SetAccess replaces the settings for connecting to etcd. Call it before SetHost.
-func (c *Current) SetAccess(access Access) { c.access.Store(&access) }
+// Follow replaces the settings for connecting to etcd, which were made for host, and returns them. Their clients follow
+// what the host learns of the membership, as they follow Endpoints. Call it before SetHost.
+func (c *Current) Follow(host *Host, access Access) Access {
+	c.known.Store(&host.Known)
+	access.Known = func() lineage.Known { return *c.known.Load() }
+	c.access.Store(&access)
+	return access
+}
 
 // Endpoints returns the client endpoints of the voting etcd members, as host:port. A client tries the first one first.
 // That is this host's own member, or else one that depends on the host's ID, so that the members share the load.

@@ -12,7 +12,6 @@ import (
 	"os"
 
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
-	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/durable"
 )
 
@@ -242,20 +241,4 @@ func (f Directory) Salvage() *Host {
 }
 
 // HasLog reports whether the etcd member's write-ahead log exists.
-func (f Directory) HasLog() bool {
-	names, _ := fs.Glob(os.DirFS(f.Store()), "member/wal/*.wal") // the pattern is valid
-	return len(names) > 0
-}
-
-// setStoreAside renames the etcd member's data, if there is any, so that an expert can still read it. It replaces the
-// data that was set aside before.
-func (f Directory) setStoreAside() error {
-	if _, err := os.Lstat(f.Store()); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	aside := Directory(f.Store() + ".damaged")
-	if err := os.RemoveAll(string(aside)); err != nil {
-		return cnm.E("", cnm.Forbidden, err)
-	}
-	return f.replace(Directory(f.Store()), aside)
-}
+func (f Directory) HasLog() bool { return f.Data().HasLog() }

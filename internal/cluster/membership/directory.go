@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 	"github.com/docker/libnetwork/internal/util/durable"
@@ -28,9 +29,19 @@ const (
 	PeerPort  = 2388
 )
 
-// RecoverFlag is the dnet-store flag that restarts an etcd member as the only member of its cluster. On the command
-// line, the flag must come after the directory argument.
-const RecoverFlag = "--recover"
+// Flags of dnet-store, which come after the directory argument.
+const (
+	// RecoverFlag restarts an etcd member as the only member of its cluster.
+	RecoverFlag = "--recover"
+	// DumpFlag prints the data in a member's directory as a lineage.Dump, in JSON.
+	DumpFlag = "--dump"
+)
+
+// ErrDismissed is why an etcd member exits once a successor runs without it. Do not modify it.
+var ErrDismissed = errors.New("the cluster has quorum without this etcd member, and has gone on from other data")
+
+// DismissedStatus is dnet-store's exit status for ErrDismissed.
+const DismissedStatus = 3
 
 // Directory is the path of the directory that holds a host's cluster membership and credentials. The directory is
 // created and removed atomically.
@@ -90,6 +101,10 @@ type Host struct {
 	// Peers are the addresses of all etcd members, including this host, at the time this host became a member. The list
 	// is empty on the host that created the cluster.
 	Peers []netip.Addr `json:"peers,omitempty"`
+	// Learners are the addresses of the etcd members that do not vote yet.
+	Learners []netip.Addr `json:"learners,omitempty"`
+	// Known is what this host has seen of the etcd membership. Only a successor of that serves it.
+	Known lineage.Known `json:"known,omitzero"`
 }
 
 // Credentials are a host's certificate and private key and the cluster's CA certificate, in PEM form.
@@ -177,7 +192,7 @@ func (f Directory) write(name string, content []byte) error {
 	return atomicfile.Wrap(fmt.Sprintf("write file %q", f.file(name)), durable.WriteFile(f.file(name), content, 0o600))
 }
 
-// Remove deletes the directory, including the etcd member's data.
+// Remove deletes the directory, including etcd data that has not been set aside.
 func (f Directory) Remove() error {
 	const op = "delete the membership"
 	if err := os.RemoveAll(string(f + suffixOld)); err != nil {
@@ -200,7 +215,10 @@ func (f Directory) Tidy() error {
 			return cnm.E("remove the leftovers of a membership", cnm.Forbidden, err)
 		}
 	}
-	return f.rollBack()
+	if err := f.rollBack(); err != nil {
+		return err
+	}
+	return f.settleData()
 }
 
 // Load returns the stored Host. It returns a NotFound error if the directory does not exist.

@@ -15,6 +15,8 @@ type Health struct {
 	Starts, Expires, CAStarts, CAExpires time.Time
 	// Members lists the voting etcd members. The list is empty while this host is kept out of the cluster (see Held).
 	Members []MemberHealth
+	// Learners lists the etcd members that do not vote yet.
+	Learners []Learner
 	// Damage lists the files of the membership that are damaged, or were since the daemon started.
 	Damage []Damage
 	// Failure is not nil while this host's etcd member keeps exiting.
@@ -32,8 +34,49 @@ type MemberFailure struct {
 	Exits int
 	// Data is true if the cause lies in the member's data, and not in the machine.
 	Data bool
+	// Dismissed is true if a successor runs without the member.
+	Dismissed bool
 	// Voter is false for a learner.
 	Voter bool
+}
+
+// LearnerTime is how long a learner may take to become ready, before another host is tried.
+const LearnerTime = time.Minute
+
+// Learner is an etcd member that does not vote yet.
+type Learner struct {
+	Address netip.Addr
+	// Since is when this host first saw it.
+	Since time.Time
+	// Err is why it is not ready, or nil if it is, or if this host cannot ask.
+	Err error
+}
+
+// Forks is what this host finds of data that has parted from the cluster's.
+type Forks struct {
+	Copies []Copy
+	Rivals []Rival
+	// Quorum is true if the etcd members that this host obeys have quorum, and HasData if it is a voting one with data.
+	Quorum, HasData bool
+}
+
+// Copy describes etcd data that this host has set aside.
+type Copy struct {
+	Path    Data
+	Written time.Time
+	// Foreign is true if this host is not in the copy's cluster.
+	Foreign bool
+	// Err is why the copy could not be compared with the cluster's data.
+	Err error
+	// Lacking names the changes that the copy has and the cluster lacks.
+	Lacking []string
+}
+
+// Rival is an etcd member that has quorum, but not in the cluster that this host obeys.
+type Rival struct {
+	Address netip.Addr
+	// Newer is true if it is a successor of what this host knows, and Older if this host's cluster is a successor of it.
+	Newer, Older bool
 }
 
 // Moved describes a host that has lost its cluster address.

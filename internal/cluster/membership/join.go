@@ -99,7 +99,7 @@ func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
 	out := &Joined{
 		By: w.Name, Credentials: Credentials{Authority: w.Authority, Certificate: w.Certificate, Key: key},
 		Host: Host{
-			ID: a.ID, Name: a.Name, Address: a.Address, Named: named, Worker: w.Worker, Stores: w.Stores,
+			ID: a.ID, Name: a.Name, Address: a.Address, Named: named, Worker: w.Worker, Stores: w.Stores, Known: w.Known,
 			JoinServer: netip.AddrPortFrom(other.Addr().Unmap(), other.Port()),
 		},
 	}

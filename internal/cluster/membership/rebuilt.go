@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -15,7 +16,7 @@ import (
 // keyRestored is the store key of the hosts that the last restore brought back. Its value maps each host's ID to the
 // CRC of its host record. A host rewrites that record whenever it reaches the store again, so an unchanged one shows
 // that the host has not been heard since.
-const keyRestored = "global/restored"
+const keyRestored = lineage.RestoredKey
 
 // restoredHosts returns the entry for keyRestored.
 func (b *Backup) restoredHosts() cnm.KeyValue {

@@ -42,23 +42,21 @@ func (c Client) FindOriginalBy(ctx context.Context, server string) (original net
 	return original, err
 }
 
-// Rejoin replaces the host record and credentials with those of a new join. The etcd member keeps its data unless the
-// host's address has changed, in which case the member could not run anyway.
-func (f Directory) Rejoin(was *Host, in *Joined) error {
+// Rejoin replaces the host record and credentials with those of a new join. It sets the etcd member's data aside, and
+// returns that copy, if any. The cluster has just admitted this host without that member, and may have another past.
+func (f Directory) Rejoin(in *Joined) (Data, error) {
 	const op = "save the membership"
-	host := in.Host
-	if host.Address == was.Address && !host.Worker {
-		host.Member, host.MemberID, host.Peers, host.StoreToken = was.Member, was.MemberID, was.Peers, was.StoreToken
-	} else if err := os.RemoveAll(f.Store()); err != nil {
-		return cnm.E(op, cnm.Forbidden, err)
+	kept, err := f.SetAside(in.Host.Known.Members != nil)
+	if err != nil {
+		return "", err
 	}
-	if host.Worker { // with the CA key, it would go on admitting hosts
-		if err := errors.Join(os.RemoveAll(f.file(authorityKeyFile)), os.RemoveAll(f.spare().file(authorityKeyFile))); err != nil {
-			return cnm.E(op, cnm.Forbidden, err)
+	if in.Host.Worker { // with the CA key, it would go on admitting hosts
+		if err := f.dropCAKey(); err != nil {
+			return kept, cnm.E(op, cnm.Forbidden, err)
 		}
 	}
 	if err := errors.Join(f.write(keyFile, in.Credentials.Key), f.write(certificateFile, in.Credentials.Certificate)); err != nil {
-		return cnm.Wrap(op, err)
+		return kept, cnm.Wrap(op, err)
 	}
-	return f.Update(host)
+	return kept, f.Update(in.Host)
 }

@@ -2,12 +2,14 @@ package membership
 
 import (
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"io/fs"
 	"net/netip"
 	"os"
 
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/durable"
 )
@@ -19,6 +21,45 @@ const (
 	// incompleteFile is empty, and says that the host was in no cluster before.
 	incompleteFile = "incomplete"
 )
+
+// Other files of a recovery or a restore.
+const (
+	// successionFile has a lineage.Succession, from the command until the etcd member has carried it out.
+	successionFile = "succession.json"
+	// formerStore has the etcd data that a restore displaces, until the restore is complete.
+	formerStore = "store.before-restore"
+	// damagedStore is where release 0.5.0 kept that data.
+	damagedStore = "store.damaged"
+)
+
+// Succeed asks the etcd member to begin a generation when it next starts as the only member.
+func (f Directory) Succeed(s lineage.Succession) error {
+	text, err := json.Marshal(s)
+	if err != nil {
+		return cnm.E("", cnm.Internal, err)
+	}
+	return f.write(successionFile, text)
+}
+
+// Succession returns what Succeed has asked for, or nil.
+func (f Directory) Succession() (*lineage.Succession, error) {
+	text, err := os.ReadFile(f.file(successionFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	s := new(lineage.Succession)
+	return s, json.Unmarshal(text, s)
+}
+
+// EndSuccession withdraws what Succeed has asked for.
+func (f Directory) EndSuccession() error {
+	if _, err := os.Lstat(f.file(successionFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil // on a read-only file system, removing it would fail
+	}
+	return durable.Remove(f.file(successionFile))
+}
 
 // Owns returns an error unless backup b belongs to this host's cluster.
 func (f Directory) Owns(b *Backup) error {
@@ -33,7 +74,7 @@ func (f Directory) Owns(b *Backup) error {
 	return err
 }
 
-// BeginRestore starts restoring a backup on a host that has no usable etcd data. It makes the host the only member of a new,
+// BeginRestore starts restoring a backup on a host of the cluster. It makes the host the only member of a new,
 // empty store. If the restore is interrupted before Commit, [Directory.Tidy] rolls it back. Without that rollback,
 // the host would see the empty store and conclude that all networks had been deleted.
 func (f Directory) BeginRestore(host Host, b *Backup) error {
@@ -41,13 +82,14 @@ func (f Directory) BeginRestore(host Host, b *Backup) error {
 	if err != nil {
 		return cnm.E("", cnm.Forbidden, err)
 	}
-	if err := f.setStoreAside(); err != nil {
-		return err
+	if err := durable.Rename(f.Store(), f.file(formerStore)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return cnm.E("", cnm.Forbidden, err)
 	}
 	if err := f.write(beforeFile, before); err != nil {
 		return err
 	}
 	host.Member, host.MemberID, host.Peers, host.StoreToken = true, 0, nil, rand.Text()
+	host.Learners, host.Known = nil, lineage.Known{}
 	host.JoinServer, host.Stores = netip.AddrPortFrom(host.Address, JoinPort), []netip.AddrPort{netip.AddrPortFrom(host.Address, StorePort)}
 	if err := f.Update(host); err != nil {
 		return err
@@ -62,6 +104,26 @@ func (f Directory) Commit() error {
 			return cnm.E("save the membership", cnm.Forbidden, err)
 		}
 	}
+	return f.settleData()
+}
+
+// settleData puts the data that a restore has displaced among the copies, or back in use if the restore was undone.
+func (f Directory) settleData() error {
+	for _, name := range []string{formerStore, damagedStore} {
+		former := Data(f.file(name))
+		if _, err := os.Lstat(string(former)); err != nil {
+			continue
+		}
+		_, err := os.Lstat(f.Store())
+		if name == formerStore && errors.Is(err, fs.ErrNotExist) {
+			err = f.replace(Directory(former), Directory(f.Store()))
+		} else {
+			_, err = f.setAside(former, name == formerStore)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -70,10 +132,14 @@ func (f Directory) rollBack() error {
 	if _, err := os.Lstat(f.file(incompleteFile)); err == nil {
 		return f.Remove()
 	}
-	if _, err := os.Lstat(f.file(beforeFile)); errors.Is(err, fs.ErrNotExist) {
+	text, err := os.ReadFile(f.file(beforeFile))
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	err := errors.Join(os.RemoveAll(f.Store()), os.RemoveAll(f.file(authorityKeyFile)))
+	err = errors.Join(os.RemoveAll(f.Store()), f.EndSuccession())
+	if before, _, _ := decodeHost(text); before == nil || !before.Member {
+		err = errors.Join(err, os.RemoveAll(f.file(authorityKeyFile)))
+	}
 	if err == nil {
 		err = durable.Rename(f.file(beforeFile), f.file(hostFile))
 	}

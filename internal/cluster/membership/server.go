@@ -19,6 +19,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/connlimit"
 )
@@ -87,6 +88,8 @@ type joinReply struct {
 	// StandIn is set if the joining host accepts no inbound connections. It is a placeholder IP address, which the
 	// host's certificate contains instead of a real one.
 	StandIn netip.Addr `json:"stand_in,omitzero"`
+	// Known keeps the joining host from using a member that has been reverted. Releases before 0.6.0 omit it.
+	Known lineage.Known `json:"known,omitzero"`
 }
 
 // renewRequest asks for a new certificate for the host that the TLS client certificate identifies.
@@ -177,6 +180,8 @@ func (d *JoinServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		d.join(w, r)
 	case http.MethodPost + renewPath, http.MethodPost + keyPath, http.MethodPost + probePath:
 		d.serveMember(w, r)
+	case http.MethodPost + standingPath:
+		d.client.serveStanding(w, r)
 	case http.MethodConnect:
 		d.serveTunnel(w, r)
 	default:
@@ -277,14 +282,15 @@ func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 	reply(w, out)
 }
 
-// shareCAKey returns the CA key if the requesting host is an etcd member, and a Forbidden error otherwise. The key lets
-// a member admit new hosts after this host is gone. Sharing it is safe because members already hold all cluster data.
+// shareCAKey returns the CA key if the requesting host is an etcd member or a learner, and a Forbidden error otherwise.
+// The key lets a member admit new hosts after this host is gone. Sharing it is safe because members already hold all cluster data.
 func (d *JoinServer) shareCAKey(with ca.Host) ([]byte, error) {
 	host, err := d.client.Load()
 	if err != nil {
 		return nil, err
 	}
-	if with.Worker || !slices.Contains(host.Stores, netip.AddrPortFrom(with.Address, StorePort)) {
+	member := slices.Contains(host.Stores, netip.AddrPortFrom(with.Address, StorePort)) || slices.Contains(host.Learners, with.Address)
+	if with.Worker || !member {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("only etcd members get the CA key"))
 	}
 	_, key, err := d.authority.PEM()
@@ -343,7 +349,7 @@ func (d *JoinServer) admit(ctx context.Context, from string, k *joinRequest, wor
 	if err != nil {
 		return nil, err
 	}
-	return &joinReply{Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores, Worker: worker, StandIn: instead}, nil
+	return &joinReply{Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores, Worker: worker, StandIn: instead, Known: host.Known}, nil
 }
 
 // checkWorker checks that a host can join as a worker. The host's release must support the worker role, and all etcd

@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -75,7 +76,7 @@ func TestInterruptedRestoreIsRolledBack(t *testing.T) {
 	backupOf := func(f founder) *membership.Backup {
 		file, err := os.Create(filepath.Join(t.TempDir(), "backup"))
 		if err == nil {
-			err = errors.Join(f.door.Backup(t.Context(), f.store, file), file.Close())
+			err = errors.Join(f.door.Backup(t.Context(), f.store, lineage.History{}, file), file.Close())
 		}
 		if err != nil {
 			t.Fatal(err)

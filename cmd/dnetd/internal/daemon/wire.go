@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"io"
+	"os"
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
@@ -13,7 +14,8 @@ import (
 // handler returns the REST API handler for a session's engine.
 func (d *daemon) handler(s *session) *httpserver.Server {
 	o := diag.Options{Engine: s.engine, Version: d.options.Version, DefaultNetwork: d.config.Daemon.DefaultNetwork, Settings: d.config, Cluster: d.cluster.Health}
-	o.Members, o.Disk = d.cluster.Members, new(diag.DiskProbe)
+	o.Members, o.Forks, o.Disk = d.cluster.Members, d.cluster.Forks, new(diag.DiskProbe)
+	o.Database, _ = os.Stat(s.engine.Inside().Config.StorePath) // nil if the records are in another store
 	server := httpserver.New(httpserver.Options{
 		Engine: s.engine, Version: d.options.Version, Started: s.started, Kernel: kernel.Release(),
 		DefaultNetwork: d.config.Daemon.DefaultNetwork, Labels: func() []string { return *d.labels.Load() }, Lifetimes: s.life, Membership: d.cluster, Log: d.log,

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -23,6 +24,9 @@ func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out 
 		return out, cnm.Wrap(op, errChanging)
 	}
 	defer m.changing.Unlock()
+	if asked.Force && asked.Backup == "" {
+		return out, cnm.E(op, cnm.Invalid, errors.New("force: applies only to a backup"))
+	}
 	if host, _ := m.state(); host != nil && asked.Backup != "" {
 		if err := m.restoreHere(ctx, host, asked); err != nil {
 			return out, cnm.Wrap("restore the cluster", err)
@@ -39,11 +43,13 @@ func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out 
 	}
 	var backup *membership.Backup
 	if asked.Backup != "" {
-		if backup, err = membership.ReadBackup(asked.Backup); err != nil {
+		if backup, err = m.readBackup(ctx, asked.Backup); err != nil {
 			return out, cnm.Wrap(op, err)
 		}
 	}
-	if err := m.bootstrap(ctx, host, backup); err != nil {
+	if err := m.bootstrap(ctx, host, backup); err != nil && backup != nil {
+		return out, cnm.Wrap("restore the cluster", err)
+	} else if err != nil {
 		return out, cnm.Wrap(op, err)
 	}
 	m.Log.Info("created a cluster", "address", host.Address)
@@ -69,6 +75,9 @@ func (m *Manager) checkOutside() error {
 	}
 	if host, _ := m.state(); host != nil {
 		return cnm.E("", cnm.Exists, errors.New("this host is in a cluster already; to leave it, run: dnet cluster leave"))
+	}
+	if _, err := m.dir.Load(); err == nil {
+		return cnm.E("", cnm.Exists, errors.New("this host's data directory has a cluster membership that was not there when the daemon started, as when it is mounted late; restart the daemon"))
 	}
 	return nil
 }
@@ -132,7 +141,14 @@ func (m *Manager) bootstrap(ctx context.Context, host membership.Host, backup *m
 	if err := m.dir.BeginCluster(host, credentials); err != nil {
 		return err
 	}
-	if err := m.startEmpty(ctx, backup); err != nil {
+	var succession lineage.Succession
+	if backup != nil { // asking needs the certificate that has just been issued
+		succession, err = m.mayRestore(ctx, &host, backup)
+	}
+	if err == nil {
+		err = m.startEmpty(ctx, backup, succession)
+	}
+	if err != nil {
 		m.Stop()
 		return errors.Join(err, m.dir.Remove())
 	}
@@ -141,7 +157,12 @@ func (m *Manager) bootstrap(ctx context.Context, host membership.Host, backup *m
 
 // startEmpty starts an etcd member without data. It then writes the records of the backup, if there is one, and this
 // host's admission record. Only then does the membership survive a restart.
-func (m *Manager) startEmpty(ctx context.Context, backup *membership.Backup) error {
+func (m *Manager) startEmpty(ctx context.Context, backup *membership.Backup, succession lineage.Succession) error {
+	if backup != nil {
+		if err := m.dir.Succeed(succession); err != nil {
+			return err
+		}
+	}
 	member, err := m.startServices()
 	if err == nil {
 		err = member.await(ctx)

@@ -110,11 +110,16 @@ func (m *Manager) resumeIfRepaired(ctx context.Context) bool {
 	return true
 }
 
-// replaceFailingMember removes this host's etcd member from the cluster if it keeps failing on its data, and the others
-// have quorum without it. As after any removal, syncMember then deletes the data, and the leader adds a learner.
+// replaceFailingMember removes this host's etcd member from the cluster if it keeps failing on its data or was dismissed,
+// and the others have quorum without it. As after any removal, syncMember then sets the data aside, and the leader adds
+// a learner.
 func (r *reconciler) replaceFailingMember(ctx context.Context, all []members.Member) error {
-	failure := r.memberFailure()
-	if failure == nil || !failure.Data || failure.Exits < exitsToReplace || !r.replaced.IsZero() && time.Since(r.replaced) < replacePause {
+	member, failure := r.localMember(), r.memberFailure()
+	if member == nil || failure == nil || !failure.Data {
+		return nil
+	}
+	paused := !r.replaced.IsZero() && time.Since(r.replaced) < replacePause
+	if !failure.Dismissed && (member.dataExits.Load() < exitsToReplace || paused) {
 		return nil
 	}
 	host, access := r.current.Credentials()
@@ -128,7 +133,9 @@ func (r *reconciler) replaceFailingMember(ctx context.Context, all []members.Mem
 	if err := r.client.Remove(ctx, all[i].ID); err != nil {
 		return cnm.Wrap("replace this host's etcd member", err)
 	}
-	r.Log.Warn("this host's etcd member cannot run with its data, which the other members have; it is replaced", "error", failure.Err)
-	r.replaced, r.wait = time.Now(), intervals.Get().MembersChanging
+	r.Log.Warn("this host's etcd member cannot run with its data, and the others have quorum; it is replaced", "error", failure.Err)
+	if r.wait = intervals.Get().MembersChanging; !failure.Dismissed {
+		r.replaced = time.Now()
+	}
 	return nil
 }

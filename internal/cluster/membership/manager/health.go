@@ -1,12 +1,14 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -69,7 +71,10 @@ func (m *Manager) Health(ctx context.Context) *membership.Health {
 	}
 	held := m.current.Held()
 	if held == nil {
+		var group sync.WaitGroup
+		group.Go(func() { out.Learners = m.learners(ctx, host, access) })
 		out.Members = members.Survey(ctx, host, access)
+		group.Wait()
 	} else if !isDamage(held) {
 		out.Held = held
 	}
@@ -86,5 +91,23 @@ func (m *Manager) Health(ctx context.Context) *membership.Health {
 	if e := m.Daemon.Engine(); e != nil && host.ID != "" && host.ID != e.ID() {
 		out.FormerID = host.ID
 	}
+	return out
+}
+
+// learners returns the etcd members that do not vote yet. It asks only those that are overdue why they are not ready.
+func (m *Manager) learners(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.Learner) {
+	for _, member := range *cmp.Or(m.listed.Load(), new([]members.Member)) {
+		if member.Learner {
+			out = append(out, membership.Learner{Address: member.Address, Since: member.Since})
+		}
+	}
+	_, keyErr := m.dir.Authority()
+	var group sync.WaitGroup
+	for i, learner := range out {
+		if !host.Worker && time.Since(learner.Since) > membership.LearnerTime {
+			group.Go(func() { out[i].Err = members.JudgeLearner(ctx, learner.Address, access, 0, keyErr == nil) })
+		}
+	}
+	group.Wait()
 	return out
 }

@@ -14,7 +14,8 @@ import (
 )
 
 // Join implements httpserver.Membership. It joins an existing cluster with a token, reopens the engine, and warns of
-// overlapping subnets or a missing path to the other hosts. A host that cannot reach its cluster may join it again.
+// overlapping subnets or a missing path to the other hosts. A host may join again if it cannot reach its cluster, or if
+// the cluster has split.
 func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out httpapi.ClusterJoined, err error) {
 	const op = "join a cluster"
 	if !m.changing.TryLock() {
@@ -24,7 +25,7 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 	was, _ := m.state()
 	token, tokenErr := ca.ParseToken(asked.Token)
 	options := membership.JoinOptions{At: asked.Host, Token: token, ID: m.engine().ID(), Name: m.hostName()}
-	if was != nil && m.cutOff() && (tokenErr != nil || m.dir.Trusts(token)) {
+	if was != nil && (tokenErr != nil || m.dir.Trusts(token)) && (m.cutOff() || m.isRival(ctx, asked.Host)) {
 		options.Key = m.dir.Key()
 	} else if err := m.checkOutside(); err != nil {
 		return out, cnm.Wrap(op, err)
@@ -39,10 +40,11 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 		options.Address = was.Address
 	}
 	var in *membership.Joined
+	var kept membership.Data
 	if was == nil {
 		in, err = m.joinFirst(ctx, options)
 	} else {
-		in, err = m.joinAgain(ctx, was, options)
+		in, kept, err = m.joinAgain(ctx, was, options)
 	}
 	if err != nil {
 		return out, err
@@ -58,8 +60,21 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 		out.Warning = fmt.Sprintf("etcd does not answer this host yet; open TCP port %d on its members", membership.StorePort)
 		return out, nil
 	}
-	out.Warning = strings.TrimSuffix(strings.Join(append(m.collisions(), m.testPath(ctx)), "; "), "; ")
+	out.Warning = joinWarnings(append(m.collisions(), m.testPath(ctx), m.displacedChanges(ctx, kept))...)
 	return out, nil
+}
+
+// displacedChanges returns a warning if the data that a join has set aside, if any, has changes that the cluster lacks.
+func (m *Manager) displacedChanges(ctx context.Context, kept membership.Data) string {
+	if kept == "" || !slices.ContainsFunc(m.compareCopies(ctx, m.clusterContent), func(c membership.Copy) bool { return c.Path == kept && len(c.Lacking) > 0 }) {
+		return ""
+	}
+	return fmt.Sprintf(`this host's etcd data is set aside in %s, and has changes that the cluster lacks; "dnet doctor" names them`, kept)
+}
+
+// joinWarnings makes one warning of those that are not empty.
+func joinWarnings(warnings ...string) string {
+	return strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; ")
 }
 
 func (m *Manager) joinFirst(ctx context.Context, options membership.JoinOptions) (*membership.Joined, error) {
@@ -90,26 +105,28 @@ func (m *Manager) cutOff() bool {
 	return m.current.Held() != nil || err == nil && table.NoQuorum() || membership.FatalDamage(m.dir.Inspect()) != nil
 }
 
-// joinAgain joins the cluster that this host is cut off from. The host keeps its ID and its containers.
-func (m *Manager) joinAgain(ctx context.Context, was *membership.Host, options membership.JoinOptions) (in *membership.Joined, err error) {
+// joinAgain joins the cluster that this host is cut off from. The host keeps its ID and its containers. It returns
+// the etcd data that it has set aside, if any.
+func (m *Manager) joinAgain(ctx context.Context, was *membership.Host, options membership.JoinOptions) (in *membership.Joined, kept membership.Data, err error) {
 	const op = "join the cluster again"
 	// With its key, a clone would take the place of its original.
 	if held := m.current.Held(); errors.As(held, new(cloneError)) {
-		return nil, cnm.E(op, cnm.Forbidden, held)
+		return nil, "", cnm.E(op, cnm.Forbidden, held)
 	} else if held != nil && options.Key != nil && (!isDamage(held) || !membership.IsLocal(m.Network, was.LinkAddress())) {
 		original, err := m.dir.FindOriginalBy(ctx, options.At)
 		if original.IsValid() {
 			err = cnm.E("", cnm.Forbidden, cloneError{original})
 		}
 		if err != nil {
-			return nil, cnm.Wrap(op, err)
+			return nil, "", cnm.Wrap(op, err)
 		}
 	}
 	// The join needs the join port to prove this host's address, and the engine needs the new credentials.
 	err = m.Daemon.Reopen(ctx, func(ctx context.Context) (err error) {
 		m.Stop()
 		if in, err = membership.Join(ctx, m.Network, options); err == nil {
-			err = cnm.Wrap(op, m.dir.Rejoin(was, in))
+			kept, err = m.dir.Rejoin(in)
+			err = cnm.Wrap(op, err)
 		}
 		if err == nil {
 			err = cnm.Wrap(op, m.startJoined())
@@ -119,7 +136,7 @@ func (m *Manager) joinAgain(ctx context.Context, was *membership.Host, options m
 		}
 		return nil
 	})
-	return in, err
+	return in, kept, err
 }
 
 // collisions returns a warning for each overlay network whose subnet overlaps one of this host's routes.

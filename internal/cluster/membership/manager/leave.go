@@ -9,13 +9,15 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // Leave implements httpserver.Membership. It removes this host's etcd member, cluster networks and records, then
-// deletes its credentials. With force, it leaves even if the cluster is unreachable or needs this host.
+// deletes its credentials. With force, it leaves even if the cluster is unreachable or needs this host. It keeps etcd
+// data that has anything which the cluster is not known to have.
 func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLeft, err error) {
 	const op = "leave the cluster"
 	if !m.changing.TryLock() {
@@ -29,6 +31,10 @@ func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLef
 	if out.Ended, err = m.retire(ctx, force); err != nil && !force {
 		return out, cnm.Wrap(op, fmt.Errorf("%w; use --force to leave anyway", err))
 	}
+	var staying *lineage.Content // what the cluster keeps; nil if that is not known
+	if err == nil && !out.Ended && (m.dir.HasLog() || len(m.dir.Copies()) > 0 || host.Member) {
+		staying, _ = m.clusterContent(ctx)
+	}
 	if err := m.engine().Cluster().Leave(ctx); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
@@ -37,6 +43,13 @@ func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLef
 			out.Warning = m.deleteRecords(ctx, host)
 		}
 		m.Stop()
+		if _, err := m.setAside(true); err != nil {
+			return errors.Join(err, m.resume())
+		}
+		for _, kept := range m.discardSpareCopies(ctx, staying) {
+			out.Warning = joinWarnings(out.Warning, fmt.Sprintf("this host keeps etcd data that may be the newest, and the CA key; to discard them, run: %s",
+				shellcmd.Line("rm -r", string(kept))))
+		}
 		return errors.Join(m.StopRelay(), m.dir.Remove())
 	})
 	m.Log.Info("left the cluster", "ended", out.Ended)

@@ -81,6 +81,9 @@ type Manager struct {
 	// claiming is held during claimAddress.
 	claiming keylock.Mutex
 	glance   atomic.Pointer[glance]
+	// listed is the member list of the reconciler's last round. It is empty if that round got none.
+	listed atomic.Pointer[[]members.Member]
+	copies copyCache
 
 	mu sync.Mutex // guards the fields below, and is held while Manager.current is updated
 	// server admits new hosts to the cluster. It is nil if this host does not have the CA key.
@@ -176,6 +179,7 @@ func (m *Manager) startServices(flags ...string) (*localMember, error) {
 	if err != nil {
 		return nil, err
 	}
+	access = m.current.Follow(host, access)
 	client, err := members.Open(host, access)
 	if err != nil {
 		return nil, err
@@ -187,7 +191,6 @@ func (m *Manager) startServices(flags ...string) (*localMember, error) {
 	r := &reconciler{Manager: m, client: client, stopListening: func() {}}
 	r.listen(context.Background(), server, host) // r.run closes the port when it ends
 	m.stops = append(m.stops, background(context.Background(), r.run))
-	m.current.SetAccess(access)
 	m.current.SetHost(host)
 	m.server, m.finder = server, finder
 	return m.member, nil
@@ -206,6 +209,7 @@ func (m *Manager) Stop() {
 	defer m.mu.Unlock()
 	m.stopMember()
 	m.server, m.successor = nil, netip.Addr{}
+	m.listed.Store(nil)
 	m.current.SetHost(nil)
 	m.current.SetHeld(nil)
 }

@@ -6,13 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
@@ -28,6 +32,9 @@ const (
 	// settleTime is how long a restarted member must run before it no longer counts as failing. Without quorum it would
 	// never answer.
 	settleTime = 10 * time.Second
+	// memberRoom is the free space that etcd needs to create or to repair its log, in bytes: two segments, and a little
+	// for the database.
+	memberRoom = 136 << 20
 )
 
 // Etcd runs and connects to the cluster's etcd. Tests replace it with one in memory.
@@ -37,6 +44,8 @@ type Etcd interface {
 	// Run runs the etcd member configured in dir, until the member exits or ctx is done. It calls the ready callback
 	// once the member answers requests. The error is Unavailable if the member could not be started, or was killed.
 	Run(ctx context.Context, dir membership.Directory, flags []string, ready func()) error
+	// Dump reads the data of a member that does not run, and does not change it.
+	Dump(ctx context.Context, data membership.Data) (*lineage.Dump, error)
 	// Open returns an etcd client for the given host. The endpoints function returns the current members, as host:port.
 	Open(hostID string, access membership.Access, endpoints func() []string) (cnm.Store, error)
 }
@@ -53,6 +62,10 @@ type localMember struct {
 	started chan error
 	// failure describes its last exit. It is nil once the member answers, or has run for settleTime.
 	failure atomic.Pointer[membership.MemberFailure]
+	// dataExits is how many of its last exits in a row were caused by its data.
+	dataExits atomic.Int64
+	// ready is true while the member answers.
+	ready atomic.Bool
 }
 
 // startMember runs the etcd member, and restarts it whenever it exits. The flags apply to its first run only.
@@ -70,11 +83,14 @@ func (m *Manager) startMember(flags ...string) *localMember {
 			start := time.Now()
 			settled := time.AfterFunc(settleTime, func() { member.failure.Store(nil) })
 			failure := m.runMember(ctx, flags, func() {
+				m.dir.Data().HasQuorum()
 				member.failure.Store(nil)
+				member.ready.Store(true)
 				report(nil)
 				m.Log.Info("the etcd member is ready")
 			})
 			settled.Stop()
+			member.ready.Store(false)
 			if ctx.Err() != nil {
 				return
 			}
@@ -82,6 +98,12 @@ func (m *Manager) startMember(flags ...string) *localMember {
 			if time.Since(start) > stableTime {
 				retry.Reset()
 				exits = 0
+			}
+			if exits == 0 || !failure.Data {
+				member.dataExits.Store(0)
+			}
+			if failure.Data {
+				member.dataExits.Add(1)
 			}
 			exits++
 			failure.Exits = exits
@@ -108,9 +130,30 @@ func (m *Manager) runMember(ctx context.Context, flags []string, ready func()) *
 		out.Err, out.Data = fmt.Errorf("its data in %q is missing", m.dir.Store()), true
 		return out
 	}
+	m.dir.Data().Starts()
 	out.Err = cmp.Or(m.Etcd.Run(ctx, m.dir.Directory, flags, ready), errors.New("it has stopped"))
-	out.Data = m.dir.HasLog() && !blamesMachine(out.Err) && len(m.dir.Inspect()) == 0
+	out.Dismissed = errors.Is(out.Err, membership.ErrDismissed)
+	out.Data = ctx.Err() == nil && m.dir.HasLog() && !blamesMachine(out.Err) && len(m.dir.Inspect()) == 0
+	if out.Data && !out.Dismissed {
+		if err := m.checkRoom(); err != nil {
+			out.Err, out.Data = fmt.Errorf("%w, and %w", out.Err, err), false
+		}
+	}
 	return out
+}
+
+// checkRoom returns an error unless the disk takes what a member needs. On a full disk, etcd fails with messages that
+// name only its data, so this is measured.
+func (m *Manager) checkRoom() error {
+	probe, err := os.CreateTemp(string(m.dir.Directory), ".room")
+	if err == nil {
+		removeErr := os.Remove(probe.Name()) // at once, so that a crash leaves nothing
+		err = cmp.Or(removeErr, fileutil.Preallocate(probe, memberRoom, true), probe.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("its disk does not take the %d MiB that etcd needs: %w", memberRoom>>20, err)
+	}
+	return nil
 }
 
 // blamesMachine reports whether an etcd member has failed for a reason that new data would not remove. The ways in which
@@ -128,15 +171,21 @@ func blamesMachine(err error) bool {
 
 // memberFailure returns why this host's etcd member keeps exiting, or nil. One exit is no failure yet.
 func (m *Manager) memberFailure() *membership.MemberFailure {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.member == nil {
+	member := m.localMember()
+	if member == nil {
 		return nil
 	}
-	if failure := m.member.failure.Load(); failure != nil && failure.Exits > 1 {
+	if failure := member.failure.Load(); failure != nil && failure.Exits > 1 {
 		return failure
 	}
 	return nil
+}
+
+// localMember returns this host's etcd member, or nil.
+func (m *Manager) localMember() *localMember {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.member
 }
 
 // stopMember stops the etcd member, if there is one, and waits for it. The caller holds mu.

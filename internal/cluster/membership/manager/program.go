@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -53,7 +55,7 @@ func (storeProgram) Installed() error {
 // Open returns a client of the etcd cluster at the given endpoints.
 func (s storeProgram) Open(hostID string, access membership.Access, endpoints func() []string) (cnm.Store, error) {
 	store, err := engine.OpenStore("etcd", strings.Join(endpoints(), ","), engine.StoreOptions{
-		Log: s.log, TLS: access.TLS, Dial: access.Dial, Servers: endpoints, Client: hostID,
+		Log: s.log, TLS: access.TLS, Dial: access.Dial, Metadata: access.Metadata, Servers: endpoints, Client: hostID,
 	})
 	return store, cnm.Wrap("cluster store", err)
 }
@@ -96,7 +98,33 @@ func (s storeProgram) Run(ctx context.Context, dir membership.Directory, flags [
 	if err = command.Wait(); err != nil && !command.ProcessState.Exited() { // a signal has ended it, whatever it logged last
 		return cnm.E("", cnm.Unavailable, err)
 	}
+	if command.ProcessState.ExitCode() == membership.DismissedStatus {
+		return membership.ErrDismissed
+	}
 	return errors.New(cmp.Or(cause, fmt.Sprint(err)))
+}
+
+// Dump has dnet-store read the data of a member that does not run. etcd panics on damaged data, which ends only that
+// program.
+func (storeProgram) Dump(ctx context.Context, data membership.Data) (*lineage.Dump, error) {
+	op := fmt.Sprintf("read the etcd data in %q", string(data))
+	path, err := findProgram()
+	if err != nil {
+		return nil, err
+	}
+	text, err := exec.CommandContext(ctx, path, string(data), membership.DumpFlag).Output()
+	if exit, is := errors.AsType[*exec.ExitError](err); is && len(exit.Stderr) > 0 {
+		cause, _, _ := strings.Cut(strings.TrimPrefix(string(exit.Stderr), programName+": "), "\n")
+		err = errors.New(cause)
+	}
+	dump := new(lineage.Dump)
+	if err == nil {
+		err = json.Unmarshal(text, dump)
+	}
+	if err != nil {
+		return nil, cnm.E(op, cnm.Invalid, err)
+	}
+	return dump, nil
 }
 
 // copyLog copies dnet-store's output to the daemon's log, summarising repeated lines. It returns the cause of the

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"os"
 	"slices"
 	"time"
 
@@ -83,6 +82,7 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 		return err
 	}
 	all, err := r.client.List(ctx)
+	r.listed.Store(&all)
 	if errors.Is(err, cnm.Forbidden) { // this host was removed
 		r.mu.Lock()
 		r.stopMember()
@@ -102,6 +102,7 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 		return err
 	}
 	r.client.Use(host.Stores)
+	r.pruneCopies(ctx)
 	if !host.Member {
 		return nil
 	}
@@ -117,8 +118,9 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 
 // serveMember does the duties of an etcd member's host: it changes the member list if its member leads, and admits hosts.
 func (r *reconciler) serveMember(ctx context.Context, host *membership.Host, all []members.Member) error {
+	_, keyErr := r.dir.Authority()
 	if !r.settled(all, host.Address) {
-		changed, err := r.client.Lead(ctx, host.Address, r.candidates)
+		changed, err := r.client.Lead(ctx, host.Address, keyErr == nil, r.candidates)
 		if err != nil {
 			return err
 		}
@@ -126,12 +128,16 @@ func (r *reconciler) serveMember(ctx context.Context, host *membership.Host, all
 			r.wait = intervals.Get().MembersChanging
 		}
 	}
-	if !slices.Contains(host.Stores, storeEndpoint(host.Address)) {
+	if _, server := r.state(); keyErr == nil && server != nil {
 		return nil
 	}
-	_, server := r.state()
-	if _, err := r.dir.Authority(); err != nil || server == nil {
+	if slices.Contains(host.Stores, storeEndpoint(host.Address)) {
 		return r.startJoinServer(ctx)
+	}
+	// A learner is promoted once it has the CA key. Members of release 0.5.0 and older give it only to voters, and do not
+	// wait for it, so an error is left to doctor.
+	if member := r.localMember(); member != nil && member.ready.Load() {
+		_ = r.startJoinServer(ctx)
 	}
 	return nil
 }
@@ -182,16 +188,18 @@ func (r *reconciler) renew(ctx context.Context) error {
 }
 
 // syncMember stores the member list, and starts, replaces or stops the local etcd member to match it.
-func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	was := m.current.Host()
+func (r *reconciler) syncMember(all []members.Member) (*membership.Host, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	was := r.current.Host()
 	is := *was
-	is.Stores, is.Member, is.MemberID = nil, false, 0
+	is.Stores, is.Learners, is.Member, is.MemberID, is.Known = nil, nil, false, 0, r.client.Learn(was.Known, all)
 	var peers []netip.Addr
 	for _, member := range all {
 		peers = append(peers, member.Address)
-		if member.Started && !member.Learner {
+		if member.Learner {
+			is.Learners = append(is.Learners, member.Address)
+		} else if member.Started {
 			is.Stores = append(is.Stores, storeEndpoint(member.Address))
 		}
 		if member.Address == is.Address && !is.Worker {
@@ -210,38 +218,38 @@ func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
 	//   - The member has no data yet and its peers have changed. A first start needs the exact peer list. Only the data
 	//     tells: the list may be older than the member's start, or than the loss of its data.
 	replace := is.Member != was.Member || was.MemberID != 0 && is.MemberID != was.MemberID ||
-		is.Member && !m.dir.HasLog() && was.Peers != nil && !slices.Equal(peers, was.Peers)
-	if !replace && is.MemberID == was.MemberID && slices.Equal(is.Stores, was.Stores) {
+		is.Member && !r.dir.HasLog() && was.Peers != nil && !slices.Equal(peers, was.Peers)
+	if !replace && is.MemberID == was.MemberID && slices.Equal(is.Stores, was.Stores) && is.Known.Equal(was.Known) && slices.Equal(is.Learners, was.Learners) {
 		return was, nil
 	}
 	if !replace {
-		m.current.SetHost(&is)
-		return &is, m.dir.Update(is)
+		r.current.SetHost(&is)
+		return &is, r.dir.Update(is)
 	}
 	is.Peers = nil
 	if is.Member {
 		is.Peers = peers
-		if err := m.Etcd.Installed(); err != nil {
+		if err := r.Etcd.Installed(); err != nil {
 			return nil, err
 		}
 	}
-	return m.replaceMember(&is)
+	return r.replaceMember(&is)
 }
 
-// replaceMember stops the local etcd member and deletes its data. If the host is to be a member, it starts a new one, which gets its
+// replaceMember stops the local etcd member and sets its data aside. If the host is to be a member, it starts a new one, which gets its
 // data from the others. The caller holds mu.
-func (m *Manager) replaceMember(host *membership.Host) (*membership.Host, error) {
-	m.Log.Info("this host's etcd membership is changing", "keeps it", host.Member)
-	m.stopMember()
-	if err := os.RemoveAll(m.dir.Store()); err != nil {
-		return nil, cnm.E("remove old etcd data", cnm.Forbidden, err)
-	}
-	if err := m.dir.Update(*host); err != nil {
+func (r *reconciler) replaceMember(host *membership.Host) (*membership.Host, error) {
+	r.Log.Info("this host's etcd membership is changing", "keeps it", host.Member)
+	r.stopMember()
+	if _, err := r.setAside(r.client.Generation != nil); err != nil {
 		return nil, err
 	}
-	m.current.SetHost(host)
+	if err := r.dir.Update(*host); err != nil {
+		return nil, err
+	}
+	r.current.SetHost(host)
 	if host.Member {
-		m.member = m.startMember()
+		r.member = r.startMember()
 	}
 	return host, nil
 }

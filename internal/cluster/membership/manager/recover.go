@@ -7,17 +7,12 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/membership"
-	"github.com/docker/libnetwork/internal/cluster/membership/members"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/util/backoff"
 )
-
-// quorumTimeout is how long all members must lack quorum before it counts as lost. It is longer than several elections.
-const quorumTimeout = 10 * time.Second
 
 // Recover implements httpserver.Membership. It restores quorum by restarting this host's etcd member as the only
 // member, at the address that the host has now. If that is its old one, the engine keeps running meanwhile, and treats the
@@ -32,12 +27,13 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 	if host == nil {
 		return out, cnm.Wrap(op, errOutside)
 	}
-	alone, err := m.checkRecovery(ctx, host)
+	alone, succession, err := m.checkRecovery(ctx, host)
 	if err != nil {
 		return out, cnm.Wrap(op, err)
 	}
 	alone.Peers, alone.Stores = m.Members(), []netip.AddrPort{storeEndpoint(alone.Address)}
 	out.Dropped = slices.DeleteFunc(slices.Clone(alone.Peers), func(a netip.Addr) bool { return a == host.Address })
+	out.Written = m.dir.Data().Written()
 	var member *localMember
 	restart := func(ctx context.Context) (err error) {
 		m.Stop()
@@ -45,10 +41,13 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 			err = m.dir.Renew(ctx, true)
 		}
 		if err == nil {
+			err = m.dir.Succeed(succession)
+		}
+		if err == nil {
 			member, err = m.startServices(membership.RecoverFlag)
 		}
 		if err != nil {
-			return errors.Join(err, m.dir.Update(*host), m.resume())
+			return errors.Join(err, m.dir.EndSuccession(), m.dir.Update(*host), m.resume())
 		}
 		return nil
 	}
@@ -68,32 +67,32 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 	} else if alone.Address != host.Address {
 		out.Warning = fmt.Sprintf(`the cluster has moved to %s, where the other hosts do not look for it: run on each the line that "dnet cluster token" prints here`, alone.Address)
 	}
-	m.Log.Warn("recovered the cluster from this host's etcd data", "address", alone.Address, "former members", out.Dropped)
+	m.Log.Warn("recovered the cluster from this host's etcd data", "address", alone.Address, "last change", out.Written, "former members", out.Dropped)
 	return out, nil
 }
 
 // checkRecovery checks that this host can recover the cluster, and returns its record with the addresses that it has now.
 // The command is the operator's word that no original is left, so it overrules the suspicion of a clone, but not proof.
-func (m *Manager) checkRecovery(ctx context.Context, host *membership.Host) (is membership.Host, err error) {
+func (m *Manager) checkRecovery(ctx context.Context, host *membership.Host) (is membership.Host, succession lineage.Succession, err error) {
 	m.mu.Lock()
 	superseded := m.successor.IsValid()
 	m.mu.Unlock()
 	if held := m.current.Held(); isDamage(held) || errors.As(held, new(cloneError)) || held != nil && superseded {
-		return is, whyHeld(m.current)
+		return is, succession, whyHeld(m.current)
 	}
 	if !m.hasData(host) {
-		return is, cnm.E("", cnm.Forbidden, fmt.Errorf("this host has no etcd data; run it on a surviving member (of %v), or use: dnet cluster restore", m.Members()))
+		return is, succession, cnm.E("", cnm.Forbidden, fmt.Errorf("this host has no etcd data; run it on a surviving member (of %v), or use: dnet cluster restore", m.Members()))
 	}
 	if is, err = m.atPresentAddress(ctx, *host); err != nil {
-		return is, err
+		return is, succession, err
 	}
-	if err := m.mayTakeOver(ctx, host); err != nil {
-		return is, err
+	if succession, err = m.mayRecover(ctx, host); err != nil {
+		return is, succession, err
 	}
 	if failure := m.memberFailure(); failure != nil && failure.Data {
-		return is, cnm.E("", cnm.Forbidden, fmt.Errorf("this host's etcd member cannot run with its data (%w); run it on another member, or use: dnet cluster restore", failure.Err))
+		return is, succession, cnm.E("", cnm.Forbidden, fmt.Errorf("this host's etcd member cannot run with its data (%w); run it on another member, or use: dnet cluster restore", failure.Err))
 	}
-	return is, nil
+	return is, succession, nil
 }
 
 // atPresentAddress returns a host's record with the address that it has now, if it has lost its old one.
@@ -132,84 +131,4 @@ func (m *Manager) certifies(address netip.Addr) bool {
 // hasData reports whether this host is a voting member whose write-ahead log exists.
 func (m *Manager) hasData(host *membership.Host) bool {
 	return host.Member && m.dir.HasLog() && slices.Contains(host.Stores, storeEndpoint(host.Address))
-}
-
-// mayTakeOver checks that this host may restart etcd as a single-member cluster. It returns an error if the cluster
-// still has quorum, or if this host cannot run an etcd member.
-func (m *Manager) mayTakeOver(ctx context.Context, host *membership.Host) error {
-	switch {
-	case host.Worker:
-		return cnm.E("", cnm.Forbidden, errWorker)
-	case host.NAT:
-		return cnm.E("", cnm.Invalid, errors.New("this host is behind NAT, and cannot be an etcd member; use a host that the others can reach"))
-	}
-	if err := m.Etcd.Installed(); err != nil {
-		return err
-	}
-	access, err := m.dir.Access(host)
-	if err != nil {
-		return err
-	}
-	for end := time.Now().Add(quorumTimeout); time.Now().Before(end); {
-		quorum, err := members.Quorum(ctx, host.Stores, access)
-		if err != nil {
-			return err
-		}
-		if quorum {
-			return cnm.E("", cnm.Forbidden, errors.New("the cluster has quorum; remove hosts that are lost with: dnet cluster rm"))
-		}
-		if err := backoff.Sleep(ctx, time.Second); err != nil {
-			return cnm.E("", cnm.Timeout, err)
-		}
-	}
-	return nil
-}
-
-// restoreHere restores a backup on this host, which must already belong to the cluster that the backup was taken from.
-// The host keeps its identity and its containers.
-func (m *Manager) restoreHere(ctx context.Context, host *membership.Host, asked httpapi.ClusterCreate) error {
-	backup, err := membership.ReadBackup(asked.Backup)
-	if err == nil {
-		err = m.dir.Owns(backup)
-	}
-	address := asked.Address.Unmap()
-	if err == nil && asked.AddressName != "" {
-		address, err = m.chosenAddress(ctx, asked.Address, asked.AddressName)
-	}
-	switch failure := m.memberFailure(); {
-	case err != nil:
-		return err
-	case address.IsValid() && address != host.Address:
-		return cnm.E("", cnm.Invalid, fmt.Errorf("this host is in the cluster at %s, and keeps that address; omit --address", host.Address))
-	case m.hasData(host) && (failure == nil || !failure.Data):
-		return cnm.E("", cnm.Exists, errors.New("this host has etcd data, which is newer than a backup; if quorum is lost, use: dnet cluster recover"))
-	case m.current.Held() != nil:
-		return whyHeld(m.current)
-	case !host.Local.IsValid() && !membership.IsLocal(m.Network, host.Address):
-		return cnm.E("", cnm.Invalid, fmt.Errorf("this host does not have its cluster address %s; give it that address back", host.Address))
-	}
-	if err := m.mayTakeOver(ctx, host); err != nil {
-		return err
-	}
-	// Close the engine during the restore, or it would see the empty store and delete its networks.
-	return m.Daemon.Reopen(ctx, func(ctx context.Context) error {
-		m.Stop()
-		err := m.startRestored(ctx, host, backup)
-		if err == nil {
-			return nil
-		}
-		m.Stop()
-		if undo := m.dir.Tidy(); undo != nil {
-			return errors.Join(err, undo)
-		}
-		_, again := m.startServices()
-		return errors.Join(err, again)
-	})
-}
-
-func (m *Manager) startRestored(ctx context.Context, host *membership.Host, backup *membership.Backup) error {
-	if err := m.dir.BeginRestore(*host, backup); err != nil {
-		return err
-	}
-	return m.startEmpty(ctx, backup)
 }

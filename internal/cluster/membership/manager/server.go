@@ -58,11 +58,15 @@ func (m *Manager) Backup(ctx context.Context, to io.Writer) error {
 	if err != nil {
 		return cnm.Wrap("back up the cluster", err)
 	}
+	before, err := m.dumpCluster(ctx)
+	if err != nil {
+		return cnm.Wrap("back up the cluster", err)
+	}
 	store, err := m.openStore()
 	if err != nil {
 		return err
 	}
-	return errors.Join(server.Backup(ctx, store, to), store.Close())
+	return errors.Join(server.Backup(ctx, store, before.History, to), store.Close())
 }
 
 // joinServer returns this host's membership record and its join server. If the host runs no join server, the error

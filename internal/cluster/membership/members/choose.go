@@ -60,16 +60,16 @@ func isAnswer(err error) bool { return err == nil || status.Code(err) == codes.P
 
 // list returns the first answer of any member, and uses that member from then on. Every change of the members starts
 // with a list, so it goes to a member that has just answered.
-func (c *Client) list(ctx context.Context) (*pb.MemberListResponse, error) {
+func (c *Client) list(ctx context.Context) (*listing, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(c.choice.stores), func(at netip.AddrPort) bool { return at == c.choice.inUse })
-	var answers []answer[*pb.MemberListResponse]
+	var answers []answer[*listing]
 	var group sync.WaitGroup
 	group.Go(func() {
 		for len(others) > 0 && backoff.Sleep(ctx, headStart) == nil {
-			answers = askEach(ctx, others, c.choice.access, func(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
-				out, err := c.listOn(ctx, conn)
+			answers = askEach(ctx, others, c.choice.access, func(ctx context.Context, conn *grpc.ClientConn) (*listing, error) {
+				out, err := judge(ctx, conn, c.worker)
 				if isAnswer(err) {
 					cancel()
 				}
@@ -92,19 +92,14 @@ func (c *Client) list(ctx context.Context) (*pb.MemberListResponse, error) {
 }
 
 // listInUse asks the member in use. Except on a worker, it waits for a member that is starting or has no leader.
-func (c *Client) listInUse(ctx context.Context) (*pb.MemberListResponse, error) {
+func (c *Client) listInUse(ctx context.Context) (*listing, error) {
 	if c.worker {
-		return listAsWorker(ctx, c.client.ActiveConnection())
+		return judge(ctx, c.client.ActiveConnection(), true)
 	}
+	ctx, out := newListing(ctx)
 	answer, err := c.client.MemberList(ctx)
-	return (*pb.MemberListResponse)(answer), err
-}
-
-func (c *Client) listOn(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
-	if c.worker {
-		return listAsWorker(ctx, conn)
-	}
-	return listAsAdministrator(ctx, conn)
+	out.MemberListResponse = (*pb.MemberListResponse)(answer)
+	return out, err
 }
 
 // canSpare returns an error unless most of the other voters work, so that they have quorum once a member is removed.
@@ -115,7 +110,7 @@ func (c *Client) canSpare(ctx context.Context, all []Member, leaving Member) err
 		return nil
 	}
 	var silent []error
-	for _, a := range askEach(ctx, staying, c.choice.access, listAsAdministrator) {
+	for _, a := range judgeEach(ctx, staying, c.choice.access) {
 		if a.err != nil {
 			silent = append(silent, fmt.Errorf("the etcd member at %s does not answer, and quorum would depend on it", a.at.Addr()))
 		}

@@ -1,8 +1,10 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -17,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -37,6 +40,11 @@ type Client struct {
 	// Store is the etcd cluster ID that the last call of List received. The ID changes when the etcd cluster is
 	// recreated.
 	Store uint64
+	// Generation is the one that the last call of List received. It is nil if the member runs release 0.5.0 or older.
+	Generation *lineage.Generation
+	// learners has when each learner was first listed, by ID. failed has when a host's learner was last given up.
+	learners map[uint64]time.Time
+	failed   map[netip.Addr]time.Time
 }
 
 // Open returns a client for the etcd members listed in host.Stores. It does not connect yet.
@@ -46,12 +54,12 @@ func Open(host *membership.Host, access membership.Access) (*Client, error) {
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: chosen.endpoints(), TLS: access.TLS.Clone(), DialTimeout: connectTime,
 		DialKeepAliveTime: 3 * askTime, DialKeepAliveTimeout: askTime, Logger: zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(access.Dial)},
+		DialOptions: dialOptions(access),
 	})
 	if err != nil {
 		return nil, cnm.E("cluster store client", cnm.Invalid, err)
 	}
-	return &Client{client: c, choice: chosen, worker: host.Worker}, nil
+	return &Client{client: c, choice: chosen, worker: host.Worker, failed: make(map[netip.Addr]time.Time)}, nil
 }
 
 func endpoints(stores []netip.AddrPort) (out []string) {
@@ -74,15 +82,15 @@ func (c *Client) closeOwn() {
 	}
 }
 
-// leads reports whether this host's etcd member is the leader. It is called every few seconds, so it keeps its
-// connection open to avoid repeated TLS handshakes.
-func (c *Client) leads(ctx context.Context, own netip.Addr) bool {
+// leads reports whether this host's etcd member is the leader, and returns its last Raft index. It is called every few
+// seconds, so it keeps its connection open to avoid repeated TLS handshakes.
+func (c *Client) leads(ctx context.Context, own netip.Addr) (index uint64, is bool) {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
 	if c.own == nil {
 		conn, err := c.client.Dial(endpoints([]netip.AddrPort{netip.AddrPortFrom(own, membership.StorePort)})[0])
 		if err != nil {
-			return false
+			return 0, false
 		}
 		c.own = conn
 	}
@@ -90,7 +98,7 @@ func (c *Client) leads(ctx context.Context, own netip.Addr) bool {
 	if err != nil {
 		c.closeOwn()
 	}
-	return err == nil && s.Leader == s.Header.MemberId
+	return s.GetRaftIndex(), err == nil && s.Leader == s.Header.MemberId
 }
 
 func wrap(op string, err error) error {
@@ -112,7 +120,8 @@ func (c *Client) List(ctx context.Context) ([]Member, error) {
 	if err != nil {
 		return nil, wrap(op, err)
 	}
-	c.Store = answer.Header.ClusterId
+	c.Store, c.Generation = answer.Header.ClusterId, answer.generation
+	learners := make(map[uint64]time.Time)
 	var out []Member
 	for _, m := range answer.Members {
 		at, err := url.Parse(append(m.PeerURLs, "")[0])
@@ -123,21 +132,38 @@ func (c *Client) List(ctx context.Context) ([]Member, error) {
 		if err != nil {
 			return nil, wrap(op, err)
 		}
-		out = append(out, Member{ID: m.ID, Address: address, Learner: m.IsLearner, Started: m.Name != ""})
+		if m.IsLearner {
+			learners[m.ID] = cmp.Or(c.learners[m.ID], time.Now())
+		}
+		out = append(out, Member{ID: m.ID, Address: address, Learner: m.IsLearner, Started: m.Name != "", Since: learners[m.ID]})
 	}
+	c.learners = learners
 	return out, nil
 }
 
-func (c *Client) status(ctx context.Context, of netip.Addr) (*clientv3.StatusResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectTime)
-	defer cancel()
-	return c.client.Status(ctx, endpoints([]netip.AddrPort{netip.AddrPortFrom(of, membership.StorePort)})[0])
+// Learn returns what a host knows after the last call of List, which has returned these members.
+func (c *Client) Learn(known lineage.Known, listed []Member) lineage.Known {
+	if c.Generation == nil { // an older release recovers and restores without raising the generation
+		return lineage.Known{}
+	}
+	stages := make(map[uint64]lineage.Stage)
+	for _, m := range listed {
+		stages[m.ID] = lineage.Voter
+		if m.Learner {
+			stages[m.ID] = lineage.Learner
+		}
+	}
+	return known.Learn(*c.Generation, stages)
 }
 
+// retryLearner is how long a host whose learner was given up is chosen only if no other is left.
+const retryLearner = time.Hour
+
 // Lead adds, promotes or removes etcd members to match the cluster's hosts. It does nothing unless this host's member
-// is the leader, and reports whether a change was needed.
-func (c *Client) Lead(ctx context.Context, own netip.Addr, hosts func(context.Context) ([]Host, error)) (changed bool, err error) {
-	if !c.leads(ctx, own) {
+// is the leader, and reports whether a change was needed. If this host has the CA key, learners need it to be promoted.
+func (c *Client) Lead(ctx context.Context, own netip.Addr, caKey bool, hosts func(context.Context) ([]Host, error)) (changed bool, err error) {
+	index, leads := c.leads(ctx, own)
+	if !leads {
 		return false, nil
 	}
 	members, err := c.List(ctx)
@@ -149,10 +175,17 @@ func (c *Client) Lead(ctx context.Context, own netip.Addr, hosts func(context.Co
 		return false, err
 	}
 	for i, m := range members {
-		if m.Learner && m.Started {
-			s, err := c.status(ctx, m.Address)
-			members[i].Ready = err == nil && s.RaftAppliedIndex > 0
+		if m.Learner {
+			members[i].Ready = m.Started && JudgeLearner(ctx, m.Address, c.choice.access, index, caKey) == nil
+			members[i].Overdue = !members[i].Ready && time.Since(m.Since) > membership.LearnerTime
 		}
+		if members[i].Overdue {
+			c.failed[m.Address] = time.Now()
+		}
+	}
+	maps.DeleteFunc(c.failed, func(_ netip.Addr, at time.Time) bool { return time.Since(at) > retryLearner })
+	for i, h := range there {
+		_, there[i].Failed = c.failed[h.Address]
 	}
 	todo := plan(members, there, own)
 	return len(todo.remove)+len(todo.learn)+len(todo.promote) > 0, c.do(ctx, todo)

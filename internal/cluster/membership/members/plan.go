@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"time"
 )
 
 // Enough is the target number of etcd members. A cluster with fewer hosts than this runs a single member.
@@ -18,6 +19,8 @@ type Host struct {
 	Address netip.Addr
 	// Alive is true if the host has sent a heartbeat recently.
 	Alive bool
+	// Failed is true if the host has lately been a learner that did not become ready.
+	Failed bool
 }
 
 // Member is an entry in etcd's member list.
@@ -29,6 +32,9 @@ type Member struct {
 	Learner bool
 	// Started is true once the host has started the member, and Ready once the member has caught up with the leader.
 	Started, Ready bool
+	// Since is when this host first saw a learner. Overdue is true if it has had its time, and is not ready.
+	Since   time.Time
+	Overdue bool
 }
 
 // change lists the members to remove, add as learners and promote, in that order.
@@ -81,9 +87,17 @@ func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 		return c
 	}
 	if lacking := Enough - len(voters) - len(learners); lacking > 0 {
-		c.learn = candidates(members, hosts)
+		untried, failed := candidates(members, hosts)
+		c.learn = append(untried, failed...)
 		c.learn = c.learn[:min(lacking, len(c.learn))]
 		return c
+	}
+	// An overdue learner makes room for a host that has not failed. Without one it stays, and is promoted once it works.
+	untried, _ := candidates(members, hosts)
+	for _, m := range learners {
+		if m.Overdue && len(c.remove) < len(untried) {
+			c.remove = append(c.remove, m.ID)
+		}
 	}
 	// Promote the learners only once all of them are ready, so that the cluster is not left with exactly two voting
 	// members.
@@ -96,12 +110,16 @@ func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 }
 
 // candidates returns the addresses of the live hosts that are not members yet, sorted.
-func candidates(members []Member, hosts []Host) (out []netip.Addr) {
-	for _, h := range hosts {
-		if h.Alive && !slices.ContainsFunc(members, func(m Member) bool { return m.Address == h.Address }) {
-			out = append(out, h.Address)
+func candidates(members []Member, hosts []Host) (untried, failed []netip.Addr) {
+	sorted := slices.SortedFunc(slices.Values(hosts), func(a, b Host) int { return cmp.Compare(a.Address.String(), b.Address.String()) })
+	for _, h := range sorted {
+		switch {
+		case !h.Alive || slices.ContainsFunc(members, func(m Member) bool { return m.Address == h.Address }):
+		case h.Failed:
+			failed = append(failed, h.Address)
+		default:
+			untried = append(untried, h.Address)
 		}
 	}
-	slices.SortFunc(out, func(a, b netip.Addr) int { return cmp.Compare(a.String(), b.String()) })
-	return slices.Compact(out)
+	return slices.Compact(untried), slices.Compact(failed)
 }

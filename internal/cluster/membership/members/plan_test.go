@@ -46,7 +46,7 @@ func (c *cluster) voters() (n int) {
 
 // A host that was installed anew is one host, although the earlier one is still in the list.
 func TestPlanForHostThatIsThereTwice(t *testing.T) {
-	hosts := []Host{{host(1), false}, {host(1), true}, {host(2), true}}
+	hosts := []Host{{Address: host(1), Alive: false}, {Address: host(1), Alive: true}, {Address: host(2), Alive: true}}
 	if c := plan([]Member{{ID: 1, Address: host(1), Started: true, Ready: true}}, hosts, host(1)); fmt.Sprint(c) != fmt.Sprint(change{}) {
 		t.Errorf("the plan for two hosts is %+v", c)
 	}
@@ -55,11 +55,11 @@ func TestPlanForHostThatIsThereTwice(t *testing.T) {
 // Whatever comes and goes, the plan ends with one or three votes, and never takes the one that leads.
 func TestPlan(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := &cluster{hosts: []Host{{host(1), true}}, members: []Member{{ID: 1, Address: host(1), Started: true, Ready: true}}, next: 1}
+		c := &cluster{hosts: []Host{{Address: host(1), Alive: true}}, members: []Member{{ID: 1, Address: host(1), Started: true, Ready: true}}, next: 1}
 		settle := func() {
 			for range 10 {
 				for i, m := range c.members { // hosts that are alive do what they see
-					alive := slices.Contains(c.hosts, Host{m.Address, true})
+					alive := slices.Contains(c.hosts, Host{Address: m.Address, Alive: true})
 					c.members[i].Started, c.members[i].Ready = m.Started || alive, m.Ready || alive
 				}
 				c.do(t, plan(c.members, c.hosts, host(1)))
@@ -70,7 +70,7 @@ func TestPlan(t *testing.T) {
 			i := slices.IndexFunc(c.hosts, func(h Host) bool { return h.Address == host(n) })
 			switch {
 			case i < 0:
-				c.hosts = append(c.hosts, Host{host(n), true})
+				c.hosts = append(c.hosts, Host{Address: host(n), Alive: true})
 			case rapid.Bool().Draw(t, "leaves"):
 				c.hosts = slices.Delete(c.hosts, i, i+1)
 			default:
@@ -92,6 +92,31 @@ func TestPlan(t *testing.T) {
 			if want := map[bool]int{true: 3, false: 1}[alive >= 3]; c.voters() < want {
 				t.Fatalf("%d votes, want %d or more: %+v and %+v", c.voters(), want, c.members, c.hosts)
 			}
+		}
+	})
+}
+
+// Whichever hosts cannot run a member, the plan ends with three votes if three can, and then changes nothing more.
+func TestPlanTriesEachHostOnce(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		works := append([]bool{true}, rapid.SliceOfN(rapid.Bool(), 2, 6).Draw(t, "hosts that work")...)
+		c := &cluster{members: []Member{{ID: 1, Address: host(1), Started: true, Ready: true}}, next: 1}
+		for i := range works {
+			c.hosts = append(c.hosts, Host{Address: host(i + 1), Alive: true})
+		}
+		for range 30 {
+			for i, m := range c.members {
+				n := m.Address.As4()[3] - 1
+				c.members[i].Ready, c.members[i].Overdue, c.hosts[n].Failed = works[n], !works[n], !works[n]
+			}
+			c.do(t, plan(c.members, c.hosts, host(1)))
+		}
+		want := 1
+		if len(slices.DeleteFunc(slices.Clone(works), func(w bool) bool { return !w })) >= Enough {
+			want = Enough
+		}
+		if c.voters() != want || int(c.next) > len(works) {
+			t.Fatalf("%d votes, want %d, after %d members: %+v", c.voters(), want, c.next, c.members)
 		}
 	})
 }

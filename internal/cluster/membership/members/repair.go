@@ -20,7 +20,7 @@ func Dispensable(ctx context.Context, all []Member, own netip.Addr, access membe
 			voting++
 		}
 	}
-	for _, a := range askEach(ctx, voters(all, own), access, listAsAdministrator) {
+	for _, a := range judgeEach(ctx, voters(all, own), access) {
 		if a.err == nil {
 			confirmed++
 		}
@@ -51,10 +51,10 @@ func Outvoted(ctx context.Context, host *membership.Host, access membership.Acce
 			digests = append(digests, Digest{a.value.Hash, a.value.CompactRevision, own.Revision})
 		}
 	}
-	return judge(own, digests)
+	return compareDigests(own, digests)
 }
 
-func judge(own Digest, others []Digest) (outvoted, known bool) {
+func compareDigests(own Digest, others []Digest) (outvoted, known bool) {
 	if slices.Contains(others, own) {
 		return false, true
 	}

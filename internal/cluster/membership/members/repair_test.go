@@ -15,7 +15,7 @@ func TestOnlyTwoAgreeingMembersOutvote(t *testing.T) {
 		{[]Digest{other, third}, false, false},
 		{[]Digest{compacted, compacted}, false, false},
 	} {
-		if outvoted, known := judge(own, c.others); outvoted != c.outvoted || known != c.known {
+		if outvoted, known := compareDigests(own, c.others); outvoted != c.outvoted || known != c.known {
 			t.Errorf("%v: outvoted %v, known %v", c.others, outvoted, known)
 		}
 	}

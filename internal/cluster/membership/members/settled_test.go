@@ -9,10 +9,10 @@ import (
 func TestSettledIffNothingIsPlanned(t *testing.T) {
 	own := netip.MustParseAddr("192.0.2.1")
 	for combination := range 6 * 6 * 6 {
-		members, hosts, administrators := []Member{{ID: 1, Address: own}}, []Host{{own, true}}, []netip.Addr{own}
+		members, hosts, administrators := []Member{{ID: 1, Address: own}}, []Host{{Address: own, Alive: true}}, []netip.Addr{own}
 		for address, rest := own.Next(), combination; rest > 0; address, rest = address.Next(), rest/6 {
 			if rest%2 == 1 {
-				hosts, administrators = append(hosts, Host{address, true}), append(administrators, address)
+				hosts, administrators = append(hosts, Host{Address: address, Alive: true}), append(administrators, address)
 			}
 			if role := rest % 6 / 2; role > 0 {
 				members = append(members, Member{ID: uint64(address.As4()[3]), Address: address, Learner: role == 2, Ready: true})

@@ -39,7 +39,7 @@ func askEach[T any](ctx context.Context, stores []netip.AddrPort, access members
 	var group sync.WaitGroup
 	for i, at := range stores {
 		group.Go(func() {
-			conn, err := grpc.NewClient("passthrough:///"+at.String(), grpc.WithTransportCredentials(credentials.NewTLS(access.TLS)), grpc.WithContextDialer(access.Dial))
+			conn, err := grpc.NewClient("passthrough:///"+at.String(), append(dialOptions(access), grpc.WithTransportCredentials(credentials.NewTLS(access.TLS)))...)
 			out[i].at, out[i].err = at, err
 			if err == nil {
 				out[i].value, out[i].err = ask(ctx, conn)
@@ -51,39 +51,25 @@ func askEach[T any](ctx context.Context, stores []netip.AddrPort, access members
 	return out
 }
 
-// listAsWorker lists the members with ListMethod. Like listAsAdministrator, it succeeds only on a member that has
-// quorum.
-func listAsWorker(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
-	out := new(pb.MemberListResponse)
-	return out, conn.Invoke(ctx, ListMethod, &pb.MemberListRequest{}, out)
-}
-
-func listAsAdministrator(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
-	return pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
-}
-
-// Quorum reports whether any of the given etcd members has quorum. It returns a Forbidden error if a member replies
-// that this host was removed from the cluster.
-func Quorum(ctx context.Context, stores []netip.AddrPort, access membership.Access) (bool, error) {
-	for _, a := range askEach(ctx, stores, access, listAsAdministrator) {
-		if a.err == nil || status.Code(a.err) == codes.PermissionDenied {
-			return a.err == nil, wrap("", a.err)
+// Quorum returns the address of one of the given etcd members that has quorum, or the zero Addr. With it comes a
+// Forbidden error if that member does not admit this host, which it says only after a linearizable read.
+func Quorum(ctx context.Context, stores []netip.AddrPort, access membership.Access) (netip.Addr, error) {
+	for _, a := range judgeEach(ctx, stores, access) {
+		if isAnswer(a.err) {
+			return a.at.Addr(), wrap("", a.err)
 		}
 	}
-	return false, nil
+	return netip.Addr{}, nil
 }
 
-// Dismissed reports whether the cluster has dropped this host's etcd member, according to another member that has
-// quorum. This happens after a recovery, a restore or a removal. The local etcd data is then stale, even if the local
-// member could form a quorum with other dropped members.
-func Dismissed(ctx context.Context, host *membership.Host, access membership.Access) bool {
-	ctx, cancel := context.WithTimeout(ctx, connectTime)
-	defer cancel()
-	others := slices.DeleteFunc(slices.Clone(host.Stores), func(at netip.AddrPort) bool { return at.Addr() == host.Address })
-	return slices.ContainsFunc(askEach(ctx, others, access, listAsAdministrator), func(a answer[*pb.MemberListResponse]) bool {
-		return status.Code(a.err) == codes.PermissionDenied ||
-			a.err == nil && !slices.ContainsFunc(a.value.Members, func(m *pb.Member) bool { return m.ID == host.MemberID })
-	})
+// DismissedByOlder reports whether a member of release 0.5.0 or older has quorum, and has dropped the member with the
+// given ID. Such a member cannot say whether it is a successor, so it is believed.
+func DismissedByOlder(ctx context.Context, at netip.Addr, id uint64, access membership.Access) bool {
+	a := judgeEach(ctx, []netip.AddrPort{netip.AddrPortFrom(at, membership.StorePort)}, access)[0]
+	if a.err != nil {
+		return status.Code(a.err) == codes.PermissionDenied
+	}
+	return !slices.ContainsFunc(a.value.Members, func(m *pb.Member) bool { return m.ID == id })
 }
 
 // Enforced returns nil if all the given etcd members confirm that they restrict the permissions of worker hosts. It
@@ -91,7 +77,7 @@ func Dismissed(ctx context.Context, host *membership.Host, access membership.Acc
 func Enforced(ctx context.Context, stores []netip.AddrPort, access membership.Access) error {
 	var old []string
 	var silent error
-	for _, a := range askEach(ctx, stores, access, listAsWorker) {
+	for _, a := range askEach(ctx, stores, access, func(ctx context.Context, conn *grpc.ClientConn) (*listing, error) { return judge(ctx, conn, true) }) {
 		if status.Code(a.err) == codes.Unimplemented {
 			old = append(old, a.at.Addr().String())
 		} else if a.err != nil {
@@ -109,19 +95,25 @@ func Enforced(ctx context.Context, stores []netip.AddrPort, access membership.Ac
 // host with the worker role, the result says only whether each member can reach a quorum.
 func Survey(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.MemberHealth) {
 	ask := func(ctx context.Context, conn *grpc.ClientConn) (*pb.StatusResponse, error) {
-		if host.Worker {
-			_, err := listAsWorker(ctx, conn)
-			return nil, err
+		var s *pb.StatusResponse
+		var err error
+		if !host.Worker {
+			if s, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}); err != nil {
+				return nil, err
+			} else if s.Leader == 0 { // no need to wait for the request to time out
+				return s, errors.New("it has no leader")
+			}
 		}
-		return pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+		if _, err = judge(ctx, conn, host.Worker); s != nil && status.Code(err) == codes.DeadlineExceeded {
+			err = errors.New("it runs, but completes no request, as when its disk hangs")
+		}
+		return s, err
 	}
 	for _, a := range askEach(ctx, host.Stores, access, ask) {
 		h := membership.MemberHealth{Address: a.at.Addr(), Size: a.value.GetDbSize(), Quota: a.value.GetDbSizeQuota()}
 		if a.err != nil {
 			h.Err = errors.New(status.Convert(a.err).Message())
 			h.CertificateExpired = strings.Contains(h.Err.Error(), "expired") // gRPC passes a TLS error on only as text
-		} else if a.value != nil && a.value.Leader == 0 {
-			h.Err = errors.New("it has no leader")
 		}
 		for _, alarm := range membership.Alarms() {
 			if slices.ContainsFunc(a.value.GetErrors(), func(text string) bool { return strings.Contains(text, alarm) }) {

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.etcd.io/etcd/server/v3/etcdserver"
+	etcderrors "go.etcd.io/etcd/server/v3/etcdserver/errors"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+const (
+	// runIDLength is the length of a run's ID, in characters of five random bits.
+	runIDLength = 13
+	// markTime is the timeout for one attempt to write the history.
+	markTime = 2 * time.Second
+)
+
+// readHistory returns the history in the local data, and the revision at which it was written, or 0.
+func readHistory(ctx context.Context, member *etcdserver.EtcdServer) (h lineage.History, written int64, err error) {
+	found, err := member.KV().Range(ctx, []byte(lineage.HistoryKey), nil, mvcc.RangeOptions{})
+	if err != nil {
+		return h, 0, err
+	}
+	if len(found.KVs) == 0 {
+		return lineage.History{Revision: found.Rev}, 0, nil
+	}
+	written = found.KVs[0].ModRevision
+	return lineage.DecodeHistory(found.KVs[0].Value, written, found.Rev), written, nil
+}
+
+// stageIn returns the function that tells a member's stage in the local data.
+func stageIn(member *etcdserver.EtcdServer) func(uint64) lineage.Stage {
+	return func(id uint64) lineage.Stage {
+		switch listed := member.Cluster().Member(types.ID(id)); {
+		case listed != nil && listed.IsLearner:
+			return lineage.Learner
+		case listed != nil:
+			return lineage.Voter
+		case member.IsIDRemoved(id):
+			return lineage.Removed
+		}
+		return lineage.Unknown
+	}
+}
+
+// beginRun adds this start of the member to the history, with the new generation after a recovery or a restore, and then
+// calls open. A full database takes no write until clients delete something, so it is opened meanwhile.
+func beginRun(ctx context.Context, folder membership.Directory, member *etcdserver.EtcdServer, open func()) error {
+	succession, err := folder.Succession()
+	if err != nil {
+		return err
+	}
+	if len(member.Cluster().Members()) > 1 { // the recovery was interrupted before it had dropped the others
+		succession = nil
+	}
+	id := rand.Text()[:runIDLength]
+	for retry := (backoff.Backoff{First: 10 * time.Millisecond, Max: time.Second}); ; {
+		done, err := tryRun(ctx, member, id, succession)
+		if done {
+			break
+		}
+		if errors.Is(err, etcderrors.ErrNoSpace) {
+			open()
+		}
+		if err := backoff.Sleep(ctx, retry.Next()); err != nil {
+			return err
+		}
+	}
+	if err := folder.EndSuccession(); err != nil {
+		return err
+	}
+	open()
+	return nil
+}
+
+// tryRun writes the history with one more run, unless another member has changed it meanwhile.
+func tryRun(ctx context.Context, member *etcdserver.EtcdServer, id string, succession *lineage.Succession) (done bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, markTime)
+	defer cancel()
+	history, written, err := readHistory(ctx, member)
+	if err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(history.Runs, func(r lineage.Run) bool { return r.ID == id }) { // an attempt that timed out
+		return true, nil
+	}
+	key, value := []byte(lineage.HistoryKey), history.Begin(id, false)
+	if succession != nil {
+		value = succession.Begin(history, id)
+	}
+	answer, err := member.Txn(ctx, &pb.TxnRequest{
+		Compare: []*pb.Compare{{Key: key, Target: pb.Compare_MOD, Result: pb.Compare_EQUAL, TargetUnion: &pb.Compare_ModRevision{ModRevision: written}}},
+		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: value}}}},
+	})
+	return answer.GetSucceeded(), err
+}

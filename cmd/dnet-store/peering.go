@@ -1,0 +1,188 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/netip"
+	"net/url"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
+)
+
+const (
+	// reuseReport is how long a peer's report serves for its further connections. A peer that is refused dials again ten
+	// times a second, so nothing polls.
+	reuseReport = 500 * time.Millisecond
+	// recentReport is how long a peer's report counts in the judgement of another peer. It covers several elections.
+	recentReport = 10 * time.Second
+	// maxStrangers is the maximum length of lineage.Report.Strangers.
+	maxStrangers = 16
+)
+
+// peering exchanges reports with the other members. It decides whose Raft traffic may pass, and whether a successor has
+// dismissed this member.
+type peering struct {
+	*reporter
+	access membership.Access
+	// suspects receives the members that seem to run without this one.
+	suspects chan netip.Addr
+
+	mu        sync.Mutex // guards what follows, and the peers' reports
+	peers     map[netip.Addr]*peerState
+	strangers []netip.Addr
+}
+
+// peerState is what is known of the member at one address.
+type peerState struct {
+	// asking is held while the peer is asked. It guards asked and err, the time and the result of that.
+	asking sync.Mutex
+	asked  time.Time
+	err    error
+
+	report *lineage.Report
+	heard  time.Time
+	// refused is true while its Raft traffic must not pass.
+	refused atomic.Bool
+}
+
+func newPeering(r *reporter, access membership.Access) *peering {
+	return &peering{reporter: r, access: access, suspects: make(chan netip.Addr, members.Enough), peers: make(map[netip.Addr]*peerState)}
+}
+
+func (p *peering) peer(at netip.Addr) *peerState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.peers[at] == nil {
+		p.peers[at] = new(peerState)
+	}
+	return p.peers[at]
+}
+
+// listed returns the addresses of the other members in the local list. The member must have started.
+func (p *peering) listed() (out []netip.Addr) {
+	for _, m := range p.member.Cluster().Members() {
+		for _, text := range m.PeerURLs {
+			if peer, err := url.Parse(text); err == nil && m.ID != p.member.MemberID() {
+				if at, err := netip.ParseAddr(peer.Hostname()); err == nil {
+					out = append(out, at)
+				}
+			}
+		}
+	}
+	return out
+}
+
+// answer returns this member's report, and takes note of the asker's.
+func (p *peering) answer(from netip.Addr, question lineage.Question) *lineage.Report {
+	own := p.report(question)
+	if question.From != nil && own.Member != 0 {
+		p.note(from, own, question.From)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	own.Strangers = slices.Clone(p.strangers)
+	return own
+}
+
+// meet exchanges reports with a host that has opened a Raft connection. The error is why the host has given none. One
+// that refuses the connection, or is of an older release, cannot be judged, and its traffic passes.
+func (p *peering) meet(at netip.Addr) (*peerState, error) {
+	peer := p.peer(at)
+	peer.asking.Lock()
+	defer peer.asking.Unlock()
+	if time.Since(peer.asked) < reuseReport {
+		return peer, peer.err
+	}
+	own := p.report(lineage.Question{})
+	report, err := members.Ask(context.Background(), at, p.access, lineage.Question{Known: own.Known, From: own})
+	if err == nil {
+		p.note(at, p.report(lineage.Question{}), report)
+	} else if givesNoReport(err) {
+		peer.refused.Store(false)
+	}
+	if peer.asked, peer.err = time.Now(), err; err == nil && report.Starting {
+		peer.asked = time.Time{} // it is ready in a moment
+	}
+	return peer, err
+}
+
+// givesNoReport reports whether the result of members.Ask shows a host that would not answer a second attempt either.
+// A member of an older release opens its peer port only after it has contacted the others.
+func givesNoReport(err error) bool {
+	return errors.Is(err, members.ErrOlder) || errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// note judges a peer by its report.
+func (p *peering) note(at netip.Addr, own, report *lineage.Report) {
+	peer, listed := p.peer(at), slices.Contains(p.listed(), at)
+	if listed && report.Led && lineage.Apart(own, report) {
+		select {
+		case p.suspects <- at:
+		default: // the peer's next connection brings it up again
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !listed && !slices.Contains(p.strangers, at) {
+		p.strangers = append(p.strangers[max(0, len(p.strangers)-maxStrangers+1):], at)
+	}
+	peer.report, peer.heard = report, time.Now()
+	recent := maps.Clone(p.peers)
+	maps.DeleteFunc(recent, func(_ netip.Addr, s *peerState) bool { return time.Since(s.heard) > recentReport })
+	for _, judged := range recent {
+		// Until the first election, the report of one peer can also end the traffic with another.
+		if judged != peer && own.Logged.Index == 0 {
+			continue
+		}
+		var others []*lineage.Report
+		for _, other := range recent {
+			if other != judged {
+				others = append(others, other.report)
+			}
+		}
+		// etcd would answer a removed member with 410 Gone, which stops it, whether or not this member is its successor.
+		judged.refused.Store(p.member.IsIDRemoved(judged.report.Member) || !lineage.Admits(own, judged.report, others))
+	}
+}
+
+// dismissedBy reports whether any of the given members is a successor that has quorum without this one.
+func (p *peering) dismissedBy(ctx context.Context, peers ...netip.Addr) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*members.ReportTime)
+	defer cancel()
+	own := p.report(lineage.Question{})
+	var dismissed atomic.Bool
+	var group sync.WaitGroup
+	for _, at := range peers {
+		group.Go(func() {
+			report, err := members.Ask(ctx, at, p.access, lineage.Question{Known: own.Known, Confirm: true})
+			if (err == nil && lineage.Dismisses(own, report)) || (errors.Is(err, members.ErrOlder) && members.DismissedByOlder(ctx, at, own.Member, p.access)) {
+				dismissed.Store(true)
+				cancel()
+			}
+		})
+	}
+	group.Wait()
+	return dismissed.Load()
+}
+
+// awaitDismissal returns membership.ErrDismissed once a successor has dismissed this member, or nil when ctx is done.
+func (p *peering) awaitDismissal(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case at := <-p.suspects:
+			if p.dismissedBy(ctx, at) {
+				return membership.ErrDismissed
+			}
+		}
+	}
+}

@@ -1,0 +1,166 @@
+package membership
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/durable"
+)
+
+// MaxCopies is how many copies of etcd data a host keeps.
+const MaxCopies = 3
+
+// Files beside etcd's own, in a member's directory.
+const (
+	// unorderedFile marks a copy that a member of release 0.5.0 or older has displaced.
+	unorderedFile = "unordered"
+	// lastWriteFile exists from a member's start until it has quorum. Its modification time is the one that the
+	// write-ahead log had, which etcd touches at each start.
+	lastWriteFile = "last-write"
+)
+
+// Data is the path of an etcd member's directory, in use or set aside.
+type Data string
+
+// Data returns the directory of this host's etcd member.
+func (f Directory) Data() Data { return Data(f.Store()) }
+
+func (d Data) file(name string) string { return filepath.Join(string(d), name) }
+
+// Log returns the directory of the write-ahead log.
+func (d Data) Log() string { return d.file("member/wal") }
+
+// Database returns the path of etcd's database file.
+func (d Data) Database() string { return d.file("member/snap/db") }
+
+func (d Data) glob(pattern string) (paths []string) {
+	names, _ := fs.Glob(os.DirFS(string(d)), pattern) // the patterns are valid
+	for _, name := range names {
+		paths = append(paths, d.file(name))
+	}
+	return paths
+}
+
+// HasLog reports whether the write-ahead log exists.
+func (d Data) HasLog() bool { return len(d.glob("member/wal/*.wal")) > 0 }
+
+// Written returns when the member last received a change, or the zero time if it has no data.
+func (d Data) Written() (at time.Time) {
+	if noted, err := os.Stat(d.file(lastWriteFile)); err == nil {
+		return noted.ModTime()
+	}
+	paths := d.glob("member/wal/*.wal")
+	if len(paths) == 0 {
+		paths = []string{d.Database()}
+	}
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil && info.ModTime().After(at) {
+			at = info.ModTime()
+		}
+	}
+	return at
+}
+
+// Starts keeps the answer of Written through the member's start, until [Data.HasQuorum]. If the disk takes no writes,
+// the data looks as new as that start.
+func (d Data) Starts() {
+	if at := d.Written(); !at.IsZero() && os.WriteFile(d.file(lastWriteFile), nil, 0o600) == nil {
+		_ = os.Chtimes(d.file(lastWriteFile), at, at) // see above
+	}
+}
+
+// HasQuorum notes that the member receives changes again.
+func (d Data) HasQuorum() {
+	_ = os.Remove(d.file(lastWriteFile)) // a new member has none
+}
+
+// Ordered reports whether a copy's history can be compared with the cluster's.
+func (d Data) Ordered() bool {
+	_, err := os.Lstat(d.file(unorderedFile))
+	return err != nil
+}
+
+// Discard deletes a copy.
+func (d Data) Discard() error {
+	if err := os.RemoveAll(string(d)); err != nil {
+		return cnm.E("discard a copy of etcd data", cnm.Forbidden, err)
+	}
+	return nil
+}
+
+// copiesDir holds the copies. It lies beside the membership directory, because they outlast the membership.
+func (f Directory) copiesDir() string { return string(f) + "-copies" }
+
+// Copies returns the etcd data that this host has set aside, in that order.
+func (f Directory) Copies() (out []Data) {
+	entries, _ := os.ReadDir(f.copiesDir()) // it is created with the first copy
+	for _, entry := range entries {
+		if entry.IsDir() {
+			out = append(out, Data(filepath.Join(f.copiesDir(), entry.Name())))
+		}
+	}
+	return out
+}
+
+// SameCluster reports whether a copy has this host's CA, or none that can be read.
+func (f Directory) SameCluster(d Data) bool {
+	own, err := f.trusted()
+	its, itsErr := Directory(d).trusted()
+	return err == nil && (itsErr != nil || own == its)
+}
+
+// SetAside moves the data of this host's etcd member, which must not run, among the copies. It returns the copy, or ""
+// if the member has no data. Ordered is false if the member that displaces it runs release 0.5.0 or older.
+func (f Directory) SetAside(ordered bool) (Data, error) { return f.setAside(f.Data(), ordered) }
+
+func (f Directory) setAside(d Data, ordered bool) (Data, error) {
+	op := fmt.Sprintf("set the etcd data in %q aside", string(d))
+	if d.Written().IsZero() {
+		return "", d.Discard()
+	}
+	// With the CA, a copy can be restored like a backup. Links need no room on a full disk.
+	for _, name := range []string{authorityFile, authorityKeyFile} {
+		if err := os.Link(f.file(name), d.file(name)); err != nil && !errors.Is(err, fs.ErrExist) {
+			if text, err := os.ReadFile(f.file(name)); err == nil {
+				_ = Directory(d).write(name, text) // the data matters more
+			}
+		}
+	}
+	for _, path := range d.glob("member/wal/*.tmp") { // etcd's next segment, which is empty
+		_ = os.Remove(path) // it only takes room
+	}
+	if !ordered {
+		if err := os.WriteFile(d.file(unorderedFile), nil, 0o600); err != nil {
+			return "", cnm.E(op, cnm.Forbidden, err)
+		}
+	}
+	if err := durable.MkdirAll(f.copiesDir(), 0o700); err != nil {
+		return "", cnm.E(op, cnm.Forbidden, err)
+	}
+	stamp, taken := filepath.Join(f.copiesDir(), time.Now().UTC().Format("20060102T150405Z")), f.Copies()
+	kept := Data(stamp)
+	for n := 2; slices.Contains(taken, kept); n++ {
+		kept = Data(fmt.Sprint(stamp, "-", n))
+	}
+	if err := durable.Rename(string(d), string(kept)); err != nil {
+		return "", cnm.E(op, cnm.Forbidden, err)
+	}
+	return kept, nil
+}
+
+// dropCAKey deletes the CA key from the membership, and from the copies of this cluster's data.
+func (f Directory) dropCAKey() error {
+	errs := []error{os.RemoveAll(f.file(authorityKeyFile)), os.RemoveAll(f.spare().file(authorityKeyFile))}
+	for _, kept := range f.Copies() {
+		if f.SameCluster(kept) {
+			errs = append(errs, os.RemoveAll(kept.file(authorityKeyFile)))
+		}
+	}
+	return errors.Join(errs...)
+}

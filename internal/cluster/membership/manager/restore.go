@@ -1,0 +1,75 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// readBackup reads a backup file, or a directory of etcd data that has been set aside.
+func (m *Manager) readBackup(ctx context.Context, path string) (*membership.Backup, error) {
+	if info, err := os.Stat(path); err != nil || !info.IsDir() {
+		return membership.ReadBackup(path)
+	}
+	data := membership.Data(path)
+	if data.Written().IsZero() {
+		return nil, cnm.E(fmt.Sprintf("backup %q", path), cnm.Invalid, errors.New(`is a directory without etcd data; want a file written by "dnet cluster backup", or a copy that "dnet doctor" names`))
+	}
+	dump, err := m.Etcd.Dump(ctx, data)
+	if err != nil {
+		return nil, err
+	}
+	return data.Backup(dump)
+}
+
+// restoreHere restores a backup on this host, which must already belong to the cluster that the backup was taken from.
+// The host keeps its identity and its containers.
+func (m *Manager) restoreHere(ctx context.Context, host *membership.Host, asked httpapi.ClusterCreate) error {
+	backup, err := m.readBackup(ctx, asked.Backup)
+	if err == nil {
+		err = m.dir.Owns(backup)
+	}
+	address := asked.Address.Unmap()
+	if err == nil && asked.AddressName != "" {
+		address, err = m.chosenAddress(ctx, asked.Address, asked.AddressName)
+	}
+	switch failure := m.memberFailure(); {
+	case err != nil:
+		return err
+	case address.IsValid() && address != host.Address:
+		return cnm.E("", cnm.Invalid, fmt.Errorf("this host is in the cluster at %s, and keeps that address; omit --address", host.Address))
+	case m.hasData(host) && (failure == nil || !failure.Data) && !asked.Force:
+		return cnm.E("", cnm.Exists, errors.New("this host has etcd data, which is newer than a backup; if quorum is lost, use: dnet cluster recover. "+
+			"To go back to the backup on purpose, stop the daemons of the other etcd members, and add --force"))
+	case m.current.Held() != nil:
+		return whyHeld(m.current)
+	case !host.Local.IsValid() && !membership.IsLocal(m.Network, host.Address):
+		return cnm.E("", cnm.Invalid, fmt.Errorf("this host does not have its cluster address %s; give it that address back", host.Address))
+	}
+	succession, err := m.mayRestore(ctx, host, backup)
+	if err != nil {
+		return err
+	}
+	// Close the engine during the restore, or it would see the empty store and delete its networks.
+	return m.Daemon.Reopen(ctx, func(ctx context.Context) error {
+		m.Stop()
+		err := m.dir.BeginRestore(*host, backup)
+		if err == nil {
+			err = m.startEmpty(ctx, backup, succession)
+		}
+		if err == nil {
+			return nil
+		}
+		m.Stop()
+		if undo := m.dir.Tidy(); undo != nil {
+			return errors.Join(err, undo)
+		}
+		_, again := m.startServices()
+		return errors.Join(err, again)
+	})
+}

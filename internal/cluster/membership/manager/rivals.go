@@ -1,0 +1,100 @@
+package manager
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
+)
+
+// maxSuspects is how many hosts besides the present and former etcd members are asked whether they run a member.
+const maxSuspects = 32
+
+// Forks returns the etcd data that this host has set aside, and the members that run a cluster of their own. It
+// contacts other hosts and reads whole copies, so it is for doctor, not for metrics.
+func (m *Manager) Forks(ctx context.Context) (out membership.Forks) {
+	var group sync.WaitGroup
+	group.Go(func() { out.Copies = m.compareCopies(ctx, m.clusterContent) })
+	if host, access := m.current.Credentials(); host != nil && !host.Worker && m.current.Held() == nil {
+		out.HasData = m.hasData(host)
+		out.Rivals, out.Quorum = m.rivals(ctx, host, access)
+	}
+	group.Wait()
+	return out
+}
+
+// rivals returns the members that have quorum in another cluster than the one that this host obeys, and whether that
+// one has quorum.
+func (m *Manager) rivals(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.Rival, quorum bool) {
+	question := lineage.Question{Known: host.Known, Confirm: true}
+	administrators := m.administrators()
+	suspects := slices.Concat(m.Members(), host.Peers, administrators[:min(len(administrators), maxSuspects)])
+	reports := askMembers(ctx, suspects, access, question)
+	if own := reports[host.Address]; own != nil { // a member that was reverted may know no other host
+		strangers := slices.DeleteFunc(own.Strangers, func(at netip.Addr) bool { return slices.Contains(suspects, at) })
+		maps.Copy(reports, askMembers(ctx, strangers, access, question))
+	}
+	var obeyed netip.Addr
+	for _, at := range m.Members() {
+		if r := reports[at]; r != nil && r.Quorum && r.Successor && (!obeyed.IsValid() || at == host.Address) {
+			obeyed = at
+		}
+	}
+	for _, at := range slices.SortedFunc(maps.Keys(reports), netip.Addr.Compare) {
+		report := reports[at]
+		if !report.Quorum || (obeyed.IsValid() && report.Successor && report.Known.Equal(reports[obeyed].Known)) {
+			continue
+		}
+		rival := membership.Rival{Address: at, Newer: report.Successor}
+		if obeyed.IsValid() {
+			answer, err := members.Ask(ctx, obeyed, access, lineage.Question{Known: report.Known, Confirm: true})
+			if err != nil || (answer.Successor && rival.Newer) { // it is the same cluster
+				continue
+			}
+			rival.Older = answer.Successor
+		}
+		out = append(out, rival)
+	}
+	return out, obeyed.IsValid()
+}
+
+// askMembers returns the reports of those hosts that run an etcd member, and answer in time.
+func askMembers(ctx context.Context, hosts []netip.Addr, access membership.Access, question lineage.Question) map[netip.Addr]*lineage.Report {
+	hosts = slices.Compact(slices.SortedFunc(slices.Values(hosts), netip.Addr.Compare))
+	reports := make([]*lineage.Report, len(hosts))
+	var group sync.WaitGroup
+	for i, at := range hosts {
+		group.Go(func() { reports[i], _ = members.Ask(ctx, at, access, question) }) // nil after an error
+	}
+	group.Wait()
+	out := make(map[netip.Addr]*lineage.Report)
+	for i, report := range reports {
+		if report != nil {
+			out[hosts[i]] = report
+		}
+	}
+	return out
+}
+
+// isRival reports whether a join server knows a recovery, a restore or a change of membership that this host's cluster
+// lacks, although that has quorum. A join then ends a split. A server that is only older gets no host of a cluster with
+// quorum, because an old join line may be run again by accident.
+func (m *Manager) isRival(ctx context.Context, server string) bool {
+	standing, err := m.dir.AskStanding(ctx, server)
+	if err != nil {
+		return false
+	}
+	host, access := m.current.Credentials()
+	for at, report := range askMembers(ctx, m.Members(), access, lineage.Question{Known: host.Known, Confirm: true}) {
+		if report.Quorum && report.Successor {
+			answer, err := members.Ask(ctx, at, access, lineage.Question{Known: standing.Known, Confirm: true})
+			return err == nil && answer.Quorum && !answer.Successor
+		}
+	}
+	return false
+}

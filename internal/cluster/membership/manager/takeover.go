@@ -1,0 +1,107 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+// This file has the checks before a recovery or a restore, which both displace all other etcd members.
+
+// quorumTimeout is how long all members must lack quorum before it counts as lost. It is longer than several elections.
+const quorumTimeout = 10 * time.Second
+
+// mayRecover checks that no member which this host obeys has quorum. A reverted one does not keep the last good data
+// from being recovered.
+func (m *Manager) mayRecover(ctx context.Context, host *membership.Host) (lineage.Succession, error) {
+	above, quorum, err := m.takeOver(ctx, host, host.Known, host.Stores, m.administrators())
+	if err == nil && quorum.IsValid() {
+		err = cnm.E("", cnm.Forbidden, errors.New("the cluster has quorum; remove hosts that are lost with: dnet cluster rm"))
+	}
+	return lineage.Succession{Above: above}, err
+}
+
+// mayRestore checks that no other host of the backup's cluster has an etcd member with quorum, whatever its data.
+func (m *Manager) mayRestore(ctx context.Context, host *membership.Host, backup *membership.Backup) (lineage.Succession, error) {
+	hosts := slices.Concat(backup.Administrators(), m.administrators())
+	stores := slices.Clone(host.Stores)
+	for _, at := range hosts {
+		stores = append(stores, storeEndpoint(at))
+	}
+	above, quorum, err := m.takeOver(ctx, host, lineage.Known{}, stores, hosts, host.Address)
+	if quorum.IsValid() {
+		err = cnm.E("", cnm.Forbidden, fmt.Errorf("the cluster has quorum at %s, with data that is newer than a backup. "+
+			`If this host has lost its data, run there "dnet cluster rm" for its old entry, and here the line that "dnet cluster token" prints there. `+
+			"To go back to the backup on purpose, first stop the daemons of the other etcd members; see docs/operations/backup.md", quorum))
+	}
+	return lineage.Succession{Above: above, Backup: &backup.History}, err
+}
+
+// administrators returns the addresses of the other administrator hosts in the last view, if there is one.
+func (m *Manager) administrators() []netip.Addr {
+	if table, err := m.table(); err == nil {
+		return slices.DeleteFunc(table.Administrators(), func(at netip.Addr) bool { return !at.IsValid() }) // behind NAT
+	}
+	return nil
+}
+
+// takeOver returns the highest generation that the given hosts know. It also returns a successor of known that has
+// quorum, or the zero Addr if there is none for quorumTimeout. It looks among the given etcd members and those that the
+// hosts name, apart from the excepted ones. With that address comes a Forbidden error if it does not admit this host.
+func (m *Manager) takeOver(ctx context.Context, host *membership.Host, known lineage.Known, stores []netip.AddrPort, hosts []netip.Addr, except ...netip.Addr) (generation uint64, quorum netip.Addr, err error) {
+	switch {
+	case host.Worker:
+		return 0, quorum, cnm.E("", cnm.Forbidden, errWorker)
+	case host.NAT:
+		return 0, quorum, cnm.E("", cnm.Invalid, errors.New("this host is behind NAT, and cannot be an etcd member; use a host that the others can reach"))
+	}
+	if err := m.Etcd.Installed(); err != nil {
+		return 0, quorum, err
+	}
+	access, err := m.dir.Access(host)
+	if err != nil {
+		return 0, quorum, err
+	}
+	end, generation := time.Now().Add(quorumTimeout), host.Known.Generation.Number
+	for _, at := range stores {
+		hosts = append(hosts, at.Addr())
+	}
+	for _, standing := range m.standings(ctx, hosts) {
+		generation, stores = max(generation, standing.Known.Generation.Number), slices.Concat(stores, standing.Stores)
+	}
+	stores = slices.DeleteFunc(slices.Clone(stores), func(at netip.AddrPort) bool {
+		return at.Port() != membership.StorePort || slices.Contains(except, at.Addr())
+	})
+	slices.SortFunc(stores, netip.AddrPort.Compare)
+	for stores = slices.Compact(stores); len(stores) > 0; {
+		if quorum, err = members.Quorum(ctx, stores, access.Knowing(known)); quorum.IsValid() || time.Now().After(end) {
+			break
+		}
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return 0, quorum, cnm.E("", cnm.Timeout, err)
+		}
+	}
+	return generation, quorum, err
+}
+
+// standings returns the answers of those hosts that give one.
+func (m *Manager) standings(ctx context.Context, hosts []netip.Addr) []membership.Standing {
+	hosts = slices.Compact(slices.SortedFunc(slices.Values(hosts), netip.Addr.Compare))
+	out := make([]membership.Standing, len(hosts))
+	var group sync.WaitGroup
+	for i, at := range hosts {
+		group.Go(func() { out[i], _ = m.dir.AskStanding(ctx, at.String()) }) // empty after an error
+	}
+	group.Wait()
+	return out
+}

@@ -1,0 +1,99 @@
+package members
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
+)
+
+// listing is a member's answer to a request for the member list.
+type listing struct {
+	*pb.MemberListResponse
+	// generation is nil if the member runs release 0.5.0 or older.
+	generation *lineage.Generation
+}
+
+type listingKey struct{}
+
+// newListing returns a listing that gets the generation from the answer to the request that is made with the context.
+// etcd's client has no other way to a response's metadata.
+func newListing(ctx context.Context) (context.Context, *listing) {
+	out := &listing{MemberListResponse: new(pb.MemberListResponse)}
+	return context.WithValue(ctx, listingKey{}, out), out
+}
+
+// readGeneration is the grpc.UnaryClientInterceptor that serves newListing.
+func readGeneration(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	out, wanted := ctx.Value(listingKey{}).(*listing)
+	if !wanted {
+		return invoke(ctx, method, request, reply, conn, options...)
+	}
+	var header metadata.MD
+	err := invoke(ctx, method, request, reply, conn, append(options, grpc.Header(&header))...)
+	if values := header.Get(lineage.GenerationKey); err == nil && len(values) == 1 {
+		out.generation = new(lineage.Generation)
+		return json.Unmarshal([]byte(values[0]), out.generation)
+	}
+	return err
+}
+
+func dialOptions(access membership.Access) []grpc.DialOption {
+	return []grpc.DialOption{
+		grpc.WithContextDialer(access.Dial), grpc.WithPerRPCCredentials(remotestore.Metadata(access.Metadata)), grpc.WithChainUnaryInterceptor(readGeneration),
+	}
+}
+
+// judge is the one test of whether a voting member works: it lists the members by a linearizable request. For that, the
+// member needs quorum and a working disk, and must be a successor of what this host knows. etcd's Status would also be
+// answered from memory. A worker may call only ListMethod.
+func judge(ctx context.Context, conn *grpc.ClientConn, asWorker bool) (*listing, error) {
+	method := pb.Cluster_MemberList_FullMethodName
+	if asWorker {
+		method = ListMethod
+	}
+	ctx, out := newListing(ctx)
+	return out, conn.Invoke(ctx, method, &pb.MemberListRequest{Linearizable: true}, out.MemberListResponse)
+}
+
+// judgeEach judges several members from an administrator host.
+func judgeEach(ctx context.Context, stores []netip.AddrPort, access membership.Access) []answer[*listing] {
+	return askEach(ctx, stores, access, func(ctx context.Context, conn *grpc.ClientConn) (*listing, error) { return judge(ctx, conn, false) })
+}
+
+// JudgeLearner returns why a learner is not ready to vote, or nil. Index is the leader's last Raft index, or 0 if that
+// is not known. With caKey, the learner's host must have the CA key, so that any survivor can recover the cluster.
+func JudgeLearner(ctx context.Context, at netip.Addr, access membership.Access, index uint64, caKey bool) error {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	// A learner refuses requests from clients that know more than it does, and serves no linearizable one.
+	a := askEach(ctx, []netip.AddrPort{netip.AddrPortFrom(at, membership.StorePort)}, access.Knowing(lineage.Known{}),
+		func(ctx context.Context, conn *grpc.ClientConn) (*pb.StatusResponse, error) {
+			return pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+		})[0]
+	switch {
+	case a.err != nil:
+		return fmt.Errorf("it does not answer at TCP port %d: %s", membership.StorePort, status.Convert(a.err).Message())
+	case a.value.RaftAppliedIndex == 0 || 10*a.value.RaftAppliedIndex < 9*index: // etcd's own condition for a promotion
+		return errors.New("it has not caught up with the leader")
+	}
+	switch report, err := Ask(ctx, at, access, lineage.Question{}); {
+	case errors.Is(err, ErrOlder): // it fetches the key only as a voter
+		return nil
+	case err != nil:
+		return fmt.Errorf("it does not answer at TCP port %d: %w", membership.PeerPort, err)
+	case caKey && !report.CAKey:
+		return fmt.Errorf("its host has not fetched the CA key from TCP port %d of a member", membership.JoinPort)
+	}
+	return nil
+}

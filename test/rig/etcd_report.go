@@ -1,0 +1,60 @@
+package rig
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/netip"
+	"slices"
+	"sync"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
+)
+
+// The rig's members share one Store, so their data cannot fork. They keep no history, and a copy has no content.
+
+// Dump implements manager.Etcd.
+func (hostEtcd) Dump(context.Context, membership.Data) (*lineage.Dump, error) {
+	return nil, errors.New("the rig's members have no data of their own")
+}
+
+// Range finds nothing. The records are in the cluster's Store.
+func (s *memberServer) Range(context.Context, *pb.RangeRequest) (*pb.RangeResponse, error) {
+	return &pb.RangeResponse{Header: s.header()}, s.propose(func(*etcd) error { return nil })
+}
+
+// serveReports tells at a member's peer port whether its host has the CA key, until stop is called.
+func (h hostEtcd) serveReports(dir membership.Directory, at netip.Addr, configuration *tls.Config) (stop func(), err error) {
+	l, err := stack(h).Listen("tcp", netip.AddrPortFrom(at, membership.PeerPort).String())
+	if err != nil {
+		return nil, err
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for plain, err := l.Accept(); err == nil; plain, err = l.Accept() {
+			serving.Go(func() {
+				defer plain.Close() //nolint:errcheck // it never fails
+				members.Answer(tls.Server(plain, members.OfferReports(configuration)), func(lineage.Question) *lineage.Report {
+					_, err := dir.Authority()
+					return &lineage.Report{CAKey: err == nil}
+				})
+			})
+		}
+	})
+	return func() {
+		_ = l.Close() // it never fails
+		serving.Wait()
+	}, nil
+}
+
+// Votes reports whether the host has a voting etcd member, whether or not it knows that yet.
+func (h *Host) Votes() bool {
+	e := h.cluster.etcd
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.ContainsFunc(e.members, func(m *pb.Member) bool { return m.PeerURLs[0] == peerURLOf(h.Address()) && !m.IsLearner })
+}

@@ -1,0 +1,141 @@
+package rig_test
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/test/rig"
+)
+
+func directoryOf(h *rig.Host) membership.Directory { return membership.In(h.Membership().DataDir) }
+
+// wantCopies checks how many copies of etcd data a host has set aside.
+func wantCopies(c *rig.Cluster, h *rig.Host, want int) {
+	c.T.Helper()
+	copies := directoryOf(h).Copies()
+	if len(copies) != want || slices.ContainsFunc(copies, func(d membership.Data) bool { return !d.HasLog() }) {
+		c.T.Errorf("%s has %d copies of etcd data, want %d, each with its log: %q", h, len(copies), want, copies)
+	}
+}
+
+// joinAll creates a cluster on the first host and joins the others, without waiting for its etcd members.
+func joinAll(c *rig.Cluster) {
+	c.T.Helper()
+	_, err := c.Hosts()[0].Membership().Create(c.T.Context(), httpapi.ClusterCreate{})
+	must(c, err)
+	for _, h := range c.Hosts()[1:] {
+		must(c, h.Join(c.T.Context(), c.Hosts()[0]))
+	}
+}
+
+func TestStuckLearnerMakesRoom(t *testing.T) {
+	rig.RunDaemons(t, 4, func(c *rig.Cluster) {
+		hosts := c.Hosts()
+		defer hosts[1].Occupy(membership.StorePort)()
+		joinAll(c)
+		c.Advance(membership.LearnerTime)
+		awaitMembers(c, hosts, hosts[0], hosts[2], hosts[3])
+	})
+}
+
+// Without another host to try, the learner stays, and the member list does not change while the fault lasts.
+func TestOnlyLearnerIsReportedAndKept(t *testing.T) {
+	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
+		hosts := c.Hosts()
+		release := hosts[1].Occupy(membership.StorePort)
+		defer release()
+		joinAll(c)
+		stuck := func(l membership.Learner) bool { return l.Address == hosts[1].Address() && l.Err != nil }
+		before := awaitHealth(c, hosts[0], func(h *membership.Health) bool { return slices.ContainsFunc(h.Learners, stuck) }).Learners
+		c.Advance(3 * membership.LearnerTime)
+		after := hosts[0].Membership().Health(c.T.Context()).Learners
+		if !slices.EqualFunc(before, after, func(a, b membership.Learner) bool { return a.Address == b.Address && a.Since.Equal(b.Since) }) {
+			c.T.Errorf("the learners were %v, and are %v", before, after)
+		}
+		release()
+		awaitMembers(c, hosts, hosts...)
+	})
+}
+
+// The last survivor needs the CA key to recover the cluster at a new address.
+func TestVoterHasTheCAKey(t *testing.T) {
+	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
+		hosts := c.Hosts()
+		release := hosts[2].Occupy(membership.StorePort) // the second host is a learner for a while, and then both are promoted
+		defer release()
+		joinAll(c)
+		release()
+		for end := time.Now().Add(time.Minute); len(hosts[0].Membership().Members()) < 3; c.Advance(50 * time.Millisecond) {
+			if time.Now().After(end) {
+				c.T.Fatal("the learners are not promoted")
+			}
+			for _, h := range hosts {
+				if _, err := directoryOf(h).Authority(); err != nil && h.Votes() {
+					c.T.Fatalf("%s votes without the CA key", h)
+				}
+			}
+		}
+	})
+}
+
+func TestMemberThatHangsIsNotCounted(t *testing.T) {
+	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
+		hosts := form(c)
+		hosts[2].HangMember()
+		health := hosts[0].Membership().Health(c.T.Context())
+		if err := health.Members[2].Err; health.Tolerance() != 0 || err == nil || !strings.Contains(err.Error(), "completes no request") {
+			c.T.Errorf("the fault tolerance is %d, with %+v", health.Tolerance(), health.Members)
+		}
+	})
+}
+
+func TestRestoreIsRefusedBesideQuorum(t *testing.T) {
+	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
+		hosts := form(c)
+		backup, fresh := backUp(c, hosts[0]), c.AddHost()
+		backup.Force = true
+		for _, h := range []*rig.Host{fresh, hosts[0]} {
+			_, err := h.Membership().Create(c.T.Context(), backup)
+			if !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "the cluster has quorum") || !strings.Contains(err.Error(), "dnet cluster rm") {
+				c.T.Fatalf("the restore beside a quorum returns %v on %s", err, h)
+			}
+			wantCopies(c, h, 0)
+		}
+		must(c, fresh.Join(c.T.Context(), hosts[1]))
+		wantWorking(c, "shop", fresh, hosts[0])
+	})
+}
+
+func TestForcedLeaveKeepsTheData(t *testing.T) {
+	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
+		hosts := form(c)
+		hosts[0].PowerOff()
+		hosts[1].PowerOff()
+		left, err := hosts[2].Membership().Leave(c.T.Context(), true)
+		must(c, err)
+		wantCopies(c, hosts[2], 1)
+		if !strings.Contains(left.Warning, "rm -r "+string(directoryOf(hosts[2]).Copies()[0])) {
+			c.T.Errorf("leave says %q", left.Warning)
+		}
+	})
+}
+
+// The daemon starts as a new host. A join from there would be advised to remove the real one.
+func TestMembershipThatIsMountedLateIsNotReplaced(t *testing.T) {
+	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
+		hosts := form(c)
+		h, path := hosts[1], string(directoryOf(hosts[1]))
+		h.Kill()
+		must(c, os.Rename(path, path+".unmounted"))
+		h.Start()
+		must(c, os.Rename(path+".unmounted", path))
+		wantRefusal(c, "mounted late", h.Join(c.T.Context(), hosts[0]))
+	})
+}
