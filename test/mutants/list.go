@@ -2,7 +2,9 @@ package main
 
 import "slices"
 
-func mutants() []mutant { return slices.Concat(accessMutants(), packetMutants(), dataMutants()) }
+func mutants() []mutant {
+	return slices.Concat(accessMutants(), packetMutants(), dataMutants(), lineageMutants())
+}
 
 // accessMutants let a client or a host do what it may not.
 func accessMutants() []mutant {
@@ -99,6 +101,33 @@ func dataMutants() []mutant {
 			name: "bbolt commits without fsync",
 			file: "internal/datastore/bolt/bolt.go", from: "ReadOnly: readOnly,", to: "ReadOnly: readOnly, NoSync: true,",
 			test: testID{"engine", "TestCostOfAttach"}, says: "want 0 processes, 1 commit",
+		},
+	}
+}
+
+// lineageMutants let a command or a repair destroy or displace the newest etcd data.
+func lineageMutants() []mutant {
+	const dir = "internal/cluster/membership/"
+	return []mutant{
+		{
+			name: "a replaced etcd member's data is deleted",
+			file: dir + "copies.go", from: "if d.Written().IsZero() {", to: "if d != \"\" {",
+			test: testID{"test/rig", "TestMemberGetsItsDataAgain"}, says: "copies of etcd data, want 1",
+		},
+		{
+			name: "the copy with the newest etcd data is discarded",
+			file: dir + "manager/copies.go", from: "if worth(c) > 0 {", to: "if worth(c) > 2 {",
+			test: testID{dir + "manager", "TestSurplusSparesTheNewestData"}, says: "has the newest data",
+		},
+		{
+			name: "a reverted etcd member is obeyed",
+			file: dir + "lineage/known.go", from: "if stage(id) < known {", to: "if stage(id) < known && false {",
+			test: testID{"test/dnet", "TestRevertedHostIsNotObeyed"}, says: "obeys the reverted member",
+		},
+		{
+			name: "a restore on a new machine does not ask the backup's members",
+			file: dir + "manager/takeover.go", from: "slices.Concat(backup.Administrators(), m.administrators())", to: "m.administrators()",
+			test: testID{"test/rig", "TestRestoreIsRefusedBesideQuorum"}, says: "the restore beside a quorum",
 		},
 	}
 }
