@@ -122,8 +122,8 @@ func givesNoReport(err error) bool {
 
 // note judges a peer by its report.
 func (p *peering) note(at netip.Addr, own, report *lineage.Report) {
-	peer, listed := p.peer(at), slices.Contains(p.listed(), at)
-	if listed && report.Led && lineage.Apart(own, report) {
+	peer, listed := p.peer(at), p.listed()
+	if slices.Contains(listed, at) && report.Led && lineage.Apart(own, report) {
 		select {
 		case p.suspects <- at:
 		default: // the peer's next connection brings it up again
@@ -131,7 +131,7 @@ func (p *peering) note(at netip.Addr, own, report *lineage.Report) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !listed && !slices.Contains(p.strangers, at) {
+	if !slices.Contains(listed, at) && !slices.Contains(p.strangers, at) {
 		p.strangers = append(p.strangers[max(0, len(p.strangers)-maxStrangers+1):], at)
 	}
 	peer.report, peer.heard = report, time.Now()
@@ -143,8 +143,8 @@ func (p *peering) note(at netip.Addr, own, report *lineage.Report) {
 			continue
 		}
 		var others []*lineage.Report
-		for _, other := range recent {
-			if other != judged {
+		for _, third := range listed { // a removed host could say anything
+			if other := recent[third]; other != nil && other != judged {
 				others = append(others, other.report)
 			}
 		}

@@ -188,6 +188,23 @@ func (c *caller) openWatch() (pb.Watch_WatchClient, error) {
 // bindingRequest is a STUN message that needs no password: type, length, magic cookie and transaction ID (RFC 8489, section 5).
 const bindingRequest = "\x00\x01\x00\x00\x21\x12\xa4\x42" + "twelve bytes"
 
+func (c *caller) askReport() error {
+	plain, err := c.dial(c.ctx, "tcp", c.address)
+	if err != nil {
+		return err
+	}
+	config := presenting(c.cluster)
+	config.NextProtos = []string{"dnet-report"}
+	conn := tls.Client(plain, config)
+	if _, err := io.WriteString(conn, "{}"); err != nil {
+		return err
+	}
+	if reply, err := io.ReadAll(conn); !strings.Contains(string(reply), `"members"`) {
+		return errors.Join(fmt.Errorf("the reply is %q", reply), err)
+	}
+	return nil
+}
+
 // dialRelay waits for a first reply, because a TLS 1.3 client learns only then that its certificate was refused.
 func (c *caller) dialRelay() (net.PacketConn, error) {
 	conn, err := c.dial(c.ctx, "tcp", c.address)

@@ -38,6 +38,8 @@ func requests() []request {
 	hosts := []role{ofWorker, ofAdministrator, ofMember}
 	// Certificates are not revoked. What a removed host reaches with its own then asks whether the host is still in the cluster.
 	certified := []role{ofRemoved, ofWorker, ofAdministrator, ofMember}
+	// A reverted member has no admission for the hosts that have joined since, so these answers cannot depend on one.
+	everAdministrators := []role{ofRemoved, ofAdministrator, ofMember}
 	return []request{
 		{"API with TLS", "tcp", apiPort, (*caller).askAPI, []role{ofOperator}},
 		{"API with a token", "tcp", tokenPort, (*caller).askAPIWithToken, []role{ofOperator}},
@@ -47,6 +49,7 @@ func requests() []request {
 		{"join: renew a certificate", "tcp", membership.JoinPort, (*caller).renew, append([]role{expired}, hosts...)},
 		{"join: get the CA key", "tcp", membership.JoinPort, posting("/key"), []role{ofMember}},
 		{"join: look for a clone", "tcp", membership.JoinPort, posting("/probe"), hosts},
+		{"join: tell the generation", "tcp", membership.JoinPort, posting("/standing"), everAdministrators},
 		{"join: tunnel to etcd", "tcp", membership.JoinPort, (*caller).tunnel, certified},
 		{"store: read", "tcp", membership.StorePort, (*caller).readStore, hosts},
 		{"store: watch", "tcp", membership.StorePort, (*caller).watchStore, hosts},
@@ -60,6 +63,7 @@ func requests() []request {
 		{"store: a readiness check", "tcp", membership.StorePort, getting("/readyz/linearizable_read"), administrators},
 		{"store: a liveness check", "tcp", membership.StorePort, getting("/livez/serializable_read"), administrators},
 		{"etcd peer", "tcp", membership.PeerPort, getting("/members"), []role{ofMember}},
+		{"etcd peer: report", "tcp", membership.PeerPort, (*caller).askReport, everAdministrators},
 		{"relay: connect with TLS", "tcp", relay.Port, (*caller).connectToRelay, certified},
 		{"relay: allocate with TLS", "tcp", relay.Port, (*caller).allocateWithTLS, hosts},
 		{"relay: allocate by UDP", "udp", relay.Port, (*caller).allocateByUDP, hosts},
