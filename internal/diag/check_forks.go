@@ -30,11 +30,11 @@ func rivalMember(rival membership.Rival, forks membership.Forks, here bool) comp
 	joinThere := fmt.Sprintf(`run here the line that "dnet cluster token" prints on %s`, rival.Address)
 	switch {
 	case rival.Newer:
-		return wrong(joinThere+"; this host's etcd data, if any, is set aside",
+		return wrong(joinThere+", which sets this host's etcd data aside; but if you have removed that host, make it leave instead",
 			"the cluster has split: the etcd member at %s has quorum, and a later recovery, restore or membership than the members that this host uses", rival.Address)
 	case rival.Older && !here:
 		return wrong(fmt.Sprintf(`run on %s the line that "dnet cluster token" prints here; its etcd data is set aside`, rival.Address),
-			"the etcd member at %s was reverted to older data, and runs a cluster of its own, which this host does not obey", rival.Address)
+			"the etcd member at %s was reverted, or has missed a recovery or a restore: it runs a cluster of its own, which this host does not obey", rival.Address)
 	case rival.Older:
 		return wrong(`run here the line that "dnet cluster token" prints on another etcd member; this host's etcd data is set aside`,
 			"this host's etcd member was reverted to older data, and runs a cluster of its own")

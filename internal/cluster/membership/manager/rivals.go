@@ -35,10 +35,14 @@ func (m *Manager) rivals(ctx context.Context, host *membership.Host, access memb
 	administrators := m.administrators()
 	suspects := slices.Concat(m.Members(), host.Peers, administrators[:min(len(administrators), maxSuspects)])
 	reports := askMembers(ctx, suspects, access, question)
-	if own := reports[host.Address]; own != nil { // a member that was reverted may know no other host
-		strangers := slices.DeleteFunc(own.Strangers, func(at netip.Addr) bool { return slices.Contains(suspects, at) })
-		maps.Copy(reports, askMembers(ctx, strangers, access, question))
+	var strangers []netip.Addr // a member that was reverted may know no other host
+	for _, at := range m.Members() {
+		if reports[at] != nil {
+			strangers = append(strangers, reports[at].Strangers...)
+		}
 	}
+	strangers = slices.DeleteFunc(strangers, func(at netip.Addr) bool { return slices.Contains(suspects, at) })
+	maps.Copy(reports, askMembers(ctx, strangers[:min(len(strangers), maxSuspects)], access, question))
 	var obeyed netip.Addr
 	for _, at := range m.Members() {
 		if r := reports[at]; r != nil && r.Quorum && r.Successor && (!obeyed.IsValid() || at == host.Address) {
