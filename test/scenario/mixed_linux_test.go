@@ -37,7 +37,7 @@ func newerOptions() []newerOption {
 	}
 }
 
-// The previous release reads and writes record format 5. So its host takes floating addresses and services of more than 64 ports
+// The previous release has the options of record format 5. So its host takes floating addresses and services of more than 64 ports
 // from commands and files, and serves those from another host's labels. All of them outlast its upgrade.
 func TestOptionsBesidePreviousRelease(t *testing.T) {
 	l, must := mixedLab(t, []model.Host{{Runtime: model.Docker}, {IPTables: true}, {}}, 3)

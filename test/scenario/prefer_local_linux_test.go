@@ -16,7 +16,7 @@ func TestWrittenPreferLocal(t *testing.T) {
 	must(l.step(0, secretNet))
 	_, err := docker.engine("docker network create " + docker.networkFlags("shop") + " shop")
 	must(err)
-	must(docker.says(other.String(), "service create --prefer-local early.shop"))
+	must(docker.dnet("service", "create", "--prefer-local", "early.shop")) // the previous release has the option
 	must(other.upgrade(true))
 	_, err = docker.api.WaitCluster(l.ctx, l.lifetime)
 	must(err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
@@ -47,20 +48,17 @@ func mixedLab(t *testing.T, hosts []model.Host, outdated ...int) (l *lab, must f
 	return l, must
 }
 
-// checkReleases waits for the cluster on each current host. That must fail for exactly the outdated hosts, which cannot tell
-// what they have applied.
+// checkReleases waits for the cluster on each host. Exactly the outdated hosts must then be listed with an older format.
 func (l *lab) checkReleases() error {
 	return together(l.hosts, func(h *host) error {
-		if l.outdated[h.number] != "" {
-			return nil
-		}
-		_, err := h.api.WaitCluster(l.ctx, 2*kerneltest.Limit)
-		if len(l.outdated) == 0 || err != nil && !errors.Is(err, cnm.Unsupported) {
+		if _, err := h.api.WaitCluster(l.ctx, 2*kerneltest.Limit); err != nil {
 			return err
 		}
+		listed, err := h.api.Hosts(l.ctx)
 		for _, other := range l.hosts {
-			if named := strings.Contains(fmt.Sprint(err), fmt.Sprintf("%q runs an earlier release", other)); named != (l.outdated[other.number] != "") {
-				return errors.Join(fmt.Errorf("%s is wrong about the release of %s", h, other), err)
+			i := slices.IndexFunc(listed, func(one httpapi.Host) bool { return one.Name == other.String() })
+			if i < 0 || (listed[i].Format < cnm.OwnFormat) != (l.outdated[other.number] != "") {
+				return errors.Join(fmt.Errorf("%s is wrong about the release of %s: %+v", h, other, listed), err)
 			}
 		}
 		return nil
