@@ -27,6 +27,8 @@ type Message struct {
 	// Claim names an operation on Network that may have been interrupted, leaving the cluster store and this host's
 	// records inconsistent. Claim is set only in messages to the cluster store.
 	Claim Claim `json:"claim,omitempty"`
+	// Nonce tells apart the ClaimService messages about one service, so that delivering one does not delete a later one.
+	Nonce string `json:"nonce,omitempty"`
 	// NotBefore is the earliest time at which an unfinished move of an endpoint to another host (ClaimMove) is rolled
 	// back.
 	NotBefore time.Time `json:"notBefore,omitzero"`
@@ -54,12 +56,18 @@ const (
 // the other host can create it. If no host creates the endpoint, this host restores it.
 const ClaimMove Claim = "move"
 
+// ClaimService means that this host has changed or deleted the declared service Endpoint, and that the cluster store may
+// not know yet. While the message is stored, this host's record of the service overrides the store's.
+const ClaimService Claim = "service"
+
 // Key returns the message's outbox key; a newer message replaces an older one with the same key. In key order,
 // addresses come before their pools, and endpoints before their networks.
 func (m *Message) Key() string {
 	switch {
 	case m.Claim == ClaimMove && m.Endpoint != nil:
 		return "cluster/move/" + m.Endpoint.ID
+	case m.Claim == ClaimService && m.Endpoint != nil:
+		return "cluster/service/" + m.Endpoint.ID + "/" + m.Nonce
 	case m.Claim != "":
 		return "cluster/" + string(m.Claim) + "/" + m.Network.ID
 	case m.IPAM != "" && !m.Address.IsValid():

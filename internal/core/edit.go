@@ -348,13 +348,14 @@ func (c *Core) EditEndpoint(ctx context.Context, id string, edit func(*cnm.Endpo
 	return err
 }
 
-// CopyService creates the local record of a service that the cluster store already assigns to this host.
-func (c *Core) CopyService(ctx context.Context, draft *cnm.Endpoint) error {
+// CopyService stores the record of a service that the cluster store assigns to this host. It does nothing unless this host's
+// record is still the given one, which is nil if there was none.
+func (c *Core) CopyService(ctx context.Context, was, draft *cnm.Endpoint) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfEndpoint(draft)), Edit: func(v *cnm.View) (*cnm.Change, error) {
-		if v.Endpoint(draft.ID) != nil {
+		if v.Endpoint(draft.ID) != was {
 			return nil, nil
 		}
-		return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: draft}}, LocalOnly: true}, nil
+		return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: was, Is: draft}}, LocalOnly: true}, nil
 	}})
 	return err
 }

@@ -2,9 +2,11 @@ package rig
 
 import (
 	"context"
+	"errors"
 	"syscall"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/datastore/memory"
 )
 
 // SetDiskFull fills the host's disk, or frees space. Like the real store, a full one commits only transactions that add no bytes.
@@ -12,6 +14,28 @@ func (h *Host) SetDiskFull(full bool) { h.diskFull.Store(full) }
 
 // DiskFull reports whether the host's disk is full.
 func (h *Host) DiskFull() bool { return h.diskFull.Load() }
+
+// Snapshot copies the host's records, and returns a function that cuts the power and puts the copy back.
+func (h *Host) Snapshot() (revert func()) {
+	t, saved := h.cluster.T, memory.New()
+	t.Helper()
+	err := h.disk.View(t.Context(), func(from cnm.Tx) error {
+		entries, err := from.List("")
+		return errors.Join(err, saved.Update(t.Context(), func(to cnm.Tx) (err error) {
+			for _, entry := range entries {
+				err = errors.Join(err, to.Put(entry.Key, entry.Value))
+			}
+			return err
+		}))
+	})
+	if err != nil {
+		t.Fatalf("snapshot of %s: %v", h, err)
+	}
+	return func() {
+		h.PowerOff()
+		h.disk = saved
+	}
+}
 
 // disk is a host's local store as one process sees it.
 type disk struct {

@@ -166,6 +166,11 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 	}
 	defer a.learnHosts()
 	a.Underlay.Load()
+	for _, m := range messages {
+		if changesService(m) {
+			a.Table.BeginChange(m.Network.ID, m.Endpoint.ID)
+		}
+	}
 	if a.options.Transient {
 		return
 	}
@@ -173,7 +178,7 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 		a.options.Log.Warn("restore: other hosts are not known until the store answers", "error", err)
 	}
 	for _, m := range messages {
-		if m.Claim != "" && m.Claim != cnm.ClaimMove {
+		if m.Claim != "" && m.Claim != cnm.ClaimMove && m.Claim != cnm.ClaimService {
 			a.unsettled = append(a.unsettled, m)
 		}
 	}
@@ -211,7 +216,6 @@ func (a *Agent) followStore(ctx context.Context) {
 	group.Go(func() { a.Table.FollowNetworks(ctx) })
 	group.Go(func() { a.probe(ctx) })
 	group.Go(func() { a.ping(ctx) })
-	a.Table.ReclaimServices(ctx)
 	a.Table.Run(ctx)
 	group.Wait()
 }

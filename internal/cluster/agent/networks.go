@@ -90,7 +90,7 @@ func unlessDeleted(id string, err error) error {
 // the store was restored from an older backup, or because a container started in the network during a loss of quorum.
 func (a *Agent) missing(ctx context.Context, id string) error {
 	if a.core.View().InUse(id) {
-		if err := a.Table.ForgetTaken(ctx); err != nil { // the network may be in use only by services that another host has taken over and deleted
+		if err := a.Table.ForgetTaken(ctx); err != nil { // the network may be in use only by services that were deleted
 			return err
 		}
 	}
@@ -169,6 +169,9 @@ func (a *Agent) Deliver(ctx context.Context, m *cnm.Message) error {
 	}
 	if o := a.Table.Outage(); o != nil {
 		return cnm.E("", cnm.Unavailable, o.Err)
+	}
+	if changesService(m) {
+		return a.publishService(ctx, m)
 	}
 	a.following.Lock()
 	defer a.following.Unlock()

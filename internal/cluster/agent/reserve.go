@@ -45,6 +45,7 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 		}
 	}
 	after := v.With(c)
+	a.changeServices(u, v, c)
 	if err := a.reserveEndpoints(ctx, u, after, c); err != nil || a.options.Transient {
 		return err
 	}
@@ -137,7 +138,7 @@ func gainsAlias(p cnm.Pair[cnm.Endpoint]) bool {
 
 // mayEditService returns an error if another host has taken the service over, or if the change needs an administrator.
 func (a *Agent) mayEditService(ctx context.Context, p cnm.Pair[cnm.Endpoint]) error {
-	err := a.Table.KeepsService(ctx, p.Is.ID)
+	err := a.Table.KeepsService(ctx, p.Is)
 	if err == nil && (p.Was.Implied && !p.Is.Implied || gainsAlias(p)) {
 		err = a.Table.MayDeclare(ctx)
 	}
@@ -146,7 +147,7 @@ func (a *Agent) mayEditService(ctx context.Context, p cnm.Pair[cnm.Endpoint]) er
 
 func (a *Agent) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
 	var gone []*cnm.Endpoint
-	edited := false
+	created := false
 	for _, p := range c.Endpoints {
 		if p.Is == nil {
 			if isGlobal(after.Network(p.Was.NetworkID)) {
@@ -163,7 +164,7 @@ func (a *Agent) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.
 		case p.Was.Name != p.Is.Name:
 			release, err = a.Table.Rename(ctx, u, n.ID, p.Is.ID, p.Was.Name, p.Is.Name)
 		case p.Is.Balanced && p.Is != p.Was:
-			edited, err = true, a.mayEditService(ctx, p)
+			err = a.mayEditService(ctx, p)
 		}
 		if err != nil {
 			return err
@@ -171,12 +172,12 @@ func (a *Agent) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.
 		if release != nil {
 			c.AfterPublish(release)
 		}
-		edited = edited || p.Was == nil && p.Is.Balanced && !p.Is.Implied && release != nil
+		created = created || (p.Was == nil && isDeclared(p.Is) && release != nil)
 	}
 	if len(gone) > 0 {
 		c.AfterUnlock(func(ctx context.Context) { a.Table.ReleaseEndpoints(ctx, gone) })
 	}
-	if edited { // write the service to the cluster store now, so that it survives if this host fails right after the command; a failed write is retried
+	if created { // write the service to the cluster store now, so that it survives if this host fails right after the command; a failed write is retried
 		c.AfterUnlock(func(ctx context.Context) { _ = a.Table.Flush(ctx) })
 	}
 	return nil

@@ -3,6 +3,7 @@ package agent
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/ipams/shared"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // TakeService transfers a service from the host that manages it to this host, so that this host can change it. The
@@ -57,8 +59,8 @@ func (a *Agent) adoptQueued(ctx context.Context, scope string) error {
 	return err
 }
 
-// adopt saves the record of a service that another host has transferred to this host. It then publishes the service to
-// the cluster, with this host as its owner.
+// adopt saves the store's record of a service that was transferred to this host, or that this host has lost or has in
+// another version. It then publishes the service to the cluster, with this host as its owner.
 func (a *Agent) adopt(ctx context.Context, networkID, id string) error {
 	a.adopting.Lock()
 	defer a.adopting.Unlock()
@@ -71,18 +73,65 @@ func (a *Agent) adopt(ctx context.Context, networkID, id string) error {
 	if err := a.Table.ForgetTaken(ctx); err != nil {
 		return err
 	}
+	own := a.core.View().Endpoint(id)
+	if own != nil && (!own.Balanced || own.NetworkID != networkID) {
+		return nil // another host has chosen the ID of a local endpoint
+	}
 	p, err := a.Table.HandedOver(ctx, networkID, id)
 	if p == nil {
 		return err
 	}
 	ep := p.ServiceRecord(n, id)
-	if err := a.core.CopyService(ctx, ep); err != nil {
+	if err := a.core.CopyService(ctx, own, ep); err != nil {
 		return cnm.Wrap(fmt.Sprintf("service %q", p.Name), err)
+	}
+	if a.core.View().Endpoint(id) == nil {
+		return nil // it has just been deleted
+	}
+	if own != nil && !p.HandedOver {
+		a.options.Log.Warn("this host's record of a service differed from the cluster store's, which is in force", "service", p.Name, "network", n.Name)
 	}
 	if n.IPAM.Driver == "default" {
 		a.claims.Adopt(ep)
 	}
-	return a.Table.Flush(ctx)
+	a.Table.BeginChange(networkID, id)
+	defer a.Table.EndChange(networkID, id)
+	return a.Table.PublishService(ctx, networkID, id)
+}
+
+func isDeclared(ep *cnm.Endpoint) bool { return ep != nil && ep.Balanced && !ep.Implied }
+
+func changesService(m *cnm.Message) bool { return m.Claim == cnm.ClaimService && m.Endpoint != nil }
+
+// changeServices commits a message with each edit or deletion of a declared service. Until it is delivered, this host
+// does not take the service from the cluster store, even after a crash.
+func (a *Agent) changeServices(u *undo.Stack, before *cnm.View, c *cnm.Change) {
+	for _, p := range c.Endpoints {
+		if p.Was == nil || p.Was == p.Is || !isDeclared(cmp.Or(p.Is, p.Was)) {
+			continue
+		}
+		n := before.Network(p.Was.NetworkID)
+		if !isGlobal(n) || n.Dynamic {
+			continue
+		}
+		m := &cnm.Message{
+			Claim: cnm.ClaimService, Nonce: rand.Text(),
+			Network: &cnm.Network{ID: n.ID, Name: n.Name}, Endpoint: &cnm.Endpoint{ID: p.Was.ID, Name: p.Was.Name},
+		}
+		c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})
+		a.Table.BeginChange(n.ID, p.Was.ID)
+		u.Push("follow the cluster store again", func(context.Context) error { a.Table.EndChange(n.ID, p.Was.ID); return nil })
+		c.AfterUnlock(func(ctx context.Context) { a.options.Outbox.Send(ctx, m) })
+	}
+}
+
+// publishService delivers a message of changeServices. The command has succeeded, so the outbox must retry after any error.
+func (a *Agent) publishService(ctx context.Context, m *cnm.Message) error {
+	if err := a.Table.PublishService(ctx, m.Network.ID, m.Endpoint.ID); err != nil {
+		return cnm.E("", cnm.Conflict, err)
+	}
+	a.Table.EndChange(m.Network.ID, m.Endpoint.ID)
+	return nil
 }
 
 // heir returns the ID of the host that should take over this host's services when this host leaves the cluster. It

@@ -85,14 +85,20 @@ func nameOwner(tx cnm.Tx, networkID, name string) (id string, err error) {
 
 // rival returns the endpoint on another host that holds the given name, or nil if the name's reservation is stale. The
 // owner parameter is the endpoint ID stored in the reservation. A reservation by a local endpoint is treated as stale,
-// because this host's own records already prevent duplicate names among local endpoints.
+// because this host's own records already prevent duplicate names among local endpoints. That excludes a service that this
+// host has yet to adopt.
 func (t *Table) rival(tx cnm.Tx, networkID, name, owner string) (*storedPlace, error) {
 	if owner == "" {
 		return nil, nil
 	}
-	p, err := getPlace(tx, endpointKey(networkID, owner))
-	if p == nil || p.Name != name || p.Node == t.Node && !p.HandedOver {
+	key := endpointKey(networkID, owner)
+	p, err := getPlace(tx, key)
+	if p == nil || p.Name != name {
 		return nil, err
+	}
+	unadopted := p.HandedOver || (t.isDeclared(&p.RemoteEndpoint) && !t.isChanging(key))
+	if p.Node == t.Node && !unadopted {
+		return nil, nil
 	}
 	return p, nil
 }

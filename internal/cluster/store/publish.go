@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/local"
@@ -17,12 +16,16 @@ import (
 // resolves the conflicts by changing its local records.
 type findings struct {
 	// nameConflicts holds this host's endpoints whose names are reserved by another host. handed holds the services that
-	// other hosts have transferred to this one. Both are indexed by store key.
+	// this host must adopt from the store. Both are indexed by store key.
 	nameConflicts, handed map[string]*cluster.RemoteEndpoint
-	// taken is true if another host has taken over one of this host's services.
+	// taken is true if one of this host's services was deleted, or taken over by another host.
 	taken bool
 	// lacking is true if the name of one of this host's endpoints was not reserved in the cluster store.
 	lacking bool
+}
+
+func newFindings() findings {
+	return findings{nameConflicts: make(map[string]*cluster.RemoteEndpoint), handed: make(map[string]*cluster.RemoteEndpoint)}
 }
 
 // Compare syncs this host's endpoints to the store once, writing any differences. It also resolves name conflicts in
@@ -54,7 +57,7 @@ func (t *Table) compareStale(ctx context.Context) error {
 	for key, p := range found.handed {
 		t.local.Core.Queue.Add(local.KindAdopt, p.NetworkID+"/"+idOf(key))
 	}
-	return err
+	return errors.Join(err, t.deleteReused(ctx))
 }
 
 // yield marks a local endpoint as having lost its name to another host's endpoint.
@@ -89,7 +92,7 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	if there == nil {
 		return found, nil // the store was not read yet
 	}
-	found.nameConflicts, found.handed = make(map[string]*cluster.RemoteEndpoint), make(map[string]*cluster.RemoteEndpoint)
+	found = newFindings()
 	// Read the local endpoint records only after taking the snapshot above. The snapshot lists the endpoints that
 	// running operations are changing (held). With this order, no other endpoint is read halfway through a change.
 	changed, again := make(map[string]*cluster.RemoteEndpoint), []string(nil)
@@ -97,11 +100,8 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 		stored := there[key]
 		delete(there, key)
 		if !held[key] && (stored == nil || !stored.Equal(p)) {
-			// Derive the record's sequence number from the clock, so that it keeps growing across restarts. If the
-			// clock was set back, other hosts may already have acknowledged a higher number. Acks.Await then does not
-			// wait for those hosts to learn of the endpoint; there is no other effect.
-			t.published = max(t.published+1, time.Now().UnixNano())
-			p.Schema, p.Published, changed[key] = placeVersion(p), t.published, p
+			t.stamp(p)
+			changed[key] = p
 		}
 		// Check the record again in the next pass if it is being written now. Do the same for a service backend that is
 		// withheld from new connections, because that state can change without a notification.
@@ -114,16 +114,25 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 		t.stale[key] = true
 	}
 	t.mu.Unlock()
-	maps.DeleteFunc(there, func(key string, p *cluster.RemoteEndpoint) bool {
-		if p.HandedOver {
+	gone := make(map[string]*cluster.RemoteEndpoint)
+	for key, p := range there {
+		switch {
+		case p.HandedOver:
 			found.handed[key] = p
+		case held[key]:
+		case t.isLost(key, p):
+			if err = errors.Join(err, t.handBack(ctx, key)); t.Failing() {
+				return found, err
+			}
+		default:
+			gone[key] = p
 		}
-		return p.HandedOver || held[key]
-	})
-	if err := t.remove(ctx, there); err != nil {
+	}
+	t.compared = true
+	if err := t.remove(ctx, gone); err != nil {
 		return found, err
 	}
-	err = t.writeAll(ctx, changed, &found)
+	err = errors.Join(err, t.writeAll(ctx, changed, &found))
 	return found, err
 }
 
@@ -138,7 +147,7 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Remote
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), endpointsPerCommit) {
 		var last findings // Update may rerun its callback, so keep only the last run's findings
 		err := t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
-			last = findings{nameConflicts: make(map[string]*cluster.RemoteEndpoint)}
+			last = newFindings()
 			for _, key := range keys {
 				if err := t.write(tx, key, changed[key], &last); err != nil {
 					return err
@@ -150,6 +159,7 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Remote
 			return err
 		}
 		maps.Copy(found.nameConflicts, last.nameConflicts)
+		maps.Copy(found.handed, last.handed)
 		found.taken, found.lacking = found.taken || last.taken, found.lacking || last.lacking
 	}
 	return nil
@@ -210,8 +220,7 @@ func (t *Table) own(keys map[string]bool) map[string]*cluster.RemoteEndpoint {
 func (t *Table) write(tx cnm.Tx, key string, p *cluster.RemoteEndpoint, found *findings) error {
 	id := idOf(key)
 	if p.Service {
-		if value, err := get(tx, takenKey(t.Node, id)); value != nil || err != nil {
-			found.taken = true
+		if due, err := t.prepareService(tx, key, p, found); !due || err != nil {
 			return err
 		}
 	}
@@ -233,4 +242,23 @@ func (t *Table) write(tx cnm.Tx, key string, p *cluster.RemoteEndpoint, found *f
 		return err
 	}
 	return errors.Join(put(tx, record.NameKey(p.NetworkID, p.Name), id), put(tx, key, p))
+}
+
+// prepareService reports whether this host's record of a service is to be written over what the store has.
+func (t *Table) prepareService(tx cnm.Tx, key string, p *cluster.RemoteEndpoint, found *findings) (due bool, err error) {
+	if superseded, err := t.superseded(tx, key); superseded || err != nil {
+		found.taken = true
+		return false, err
+	}
+	stored, err := readable(tx, key)
+	switch {
+	case stored == nil:
+		return true, err
+	case t.overrides(key, stored, p):
+		found.handed[key] = stored
+		return false, nil
+	case t.isDeclared(stored) && stored.Node != t.Node: // without a notice, an older host would write its record again
+		return true, put(tx, takenKey(stored.Node, idOf(key)), count{Schema: cluster.FirstVersion})
+	}
+	return !stored.Equal(p), nil
 }

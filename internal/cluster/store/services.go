@@ -68,37 +68,61 @@ func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed 
 	})
 }
 
-// HandedOver returns a service's record if the service was transferred to this host and has not been adopted yet.
-// Otherwise it returns nil.
+// HandedOver returns a service's record if this host must adopt it: the service was transferred to this host, or this host's
+// own record is out of date. Otherwise it returns nil.
 func (t *Table) HandedOver(ctx context.Context, networkID, id string) (out *cluster.RemoteEndpoint, err error) {
+	key, own := endpointKey(networkID, id), t.local.Endpoint(networkID, id)
+	if t.isChanging(key) {
+		return nil, nil
+	}
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
-		p, err := getPlace(tx, endpointKey(networkID, id))
-		if p != nil && p.Node == t.Node && p.HandedOver {
+		p, err := getPlace(tx, key)
+		if p == nil || p.Node != t.Node {
+			return err
+		}
+		if p.HandedOver || (own != nil && t.overrides(key, &p.RemoteEndpoint, own)) {
 			out = &p.RemoteEndpoint
 			dropExecCheck(out)
 		}
-		return err
+		return nil
 	})
 	return out, err
 }
 
-// KeepsService checks that this host still manages a service. It returns a Conflict error if another host has taken the
-// service over; the local record may then be out of date.
-func (t *Table) KeepsService(ctx context.Context, id string) error {
+// KeepsService checks that this host still manages a service. It returns a Conflict error if the service was deleted, or
+// another host has taken it over; the local record is then out of date.
+func (t *Table) KeepsService(ctx context.Context, ep *cnm.Endpoint) error {
 	return t.store.View(ctx, func(tx cnm.Tx) error {
-		return absent(tx, takenKey(t.Node, id), cnm.E("", cnm.Conflict, errors.New("another host has just changed the service; try again")))
+		superseded, err := t.superseded(tx, endpointKey(ep.NetworkID, ep.ID))
+		if superseded {
+			return cnm.E("", cnm.Conflict, errors.New("another host has just changed the service; try again"))
+		}
+		return err
 	})
 }
 
-// takenForgotten reports whether this host has deleted its records of a network's services that other hosts have taken
-// over. It queries the store only about services that the local copy of the store does not assign to this host.
-func (t *Table) takenForgotten(ctx context.Context, networkID string) (bool, error) {
-	live, own := t.Synced(), t.OwnPlaces(networkID)
+// inDoubt returns this host's services in a network that the local copy of the store does not assign to it.
+func (t *Table) inDoubt(networkID string) (out []*cnm.Endpoint) {
+	live := t.Synced()
 	for _, ep := range t.local.Core.View().EndpointsOf(networkID) {
-		if !ep.Balanced || live && own[ep.ID] != nil {
+		if !ep.Balanced {
 			continue
 		}
-		if err := t.KeepsService(ctx, ep.ID); errors.Is(err, cnm.Conflict) {
+		t.mu.Lock()
+		listed := t.sides[side{networkID, true}].Get(ep.ID) != nil
+		t.mu.Unlock()
+		if !live || !listed {
+			out = append(out, ep)
+		}
+	}
+	return out
+}
+
+// takenForgotten reports whether this host has deleted its records of a network's services that other hosts have taken
+// over.
+func (t *Table) takenForgotten(ctx context.Context, networkID string) (bool, error) {
+	for _, ep := range t.inDoubt(networkID) {
+		if err := t.KeepsService(ctx, ep); errors.Is(err, cnm.Conflict) {
 			t.SyncEndpoints([]*cnm.Endpoint{ep})
 			return false, nil
 		} else if err != nil {
@@ -108,8 +132,24 @@ func (t *Table) takenForgotten(ctx context.Context, networkID string) (bool, err
 	return true, nil
 }
 
-// ForgetTaken deletes this host's records of the services that other hosts have taken over.
+// ForgetTaken deletes this host's records of the services that other hosts have taken over, and of those that were deleted
+// since its disk was in this state.
 func (t *Table) ForgetTaken(ctx context.Context) error {
+	for _, n := range t.local.Core.View().Networks() {
+		if n.Scope != cnm.Global {
+			continue
+		}
+		for _, ep := range t.inDoubt(n.ID) {
+			err := t.KeepsService(ctx, ep)
+			if errors.Is(err, cnm.Conflict) {
+				t.log.Info("a service is no longer this host's", "service", ep.Name, "network", n.Name)
+				err = t.forgetService(ctx, ep.ID)
+			}
+			if err != nil {
+				return cnm.Wrap(fmt.Sprintf("service %q", ep.Name), err)
+			}
+		}
+	}
 	taken, err := t.list(ctx, takenKey(t.Node, ""))
 	for _, entry := range taken {
 		if err := t.forgetService(ctx, idOf(entry.Key)); err != nil {

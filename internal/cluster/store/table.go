@@ -115,6 +115,8 @@ type Table struct {
 	// claimed counts the running operations on each endpoint, by store key. An operation counts while it is changing
 	// the endpoint in the cluster store and has not yet committed the change locally.
 	claimed map[string]int
+	// changing counts this host's unpublished changes of each declared service, by store key; see BeginChange.
+	changing map[string]int
 	// withdrawn has the keys of the endpoint records that this host has deleted, but that the view may still show.
 	withdrawn map[string]bool
 	// stale has the keys of this host's endpoints that may differ from the store.
@@ -138,6 +140,8 @@ type Table struct {
 	// published is the last sequence number (cluster.RemoteEndpoint.Published) that this host gave to an endpoint record written
 	// to the cluster store. The publishing lock guards it.
 	published int64
+	// compared is true once this process has looked for services that it has lost. The publishing lock guards it.
+	compared bool
 }
 
 // New returns a table that has not read the store yet.
@@ -147,6 +151,7 @@ func New(o Options) *Table {
 		Node: o.Local.ID(), local: o.Local, liveness: o.Liveness, spares: o.Spares, disk: o.Disk, log: o.Log,
 		wake: signal(), recheck: signal(), unsaved: signal(), publishing: signal(), publishNow: make(chan chan<- error), progress: newProgress(),
 		view: newView(), vetting: newVetting(), claimed: make(map[string]int), withdrawn: make(map[string]bool), stale: make(map[string]bool),
+		changing: make(map[string]int),
 	}
 	t.store, t.Acks, t.Requests = watched{watchable(o.Store), t}, newAcks(t), newRequests(t)
 	return t

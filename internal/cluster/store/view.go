@@ -50,6 +50,9 @@ type view struct {
 	// released has each host's counter of address releases (see keyReleased), by "NETWORK/HOST". savedReleased has the
 	// values that are saved on disk.
 	released, savedReleased map[string]int64
+	// rolledBack has the IDs of the networks in which a restore has undone releases of this host. revived has the keys of
+	// the services that it has then taken back, although it had deleted them.
+	rolledBack, revived map[string]bool
 	// placesLive and hostsLive are true once the endpoints and hosts have been read from the store.
 	placesLive, hostsLive bool
 	// savedWhole is true once the table's copy on disk is complete, including its format version. The mutex Table.saving
@@ -78,6 +81,7 @@ func newView() view {
 		backends: make(map[string]map[string]int), ofFirstVersion: make(map[string]int), sides: make(map[side]cnm.Remotes),
 		keys: make(map[*cluster.RemoteEndpoint]string), publishers: make(map[string]int), present: make(map[string]map[string]int),
 		tunneling: make(map[string]map[string]int), newest: make(map[string]known),
+		rolledBack: make(map[string]bool), revived: make(map[string]bool),
 	}
 }
 
@@ -245,6 +249,7 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *
 				u.touched[networkID] = true
 			} else if t.released[rest] < before { // a restore may have brought back claims that this host has freed
 				t.outdated.Store(true)
+				t.rolledBack[networkID] = true
 			}
 		case !strings.HasPrefix(change.Key, keyEndpoint): // ignore unknown keys, which a later release may write
 		case change.Deleted:

@@ -1,0 +1,216 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/record"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// The cluster store is the truth for declared services: those that a user has created or edited. If a host's record of one
+// differs from the store's, the host takes the store's, unless it has yet to publish a change of its own. It publishes a
+// service that the store lacks, as after a restore, unless the store remembers the deletion.
+
+const (
+	// keyDeleted holds a deletedServices record. No watch covers it.
+	keyDeleted = "global/deleted-services"
+	// mostDeleted is the number of deletions that the store remembers.
+	mostDeleted = 500
+)
+
+// deletedServices lists the IDs of the declared services that were deleted last, oldest first.
+type deletedServices struct {
+	Schema int      `json:"schema"`
+	IDs    []string `json:"ids"`
+}
+
+func getDeleted(tx cnm.Tx) ([]string, error) {
+	value, err := get(tx, keyDeleted)
+	var deleted deletedServices
+	_ = json.Unmarshal(value, &deleted) // a missing or damaged record lists none, so no host drops a service
+	return deleted.IDs, err
+}
+
+// readable returns the endpoint record at key, or nil if there is none or it cannot be decoded.
+func readable(tx cnm.Tx, key string) (*cluster.RemoteEndpoint, error) {
+	value, err := get(tx, key)
+	p, _ := record.Decode[cluster.RemoteEndpoint](value)
+	return p, err
+}
+
+// isDeclared reports whether a record, which may be nil, is that of a declared service. A swarm's services are not: its
+// managers keep them.
+func (t *Table) isDeclared(p *cluster.RemoteEndpoint) bool {
+	if p == nil || !p.Service || p.Implied {
+		return false
+	}
+	n := t.local.Core.View().Network(p.NetworkID)
+	return n == nil || !n.Dynamic
+}
+
+// sameDeclaration reports whether two records of a service agree in all that a user can set.
+func sameDeclaration(p, q *cluster.RemoteEndpoint) bool {
+	sameNames := p.Name == q.Name && slices.Equal(p.Names, q.Names)
+	sameOptions := p.Implied == q.Implied && p.ServiceOptions.Equal(q.ServiceOptions) && slices.Equal(p.Ports(), q.Ports())
+	return sameNames && sameOptions && p.Declared.Source == q.Declared.Source && maps.Equal(p.Declared.Labels, q.Declared.Labels)
+}
+
+// BeginChange notes that this host is changing or deleting a declared service. Until the matching EndChange, its own record
+// overrides the store's. Call it before the change is committed, and EndChange after PublishService.
+func (t *Table) BeginChange(networkID, id string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	add(t.changing, endpointKey(networkID, id), 1)
+}
+
+// EndChange ends what BeginChange has begun.
+func (t *Table) EndChange(networkID, id string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if key := endpointKey(networkID, id); t.changing[key] > 0 {
+		add(t.changing, key, -1)
+		t.stale[key] = true
+		notify(t.wake)
+	}
+}
+
+func (t *Table) isChanging(key string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.changing[key] > 0
+}
+
+// PublishService writes this host's record of a service to the store, or deletes the service there if this host has none.
+// Call it between BeginChange and EndChange.
+func (t *Table) PublishService(ctx context.Context, networkID, id string) error {
+	unlock, err := t.lockPublishing(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	key := endpointKey(networkID, id)
+	if p := t.local.Endpoint(networkID, id); p != nil {
+		t.stamp(p)
+		found := newFindings() // the next comparison finds the same, and resolves it
+		return t.writeAll(ctx, map[string]*cluster.RemoteEndpoint{key: p}, &found)
+	}
+	if err := t.remove(ctx, map[string]*cluster.RemoteEndpoint{key: {Node: t.Node, NetworkID: networkID}}); err != nil {
+		return err
+	}
+	err = t.store.Update(ctx, func(tx cnm.Tx) error {
+		ids, err := getDeleted(tx)
+		if err != nil || slices.Contains(ids, id) {
+			return err
+		}
+		ids = append(ids, id)
+		return put(tx, keyDeleted, deletedServices{Schema: cluster.FirstVersion, IDs: ids[max(0, len(ids)-mostDeleted):]})
+	})
+	if errors.Is(err, cnm.Forbidden) {
+		return nil // a worker may not write the list
+	}
+	return err
+}
+
+// stamp gives a record that is about to be written its version and sequence number. The caller holds the publishing lock.
+//
+// The number comes from the clock, so that it keeps growing across restarts. If the clock was set back, other hosts may
+// already have acknowledged a higher one. Acks.Await then does not wait for those hosts; there is no other effect.
+func (t *Table) stamp(p *cluster.RemoteEndpoint) {
+	t.published = max(t.published+1, time.Now().UnixNano())
+	p.Schema, p.Published = placeVersion(p), t.published
+}
+
+// isLost reports whether the store's record of an endpoint that this host lacks is a service that it must take back. After a
+// loss of local records that includes implied services, so that they keep their VIPs. The caller holds the publishing lock.
+func (t *Table) isLost(key string, p *cluster.RemoteEndpoint) bool {
+	afterLoss := p.Service && !t.compared && len(t.local.Core.Losses()) > 0
+	return (afterLoss || t.isDeclared(p)) && !t.isChanging(key) && !t.reusedHere(key, p)
+}
+
+// A restore brings back the services that were deleted since the backup. If the VIP of one was reused meanwhile, both would
+// be unusable, so it is deleted again.
+
+// reusedHere reports whether a local endpoint has the VIP of a service that a restore has brought back.
+func (t *Table) reusedHere(key string, p *cluster.RemoteEndpoint) bool {
+	t.mu.Lock()
+	restored := t.rolledBack[p.NetworkID]
+	t.mu.Unlock()
+	return restored && slices.ContainsFunc(t.local.Core.View().EndpointsOf(p.NetworkID), func(ep *cnm.Endpoint) bool {
+		return ep.ID != idOf(key) && slices.ContainsFunc(cnm.Addresses(ep), func(a netip.Addr) bool { return slices.Contains(p.Addresses, a) })
+	})
+}
+
+// reusedElsewhere returns the keys of the services that a restore has brought back, and whose VIP another record has too.
+func (t *Table) reusedElsewhere() (keys []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key := range t.revived {
+		p := t.placeAt(key)
+		if p == nil || p.Node != t.Node {
+			delete(t.revived, key)
+		} else if slices.ContainsFunc(p.Addresses, func(a netip.Addr) bool { return len(t.holders[located{p.NetworkID, a}]) > 1 }) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// deleteReused deletes the services of reusedElsewhere, once they are adopted.
+func (t *Table) deleteReused(ctx context.Context) (err error) {
+	for _, key := range t.reusedElsewhere() {
+		if ep := t.local.Core.View().Endpoint(idOf(key)); ep != nil && ep.Balanced {
+			t.log.Warn("a restore has brought back a deleted service whose VIP is in use, so it is deleted again", "service", ep.Name)
+			err = errors.Join(err, t.local.Core.DeleteEndpoint(ctx, ep, false))
+		}
+	}
+	return err
+}
+
+// handBack marks a lost service as handed over to this host. It then counts as another host's until it is adopted.
+func (t *Table) handBack(ctx context.Context, key string) error {
+	t.mu.Lock()
+	if t.rolledBack[networkOf(key)] {
+		t.revived[key] = true
+	}
+	t.mu.Unlock()
+	return t.store.Update(ctx, func(tx cnm.Tx) error {
+		p, err := getPlace(tx, key)
+		if p == nil || p.Node != t.Node || p.HandedOver || !t.isLost(key, &p.RemoteEndpoint) {
+			return err
+		}
+		return p.edit(tx, func(p *cluster.RemoteEndpoint) { p.HandedOver = true })
+	})
+}
+
+// overrides reports whether the store's record of a service, which may be nil, takes the place of this host's.
+func (t *Table) overrides(key string, stored, own *cluster.RemoteEndpoint) bool {
+	return t.isDeclared(stored) && stored.Node == t.Node && !sameDeclaration(stored, own) && !t.isChanging(key)
+}
+
+// superseded reports whether this host must drop its record of a service, because the service was deleted or is another
+// host's. An older host may be about to delete a service that a restore has given back to it, so its record does not count.
+func (t *Table) superseded(tx cnm.Tx, key string) (bool, error) {
+	if notice, err := get(tx, takenKey(t.Node, idOf(key))); notice != nil || err != nil {
+		return notice != nil, err
+	}
+	stored, err := readable(tx, key)
+	switch {
+	case err != nil:
+		return false, err
+	case stored == nil:
+		deleted, err := getDeleted(tx)
+		return slices.Contains(deleted, idOf(key)), err
+	case stored.Node == t.Node || !t.isDeclared(stored):
+		return false, nil
+	}
+	value, err := get(tx, keyHost+stored.Node) // the cached record may be as old as this host's disk
+	owner, _ := record.Decode[cluster.Host](value)
+	return owner != nil && owner.Can(cnm.CanAdoptServices), err
+}
