@@ -24,6 +24,42 @@ groups:
         annotations:
           summary: "The etcd member {{ $labels.member }} does not answer."
 
+      # A member that does not answer is still listed. These are the members that the cluster does not have at all.
+      - alert: DnetEtcdTooFewMembers
+        expr: min(count by (instance) (libnetwork_etcd_member_up) < on (instance) libnetwork_etcd_members_wanted)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Only {{ $value }} of 3 etcd members vote, so one failure ends quorum."
+
+      - alert: DnetEtcdAlarm
+        expr: max by (alarm) (libnetwork_etcd_alarm) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "etcd has the alarm {{ $labels.alarm }}, and refuses changes."
+
+      # A host sees no holder, or only one that is down, and no host says that it holds the address.
+      - alert: DnetFloatingAddressUnheld
+        expr: |
+          count by (address) (
+            libnetwork_cluster_floating_address_held{holder=""}
+            or libnetwork_cluster_floating_address_held
+              and on (instance, holder) label_replace(libnetwork_cluster_peer_up == 0, "holder", "$1", "host", "(.*)")
+          ) unless on (address) libnetwork_cluster_floating_address_held == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No host holds the floating address {{ $labels.address }}."
+
+      # Each holder and each error is a series of its own. The range bridges the first attempt of a new holder.
+      - alert: DnetFloatingCommandFails
+        expr: max by (address) (max_over_time(libnetwork_cluster_floating_command_failing[2m])) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The command that routes the floating address {{ $labels.address }} keeps failing, so clients may not arrive."
+
       - alert: DnetPeerDown
         expr: count by (host, id) (libnetwork_cluster_peer_up == 0)
         for: 2m

@@ -13,6 +13,7 @@ import (
 const (
 	metricEtcdUp        = prefix + "etcd_member_up"
 	metricEtcdTolerance = prefix + "etcd_fault_tolerance"
+	metricEtcdWanted    = prefix + "etcd_members_wanted"
 	metricEtcdSize      = prefix + "etcd_size_bytes"
 	metricEtcdQuota     = prefix + "etcd_quota_bytes"
 	metricEtcdAlarm     = prefix + "etcd_alarm"
@@ -204,6 +205,9 @@ func (s *sample) etcd() {
 	}
 	if len(h.Members) > 0 {
 		s.put(metricEtcdTolerance, float64(h.Tolerance()))
+	}
+	if h.Wanted > 0 {
+		s.put(metricEtcdWanted, float64(h.Wanted))
 	}
 	known := false
 	for _, m := range h.Members {

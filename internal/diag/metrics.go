@@ -93,6 +93,7 @@ func metrics(perContainer bool) []metric {
 		{metricMended, counter, nil, "Deprecated: use libnetwork_repaired_total, which has the same value."},
 		{metricEtcdUp, gauge, []string{"member"}, "1 if a voting member of the built-in etcd answers and has a leader."},
 		{metricEtcdTolerance, gauge, nil, "How many more etcd members may fail; negative without quorum."},
+		{metricEtcdWanted, gauge, nil, "Voting etcd members that the cluster should have: 3 once three hosts can run one, otherwise 1. Only members report it."},
 		{metricEtcdSize, gauge, []string{"member"}, "Size of an etcd member's database; omitted on workers."},
 		{metricEtcdQuota, gauge, []string{"member"}, "Size at which an etcd member refuses writes; omitted on workers."},
 		{metricEtcdAlarm, gauge, []string{"alarm"}, "1 while etcd has the alarm \"NOSPACE\" or \"CORRUPT\"; omitted on workers."},

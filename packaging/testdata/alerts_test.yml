@@ -11,6 +11,21 @@ tests:
       - {series: 'libnetwork_etcd_member_up{instance="host1", member="one"}', values: 1+0x70}
       - {series: 'libnetwork_etcd_member_up{instance="host1", member="three"}', values: 0+0x70}
       - {series: 'libnetwork_etcd_member_up{instance="host2", member="three"}', values: 0+0x70}
+      - {series: 'libnetwork_etcd_members_wanted{instance="host1"}', values: 3+0x70}
+      - {series: 'libnetwork_etcd_alarm{instance="host1", alarm="CORRUPT"}', values: 0+0x70}
+      - {series: 'libnetwork_etcd_alarm{instance="host1", alarm="NOSPACE"}', values: 1+0x70}
+      - {series: 'libnetwork_etcd_alarm{instance="host2", alarm="NOSPACE"}', values: 1+0x70}
+      # Nobody holds .100, and the holder of .101 is off. host2 does not see that host1 holds .102.
+      - {series: 'libnetwork_cluster_floating_address_held{instance="host1", address="192.0.2.100", holder=""}', values: 0+0x70}
+      - {series: 'libnetwork_cluster_floating_address_held{instance="host2", address="192.0.2.100", holder=""}', values: 0+0x70}
+      - {series: 'libnetwork_cluster_floating_address_held{instance="host1", address="192.0.2.101", holder="host3"}', values: 0+0x70}
+      - {series: 'libnetwork_cluster_floating_address_held{instance="host1", address="192.0.2.102", holder="host1"}', values: 1+0x70}
+      - {series: 'libnetwork_cluster_floating_address_held{instance="host2", address="192.0.2.102", holder=""}', values: 0+0x70}
+      # The holder and the error of .103 keep changing. The command of .104 fails once.
+      - {series: 'libnetwork_cluster_floating_command_failing{instance="host1", address="192.0.2.103", holder="host1", error="exit status 7"}', values: 1 1 stale _ _ 1 1}
+      - {series: 'libnetwork_cluster_floating_command_failing{instance="host1", address="192.0.2.103", holder="host2", error=""}', values: _ _ 0 stale}
+      - {series: 'libnetwork_cluster_floating_command_failing{instance="host1", address="192.0.2.103", holder="host2", error="timeout"}', values: _ _ _ 1 1 stale}
+      - {series: 'libnetwork_cluster_floating_command_failing{instance="host1", address="192.0.2.104", holder="host1", error="timeout"}', values: 1 stale}
       - {series: 'libnetwork_cluster_peer_up{instance="host1", host="host2", id="2"}', values: 1+0x70}
       - {series: 'libnetwork_cluster_peer_up{instance="host1", host="host3", id="3"}', values: 0+0x70}
       - {series: 'libnetwork_cluster_peer_up{instance="host2", host="host3", id="3"}', values: 0+0x70}
@@ -41,6 +56,28 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, member: three}
             exp_annotations: {summary: "The etcd member three does not answer."}
+      - alertname: DnetEtcdTooFewMembers
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations: {summary: "Only 2 of 3 etcd members vote, so one failure ends quorum."}
+      - alertname: DnetEtcdAlarm
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, alarm: NOSPACE}
+            exp_annotations: {summary: "etcd has the alarm NOSPACE, and refuses changes."}
+      - alertname: DnetFloatingAddressUnheld
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, address: 192.0.2.100}
+            exp_annotations: {summary: "No host holds the floating address 192.0.2.100."}
+          - exp_labels: {severity: critical, address: 192.0.2.101}
+            exp_annotations: {summary: "No host holds the floating address 192.0.2.101."}
+      - alertname: DnetFloatingCommandFails
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, address: 192.0.2.103}
+            exp_annotations: {summary: "The command that routes the floating address 192.0.2.103 keeps failing, so clients may not arrive."}
       - alertname: DnetPeerDown
         eval_time: 3m
         exp_alerts:

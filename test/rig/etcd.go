@@ -31,6 +31,8 @@ type etcd struct {
 	// hanging has the peer URLs of the members whose disks hang. They count as running, and complete no request.
 	hanging map[string]bool
 	lastID  uint64
+	// alarms are what each member lists as its errors.
+	alarms []string
 }
 
 // leader returns the ID of the leader; 0 without quorum. The caller holds mu.
@@ -98,6 +100,11 @@ func peerURLOf(host netip.Addr) string {
 func (h *Host) HangMember() {
 	e := h.cluster.etcd
 	e.edit(func() { e.hanging[peerURLOf(h.Address())] = true })
+}
+
+// RaiseAlarm makes all etcd members report an alarm, such as "NOSPACE". The store still takes writes.
+func (c *Cluster) RaiseAlarm(alarm string) {
+	c.etcd.edit(func() { c.etcd.alarms = append(c.etcd.alarms, "memberID:1 alarm:"+alarm) })
 }
 
 // HungRequests returns how many requests the host's etcd member has left unanswered.
@@ -237,5 +244,5 @@ func (s *memberServer) MemberRemove(_ context.Context, in *pb.MemberRemoveReques
 func (s *memberServer) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
 	s.etcd.mu.Lock()
 	defer s.etcd.mu.Unlock()
-	return &pb.StatusResponse{Header: s.header(), Leader: s.etcd.leader(), RaftAppliedIndex: 1}, nil
+	return &pb.StatusResponse{Header: s.header(), Leader: s.etcd.leader(), RaftAppliedIndex: 1, DbSizeQuota: 1 << 30, Errors: s.etcd.alarms}, nil
 }

@@ -17,6 +17,9 @@ type Health struct {
 	Members []MemberHealth
 	// Learners lists the etcd members that do not vote yet.
 	Learners []Learner
+	// Wanted is the number of voting members that the cluster should have. It is zero unless this host is one of them,
+	// and has read the other hosts' records.
+	Wanted int
 	// Damage lists the files of the membership that are damaged, or were since the daemon started.
 	Damage []Damage
 	// Failure is not nil while this host's etcd member keeps exiting.

@@ -56,6 +56,21 @@ func (m *Manager) MemberStates(ctx context.Context) map[netip.Addr]string {
 	return states
 }
 
+// wantedMembers returns membership.Health.Wanted.
+func (m *Manager) wantedMembers(host *membership.Host) int {
+	table, err := m.table()
+	if err != nil || !table.Synced() || !slices.Contains(host.Stores, storeEndpoint(host.Address)) {
+		return 0
+	}
+	eligible := 1
+	for _, h := range table.Others() {
+		if !table.Restricted(h.ID) && (canBeMember(h, host.Address) || slices.Contains(host.Stores, storeEndpoint(h.Address))) {
+			eligible++
+		}
+	}
+	return members.Wanted(eligible)
+}
+
 // Health returns the state of etcd and of this host's certificates; nil outside a cluster.
 func (m *Manager) Health(ctx context.Context) *membership.Health {
 	host, access := m.current.Credentials()
@@ -78,6 +93,7 @@ func (m *Manager) Health(ctx context.Context) *membership.Health {
 	} else if !isDamage(held) {
 		out.Held = held
 	}
+	out.Wanted = m.wantedMembers(host)
 	out.Damage, out.Failure = m.damagedFiles(), m.memberFailure()
 	for i, member := range out.Members {
 		if member.Address == host.Address && out.Failure != nil {

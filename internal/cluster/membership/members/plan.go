@@ -14,6 +14,14 @@ import (
 // Enough is the target number of etcd members. A cluster with fewer hosts than this runs a single member.
 const Enough = 3
 
+// Wanted returns the number of voting members for a cluster in which so many hosts could run one.
+func Wanted(hosts int) int {
+	if hosts >= Enough {
+		return Enough
+	}
+	return 1
+}
+
 // Host is a host that is or could become an etcd member.
 type Host struct {
 	Address netip.Addr
@@ -48,11 +56,7 @@ type change struct {
 // the target size, and every member must vote and run on an administrator host. The administrators parameter lists the
 // addresses of the administrator hosts.
 func Settled(members []Member, administrators []netip.Addr) bool {
-	want := 1
-	if len(administrators) >= Enough {
-		want = Enough
-	}
-	return len(members) == want && !slices.ContainsFunc(members, func(m Member) bool { return m.Learner || !slices.Contains(administrators, m.Address) })
+	return len(members) == Wanted(len(administrators)) && !slices.ContainsFunc(members, func(m Member) bool { return m.Learner || !slices.Contains(administrators, m.Address) })
 }
 
 // plan returns the next change to the etcd member list. The "own" parameter is the address of the etcd leader, which is
