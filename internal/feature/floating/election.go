@@ -36,9 +36,23 @@ const (
 	maxCutOff = 5
 )
 
+// role is this host's part in the election for one address.
+type role int
+
+const (
+	// claiming is a standby that has no answer from a holder, and asks the whole segment.
+	claiming role = iota
+	// following is a standby whose holder has answered.
+	following
+	// probing is a standby that awaits its holder's answer to an ElectionWatch.
+	probing
+	// holding is the host that has the address.
+	holding
+)
+
 // election is this host's state in the election for one address.
 type election struct {
-	held bool
+	role role
 	// term counts how often the floating address has moved between hosts. The value comes from the latest advertisement
 	// by the address's holder.
 	term   uint16
@@ -52,9 +66,6 @@ type election struct {
 	// followed is the time at which this host first heard from the floating address's current holder. advertised is the
 	// time at which the holder's latest ElectionHold message arrived.
 	followed, advertised time.Time
-	// asked is true while this host awaits the reply to a probe (ElectionWatch) that it sent to the floating address's
-	// holder.
-	asked bool
 	// claimed counts the unanswered ElectionClaim messages that this host has sent since the floating address's holder
 	// stopped replying.
 	claimed int
@@ -82,6 +93,8 @@ type election struct {
 	ownMACs map[netstate.MAC]bool
 }
 
+func (e *election) held() bool { return e.role == holding }
+
 func recent(t time.Time) bool { return !t.IsZero() && time.Since(t) < memory }
 
 func (e *election) message(kind netstate.ElectionKind, to netstate.MAC) netstate.ElectionMessage {
@@ -91,7 +104,7 @@ func (e *election) message(kind netstate.ElectionKind, to netstate.MAC) netstate
 func (e *elector) hear(ctx context.Context, m netstate.ElectionMessage) {
 	switch {
 	case m.MAC == e.segment.MAC || m.MAC.IsZero() || e.ownMACs[m.MAC]:
-	case e.held:
+	case e.held():
 		e.hearAsHolder(ctx, m)
 	default:
 		e.hearAsStandby(m)
@@ -99,7 +112,7 @@ func (e *elector) hear(ctx context.Context, m netstate.ElectionMessage) {
 }
 
 func (e *elector) tick(ctx context.Context) {
-	if e.held {
+	if e.held() {
 		e.tickAsHolder(ctx)
 	} else {
 		e.tickAsStandby(ctx)
@@ -126,7 +139,11 @@ func (e *elector) hearAsStandby(m netstate.ElectionMessage) {
 	case netstate.ElectionLeave:
 		if m.MAC == e.holder && !time.Now().Before(e.alertUntil) {
 			e.advertised, e.alertUntil, e.next = time.Time{}, time.Now().Add(alertTime), time.Now().Add(alertPause)
-			e.asked = e.send(netstate.ElectionWatch, e.holder)
+			if !e.send(netstate.ElectionWatch, e.holder) {
+				e.role = following // the next tick tries again
+			} else if e.role == following {
+				e.role = probing
+			}
 		}
 	case netstate.ElectionClaim:
 		if e.outranks(m) {
@@ -140,7 +157,7 @@ func (e *elector) follow(holder netstate.MAC) {
 	if holder != e.holder {
 		e.holder, e.followed, e.advertised, e.alertUntil = holder, time.Now(), time.Time{}, time.Time{}
 	}
-	e.asked, e.claimed, e.problem = false, 0, ""
+	e.role, e.claimed, e.problem = following, 0, ""
 }
 
 func (e *elector) tickAsStandby(ctx context.Context) {
@@ -149,13 +166,14 @@ func (e *elector) tickAsStandby(ctx context.Context) {
 		needed += 2
 	}
 	switch {
-	case !e.holder.IsZero() && !e.asked:
+	case e.role == following:
 		e.send(netstate.ElectionWatch, e.holder)
-		e.asked, pause = true, watchPause
+		e.role, pause = probing, watchPause
 	case e.claimed >= needed:
 		e.take(ctx)
 		return
 	default:
+		e.role = claiming
 		if err := e.socket.Send(e.message(netstate.ElectionClaim, netstate.MAC{})); err != nil {
 			e.problem = err.Error()
 			break
@@ -178,7 +196,7 @@ func (e *elector) hearAsHolder(ctx context.Context, m netstate.ElectionMessage) 
 			e.watchedFit = e.watched
 		}
 		if m.MAC == e.double { // only a standby sends this, so that host's record is out of date
-			e.doubled = time.Time{}
+			e.rivalry = unrivalled
 		}
 	case netstate.ElectionHold:
 		if e.outranks(m) {

@@ -41,7 +41,9 @@ type elector struct {
 // address, or empty.
 func startElector(ctx context.Context, f *Feature, address netip.Addr, heldOn string) *candidate {
 	e := &elector{candidate: newCandidate(f, cnm.Candidacy{Address: address, Held: heldOn != ""})}
-	e.held, e.segment.Link = heldOn != "", heldOn
+	if heldOn != "" {
+		e.role, e.segment.Link = holding, heldOn
+	}
 	return e.start(ctx, func(ctx context.Context) {
 		for ctx.Err() == nil {
 			woken := e.listen(ctx)
@@ -110,7 +112,7 @@ func (e *elector) locate(ctx context.Context) {
 		problem = fmt.Sprintf("link %q is down", at.Link)
 	}
 	usable := at.Link != "" && problem == ""
-	if e.held && (!usable || at.heldOn != at.Link) {
+	if e.held() && (!usable || at.heldOn != at.Link) {
 		e.release(ctx, cmp.Or(problem, "this host has lost its link or the address"))
 	}
 	if !usable || at.Segment != e.segment {
@@ -133,7 +135,7 @@ func (e *elector) open(ctx context.Context) {
 		return
 	}
 	e.socket, e.problem = socket, ""
-	if !e.held {
+	if !e.held() {
 		e.election = election{}
 	}
 	e.announcements = 1 // announce once, because the link's MAC address may have changed
@@ -151,7 +153,7 @@ func (e *elector) closeSocket() {
 func (e *elector) take(ctx context.Context) {
 	e.election = election{term: e.term + 1, cutOff: e.cutOff, probed: true, announcements: announcements}
 	e.send(netstate.ElectionHold, netstate.MAC{})
-	e.held, e.problem = true, ""
+	e.role, e.problem = holding, ""
 	if err := e.feature.hold(ctx, e.address, e.segment.Link); err != nil {
 		e.release(ctx, err.Error())
 		e.problem, e.next = err.Error(), time.Now().Add(failurePause)
@@ -177,9 +179,9 @@ func (e *elector) release(ctx context.Context, reason string) {
 // address but is no longer a candidate, finish releases the address. If the daemon is merely stopping, the address stays
 // configured. finish then tells the standby hosts to probe faster, in case the whole host is shutting down.
 func (e *elector) finish(ctx context.Context) {
-	if e.held && errors.Is(context.Cause(ctx), errWithdrawn) {
+	if e.held() && errors.Is(context.Cause(ctx), errWithdrawn) {
 		e.release(ctx, errWithdrawn.Error())
-	} else if e.held {
+	} else if e.held() {
 		e.send(netstate.ElectionLeave, netstate.MAC{})
 	}
 	e.closeSocket()
@@ -197,11 +199,12 @@ func (e *elector) announce() {
 
 // report updates the snapshot in e.status.
 func (e *elector) report() {
-	is := status{Candidacy: cnm.Candidacy{Address: e.address, MAC: e.segment.MAC, Held: e.held, Problem: e.problem}, onSegment: e.segment.Link != ""}
+	is := status{Candidacy: cnm.Candidacy{Address: e.address, MAC: e.segment.MAC, Held: e.held(), Problem: e.problem}, onSegment: e.segment.Link != ""}
 	if e.socket != nil { // only then is this method called again when a fault has passed
+		e.observeFaults()
 		is.Fault = e.fault()
 	}
-	if e.socket != nil && !e.held {
+	if e.socket != nil && !e.held() {
 		is.holder, is.advertised = e.holder, recent(e.advertised)
 	}
 	// Wait a moment before reporting that a machine outside the cluster has the floating address. The machine may be a

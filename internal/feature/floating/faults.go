@@ -16,52 +16,68 @@ const (
 	maxMoves, moveTime = 4, time.Minute
 )
 
+// rivalry is what the other hosts' records tell a holder.
+type rivalry int
+
+const (
+	// unrivalled means that no other live host reports holding the address, or that this host does not hold it.
+	unrivalled rivalry = iota
+	// rivalled means that one does, and that its record may just be out of date.
+	rivalled
+	// doubled means that it has done so for doubleTime.
+	doubled
+)
+
 // faults finds out that the election on a LAN segment does not work, as when the switch drops its messages.
 type faults struct {
-	// double is the MAC address of another host that reports holding the address too. doubled is since when it has, and
-	// zero if there is no such host.
-	double  netstate.MAC
-	doubled time.Time
-	// reported is when this host last reported a second holder.
-	reported time.Time
+	rivalry rivalry
+	// double and doubleName are the MAC address and the name of the host that reports holding the address too.
+	double     netstate.MAC
+	doubleName string
+	// rivalledAt is when the state rivalled began, and doubledAt when the state was last found to be doubled.
+	rivalledAt, doubledAt time.Time
 	// moves has the times at which this host has lately taken or lost the address.
 	moves []time.Time
 }
 
-// fault returns what is wrong with the election, or "". One cause can alternate between both symptoms, so each counts for moveTime.
-func (e *elector) fault() string {
+// observeFaults brings e.faults up to date.
+func (e *elector) observeFaults() {
 	e.moves = slices.DeleteFunc(e.moves, func(t time.Time) bool { return time.Since(t) > moveTime })
-	if other := e.secondHolder(); other != "" {
-		e.reported = time.Now()
-		return fmt.Sprintf("host %q reports that it holds the address too", other)
+	name, mac, found := e.secondHolder()
+	switch {
+	case !found:
+		e.rivalry = unrivalled
+	case e.rivalry == unrivalled || e.double != mac:
+		e.rivalry, e.double, e.rivalledAt = rivalled, mac, time.Now()
+	case time.Since(e.rivalledAt) >= doubleTime:
+		e.rivalry, e.doubleName, e.doubledAt = doubled, name, time.Now()
 	}
-	if len(e.moves) >= maxMoves {
+}
+
+// fault returns what is wrong with the election, or "". One cause can alternate between both symptoms, so each counts for moveTime.
+func (f *faults) fault() string {
+	switch {
+	case f.rivalry == doubled:
+		return fmt.Sprintf("host %q reports that it holds the address too", f.doubleName)
+	case len(f.moves) >= maxMoves:
 		return "its holder keeps changing"
-	}
-	if time.Since(e.reported) <= moveTime {
+	case time.Since(f.doubledAt) <= moveTime:
 		return "it had two holders within the last minute"
 	}
 	return ""
 }
 
-// secondHolder returns the name of a live host that has long held the address together with this one, or "". Without quorum
-// the other hosts' records may be out of date.
-func (e *elector) secondHolder() string {
-	if e.held && !withoutQuorum(e.feature.Core.View()) {
-		for _, node := range nodes(e.feature.Core.View()) {
-			c, _ := candidacy(node, e.address)
-			if !c.Held || node.Down {
-				continue
-			}
-			if e.doubled.IsZero() || e.double != c.MAC {
-				e.double, e.doubled = c.MAC, time.Now()
-			}
-			if time.Since(e.doubled) < doubleTime {
-				return ""
-			}
-			return node.Name
+// secondHolder finds a live host whose record says that it holds the address, while this host does. Without quorum it
+// finds none, because the records may be out of date.
+func (e *elector) secondHolder() (name string, mac netstate.MAC, found bool) {
+	v := e.feature.Core.View()
+	if !e.held() || withoutQuorum(v) {
+		return "", mac, false
+	}
+	for _, node := range nodes(v) {
+		if c, _ := candidacy(node, e.address); c.Held && !node.Down {
+			return node.Name, c.MAC, true
 		}
 	}
-	e.doubled = time.Time{}
-	return ""
+	return "", mac, false
 }

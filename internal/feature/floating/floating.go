@@ -7,6 +7,8 @@
 //
 // A routed floating address is one that hosts name in their configuration, each with a command. All of them answer at
 // it. The cluster store decides which is the holder, and the holder's command makes a router send the address there.
+//
+// The states and transitions of both kinds are in docs/internals/floating.md.
 package floating
 
 import (

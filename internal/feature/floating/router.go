@@ -41,15 +41,32 @@ type router struct {
 	duty
 }
 
+// stage is how far this host has come with routing the address to itself.
+type stage int
+
+const (
+	// standby is any host but the holder.
+	standby stage = iota
+	// pending is a holder whose command has not succeeded in this term.
+	pending
+	// repeating is a holder whose command has succeeded while an earlier holder's could still undo that.
+	repeating
+	// settled is a holder with nothing left to do.
+	settled
+)
+
 // duty is what is left to do for the holder of one term.
 type duty struct {
-	// attemptAt is when the command is due; zero if it is not. repeatAt is when no earlier holder's command can be running
-	// any longer. Such a command could undo a success from before then.
+	stage stage
+	// attemptAt is when the command is due, in the stages pending and repeating. repeatAt is when no earlier holder's
+	// command can be running any longer.
 	attemptAt, repeatAt time.Time
 	retry               backoff.Backoff
-	succeeded           bool
 	commandError        string
 }
+
+func (d *duty) hasAttempt() bool { return d.stage == pending || d.stage == repeating }
+func (d *duty) due() bool        { return d.hasAttempt() && !time.Now().Before(d.attemptAt) }
 
 func startRouter(ctx context.Context, f *Feature, route cnm.RoutedAddress) *candidate {
 	r := &router{route: route, reread: backoff.Backoff{First: firstReread, Max: lastReread}}
@@ -91,17 +108,19 @@ func (r *router) step(ctx context.Context) (next time.Time) {
 	if isolated(r.feature.Core.View()) { // the holder's silence then says nothing about the holder
 		r.since = time.Now()
 	}
-	resigns, succeeds := r.holds() && r.problem != "", !r.holds() && r.problem == "" && !r.feature.isFit(r.address, r.holder.Host)
-	asked := time.Now()
-	if !r.stale.Swap(false) && !r.due() && !resigns && !succeeds {
+	if r.stale.Swap(false) || r.due() || r.resigns() || r.suspects(r.holder) {
+		asked := time.Now()
+		if !r.consult(ctx) {
+			return time.Now().Add(r.reread.Next())
+		}
+		if r.due() && time.Since(asked) < confirmTime { // or this process has stalled, and must ask again
+			r.attempt(ctx)
+		}
+	} else {
 		r.suspected = time.Time{}
-	} else if !r.consult(ctx) {
-		return time.Now().Add(r.reread.Next())
-	} else if r.due() && time.Since(asked) < confirmTime { // or this process has stalled, and must ask again
-		r.attempt(ctx)
 	}
 	switch {
-	case !r.attemptAt.IsZero():
+	case r.hasAttempt():
 		return r.attemptAt
 	case !r.suspected.IsZero():
 		return time.Now().Add(suspectPause)
@@ -109,9 +128,14 @@ func (r *router) step(ctx context.Context) (next time.Time) {
 	return next
 }
 
-func (r *router) self() string { return r.feature.Core.View().Self().ID }
-func (r *router) holds() bool  { return r.holder.Host == r.self() }
-func (r *router) due() bool    { return !r.attemptAt.IsZero() && !time.Now().Before(r.attemptAt) }
+func (r *router) self() string  { return r.feature.Core.View().Self().ID }
+func (r *router) holds() bool   { return r.stage != standby }
+func (r *router) resigns() bool { return r.holds() && r.problem != "" }
+
+// suspects reports whether this host is a standby that could take over, and the holder in h is not present.
+func (r *router) suspects(h cnm.RouteHolder) bool {
+	return h.Host != r.self() && r.problem == "" && !r.feature.isFit(r.address, h.Host)
+}
 
 // answer keeps the address on the loopback link, or sets r.problem. After an error, it is worth trying again.
 func (r *router) answer(ctx context.Context) error {
@@ -153,17 +177,17 @@ func (r *router) consult(ctx context.Context) bool {
 		return false
 	}
 	r.reread.Reset()
-	held, changed := r.holds(), !sameTerm(holder, r.holder)
+	changed := !sameTerm(holder, r.holder)
 	r.unconfirmed = ""
-	r.note(holder, holder.Host != r.self() && r.problem == "" && !r.feature.isFit(r.address, holder.Host))
+	r.note(holder, r.suspects(holder))
 	switch {
-	case changed && r.holds():
-		r.duty = duty{attemptAt: time.Now(), retry: backoff.Backoff{First: firstRetry, Max: lastRetry}}
+	case changed && holder.Host == r.self():
+		r.duty = duty{stage: pending, attemptAt: time.Now(), retry: backoff.Backoff{First: firstRetry, Max: lastRetry}}
 		if holder.Earlier > 0 {
 			r.repeatAt = time.Now().Add(confirmTime + holder.Earlier)
 		}
 		r.feature.Log.Info("this host now holds a floating address", "address", r.address, "term", holder.Term)
-	case changed && held:
+	case changed && r.holds():
 		r.duty = duty{}
 		r.feature.Log.Info("this host no longer holds a floating address", "address", r.address)
 	}
@@ -207,10 +231,10 @@ func (r *router) attempt(ctx context.Context) {
 		r.commandError, r.attemptAt = err.Error(), time.Now().Add(r.retry.Next())
 	default:
 		r.feature.Log.Info("the command has routed a floating address to this host", "address", r.address)
-		r.succeeded, r.commandError, r.attemptAt = true, "", time.Time{}
+		r.stage, r.commandError = settled, ""
 		r.retry.Reset()
 		if start.Before(r.repeatAt) {
-			r.attemptAt = r.repeatAt
+			r.stage, r.attemptAt = repeating, r.repeatAt
 		}
 	}
 }
@@ -230,7 +254,7 @@ func (r *router) withdraw(ctx context.Context) {
 func (r *router) report() {
 	is := status{Candidacy: cnm.Candidacy{Address: r.address, Routed: true, Problem: r.problem}, route: r.holder, unconfirmed: r.unconfirmed}
 	if r.holds() {
-		is.Held, is.Term, is.Pending, is.CommandError = true, r.holder.Term, !r.succeeded, r.commandError
+		is.Held, is.Term, is.Pending, is.CommandError = true, r.holder.Term, r.stage == pending, r.commandError
 	}
 	r.setStatus(is)
 }

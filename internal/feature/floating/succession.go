@@ -77,27 +77,67 @@ func (s *succession) note(h cnm.RouteHolder, unfit bool) {
 	}
 }
 
-// mayReplace reports whether this host may take the place of the holder in h, which the store has just returned.
-func (s *succession) mayReplace(f *Feature, address netip.Addr, h cnm.RouteHolder) bool {
-	v, known := f.Core.View(), sameTerm(h, s.holder)
-	var waited time.Duration
-	if known && !s.suspected.IsZero() {
-		waited = time.Since(s.suspected)
-	}
-	node := nodeByID(v, h.Host)
-	switch {
+// verdict is what a standby makes of the holder in the store's record.
+type verdict int
+
+const (
+	// vacant means that the record names no holder.
+	vacant verdict = iota
+	// present is a holder that is up, and a candidate.
+	present
+	// withdrawn is a holder that is no candidate any more, but is not known to be down.
+	withdrawn
+	// fallen is a holder that this host has seen answer during its term, and that has just gone down.
+	fallen
+	// unreachable is any other holder that is down, while its daemon has lately reached the store.
+	unreachable
+	// silent is an unreachable holder whose heartbeats have stopped too.
+	silent
+)
+
+// judge returns the verdict on the holder in h.
+func (s *succession) judge(f *Feature, address netip.Addr, h cnm.RouteHolder) verdict {
+	v := f.Core.View()
+	switch node := nodeByID(v, h.Host); {
 	case h.Host == "":
-		return !isolated(v) || waited >= patience
+		return vacant
 	case f.isFit(address, h.Host):
-		return false
+		return present
 	case node == nil || !node.Down:
-		return waited >= patience
+		return withdrawn
 	}
 	kernel, daemon := f.Store.LastHeard(h.Host)
-	if seenToFail := known && kernel.After(s.since) && time.Since(kernel) < freshTime; seenToFail && !isolated(v) {
-		return !cutOff(v) || waited >= soleTime
+	seenToFail := sameTerm(h, s.holder) && kernel.After(s.since) && time.Since(kernel) < freshTime
+	switch {
+	case seenToFail && !isolated(v):
+		return fallen
+	case time.Since(daemon) < patience:
+		return unreachable
 	}
-	return waited >= patience && time.Since(daemon) >= patience
+	return silent
+}
+
+// delay returns how long a standby suspects a holder before it takes its place. The second result is false if it never does.
+func (d verdict) delay(v *cnm.View) (_ time.Duration, replaces bool) {
+	switch {
+	case d == present, d == unreachable:
+		return 0, false
+	case d == withdrawn, d == silent, d == vacant && isolated(v):
+		return patience, true
+	case d == fallen && cutOff(v):
+		return soleTime, true
+	}
+	return 0, true
+}
+
+// mayReplace reports whether this host may take the place of the holder in h, which the store has just returned.
+func (s *succession) mayReplace(f *Feature, address netip.Addr, h cnm.RouteHolder) bool {
+	var waited time.Duration
+	if sameTerm(h, s.holder) && !s.suspected.IsZero() {
+		waited = time.Since(s.suspected)
+	}
+	delay, replaces := s.judge(f, address, h).delay(f.Core.View())
+	return replaces && waited >= delay
 }
 
 // isolated reports whether several other hosts are all down. The fault is then more likely this host's.
