@@ -73,6 +73,27 @@ func (p ports) Segments(ctx context.Context, containing netip.Addr) (out []netst
 	return out, nil
 }
 
+// Uplink implements Ports.
+func (p ports) Uplink(ctx context.Context, source netip.Addr) (netstate.Uplink, error) {
+	const op = "look up the host's default route"
+	host, err := p.h.space("")
+	if err != nil {
+		return netstate.Uplink{}, cnm.Wrap(op, err)
+	}
+	defer host.release()
+	var index int
+	if err := host.conn.Execute(ctx, rtnl.GetDefaultLink(source, &index)); rtnl.IsNoRoute(err) {
+		return netstate.Uplink{}, nil
+	} else if err != nil {
+		return netstate.Uplink{}, errno.Wrap(op, err)
+	}
+	var link rtnl.Link
+	if err := host.conn.Execute(ctx, rtnl.GetLinkByIndex(index, &link)); err != nil && !gone(err) {
+		return netstate.Uplink{}, errno.Wrap(op, err)
+	}
+	return netstate.Uplink{Link: link.Name, Carrier: link.Carrier}, nil
+}
+
 // floatingAddrs returns the floating addresses that the kernel has, with the indexes of their links.
 func (h *host) floatingAddrs(ctx context.Context, conn *rtnl.Conn) (map[netstate.FloatingAddr]int, error) {
 	addrs, err := conn.Addrs(ctx)

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -167,6 +168,48 @@ func TestRoutedFloatingAddress(t *testing.T) {
 		}
 		if route := sh(host.namespace, "ip route add 198.51.100.0/24 dev void; ip route get 198.51.100.1"); strings.Contains(string(route), text) {
 			t.Errorf("the host sends from the address: %s", route)
+		}
+	}
+}
+
+// Uplink follows the routes, rules and carrier that a reply from the address meets, and each change of them is an event.
+func TestUplink(t *testing.T) {
+	for text, prefixes := range map[string][2]string{"203.0.113.10": {"192.0.2.1/24", "192.0.2.2/24"}, "2001:db8:7::10": {"2001:db8::1/64", "2001:db8::2/64"}} {
+		address := netip.MustParseAddr(text)
+		host := openSegment(t, netip.MustParsePrefix(prefixes[0]).Addr(), prefixes)[0]
+		ip := map[bool]string{false: "ip -4 ", true: "ip -6 "}[address.Is6()]
+		sh := func(script string) {
+			t.Helper()
+			check(t, kerneltest.Do(host.namespace, func() error { return exec.Command("sh", "-ec", script).Run() }))
+		}
+		sh("ip link add public up type veth peer name end; ip link set end up")
+		table := netstate.Floating{Addresses: []netstate.FloatingAddr{{Link: netstate.LoopbackLink, Address: address}}, Mask: 0xff000000}
+		check(t, host.Apply(t.Context(), netstate.Diff(nil, []netstate.Part{{Tables: []netstate.Table{table}}})))
+		for _, step := range []struct {
+			script string
+			want   netstate.Uplink
+		}{
+			{ip + "route add unreachable default metric 9000", netstate.Uplink{}},
+			{ip + "route add default dev " + host.segment.Link, netstate.Uplink{Link: host.segment.Link, Carrier: true}},
+			{ip + "route add default dev public table 100", netstate.Uplink{Link: host.segment.Link, Carrier: true}},
+			{ip + "rule add from " + text + " lookup 100", netstate.Uplink{Link: "public", Carrier: true}},
+			{"ip link set end down", netstate.Uplink{Link: "public"}},
+			{ip + "route replace blackhole default table 100", netstate.Uplink{}},
+			{ip + "route flush table 100; " + ip + "route flush default", netstate.Uplink{}},
+		} {
+			var changed atomic.Bool
+			stop, err := host.Ports().WatchSegments(func() { changed.Store(true) })
+			check(t, err)
+			sh(step.script)
+			for range kerneltest.Poll(kerneltest.Limit) {
+				if changed.Load() {
+					break
+				}
+			}
+			stop()
+			if got, err := host.Ports().Uplink(t.Context(), address); err != nil || got != step.want || !changed.Load() {
+				t.Errorf("after %q: %+v, %v, with an event: %t; want %+v", step.script, got, err, changed.Load(), step.want)
+			}
 		}
 	}
 }

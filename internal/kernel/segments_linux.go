@@ -13,7 +13,8 @@ import (
 )
 
 // segmentGroups are the rtnetlink multicast groups that WatchSegments subscribes to.
-const segmentGroups = 1<<(unix.RTNLGRP_LINK-1) | 1<<(unix.RTNLGRP_IPV4_IFADDR-1) | 1<<(unix.RTNLGRP_IPV6_IFADDR-1)
+const segmentGroups = 1<<(unix.RTNLGRP_LINK-1) | 1<<(unix.RTNLGRP_IPV4_IFADDR-1) | 1<<(unix.RTNLGRP_IPV6_IFADDR-1) |
+	1<<(unix.RTNLGRP_IPV4_ROUTE-1) | 1<<(unix.RTNLGRP_IPV6_ROUTE-1) | 1<<(unix.RTNLGRP_IPV4_RULE-1) | 1<<(unix.RTNLGRP_IPV6_RULE-1)
 
 // WatchSegments implements Ports.
 func (p ports) WatchSegments(changed func()) (stop func(), err error) {
@@ -53,7 +54,8 @@ func (h *host) watchSegments(socket *os.File, changed func()) {
 	}
 }
 
-// concernsSegments reports whether a datagram has an event about a global unicast address, or about a link that is not ours.
+// concernsSegments reports whether a datagram has an event about a global unicast address, a default route, a routing rule,
+// or a link that is not ours.
 func (h *host) concernsSegments(datagram []byte) bool {
 	for _, e := range rtnl.ParseLinkEvents(datagram) {
 		if e.Link == nil {
@@ -63,5 +65,5 @@ func (h *host) concernsSegments(datagram []byte) bool {
 			return true
 		}
 	}
-	return rtnl.ChangesAddresses(datagram)
+	return rtnl.ChangesAddresses(datagram) || rtnl.ChangesDefaultRoutes(datagram) || rtnl.ChangesRules(datagram)
 }

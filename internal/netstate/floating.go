@@ -38,6 +38,14 @@ type Segment struct {
 	Floating bool
 }
 
+// Uplink describes the link by which the host answers clients outside its own networks.
+type Uplink struct {
+	// Link is empty if the host has no route to them.
+	Link string
+	// Carrier is true if the link is up and connected.
+	Carrier bool
+}
+
 // SubnetAdmits reports whether address is a usable host address in subnet. That excludes the network and broadcast
 // addresses.
 func SubnetAdmits(subnet netip.Prefix, address netip.Addr) bool {

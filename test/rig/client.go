@@ -17,6 +17,7 @@ import (
 // Uplink is a host's connection to the store and to other hosts. The zero Uplink works, without delay.
 type Uplink struct {
 	cut, storeCut, revoked       atomic.Bool
+	publicDown                   atomic.Bool
 	side, latency, lag, distance atomic.Int64
 	linkWatcher                  atomic.Pointer[func()]
 

@@ -71,6 +71,17 @@ func (p ports) Segments(_ context.Context, containing netip.Addr) (out []netstat
 	return out, nil
 }
 
+// SetPublicDown takes the carrier from the link of the host's default route, or gives it back. The cluster does not use that link.
+func (u *Uplink) SetPublicDown(down bool) {
+	u.publicDown.Store(down)
+	u.linkChanged()
+}
+
+// Uplink implements kernel.Ports.
+func (p ports) Uplink(context.Context, netip.Addr) (netstate.Uplink, error) {
+	return netstate.Uplink{Link: "public", Carrier: !p.machine.host.Uplink.publicDown.Load()}, nil
+}
+
 // electionSocket implements sys.ElectionSocket. Its machine's mu guards received.
 type electionSocket struct {
 	process  *process

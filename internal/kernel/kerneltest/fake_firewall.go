@@ -154,6 +154,10 @@ func (fakePorts) Probes(context.Context, string) (kernel.ProbeSocket, error) {
 
 func (fakePorts) Segments(context.Context, netip.Addr) ([]netstate.Segment, error) { return nil, nil }
 
+func (fakePorts) Uplink(context.Context, netip.Addr) (netstate.Uplink, error) {
+	return netstate.Uplink{}, nil
+}
+
 func (fakePorts) WatchSegments(func()) (stop func(), err error) { return func() {}, nil }
 
 func (fakePorts) RunCommand(context.Context, []string, []string) error {

@@ -45,6 +45,10 @@ func (ports) Probes(context.Context, string) (sys.ProbeSocket, error) {
 
 func (ports) Segments(context.Context, netip.Addr) ([]netstate.Segment, error) { return nil, nil }
 
+func (ports) Uplink(context.Context, netip.Addr) (netstate.Uplink, error) {
+	return netstate.Uplink{}, Unsupported("floating addresses")
+}
+
 func (ports) WatchSegments(func()) (stop func(), err error) { return func() {}, nil }
 
 func (ports) RunCommand(context.Context, []string, []string) error {

@@ -67,6 +67,18 @@ func ChangesAddresses(datagram []byte) (changes bool) {
 	return changes
 }
 
+// ChangesDefaultRoutes reports whether a datagram contains a notification about a default route of any table.
+func ChangesDefaultRoutes(datagram []byte) (changes bool) {
+	const longest = 3 // 2000::/3 serves as a default route too, and so do the two halves that VPNs add
+
+	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
+		if (m.Type == unix.RTM_NEWROUTE || m.Type == unix.RTM_DELROUTE) && len(m.Body) >= unix.SizeofRtMsg {
+			changes = changes || nl.DeserializeRtMsg(m.Body).Dst_len <= longest
+		}
+	})
+	return changes
+}
+
 // ChangesPaths reports whether a datagram contains a notification that may change where packets go. Those about
 // neighbours do not count, because they come all the time.
 func ChangesPaths(datagram []byte) (changes bool) {

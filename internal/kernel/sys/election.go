@@ -14,8 +14,11 @@ type Segments interface {
 	// the loopback link are included, without a subnet. If the "containing" parameter is a valid address, only addresses
 	// whose subnet includes it are returned.
 	Segments(ctx context.Context, containing netip.Addr) ([]netstate.Segment, error)
-	// WatchSegments calls changed whenever the result of Segments may have changed, until stop is called or the host is
-	// closed. The callback must not block.
+	// Uplink returns the link of the default route for packets from one of the host's addresses, taking routing rules
+	// into account.
+	Uplink(ctx context.Context, source netip.Addr) (netstate.Uplink, error)
+	// WatchSegments calls changed whenever the result of Segments or Uplink may have changed, until stop is called or
+	// the host is closed. The callback must not block.
 	WatchSegments(changed func()) (stop func(), err error)
 	// Election opens a packet socket on an Ethernet segment, over which hosts elect the one that takes a floating
 	// address.
