@@ -8,7 +8,7 @@ import (
 )
 
 // Candidacy is one host's status as a candidate for a floating address. Hosts share it to show users which host holds
-// the address. The election on a LAN segment does not use the shared status.
+// the address. The election on a LAN segment does not use the shared status; the standbys of a routed address do.
 type Candidacy struct {
 	Address netip.Addr `json:"address"`
 	// MAC is the MAC address of the host's interface on the floating address's LAN segment.
@@ -16,14 +16,16 @@ type Candidacy struct {
 	Held bool         `json:"held,omitempty"`
 	// Problem says why the host cannot take the address.
 	Problem string `json:"problem,omitempty"`
-	// Fault says what the host has found wrong with the election on the LAN segment, such as a second holder.
+	// Fault says what the host has found wrong with the election on the LAN segment, such as a second holder. For a
+	// routed address, it says why the host cannot answer outside clients.
 	Fault string `json:"fault,omitempty"`
 
-	// Routed is true for a [RoutedAddress]. The fields below are set only by its holder.
+	// Routed is true for a [RoutedAddress]. Term and Pending are set only by its holder.
 	Routed bool `json:"routed,omitempty"`
 	// Term is the holder's RouteHolder.Term. It tells the holder from an earlier one whose record is out of date.
 	Term uint64 `json:"term,omitempty"`
-	// Pending is true until the holder's command has succeeded. CommandError is the error of its last attempt, if any.
+	// Pending is true until the holder's command has succeeded. CommandError is the error of the host's last attempt, if
+	// any. A former holder keeps it.
 	Pending      bool   `json:"pending,omitempty"`
 	CommandError string `json:"commandError,omitempty"`
 }

@@ -18,13 +18,17 @@ func (x *examination) checkFloating() (out []complaint) {
 		faulty := "check the holder's link, and let the switch pass ARP probes (sender 0.0.0.0) and IPv6 multicast between the hosts"
 		if a.Routed {
 			unheld = "start a host that names it under [[dnet.floating]], and that has quorum"
-			faulty = "the hosts that name it must reach each other and the cluster store, and leave adding the address to dnet; all hosts need this release"
+			faulty = "the hosts that name it need a working default route, must reach each other and the cluster store, and must leave adding the address to dnet; all hosts need this release"
 		}
 		if slices.ContainsFunc(x.cluster.peers, x.onlyTunnelIsDown) { // that host may hold the address, unseen
 			unheld = x.tunnelAdvice(fixTunnel)
 		}
 		if a.Fault != "" {
 			out = append(out, x.floatingFault(a, faulty))
+		}
+		for _, reason := range a.Unfit {
+			out = append(out, warn("repair that host's default route or its command; a failed command counts until it succeeds, or its daemon restarts",
+				"floating address %s has an unfit standby: %s", a.Address, plain(reason)))
 		}
 		switch {
 		case a.HostID == "":

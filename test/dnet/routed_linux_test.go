@@ -113,6 +113,14 @@ func (s *routedSite) behave(host, how string) {
 	}
 }
 
+// defaultRoutes adds or deletes the default routes of hosts.
+func (s *routedSite) defaultRoutes(verb string, hosts ...*machine) {
+	s.t.Helper()
+	for _, m := range hosts {
+		run(s.t, m.host, "sh", "-ec", fmt.Sprintf("ip route %[1]s default via 192.0.2.254; ip route %[1]s default via 2001:db8::254", verb))
+	}
+}
+
 // wantServed waits until the client reaches the backends of all hosts but one at both addresses, and they see its address.
 func (s *routedSite) wantServed(without int) {
 	s.t.Helper()
@@ -125,7 +133,8 @@ func (s *routedSite) wantServed(without int) {
 	}
 }
 
-// A routed address follows its holder. A command that fails or hangs is retried and reported, and a host that is cut off starts none.
+// A routed address follows its holder. A command that fails or hangs is retried and reported, a host that is cut off starts none,
+// and a holder without a default route is relieved.
 func TestRoutedAddress(t *testing.T) {
 	kerneltest.NeedLong(t)
 	beside(t, 3)
@@ -150,6 +159,8 @@ func TestRoutedAddress(t *testing.T) {
 		}
 	}
 
+	s.defaultRoutes("delete", s.except(first)...) // or they would relieve the holder
+	holder.says("has an unfit standby", "doctor")
 	s.behave(name, "fail")
 	holder.stop(syscall.SIGTERM)
 	holder.start() // it runs its command again
@@ -163,6 +174,7 @@ func TestRoutedAddress(t *testing.T) {
 	standby.says(routed4+" on "+name+" (command failed: timed out after 2s)", "service", "ls")
 
 	// The holder is cut off with attempts to come, and its command could still reach the router.
+	s.defaultRoutes("add", s.except(first)...)
 	holder.unplug(fmt.Sprint("port", first+1), true)
 	s.wantServed(first)
 	before, second := len(s.attempts()), s.holder(standby)
@@ -181,6 +193,14 @@ func TestRoutedAddress(t *testing.T) {
 	if later := s.attempts()[before:]; slices.Contains(later, name) {
 		t.Errorf("%s was cut off, and the attempts since are by %v", name, later)
 	}
+
+	// The holder loses its way out. It stays while no other host has one, and says so.
+	s.behave(name, "")
+	s.defaultRoutes("delete", append(s.except(second), s.hosts[second])...)
+	s.hosts[second].says("cannot answer outside clients: it has no default route", "why", "outside", routed4+":443")
+	standby.says(fmt.Sprintf(`its holder, host "rack%d", cannot answer outside clients`, second+1), "doctor")
+	s.defaultRoutes("add", s.except(second)...)
+	s.wantServed(-1)
 }
 
 // BenchmarkGoalRoutedAddress measures for how long a client beyond a router is not served when the holder of a routed address loses power,

@@ -241,8 +241,8 @@ func TestRoutedCommandIsRetriedAndReported(t *testing.T) {
 		first.PowerOff()
 		l.Advance(2 * time.Minute)
 		wantReported("exit status 1: denied")
-		if count := len(l.Router.Attempts()); count < 6 || count > 12 || strings.Count(l.Trace(), "has failed; retrying") != 1 {
-			l.T.Errorf("there were %d attempts; want growing pauses, and one warning", count)
+		if count := len(l.Router.Attempts()); count < 10 || count > 16 || strings.Count(l.Trace(), "has failed; retrying") != 2 {
+			l.T.Errorf("there were %d attempts; want growing pauses, and one warning from each of two holders", count)
 		}
 		l.Router.Behave(func(rig.Attempt) rig.Outcome { return rig.Outcome{Delay: time.Hour, Err: errors.New("late")} })
 		l.Advance(time.Minute)

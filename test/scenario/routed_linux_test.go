@@ -59,7 +59,7 @@ func (p *provider) routesTo(hosts ...*host) error {
 }
 
 // Routed floating addresses serve the clients that a policy allows and no others: on an encrypted network, behind ufw, after a reboot of
-// all hosts, after the holder's power cut, and on a holder that has lost quorum.
+// all hosts, after the holder has lost its default routes, after its power cut, and on a holder that has lost quorum.
 func TestRoutedAddressBehindUFW(t *testing.T) {
 	kerneltest.NeedLong(t)
 	l := &lab{options: newOptions(t), ctx: t.Context()}
@@ -110,8 +110,19 @@ func TestRoutedAddressBehindUFW(t *testing.T) {
 	must(func() error { return together(l.hosts, (*host).powerOff) }, func() error { return together(l.hosts, (*host).boot) }, l.awaitQuorum)
 	must(start, func() error { return router.routesTo(l.hosts...) })
 
+	others := func(than *host) []*host {
+		return slices.DeleteFunc(slices.Clone(l.hosts), func(h *host) bool { return h == than })
+	}
+	offline := router.route(routedAddresses[0])
+	defaultRoutes := func(verb string) func() error {
+		return func() error {
+			return shell(offline.init, fmt.Sprintf("ip route %[1]s default via %s; ip route %[1]s default via %[3]s", verb, lanAddress(254, false), lanAddress(254, true)))
+		}
+	}
+	must(defaultRoutes("delete"), func() error { return router.routesTo(others(offline)...) }, defaultRoutes("add"))
+
 	first := router.route(routedAddresses[0])
-	left := slices.DeleteFunc(slices.Clone(l.hosts), func(h *host) bool { return h == first })
+	left := others(first)
 	must(first.powerOff, func() error { return router.routesTo(left...) })
 
 	last := router.route(routedAddresses[0])

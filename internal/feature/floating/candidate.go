@@ -100,7 +100,11 @@ func (c *candidate) setStatus(is status) {
 		}
 	}
 	warn("this host cannot take a floating address", was.Problem, is.Problem)
-	warn("the election of a floating address is failing", was.Fault, is.Fault)
+	if is.Routed {
+		warn("this host cannot answer outside clients at a floating address", was.Fault, is.Fault)
+	} else {
+		warn("the election of a floating address is failing", was.Fault, is.Fault)
+	}
 	warn("the command of a floating address has failed; retrying", was.CommandError, is.CommandError)
 	if is.Candidacy != was.Candidacy || is.onSegment != was.onSegment {
 		c.feature.Core.Queue.Add(kindPublish, "")

@@ -34,10 +34,14 @@ type router struct {
 	// stale is true if the store's record may differ from holder.
 	stale atomic.Bool
 	succession
+	relief
 
 	// problem says why the host cannot answer at the address, and unconfirmed why the store's record could not be read.
 	problem, unconfirmed string
-	reread               backoff.Backoff
+	// uplinkFault says why the host cannot answer outside clients. formerError is the error with which the command ended
+	// this host's last term, unless that fault explains it.
+	uplinkFault, formerError string
+	reread                   backoff.Backoff
 	duty
 }
 
@@ -102,13 +106,14 @@ func (r *router) run(ctx context.Context) {
 
 // step does what is due, and returns when to do so again. The zero time means only after a change.
 func (r *router) step(ctx context.Context) (next time.Time) {
-	if err := r.answer(ctx); err != nil {
+	if err := errors.Join(r.answer(ctx), r.checkUplink(ctx)); err != nil {
 		next = time.Now().Add(failurePause)
 	}
 	if isolated(r.feature.Core.View()) { // the holder's silence then says nothing about the holder
 		r.since = time.Now()
 	}
-	if r.stale.Swap(false) || r.due() || r.resigns() || r.suspects(r.holder) {
+	r.observeHolder()
+	if r.stale.Swap(false) || r.due() || r.resigns() || r.suspects(r.holder) || r.relieves() {
 		asked := time.Now()
 		if !r.consult(ctx) {
 			return time.Now().Add(r.reread.Next())
@@ -124,6 +129,8 @@ func (r *router) step(ctx context.Context) (next time.Time) {
 		return r.attemptAt
 	case !r.suspected.IsZero():
 		return time.Now().Add(suspectPause)
+	case r.ailment != sound && next.IsZero():
+		return r.reliefAt()
 	}
 	return next
 }
@@ -159,6 +166,19 @@ func (r *router) answer(ctx context.Context) error {
 	return err
 }
 
+// checkUplink sets r.uplinkFault. After an error it stays as it was.
+func (r *router) checkUplink(ctx context.Context) error {
+	if r.feature.linkOf(r.address) == "" { // the kernel routes only from its own addresses
+		r.uplinkFault = ""
+		return nil
+	}
+	uplink, err := r.feature.Segments.Uplink(ctx, r.address)
+	if err == nil {
+		r.uplinkFault = uplinkFault(uplink)
+	}
+	return err
+}
+
 func (r *router) stopAnswering(ctx context.Context) {
 	if r.feature.linkOf(r.address) != "" {
 		_ = r.feature.hold(ctx, r.address, "") // on error, hold queues a retry, and the queue logs failures
@@ -173,13 +193,17 @@ func (r *router) consult(ctx context.Context) bool {
 	holder, err := r.feature.Store.EditHolder(limited, r.address, r.edit)
 	if err != nil {
 		r.stale.Store(true)
-		r.unconfirmed, r.suspected = err.Error(), time.Time{}
+		r.unconfirmed, r.suspected, r.relief = err.Error(), time.Time{}, relief{}
 		return false
 	}
 	r.reread.Reset()
 	changed := !sameTerm(holder, r.holder)
 	r.unconfirmed = ""
 	r.note(holder, r.suspects(holder))
+	if changed {
+		r.relief = relief{}
+	}
+	r.observeHolder()
 	switch {
 	case changed && holder.Host == r.self():
 		r.duty = duty{stage: pending, attemptAt: time.Now(), retry: backoff.Backoff{First: firstRetry, Max: lastRetry}}
@@ -188,6 +212,10 @@ func (r *router) consult(ctx context.Context) bool {
 		}
 		r.feature.Log.Info("this host now holds a floating address", "address", r.address, "term", holder.Term)
 	case changed && r.holds():
+		r.formerError = ""
+		if r.uplinkFault == "" {
+			r.formerError = r.commandError
+		}
 		r.duty = duty{}
 		r.feature.Log.Info("this host no longer holds a floating address", "address", r.address)
 	}
@@ -204,7 +232,7 @@ func (r *router) edit(h *cnm.RouteHolder) {
 		if sameTerm(*h, r.holder) && !time.Now().Before(r.repeatAt) {
 			h.Earlier = 0
 		}
-	case r.mayReplace(r.feature, r.address, *h):
+	case r.mayReplace(r.feature, r.address, *h, r.deferral()), sameTerm(*h, r.holder) && r.relieves():
 		h.Host, h.Term, h.Timeout, h.Earlier = r.self(), h.Term+1, r.route.Timeout, max(h.Timeout, h.Earlier)
 	}
 }
@@ -251,10 +279,14 @@ func (r *router) withdraw(ctx context.Context) {
 	r.stopAnswering(ctx)
 }
 
-func (r *router) report() {
-	is := status{Candidacy: cnm.Candidacy{Address: r.address, Routed: true, Problem: r.problem}, route: r.holder, unconfirmed: r.unconfirmed}
+func (r *router) candidacy() cnm.Candidacy {
+	is := cnm.Candidacy{Address: r.address, Routed: true, Problem: r.problem, Fault: r.uplinkFault, CommandError: r.formerError}
 	if r.holds() {
 		is.Held, is.Term, is.Pending, is.CommandError = true, r.holder.Term, r.stage == pending, r.commandError
 	}
-	r.setStatus(is)
+	return is
+}
+
+func (r *router) report() {
+	r.setStatus(status{Candidacy: r.candidacy(), route: r.holder, unconfirmed: r.unconfirmed})
 }

@@ -29,6 +29,8 @@ type Status struct {
 	// Pending is true until the holder's command has succeeded. CommandError is the error of its last attempt, if any.
 	Pending      bool
 	CommandError string
+	// Unfit says, for each standby of a routed address that would probably not serve it, why not.
+	Unfit []string
 }
 
 // Addresses returns the status of all floating addresses, sorted by address.
@@ -160,7 +162,26 @@ func (s *Status) findRoutedHolder(v *cnm.View, name string, own *status) {
 	if s.HostID != "" {
 		s.Pending, s.CommandError = held.Pending, held.CommandError
 	}
+	s.noteHandicap(v.Self().ID, name, own.Candidacy)
+	for _, node := range nodes(v) {
+		if c, _ := candidacy(node, s.Address); c.Routed && !node.Down {
+			s.noteHandicap(node.ID, node.Name, c)
+		}
+	}
 	s.Fault = cmp.Or(s.Fault, reported(v, s.Address, name, own, func(c cnm.Candidacy) string { return c.Problem }))
+}
+
+// noteHandicap adds what keeps a live candidate for a routed address from serving it to s.Fault or s.Unfit.
+func (s *Status) noteHandicap(id, name string, c cnm.Candidacy) {
+	switch holds := id == s.HostID; {
+	case holds && c.Fault != "":
+		s.Fault = fmt.Sprintf("its holder, host %q, cannot answer outside clients: %s", name, c.Fault)
+	case holds:
+	case c.Fault != "":
+		s.Unfit = append(s.Unfit, fmt.Sprintf("host %q cannot answer outside clients: %s", name, c.Fault))
+	case c.CommandError != "":
+		s.Unfit = append(s.Unfit, fmt.Sprintf("the command of host %q failed when it last held the address: %s", name, c.CommandError))
+	}
 }
 
 // routedFault returns why a routed address cannot fail over as it should, or "".

@@ -130,14 +130,15 @@ func (d verdict) delay(v *cnm.View) (_ time.Duration, replaces bool) {
 	return 0, true
 }
 
-// mayReplace reports whether this host may take the place of the holder in h, which the store has just returned.
-func (s *succession) mayReplace(f *Feature, address netip.Addr, h cnm.RouteHolder) bool {
+// mayReplace reports whether this host may take the place of the holder in h, which the store has just returned. The
+// deferral is added to the verdict's delay.
+func (s *succession) mayReplace(f *Feature, address netip.Addr, h cnm.RouteHolder, deferral time.Duration) bool {
 	var waited time.Duration
 	if sameTerm(h, s.holder) && !s.suspected.IsZero() {
 		waited = time.Since(s.suspected)
 	}
 	delay, replaces := s.judge(f, address, h).delay(f.Core.View())
-	return replaces && waited >= delay
+	return replaces && waited >= delay+deferral
 }
 
 // isolated reports whether several other hosts are all down. The fault is then more likely this host's.

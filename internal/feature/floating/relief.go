@@ -1,0 +1,121 @@
+package floating
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// This file lets a standby take a routed address from a holder that is up, but cannot serve it. The holder only reports its
+// trouble, and never resigns for it. So it keeps the address unless a better host's daemon runs and has quorum.
+
+const (
+	// offlineTime is how long a holder may be without its uplink. It covers a link that renegotiates, and the time until a
+	// standby sees that its own uplink has gone too.
+	offlineTime = 2 * time.Second
+	// failingTime is how long a holder's command may keep failing. It allows for four attempts.
+	failingTime = 10 * time.Second
+	// retrialTime replaces failingTime for a standby whose own command failed last. The cause may be one that all hosts
+	// share, or it may have passed.
+	retrialTime = 5 * time.Minute
+	// deference is how much longer a standby with a handicap waits in every case, if there is one without.
+	deference = 3 * time.Second
+)
+
+// ailment is why a standby is about to relieve a holder that is present.
+type ailment int
+
+const (
+	// sound means that the holder has no trouble, or that this host would do no better.
+	sound ailment = iota
+	// failing is a holder whose command has failed at its last attempt.
+	failing
+	// offline is a holder that cannot answer outside clients.
+	offline
+)
+
+// relief is a standby's observation of the current holder's ailment.
+type relief struct {
+	ailment ailment
+	// ailingAt is when the ailment was first seen.
+	ailingAt time.Time
+}
+
+// uplinkFault returns why a host with this uplink cannot answer outside clients, or "".
+func uplinkFault(uplink netstate.Uplink) string {
+	switch {
+	case uplink.Link == "":
+		return "it has no default route from that address"
+	case !uplink.Carrier:
+		return fmt.Sprintf("link %q of its default route is down", uplink.Link)
+	}
+	return ""
+}
+
+// observeHolder brings r.relief up to date.
+func (r *router) observeHolder() {
+	if is := r.diagnose(); is != r.ailment {
+		r.relief = relief{ailment: is, ailingAt: time.Now()}
+	}
+}
+
+func (r *router) diagnose() ailment {
+	node := nodeByID(r.feature.Core.View(), r.holder.Host)
+	if node == nil || r.problem != "" || r.uplinkFault != "" || !r.feature.isFit(r.address, node.ID) {
+		return sound
+	}
+	switch c, _ := candidacy(*node, r.address); {
+	case c.Fault != "":
+		return offline
+	case c.Held && c.Term == r.holder.Term && c.CommandError != "":
+		return failing
+	}
+	return sound
+}
+
+// reliefAt returns when this host is to relieve the holder, or the zero time.
+func (r *router) reliefAt() time.Time {
+	var wait time.Duration
+	switch {
+	case r.ailment == sound:
+		return time.Time{}
+	case r.ailment == offline:
+		wait = offlineTime
+	case r.formerError != "":
+		wait = retrialTime
+	default:
+		wait = failingTime
+	}
+	return r.ailingAt.Add(wait + r.deferral())
+}
+
+func (r *router) relieves() bool {
+	at := r.reliefAt()
+	return !at.IsZero() && !time.Now().Before(at)
+}
+
+// deferral returns how long this host lets another standby go first. It is bounded, because that one's daemon may be stopped.
+func (r *router) deferral() time.Duration {
+	better := func(node cnm.Node) bool {
+		c, _ := candidacy(node, r.address)
+		return node.ID != r.holder.Host && r.feature.isFit(r.address, node.ID) && handicap(c) < handicap(r.candidacy())
+	}
+	if slices.ContainsFunc(nodes(r.feature.Core.View()), better) {
+		return deference
+	}
+	return 0
+}
+
+// handicap ranks a standby by the ailment that it would have as the holder. The lowest is best.
+func handicap(c cnm.Candidacy) ailment {
+	switch {
+	case c.Fault != "":
+		return offline
+	case c.CommandError != "":
+		return failing
+	}
+	return sound
+}
