@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -126,38 +124,15 @@ func (p ServicePort) check() error {
 	return PortBinding{Protocol: p.Protocol, Port: p.Port.Port}.check()
 }
 
-// CheckByProgram is the prefix of health checks that run a command.
-const CheckByProgram = "exec:"
-
-// HealthCheck is a parsed health check for a service's backends.
-type HealthCheck struct {
-	// Protocol is "tcp" (Port must accept a connection), "http" (a request to Port must not return an error) or "exec"
-	// (Command must succeed).
-	Protocol string
-	Port     uint16
-	Path     string // begins with a slash
-	// Command is a host executable and its arguments. It runs in the backend's network namespace.
-	Command []string
-}
-
-// ParseHealthCheck parses "tcp:PORT", "http:PORT/PATH" or "exec:PROGRAM ARGUMENT...". Arguments are separated by spaces
-// and cannot be quoted.
-func ParseHealthCheck(text string) (HealthCheck, error) {
-	protocol, rest, _ := strings.Cut(text, ":")
-	if strings.HasPrefix(text, CheckByProgram) {
-		command := strings.Fields(rest)
-		if len(command) == 0 || !strings.HasPrefix(command[0], "/") || strings.ContainsFunc(rest, unicode.IsControl) {
-			return HealthCheck{}, invalid("health check %q: want the path of an executable on the host after exec:, as in \"exec:/usr/bin/pg_isready -h 127.0.0.1\"", text)
-		}
-		return HealthCheck{Protocol: protocol, Command: command}, nil
+// ParseAffinity parses a session affinity, "ClientIP" or "None", into ServiceOptions.Affinity. Empty means None.
+func ParseAffinity(text string) (bool, error) {
+	switch strings.ToLower(strings.ReplaceAll(text, "-", "")) {
+	case "", "none":
+		return false, nil
+	case "clientip":
+		return true, nil
 	}
-	number, path, _ := strings.Cut(rest, "/")
-	parsed, err := strconv.ParseUint(number, 10, 16)
-	wrong := strings.ContainsFunc(path, func(r rune) bool { return r <= ' ' || r > unicode.MaxASCII })
-	if err != nil || parsed == 0 || wrong || protocol != "http" && (protocol != "tcp" || strings.Contains(rest, "/")) {
-		return HealthCheck{}, invalid("health check %q: want tcp:PORT, http:PORT/PATH or exec:PROGRAM ARGUMENT", text)
-	}
-	return HealthCheck{Protocol: protocol, Port: uint16(parsed), Path: "/" + path}, nil
+	return false, invalid("session affinity %q: want ClientIP or None", text)
 }
 
 // String formats the port as in "http=80/tcp".

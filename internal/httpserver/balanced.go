@@ -185,12 +185,8 @@ func (s *Server) checkHosts(names []string) error {
 
 func serviceOptions(in *httpapi.BalancedServiceCreate) (out engine.ServiceOptions, err error) {
 	out.HealthCheck, out.IngressHosts, out.PreferLocal = in.HealthCheck, in.IngressHosts, in.PreferLocal
-	switch strings.ToLower(strings.ReplaceAll(in.SessionAffinity, "-", "")) {
-	case "", "none":
-	case "clientip":
-		out.Affinity = true
-	default:
-		return out, invalid("session affinity %q: want ClientIP or None", in.SessionAffinity)
+	if out.Affinity, err = cnm.ParseAffinity(in.SessionAffinity); err != nil {
+		return out, err
 	}
 	switch in.EndpointMode {
 	case "", httpapi.ModeVIP:

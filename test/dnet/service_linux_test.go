@@ -178,7 +178,7 @@ func TestServiceCheck(t *testing.T) {
 	m.arguments = []string{"--no-default-network"}
 	m.start()
 	m.dnet("network", "create", "--subnet", "10.9.0.0/24", "net")
-	m.refuse("want tcp:PORT, http:PORT/PATH or exec:PROGRAM", "service", "create", "--check", "ftp:21", "web.net")
+	m.refuse(`want tcp:PORT, http:PORT/PATH or "exec:/PATH`, "service", "create", "--check", "ftp:21", "web.net")
 	m.dnet("service", "create", "--ip", "10.9.0.200", "--check", "tcp:80", "web.net")
 	m.connect("net", "client")
 	client := m.dnet("sandbox", "key", "client")

@@ -47,7 +47,7 @@ func (a *app) serviceCreateCommand() *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&addresses, "ip", nil, "virtual IP `address`, one per family (default: the next free one)")
 	flags.StringArrayVar(&create.Aliases, "alias", nil, "additional DNS `name`; repeatable")
-	flags.StringVar(&create.HealthCheck, "check", "", `health check: tcp:PORT, http:PORT/PATH or "exec:/PATH ARGUMENTS"`)
+	flags.StringVar(&create.HealthCheck, "check", "", "health check: "+cnm.HealthCheckSyntax)
 	flags.StringVar(&create.SessionAffinity, "session-affinity", "", "ClientIP sends all connections of a client to one backend (default None)")
 	flags.BoolVar(&create.PreferLocal, "prefer-local", false, preferLocalUsage)
 	flags.StringVar(&create.EndpointMode, "endpoint-mode", "", "vip for a virtual IP, or dnsrr for DNS round robin (default vip)")

@@ -26,7 +26,7 @@ replaces the whole setting, and an empty value clears it.`,
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&aliases, "alias", nil, "additional DNS `name`; repeatable")
-	flags.StringVar(&check, "check", "", `health check: tcp:PORT, http:PORT/PATH or "exec:/PATH ARGUMENTS"`)
+	flags.StringVar(&check, "check", "", "health check: "+cnm.HealthCheckSyntax)
 	flags.StringVar(&affinity, "session-affinity", "", "ClientIP sends all connections of a client to one backend, and None does not")
 	flags.BoolVar(&preferLocal, "prefer-local", false, preferLocalUsage+"; =false ends that")
 	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` on all hosts, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable")

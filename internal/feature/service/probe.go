@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -12,36 +13,54 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-var errClusterExec = errors.New("exec health checks are not allowed on cluster networks; use tcp:PORT or http:PORT/PATH")
+var errClusterExec = errors.New("exec health checks are not allowed on cluster networks; use " + cnm.NetworkCheckSyntax)
 
-// runHealthCheck runs a health check once, in the container's namespace: see cnm.ParseHealthCheck. An HTTP check needs a status from 200 to 399.
+// runHealthCheck runs a health check once, in the container's namespace: see cnm.ParseHealthCheck.
 func (f *Feature) runHealthCheck(ctx context.Context, n *cnm.Network, namespace string, addresses []netip.Addr, text string) error {
 	check, err := cnm.ParseHealthCheck(text)
 	if err != nil {
 		return err
 	}
-	if check.Protocol == "exec" {
+	return f.runParsedCheck(ctx, n, namespace, addresses, check)
+}
+
+func (f *Feature) runParsedCheck(ctx context.Context, n *cnm.Network, namespace string, addresses []netip.Addr, check cnm.HealthCheck) error {
+	dial := func() (net.Conn, error) {
+		if len(addresses) == 0 {
+			return nil, errors.New("the backend has no address")
+		}
+		return f.Container.Dial(ctx, namespace, "tcp", netip.AddrPortFrom(addresses[0], check.Port).String())
+	}
+	switch check.Protocol {
+	case cnm.CheckExec:
 		if n == nil || n.Scope == cnm.Global { // refuse to run the command, because any host of the cluster may have written it
 			return errClusterExec
 		}
 		return f.Container.Run(ctx, namespace, check.Command)
-	}
-	if len(addresses) == 0 {
-		return errors.New("the backend has no address")
-	}
-	conn, err := f.Container.Dial(ctx, namespace, "tcp", netip.AddrPortFrom(addresses[0], check.Port).String())
-	if err != nil || check.Protocol == "tcp" {
-		if err == nil {
-			err = conn.Close()
+	case cnm.CheckTCP:
+		conn, err := dial()
+		if err != nil {
+			return err
 		}
-		return err
+		return conn.Close()
+	case cnm.CheckHTTP:
+		conn, err := dial()
+		if err != nil {
+			return err
+		}
+		return requestStatus(ctx, conn, addresses[0], check.Path)
 	}
+	return fmt.Errorf("this host cannot run a health check of type %q", check.Protocol)
+}
+
+// requestStatus sends an HTTP request, and returns an error unless the status is from 200 to 399. It closes the connection.
+func requestStatus(ctx context.Context, conn net.Conn, host netip.Addr, path string) error {
 	defer conn.Close() //nolint:errcheck // it was only read
 	deadline, _ := ctx.Deadline()
 	if err := conn.SetDeadline(deadline); err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.0\r\nHost: %s\r\nConnection: close\r\n\r\n", check.Path, addresses[0]); err != nil {
+	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.0\r\nHost: %s\r\nConnection: close\r\n\r\n", path, host); err != nil {
 		return err
 	}
 	const longest = 128 // enough for any valid HTTP status line

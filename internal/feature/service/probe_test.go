@@ -59,6 +59,11 @@ func TestAsk(t *testing.T) {
 	if err := ask("http:80"); err == nil || !strings.Contains(err.Error(), "not HTTP") {
 		t.Errorf("a server of something else: %v", err)
 	}
+	to = server.Listener.Addr().String()
+	unknown := cnm.HealthCheck{Protocol: "grpc", Port: 80, Path: "/ready"}
+	if err := f.runParsedCheck(t.Context(), &cnm.Network{}, "", []netip.Addr{netip.MustParseAddr("127.0.0.1")}, unknown); err == nil {
+		t.Error("a check of an unknown type passes as HTTP")
+	}
 }
 
 // TestExecOnlyOnLocalNetworks checks the last guard, for a record that has passed all others.
