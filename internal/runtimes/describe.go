@@ -73,7 +73,7 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 // that its labels name. If that service is rejected, it stores the rest of the description, together with the reason
 // for the rejection.
 func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d description) error {
-	if len(d.service.optionLabels()) > 0 {
+	if len(d.service.options) > 0 {
 		if sb.Runtime.ID == "" { // store the labels first: policies need them now, and declareOptions may block on the cluster store
 			first := d
 			first.service = service{}

@@ -35,16 +35,17 @@ func TestParseService(t *testing.T) {
 		}
 	}
 	for want, c := range map[string]struct{ labels, image map[string]string }{
-		"is empty":             {labels: map[string]string{labelPublish: "80"}},
-		"is unknown":           {labels: map[string]string{labelService: "web", labelService + ".alias": "www"}},
-		`is "tcp"`:             {labels: map[string]string{labelService: "web", labelCheck: "tcp"}},
-		`is ""`:                {labels: map[string]string{labelService: "web", labelCheck: ""}},
-		`is "exec:/bin/true"`:  {labels: map[string]string{labelService: "web", labelCheck: "exec:/bin/true"}},
-		labelPublish:           {labels: map[string]string{labelService: "web", labelPublish: "http"}},
-		"want true or false":   {labels: map[string]string{labelService: "web", labelPublish: "192.0.2.100:80:80", labelFloating: "yes"}},
-		labelPreferLocal:       {labels: map[string]string{labelService: "web", labelPreferLocal: "always"}},
-		"has an address":       {labels: map[string]string{labelService: "web", labelPublish: "80:80", labelFloating: "true"}},
-		"comes from the image": {map[string]string{labelService: "web", labelPublish: "22"}, map[string]string{labelPublish: "22"}},
+		"is empty":              {labels: map[string]string{labelPublish: "80"}},
+		"is unknown":            {labels: map[string]string{labelService: "web", labelService + ".alias": "www"}},
+		`is "tcp"`:              {labels: map[string]string{labelService: "web", labelCheck: "tcp"}},
+		`is ""`:                 {labels: map[string]string{labelService: "web", labelCheck: ""}},
+		`is "exec:/bin/true"`:   {labels: map[string]string{labelService: "web", labelCheck: "exec:/bin/true"}},
+		labelPublish:            {labels: map[string]string{labelService: "web", labelPublish: "http"}},
+		"want true or false":    {labels: map[string]string{labelService: "web", labelPublish: "192.0.2.100:80:80", labelFloating: "yes"}},
+		labelPreferLocal:        {labels: map[string]string{labelService: "web", labelPreferLocal: "always"}},
+		"want ClientIP or None": {labels: map[string]string{labelService: "web", labelAffinity: "cookie"}},
+		"has an address":        {labels: map[string]string{labelService: "web", labelPublish: "80:80", labelFloating: "true"}},
+		"comes from the image":  {map[string]string{labelService: "web", labelPublish: "22"}, map[string]string{labelPublish: "22"}},
 	} {
 		if got, err := parseService(c.labels, inherited(c.labels, c.image)); err == nil || !strings.Contains(err.Error(), want) || got.name != "" {
 			t.Errorf("%v: got %+v, %v; want %q", c.labels, got, err, want)

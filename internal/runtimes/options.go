@@ -21,7 +21,7 @@ func (d *description) checkLabels(labels map[string]string) {
 	d.fullPath = labels[cnm.LabelFullPath]
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		if strings.HasPrefix(key, "dnet.") && !isServiceLabel(key) && key != cnm.LabelFullPath {
-			d.complain("label %q has no effect; the daemon reads %s, %s, %s and %s", key, labelService, labelPublish, labelCheck, cnm.LabelFullPath)
+			d.complain("label %q has no effect; the daemon reads %s and %s", key, strings.Join(serviceLabelKeys(), ", "), cnm.LabelFullPath)
 			return
 		}
 	}

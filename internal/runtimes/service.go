@@ -6,41 +6,18 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 )
-
-// Container labels that declare a service.
-const (
-	// labelService is the container label that makes the container a backend of a service. The value NAME applies to
-	// all of the container's networks, and the value NAME.NETWORK to one network.
-	labelService = "dnet.service"
-	// labelPublish lists the service's published ports, separated by commas, in the syntax of --publish-service.
-	labelPublish = labelService + ".publish"
-	// labelCheck sets the service's health check, in the syntax of --check. Exec checks are not allowed.
-	labelCheck = labelService + ".check"
-	// labelFloating is the container label that enables floating addresses. If its value is "true", the host addresses
-	// listed in labelPublish can move between hosts.
-	labelFloating = labelService + ".floating"
-	// labelPreferLocal sets the service's --prefer-local to "true" or "false".
-	labelPreferLocal = labelService + ".prefer-local"
-)
-
-func isServiceLabel(key string) bool {
-	return key == labelService || strings.HasPrefix(key, labelService+".")
-}
 
 // service is the service that a container's labels declare. The zero value means none.
 type service struct {
 	name  string
 	ports []cnm.PortBinding
-	check string
-	// preferLocal is nil if the label is absent.
-	preferLocal *bool
+	// options holds the labels that set options of the whole service.
+	options map[string]string
 }
 
 // readService parses a container's service labels into d.service. If the labels cannot be applied, it records the
@@ -76,65 +53,6 @@ func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fro
 // mayServe reports whether an endpoint can be a service backend. An endpoint on a local network that Docker created
 // cannot, because Docker's own DNS server resolves all names on such a network.
 func mayServe(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelPlugin] == "" || joined(ep) }
-
-// parseService parses a container's service labels. It rejects service labels inherited from the image, because
-// otherwise an image could open ports on every host.
-func parseService(labels map[string]string, fromImage []string) (service, error) {
-	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		if !slices.Contains([]string{labelService, labelPublish, labelCheck, labelFloating, labelPreferLocal}, key) {
-			return service{}, fmt.Errorf("label %q is unknown; want %s, %s, %s, %s or %s", key, labelService, labelPublish, labelFloating, labelPreferLocal, labelCheck)
-		}
-		if slices.Contains(fromImage, key) {
-			return service{}, fmt.Errorf("label %q comes from the image; set it on the container only", key)
-		}
-	}
-	out := service{name: labels[labelService], check: labels[labelCheck]}
-	if err := cnm.CheckHostName(out.name); err != nil {
-		return service{}, fmt.Errorf("label %q: %w", labelService, err)
-	}
-	if _, is := labels[labelCheck]; is {
-		// Reject health checks that run a program: a container label must not make the daemon execute anything on the
-		// host.
-		if _, err := cnm.ParseHealthCheck(out.check); err != nil || strings.HasPrefix(out.check, cnm.CheckByProgram) {
-			return service{}, fmt.Errorf("label %q is %q; want tcp:PORT or http:PORT/PATH", labelCheck, out.check)
-		}
-	}
-	if list, is := labels[labelPublish]; is {
-		for text := range strings.SplitSeq(list, ",") {
-			ports, err := engine.ParsePort(strings.TrimSpace(text))
-			if err != nil {
-				return service{}, fmt.Errorf("label %q: %w", labelPublish, err)
-			}
-			out.ports = append(out.ports, ports...)
-		}
-	}
-	floating, err := booleanLabel(labels, labelFloating)
-	if err != nil {
-		return service{}, err
-	}
-	if floating != nil {
-		if out.ports, err = cnm.Float(out.ports, *floating); err != nil {
-			return service{}, fmt.Errorf("label %q: %w", labelFloating, err)
-		}
-	}
-	if out.preferLocal, err = booleanLabel(labels, labelPreferLocal); err != nil {
-		return service{}, err
-	}
-	return out, nil
-}
-
-// booleanLabel returns the value of a label, or nil if it is absent.
-func booleanLabel(labels map[string]string, key string) (*bool, error) {
-	text, is := labels[key]
-	if !is {
-		return nil, nil
-	}
-	value, err := strconv.ParseBool(text)
-	if err != nil {
-		return nil, fmt.Errorf("label %q is %q; want true or false", key, text)
-	}
-	return &value, nil
-}
 
 // backends selects which of a container's endpoints become backends of the service, and returns them in join order. It
 // also returns the service's name without any ".NETWORK" suffix.

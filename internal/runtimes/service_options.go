@@ -1,36 +1,16 @@
 package runtimes
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 )
-
-// optionLabels returns the labels that set options of the whole service.
-func (s service) optionLabels() (keys []string) {
-	if s.check != "" {
-		keys = append(keys, labelCheck)
-	}
-	if s.preferLocal != nil {
-		keys = append(keys, labelPreferLocal)
-	}
-	return keys
-}
-
-// over returns a service's options with those of the labels.
-func (s service) over(o cnm.ServiceOptions) cnm.ServiceOptions {
-	o.HealthCheck = cmp.Or(s.check, o.HealthCheck)
-	if s.preferLocal != nil {
-		o.PreferLocal = *s.preferLocal
-	}
-	return o
-}
 
 // declareOptions configures a service's options from a container's labels. It runs before the container's endpoints
 // become backends, so that a new backend gets no connections until it has been checked.
@@ -50,7 +30,7 @@ func (f *follower) declareOptions(ctx context.Context, s service, members []*cnm
 			err = f.setOptions(ctx, n, name, s)
 		}
 		if err != nil {
-			return fmt.Errorf("label %s is not applied, so the container is not a backend: %w", strings.Join(s.optionLabels(), " with "), err)
+			return fmt.Errorf("label %s is not applied, so the container is not a backend: %w", strings.Join(slices.Sorted(maps.Keys(s.options)), " with "), err)
 		}
 	}
 	return nil
