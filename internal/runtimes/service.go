@@ -12,6 +12,12 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 )
 
+// labelOneOff marks the container of "docker compose run". It inherits its service's labels, but is no replica: Compose
+// gives it neither the service's ports nor its name.
+const labelOneOff = "com.docker.compose.oneoff"
+
+func isOneOff(labels map[string]string) bool { return labels[labelOneOff] == "True" }
+
 // service is the service that a container's labels declare. The zero value means none.
 type service struct {
 	name  string
@@ -24,6 +30,9 @@ type service struct {
 // reason as a problem in d. The fromImage parameter lists the labels that the container inherited from its image. If
 // the image could not be read, the "unread" parameter holds the error.
 func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fromImage []string, unread error) {
+	if isOneOff(c.Config.Labels) && !slices.Contains(fromImage, labelOneOff) {
+		return
+	}
 	labels := maps.Clone(c.Config.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool { return !isServiceLabel(key) })
 	var err error
