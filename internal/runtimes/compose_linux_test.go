@@ -2,6 +2,12 @@ package runtimes
 
 import (
 	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/test/rig"
 )
 
 func TestOneOffIsNoBackend(t *testing.T) {
@@ -20,4 +26,37 @@ func TestOneOffIsNoBackend(t *testing.T) {
 	}
 	h.awaitReady(2)
 	h.wantReach(task, db, true)
+}
+
+// Replicas that publish on an internal network are connected to a better one, one after the other. The port follows the last at once.
+func TestPortFollowsReplicasToAnotherNetwork(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		ctx, inner, draft := c.T.Context(), c.CreateNetwork("inner", false), rig.Overlay("outer", false)
+		draft.Internal = false
+		outer, err := c.Hosts()[0].CreateNetwork(ctx, draft)
+		ok(c.T, err)
+		web := service{name: "web", ports: []cnm.PortBinding{{Protocol: uint8(netstate.SCTP), HostPort: 8080, Port: 80}}} // the rig runs no proxy
+		label := func(replica *rig.Container) {
+			h := replica.Host
+			ok(c.T, h.EditContainer(ctx, replica.Sandbox, func(_ *cnm.Sandbox, members []*cnm.Endpoint) { web.apply(h.View(), members) }))
+			c.Advance(time.Second)
+		}
+		var replicas []*rig.Container
+		for _, h := range c.Hosts() {
+			replica := h.MustAttach(inner, engine.Endpoint{Name: "web-" + h.String()})
+			label(replica)
+			replicas = append(replicas, replica)
+		}
+		for _, replica := range replicas {
+			ep, err := replica.Host.CreateEndpoint(ctx, engine.Endpoint{Name: replica.Endpoint.Name, NetworkID: outer.ID})
+			ok(c.T, err)
+			ok(c.T, replica.Host.Inside().Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: replica.Sandbox}))
+			label(replica)
+		}
+		for _, h := range c.Hosts() {
+			if conflicts := h.PortConflicts(); len(conflicts) > 0 || len(h.IngressPorts(outer.ID, "web")) != 1 {
+				c.T.Errorf("%s has the conflicts %v, and the ports %v", h, conflicts, h.IngressPorts(outer.ID, "web"))
+			}
+		}
+	})
 }

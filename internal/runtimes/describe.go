@@ -39,6 +39,13 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 	if err != nil {
 		return err
 	}
+	// Docker answers once it has connected all the container's networks. Ports must not go to the one that happened to be first.
+	if _, publishes := c.Config.Labels[labelPublish]; publishes && len(f.Engine.View().Members(sb.ID)) > len(members) {
+		if sb = f.Engine.View().Sandbox(sb.ID); sb == nil {
+			return nil
+		}
+		return f.describe(running, r, sb)
+	}
 	d := description{
 		members: members, attachments: make(map[string]attachment),
 		Runtime: cnm.Runtime{ID: c.ID, Name: strings.TrimPrefix(c.Name, "/"), Health: c.health()},

@@ -64,6 +64,32 @@ func TestGatewayEndpointIsNoBackend(t *testing.T) {
 	}
 }
 
+func TestPublishingNetworkDependsOnTheSet(t *testing.T) {
+	best := []*cnm.Network{ // each is better than the next
+		{Name: "m", Scope: cnm.Global}, {Name: "n", Scope: cnm.Global}, {Name: "c", Scope: cnm.Local},
+		{Name: "b", Scope: cnm.Global, Internal: true}, {Name: "a", Scope: cnm.Local, Internal: true},
+	}
+	change := &cnm.Change{}
+	for i, n := range best {
+		n.ID = string(rune('z' - i))
+		change.Networks = append(change.Networks, cnm.Pair[cnm.Network]{Is: n})
+	}
+	v, web := new(cnm.View).With(change), service{name: "web", ports: []cnm.PortBinding{{Port: 80}}}
+	for i, first := range best {
+		for j, second := range best {
+			if i == j {
+				continue
+			}
+			members := []*cnm.Endpoint{{NetworkID: first.ID, Order: 1}, {NetworkID: second.ID, Order: 2}}
+			web.apply(v, members[:1])
+			web.apply(v, members)
+			if (len(members[0].IngressPorts) > 0) != (i < j) || (len(members[1].IngressPorts) > 0) != (j < i) {
+				t.Errorf("%s has the ports %v, and %s, which joined later, %v", first.Name, members[0].IngressPorts, second.Name, members[1].IngressPorts)
+			}
+		}
+	}
+}
+
 func TestInheritedComposeLabels(t *testing.T) {
 	const service, hash = "com.docker.compose.service", "com.docker.compose.config-hash"
 	for name, c := range map[string]struct {

@@ -63,17 +63,18 @@ func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fro
 // cannot, because Docker's own DNS server resolves all names on such a network.
 func mayServe(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelPlugin] == "" || joined(ep) }
 
-// backends selects which of a container's endpoints become backends of the service, and returns them in join order. It
-// also returns the service's name without any ".NETWORK" suffix.
+// backends selects which of a container's endpoints become backends of the service, and returns them in the order of
+// [comparePublishers]. It also returns the service's name without any ".NETWORK" suffix.
 func (s service) backends(v *cnm.View, members []*cnm.Endpoint) (name string, out []*cnm.Endpoint) {
-	name, out = s.name, slices.SortedFunc(slices.Values(members), func(a, b *cnm.Endpoint) int { return cmp.Compare(a.Order, b.Order) })
+	name, out = s.name, slices.Clone(members)
 	// Leave out the automatic endpoint on the default gateway network. Containers of unrelated networks share that
 	// network. For those containers, a service on the gateway network would shadow a service of the same name on their
 	// own network.
 	out = slices.DeleteFunc(out, func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
-		return !mayServe(ep) || ep.Anonymous && n != nil && n.IsGateway()
+		return n == nil || !mayServe(ep) || (ep.Anonymous && n.IsGateway())
 	})
+	slices.SortFunc(out, func(a, b *cnm.Endpoint) int { return comparePublishers(v.Network(a.NetworkID), v.Network(b.NetworkID)) })
 	if dot := strings.LastIndexByte(name, '.'); dot > 0 {
 		if n := v.NetworkByName(name[dot+1:]); n != nil {
 			return name[:dot], slices.DeleteFunc(out, func(ep *cnm.Endpoint) bool { return ep.NetworkID != n.ID })
@@ -82,8 +83,18 @@ func (s service) backends(v *cnm.View, members []*cnm.Endpoint) (name string, ou
 	return name, out
 }
 
-// apply makes a container's eligible endpoints backends of the service. Only one endpoint gets the service's published
-// ports: the first of them that joined the container.
+// comparePublishers orders a container's networks by their fitness to publish its service: internal ones last, cluster
+// networks before local ones, and then by name. Docker connects them in any order, and all replicas must choose the same.
+func comparePublishers(a, b *cnm.Network) int {
+	last := func(is bool) int { return map[bool]int{true: 1}[is] }
+	return cmp.Or(
+		cmp.Compare(last(a.Internal), last(b.Internal)),
+		cmp.Compare(last(a.Scope != cnm.Global), last(b.Scope != cnm.Global)),
+		cmp.Compare(a.Name, b.Name),
+	)
+}
+
+// apply makes a container's eligible endpoints backends of the service. Only the first gets the service's published ports.
 func (s service) apply(v *cnm.View, members []*cnm.Endpoint) {
 	if s.name == "" {
 		return

@@ -202,6 +202,9 @@ func (f *Feature) keep(outcome *contest, s *service, record *cnm.Endpoint, now i
 			continue
 		}
 		id := keptPort{record.ID, key}
+		if !needed && f.hasMoved(outcome, s, key) {
+			continue
+		}
 		if !needed {
 			end := cmp.Or(f.expiry[id], time.Now().Add(keepTime))
 			if !time.Now().Before(end) {
@@ -215,6 +218,15 @@ func (f *Feature) keep(outcome *contest, s *service, record *cnm.Endpoint, now i
 		out = appendClaim(out, claim)
 	}
 	return out
+}
+
+// hasMoved reports whether a service's backends are still there, and a service of the same name on another network asks for
+// the port. That is how containers on both networks look once their labels publish on the other one.
+func (f *Feature) hasMoved(outcome *contest, s *service, key portKey) bool {
+	namesake := func(o service) bool {
+		return o.name == s.name && publishesPort(o.ports, key) && o.network.ID != s.network.ID
+	}
+	return slices.ContainsFunc(outcome.all, namesake) && cnm.DirectoryOf(f.Core.View(), s.network.ID).HasBackends(s.name)
 }
 
 // setClaims stores a record's claims, unless the record has changed; a refresh is then under way. It needs no quorum:
