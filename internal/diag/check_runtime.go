@@ -2,6 +2,7 @@ package diag
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
@@ -66,6 +67,22 @@ func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services m
 					"container %q: Docker resolves %q itself, so Docker clients on this host bypass service %q and reach only local containers, healthy or not", name, alias, alias+"."+n.Name))
 			}
 		}
+	}
+	return out
+}
+
+// strayComplaints reports the containers whose service labels the daemon never reads.
+func (o Options) strayComplaints(ctx context.Context) (out []complaint) {
+	if o.Strays == nil {
+		return nil
+	}
+	names, err := o.Strays(ctx)
+	for _, name := range names {
+		out = append(out, warn("connect it to a network with the driver dnet; in a Compose file, give that driver to a network that the service lists",
+			"container %q: its service labels have no effect, because it is on no network of dnet", name))
+	}
+	if err != nil {
+		out = append(out, unchecked("service labels of containers on other networks: %v", err))
 	}
 	return out
 }

@@ -45,6 +45,8 @@ type Options struct {
 	Database os.FileInfo
 	// Members returns the addresses of the built-in etcd's members, without asking them. It may be nil.
 	Members func() []netip.Addr
+	// Strays returns the names of the containers that have service labels, but no network of the engine. It may be nil.
+	Strays func(context.Context) ([]string, error)
 	// Disk is shared by all diagnoses of one daemon. If it is nil, each uses its own.
 	Disk *DiskProbe
 }

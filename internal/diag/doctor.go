@@ -206,6 +206,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	note("features", err)
 	x.replaced = replacedDatabase(e.Config.StorePath, o.Database)
 	x.readContainers(ctx, e)
+	x.runtimes = append(x.runtimes, o.strayComplaints(ctx)...)
 	x.sendProbes(ctx, o)
 	return causesFirst(append(out, x.all()...)), nil
 }

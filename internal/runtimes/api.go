@@ -142,7 +142,7 @@ type listed struct {
 	State           string
 	Labels          map[string]string
 	NetworkSettings struct {
-		Networks map[string]struct{ NetworkID string }
+		Networks map[string]struct{ NetworkID, EndpointID string }
 	}
 }
 

@@ -1,6 +1,10 @@
 package runtimes
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -59,4 +63,34 @@ func TestPortFollowsReplicasToAnotherNetwork(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestStrays(t *testing.T) {
+	h := newHost(t)
+	a := h.serveAPI()
+	a.container("connected", "", ``, `"dnet.service": "shop"`)
+	starting := h.View().Endpoint(h.start("connected").endpoint).Name
+	a.replies.Store("/containers/json", fmt.Sprintf(`[
+		{"Id": "id-connected", "Names": ["/connected"], "Labels": {"dnet.service": "shop"}},
+		{"Id": "1", "Names": ["/starting"], "Labels": {"dnet.service": "shop"}, "NetworkSettings": {"Networks": {"app": {"EndpointID": %q}}}},
+		{"Id": "2", "Names": ["/kibana"], "Labels": {"dnet.service": "kibana"}, "NetworkSettings": {"Networks": {"elk": {}}}},
+		{"Id": "3", "Names": ["/half"], "Labels": {"dnet.service.publish": "80"}},
+		{"Id": "4", "Names": ["/task"], "Labels": {"dnet.service": "kibana", "com.docker.compose.oneoff": "True"}},
+		{"Id": "5", "Names": ["/plain"], "Labels": {"role": "web"}}]`, starting))
+	want := func(when string, o Options, names ...string) {
+		t.Helper()
+		o.Engine = h.Engine
+		if got, err := Strays(t.Context(), o); err != nil || !slices.Equal(got, names) {
+			t.Errorf("%s: got %q, %v; want %q", when, got, err, names)
+		}
+	}
+	want("podman", Options{Podman: h.socket}, "half", "kibana")
+	want("a stopped Docker", Options{Docker: h.socket, Plugin: "dnet"})
+	ok(t, os.WriteFile(filepath.Join(filepath.Dir(h.socket), "docker.pid"), nil, 0o600))
+	want("Docker", Options{Docker: h.socket, Plugin: "dnet"}, "half", "kibana")
+	want("Docker without the plugin", Options{Docker: h.socket})
+	a.replies.Store("/containers/json", "broken")
+	if _, err := Strays(t.Context(), Options{Engine: h.Engine, Podman: h.socket}); err == nil {
+		t.Error("a runtime that fails counts as having none")
+	}
 }

@@ -6,9 +6,11 @@ import (
 	"os"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/httpserver"
 	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/runtimes"
 )
 
 // handler returns the REST API handler for a session's engine.
@@ -16,6 +18,9 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 	o := diag.Options{Engine: s.engine, Version: d.options.Version, DefaultNetwork: d.config.Daemon.DefaultNetwork, Settings: d.config, Cluster: d.cluster.Health}
 	o.Members, o.Forks, o.Disk = d.cluster.Members, d.cluster.Forks, new(diag.DiskProbe)
 	o.Database, _ = os.Stat(s.engine.Inside().Config.StorePath) // nil if the records are in another store
+	o.Strays = func(ctx context.Context) ([]string, error) {
+		return runtimes.Strays(ctx, runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Docker: runtimes.DockerSocket(), Podman: cnm.PodmanSocket})
+	}
 	server := httpserver.New(httpserver.Options{
 		Engine: s.engine, Version: d.options.Version, Started: s.started, Kernel: kernel.Release(),
 		DefaultNetwork: d.config.Daemon.DefaultNetwork, Labels: func() []string { return *d.labels.Load() }, Lifetimes: s.life, Membership: d.cluster, Log: d.log,
