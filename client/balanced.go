@@ -54,6 +54,12 @@ func (c *Client) DisableMember(ctx context.Context, endpoint string) error {
 	return c.execute(ctx, post(nil, "endpoints", endpoint, "disable"))
 }
 
+// MarkStopping marks an endpoint of the daemon's host that is about to get its stop signal. It then gets new service
+// connections only if no backend is ready. EnableMember reverses it.
+func (c *Client) MarkStopping(ctx context.Context, endpoint string) error {
+	return c.execute(ctx, post(nil, "endpoints", endpoint, "stopping"))
+}
+
 // EnableMember lets an endpoint receive new service connections again, after DisableMember or DrainMember.
 func (c *Client) EnableMember(ctx context.Context, endpoint string) error {
 	return c.execute(ctx, post(nil, "endpoints", endpoint, "enable"))

@@ -26,7 +26,7 @@ type ServiceStatus = service.Status
 //	Host          string        // the engine ID of its host; empty for this host
 //	Names         []string
 //	Addresses     []netip.Addr
-//	Reason        string        // why it gets no new connections; empty if it is ready
+//	Reason        string        // why it is not ready; empty if it is
 //	Connections   int           // known only on its own host
 //	Until         time.Time     // the deadline of its drain
 type ServiceMember = service.Member
@@ -81,6 +81,14 @@ func (e *Engine) DrainMember(ctx context.Context, ep *Endpoint, limit time.Durat
 		return cnm.E("drain "+subject(core.OfEndpoint(ep)), cnm.Invalid, fmt.Errorf("the time %s is negative", limit))
 	}
 	return e.setMember(ctx, "drain", ep, cnm.Membership{Disabled: true, DrainUntil: core.Now().Add(limit)})
+}
+
+// MarkStopping marks a backend that is about to get its stop signal. It then gets new connections only if no backend is ready.
+// Like DisableMember, it waits for the other hosts, and EnableMember reverses it.
+func (e Inside) MarkStopping(ctx context.Context, ep *Endpoint) (err error) {
+	defer e.begin("stop member")(&err)
+	err = e.service.Edit(ctx, ep, func(draft *cnm.Endpoint) { draft.Stopping = true })
+	return named("stop "+subject(core.OfEndpoint(ep)), err)
 }
 
 func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm.Membership) (err error) {

@@ -89,7 +89,8 @@ type ServiceMember struct {
 
 // Membership is the load-balancing state of a backend.
 type Membership struct {
-	// State is "ready", "disabled", "draining", "drained" or "failing". Only a ready backend gets new connections.
+	// State is "ready", "disabled", "draining", "drained" or "failing". While no backend is ready, new connections go to the
+	// failing ones that are only stopping, or else to those whose host does not answer.
 	State string `json:"state"`
 	// Reason says why the backend is not ready. It is empty if no reason is available.
 	Reason string `json:"reason,omitempty"`

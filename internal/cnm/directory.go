@@ -2,7 +2,6 @@ package cnm
 
 import (
 	"iter"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -20,8 +19,6 @@ type Directory struct {
 	// containersCalled and servicesCalled are keyed by lower-case name, and include the names in Named.Withheld.
 	containersCalled, servicesCalled nameIndex
 	at                               immutable.Map[netip.Addr, namedSet]
-	// down has the containers on unreachable hosts, as they are before [Directory.bypass].
-	down namedSet
 }
 
 type (
@@ -103,26 +100,10 @@ func (d Directory) Since(earlier Directory) iter.Seq[Pair[Named]] {
 
 // with returns a version in which the given endpoint IDs have new entries. A nil entry is a deletion.
 func (d Directory) with(changes map[string]*Named) Directory {
-	touched := make(map[string]bool)
 	for id, is := range changes {
-		was := d.down.Get(id)
-		if was == nil {
-			was = d.all.Get(id)
+		if was := d.all.Get(id); was == nil || is == nil || !was.Equal(*is) {
+			d.set(id, is)
 		}
-		if was == is || was != nil && is != nil && was.Equal(*is) {
-			continue
-		}
-		d.down = d.down.Without(id)
-		if is != nil && is.Down {
-			d.down = d.down.With(id, is)
-		}
-		d.set(id, is)
-		for _, name := range append(was.AllNames(), is.AllNames()...) {
-			touched[name] = true
-		}
-	}
-	if d.down.Len() > 0 {
-		d.bypass(touched)
 	}
 	return d
 }
@@ -157,58 +138,6 @@ func editSet[K comparable](index immutable.Map[K, namedSet], key K, edit func(na
 		return index.With(key, set)
 	}
 	return index.Without(key)
-}
-
-// bypass stops traffic to the containers on unreachable hosts that have one of the given names, by withholding their aliases
-// and service names. It withholds a name only if a reachable container has it too. If all backends of a name appear to be
-// down, the probes are probably wrong, and there is no other backend to use anyway.
-func (d *Directory) bypass(names map[string]bool) {
-	affected, served := make(map[string]bool), make(map[string]bool)
-	for name := range names {
-		for one := range d.ContainersCalled(name) {
-			if one.Down {
-				affected[one.ID] = true
-			}
-		}
-	}
-	isServed := func(name string) bool {
-		if _, known := served[name]; !known {
-			served[name] = d.serves(name)
-		}
-		return served[name]
-	}
-	for id := range affected {
-		if is := bypassed(d.down.Get(id), isServed); !is.Equal(*d.all.Get(id)) {
-			d.set(id, is)
-		}
-	}
-}
-
-// serves reports whether a reachable container gets new connections under a name.
-func (d Directory) serves(name string) bool {
-	for one := range d.ContainersCalled(name) {
-		if !one.Down && slices.Contains(one.Names, name) {
-			return true
-		}
-	}
-	return false
-}
-
-func bypassed(one *Named, isServed func(name string) bool) *Named {
-	if !slices.ContainsFunc(one.Names[1:], isServed) {
-		return one
-	}
-	out := *one
-	out.Names, out.Withheld, out.Bypassed = one.Names[:1:1], make(map[string]string), true
-	maps.Copy(out.Withheld, one.Withheld)
-	for _, name := range one.Names[1:] {
-		if isServed(name) {
-			out.Withheld[name] = BackendHostDown
-		} else {
-			out.Names = append(out.Names, name)
-		}
-	}
-	return &out
 }
 
 // directoryCache keeps a network's Directory up to date. It is created at first use, so that a process that needs no names

@@ -11,14 +11,17 @@ import (
 
 // This file describes the containers and services of a network, as its Directory lists them.
 
-// These are the fixed reasons why a backend gets no new connections. Other reasons are possible: they describe a failed
-// health check, or the state that the container runtime reports.
+// These are the fixed reasons why a backend is not ready. Other reasons are possible: they describe a failed health check,
+// or the state that the container runtime reports.
 const (
 	BackendDisabled  = "disabled"
 	BackendDraining  = "draining"
 	BackendDrained   = "drained"
 	BackendHostDown  = "its host does not answer"
 	BackendUnchecked = "it is not checked yet"
+	// BackendStopping is given only if no other reason applies. Hosts compare the text in each other's records; to
+	// those before release 0.6.0 it is a reason like any other.
+	BackendStopping = "it is stopping"
 )
 
 // Named holds the data that DNS and load balancing need about a service, or about an endpoint in a sandbox, on any host.
@@ -32,14 +35,14 @@ type Named struct {
 	Addresses []netip.Addr
 	Service   bool
 	ServiceOptions
-	// Withheld holds, by service name, the reason why that service currently sends this endpoint no new connections.
-	// These service names are omitted from Names.
+	// Withheld holds, by service name, the reason why the endpoint is no ready backend of that service. These service names
+	// are omitted from Names.
 	Withheld map[string]string
 	// Ended is true once the endpoint has finished draining. Service clients must then delete their conntrack entries
 	// for the endpoint.
 	Ended bool
-	// Down is true if the endpoint's host is unreachable. Bypassed is true if the endpoint was removed from services
-	// for that reason.
+	// Down is true if the endpoint's host is unreachable. Bypassed is true if a backend is ready but for
+	// that; it is set only in a service's status.
 	Down, Bypassed bool
 	// Lost is true if the endpoint's host has been down for so long that TCP connections to the endpoint are reset.
 	Lost bool
@@ -56,18 +59,21 @@ func (n *Named) AllNames() []string {
 	if n == nil {
 		return nil
 	}
-	return slices.AppendSeq(slices.Clone(n.Names), maps.Keys(n.Withheld))
+	return append(slices.Clone(n.Names), slices.Sorted(maps.Keys(n.Withheld))...)
 }
 
 func compareNamed(a, b Named) int {
 	return cmp.Or(strings.Compare(a.Names[0], b.Names[0]), strings.Compare(a.ID, b.ID))
 }
 
-// ServedBy reports whether member is a backend of the service n. If the backend currently gets no new connections, the
-// second result gives the reason.
+// ServedBy reports whether member is a backend of the service n. If the backend is not ready, the second result
+// gives the reason.
 func (n Named) ServedBy(member Named) (is bool, withheld string) {
 	for _, name := range n.Names {
 		if !member.Service && slices.Contains(member.Names, name) {
+			if member.Down {
+				return true, BackendHostDown
+			}
 			return true, ""
 		}
 		if reason, is := member.Withheld[name]; is {
@@ -80,7 +86,7 @@ func (n Named) ServedBy(member Named) (is bool, withheld string) {
 // Backend is an endpoint in its role as the backend of one service.
 type Backend struct {
 	Named
-	// Reason says why the backend gets no new connections. It is empty for a ready one.
+	// Reason says why the backend is not ready. It is empty for a ready one.
 	Reason string
 }
 
@@ -171,20 +177,22 @@ func serviceNames(service *Endpoint) []string {
 	return append([]string{service.Name}, service.MyAliases...)
 }
 
-// withheld returns the reason why the named service sends no new connections to the endpoint, or "" if the endpoint is
-// ready. It also returns "" if the name is a plain alias rather than a service.
+// withheld returns the reason why the endpoint is no ready backend of the named service, or "" if it is one. It also returns
+// "" if the name is a plain alias rather than a service.
 func withheld(v *View, ep *Endpoint, sb *Sandbox, service string) string {
-	if ep.Disabled || sb.Runtime.Health != "" {
+	isService := func() bool {
 		_, exists := ServiceCheck(v, ep.NetworkID, service)
-		switch exists = exists || ep.Service == service; {
-		case ep.Disabled && (exists || ep.Task.Serves(service)):
-			return DisabledState(ep.Membership)
-		case sb.Runtime.Health != "" && exists:
-			return "its runtime reports it as " + sb.Runtime.Health
-		}
+		return exists || ep.Service == service
 	}
-	if h := HealthOf(v, ep.ID, service); h != nil {
+	switch h := HealthOf(v, ep.ID, service); {
+	case ep.Disabled && (isService() || ep.Task.Serves(service)):
+		return DisabledState(ep.Membership)
+	case sb.Runtime.Health != "" && isService():
+		return "its runtime reports it as " + sb.Runtime.Health
+	case h != nil:
 		return h.Reason
+	case (ep.Stopping || sb.Runtime.Stopping) && isService():
+		return BackendStopping
 	}
 	return ""
 }

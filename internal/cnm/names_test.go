@@ -89,6 +89,21 @@ func TestAliasIsWithheldOnlyAsService(t *testing.T) {
 	s.step("no service", &Change{Endpoints: []Pair[Endpoint]{{Was: service}}}, "one two", "one= two=")
 }
 
+// Only a backend that would otherwise be ready counts as stopping, and so as a last resort.
+func TestStoppingComesAfterOtherReasons(t *testing.T) {
+	s := newSite(t)
+	s.Put(remoteWeb("tcp:80", nil))
+	report := func(r Runtime) *Change {
+		return &Change{Sandboxes: []Pair[Sandbox]{{Was: s.View().Sandbox("two"), Is: &Sandbox{ID: "two", ContainerID: "two", Runtime: r}}}}
+	}
+	s.step("the signal", report(Runtime{Stopping: true}), "two", "one= two="+BackendStopping)
+	s.step("paused", report(Runtime{Stopping: true, Health: "paused"}), "two", "one= two=its runtime reports it as paused")
+	s.step("unpaused", report(Runtime{Stopping: true}), "two", "one= two="+BackendStopping)
+	s.step("its port closes", failing("two", "refused"), "two", "one= two=refused")
+	s.step("dnet stop", s.edit("one", func(ep *Endpoint) { ep.Stopping = true }), "", "one="+BackendStopping+" two=refused")
+	s.step("disabled", s.edit("one", func(ep *Endpoint) { ep.Disabled = true }), "", "one=disabled two=refused")
+}
+
 func TestDrainEndsAfterTheReset(t *testing.T) {
 	s := newSite(t)
 	s.Put(remoteWeb("", nil))
@@ -115,5 +130,5 @@ func TestBackendsOfHostThatIsDown(t *testing.T) {
 	s.step("up", remoteWeb("", far), "one two", "one= three= two=")
 	s.step("down", remoteWeb("", far, "far"), "", "one= three="+BackendHostDown+" two=")
 	s.Put(s.edit("one", func(ep *Endpoint) { ep.Disabled = true }))
-	s.step("the last one", s.edit("two", func(ep *Endpoint) { ep.MyAliases = nil }), "", "one=disabled three=")
+	s.step("the last one", s.edit("two", func(ep *Endpoint) { ep.MyAliases = nil }), "", "one=disabled three="+BackendHostDown)
 }

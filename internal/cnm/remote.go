@@ -54,7 +54,7 @@ type RemoteEndpoint struct {
 	Implied bool `json:"implied,omitempty"`
 	// ServiceOptions is set if the endpoint is a service.
 	ServiceOptions
-	// Withheld holds, by service name, the reason why that service currently sends this backend no new connections.
+	// Withheld holds, by service name, the reason why this endpoint is no ready backend of that service.
 	Withheld map[string]string `json:"withheld,omitempty"`
 	// Ended is true once a drain is over and the backend's open service connections must be closed.
 	Ended bool `json:"ended,omitempty"`

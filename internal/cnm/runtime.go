@@ -21,8 +21,10 @@ type Runtime struct {
 	// Image records which of the labels come from the container's image.
 	Image ImageLabels `json:"image,omitzero"`
 	// Health is the container's state if it is not ready: "starting" or "unhealthy" while the runtime's health check
-	// does not pass, "paused", "stopping" or "stopped". It is empty for a ready container.
+	// does not pass, "paused" or "stopped". It is empty for a ready container.
 	Health string `json:"health,omitempty"`
+	// Stopping is true from the container's stop signal on.
+	Stopping bool `json:"stopping,omitempty"`
 	// Namespace is the path of the running container's network namespace. It is set for sandboxes whose interfaces the
 	// runtime moves and configures itself (kind Handover).
 	Namespace string `json:"namespace,omitempty"`

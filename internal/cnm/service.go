@@ -46,6 +46,8 @@ type Membership struct {
 	// DrainUntil is when the backend's open connections are reset; zero means never. It is set only if Disabled is
 	// true.
 	DrainUntil time.Time `json:"drainUntil,omitzero"`
+	// Stopping is like [Runtime.Stopping], for a backend that is about to get its stop signal from dnet stop.
+	Stopping bool `json:"stopping,omitempty"`
 }
 
 // Task describes the swarm service that an endpoint is a task of.

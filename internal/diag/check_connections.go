@@ -86,7 +86,7 @@ func (x *examination) entrance(service engine.PublishedService, outside netip.Ad
 	return netip.Addr{}
 }
 
-// unservedServices reports the published services that have no ready backend, and so refuse every connection.
+// unservedServices reports the published services that have no backend of any rank, and so refuse every connection.
 func unservedServices(e engine.Inside) (out []complaint) {
 	v := e.View()
 	for _, n := range v.Networks() {
@@ -94,7 +94,7 @@ func unservedServices(e engine.Inside) (out []complaint) {
 		for _, service := range slices.Sorted(maps.Keys(published)) {
 			all, name := v.Backends(n.ID, service), service+"."+n.Name
 			switch {
-			case len(published[service]) == 0 || slices.ContainsFunc(all, func(b cnm.Backend) bool { return b.Reason == "" }):
+			case len(published[service]) == 0 || slices.ContainsFunc(all, func(b cnm.Backend) bool { return cnm.RankOf(b, false) != cnm.Unranked }):
 			case len(all) == 0:
 				out = append(out, warn("start a container on that network with the label dnet.service="+plain(service)+", or "+addBackend(n.Name, service),
 					"service %q is published, but has no backends", name))

@@ -76,7 +76,7 @@ func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports 
 	return out
 }
 
-// backends counts the ready backends of a service.
+// backends counts the backends that get the new connections to a published service.
 func backends(service engine.PublishedService) (total int) {
 	for _, count := range service.Ready {
 		total += count

@@ -1,6 +1,7 @@
 package diag
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -32,38 +33,51 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 			asContainer(w.networkName(networkID))+"; or publish the service's port: "+shellcmd.New("dnet run").Flag("--service", service).Flag("--publish-service", "PORT").String())
 		return false
 	}
-	var names, withheld []string
-	ipv4 := w.destination.Is4()
-	directory := cnm.DirectoryOf(e.View(), networkID)
-	all, which := directory.Backends(directory.Service(service)), "its backends"
-	local := slices.DeleteFunc(slices.Clone(all), func(b cnm.Backend) bool {
-		return b.Host != "" || b.Reason != "" || !slices.ContainsFunc(b.Addresses, func(a netip.Addr) bool { return a.Is4() == ipv4 })
-	})
-	if directory.Service(service).PreferLocal && len(local) > 0 {
-		all, which = local, "its backends on this host, which it prefers"
-	}
-	for _, member := range all {
-		if member.Reason != "" {
-			withheld = append(withheld, fmt.Sprintf("%q: %s", member.Names[0], member.Reason))
-			continue
+	what, to := AtVIP(e.View(), networkID, service, w.destination.Is4())
+	if !to.IsValid() {
+		next := "list its backends: " + shellcmd.Line("dnet service inspect", service)
+		if what == noBackends {
+			next = addBackend(w.networkName(networkID), service)
 		}
-		for _, address := range member.Addresses {
-			if names == nil && address.Is4() == ipv4 {
-				w.destination = address
-			}
-		}
-		names = append(names, fmt.Sprintf("%q", member.Names[0]))
-	}
-	if names == nil && withheld != nil {
-		w.drop(place, "none of its backends accepts new connections: "+strings.Join(withheld, "; "), "", "list its backends: "+shellcmd.Line("dnet service inspect", service))
+		w.drop(place, what, "", next)
 		return false
+	}
+	w.destination = to
+	w.step(place, what, "", translate)
+	return true
+}
+
+const noBackends = "it has no backends"
+
+// AtVIP says what happens to a connection to a service's VIP in one IP family. It returns the address of the first backend that
+// may get it, or the zero Addr if there is none.
+func AtVIP(v *cnm.View, networkID, service string, ipv4 bool) (what string, to netip.Addr) {
+	directory := cnm.DirectoryOf(v, networkID)
+	chosen, rank := directory.BehindVIP(directory.Service(service), ipv4)
+	var names []string
+	for _, b := range chosen {
+		names = append(names, fmt.Sprintf("%q", b.Names[0]))
+	}
+	if chosen != nil {
+		return fmt.Sprintf("each connection goes to one of its backends%s, %s; the path to the first follows", chosenFor(rank), strings.Join(names, ", ")),
+			cnm.TargetOf(chosen[0], ipv4)
+	}
+	for _, b := range directory.Backends(directory.Service(service)) {
+		names = append(names, fmt.Sprintf("%q: %s", b.Names[0], cmp.Or(b.Reason, "it has no address in that IP family")))
 	}
 	if names == nil {
-		w.drop(place, "it has no backends", "", addBackend(w.networkName(networkID), service))
-		return false
+		return noBackends, to
 	}
-	w.step(place, fmt.Sprintf("each connection goes to one of %s, %s; the path to the first follows", which, strings.Join(names, ", ")), "", translate)
-	return true
+	return "none of its backends accepts new connections: " + strings.Join(names, "; "), to
+}
+
+// chosenFor returns the words that follow "backends", to say why those of a rank get the connections.
+func chosenFor(rank cnm.Rank) string {
+	return map[cnm.Rank]string{
+		cnm.RankLocal:    " on this host, which it prefers",
+		cnm.RankStopping: " (stopping, but none is ready)",
+		cnm.RankHostDown: " (their hosts do not answer, but there are no others)",
+	}[rank]
 }
 
 // dropWithoutBackend ends the trace at a published service that has no ready backend in the packet's IP family.
@@ -90,15 +104,15 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 	case total == 0:
 		w.dropWithoutBackend(placeHost, what, a)
 	case len(a.Own) == 0:
-		w.arrive(placeHost, fmt.Sprintf("%s: this host forwards it to one of %d backends on other hosts, which see %s", what, total, w.seen()))
+		w.arrive(placeHost, fmt.Sprintf("%s: this host forwards it to one of %d backends on other hosts%s, which see %s", what, total, chosenFor(a.Rank), w.seen()))
 	case a.PreferLocal:
 		w.toOwnBackend(a)
-		w.step(placeHost, fmt.Sprintf("%s: each connection goes to one of its %d backends on this host, which it prefers; the path to one follows", what, len(a.Own)), "", translate)
+		w.step(placeHost, fmt.Sprintf("%s: each connection goes to one of its %d backends%s; the path to one follows", what, total, chosenFor(a.Rank)), "", translate)
 		w.route()
 	default:
 		w.toOwnBackend(a)
-		w.step(placeHost, fmt.Sprintf("%s: each connection goes to one of its %d backends, %d of which are on this host; the path to a local one follows",
-			what, total, len(a.Own)), "", translate)
+		w.step(placeHost, fmt.Sprintf("%s: each connection goes to one of its %d backends%s, %d of which are on this host; the path to a local one follows",
+			what, total, chosenFor(a.Rank), len(a.Own)), "", translate)
 		w.route()
 	}
 }

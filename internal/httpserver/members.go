@@ -23,6 +23,10 @@ func memberRoutes() []route {
 		{method: "POST", path: member + "/disable", summary: "disable a backend: send it no new connections", status: 200, handle: (*Server).disableMember},
 		{method: "POST", path: member + "/enable", summary: "enable a disabled or drained backend", status: 200, handle: (*Server).enableMember},
 		{
+			method: "POST", path: member + "/stopping", summary: "mark a backend of this host as stopping: send it new connections only if no backend is ready",
+			status: 200, handle: (*Server).markStopping,
+		},
+		{
 			method: "GET", path: member + "/membership", summary: "show whether a backend is disabled or draining, and its open connections",
 			out: httpapi.Membership{}, status: 200, handle: (*Server).getMembership,
 		},
@@ -53,6 +57,14 @@ func (s *Server) disableMember(r *request) (any, error) {
 func (s *Server) enableMember(r *request) (any, error) {
 	_, err := s.onMember(r, serviceRequest{Action: actionEnable})
 	return nil, err
+}
+
+func (s *Server) markStopping(r *request) (any, error) {
+	ep, err := s.endpointOfPath(r)
+	if err != nil {
+		return nil, err
+	}
+	return nil, s.engine.MarkStopping(r.Context(), ep)
 }
 
 func (s *Server) getMembership(r *request) (any, error) {

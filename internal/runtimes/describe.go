@@ -215,9 +215,7 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 			return !slices.ContainsFunc(d.members, func(asked *cnm.Endpoint) bool { return asked.ID == ep.ID })
 		})
 		rename(members, sb.Runtime.Name, d.Name)
-		if sb.Runtime.Health == healthStopping { // Docker still reports the container as running; see returnSurvivor
-			d.Health = healthStopping
-		}
+		d.Stopping = sb.Runtime.Stopping // Docker still reports the container as running; see returnSurvivor
 		sb.Runtime = d.Runtime
 		for _, ep := range members {
 			reported, listed := d.attachments[ep.Name]

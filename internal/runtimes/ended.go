@@ -10,12 +10,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Additional values of cnm.Runtime.Health, for containers that are paused, stopping or stopped. The other values come
+// Additional values of cnm.Runtime.Health, for containers that are paused or stopped. The other values come
 // from the runtime's health check.
 const (
-	healthPaused   = "paused"
-	healthStopping = "stopping"
-	healthStopped  = "stopped"
+	healthPaused  = "paused"
+	healthStopped = "stopped"
 )
 
 var errStopped = errors.New("the container is not running")

@@ -231,7 +231,7 @@ func (f *follower) update(ctx context.Context, r *runtime, sb *cnm.Sandbox) erro
 		return nil
 	}
 	err := f.describe(ctx, r, sb)
-	if sb = f.Engine.View().Sandbox(sb.ID); sb != nil && sb.Runtime.Health == healthStopping {
+	if sb = f.Engine.View().Sandbox(sb.ID); sb != nil && sb.Runtime.Stopping {
 		f.awaitExit(ctx, sb, false) // the signal may have come before this process started
 	}
 	return err

@@ -13,8 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// This file takes a Docker container out of its services when it gets its stop signal. Most servers close their port
-// then, and exit when their requests are done. Docker has no state for that time, and reports only the signal.
+// This file marks a Docker container as stopping when it gets its stop signal, so that its services prefer other backends.
+// Most servers close their port then, and exit when their requests are done. Docker has no state for that time, and reports
+// only the signal.
 
 const (
 	// survivorPause is the interval at which a container that has outlived its stop timeout is examined. It is also the
@@ -38,11 +39,7 @@ func (f *follower) signalled(ctx context.Context, id string, signal int, at time
 		}
 		f.awaitExit(ctx, sb, true)
 		f.group.Go(func() {
-			err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
-				if sb.Runtime.Health != healthStopped {
-					sb.Runtime.Health = healthStopping
-				}
-			})
+			err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Stopping = true })
 			if err != nil && !errors.Is(err, cnm.NotFound) && ctx.Err() == nil {
 				f.Log.Warn("a stopping container still gets new connections", "container", sb.Called(), "error", err)
 			}
@@ -68,13 +65,13 @@ func (f *follower) awaitExit(ctx context.Context, sb *cnm.Sandbox, restart bool)
 	}
 }
 
-// returnSurvivor puts a container back into its services if it outlives its stop timeout, as one does that ignores
+// returnSurvivor makes a container ready again if it outlives its stop timeout, as one does that ignores
 // "docker kill --signal". Docker does not report a longer timeout from "docker stop --timeout", so the container must
 // also still listen on a port.
 func (f *follower) returnSurvivor(ctx context.Context, id string) {
 	for backoff.Sleep(ctx, max(survivorPause, f.timeToExit(id))) == nil {
 		sb := f.Engine.View().Sandbox(id)
-		if sb == nil || sb.Runtime.Health != healthStopping {
+		if sb == nil || !sb.Runtime.Stopping || sb.Runtime.Health == healthStopped {
 			if f.endStop(id) {
 				return
 			}
@@ -92,7 +89,7 @@ func (f *follower) returnSurvivor(ctx context.Context, id string) {
 		ended := false
 		_ = f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 			if ended = ended || f.endStop(id); ended {
-				sb.Runtime.Health = c.health()
+				sb.Runtime.Stopping, sb.Runtime.Health = false, c.health()
 			}
 		})
 		if ended {

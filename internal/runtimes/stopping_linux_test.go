@@ -30,8 +30,8 @@ func TestOnlyTheStopSignalStops(t *testing.T) {
 			h.signal("www", c.other, time.Now())
 			h.signal("www", c.stops, before) // replayed from the container's previous run
 			for range kerneltest.Poll(100 * time.Millisecond) {
-				if health := h.View().Sandboxes()[0].Runtime.Health; health != "" {
-					t.Fatalf("the container is %s", health)
+				if h.View().Sandboxes()[0].Runtime.Stopping {
+					t.Fatal("the container is stopping")
 				}
 			}
 			h.signal("www", c.stops, time.Now())
@@ -57,8 +57,8 @@ func TestContainerOutlivesItsStopTimeout(t *testing.T) {
 	h.restart(h.socket)
 	h.awaitSettings("www")
 	for range kerneltest.Poll(survivorPause * 3 / 2) {
-		if health := h.View().Sandboxes()[0].Runtime.Health; health != healthStopping {
-			t.Fatalf("the health is %q", health)
+		if !h.View().Sandboxes()[0].Runtime.Stopping {
+			t.Fatal("the container is ready again")
 		}
 	}
 	kerneltest.Serve(t, namespace, "www", 80)

@@ -27,7 +27,7 @@ const (
 	rowPause          = "While it is paused, it gets no new connections"
 	rowVIPName        = "The service's name resolves to the VIP"
 	rowReload         = "A reload signal changes nothing"
-	rowStop           = "From its stop signal on, it gets no new connections, and keeps the open ones"
+	rowStop           = "From its stop signal on, ready backends get the new connections, and it keeps the open ones"
 	rowDisabledStop   = "After `dnet service disable`, its stop cuts no connection"
 	rowDisconnect     = "`network disconnect` resets its connections"
 	rowIngressLabels  = "A policy selects it by its labels"

@@ -9,7 +9,7 @@ import (
 )
 
 // A Docker container's label makes each host use its own backend: after the upgrade of the last host, after a crash, and
-// without quorum. From the container's stop signal on, its host uses the other backend.
+// without quorum. From the container's stop signal on, its host uses the other backend, while that is ready.
 func TestWrittenPreferLocal(t *testing.T) {
 	l, must := mixedLab(t, []model.Host{{Runtime: model.Docker}, {IPTables: true}}, 2)
 	docker, other := l.host(1), l.host(2)
@@ -47,4 +47,7 @@ func TestWrittenPreferLocal(t *testing.T) {
 	_, err = docker.engine("docker kill --signal TERM web1") // the first process of a container ignores it
 	must(err)
 	wantOnly(docker, "far")
+	must(other.dnet("service", "disable", "far"))
+	wantOnly(docker, "web1")
+	wantOnly(other, "web1")
 }

@@ -32,8 +32,8 @@ func (a *app) stopCommand() *cobra.Command {
 	wait := stopWait
 	cmd := &cobra.Command{
 		Use: "stop CONTAINER...", Short: "Stop containers started by dnet run",
-		Long: `Stop containers started by dnet run and remove their sandboxes. Takes them out of their services,
-sends SIGTERM, then SIGKILL after the timeout.`,
+		Long: `Stop containers started by dnet run and remove their sandboxes. Has their services prefer other
+backends, sends SIGTERM, then SIGKILL after the timeout.`,
 		Args: atLeast("CONTAINER"), ValidArgsFunction: a.completeSandboxes,
 	}
 	cmd.Flags().IntVarP(&wait, "timeout", "t", stopWait, "seconds to wait before SIGKILL")
@@ -134,7 +134,9 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 	if wait > 0 && runner.Signal(syscall.Signal(0)) == nil {
 		// Most servers close their port at SIGTERM and exit later. A failure must not keep the container from stopping.
 		for _, endpoint := range sandbox.Endpoints {
-			_ = c.DisableMember(ctx, endpoint.ID)
+			if c.MarkStopping(ctx, endpoint.ID) != nil { // the daemon may be older than release 0.6.0
+				_ = c.DisableMember(ctx, endpoint.ID)
+			}
 		}
 	}
 	id := sandbox.ID

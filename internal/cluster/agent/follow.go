@@ -150,7 +150,7 @@ func (a *Agent) awaitOthers(v *cnm.View, c *cnm.Change) {
 			c.AfterUnlock(func(ctx context.Context) { a.Table.Acks.Await(ctx, p.Is.NetworkID, p.Is.ID) })
 		}
 		// The caller may stop a backend as soon as it is disabled.
-		if cnm.ChangesMembership(p) && p.Is.Disabled && !p.Was.Disabled && v.Network(p.Is.NetworkID).TunnelID != 0 && v.IsBackend(p.Is) {
+		if cnm.Withdraws(p) && v.Network(p.Is.NetworkID).TunnelID != 0 && v.IsBackend(p.Is) {
 			c.AfterUnlock(func(ctx context.Context) { a.awaitDisabled(ctx, p.Is) })
 		}
 	}

@@ -86,21 +86,47 @@ func (f *Feature) update(n *networkNames) {
 	// Serve no names for the gateway network, because containers of unrelated networks share it. Still list that
 	// network's subnets, so that reverse queries for their addresses are not forwarded upstream.
 	if rec == nil || !rec.IsGateway() {
-		was, is := n.directory, cnm.DirectoryOf(v, n.id)
+		was, is := ranked(n.directory), ranked(cnm.DirectoryOf(v, n.id))
 		ids := affected(was, is, t.name)
 		resolver.Update(t.inside, horizon{was, t.name, false}.zone(ids), horizon{is, t.name, false}.zone(ids))
 		resolver.Update(t.outside, horizon{was, t.name, true}.zone(ids), horizon{is, t.name, true}.zone(ids))
-		n.directory = is
+		n.directory = is.Directory
 	}
 	n.docker.Store(new(sync.OnceValue(func() *resolver.Names { return dockerNames(v, n.id) })))
 	n.tables.Store(t)
 }
 
+// ranking is a version of a directory. It remembers the best rank under each name that it was asked for.
+type ranking struct {
+	cnm.Directory
+	known map[string]cnm.Rank
+}
+
+func ranked(d cnm.Directory) ranking { return ranking{d, make(map[string]cnm.Rank)} }
+
+func (r ranking) best(name string) cnm.Rank {
+	best, known := r.known[name]
+	if !known {
+		best = r.BestByName(name)
+		r.known[name] = best
+	}
+	return best
+}
+
+// answers reports whether a container is among the best that have a name.
+func (r ranking) answers(one *cnm.Named, name string) bool {
+	rank := cnm.RankByName(one, name)
+	return rank != cnm.Unranked && rank == r.best(name)
+}
+
 // affected returns the IDs of the containers and services whose records may differ between two versions of a directory.
 // This host's come first, so that they win reverse lookups.
-func affected(was, is cnm.Directory, network string) []string {
-	ids := make(map[string]bool)
-	for p := range is.Since(was) {
+func affected(was, is ranking, network string) []string {
+	ids, names := make(map[string]bool), make(map[string]bool)
+	for p := range is.Since(was.Directory) {
+		for _, name := range append(p.Was.AllNames(), p.Is.AllNames()...) {
+			names[name] = true
+		}
 		sameNames := p.Was != nil && p.Is != nil && p.Was.Service == p.Is.Service && p.Was.RoundRobin == p.Is.RoundRobin && slices.Equal(p.Was.Names, p.Is.Names)
 		for _, one := range []*cnm.Named{p.Was, p.Is} {
 			if one == nil {
@@ -108,8 +134,16 @@ func affected(was, is cnm.Directory, network string) []string {
 			}
 			ids[one.ID] = true
 			if !one.Service || !sameNames {
-				addDependents(ids, is, one, network)
+				addDependents(ids, is.Directory, one, network)
 			}
+		}
+	}
+	for name := range names {
+		if was.best(name) == is.best(name) {
+			continue
+		}
+		for one := range is.ContainersCalled(name) {
+			ids[one.ID] = true
 		}
 	}
 	var local, others []string
@@ -149,7 +183,7 @@ const allMembers = "tasks."
 
 // horizon derives a network's DNS records for one kind of client.
 type horizon struct {
-	cnm.Directory
+	ranking
 	network string
 	// outside is true for clients that cannot reach VIPs.
 	outside bool
@@ -166,7 +200,8 @@ func (h horizon) zone(ids []string) (out resolver.Zone) {
 }
 
 // names returns the names that resolve to a container's or service's addresses. If a service has a VIP that the client can
-// reach, its name resolves to the VIP, and only "tasks.NAME" resolves to its backends.
+// reach, its name resolves to the VIP, and only "tasks.NAME" resolves to its backends. A name that containers share
+// resolves to those of the best rank.
 func (h horizon) names(one *cnm.Named) (out []string) {
 	if one.Service {
 		if h.outside {
@@ -174,7 +209,10 @@ func (h horizon) names(one *cnm.Named) (out []string) {
 		}
 		return one.Names
 	}
-	for _, name := range one.Names {
+	for i, name := range one.AllNames() {
+		if own := i == 0 && !h.IsService(name); !own && !h.answers(one, name) {
+			continue
+		}
 		if h.outside || !h.hasVIP(name) {
 			out = append(out, name)
 		}
@@ -206,10 +244,9 @@ func (h horizon) ports(service *cnm.Named) (out []resolver.Service) {
 	targets := service.Names[:1]
 	if service.RoundRobin || h.outside {
 		targets = nil
-		for _, backend := range h.Backends(*service) {
-			if backend.Reason == "" {
-				targets = append(targets, backend.Names[0])
-			}
+		chosen, _ := cnm.Best(h.Backends(*service), func(b cnm.Backend) cnm.Rank { return cnm.RankOf(b, false) })
+		for _, backend := range chosen {
+			targets = append(targets, backend.Names[0])
 		}
 	}
 	for _, p := range service.ServicePorts {

@@ -58,6 +58,9 @@ func TestUpdatedNamesEqualFreshOnes(t *testing.T) {
 		for range random.IntN(4) {
 			r.Names = append(r.Names, names[random.IntN(len(names))])
 		}
+		if !r.Service && random.IntN(2) == 0 {
+			r.Withheld = map[string]string{names[random.IntN(len(names))]: []string{cnm.BackendStopping, cnm.BackendDisabled}[random.IntN(2)]}
+		}
 		if r.Service && random.IntN(2) == 0 {
 			r.ServicePorts = []cnm.ServicePort{{Name: "http", Port: cnm.Port{Protocol: 6, Port: 80}}}
 		}

@@ -32,7 +32,7 @@ type update struct {
 	// vips is the set of previous VIPs of the changed or deleted services.
 	vips map[netip.Addr]bool
 	// left lists the previous IP addresses of the changed or deleted container endpoints. bypassed lists the IP
-	// addresses of backends whose hosts have gone down.
+	// addresses of the backends that have left a VIP while their hosts are down.
 	left, bypassed []netip.Addr
 	// ended holds the previous state of the endpoints that can no longer serve their open connections.
 	ended []*cnm.Named
@@ -53,9 +53,11 @@ func (c *catalog) advance(to cnm.Directory) *update {
 // apply derives the catalog's other fields. It returns the addresses whose connections clients must end, and reports whether the
 // backends of a VIP have changed.
 func (u *update) apply() (departed sys.Departed, changed bool) {
-	departed = sys.Departed{Released: slices.DeleteFunc(u.left, u.held), Unreachable: u.bypassed, Reset: u.endedBackends()}
+	departed = sys.Departed{Released: slices.DeleteFunc(u.left, u.held), Reset: u.endedBackends()}
 	u.noteFormer()
-	return departed, u.rebalance()
+	changed = u.rebalance()
+	departed.Unreachable = u.bypassed
+	return departed, changed
 }
 
 func (u *update) note(p cnm.Pair[cnm.Named]) {
@@ -63,9 +65,6 @@ func (u *update) note(p cnm.Pair[cnm.Named]) {
 		u.names[name] = true
 	}
 	was, is := p.Was, cmp.Or(p.Is, &cnm.Named{})
-	if is.Bypassed {
-		u.bypassed = append(u.bypassed, is.Addresses...)
-	}
 	switch {
 	case was == nil:
 	case was.Service:
@@ -120,14 +119,29 @@ func (u *update) noteFormer() {
 	maps.DeleteFunc(u.former, func(id string, _ bool) bool { return u.Get(id) == nil || u.Get(id).Ended })
 }
 
-// serves reports whether the address belongs to a reachable backend that gets new connections.
+// serves reports whether the address belongs to a reachable backend that may get new connections.
 func (c *catalog) serves(address netip.Addr) bool {
 	for one := range c.At(address) {
-		if !one.Service && !one.Lost && !one.Ended && slices.ContainsFunc(one.Names, c.IsService) {
+		ranked := func(name string) bool { return c.IsService(name) && cnm.RankByName(one, name) != cnm.Unranked }
+		if !one.Lost && !one.Ended && slices.ContainsFunc(one.AllNames(), ranked) {
 			return true
 		}
 	}
 	return false
+}
+
+// noteBypassed adds to u.bypassed those of a VIP's previous backends that are on a host that is down, and are replaced.
+func (u *update) noteBypassed(was, is backendSet) {
+	for _, address := range was.members {
+		if _, stays := slices.BinarySearchFunc(is.members, address, netip.Addr.Compare); stays {
+			continue
+		}
+		for one := range u.At(address) {
+			if one.Down {
+				u.bypassed = append(u.bypassed, address)
+			}
+		}
+	}
 }
 
 // rebalance recomputes the backends of the affected VIPs, and reports whether any changed.
@@ -141,13 +155,14 @@ func (u *update) rebalance() bool {
 	}
 	drafts := make(map[int]bool)
 	for vip := range u.vips {
-		i, is := groupOf(vip), u.readyBackends(vip)
+		i, is := groupOf(vip), u.backendsOf(vip)
 		if u.groups[i].has(vip, is) {
 			continue
 		}
 		if !drafts[i] {
 			drafts[i], u.groups[i] = true, u.groups[i].clone()
 		}
+		u.noteBypassed(u.groups[i].behind[vip], is)
 		u.groups[i].set(vip, is)
 	}
 	for i := range drafts {
@@ -158,9 +173,9 @@ func (u *update) rebalance() bool {
 	return len(drafts) > 0
 }
 
-// readyBackends returns the addresses that get new connections to a VIP. Two services have the same VIP only after a restore of
+// backendsOf returns the addresses that get new connections to a VIP. Two services have the same VIP only after a restore of
 // the cluster store, and all hosts then pick the same one.
-func (c *catalog) readyBackends(vip netip.Addr) (out backendSet) {
+func (c *catalog) backendsOf(vip netip.Addr) (out backendSet) {
 	var service *cnm.Named
 	for one := range c.At(vip) {
 		if one.Service && (service == nil || one.ID < service.ID) {
@@ -170,21 +185,11 @@ func (c *catalog) readyBackends(vip netip.Addr) (out backendSet) {
 	if service == nil {
 		return out
 	}
-	var local []netip.Addr
-	for _, member := range c.Backends(*service) {
-		i := slices.IndexFunc(member.Addresses, func(its netip.Addr) bool { return its.Is4() == vip.Is4() && !its.IsLinkLocalUnicast() })
-		if member.Reason != "" || i < 0 {
-			continue
-		}
-		out.members = append(out.members, member.Addresses[i])
-		if member.Host == "" {
-			local = append(local, member.Addresses[i])
-		}
+	chosen, _ := c.BehindVIP(*service, vip.Is4())
+	for _, b := range chosen {
+		out.members = append(out.members, cnm.TargetOf(b, vip.Is4()))
 	}
 	out.affinity = service.Affinity
-	if service.PreferLocal && len(local) > 0 {
-		out.members = local
-	}
 	slices.SortFunc(out.members, netip.Addr.Compare)
 	return out
 }

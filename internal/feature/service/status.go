@@ -21,7 +21,7 @@ type Status struct {
 // Member is the current state of a backend.
 type Member struct {
 	cnm.Named
-	// Reason says why the backend gets no new connections; empty if it is ready.
+	// Reason says why the backend is not ready; empty if it is.
 	Reason string
 	// Connections is the number of open connections to the backend. It is known only for backends on this host.
 	Connections int
@@ -29,7 +29,7 @@ type Member struct {
 	Until time.Time
 }
 
-// Ready returns the number of backends that get new connections.
+// Ready returns the number of ready backends.
 func (s Status) Ready() int { return s.count(func(m Member) bool { return m.Reason == "" }) }
 
 // Draining returns the number of backends that are being drained.
@@ -109,6 +109,7 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 				}
 			}
 			_, m.Reason = s.ServedBy(m.Named)
+			m.Bypassed = m.Reason == cnm.BackendHostDown
 		}
 	}
 }

@@ -11,7 +11,10 @@ import (
 
 // tcpBackends returns, sorted, the backends to which the port's established TCP connections may still be forwarded.
 func (p publication) tcpBackends(v *cnm.View, number func(host string) int) (out []netstate.IngressBackend) {
-	for _, m := range slices.Concat(p.members, p.withheld, p.down) {
+	for _, m := range p.members {
+		if m.lost {
+			continue
+		}
 		if m.host != "" {
 			out = append(out, netstate.IngressBackend{Host: number(m.host)})
 		}
@@ -43,7 +46,7 @@ func disconnected(v *cnm.View, before, after map[portKey]publication) (out []net
 		if key.protocol != uint8(netstate.TCP) || after[key].count == p.count {
 			continue
 		}
-		for _, m := range slices.Concat(p.members, p.withheld) {
+		for _, m := range p.members {
 			if ep := v.Endpoint(m.id); m.endpoint != nil && (ep == nil || ep.SandboxID != m.endpoint.SandboxID) {
 				out = append(out, m.addresses(v)...)
 			}

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// filters returns the firewall rules that apply the policies of each service's network to the service's local backends.
-// The rules apply even if the traffic enters a backend through another network.
+// filters returns the firewall rules that apply the policies of each service's network to the service's local backends,
+// ready or not. The rules apply even if the traffic enters a backend through another network.
 //
 // The rules match the host port but not the host address. They therefore cannot tell apart two host addresses that
 // forward the same port to the same backend. If different policies apply to the two addresses, the rules block that

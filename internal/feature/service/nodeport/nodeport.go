@@ -232,9 +232,11 @@ type Answer struct {
 	Service string
 	// Port is the port on the backends.
 	Port uint16
-	// Ready counts the ready backends by their host's engine ID. The key for this host is "".
+	// Ready counts the backends that get new connections, by their host's engine ID. The key for this host is "".
 	Ready map[string]int
-	// Own lists the addresses and ports of this host's ready backends.
+	// Rank is the rank of those backends.
+	Rank cnm.Rank
+	// Own lists the addresses and ports of those that are on this host.
 	Own []netip.AddrPort
 	// Closed is true if this host does not accept clients on the port: another program has already bound it, or the
 	// service is published only on other hosts.
@@ -243,7 +245,7 @@ type Answer struct {
 	Addresses []netip.Addr
 	// NoLoopback is true if the port is not served on 127.0.0.1, because its range is too long for the userland proxy.
 	NoLoopback bool
-	// PreferLocal is true if new connections go only to the backends in Own, unless there are none.
+	// PreferLocal is true if new connections go only to the backends in Own, because the service prefers them.
 	PreferLocal bool
 	// InRange is true if the port is published as part of a range. Backends need not listen on every port of a range.
 	InRange bool
@@ -274,15 +276,15 @@ func (f *Feature) at(key portKey, address netip.Addr) (Answer, bool) {
 		return Answer{}, false
 	}
 	out, family := Answer{Network: p.network, Service: p.name, Port: p.port, Ready: make(map[string]int), Closed: p.closed, Addresses: p.addresses}, four
-	out.Conflicts, out.PreferLocal = conflicts, p.preferLocal
+	out.Conflicts = conflicts
 	if address.Is6() {
 		family = six
 	}
 	out.NoLoopback, out.InRange = p.count > cnm.MostProxiedPorts, p.inRange(key)
-	for _, m := range p.members {
-		if !m.reached[family] {
-			continue
-		}
+	numbers, encrypted := f.numbers().known, f.Drivers.PlanOf(p.network).Encrypted
+	chosen, rank := p.chosen(family, func(host string) int { return numbers[end{encrypted, host}] })
+	out.Rank, out.PreferLocal = rank, rank == cnm.RankLocal
+	for _, m := range chosen {
 		out.Ready[m.host]++
 		if m.host == "" {
 			out.Own = append(out.Own, netip.AddrPortFrom(m.targets[family], p.port))

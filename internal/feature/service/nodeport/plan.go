@@ -27,7 +27,7 @@ func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cnm.IngressTunnel
 		for _, s := range all {
 			if s.network.TunnelID != 0 && f.Drivers.PlanOf(s.network).Encrypted == encrypted {
 				h.Idle = false
-				h.IPv6 = h.IPv6 || slices.ContainsFunc(slices.Concat(s.members, s.withheld, s.down, s.lost), func(m member) bool { return m.reached[six] })
+				h.IPv6 = h.IPv6 || slices.ContainsFunc(s.members, func(m member) bool { return m.reached[six] })
 			}
 		}
 		if h.Idle && !slices.ContainsFunc(networks, func(n *cnm.Network) bool { return needsTunnel(n) && f.Drivers.PlanOf(n).Encrypted == encrypted }) {
@@ -174,9 +174,12 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 }
 
 // backends returns the backends to which the port's existing flows may still be forwarded. The result includes backends
-// that get no new connections.
+// that get no new connections, until their drain is over.
 func (p publication) backends(number func(host string) int) (out []netstate.IngressBackend) {
-	for _, m := range slices.Concat(p.members, p.withheld) {
+	for _, m := range p.members {
+		if m.down || m.drained {
+			continue
+		}
 		for family, reached := range m.reached {
 			if reached {
 				out = append(out, netstate.IngressBackend{IPv6: family == six, Host: number(m.host), Target: netip.AddrPortFrom(m.targets[family], p.port)})

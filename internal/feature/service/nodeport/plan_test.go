@@ -13,7 +13,7 @@ import (
 // onHosts returns members, each on one of some hosts in turn, as one of the hosts sees them.
 func onHosts(count, hosts, self int) (out []member) {
 	for i := range count {
-		m := member{id: fmt.Sprint("member", i), reached: [2]bool{true, false}}
+		m := member{id: fmt.Sprint("member", i), reached: [2]bool{true, false}, rank: cnm.RankReady}
 		if host := i % hosts; host != self {
 			m.host = fmt.Sprint(host + 1)
 		} else {
@@ -55,7 +55,7 @@ func TestSlots(t *testing.T) {
 		}
 	}
 	all := onHosts(count, 1, 0)
-	if got := slots(all, six, 80, numberOf); got != nil {
+	if got := (publication{service: &service{members: all}, port: 80}).slots(six, numberOf); got != nil {
 		t.Errorf("members without IPv6 take %v", got[0])
 	}
 }
@@ -89,15 +89,21 @@ func TestHandoverHost(t *testing.T) {
 // A host that has not yet learned that a backend is disabled still forwards connections to the backend's host.
 func TestWithheldBackendTakesForwardedConnections(t *testing.T) {
 	all := onHosts(3, 2, 0) // the first and the last are local
+	remote, disabled, ready := all[1], all[0], all[2]
+	disabled.rank = cnm.Unranked
+	stopping, drained := ready, ready
+	stopping.rank, drained.rank, drained.drained = cnm.RankStopping, cnm.Unranked, true
 	for name, c := range map[string]struct {
-		service
-		want member
+		members []member
+		want    member
 	}{
-		"without another local backend": {service{members: all[1:2], withheld: all[:1]}, all[0]},
-		"beside a ready local backend":  {service{members: all[1:], withheld: all[:1]}, all[2]},
+		"without another local backend": {[]member{remote, disabled}, disabled},
+		"beside a ready local backend":  {[]member{remote, disabled, ready}, ready},
+		"beside a stopping one":         {[]member{remote, disabled, stopping}, stopping},
+		"beside a drained one":          {[]member{remote, disabled, drained}, disabled},
 	} {
-		for i, slot := range (publication{service: &c.service, port: 80}).slots(four, numberOf) {
-			if slot.Target.Addr() != c.want.targets[four] || slot.Host == 0 && len(c.members) == 1 {
+		for i, slot := range (publication{service: &service{members: c.members}, port: 80}).slots(four, numberOf) {
+			if slot.Target.Addr() != c.want.targets[four] || (slot.Host == 0 && c.want.rank != cnm.RankReady) {
 				t.Fatalf("%s: slot %d is %v", name, i, slot)
 			}
 		}
@@ -106,10 +112,10 @@ func TestWithheldBackendTakesForwardedConnections(t *testing.T) {
 
 // A host may only seem to be down. Its backend is still better than none in the client's IP family.
 func TestLastBackendOfAFamilyOnAHostThatIsDown(t *testing.T) {
-	dual := func(host string, bypassed bool) member {
-		return member{id: host, host: host, reached: [2]bool{true, true}, bypassed: bypassed}
+	dual := func(host string, rank cnm.Rank) member {
+		return member{id: host, host: host, reached: [2]bool{true, true}, rank: rank, down: true}
 	}
-	p := publication{service: &service{members: onHosts(1, 1, 0), down: []member{dual("2", true), dual("3", false)}}, port: 80}
+	p := publication{service: &service{members: append(onHosts(1, 1, 0), dual("2", cnm.RankHostDown), dual("3", cnm.Unranked))}, port: 80}
 	for family, want := range []int{four: 0, six: 2} {
 		got := p.slots(family, numberOf)
 		if len(got) == 0 || slices.ContainsFunc(got, func(slot netstate.IngressSlot) bool { return slot.Host != want }) {

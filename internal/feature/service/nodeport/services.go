@@ -16,20 +16,15 @@ type service struct {
 	name    string
 	ports   []cnm.PortBinding
 	// names are the name and aliases that select the backends.
-	names       []string
-	preferLocal bool
+	names []string
 	// claims are those of all the service's records, on any host.
 	claims []cnm.PortClaim
 	// records are this host's records of the service, and of the backends that publish its ports.
 	records []*cnm.Endpoint
 	// hosts lists the names of the hosts on which the service's ports are published. Empty means all hosts.
-	hosts   []string
+	hosts []string
+	// members are all backends, ready or not, sorted by ID.
 	members []member
-	// withheld lists the backends that get no new connections but keep their existing ones.
-	withheld []member
-	// down lists the backends on unreachable hosts. They get no new connections, but keep their open TCP connections.
-	// lost lists the backends whose hosts have been unreachable for so long that open TCP connections are reset.
-	down, lost []member
 }
 
 func (s service) compare(o service) int {
@@ -47,8 +42,10 @@ type member struct {
 	targets [2]netip.Addr
 	// endpoint is the record of a local backend; nil for a remote one.
 	endpoint *cnm.Endpoint
-	// bypassed is true if the backend would be ready, but for its host being down.
-	bypassed bool
+	rank     cnm.Rank
+	// down is true if the backend's host is unreachable: its UDP flows move, but its TCP connections stay. lost is true if that
+	// has lasted so long that they are reset. drained is true once a drain is over.
+	down, lost, drained bool
 }
 
 // Indexes of IPv4 and IPv6 in per-family arrays.
@@ -140,19 +137,11 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 		if found := all.Service(s.name); found.Names[0] == s.name {
 			called = found
 		}
-		s.names, s.hosts, s.preferLocal = called.Names, called.IngressHosts, called.PreferLocal
+		s.names, s.hosts = called.Names, called.IngressHosts
 		for _, backend := range all.Backends(called) {
-			switch m := f.member(v, backend.Named, places.Get(backend.ID)); {
-			case backend.Lost: // drop it even if it is the last backend: probes to its host fail, and connections would use the same tunnel
-				s.lost = append(s.lost, m)
-			case backend.Reason == "":
-				s.members = append(s.members, m)
-			case backend.Down:
-				m.bypassed = backend.Reason == cnm.BackendHostDown
-				s.down = append(s.down, m)
-			default:
-				s.withheld = append(s.withheld, m)
-			}
+			m := f.member(v, backend.Named, places.Get(backend.ID))
+			m.rank = cnm.RankOf(backend, called.PreferLocal)
+			s.members = append(s.members, m)
 		}
 		slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id, b.id) })
 	}
@@ -166,7 +155,7 @@ func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known b
 	if mesh == nil {
 		return nil, false
 	}
-	balancer := member{id: mesh.SandboxID}
+	balancer := member{id: mesh.SandboxID, rank: cnm.RankReady}
 	balancer.targets[four], _ = f.Drivers.Reached(v, mesh.SandboxID)
 	balancer.reached[four] = balancer.targets[four].IsValid()
 	for name, ports := range mesh.Ports {
@@ -183,7 +172,7 @@ func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known b
 // member returns the description of a backend. The "elsewhere" parameter is the record of a backend on another host,
 // and is nil for a local backend.
 func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.RemoteEndpoint) member {
-	m := member{id: one.ID, host: one.Host}
+	m := member{id: one.ID, host: one.Host, down: one.Down, lost: one.Lost, drained: one.Ended}
 	if elsewhere != nil {
 		m.reached = [2]bool{elsewhere.Reached4, elsewhere.Reached6}
 	} else if ep := v.Endpoint(one.ID); ep != nil {

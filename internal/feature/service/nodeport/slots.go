@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -22,29 +23,41 @@ const (
 	fewBackends = 3
 )
 
+// chosen returns the backends that get new connections in an address family, and their rank. The callback returns zero for
+// a host to which there is no tunnel.
+//
+// A lost backend is no last resort, as it is for a VIP: connections would take the very tunnel in which the probes fail.
+func (s *service) chosen(family int, number func(host string) int) ([]member, cnm.Rank) {
+	return cnm.Best(s.members, func(m member) cnm.Rank {
+		if !m.reached[family] || m.lost || (m.host != "" && number(m.host) == 0) {
+			return cnm.Unranked
+		}
+		return m.rank
+	})
+}
+
+// spares returns the local backends for the connections that other hosts forward here, although this host has chosen none
+// of its own. Those hosts may rank differently, or not know yet that the last backend here is no longer ready. Dropped, the
+// connections would hang, because a host never moves a connection.
+func (s *service) spares(family int) []member {
+	own := slices.DeleteFunc(slices.Clone(s.members), func(m member) bool { return m.host != "" || !m.reached[family] })
+	if ranked, _ := cnm.Best(own, func(m member) cnm.Rank { return m.rank }); ranked != nil {
+		return ranked
+	}
+	if undrained := slices.DeleteFunc(slices.Clone(own), func(m member) bool { return m.drained }); len(undrained) > 0 {
+		return undrained
+	}
+	return own
+}
+
 // slots returns the port's load-balancing table for an address family.
-//
-// Other hosts forward connections here until they learn that this host's last backend is no longer ready. That backend
-// still gets those connections. Dropped, they would hang, because the other host never moves a connection.
-//
-// If only hosts that seem to be down have ready backends in this family, those backends are used. The probes may be wrong,
-// and the connections would otherwise be refused.
 func (p publication) slots(family int, number func(host string) int) []netstate.IngressSlot {
-	var out []netstate.IngressSlot
-	if p.preferLocal {
-		out = slots(slices.DeleteFunc(slices.Clone(p.members), func(m member) bool { return m.host != "" }), family, p.port, number)
-	}
-	if len(out) == 0 {
-		out = slots(p.members, family, p.port, number)
-	}
-	if len(out) == 0 {
-		out = slots(slices.DeleteFunc(slices.Clone(p.down), func(m member) bool { return !m.bypassed }), family, p.port, number)
-	}
+	chosen, _ := p.chosen(family, number)
+	out := slots(chosen, family, p.port, number)
 	if len(out) == 0 || out[0].Target.IsValid() {
 		return out
 	}
-	own := slices.DeleteFunc(slices.Clone(p.withheld), func(m member) bool { return m.host != "" })
-	if spare := slots(own, family, p.port, number); spare != nil {
+	if spare := slots(p.spares(family), family, p.port, number); spare != nil {
 		for i := range out {
 			out[i].Target = spare[i%len(spare)].Target
 		}
@@ -61,22 +74,20 @@ type contender struct {
 
 func (c *contender) weight(slot int) uint64 { return mix(c.seed + uint64(slot)) }
 
-// slots fills a port's load-balancing table with the backends that are reachable in an address family, by rendezvous
+// slots fills a port's load-balancing table with backends that are reachable in an address family, by rendezvous
 // hashing. Each slot also gets a local backend, for connections that other hosts forward to this one.
 func slots(members []member, family int, port uint16, number func(host string) int) []netstate.IngressSlot {
 	var all, own []*contender
 	for _, m := range members {
 		sum := sha256.Sum256([]byte(m.id))
 		c := &contender{seed: binary.BigEndian.Uint64(sum[:])}
-		switch {
-		case !m.reached[family]:
-		case m.host == "":
+		if m.host == "" {
 			c.Target = netip.AddrPortFrom(m.targets[family], port)
-			all, own = append(all, c), append(own, c)
-		case number(m.host) != 0:
+			own = append(own, c)
+		} else {
 			c.Host = number(m.host)
-			all = append(all, c)
 		}
+		all = append(all, c)
 	}
 	if len(all) == 0 {
 		return nil
