@@ -224,9 +224,6 @@ func TestAllFollowTheRanking(t *testing.T) {
 				tiers[l.check(fmt.Sprint("in round ", round), client)] = true
 			}
 			client := l.clients[random.IntN(len(l.clients))]
-			if slices.ContainsFunc(c.Hosts(), func(h *rig.Host) bool { return h.Uplink.Cut() }) {
-				continue
-			}
 			if random.IntN(2) == 0 {
 				client.Host.Kill()
 			}
@@ -236,6 +233,42 @@ func TestAllFollowTheRanking(t *testing.T) {
 				l.check(fmt.Sprintf("in round %d, %d half seconds after a restart", round, step), client)
 				c.Advance(time.Second / 2)
 			}
+		}
+	})
+}
+
+// What a daemon has saved about other hosts is old when it starts. One answer overrules it, and a reboot discards it.
+func TestRestartBesideAHostThatIsBack(t *testing.T) {
+	rig.Run(t, 3, func(c *rig.Cluster) {
+		l, h, other := newRankLab(c), c.Hosts()[0], c.Hosts()[2]
+		missReturn := func() {
+			other.Uplink.SetCut(true)
+			c.Advance(2 * liveness.LostAfter)
+			l.check("during the outage", l.clients[0])
+			writes := h.DiskWrites()
+			c.Advance(10 * time.Minute)
+			if more := h.DiskWrites() - writes; more > 0 {
+				c.T.Errorf("%d writes to the disk while a host stays down", more)
+			}
+			h.Stop()
+			other.Uplink.SetCut(false)
+		}
+		missReturn()
+		h.Start()
+		if h.Shared.Down(other.ID()) {
+			c.T.Error("names and addresses may be taken from the host, on an earlier process's word")
+		}
+		c.Advance(time.Second)
+		l.check("a second after the start", l.clients[0])
+		h.Kill()
+		h.Start()
+		l.check("at the next start", l.clients[0])
+
+		missReturn()
+		h.ResetKernel()
+		h.Start()
+		if down := h.View().Elsewhere(l.shop.ID).Down; len(down) > 0 {
+			c.T.Errorf("with a new kernel, the hosts %v count as down", down)
 		}
 	})
 }

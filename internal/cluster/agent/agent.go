@@ -177,6 +177,9 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 	if err := errors.Join(a.Table.Load(ctx), a.claims.Load(ctx, a.options.Drivers.Shared)); err != nil {
 		a.options.Log.Warn("restore: other hosts are not known until the store answers", "error", err)
 	}
+	if err := a.monitor.Load(ctx, a.options.Disk); err != nil {
+		a.options.Log.Warn("restore: all hosts count as up until they are probed", "error", err)
+	}
 	for _, m := range messages {
 		if m.Claim != "" && m.Claim != cnm.ClaimMove && m.Claim != cnm.ClaimService {
 			a.unsettled = append(a.unsettled, m)
@@ -216,6 +219,7 @@ func (a *Agent) followStore(ctx context.Context) {
 	group.Go(func() { a.Table.FollowNetworks(ctx) })
 	group.Go(func() { a.probe(ctx) })
 	group.Go(func() { a.ping(ctx) })
+	group.Go(func() { a.monitor.KeepSaved(ctx, a.options.Disk) })
 	a.Table.Run(ctx)
 	group.Wait()
 }

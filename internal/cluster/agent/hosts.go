@@ -90,15 +90,15 @@ func (a *Agent) ping(ctx context.Context) {
 // Down reports whether the containers of a host cannot be reached in a network.
 func (a *Agent) Down(n *cnm.Network, node string) bool {
 	if n.TunnelID == 0 {
-		return a.monitor.Down(node)
+		return a.monitor.AvoidsHost(node)
 	}
-	return a.Fences(n.ID, node) || a.monitor.State(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted}) == liveness.Down
+	return a.Fences(n.ID, node) || a.monitor.Avoids(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted})
 }
 
 // lost reports whether a host has been unreachable in a network for at least liveness.LostAfter.
 func (a *Agent) lost(n *cnm.Network, node string) bool {
 	if n.TunnelID == 0 {
-		return a.monitor.Down(node) && (a.monitor.Lost(liveness.Path{Node: node}) || a.monitor.Lost(liveness.Path{Node: node, Encrypted: true}))
+		return a.monitor.AvoidsHost(node) && (a.monitor.Lost(liveness.Path{Node: node}) || a.monitor.Lost(liveness.Path{Node: node, Encrypted: true}))
 	}
 	return a.monitor.Lost(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted})
 }

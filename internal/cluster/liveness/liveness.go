@@ -76,18 +76,26 @@ type Monitor struct {
 	byMAC   map[netstate.MAC]*path
 	ticks   int
 	used    usage
+	// saved is what the disk has; only Load and KeepSaved use it. unsaved wakes KeepSaved.
+	saved   []downPath
+	unsaved chan struct{}
 
 	mu    sync.Mutex // guards what follows
 	paths map[Path]*path
+	// inherited has the paths that were down for an earlier process, and have not answered since. A value is true for a lost one.
+	inherited map[Path]bool
 	// silent is the set of hosts that do not support liveness probes and that Ping has found to be down.
 	silent map[string]bool
 	// unanswered counts the consecutive unanswered pings of each host that is listed in Monitor.silent.
 	unanswered map[string]int
 }
 
-// New returns a monitor that initially treats all hosts as up.
+// New returns a monitor that treats all hosts as up, until Load or Tick knows better.
 func New(view *cnm.View, ports sys.Ports, log *slog.Logger) *Monitor {
-	return &Monitor{view: view, ports: ports, log: log, sockets: make(map[bool]sys.ProbeSocket), byMAC: make(map[netstate.MAC]*path), paths: make(map[Path]*path)}
+	return &Monitor{
+		view: view, ports: ports, log: log, sockets: make(map[bool]sys.ProbeSocket), byMAC: make(map[netstate.MAC]*path),
+		unsaved: make(chan struct{}, 1), paths: make(map[Path]*path), inherited: make(map[Path]bool),
+	}
 }
 
 // State returns whether a path is up, down or not yet known.
@@ -192,6 +200,15 @@ func (m *Monitor) Tick(ctx context.Context, peers map[string]bool, synced bool) 
 		}
 		return true
 	})
+	if synced { // until then, the hosts may only be unknown
+		m.dropUnprobed(&out)
+	}
+	if len(out.Changed) > 0 {
+		select {
+		case m.unsaved <- struct{}{}:
+		default:
+		}
+	}
 	return out
 }
 
@@ -280,6 +297,9 @@ func (m *Monitor) advance(p *path) (changed bool) {
 	p.age, p.idle = p.age+1, p.idle+1
 	if p.answered == m.ticks {
 		p.State, p.heard, p.idle, p.misses = Up, time.Now(), 0, 0
+		_, inherited := m.inherited[p.Path]
+		delete(m.inherited, p.Path)
+		wasDown = wasDown || inherited
 	} else if p.misses >= intervals.Get().Misses && !wasDown {
 		p.State, p.since = Down, time.Now()
 	}

@@ -26,7 +26,7 @@ func (m *Monitor) Lost(p Path) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	known := m.paths[p]
-	return m.unanswered[p.Node] >= lostPings || known != nil && known.misses >= lostMisses()
+	return m.unanswered[p.Node] >= lostPings || m.inherited[p] || (known != nil && known.misses >= lostMisses())
 }
 
 // noteLost logs a warning and adds the path's host to out.Changed if the path has now been down for exactly LostAfter.

@@ -90,8 +90,9 @@ func (m *Monitor) schedule(tunnel cnm.IngressTunnel, socket sys.ProbeSocket, pat
 			watched++
 		}
 		p.quick = p.backends && (!thrifty || m.used.includes(p)) || p.neighbour && p.State != Down
+		_, inherited := m.inherited[p.Path]
 		switch {
-		case p.misses > 0 && p.misses <= lostMisses(), p.suspect && p.State != Unknown, p.quick && p.mayProbe(self):
+		case p.misses > 0 && p.misses <= lostMisses(), p.suspect && p.State != Unknown, inherited && p.State == Unknown, p.quick && p.mayProbe(self):
 			due = append(due, p)
 		case p.mayProbe(self):
 			waiting = append(waiting, p)

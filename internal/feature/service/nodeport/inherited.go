@@ -3,7 +3,6 @@ package nodeport
 import (
 	"context"
 	"reflect"
-	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/core"
@@ -11,15 +10,11 @@ import (
 )
 
 // A process that has just started may know less than the forwarding table that its predecessor left in the kernel. Its
-// view of the cluster is missing or older, and it takes every host to be up. This file keeps that table in place until
-// the process knows as much, or has news of its own.
+// view of the cluster may be missing or older. This file keeps that table in place until the process knows as much, or has
+// news of its own.
 
-const (
-	// probeTime is long enough for the first liveness probes to find a host that was already down.
-	probeTime = 6 * time.Second
-	// storeTime is how long to wait for the cluster store. Without quorum, the saved view then has to do.
-	storeTime = 15 * time.Second
-)
+// storeTime is how long to wait for the cluster store. Without quorum, the saved view then has to do.
+const storeTime = 15 * time.Second
 
 // inherited describes the state in which the process started.
 type inherited struct {
@@ -43,16 +38,13 @@ func (f *Feature) Load() {
 }
 
 // keepsInherited reports whether the table of an earlier process must stay in place for now.
-func (f *Feature) keepsInherited(ctx context.Context, all []service, ports map[portKey]publication) bool {
+func (f *Feature) keepsInherited(ctx context.Context, ports map[portKey]publication) bool {
 	if f.inherited == nil {
 		return false
 	}
 	v, age := f.Core.View(), time.Since(f.inherited.start)
 	known, table := viewKnown(v), f.plan(v, ports, f.currentTunnels())
-	remote := slices.ContainsFunc(all, func(s service) bool {
-		return slices.ContainsFunc(s.members, func(m member) bool { return m.host != "" })
-	})
-	unsure := !known || !v.Cluster().Live && age < storeTime || remote && age < probeTime
+	unsure := !known || (!v.Cluster().Live && age < storeTime)
 	anyTable := netstate.Ingress{Ports: make([]netstate.IngressPort, 1)}
 	if unsure && reflect.DeepEqual(table, f.inherited.table) && f.Core.KernelHas(ctx, core.OnHost(anyTable), false) &&
 		(len(table.Ports) == 0 || !known || !f.Core.KernelHas(ctx, core.OnHost(table), true)) {

@@ -333,7 +333,7 @@ func (f *Feature) refresh(ctx context.Context) error {
 	}
 	outcome := newContest(all)
 	ports, doubled := published(outcome)
-	keep := f.keepsInherited(ctx, all, ports)
+	keep := f.keepsInherited(ctx, ports)
 	taken := errors.Join(doubled, f.reserve(ctx, ports))
 	for _, s := range all { // check again: a host of an earlier release may have joined since the ports were accepted
 		taken = errors.Join(taken, checkHosts(f.Core.View(), s.network, s.ports, nil))
