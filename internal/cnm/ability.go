@@ -41,6 +41,8 @@ const (
 
 	// CanAdoptServices is taking its declared services from the cluster store, instead of deleting those that it lacks.
 	CanAdoptServices
+	// CanPortAffinity is applying ServiceOptions.Affinity at published ports.
+	CanPortAffinity
 
 	abilities // their number
 )
@@ -78,6 +80,7 @@ func (a Ability) Format() int {
 		CanWait:         format050,
 
 		CanAdoptServices: format060,
+		CanPortAffinity:  format060,
 	}[a]
 }
 

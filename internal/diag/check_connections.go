@@ -86,13 +86,17 @@ func (x *examination) entrance(service engine.PublishedService, outside netip.Ad
 	return netip.Addr{}
 }
 
-// unservedServices reports the published services that have no backend of any rank, and so refuse every connection.
+// unservedServices reports the published services that have no backend of any rank, and so refuse every connection. It also
+// reports those whose session affinity does not hold.
 func unservedServices(e engine.Inside) (out []complaint) {
 	v := e.View()
 	for _, n := range v.Networks() {
 		published := e.DeclaredPorts(n.ID)
 		for _, service := range slices.Sorted(maps.Keys(published)) {
 			all, name := v.Backends(n.ID, service), service+"."+n.Name
+			if warning := cnm.AffinityWarning(v, n, service); warning != "" && len(published[service]) > 0 {
+				out = append(out, warn("upgrade those hosts, or remove them", "%s", plain(warning)))
+			}
 			switch {
 			case len(published[service]) == 0 || slices.ContainsFunc(all, func(b cnm.Backend) bool { return cnm.RankOf(b, false) != cnm.Unranked }):
 			case len(all) == 0:

@@ -221,12 +221,18 @@ func (s *Server) balancedView(n *engine.Network, one engine.ServiceStatus) httpa
 	}
 }
 
-// portWarnings describes the published ports that a service waits for. The network may be nil.
+// portWarnings describes the published ports that a service waits for, and what does not hold at them. The network may be nil.
 func (s *Server) portWarnings(n *engine.Network, service string) (out []string) {
+	if n == nil {
+		return nil
+	}
 	for _, c := range s.engine.PortConflicts() {
-		if n != nil && c.Waiter == service+"."+n.Name {
+		if c.Waiter == service+"."+n.Name {
 			out = append(out, c.String())
 		}
+	}
+	if warning := cnm.AffinityWarning(s.engine.View(), n, service); warning != "" && len(s.engine.DeclaredPorts(n.ID)[service]) > 0 {
+		out = append(out, warning)
 	}
 	return out
 }

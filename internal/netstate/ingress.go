@@ -72,6 +72,8 @@ type IngressPort struct {
 	// Floating is the floating address at which the port is published, if any. Such a port overrides a port with the
 	// same number and no floating address.
 	Floating netip.Addr
+	// Affinity selects the slot by the client's address alone, so that all its connections have one backend.
+	Affinity bool
 	// Closed is true if another program has bound the port on this host. The host then accepts only connections
 	// forwarded by other hosts.
 	Closed bool

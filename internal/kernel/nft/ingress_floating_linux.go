@@ -54,9 +54,9 @@ func (l *ingressLayout) addFloating() {
 		}
 	}
 	take, back := chain{name: chainFloatingTake}, chain{name: chainFloatingBack}
-	for _, size := range l.variant.sizes {
-		take.rules = append(take.rules, static("forward to the host of the client's slot", l.rangeSlot(size), verdictMap(setRangeFront)))
-		back.rules = append(back.rules, l.floatingBack(size)...)
+	for _, s := range l.variant.slottings {
+		take.rules = append(take.rules, static("forward to the host of the client's slot", l.rangeSlot(s), verdictMap(setRangeFront)))
+		back.rules = append(back.rules, l.floatingBack(s)...)
 	}
 	take.rules = append(take.rules, static("otherwise use a local backend", l.mark.set(hereUnits), goTo(chainFloatingBack)))
 	// Insert the new chains early: a chain must exist before the rules that jump to it.
@@ -64,7 +64,7 @@ func (l *ingressLayout) addFloating() {
 }
 
 // floatingBack returns the rules that DNAT a connection for a floating address to a backend on this host.
-func (l ingressLayout) floatingBack(size int) (out []rule) {
+func (l ingressLayout) floatingBack(s slotting) (out []rule) {
 	to := func(port uint32) match {
 		return match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: port}}
 	}
@@ -73,9 +73,9 @@ func (l ingressLayout) floatingBack(size int) (out []rule) {
 	// Use one rule per protocol: the nft program cannot load a port translation without a protocol match.
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 		out = append(out, static("DNAT to a local backend that listens on a different port",
-			transport(), equals(byte(protocol)), l.rangeSlot(size), inMap(setShiftedBack), shifted, to(register2)))
+			transport(), equals(byte(protocol)), l.rangeSlot(s), inMap(setShiftedBack), shifted, to(register2)))
 	}
-	return append(out, static("DNAT to a local backend, keeping the port", l.rangeSlot(size), inMap(setRangeBack), to(0)))
+	return append(out, static("DNAT to a local backend, keeping the port", l.rangeSlot(s), inMap(setRangeBack), to(0)))
 }
 
 // addFloatingPort adds the set elements for a port or range published at a floating address. The port gets a numeric

@@ -34,8 +34,8 @@ type ingressVariant struct {
 	mask          uint32
 	mtu, lastHost int
 	backendMTU    int
-	// sizes holds the numbers of slots that ports have.
-	sizes []int
+	// slottings holds the ways in which the ports hash connections to slots.
+	slottings []slotting
 	// zones is true if the kernel has conntrack zones.
 	zones bool
 	// floating and filtered are true if a port is published at a floating address, or admits only some clients.
@@ -163,15 +163,15 @@ func (l ingressLayout) sparingTooBig() []rule {
 	return []rule{static("keep the source address of ICMPv6 Packet Too Big", icmp6(icmp6TooBig), bits(expr.CtKeySTATE, stateRelated), isOriginal(), leave())}
 }
 
-// back returns the chain that DNATs a connection for a published service port to a backend on this host. A hash of the
-// client's address and port selects the backend.
+// back returns the chain that DNATs a connection for a published service port to a backend on this host. The
+// connection's slot selects the backend.
 func (l ingressLayout) back() chain {
 	out := chain{name: chainBack}
-	for _, size := range l.variant.sizes {
-		out.rules = append(out.rules, static("DNAT to the local backend of the client's slot", l.slot(size), inMap(setBack), match{
+	for _, s := range l.variant.slottings {
+		out.rules = append(out.rules, static("DNAT to the local backend of the client's slot", l.slot(s), inMap(setBack), match{
 			&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: l.afterAddress},
 		}))
-		out.rules = append(out.rules, l.rangeBack(size)...)
+		out.rules = append(out.rules, l.rangeBack(s)...)
 	}
 	return out
 }
@@ -219,10 +219,10 @@ func (l ingressLayout) decide() chain {
 // take returns the chain that assigns a new connection to another host or to a local backend.
 func (l ingressLayout) take() chain {
 	rules := []rule{static("skip packets to other addresses than the host's", isNotLocal(&expr.Fib{FlagDADDR: true}), leave())}
-	for _, size := range l.variant.sizes {
+	for _, s := range l.variant.slottings {
 		rules = append(rules,
-			static("forward to the host of the client's slot", l.slot(size), verdictMap(setFront)),
-			static("forward connections to a port range to the host of the client's slot", tagRange(), l.rangeSlot(size), verdictMap(setRangeFront)))
+			static("forward to the host of the client's slot", l.slot(s), verdictMap(setFront)),
+			static("forward connections to a port range to the host of the client's slot", tagRange(), l.rangeSlot(s), verdictMap(setRangeFront)))
 	}
 	return chain{name: chainTake, rules: append(rules, static("otherwise use a local backend", l.mark.set(hereUnits), goTo(chainBack)))}
 }
@@ -360,35 +360,6 @@ func (l ingressLayout) compareLink(link expr.MetaKey, op expr.CmpOp) match {
 		name = linkName(l.links[0])
 	}
 	return append(meta(link, register1), &expr.Cmp{Op: op, Register: register1, Data: name})
-}
-
-// slotSeed seeds the load-balancing hash, so that all hosts hash a connection to the same slot. Without a seed, the
-// kernel would pick a random seed for each rule.
-const slotSeed = 1
-
-// slot loads the protocol, the destination port, and a slot number hashed from the source address and port.
-func (l ingressLayout) slot(size int) match { return l.slotBy(destinationPort(behindOne), size) }
-
-// slotBy loads the key for a map of backends. The key's three fields are the protocol, a value that identifies the
-// service, and a load-balancing slot. The "second" expression loads the second field. The slot is a hash of the source
-// address and port.
-func (l ingressLayout) slotBy(second match, size int) match {
-	const chooser = unix.NFT_REG32_08 // past the registers of the map's key
-	sourcePort := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: chooser + l.bytes/4}
-	return all(l.address(l.source, chooser), match{sourcePort}, transport(), second, match{
-		&expr.Hash{SourceRegister: chooser, DestRegister: behindTwo, Length: l.bytes + 4, Modulus: uint32(size), Offset: firstSlot(size), Seed: slotSeed, Type: expr.HashTypeJenkins},
-	})
-}
-
-// firstSlot returns the number of the first slot of a port that has size slots. The sizes share their maps, and have
-// disjoint numbers, so that only the rule for a port's own size finds its elements.
-func firstSlot(size int) uint32 { return uint32(size - netstate.IngressSlots) }
-
-// slotSizes returns the smallest of netstate.IngressSizes, and the others that a port has.
-func slotSizes(ports []netstate.IngressPort) []int {
-	return slices.DeleteFunc(netstate.IngressSizes(), func(size int) bool {
-		return size != netstate.IngressSlots && !slices.ContainsFunc(ports, func(p netstate.IngressPort) bool { return len(p.IPv4) == size || len(p.IPv6) == size })
-	})
 }
 
 // sourceMAC loads the frame's source MAC address. It first tests that the link is Ethernet (ARPHRD_ETHER in

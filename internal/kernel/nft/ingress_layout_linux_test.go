@@ -22,6 +22,7 @@ func TestIngressLayoutIsReused(t *testing.T) {
 		"mask":        func(w *netstate.Ingress) { w.Mask = 0xff0000 },
 		"links":       func(w *netstate.Ingress) { w.Links = []string{"other"} },
 		"hosts":       func(w *netstate.Ingress) { w.Hosts = []netstate.IngressHost{{Number: 8}} },
+		"affinity":    func(w *netstate.Ingress) { w.Ports = []netstate.IngressPort{{Affinity: true}} },
 		"floating": func(w *netstate.Ingress) {
 			w.Ports = []netstate.IngressPort{{Floating: netip.MustParseAddr("192.0.2.9")}}
 		},

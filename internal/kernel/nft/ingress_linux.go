@@ -82,7 +82,7 @@ func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 	is6 := f.suffix == ipv6
 	v := ingressVariant{
 		table: i.Table, filter: i.Filter, links: want.Links, mask: want.Mask, mtu: want.MTU, backendMTU: want.BackendMTU, lastHost: lastHost(want.Hosts),
-		sizes: slotSizes(want.Ports), zones: !i.noZones, unused: want.IPv4Only && is6,
+		slottings: slottings(want.Ports), zones: !i.noZones, unused: want.IPv4Only && is6,
 		floating: slices.ContainsFunc(want.Ports, func(p netstate.IngressPort) bool { return p.Floating.IsValid() && p.Floating.Is6() == is6 }),
 		filtered: slices.ContainsFunc(want.Filters, func(filter netstate.Intent) bool { return filter.Is6() == is6 }),
 	}
@@ -228,7 +228,7 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 			l.open(out, p)
 		}
 		for number, slot := range slots {
-			key := [][]byte{protocol, port(p.Port), native(firstSlot(len(slots)) + uint32(number))}
+			key := [][]byte{protocol, port(p.Port), slotKey(p, slots, number)}
 			if slot.Host != 0 {
 				out[setFront].lead(expr.VerdictGoto, chainTo(slot.Host), key...)
 			}

@@ -209,6 +209,55 @@ func TestIngress(t *testing.T) {
 	}
 }
 
+// With affinity, a client address has one backend through every host, at each kind of port. Ports without it are not affected.
+func TestIngressAffinity(t *testing.T) {
+	m := newMesh(t, 3)
+	for i, s := range m.hosts {
+		want := m.ingress(i)
+		single := want.Ports[0]
+		single.Port, single.Affinity = 9000, true
+		ranged, floating := single, single
+		ranged.Port, ranged.PortEnd = 9010, 9011
+		want.Ports = append(want.Ports, single, ranged)
+		for holder := range m.hosts {
+			floating.Port, floating.Floating = 9020, netip.AddrFrom4([4]byte{192, 0, 2, byte(holder + 1)})
+			want.Ports = append(want.Ports, floating)
+		}
+		m.apply(t, i, &nft.Ingress{Table: "libnetwork-ingress"}, want)
+		s.run("nft", "list", "ruleset") // it ends with an error where it cannot show a rule
+	}
+	backends := func(prefix string, ports ...uint16) (seen []string) {
+		for i := range 6 * len(m.hosts) * len(ports) {
+			to := netip.AddrPortFrom(netip.MustParseAddr(fmt.Sprint(prefix, 1+i%len(m.hosts))), ports[i/len(m.hosts)%len(ports)])
+			answer, err := kerneltest.Ask(m.client, "tcp", to.String(), kerneltest.Limit)
+			if err != nil {
+				t.Fatalf("%s: %v", to, err)
+			}
+			seen = append(seen, strings.Fields(answer)[0])
+		}
+		slices.Sort(seen)
+		return slices.Compact(seen)
+	}
+	if got := backends("2001:db8::", 9000, 9010); len(got) != 1 {
+		t.Errorf("an IPv6 client meets %v", got)
+	}
+	if got := backends("192.0.2.", 8080, 8080); len(got) != 2 {
+		t.Errorf("without affinity, a client meets %v", got)
+	}
+	used := make(map[string]bool)
+	for client := 60; client < 68; client++ {
+		m.hosts[0].run("nsenter", "--net="+m.client, "sh", "-ec", fmt.Sprintf("ip -4 address flush dev eth0; ip address add 192.0.2.%d/24 dev eth0", client))
+		got := backends("192.0.2.", 9000, 9010, 9020)
+		used[got[0]] = true
+		if len(got) != 1 {
+			t.Errorf("client %d meets %v", client, got)
+		}
+	}
+	if len(used) != 2 {
+		t.Errorf("all clients meet %v", used)
+	}
+}
+
 // BenchmarkIngress asks a member of a service on one connection: by the host that the member is on, and by one that has none. The
 // tenth part that is fastest says most on a machine that does other things, too.
 func BenchmarkIngress(b *testing.B) {

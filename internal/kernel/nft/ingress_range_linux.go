@@ -55,13 +55,13 @@ func tagRange() match {
 }
 
 // rangeSlot loads a map key of the protocol, the range's tag (from the packet priority) and the load-balancing slot.
-func (l ingressLayout) rangeSlot(size int) match {
-	return l.slotBy(meta(expr.MetaKeyPRIORITY, behindOne), size)
+func (l ingressLayout) rangeSlot(s slotting) match {
+	return l.slotBy(meta(expr.MetaKeyPRIORITY, behindOne), s)
 }
 
 // rangeBack returns the rules that DNAT a connection for a published port range to a backend on this host.
-func (l ingressLayout) rangeBack(size int) []rule {
-	backend := func(set string) match { return all(tagRange(), l.rangeSlot(size), inMap(set)) }
+func (l ingressLayout) rangeBack(s slotting) []rule {
+	backend := func(set string) match { return all(tagRange(), l.rangeSlot(s), inMap(set)) }
 	shifted := match{&expr.Lookup{SourceRegister: register2, SetName: setShiftedPorts, DestRegister: register2, IsDestRegSet: true}}
 	to := func(port uint32) match {
 		return match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: port}}
@@ -97,7 +97,7 @@ func (l ingressLayout) addRange(sets map[string]elements, p netstate.IngressPort
 func addTaggedSlots(sets map[string]elements, p netstate.IngressPort, tag []byte, slots []netstate.IngressSlot) (shift uint16) {
 	protocol := number(p.Protocol)
 	for number, slot := range slots {
-		key := [][]byte{protocol, tag, native(firstSlot(len(slots)) + uint32(number))}
+		key := [][]byte{protocol, tag, slotKey(p, slots, number)}
 		if slot.Host != 0 {
 			sets[setRangeFront].lead(expr.VerdictGoto, chainTo(slot.Host), key...)
 		}

@@ -16,7 +16,8 @@ type service struct {
 	name    string
 	ports   []cnm.PortBinding
 	// names are the name and aliases that select the backends.
-	names []string
+	names    []string
+	affinity bool
 	// claims are those of all the service's records, on any host.
 	claims []cnm.PortClaim
 	// records are this host's records of the service, and of the backends that publish its ports.
@@ -137,7 +138,7 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 		if found := all.Service(s.name); found.Names[0] == s.name {
 			called = found
 		}
-		s.names, s.hosts = called.Names, called.IngressHosts
+		s.names, s.hosts, s.affinity = called.Names, called.IngressHosts, called.Affinity
 		for _, backend := range all.Backends(called) {
 			m := f.member(v, backend.Named, places.Get(backend.ID))
 			m.rank = cnm.RankOf(backend, called.PreferLocal)
