@@ -139,7 +139,7 @@ func (l *lab) heal() bool {
 		apart := testhost.Await(doctorInterval, "one cluster", func() error { return united(l.hosts) })
 		l.observe()
 		all := l.examine()
-		if apart == nil && !slices.ContainsFunc(all, status.hasBadData) {
+		if apart == nil && !slices.ContainsFunc(all, status.unsound) {
 			if apart = l.agree(); apart == nil {
 				return true
 			}
@@ -174,8 +174,11 @@ func (l *lab) heal() bool {
 	}
 }
 
-func (s status) hasBadData() bool {
-	return slices.ContainsFunc(s.findings, func(f httpapi.Finding) bool { return f.Check == "stored-data" && f.Level == httpapi.LevelError })
+// unsound reports whether doctor finds a split, or a member that is not available.
+func (s status) unsound() bool {
+	return slices.ContainsFunc(s.findings, func(f httpapi.Finding) bool {
+		return f.Check == "cluster-store" || (f.Check == "stored-data" && f.Level == httpapi.LevelError)
+	})
 }
 
 // rebuild does what the manual says about lost quorum: recover on a surviving member, or else restore the latest backup, or a copy.

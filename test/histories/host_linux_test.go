@@ -192,7 +192,7 @@ func ask[T any](h *host, request func(context.Context) (T, error)) (T, error) {
 type view struct {
 	// outside is true for a host that is in no cluster.
 	outside, quorum bool
-	// ids are sorted. members counts the etcd members that run.
+	// ids are sorted. members counts the etcd members, whether they run or not.
 	ids     []string
 	members int
 }
@@ -206,7 +206,7 @@ func (h *host) view() (v view) {
 	for _, other := range hosts {
 		v.ids = append(v.ids, fmt.Sprintf("%s=%.6s", other.Name, other.ID))
 		v.quorum = v.quorum && other.Status != httpapi.HostNoQuorum
-		if other.Store && other.Etcd == httpapi.EtcdRunning {
+		if other.Store {
 			v.members++
 		}
 	}

@@ -245,7 +245,7 @@ func (l *lab) awaitStored(marker string) set[int] {
 	return nil
 }
 
-// united returns an error unless the hosts have quorum, list exactly each other, and have as many running members as they should.
+// united returns an error unless the hosts have quorum, list exactly each other, and have as many members as they should.
 func united(hosts []*host) error {
 	members := 3
 	if len(hosts) < 3 {
