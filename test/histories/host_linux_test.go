@@ -2,6 +2,7 @@ package histories
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,7 +23,8 @@ import (
 
 const (
 	pidFile = "/run/libnetwork/pid"
-	// copiesDir is where a host sets etcd data aside, below its disk.
+	// These are on a host's disk: its membership, and the etcd data that it has set aside.
+	hostFile  = "libnetwork/cluster/host.json"
 	copiesDir = "libnetwork/cluster-copies"
 	// askTime bounds a request that only reads. Without quorum, it may get no answer.
 	askTime = 5 * time.Second
@@ -159,6 +161,13 @@ func inUseOn(disk string) set[string] {
 }
 func asideOn(disk string) set[string] { return markersIn(filepath.Join(disk, copiesDir)) }
 
+// votes reports whether the host knows that its etcd member votes. A learner has the data too, but makes no quorum.
+func (h *host) votes() bool {
+	var own struct{ Stores []string }
+	text, _ := os.ReadFile(filepath.Join(h.disk(), hostFile)) // a host outside the cluster has none
+	return json.Unmarshal(text, &own) == nil && slices.Contains(own.Stores, h.address()+":2387")
+}
+
 // dnet runs a command, and notes it and its output.
 func (h *host) dnet(arguments ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(h.lab.t.Context(), 4*kerneltest.Limit)
@@ -198,7 +207,7 @@ type view struct {
 }
 
 func (h *host) view() (v view) {
-	if _, err := os.Stat(filepath.Join(h.disk(), "libnetwork/cluster/host.json")); err != nil {
+	if _, err := os.Stat(filepath.Join(h.disk(), hostFile)); err != nil {
 		return view{outside: true}
 	}
 	hosts, err := ask(h, h.api.Hosts)

@@ -58,14 +58,14 @@ func newModel() *model {
 }
 
 // observe notes the markers in a host's etcd data: that in use, and that set aside.
-func (m *model) observe(host int, inUse, aside set[string]) {
+func (m *model) observe(host int, votes bool, inUse, aside set[string]) {
 	if m.disks[host] == nil {
 		m.disks[host] = make(set[string])
 	}
 	maps.Copy(m.disks[host], inUse)
 	maps.Copy(m.disks[host], aside)
 	for _, c := range m.changes {
-		if c.keepers != nil && inUse[c.marker] {
+		if c.keepers != nil && votes && inUse[c.marker] {
 			c.keepers[host] = true
 		}
 	}
@@ -107,6 +107,12 @@ func (m *model) dismiss(host int, except set[string]) {
 			}
 		}
 	}
+}
+
+// remove notes that a host is removed. The others may then keep only one member.
+func (m *model) remove(host int) {
+	m.dismiss(host, nil)
+	m.quorum = nil
 }
 
 func (m *model) wipe(host int) {
@@ -186,7 +192,7 @@ func TestModel(t *testing.T) {
 			m.acknowledge(c, setOf(1, 2, 3))
 		}
 		for host := 1; host <= 3; host++ {
-			m.observe(host, setOf("a", "b"), nil)
+			m.observe(host, true, setOf("a", "b"), nil)
 		}
 		test.history(m)
 		if got := m.judge(nil, nil); got != nil {

@@ -48,7 +48,7 @@ func (l *lab) open(h history) {
 // observe tells the model what the disks hold.
 func (l *lab) observe() {
 	for _, h := range l.hosts {
-		l.model.observe(h.number, inUseOn(h.disk()), asideOn(h.disk()))
+		l.model.observe(h.number, h.votes(), inUseOn(h.disk()), asideOn(h.disk()))
 	}
 }
 
@@ -82,7 +82,7 @@ func (l *lab) play(s step) {
 	case recovery:
 		l.takeOver(h, "recover")
 	case remove:
-		l.model.dismiss(h.number, nil) // a command that fails may have removed the member
+		l.model.remove(h.number) // a command that fails may have removed the member
 		_, _ = l.host(s.with).dnet("cluster", "rm", "--force", h.String())
 	case join:
 		if l.join(h, l.host(s.with)) {
@@ -148,6 +148,7 @@ func (l *lab) join(h, by *host) bool {
 	}
 	out, err := h.dnet(strings.Fields(line[1])...)
 	if old := removeLine.FindStringSubmatch(out); err != nil && old != nil {
+		l.model.remove(h.number)
 		if _, err = by.dnet("cluster", "rm", "--force", old[1]); err == nil {
 			_, err = h.dnet(strings.Fields(line[1])...)
 		}
@@ -223,16 +224,16 @@ func (c *change) command() []string {
 	return []string{kind, "update", name, "--alias", c.value}
 }
 
-// awaitStored returns the members whose databases get a marker. Some disk must get it.
+// awaitStored returns the voting members whose databases get a marker. Some disk must get it.
 func (l *lab) awaitStored(marker string) set[int] {
 	members := make(set[int])
 	for waited := range kerneltest.Poll(kerneltest.Limit) {
 		stored, all := false, true
 		for _, h := range l.hosts {
 			inUse := inUseOn(h.disk())
-			if inUse[marker] {
+			if inUse[marker] && h.votes() {
 				members[h.number] = true
-			} else if inUse != nil && h.online() {
+			} else if h.votes() && h.online() {
 				all = false
 			}
 			stored = stored || inUse[marker] || asideOn(h.disk())[marker]
