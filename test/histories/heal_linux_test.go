@@ -165,7 +165,7 @@ func (l *lab) heal() bool {
 				return false
 			}
 		default:
-			acted = l.bringIn(all, time.Since(lastCommand) > lostTime)
+			acted = l.bringIn(all, time.Since(lastCommand) > lostTime) || removeLost(all)
 		}
 		if acted {
 			commands++
@@ -215,6 +215,21 @@ func (l *lab) bringIn(all []status, late bool) bool {
 			if slices.ContainsFunc(inside, func(by status) bool { return by.quorum && l.follow(advice{join, s.host, by.host}) }) {
 				return true
 			}
+		}
+	}
+	return false
+}
+
+// removeLost removes an entry that is left of a reinstalled host, as doctor advises for a host that is lost.
+func removeLost(all []status) bool {
+	if slices.ContainsFunc(all, func(s status) bool { return !s.quorum || !slices.Equal(s.ids, all[0].ids) }) {
+		return false
+	}
+	for _, entry := range all[0].ids {
+		if !slices.ContainsFunc(all, func(s status) bool { return s.self == entry }) {
+			_, id, _ := strings.Cut(entry, "=")
+			_, err := all[0].host.dnet("cluster", "rm", "--force", id)
+			return err == nil
 		}
 	}
 	return false

@@ -201,8 +201,10 @@ func ask[T any](h *host, request func(context.Context) (T, error)) (T, error) {
 type view struct {
 	// outside is true for a host that is in no cluster.
 	outside, quorum bool
-	// ids are sorted. members counts the etcd members, whether they run or not.
-	ids     []string
+	// self is the host's own entry of ids, which are NAME=ID, and sorted.
+	self string
+	ids  []string
+	// members counts the etcd members, whether they run or not.
 	members int
 }
 
@@ -213,7 +215,11 @@ func (h *host) view() (v view) {
 	hosts, err := ask(h, h.api.Hosts)
 	v.quorum = err == nil && len(hosts) > 0
 	for _, other := range hosts {
-		v.ids = append(v.ids, fmt.Sprintf("%s=%.6s", other.Name, other.ID))
+		id := fmt.Sprintf("%s=%.12s", other.Name, other.ID)
+		v.ids = append(v.ids, id)
+		if other.Self {
+			v.self = id
+		}
 		v.quorum = v.quorum && other.Status != httpapi.HostNoQuorum
 		if other.Store {
 			v.members++
