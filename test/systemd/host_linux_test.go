@@ -177,7 +177,9 @@ func (h *host) enter(shell *exec.Cmd) error {
 }
 
 // try runs a script in root's home directory, and returns what it prints.
-func (h *host) try(script string) (string, error) {
+func (h *host) try(script string) (string, error) { return h.tryWithin(limit, script) }
+
+func (h *host) tryWithin(limit time.Duration, script string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	var out strings.Builder

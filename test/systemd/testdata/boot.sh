@@ -6,6 +6,12 @@ mount -t overlay -o "lowerdir=$base,upperdir=$host/upper,workdir=$host/work" ove
 mount --bind -o ro "$base" "$host/outer"
 cd "$host/outer"
 mount --rbind "$host" mnt
+# If the host's directory has a link "shared", the host gets its target as /shared.
+shared=""
+if [ -e "$host/shared" ]; then
+	mount --rbind "$host/shared/" opt
+	shared=--bind=/opt:/shared
+fi
 mount --bind "$host/upper/etc/machine-id" etc/machine-id
 mount -t proc proc proc
 mount -t sysfs -o ro sysfs sys
@@ -21,4 +27,4 @@ export SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1
 exec systemd-nspawn --boot --directory /mnt/root --machine "$name" --register=no --keep-unit --network-bridge=lan \
 	--console=read-only --resolv-conf=off --timezone=off --link-journal=no --system-call-filter='@keyring bpf' \
 	--capability=all --drop-capability=CAP_SYS_TIME,CAP_SYS_MODULE,CAP_SYS_RESOURCE,CAP_SYS_RAWIO,CAP_SYSLOG,CAP_AUDIT_CONTROL \
-	--bind=/mnt/docker:/var/lib/docker --bind=/mnt/containers:/var/lib/containers --bind=/mnt/containerd:/var/lib/containerd
+	--bind=/mnt/docker:/var/lib/docker --bind=/mnt/containers:/var/lib/containers --bind=/mnt/containerd:/var/lib/containerd $shared
