@@ -1,8 +1,12 @@
 package kerneltest
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 )
@@ -20,11 +24,15 @@ func reserveTempDir() (remove func(), err error) {
 	if !tempDirIsOverlay() {
 		return func() {}, nil
 	}
-	dir, err := os.MkdirTemp("", "") // short, as the paths of sockets must be
-	if err != nil {
-		return nil, err
+	for i := 0; ; i++ { // the name is short, because the path of a socket has at most 107 bytes
+		dir := filepath.Join(os.TempDir(), strconv.Itoa(i))
+		switch err := os.Mkdir(dir, 0o700); {
+		case err == nil:
+			return func() { _ = os.Remove(dir) }, os.Setenv("TMPDIR", dir)
+		case !errors.Is(err, fs.ErrExist):
+			return nil, err
+		}
 	}
-	return func() { _ = os.Remove(dir) }, os.Setenv("TMPDIR", dir)
 }
 
 // mountTempDir runs inside them.
