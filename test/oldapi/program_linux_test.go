@@ -34,7 +34,7 @@ func TestProgramBuildsWithOneMoreLine(t *testing.T) {
 	}
 	command := exec.Command("go", "run", "-mod=mod", ".")
 	command.Dir, command.Stderr = folder, os.Stderr
-	command.Env = append(os.Environ(), "GOPROXY=off", "GOFLAGS=-buildvcs=false -trimpath", "GOWORK=off")
+	command.Env = append(os.Environ(), "GOPROXY=off", "GOFLAGS="+os.Getenv("GOFLAGS")+" -buildvcs=false -trimpath", "GOWORK=off")
 	got, err := command.Output()
 	const want = "10.0.0.2\tweb\n10.0.0.0/24 4096 1 8080 [10.0.0.1] true 31 no bit available\n"
 	if err != nil || string(got) != want {
