@@ -2,6 +2,9 @@ package client
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"io"
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
@@ -52,6 +55,22 @@ func (c *Client) DrainMember(ctx context.Context, endpoint string, limit time.Du
 // DisableMember stops sending new service connections to an endpoint. Open connections are kept.
 func (c *Client) DisableMember(ctx context.Context, endpoint string) error {
 	return c.execute(ctx, post(nil, "endpoints", endpoint, "disable"))
+}
+
+// DisableMemberReport is DisableMember, and also returns the warnings about hosts that have not confirmed. A daemon before
+// 0.6.0 gives none.
+func (c *Client) DisableMemberReport(ctx context.Context, endpoint string) (httpapi.DisableReport, error) {
+	var report httpapi.DisableReport
+	r := post(nil, "endpoints", endpoint, "disable")
+	answer, err := c.send(ctx, r)
+	if err != nil {
+		return report, err
+	}
+	defer answer.Body.Close() //nolint:errcheck // read only
+	if err := json.NewDecoder(answer.Body).Decode(&report); err != nil && !errors.Is(err, io.EOF) {
+		return report, c.malformedResponse(ctx, r, err)
+	}
+	return report, nil
 }
 
 // MarkStopping marks an endpoint of the daemon's host that is about to get its stop signal. It then gets new service

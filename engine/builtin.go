@@ -131,6 +131,7 @@ func (e opening) setServiceFeatures(ctx context.Context) {
 	if e.shared != nil {
 		failover.Store = e.shared
 		e.nodeport.LoadTunnels(ctx, e.store)
+		e.agent.HandleBackends(e.awaitBalancers)
 	}
 	e.floating = floating.New(failover)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/service"
+	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 )
 
 // ServiceStatus is the current state of a service and its backends. Callers use these fields and methods:
@@ -88,13 +89,41 @@ func (e *Engine) DrainMember(ctx context.Context, ep *Endpoint, limit time.Durat
 func (e Inside) MarkStopping(ctx context.Context, ep *Endpoint) (err error) {
 	defer e.begin("stop member")(&err)
 	err = e.service.Edit(ctx, ep, func(draft *cnm.Endpoint) { draft.Stopping = true })
+	if err == nil {
+		e.warnUnconfirmed(ep, e.agent.ConfirmDisabled(ctx, ep.ID))
+	}
 	return named("stop "+subject(core.OfEndpoint(ep)), err)
 }
 
-func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm.Membership) (err error) {
+func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm.Membership) error {
+	unconfirmed, err := e.Inside().SetMember(ctx, verb, ep, m)
+	e.warnUnconfirmed(ep, unconfirmed)
+	return err
+}
+
+func (e *Engine) warnUnconfirmed(ep *Endpoint, hosts []string) {
+	for _, node := range hosts {
+		e.log.Warn("a host has not confirmed that it sends no new connections to a backend", "host", e.shared.NameOf(node), "endpoint", ep.Name)
+	}
+}
+
+// SetMember changes a backend's membership; the verb names the operation. The caller may stop a backend as soon as it is
+// disabled, so SetMember then waits for the other hosts, and returns the IDs of those that have not confirmed.
+func (e Inside) SetMember(ctx context.Context, verb string, ep *Endpoint, m cnm.Membership) (unconfirmed []string, err error) {
 	defer e.begin(verb + " member")(&err)
-	err = e.service.Edit(ctx, ep, func(draft *cnm.Endpoint) { draft.Membership = m })
-	return named(verb+" "+subject(core.OfEndpoint(ep)), err)
+	if err := e.service.Edit(ctx, ep, func(draft *cnm.Endpoint) { draft.Membership = m }); err != nil {
+		return nil, named(verb+" "+subject(core.OfEndpoint(ep)), err)
+	}
+	return e.agent.ConfirmDisabled(ctx, ep.ID), nil
+}
+
+// awaitBalancers waits until this host's VIPs and published ports follow its records of a network's backends.
+func (e *Engine) awaitBalancers(ctx context.Context, networkID string) error {
+	err := e.service.AwaitClients(ctx, networkID)
+	if e.core.Queue.Busy(nodeport.Kind, "") {
+		e.nodeport.Await(ctx)
+	}
+	return errors.Join(err, ctx.Err(), e.core.Queue.Err(nodeport.Kind, ""))
 }
 
 // OwnService returns the record of a service so that this host can modify it. Only the host that stores a service's

@@ -101,6 +101,12 @@ type Membership struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
+// DisableReport is the response to disabling a backend.
+type DisableReport struct {
+	// Warnings name the hosts that have not confirmed that they send it no new connections.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
 // Values of Membership.State.
 const (
 	MemberReady    = "ready"

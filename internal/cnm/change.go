@@ -252,11 +252,6 @@ func Leaves(p Pair[Endpoint]) bool {
 	return p.Was != nil && p.Was.SandboxID != "" && (p.Is == nil || p.Is.SandboxID != p.Was.SandboxID)
 }
 
-// Withdraws reports whether a pair disables a service backend, or marks it as about to be stopped.
-func Withdraws(p Pair[Endpoint]) bool {
-	return ChangesMembership(p) && !p.Was.Disabled && (p.Is.Disabled || p.Is.Stopping)
-}
-
 // ChangesMembership reports whether a pair enables, disables or drains a service backend, or marks it as stopping.
 func ChangesMembership(p Pair[Endpoint]) bool {
 	return p.Was != nil && p.Is != nil && p.Was.Membership != p.Is.Membership

@@ -114,7 +114,7 @@ func story() []step {
 		{"POST", "/services/{db}/backend", `{"sandbox_id":"mortal"}`, 200, `netns/`, ""},
 		{"GET", "/services/{db}/backend", "", 200, `^\[\{"id":"{mortal}"`, ""},
 		{"POST", "/endpoints/{db}/stopping", "", 200, `^$`, ""},
-		{"POST", "/endpoints/{db}/disable", "", 200, `^$`, ""},
+		{"POST", "/endpoints/{db}/disable", "", 200, `^\{\}\n$`, ""},
 		{"GET", "/endpoints/{db}/membership", "", 200, `\{"state":"disabled","connections":0\}`, ""},
 		{"GET", "/endpoints/{db}", "", 200, `"membership":\{"state":"disabled","connections":0\}`, ""},
 		{"POST", "/endpoints/{db}/drain", `{"seconds":-1}`, 400, `want 0 to`, ""},

@@ -187,6 +187,8 @@ type serviceReply struct {
 	Sandboxes  []httpapi.Sandbox  `json:"sandboxes,omitempty"`
 	Endpoint   *engine.Endpoint   `json:"endpoint,omitempty"`
 	Membership httpapi.Membership `json:"membership,omitzero"`
+	// Unconfirmed has the IDs of the hosts that have not confirmed actionDisable.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
 }
 
 // AnswerHosts registers the handlers for other hosts' requests about endpoints, packets and flows.

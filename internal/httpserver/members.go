@@ -3,6 +3,7 @@ package httpserver
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
@@ -20,7 +21,10 @@ func memberRoutes() []route {
 			method: "POST", path: member + "/drain", summary: "drain a backend: send it no new connections, and close open ones after a timeout",
 			in: body[httpapi.MemberDrain], status: 200, handle: (*Server).drainMember,
 		},
-		{method: "POST", path: member + "/disable", summary: "disable a backend: send it no new connections", status: 200, handle: (*Server).disableMember},
+		{
+			method: "POST", path: member + "/disable", summary: "disable a backend: send it no new connections",
+			out: httpapi.DisableReport{}, status: 200, handle: (*Server).disableMember,
+		},
 		{method: "POST", path: member + "/enable", summary: "enable a disabled or drained backend", status: 200, handle: (*Server).enableMember},
 		{
 			method: "POST", path: member + "/stopping", summary: "mark a backend of this host as stopping: send it new connections only if no backend is ready",
@@ -50,8 +54,16 @@ func (s *Server) drainMember(r *request) (any, error) {
 }
 
 func (s *Server) disableMember(r *request) (any, error) {
-	_, err := s.onMember(r, serviceRequest{Action: actionDisable})
-	return nil, err
+	reply, err := s.onMember(r, serviceRequest{Action: actionDisable})
+	if err != nil {
+		return nil, err
+	}
+	var report httpapi.DisableReport
+	for _, node := range reply.Unconfirmed {
+		report.Warnings = append(report.Warnings,
+			fmt.Sprintf("host %q has not confirmed, and may still send new connections to the backend; repeat the command, or find out why: dnet doctor", s.hostName(node)))
+	}
+	return report, nil
 }
 
 func (s *Server) enableMember(r *request) (any, error) {
@@ -99,7 +111,8 @@ func (s *Server) serveMember(ctx context.Context, ep *engine.Endpoint, asked *se
 	reply := &serviceReply{}
 	switch asked.Action {
 	case actionDisable:
-		return reply, s.engine.DisableMember(ctx, ep)
+		unconfirmed, err := s.engine.SetMember(ctx, "disable", ep, cnm.Membership{Disabled: true})
+		return &serviceReply{Unconfirmed: unconfirmed}, err
 	case actionEnable:
 		return reply, s.engine.EnableMember(ctx, ep)
 	case actionDrain:

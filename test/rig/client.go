@@ -29,7 +29,7 @@ type Uplink struct {
 type Traffic struct {
 	// Commits counts the transactions that have written something, and Keys what they have written or deleted.
 	Commits, Keys int
-	// Reads counts the keys and prefixes that transactions have read.
+	// Reads counts the records that transactions have read. A missing key or an empty list counts as one.
 	Reads  int
 	Probes int
 }
@@ -260,9 +260,9 @@ func (r *reader) List(prefix string) (out []cnm.KeyValue, _ error) {
 		return nil, err
 	}
 	r.prefixes = append(r.prefixes, prefix)
-	r.client.uplink.count(func(t *Traffic) { t.Reads++ })
 	for _, e := range r.entries.below(prefix) {
 		out = append(out, cnm.KeyValue{Key: e.key, Value: bytes.Clone(e.value)})
 	}
+	r.client.uplink.count(func(t *Traffic) { t.Reads += max(1, len(out)) })
 	return out, nil
 }

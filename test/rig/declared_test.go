@@ -232,7 +232,7 @@ func TestServiceRemovedWithoutQuorumStaysRemoved(t *testing.T) {
 func TestServiceChangesOutliveACrash(t *testing.T) {
 	const roundTrip = 10 * time.Millisecond
 	file := func(services string) string {
-		return `{"owner": "file", "prune": true, "services": {` + services + `}}`
+		return `{"owner": "file", "services": {` + services + `}}`
 	}
 	service := func(name string, port int) string {
 		return fmt.Sprintf(`%q: {"network": "shop", "ports": ["%d:80/sctp"]}`, name, port)

@@ -1,6 +1,8 @@
 package rig_test
 
 import (
+	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/rig"
 )
@@ -96,7 +99,7 @@ func TestDisableWaitsOnceForAStoppedDaemon(t *testing.T) {
 			must(c, here.DisableMember(c.T.Context(), backend.Endpoint))
 			return time.Since(began)
 		}
-		if first, second := disable(blue), disable(green); first > 1500*time.Millisecond || second > 100*time.Millisecond {
+		if first, second := disable(blue), disable(green); first > 2*time.Second || second > 100*time.Millisecond {
 			c.T.Errorf("the first backend took %s, and the second %s", first, second)
 		}
 	})
@@ -122,5 +125,90 @@ func TestBackendOfAnotherHost(t *testing.T) {
 		wantRefusal(c, "want 0 to", request(s.admin.Host, "POST", path+"/drain", `{"seconds": -1}`))
 		owner.Kill()
 		wantRefusal(c, "does not answer", request(s.admin.Host, "POST", path+"/enable", ""))
+	})
+}
+
+// disable disables a backend through a host's REST API, and returns the hosts that the answer names.
+func disable(c *rig.Cluster, on *rig.Host, backend *rig.Container) (named []*rig.Host) {
+	c.T.Helper()
+	status, answer := call(on, "POST", "/endpoints/"+backend.Endpoint.ID+"/disable", "")
+	if status != 200 {
+		c.T.Fatal(answer)
+	}
+	return slices.DeleteFunc(slices.Clone(c.Hosts()), func(h *rig.Host) bool { return !strings.Contains(answer, `host \"`+h.Name+`\" has not confirmed`) })
+}
+
+func TestDisableNamesTheHostsThatDoNotConfirm(t *testing.T) {
+	rig.Run(t, 0, func(c *rig.Cluster) {
+		for range 3 {
+			h := c.NewHost()
+			h.Name = h.String()
+			h.Start()
+		}
+		here, sound, faulty, n := c.Hosts()[0], c.Hosts()[1], c.Hosts()[2], c.CreateNetwork("shop", true)
+		answerHosts(here)
+		blue := here.MustAttach(n, engine.Endpoint{Name: "blue", Service: "web"})
+		sound.MustAttach(n, engine.Endpoint{Name: "green", Service: "web"})
+		faulty.MustAttach(n, engine.Endpoint{Name: "visitor"})
+		want := func(when string, on *rig.Host, hosts ...*rig.Host) {
+			c.T.Helper()
+			must(c, here.EnableMember(c.T.Context(), blue.Endpoint))
+			c.Advance(30 * time.Second)
+			if got := disable(c, on, blue); !slices.Equal(got, hosts) {
+				c.T.Errorf("%s, %s names %v; want %v", when, on, got, hosts)
+			}
+		}
+		want("at first", here)
+		stalled := make(chan struct{})
+		c.OnApply(func(h *rig.Host, _ netstate.Changes) {
+			if h == faulty {
+				<-stalled
+			}
+		})
+		want("while its rules stall", here, faulty)
+		close(stalled)
+		faulty.Uplink.SetLag(5 * time.Second)
+		want("while it lags", sound, faulty)
+		faulty.Kill()
+		want("while its daemon is down", here, faulty)
+		faulty.Uplink.SetLag(300 * time.Millisecond)
+		faulty.Start()
+		want("after its restart", here)
+		c.Store.SetQuorum(false)
+		want("without quorum", here, sound, faulty)
+	})
+}
+
+func TestDisableReadsTheSameInALargeNetwork(t *testing.T) {
+	rig.Run(t, 3, func(c *rig.Cluster) {
+		here, there, idle := c.Hosts()[0], c.Hosts()[1], c.Hosts()[2]
+		draft := rig.Overlay("app", true)
+		draft.IPAM.IPv4 = []cnm.PoolConfig{{Pool: netip.MustParsePrefix("10.7.0.0/16")}}
+		n, err := here.CreateNetwork(c.T.Context(), draft)
+		must(c, err)
+		blue := here.MustAttach(n, engine.Endpoint{Name: "blue", Service: "web", IngressPorts: servicePorts(8080)})
+		c.Advance(time.Second)
+		there.MustAttach(n, engine.Endpoint{Name: "green", Service: "web"})
+		seed := idle.MustAttach(n, engine.Endpoint{Name: "seed"})
+		c.Advance(time.Minute)
+		idle.PowerOff()
+		like, count := here.Places(n.ID)[seed.Endpoint.ID], 0
+		beside := func(endpoints int) string {
+			putCopies(c, like, count+1, endpoints)
+			count = endpoints
+			must(c, here.EnableMember(c.T.Context(), blue.Endpoint))
+			c.Advance(2*time.Minute + 123*time.Millisecond) // between the periodic reads
+			here.Uplink.TakeTraffic()
+			there.Uplink.TakeTraffic()
+			unconfirmed, err := here.SetMember(c.T.Context(), "disable", blue.Endpoint, cnm.Membership{Disabled: true})
+			if err != nil || !slices.Equal(unconfirmed, []string{idle.ID()}) {
+				c.T.Fatalf("the hosts %v have not confirmed: %v", unconfirmed, err)
+			}
+			c.Advance(0)
+			return fmt.Sprint(here.Uplink.TakeTraffic().Reads, " and ", there.Uplink.TakeTraffic().Reads)
+		}
+		if few, many := beside(100), beside(2000); few != many {
+			c.T.Errorf("the hosts read %s records beside 2,000 endpoints, and %s beside 100", many, few)
+		}
 	})
 }

@@ -148,7 +148,11 @@ func (a *app) serviceDisableCommand() *cobra.Command {
 	return a.memberCommand(&cobra.Command{
 		Use: "disable " + memberArgument + "...", Short: "Stop sending new connections to backends",
 	}, func(ctx context.Context, c *client.Client, e httpapi.Endpoint) error {
-		return c.DisableMember(ctx, e.ID)
+		report, err := c.DisableMemberReport(ctx, e.ID)
+		for _, text := range report.Warnings {
+			a.warn([]string{e.Name + "." + e.Network + ": " + text})
+		}
+		return err
 	})
 }
 

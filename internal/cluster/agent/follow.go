@@ -137,8 +137,8 @@ func isGlobal(n *cnm.Network) bool { return n != nil && n.Scope == cnm.Global }
 
 func changesGlobal(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }
 
-// awaitOthers makes an operation wait briefly until the other hosts have acknowledged its new policies, its new
-// containers and its disabled backends.
+// awaitOthers makes an operation wait briefly until the other hosts have acknowledged its new policies and its new
+// containers.
 func (a *Agent) awaitOthers(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Networks {
 		if !c.LocalOnly && isGlobal(p.Was) && p.Is != nil && p.Was.PolicyRevision != p.Is.PolicyRevision {
@@ -148,10 +148,6 @@ func (a *Agent) awaitOthers(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		if cnm.Joins(p) && !c.Repair && v.Network(p.Is.NetworkID).TunnelID != 0 {
 			c.AfterUnlock(func(ctx context.Context) { a.Table.Acks.Await(ctx, p.Is.NetworkID, p.Is.ID) })
-		}
-		// The caller may stop a backend as soon as it is disabled.
-		if cnm.Withdraws(p) && v.Network(p.Is.NetworkID).TunnelID != 0 && v.IsBackend(p.Is) {
-			c.AfterUnlock(func(ctx context.Context) { a.awaitDisabled(ctx, p.Is) })
 		}
 	}
 }

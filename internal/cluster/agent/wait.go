@@ -25,8 +25,6 @@ const (
 	roundTime = 5 * time.Second
 	// answerTime is how much longer its answer may take to arrive.
 	answerTime = time.Second
-	// rulesTime is how long other hosts get to take a disabled backend out of their rules.
-	rulesTime = time.Second
 	// maxReasons limits the reasons that one host gives for being behind.
 	maxReasons = 5
 )
@@ -122,23 +120,6 @@ func (a *Agent) applyAll(ctx context.Context, limit time.Duration, detailed bool
 }
 
 var errStopping = cnm.E("", cnm.Unavailable, errors.New("the daemon is stopping"))
-
-// awaitDisabled waits until the other hosts send no new connections to a local backend that has just been disabled.
-// Acknowledgements do not cover VIP rules, which a container can stall, or published ports, so the hosts are also asked
-// whether they have applied everything. Those of release 0.4.0 only acknowledge.
-func (a *Agent) awaitDisabled(ctx context.Context, ep *cnm.Endpoint) {
-	if !a.Table.Acks.AwaitWithheld(ctx, ep.NetworkID, ep.ID) {
-		return // the store is too slow to carry a request
-	}
-	hosts := a.Table.Acks.Balancers(ep.NetworkID)
-	if len(hosts) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, rulesTime+answerTime)
-	defer cancel()
-	// Ignore the outcome: the backend is disabled, and the wait is best effort.
-	_, _ = a.Table.Requests.Ask(ctx, hosts, map[string]waitRequest{"wait": {rulesTime.Milliseconds()}}, hosts)
-}
 
 // Wait waits until every host that is not down has applied all that the cluster store held at the call, and has no
 // background work left. Outside a cluster it waits for this host. It returns the state of each host, sorted by name,

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -131,33 +132,42 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 	}
 }
 
-// AwaitWithheld is Await for a local backend that has just been disabled. It first waits, for at most awaitTime, until the
-// cluster store has the backend's new record. It returns false if that wait has timed out.
-func (a *Acks) AwaitWithheld(ctx context.Context, networkID, id string) bool {
-	inTime := a.within(ctx, func() bool {
+// AwaitStored waits for at most awaitTime until the cluster store has the state of a local backend, and returns the sequence
+// number of that record. It returns zero if the wait fails.
+func (a *Acks) AwaitStored(ctx context.Context, networkID, id string) (published int64) {
+	a.within(ctx, func() bool {
 		own := a.table.local.Endpoint(networkID, id)
 		a.table.mu.Lock()
 		defer a.table.mu.Unlock()
-		p := a.table.places[networkID][id]
-		return own == nil || p != nil && maps.Equal(p.Withheld, own.Withheld)
+		if p := a.table.places[networkID][id]; own != nil && p != nil && maps.Equal(p.Withheld, own.Withheld) {
+			published = p.Published
+		}
+		return own == nil || published != 0
 	})
-	a.Await(ctx, networkID, id)
-	return inTime
+	return published
 }
 
-// Balancers returns the IDs of the other hosts that may send connections to a network's backends: those with containers in it,
-// or all if it publishes a service. It leaves out hosts that are down, and those with containers in it that owe any acknowledgement.
-func (a *Acks) Balancers(networkID string) (nodes []string) {
-	a.table.mu.Lock()
-	for _, h := range a.table.others {
-		_, silent := a.silent[h.ID]
-		acknowledges := a.table.containers[networkID][h.ID] > 0
-		if acknowledges && !silent || !acknowledges && a.table.publishers[networkID] > 0 {
-			nodes = append(nodes, h.ID)
+// AwaitWithheld waits until the table has a disabled backend's record with at least the given sequence number.
+func (t *Table) AwaitWithheld(ctx context.Context, networkID, id string, published int64) error {
+	return t.Await(ctx, func() bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		p := t.places[networkID][id]
+		return p != nil && p.Published >= published && len(p.Withheld) > 0 // an earlier number is higher if the clock was set back
+	})
+}
+
+// Balancers returns the other hosts that may send connections to a network's backends, sorted by ID: those with containers in
+// it, or all if it publishes a service.
+func (t *Table) Balancers(networkID string) (hosts []cluster.Host) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, key := range slices.Sorted(maps.Keys(t.others)) {
+		if h := t.others[key]; t.containers[networkID][h.ID] > 0 || t.publishers[networkID] > 0 {
+			hosts = append(hosts, h)
 		}
 	}
-	a.table.mu.Unlock()
-	return slices.DeleteFunc(nodes, a.table.Down)
+	return hosts
 }
 
 // publishedAs returns the publication sequence number (cluster.RemoteEndpoint.Published) of a local container's endpoint, or

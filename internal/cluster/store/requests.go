@@ -42,7 +42,7 @@ type Requests struct {
 	own    []cluster.Request
 	serial int64
 	// silent maps the ID of each unresponsive host to the serial number of the request that it failed to answer. Such a
-	// host is not waited for until it answers that request or a later one.
+	// host is not waited for until it answers that request or a later one, or writes its host record.
 	silent map[string]int64
 	// handlers is keyed by the top-level JSON field that selects the handler.
 	handlers map[string]handler
@@ -110,7 +110,7 @@ const readTime = 5 * time.Second
 
 // Ask sends a request (the "text" parameter) to the hosts whose IDs are in the "to" list, or to all hosts if that list
 // is empty. It waits until all hosts in the "expected" list have answered or ctx is done, and returns the answers by
-// host ID. Ask does not wait for a host that missed an earlier request and has not answered since.
+// host ID. Ask does not wait for a host that missed an earlier request and has not been heard since.
 func (q *Requests) Ask(ctx context.Context, to []string, text any, expected []string) (map[string]json.RawMessage, error) {
 	return q.ask(ctx, &cluster.Request{To: to}, text, expected)
 }
@@ -281,6 +281,7 @@ func (q *Requests) noteAnswer(answers map[string]json.RawMessage, serial int64, 
 func (q *Requests) answer(ctx context.Context, first bool, h cluster.Host, run func(func())) {
 	last := q.answered[h.ID]
 	q.answered[h.ID] = h.Questions
+	q.forgive(h.ID) // it has written its record, so its daemon runs and reaches the store
 	for _, question := range h.Questions {
 		if slices.ContainsFunc(last, func(seen cluster.Request) bool { return seen.Serial == question.Serial }) {
 			continue

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,8 +50,9 @@ func (f *Feature) wake(sandboxes []string, departed sys.Departed) {
 // stall its own nftables.
 const clientTime = 5 * time.Second
 
-// awaitClients waits until the VIP rules of this host's containers in a network are up to date, for at most clientTime.
-func (f *Feature) awaitClients(ctx context.Context, networkID string) {
+// AwaitClients waits until the VIP rules of this host's containers in a network are up to date, for at most clientTime.
+// It returns an error if some are not.
+func (f *Feature) AwaitClients(ctx context.Context, networkID string) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, clientTime)
 	defer cancel()
 	var sandboxes []string
@@ -63,7 +65,9 @@ func (f *Feature) awaitClients(ctx context.Context, networkID string) {
 		if f.Core.Queue.Busy(kindClient, id) {
 			f.Core.Queue.Wait(ctx, kindClient, id)
 		}
+		err = cmp.Or(err, ctx.Err(), f.Core.Queue.Err(kindClient, id))
 	}
+	return err
 }
 
 // writeVIPsLimited calls writeVIPs, for at most maxWriters sandboxes at a time.

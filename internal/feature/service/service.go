@@ -174,7 +174,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 		f.followServices(c, p)
 		f.followDrain(p.Was, p.Is)
 		if cnm.ChangesMembership(p) {
-			c.AfterUnlock(func(ctx context.Context) { f.awaitClients(ctx, p.Is.NetworkID) })
+			c.AfterUnlock(func(ctx context.Context) { _ = f.AwaitClients(ctx, p.Is.NetworkID) }) // the queue reports and retries a failure
 		}
 	}
 	for id := range stale {

@@ -1,0 +1,85 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// rulesTime is how long other hosts get to take a disabled backend out of their rules.
+const rulesTime = time.Second
+
+// backendRequest asks a host to answer when its VIPs and published ports follow a disabled backend's record.
+type backendRequest struct {
+	NetworkID string `json:"networkID"`
+	ID        string `json:"id"`
+	// Published is the record's sequence number.
+	Published int64 `json:"published"`
+}
+
+// disableRequest has two requests with the same kind of answer. A host takes the first field, in alphabetical order, that it
+// knows. So only one of 0.5.0 applies everything before it answers.
+type disableRequest struct {
+	Backend backendRequest `json:"backend"`
+	Wait    waitRequest    `json:"wait"`
+}
+
+// HandleBackends makes this host answer the requests of ConfirmDisabled. The callback must wait until the host's VIPs and
+// published ports follow its records of a network's backends.
+func (a *Agent) HandleBackends(awaitBalancers func(ctx context.Context, networkID string) error) {
+	store.Handle(a.Table.Requests, "backend", func(ctx context.Context, _ string, asked backendRequest) waitReply {
+		ctx, cancel := context.WithTimeout(ctx, rulesTime)
+		defer cancel()
+		done := a.Table.AwaitWithheld(ctx, asked.NetworkID, asked.ID, asked.Published) == nil &&
+			a.Local.AwaitLearned(ctx, asked.NetworkID) == nil &&
+			awaitBalancers(ctx, asked.NetworkID) == nil
+		return waitReply{&backlog{Done: done && a.options.Running.Err() == nil}} // a queue that stops drops its work
+	})
+}
+
+// ConfirmDisabled waits a few seconds at most until the other hosts send no new connections to a local backend that is
+// disabled or stopping. It returns the sorted IDs of those that have not confirmed it, including those that are down.
+func (a *Agent) ConfirmDisabled(ctx context.Context, id string) (unconfirmed []string) {
+	v := a.core.View()
+	ep := v.Endpoint(id)
+	if a.Table == nil || ep == nil || (!ep.Disabled && !ep.Stopping) || !v.IsBackend(ep) {
+		return nil
+	}
+	if n := v.Network(ep.NetworkID); n == nil || n.TunnelID == 0 || n.Dynamic {
+		return nil
+	}
+	var asked []string
+	older := false
+	for _, h := range a.Table.Balancers(ep.NetworkID) {
+		unconfirmed = append(unconfirmed, h.ID)
+		switch {
+		case a.Table.Down(h.ID):
+		case h.Can(cnm.CanWait):
+			asked = append(asked, h.ID)
+		default:
+			older = true
+		}
+	}
+	published := a.Table.Acks.AwaitStored(ctx, ep.NetworkID, id)
+	if published == 0 {
+		return unconfirmed // the store is too slow to carry a request
+	}
+	if older { // their acknowledgements cover neither VIP rules nor published ports, but those follow at once
+		a.Table.Acks.Await(ctx, ep.NetworkID, id)
+	}
+	if len(asked) == 0 {
+		return unconfirmed
+	}
+	ctx, cancel := context.WithTimeout(ctx, rulesTime+answerTime)
+	defer cancel()
+	request := disableRequest{backendRequest{ep.NetworkID, id, published}, waitRequest{rulesTime.Milliseconds()}}
+	answers, _ := a.Table.Requests.Ask(ctx, asked, request, asked) // after an error, no host has confirmed
+	return slices.DeleteFunc(unconfirmed, func(node string) bool {
+		var reply waitReply
+		return json.Unmarshal(answers[node], &reply) == nil && reply.Wait != nil && reply.Wait.Done
+	})
+}
