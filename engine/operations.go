@@ -5,13 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/plugin"
-	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // CheckID returns an error unless id is safe to use as a store key and as a file name.
@@ -120,37 +118,21 @@ func (e *Engine) DeleteNetwork(ctx context.Context, n *Network) (err error) {
 	if n.Ingress {
 		err = e.swarm.DeleteIngress(ctx, n)
 	} else {
-		err = e.deleteNetwork(ctx, n.ID)
+		err = e.core.DeleteNetwork(ctx, n.ID, false)
 	}
-	if active := new(cnm.ActiveEndpointsError); !n.Ingress && errors.As(err, &active) && len(active.Endpoints) > 0 {
+	if active := new(cnm.ActiveEndpointsError); !n.Ingress && errors.As(err, &active) {
 		// The caller may just have removed a service's last backend. A service that stays is reported by the second attempt.
 		for _, ep := range e.core.View().EndpointsOf(n.ID) {
 			if ep.Implied {
 				_ = e.service.DeleteUnused(ctx, ep)
 			}
 		}
-		err = e.deleteNetwork(ctx, n.ID)
+		err = e.core.DeleteNetwork(ctx, n.ID, false)
 	}
 	if errors.Is(err, cnm.ErrNoSuchNetwork(n.ID)) {
 		err = &cnm.UnknownNetworkError{Name: n.Name, ID: n.ID}
 	}
 	return named("delete "+subject(core.OfNetwork(n)), err)
-}
-
-// unlistedWait is how long a network's deletion waits for an endpoint that is being created or deleted.
-const unlistedWait = 5 * time.Second
-
-// deleteNetwork waits while only an unlisted endpoint is in the way. An endpoint uses its network from before it is listed
-// until its addresses are released, and the caller can neither see nor delete it then.
-func (e *Engine) deleteNetwork(ctx context.Context, id string) error {
-	pauses := backoff.Backoff{First: 5 * time.Millisecond, Max: 100 * time.Millisecond}
-	for end := time.Now().Add(unlistedWait); ; {
-		err := e.core.DeleteNetwork(ctx, id, false)
-		active, refused := errors.AsType[*cnm.ActiveEndpointsError](err)
-		if !refused || len(active.Endpoints) > 0 || time.Now().After(end) || pauses.Wait(ctx) != nil {
-			return err
-		}
-	}
 }
 
 // CreateEndpoint creates an endpoint with the settings in draft, without attaching it to a sandbox. It reserves the

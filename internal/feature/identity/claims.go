@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
@@ -17,12 +18,18 @@ import (
 type Claims struct {
 	mu   sync.Mutex
 	held map[string]int // number of users of each key; -1 (alone) if the key is held exclusively
+	// leaving counts the users of each key whose records are deleted, but who have not dropped it yet.
+	leaving map[string]int
+	// left is closed and replaced whenever a count in leaving falls.
+	left chan struct{}
 }
 
 const alone = -1
 
 // NewClaims returns an empty set.
-func NewClaims() *Claims { return &Claims{held: make(map[string]int)} }
+func NewClaims() *Claims {
+	return &Claims{held: make(map[string]int), leaving: make(map[string]int), left: make(chan struct{})}
+}
 
 // Take claims a key exclusively, and reports whether the key was free. If the undo stack u is rolled back, the key is
 // released.
@@ -74,6 +81,61 @@ func (c *Claims) Drop(key string) {
 	if c.held[key]--; c.held[key] <= 0 {
 		delete(c.held, key)
 	}
+}
+
+// Leave announces that one user of a key is about to call Release. Call it before the deletion becomes visible. Rolling u
+// back withdraws the announcement.
+func (c *Claims) Leave(u *undo.Stack, key string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leaving[key]++
+	u.Push("keep "+key, func(context.Context) error { c.endLeaving(key); return nil })
+}
+
+// Release is Drop for a user that has called Leave.
+func (c *Claims) Release(key string) {
+	c.Drop(key)
+	c.endLeaving(key)
+}
+
+func (c *Claims) endLeaving(key string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.leaving[key]--; c.leaving[key] <= 0 {
+		delete(c.leaving, key)
+	}
+	close(c.left)
+	c.left = make(chan struct{})
+}
+
+// Await waits while a key has only leaving users, apart from the given number of the caller's own.
+func (c *Claims) Await(ctx context.Context, key string, own int) error {
+	for {
+		c.mu.Lock()
+		leaving, users, left := c.leaving[key], max(c.held[key], -c.held[key]), c.left
+		c.mu.Unlock()
+		if leaving == 0 || users > leaving+own {
+			return nil
+		}
+		select {
+		case <-left:
+		case <-ctx.Done():
+			return cnm.E("", cnm.Timeout, fmt.Errorf("an endpoint is still being deleted: %w", context.Cause(ctx)))
+		}
+	}
+}
+
+// Under returns the rest of each claimed key that has a prefix, sorted.
+func (c *Claims) Under(prefix string) (out []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key := range c.held {
+		if rest, has := strings.CutPrefix(key, prefix); has {
+			out = append(out, rest)
+		}
+	}
+	slices.Sort(out)
+	return out
 }
 
 // String lists all claims, for tests.

@@ -36,10 +36,11 @@ func ofEndpoint(ep *cnm.Endpoint) string { return "endpoint/" + ep.NetworkID + "
 func (f *Feature) single(n *cnm.Network) bool { return f.drivers.PlanOf(n).Single }
 
 // Reserve claims the names and IDs of new or renamed records. It rejects duplicates, and the deletion of a network that
-// is in use.
-func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
+// is in use. It waits for the claims of an endpoint that is no longer listed: its addresses are released first, which a
+// plugin can delay.
+func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Networks {
-		if err := f.network(u, v, c, p); err != nil {
+		if err := f.network(ctx, u, v, c, p); err != nil {
 			return c.About(cmp.Or(p.Is, p.Was).ID, err)
 		}
 	}
@@ -49,20 +50,43 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 		}
 	}
 	for _, p := range c.Endpoints {
-		if err := f.endpoint(u, v.With(c), p); err != nil {
+		if err := f.endpoint(ctx, u, v.With(c), p); err != nil {
 			return c.About(cmp.Or(p.Is, p.Was).ID, err)
+		}
+		if keys := freedBy(p); len(keys) > 0 {
+			c.BeforePublish(func(context.Context) error {
+				for _, key := range keys {
+					f.claims.Leave(u, key)
+				}
+				return nil
+			})
 		}
 	}
 	return nil
 }
 
-func (f *Feature) network(u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Network]) error {
+// freedBy returns the keys that the deletion or renaming of an endpoint frees.
+func freedBy(p cnm.Pair[cnm.Endpoint]) []string {
+	switch {
+	case p.Is == nil:
+		return []string{ofEndpoint(p.Was), ofUse(p.Was.NetworkID)}
+	case p.Was != nil && p.Was.Name != p.Is.Name:
+		return []string{ofEndpoint(p.Was)}
+	}
+	return nil
+}
+
+func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Network]) error {
 	switch {
 	case p.Is == nil:
 		if f.single(p.Was) {
 			return cnm.E("", cnm.Forbidden, fmt.Errorf("the network of driver %q cannot be deleted", p.Was.Driver))
 		}
-		if !f.claims.Take(u, ofUse(p.Was.ID)) && !f.claims.TakeOver(u, ofUse(p.Was.ID), len(c.DeletedFrom(p.Was.ID))) {
+		use, deleted := ofUse(p.Was.ID), len(c.DeletedFrom(p.Was.ID))
+		if err := f.claims.Await(ctx, use, deleted); err != nil {
+			return err
+		}
+		if !f.claims.Take(u, use) && !f.claims.TakeOver(u, use, deleted) {
 			if p.Was.ConfigOnly {
 				return cnm.E("", cnm.Forbidden, fmt.Errorf("networks %q have their settings from it; delete them first", users(v, p.Was)))
 			}
@@ -71,6 +95,9 @@ func (f *Feature) network(u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[
 				if !v.IsHostAccess(ep) {
 					names = append(names, ep.Name)
 				}
+			}
+			if len(names) == 0 { // an endpoint is being created
+				names = f.claims.Under(ofEndpoint(&cnm.Endpoint{NetworkID: p.Was.ID}))
 			}
 			return &cnm.ActiveEndpointsError{Name: p.Was.Name, ID: p.Was.ID, Endpoints: names}
 		}
@@ -112,9 +139,12 @@ func users(v *cnm.View, from *cnm.Network) (names []string) {
 	return names
 }
 
-func (f *Feature) endpoint(u *undo.Stack, after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
+func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
 	if p.Is == nil || p.Was != nil && p.Was.Name == p.Is.Name {
 		return nil
+	}
+	if err := f.claims.Await(ctx, ofEndpoint(p.Is), 0); err != nil {
+		return err
 	}
 	n := after.Network(p.Is.NetworkID)
 	if p.Was == nil && (n == nil || !f.claims.Use(u, ofUse(p.Is.NetworkID))) {
@@ -167,11 +197,8 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 // Follow frees the names and IDs of deleted records, and the old names of renamed endpoints.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
-		if p.Was != nil && (p.Is == nil || p.Is.Name != p.Was.Name) {
-			f.claims.Drop(ofEndpoint(p.Was))
-		}
-		if p.Is == nil {
-			f.claims.Drop(ofUse(p.Was.NetworkID))
+		for _, key := range freedBy(p) {
+			f.claims.Release(key)
 		}
 	}
 	for _, p := range c.Sandboxes {
