@@ -102,6 +102,12 @@ func TestHostCostsTheSameInALargeCluster(t *testing.T) {
 		if event == "a key rotation" { // a host acknowledges the new records of each other host, in one commit if they come together
 			want.Commits += hosts
 		}
+		if event == "a join" { // the new host reads each host's records, and its five address claims a few times
+			want.Reads = 30 * hosts
+		}
+		if event == "the end of an outage" { // all hosts read at once
+			want.Reads = few[event].Reads + 10
+		}
 		if got.Commits > want.Commits || got.Reads > want.Reads || got.Probes > want.Probes || few[event].Probes == 0 {
 			t.Errorf("%s costs a host %+v among %d, and %+v among 10; want at most %+v", event, got, hosts, few[event], want)
 		}

@@ -144,9 +144,13 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 		a.IPAM = a.pools
 	}
 	a.core.Queue.Handle(local.KindNetworks, func(ctx context.Context, _ string) error { return a.syncNetworks(ctx) })
-	a.core.Queue.Handle(local.KindResync, func(context.Context, string) error {
+	a.core.Queue.Handle(local.KindResync, func(_ context.Context, id string) error {
 		a.core.Queue.Add(local.KindNetworks, "")
-		a.claims.Verify()
+		if id == local.AfterOutage {
+			a.claims.Recheck()
+		} else {
+			a.claims.Verify()
+		}
 		return nil
 	})
 	a.core.Queue.Handle(local.KindAdopt, a.adoptQueued)

@@ -69,6 +69,8 @@ type Ledger struct {
 	// verified is true once this host's list of its reserved addresses has been compared with the cluster store. swept
 	// is true once SweepPools has run.
 	verified, swept bool
+	// recheck is true if the store must be asked again about the addresses that this process has touched.
+	recheck bool
 	// exposed is true if the on-disk list of spare addresses may still contain an address that an endpoint now uses.
 	// The list must then be rewritten before any endpoint is published to other hosts.
 	exposed bool
@@ -155,6 +157,15 @@ func (l *Ledger) Changed() { l.Core.Queue.Add(local.KindClaims, "") }
 func (k *Keeper) Verify() {
 	k.mu.Lock()
 	k.verified = false
+	k.mu.Unlock()
+	k.Changed()
+}
+
+// Recheck is Verify after an outage of the store. It covers only the addresses that this process has held or asked for,
+// since all hosts do it at once.
+func (k *Keeper) Recheck() {
+	k.mu.Lock()
+	k.recheck = true
 	k.mu.Unlock()
 	k.Changed()
 }

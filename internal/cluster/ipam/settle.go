@@ -62,11 +62,15 @@ func (k *Keeper) sharedPools(ctx context.Context) map[string]*cnm.Network {
 // spare.
 func (k *Keeper) verify(ctx context.Context) (err error) {
 	k.mu.Lock()
-	verified, swept := k.verified, k.swept
-	k.verified, k.swept = true, true
+	verified, swept, recheck := k.verified, k.swept, k.recheck
+	k.verified, k.swept, k.recheck = true, true, false
 	k.mu.Unlock()
-	if verified {
+	if verified && !recheck {
 		return nil
+	}
+	read := k.Claims
+	if verified {
+		read = k.TouchedClaims
 	}
 	if !swept {
 		err = k.SweepPools(ctx)
@@ -74,23 +78,23 @@ func (k *Keeper) verify(ctx context.Context) (err error) {
 	for poolID, n := range k.sharedPools(ctx) {
 		// Ignore NotFound: it means that the network was deleted, or that its record is being written back to the
 		// cluster store.
-		if poolErr := k.verifyPool(ctx, n, poolID); err == nil && !errors.Is(poolErr, cnm.NotFound) {
+		if poolErr := k.verifyPool(ctx, n, poolID, read); err == nil && !errors.Is(poolErr, cnm.NotFound) {
 			err = poolErr
 		}
 	}
 	if err != nil {
 		k.mu.Lock()
-		k.verified = false
+		k.verified, k.recheck = k.verified && verified, true
 		k.mu.Unlock()
 	}
 	return err
 }
 
-func (k *Keeper) verifyPool(ctx context.Context, n *cnm.Network, poolID string) error {
+func (k *Keeper) verifyPool(ctx context.Context, n *cnm.Network, poolID string, read func(context.Context, string) ([]shared.Claim, error)) error {
 	k.mu.Lock()
 	requests, idle := k.requests, k.pending == 0
 	k.mu.Unlock()
-	claims, err := k.Claims(ctx, poolID)
+	claims, err := read(ctx, poolID)
 	if err != nil {
 		return err
 	}

@@ -26,12 +26,15 @@ const (
 	// for this host's future containers.
 	KindClaims = "address claims"
 	// KindResync is the task that compares this host's networks and reserved IP addresses with the cluster store, in
-	// case the store has lost records.
+	// case the store has lost records. It is queued with the ID AfterOutage if nothing else suggests that.
 	KindResync = "the comparison with the cluster store"
 	// KindAdopt is the task that stores a service transferred to this host. It is queued with an ID of the form
 	// "NETWORK-ID/SERVICE-ID".
 	KindAdopt = "a service from another host"
 )
+
+// AfterOutage is an ID of KindResync.
+const AfterOutage = "after an outage"
 
 // Host builds the records that this host publishes to the cluster.
 type Host struct {

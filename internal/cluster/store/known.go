@@ -60,6 +60,8 @@ type Acks struct {
 	// reread is set if this host's acknowledgements must be compared with the cluster store before any more are written.
 	// lost is set too if the store is known to have lost records.
 	reread, lost atomic.Bool
+	// relist is set if the store may have acknowledgement records of this host that it does not know of.
+	relist atomic.Bool
 	// watches is nil unless Table.Run is running. heard has their records, by key prefix and then by the ID of the
 	// acknowledging host. Table.mu guards both.
 	watches *watches
@@ -154,12 +156,14 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 	if wanted == nil {
 		return nil
 	}
+	if a.relist.Swap(false) {
+		a.acknowledged = nil
+	}
 	if a.reread.Swap(false) {
-		if err := a.verifyReceipts(ctx); err != nil {
+		if err := errors.Join(a.verifyReceipts(ctx), a.rereadKnown(ctx)); err != nil {
 			a.reread.Store(true)
 			return err
 		}
-		a.acknowledged = nil
 	}
 	receipts := a.usesReceipts()
 	if receipts {
@@ -193,6 +197,7 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 		}
 	}
 	if err := a.writeKnown(ctx, a.table.Node, changes); err != nil {
+		a.acknowledged = nil // some may have been written
 		return err
 	}
 	for id, newest := range changes {
@@ -202,6 +207,31 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// rereadKnown updates a.acknowledged from the store's records of the networks in it.
+func (a *Acks) rereadKnown(ctx context.Context) error {
+	if len(a.acknowledged) == 0 {
+		return nil
+	}
+	var stored map[string]known
+	err := a.table.store.View(ctx, func(tx cnm.Tx) error {
+		stored = make(map[string]known)
+		for id := range a.acknowledged {
+			value, err := get(tx, knownKey(id, a.table.Node))
+			if err != nil {
+				return err
+			}
+			if value != nil {
+				stored[id] = decodeKnown(value)
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		a.acknowledged = stored
+	}
+	return err
 }
 
 // writeKnown replaces a host's acknowledgement records (see keyKnown), by network ID. A nil value deletes the record.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
@@ -100,8 +101,8 @@ func (t *Table) disconnected(err error) {
 	}
 }
 
-// connected ends an outage. The store may have been restored meanwhile, so this host compares what it has written. It rewrites
-// only what is missing, because a store that is merely slow must not get more work.
+// connected ends an outage. The store may have been restored meanwhile, so this host compares what it has written. It reads only
+// its own records, and rewrites only what is missing, because a store that is merely slow must not get more work.
 func (t *Table) connected() {
 	outage := t.outage.Swap(nil)
 	if outage == nil {
@@ -111,7 +112,8 @@ func (t *Table) connected() {
 	if time.Since(outage.Since) > intervals.Get().Heartbeat { // the others have not heard from this host for that long
 		t.due.Store(true)
 	}
-	t.resync()
+	t.Acks.reread.Store(true)
+	t.local.Core.Queue.Add(local.KindResync, local.AfterOutage)
 	t.SyncAll()
 	t.local.HostsChanged()
 	t.Wake()

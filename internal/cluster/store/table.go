@@ -175,7 +175,9 @@ func (t *Table) lockPublishing(ctx context.Context) (unlock func(), err error) {
 	}
 }
 
+// resync compares all that this host has written with the store, which may have lost records or got old ones back.
 func (t *Table) resync() {
+	t.Acks.relist.Store(true)
 	t.Acks.reread.Store(true)
 	t.allStale.Store(true)
 	t.local.Core.Queue.Add(local.KindResync, "")

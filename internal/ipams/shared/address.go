@@ -26,6 +26,9 @@ type pool struct {
 	replica cnm.IPAM
 	// earlier holds the addresses that this node claimed before its last restart and has not requested again.
 	earlier map[netip.Addr]bool
+	// touched has the addresses that this node had at the load, or may have claimed or freed since. It stops growing
+	// beyond mostTouched.
+	touched map[netip.Addr]bool
 	// heat is the pool's collision score. It rises when this host tries to claim an address that another host has just
 	// taken, up to maxHeat.
 	heat int
@@ -33,10 +36,7 @@ type pool struct {
 
 // pool returns this host's state of a pool, and loads it from the store on first use.
 func (m *IPAM) pool(ctx context.Context, poolID string) (*pool, error) {
-	m.mu.Lock()
-	p := m.pools[poolID]
-	m.mu.Unlock()
-	if p != nil {
+	if p := m.cached(poolID); p != nil {
 		return p, nil
 	}
 	p, err := m.load(ctx, poolID)
@@ -81,7 +81,7 @@ func (m *IPAM) load(ctx context.Context, poolID string) (*pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &pool{id: poolID, instance: record.Instance, automatic: record.Prefix, replica: replica, earlier: make(map[netip.Addr]bool)}
+	p := &pool{id: poolID, instance: record.Instance, automatic: record.Prefix, replica: replica, earlier: make(map[netip.Addr]bool), touched: make(map[netip.Addr]bool)}
 	if record.SubPool.IsValid() {
 		p.automatic = record.SubPool
 	}
@@ -96,8 +96,11 @@ func (m *IPAM) load(ctx context.Context, poolID string) (*pool, error) {
 		}
 		// The address has been marked as taken above, whether or not its record can be decoded. If this node claimed the
 		// address before restarting, remember that in p.earlier, so that this node may request the address again.
-		if claimed, err := decodeAddress(e.Key, e.Value); err == nil && m.replays && claimed.Node == m.node && !claimed.Gateway {
-			p.earlier[address] = true
+		if claimed, err := decodeAddress(e.Key, e.Value); err == nil && claimed.Node == m.node && !claimed.Gateway {
+			p.touch(address)
+			if m.replays {
+				p.earlier[address] = true
+			}
 		}
 	}
 	return p, nil
@@ -117,6 +120,25 @@ func (m *IPAM) refresh(ctx context.Context, p *pool) error {
 	defer p.mu.Unlock()
 	p.replica = now.replica
 	return nil
+}
+
+// touch adds an address to p.touched. The pool may be nil.
+func (p *pool) touch(address netip.Addr) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.touched) <= mostTouched {
+		p.touched[address] = true
+	}
+}
+
+// cached returns this host's state of a pool, or nil if it is not loaded.
+func (m *IPAM) cached(poolID string) *pool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.pools[poolID]
 }
 
 // abandon removes an address from the set that this node claimed before its last restart, and reports whether it was in
@@ -258,6 +280,9 @@ func (m *IPAM) request(ctx context.Context, p *pool, r cnm.AddressRequest) (cnm.
 			address = suggestion.Prefix.Addr()
 		}
 		allocated, claimErr := m.claim(ctx, p, address, r)
+		if !errors.Is(claimErr, cnm.Exists) {
+			p.touch(address)
+		}
 		switch {
 		case claimErr != nil:
 			if !known {

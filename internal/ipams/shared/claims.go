@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -57,6 +59,43 @@ func (m *IPAM) Claims(ctx context.Context, poolID string) (out []Claim, err erro
 	return out, cnm.Wrap(fmt.Sprintf("read pool %q", poolID), err)
 }
 
+// mostTouched is the number of addresses up to which TouchedClaims reads them one by one.
+const mostTouched = 64
+
+// TouchedClaims is Claims, but may leave out the addresses that this process cannot have held. Unless it has held
+// many, its cost then does not grow with the cluster.
+func (m *IPAM) TouchedClaims(ctx context.Context, poolID string) (out []Claim, err error) {
+	p := m.cached(poolID)
+	if p == nil {
+		return m.Claims(ctx, poolID)
+	}
+	p.mu.Lock()
+	addresses := slices.Collect(maps.Keys(p.touched))
+	p.mu.Unlock()
+	if len(addresses) > mostTouched {
+		return m.Claims(ctx, poolID)
+	}
+	err = m.store.View(ctx, func(tx cnm.Tx) error {
+		out = nil
+		record, err := getPool(tx, poolID)
+		if err != nil {
+			return err
+		}
+		for _, address := range addresses {
+			key := addressKeys + record.Instance + "/" + address.String()
+			value, err := tx.Get(key)
+			if err != nil && !errors.Is(err, cnm.NotFound) {
+				return err
+			}
+			if claimed, err := decodeAddress(key, value); err == nil && !claimed.Gateway {
+				out = append(out, Claim{poolID, address, claimed.Node, claimed.Idle})
+			}
+		}
+		return nil
+	})
+	return out, cnm.Wrap(fmt.Sprintf("read pool %q", poolID), err)
+}
+
 // Claimant returns the host that has claimed an address for an endpoint, or "" if none has. The callback get must
 // return the value of a store key, or nil if the key does not exist.
 func Claimant(get func(key string) []byte, poolID string, address netip.Addr) string {
@@ -81,12 +120,13 @@ func (m *IPAM) Swap(ctx context.Context, poolID string, address netip.Addr, chan
 		was, err = swap(tx, poolID, address, func(c *Claim) bool { changed = change(c); is = *c; return changed })
 		return err
 	})
+	p := m.cached(poolID)
+	if changed || err != nil {
+		p.touch(address)
+	}
 	if err != nil {
 		return was, false, err
 	}
-	m.mu.Lock()
-	p := m.pools[poolID]
-	m.mu.Unlock()
 	if p != nil && is.Node == "" {
 		_ = p.untake(ctx, address) // on error, the address only becomes available later
 	} else if p != nil {
