@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -45,8 +46,8 @@ func newMember(t *testing.T, shared cnm.Store, node string) *member {
 	c := m.local.Core
 	m.local.Drivers.Drivers = map[string]cnm.Driver{"overlay": m}
 	c.Learn(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: networkWith("10.0.0.0/16")}}})
-	c.Queue.Handle(local.KindLearn, func(_ context.Context, id string) error {
-		if id != "" {
+	c.Queue.HandleTogether(local.KindLearn, func(_ context.Context, ids []string) map[string]error { // one at a time, as in the agent
+		if slices.Contains(ids, "app") {
 			m.notified.Add(1)
 		}
 		m.Acks.Applied("app", m.Acks.Cursor("app"), 0)
