@@ -57,7 +57,8 @@ func (l declaredLab) want(services ...string) {
 	l.Advance(3 * time.Minute)
 	check := func(where string, got []string) {
 		l.T.Helper()
-		if slices.Sort(got); !slices.Equal(got, services) {
+		slices.Sort(got)
+		if !slices.Equal(got, services) {
 			l.T.Errorf("%s has the services %q, want %q", where, got, services)
 		}
 	}
@@ -86,7 +87,8 @@ func (l declaredLab) want(services ...string) {
 	}
 	check("the hosts' disks together", managed)
 	commits := l.Store.Commits()
-	if l.Advance(time.Minute); l.Store.Commits() != commits {
+	l.Advance(time.Minute)
+	if l.Store.Commits() != commits {
 		l.T.Errorf("at rest there are %d commits", l.Store.Commits()-commits)
 	}
 }

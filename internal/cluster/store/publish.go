@@ -121,7 +121,8 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 			found.handed[key] = p
 		case held[key]:
 		case t.isLost(key, p):
-			if err = errors.Join(err, t.handBack(ctx, key)); t.Failing() {
+			err = errors.Join(err, t.handBack(ctx, key))
+			if t.Failing() {
 				return found, err
 			}
 		default:
