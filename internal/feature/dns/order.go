@@ -92,9 +92,9 @@ func (f *Feature) namesIn(s *dnsScope, l layer, report *dockerReport, delegate b
 	case l.ours == nil:
 		return []*resolver.Names{report.names[l.docker]().Final(delegate)}
 	case s.mode == netstate.RedirectExclusive:
-		return []*resolver.Names{f.current(l.ours, s.outside), (*l.ours.docker.Load())()}
+		return []*resolver.Names{f.ownServices(s, l.ours), f.current(l.ours, s.outside), (*l.ours.docker.Load())()}
 	}
-	return []*resolver.Names{f.current(l.ours, s.outside)}
+	return []*resolver.Names{f.ownServices(s, l.ours), f.current(l.ours, s.outside)}
 }
 
 // lookInOrder returns the View function of a Docker container's DNS server. Applications resolve their database as they

@@ -1,0 +1,46 @@
+package rig_test
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/test/rig"
+)
+
+// A health check may call its own service by name: until it passes, the name leads to the backend itself.
+func TestUnhealthyBackendResolvesItsServiceToItself(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		ctx, shop, h := c.T.Context(), c.CreateNetwork("shop", false), c.Hosts()[0]
+		service, err := h.CreateEndpoint(ctx, engine.Endpoint{Name: "web", NetworkID: shop.ID, Balanced: true, MyAliases: []string{"www"}})
+		must(c, err)
+		backend, client := h.MustAttach(shop, engine.Endpoint{Name: "web1", Service: "web"}), h.MustAttach(shop, engine.Endpoint{Name: "client"})
+		peer := c.Hosts()[1].MustAttach(shop, engine.Endpoint{Name: "web2", Service: "web"})
+		vip, own := service.IPv4.Addr(), addressOf(backend)
+		for _, state := range []struct {
+			health   string
+			disabled bool
+			want     netip.Addr
+		}{{"starting", false, own}, {"", false, vip}, {"unhealthy", false, own}, {"", true, vip}} {
+			must(c, h.EditContainer(ctx, backend.Sandbox, func(sb *engine.Sandbox, members []*engine.Endpoint) {
+				sb.Runtime.Health, members[0].Disabled = state.health, state.disabled
+			}))
+			c.Advance(time.Second)
+			want := func(asker *rig.Container, name string, address netip.Addr) {
+				t.Helper()
+				if got, _ := h.Naming.Sees(asker.Sandbox.ID).Lookup(name); !slices.Equal(got, []netip.Addr{address}) {
+					t.Errorf("%+v: %s resolves %s to %v, want %s", state, asker.Endpoint.Name, name, got, address)
+				}
+			}
+			for _, name := range []string{"web", "web.shop", "www"} {
+				want(backend, name, state.want)
+				want(client, name, vip)
+			}
+			if state.want == own {
+				want(backend, "tasks.web", addressOf(peer))
+			}
+		}
+	})
+}
