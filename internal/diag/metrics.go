@@ -91,7 +91,7 @@ func metrics(perContainer bool) []metric {
 		{metricFailures, counter, []string{"operation", "kind"}, "Failed operations, by error kind."},
 		{metricRepaired, counter, nil, "Repairs of state that differed from the records."},
 		{metricMended, counter, nil, "Deprecated: use libnetwork_repaired_total, which has the same value."},
-		{metricEtcdUp, gauge, []string{"member"}, "1 if a voting member of the built-in etcd answers and has a leader."},
+		{metricEtcdUp, gauge, []string{"member"}, "1 if a voting member of the built-in etcd completes a linearizable request."},
 		{metricEtcdTolerance, gauge, nil, "How many more etcd members may fail; negative without quorum."},
 		{metricEtcdWanted, gauge, nil, "Voting etcd members that the cluster should have: 3 once three hosts can run one, otherwise 1. Only members report it."},
 		{metricEtcdSize, gauge, []string{"member"}, "Size of an etcd member's database; omitted on workers."},
