@@ -9,12 +9,14 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	etcderrors "go.etcd.io/etcd/server/v3/etcdserver/errors"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
@@ -83,6 +85,19 @@ func beginRun(ctx context.Context, folder membership.Directory, member *etcdserv
 	return nil
 }
 
+// newestDeclared returns [lineage.Content.Newest] of the local data.
+func newestDeclared(ctx context.Context, member *etcdserver.EtcdServer) (time.Time, error) {
+	var dump lineage.Dump
+	for _, prefix := range lineage.DeclaredPrefixes() {
+		found, err := member.KV().Range(ctx, []byte(root+prefix), []byte(clientv3.GetPrefixRangeEnd(root+prefix)), mvcc.RangeOptions{})
+		if err != nil {
+			return time.Time{}, err
+		}
+		dump.Entries = append(dump.Entries, members.EntriesIn(&pb.RangeResponse{Kvs: found.KVs})...)
+	}
+	return dump.Content().Newest(), nil
+}
+
 // tryRun writes the history with one more run, unless another member has changed it meanwhile.
 func tryRun(ctx context.Context, member *etcdserver.EtcdServer, id string, succession *lineage.Succession) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, markTime)
@@ -94,9 +109,13 @@ func tryRun(ctx context.Context, member *etcdserver.EtcdServer, id string, succe
 	if slices.ContainsFunc(history.Runs, func(r lineage.Run) bool { return r.ID == id }) { // an attempt that timed out
 		return true, nil
 	}
-	key, value := []byte(lineage.HistoryKey), history.Begin(id, false)
+	run := lineage.Run{ID: id}
+	if run.Newest, err = newestDeclared(ctx, member); err != nil {
+		return false, err
+	}
+	key, value := []byte(lineage.HistoryKey), history.Begin(run)
 	if succession != nil {
-		value = succession.Begin(history, id)
+		value = succession.Begin(history, run)
 	}
 	answer, err := member.Txn(ctx, &pb.TxnRequest{
 		Compare: []*pb.Compare{{Key: key, Target: pb.Compare_MOD, Result: pb.Compare_EQUAL, TargetUnion: &pb.Compare_ModRevision{ModRevision: written}}},

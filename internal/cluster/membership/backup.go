@@ -88,6 +88,15 @@ func (d Data) Backup(dump *lineage.Dump) (*Backup, error) {
 	return b, nil
 }
 
+// Succession returns the one with which the backup is restored. Above is the highest generation that any host knows.
+func (b *Backup) Succession(above uint64) lineage.Succession {
+	var dump lineage.Dump
+	for _, entry := range b.Records {
+		dump.Entries = append(dump.Entries, lineage.Entry{Key: entry.Key, Value: entry.Value})
+	}
+	return lineage.Succession{Above: above, Backup: &b.History, Newest: dump.Content().Newest()}
+}
+
 // Administrators returns the addresses of the backup's administrator hosts. Its etcd members were among them.
 func (b *Backup) Administrators() (out []netip.Addr) {
 	for _, entry := range b.Records {

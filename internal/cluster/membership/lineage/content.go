@@ -1,6 +1,7 @@
 package lineage
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -46,9 +47,10 @@ type Content struct {
 type item struct {
 	value            string
 	created, changed int64
-	// network and born are set for a policy, which has the revisions of its network's record.
+	// born is the time of its creation. It is zero for a host.
+	born time.Time
+	// network is set for a policy, which has the revisions of its network's record.
 	network string
-	born    time.Time
 }
 
 // Content returns what is declared in d. It passes over records that this release cannot read.
@@ -71,12 +73,12 @@ func (d Dump) Content() *Content {
 		}
 	}
 	for _, e := range d.Entries {
-		if !strings.HasPrefix(e.Key, record.Endpoints) {
+		if !strings.HasPrefix(e.Key, record.Endpoints) || !bytes.Contains(e.Value, []byte(`"service"`)) { // most are containers
 			continue
 		}
 		if p, err := record.Decode[cluster.RemoteEndpoint](e.Value); err == nil && p.Service && !p.Implied {
 			declared := cluster.RemoteEndpoint{Names: p.Names, IngressPorts: p.Ports(), ServiceOptions: p.ServiceOptions, Labels: p.Declared.Labels}
-			c.items["service "+p.Name+"."+networks[p.NetworkID]] = item{value: encode(declared), created: e.Created, changed: e.Changed}
+			c.items["service "+p.Name+"."+networks[p.NetworkID]] = item{value: encode(declared), created: e.Created, changed: e.Changed, born: p.Declared.Created}
 		}
 	}
 	return c
@@ -85,7 +87,7 @@ func (d Dump) Content() *Content {
 func (c *Content) addNetwork(e Entry, n *cnm.Network) {
 	name := "network " + n.Name
 	declared := cnm.Network{Driver: n.Driver, Labels: n.Labels, Options: n.Options, Internal: n.Internal, EnableIPv6: n.EnableIPv6, HostAccess: n.HostAccess}
-	c.items[name] = item{value: encode(declared), created: e.Created, changed: e.Changed}
+	c.items[name] = item{value: encode(declared), created: e.Created, changed: e.Changed, born: n.Created}
 	for _, p := range n.Policies {
 		born := p.Created
 		p.Created, p.Number, p.Source = time.Time{}, 0, ""
@@ -96,6 +98,16 @@ func (c *Content) addNetwork(e Entry, n *cnm.Network) {
 func encode[R cnm.Network | cnm.Policy | cluster.RemoteEndpoint](r R) string {
 	text, _ := json.Marshal(r) // it was decoded from JSON
 	return string(text)
+}
+
+// Newest returns when the newest network, service or policy was created.
+func (c *Content) Newest() (newest time.Time) {
+	for _, one := range c.items {
+		if one.born.After(newest) {
+			newest = one.born
+		}
+	}
+	return newest
 }
 
 // HasNetworks reports whether anything but hosts is declared.
@@ -114,8 +126,9 @@ func (c *Content) HasNetworks() bool {
 func (c *Content) Lacks(kept *Content, written time.Time, ordered bool) (out []string) {
 	ofKept, own, shared := part(kept.history, c.history)
 	// The copy's records have changed on its own branch after the revision since. Those of c that were created by the
-	// revision until existed before the fork.
-	since, until := int64(0), kept.history.Revision
+	// revision until, and by the time newest, existed before the fork. A policy has no revision of its own, and a restore
+	// gives all records the same.
+	since, until, newest := int64(0), kept.history.Revision, written
 	if ordered && shared {
 		if ofKept.within(own) {
 			return nil
@@ -123,6 +136,11 @@ func (c *Content) Lacks(kept *Content, written time.Time, ordered bool) (out []s
 		until = min(ofKept.end, own.end)
 		if !ofKept.renumbered() {
 			since = until
+		}
+		for _, side := range []branch{ofKept, own} {
+			if side.end == until && len(side.later) > 0 {
+				newest = side.later[0].Newest
+			}
 		}
 	}
 	if own.renumbered() {
@@ -134,10 +152,10 @@ func (c *Content) Lacks(kept *Content, written time.Time, ordered bool) (out []s
 		}
 	}
 	for name, here := range c.items {
-		if _, has := kept.items[name]; has || here.created > until {
+		if _, has := kept.items[name]; has || here.created > until || here.born.After(newest) {
 			continue
 		}
-		if network, has := kept.items[here.network]; here.network == "" || (has && network.changed > since && !here.born.After(written)) {
+		if network, has := kept.items[here.network]; here.network == "" || (has && network.changed > since) {
 			out = append(out, "the removal of "+name)
 		}
 	}

@@ -3,6 +3,7 @@ package lineage
 import (
 	"encoding/json"
 	"slices"
+	"time"
 )
 
 // HistoryKey is the etcd key of the History. It lies outside the records' prefix, so workers cannot write it, and the
@@ -21,6 +22,8 @@ type Run struct {
 	After int64 `json:"after,omitempty"`
 	// Restored is true if the run began with a restore, which numbers the revisions anew.
 	Restored bool `json:"restored,omitempty"`
+	// Newest is [Content.Newest] at the revision After. Whatever was created later is not older than this run.
+	Newest time.Time `json:"newest,omitzero"`
 }
 
 // History is the past of one copy of the data.
@@ -46,9 +49,10 @@ func DecodeHistory(value []byte, written, read int64) History {
 	return h
 }
 
-// Begin returns the value of HistoryKey with one more run, which has the given ID.
-func (h History) Begin(id string, restored bool) []byte {
-	h.Runs = append(slices.Clone(h.Runs), Run{ID: id, After: h.Revision, Restored: restored})
+// Begin returns the value of HistoryKey with one more run, which follows h.Revision.
+func (h History) Begin(run Run) []byte {
+	run.After = h.Revision
+	h.Runs = append(slices.Clone(h.Runs), run)
 	h.Runs, h.Revision = h.Runs[max(0, len(h.Runs)-maxRuns):], 0
 	value, _ := json.Marshal(h) // cannot fail
 	return value
@@ -95,15 +99,16 @@ func Forked(a, b History) bool {
 type Succession struct {
 	// Above is the highest generation that any host has reported.
 	Above uint64 `json:"above"`
-	// Backup is the history of the backup, in a restore.
+	// Backup is the history of the backup, in a restore, and Newest is that of its content.
 	Backup *History `json:"backup,omitempty"`
+	Newest time.Time `json:"newest,omitzero"`
 }
 
 // Begin is like [History.Begin], for the first run of the generation.
-func (s Succession) Begin(h History, id string) []byte {
+func (s Succession) Begin(h History, run Run) []byte {
 	if s.Backup != nil {
-		h = *s.Backup
+		h, run.Restored, run.Newest = *s.Backup, true, s.Newest
 	}
-	h.Generation = Generation{Number: max(h.Generation.Number, s.Above) + 1, Origin: id}
-	return h.Begin(id, s.Backup != nil)
+	h.Generation = Generation{Number: max(h.Generation.Number, s.Above) + 1, Origin: run.ID}
+	return h.Begin(run)
 }

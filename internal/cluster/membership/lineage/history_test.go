@@ -26,10 +26,12 @@ type store struct {
 	last     map[string]int
 	policies map[string]cnm.Policy
 	services map[string]bool
+	// born has the write that created each service.
+	born map[string]int
 }
 
 func newStore() store {
-	s := store{revision: 1, entries: map[string]Entry{}, last: map[string]int{}, policies: map[string]cnm.Policy{}, services: map[string]bool{}}
+	s := store{revision: 1, entries: map[string]Entry{}, last: map[string]int{}, policies: map[string]cnm.Policy{}, services: map[string]bool{}, born: map[string]int{}}
 	return s.start(0).policy(0, "", false)
 }
 
@@ -51,7 +53,7 @@ func (s store) put(key string, value any) {
 func (s store) read() History { return DecodeHistory(s.history.Value, s.history.Changed, s.revision) }
 
 func (s store) start(write int) store {
-	value := s.read().Begin(fmt.Sprint(write), false)
+	value := s.read().Begin(Run{ID: fmt.Sprint(write), Newest: s.content().Newest()})
 	s = s.next(write)
 	s.history = Entry{Value: value, Changed: s.revision}
 	return s
@@ -60,7 +62,7 @@ func (s store) start(write int) store {
 func (s store) restore(write int) store {
 	backup := s.read()
 	s = s.next(write)
-	s.history, s.revision = Entry{Value: Succession{Backup: &backup}.Begin(History{Revision: 1}, fmt.Sprint(write)), Changed: 2}, 3
+	s.history, s.revision = Entry{Value: Succession{Backup: &backup, Newest: s.content().Newest()}.Begin(History{Revision: 1}, Run{ID: fmt.Sprint(write)}), Changed: 2}, 3
 	for key, e := range s.entries {
 		s.entries[key] = Entry{key, e.Value, 3, 3}
 	}
@@ -85,8 +87,15 @@ func (s store) service(write int, name string, keep bool) store {
 	if keep || s.services[name] {
 		s.last["service "+name+".app"] = write
 	}
+	if !s.services[name] {
+		s.born = maps.Clone(s.born)
+		s.born[name] = write
+	}
 	if s.services[name] = keep; keep {
-		s.put(record.Endpoints+"n/"+name, cluster.RemoteEndpoint{Schema: 1, NetworkID: "n", Name: name, Service: true, Names: []string{fmt.Sprint(write)}})
+		s.put(record.Endpoints+"n/"+name, cluster.RemoteEndpoint{
+Schema: 1, NetworkID: "n", Name: name, Service: true, Names: []string{fmt.Sprint(write)},
+			Declared: cnm.Declaration{Created: time.Unix(int64(s.born[name]), 0)},
+		})
 	} else {
 		delete(s.entries, record.Endpoints+"n/"+name)
 	}
@@ -148,6 +157,10 @@ func TestLacksNamesEveryChangeOfAFork(t *testing.T) {
 				t.Fatalf("the older copy %v reports %q", kept.writes, got)
 			}
 			for _, name := range got {
+				// An operator who repeated a removal that nobody has made would delete a policy that is in force.
+				if item, removal := strings.CutPrefix(name, "the removal of "); removal && (kept.last[item] == 0 || slices.Contains(current.writes, kept.last[item])) {
+					t.Fatalf("copy %v reports %s to %v, but has not removed it since the fork", kept.writes, name, current.writes)
+				}
 				if name = strings.TrimPrefix(name, "the removal of "); content.items[name].value == inForce.items[name].value {
 					t.Fatalf("copy %v reports %s, which is the same in %v", kept.writes, name, current.writes)
 				}

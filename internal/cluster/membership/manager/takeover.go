@@ -44,7 +44,7 @@ func (m *Manager) mayRestore(ctx context.Context, host *membership.Host, backup 
 			`If this host has lost its data, run there "dnet cluster rm" for its old entry, and here the line that "dnet cluster token" prints there. `+
 			"To go back to the backup on purpose, first stop the daemons of the other etcd members; see docs/operations/backup.md", quorum))
 	}
-	return lineage.Succession{Above: above, Backup: &backup.History}, err
+	return backup.Succession(above), err
 }
 
 // administrators returns the addresses of the other administrator hosts in the last view, if there is one.
