@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/test/rig"
 )
 
@@ -67,7 +68,7 @@ func TestRestoreOnRebuiltHostsLeavesNoGhost(t *testing.T) {
 		n := c.CreateNetwork("shop", true)
 		lost[0].MustAttach(n, engine.Endpoint{Name: "db"})
 		service := createService(c, lost[0], n)
-		backup := backUp(c, lost[0])
+		backup, interrupted := backUp(c, lost[0]), lost[2].ID()
 		var rebuilt []*rig.Host
 		rebuild := func(old *rig.Host) *rig.Host {
 			old.PowerOff()
@@ -85,6 +86,8 @@ func TestRestoreOnRebuiltHostsLeavesNoGhost(t *testing.T) {
 		}
 		line, err := rebuilt[0].Membership().Create(c.T.Context(), backup)
 		must(c, err)
+		// As after a join that has timed out while it removed the old host.
+		must(c, rebuilt[0].Config.Shared.Update(c.T.Context(), func(tx cnm.Tx) error { return tx.Delete("global/admission/" + interrupted) }))
 		for _, h := range rebuilt[1:] {
 			must(c, commands{h, c}.join(line.Host, line.Token))
 		}

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -30,40 +32,51 @@ func (b *Backup) restoredHosts() cnm.KeyValue {
 	return cnm.KeyValue{Key: keyRestored, Value: value}
 }
 
-// unheard reports whether a host came from a backup, and has not reached the store since the restore.
-func unheard(ctx context.Context, store cnm.Store, id string) (is bool, err error) {
+// unheard returns the records of the hosts that came from a backup, and have not reached the store since.
+func unheard(ctx context.Context, store cnm.Store) (out []cluster.Host, err error) {
 	err = store.View(ctx, func(tx cnm.Tx) error {
 		var sums map[string]uint32
 		value, err := tx.Get(keyRestored)
 		if err == nil {
 			err = json.Unmarshal(value, &sums)
 		}
+		var hosts []cnm.KeyValue
 		if err == nil {
-			value, err = tx.Get(record.Hosts + id)
+			hosts, err = tx.List(record.Hosts)
 		}
-		sum, listed := sums[id]
-		is = err == nil && listed && sum == crc32.ChecksumIEEE(value)
+		out = nil
+		for _, entry := range hosts {
+			var h cluster.Host
+			_ = json.Unmarshal(entry.Value, &h) // its admission may still have the address
+			h.ID = strings.TrimPrefix(entry.Key, record.Hosts)
+			if sum, listed := sums[h.ID]; listed && sum == crc32.ChecksumIEEE(entry.Value) {
+				out = append(out, h)
+			}
+		}
 		return err
 	})
 	if errors.Is(err, cnm.NotFound) {
-		return false, nil
+		return nil, nil
 	}
-	return is, err
+	return out, err
 }
 
 // replaceRebuilt removes the host that a joining one was before it was rebuilt: one at the same, verified address that
 // has not been heard since a restore. A worker's token replaces no administrator.
 func (d *JoinServer) replaceRebuilt(ctx context.Context, store cnm.Store, id string, address netip.Addr, worker bool) error {
+	hosts, err := unheard(ctx, store)
+	if err != nil || len(hosts) == 0 {
+		return err
+	}
 	admitted, err := Admissions(ctx, store)
 	if err != nil {
 		return err
 	}
-	for _, other := range admitted {
-		if other.Address != address || other.ID == id || worker && !other.Worker {
+	for _, other := range hosts {
+		// A removal deletes the admission first, so a host without one is left from a join that was interrupted.
+		admission, has := admitted[other.ID]
+		if cmp.Or(admission.Address, other.Address) != address || other.ID == id || (has && worker && !admission.Worker) {
 			continue
-		}
-		if gone, err := unheard(ctx, store, other.ID); err != nil || !gone {
-			return err
 		}
 		if err := d.RemoveHost(ctx, other.ID); err != nil {
 			return err
