@@ -317,3 +317,26 @@ func TestFullDiskIsNoBadData(t *testing.T) {
 		t.Errorf("the member was replaced: %v\n%s", err, three.daemon.log)
 	}
 }
+
+// The third host knows only the first as a member. That has become a learner, and waits for a third member.
+func TestHostFindsVotersThroughALearner(t *testing.T) {
+	kerneltest.NeedLong(t)
+	beside(t, 3)
+	hosts := newHosts(t, 3)
+	one, two, three := hosts[0], hosts[1], hosts[2]
+	run(t, one.host, "nft", "table inet cut { chain out { type filter hook output priority 0; tcp dport 2387-2388 ip daddr != 192.0.2.1 drop; }; }")
+	line := joinLine(t, one.dnet("cluster", "init"))
+	two.dnet(line...)
+	three.dnet(line...)
+	backup := one.folder + "/backup"
+	one.dnet("cluster", "backup", backup)
+	one.stop(syscall.SIGTERM)
+	three.stop(syscall.SIGTERM)
+	run(t, one.host, "nft", "delete table inet cut")
+	line = joinLine(t, two.dnet("cluster", "restore", backup))
+	one.start()
+	one.await("the join", func() error { _, err := one.try(line...); return err }, one.daemon.log)
+	two.says("the etcd learner at 192.0.2.1", "doctor")
+	three.start()
+	awaitMembers(hosts...)
+}

@@ -100,7 +100,7 @@ type Succession struct {
 	// Above is the highest generation that any host has reported.
 	Above uint64 `json:"above"`
 	// Backup is the history of the backup, in a restore, and Newest is that of its content.
-	Backup *History `json:"backup,omitempty"`
+	Backup *History  `json:"backup,omitempty"`
 	Newest time.Time `json:"newest,omitzero"`
 }
 

@@ -93,7 +93,7 @@ func (s store) service(write int, name string, keep bool) store {
 	}
 	if s.services[name] = keep; keep {
 		s.put(record.Endpoints+"n/"+name, cluster.RemoteEndpoint{
-Schema: 1, NetworkID: "n", Name: name, Service: true, Names: []string{fmt.Sprint(write)},
+			Schema: 1, NetworkID: "n", Name: name, Service: true, Names: []string{fmt.Sprint(write)},
 			Declared: cnm.Declaration{Created: time.Unix(int64(s.born[name]), 0)},
 		})
 	} else {

@@ -88,6 +88,9 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 		r.stopMember()
 		r.mu.Unlock()
 	}
+	if err != nil && r.client.Demoted {
+		err = errors.Join(err, r.findVoters(ctx))
+	}
 	if moved := r.followAddress(ctx, all); moved != nil || err != nil {
 		return errors.Join(moved, err)
 	}
@@ -114,6 +117,27 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 		r.claimed = err == nil
 	}
 	return errors.Join(err, r.serveMember(ctx, host, all))
+}
+
+// findVoters adds the voting members that the known ones name. After a recovery or a restore elsewhere, all that this
+// host knows may be learners, which serve no client, and may wait for this very host before they are promoted.
+func (r *reconciler) findVoters(ctx context.Context) error {
+	standings := r.standings(ctx, r.Members())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	was := r.current.Host()
+	is := *was
+	for _, standing := range standings {
+		is.Stores = slices.Concat(is.Stores, standing.Stores)
+	}
+	is.Stores = slices.DeleteFunc(slices.Clone(is.Stores), func(at netip.AddrPort) bool { return at.Addr() == is.Address && !slices.Contains(was.Stores, at) })
+	slices.SortFunc(is.Stores, netip.AddrPort.Compare)
+	if is.Stores = slices.Compact(is.Stores); slices.Equal(is.Stores, was.Stores) {
+		return nil
+	}
+	r.client.Use(is.Stores)
+	r.current.SetHost(&is)
+	return r.dir.Update(is)
 }
 
 // serveMember does the duties of an etcd member's host: it changes the member list if its member leads, and admits hosts.

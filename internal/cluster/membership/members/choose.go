@@ -11,6 +11,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -58,6 +59,11 @@ func (c *Client) Use(stores []netip.AddrPort) {
 // isAnswer reports whether the result of listing the members comes from a member that works.
 func isAnswer(err error) bool { return err == nil || status.Code(err) == codes.PermissionDenied }
 
+// isLearner reports whether a member has refused a request because it does not vote.
+func isLearner(err error) bool {
+	return status.Convert(err).Message() == status.Convert(rpctypes.ErrGRPCNotSupportedForLearner).Message()
+}
+
 // list returns the first answer of any member, and uses that member from then on. Every change of the members starts
 // with a list, so it goes to a member that has just answered.
 func (c *Client) list(ctx context.Context) (*listing, error) {
@@ -82,8 +88,9 @@ func (c *Client) list(ctx context.Context) (*listing, error) {
 		cancel()
 	}
 	group.Wait()
+	c.Demoted = isLearner(err)
 	for _, a := range answers {
-		if !isAnswer(err) && isAnswer(a.err) {
+		if c.Demoted = c.Demoted || isLearner(a.err); !isAnswer(err) && isAnswer(a.err) {
 			out, err, c.choice.inUse = a.value, a.err, a.at
 			c.client.SetEndpoints(c.choice.endpoints()...)
 		}

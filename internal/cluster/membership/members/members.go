@@ -42,6 +42,8 @@ type Client struct {
 	Store uint64
 	// Generation is the one that the last call of List received. It is nil if the member runs release 0.5.0 or older.
 	Generation *lineage.Generation
+	// Demoted is true if the last call of List has found a learner where it expected a voter.
+	Demoted bool
 	// learners has when each learner was first listed, by ID. failed has when a host's learner was last given up.
 	learners map[uint64]time.Time
 	failed   map[netip.Addr]time.Time
