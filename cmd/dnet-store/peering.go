@@ -108,7 +108,8 @@ func (p *peering) meet(at netip.Addr) (*peerState, error) {
 	} else if givesNoReport(err) {
 		peer.refused.Store(false)
 	}
-	if peer.asked, peer.err = time.Now(), err; err == nil && report.Starting {
+	peer.asked, peer.err = time.Now(), err
+	if err == nil && report.Starting {
 		peer.asked = time.Time{} // it is ready in a moment
 	}
 	return peer, err

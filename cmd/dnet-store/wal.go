@@ -57,7 +57,8 @@ func (l raftLog) ends() logEnds {
 	start := lineage.Position{Term: l.snapshot.GetTerm(), Index: l.snapshot.GetIndex()}
 	out := logEnds{start, start}
 	for _, e := range l.entries {
-		if out.last = (lineage.Position{Term: e.GetTerm(), Index: e.GetIndex()}); e.GetIndex() <= l.state.GetCommit() {
+		out.last = lineage.Position{Term: e.GetTerm(), Index: e.GetIndex()}
+		if e.GetIndex() <= l.state.GetCommit() {
 			out.committed = out.last
 		}
 	}

@@ -75,7 +75,8 @@ func (s store) policy(write int, name string, keep bool) store {
 	if _, has := s.policies[name]; keep || has {
 		s.last["policy "+name+".app"] = write
 	}
-	if delete(s.policies, name); keep {
+	delete(s.policies, name)
+	if keep {
 		s.policies[name] = cnm.Policy{Name: name, Created: time.Unix(int64(write), 0), To: map[string]string{"write": fmt.Sprint(write)}}
 	}
 	s.put(record.Networks+"n", cnm.Network{Schema: 1, ID: "n", Name: "app", Policies: slices.Collect(maps.Values(s.policies))})
@@ -91,7 +92,8 @@ func (s store) service(write int, name string, keep bool) store {
 		s.born = maps.Clone(s.born)
 		s.born[name] = write
 	}
-	if s.services[name] = keep; keep {
+	s.services[name] = keep
+	if keep {
 		s.put(record.Endpoints+"n/"+name, cluster.RemoteEndpoint{
 			Schema: 1, NetworkID: "n", Name: name, Service: true, Names: []string{fmt.Sprint(write)},
 			Declared: cnm.Declaration{Created: time.Unix(int64(s.born[name]), 0)},

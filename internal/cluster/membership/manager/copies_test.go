@@ -22,7 +22,8 @@ func TestSurplusSparesTheNewestData(t *testing.T) {
 		}
 		var newest membership.Data
 		for i := range copies {
-			if copies[i].Path, copies[i].Written = membership.Data(fmt.Sprint(i)), time.Unix(int64(i), 0); !spare(copies[i]) {
+			copies[i].Path, copies[i].Written = membership.Data(fmt.Sprint(i)), time.Unix(int64(i), 0)
+			if !spare(copies[i]) {
 				newest = copies[i].Path
 			}
 		}

@@ -134,7 +134,8 @@ func (r *reconciler) replaceFailingMember(ctx context.Context, all []members.Mem
 		return cnm.Wrap("replace this host's etcd member", err)
 	}
 	r.Log.Warn("this host's etcd member cannot run with its data, and the others have quorum; it is replaced", "error", failure.Err)
-	if r.wait = intervals.Get().MembersChanging; !failure.Dismissed {
+	r.wait = intervals.Get().MembersChanging
+	if !failure.Dismissed {
 		r.replaced = time.Now()
 	}
 	return nil

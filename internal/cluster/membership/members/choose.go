@@ -90,7 +90,8 @@ func (c *Client) list(ctx context.Context) (*listing, error) {
 	group.Wait()
 	c.Demoted = isLearner(err)
 	for _, a := range answers {
-		if c.Demoted = c.Demoted || isLearner(a.err); !isAnswer(err) && isAnswer(a.err) {
+		c.Demoted = c.Demoted || isLearner(a.err)
+		if !isAnswer(err) && isAnswer(a.err) {
 			out, err, c.choice.inUse = a.value, a.err, a.at
 			c.client.SetEndpoints(c.choice.endpoints()...)
 		}
