@@ -3,7 +3,6 @@ package rig
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"net/netip"
 	"slices"
 	"sync"
@@ -15,11 +14,15 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
 )
 
-// The rig's members share one Store, so their data cannot fork. They keep no history, and a copy has no content.
+// The rig's members share one Store, so their data cannot fork, and they keep no history.
 
-// Dump implements manager.Etcd.
-func (hostEtcd) Dump(context.Context, membership.Data) (*lineage.Dump, error) {
-	return nil, errors.New("the rig's members have no data of their own")
+// Dump implements manager.Etcd. Every copy has the Store's records.
+func (h hostEtcd) Dump(context.Context, membership.Data) (*lineage.Dump, error) {
+	dump := new(lineage.Dump)
+	for _, entry := range h.host.cluster.Store.List("") {
+		dump.Entries = append(dump.Entries, lineage.Entry{Key: entry.Key, Value: entry.Value})
+	}
+	return dump, nil
 }
 
 // Range finds nothing. The records are in the cluster's Store.

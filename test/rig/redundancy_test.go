@@ -116,6 +116,7 @@ func TestRestoreIsRefusedBesideQuorum(t *testing.T) {
 func TestForcedLeaveKeepsTheData(t *testing.T) {
 	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
 		hosts := form(c)
+		c.CreateNetwork("shop", true)
 		hosts[0].PowerOff()
 		hosts[1].PowerOff()
 		left, err := hosts[2].Membership().Leave(c.T.Context(), true)
