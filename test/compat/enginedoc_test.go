@@ -45,6 +45,11 @@ func TestEngineDoc(t *testing.T) {
 			docs[name] = text
 		}
 	}
+	for name, text := range comments(t, "../../internal/cluster") {
+		if strings.HasPrefix(name, "Host.") {
+			docs["Cluster"+name] = text
+		}
+	}
 	declarations := api.declarations()
 
 	// A caller can pass a value on without naming its type, but cannot build one, or keep it in a field.
@@ -56,7 +61,7 @@ func TestEngineDoc(t *testing.T) {
 				continue
 			}
 			owner, _, _ := strings.Cut(name, ".")
-			if !strings.Contains(docs[owner], internalMark) && (owner != "View" || !strings.Contains(docs[name], internalMark)) {
+			if !strings.Contains(docs[owner], internalMark) && ((owner != "View" && owner != "ClusterHost") || !strings.Contains(docs[name], internalMark)) {
 				t.Errorf("%s has a type without a public name: %s", name, declarations["engine."+name])
 			}
 		}
