@@ -3,7 +3,7 @@
 //	e, err := engine.Open(ctx, engine.Config{})
 //	web, err := e.EnsureNetwork(ctx, "web", engine.WithSubnet("10.88.0.0/24"))
 //	www, err := e.AddContainer(ctx, "www", engine.WithNetwork(web), engine.Publish("8080:80"))
-//	err = www.Command(ctx, "python3", "-m", "http.server", "80").Run()
+//	err = www.Command(ctx, "python3", "-m", "http.server", "-d", "/srv/www", "80").Run()
 //
 // # First steps
 //

@@ -61,7 +61,7 @@ network policies.
 Commands talk to the daemon, which "dnet daemon" starts. Refer to a resource by name, ID or ID
 prefix, and to a sandbox also by its container ID.`,
 		Example: `  dnet network create web
-  dnet run --network web --publish 8080:80 --name www -- python3 -m http.server 80
+  dnet run --network web --publish 8080:80 --name www -- python3 -m http.server -d /srv/www 80
   dnet ps
   dnet why outside www:80`,
 		SilenceErrors:    true,

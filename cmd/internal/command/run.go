@@ -47,7 +47,7 @@ unless you redirect it: dnet run -d -- sh -c 'server > /var/log/server 2>&1'
 
 The host is reachable as host.docker.internal and host.containers.internal.`,
 		Example: `  dnet run -- ip address
-  dnet run --network web --name www -p 8080:80 -- python3 -m http.server 80
+  dnet run --network web --name www -p 8080:80 -- python3 -m http.server -d /srv/www 80
   dnet run -d --name db -e PGDATA=/srv/db -- postgres
   dnet run --network none -- sh
   dnet run --network host -- ss -lnt`,
