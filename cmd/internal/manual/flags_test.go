@@ -28,7 +28,7 @@ var (
 func foreignFlags() []string {
 	return []string{
 		"cluster-advertise", "constraint", "live-restore", // Docker
-		"no-deps",                                // Compose
+		"no-deps", "wait", // Compose
 		"resolve",                                // curl
 		"disable-dns", "interface-name", "route", // podman
 		"auto-compaction-retention", // etcd
