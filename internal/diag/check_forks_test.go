@@ -42,7 +42,7 @@ func TestForksAreReported(t *testing.T) {
 	} {
 		x := &examination{forks: c.forks, underlay: underlay{address: own}}
 		got := x.checkStoredData()
-		if len(got) != 1 || got[0].level != c.level || !strings.Contains(got[0].message, c.says) || !strings.Contains(got[0].fix, c.fix) || strings.Contains(got[0].fix, "leave") {
+		if len(got) != 1 || got[0].level != c.level || !strings.Contains(got[0].message, c.says) || !strings.Contains(got[0].fix, c.fix) || strings.Contains(got[0].fix, "--force") {
 			t.Errorf("%+v gives %+v, want the %s %q with %q", c.forks, got, c.level, c.says, c.fix)
 		}
 	}
