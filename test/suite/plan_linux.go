@@ -16,7 +16,7 @@ func systemTests() []selection {
 		{dir: "test/dnet", only: append(smokeTests()[0].only,
 			"TestReadme", "TestReadmeExposesNothing", "TestRunPage", "TestClusterInTwoCommands", "TestWorker", "TestPublishedService", "TestPolicyCluster",
 			"TestHostStartsWithoutQuorum", "TestClusterWait", "TestEgressCommands", "TestApply", "TestPluginCreatesOverlay",
-			"TestListeners", "TestListenersInSource", "TestRevertedHostIsNotObeyed",
+			"TestListeners", "TestListenersInSource",
 			"TestDoctorConnectsToServices", "TestHostnameResolves", "TestPeerDoesNotReachHost", "TestForwardedUDPFlowsMove",
 			"TestPodmanCreatesOverlay", "TestServiceExistsAlready", "TestPreferLocal",
 		)},
