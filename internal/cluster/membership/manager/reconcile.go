@@ -211,30 +211,35 @@ func (r *reconciler) renew(ctx context.Context) error {
 	return nil
 }
 
+// withMembers returns a host's record with a member list, and the sorted addresses of all those members.
+func withMembers(host membership.Host, all []members.Member) (_ membership.Host, peers []netip.Addr) {
+	host.Stores, host.Learners, host.Member, host.MemberID = nil, nil, false, 0
+	for _, member := range all {
+		peers = append(peers, member.Address)
+		if member.Learner {
+			host.Learners = append(host.Learners, member.Address)
+		} else if member.Started {
+			host.Stores = append(host.Stores, storeEndpoint(member.Address))
+		}
+		if member.Address == host.Address && !host.Worker {
+			host.Member, host.MemberID = true, member.ID
+		}
+	}
+	slices.SortFunc(host.Stores, netip.AddrPort.Compare)
+	slices.SortFunc(peers, netip.Addr.Compare)
+	return host, peers
+}
+
 // syncMember stores the member list, and starts, replaces or stops the local etcd member to match it.
 func (r *reconciler) syncMember(all []members.Member) (*membership.Host, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	was := r.current.Host()
-	is := *was
-	is.Stores, is.Learners, is.Member, is.MemberID, is.Known = nil, nil, false, 0, r.client.Learn(was.Known, all)
-	var peers []netip.Addr
-	for _, member := range all {
-		peers = append(peers, member.Address)
-		if member.Learner {
-			is.Learners = append(is.Learners, member.Address)
-		} else if member.Started {
-			is.Stores = append(is.Stores, storeEndpoint(member.Address))
-		}
-		if member.Address == is.Address && !is.Worker {
-			is.Member, is.MemberID = true, member.ID
-		}
-	}
+	is, peers := withMembers(*was, all)
 	if len(is.Stores) == 0 {
 		return was, nil // no voting member yet: the cluster's first etcd member is still starting
 	}
-	slices.SortFunc(is.Stores, netip.AddrPort.Compare)
-	slices.SortFunc(peers, netip.Addr.Compare)
+	is.Known = r.client.Learn(was.Known, all)
 	// Replace the local etcd member if any of these is true:
 	//   - This host was added to or removed from the member list.
 	//   - The member ID has changed from a nonzero value. (The cluster's first member has ID zero until it learns its
