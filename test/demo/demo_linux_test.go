@@ -53,7 +53,7 @@ func start(t *testing.T, programs string, env ...string) *demo {
 	}()
 	t.Cleanup(func() {
 		_ = d.Process.Kill() // it has ended, unless the test has failed
-		<-d.ended
+		<-d.ended            //nolint:errcheck // it was killed
 		if after := traces(t, temporary); after != before {
 			t.Errorf("the machine has\n%s\nand had before\n%s", after, before)
 		}

@@ -253,7 +253,7 @@ func TestServiceChangesOutliveACrash(t *testing.T) {
 			finished = len(ended) > 0
 			applied := slices.ContainsFunc(l.own.View().Endpoints(), func(ep *engine.Endpoint) bool { return ep.Name == "created" })
 			l.own.Kill()
-			<-ended
+			<-ended //nolint:errcheck // the daemon was killed, perhaps before it answered
 			l.own.Start()
 			if applied {
 				committed++

@@ -93,7 +93,7 @@ func (t tier) compileAhead(ctx context.Context, tree testTree) (stop func()) {
 	go func() { done <- cmd.Run() }()
 	return func() {
 		cancel()
-		<-done
+		<-done //nolint:errcheck // the tier itself reports what does not compile
 		_ = os.RemoveAll(temporary)
 	}
 }
