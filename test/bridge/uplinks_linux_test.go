@@ -23,15 +23,16 @@ func TestSegmentOutsideOfTheWindow(t *testing.T) {
 		l := fixture.NewLAN(t)
 		c := l.Open(t, config.OptionFirewallBackend(b.name))
 		n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "n", "", libnetwork.NetworkOptionEnableIPv6(true)))
-		sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("c", libnetwork.OptionPortMapping([]types.PortBinding{fixture.TCP(99, 8099)})))
+		sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("c", libnetwork.OptionPortMapping([]types.PortBinding{fixture.TCP(99, 8099), fixture.TCP(98, 8098)})))
 		fixture.OK(t, fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("c")).Join(sb))
 		outside := kerneltest.NewTap(t, l.Neighbor, "eth0")
 		host := kerneltest.NewTap(t, l.Host, kerneltest.LanLink).MAC
+		// No port is used twice: a closed listener lives on in a child that another test has just forked.
 		for _, try := range []struct{ name, server, client, listen, dial string }{
 			{"to the LAN, IPv4", l.Neighbor, sb.Key(), "0.0.0.0:99", kerneltest.NeighborIPv4 + ":99"},
-			{"to the LAN, IPv6", l.Neighbor, sb.Key(), "[::]:99", "[" + kerneltest.NeighborIPv6 + "]:99"},
+			{"to the LAN, IPv6", l.Neighbor, sb.Key(), "[::]:98", "[" + kerneltest.NeighborIPv6 + "]:98"},
 			{"to a published port, IPv4", sb.Key(), l.Neighbor, "0.0.0.0:99", kerneltest.HostIPv4 + ":8099"},
-			{"to a published port, IPv6", sb.Key(), l.Neighbor, "[::]:99", "[" + kerneltest.HostIPv6 + "]:8099"},
+			{"to a published port, IPv6", sb.Key(), l.Neighbor, "[::]:98", "[" + kerneltest.HostIPv6 + "]:8098"},
 		} {
 			server, client := connection(t, try.server, try.client, try.listen, try.dial)
 			inside := client
