@@ -55,7 +55,7 @@ func TestFloatingAddressByLabels(t *testing.T) {
 	run("far", "bad", "198.51.100.7:443:80", "true")
 	run("bare", "bad", "443:80", "true")
 	run("typo", "bad", "203.0.113.101:443:80", "yes")
-	for _, reason := range []string{"it is on no host's segment", "no published port has an address", `is "yes"; want true or false`} {
+	for _, reason := range []string{"it is on no host's segment", "no published port has an address", `is "yes": want true or false`} {
 		s.await("doctor to name the label", func() error { return s.says(reason, "doctor") })
 	}
 	s.await("the kernel to match the records", func() error { _, err := s.tryDnet("repair", "--dry-run"); return err })
