@@ -194,7 +194,7 @@ func TestRoutedAddress(t *testing.T) {
 		t.Errorf("%s was cut off, and the attempts since are by %v", name, later)
 	}
 
-	// The holder loses its way out. It stays while no other host has one, and says so.
+	// The holder loses its default route. It stays while no other host has one, and says so.
 	s.behave(name, "")
 	s.defaultRoutes("delete", append(s.except(second), s.hosts[second])...)
 	s.hosts[second].says("cannot answer outside clients: it has no default route", "why", "outside", routed4+":443")

@@ -205,7 +205,7 @@ func TestServiceIsNotGivenBackToAnOlderHost(t *testing.T) {
 		l.other.Start()
 		l.Advance(time.Minute)
 		if len(l.Store.List("global/taken/"+l.own.ID())) != 1 {
-			l.T.Error("the older host is not told that the service is taken")
+			l.T.Error("the older host has no record under global/taken for the service")
 		}
 		l.own.Start()
 		l.want("web:81")

@@ -21,7 +21,7 @@ func (f *Feature) ownServices(s *dnsScope, n *networkNames) *resolver.Names {
 	if own == nil || network == nil || sb == nil {
 		return nil
 	}
-	// A backend that is only stopping or disabled is on its way out, and needs the others.
+	// A backend that is only stopping or disabled is draining, and needs the other backends.
 	unhealthy := sb.Runtime.Health == "starting" || sb.Runtime.Health == "unhealthy"
 	var names []string
 	for name := range own.Withheld {

@@ -20,7 +20,7 @@ type Run struct {
 	ID string `json:"id"`
 	// After is the last revision of the run before.
 	After int64 `json:"after,omitempty"`
-	// Restored is true if the run began with a restore, which numbers the revisions anew.
+	// Restored is true if the run began with a restore, which renumbers the revisions.
 	Restored bool `json:"restored,omitempty"`
 	// Newest is [Content.Newest] at the revision After. Whatever was created later is not older than this run.
 	Newest time.Time `json:"newest,omitzero"`

@@ -32,7 +32,7 @@ const (
 type Known struct {
 	Generation Generation `json:"generation,omitzero"`
 	// Members has the stage of each member, by ID. Members that were removed before the last one was added are left out:
-	// whoever knows a member's random ID also knows all earlier changes.
+	// a host that knows a member's random ID also knows all earlier changes.
 	Members map[uint64]Stage `json:"members,omitempty"`
 }
 
