@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -14,10 +15,11 @@ import (
 // re-creating such a network stops containers on many hosts, so operators need time.
 const nearlyFull = 80
 
-// fullSubnets reports the networks that have no address left for another container, or soon will.
-func fullSubnets(e engine.Inside) (out []complaint) {
+// addressComplaints reports the networks that have no address left for another container, or soon will, and duplicate MAC addresses.
+func addressComplaints(e engine.Inside) (out []complaint) {
 	v := e.View()
 	for _, n := range v.Networks() {
+		out = append(out, sharedMACs(v, n)...)
 		uses, err := e.AddressUse(n.ID)
 		if err != nil {
 			out = append(out, unchecked("%v", err))
@@ -39,6 +41,22 @@ func fullSubnets(e engine.Inside) (out []complaint) {
 			case n.Scope == cnm.Global && 100*used >= nearlyFull*(used+free):
 				out = append(out, warn(advice, "%s is %.0f %% full: %.0f addresses are left", subnet, 100*used/(used+free), free))
 			}
+		}
+	}
+	return out
+}
+
+// sharedMACs reports the local containers of an overlay network whose MAC address another has too. Hosts that start
+// them at the same moment, or without quorum, cannot know of each other.
+func sharedMACs(v *cnm.View, n *cnm.Network) (out []complaint) {
+	if n.TunnelID == 0 {
+		return nil
+	}
+	for _, ep := range v.EndpointsOf(n.ID) {
+		sb := v.Sandbox(ep.SandboxID)
+		if other := identity.SameMAC(v, n, ep); sb != nil && other != "" {
+			out = append(out, wrong("re-create one of them with another MAC address, or without asking for one",
+				"container %q has the MAC address %s on network %q, and so has %s: both lose traffic", sb.Called(), ep.MAC, n.Name, other))
 		}
 	}
 	return out

@@ -129,7 +129,7 @@ func checks() []examine {
 		{"other-controllers", "no other controller has links on this host", (*examination).checkOtherControllers},
 		{"link-managers", "no other program manages the links of networks", (*examination).checkManagers},
 		{"subnets", "no other link or route of the host overlaps a network", (*examination).checkSubnets},
-		{"addresses", "every network has free addresses", func(x *examination) []complaint { return x.full }},
+		{"addresses", "every network has free addresses, and no two containers share a MAC address", func(x *examination) []complaint { return x.full }},
 		{"routing-rules", "no routing rule diverts the encrypted tunnel", func(x *examination) []complaint { return x.diverted }},
 		{"default-network", "the default network exists, if one is configured", (*examination).checkDefaultNetwork},
 		{"published-ports", "published host ports are reserved", (*examination).checkPorts},
@@ -238,7 +238,7 @@ func (x *examination) skipUnread() {
 func (x *examination) readContainers(ctx context.Context, e engine.Inside) {
 	x.ingress, x.portConflicts, x.handsOver, x.floating = e.IngressTrouble(), e.PortConflicts(), e.HandsOver(), e.FloatingAddresses()
 	x.routed = routedComplaints(e.Config.RoutedAddresses, x.floating)
-	x.unmatched, x.runtimes, x.full = unmatchedSelectors(e.Engine), runtimeComplaints(e.Engine), fullSubnets(e)
+	x.unmatched, x.runtimes, x.full = unmatchedSelectors(e.Engine), runtimeComplaints(e.Engine), addressComplaints(e)
 	x.remoteEndpoints, x.unconfined = remoteEndpoints(e.Engine), e.Egress.Problems(ctx)
 	x.dropped, x.diverted = x.droppedSources(ctx, e.Engine), x.divertedTunnel(ctx, e)
 	x.connectionUse, x.detained, x.loopback = connectionUseOf(ctx, e), x.detainedContainers(ctx, e), x.loopbackListeners(ctx, e)

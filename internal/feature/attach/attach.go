@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -206,7 +207,7 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 	n, sb := after.Network(p.Is.NetworkID), after.Sandbox(p.Is.SandboxID)
 	driver := f.drivers.Driver(n.Driver)
 	if p.Was == nil && !c.Repair {
-		if err := driver.Endpoint(after.Self(), n, p.Is); err != nil {
+		if err := complete(after, driver, n, p.Is); err != nil {
 			return err
 		}
 	}
@@ -237,6 +238,20 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 		return cnm.E("", cnm.Invalid, fmt.Errorf("interface %q: the container engine that takes over the interface chooses its name; omit it", p.Is.Interface))
 	}
 	return nil
+}
+
+// complete lets the driver validate and fill in a new endpoint. A MAC address that it derives from the IP address can be
+// in use, since tools that recreate a container ask for its predecessor's. The endpoint then gets a random one.
+func complete(v *cnm.View, driver cnm.Driver, n *cnm.Network, ep *cnm.Endpoint) error {
+	given := !ep.MAC.IsZero()
+	if err := driver.Endpoint(v.Self(), n, ep); err != nil {
+		return err
+	}
+	if given || !ep.MACFromIP || identity.SameMAC(v, n, ep) == "" {
+		return nil
+	}
+	ep.MAC, ep.MACFromIP = netstate.MAC{}, false
+	return linkoption.ChooseMAC(ep)
 }
 
 // checkInterface returns an error if another endpoint of the same container already uses ep's interface name. Attaching

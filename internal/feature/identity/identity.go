@@ -157,13 +157,11 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, after *cnm.View, 
 	if !f.claims.Take(u, ofEndpoint(p.Is)) {
 		return cnm.E("", cnm.Exists, errors.New("an endpoint with that name already exists in the network; choose another name or delete it"))
 	}
-	if p.Was != nil || p.Is.MAC.IsZero() {
+	if p.Was != nil {
 		return nil
 	}
-	for _, other := range after.EndpointsOf(p.Is.NetworkID) {
-		if other.ID != p.Is.ID && other.MAC == p.Is.MAC {
-			return cnm.E("", cnm.Exists, fmt.Errorf("MAC address %q: in use by endpoint %q; choose another or omit it", p.Is.MAC, other.Name))
-		}
+	if other := SameMAC(after, n, p.Is); other != "" {
+		return cnm.E("", cnm.Exists, fmt.Errorf("MAC address %q: in use by %s; choose another or omit it", p.Is.MAC, other))
 	}
 	return nil
 }
