@@ -12,8 +12,8 @@ import (
 // This file finds out which container Docker requests an endpoint for. The plugin protocol does not say, and the answer
 // decides whether the endpoint gets an address that is held for a container's name.
 //
-// Docker locks a container while it starts it. So of the containers that do not run, only those that are starting do not
-// answer an inspect request.
+// Docker locks a container while it starts or connects it. So the requester is among those that do not answer
+// an inspect request. A lock shows only who is busy, so there is a result only if all other containers are ruled out.
 
 const (
 	// identifyTime is the timeout for all requests of one call of Starting.
@@ -37,20 +37,27 @@ func (d *Containers) Starting(ctx context.Context, networkID string, exposed, na
 		return ""
 	}
 	began := time.Now()
-	candidates, err := d.api.unconnected(ctx, networkID, named)
+	candidates, err := d.api.unconnected(ctx, networkID)
 	if err != nil {
 		return ""
 	}
-	// Allow more time on a busy host, by the time that those requests have taken.
-	candidates = d.locked(ctx, candidates, d.answerTime+2*time.Since(began))
-	if len(candidates) > 1 && exposed != nil {
+	limit := d.answerTime + 2*time.Since(began) // a busy host gets more time, by the time that those requests have taken
+	if exposed != nil {
 		exposed = slices.Compact(slices.Sorted(slices.Values(exposed)))
 		candidates = slices.DeleteFunc(candidates, func(c listed) bool {
 			s, known := d.settingsOf(c.ID)
 			return known && !slices.Equal(s.exposed, exposed)
 		})
 	}
-	if len(candidates) != 1 || !slices.Contains(names, candidates[0].name()) {
+	isNamed := func(c listed) bool { return slices.Contains(names, c.name()) }
+	// Many containers at once may be slow to answer without being locked, so ask again while that rules some out.
+	for slices.ContainsFunc(candidates, isNamed) {
+		asked := len(candidates)
+		if candidates = d.locked(ctx, candidates, limit); len(candidates) == 1 || len(candidates) == asked {
+			break
+		}
+	}
+	if len(candidates) != 1 || !isNamed(candidates[0]) {
 		return ""
 	}
 	return candidates[0].name()
@@ -77,9 +84,9 @@ func (d *Containers) locked(ctx context.Context, all []listed, limit time.Durati
 	return out
 }
 
-// unconnected lists the containers without an endpoint in a network that may be requesting one: those that are configured for it
-// and do not run, and those of "named" that do run, since "docker network connect" locks a container too.
-func (a api) unconnected(ctx context.Context, networkID string, named []listed) ([]listed, error) {
+// unconnected lists the containers without an endpoint in a network that may be requesting one: those that are configured for it,
+// and all that run, since "docker network connect" can add any of them.
+func (a api) unconnected(ctx context.Context, networkID string) ([]listed, error) {
 	n, err := a.network(ctx, networkID)
 	if err != nil {
 		return nil, err
@@ -88,14 +95,11 @@ func (a api) unconnected(ctx context.Context, networkID string, named []listed) 
 	for _, c := range n.Containers {
 		connected[c.Name] = true
 	}
-	out, err := a.list(ctx, filters{"status": {"created", "restarting", "exited"}})
-	out = slices.DeleteFunc(out, func(c listed) bool { return !c.uses(n.Name, networkID) })
-	for _, c := range named {
-		if c.State == "running" {
-			out = append(out, c)
-		}
-	}
-	return slices.DeleteFunc(out, func(c listed) bool { return connected[c.name()] }), err
+	out, err := a.list(ctx, filters{})
+	return slices.DeleteFunc(out, func(c listed) bool {
+		atRest := c.State == "created" || c.State == "exited"
+		return connected[c.name()] || c.State == "removing" || c.State == "dead" || (atRest && !c.uses(n.Name, networkID))
+	}), err
 }
 
 // uses reports whether the container is configured for a network. Until its first start, Docker knows the network only

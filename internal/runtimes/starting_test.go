@@ -1,6 +1,7 @@
 package runtimes
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -11,9 +12,9 @@ import (
 	"time"
 )
 
-// stoppedContainer is a container that does not run. Its name is its ID.
+// stoppedContainer is a container that does not run, unless it has a state. Its name is its ID.
 type stoppedContainer struct {
-	name, network string
+	name, network, state string
 	// port is its exposed port, if the daemon knows its settings.
 	port                string
 	starting, connected bool
@@ -26,7 +27,8 @@ func serveStopped(t *testing.T, all []stoppedContainer) *Containers {
 	connected := make(map[string]any)
 	for _, c := range all {
 		list = append(list, map[string]any{
-			"Id": c.name, "Names": []string{"/linking/" + c.name, "/" + c.name}, "NetworkSettings": map[string]any{"Networks": map[string]any{c.network: struct{}{}}},
+			"Id": c.name, "State": cmp.Or(c.state, "exited"),
+			"Names": []string{"/linking/" + c.name, "/" + c.name}, "NetworkSettings": map[string]any{"Networks": map[string]any{c.network: struct{}{}}},
 		})
 		if c.connected {
 			connected["ep-"+c.name] = map[string]string{"Name": c.name}
@@ -72,6 +74,10 @@ func TestStarting(t *testing.T) {
 		"beside one with the same ports":     {[]stoppedContainer{api, {name: "db", network: "app", port: "80/tcp", starting: true}}, ""},
 		"beside a new one of unknown ports":  {[]stoppedContainer{api, {name: "new", network: "app", starting: true}}, ""},
 		"a new one, while the old one rests": {[]stoppedContainer{{name: "api", network: "app"}, {name: "new", network: "app", starting: true}}, ""},
+		"alone, with other ports":            {[]stoppedContainer{{name: "api", network: "app", port: "81/tcp", starting: true}}, ""},
+		"beside a running one":               {[]stoppedContainer{api, {name: "proxy", network: "other", state: "running"}}, "api"},
+		"beside a locked running one":        {[]stoppedContainer{api, {name: "proxy", network: "other", state: "running", starting: true}}, ""},
+		"beside a locked paused one":         {[]stoppedContainer{api, {name: "proxy", network: "other", state: "paused", starting: true}}, ""},
 		"a running one is being connected":   {[]stoppedContainer{{name: "api", network: "app"}}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
