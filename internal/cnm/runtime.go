@@ -133,14 +133,17 @@ func RuntimeName(sb *Sandbox, members []*Endpoint) string {
 // out before the endpoint's addresses were allocated.
 const LabelExpectedName = "dnet.plugin.expected"
 
-// HolderOf returns the name under which an endpoint's addresses are held after its deletion, or "" if they are not. It
-// is the container's name in its runtime, which a recreated container keeps. An implicit service, which is deleted while
-// its only backend is recreated, has a name that no container can have. The sandbox may be nil.
+// LabelHolder is a label on a Docker container's endpoint. It is the holder that the endpoint's options name.
+const LabelHolder = "dnet.plugin.holder"
+
+// HolderOf returns the name under which an endpoint's addresses are held after its deletion, or "" if they are not. By
+// default it is the container's name in its runtime, which a recreated container keeps. An implicit service, which is deleted
+// while its only backend is recreated, has a name that no container can have. The sandbox may be nil.
 func HolderOf(ep *Endpoint, sb *Sandbox) string {
 	if ep.Implied {
 		return "service " + ep.Name
 	}
-	return cmp.Or(RuntimeName(cmp.Or(sb, &Sandbox{}), []*Endpoint{ep}), ep.Labels[LabelExpectedName])
+	return cmp.Or(ep.Labels[LabelHolder], RuntimeName(cmp.Or(sb, &Sandbox{}), []*Endpoint{ep}), ep.Labels[LabelExpectedName])
 }
 
 // RemoteName returns the name that a container on another host has in its runtime, or "" if it is unknown. The name is

@@ -22,6 +22,7 @@ func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		a.awaitOthers(v, c)
 		a.recheckNetworks(c)
 		a.holdAddresses(v, c)
+		a.logUnrecognised(v, c)
 		a.acknowledge(c.Programmed)
 	}
 	if c.Cluster != nil {
@@ -53,7 +54,8 @@ func (a *Agent) acknowledge(all []cnm.Programmed) {
 // for their successors.
 func (a *Agent) holdAddresses(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
-		ended := cnm.Leaves(p) || p.Is == nil && p.Was.Implied && !c.LocalOnly
+		// An endpoint that names its holder is deleted without having joined if its container fails to start.
+		ended := cnm.Leaves(p) || (p.Is == nil && !c.LocalOnly && (p.Was.Implied || p.Was.Labels[cnm.LabelHolder] != ""))
 		if !ended || a.options.Transient || !isGlobal(v.Network(p.Was.NetworkID)) {
 			continue
 		}
@@ -64,6 +66,23 @@ func (a *Agent) holdAddresses(v *cnm.View, c *cnm.Change) {
 			}
 		}
 		a.claims.Hold(p.Was, cnm.HolderOf(p.Was, sb))
+	}
+}
+
+// logUnrecognised logs the held addresses that Docker containers have missed, once Docker has reported their names.
+func (a *Agent) logUnrecognised(v *cnm.View, c *cnm.Change) {
+	for _, p := range c.Endpoints {
+		if p.Was == nil || p.Is == nil || cnm.HolderOf(p.Is, nil) != "" || a.options.Transient {
+			continue
+		}
+		n, sb := v.Network(p.Is.NetworkID), v.Sandbox(p.Is.SandboxID)
+		if sb == nil || sb.Namespace.Kind != cnm.Handover || !isGlobal(n) {
+			continue
+		}
+		pending := p.Was.Labels[cnm.LabelRuntimeLabels] == cnm.LabelsPending
+		if pending && p.Is.Labels[cnm.LabelRuntimeLabels] == "" {
+			a.claims.LogUnrecognised(a.options.Log, n, p.Is, sb.Runtime.Name)
+		}
 	}
 }
 

@@ -3,8 +3,10 @@ package ipam
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -24,6 +26,9 @@ const (
 	// ackTime is how long after a release the next container waits for the acknowledgements. It is counted from the
 	// release, so that the waits for a host that does not answer do not add up.
 	ackTime = 5 * time.Second
+	// syncTime is how long a request waits for a daemon that has just started to read the cluster store. It is the time
+	// after which a store that does not answer counts as unreachable.
+	syncTime = 10 * time.Second
 )
 
 // hold reserves a released address for a name. The zero value reserves nothing.
@@ -31,6 +36,8 @@ type hold struct {
 	// holder is the result of cnm.HolderOf for the endpoint that had the address.
 	holder string
 	since  time.Time
+	// order is higher for a later hold.
+	order int
 }
 
 func (h hold) lasts() bool { return h.holder != "" && time.Since(h.since) < holdTime }
@@ -39,16 +46,19 @@ func (h hold) lasts() bool { return h.holder != "" && time.Since(h.since) < hold
 type heldAddress struct {
 	key
 	Holder string `json:"holder"`
+	order  int    // the record lists the oldest hold first
 }
 
-// newHold returns a hold that starts now, and schedules the release of its address.
+// newHold returns a hold that starts now, and schedules the release of its address. The caller holds mu.
 func (l *Ledger) newHold(holder string) hold {
 	time.AfterFunc(holdTime, l.Changed)
-	return hold{holder, time.Now()}
+	l.holds++
+	return hold{holder, time.Now(), l.holds}
 }
 
 // Hold keeps the addresses of an endpoint that has left its container, or was deleted, for the next endpoint with the
-// same holder (cnm.HolderOf). Call it before the endpoint's deletion is published.
+// same holder (cnm.HolderOf). Replicas share a holder, so it can have several addresses. Call Hold before the endpoint's
+// deletion is published.
 func (l *Ledger) Hold(ep *cnm.Endpoint, holder string) {
 	if holder == "" {
 		return
@@ -57,9 +67,6 @@ func (l *Ledger) Hold(ep *cnm.Endpoint, holder string) {
 	defer l.mu.Unlock()
 	for _, at := range []key{{ep.Pool4, ep.IPv4.Addr()}, {ep.Pool6, ep.IPv6.Addr()}} {
 		if c := l.claims[at]; c != nil && (c.endpoint == ep.ID || c.state == spare) {
-			if _, older := l.heldFor(at.Pool, holder); older != nil {
-				older.hold.holder = "" // it is freed when its timer fires
-			}
 			c.hold = l.newHold(holder)
 		}
 	}
@@ -78,15 +85,16 @@ func (l *Ledger) Holders(n *cnm.Network) (out []string) {
 	return slices.Compact(out)
 }
 
-// heldFor returns the unused address that is held for a name in a pool; the claim is nil if there is none. The caller
-// holds mu.
-func (l *Ledger) heldFor(poolID, holder string) (key, *claim) {
+// heldFor returns the unused address of a pool that was last held for a name; the claim is nil if there is none. So a
+// replica that restarts gets its own address, and not that of one that stopped earlier. The caller holds mu.
+func (l *Ledger) heldFor(poolID, holder string) (newest key, held *claim) {
 	for at, c := range l.claims {
-		if at.Pool == poolID && c.state != used && c.hold.lasts() && c.hold.holder == holder {
-			return at, c
+		fits := at.Pool == poolID && c.state != used && c.hold.lasts() && c.hold.holder == holder
+		if fits && (held == nil || c.hold.order > held.hold.order) {
+			newest, held = at, c
 		}
 	}
-	return key{}, nil
+	return newest, held
 }
 
 // held returns a copy of the claim that is held for a request's holder, and how long the request may wait for it. The claim is
@@ -101,7 +109,7 @@ func (k *Keeper) held(r cnm.AddressRequest) (_ key, _ *claim, patience time.Dura
 	if held.acknowledged { // it may still be busy
 		return at, new(*held), markTime
 	}
-	patience = ackTime - time.Since(held.hold.since)
+	patience = ackTime
 	for other, c := range k.claims {
 		if other.Pool == r.PoolID && c.state == resting && len(c.unaware) > 0 && c.release != nil {
 			patience = min(patience, ackTime-time.Since(c.release.At))
@@ -110,33 +118,92 @@ func (k *Keeper) held(r cnm.AddressRequest) (_ key, _ *claim, patience time.Dura
 	return at, new(*held), patience
 }
 
-// takeHeld takes the address that is held for the request's holder, once all hosts have acknowledged its release. The
+// reusable reports whether a held address can go to an endpoint with any names and labels.
+func (c *claim) reusable() bool { return c.state == spare || (c.acknowledged && !c.busy) }
+
+// takeHeld takes an address that is held for the request's holder, once all hosts have acknowledged its release. The
 // new endpoint may have other labels, so it must not get the address earlier. takeHeld returns the zero Addr if no
 // address is held, or if a host does not answer.
 func (k *Keeper) takeHeld(ctx context.Context, n *cnm.Network, r cnm.AddressRequest) (netip.Addr, error) {
 	if r.Holder == "" || r.Address.IsValid() {
 		return netip.Addr{}, nil
 	}
+	for ctx.Err() == nil {
+		at, c := k.awaitHeld(ctx, r)
+		switch {
+		case c == nil:
+			return netip.Addr{}, nil
+		case c.state == spare: // no other host has seen it in use
+			return k.takeSpare(n, r), nil
+		case k.Table.NoQuorum():
+			k.logLost(n, at, r.Holder, noQuorum)
+			return netip.Addr{}, nil
+		case !c.reusable():
+			k.logLost(n, at, r.Holder, k.unacknowledged(c))
+			return netip.Addr{}, ctx.Err()
+		}
+		taken, err := k.seize(ctx, shared.Claim{Pool: at.Pool, Address: at.Address, Node: k.Node, Idle: c.mark()}, r)
+		switch {
+		case taken:
+			return at.Address, nil
+		case errors.Is(err, cnm.Unavailable):
+			k.logLost(n, at, r.Holder, noQuorum)
+			return netip.Addr{}, nil
+		case err != nil:
+			return netip.Addr{}, err
+		}
+		// Another replica was faster, and the holder may have more addresses.
+	}
+	return netip.Addr{}, ctx.Err()
+}
+
+// awaitHeld waits until the address that is held for a request's holder is reusable, or will not be in time. It returns a copy
+// of its claim, or nil if no address is held.
+func (k *Keeper) awaitHeld(ctx context.Context, r cnm.AddressRequest) (key, *claim) {
+	if at, c, _ := k.held(r); c == nil || c.reusable() {
+		return at, c
+	}
+	// At a boot, containers start before the store answers. The other hosts learn of the release only then.
+	k.Table.AwaitFor(ctx, syncTime, func() bool { return k.Table.Synced() || k.Table.Failing() })
 	at, c, patience := k.held(r)
-	ready := func() bool { return c.state == spare || c.acknowledged && !c.busy }
 	k.Table.AwaitFor(ctx, patience, func() bool {
 		at, c, _ = k.held(r)
-		return c == nil || k.Table.NoQuorum() || ready() || slices.ContainsFunc(c.unaware, k.Table.Down)
+		return c == nil || k.Table.Failing() || c.reusable() || slices.ContainsFunc(c.unaware, k.Table.Down)
 	})
-	switch {
-	case c == nil || k.Table.NoQuorum() || !ready():
-		return netip.Addr{}, ctx.Err()
-	case c.state == spare: // no other host has seen it in use
-		return k.takeSpare(n, r), nil
+	return at, c
+}
+
+const noQuorum = "the cluster store has no quorum"
+
+// unacknowledged says what a held address still waits for.
+func (k *Keeper) unacknowledged(c *claim) string {
+	if len(c.unaware) == 0 {
+		return "its release has not reached the cluster store"
 	}
-	taken, err := k.seize(ctx, shared.Claim{Pool: at.Pool, Address: at.Address, Node: k.Node, Idle: c.mark()}, r)
-	if taken {
-		return at.Address, nil
+	var names []string
+	for _, node := range c.unaware {
+		names = append(names, k.Table.NameOf(node))
 	}
-	if errors.Is(err, cnm.Unavailable) {
-		err = nil
+	return "its release is not acknowledged by " + strings.Join(names, ", ")
+}
+
+func (k *Keeper) logLost(n *cnm.Network, at key, holder, reason string) {
+	k.Log.Warn(lostMessage, "holder", holder, "network", n.Name, "address", at.Address, "reason", reason)
+}
+
+const lostMessage = "a container does not get its previous address; restart the clients that have cached it"
+
+// LogUnrecognised logs the addresses that an endpoint would have got, had its container's name been known in time.
+func (l *Ledger) LogUnrecognised(log *slog.Logger, n *cnm.Network, ep *cnm.Endpoint, name string) {
+	for _, poolID := range []string{ep.Pool4, ep.Pool6} {
+		l.mu.Lock()
+		at, held := l.heldFor(poolID, name)
+		l.mu.Unlock()
+		if held != nil {
+			log.Warn(lostMessage, "holder", name, "network", n.Name, "address", at.Address,
+				"reason", "Docker did not say which container was starting; set the endpoint option holder")
+		}
 	}
-	return netip.Addr{}, err
 }
 
 // mark returns what the cluster store says of a resting address whose release is known.

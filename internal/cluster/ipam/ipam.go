@@ -64,6 +64,8 @@ type Ledger struct {
 	// yielded holds the spare addresses that this host has recently freed for other hosts to use. The value is the time
 	// when the address was freed.
 	yielded map[key]time.Time
+	// holds is the number of holds ever started.
+	holds int
 	// requests is the number of address requests ever started, and pending the number still running.
 	requests, pending int
 	// verified is true once this host's list of its reserved addresses has been compared with the cluster store. swept
@@ -309,12 +311,12 @@ func (l *Ledger) current() record {
 			r.Spares = append(r.Spares, at)
 		}
 		if c.state != used && c.hold.lasts() {
-			r.Held = append(r.Held, heldAddress{at, c.hold.holder})
+			r.Held = append(r.Held, heldAddress{at, c.hold.holder, c.hold.order})
 		}
 	}
 	l.mu.Unlock()
 	slices.SortFunc(r.Spares, func(a, b key) int { return a.Address.Compare(b.Address) })
-	slices.SortFunc(r.Held, func(a, b heldAddress) int { return a.Address.Compare(b.Address) })
+	slices.SortFunc(r.Held, func(a, b heldAddress) int { return cmp.Compare(a.order, b.order) })
 	return r
 }
 
