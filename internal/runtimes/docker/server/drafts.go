@@ -136,7 +136,7 @@ func endpointDraft(n *engine.Network, given map[string]any, asked protocol.Inter
 		return draft, err
 	}
 	for key, value := range options {
-		if err := setEndpointOption(&draft, n.Driver, key, value); err != nil {
+		if err := setEndpointOption(&draft, n, key, value); err != nil {
 			return draft, fmt.Errorf("option %q: %w", key, err)
 		}
 	}
@@ -146,7 +146,7 @@ func endpointDraft(n *engine.Network, given map[string]any, asked protocol.Inter
 	return draft, err
 }
 
-func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) error {
+func setEndpointOption(draft *engine.Endpoint, n *engine.Network, key string, value any) error {
 	switch key {
 	case protocol.MACAddress:
 		return setMAC(draft, value)
@@ -171,11 +171,15 @@ func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) er
 	case protocol.LabelEgress, protocol.LabelEgressBurst:
 		return errLimit()
 	case protocol.LabelIngress, protocol.LabelIngressBurst:
-		if !pairs(driver) {
+		if !pairs(n.Driver) {
 			return errLimit()
 		}
 	case protocol.LabelInterfaceName:
 		return setInterfaceName(draft, value)
+	case optHolder:
+		return setHolder(draft, n, value)
+	case optIP:
+		return setFixedAddresses(draft, value)
 	case optAlias:
 		text, err := label.Text(value)
 		draft.MyAliases = append(draft.MyAliases, text)

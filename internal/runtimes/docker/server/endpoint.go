@@ -97,19 +97,11 @@ func (s *Server) makeEndpoint(ctx context.Context, r *protocol.CreateEndpointReq
 	if ignored := joined[r.NetworkID].Ignored; ignored != "" {
 		draft.Labels[cnm.LabelIgnored] = ignored
 	}
-	if name := s.expectedName(ctx, n, r, &draft); name != "" {
-		draft.Labels[cnm.LabelExpectedName] = name
-	}
+	s.identify(ctx, n, r, &draft)
 	err = s.sweeping(ctx, func() (err error) {
 		ep, err = s.controller.CreateEndpoint(ctx, draft)
 		return err
 	})
-	if errors.Is(err, cnm.Exists) && draft.MAC.IsZero() {
-		// The endpoint conflicts with an existing one. The cause is usually the IP address, but may be the MAC address
-		// that was derived from the IP address. Retry with a random MAC address.
-		draft.MACFromIP = false
-		ep, err = s.controller.CreateEndpoint(ctx, draft)
-	}
 	return ep, err
 }
 

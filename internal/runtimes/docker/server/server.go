@@ -74,6 +74,7 @@ type Server struct {
 	// requestSlots is a semaphore that limits concurrent requests.
 	requestSlots chan struct{}
 	locks        keylock.Locks
+	started      time.Time
 }
 
 // New returns a Server. It returns Invalid for an invalid plugin name.
@@ -88,7 +89,7 @@ func New(o Options) (*Server, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{Options: o, controller: o.Controller.Inside(), requestSlots: make(chan struct{}, maxRequests)}
+	s := &Server{Options: o, controller: o.Controller.Inside(), requestSlots: make(chan struct{}, maxRequests), started: time.Now()}
 	s.methods = map[string]method{
 		protocol.Activate: answer(s.activate),
 		manage.List:       answer(s.list),

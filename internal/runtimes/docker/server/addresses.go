@@ -1,0 +1,118 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/internal/util/label"
+)
+
+// This file decides which addresses an endpoint asks for, on a network whose addresses Docker leaves to dnet.
+
+const (
+	// optHolder is the endpoint option that says whose held addresses the endpoint gets, and under which name its own are held.
+	optHolder = "holder"
+	// optIP is the endpoint option that lists fixed addresses, at most one of each family. It is needed because Docker's
+	// null IPAM driver refuses --ip.
+	optIP = "ip"
+
+	longestHolder = 255
+	// bootTime is how long after the daemon's start a request for a fixed address waits for quorum. Hosts that get their
+	// power back together do not finish booting together, and Docker does not retry a start that has failed.
+	bootTime = time.Minute
+)
+
+// setHolder applies the option optHolder. A holder is spelt like a container's name, which is the default.
+func setHolder(draft *engine.Endpoint, n *engine.Network, value any) error {
+	name, err := label.Text(value)
+	foreign := func(r rune) bool {
+		return r > unicode.MaxASCII || (!unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_.-", r))
+	}
+	switch {
+	case err != nil:
+		return err
+	case name == "" || len(name) > longestHolder || strings.ContainsFunc(name, foreign):
+		return invalid("value %q: want a name of 1 to %d letters, digits, '_', '.' or '-'", name, longestHolder)
+	case n.Scope != cnm.Global:
+		return invalid("network %q is on this host only, and holds no addresses; omit the option, or give the container a fixed address", n.Name)
+	}
+	draft.Labels[cnm.LabelHolder] = name
+	return nil
+}
+
+// setFixedAddresses applies the option optIP. The draft already has the addresses that Docker has allocated, if any.
+func setFixedAddresses(draft *engine.Endpoint, value any) error {
+	text, err := label.Text(value)
+	if err != nil {
+		return err
+	}
+	if hasAddress(draft) {
+		return invalid("Docker allocates the addresses of this network; use --ip and --ip6, or ipv4_address and ipv6_address")
+	}
+	var ipv4, ipv6 netip.Addr
+	for field := range strings.SplitSeq(text, ",") {
+		address, err := netip.ParseAddr(strings.TrimSpace(field))
+		family := &ipv6
+		if address = address.Unmap(); address.Is4() {
+			family = &ipv4
+		}
+		if err != nil || address.Zone() != "" || address.IsUnspecified() || family.IsValid() {
+			return invalid("value %q: want an IP address without a prefix length, or one of each family, as 10.88.0.53,fd00:88::53", text)
+		}
+		*family = address
+	}
+	draft.SetAddresses(ipv4, ipv6, nil)
+	return nil
+}
+
+func hasAddress(draft *engine.Endpoint) bool { return draft.IPv4.IsValid() || draft.IPv6.IsValid() }
+
+// identify labels the draft of an endpoint on a cluster network with its holder, and waits for what keeps it from that
+// holder's addresses.
+func (s *Server) identify(ctx context.Context, n *engine.Network, r *protocol.CreateEndpointRequest, draft *engine.Endpoint) {
+	table := s.controller.Agent.Table
+	if n.Scope != cnm.Global || table == nil {
+		return
+	}
+	if hasAddress(draft) {
+		// No container has this name, so a replica that shares the holder cannot take the fixed address.
+		draft.Labels[cnm.LabelHolder] = fmt.Sprint("address ", cnm.Addresses(draft)[0])
+		table.AwaitFor(ctx, bootTime-time.Since(s.started), func() bool { return table.Synced() && !table.NoQuorum() })
+	}
+	holder := draft.Labels[cnm.LabelHolder]
+	if holder == "" {
+		if name := s.expectedName(ctx, n, r, draft); name != "" {
+			draft.Labels[cnm.LabelExpectedName] = name
+		}
+		return
+	}
+	// After a crash of Docker, the predecessor's endpoint may still be there.
+	if slices.ContainsFunc(s.controller.View().EndpointsOf(n.ID), func(ep *engine.Endpoint) bool { return ep.Labels[cnm.LabelHolder] == holder }) {
+		s.sweep(ctx)
+	}
+}
+
+// expectedName returns the name of the container that an endpoint is requested for, if addresses are held for that name
+// because the container has been stopped or recreated. Otherwise it returns "", and the endpoint gets unused addresses.
+func (s *Server) expectedName(ctx context.Context, n *engine.Network, r *protocol.CreateEndpointRequest, draft *engine.Endpoint) string {
+	if s.Starting == nil {
+		return ""
+	}
+	var exposed []string
+	if _, listed := r.Options[protocol.LabelExposedPorts]; listed { // Docker omits the list on internal networks, for example
+		exposed = []string{}
+	}
+	for _, p := range draft.ExposedPorts {
+		exposed = append(exposed, fmt.Sprintf("%d/%s", p.Port, netstate.Protocol(p.Protocol)))
+	}
+	return s.Starting(ctx, r.NetworkID, exposed, s.controller.Agent.Holders(n))
+}
