@@ -2,7 +2,9 @@ package engine
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -80,6 +82,9 @@ func TestContainersKeepOverlayAddresses(t *testing.T) {
 			s.awaitLabels(name)
 		}
 	})
+	if logs := s.allLogs(); !strings.Contains(logs, "set the endpoint option holder") {
+		t.Errorf("the addresses that were lost at Docker's restart are not logged:\n%s", logs)
+	}
 	s.wantOwnOrUnused("replaced, with a new container in between", all, all, func() {
 		old := s.addressOf("api", "app")
 		s.replace(map[string][]string{"api": {"--expose", "8080", "--label", "version=2"}})
@@ -93,4 +98,47 @@ func TestContainersKeepOverlayAddresses(t *testing.T) {
 		s.replace(options)
 		s.startTogether(all...)
 	})
+}
+
+// With an endpoint option, containers also keep their addresses where the daemon could not tell them apart.
+func TestHoldersAndFixedAddresses(t *testing.T) {
+	kerneltest.NeedLong(t)
+	s := newDNSSite(t)
+	octets := netip.MustParseAddr(s.far["app"]).As4()
+	octets[3] = 53
+	fixed := netip.AddrFrom4(octets).String()
+	all := []string{"api", "queue", "resolver"}
+	options := map[string]string{"api": "holder=shop-api", "queue": "holder=shop-queue", "resolver": "ip=" + fixed}
+	create := func() {
+		for _, name := range all {
+			s.dockerDo("create", "--name", name, "--stop-timeout", "0", "--restart", "always", "--network", "name=app,driver-opt="+options[name], image, "sleep", "1000")
+		}
+		s.startTogether(all...)
+	}
+	create()
+	if got := s.addressOf("resolver", "app"); got != fixed {
+		t.Fatalf("the container has %s, want %s", got, fixed)
+	}
+	for address, want := range map[string]string{fixed: "in use", s.far["app"]: "in use", "192.0.2.53": "is in no subnet"} {
+		out, err := s.tryDocker("run", "--rm", "--network", "name=app,driver-opt=ip="+address, image, "sleep", "0")
+		if err == nil || !strings.Contains(out+err.Error(), want) {
+			t.Errorf("ip=%s: %s, %v; want %q", address, out, err, want)
+		}
+	}
+	s.wantOwnOrUnused("recreated together", all, all, func() {
+		s.dockerDo(append([]string{"rm", "--force"}, all...)...)
+		create()
+	})
+	s.wantOwnOrUnused("restart of Docker and dnet", all, all, func() {
+		s.end(&s.engine, syscall.SIGTERM)
+		s.end(&s.dnetd, syscall.SIGTERM)
+		s.startManaged()
+		s.startEngine()
+		for _, name := range all {
+			s.awaitLabels(name)
+		}
+	})
+	for _, name := range all {
+		s.ping(name, s.far["app"])
+	}
 }

@@ -8,13 +8,12 @@ import (
 	"github.com/docker/libnetwork/test/stats"
 )
 
-// Limits for the median of the ratios of this tree's time to the previous release's.
+// Limits for the median of the ratios of two times.
 const (
-	// slowest is the goal.
+	// slowest is for this tree against the previous release.
 	slowest = 1.10
-	// slowestRecreated applies to a Docker container whose name has an address held for it. That misses the goal, because
-	// the plugin identifies the container by an inspect request that times out.
-	slowestRecreated = 1.30
+	// slowestHeld is for a recreated container that names its holder, against a new one.
+	slowestHeld = 1.03
 )
 
 const dockerRun = "docker run -d --name $name --network shop --label app=web nginx sleep 100"
@@ -35,17 +34,13 @@ func twoReleases(b *testing.B) *cluster {
 	return c
 }
 
-// BenchmarkGuardRecreate is BenchmarkGoalStart for a Docker container that replaces one of the same name.
-func BenchmarkGuardRecreate(b *testing.B) {
-	twoReleases(b).compare(b, 40, slowestRecreated, "name=timed", dockerRun, "docker rm -f $name")
-}
-
 // BenchmarkGoalStart compares how long a container waits for its network on two hosts, one with each release. They take turns.
 func BenchmarkGoalStart(b *testing.B) {
 	c := twoReleases(b)
 	b.Run("docker run", func(b *testing.B) {
 		c.compare(b, 40, slowest, "name=timed${EPOCHREALTIME/.}", dockerRun, "docker rm -f $name")
 	})
+	b.Run("docker run again", func(b *testing.B) { c.compare(b, 40, slowest, "name=timed", dockerRun, "docker rm -f $name") })
 	for _, plugin := range []struct{ name, program, settings string }{
 		{"CNI ADD with the daemon", "dnet-cni-client", `"driver": "overlay", "network": "shop", "socket": "/run/libnetwork/dnet.sock"`},
 		{"CNI ADD alone", "dnet-cni", `"subnets": ["10.85.0.0/16"]`},
@@ -63,16 +58,39 @@ func BenchmarkGoalStart(b *testing.B) {
 	}
 }
 
+// BenchmarkGoalHolder compares, on one host, the start of a container that gets its holder's address with that of a new one.
+func BenchmarkGoalHolder(b *testing.B) {
+	const run = "docker run -d --name $name --network name=shop,driver-opt=holder=$name nginx sleep 100"
+	h := twoReleases(b).hosts[1]
+	addressOf := func() string {
+		return h.Run(b, "name=timed; "+run+" >/dev/null; docker inspect -f '{{.NetworkSettings.Networks.shop.IPAddress}}' $name; docker rm -f $name >/dev/null")
+	}
+	before := addressOf()
+	names := []string{"name=timed${EPOCHREALTIME/.}", "name=timed"}
+	compareTurns(b, 60, slowestHeld, "new", func(side int) string { return h.Run(b, timing(names[side], run, "docker rm -f $name")) })
+	if after := addressOf(); after != before {
+		b.Errorf("the holder had %s, and now has %s", before, after)
+	}
+}
+
 // compare times a command on the first two hosts.
 func (c *cluster) compare(b *testing.B, pairs int, limit float64, before, timed, after string) {
-	// The pause lets the kernel finish deleting what the other host has had.
-	script := fmt.Sprintf("%s; sleep 0.1; from=${EPOCHREALTIME/.}; %s >/dev/null; echo $((${EPOCHREALTIME/.} - from)); { %s; } >/dev/null", before, timed, after)
+	compareTurns(b, pairs, limit, "previous", func(side int) string { return c.hosts[side].Run(b, timing(before, timed, after)) })
+}
+
+// timing returns a script that prints a command's microseconds. Its pause lets the kernel finish deleting the last turn's links.
+func timing(before, timed, after string) string {
+	return fmt.Sprintf("%s; sleep 0.1; from=${EPOCHREALTIME/.}; %s >/dev/null; echo $((${EPOCHREALTIME/.} - from)); { %s; } >/dev/null", before, timed, after)
+}
+
+// compareTurns measures side 1 against side 0, which is called base. The function returns the output of a timing script.
+func compareTurns(b *testing.B, pairs int, limit float64, base string, measure func(side int) string) {
 	var previous, current, ratios []float64
 	for b.Loop() {
 		for i := range pairs {
 			var took [2]float64
 			for _, n := range []int{i % 2, 1 - i%2} {
-				microseconds, err := strconv.ParseFloat(c.hosts[n].Run(b, script), 64)
+				microseconds, err := strconv.ParseFloat(measure(n), 64)
 				check(b, err)
 				took[n] = microseconds / 1000
 			}
@@ -80,10 +98,10 @@ func (c *cluster) compare(b *testing.B, pairs int, limit float64, before, timed,
 		}
 	}
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(stats.Median(previous), "previous-ms")
+	b.ReportMetric(stats.Median(previous), base+"-ms")
 	b.ReportMetric(stats.Median(current), "ms")
 	b.ReportMetric(stats.Median(ratios), "ratio")
 	if stats.Median(ratios) > limit {
-		b.Errorf("takes %.2f times as long as in the previous release (%.1f and %.1f ms); the limit is %.2f", stats.Median(ratios), stats.Median(current), stats.Median(previous), limit)
+		b.Errorf("takes %.2f times as long as the %s one (%.1f and %.1f ms); the limit is %.2f", stats.Median(ratios), base, stats.Median(current), stats.Median(previous), limit)
 	}
 }
