@@ -262,6 +262,7 @@ func (e Inside) UpdateSandbox(ctx context.Context, sb *Sandbox, draft Sandbox) (
 		if err := is.Check(); err != nil {
 			return nil, err
 		}
+		is.PortBindings = cnm.KeepPorts(was.PortBindings, is.PortBindings)
 		e.paths.Fill(&is)
 		is.Namespace = was.Namespace
 		if err := attach.ResolvePaths(&is, was.HostsPath, was.ResolvConfPath, was.OriginHostsPath); err != nil {

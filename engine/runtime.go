@@ -27,6 +27,7 @@ func (e Inside) EditContainer(ctx context.Context, sb *Sandbox, edit func(*Sandb
 		if err := is.Check(); err != nil {
 			return nil, err
 		}
+		is.PortBindings = cnm.KeepPorts(was.PortBindings, is.PortBindings)
 		for _, draft := range drafts {
 			if err := draft.Check(); err != nil {
 				return nil, err

@@ -165,13 +165,45 @@ func checkPorts(bindings []PortBinding) ([]PortBinding, error) {
 		if err := b.check(); err != nil {
 			return nil, fmt.Errorf("published port %d: %w", b.Port, err)
 		}
-		if last := len(out) - 1; last >= 0 && b.follows(out[last]) {
-			out[last].PortEnd = max(b.Port, b.PortEnd)
-			continue
-		}
 		out = append(out, b)
 	}
-	return out, nil
+	return mergePorts(out), nil
+}
+
+// mergePorts merges consecutive ports into ranges, in whatever order they are given: Docker sends a range port by port,
+// unsorted. A range takes the place of its lowest port, and all other bindings keep their order.
+func mergePorts(bindings []PortBinding) []PortBinding {
+	if len(bindings) < 2 {
+		return bindings
+	}
+	out, ascending := slices.Clone(bindings), make([]int, len(bindings))
+	for i := range ascending {
+		ascending[i] = i
+	}
+	slices.SortFunc(ascending, func(i, j int) int { return cmp.Or(cmp.Compare(out[i].Port, out[j].Port), cmp.Compare(i, j)) })
+	// Bindings can merge only if they differ in nothing but their ports, and shift those by the same amount.
+	latest := make(map[PortBinding]int)
+	for _, i := range ascending {
+		b, kind := out[i], out[i]
+		kind.Port, kind.PortEnd, kind.HostPort = 0, 0, b.HostPort-b.Port
+		if last, found := latest[kind]; found && b.follows(out[last]) {
+			out[last].PortEnd, out[i] = max(b.Port, b.PortEnd), PortBinding{}
+		} else {
+			latest[kind] = i
+		}
+	}
+	// The copy keeps the record from holding on to the memory of thousands of merged bindings.
+	return slices.Clone(slices.DeleteFunc(out, func(b PortBinding) bool { return b == PortBinding{} }))
+}
+
+// KeepPorts returns a sandbox's recorded bindings if the checked ones only merge them, and otherwise the checked ones.
+// Host ports are reserved as recorded, so a new range would conflict with its own ports. Releases before 0.6.0 recorded
+// ranges unmerged.
+func KeepPorts(recorded, checked []PortBinding) []PortBinding {
+	if slices.Equal(mergePorts(recorded), checked) {
+		return recorded
+	}
+	return checked
 }
 
 func (b PortBinding) check() error {
@@ -229,6 +261,9 @@ func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 	if count <= maxIngressPorts {
 		return singlePorts(out), nil
 	}
+	if len(out) > maxIngressPorts { // a shorter list stays as hosts of earlier releases compute it
+		out = mergePorts(out)
+	}
 	return out, checkIngressRanges(out)
 }
 
@@ -282,7 +317,7 @@ const MostProxiedPorts = 256
 // merged into one port range. Both the container ports and the host ports must be consecutive.
 func (b PortBinding) follows(before PortBinding) bool {
 	count := uint16(before.Count())
-	return b.HostPort != 0 && b.HostPortEnd == 0 && before.HostPortEnd == 0 &&
+	return before.HostPort != 0 && b.HostPortEnd == 0 && before.HostPortEnd == 0 &&
 		before.Protocol == b.Protocol && before.IP == b.IP && before.HostIP == b.HostIP && before.Held == b.Held && before.Floating == b.Floating &&
 		b.Port > before.Port && b.Port-before.Port == count && b.HostPort-before.HostPort == count && b.HostPort > before.HostPort
 }

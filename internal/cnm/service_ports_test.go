@@ -25,6 +25,7 @@ func TestServicePortRanges(t *testing.T) {
 		"format 4 reads 64 single ports": {span(1000, 1063, 0), everyPort(1000, 64, 1)},
 		"one more stays a range":         {span(1000, 1064, 2000), span(1000, 1064, 2000)},
 		"single ports are joined":        {everyPort(1000, 2001, 1), span(1000, 3000, 1000)},
+		"in any order":                   {slices.Concat(everyPort(1001, 100, 2), everyPort(1000, 100, 2)), span(1000, 1199, 1000)},
 		"all ports":                      {span(1, 65535, 0), span(1, 65535, 1)},
 		"too many apart":                 {given: everyPort(1000, 65, 2)},
 		"past the last port":             {given: span(1000, 2000, 65000)},

@@ -86,7 +86,7 @@ func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c Decl
 	if err := missing.Check(); err != nil {
 		p.refuse(c.Where, cnm.Invalid, step, "%v", err)
 	}
-	is.Ports = missing.PortBindings
+	is.Ports = cnm.KeepPorts(was.Ports, missing.PortBindings)
 	draft.PortBindings = slices.Concat(own, is.Ports)
 	var changed differences
 	changed.options("labels", was.Labels, is.Labels)
