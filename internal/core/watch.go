@@ -1,10 +1,12 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -50,11 +52,29 @@ func (c *Core) Watch(ctx context.Context, run func(func(context.Context))) {
 	})
 	err := c.host.Watch(ctx, func(owners []string) {
 		for _, owner := range owners {
-			c.Queue.Add(kindLinks, owner)
+			foreign := OwnerID("link", owner)
+			if foreign == "" {
+				c.Queue.Add(kindLinks, owner)
+			}
+			if parent := cmp.Or(foreign, OwnerID("parent", owner)); parent != "" {
+				c.restoreChildren(parent)
+			}
 		}
 	})
 	if err != nil {
 		c.log.Error("cannot watch links and addresses; changes by other programs stay until Repair", "error", err)
+	}
+}
+
+// restoreChildren queues a repair of the networks on a parent link, or on a VLAN of it, and so of their containers. It
+// runs for every new link of the host, and therefore reads only the networks' options.
+func (c *Core) restoreChildren(link string) {
+	for _, n := range c.View().Networks() {
+		for key, parent := range n.Options {
+			if strings.EqualFold(key, "parent") && (parent == link || strings.HasPrefix(parent, link+".")) {
+				c.Queue.Add(kindLinks, n.Owner())
+			}
+		}
 	}
 }
 
@@ -72,7 +92,7 @@ func (c *Core) restoreFirewall(ctx context.Context, _ string) error {
 }
 
 // restoreLinks restores the lost links, addresses and routes of the networks and endpoints with the given owner tags. A
-// failure is not retried, because a parent link may be gone for good.
+// failure is not retried, because a parent link may be gone for good. Its return queues another repair.
 func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[string]*pause, conflicts map[string]*retry) {
 	select {
 	case <-ctx.Done():

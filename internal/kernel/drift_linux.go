@@ -47,6 +47,8 @@ func (a *applier) undoDrift(c netstate.Change, existing rtnl.Link, want netstate
 type linkTracker struct {
 	h     *host
 	links map[int]rtnl.Link // by index
+	// parents holds the links of other programs that are up, by index. Any of them may be a network's parent.
+	parents map[int]parentState
 	// lost collects the owners (networks and endpoints) whose links were changed or deleted, and so need a repair.
 	lost map[string]bool
 	// unhooked collects the links that may have lost the fast path's qdisc or programs, by index.
@@ -75,7 +77,31 @@ func (t *linkTracker) scan(ctx context.Context) error {
 			t.follow(rtnl.LinkEvent{Index: index, Deleted: true})
 		}
 	}
+	maps.DeleteFunc(t.parents, func(index int, _ parentState) bool { return !present[index] })
 	return nil
+}
+
+// parentState holds the attributes that decide whether a link can be a network's parent.
+type parentState struct {
+	name        string
+	mtu, master int
+}
+
+// followParent reports another program's link that may have become usable as a parent. The kernel deletes macvlan and
+// ipvlan links with their parent, without an event in the host's namespace. A link counts only once it is up, because a
+// repair would bring it up while its owner is still renaming or configuring it.
+func (t *linkTracker) followParent(e rtnl.LinkEvent) {
+	if e.Deleted || (e.Link != nil && !e.Link.Up) {
+		delete(t.parents, e.Index)
+		return
+	}
+	if e.Link == nil {
+		return
+	}
+	is := parentState{e.Link.Name, e.Link.MTU, e.Link.Master}
+	if _, ours := t.h.owner(*e.Link); !ours && t.parents[e.Index] != is {
+		t.parents[e.Index], t.lost["link/"+is.name] = is, true
+	}
 }
 
 // followHooks handles the deletion of a fast path qdisc or filter. It adds the affected links to t.unhooked.
@@ -101,6 +127,7 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 		t.followHooks(e)
 		return
 	}
+	t.followParent(e)
 	was, tracked := t.links[e.Index]
 	is := was
 	if e.Link != nil {

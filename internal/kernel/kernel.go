@@ -35,7 +35,8 @@ type Host interface {
 	// burst may be reported once.
 	//
 	// The argument of notify lists the [netstate.Part.Owner] of each link that was deleted, or was changed while up. An
-	// empty string in the list stands for a lost address or route.
+	// empty string in the list stands for a lost address or route, and "link/NAME" for another program's link that has
+	// come up, and may be a parent that was missing.
 	Watch(ctx context.Context, notify func(owners []string)) error
 	// StartFlowCache runs the eBPF flow cache until Close. It may be called once, before Watch, whose events it needs.
 	StartFlowCache(context.Context, FlowCacheOptions)

@@ -39,10 +39,11 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	if err != nil {
 		return cnm.Wrap("watch", err)
 	}
-	links := &linkTracker{h: h, links: make(map[int]rtnl.Link), lost: make(map[string]bool), unhooked: make(map[int]rtnl.Link)}
+	links := &linkTracker{h: h, links: make(map[int]rtnl.Link), parents: make(map[int]parentState), lost: make(map[string]bool), unhooked: make(map[int]rtnl.Link)}
 	if err := links.scan(ctx); err != nil {
 		return errors.Join(cnm.Wrap("watch", err), socket.Close())
 	}
+	clear(links.lost) // the links of the first scan are not new
 	h.followRules(ctx)
 	h.flowCache.wake() // for the links that came before the watch
 	h.mu.Lock()
