@@ -70,13 +70,25 @@ func NewPlain(name string, a Attributes, kind netstate.Kind) Request {
 	return Request{message: r}
 }
 
-// RenameLink returns a request that renames the link with the given index. The link must be down.
+// RenameLink returns a request that renames the link with the given index. Before Linux 6.2, the link must be down.
 func RenameLink(index int, name string) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_SETLINK, 0)
 	header := nl.NewIfInfomsg(unix.AF_UNSPEC)
 	header.Index = int32(index)
 	r.AddData(header)
 	r.AddData(nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(name)))
+	return Request{message: r}
+}
+
+// AddAltName returns a request that gives the link with the given index an alternative name, by which it is also found.
+func AddAltName(index int, name string) Request {
+	r := nl.NewNetlinkRequest(unix.RTM_NEWLINKPROP, 0)
+	header := nl.NewIfInfomsg(unix.AF_UNSPEC)
+	header.Index = int32(index)
+	r.AddData(header)
+	properties := nl.NewRtAttr(unix.IFLA_PROP_LIST|unix.NLA_F_NESTED, nil)
+	properties.AddRtAttr(unix.IFLA_ALT_IFNAME, nl.ZeroTerminated(name))
+	r.AddData(properties)
 	return Request{message: r}
 }
 
