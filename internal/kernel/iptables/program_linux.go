@@ -179,6 +179,9 @@ func explain(program, input, complaint string, err error) error {
 	}
 	kind := cnm.Internal
 	switch {
+	case has("could not insert 'ip6?_tables'"):
+		kind = cnm.Forbidden
+		text += " (this process may not load kernel modules; run modprobe -a ip_tables ip6_tables, and list both in /etc/modules-load.d)"
 	case has("Permission denied", "Operation not permitted"):
 		kind = cnm.Forbidden
 		text += " (this needs root, or the capabilities CAP_NET_ADMIN and CAP_NET_RAW)"

@@ -134,6 +134,10 @@ func TestExplain(t *testing.T) {
 		{"iptables-restore: line 99 failed\n", cnm.Internal, "restore: exit status 2: iptables-restore: line 99 failed"},
 		{"Permission denied (you must be root)", cnm.Forbidden, "restore: exit status 2: Permission denied (you must be root) (this needs root, or the capabilities CAP_NET_ADMIN and CAP_NET_RAW)"},
 		{"can't initialize table `nat': Table does not exist (do you need to insmod?)", cnm.Unsupported, "restore: exit status 2: can't initialize table `nat': Table does not exist (do you need to insmod?)"},
+		{
+			"could not insert 'ip6_tables': Operation not permitted", cnm.Forbidden, "restore: exit status 2: could not insert 'ip6_tables': Operation not permitted" +
+				" (this process may not load kernel modules; run modprobe -a ip_tables ip6_tables, and list both in /etc/modules-load.d)",
+		},
 		{"Another app is currently holding the xtables lock", cnm.Unavailable, "restore: exit status 2: Another app is currently holding the xtables lock"},
 		{"iptables: Resource temporarily unavailable.", cnm.Conflict, "restore: the tables were changed concurrently: exit status 2: iptables: Resource temporarily unavailable."},
 	} {
