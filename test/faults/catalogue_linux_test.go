@@ -3,8 +3,11 @@ package faults
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // whole matches advice that is a command from start to end.
@@ -50,7 +53,7 @@ func noProvider() action { return on(0, "nft delete table bridge provider") }
 func powerOff(numbers ...int) action {
 	return func(t *testing.T, s *site) {
 		for _, number := range numbers {
-			s.hosts[number].powerOff(t)
+			check(t, s.hosts[number].PowerOff())
 		}
 	}
 }
@@ -58,7 +61,7 @@ func powerOff(numbers ...int) action {
 func powerOn(numbers ...int) action {
 	return func(t *testing.T, s *site) {
 		for _, number := range numbers {
-			s.hosts[number].powerOn(t)
+			check(t, s.hosts[number].PowerOn())
 		}
 		for _, number := range numbers {
 			s.hosts[number].Await(t, "dnet cluster wait")
@@ -67,8 +70,8 @@ func powerOn(numbers ...int) action {
 	}
 }
 
-func stopDaemon(t *testing.T, s *site)  { s.hosts[3].stopDaemon(t) }
-func startDaemon(t *testing.T, s *site) { s.hosts[3].startDaemon(t, programs) }
+func stopDaemon(t *testing.T, s *site)  { check(t, s.hosts[3].StopDnet(syscall.SIGTERM)) }
+func startDaemon(t *testing.T, s *site) { check(t, s.hosts[3].StartDnet(programs)) }
 
 // hostFirewallFaults are in a host's own firewall. That host prints the rule to add, and the others repeat its finding.
 func hostFirewallFaults() []fault {
@@ -151,8 +154,8 @@ func floatingFaults() []fault {
 	sink := on(1, "dnet service update --publish 8080:80 web.shop; dnet cluster wait")
 	configure := func(script string) action {
 		return inOrder(on(1, script), func(t *testing.T, s *site) {
-			s.hosts[1].stopDaemon(t)
-			s.hosts[1].startDaemon(t, programs)
+			check(t, s.hosts[1].StopDnet(syscall.SIGTERM))
+			check(t, s.hosts[1].StartDnet(programs))
 			s.awaitHealth(t)
 		})
 	}
@@ -192,7 +195,7 @@ func damage(files ...string) action {
 
 // rejoin runs on host 3 the line that "dnet cluster token" prints on host 1.
 func rejoin(t *testing.T, s *site) {
-	s.hosts[3].Run(t, joinLine(s.hosts[1].Run(t, "dnet cluster token")))
+	s.hosts[3].Run(t, testhost.JoinLine(s.hosts[1].Run(t, "dnet cluster token")))
 }
 
 // machineFaults are in the clock, the disk and the files of host 3.

@@ -73,7 +73,7 @@ func TestFaults(t *testing.T) {
 	testhost.Reserve(t, hosts)
 	var played, passed atomic.Int64
 	// The sites mostly wait, so all run at once, whatever -parallel says.
-	check(t, together(catalogue(), func(c chapter) error {
+	check(t, testhost.Together(catalogue(), func(c chapter) error {
 		t.Run(c.name, func(t *testing.T) { c.play(t, &played, &passed) })
 		return nil
 	}))
@@ -116,16 +116,16 @@ func (c chapter) play(t *testing.T, played, passed *atomic.Int64) {
 
 func (f fault) play(t *testing.T, s *site) {
 	f.do(t, s)
-	check(t, together(f.lost, s.wantLoss))
+	check(t, testhost.Together(f.lost, s.wantLoss))
 	said := make([][]httpapi.Finding, len(s.hosts))
-	check(t, together(f.first, func(want finding) (err error) {
+	check(t, testhost.Together(f.first, func(want finding) (err error) {
 		said[want.host], err = f.awaitFinding(s.hosts[want.host], want)
 		return err
 	}))
 	for _, want := range f.first {
 		t.Logf("host%d: %s", want.host, describe(said[want.host][:1]))
 	}
-	check(t, together(f.lost, s.wantLoss)) // again, now that the hosts have noticed
+	check(t, testhost.Together(f.lost, s.wantLoss)) // again, now that the hosts have noticed
 	if f.command != "" {
 		f.cure(t, s, said[f.first[0].host])
 	}
@@ -163,13 +163,13 @@ func (f fault) cure(t *testing.T, s *site, found []httpapi.Finding) {
 	var ran []string
 	for _, one := range found {
 		if line := command.FindString(one.Fix); line != "" && (one.Check == found[0].Check || one.RunIn != "") && !slices.Contains(ran, line) {
-			t.Logf("host%d$ %s", h.number, line)
+			t.Logf("host%d$ %s", h.Number, line)
 			h.Await(t, line) // a host can be removed only after a long silence
 			ran = append(ran, line)
 		}
 	}
 	check(t, testhost.Await(limit, "the cure", func() error {
-		return errors.Join(h.healthy(), together(f.lost, func(r route) error {
+		return errors.Join(h.healthy(), testhost.Together(f.lost, func(r route) error {
 			if f.undo == nil && r.to == toCache().to { // it went with its host
 				return nil
 			}
@@ -180,8 +180,8 @@ func (f fault) cure(t *testing.T, s *site, found []httpapi.Finding) {
 
 func (s *site) awaitHealth(t *testing.T) {
 	t.Helper()
-	check(t, testhost.Await(limit, "the routes", func() error { return together([]route{toDB(), toCache(), toService()}, s.works) }))
-	check(t, together(s.hosts[1:], func(h *host) error {
+	check(t, testhost.Await(limit, "the routes", func() error { return testhost.Together([]route{toDB(), toCache(), toService()}, s.works) }))
+	check(t, testhost.Together(s.hosts[1:], func(h *host) error {
 		return testhost.Await(limit, "a healthy host", func() error {
 			if s.layout.hosts < 3 {
 				return h.healthy()
@@ -198,18 +198,18 @@ func (h *host) healthy(notes ...string) error {
 		return err
 	}
 	if bad := problems(found); len(bad) > 0 {
-		return fmt.Errorf("host%d:\n%s", h.number, describe(bad))
+		return fmt.Errorf("host%d:\n%s", h.Number, describe(bad))
 	}
 	for _, note := range notes {
 		if !strings.Contains(describe(found), note) {
-			return fmt.Errorf("host%d does not say %q", h.number, note)
+			return fmt.Errorf("host%d does not say %q", h.Number, note)
 		}
 	}
 	return nil
 }
 
 func (h *host) doctor() (found []httpapi.Finding, _ error) {
-	out, err := h.try("timeout 60 dnet doctor --format json") // an error among the findings sets the exit status
+	out, err := h.Try("timeout 60 dnet doctor --format json") // an error among the findings sets the exit status
 	if json.Unmarshal([]byte(out), &found) != nil || len(found) == 0 {
 		return nil, errors.Join(errors.New("doctor has no findings"), err)
 	}
@@ -241,7 +241,7 @@ func (s *site) fetch(r route) error {
 	} else if r.from != "" {
 		h, script = s.hosts[1], "dnet exec "+r.from+" -- "+script
 	}
-	_, err := h.try(script)
+	_, err := h.Try(script)
 	return err
 }
 
@@ -251,7 +251,7 @@ func (s *site) why(r route) (outcome, text string, _ error) {
 	if from == "" {
 		from = testhost.Router
 	}
-	text, err := s.hosts[1].try("dnet why --format json " + from + " " + r.to)
+	text, err := s.hosts[1].Try("dnet why --format json " + from + " " + r.to)
 	var e httpapi.Explanation
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &e)

@@ -88,7 +88,7 @@ func (h *host) reachesAllOf(other *host) error {
 			return err
 		})
 		if err != nil {
-			listed, _ := h.engine("$engine ps --all; tail /var/lib/engine.log")
+			listed, _ := h.engine("$engine ps --all; tail /var/lib/*.log")
 			return fmt.Errorf("%w\n%s", err, listed)
 		}
 	}

@@ -141,7 +141,7 @@ func (l *lab) continueFlow(r route, guard func(string), timeout time.Duration) e
 func (l *lab) explainer(r route) (h *host, from string) {
 	number, from := cmp.Or(r.Host, r.From.Host), cmp.Or(r.From.Container, "host")
 	switch want := l.expected[r.Probe]; {
-	case r.DNS() || !want.Must && len(want.May) > 0 || !l.world.Linked(r.From.Host, number) || l.host(number).daemon == nil:
+	case r.DNS() || !want.Must && len(want.May) > 0 || !l.world.Linked(r.From.Host, number) || l.host(number).server.Dnet == nil:
 		return nil, ""
 	case r.From.Host == 0:
 		from = r.source.String()

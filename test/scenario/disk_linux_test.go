@@ -28,9 +28,10 @@ func (h *host) shutDown() error {
 // cutPower kills the host's processes. A disk loses what was not synced.
 func (h *host) cutPower() error {
 	if h.disk == nil {
-		return h.init.PowerOff()
+		return h.server.PowerOff()
 	}
-	return h.disk.CutPower(h.init.PowerOff)
+	h.server.Unplug()
+	return h.disk.CutPower(h.server.PowerOff)
 }
 
 // TestDiskFaults changes the cluster while the disk of its first etcd leader hangs. Then all hosts lose power at once.

@@ -19,7 +19,7 @@ func (l *lab) event(step model.Step, before *model.World) error {
 		return l.reboot(s)
 	case model.Flush:
 		h := l.host(s.Host)
-		return inOrder(func() error { return shell(h.init, "nft flush ruleset") }, h.awaitRepair, h.dropForward, h.followAdvice)
+		return inOrder(func() error { return shell(h.server.Machine, "nft flush ruleset") }, h.awaitRepair, h.dropForward, h.followAdvice)
 	case model.Outage:
 		return inOrder(func() error { return l.fail(l.host(s.Host), s.Fault) }, l.awaitQuorum)
 	case model.Recover:

@@ -75,13 +75,13 @@ func TestFloatingAddressBehindUFW(t *testing.T) {
 
 // startFront starts a backend of the service front.
 func (h *host) startFront() error {
-	return shell(h.init, fmt.Sprintf(`export PATH=%s:$PATH; dnet rm --force %[2]s >/dev/null 2>&1 || true
+	return shell(h.server.Machine, fmt.Sprintf(`export PATH=%s:$PATH; dnet rm --force %[2]s >/dev/null 2>&1 || true
 		dnet run --detach --network shop --service front --name %[2]s -- busybox httpd -f -h /usr/share/misc >/dev/null 2>&1`, h.programs(), h))
 }
 
 // enableUFW enables ufw with its defaults, on a copy of its files, and runs the commands that doctor then gives.
 func (h *host) enableUFW() error {
-	err := shell(h.init, `rm -rf /var/lib/ufw.etc; cp -a /etc/ufw /var/lib/ufw.etc; mount --bind /var/lib/ufw.etc /etc/ufw
+	err := shell(h.server.Machine, `rm -rf /var/lib/ufw.etc; cp -a /etc/ufw /var/lib/ufw.etc; mount --bind /var/lib/ufw.etc /etc/ufw
 		sed -E 's/^(IPT_MODULES|IPT_SYSCTL)=.*/\1=/' /etc/default/ufw >/var/lib/ufw.default; mount --bind /var/lib/ufw.default /etc/default/ufw
 		ufw logging off; ufw --force enable`)
 	if err != nil {
@@ -91,14 +91,14 @@ func (h *host) enableUFW() error {
 	for _, f := range findings {
 		if strings.HasPrefix(f.Fix, "ufw ") {
 			h.lab.note("%s$ %s", h, f.Fix)
-			err = errors.Join(err, shell(h.init, f.Fix))
+			err = errors.Join(err, shell(h.server.Machine, f.Fix))
 		}
 	}
 	return err
 }
 
 func holdersOf(hosts []*host, address string) []*host {
-	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return shell(h.init, "ip address | grep -qF ' "+address+"/'") != nil })
+	return slices.DeleteFunc(slices.Clone(hosts), func(h *host) bool { return shell(h.server.Machine, "ip address | grep -qF ' "+address+"/'") != nil })
 }
 
 // floats waits until one of the hosts holds each address and the office is served there. A stranger must get no connection.

@@ -18,13 +18,12 @@ import (
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
-// host is a machine with its own network, mount, PID and UTS namespaces. Only its /var/lib survives a reboot.
+// host is a server that is set up as the model says.
 type host struct {
 	model.Host
 	lab    *lab
 	number int
-	init   *testhost.Machine
-	daemon *testhost.Process
+	server *testhost.Server
 	api    *client.Client
 	// router is nil for a host on the LAN.
 	router *testhost.Machine
@@ -35,10 +34,10 @@ type host struct {
 }
 
 func (h *host) String() string         { return fmt.Sprint("h", h.number) }
-func (h *host) dir() string            { return filepath.Join(h.lab.dir, h.String()) }
-func (h *host) path(own string) string { return h.init.File(own) }
-func (h *host) namespace() string      { return h.init.Namespace() }
-func (h *host) socket() string         { return "unix://" + h.path("/run/libnetwork/dnet.sock") }
+func (h *host) dir() string            { return h.server.Dir }
+func (h *host) path(own string) string { return h.server.Machine.File(own) }
+func (h *host) namespace() string      { return h.server.Machine.Namespace() }
+func (h *host) socket() string         { return h.server.Socket() }
 
 func lanAddress(host int, ipv6 bool) netip.Addr {
 	if ipv6 {
@@ -54,24 +53,29 @@ func digit(on bool) int {
 	return 0
 }
 
-// boot powers the host on and starts its daemon.
-func (h *host) boot() error {
-	if err := h.mountDisk(); err != nil {
+// install prepares the host's files.
+func (h *host) install() (err error) {
+	config := testhost.ServerConfig{
+		Name: h.String(), Number: h.number, Router: h.lab.router, Bare: h.Runtime == model.NoRuntime,
+		DnetFlags: "-c /var/lib/settings", DockerFlags: fmt.Sprintf("--bip %s/24 --dns %[1]s", dockerBridge),
+		BootScript: fmt.Sprintf(`sysctl -qe net.bridge.bridge-nf-call-iptables=%[1]d net.bridge.bridge-nf-call-ip6tables=%[1]d \
+			net.ipv4.conf.all.rp_filter=%[2]d net.ipv4.conf.default.rp_filter=%[2]d`, digit(h.BridgeNetfilter), digit(h.StrictRPFilter)),
+	}
+	if !config.Bare {
+		config.Programs = h.lab.programs
+	} else if h.Upstream {
+		config.BootScript += "\nmount --bind /var/lib/etc/resolv.conf /etc/resolv.conf"
+	}
+	if h.server, err = testhost.Install(config); err != nil || h.Upstream {
 		return err
 	}
-	script := fmt.Sprintf("mkdir -p %[1]s; mount --rbind %[1]s /var/lib; mount -t proc proc /proc\n", h.dir())
-	if h.Upstream {
-		script += "echo nameserver 192.0.2.254 >/var/lib/resolv.conf; mount --bind /var/lib/resolv.conf /etc/resolv.conf\n"
-	}
-	if h.Runtime != model.NoRuntime {
-		script += fmt.Sprintf(ownRun, h.lab.programs)
-	}
-	script += fmt.Sprintf(`mkdir -p /run/libnetwork; mount -t tmpfs -o mode=755 run /run/libnetwork; echo %[1]s >/proc/sys/kernel/hostname
-		sysctl -qe net.bridge.bridge-nf-call-iptables=%[2]d net.bridge.bridge-nf-call-ip6tables=%[2]d \
-			net.ipv4.conf.all.rp_filter=%[3]d net.ipv4.conf.default.rp_filter=%[3]d net.ipv4.ip_forward=0`,
-		h, digit(h.BridgeNetfilter), digit(h.StrictRPFilter))
-	var err error
-	if h.init, err = testhost.Boot(script); err != nil {
+	return os.Remove(filepath.Join(h.dir(), "etc/resolv.conf"))
+}
+
+// boot powers the host on and starts its daemon.
+func (h *host) boot() error {
+	err := inOrder(h.mountDisk, h.server.Boot)
+	if err != nil {
 		return err
 	}
 	if h.api, err = client.New(h.socket()); err != nil {
@@ -87,7 +91,7 @@ func (h *host) dropForward() error {
 	if !h.ForwardDrop {
 		return nil
 	}
-	return shell(h.init, "iptables -P FORWARD DROP; ip6tables -P FORWARD DROP")
+	return shell(h.server.Machine, "iptables -P FORWARD DROP; ip6tables -P FORWARD DROP")
 }
 
 // followAdvice runs the commands that doctor prints for a firewall that drops forwarded packets.
@@ -98,7 +102,7 @@ func (h *host) followAdvice() error {
 	findings, err := h.api.Doctor(h.lab.ctx)
 	for _, f := range findings {
 		if strings.Contains(f.Message, `chain "FORWARD"`) {
-			err = errors.Join(err, shell(h.init, f.Fix))
+			err = errors.Join(err, shell(h.server.Machine, f.Fix))
 		}
 	}
 	return err
@@ -111,7 +115,7 @@ func (l *lab) repeatAdvice() error {
 		if !h.ForwardDrop || h.Runtime != model.Docker {
 			return nil
 		}
-		bridges, err := enter(h.init, "ip -brief link show type bridge | cut -d ' ' -f 1").Output()
+		bridges, err := enter(h.server.Machine, "ip -brief link show type bridge | cut -d ' ' -f 1").Output()
 		if err != nil || string(bridges) == h.advised {
 			return err
 		}
@@ -138,44 +142,27 @@ func (h *host) start() error {
 	if err := os.WriteFile(filepath.Join(h.dir(), "settings"), append(settings, h.lab.moreSettings...), 0o600); err != nil {
 		return err
 	}
-	daemon, err := h.init.StartDaemon("/var/lib/pid", fmt.Sprintf("'%s/dnetd' -c /var/lib/settings >>/var/lib/log 2>&1", h.programs()))
-	if err != nil {
-		return err
-	}
-	h.daemon = daemon
-	return h.lab.await(h.String()+" starts", func(ctx context.Context) error { _, err := h.api.Info(ctx); return err })
+	return h.server.StartDnet(h.programs())
 }
 
 func (h *host) stop(kill bool) error {
-	signal := syscall.SIGTERM
 	if kill {
-		signal = syscall.SIGKILL
+		return h.server.StopDnet(syscall.SIGKILL)
 	}
-	if !h.daemon.Running() {
-		return errors.Join(fmt.Errorf("%s: the daemon has exited by itself", h), h.daemon.Wait())
-	}
-	err := h.daemon.Stop(signal)
-	h.daemon = nil
-	if err != nil {
-		return fmt.Errorf("%s: %w", h, err)
-	}
-	return nil
+	return h.server.StopDnet(syscall.SIGTERM)
 }
 
 // powerOff pulls the cable first, so that other hosts see no connection close.
 func (h *host) powerOff() error {
-	if h.init == nil {
+	if h.server.Machine == nil {
 		return nil
 	}
-	err := errors.Join(shell(h.lab.router, "ip link delete "+h.String()), h.cutPower())
-	if h.daemon != nil {
-		_ = h.daemon.Wait() // it was killed
-	}
+	err := h.cutPower()
 	if h.router != nil {
 		err = errors.Join(err, h.router.PowerOff())
 	}
 	h.api.Close()
-	h.init, h.daemon, h.router = nil, nil, nil
+	h.router = nil
 	h.lab.closeSockets(func(s model.Source) bool { return s.Host == h.number })
 	return err
 }
@@ -195,7 +182,7 @@ func (h *host) dnet(arguments ...string) error {
 
 // warnings returns the last warnings and errors of the daemon's log.
 func (h *host) warnings() string {
-	log, _ := os.ReadFile(filepath.Join(h.dir(), "log"))
+	log, _ := os.ReadFile(filepath.Join(h.dir(), "dnet.log"))
 	var lines []string
 	for line := range strings.Lines(string(log)) {
 		if !strings.Contains(line, "INFO") && !strings.Contains(line, "forward") && !strings.Contains(line, "etcd output") {

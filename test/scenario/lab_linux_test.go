@@ -128,7 +128,11 @@ func (l *lab) open(hosts []model.Host) (err error) {
 		return err
 	}
 	for i, setup := range hosts {
-		l.hosts = append(l.hosts, &host{Host: setup, lab: l, number: i + 1})
+		h := &host{Host: setup, lab: l, number: i + 1}
+		if err := h.install(); err != nil {
+			return err
+		}
+		l.hosts = append(l.hosts, h)
 		l.note("# h%d: %+v", i+1, setup)
 	}
 	if err := l.serve(model.Source{}, string(model.Egress), l.router.Namespace()); err != nil {
@@ -155,6 +159,7 @@ func (l *lab) close() error {
 		if h.disk != nil {
 			errs = append(errs, h.disk.Close())
 		}
+		errs = append(errs, h.server.Remove())
 	}
 	l.closeSockets(func(model.Source) bool { return true })
 	if l.upstream != nil {
@@ -228,7 +233,7 @@ func (l *lab) awaitRecords() error {
 // readAddresses notes the addresses that the running daemons have given out.
 func (l *lab) readAddresses() error {
 	for _, h := range l.hosts {
-		if h.daemon == nil {
+		if h.server.Dnet == nil {
 			continue
 		}
 		endpoints, err := h.api.Endpoints(l.ctx, client.EndpointFilter{})

@@ -116,7 +116,7 @@ func TestRoutedAddressBehindUFW(t *testing.T) {
 	offline := router.route(routedAddresses[0])
 	defaultRoutes := func(verb string) func() error {
 		return func() error {
-			return shell(offline.init, fmt.Sprintf("ip route %[1]s default via %s; ip route %[1]s default via %[3]s", verb, lanAddress(254, false), lanAddress(254, true)))
+			return shell(offline.server.Machine, fmt.Sprintf("ip route %[1]s default via %s; ip route %[1]s default via %[3]s", verb, lanAddress(254, false), lanAddress(254, true)))
 		}
 	}
 	must(defaultRoutes("delete"), func() error { return router.routesTo(others(offline)...) }, defaultRoutes("add"))

@@ -71,8 +71,8 @@ func play(ctx context.Context, s model.Scenario, o options) *failure {
 	}
 	for _, h := range l.hosts {
 		f.logs += h.warnings()
-		if f.cause != nil && *inspect != "" && h.init != nil {
-			out, _ := enter(h.init, fmt.Sprintf("set +e; PATH='%s':$PATH; %s", h.programs(), *inspect)).CombinedOutput()
+		if f.cause != nil && *inspect != "" && h.server.Machine != nil {
+			out, _ := enter(h.server.Machine, fmt.Sprintf("set +e; PATH='%s':$PATH; %s", h.programs(), *inspect)).CombinedOutput()
 			f.logs += fmt.Sprintf("%s$ %s\n%s", h, *inspect, out)
 		}
 	}

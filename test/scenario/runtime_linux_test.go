@@ -4,20 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
-	"strings"
 
+	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
 // dockerBridge is the address of docker0, at which the daemon serves DNS.
 const dockerBridge = "10.254.0.1"
-
-// ownRun hides the machine's sockets from a runtime. The programs may be in /run too.
-const ownRun = `mkdir -p /var/lib/bin; mount --bind '%s' /var/lib/bin; mount -t tmpfs -o mode=755 run /run; mkdir /run/lock
-	! test -d /etc/docker || mount -t tmpfs etc /etc/docker
-	`
 
 const podmanSettings = `[engine]
 cgroup_manager = "cgroupfs"
@@ -37,7 +31,7 @@ log_driver = "k8s-file"
 // programs returns where the host finds ours.
 func (h *host) programs() string {
 	if h.Runtime != model.NoRuntime {
-		return "/var/lib/bin"
+		return testhost.ProgramsDir
 	}
 	return cmp.Or(h.lab.outdated[h.number], h.lab.programs)
 }
@@ -51,14 +45,7 @@ func (h *host) engine(script string) (string, error) {
 	if h.Runtime == model.Podman {
 		prefix += fmt.Sprintf("export PATH='%s/bin':$PATH CONTAINERS_CONF=/var/lib/containers.conf PODMAN_IGNORE_CGROUPSV1_WARNING=1\n", h.lab.podman)
 	}
-	var said strings.Builder
-	command := enter(h.init, prefix+script)
-	command.Stderr = &said
-	out, err := command.Output()
-	if err != nil {
-		return "", fmt.Errorf("%s: %s: %w: %s", h, script, err, said.String())
-	}
-	return strings.TrimSpace(string(out)), nil
+	return h.server.Try(prefix + script)
 }
 
 // startRuntime starts the runtime's API after the daemon, as the units do, and imports an image.
@@ -66,15 +53,11 @@ func (h *host) startRuntime() error {
 	if h.Runtime == model.NoRuntime {
 		return nil
 	}
-	start := fmt.Sprintf("dockerd --bip %s/24 --dns %[1]s --exec-opt native.cgroupdriver=cgroupfs", dockerBridge)
+	start := h.server.StartDocker
 	if h.Runtime == model.Podman {
-		if err := os.WriteFile(filepath.Join(h.dir(), "containers.conf"), fmt.Appendf(nil, podmanSettings, h.lab.podman), 0o600); err != nil {
-			return err
-		}
-		start = `umount /sys/fs/cgroup/unified 2>/dev/null || true; mkdir -p /run/podman /var/lib/drivers; ln -sf ../bin/dnet-netavark /var/lib/drivers/dnet
-			podman system service --time 0 unix:///run/podman/podman.sock`
+		start = h.startPodman
 	}
-	if _, err := h.engine(start + " </dev/null >>/var/lib/engine.log 2>&1 &"); err != nil {
+	if err := start(); err != nil {
 		return err
 	}
 	return h.lab.await(h.String()+" runs "+string(h.Runtime), func(context.Context) error {
@@ -83,6 +66,16 @@ func (h *host) startRuntime() error {
 			$engine image inspect busybox >/dev/null || tar -cC "$(dirname "$(command -v busybox)")" busybox | $engine import - busybox`)
 		return err
 	})
+}
+
+func (h *host) startPodman() error {
+	if err := h.server.Write("containers.conf", fmt.Sprintf(podmanSettings, h.lab.podman)); err != nil {
+		return err
+	}
+	_, err := h.engine(`umount /sys/fs/cgroup/unified 2>/dev/null || true; mkdir -p /run/podman /var/lib/drivers
+		ln -sf ` + testhost.ProgramsDir + `/dnet-netavark /var/lib/drivers/dnet
+		podman system service --time 0 unix:///run/podman/podman.sock </dev/null >>/var/lib/podman.log 2>&1 &`)
+	return err
 }
 
 // networkFlags are those by which the host's runtime joins a network.

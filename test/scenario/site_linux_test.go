@@ -29,7 +29,7 @@ func (h *host) addressFlag() netip.Addr {
 
 // plugIn connects the host to the LAN, directly or through a router of its own.
 func (h *host) plugIn() (err error) {
-	edge := h.init
+	edge := h.server.Machine
 	if h.Site != model.OnLAN {
 		if h.router, err = testhost.Boot("sysctl -q net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv6.conf.default.accept_dad=0"); err != nil {
 			return err
@@ -46,7 +46,7 @@ func (h *host) plugIn() (err error) {
 	if err := shell(h.router, h.routerScript()); err != nil {
 		return err
 	}
-	return configure(h.init, h.number, h.local(false), h.local(true), "100.64.0.1", "2001:db8:3::1")
+	return configure(h.server.Machine, h.number, h.local(false), h.local(true), "100.64.0.1", "2001:db8:3::1")
 }
 
 func configure(machine *testhost.Machine, number int, four, six netip.Addr, gateway4, gateway6 string) error {
@@ -97,5 +97,5 @@ func (h *host) useExitNode() error {
 			script += "\nip route add throw " + prefix + " table 52"
 		}
 	}
-	return shell(h.init, script+"\nfor family in -4 -6; do ip $family route add default dev vpn table 52; ip $family rule add pref 5270 lookup 52; done")
+	return shell(h.server.Machine, script+"\nfor family in -4 -6; do ip $family route add default dev vpn table 52; ip $family rule add pref 5270 lookup 52; done")
 }

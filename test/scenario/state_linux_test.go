@@ -28,8 +28,8 @@ const wireGuardState = `for link in $(ip -brief link | grep -o '^wg-[^ @]*'); do
 func (l *lab) state() string {
 	var text strings.Builder
 	for _, h := range l.hosts {
-		if h.init != nil {
-			out, err := enter(h.init, stackState+wireGuardState).CombinedOutput()
+		if h.server.Machine != nil {
+			out, err := enter(h.server.Machine, stackState+wireGuardState).CombinedOutput()
 			fmt.Fprintf(&text, "==== %s\n%s%s", h, out, failed(err))
 		}
 	}

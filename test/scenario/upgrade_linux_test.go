@@ -73,7 +73,7 @@ func (h *host) upgrade(asPackage bool) error {
 	}
 	if asPackage { // the host's /proc lists only its own processes
 		script := `for process in /proc/[0-9]*; do ! test $process/exe -ef '%s/dnet-wireguard' || kill ${process#/proc/}; done`
-		if err := shell(h.init, fmt.Sprintf(script, h.programs())); err != nil {
+		if err := shell(h.server.Machine, fmt.Sprintf(script, h.programs())); err != nil {
 			return err
 		}
 	}
@@ -214,7 +214,7 @@ func (d *load) repeat(ctx context.Context, kind string, p model.Probe, send func
 // missed its rules. If none has, the RST came from a container.
 func (l *lab) resetsSent() (text string) {
 	for _, h := range l.hosts {
-		count, _ := enter(h.init, "awk '/^Tcp: [0-9]/ { print $15 }' /proc/net/snmp").Output() // OutRsts; it only adds to an error
+		count, _ := enter(h.server.Machine, "awk '/^Tcp: [0-9]/ { print $15 }' /proc/net/snmp").Output() // OutRsts; it only adds to an error
 		text += fmt.Sprintf("; %s has sent %s RSTs", h, strings.TrimSpace(string(count)))
 	}
 	return text

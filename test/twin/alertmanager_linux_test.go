@@ -19,7 +19,7 @@ func (s *site) alertmanagersAgree() error {
 	var errs []error
 	for i := 1; i <= 3; i++ {
 		name := fmt.Sprint("am", i)
-		members, err := clusterMembers(fmt.Sprintf("http://%s:%d/api/v2/status", s.hostOf(name).address, 9090+i))
+		members, err := clusterMembers(fmt.Sprintf("http://%s:%d/api/v2/status", s.hostOf(name).Address(), 9090+i))
 		if err == nil && len(members) != 3 {
 			err = fmt.Errorf("%s has the members %v", name, members)
 		}

@@ -1,14 +1,12 @@
 package twin
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/docker/libnetwork/test/fixture/testhost"
@@ -76,36 +74,26 @@ func newSite(t *testing.T, hosts int, programs, compose, image string) *site {
 		h := newHost(t, i+1, programs)
 		s.hosts = append(s.hosts, h)
 		copyProjects(t, h)
-		h.powerOn(t)
+		check(t, h.PowerOn())
 	}
 	for _, h := range s.hosts {
-		h.Await(t, "docker version")
+		check(t, h.AwaitDocker())
 	}
 	s.onAll(t, "docker import --change 'ENV PATH=/bin' "+image+" apps")
 	if programs == "" {
 		return s
 	}
 	s.hostDNS = s.hosts[0].Run(t, "docker version --format '{{.Server.APIVersion}}'") < "1.48"
-	s.onAll(t, "/usr/local/bin/dnet setup docker")
-	for _, h := range s.hosts {
-		h.shutDown(t)
-		h.powerOn(t)
-	}
-	join := regexp.MustCompile(`dnet cluster join .*`).FindString(s.hosts[0].Run(t, "/usr/local/bin/dnet cluster init"))
-	for _, h := range s.hosts[1:] {
-		h.Run(t, "/usr/local/bin/"+join)
-	}
-	for _, h := range s.hosts {
-		h.Await(t, "docker version")
-	}
+	check(t, testhost.Together(s.hosts, (*host).SetUpDocker))
+	check(t, testhost.FormCluster(s.hosts...))
 	return s
 }
 
 // copyProjects gives a host the projects. On a host with dnet, a project's dnet.yaml replaces the networks: block, which
 // ends each file. A project without one has only an external network and Docker's default.
 func copyProjects(t *testing.T, h *host) {
-	check(t, os.CopyFS(filepath.Join(h.disk, "projects"), os.DirFS("testdata")))
-	if h.programs == "" {
+	check(t, os.CopyFS(filepath.Join(h.Dir, "projects"), os.DirFS("testdata")))
+	if h.Programs == "" {
 		return
 	}
 	const block = "\nnetworks:\n"
@@ -121,22 +109,19 @@ func copyProjects(t *testing.T, h *host) {
 			t.Fatalf("%s/dnet.yaml changes %q; it may change only the networks", project, keys)
 		}
 		rest, _, _ := strings.Cut(string(original), block)
-		h.write(t, filepath.Join("projects", project, "compose.yaml"), rest+"\n"+string(networks))
+		check(t, h.Write(filepath.Join("projects", project, "compose.yaml"), rest+"\n"+string(networks)))
 	}
 }
 
-func (s *site) onDnet() bool { return s.hosts[0].programs != "" }
+func (s *site) onDnet() bool { return s.hosts[0].Programs != "" }
 
 // onAll runs a script on all hosts at once.
 func (s *site) onAll(t *testing.T, script string) {
 	t.Helper()
-	errs := make([]error, len(s.hosts))
-	var group sync.WaitGroup
-	for i, h := range s.hosts {
-		group.Go(func() { _, errs[i] = h.try(script) })
-	}
-	group.Wait()
-	check(t, errors.Join(errs...))
+	check(t, testhost.Together(s.hosts, func(h *host) error {
+		_, err := h.Try(script)
+		return err
+	}))
 }
 
 // service returns the first service with a name.
@@ -170,7 +155,7 @@ func (s *site) container(name string) string { return s.service(name).project + 
 
 // composeCommand returns the command line of Docker Compose for a project. The classic builder needs no buildx.
 func (s *site) composeCommand(project, arguments string) string {
-	return fmt.Sprintf("VERSION=%d DOCKER_BUILDKIT=0 DOCKER_CONFIG=/run/client %s --project-directory /var/lib/projects/%s %s", s.version, s.compose, project, arguments)
+	return fmt.Sprintf("VERSION=%d DOCKER_BUILDKIT=0 %s --project-directory /var/lib/projects/%s %s", s.version, s.compose, project, arguments)
 }
 
 // up starts each host's share of a project.
@@ -192,7 +177,7 @@ func (s *site) up(t *testing.T, project, flags string) {
 
 // inside runs a shell script in the first container of a service.
 func (s *site) inside(name, script string) (string, error) {
-	return s.hostOf(name).try("docker exec " + s.container(name) + " timeout 20 sh -ec '" + strings.ReplaceAll(script, "'", `'\''`) + "'")
+	return s.hostOf(name).Try("docker exec " + s.container(name) + " timeout 20 sh -ec '" + strings.ReplaceAll(script, "'", `'\''`) + "'")
 }
 
 // says returns an error unless a script in a service's container prints the text.
@@ -221,5 +206,5 @@ func (s *site) address(t *testing.T, name, network string) string {
 
 // get sends a request from outside to a port of a service's host, on a new connection.
 func (s *site) get(name string, port int) (string, error) {
-	return testhost.Get(s.hostOf(name).address, port)
+	return testhost.Get(s.hostOf(name).Address(), port)
 }

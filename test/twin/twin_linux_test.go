@@ -199,9 +199,8 @@ func (s *site) startPanel(t *testing.T) {
 
 func (s *site) reboot(t *testing.T) {
 	for _, h := range s.hosts {
-		h.shutDown(t)
-		h.powerOn(t)
-		h.Await(t, "docker version")
+		check(t, h.Reboot())
+		check(t, h.AwaitDocker())
 	}
 	s.startPanel(t)
 	s.checkAll(t)
@@ -210,13 +209,13 @@ func (s *site) reboot(t *testing.T) {
 func (s *site) powerCut(t *testing.T) {
 	proxy := s.address(t, "proxy", "front")
 	for _, h := range s.hosts {
-		h.cutPower(t)
+		check(t, h.PowerOff())
 	}
 	for _, h := range s.hosts {
-		h.powerOn(t)
+		check(t, h.PowerOn())
 	}
 	for _, h := range s.hosts {
-		h.Await(t, "docker version")
+		check(t, h.AwaitDocker())
 	}
 	s.followProxy(t, proxy)
 	s.startPanel(t)
@@ -230,7 +229,7 @@ func (s *site) down(t *testing.T) {
 	}
 	for _, h := range s.hosts {
 		if left := h.Run(t, "docker ps --all --quiet; docker network ls --quiet --filter label=com.docker.compose.project; ip -oneline link show type veth | grep -v eth0@ || true"); left != "" {
-			t.Errorf("%s still has:\n%s", h.name, left)
+			t.Errorf("%s still has:\n%s", h.Name, left)
 		}
 	}
 	s.up(t, "cache", "")
