@@ -202,6 +202,9 @@ func parse(text string) (*File, error) {
 	f.Scopes.Local.Client = Client{}
 	meta, err := toml.Decode(text, f)
 	if err != nil {
+		if wrong := checkTypes(text); wrong != nil {
+			return nil, wrong
+		}
 		return nil, describe(err)
 	}
 	if err := checkKeys(text, meta); err != nil {
@@ -226,7 +229,7 @@ func describe(err error) error {
 	if syntax.LastKey != "" {
 		where += fmt.Sprintf(": key %q", syntax.LastKey)
 	}
-	return fmt.Errorf("%s: %s", where, strings.ReplaceAll(syntax.Message, "\n", " "))
+	return fmt.Errorf("%s: %s", where, strings.NewReplacer("\n", " ", " for int64", "", " for float64", "").Replace(syntax.Message))
 }
 
 // complete fills in defaults for empty values, converts the older [datastore] form, and trims space around names.

@@ -20,7 +20,11 @@ const (
 
 // checkKeys rejects unknown keys, and keys that occur in two spellings, of which only one would take effect.
 func checkKeys(text string, meta toml.MetaData) error {
-	found := append(doubleKeys(meta.Keys()), unknownKeys(meta.Undecoded())...)
+	return withLines(text, append(doubleKeys(meta.Keys()), unknownKeys(meta.Undecoded())...))
+}
+
+// withLines returns the problems as one error, each with the line of its key, or nil if there are none.
+func withLines(text string, found []keyError) error {
 	if len(found) == 0 {
 		return nil
 	}
