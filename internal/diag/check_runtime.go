@@ -105,13 +105,14 @@ func unlabelled(v *cnm.View) []complaint {
 		"policies and services cannot use the labels of %d containers, such as %q: CNI passes none, and only those of ctr and nerdctl are read from containerd", len(names), slices.Min(names))}
 }
 
-// ignoredOptions reports options that were set on a Docker network but have no effect. A network is reported only after
+// ignoredOptions reports the settings in which a Docker network differs from dnet's. A network is reported only after
 // a container has connected to it.
 func ignoredOptions(v *cnm.View) (out []complaint) {
 	for _, n := range v.Networks() {
 		all := v.EndpointsOf(n.ID)
 		if i := slices.IndexFunc(all, func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelIgnored] != "" }); i >= 0 {
-			out = append(out, warn("create Docker's network without the option, or dnet's network with it", "network %q: in Docker, %s", n.Name, all[i].Labels[cnm.LabelIgnored]))
+			fix := "give Docker's network the settings of dnet's; or remove it on all hosts, delete dnet's network too, and create it again"
+			out = append(out, warn(fix, "network %q: in Docker, %s", n.Name, all[i].Labels[cnm.LabelIgnored]))
 		}
 	}
 	return out

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
@@ -194,6 +195,7 @@ func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
 	if setting.OnLAN(made.Type) {
 		in.Options[netavarkDriver] = made.Type // setup needs to know that the network publishes no ports
 	}
+	c.noteOmitted(made)
 	c.printNotes(call.Notes)
 	record["options"], record["subnets"] = in.Options, subnetsForPodman(made.Subnets)
 	record["internal"], record["ipv6_enabled"] = made.Internal, made.EnableIPv6
@@ -250,6 +252,22 @@ func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
 		if err := ignoreGone(b.deleteNetwork(ctx, id)); err != nil {
 			return is, err
 		}
+	}
+}
+
+// noteOmitted notes the settings that an existing network keeps although podman's request lacks them. That is expected of
+// a request that only refers to another's network, and so names no driver.
+func (c *configuration) noteOmitted(is httpapi.Network) {
+	want := &c.network
+	kept := setting.Omitted(is.Type, want.Options, is.DriverOpts)
+	if is.Internal && !want.Internal {
+		kept = append(kept, "--internal")
+	}
+	if is.EnableIPv6 && !want.IPv6 {
+		kept = append(kept, "--ipv6")
+	}
+	if len(kept) > 0 && (want.given["driver"] || is.Labels[labelPodman] == want.podman) {
+		c.note("it already exists, and keeps %s; to change that, delete it first: %s", strings.Join(kept, ", "), shellcmd.Line("dnet network rm", is.Name))
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/docker/libnetwork/httpapi"
 )
 
 // describe returns what a configuration asks of the daemon, its notes, or its error.
@@ -123,6 +125,27 @@ func TestRootlessPodman(t *testing.T) {
 		})
 		if (status == 0) != (c.says == "") || !strings.Contains(out.String(), c.says) {
 			t.Errorf("%s as user %q: status %d: %s", c.command, c.user, status, out.String())
+		}
+	}
+}
+
+func TestPodmanOmitsASetting(t *testing.T) {
+	existing := httpapi.Network{Name: "app", Type: driverOverlay, Internal: true, DriverOpts: map[string]string{"encrypted": "true", "one_interface": "true"}}
+	for members, says := range map[string]string{
+		`"options": {"driver": "overlay"}`:                                            "keeps one_interface=true, --internal;",
+		`"options": {"driver": "overlay", "one_interface": "true"}, "internal": true`: "notes=[]",
+		`"options": {}`: "notes=[]",
+	} {
+		var in netavarkNetwork
+		if err := json.Unmarshal([]byte(`{"name": "app", `+members+"}"), &in); err != nil {
+			t.Fatal(err)
+		}
+		conf, err := in.configuration()
+		if err == nil {
+			conf.noteOmitted(existing)
+		}
+		if got := describe(conf, err); !strings.Contains(got, says) {
+			t.Errorf("%s:\n got %s\nwant %s", members, got, says)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/internal/runtimes/setting"
 	"github.com/docker/libnetwork/internal/util/label"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
@@ -108,16 +109,45 @@ func (w *wanted) check(n *engine.Network) error {
 	return nil
 }
 
-// ignored returns a message if the request's IPv4 or IPv6 setting has no effect on the existing network, and otherwise
-// "". For compatibility, such a request is accepted rather than rejected.
+// ignored describes all the ways in which the existing network differs from a request that check has accepted, or returns
+// "". Such a request is not refused, because Compose has already stopped the application when it sends one.
 func (w *wanted) ignored(n *engine.Network) string {
-	switch {
-	case w.EnableIPv6 && !n.EnableIPv6:
-		return "--ipv6 has no effect, because the network has no IPv6 subnet"
-	case !w.EnableIPv4 && n.EnableIPv4:
-		return "--ipv4=false has no effect, because the network has an IPv4 subnet"
+	var all []string
+	if w.EnableIPv6 && !n.EnableIPv6 {
+		all = append(all, "--ipv6 has no effect, because the network has no IPv6 subnet")
 	}
-	return ""
+	if !w.EnableIPv4 && n.EnableIPv4 {
+		all = append(all, "--ipv4=false has no effect, because the network has an IPv4 subnet")
+	}
+	// A request without a driver only refers to the network. One with a driver describes it.
+	if kept := w.omitted(n); w.Driver != "" && len(kept) > 0 {
+		all = append(all, "omitting "+strings.Join(kept, ", ")+" has no effect, because the network already exists with that")
+	}
+	return strings.Join(all, "; ")
+}
+
+// omitted returns the settings of an existing network that the request lacks, as flags of docker network create.
+func (w *wanted) omitted(n *engine.Network) (flags []string) {
+	if n.Internal && !w.Internal {
+		flags = append(flags, "--internal")
+	}
+	if n.EnableIPv6 && !w.EnableIPv6 {
+		flags = append(flags, "--ipv6")
+	}
+	if !n.EnableIPv4 && w.EnableIPv4 {
+		flags = append(flags, "--ipv4=false")
+	}
+	asked := slices.Concat(w.IPAM.IPv4, w.IPAM.IPv6)
+	for _, has := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {
+		chosen := has.Pool.IsValid() && !has.Pool.Addr().IsUnspecified()
+		if chosen && !slices.ContainsFunc(asked, func(p cnm.PoolConfig) bool { return p.Pool == has.Pool }) {
+			flags = append(flags, "-o "+optSubnet+"="+has.Pool.String())
+		}
+	}
+	for _, option := range setting.Omitted(n.Driver, w.Options, n.Options) {
+		flags = append(flags, "-o "+option)
+	}
+	return flags
 }
 
 func optionValue(key, text string) string {

@@ -1,0 +1,32 @@
+package setting
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Omitted returns the driver options, as KEY=VALUE, that an existing network has and a request to create it lacks.
+// Runtimes create encrypted overlay networks by default, so only the absence of encryption counts.
+func Omitted(driver string, asked, existing map[string]string) (out []string) {
+	plain := driver == overlay // a Go program's network is unencrypted without the option
+	for _, key := range slices.Sorted(maps.Keys(existing)) {
+		if driver == overlay && strings.EqualFold(key, cnm.OptEncrypted) {
+			plain = false
+			if on, err := strconv.ParseBool(cmp.Or(existing[key], "true")); on && err == nil {
+				continue
+			}
+		}
+		if _, given := asked[key]; !given {
+			out = append(out, key+"="+existing[key])
+		}
+	}
+	if plain {
+		out = append(out, cnm.OptEncrypted+"=false")
+	}
+	return out
+}
