@@ -109,3 +109,36 @@ func TestNetavarkPortsOnLAN(t *testing.T) {
 	}
 	d.must("network", "rm", "lan", "web", "yard")
 }
+
+// Each list with static IPAM gives its container one address on the LAN.
+func TestStaticLists(t *testing.T) {
+	kerneltest.NeedFeature(t, "macvlan")
+	m := newMachine(t)
+	router := m.withLAN()
+	network := "hole"
+	list := func(name, address string) object {
+		return object{"name": name, "network": network, "subnet": nil, "driver": "macvlan", "master": "parent0", "ipam": object{
+			"type": "static", "addresses": []object{{"address": address + "/24", "gateway": "198.51.100.1"}}, "routes": []object{{"dst": "0.0.0.0/0"}},
+		}}
+	}
+	start := func(name, address string) {
+		k := m.container()
+		m.must(m.call("ADD", k, list(name, address)))
+		if second := m.call("ADD", m.container(), list(name, address)); !strings.Contains(second.text, "is in use") {
+			t.Errorf("a second container of list %s gets:\n%s", name, second.text)
+		}
+		m.must(m.call("DEL", k, list(name, address)))
+		m.must(m.call("ADD", k, list(name, address)))
+		kerneltest.Serve(t, k.netns, name, 80)
+		m.answers(router, address+":80", name)
+		m.answers(k.netns, "203.0.113.1:80", "router")
+	}
+	start("hole", "198.51.100.53")
+	m.must(m.call("GC", key{}, list("hole", "")))
+
+	network = "lan" // lists in one subnet share a network
+	start("hole", "198.51.100.55")
+	start("unbound", "198.51.100.54")
+	m.must(m.call("GC", key{}, list("hole", "")))
+	m.must(m.call("GC", key{}, list("unbound", "")))
+}

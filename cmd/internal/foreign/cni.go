@@ -3,7 +3,9 @@ package foreign
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"maps"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +29,11 @@ type plugin struct {
 		Type   string          `json:"type"`
 		Ranges [][]hostLocal   `json:"ranges"`
 		Routes []setting.Route `json:"routes"`
+		// Addresses and DNS are keys of the type "static".
+		Addresses []setting.StaticAddress `json:"addresses"`
+		DNS       struct {
+			Nameservers []string `json:"nameservers"`
+		} `json:"dns"`
 	} `json:"ipam"`
 	IngressPolicy string `json:"ingressPolicy"`
 	DNS           struct {
@@ -56,9 +63,18 @@ func (p *plugin) UnmarshalJSON(text []byte) error {
 	for _, key := range setting.CNIKeys() {
 		known += " " + key.Name
 	}
+	ofIPAM := "type subnet rangeStart rangeEnd gateway ranges routes dataDir"
+	var static struct{ DNS json.RawMessage }
+	if p.IPAM.Type == setting.Static {
+		ofIPAM = "type addresses routes"
+		if len(p.DNS.Nameservers) == 0 && json.Unmarshal(p.values["ipam"], &static) == nil {
+			p.DNS, ofIPAM = p.IPAM.DNS, ofIPAM+" dns"
+		}
+	}
 	p.ignored = slices.Concat(
 		otherKeys(text, "", known),
-		otherKeys(p.values["ipam"], "ipam.", "type subnet rangeStart rangeEnd gateway ranges routes dataDir"),
+		otherKeys(p.values["ipam"], "ipam.", ofIPAM),
+		otherKeys(static.DNS, "ipam.dns.", "nameservers"),
 		otherKeys(p.values["dns"], "dns.", "nameservers"))
 	return nil
 }
@@ -144,11 +160,30 @@ func (n *network) chained(p plugin) {
 	}
 }
 
-// interfaces imports the settings of the main CNI plugin, the one that creates the containers' interfaces.
-func (n *network) interfaces(p plugin) error {
-	n.known(p.Type)
-	if n.left {
-		return nil
+// static imports the addresses of static IPAM, each as a subnet with a range of one address.
+func (n *network) static(entries []setting.StaticAddress) error {
+	addresses, err := setting.ParseStatic(entries)
+	switch {
+	case errors.Is(err, setting.ErrSeveralAddresses):
+		n.leave("%v", err)
+	case err != nil:
+		return n.refuse("%v", err)
+	case len(addresses) == 0:
+		n.leave("its static IPAM names no address, and so no subnet; create the network with: dnet network create --subnet")
+	}
+	for i, p := range addresses {
+		if err := n.subnet(p.String(), entries[i].Gateway, "", ""); err != nil {
+			return err
+		}
+		n.IPAM.Config[len(n.IPAM.Config)-1].IPRange = netip.PrefixFrom(p.Addr(), p.Addr().BitLen())
+	}
+	return nil
+}
+
+// addresses imports the IPAM driver and the subnets of the main CNI plugin.
+func (n *network) addresses(p plugin) error {
+	if p.IPAM.Type == setting.Static {
+		return n.static(p.IPAM.Addresses)
 	}
 	n.addressManager(cmp.Or(p.IPAM.Type, "none"))
 	if n.left {
@@ -176,6 +211,18 @@ func (n *network) interfaces(p plugin) error {
 		if err := n.subnet(r.Subnet, r.Gateway, r.First, r.Last); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// interfaces imports the settings of the main CNI plugin, the one that creates the containers' interfaces.
+func (n *network) interfaces(p plugin) error {
+	n.known(p.Type)
+	if n.left {
+		return nil
+	}
+	if err := n.addresses(p); err != nil || n.left {
+		return err
 	}
 	n.families(nil)
 	if p.Type == "bridge" {

@@ -269,3 +269,25 @@ func TestRule(t *testing.T) {
 		}
 	}
 }
+
+func TestStaticIPAM(t *testing.T) {
+	read := func(members string) (all Networks, err error) {
+		err = all.Read("here", []byte(`{"cniVersion": "1.0.0", "name": "a", "type": "macvlan", "master": "eth0", "ipam": {"type": "static", `+members+"}}"))
+		return all, err
+	}
+	all, err := read(`"addresses": [{"address": "10.0.0.53/24", "gateway": "10.0.0.9"}, {"address": "fd00::53/64"}], "dns": {"nameservers": ["10.0.0.2"]}`)
+	want := []httpapi.DeclaredSubnet{subnet("10.0.0.0/24", "10.0.0.9", "10.0.0.53/32"), subnet("fd00::/64", "", "fd00::53/128")}
+	if n := all.ByName["a"]; err != nil || fmt.Sprint(n.IPAM.Config, n.DNS, all.Notes) != fmt.Sprint(want, " [10.0.0.2] []") || !n.EnableIPv6 {
+		t.Errorf("got %+v, %v", all, err)
+	}
+	for members, says := range map[string]string{
+		`"addresses": []`:                         "skipped: its static IPAM names no address",
+		`"addresses": [{"address": "10.0.0.53"}]`: "prefix length",
+		`"addresses": [{"address": "10.0.0.53/24"}, {"address": "10.0.0.54/24"}]`:                     "skipped: it gives",
+		`"addresses": [{"address": "10.0.0.53/24"}], "subnet": "10.1.0.0/24", "dns": {"domain": "x"}`: "not imported: ipam.subnet, ipam.dns.domain",
+	} {
+		if all, err := read(members); !strings.Contains(fmt.Sprint(all.Notes, err), says) {
+			t.Errorf("%s: got %q, %v", members, all.Notes, err)
+		}
+	}
+}

@@ -60,6 +60,8 @@ type configuration struct {
 	dns        types.DNS
 	attachment attachment
 	previous   *types100.Result
+	// static is nil unless the IPAM type is "static".
+	static *static
 	// valid lists the attachments that GC must keep. It is nil if none were given.
 	valid []types.GCAttachment
 	// notes tell the user which settings were taken without effect.
@@ -212,8 +214,8 @@ func (c *configuration) decodeRest(o *object, r *request) error {
 			delete(o.members, key) // ignore these keys: the prefix is reserved for keys that runtimes add
 		}
 	}
-	c.decodeNetwork(o)
-	c.network.anySubnet = len(c.network.Subnets) == 0 && capabilities["ipRanges"]
+	c.decodeNetwork(o, r)
+	c.network.anySubnet = len(c.network.Subnets) == 0 && (capabilities["ipRanges"] || c.static != nil)
 	dns := o.child("dns")
 	c.dns = takeDNS(dns, "nameservers")
 	if err := dns.done(); err != nil {
@@ -224,6 +226,7 @@ func (c *configuration) decodeRest(o *object, r *request) error {
 	if err := c.decodeRuntime(o, r); err != nil {
 		return err
 	}
+	c.applyStatic()
 	hold := true
 	o.take("holdPorts", &hold)
 	for i := range c.attachment.ports {
@@ -236,7 +239,7 @@ func (c *configuration) decodeRest(o *object, r *request) error {
 }
 
 // decodeNetwork reads the keys that define the network.
-func (c *configuration) decodeNetwork(o *object) {
+func (c *configuration) decodeNetwork(o *object, r *request) {
 	n := &c.network
 	n.Driver, n.IPv4, n.given = defaultDriver, true, make(map[string]bool)
 	n.Options = make(map[string]string)
@@ -259,7 +262,7 @@ func (c *configuration) decodeNetwork(o *object) {
 	has4, has6 := o.take("ipv4", &ipv4), o.take("ipv6", &ipv6)
 	c.decodeReference(o)
 	stock := o.has("ipam")
-	subnets, routes := c.decodeSubnets(o)
+	subnets, routes := c.decodeSubnets(o, r)
 	c.decodeGateway(o, stock, routes)
 	given("subnets", len(subnets) > 0)
 	n.Subnets = normal(subnets)

@@ -138,6 +138,10 @@ func (c *configuration) decodeArgs(text string) error {
 	if err != nil && values["IgnoreUnknown"] != "" {
 		return badEnvironment("CNI_ARGS: IgnoreUnknown %q: want 1 or 0", values["IgnoreUnknown"])
 	}
+	if c.static != nil {
+		c.noteGateways(values["GATEWAY"])
+		delete(values, "GATEWAY")
+	}
 	a := &c.attachment
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		value := values[key]

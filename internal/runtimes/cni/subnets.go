@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/setting"
 )
 
-// decodeSubnets reads the network's subnets from the plugin's own keys, from an "ipam" block in host-local's format, or
-// from the "ipRanges" capability. It also returns the routes of the "ipam" block.
-func (c *configuration) decodeSubnets(o *object) ([]subnet, []setting.Route) {
+// decodeSubnets reads the network's subnets from the plugin's own keys, from an "ipam" block, or from the "ipRanges"
+// capability. It also returns the routes of the "ipam" block.
+func (c *configuration) decodeSubnets(o *object, r *request) ([]subnet, []setting.Route) {
 	var list []json.RawMessage
 	o.take("subnets", &list)
 	var out []subnet
@@ -32,7 +32,7 @@ func (c *configuration) decodeSubnets(o *object) ([]subnet, []setting.Route) {
 		if len(out) > 0 {
 			o.refuse("ipam", o.peek("ipam"), "give the subnets here or in \"subnets\", not both")
 		}
-		return c.decodeIPAM(o)
+		return c.decodeIPAM(o, r)
 	}
 	return out, nil
 }
@@ -68,16 +68,32 @@ func (o *object) check(key string, s subnet) {
 	}
 }
 
-// decodeIPAM reads an "ipam" block in the format of the CNI host-local plugin. dnet-cni never calls host-local, and
+// decodeIPAM reads an "ipam" block in the format of the CNI host-local or static plugin. dnet-cni calls neither, and
 // allocates the addresses itself.
-func (c *configuration) decodeIPAM(o *object) ([]subnet, []setting.Route) {
+func (c *configuration) decodeIPAM(o *object, r *request) ([]subnet, []setting.Route) {
 	block := o.child("ipam")
 	var kind string
 	block.take("type", &kind)
-	if kind != "" && kind != "host-local" {
-		block.refuse("type", kind, "addresses are managed by this plugin: remove the \"ipam\" block, or write it as for \"host-local\"")
-	}
 	var out []subnet
+	switch kind {
+	case "", "host-local":
+		out = c.decodeHostLocal(block)
+	case setting.Static:
+		out = c.decodeStatic(o, block, r)
+	default:
+		block.refuse("type", kind, `addresses are managed by this plugin: remove the "ipam" block, or write it as for "host-local" or "static"`)
+	}
+	if c.static != nil && len(out) == 0 { // STATUS passes no addresses, and so no gateways by which to judge routes
+		block.remove("routes")
+	}
+	routes := c.decodeRoutes(block, out)
+	if err := block.done(); err != nil {
+		o.errs = append(o.errs, err)
+	}
+	return out, routes
+}
+
+func (c *configuration) decodeHostLocal(block *object) (out []subnet) {
 	if block.has("subnet") {
 		out = append(out, c.hostLocalRange(block))
 	}
@@ -95,11 +111,7 @@ func (c *configuration) decodeIPAM(o *object) ([]subnet, []setting.Route) {
 			c.ignore(block, key[0], key[1])
 		}
 	}
-	routes := c.decodeRoutes(block, out)
-	if err := block.done(); err != nil {
-		o.errs = append(o.errs, err)
-	}
-	return out, routes
+	return out
 }
 
 // rangeSets parses address range sets in the format of the CNI host-local plugin. A container gets one address from each
