@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/kernel/ifname"
 	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 )
 
@@ -34,9 +34,9 @@ func (f *follower) checkInterfaces(ctx context.Context, sb *cnm.Sandbox, d *desc
 		if name == "" {
 			continue
 		}
-		exits, err := survey.Exits(ctx, f.Engine.HostNamespace(), namespaceOf(sb))
-		if _, named := exits[name]; err == nil && !named {
-			d.complain("has no interface %q: this Docker ignores com.docker.network.endpoint.ifname for plugins; upgrade it, or choose a name that ends in 0", name)
+		if has, err := ifname.Of(ctx, namespaceOf(sb), ep.Owner()); err == nil && has != "" && has != name {
+			d.complain("has no interface %q on the network that asks for it, but %q: this Docker numbers a plugin's interfaces itself; "+
+				"upgrade it, or choose a name with a prefix of its own that ends in 0, such as lan0", name, has)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"net/netip"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -157,6 +155,7 @@ func (s *Server) sandboxOf(ep *engine.Endpoint) *engine.Sandbox {
 func (s *Server) endpointInfo(ctx context.Context, r *protocol.EndpointRequest) (*protocol.EndpointInfoReply, error) {
 	out := &protocol.EndpointInfoReply{Value: make(map[string]any)}
 	err := s.withEndpoint(ctx, "inspect", r.NetworkID, r.EndpointID, func(_ *engine.Network, ep *engine.Endpoint) error {
+		s.renameInterface(ctx, ep)
 		if !ep.MAC.IsZero() {
 			out.Value[protocol.MACAddress] = ep.MAC.String()
 		}
@@ -276,16 +275,6 @@ func (s *Server) newSandbox(ctx context.Context, r *protocol.JoinRequest) (*engi
 		}
 	}
 	return s.controller.CreateSandbox(ctx, draft)
-}
-
-// interfaceName returns the name that Docker should give an endpoint's interface. Older Docker versions ignore DstName,
-// and append the lowest free number to DstPrefix. So for a requested name such as db0, DstPrefix is set to "db".
-func interfaceName(n *engine.Network, rec *engine.Endpoint) *protocol.InterfaceName {
-	out := &protocol.InterfaceName{SrcName: rec.Interface, DstPrefix: cmp.Or(n.Options[protocol.LabelInterfacePrefix], "eth"), DstName: rec.Labels[LabelInterface]}
-	if prefix, is := strings.CutSuffix(out.DstName, "0"); is && prefix != "" {
-		out.DstPrefix = prefix
-	}
-	return out
 }
 
 // joinReply builds the reply to Join: the link for Docker to move, and its gateways and routes.
