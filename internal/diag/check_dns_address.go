@@ -15,7 +15,12 @@ import (
 
 // checkDNSAddress reports the failure, if any, of the daemon's DNS server to listen on the host.
 func (x *examination) checkDNSAddress(failure error) []complaint {
+	bridge, _ := x.machine.Host.Link(dockerBridge)
+	dockerStarted := slices.ContainsFunc(bridge.Addresses, func(p netip.Prefix) bool { return p.Addr().Is4() })
 	switch address := x.dnsAddress; {
+	case address.IsValid() && dockerStarted && !x.machine.Host.Local(address.WithZone("")): // a bound socket outlasts its address, without an error
+		return []complaint{wrong("run dnet setup docker --restart, or correct the setting dns if you have written it yourself",
+			"the host does not have the daemon's DNS address %s, as after a move of docker0, so containers that use it resolve no names", address)}
 	case errors.Is(failure, syscall.EADDRNOTAVAIL):
 		return []complaint{inform("", "the daemon waits for the host to get its DNS address %s", address)}
 	case failure != nil:

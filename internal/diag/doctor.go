@@ -245,6 +245,7 @@ func (x *examination) readContainers(ctx context.Context, e engine.Inside) {
 	x.dnsAddress, x.losses, x.storePath = e.Config.DNS.Unmap(), e.Losses(), e.Config.StorePath
 	x.flowCache = flowCacheComplaints(e.FlowCache(), e.Config.FlowCache)
 	x.runtimes = append(x.runtimes, x.checkDNSAddress(e.Naming.OutsideError())...)
+	x.runtimes = append(x.runtimes, lostWithParent(ctx, e.View())...)
 }
 
 // sendProbes collects what takes packets to find out. The probes run side by side, because a dead host lets each time out.

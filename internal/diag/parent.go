@@ -1,10 +1,13 @@
 package diag
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/ifname"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -134,4 +137,25 @@ func (w *walk) blocked(ep *cnm.Endpoint, by string) string {
 	}
 	return fmt.Sprintf("its route to %s goes through link %q, and the host cannot reach containers through their parent interface; "+
 		"for macvlan, use the option com.docker.network.macvlan.host_shim", w.destination, by)
+}
+
+// lostWithParent reports Docker containers that have lost a macvlan or ipvlan interface. No repair restores it, because
+// Docker configures it.
+func lostWithParent(ctx context.Context, v *cnm.View) (out []complaint) {
+	for _, ep := range v.Endpoints() {
+		n, sb := v.Network(ep.NetworkID), v.Sandbox(ep.SandboxID)
+		if n == nil || sb == nil || sb.Namespace.Kind != cnm.Handover || (n.Driver != string(netstate.Macvlan) && n.Driver != string(netstate.IPvlan)) {
+			continue
+		}
+		key, _ := sb.Labels[cnm.LabelEngineNamespace].(string)
+		path := cmp.Or(sb.NamespacePath(), key)
+		if path == "" {
+			continue
+		}
+		if name, err := ifname.Of(ctx, path, ep.Owner()); err == nil && name == "" { // after an error, the container has ended
+			out = append(out, wrong("restart the container once the parent exists",
+				"container %q: has lost its interface on network %q, as happens when the parent is deleted", sb.Called(), n.Name))
+		}
+	}
+	return out
 }

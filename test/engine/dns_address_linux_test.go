@@ -71,4 +71,7 @@ func TestDNSAddressOnTheHost(t *testing.T) {
 	if err = errors.Join(err, conn.Close()); err != nil || len(reply.Answer) != 1 {
 		t.Errorf("a query during the restart got %v, %v", reply, err)
 	}
+
+	s.sh(s.Host, "ip address flush dev docker0; ip address add 10.201.0.1/24 dev docker0")
+	ok(t, s.says("the host does not have the daemon's DNS address "+address, "doctor"))
 }

@@ -23,6 +23,7 @@ func TestDockerContainerSettings(t *testing.T) {
 	s.views()
 	s.pausedAndOrphaned()
 	s.options()
+	s.differences()
 	s.secondNetwork()
 	s.imageLabels()
 }
@@ -87,6 +88,31 @@ func (s *firewallSite) options() {
 		s.awaitSays("--ipv6 has no effect", "doctor")
 		s.dockerDo("rm", "--force", "left")
 	}
+}
+
+// differences checks that doctor names what Docker was told, and a container does not have.
+func (s *firewallSite) differences() {
+	s.dnetDo("network", "create", "--driver", "overlay", "--internal", "back")
+	s.dockerDo("network", "create", "-d", "cluster", "--ipam-driver", "null", "-o", "network=back", "-o", "driver=overlay", "back")
+	s.run("left", "--network", "back")
+	s.awaitSays(`"back": in Docker, omitting --internal has no effect`, "doctor")
+	// A Docker that applies the name refuses, because it is taken.
+	if _, err := s.tryDocker("network", "connect", "--driver-opt", "com.docker.network.endpoint.ifname=eth0", "shop", "left"); err == nil {
+		s.awaitSays(`has no interface "eth0" on the network that asks for it, but "eth1"`, "doctor")
+	}
+
+	const plug, lost = "ip link add usb0 up type veth", "has lost its interface"
+	s.sh(s.Host, plug)
+	s.dockerDo("network", "create", "-d", "cluster", "-o", "driver=macvlan", "-o", "parent=usb0", "--subnet", "10.78.0.0/24", "attic")
+	s.run("right", "--network", "attic")
+	s.sh(s.Host, "ip link delete usb0; "+plug)
+	s.awaitSays(lost, "doctor")
+	s.dockerDo("restart", "right")
+	if s.says(lost, "doctor") == nil {
+		s.t.Error("a restart does not restore a macvlan interface")
+	}
+	s.dockerDo("rm", "--force", "left", "right")
+	s.dockerDo("network", "rm", "back", "attic")
 }
 
 func (s *firewallSite) wantOutside(container string, want bool) {
