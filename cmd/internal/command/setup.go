@@ -47,7 +47,7 @@ func (a *app) setupDockerCommand() *cobra.Command {
 	var dns string
 	cmd := &cobra.Command{Use: "docker", Short: "Enable the Docker plugin, and before Docker 28 the DNS server for its containers", Args: exactly()}
 	f.bind(cmd)
-	f.bindRestart(cmd, "restart the daemon and, if its settings need that, Docker with its containers")
+	f.bindRestart(cmd, "restart the daemon, and Docker with its containers, if their settings have changed")
 	cmd.Flags().StringVar(&dns, "dns", "", "host `address` at which all containers use the daemon's DNS server (default: that of docker0 before Docker 28)")
 	cmd.Flags().BoolVar(&f.NoDNS, "no-dns", false, "only remove that DNS server from Docker's settings")
 	cmd.MarkFlagsMutuallyExclusive("dns", "no-dns", "undo")
@@ -143,6 +143,7 @@ func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, fail
 	for _, words := range plan.Activate {
 		line := strings.Join(words, " ")
 		if f.restart {
+			a.notef("running: %s\n", line)
 			if out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput(); err != nil {
 				return fmt.Errorf("%s: %w: %s", line, err, strings.TrimSpace(string(out)))
 			}

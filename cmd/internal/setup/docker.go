@@ -3,9 +3,9 @@ package setup
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -43,12 +43,17 @@ type dockerSetup struct {
 	*Plan
 	Options
 	dockerd dockerd
+	host    host
+	// legacy is true if dnetd uses iptables-legacy.
+	legacy bool
 	// settings holds the content of Docker's daemon.json.
 	settings daemonJSON
 	// servers is the "dns" entry of daemon.json.
 	servers []string
 	// address is the IP address of dnetd's DNS server, or empty if none is configured.
 	address string
+	// former is the address that this plan replaces, or empty.
+	former string
 	// theirs is true if the user, and not setup, configured Docker to use the dnet daemon's DNS server.
 	theirs bool
 }
@@ -57,32 +62,49 @@ type dockerSetup struct {
 // accept traffic to published services. It also makes dnetd the DNS server of all containers, if Docker is older than
 // version 28 or if o.DNS is set.
 func Docker(ctx context.Context, o Options) (*Plan, error) {
-	return planDocker(o, findDockerd(ctx, o))
+	return planDocker(o, findDockerd(ctx, o), findHost(o))
 }
 
-func planDocker(o Options, d dockerd) (*Plan, error) {
-	s, path := &dockerSetup{Plan: &Plan{}, Options: o, dockerd: d}, filepath.Join(o.Root, d.configFile())
+func planDocker(o Options, d dockerd, h host) (*Plan, error) {
+	s, path := &dockerSetup{Plan: &Plan{}, Options: o, dockerd: d, host: h}, filepath.Join(o.Root, d.configFile())
 	// The edits to Docker's daemon.json and to dnetd's configuration file each depend on the other file's content. So
 	// read daemon.json first, then edit dnetd's file, and edit daemon.json last.
 	if err := s.edit(path, func(text string) (string, error) { return text, s.read(text) }); err != nil {
 		return nil, err
 	}
-	if err := s.edit(filepath.Join(o.Root, o.Config), s.editConfig); err != nil {
+	config := filepath.Join(o.Root, o.Config)
+	if err := s.edit(config, s.editConfig); err != nil {
 		return nil, err
 	}
 	own := len(s.Changes)
 	if err := s.edit(path, s.editSettings); err != nil {
 		return nil, err
 	}
-	if !o.NoDNS {
+	restartDocker := len(s.Changes) > own
+	// An earlier setup without --restart may have made a change that a program has not loaded yet.
+	if !restartDocker && s.needsSettings() && changedSince(path, d.started) {
+		restartDocker = true
+		s.note("%s has changed since Docker started, which needs a restart to read it", path)
+	}
+	unloaded, err := s.loadModules()
+	if err != nil {
+		return nil, err
+	}
+	if !o.NoDNS && (own > 0 || unloaded || changedSince(config, h.daemonStarted)) {
 		s.Activate = append(s.Activate, []string{"systemctl", "try-restart", "dnet.service"})
 	}
-	// Restart Docker if this plan changes daemon.json. Also restart it if daemon.json may hold a change from an earlier
-	// "dnet setup" that Docker has not loaded yet.
-	if len(s.Changes) > own || o.NoDNS || s.wantsDNS() && !o.Undo && s.usesDaemon() || s.settings[markOption] != nil && s.usesNFTables() {
+	if restartDocker {
 		s.Activate = append(s.Activate, []string{"systemctl", "try-restart", "docker.service"})
 	}
 	return s.Plan, nil
+}
+
+// needsSettings reports whether an earlier run of the same command may have changed daemon.json.
+func (s *dockerSetup) needsSettings() bool {
+	if s.NoDNS {
+		return s.address != "" && len(s.servers) == 0
+	}
+	return !s.Undo && (s.usesDaemon() || (s.settings[markOption] != nil && s.usesNFTables()))
 }
 
 func (s *dockerSetup) read(text string) (err error) {
@@ -109,6 +131,9 @@ func (s *dockerSetup) editConfig(text string) (string, error) {
 		return table.withoutOurs(), nil
 	case s.NoDNS:
 		return text, nil
+	case table.ours("dns") && s.moved():
+		s.former, s.address = s.address, ""
+		table.remove("dns")
 	case s.address != "" && s.DNS.IsValid() && s.address != s.DNS.String():
 		return "", fmt.Errorf("dns is already %q; change it there, or omit --dns", s.address)
 	}
@@ -118,7 +143,8 @@ func (s *dockerSetup) editConfig(text string) (string, error) {
 	if err := table.add("plugin", "dnet"); err != nil {
 		return "", err
 	}
-	if s.address == "" && s.wantsDNS() {
+	s.legacy = s.usesLegacy(table)
+	if s.former != "" || (s.address == "" && s.wantsDNS()) {
 		if err := s.addDNS(table); err != nil {
 			return "", err
 		}
@@ -128,8 +154,8 @@ func (s *dockerSetup) editConfig(text string) (string, error) {
 }
 
 func (s *dockerSetup) addDNS(table *table) error {
-	address := cmp.Or(s.DNS, bridgeAddress())
-	if !address.IsValid() {
+	address := cmp.Or(s.DNS, s.bridgeAddress())
+	if !address.IsPrivate() {
 		return errors.New("dns: docker0 has no private IPv4 address; start Docker first, or give a private address of this host with --dns")
 	}
 	if s.live() && portTaken(address) && !daemonServes(s.Options, address) {
@@ -140,28 +166,55 @@ func (s *dockerSetup) addDNS(table *table) error {
 	if err := table.add("dns", s.address); err != nil {
 		return err
 	}
-	if s.theirs = s.usesDaemon(); s.theirs {
+	if s.former == "" && !s.theirs && s.usesDaemon() {
+		s.theirs = true
 		table.insert(usersDNS)
 	}
 	return nil
 }
 
-func bridgeAddress() netip.Addr {
-	link, err := net.InterfaceByName("docker0")
-	if err != nil {
-		return netip.Addr{}
+// bridgeAddress returns the IPv4 address that docker0 will have after Docker's next start, or zero if that is unknown. Of
+// several, it prefers a private one.
+func (s *dockerSetup) bridgeAddress() netip.Addr {
+	text, _ := setting[string](s.settings, "bip") // Docker itself reports a bad value
+	if bip, err := netip.ParsePrefix(text); err == nil {
+		return bip.Addr()
 	}
-	addresses, _ := link.Addrs() // on error, the caller asks the user for an address
-	for _, a := range addresses {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Is4() && prefix.Addr().IsPrivate() {
-			return prefix.Addr()
-		}
+	if i := slices.IndexFunc(s.host.bridge, netip.Addr.IsPrivate); i >= 0 {
+		return s.host.bridge[i]
 	}
-	return netip.Addr{}
+	return cmp.Or(s.host.bridge...)
+}
+
+// moved reports whether the configured DNS address must be replaced: the host has lost it, or will when Docker restarts
+// with a new "bip", and another is known.
+func (s *dockerSetup) moved() bool {
+	was, err := netip.ParseAddr(s.address)
+	if is := cmp.Or(s.DNS, s.bridgeAddress()); err != nil || !was.Is4() || !is.IsValid() || is == was || len(s.host.addresses) == 0 {
+		return false
+	}
+	leaves := slices.Contains(s.host.bridge, was) && !slices.Contains(s.host.bridge, s.bridgeAddress())
+	return leaves || !slices.Contains(s.host.addresses, was)
+}
+
+// renewDNS replaces the former address in Docker's settings, unless the user has put it there.
+func (s *dockerSetup) renewDNS() (changed bool) {
+	i := slices.Index(s.servers, s.former)
+	switch {
+	case s.former == "":
+	case i >= 0 && !s.theirs:
+		s.servers[i] = s.address
+		s.settings["dns"], _ = json.Marshal(s.servers) // encoding strings cannot fail
+		return true
+	default:
+		s.note("the daemon's DNS server moves from %s to %s; change that wherever you have set it", s.former, s.address)
+	}
+	return false
 }
 
 func (s *dockerSetup) editSettings(text string) (string, error) {
-	changed := s.setDNS()
+	renewed := s.renewDNS()
+	changed := s.setDNS() || renewed
 	if !s.NoDNS {
 		markChanged, err := s.setMark()
 		changed = changed || markChanged

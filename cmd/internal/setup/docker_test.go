@@ -39,8 +39,13 @@ func setUp(t *testing.T, o Options) *Plan {
 
 func setUpWith(t *testing.T, o Options, d dockerd) *Plan {
 	t.Helper()
+	return setUpOn(t, o, d, host{})
+}
+
+func setUpOn(t *testing.T, o Options, d dockerd, h host) *Plan {
+	t.Helper()
 	o.Config = configFile
-	plan, err := planDocker(o, d)
+	plan, err := planDocker(o, d, h)
 	if err == nil {
 		err = plan.Apply()
 	}

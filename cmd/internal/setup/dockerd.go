@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -30,6 +29,8 @@ type dockerd struct {
 	nftables bool
 	// detached lists Docker's macvlan and ipvlan networks, whose containers cannot reach the host.
 	detached []string
+	// started is when the running dockerd started, or zero if none runs.
+	started time.Time
 }
 
 // findDockerd returns the version and settings of this host's Docker daemon. It reads the command line and working
@@ -42,7 +43,7 @@ func findDockerd(ctx context.Context, o Options) (d dockerd) {
 		process = all[0]
 	}
 	if process != filepath.Join(o.Root, "/proc") {
-		d.arguments = argumentsOf(process)
+		d.arguments, d.started = argumentsOf(process), startOf(process, "dockerd")
 		d.directory, _ = os.Readlink(process + "/cwd") // ignore errors: the directory is needed only to resolve a relative --config-file path
 	}
 	if !o.live() || o.Undo || o.NoDNS {
@@ -152,10 +153,5 @@ func get[T any](ctx context.Context, socket, path string) (out T, _ error) {
 // installedIsCurrent reports whether the installed dockerd is version 28 or later. It looks in the help text for a flag
 // that version 28 introduced.
 func installedIsCurrent() bool {
-	for _, program := range []string{"dockerd", "/usr/sbin/dockerd"} {
-		if help, err := exec.Command(program, "--help").Output(); err == nil {
-			return bytes.Contains(help, []byte("--ip-forward-no-drop"))
-		}
-	}
-	return false
+	return bytes.Contains(output("dockerd", "--help"), []byte("--ip-forward-no-drop"))
 }

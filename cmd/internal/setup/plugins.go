@@ -36,6 +36,9 @@ func Podman(o Options) (*Plan, error) {
 			return nil, errNotInstalled("the netavark plugin")
 		}
 		p.Activate = append(p.Activate, []string{"systemctl", "start", "podman.socket"})
+		if o.live() {
+			p.notePodman(string(output("podman", "--version")))
+		}
 	}
 	err := p.file(filepath.Join(o.Root, "/etc/systemd/system/dnet.service.d/podman.conf"), marker+"\n[Unit]\nWants=podman.socket\nAfter=podman.socket\n", o.Undo)
 	for _, kind := range []string{"container", "pod", "kube", "network"} {
@@ -43,6 +46,14 @@ func Podman(o Options) (*Plan, error) {
 		err = errors.Join(err, p.file(path, marker+"\n[Unit]\nAfter=dnet.service\n", o.Undo))
 	}
 	return p, err
+}
+
+// notePodman adds a note if podman, by the output of its --version, is too old for drop-ins that apply to all Quadlet units.
+func (p *Plan) notePodman(version string) {
+	var major, minor int
+	if _, err := fmt.Sscanf(version, "podman version %d.%d", &major, &minor); err == nil && (major < 5 || (major == 5 && minor < 2)) {
+		p.note("podman %d.%d does not read container.d, which needs 5.2: add After=dnet.service under [Unit] in each Quadlet file that uses a dnet network", major, minor)
+	}
 }
 
 // Network describes a dnet network for which a CNI configuration is written for containerd.

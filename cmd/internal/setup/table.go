@@ -56,13 +56,34 @@ func (t *table) body() []string {
 	return rest
 }
 
-func (t *table) find(key string) (value string, found bool) {
-	for _, line := range t.body() {
-		if has, value := split(line); has == key {
-			return value, true
+// index returns the index in t.lines of one of the table's keys, or -1.
+func (t *table) index(key string) int {
+	for i, line := range t.body() {
+		if has, _ := split(line); has == key {
+			return t.header + 1 + i
 		}
 	}
-	return "", false
+	return -1
+}
+
+func (t *table) find(key string) (value string, found bool) {
+	i := t.index(key)
+	if i >= 0 {
+		_, value = split(t.lines[i])
+	}
+	return value, i >= 0
+}
+
+// ours reports whether setup has written a key.
+func (t *table) ours(key string) bool {
+	i := t.index(key)
+	return i >= 0 && strings.HasSuffix(t.lines[i], marker)
+}
+
+// remove deletes a key, which must exist.
+func (t *table) remove(key string) {
+	i := t.index(key)
+	t.lines = slices.Delete(t.lines, i, i+1)
 }
 
 func (t *table) value(key string) string {
