@@ -43,6 +43,8 @@ const (
 	CanAdoptServices
 	// CanPortAffinity is applying ServiceOptions.Affinity at published ports.
 	CanPortAffinity
+	// CanProxyIPv6 is publishing a service at [::], and reporting RemoteEndpoint.OtherPolicies.
+	CanProxyIPv6
 
 	abilities // their number
 )
@@ -81,6 +83,7 @@ func (a Ability) Format() int {
 
 		CanAdoptServices: format060,
 		CanPortAffinity:  format060,
+		CanProxyIPv6:     format060,
 	}[a]
 }
 

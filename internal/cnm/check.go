@@ -289,10 +289,10 @@ func checkIngressRanges(ranges []PortBinding) error {
 }
 
 // checkIngressAddress returns an error if a service's port cannot be published on b.HostIP. The address must be unset,
-// 127.0.0.1, or a unicast address that is not link-local.
+// ::, 127.0.0.1, or a unicast address that is not link-local.
 func (b PortBinding) checkIngressAddress() error {
 	switch a := b.HostIP; {
-	case !a.IsValid():
+	case !a.IsValid(), a == netip.IPv6Unspecified() && !b.Floating:
 	case a.IsUnspecified():
 		return invalid("%s is the unspecified address; omit it to publish on all addresses", a)
 	case a == netip.AddrFrom4([4]byte{127, 0, 0, 1}):
@@ -300,7 +300,7 @@ func (b PortBinding) checkIngressAddress() error {
 			return invalid("SCTP cannot be published on %s; name another address", a)
 		}
 	case !a.IsGlobalUnicast() || a.Zone() != "":
-		return invalid("a service cannot answer at %s; want 127.0.0.1, or a unicast address that is not link-local", a)
+		return invalid("a service cannot answer at %s; want [::], 127.0.0.1, or a unicast address that is not link-local", a)
 	}
 	return nil
 }

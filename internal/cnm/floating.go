@@ -30,12 +30,12 @@ type Candidacy struct {
 	CommandError string `json:"commandError,omitempty"`
 }
 
-// Float returns a copy of ports with Floating set to the given value on each port that has a non-loopback host address.
+// Float returns a copy of ports with Floating set to the given value on each port that names one non-loopback host address.
 // It returns an error if floating is true and there is no such port.
 func Float(ports []PortBinding, floating bool) ([]PortBinding, error) {
 	out := slices.Clone(ports)
 	for i, b := range out {
-		out[i].Floating = floating && b.HostIP.IsValid() && !b.HostIP.IsLoopback()
+		out[i].Floating = floating && b.HostIP.IsValid() && !b.HostIP.IsLoopback() && !b.HostIP.IsUnspecified()
 	}
 	if floating && len(FloatingAddresses(out)) == 0 {
 		return nil, invalid("floating: no published port has an address; publish one as ADDRESS:PORT:PORT, such as 192.0.2.100:443:443")

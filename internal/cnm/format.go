@@ -85,6 +85,9 @@ func PortRequirements(ports []PortBinding) (out []Requirement) {
 			out = append(out, CanServiceRanges.For(
 				fmt.Sprintf("the port range %d-%d in a service with more than %d ports", r.First, r.Last, maxIngressPorts)))
 		}
+		if b.HostIP.IsUnspecified() {
+			out = append(out, CanProxyIPv6.For(fmt.Sprintf("the service port [::]:%d", r.First)))
+		}
 	}
 	for _, address := range FloatingAddresses(ports) {
 		out = append(out, CanFloat.For("the floating address "+address.String()))

@@ -50,6 +50,9 @@ type RemoteEndpoint struct {
 	// Reached4 and Reached6 are true if the endpoint's host can forward external IPv4 or IPv6 traffic to it.
 	Reached4 bool `json:"reached4,omitempty"`
 	Reached6 bool `json:"reached6,omitempty"`
+	// OtherPolicies is true for a backend whose published ports are also restricted by the policies of its other networks.
+	// Other hosts may not know those.
+	OtherPolicies bool `json:"otherPolicies,omitempty"`
 	// Implied is true for a service that was created with its first backend and is deleted with its last.
 	Implied bool `json:"implied,omitempty"`
 	// ServiceOptions is set if the endpoint is a service.
@@ -128,5 +131,6 @@ func (p *RemoteEndpoint) samePorts(o *RemoteEndpoint) bool {
 }
 
 func (p *RemoteEndpoint) sameBackend(o *RemoteEndpoint) bool {
-	return p.Backend == o.Backend && p.MemberOf == o.MemberOf && maps.Equal(p.Withheld, o.Withheld) && p.Reached4 == o.Reached4 && p.Reached6 == o.Reached6
+	return p.Backend == o.Backend && p.MemberOf == o.MemberOf && maps.Equal(p.Withheld, o.Withheld) && p.Reached4 == o.Reached4 && p.Reached6 == o.Reached6 &&
+		p.OtherPolicies == o.OtherPolicies
 }

@@ -34,7 +34,7 @@ type attempt struct {
 // clients. Any port that no other host has tested is then tested from this host.
 func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 	outside := e.Self().Address
-	x.serviceRanges, x.unserved = e.ServiceRanges(), unservedServices(e)
+	x.serviceRanges, x.unserved = e.ServiceRanges(), append(unservedServices(e), x.unservedIPv6(e)...)
 	ports := make(map[netip.Addr][]uint16)
 	for _, port := range e.ServicePorts(netstate.TCP) {
 		for _, to := range x.heldHere() {

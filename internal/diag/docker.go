@@ -97,7 +97,7 @@ func (w *walk) permittedAtUplink(from sender) bool {
 			}
 		}
 	}
-	ep, from := w.members[sb.ID][0], sender{address: from.address}
+	ep, from := w.members[sb.ID][0], sender{address: cmp.Or(w.proxied, &from).address}
 	return w.allowedBy(atGateway, ep, from) && (slices.Equal(atGateway, ofService) || w.allowedBy(ofService, ep, from))
 }
 

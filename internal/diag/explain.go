@@ -137,7 +137,11 @@ func (w *walk) trace(ctx context.Context, o Options) {
 // doubtSourceRule is for a host's connection to a published port at its own address, which is then also the source. After
 // NAT, a routing rule for that source selects a table that seldom has the routes to containers and tunnels.
 func (w *walk) doubtSourceRule(entrance netip.Addr) {
-	if w.from != placeHost || !w.arrived || w.mesh == nil && w.reached == nil || !w.machine.Host.Local(entrance) {
+	relayed := w.mesh != nil && w.mesh.Address.Is4() && entrance.Is6()
+	if relayed { // the userland proxy makes such a connection
+		entrance = w.mesh.Address
+	}
+	if (w.from != placeHost && !relayed) || !w.arrived || (w.mesh == nil && w.reached == nil) || !w.machine.Host.Local(entrance) {
 		return
 	}
 	if slices.ContainsFunc(w.machine.Host.RoutedSources, func(p netip.Prefix) bool { return p.Contains(entrance) }) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -83,10 +84,37 @@ func chosenFor(rank cnm.Rank) string {
 // dropWithoutBackend ends the trace at a published service that has no ready backend in the packet's IP family.
 func (w *walk) dropWithoutBackend(place, what string, a engine.PublishedService) {
 	what, next := what+", which has no ready backend", addBackend(a.Network.Name, a.Service)
-	if w.destination.Is6() && !a.Network.EnableIPv6 {
-		what, next = what+" with IPv6", fmt.Sprintf("connect by IPv4, or re-create network %q with --ipv6", a.Network.Name)
+	four, _ := w.service(w.protocol, w.port, netip.IPv4Unspecified())
+	if w.destination.Is6() && (!a.Network.EnableIPv6 || backends(four) > 0) {
+		what, next = what+" with IPv6", "connect by IPv4, or "+giveIPv6(a.Network)
+		if !w.toFloatingAddress() && !a.NoLoopback && w.protocol != netstate.SCTP {
+			next += fmt.Sprintf("; or publish the port at [::]:%d too, for the userland proxy", w.port)
+		}
 	}
 	w.drop(place, what, "", next)
+}
+
+// atServicePort follows a packet to an address of the host, and reports true, if a service is published at its port.
+func (w *walk) atServicePort() bool {
+	a, ok := w.service(w.protocol, w.port, w.destination)
+	switch {
+	case !ok || !a.Serves(w.destination, w.in == ""):
+		return false
+	case a.Relay != nil && !w.toFloatingAddress():
+		w.byServiceProxy(a)
+		return true
+	case w.destination == netip.IPv6Loopback():
+		return false
+	case w.destination.IsLoopback(): // the userland proxy relays loopback connections, using the host's own address
+		w.source = w.hostAddress(w.uplink(), false)
+	}
+	w.mesh = &meshPacket{packet{Address: w.destination, Source: w.source, Port: w.port, Protocol: w.protocol}, w.in, a}
+	w.toPublishedService(a)
+	return true
+}
+
+func (w *walk) toFloatingAddress() bool {
+	return slices.ContainsFunc(w.floating, func(a engine.FloatingAddress) bool { return a.Address == w.destination })
 }
 
 // toPublishedService traces a packet for a published service to a backend on this host. If all backends are on other

@@ -375,15 +375,8 @@ func (w *walk) atHost() {
 		w.route()
 		return
 	}
-	if w.service != nil && w.destination != netip.IPv6Loopback() {
-		if answer, ok := w.service(w.protocol, w.port, w.destination); ok && answer.Serves(w.destination, w.in == "") {
-			if w.destination.IsLoopback() { // the userland proxy relays loopback connections, using the host's own address
-				w.source = w.hostAddress(w.uplink(), false)
-			}
-			w.mesh = &meshPacket{packet{Address: w.destination, Source: w.source, Port: w.port, Protocol: w.protocol}, w.in, answer}
-			w.toPublishedService(answer)
-			return
-		}
+	if w.service != nil && w.atServicePort() {
+		return
 	}
 	if publish, ok := w.published(); ok {
 		w.inherit(w.binding(false))

@@ -79,7 +79,7 @@ type IngressPort struct {
 	Closed bool
 	// Addresses lists the host addresses at which the port is published; empty means all. If the list includes
 	// 127.0.0.1, connections from the host's own processes are accepted at every host address. The userland proxy that
-	// serves 127.0.0.1 needs this exception.
+	// serves 127.0.0.1 needs this exception. :: stands for all IPv6 addresses, and must be the only one of that family.
 	Addresses  []netip.Addr
 	IPv4, IPv6 []IngressSlot
 	// Backends lists every backend that may keep its existing UDP flows and TCP connections, including draining and

@@ -62,8 +62,12 @@ func (r *Reservation) serve(key proxyKey, socket *os.File, target netip.AddrPort
 	}
 	protocol := key.protocol
 	route := r.route(protocol, target)
+	var balancer proxy.Balancer
+	if r.Balancer != nil && !target.IsValid() {
+		balancer = r.Balancer(key.address.Port())
+	}
 	if p := r.mapper.standby.take(key); p != nil && p.Target() == target {
-		p.SetRoute(route)
+		p.SetRoute(route, balancer)
 		r.proxies[key] = p
 		return nil
 	} else if p != nil {
@@ -77,7 +81,7 @@ func (r *Reservation) serve(key proxyKey, socket *os.File, target netip.AddrPort
 		return err
 	}
 	r.proxies[key] = proxy.Start(listener, target, proxy.Options{
-		Route: route, Log: r.mapper.log,
+		Route: route, Balancer: balancer, Log: r.mapper.log,
 		// Give one port at most half of the connection budget that all proxies share. Other ports then seldom have to
 		// evict this port's connections.
 		Quota: r.quota, MaxConnections: max(1, r.mapper.budget.Size()/2),

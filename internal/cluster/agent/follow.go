@@ -8,6 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -138,6 +139,11 @@ func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	// and reachable IP families. Both depend on the container's other networks.
 	for _, id := range c.SandboxIDs() {
 		concerned = append(concerned, v.Members(id)...)
+	}
+	for _, id := range policy.Changed(v, c) { // for RemoteEndpoint.OtherPolicies
+		for _, ep := range v.EndpointsOf(id) {
+			concerned = append(concerned, v.Members(ep.SandboxID)...)
+		}
 	}
 	concerned = slices.DeleteFunc(concerned, func(ep *cnm.Endpoint) bool { return ep == nil || !isGlobal(v.Network(ep.NetworkID)) })
 	if len(concerned) == 0 {

@@ -91,15 +91,7 @@ func (p hostPort) compare(o hostPort) int {
 // policies of the target's network. If that network has one_interface, the rules also enforce the policies that would
 // apply without the option.
 func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.PortBinding) (out []netstate.Intent) {
-	var l layers
-	if !slices.Contains(cnm.Addresses(backend), target) {
-		l = layersOf(v, []*cnm.Endpoint{backend})
-	}
-	for _, ep := range v.Members(backend.SandboxID) {
-		if v.Network(ep.NetworkID).OneInterface() && slices.Contains(cnm.Addresses(ep), target) {
-			l = append(l, layersOf(v, attached(v, ep.SandboxID).Displaced(ep))...)
-		}
-	}
+	l := besideBridge(v, backend, target)
 	if len(l) == 0 {
 		return nil
 	}
@@ -118,6 +110,20 @@ func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.
 		out = append(out, filter(v, l.covering(b.Protocol, part.Port), hostPort{b.Protocol, target, part.HostPort}, part.HostPorts().Last)...)
 	}
 	return out
+}
+
+// besideBridge returns the policies that [ServiceFilter] enforces.
+func besideBridge(v *cnm.View, backend *cnm.Endpoint, target netip.Addr) layers {
+	var l layers
+	if !slices.Contains(cnm.Addresses(backend), target) {
+		l = layersOf(v, []*cnm.Endpoint{backend})
+	}
+	for _, ep := range v.Members(backend.SandboxID) {
+		if v.Network(ep.NetworkID).OneInterface() && slices.Contains(cnm.Addresses(ep), target) {
+			l = append(l, layersOf(v, attached(v, ep.SandboxID).Displaced(ep))...)
+		}
+	}
+	return l
 }
 
 // ChangedForServices returns the IDs of the networks for whose services a change may alter the result of [ServiceFilter].
@@ -224,34 +230,4 @@ func filterPorts(v *cnm.View, l layers, published []cnm.PortBinding) (out []nets
 		out, keys = append(out, filter(v, open[first], first, keys[count-1].port)...), keys[count:]
 	}
 	return out
-}
-
-// Proxied reports whether ingress policies allow a client to connect through the userland proxy. The firewall cannot
-// enforce the policies here, because the proxy hides the client's address. The binding b must be for a single port. The
-// "restricted" result is true if any policy applies to the port.
-func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
-	own, others := atBridge(v, entry), layers(nil)
-	if b.Sandbox {
-		others = inherited(v, entry)
-	}
-	if client.IsLoopback() { // check a loopback client as the gateway address, to which the firewall would SNAT it
-		client = hostAddress(v.Network(entry.NetworkID), b.IP)
-	}
-	packet := cnm.Packet{Protocol: b.Protocol, Port: b.Port, Source: client}
-	denies := func(r cnm.Rules) bool { return !r.Verdict(v, packet).Allowed() }
-	return !denies(own) && !slices.ContainsFunc(others, denies), len(own)+len(others) > 0
-}
-
-// hostAddress returns the gateway address of the subnet that contains the given container address. It returns the zero
-// Addr if the network has no such subnet.
-func hostAddress(n *cnm.Network, container netip.Addr) netip.Addr {
-	if n == nil {
-		return netip.Addr{}
-	}
-	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
-		if subnet.Pool.Prefix.Contains(container) {
-			return subnet.Gateway.Addr()
-		}
-	}
-	return netip.Addr{}
 }

@@ -248,6 +248,8 @@ func (l ingressLayout) open(sets map[string]elements, p netstate.IngressPort) {
 	for _, address := range p.Addresses {
 		switch {
 		case address.Is6() != (l.suffix == ipv6):
+		case address.IsUnspecified():
+			sets[setServices].put(nil, number(p.Protocol), port(p.Port))
 		case address.IsLoopback():
 			sets[setHostOnly].put(nil, number(p.Protocol), port(p.Port))
 		default:

@@ -125,6 +125,8 @@ func (l ingressLayout) openRange(sets map[string]elements, p netstate.IngressPor
 	for _, address := range p.Addresses {
 		switch {
 		case address.Is6() != (l.suffix == ipv6):
+		case address.IsUnspecified():
+			at(address, last(netip.PrefixFrom(address, 0)))
 		case address.IsLoopback():
 			sets[setRangeHostOnly].putInterval(nil, join(protocol, port(p.Port)), join(protocol, port(p.PortEnd)))
 		default:

@@ -54,6 +54,9 @@ type Listener struct {
 // Dialer connects to a container. network is "tcp" or "udp", and address is an IP address and port.
 type Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
+// Balancer chooses the Dialer and the target for a client. It returns a nil Dialer to refuse the client.
+type Balancer func(client netip.Addr) (Dialer, netip.AddrPort)
+
 // Options tune a proxy. The zero value is usable.
 type Options struct {
 	// Dial connects to the target. Nil means a plain net.Dialer.
@@ -61,6 +64,8 @@ type Options struct {
 	// Route, if set, chooses the Dialer for each new client. It returns nil to refuse the client, which then takes no
 	// slot from the budget. It is called again periodically while a UDP flow lasts.
 	Route func(client netip.Addr) Dialer
+	// Balancer, if set, replaces Route for a proxy whose target varies. A UDP flow moves when its target changes.
+	Balancer Balancer
 	// Log receives failures. If it is nil, nothing is logged.
 	Log *slog.Logger
 	// Quota is the share of the process's connection limit ([Budget]) that this container's proxies may use. If Quota
@@ -103,7 +108,7 @@ type Statistics struct {
 type Proxy struct {
 	target   netip.AddrPort
 	listener Listener
-	route    atomic.Pointer[func(netip.Addr) Dialer]
+	route    atomic.Pointer[Balancer]
 	options  Options
 	port     *connlimit.Level // this port's share of the connection budget
 	buffers  sync.Pool        // of *[]byte
@@ -134,7 +139,7 @@ func Start(l Listener, target netip.AddrPort, o Options) *Proxy {
 	o.MaxUDPClients = cmp.Or(o.MaxUDPClients, defaultMaxUDPClients)
 	o.DialTimeout = cmp.Or(o.DialTimeout, defaultDialTimeout)
 	p := &Proxy{target: target, listener: l, options: o}
-	p.SetRoute(o.Route)
+	p.SetRoute(o.Route, o.Balancer)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	if l.TCP != nil {
 		p.options.Log = o.Log.With("port", l.TCP.Addr(), "protocol", "tcp", "target", target)
@@ -150,10 +155,17 @@ func Start(l Listener, target netip.AddrPort, o Options) *Proxy {
 	return p
 }
 
-// SetRoute replaces the function that chooses a Dialer for each client (Options.Route) in a running proxy.
-func (p *Proxy) SetRoute(route func(client netip.Addr) Dialer) { p.route.Store(&route) }
+// SetRoute replaces Options.Route and Options.Balancer in a running proxy.
+func (p *Proxy) SetRoute(route func(client netip.Addr) Dialer, balancer Balancer) {
+	if balancer == nil {
+		balancer = func(client netip.Addr) (Dialer, netip.AddrPort) { return route(client), p.target }
+	}
+	p.route.Store(&balancer)
+}
 
-func (p *Proxy) dialerFor(client netip.Addr) Dialer { return (*p.route.Load())(client) }
+func (p *Proxy) dialerFor(client netip.Addr) (Dialer, netip.AddrPort) {
+	return (*p.route.Load())(client)
+}
 
 // Target returns the address that the proxy relays to.
 func (p *Proxy) Target() netip.AddrPort { return p.target }
@@ -190,10 +202,10 @@ func (p *Proxy) Statistics() Statistics {
 
 // dial connects to the target, and increments the dial error counter if that fails. Failures are logged only at debug
 // level, because clients can cause any number of them.
-func (p *Proxy) dial(ctx context.Context, dialer Dialer, network string) (net.Conn, error) {
+func (p *Proxy) dial(ctx context.Context, dialer Dialer, network string, target netip.AddrPort) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.options.DialTimeout)
 	defer cancel()
-	conn, err := dialer(ctx, network, p.target.String())
+	conn, err := dialer(ctx, network, target.String())
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		p.dialErrors.Add(1)
 		p.options.Log.Debug("userland proxy cannot reach the container", "error", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -30,7 +31,7 @@ func (p *Proxy) admit(client *net.TCPConn) {
 	if address, ok := client.RemoteAddr().(*net.TCPAddr); ok { // nil if the client has already disconnected
 		from = *address
 	}
-	dialer := p.dialerFor(from.AddrPort().Addr())
+	dialer, target := p.dialerFor(from.AddrPort().Addr())
 	if dialer == nil {
 		reset(client)
 		return
@@ -50,16 +51,16 @@ func (p *Proxy) admit(client *net.TCPConn) {
 		defer place.Leave()
 		defer close(ended)
 		defer cancel()
-		p.connect(ctx, dialer, client)
+		p.connect(ctx, dialer, target, client)
 	})
 }
 
 // connect relays one client's connection until it ends or ctx is done.
-func (p *Proxy) connect(ctx context.Context, dialer Dialer, client *net.TCPConn) {
+func (p *Proxy) connect(ctx context.Context, dialer Dialer, target netip.AddrPort, client *net.TCPConn) {
 	p.open.Add(1)
 	p.total.Add(1)
 	defer p.open.Add(-1)
-	conn, err := p.dial(ctx, dialer, "tcp")
+	conn, err := p.dial(ctx, dialer, "tcp", target)
 	if err != nil {
 		reset(client)
 		return

@@ -34,6 +34,7 @@ type client struct {
 // flow is the state of one UDP client, which has its own socket to the target.
 type flow struct {
 	client client
+	target netip.AddrPort
 	server *net.UDPConn
 	place  *connlimit.Place
 	ended  bool // guarded by the relay's mu
@@ -103,19 +104,19 @@ func (r *relay) flow(from client) *flow {
 		f.place.Use()
 		return f
 	}
-	dialer := r.proxy.dialerFor(from.from.Addr())
-	switch {
-	case dialer == nil && f != nil:
-		r.end(f)
-		return nil
-	case dialer == nil:
-		return nil
-	case f != nil:
+	dialer, target := r.proxy.dialerFor(from.from.Addr())
+	if f != nil && dialer != nil && target == f.target {
 		f.routed = time.Now()
 		f.place.Use()
 		return f
 	}
-	conn, err := r.proxy.dial(r.proxy.ctx, dialer, "udp")
+	if f != nil {
+		r.end(f)
+	}
+	if dialer == nil {
+		return nil
+	}
+	conn, err := r.proxy.dial(r.proxy.ctx, dialer, "udp", target)
 	if err != nil {
 		return nil
 	}
@@ -127,7 +128,7 @@ func (r *relay) flow(from client) *flow {
 	}
 	r.proxy.open.Add(1)
 	r.proxy.total.Add(1)
-	f = &flow{client: from, server: server, routed: time.Now()}
+	f = &flow{client: from, target: target, server: server, routed: time.Now()}
 	f.active.Store(time.Now().UnixNano())
 	f.place, _ = r.proxy.reserveSlot(from.from.Addr(), connlimit.SilentFirst, func() { r.end(f) })
 	r.mu.Lock()

@@ -243,3 +243,22 @@ func TestRefusedClientLosesItsFlow(t *testing.T) {
 		}
 	}
 }
+
+func TestFlowFollowsItsBalancer(t *testing.T) {
+	var target atomic.Value
+	first, second := echoUDP(t, "127.0.0.1:0"), echoUDP(t, "127.0.0.1:0")
+	target.Store(addressOf(first))
+	p, port := startUDP(t, "udp4", net.IPv4(127, 0, 0, 1), netip.AddrPort{}, proxy.Options{Balancer: func(netip.Addr) (proxy.Dialer, netip.AddrPort) {
+		return new(net.Dialer).DialContext, target.Load().(netip.AddrPort)
+	}})
+	conn := dial(t, "udp", netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port).String())
+	ask(t, conn, "first")
+	target.Store(addressOf(second))
+	for end := time.Now().Add(waitLimit); p.Statistics().Total < 2; ask(t, conn, "either") {
+		if time.Now().After(end) {
+			t.Fatal("the flow stays with its former target")
+		}
+	}
+	_ = first.Close()
+	ask(t, conn, "second")
+}

@@ -14,7 +14,7 @@ import (
 // addresses.
 func (s service) addressesOf(b cnm.PortBinding) (out []netip.Addr) {
 	for _, p := range s.ports {
-		if p.Protocol != b.Protocol || !p.HostPorts().Contains(b.HostPort) || p.Port-p.HostPort != b.Port-b.HostPort || floatingAddress(p) != floatingAddress(b) {
+		if !includes(p, b) {
 			continue
 		}
 		if !p.HostIP.IsValid() {
@@ -22,7 +22,15 @@ func (s service) addressesOf(b cnm.PortBinding) (out []netip.Addr) {
 		}
 		out = append(out, p.HostIP)
 	}
+	if slices.ContainsFunc(out, netip.Addr.IsUnspecified) { // which covers the other IPv6 addresses
+		out = append(slices.DeleteFunc(out, netip.Addr.Is6), netip.IPv6Unspecified())
+	}
 	return out
+}
+
+// includes reports whether p forwards b's first port as b does, at whatever host address.
+func includes(p, b cnm.PortBinding) bool {
+	return p.Protocol == b.Protocol && p.HostPorts().Contains(b.HostPort) && p.Port-p.HostPort == b.Port-b.HostPort && floatingAddress(p) == floatingAddress(b)
 }
 
 // floatingAddress returns the binding's floating address, or the zero Addr if it has none.
@@ -36,8 +44,9 @@ func floatingAddress(b cnm.PortBinding) netip.Addr {
 // Serves reports whether the port accepts connections at the given host address. fromHost is true for the host's own
 // processes.
 func (a Answer) Serves(address netip.Addr, fromHost bool) bool {
-	byProxy := fromHost && address.Is4() && slices.ContainsFunc(a.Addresses, netip.Addr.IsLoopback)
-	return !a.Closed && (!a.NoLoopback || !address.IsLoopback()) && (len(a.Addresses) == 0 || slices.Contains(a.Addresses, address) || byProxy)
+	byProxy := fromHost && address.Is4() && (slices.ContainsFunc(a.Addresses, netip.Addr.IsLoopback) || (a.relayed && !address.IsLoopback()))
+	named := slices.Contains(a.Addresses, address) || (address.Is6() && slices.Contains(a.Addresses, netip.IPv6Unspecified()))
+	return !a.Closed && (!a.NoLoopback || !address.IsLoopback()) && (len(a.Addresses) == 0 || named || byProxy)
 }
 
 // checkHosts returns an error if hosts that run an earlier release would not publish the ports as requested. The

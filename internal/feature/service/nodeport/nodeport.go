@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/underlay"
@@ -69,6 +70,9 @@ type Feature struct {
 	open bool
 	// inherited is set while the table of an earlier process may have to stay. After Load, only refresh accesses it.
 	inherited *inherited
+
+	// entrance caches the result of ownIPv4.
+	entrance atomic.Pointer[ownAddress]
 }
 
 // Kind names the background work (core.Scope.Kind) that refreshes the published service ports.
@@ -251,6 +255,10 @@ type Answer struct {
 	InRange bool
 	// Conflicts lists the other services that wait for the port.
 	Conflicts []Conflict
+	// Relay is set if the userland proxy gets the connections to an IPv6 address. It returns what the proxy does with a client.
+	Relay func(client netip.Addr) Relay
+
+	relayed bool
 }
 
 // At returns the service that is published at the given host port and address, and reports whether there is one. A
@@ -281,8 +289,11 @@ func (f *Feature) at(key portKey, address netip.Addr) (Answer, bool) {
 		family = six
 	}
 	out.NoLoopback, out.InRange = p.count > cnm.MostProxiedPorts, p.inRange(key)
-	numbers, encrypted := f.numbers().known, f.Drivers.PlanOf(p.network).Encrypted
-	chosen, rank := p.chosen(family, func(host string) int { return numbers[end{encrypted, host}] })
+	chosen, rank := f.chosen(p, family)
+	out.relayed = p.relayed
+	if p.relayed && !p.closed && family == six && (len(chosen) == 0 || address.IsLoopback()) {
+		out.Relay = func(client netip.Addr) Relay { return f.relay(key, client) }
+	}
 	out.Rank, out.PreferLocal = rank, rank == cnm.RankLocal
 	for _, m := range chosen {
 		out.Ready[m.host]++
@@ -291,6 +302,12 @@ func (f *Feature) at(key portKey, address netip.Addr) (Answer, bool) {
 		}
 	}
 	return out, true
+}
+
+// chosen returns the backends that get a port's new connections in an address family, and their rank.
+func (f *Feature) chosen(p publication, family int) ([]member, cnm.Rank) {
+	numbers, encrypted := f.numbers().known, f.Drivers.PlanOf(p.network).Encrypted
+	return p.chosen(family, func(host string) int { return numbers[end{encrypted, host}] })
 }
 
 // HostPorts returns the sorted host ports that services publish for the given protocol. It omits ports that are

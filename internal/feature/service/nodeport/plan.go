@@ -159,7 +159,7 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 		p := wanted[key]
 		encrypted := f.Drivers.PlanOf(p.network).Encrypted
 		number := func(host string) int { return numbers[end{encrypted, host}] }
-		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed, Addresses: p.addresses, Floating: key.floating}
+		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed, Addresses: p.entrances(), Floating: key.floating}
 		port.PortEnd = key.binding(key.port, p.count).PortEnd
 		port.Affinity = p.affinity && len(cnm.HostsWithoutAffinity(v, p.network)) == 0
 		port.IPv4, port.IPv6 = p.slots(four, number), p.slots(six, number)

@@ -55,7 +55,7 @@ func joinRanges(parts map[portKey]publication) map[portKey]publication {
 	for _, key := range slices.SortedFunc(maps.Keys(parts), portKey.compare) {
 		p, start := parts[key], latest[key.protocol]
 		before := out[start]
-		if start.floating == key.floating && before.service == p.service && before.closed == p.closed && slices.Equal(before.addresses, p.addresses) &&
+		if start.floating == key.floating && before.service == p.service && before.closed == p.closed && before.relayed == p.relayed && slices.Equal(before.addresses, p.addresses) &&
 			int(start.port)+before.count == int(key.port) && int(before.port)+before.count == int(p.port) {
 			before.count += p.count
 			out[start] = before

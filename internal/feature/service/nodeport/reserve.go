@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
+	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
 // heldPort is a reservation of a host port, with the addresses that it was requested for.
@@ -19,13 +20,14 @@ type heldPort struct {
 	*portmap.Reservation
 	addresses []netip.Addr
 	count     int
+	relayed   bool
 }
 
 // reserve binds the services' published ports on this host, so that no other process can listen on a port whose
 // connections the firewall diverts. Ports that cannot be bound are marked as closed.
 func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (err error) {
 	for key, held := range f.held {
-		if p, still := wanted[key]; !still || !f.isNamed(p.hosts) || p.count != held.count || !slices.Equal(p.addresses, held.addresses) {
+		if p, still := wanted[key]; !still || !f.isNamed(p.hosts) || p.count != held.count || p.relayed != held.relayed || !slices.Equal(p.addresses, held.addresses) {
 			held.Release()
 			delete(f.held, key)
 		}
@@ -36,12 +38,12 @@ func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (
 			continue
 		}
 		holder := portmap.Holder{ID: "ingress", Name: fmt.Sprintf("service %q", p.name)}
-		reservation, reserveErr := f.hold(ctx, holder, key.binding(key.port, p.count), p.addresses)
+		reservation, reserveErr := f.hold(ctx, holder, key.binding(key.port, p.count), p)
 		if reserveErr != nil {
 			err = errors.Join(err, cnm.Wrap("other hosts publish "+holder.Name+", and this one does not", reserveErr))
 			continue
 		}
-		f.held[key] = &heldPort{reservation, p.addresses, p.count}
+		f.held[key] = &heldPort{reservation, p.addresses, p.count, p.relayed}
 	}
 	for key, p := range wanted {
 		p.closed = f.held[key] == nil && !key.floating.IsValid()
@@ -56,20 +58,26 @@ func (f *Feature) isNamed(hosts []string) bool {
 	return len(hosts) == 0 || err == nil && slices.Contains(hosts, name)
 }
 
-// hold binds ports on each of the given addresses that the host currently has, or on all addresses if the list is
-// empty. An address that is added later, as by keepalived, is served without a reservation.
-func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.PortBinding, addresses []netip.Addr) (*portmap.Reservation, error) {
+// hold binds ports on each of p's addresses that the host currently has, or on all addresses if p names none. An address that is
+// added later, as by keepalived, is served without a reservation.
+func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.PortBinding, p publication) (*portmap.Reservation, error) {
 	var bindings []cnm.PortBinding
-	if len(addresses) == 0 || slices.ContainsFunc(addresses, netip.Addr.IsLoopback) {
-		binding, err := f.loopbackBinding(ctx, holder, ports)
-		if err != nil {
+	loopback := len(p.addresses) == 0 || slices.ContainsFunc(p.addresses, netip.Addr.IsLoopback)
+	if loopback || p.relayed { // the firewall diverts the host's own connections to any of its addresses
+		if err := f.checkFree(ctx, holder, ports); err != nil {
 			return nil, err
 		}
-		bindings = append(bindings, binding)
+	}
+	if loopback {
+		bindings = append(bindings, f.loopbackBinding(ctx, ports))
+	}
+	addresses := p.addresses
+	if len(addresses) == 0 && p.relayed {
+		addresses = []netip.Addr{netip.IPv6Unspecified()}
 	}
 	for _, address := range addresses {
 		if !address.IsLoopback() && f.has(ctx, address) {
-			ports.HostIP = address
+			ports.HostIP, ports.Proxy = address, p.relayed && address.IsUnspecified()
 			bindings = append(bindings, ports)
 		}
 	}
@@ -77,6 +85,7 @@ func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.Por
 	if err != nil {
 		return nil, err
 	}
+	reservation.Balancer = func(port uint16) proxy.Balancer { return f.balancer(portKey{protocol: ports.Protocol, port: port}) }
 	if err := reservation.Serve(); err != nil {
 		reservation.Release()
 		return nil, err
@@ -86,20 +95,31 @@ func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.Por
 
 // loopbackBinding prepares the reservation of a service port that is published on all host addresses. Where possible,
 // the returned binding includes a userland proxy on 127.0.0.1, because a backend on another host could not reply
-// directly to a loopback client. loopbackBinding returns an error if the port is already bound on any address.
-func (f *Feature) loopbackBinding(ctx context.Context, holder portmap.Holder, binding cnm.PortBinding) (cnm.PortBinding, error) {
-	protocol := netstate.Protocol(binding.Protocol)
+// directly to a loopback client.
+func (f *Feature) loopbackBinding(ctx context.Context, binding cnm.PortBinding) cnm.PortBinding {
 	binding.HostIP = netip.IPv4Unspecified()
+	if own := f.Underlay.Outside(ctx); own.Is4() && canProxy(binding) {
+		binding.HostIP, binding.IP, binding.Proxy = loopback4(), own, true
+	}
+	return binding
+}
+
+func loopback4() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, 1}) }
+
+func canProxy(b cnm.PortBinding) bool {
+	return netstate.Protocol(b.Protocol) != netstate.SCTP && b.Count() <= cnm.MostProxiedPorts
+}
+
+// checkFree returns an error if one of the ports is already bound on any address.
+func (f *Feature) checkFree(ctx context.Context, holder portmap.Holder, binding cnm.PortBinding) error {
+	protocol := netstate.Protocol(binding.Protocol)
 	used, err := f.Sockets.InUse(ctx, protocol, binding.HostPorts())
 	used = slices.DeleteFunc(used, func(u netstate.PortUse) bool { return f.Ports.Parked(holder, protocol, u.Address) })
 	if err == nil && len(used) > 0 {
 		key := portKey{protocol: binding.Protocol, port: used[0].Address.Port()}
 		err = cnm.E("", cnm.Exists, fmt.Errorf("port %d is in use by %s", key.port, cmp.Or(f.publisherOf(key), used[0].Holder, "another process")))
 	}
-	if own := f.Underlay.Outside(ctx); own.Is4() && protocol != netstate.SCTP && binding.Count() <= cnm.MostProxiedPorts {
-		binding.HostIP, binding.IP, binding.Proxy = netip.AddrFrom4([4]byte{127, 0, 0, 1}), own, true
-	}
-	return binding, err
+	return err
 }
 
 // publisherOf names the container that publishes a port on this host, or returns "" if none does. Looking up the

@@ -206,7 +206,7 @@ func published(c *contest) (out map[portKey]publication, doubled error) {
 			switch there, taken := out[key]; {
 			case c.holders[key] != s:
 			case !taken:
-				out[key] = publication{service: s, port: p.Port, count: p.Count(), addresses: s.addressesOf(p)}
+				out[key] = publication{service: s, port: p.Port, count: p.Count(), addresses: s.addressesOf(p), relayed: s.relays(p)}
 			case there.port != p.Port:
 				doubled = errors.Join(doubled, fmt.Errorf("service %q forwards port %d to port %d of its backends, and not also to %d", s, p.HostPort, there.port, p.Port))
 			}
@@ -223,6 +223,8 @@ type publication struct {
 	count int
 	// addresses limits the host addresses on which the port is published. Empty means all.
 	addresses []netip.Addr
+	// relayed is true if the userland proxy listens for IPv6 clients.
+	relayed bool
 	// closed is true if this host does not publish the port: another program has bound it, or the service is published
 	// only on other hosts.
 	closed bool

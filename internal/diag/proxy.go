@@ -1,0 +1,124 @@
+package diag
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/service/nodeport"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+const listPolicies = "list the policies: dnet policy ls"
+
+// giveIPv6 returns the advice for a service on a network whose backends have no IPv6 default route.
+func giveIPv6(n *cnm.Network) string {
+	if n.EnableIPv6 {
+		return "give the backends an IPv6 default route (dnet doctor on their hosts says how)"
+	}
+	return fmt.Sprintf("re-create network %q with --ipv6", n.Name)
+}
+
+// proxyRefusal says why the userland proxy refuses an IPv6 client of a service, and what to do.
+func proxyRefusal(r nodeport.Refusal, a engine.PublishedService) (reason, next string) {
+	next = "run a backend on this host, or " + giveIPv6(a.Network)
+	switch r {
+	case nodeport.NoIPv4:
+		return "the backends are on other hosts, and this one has no IPv4 address to connect from", next
+	case nodeport.UnknownPolicies:
+		return "a backend on another host has policies of its other networks, which this host cannot check", next
+	case nodeport.Denied:
+		return "the policies of a backend do not allow the client's address", listPolicies
+	}
+	return "no backend with IPv4 is ready", "list its backends: " + shellcmd.Line("dnet service inspect", a.Service+"."+a.Network.Name)
+}
+
+// byServiceProxy follows an IPv6 client of a published service through the userland proxy.
+func (w *walk) byServiceProxy(a engine.PublishedService) {
+	if !w.foreign(w.in, "") {
+		return
+	}
+	r := a.Relay(cmp.Or(w.source, netip.IPv6Unspecified()))
+	if r.Refusal != 0 {
+		reason, next := proxyRefusal(r.Refusal, a)
+		if r.Refusal == nodeport.Denied {
+			next = w.afterDenial()
+		}
+		w.drop(placeHost, fmt.Sprintf("the userland proxy of service %q refuses it: %s", a.Service, reason), "", next)
+		return
+	}
+	w.step(placeHost, fmt.Sprintf("the userland proxy of service %q accepts it and relays it to %s from the host's address", a.Service, r.Target), "", translate)
+	w.in, w.destination, w.port = "", r.Target.Addr(), r.Target.Port()
+	if r.Direct {
+		way, _ := w.machine.Host.Way(w.destination)
+		w.proxied, w.source = &sender{address: w.source}, w.hostAddress(way.Link, false)
+		w.route()
+		return
+	}
+	w.source = w.destination
+	w.atHost()
+}
+
+// afterDenial returns the advice for a client of a proxy that policies do not allow.
+func (w *walk) afterDenial() string {
+	if !w.source.IsValid() {
+		return "retry with the source address: " + shellcmd.Line("dnet why ADDRESS", w.asked)
+	}
+	return listPolicies
+}
+
+// unservedIPv6 reports the published services that serve IPv4 clients but no IPv6 clients, each for one such port.
+func (x *examination) unservedIPv6(e engine.Inside) (out []complaint) {
+	for _, n := range x.records.Networks {
+		published := e.DeclaredPorts(n.ID)
+		for _, service := range slices.Sorted(maps.Keys(published)) {
+			var found []complaint
+			for _, b := range published[service] {
+				protocol := netstate.Protocol(b.Protocol)
+				four, _ := e.PublishedAt(protocol, b.HostPort, false)
+				six, ok := e.PublishedAt(protocol, b.HostPort, true)
+				if ok && six.Network.ID == n.ID && six.Service == service && !six.Closed && backends(four) > 0 && backends(six) == 0 {
+					found = append(found, x.withoutIPv6Backend(six, b)...)
+				}
+			}
+			if len(found) > 0 {
+				warning := slices.IndexFunc(found, func(c complaint) bool { return c.level == httpapi.LevelWarning })
+				out = append(out, found[max(warning, 0)])
+			}
+		}
+	}
+	return out
+}
+
+// withoutIPv6Backend reports what keeps the userland proxy from serving the IPv6 clients of a port.
+func (x *examination) withoutIPv6Backend(a engine.PublishedService, b cnm.PortBinding) (out []complaint) {
+	protocol, uplink := netstate.Protocol(b.Protocol), x.defaultLink(true)
+	what := fmt.Sprintf("service %q serves no IPv6 clients at port %d/%s: no backend has IPv6", a.Service+"."+a.Network.Name, b.HostPort, protocol)
+	switch {
+	case a.Relay == nil && !b.HostIP.IsValid() && uplink != "":
+		return []complaint{inform("publish the port at [::] too, or "+giveIPv6(a.Network), "%s", what)}
+	case !b.HostIP.IsUnspecified():
+		return nil
+	case a.Relay == nil:
+		return []complaint{warn(giveIPv6(a.Network), "%s, and the userland proxy relays neither SCTP nor ranges of more than %d ports", what, cnm.MostProxiedPorts)}
+	}
+	if r := a.Relay(netip.IPv6Unspecified()).Refusal; r == nodeport.NoIPv4 || r == nodeport.UnknownPolicies {
+		reason, next := proxyRefusal(r, a)
+		return []complaint{warn(next, "%s, and the userland proxy refuses them: %s", what, reason)}
+	}
+	p := survey.Packet{In: uplink, IPv6: true, Protocol: protocol, Port: b.HostPort, Local: true}
+	for _, c := range x.foreignChains("input") {
+		if uplink != "" && coversFamily(c.Family, b.HostIP) && c.Verdict(p) == survey.Dropped {
+			fix := x.openInput(c, uplink, c.Blocker(p), []opening{{protocol: protocol, ports: b.HostPorts()}})
+			out = append(out, warn(fix, "%s, and %s drops them before the userland proxy", what, chainName(c)))
+		}
+	}
+	return out
+}

@@ -1,0 +1,73 @@
+package policy
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// A proxy connects to a container from an address of the host, which policies may allow. So its clients are checked before
+// they are relayed.
+
+// Proxied reports whether ingress policies allow a client to connect through the userland proxy. The firewall cannot
+// enforce the policies here, because the proxy hides the client's address. The binding b must be for a single port. The
+// "restricted" result is true if any policy applies to the port.
+func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
+	own, others := atBridge(v, entry), layers(nil)
+	if b.Sandbox {
+		others = inherited(v, entry)
+	}
+	if client.IsLoopback() { // check a loopback client as the gateway address, to which the firewall would SNAT it
+		client = hostAddress(v.Network(entry.NetworkID), b.IP)
+	}
+	packet := cnm.Packet{Protocol: b.Protocol, Port: b.Port, Source: client}
+	denies := func(r cnm.Rules) bool { return !r.Verdict(v, packet).Allowed() }
+	return !denies(own) && !slices.ContainsFunc(others, denies), len(own)+len(others) > 0
+}
+
+// hostAddress returns the gateway address of the subnet that contains the given container address. It returns the zero
+// Addr if the network has no such subnet.
+func hostAddress(n *cnm.Network, container netip.Addr) netip.Addr {
+	if n == nil {
+		return netip.Addr{}
+	}
+	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+		if subnet.Pool.Prefix.Contains(container) {
+			return subnet.Gateway.Addr()
+		}
+	}
+	return netip.Addr{}
+}
+
+// ofBackend returns all policies that a connection to a published service must pass to reach a local backend at target.
+func ofBackend(v *cnm.View, backend *cnm.Endpoint, target netip.Addr) layers {
+	sb := v.Sandbox(backend.SandboxID)
+	if sb == nil || !restricts(v, sb) {
+		return nil
+	}
+	l, members := besideBridge(v, backend, target), v.Members(sb.ID)
+	for _, ep := range members {
+		if r := atBridge(v, ep); len(r) > 0 && slices.Contains(cnm.Addresses(ep), target) {
+			l = append(l, r)
+		}
+	}
+	if sb.Runtime.Uplink.Gateway != "" {
+		l = append(l, layersOf(v, members)...)
+	}
+	return l
+}
+
+// ProxiedToBackend is [Proxied] for a client of a published service, and a local backend that is reached at target.
+func ProxiedToBackend(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, p cnm.Packet) (allowed, restricted bool) {
+	l := ofBackend(v, backend, target)
+	return !slices.ContainsFunc(l, func(r cnm.Rules) bool { return !r.Verdict(v, p).Allowed() }), len(l) > 0
+}
+
+// OthersRestrict reports whether the policies of a backend's other networks may refuse a client of its published service
+// that the service's own network allows.
+func OthersRestrict(v *cnm.View, backend *cnm.Endpoint, target netip.Addr) bool {
+	// A layer that has one of the network's policies has all that select the backend, and further ones only allow more.
+	own := func(r cnm.Rule) bool { return r.Network.ID == backend.NetworkID }
+	return slices.ContainsFunc(ofBackend(v, backend, target), func(r cnm.Rules) bool { return !slices.ContainsFunc(r, own) })
+}
