@@ -47,6 +47,9 @@ type Uplink struct {
 	// IPv4 and IPv6 are the container's addresses on the bridge; zero for a family without one.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
 	IPv6 netip.Addr `json:"ipv6,omitzero"`
+	// Host is the bridge's own address, from which the host's processes reach the container. It is set only if the Gateway
+	// field is not.
+	Host netip.Addr `json:"host,omitzero"`
 	// Ports lists the ports that the runtime publishes on this interface.
 	Ports []PortBinding `json:"ports,omitempty"`
 }

@@ -39,7 +39,7 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 	return slices.Concat(out, unlabelled(v), ignoredOptions(v), imageRights(v))
 }
 
-// dockerComplaints reports where Docker bypasses dnet's DNS server or policies for a container. The services map has
+// dockerComplaints reports where Docker bypasses dnet's DNS server for a container. The services map has
 // all services, by network ID and name.
 func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services map[[2]string]bool) (out []complaint) {
 	v := e.View()
@@ -56,10 +56,6 @@ func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services m
 		_, canBeAhead := sb.Labels[cnm.LabelEngineNamespace]
 		if !canBeAhead && !n.Internal && n.TunnelID != 0 && !e.Inside().Config.DNS.IsValid() && cnm.RemotesOf(v, n.ID).Len() > 0 {
 			out = append(out, warn(dockerDNSFix, "container %q: cannot resolve the names of other hosts on network %q, because Docker before 28 does not ask dnet", name, n.Name))
-		}
-		if len(sb.Runtime.Uplink.Ports) > 0 && len(cnm.Selecting(n, cnm.LabelsOf(ep, sb))) > 0 {
-			out = append(out, warn("publish the ports on 0.0.0.0 only, or disconnect the container from Docker's own networks",
-				"container %q: policies of network %q do not cover clients that docker-proxy relays to its published ports", name, n.Name))
 		}
 		for _, alias := range ep.MyAliases {
 			if !ahead && services[[2]string{n.ID, alias}] {

@@ -70,7 +70,7 @@ func (w *walk) deliver() {
 			fmt.Sprintf("list the host's listening sockets: ss %s; or publish a container port on it: dnet run --publish %d:PORT", w.listenerFlags(), w.port))
 		return
 	}
-	if !w.foreign(w.in, "") || w.relayed() {
+	if !w.foreign(w.in, "") || !w.passesProxyFilter() || w.relayed() {
 		return
 	}
 	w.arrive(placeHost, fmt.Sprintf("a host process listens on %s; it sees %s", at, w.seen()))

@@ -122,3 +122,41 @@ func (x *examination) withoutIPv6Backend(a engine.PublishedService, b cnm.PortBi
 	}
 	return out
 }
+
+// passesProxyFilter reports whether policies let the packet reach a runtime's proxy, if one has its port.
+func (w *walk) passesProxyFilter() bool {
+	covers := func(i netstate.Intent) bool {
+		at := i.Target == w.destination || (i.Target.IsUnspecified() && i.Is6() == w.destination.Is6())
+		return at && i.Protocol == w.protocol && i.Port <= w.port && w.port <= i.PortEnd
+	}
+	rule, filtered := w.intent(func(i netstate.Intent) bool { return i.Kind == netstate.FilterProxy && covers(i) })
+	_, allowed := w.intent(func(i netstate.Intent) bool {
+		return i.Kind == netstate.AllowProxy && covers(i) && i.Prefix.Contains(w.source)
+	})
+	if !filtered || allowed {
+		return true
+	}
+	w.drop(placeHost, "Docker publishes the port for a container whose policies do not allow the client, so docker-proxy does not get it", rule.String(), w.afterDenial())
+	return false
+}
+
+// checkProxiedClients reports the containers on Docker's gateway bridge whose policies allow IPv6 clients of a port, but not
+// the address from which docker-proxy relays them.
+func (x *examination) checkProxiedClients(v *cnm.View) (out []complaint) {
+	bridge := x.hostAddress(cnm.GatewayNetwork, false)
+	for _, sb := range x.records.Sandboxes {
+		if uplink := sb.Runtime.Uplink; uplink.Gateway == "" || uplink.IPv6.IsValid() {
+			continue
+		}
+		rules := cnm.RulesOf(v, v.Members(sb.ID)...)
+		if i := slices.IndexFunc(sb.Runtime.Published, func(b cnm.PortBinding) bool {
+			allowed := rules.Covering(b.Protocol, b.Port).Prefixes(v)
+			return b.HostIP.Is6() && slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Addr().Is6() }) &&
+				!slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(bridge) })
+		}); i >= 0 {
+			out = append(out, inform(fmt.Sprintf("allow %s too; that admits this host's processes, but no further clients of docker-proxy", bridge),
+				"container %q: the IPv6 clients that its policies allow do not reach port %d, because docker-proxy relays them from %s", sb.Called(), sb.Runtime.Published[i].HostPort, bridge))
+		}
+	}
+	return out
+}

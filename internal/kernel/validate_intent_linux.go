@@ -42,7 +42,7 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 		return validatePrefix(i.Prefix)
 	case netstate.Publish:
 		return validatePublish(i)
-	case netstate.Restrict, netstate.Share, netstate.Permit, netstate.PermitPorts, netstate.AllowClients:
+	case netstate.Restrict, netstate.Share, netstate.Permit, netstate.PermitPorts, netstate.AllowClients, netstate.AllowProxy:
 		return validateRestriction(i)
 	}
 	return validatePorts(i)
@@ -59,7 +59,7 @@ func validateRestriction(i netstate.Intent) error {
 	switch {
 	case i.Kind == netstate.Restrict, i.Kind == netstate.Share:
 		return validateName(i.Link)
-	case i.Kind == netstate.AllowClients:
+	case i.Kind == netstate.AllowClients, i.Kind == netstate.AllowProxy:
 		return errors.Join(validatePorts(i), validatePrefix(i.Prefix))
 	case i.Source.IsValid():
 		return validateAddress(i.Source)

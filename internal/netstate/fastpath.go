@@ -96,7 +96,7 @@ func (i Intent) Clearance() Clearance {
 		return ClearAll
 	case Tunneled, Admit, Meter, Relay: // these affect only outer packets, and frames sent back into their tunnel
 		return ClearAll
-	case LocalGateway: // the fast path leads neither to nor from the host, and opens no connection
+	case LocalGateway, FilterProxy, AllowProxy: // the fast path leads neither to nor from the host, and opens no connection
 		return ClearAll
 	case Share, Permit, PermitPorts, Enforce, Audit, Reach: // these have no effect until a port has a Restrict or Egress rule
 		return ClearAll

@@ -155,6 +155,10 @@ const (
 	FilterClients IntentKind = "filter"
 	// AllowClients exempts sources in Prefix from the FilterClients rule that has the same Protocol, ports and Target.
 	AllowClients IntentKind = "clients"
+	// FilterProxy and AllowProxy are FilterClients and AllowClients for the connections that a runtime's proxy accepts on
+	// the host. Intent.Target is the address that it listens on, which may be unspecified.
+	FilterProxy IntentKind = "proxy"
+	AllowProxy  IntentKind = "proxied"
 )
 
 // MostPolicies is the maximum number of policies on one bridge port.
@@ -173,7 +177,11 @@ func (i Intent) Guards() bool {
 // Restricts reports whether the firewall rule belongs to an ingress policy. Such rules are always implemented in
 // nftables, whichever firewall backend is in use.
 func (i Intent) Restricts() bool {
-	return i.Kind == Restrict || i.Kind == Share || i.Kind == Permit || i.Kind == PermitPorts || i.Kind == FilterClients || i.Kind == AllowClients
+	switch i.Kind {
+	case Restrict, Share, Permit, PermitPorts, FilterClients, AllowClients, FilterProxy, AllowProxy:
+		return true
+	}
+	return false
 }
 
 // Policy selects the traffic that an Inbound rule accepts, in addition to replies and to traffic accepted by Allow
@@ -282,7 +290,7 @@ func (i Intent) String() string {
 	case Publish:
 		return fmt.Sprintf("publish %s %s to %s", i.Protocol, ports(i.Host, i.Port, i.PortEnd),
 			netip.AddrPortFrom(i.Target, i.TargetPort))
-	case Open, FilterClients:
+	case Open, FilterClients, FilterProxy:
 		return fmt.Sprintf("%s %s %s", i.Kind, i.Protocol, ports(i.Target, i.Port, i.PortEnd))
 	}
 	if i.IsEgress() {
@@ -301,8 +309,8 @@ func (i Intent) localGateway() string {
 // restriction returns the text form of an ingress policy's firewall rule.
 func (i Intent) restriction() string {
 	switch i.Kind {
-	case AllowClients:
-		return fmt.Sprintf("clients %s %s from %s", i.Protocol, ports(i.Target, i.Port, i.PortEnd), i.Prefix)
+	case AllowClients, AllowProxy:
+		return fmt.Sprintf("%s %s %s from %s", i.Kind, i.Protocol, ports(i.Target, i.Port, i.PortEnd), i.Prefix)
 	case Restrict:
 		return fmt.Sprintf("restrict %s place %d by %08x", i.Link, i.Place, i.PolicyNumber)
 	case Share:

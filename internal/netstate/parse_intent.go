@@ -83,10 +83,10 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		i.Host, i.Port, i.PortEnd = p.ports()
 		p.word("to")
 		i.Target, i.TargetPort, _ = p.ports()
-	case Open, FilterClients, AllowClients:
+	case Open, FilterClients, AllowClients, FilterProxy, AllowProxy:
 		i.Protocol = p.protocol()
 		i.Target, i.Port, i.PortEnd = p.ports()
-		if kind == AllowClients {
+		if kind == AllowClients || kind == AllowProxy {
 			p.word("from")
 			i.Prefix = p.prefix()
 		}

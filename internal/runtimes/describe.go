@@ -207,7 +207,7 @@ func (d *description) complain(format string, values ...any) {
 }
 
 func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) error {
-	if err := f.takeUplink(ctx, sb, d.Uplink); err != nil {
+	if err := errors.Join(f.takeUplink(ctx, sb, d.Uplink), f.takePorts(ctx, sb, d.Published)); err != nil {
 		return err
 	}
 	err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {

@@ -91,6 +91,9 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 	} else if i = slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Default }); i < 0 {
 		return out, nil
 	}
+	if out.Gateway == "" {
+		out.Host = links[i].Host
+	}
 	for _, address := range slices.Backward(links[i].Addresses) {
 		switch {
 		case slices.Contains(own, address):
@@ -147,6 +150,29 @@ func (f *follower) takeUplink(ctx context.Context, sb *cnm.Sandbox, uplink cnm.U
 		}
 		err := f.Engine.Inside().EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {
 			other.Runtime.Uplink = cnm.Uplink{Gateway: other.Runtime.Uplink.Gateway}
+		})
+		if err != nil && !errors.Is(err, cnm.NotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
+// takePorts is takeUplink for the host ports that Docker publishes. Otherwise a dead container's policies would filter the
+// clients of the port's next holder.
+func (f *follower) takePorts(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) error {
+	taken := func(a cnm.PortBinding) bool {
+		return slices.ContainsFunc(ports, func(b cnm.PortBinding) bool {
+			wildcard := a.HostIP.Is4() == b.HostIP.Is4() && (a.HostIP.IsUnspecified() || b.HostIP.IsUnspecified())
+			return a.Protocol == b.Protocol && (a.HostIP == b.HostIP || wildcard) && (a.HostPorts().Contains(b.HostPort) || b.HostPorts().Contains(a.HostPort))
+		})
+	}
+	for _, other := range f.Engine.View().Sandboxes() {
+		if other.ID == sb.ID || !slices.ContainsFunc(other.Runtime.Published, taken) {
+			continue
+		}
+		err := f.Engine.Inside().EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {
+			other.Runtime.Published = slices.DeleteFunc(slices.Clone(other.Runtime.Published), taken)
 		})
 		if err != nil && !errors.Is(err, cnm.NotFound) {
 			return err

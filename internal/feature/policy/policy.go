@@ -217,7 +217,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 				out = append(out, netstate.Part{Owner: port.endpoint.Owner(), Intents: intents})
 			}
 		}
-		if intents := atUplink(v, sb); len(intents) > 0 {
+		if intents := append(atUplink(v, sb), atRuntimeProxy(v, sb)...); len(intents) > 0 {
 			out = append(out, netstate.Part{Owner: sb.Owner(), Intents: intents})
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // A proxy connects to a container from an address of the host, which policies may allow. So its clients are checked before
@@ -70,4 +71,37 @@ func OthersRestrict(v *cnm.View, backend *cnm.Endpoint, target netip.Addr) bool 
 	// A layer that has one of the network's policies has all that select the backend, and further ones only allow more.
 	own := func(r cnm.Rule) bool { return r.Network.ID == backend.NetworkID }
 	return slices.ContainsFunc(ofBackend(v, backend, target), func(r cnm.Rules) bool { return !slices.ContainsFunc(r, own) })
+}
+
+// atRuntimeProxy returns the firewall rules that enforce a container's policies on the clients of its runtime's proxy, such
+// as docker-proxy.
+func atRuntimeProxy(v *cnm.View, sb *cnm.Sandbox) (out []netstate.Intent) {
+	all, uplink := layersOf(v, v.Members(sb.ID)), sb.Runtime.Uplink
+	if len(all) == 0 {
+		return nil
+	}
+	var listening []cnm.PortBinding
+	for _, b := range sb.Runtime.Published {
+		addresses := []netip.Addr{b.HostIP.Unmap().WithZone("")}
+		if !b.HostIP.IsValid() {
+			addresses = []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}
+		}
+		for _, address := range addresses {
+			b.IP, b.Sandbox = address, true
+			listening = append(listening, b)
+		}
+	}
+	all.eachRange(listening, func(l layers, first hostPort, last uint16) {
+		allowed := l.prefixes(v)
+		// A loopback client counts as the bridge's address. On a gateway bridge, the container's bridge port checks that.
+		if uplink.Gateway != "" || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(uplink.Host) }) {
+			allowed = disjoint(append(allowed, netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")))
+		}
+		if slices.Contains(allowed, netip.PrefixFrom(first.target, 0).Masked()) { // a port for everybody needs no base chain
+			return
+		}
+		i := netstate.Intent{Kind: netstate.FilterProxy, Protocol: netstate.Protocol(first.protocol), Target: first.target, Port: first.port, PortEnd: last}
+		out = append(out, allowing(i, netstate.AllowProxy, allowed)...)
+	})
+	return out
 }

@@ -65,10 +65,15 @@ func attached(v *cnm.View, sandboxID string) cnm.Attached {
 // given policies allow can connect.
 func filter(v *cnm.View, l layers, first hostPort, last uint16) []netstate.Intent {
 	i := netstate.Intent{Kind: netstate.FilterClients, Protocol: netstate.Protocol(first.protocol), Target: first.target, Port: first.port, PortEnd: last}
+	return allowing(i, netstate.AllowClients, l.prefixes(v))
+}
+
+// allowing returns a filter, followed by a rule of the given kind for each prefix of its IP family.
+func allowing(i netstate.Intent, kind netstate.IntentKind, prefixes []netip.Prefix) []netstate.Intent {
 	out := []netstate.Intent{i}
-	for _, prefix := range l.prefixes(v) {
-		if prefix.Addr().Is4() == first.target.Is4() {
-			i.Kind, i.Prefix = netstate.AllowClients, prefix
+	for _, prefix := range prefixes {
+		if prefix.Addr().Is4() == i.Target.Is4() {
+			i.Kind, i.Prefix = kind, prefix
 			out = append(out, i)
 		}
 	}
@@ -206,6 +211,12 @@ func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 // filterPorts returns the firewall rules that restrict access to a sandbox's published ports. Only source addresses
 // that the given policies allow can connect.
 func filterPorts(v *cnm.View, l layers, published []cnm.PortBinding) (out []netstate.Intent) {
+	l.eachRange(published, func(l layers, first hostPort, last uint16) { out = append(out, filter(v, l, first, last)...) })
+	return out
+}
+
+// eachRange divides a sandbox's published ports into ranges that the same policies cover, and visits each with those.
+func (l layers) eachRange(published []cnm.PortBinding, visit func(covering layers, first hostPort, last uint16)) {
 	open := make(map[hostPort]layers)
 	for _, b := range published {
 		if !b.Sandbox || b.HostPort == 0 {
@@ -227,7 +238,7 @@ func filterPorts(v *cnm.View, l layers, published []cnm.PortBinding) (out []nets
 		for count < len(keys) && keys[count] == (hostPort{first.protocol, first.target, first.port + uint16(count)}) && slices.EqualFunc(open[keys[count]], open[first], slices.Equal) {
 			count++
 		}
-		out, keys = append(out, filter(v, open[first], first, keys[count-1].port)...), keys[count:]
+		visit(open[first], first, keys[count-1].port)
+		keys = keys[count:]
 	}
-	return out
 }

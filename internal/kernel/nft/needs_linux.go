@@ -35,6 +35,7 @@ const (
 	needManyInbound
 	needManyEgress
 	needMeter
+	needProxyFilter
 	// needReplyRouting is set if the host has routes or routing rules that select by source address. It is the only
 	// condition that is not derived from firewall rules. The nftables rules that it enables only rewrite replies, and
 	// drop nothing.
@@ -63,6 +64,8 @@ func needOf(i netstate.Intent) needs {
 		return needRelay
 	case netstate.FilterClients:
 		return needClientFilter
+	case netstate.FilterProxy:
+		return needProxyFilter
 	case netstate.Meter:
 		return needMeter
 	case netstate.Restrict:

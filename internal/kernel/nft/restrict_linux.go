@@ -142,6 +142,7 @@ func (o Options) published() layout {
 			static("tag non-TCP replies of published ports for the bridge table", noTCP(), replying(), translated(), setPriority(answerPriority)))},
 	}
 	l.addClientFilter(o, needClientFilter, families()...)
+	l.addProxyFilter()
 	return l
 }
 
@@ -361,6 +362,8 @@ func restriction(i netstate.Intent) []element {
 	switch i.Kind {
 	case netstate.FilterClients, netstate.AllowClients:
 		return clientElements(i)
+	case netstate.FilterProxy, netstate.AllowProxy:
+		return proxyElements(i, suffix)
 	case netstate.Restrict:
 		out = inboundPolicies().elements(i)
 		if i.Place == 0 {

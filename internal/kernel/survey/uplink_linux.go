@@ -49,13 +49,22 @@ func Bridged(ctx context.Context, host, container string) (out []BridgedLink, er
 			var mac netstate.MAC
 			copy(mac[:], link.MAC)
 			out = append(out, BridgedLink{
-				Port: port.Name, Bridge: bridge.Name, MAC: mac, Addresses: within(addresses, link.Index, subnets, bridge.Index),
+				Port: port.Name, Bridge: bridge.Name, MAC: mac, Addresses: within(addresses, link.Index, subnets, bridge.Index), Host: firstAddress(subnets, bridge.Index),
 				Default: slices.ContainsFunc(routes, func(r rtnl.Route) bool { return r.Link == link.Index && r.Destination.Bits() == 0 }),
 			})
 		}
 		return ctx.Err()
 	})
 	return out, cnm.Wrap("inspect the host's bridges", err)
+}
+
+func firstAddress(addresses []rtnl.Addr, link int) netip.Addr {
+	for _, a := range addresses {
+		if a.Link == link && !a.Prefix.Addr().IsLinkLocalUnicast() {
+			return a.Prefix.Addr()
+		}
+	}
+	return netip.Addr{}
 }
 
 // within returns those addresses of a link that lie in one of a bridge's subnets. The link and bridge parameters are

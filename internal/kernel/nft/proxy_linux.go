@@ -1,0 +1,65 @@
+package nft
+
+import (
+	"net/netip"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Sets and chains that limit the clients of a runtime's proxy. The sets of ports have no intervals, for the reason given at
+// setFilteredPorts.
+const (
+	setProxyPorts     = "proxyports"    // a protocol, a host address and a port
+	setProxyAnyPorts  = "proxyanyports" // a protocol and a port, on all host addresses
+	setProxyClients   = "proxyclients"  // a protocol, and ranges of host addresses, ports and allowed sources
+	chainProxyPorts   = "proxyports"
+	chainProxyClients = "proxyclients"
+)
+
+// addProxyFilter adds the sets and chains for netstate.FilterProxy. Only the input hook sees exactly what a socket gets,
+// including broadcasts and redirected connections. A nat chain there would miss the loopback.
+func (l *layout) addProxyFilter() {
+	ports, clients := chain{name: chainProxyPorts}, chain{name: chainProxyClients}
+	for _, f := range families() {
+		address, proto, service := nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService
+		if f.suffix == ipv6 {
+			address = nftables.TypeIP6Addr
+		}
+		l.shapes = append(l.shapes,
+			setShape{name: setProxyPorts + f.suffix, key: types(proto, address, service)},
+			setShape{name: setProxyAnyPorts + f.suffix, key: types(proto, service)},
+			setShape{name: setProxyClients + f.suffix, key: types(proto, address, service, address), interval: true})
+		ports.rules = append(ports.rules,
+			static("check the clients of a proxy on this address", f.is(), f.service(), inSet(setProxyPorts+f.suffix), goTo(chainProxyClients)),
+			static("check the clients of a proxy on all addresses", f.is(), transport(), destinationPort(behindOne), inSet(setProxyAnyPorts+f.suffix), goTo(chainProxyClients)))
+		clients.rules = append(clients.rules, static("accept clients on the port's allow list",
+			f.is(), f.serviceBy(trackedProtocol()), f.address(f.source, f.afterProtocolAddress+1), inSet(setProxyClients+f.suffix), accept()))
+	}
+	clients.rules = append(clients.rules, static("drop: no policy allows this client of the proxy", drop()))
+	unanswered := answers()
+	unanswered[len(unanswered)-1].(*expr.Cmp).Op = expr.CmpOpEq
+	l.chains = append(l.chains, clients, ports,
+		base("proxied", nftables.ChainHookInput, priorityOffset(nftables.ChainPriorityFilter, 1), nftables.ChainTypeFilter,
+			static("check new connections to a runtime's proxy", unanswered, goTo(chainProxyPorts)).onlyFor(needProxyFilter)))
+}
+
+// proxyElements returns the set elements for a netstate.FilterProxy or netstate.AllowProxy rule.
+func proxyElements(i netstate.Intent, suffix string) (out []element) {
+	protocol, set, address, end := number(i.Protocol), setProxyPorts, i.Target.AsSlice(), i.Target
+	if i.Target.IsUnspecified() {
+		set, address, end = setProxyAnyPorts, nil, last(netip.PrefixFrom(i.Target, 0))
+	}
+	if i.Kind == netstate.AllowProxy {
+		return []element{{set: setProxyClients + suffix, item: nftables.SetElement{
+			Key:    join(protocol, i.Target.AsSlice(), port(i.Port), i.Prefix.Addr().AsSlice()),
+			KeyEnd: join(protocol, end.AsSlice(), port(i.PortEnd), last(i.Prefix).AsSlice()),
+		}}}
+	}
+	for p := int(i.Port); p <= int(i.PortEnd); p++ {
+		out = append(out, element{set: set + suffix, item: nftables.SetElement{Key: join(protocol, address, port(uint16(p)))}})
+	}
+	return out
+}

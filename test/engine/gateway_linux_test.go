@@ -1,0 +1,62 @@
+package engine
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+const hostIPv6 = "[" + kerneltest.HostIPv6 + "]"
+
+// newGatewaySite returns a host whose Docker container "www" backs a published service through docker_gwbridge.
+func newGatewaySite(t *testing.T) *firewallSite {
+	t.Helper()
+	kerneltest.NeedLong(t)
+	s := newFirewallSite(t)
+	s.startDaemon("--plugin", "cluster")
+	s.startEngine()
+	s.publish()
+	s.awaitWeb(s.Neighbor, servicePort, "www")
+	return s
+}
+
+func TestPoliciesCheckClientsOfProxies(t *testing.T) {
+	s := newGatewaySite(t)
+	s.dockerDo("network", "create", "--subnet", "172.30.0.0/24", "own")
+	s.run("alone", "--network", "shop", "--label", "role=db", "--publish", "8081:80",
+		"--label", "dnet.service=db", "--label", "dnet.service.publish=8084:80,[::]:8084:80")
+	s.run("both", "--network", "shop", "--label", "role=db", "--publish", "8082:80", "--publish", hostIPv6+":8083:80")
+	s.dockerDo("network", "connect", "own", "both")
+	s.await("the second network", func() error { return s.says(`container "both"`, "why", "host", s.addressOf("both", "own")+":80") })
+	ports := map[string]string{":8081": "alone", ":8082": "both", ":8083": "both", ":8084": "alone"}
+	for port, name := range ports {
+		s.awaitWeb(s.Neighbor, hostIPv6+port, name)
+	}
+	loopback := map[string]string{"127.0.0.1:8081": "alone", "[::1]:8081": "alone", "127.0.0.1:8082": "both", "[::1]:8082": "both"}
+
+	s.dnetDo("policy", "create", "six.shop", "--to", "role=db", "--from", kerneltest.RemoteIPv6)
+	for address := range loopback {
+		if err := closed(s.Host, address); err != nil {
+			t.Error(err)
+		}
+	}
+	s.wantWeb(s.Remote, hostIPv6+":8082", "both")
+	s.wantWeb(s.Remote, hostIPv6+":8084", "alone")
+	s.wantWeb(s.Host, s.addressOf("both", "own")+":80", "both") // Docker's own network has no policies
+	ok(t, errors.Join(closed(s.Remote, hostIPv6+":8081"), s.says(`"alone": the IPv6 clients that its policies allow`, "doctor")))
+
+	s.dnetDo("policy", "create", "host.shop", "--to", "role=db", "--from", "172.16.0.0/12", "--from", kerneltest.HostIPv4)
+	for address, name := range loopback {
+		s.wantWeb(s.Host, address, name)
+	}
+	for port, name := range ports {
+		s.wantWeb(s.Remote, hostIPv6+port, name)
+		ok(t, errors.Join(closed(s.Neighbor, hostIPv6+port), s.says("do not allow the client", "why", kerneltest.NeighborIPv6, hostIPv6+port)))
+	}
+	s.dnetDo("repair", "--dry-run")
+
+	s.dockerDo("rm", "--force", "both")
+	s.run("next", "--publish", "8082:80")
+	s.awaitWeb(s.Neighbor, hostIPv6+":8082", "next")
+}
