@@ -130,7 +130,7 @@ func checks() []examine {
 		{"link-managers", "no other program manages the links of networks", (*examination).checkManagers},
 		{"subnets", "no other link or route of the host overlaps a network", (*examination).checkSubnets},
 		{"addresses", "every network has free addresses, and no two containers share a MAC address", func(x *examination) []complaint { return x.full }},
-		{"routing-rules", "no routing rule diverts the encrypted tunnel", func(x *examination) []complaint { return x.diverted }},
+		{"routing-rules", "no routing rule diverts the encrypted tunnel, or packets for containers", func(x *examination) []complaint { return x.diverted }},
 		{"default-network", "the default network exists, if one is configured", (*examination).checkDefaultNetwork},
 		{"published-ports", "published host ports are reserved", (*examination).checkPorts},
 		{"published-services", "service ports are published, no service waits for a port, and connections survive a failover", (*examination).checkIngress},
@@ -240,7 +240,7 @@ func (x *examination) readContainers(ctx context.Context, e engine.Inside) {
 	x.routed = routedComplaints(e.Config.RoutedAddresses, x.floating)
 	x.unmatched, x.runtimes, x.full = unmatchedSelectors(e.Engine), runtimeComplaints(e.Engine), addressComplaints(e)
 	x.remoteEndpoints, x.unconfined = remoteEndpoints(e.Engine), e.Egress.Problems(ctx)
-	x.dropped, x.diverted = x.droppedSources(ctx, e.Engine), x.divertedTunnel(ctx, e)
+	x.dropped, x.diverted = x.droppedSources(ctx, e.Engine), append(x.divertedTunnel(ctx, e), x.divertedContainers(ctx, e)...)
 	x.connectionUse, x.detained, x.loopback = connectionUseOf(ctx, e), x.detainedContainers(ctx, e), x.loopbackListeners(ctx, e)
 	x.dnsAddress, x.losses, x.storePath = e.Config.DNS.Unmap(), e.Losses(), e.Config.StorePath
 	x.runtimes = append(x.runtimes, x.checkProxiedClients(e.View())...)

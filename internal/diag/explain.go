@@ -113,6 +113,9 @@ func (w *walk) trace(ctx context.Context, o Options) {
 	if w.withinAccess() && w.toService(e) && w.leavesSender(ctx) {
 		w.start()
 	}
+	if last := len(w.steps) - 1; w.arrived && !w.followsRoutes(ctx, e) {
+		w.steps, w.reached, w.arrived = slices.Delete(w.steps, last, last+1), nil, false // that step was the arrival
+	}
 	if w.arrived && w.unrouted {
 		w.doubt(w.place(), fmt.Sprintf("its main routing table has no route to %s, although its networks give it one", w.destination), "restore its interfaces and routes: dnet repair")
 	}

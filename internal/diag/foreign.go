@@ -150,7 +150,8 @@ func receiveForwarded(ctx context.Context, o Options, p packet) arrival {
 			return arrival{Steps: w.steps, Refused: true, Next: w.next}
 		}
 		way, _ := machine.Host.Way(w.destination)
-		passes = w.forwards() && w.foreign(p.Ingress, way.Link) && w.entersBackend(ctx, entry)
+		w.routed = append(w.routed, w.destination)
+		passes = w.forwards() && w.followsRoutes(ctx, o.Engine.Inside()) && w.foreign(p.Ingress, way.Link) && w.entersBackend(ctx, entry)
 	}
 	return arrival{Steps: w.steps, Refused: !passes && !w.unknown, Unsure: w.unknown || w.undecided, Unheard: w.noListener, Next: doctorThere}
 }

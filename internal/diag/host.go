@@ -302,6 +302,9 @@ func (w *walk) leave(out string) {
 		from.address = w.source
 	}
 	ep := w.holder(w.destination)
+	if w.bridges[out] != nil || w.behindUplink() != nil {
+		w.routed = append(w.routed, w.destination)
+	}
 	if ep == nil {
 		if n := w.bridges[out]; n != nil {
 			w.drop(fmt.Sprintf("network %q", n.Name), fmt.Sprintf("no known container has the address %s", w.destination), "", whoHas)

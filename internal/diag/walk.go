@@ -65,6 +65,8 @@ type walk struct {
 	// firstOut is the link through which the host would route the packet to its original destination, before DNAT. It
 	// is empty if that destination is one of the host's own addresses.
 	firstOut string
+	// routed has the addresses of containers to which the host must route the packet or its replies.
+	routed []netip.Addr
 	// routedFrom is the source address with which the packet reached the host, before any masquerading.
 	routedFrom netip.Addr
 	// inherited holds the destination container's endpoints on other networks, whose policies also apply to the packet.
@@ -367,6 +369,9 @@ func (w *walk) atHost() {
 		}
 		w.drop(placeHost, "only the host itself can reach its loopback", rule, "use an address that is reachable from the source: dnet why FROM host:PORT")
 		return
+	}
+	if w.from == placeContainer && w.in != "" && w.source.IsValid() {
+		w.routed = append(w.routed, w.source)
 	}
 	if !w.withinLimit(w.in) || !w.enters() || !w.toFloating() {
 		return

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"sync"
 
@@ -47,6 +48,8 @@ type host struct {
 	removals removals
 	// precedence is the lock that serialises comparing and changing policy routing rules.
 	precedence sync.Mutex
+	// backends has the addresses that published services are translated to. precedence guards it.
+	backends map[netip.Addr]bool
 
 	mu     sync.Mutex // guards the fields below
 	open   map[string]*openNamespace

@@ -3,12 +3,14 @@ package kernel
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -28,6 +30,27 @@ func (h *host) keepPrecedence(ctx context.Context) {
 	}
 }
 
+// followBackends keeps the precedence of the routes to a table's local backends, which may be on other programs' bridges.
+func (h *host) followBackends(ctx context.Context, table netstate.Ingress) {
+	backends := make(map[netip.Addr]bool)
+	for _, p := range table.Ports {
+		for _, slots := range [][]netstate.IngressSlot{p.IPv4, p.IPv6} {
+			for _, slot := range slots {
+				if slot.Target.IsValid() {
+					backends[slot.Target.Addr()] = true
+				}
+			}
+		}
+	}
+	h.precedence.Lock()
+	same := maps.Equal(h.backends, backends)
+	h.backends = backends
+	h.precedence.Unlock()
+	if !same {
+		h.keepPrecedence(ctx)
+	}
+}
+
 func (h *host) updateRules(ctx context.Context) error {
 	s, err := h.space("")
 	if err != nil {
@@ -40,7 +63,11 @@ func (h *host) updateRules(ctx context.Context) error {
 	if err != nil || !slices.ContainsFunc(rules, func(r rtnl.Rule) bool { return r.Ours || r.Diverts }) {
 		return err
 	}
-	subnets, err := s.ownSubnets(ctx)
+	backends := slices.Collect(maps.Keys(h.backends))
+	subnets, err := s.ownSubnets(ctx, func(subnet netip.Prefix) bool {
+		// An existing rule stays, because it may be for another instance's backend, or for an earlier process's.
+		return slices.ContainsFunc(backends, subnet.Contains) || slices.ContainsFunc(rules, func(r rtnl.Rule) bool { return r.Ours && r.Destination == subnet })
+	})
 	if err != nil {
 		return err
 	}
@@ -67,20 +94,23 @@ func (h *host) updateRules(ctx context.Context) error {
 }
 
 // ownSubnets returns the destinations of the host's routes to containers and tunnels. It includes those of all
-// instances, since a routing rule cannot record its owner.
-func (s *openNamespace) ownSubnets(ctx context.Context) (out []netip.Prefix, err error) {
+// instances, since a routing rule cannot record its owner. While any instance has a link, it also includes the subnets of
+// Docker's gateway bridge, and those of other programs' bridges for which inUse is true.
+func (s *openNamespace) ownSubnets(ctx context.Context, inUse func(netip.Prefix) bool) (out []netip.Prefix, err error) {
 	links, err := s.conn.Links(ctx)
 	if err != nil {
 		return nil, err
 	}
-	marked := make(map[int]bool)
+	marked := func(link rtnl.Link) bool { return strings.HasPrefix(link.Alias, markPrefix) }
+	active, byIndex := slices.ContainsFunc(links, marked), make(map[int]rtnl.Link)
 	for _, link := range links {
-		marked[link.Index] = strings.HasPrefix(link.Alias, markPrefix)
+		byIndex[link.Index] = link
 	}
 	routes, err := s.conn.Routes(ctx)
 	for _, r := range routes {
-		to := r.Destination
-		ours := r.Protocol == rtnl.Protocol || r.Protocol == unix.RTPROT_KERNEL && marked[r.Link]
+		to, link := r.Destination, byIndex[r.Link]
+		borrowed := active && link.Kind == string(netstate.Bridge) && (link.Name == cnm.GatewayNetwork || inUse(to))
+		ours := r.Protocol == rtnl.Protocol || (r.Protocol == unix.RTPROT_KERNEL && (marked(link) || borrowed))
 		if ours && !to.Addr().IsLinkLocalUnicast() && !(netstate.Route{Destination: to}).IsDefault() {
 			out = append(out, to)
 		}
@@ -121,4 +151,10 @@ func changesSubnets(c netstate.Change) bool {
 		return c.Namespace == "" && c.Verb == netstate.Delete && (o.Kind != netstate.Veth || o.Master == "")
 	}
 	return false
+}
+
+// concernsRules reports whether a datagram of notifications may call for other routing rules. A new subnet does, because
+// Docker creates its gateway bridge only when a container needs it.
+func concernsRules(datagram []byte) bool {
+	return rtnl.ChangesRules(datagram) || rtnl.AddsSubnet(datagram)
 }

@@ -55,6 +55,7 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 	}
 	switch table := c.Object.(type) {
 	case netstate.Ingress:
+		h.followBackends(ctx, table)
 		return h.firewall.setIngress(table, c.Was == nil)
 	case netstate.Floating:
 		return h.firewall.setFloating(ctx, table)

@@ -127,7 +127,7 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 			links.follow(event)
 		}
 		h.flowCache.notice(buffer[:max(n, 0)], events)
-		rules = rules || rtnl.ChangesRules(buffer[:max(n, 0)])
+		rules = rules || concernsRules(buffer[:max(n, 0)])
 		if !gathering && pending() && socket.SetReadDeadline(time.Now().Add(watchPause)) != nil {
 			return
 		}

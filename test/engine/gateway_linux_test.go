@@ -60,3 +60,35 @@ func TestPoliciesCheckClientsOfProxies(t *testing.T) {
 	s.run("next", "--publish", "8082:80")
 	s.awaitWeb(s.Neighbor, hostIPv6+":8082", "next")
 }
+
+func TestVPNSparesDockersBridges(t *testing.T) {
+	kerneltest.NeedLong(t)
+	s := newFirewallSite(t)
+	s.startDaemon("--plugin", "cluster")
+	s.startEngine()
+	s.sh(s.Host, `ip link add vpn0 up type veth peer name vpn1; ip link set vpn1 up; ip address add 100.64.0.1/32 dev vpn0
+		ip route add 172.16.0.0/12 dev vpn0 table 52; ip rule add pref 5270 lookup 52`)
+	s.importImage()
+	s.dnetDo("cluster", "init")
+	s.dockerDo("network", "create", "-d", "cluster", "--ipam-driver", "null", "-o", "network=shop", "-o", "driver=overlay", "shop")
+	s.run("plain", "--network", "shop", "--publish", "8081:80") // Docker creates its gateway bridge only now
+	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":8081", "plain")
+	s.run("www", "--network", "shop", "--label", "dnet.service=web", "--label", "dnet.service.publish=8080:80")
+	s.awaitWeb(s.Neighbor, servicePort, "www")
+
+	s.dockerDo("network", "create", "--subnet", "172.30.0.0/24", "-o", "com.docker.network.bridge.name=own0", "own")
+	s.dockerDo("network", "create", "--subnet", "172.31.0.0/24", "unrelated")
+	s.dockerDo("network", "connect", "own", "www")
+	s.await("the service to follow", func() error { return s.says("own0", "why", "outside", "host:8080") })
+	s.awaitWeb(s.Neighbor, servicePort, "www")
+	s.sh(s.Host, "ip route get 172.31.0.2 | grep vpn0")
+
+	// A rule for exactly the subnet is the operator's choice.
+	s.sh(s.Host, "ip rule add pref 50 to 172.30.0.0/24 lookup 52")
+	const cause, cure = `by link "vpn0" instead of bridge "own0"`, "ip -4 rule add to 172.30.0.0/24 lookup main"
+	ok(t, errors.Join(closed(s.Neighbor, servicePort), s.says(cause, "why", "outside", "host:8080"),
+		s.says(cause, "why", "www", kerneltest.NeighborIPv4+":80"), s.says(cure, "doctor")))
+	s.sh(s.Host, cure)
+	s.wantWeb(s.Neighbor, servicePort, "www")
+	ok(t, s.says("arrives", "why", "--format", "{{.Outcome}}", "outside", "host:8080"))
+}

@@ -136,3 +136,14 @@ func ChangesRules(datagram []byte) (changes bool) {
 	})
 	return changes
 }
+
+// AddsSubnet reports whether a datagram announces the kernel's route to the subnet of an address that is not link-local.
+func AddsSubnet(datagram []byte) (adds bool) {
+	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
+		if m.Type == unix.RTM_NEWROUTE {
+			r, ok := parseRoute(m.Body)
+			adds = adds || (ok && r.Protocol == unix.RTPROT_KERNEL && r.Destination.Addr().IsGlobalUnicast())
+		}
+	})
+	return adds
+}

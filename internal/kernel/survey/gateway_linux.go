@@ -27,3 +27,26 @@ func BypassedGateway(ctx context.Context, namespace string) (gateway netip.Addr,
 	})
 	return gateway, err
 }
+
+// OutputLinks asks the kernel by which link a namespace sends to each address, which takes routing rules into account. The name
+// is empty if there is no route.
+func OutputLinks(ctx context.Context, namespace string, addresses []netip.Addr) (map[netip.Addr]string, error) {
+	const discard = 9 // RFC 863; no rule is likely to name this port
+	out := make(map[netip.Addr]string)
+	err := withConn(namespace, func(conn *rtnl.Conn) error {
+		for _, address := range addresses {
+			var index int
+			var link rtnl.Link
+			err := conn.Execute(ctx, rtnl.GetOutputLink(netip.AddrPortFrom(address, discard), &index))
+			if err == nil {
+				err = conn.Execute(ctx, rtnl.GetLinkByIndex(index, &link))
+			}
+			if err != nil && !rtnl.IsNoRoute(err) {
+				return err
+			}
+			out[address] = link.Name
+		}
+		return nil
+	})
+	return out, err
+}

@@ -46,3 +46,8 @@ func Subnets(context.Context, string, string) ([]netip.Prefix, error) { return n
 
 // Addresses is not supported on this platform.
 func Addresses(context.Context, string) ([]netip.Addr, error) { return nil, errUnsupported }
+
+// OutputLinks returns Unsupported.
+func OutputLinks(context.Context, string, []netip.Addr) (map[netip.Addr]string, error) {
+	return nil, errUnsupported
+}
