@@ -310,30 +310,3 @@ func (x *examination) checkBridgePorts() []complaint {
 	}
 	return out
 }
-
-func (x *examination) checkMTU() []complaint {
-	var out []complaint
-	for _, n := range x.records.Networks {
-		bridge, found := x.machine.Host.Link(bridgeOf(x.records, n).Name)
-		if !found || n.Internal {
-			continue
-		}
-		for _, anywhere := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
-			i := slices.IndexFunc(x.machine.Host.Routes, func(r survey.Route) bool { return r.Destination == netip.PrefixFrom(anywhere, 0) })
-			if i < 0 || anywhere.Is6() && len(n.Subnets6) == 0 || anywhere.Is4() && len(n.Subnets4) == 0 {
-				continue
-			}
-			out = append(out, tooLong(n, bridge, x.machine.Host, x.machine.Host.Routes[i].Link)...)
-		}
-	}
-	return slices.Compact(out)
-}
-
-func tooLong(n *cnm.Network, bridge survey.Link, host survey.Space, name string) []complaint {
-	uplink, found := host.Link(name)
-	if !found || bridge.MTU <= uplink.MTU {
-		return nil
-	}
-	return []complaint{warn(fmt.Sprintf("re-create the network with the option com.docker.network.driver.mtu=%d", uplink.MTU),
-		"network %q has an MTU of %d, but uplink %q has only %d; connections may stall", n.Name, bridge.MTU, name, uplink.MTU)}
-}

@@ -121,7 +121,7 @@ func (f *firewall) openNFT(tables nft.Tables) (*nft.Filter, error) {
 	return nft.Open(nft.Options{
 		Table: f.table(), Tables: tables, Namespace: s.namespace.FD(), ConnectionLimit: limit,
 		AcceptMark: f.options.AcceptMark, AcceptMask: f.options.AcceptMask, LoopbackProxied: f.options.LoopbackProxied,
-		Transient: f.options.Transient, KeepPackets: process.InUserNamespace(), IPsec: s.hasIPsec(),
+		Transient: f.options.Transient, KeepPackets: process.InUserNamespace(), IPsec: s.hasIPsec(), Group: f.h.group,
 	})
 }
 

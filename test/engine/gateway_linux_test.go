@@ -2,7 +2,10 @@ package engine
 
 import (
 	"errors"
+	"io"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
@@ -91,4 +94,35 @@ func TestVPNSparesDockersBridges(t *testing.T) {
 	s.sh(s.Host, cure)
 	s.wantWeb(s.Neighbor, servicePort, "www")
 	ok(t, s.says("arrives", "why", "--format", "{{.Outcome}}", "outside", "host:8080"))
+}
+
+// wantUpload sends a request of several segments from the remote machine. The server answers only when it has all of them.
+func (s *firewallSite) wantUpload(address string) {
+	s.t.Helper()
+	conn, err := connect(s.Remote, address, kerneltest.Limit)
+	ok(s.t, err)
+	defer conn.Close() //nolint:errcheck // only a probe
+	ok(s.t, conn.SetDeadline(time.Now().Add(kerneltest.Limit)))
+	_, err = io.WriteString(conn, "GET / HTTP/1.0\r\n"+strings.Repeat("Padding: 0123456789\r\n", 300)+"\r\n")
+	ok(s.t, err)
+	if _, err := conn.Read(make([]byte, 1)); err != nil {
+		s.t.Errorf("a long request to %s: %v", address, err)
+	}
+}
+
+func TestMSSOnDockersBridges(t *testing.T) {
+	s := newGatewaySite(t)
+	s.run("plain", "--network", "shop", "--publish", "8081:80")
+	s.awaitWeb(s.Remote, kerneltest.HostIPv4+":8081", "plain")
+	s.sh(s.Host, "ip link set "+kerneltest.LanLink+" mtu 1450; ip route replace default via "+kerneltest.NeighborIPv4)
+	s.sh(s.Neighbor, `ip link set eth0 mtu 1450
+		nft 'table ip silent { chain out { type filter hook output priority 0; icmp type destination-unreachable drop; }; }'`)
+	s.wantUpload(kerneltest.HostIPv4 + ":8081")
+	s.wantUpload(servicePort)
+	s.dockerDo("network", "connect", "bridge", "www")
+	s.await("the service to follow", func() error { return s.says("docker0", "why", "outside", "host:8080") })
+	s.awaitWeb(s.Remote, servicePort, "www")
+	s.wantUpload(servicePort)
+	const narrow = ` has an MTU of 1500, but uplink "lan0" has only 1450; `
+	ok(t, errors.Join(s.says(`"docker_gwbridge"`+narrow+"TCP's MSS is lowered", "doctor"), s.says(`"docker0"`+narrow+"connections may stall", "doctor")))
 }

@@ -296,9 +296,7 @@ func (l ingressLayout) restoring(mtu int) []chain {
 			static("skip packets that enter no tunnel", l.notOver(expr.MetaKeyOIFNAME), accept()),
 			static("clamp the MSS to the tunnel's MTU", transport(), equals(byte(netstate.TCP)), synFlag(), match{
 				immediate(binary.BigEndian.AppendUint16(nil, uint16(mtu-headerIP-headerTCP))),
-				// Clamp the MSS; the kernel never raises it. The option has kind 2, and its value is at offset 2 (RFC
-				// 9293 section 3.2).
-				&expr.Exthdr{Op: expr.ExthdrOpTcpopt, Type: 2, Offset: 2, Len: 2, SourceRegister: register1},
+				lowerMSS(),
 			}),
 		}, l.restoringTooBig(), []rule{
 			static("restore the destination that the client used", isOriginal(), l.originalDestination(), l.writeAddress(l.destination), accept()),

@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/internal/kernel/process"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -71,8 +72,10 @@ func (s *Space) readLinks(ctx context.Context, conn *rtnl.Conn) (map[int]string,
 	for _, l := range links {
 		names[l.Index] = l.Name
 	}
+	writesPackets := !process.InUserNamespace()
 	for _, l := range links {
 		out := Link{Name: l.Name, Kind: l.Kind, Alias: l.Alias, Master: names[l.Master], MTU: l.MTU, Up: l.Up, Loop: l.Loop, index: l.Index}
+		out.Clamped = writesPackets && (uint8(l.Group) == rtnl.Group || l.Name == cnm.GatewayNetwork)
 		out.MAC, _ = netstate.MACFrom(l.MAC) // zero for a link without a MAC address
 		if l.Setting("ipv6", "disable_ipv6") == 0 {
 			out.AcceptRA = l.Setting("ipv6", "accept_ra")

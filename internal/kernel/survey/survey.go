@@ -127,6 +127,8 @@ type Link struct {
 	MAC    netstate.MAC
 	Up     bool
 	Loop   bool
+	// Clamped is true if our firewall, where there is one, lowers the MSS of the connections that the link routes.
+	Clamped bool
 	// AcceptRA is the sysctl accept_ra; zero if the link has no IPv6.
 	AcceptRA int32
 	// Addresses are the link's addresses with their prefix lengths.

@@ -1,0 +1,48 @@
+package nft
+
+import (
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const chainMSS = "mss"
+
+// addClamp adds the rules that lower the MSS of containers' routed connections to what the routes in both directions carry. An
+// uplink may be narrower than a bridge, and drop longer packets without an ICMP error. It uses the table's forward chain, or
+// adds one. A nat chain would not see the SYN-ACK.
+func (l *layout) addClamp(group uint32) {
+	clamp := match{
+		&expr.Rt{Key: expr.RtTCPMSS, Register: register1},
+		&expr.Byteorder{Op: expr.ByteorderHton, SourceRegister: register1, DestRegister: register1, Len: 2, Size: 2},
+		lowerMSS(),
+	}
+	ours := func(link expr.MetaKey) match { return all(meta(link, register1), equals(native(group)...)) }
+	dockers := func(link expr.MetaKey) match {
+		return all(meta(link, register1), equals(linkName(cnm.GatewayNetwork)...))
+	}
+	l.chains = slices.Insert(l.chains, 0, chain{name: chainMSS, rules: []rule{
+		static("skip traffic between our links, which may be bridged and have no route", ours(expr.MetaKeyIIFGROUP), ours(expr.MetaKeyOIFGROUP), leave()),
+		static("clamp the MSS from our links", ours(expr.MetaKeyIIFGROUP), clamp, leave()),
+		static("clamp the MSS to our links", ours(expr.MetaKeyOIFGROUP), clamp, leave()),
+		static("clamp the MSS from Docker's gateway bridge", dockers(expr.MetaKeyIIFNAME), clamp, leave()),
+		static("clamp the MSS to Docker's gateway bridge", dockers(expr.MetaKeyOIFNAME), clamp, leave()),
+		static("clamp the MSS of published services on other bridges", mark(netstate.ServiceMark, netstate.ServiceMark), clamp),
+	}})
+	syn := static("fit the MSS of TCP handshakes to the route", transport(), equals(byte(netstate.TCP)), synFlag(), jump(chainMSS))
+	if i := slices.IndexFunc(l.chains, func(c chain) bool { return c.hook == nftables.ChainHookForward }); i >= 0 {
+		l.chains[i].rules = slices.Insert(l.chains[i].rules, 0, syn)
+		return
+	}
+	l.chains = append(l.chains, base("forward", nftables.ChainHookForward, priorityOffset(nftables.ChainPriorityMangle, 1), nftables.ChainTypeFilter, syn))
+}
+
+// lowerMSS writes the first register into the MSS option; the kernel never raises it. The option has kind 2, and its value is at
+// offset 2 (RFC 9293 section 3.2).
+func lowerMSS() expr.Any {
+	return &expr.Exthdr{Op: expr.ExthdrOpTcpopt, Type: 2, Offset: 2, Len: 2, SourceRegister: register1}
+}
