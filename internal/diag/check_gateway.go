@@ -51,3 +51,44 @@ func (x *examination) tooWide(subject string, bridge, uplink survey.Link, builtI
 	}
 	return warn(fix, datagrams, what)
 }
+
+// gatewayIPv6Cures names the two ways to give Docker's containers on an overlay network an IPv6 default route.
+const gatewayIPv6Cures = "re-create the network with the option " + cnm.OptOneInterface + "=true, with which docker ps shows no ports and host access is refused; " +
+	"or give the gateway IPv6, which changes every container that uses it, Swarm's too: stop those, and run: " +
+	"docker network rm docker_gwbridge && docker network create --ipv6 -o com.docker.network.bridge.name=docker_gwbridge " +
+	"-o com.docker.network.bridge.enable_icc=false docker_gwbridge"
+
+// lacksGateway6 reports whether an endpoint's network has IPv6, but the bridge by which Docker leads its container out has not.
+func (s *scene) lacksGateway6(ep *cnm.Endpoint) bool {
+	sb := s.sandboxes[ep.SandboxID]
+	return sb != nil && ep.SeeksGateway && ep.IPv6.IsValid() && sb.Runtime.Uplink.IPv4.IsValid() && !sb.Runtime.Uplink.IPv6.IsValid()
+}
+
+// gatewayWithoutIPv6 names that bridge, and says what to do.
+func (s *scene) gatewayWithoutIPv6(sb *cnm.Sandbox) (cause, cure string) {
+	if sb.Runtime.Uplink.Gateway != "" {
+		return "Docker's gateway " + cnm.GatewayNetwork + " has no IPv6", gatewayIPv6Cures
+	}
+	way, _ := s.machine.Host.Way(sb.Runtime.Uplink.IPv4)
+	return fmt.Sprintf("Docker's bridge %q has the default route, and no IPv6", way.Link), "re-create that bridge's Docker network with --ipv6"
+}
+
+// checkGatewayIPv6 reports the networks with IPv6 whose Docker containers have none to the outside. That is only a note on a
+// host without an IPv6 default route.
+func (x *examination) checkGatewayIPv6() (out []complaint) {
+	report := warn
+	if x.defaultLink(true) == "" {
+		report = inform
+	}
+	for _, ep := range x.records.Endpoints {
+		if !x.lacksGateway6(ep) {
+			continue
+		}
+		cause, cure := x.gatewayWithoutIPv6(x.sandboxes[ep.SandboxID])
+		c := report(cure, "network %q: %s, so containers cannot connect out by IPv6, and IPv6 clients reach them only through a proxy", x.networkName(ep.NetworkID), cause)
+		if !slices.Contains(out, c) {
+			out = append(out, c)
+		}
+	}
+	return out
+}

@@ -243,7 +243,7 @@ func (x *examination) readContainers(ctx context.Context, e engine.Inside) {
 	x.dropped, x.diverted = x.droppedSources(ctx, e.Engine), append(x.divertedTunnel(ctx, e), x.divertedContainers(ctx, e)...)
 	x.connectionUse, x.detained, x.loopback = connectionUseOf(ctx, e), x.detainedContainers(ctx, e), x.loopbackListeners(ctx, e)
 	x.dnsAddress, x.losses, x.storePath = e.Config.DNS.Unmap(), e.Losses(), e.Config.StorePath
-	x.runtimes = append(x.runtimes, x.checkProxiedClients(e.View())...)
+	x.runtimes = slices.Concat(x.runtimes, x.checkGatewayIPv6(), x.checkProxiedClients(e.View()))
 	x.flowCache = flowCacheComplaints(e.FlowCache(), e.Config.FlowCache)
 	x.runtimes = append(x.runtimes, x.checkDNSAddress(e.Naming.OutsideError())...)
 	x.runtimes = append(x.runtimes, lostWithParent(ctx, e.View())...)

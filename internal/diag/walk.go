@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 
 	"github.com/docker/libnetwork/engine"
@@ -169,7 +170,11 @@ func (w *walk) fromContainer() {
 		return
 	}
 	if !found {
-		w.drop(w.place(), fmt.Sprintf("it has no route to %s: %s", w.destination, w.whyNoRoute()), "", w.wayOutside())
+		cause, cure := w.whyNoRoute(), w.wayOutside()
+		if w.destination.Is6() && slices.ContainsFunc(w.members[w.container.ID], w.lacksGateway6) {
+			cause, cure = w.gatewayWithoutIPv6(w.container)
+		}
+		w.drop(w.place(), fmt.Sprintf("it has no route to %s: %s", w.destination, cause), "", cure)
 		return
 	}
 	for _, own := range addressesOf(ep) {

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"io"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -125,4 +126,34 @@ func TestMSSOnDockersBridges(t *testing.T) {
 	s.wantUpload(servicePort)
 	const narrow = ` has an MTU of 1500, but uplink "lan0" has only 1450; `
 	ok(t, errors.Join(s.says(`"docker_gwbridge"`+narrow+"TCP's MSS is lowered", "doctor"), s.says(`"docker0"`+narrow+"connections may stall", "doctor")))
+}
+
+func TestGatewayWithoutIPv6(t *testing.T) {
+	s := newGatewaySite(t)
+	const cause = "docker_gwbridge has no IPv6"
+	if s.says(cause, "doctor") == nil {
+		t.Error("doctor wants IPv6 for an IPv4 network")
+	}
+	for name, option := range map[string]string{"dual": "one_interface=false", "single": "one_interface=true"} {
+		s.dnetDo("network", "create", "--driver", "overlay", "--ipv6", "--opt", option, name)
+		s.dockerDo("network", "create", "-d", "cluster", "--ipam-driver", "null", "-o", "network="+name, name)
+	}
+	s.run("one", "--network", "single", "--label", "dnet.service=first", "--label", "dnet.service.publish=8081:80")
+	s.run("two", "--network", "dual", "--label", "dnet.service=second", "--label", "dnet.service.publish=8082:80")
+	s.awaitWeb(s.Neighbor, hostIPv6+":8081", "one")
+	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":8082", "two")
+	ok(t, errors.Join(closed(s.Neighbor, hostIPv6+":8082"), s.says(cause, "doctor"),
+		s.says("no ready backend with IPv6", "why", kerneltest.NeighborIPv6, hostIPv6+":8082"), s.says(cause, "why", "two", "["+kerneltest.NeighborIPv6+"]:80")))
+
+	advice, _ := s.tryDnet("doctor")
+	s.dockerDo("kill", "www", "two")
+	for command := range strings.SplitSeq(regexp.MustCompile(`docker network rm .*`).FindString(advice), " && ") {
+		s.dockerDo(strings.Fields(strings.TrimPrefix(command, "docker"))...)
+	}
+	s.dockerDo("start", "two")
+	s.awaitWeb(s.Neighbor, hostIPv6+":8082", "two")
+	s.ping("two", kerneltest.NeighborIPv6)
+	if s.says(cause, "doctor") == nil {
+		t.Error("doctor still reports the gateway")
+	}
 }
