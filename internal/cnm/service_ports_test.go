@@ -46,3 +46,15 @@ func TestServicePortRanges(t *testing.T) {
 		}
 	}
 }
+
+// A host of 0.5.0 would set the whole record aside.
+func TestIPv6WildcardWaitsForTheLastHost(t *testing.T) {
+	ports := []PortBinding{{Protocol: 6, Port: 80, HostPort: 8080, HostIP: netip.IPv6Unspecified()}}
+	for format, refused := range map[int]bool{format050: true, format060: false} {
+		records := NewRecords()
+		records.Put(&Change{Cluster: &Cluster{Formats: map[string]int{"other": format}}})
+		if err := records.View().Require(PortRequirements(ports), nil); (err != nil) != refused {
+			t.Errorf("beside format %d: %v; want a refusal: %t", format, err, refused)
+		}
+	}
+}
