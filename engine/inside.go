@@ -185,8 +185,8 @@ func (e Inside) EndpointInfo(ctx context.Context, ep *Endpoint) (map[string]any,
 	return info, named("driver info of "+subject(core.OfEndpoint(ep)), err)
 }
 
-// Parts returns the desired kernel state (links, addresses, routes and firewall rules) of one network, or of one
-// endpoint that is attached to a sandbox. The owner argument identifies that network or endpoint, as "network/ID" or
+// Parts returns the desired kernel state (links, addresses, routes and firewall rules) of one network, one sandbox, or one
+// endpoint that is attached to a sandbox. The owner argument identifies it, as "network/ID", "sandbox/ID" or
 // "endpoint/ID".
 func (e Inside) Parts(owner string) []Part {
 	v, change := e.View(), &cnm.Change{}
@@ -196,6 +196,8 @@ func (e Inside) Parts(owner string) []Part {
 		if sb := v.Sandbox(ep.SandboxID); sb != nil {
 			change.Sandboxes = []cnm.Pair[cnm.Sandbox]{{Was: sb, Is: sb}}
 		}
+	} else if sb := v.Sandbox(core.OwnerID("sandbox", owner)); sb != nil {
+		change.Sandboxes = []cnm.Pair[cnm.Sandbox]{{Was: sb, Is: sb}}
 	}
 	parts, err := e.core.Parts(v, change)
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -27,14 +26,14 @@ func giveIPv6(n *cnm.Network) string {
 }
 
 // proxyRefusal says why the userland proxy refuses an IPv6 client of a service, and what to do.
-func proxyRefusal(r nodeport.Refusal, a engine.PublishedService) (reason, next string) {
+func proxyRefusal(r cnm.RelayRefusal, a engine.PublishedService) (reason, next string) {
 	next = "run a backend on this host, or " + giveIPv6(a.Network)
 	switch r {
-	case nodeport.NoIPv4:
+	case cnm.RelayNoIPv4:
 		return "the backends are on other hosts, and this one has no IPv4 address to connect from", next
-	case nodeport.UnknownPolicies:
+	case cnm.RelayUnknownPolicies:
 		return "a backend on another host has policies of its other networks, which this host cannot check", next
-	case nodeport.Denied:
+	case cnm.RelayDenied:
 		return "the policies of a backend do not allow the client's address", listPolicies
 	}
 	return "no backend with IPv4 is ready", "list its backends: " + shellcmd.Line("dnet service inspect", a.Service+"."+a.Network.Name)
@@ -48,7 +47,7 @@ func (w *walk) byServiceProxy(a engine.PublishedService) {
 	r := a.Relay(cmp.Or(w.source, netip.IPv6Unspecified()))
 	if r.Refusal != 0 {
 		reason, next := proxyRefusal(r.Refusal, a)
-		if r.Refusal == nodeport.Denied {
+		if r.Refusal == cnm.RelayDenied {
 			next = w.afterDenial()
 		}
 		w.drop(placeHost, fmt.Sprintf("the userland proxy of service %q refuses it: %s", a.Service, reason), "", next)
@@ -109,7 +108,7 @@ func (x *examination) withoutIPv6Backend(a engine.PublishedService, b cnm.PortBi
 	case a.Relay == nil:
 		return []complaint{warn(giveIPv6(a.Network), "%s, and the userland proxy relays neither SCTP nor ranges of more than %d ports", what, cnm.MostProxiedPorts)}
 	}
-	if r := a.Relay(netip.IPv6Unspecified()).Refusal; r == nodeport.NoIPv4 || r == nodeport.UnknownPolicies {
+	if r := a.Relay(netip.IPv6Unspecified()).Refusal; r == cnm.RelayNoIPv4 || r == cnm.RelayUnknownPolicies {
 		reason, next := proxyRefusal(r, a)
 		return []complaint{warn(next, "%s, and the userland proxy refuses them: %s", what, reason)}
 	}
@@ -129,14 +128,22 @@ func (w *walk) passesProxyFilter() bool {
 		at := i.Target == w.destination || (i.Target.IsUnspecified() && i.Is6() == w.destination.Is6())
 		return at && i.Protocol == w.protocol && i.Port <= w.port && w.port <= i.PortEnd
 	}
-	rule, filtered := w.intent(func(i netstate.Intent) bool { return i.Kind == netstate.FilterProxy && covers(i) })
-	_, allowed := w.intent(func(i netstate.Intent) bool {
+	var rules []netstate.Intent
+	for _, sb := range w.records.Sandboxes {
+		if len(sb.Runtime.Published) > 0 && w.filtered {
+			for _, part := range w.records.Parts(sb.Owner()) {
+				rules = append(rules, part.Intents...)
+			}
+		}
+	}
+	at := slices.IndexFunc(rules, func(i netstate.Intent) bool { return i.Kind == netstate.FilterProxy && covers(i) })
+	allows := func(i netstate.Intent) bool {
 		return i.Kind == netstate.AllowProxy && covers(i) && i.Prefix.Contains(w.source)
-	})
-	if !filtered || allowed {
+	}
+	if at < 0 || slices.ContainsFunc(rules, allows) {
 		return true
 	}
-	w.drop(placeHost, "Docker publishes the port for a container whose policies do not allow the client, so docker-proxy does not get it", rule.String(), w.afterDenial())
+	w.drop(placeHost, "Docker publishes the port for a container whose policies do not allow the client, so docker-proxy does not get it", rules[at].String(), w.afterDenial())
 	return false
 }
 

@@ -68,6 +68,16 @@ func TestServiceProxyServesIPv6Clients(t *testing.T) {
 	back.wantServed(false, back.host, "host", "tcp", "[::1]:8080")
 	entry.dnet("policy", "rm", "six.app")
 
+	// At the gateway, a second overlay network's policies apply too, and add to the first one's.
+	back.dnet("network", "create", "--driver", "overlay", "data")
+	back.dnet("network", "connect", "data", "one")
+	back.dnet("policy", "create", "four.data", "--to", "name=one", "--from", "0.0.0.0/0")
+	served(false, false)
+	back.dnet("policy", "create", "all.app", "--to", "name=one", "--from", "0.0.0.0/0", "--from", "::/0")
+	served(true, true)
+	back.dnet("policy", "rm", "all.app")
+	back.dnet("policy", "rm", "four.data")
+
 	// Only the backend's host knows this network.
 	back.dnet("network", "create", "local")
 	back.dnet("network", "connect", "local", "one")

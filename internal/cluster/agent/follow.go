@@ -8,7 +8,6 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -140,8 +139,11 @@ func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	for _, id := range c.SandboxIDs() {
 		concerned = append(concerned, v.Members(id)...)
 	}
-	for _, id := range policy.Changed(v, c) { // for RemoteEndpoint.OtherPolicies
-		for _, ep := range v.EndpointsOf(id) {
+	for _, p := range c.Networks { // RemoteEndpoint.OtherPolicies depends on the policies of local networks
+		if p.Was == nil || p.Is == nil || p.Was == p.Is {
+			continue
+		}
+		for _, ep := range v.EndpointsOf(p.Is.ID) {
 			concerned = append(concerned, v.Members(ep.SandboxID)...)
 		}
 	}

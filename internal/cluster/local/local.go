@@ -12,7 +12,6 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/nat"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/registry/providers"
 )
 
@@ -132,7 +131,7 @@ func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote
 		r.SetPorts(ep)
 		four, six := h.Drivers.Reached(v, ep.SandboxID)
 		r.Reached4, r.Reached6 = four.IsValid(), six.IsValid()
-		r.OtherPolicies = r.Backend && policy.OthersRestrict(v, ep, four)
+		r.OtherPolicies = r.Backend && cnm.OthersRestrict(v, ep, four)
 	}
 	if sb != nil {
 		r.Container, r.HostAccess = sb.ContainerID, sb.Access.Kind == cnm.AccessHost

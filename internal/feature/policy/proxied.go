@@ -65,14 +65,6 @@ func ProxiedToBackend(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, p c
 	return !slices.ContainsFunc(l, func(r cnm.Rules) bool { return !r.Verdict(v, p).Allowed() }), len(l) > 0
 }
 
-// OthersRestrict reports whether the policies of a backend's other networks may refuse a client of its published service
-// that the service's own network allows.
-func OthersRestrict(v *cnm.View, backend *cnm.Endpoint, target netip.Addr) bool {
-	// A layer that has one of the network's policies has all that select the backend, and further ones only allow more.
-	own := func(r cnm.Rule) bool { return r.Network.ID == backend.NetworkID }
-	return slices.ContainsFunc(ofBackend(v, backend, target), func(r cnm.Rules) bool { return !slices.ContainsFunc(r, own) })
-}
-
 // atRuntimeProxy returns the firewall rules that enforce a container's policies on the clients of its runtime's proxy, such
 // as docker-proxy.
 func atRuntimeProxy(v *cnm.View, sb *cnm.Sandbox) (out []netstate.Intent) {

@@ -256,7 +256,7 @@ type Answer struct {
 	// Conflicts lists the other services that wait for the port.
 	Conflicts []Conflict
 	// Relay is set if the userland proxy gets the connections to an IPv6 address. It returns what the proxy does with a client.
-	Relay func(client netip.Addr) Relay
+	Relay func(client netip.Addr) cnm.Relay
 
 	relayed bool
 }
@@ -292,7 +292,7 @@ func (f *Feature) at(key portKey, address netip.Addr) (Answer, bool) {
 	chosen, rank := f.chosen(p, family)
 	out.relayed = p.relayed
 	if p.relayed && !p.closed && family == six && (len(chosen) == 0 || address.IsLoopback()) {
-		out.Relay = func(client netip.Addr) Relay { return f.relay(key, client) }
+		out.Relay = func(client netip.Addr) cnm.Relay { return f.relay(key, client) }
 	}
 	out.Rank, out.PreferLocal = rank, rank == cnm.RankLocal
 	for _, m := range chosen {

@@ -31,30 +31,6 @@ func (p publication) entrances() []netip.Addr {
 	return p.addresses
 }
 
-// Relay is what the userland proxy does with an IPv6 client.
-type Relay struct {
-	// Refusal is zero if the client is relayed.
-	Refusal Refusal
-	// Target is the published port at an IPv4 address of this host or, if Direct is true, a local backend.
-	Target netip.AddrPort
-	Direct bool
-}
-
-// Refusal is a reason for which the userland proxy refuses a client.
-type Refusal int
-
-// Values of Refusal.
-const (
-	// NoBackend means that no backend with IPv4 is ready.
-	NoBackend Refusal = iota + 1
-	// NoIPv4 means that the backends are on other hosts, and this one has no IPv4 address to connect from.
-	NoIPv4
-	// Denied means that the policies of a backend do not allow the client.
-	Denied
-	// UnknownPolicies means that a backend on another host has policies that only its host can evaluate.
-	UnknownPolicies
-)
-
 func (f *Feature) balancer(key portKey) proxy.Balancer {
 	return func(client netip.Addr) (proxy.Dialer, netip.AddrPort) {
 		switch r := f.relay(key, client); {
@@ -71,30 +47,30 @@ func (f *Feature) balancer(key portKey) proxy.Balancer {
 // relay decides where a client goes. Normally that is the published port, whose rules balance over all hosts. The backend's
 // policies then see this host's address, and must allow it too. So under policies, a local backend comes first: it can be
 // told that the client was checked.
-func (f *Feature) relay(key portKey, client netip.Addr) Relay {
+func (f *Feature) relay(key portKey, client netip.Addr) cnm.Relay {
 	f.mu.Lock()
 	p, is := find(f.published, key)
 	f.mu.Unlock()
 	if !is || !p.relayed {
-		return Relay{Refusal: NoBackend}
+		return cnm.Relay{Refusal: cnm.RelayNoBackend}
 	}
 	chosen, _ := f.chosen(p, four)
 	if len(chosen) == 0 {
-		return Relay{Refusal: NoBackend}
+		return cnm.Relay{Refusal: cnm.RelayNoBackend}
 	}
 	port := netip.AddrPortFrom(f.ownIPv4(), key.port)
 	if client.IsLoopback() && port.IsValid() { // a process of the host, as at 127.0.0.1
-		return Relay{Target: port}
+		return cnm.Relay{Target: port}
 	}
 	a := f.admit(p, chosen, cnm.Packet{Protocol: key.protocol, Port: p.port, Source: client.WithZone("")})
 	switch {
 	case len(a.local) > 0 && (a.restricted || !port.IsValid()):
 		target := pick(a.local, client, p.affinity || netstate.Protocol(key.protocol) == netstate.UDP)
-		return Relay{Target: netip.AddrPortFrom(target, p.port), Direct: true}
+		return cnm.Relay{Target: netip.AddrPortFrom(target, p.port), Direct: true}
 	case a.refusal != 0 || !port.IsValid():
-		return Relay{Refusal: cmp.Or(a.refusal, NoIPv4)}
+		return cnm.Relay{Refusal: cmp.Or(a.refusal, cnm.RelayNoIPv4)}
 	}
-	return Relay{Target: port}
+	return cnm.Relay{Target: port}
 }
 
 // pick chooses a target at random or, if steady is true, by rendezvous hashing of the client's address.
@@ -114,7 +90,7 @@ type admission struct {
 	local []netip.Addr
 	// restricted is true if any backend has policies, and refusal is set if any may refuse the client.
 	restricted bool
-	refusal    Refusal
+	refusal    cnm.RelayRefusal
 }
 
 // admit evaluates the policies of every backend that a connection to the published port could reach.
@@ -133,7 +109,7 @@ func (f *Feature) admit(p publication, chosen []member, packet cnm.Packet) (a ad
 		allowed, restricted := policy.ProxiedToBackend(v, ep, target, packet)
 		a.restricted = a.restricted || restricted
 		if !allowed {
-			a.refusal = Denied
+			a.refusal = cnm.RelayDenied
 		} else if target.IsValid() {
 			a.local = append(a.local, target)
 		}
@@ -153,9 +129,9 @@ func (a *admission) addRemote(v *cnm.View, p publication, hosts map[string]bool,
 		rules := cnm.RulesFor(n, r.Labels)
 		a.restricted = a.restricted || len(rules) > 0 || r.OtherPolicies
 		if !rules.Verdict(v, packet).Allowed() {
-			a.refusal = Denied
+			a.refusal = cnm.RelayDenied
 		} else if r.OtherPolicies {
-			a.refusal = cmp.Or(a.refusal, UnknownPolicies)
+			a.refusal = cmp.Or(a.refusal, cnm.RelayUnknownPolicies)
 		}
 	}
 }
