@@ -118,7 +118,7 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 			return
 		}
 		for _, deletion := range rtnl.ParseDeletions(buffer[:max(n, 0)]) {
-			if deletion.Entry == (rtnl.Entry{}) || !h.removals.take(deletion.Entry) {
+			if links.needsRepair(deletion) {
 				lost[""] = true
 			}
 		}
@@ -132,6 +132,16 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 			return
 		}
 	}
+}
+
+// needsRepair reports whether a deletion may have taken something of ours. The veth of any other runtime's container
+// loses its IPv6 link-local address when that container stops, which must not cost a repair of the whole host.
+func (t *linkTracker) needsRepair(d rtnl.Deletion) bool {
+	if address := d.Address.Prefix.Addr(); address.Is6() && address.IsLinkLocalUnicast() {
+		_, ours := t.links[d.Address.Link]
+		return ours || d.Address.Protocol == rtnl.Protocol
+	}
+	return d.Entry == (rtnl.Entry{}) || !t.h.removals.take(d.Entry)
 }
 
 // removals tracks the neighbour and FDB entries that this process is deleting on purpose, as it does whenever a

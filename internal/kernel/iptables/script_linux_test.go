@@ -238,6 +238,8 @@ func FuzzForeign(f *testing.F) {
 		{message(unix.NFT_MSG_NEWRULE, unix.NFPROTO_IPV4, "filter", "FORWARD"), false},
 		{message(unix.NFT_MSG_DELRULE, unix.NFPROTO_IPV4, "filter", "FORWARD"), true},
 		{message(unix.NFT_MSG_DELRULE, unix.NFPROTO_IPV4, "filter", "INPUT"), false},
+		{message(unix.NFT_MSG_DELRULE, unix.NFPROTO_IPV4, "raw", "PREROUTING", "", "docker0"), false},
+		{message(unix.NFT_MSG_DELRULE, unix.NFPROTO_IPV4, "raw", "PREROUTING", "", "LN-x.RAW"), true},
 		{message(unix.NFT_MSG_NEWCHAIN, unix.NFPROTO_IPV4, "filter", "", chainUser), true},
 		{message(unix.NFT_MSG_DELCHAIN, unix.NFPROTO_IPV4, "filter", "", "LN-x.FWD"), true},
 		{message(unix.NFT_MSG_NEWGEN, unix.NFPROTO_IPV4, "filter", "LN-x.FWD", "LN-x.FWD"), false},

@@ -50,7 +50,9 @@ func (o Options) concerned(m nftevents.Message) bool {
 	case unix.NFT_MSG_NEWRULE, unix.NFT_MSG_DELRULE:
 		name := m.Text(attributeRuleChain)
 		leads := slices.ContainsFunc(f.jumps(table(m), true), func(r rule) bool { return r.chain == name })
-		return strings.HasPrefix(name, o.prefix()) || leads && m.Kind == unix.NFT_MSG_DELRULE || name == chainDockerBridge
+		// Docker deletes rules of its own from PREROUTING and POSTROUTING whenever a container stops.
+		lostJump := leads && m.Kind == unix.NFT_MSG_DELRULE && (name == builtinForward || m.Mentions(o.prefix()))
+		return strings.HasPrefix(name, o.prefix()) || lostJump || name == chainDockerBridge
 	}
 	return false
 }

@@ -70,12 +70,13 @@ func TestWatchNotifiesOfOthersOnly(t *testing.T) {
 		if variant == iptables.VariantNFT {
 			s.run("iptables -N SOMEBODY-ELSE", "iptables -A SOMEBODY-ELSE -j ACCEPT", "iptables -t nat -A SOMEBODY -j ACCEPT", "iptables -F INPUT",
 				"iptables -I FORWARD -j ACCEPT", "iptables -F DOCKER-USER")
+			s.run("iptables -t raw -D PREROUTING -i lo -j ACCEPT", "iptables -t nat -R PREROUTING 1 -i eth9 -j ACCEPT")
 			s.run("nft add table ip somebody", "nft delete table ip somebody")
 		}
 		w.quiet("what is ours, or not about us")
 		early.quiet("what is ours, or not about us")
 		for _, crime := range []string{
-			"iptables -t nat -D POSTROUTING 2", "ip6tables -F FORWARD", "iptables -D FORWARD 1", "iptables -t nat -R PREROUTING 1 -i eth9 -j ACCEPT",
+			"iptables -t nat -D POSTROUTING 2", "ip6tables -F FORWARD", "iptables -D FORWARD 1", "iptables -t nat -R PREROUTING 2 -p tcp --dport 9 -j ACCEPT", "iptables -t raw -F PREROUTING",
 			"ip6tables -t nat -F " + prefix + "PUB-ANY", "iptables -F", "iptables -X DOCKER-USER", "iptables -N DOCKER-USER",
 		} {
 			s.run(crime)

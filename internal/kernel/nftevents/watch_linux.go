@@ -1,6 +1,7 @@
 package nftevents
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -113,6 +114,9 @@ func Any(data []byte, is func(Message) bool) (found bool) {
 	})
 	return found
 }
+
+// Mentions reports whether a text occurs in any attribute, as the name of a chain does in a rule that jumps to it.
+func (m Message) Mentions(text string) bool { return bytes.Contains(m.attributes, []byte(text)) }
 
 // Text returns the value of a string attribute; empty if there is none.
 func (m Message) Text(attribute uint16) string { return nlsocket.Text(m.attributes, attribute) }

@@ -14,6 +14,8 @@ import (
 // our routes, was removed.
 type Deletion struct {
 	Entry Entry
+	// Address is set if an address was deleted.
+	Address Addr
 }
 
 // Entry identifies a neighbour entry by its IP address, or a tunnel's FDB entry by its MAC address.
@@ -28,7 +30,8 @@ func ParseDeletions(datagram []byte) (out []Deletion) {
 	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) {
 		switch m.Type {
 		case unix.RTM_DELADDR:
-			out = append(out, Deletion{})
+			address, _ := parseAddr(m.Body) // a malformed one counts as any other deletion
+			out = append(out, Deletion{Address: address})
 		case unix.RTM_DELROUTE:
 			if len(m.Body) >= unix.SizeofRtMsg && nl.DeserializeRtMsg(m.Body).Protocol == Protocol {
 				out = append(out, Deletion{})
