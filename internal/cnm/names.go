@@ -229,7 +229,14 @@ type DockerNetworks struct {
 	Order map[string][]DockerEndpoint
 	// Members holds this host's containers on each network, by Docker's name for the network.
 	Members map[string]Names
+	// Provisional is true while Docker's API does not answer. Members then includes, without addresses, the containers
+	// that Docker is about to start.
+	Provisional bool
 }
 
 // DockerEndpoint is a Docker container's endpoint. If dnet serves the network, ID is the Name of an [Endpoint].
-type DockerEndpoint struct{ Network, ID string }
+type DockerEndpoint struct {
+	Network, ID string
+	// Links holds the target of each of the container's links on the network, by its alias in lower case.
+	Links map[string]string
+}

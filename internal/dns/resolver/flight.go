@@ -45,12 +45,17 @@ func (s *upstreamSet) is(list []Upstream) bool {
 	return true
 }
 
-// maxKey is the maximum length of a cache key in bytes: the hash of the upstream list, the flags, the query type and
+// maxKey is the maximum length of a cache key in bytes: the epoch, the hash of the upstream list, the flags, the query type and
 // the name. See appendKey.
-const maxKey = 16 + 3 + maxName
+const maxKey = 8 + 16 + 3 + maxName
 
 // appendKey appends the cache key for a query to a set of upstreams.
 func appendKey(out []byte, s *upstreamSet, q *query) []byte {
+	var epoch uint64
+	if policy := policyOf(s.list); policy != nil {
+		epoch = policy.Epoch(q.text())
+	}
+	out = binary.BigEndian.AppendUint64(out, epoch)
 	out = append(out, s.id[:]...)
 	bits := byte(q.flags>>8)&1 | byte(q.flags)&(bitAD|bitCD)
 	if q.do {
@@ -59,6 +64,24 @@ func appendKey(out []byte, s *upstreamSet, q *query) []byte {
 	out = append(out, bits)
 	out = binary.BigEndian.AppendUint16(out, q.kind)
 	return append(out, q.name...)
+}
+
+func policyOf(upstreams []Upstream) CachePolicy {
+	if len(upstreams) == 0 {
+		return nil
+	}
+	return upstreams[0].Cache
+}
+
+// keep caches an answer that no client has seen yet, as far as the policy, which may be nil, allows.
+func (f *Forwarder) keep(key string, a *answer, policy CachePolicy) {
+	if policy != nil {
+		if epoch := binary.BigEndian.Uint64([]byte(key)); epoch == 0 {
+			return
+		}
+		a.life = policy.Life(a.life, a.negative())
+	}
+	f.cache.put(key, a)
 }
 
 // load counts one Server's upstream queries in flight. The forwarder's mu guards it.
@@ -105,8 +128,8 @@ func (f *Forwarder) ask(key []byte, q *query, upstreams []Upstream, of *load) *f
 	name := string(key)
 	f.group.Go(func() {
 		fl.answer = trip.run()
-		if name != "" && (len(upstreams) == 0 || !upstreams[0].Uncached) {
-			f.cache.put(name, fl.answer)
+		if name != "" {
+			f.keep(name, fl.answer, policyOf(upstreams))
 		}
 		f.mu.Lock()
 		if name != "" {

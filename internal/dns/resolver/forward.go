@@ -50,14 +50,24 @@ type Upstream struct {
 	// Barred, if not nil, is called before each message is sent to this upstream. If it returns true, the message is
 	// not sent. Barred is intended for an Upstream that serves as another Upstream's Fallback.
 	Barred func(context.Context) bool
-	// Uncached turns off caching for a whole list of upstreams. Only the value in the list's first element counts.
-	Uncached bool
+	// Cache, if not nil, restricts caching for a whole list of upstreams. Only the value in the list's first element counts.
+	Cache CachePolicy
 	// Stream makes all queries to the server use TCP.
 	Stream bool
 	// Timeout is how long DNS clients wait for an answer (the timeout option of resolv.conf(5)); 0 means 5 seconds. A
 	// value above 5 seconds scales up the time limits in ForwarderOptions proportionally. The forwarder moves on to the
 	// next upstream after at most half of Timeout.
 	Timeout time.Duration
+}
+
+// CachePolicy restricts the caching of an upstream whose TTLs cannot all be trusted. Its methods are called concurrently
+// and must not block.
+type CachePolicy interface {
+	// Epoch returns 0 if answers for a name must not be cached. Otherwise, an answer is used for as long as the result
+	// stays the same. The name is in lower case, without a final dot.
+	Epoch(name string) uint64
+	// Life returns how long to cache an answer, given the time that its records allow.
+	Life(life time.Duration, negative bool) time.Duration
 }
 
 // stretch returns the factor by which to scale the forwarder's time limits: the longest Upstream.Timeout divided by the

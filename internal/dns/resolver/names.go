@@ -3,6 +3,7 @@ package resolver
 import (
 	"encoding/binary"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -236,6 +237,13 @@ func (v *View) Lookup(name string) (addrs []netip.Addr, known bool) {
 		}
 	}
 	return addrs, known
+}
+
+// Delegates reports whether a name is among those that the view leaves to the upstream server; see [Names.Final].
+func Delegates(v *View, name string) bool {
+	var buffer [maxName]byte
+	key, ok := appendName(buffer[:0], name)
+	return ok && v != nil && slices.ContainsFunc(v.layers, func(n *Names) bool { return n.delegated && n.table.node(lower(key)) != nil })
 }
 
 // LookupAddr returns an address's name without a final dot, or "" if it has none. The second result is true if the

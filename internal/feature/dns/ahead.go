@@ -165,7 +165,7 @@ func (b *sandboxDNS) steer(ctx context.Context, view func() *cnm.View) error {
 func (b *sandboxDNS) behind(path string, o *resolver.Options) {
 	docker := []resolver.Upstream{{
 		Address: netip.AddrPortFrom(resolverAddress(), dnsPort), Key: b.id,
-		Uncached: true, // Docker's answers for container names have a TTL of ten minutes, and would go stale in the cache
+		Cache: dockerCache{box: b, namespace: path},
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			return b.f.Host.Container().DialBehind(ctx, path, network, address)
 		},

@@ -3,7 +3,6 @@ package dns
 import (
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -61,7 +60,7 @@ func (b *sandboxDNS) look() *resolver.View {
 
 // viewOf builds the view of a scope. For delegate, see [Feature.namesIn].
 func (f *Feature) viewOf(s *dnsScope, report *dockerReport, delegate bool) *resolver.View {
-	var names []*resolver.Names
+	names := f.dockerLinks(s, report, delegate)
 	for _, l := range s.layers(report) {
 		names = append(names, f.namesIn(s, l, report, delegate)...)
 	}
@@ -161,20 +160,6 @@ func (f *Feature) Resolve(sandboxID, name string) Resolution {
 		}
 	}
 	return out
-}
-
-// having returns those of a scope's networks in which a name resolves, in the order in which they are searched.
-func (f *Feature) having(s *dnsScope, report *dockerReport, name string) []layer {
-	return slices.DeleteFunc(s.layers(report), func(l layer) bool {
-		target := name
-		for _, a := range s.aliases {
-			if s.networks[a.network] == l.ours && strings.EqualFold(a.alias, strings.TrimSuffix(name, ".")) {
-				target = a.name
-			}
-		}
-		_, known := resolver.NewView(nil, f.namesIn(s, l, report, false)...).Lookup(target)
-		return !known
-	})
 }
 
 // Sees returns the names that a sandbox's DNS server can resolve, or nil if there is no such sandbox.

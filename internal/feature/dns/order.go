@@ -14,12 +14,16 @@ import (
 // networks is the first to have a name, our server leaves the query to Docker's.
 
 // orderWait is the longest time for which a container's first queries wait for the order of its networks. Docker
-// reports it once the container has started, but after a boot only once all have. Clients wait for 5 s.
+// reports it once the container has started, but after a boot only once all have; a provisional report then
+// takes its place. Clients wait for 5 s.
 const orderWait = 3 * time.Second
 
 // dockerReport is one version of what Docker has reported about its networks.
 type dockerReport struct {
-	order map[string][]cnm.DockerEndpoint
+	// number is greater than that of any earlier report.
+	number      uint64
+	provisional bool
+	order       map[string][]cnm.DockerEndpoint
 	// names builds a network's names on first use. The key is Docker's name for the network.
 	names map[string]func() *resolver.Names
 	// replaced is closed when there is a newer report.
@@ -27,12 +31,17 @@ type dockerReport struct {
 }
 
 func newDockerReport(networks cnm.DockerNetworks) *dockerReport {
-	r := &dockerReport{order: networks.Order, names: make(map[string]func() *resolver.Names), replaced: make(chan struct{})}
+	r := &dockerReport{provisional: networks.Provisional, order: networks.Order, names: make(map[string]func() *resolver.Names), replaced: make(chan struct{})}
 	for network, members := range networks.Members {
 		r.names[network] = sync.OnceValue(func() *resolver.Names {
 			var records []resolver.Record
 			for _, one := range members {
 				records = append(records, namesFor(network, one.Names, one.Addresses)...)
+				if len(one.Addresses) == 0 && networks.Provisional {
+					for _, name := range one.Names {
+						records = append(records, resolver.Record{Name: name})
+					}
+				}
 			}
 			return resolver.NewNames(records, nil, nil)
 		})
@@ -40,9 +49,17 @@ func newDockerReport(networks cnm.DockerNetworks) *dockerReport {
 	return r
 }
 
+// covers reports whether Docker's API has reported the container with the given namespace.
+func (r *dockerReport) covers(namespace string) bool {
+	_, known := r.order[namespace]
+	return known && !r.provisional
+}
+
 // SetDockerNetworks replaces what is known about the networks of Docker's containers. It keeps the maps.
 func (f *Feature) SetDockerNetworks(networks cnm.DockerNetworks) {
-	close(f.docker.Swap(newDockerReport(networks)).replaced)
+	report := newDockerReport(networks)
+	report.number = f.reports.Add(1)
+	close(f.docker.Swap(report).replaced)
 }
 
 // layer holds the names of one of a sandbox's networks.
@@ -103,7 +120,7 @@ func (b *sandboxDNS) lookInOrder(namespace string, stopped <-chan struct{}) func
 	await := sync.OnceFunc(func() {
 		late := time.After(orderWait)
 		for report := b.f.docker.Load(); b.expectsReport(); report = b.f.docker.Load() {
-			if _, known := report.order[namespace]; known {
+			if report.covers(namespace) {
 				return
 			}
 			select {
