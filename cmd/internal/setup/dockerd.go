@@ -4,15 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
 // dockerd describes the Docker daemon on this host. The zero value stands for a Docker version before 28 with default
@@ -35,7 +34,7 @@ type dockerd struct {
 
 // findDockerd returns the version and settings of this host's Docker daemon. It reads the command line and working
 // directory of the dockerd process. If o.Root is not "/", or o.Undo or o.NoDNS is set, it stops there. Otherwise it
-// also queries Docker's API, and inspects the installed binary if the query fails.
+// also queries Docker's API, and inspects the installed binary if Docker is stopped or the query fails.
 func findDockerd(ctx context.Context, o Options) (d dockerd) {
 	pid, _ := os.ReadFile(filepath.Join(o.Root, "/run/docker.pid")) // ignore errors: Docker may not be running
 	process := filepath.Join(o.Root, "/proc", strings.TrimSpace(string(pid)))
@@ -106,7 +105,9 @@ func (d *dockerd) ask(ctx context.Context, socket string) error {
 	const firstCurrent, patience = 48, 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	version, err := get[struct{ APIVersion string }](ctx, socket, "/version")
+	client := dockerapi.New(socket)
+	defer client.CloseIdle()
+	version, err := dockerapi.Get[struct{ APIVersion string }](ctx, client, "/version")
 	if err != nil {
 		return err
 	}
@@ -115,12 +116,12 @@ func (d *dockerd) ask(ctx context.Context, socket string) error {
 		return err
 	}
 	d.current = major > 1 || minor >= firstCurrent
-	info, err := get[struct{ FirewallBackend struct{ Driver string } }](ctx, socket, "/info")
+	info, err := dockerapi.Get[struct{ FirewallBackend struct{ Driver string } }](ctx, client, "/info")
 	if err != nil {
 		return err
 	}
 	d.nftables = strings.HasPrefix(info.FirewallBackend.Driver, "nftables")
-	networks, err := get[[]struct{ Name, Driver string }](ctx, socket, "/networks")
+	networks, err := dockerapi.Get[[]struct{ Name, Driver string }](ctx, client, "/networks")
 	for _, n := range networks {
 		if n.Driver == "macvlan" || n.Driver == "ipvlan" {
 			d.detached = append(d.detached, n.Name)
@@ -128,26 +129,6 @@ func (d *dockerd) ask(ctx context.Context, socket string) error {
 	}
 	slices.Sort(d.detached)
 	return err
-}
-
-func get[T any](ctx context.Context, socket, path string) (out T, _ error) {
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
-	}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://docker"+path, nil)
-	if err != nil {
-		return out, err
-	}
-	reply, err := transport.RoundTrip(request)
-	if err != nil {
-		return out, err
-	}
-	defer reply.Body.Close() //nolint:errcheck // read only
-	if reply.StatusCode != http.StatusOK {
-		return out, fmt.Errorf("GET %s: %s", path, reply.Status)
-	}
-	err = json.NewDecoder(reply.Body).Decode(&out)
-	return out, err
 }
 
 // installedIsCurrent reports whether the installed dockerd is version 28 or later. It looks in the help text for a flag
