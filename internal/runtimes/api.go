@@ -3,24 +3,21 @@ package runtimes
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"regexp"
 	"strconv"
 	"time"
+
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
-// api is a client for the Docker Engine API, which podman serves too. Its value is the path of the Unix socket.
-// Requests name no API version, so each runtime uses its default.
-type api string
+// api holds this package's requests to the Docker Engine API, which podman serves too.
+type api struct{ *dockerapi.Client }
 
-// largestReply is the maximum size of an API response, in bytes. A network with 1,000 containers takes 300 KB.
-const largestReply = 24 << 20
+// largestReply also limits the files that hold parts of a response.
+const largestReply = dockerapi.LargestReply
 
 // container holds the fields that this package uses from the response to GET /containers/ID/json.
 type container struct {
@@ -36,7 +33,7 @@ type container struct {
 		// ExposedPorts is keyed by container port, such as "80/tcp".
 		ExposedPorts map[string]struct{}
 		StopSignal   string
-		// StopTimeout is in seconds; nil means the default.
+		// StopTimeout is in seconds; nil means the default, and a negative value no limit.
 		StopTimeout *int
 	}
 	NetworkSettings struct {
@@ -50,8 +47,11 @@ type container struct {
 
 // attachment is a container's endpoint, as its runtime reports it.
 type attachment struct {
-	EndpointID string
-	Aliases    []string
+	NetworkID, EndpointID        string
+	Aliases, Links               []string
+	GwPriority                   int
+	IPAddress, GlobalIPv6Address netip.Addr
+	Gateway, IPv6Gateway         netip.Addr
 	// DNSNames are the container's name, aliases, short ID and host name. Only Docker 25 and later report them.
 	DNSNames   []string
 	IPAMConfig struct{ LinkLocalIPs []netip.Addr }
@@ -70,38 +70,10 @@ func (c container) health() string {
 }
 
 // errNotFound is returned when a runtime does not have a container or image.
-var errNotFound = errors.New("404 Not Found")
+var errNotFound = dockerapi.ErrNotFound
 
-func (a api) open(ctx context.Context, path string) (io.ReadCloser, error) {
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", string(a))
-	}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://runtime"+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := transport.RoundTrip(request)
-	if err != nil {
-		return nil, err
-	}
-	if reply.StatusCode != http.StatusOK {
-		_ = reply.Body.Close() // nothing was written, so a Close error does not matter
-		if reply.StatusCode == http.StatusNotFound {
-			return nil, fmt.Errorf("GET %s: %w", request.URL.Path, errNotFound)
-		}
-		return nil, fmt.Errorf("GET %s: %s", request.URL.Path, reply.Status)
-	}
-	return reply.Body, nil
-}
-
-func get[T any](ctx context.Context, a api, path string) (out T, _ error) {
-	body, err := a.open(ctx, path)
-	if err != nil {
-		return out, err
-	}
-	defer body.Close() //nolint:errcheck // read only
-	err = json.NewDecoder(io.LimitReader(body, largestReply)).Decode(&out)
-	return out, err
+func get[T any](ctx context.Context, a api, path string) (T, error) {
+	return dockerapi.Get[T](ctx, a.Client, path)
 }
 
 // inspect returns a container's details. The runtime blocks the request while the container starts.
@@ -111,8 +83,9 @@ func (a api) inspect(ctx context.Context, name string) (container, error) {
 
 // network holds the fields that this package uses from the response to GET /networks/ID.
 type network struct {
-	Name       string
-	Containers map[string]struct{ Name, EndpointID string }
+	Name, Driver string
+	Internal     bool
+	Containers   map[string]struct{ Name, EndpointID string }
 }
 
 func (a api) network(ctx context.Context, id string) (network, error) {
@@ -193,21 +166,22 @@ func (a api) imageLabels(ctx context.Context, id string) (map[string]string, err
 type listener struct {
 	subscribed       func()
 	changed, removed func(id string)
-	// created, paused and signalled are set only for Docker. signalled runs just after a signal has been sent to a container.
-	created, paused func(id string)
-	signalled       func(id string, signal int, at time.Time)
+	// reloaded, paused and signalled are set only for Docker. signalled runs just after a signal has been sent to a container.
+	reloaded  func()
+	paused    func(id string)
+	signalled func(id string, signal int, at time.Time)
 }
 
 // events passes the runtime's events to l until the stream ends.
 func (a api) events(ctx context.Context, l listener) error {
-	actions := `"health_status","rename","connect","disconnect","pause","unpause","destroy","remove"`
+	types, actions := `"container","network"`, `"health_status","rename","connect","disconnect","pause","unpause","destroy","remove"`
 	if l.signalled != nil {
-		actions += `,"create","kill"`
+		types, actions = types+`,"daemon"`, actions+`,"create","kill","reload"`
 	}
-	selected := `{"type":["container","network"],"event":[` + actions + `]}`
+	selected := `{"type":[` + types + `],"event":[` + actions + `]}`
 	// Docker sends the response header before it subscribes to events. The "since" parameter replays any events from
 	// that gap.
-	body, err := a.open(ctx, "/events?since="+strconv.FormatInt(time.Now().Unix(), 10)+"&filters="+url.QueryEscape(selected))
+	body, err := a.Open(ctx, "/events?since="+strconv.FormatInt(time.Now().Unix(), 10)+"&filters="+url.QueryEscape(selected))
 	if err != nil {
 		return err
 	}
@@ -231,8 +205,8 @@ func (a api) events(ctx context.Context, l listener) error {
 			l.changed(event.Actor.Attributes["container"])
 		case ended:
 			l.removed(event.Actor.ID)
-		case event.Action == "create" && l.created != nil:
-			l.created(event.Actor.ID)
+		case event.Action == "reload" && l.reloaded != nil:
+			l.reloaded()
 		case event.Action == "pause" && l.paused != nil:
 			l.paused(event.Actor.ID)
 		case event.Action == "kill" && l.signalled != nil:

@@ -2,8 +2,6 @@ package runtimes
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -85,10 +83,10 @@ func TestStrays(t *testing.T) {
 		}
 	}
 	want("podman", Options{Podman: h.socket}, "half", "kibana")
-	want("a stopped Docker", Options{Docker: h.socket, Plugin: "dnet"})
-	ok(t, os.WriteFile(filepath.Join(filepath.Dir(h.socket), "docker.pid"), nil, 0o600))
-	want("Docker", Options{Docker: h.socket, Plugin: "dnet"}, "half", "kibana")
-	want("Docker without the plugin", Options{Docker: h.socket})
+	newSocketUnit(t)
+	want("a stopped Docker", Options{Containers: NewContainers(unitSocket), Plugin: "dnet"})
+	want("Docker", Options{Containers: NewContainers(h.socket), Plugin: "dnet"}, "half", "kibana")
+	want("Docker without the plugin", Options{Containers: NewContainers(h.socket)})
 	a.replies.Store("/containers/json", "broken")
 	if _, err := Strays(t.Context(), Options{Engine: h.Engine, Podman: h.socket}); err == nil {
 		t.Error("a runtime that fails counts as having none")

@@ -23,8 +23,8 @@ const largestLabels = 32 << 10
 var errAgain = errors.New("the service is not ready for the container")
 
 // describe makes one attempt to fetch a container's name, labels and health from its runtime, and stores them in the
-// sandbox and its endpoints.
-func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox) error {
+// sandbox and its endpoints. If answer is not nil, it takes the place of the request.
+func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox, answer *container) error {
 	ctx, cancel := context.WithTimeout(running, askTime)
 	defer cancel()
 	// List the endpoints before asking the runtime, since its reply may not cover an endpoint that joins meanwhile.
@@ -32,7 +32,7 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 	if len(members) == 0 {
 		return nil
 	}
-	c, err := f.inspect(ctx, r, sb, members)
+	c, err := f.inspect(ctx, r, sb, members, answer)
 	if r == &f.docker && stopped(sb, c, err) {
 		return f.markStopped(ctx, sb)
 	}
@@ -44,7 +44,7 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 		if sb = f.Engine.View().Sandbox(sb.ID); sb == nil {
 			return nil
 		}
-		return f.describe(running, r, sb)
+		return f.describe(running, r, sb, nil)
 	}
 	d := description{
 		members: members, attachments: make(map[string]attachment),
@@ -112,7 +112,10 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 // inspect asks the runtime for the details of a sandbox's container. Docker blocks that request while the container
 // starts. So inspect first gets the container's name through requests that do not block, and stores it. If policies or
 // connection recordings need the container's labels, it gets and stores those early too.
-func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, members []*cnm.Endpoint) (container, error) {
+func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, members []*cnm.Endpoint, answer *container) (container, error) {
+	if answer != nil && answer.covers(members) {
+		return *answer, nil
+	}
 	if r == &f.podman || sb.Runtime.ID != "" {
 		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
 	}
@@ -146,6 +149,15 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 		}
 	}
 	return r.inspect(ctx, name)
+}
+
+// covers reports whether Docker's answer has all these endpoints, and so is not older than any of them.
+func (c container) covers(members []*cnm.Endpoint) bool {
+	has := make(map[string]bool)
+	for _, a := range c.NetworkSettings.Networks {
+		has[a.EndpointID] = true
+	}
+	return !slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return !has[ep.Name] })
 }
 
 // readEarlyLabels fetches the labels of a container that is still starting, and stores them in early.Labels. It
@@ -290,7 +302,7 @@ func rename(members []*cnm.Endpoint, was, is string) {
 func (f *follower) failed(ctx context.Context, r *runtime, sb *cnm.Sandbox, cause error) {
 	problem, missing := fmt.Sprintf("cannot learn its labels and health from %s: %v", r.name, cause), absent(r)
 	if missing {
-		problem = fmt.Sprintf("cannot learn its labels and health: %s has no API socket at %s; %s", r.name, r.api, r.advice)
+		problem = fmt.Sprintf("cannot learn its labels and health: %s has no API socket at %s; %s", r.name, r.Socket(), r.advice)
 	}
 	if ctx.Err() != nil {
 		return

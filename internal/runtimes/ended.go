@@ -36,7 +36,7 @@ func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
 	if removed || err != nil || !lives(sb) && (sb.Runtime.ID == "" || !slices.ContainsFunc(f.Engine.View().Members(sb.ID), joined)) {
 		return err
 	}
-	return f.describe(ctx, &f.docker, sb)
+	return f.describe(ctx, &f.docker, sb, nil)
 }
 
 // stopped reports whether the container has stopped since the sandbox was created. It is also true if the container has

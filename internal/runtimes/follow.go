@@ -15,11 +15,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
@@ -41,11 +43,11 @@ type Options struct {
 	// Plugin is the name under which this daemon serves as Docker's network plugin, or empty if the plugin is not
 	// enabled.
 	Plugin string
-	// Docker and Podman are the paths of the two runtimes' API sockets. A runtime's socket is used only while this
-	// daemon has a sandbox for one of that runtime's containers.
-	Docker, Podman string
-	Containerd     Containerd
-	// Containers is kept up to date with Docker's containers, for the plugin. It may be nil.
+	// Podman is the path of podman's API socket. A runtime's socket is used only while this daemon has a sandbox for one
+	// of that runtime's containers.
+	Podman     string
+	Containerd Containerd
+	// Containers is the daemon's client for Docker, and is kept up to date with its containers. It is required if Plugin is set.
 	Containers *Containers
 	// DistrustImages stops a container from gaining access under a policy through labels that it inherited from its
 	// image.
@@ -90,11 +92,14 @@ type follower struct {
 	Options
 	docker, podman, containerd runtime
 	group                      sync.WaitGroup
+	// dockerJoined ends the pause between two subscriptions to Docker's events, because Docker is evidently back.
+	dockerJoined chan struct{}
+	// reported is true once the DNS server has been told about Docker's networks.
+	reported atomic.Bool
 
 	mu sync.Mutex
-	// again has an entry for each sandbox ID whose container is being inspected. The value is true if the container has
-	// changed meanwhile and must be inspected again.
-	again map[string]bool
+	// next has an entry for each sandbox ID whose record is being updated.
+	next map[string]task
 	// awaitsUpgrade is the set of IDs of sandboxes that wait for a cluster upgrade. Their containers' labels use a
 	// feature that at least one host is too old to support.
 	awaitsUpgrade map[string]bool
@@ -102,18 +107,27 @@ type follower struct {
 	exitBy map[string]time.Time
 }
 
+// task says whether a sandbox's record needs another update.
+type task struct {
+	due bool
+	// answer is a recent inspection of the container, or nil if the runtime must be asked.
+	answer *container
+}
+
 // Follow watches the container runtimes until ctx is done, and copies each container's name, labels and health into its
-// sandbox and endpoints.
+// sandbox and endpoints. It also tells the DNS server about the networks of Docker's containers.
 func Follow(ctx context.Context, o Options) {
 	if o.Containers == nil {
-		o.Containers = NewContainers(o.Docker)
+		o.Containers = NewContainers("")
 	}
 	f := &follower{
-		Options: o, again: make(map[string]bool), awaitsUpgrade: make(map[string]bool), exitBy: make(map[string]time.Time),
-		docker:     runtime{api: api(o.Docker), name: "Docker", containers: o.Containers, advice: "set DOCKER_HOST=unix://PATH in the daemon's environment"},
-		podman:     runtime{api: api(o.Podman), name: "podman", advice: "run: systemctl enable --now podman.socket"},
-		containerd: runtime{api: api(o.Containerd.Socket), name: "containerd"},
+		Options: o, next: make(map[string]task), awaitsUpgrade: make(map[string]bool), exitBy: make(map[string]time.Time),
+		docker:     runtime{api: o.Containers.api, name: "Docker", containers: o.Containers, advice: "set DOCKER_HOST=unix://PATH in the daemon's environment"},
+		podman:     runtime{api: api{dockerapi.OnDemand(o.Podman)}, name: "podman", advice: "run: systemctl enable --now podman.socket"},
+		containerd: runtime{api: api{dockerapi.OnDemand(o.Containerd.Socket)}, name: "containerd"},
 	}
+	f.dockerJoined = make(chan struct{}, 1)
+	defer f.docker.CloseIdle()
 	directory := filepath.Join(o.Engine.Inside().Config.DataDir, "image-labels")
 	f.docker.verdicts, f.podman.verdicts = verdicts(filepath.Join(directory, "docker")), verdicts(filepath.Join(directory, "podman"))
 	f.applyTrust(ctx)
@@ -126,7 +140,12 @@ func Follow(ctx context.Context, o Options) {
 		switch event.Action {
 		case engine.EventMissed:
 			f.wakeAll(ctx, all)
-		case engine.EventJoin, engine.EventLeave:
+		case engine.EventJoin:
+			if f.runtimeOf(o.Engine.View().Sandbox(event.SandboxID)) == &f.docker && len(f.dockerJoined) == 0 {
+				f.dockerJoined <- struct{}{} // there is no other sender
+			}
+			f.wake(ctx, event.SandboxID)
+		case engine.EventLeave:
 			f.wake(ctx, event.SandboxID)
 		}
 	}
@@ -154,8 +173,7 @@ func namespaceOf(sb *cnm.Sandbox) string {
 	return sb.Namespace.Path
 }
 
-// lives reports whether a container may still be running. Callers query the container runtime only if this is true,
-// because any request could start a stopped runtime through socket activation.
+// lives reports whether a container may still be running. Callers query the container runtime only if this is true.
 func lives(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime || hasNamespace(sb) }
 
 // hasNamespace reports whether a container's namespace exists. It returns true if that cannot be determined.
@@ -173,15 +191,35 @@ func (f *follower) wakeAll(ctx context.Context, which func(*cnm.Sandbox) bool) {
 }
 
 // wake schedules a fresh inspection of a sandbox's container, which starts after this call. It does not block.
-func (f *follower) wake(ctx context.Context, id string) {
+func (f *follower) wake(ctx context.Context, id string) { f.schedule(ctx, id, nil) }
+
+// inspected passes an inspection of a Docker container to its sandboxes. c is nil after a failure. A sandbox then asks for
+// itself, as it does before it takes its container for stopped: the answer may be about an earlier run.
+func (f *follower) inspected(ctx context.Context, id string, c *container) {
+	for _, sb := range f.Engine.View().Sandboxes() {
+		inside := c != nil && c.NetworkSettings.SandboxKey == namespaceOf(sb)
+		switch {
+		case sb.Runtime.ID != id && !inside, f.runtimeOf(sb) != &f.docker:
+		case c != nil && !stopped(sb, *c, nil):
+			f.schedule(ctx, sb.ID, c)
+		default:
+			f.wake(ctx, sb.ID)
+		}
+	}
+}
+
+// schedule has a sandbox's record updated in the background. For answer, see task.
+func (f *follower) schedule(ctx context.Context, id string, answer *container) {
 	r := f.runtimeOf(f.Engine.View().Sandbox(id))
 	if r == nil {
 		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	_, busy := f.again[id]
-	f.again[id] = busy
+	waiting, busy := f.next[id]
+	if !waiting.due || waiting.answer != nil { // a fresh inspection that is due will be newer than the answer
+		f.next[id] = task{due: true, answer: answer}
+	}
 	if !busy {
 		f.group.Go(func() { f.work(ctx, r, id) })
 	}
@@ -191,36 +229,44 @@ func (f *follower) wake(ctx context.Context, id string) {
 	}
 }
 
+// take returns a sandbox's next task. If none is due and the last has not failed, its worker must return.
+func (f *follower) take(id string, failed bool) task {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	next := f.next[id]
+	f.next[id] = task{}
+	if next.due = next.due || failed; !next.due {
+		delete(f.next, id)
+	}
+	return next
+}
+
 func (f *follower) work(ctx context.Context, r *runtime, id string) {
 	retry := backoff.Backoff{First: firstPause, Max: maxPause}
-	for pause := retry.Next(); ctx.Err() == nil; {
-		if sb := f.Engine.View().Sandbox(id); sb != nil {
-			err := f.update(ctx, r, sb)
-			// Do not report the first few failures. They are normal if a container fails to start or exits at once.
-			if err != nil && !errors.Is(err, errAgain) && (pause == maxPause || absent(r)) {
-				f.failed(ctx, r, sb, err)
-			}
-			if err != nil && !absent(r) { // do not retry without the runtime's socket; watch schedules a new inspection once the socket appears
-				_ = backoff.Sleep(ctx, pause)
-				pause = retry.Next()
-				continue
-			}
-		}
-		f.mu.Lock()
-		again := f.again[id]
-		f.again[id] = false
-		if !again {
-			delete(f.again, id)
-		}
-		f.mu.Unlock()
-		if !again {
+	for pause, failed := retry.Next(), false; ctx.Err() == nil; {
+		next := f.take(id, failed)
+		if !next.due {
 			return
+		}
+		var err error
+		sb := f.Engine.View().Sandbox(id)
+		if sb != nil {
+			err = f.update(ctx, r, sb, next.answer)
+		}
+		// Do not report the first few failures. They are normal if a container fails to start or exits at once.
+		if err != nil && !errors.Is(err, errAgain) && (pause == maxPause || absent(r)) {
+			f.failed(ctx, r, sb, err)
+		}
+		// Do not retry without the runtime's socket; watch schedules a new inspection once the socket appears.
+		if failed = err != nil && !absent(r); failed {
+			_ = backoff.Sleep(ctx, pause)
+			pause = retry.Next()
 		}
 	}
 }
 
 // update makes one attempt to bring a sandbox's record up to date.
-func (f *follower) update(ctx context.Context, r *runtime, sb *cnm.Sandbox) error {
+func (f *follower) update(ctx context.Context, r *runtime, sb *cnm.Sandbox, answer *container) error {
 	switch {
 	case r == &f.docker && vanished(sb):
 		return f.removeEnded(ctx, sb)
@@ -230,7 +276,7 @@ func (f *follower) update(ctx context.Context, r *runtime, sb *cnm.Sandbox) erro
 		f.describeTask(ctx, sb)
 		return nil
 	}
-	err := f.describe(ctx, r, sb)
+	err := f.describe(ctx, r, sb, answer)
 	if sb = f.Engine.View().Sandbox(sb.ID); sb != nil && sb.Runtime.Stopping {
 		f.awaitExit(ctx, sb, false) // the signal may have come before this process started
 	}
@@ -238,7 +284,7 @@ func (f *follower) update(ctx context.Context, r *runtime, sb *cnm.Sandbox) erro
 }
 
 func absent(r *runtime) bool {
-	_, err := os.Stat(string(r.api))
+	_, err := os.Stat(r.Socket())
 	return errors.Is(err, os.ErrNotExist)
 }
 
@@ -256,12 +302,13 @@ func (f *follower) watch(ctx context.Context, r *runtime) {
 		},
 		removed: func(id string) { f.forgetVerdict(r, id) },
 	}
+	var back <-chan struct{}
 	events := r.events
 	switch r {
 	case &f.containerd:
 		events = f.Containerd.events
 	case &f.docker:
-		events = f.dockerEvents
+		events, back = f.dockerEvents, f.dockerJoined
 	}
 	for ctx.Err() == nil {
 		if r == &f.docker { // look for dead containers: a restarted Docker removes their namespaces without telling plugins
@@ -278,36 +325,13 @@ func (f *follower) watch(ctx context.Context, r *runtime) {
 			err := events(ctx, l)
 			f.Log.Debug("the events of a runtime have ended", "runtime", r.name, "error", err)
 		}
-		_ = backoff.Sleep(ctx, maxPause)
+		if r == &f.docker && !f.reported.Swap(true) { // with live-restore, containers outlive both Docker and the previous daemon
+			f.reportCheckpoints()
+		}
+		select {
+		case <-ctx.Done():
+		case <-back:
+		case <-time.After(maxPause):
+		}
 	}
-}
-
-// dockerEvents is api.events for Docker. It also keeps f.Containers up to date, and handles stop signals.
-func (f *follower) dockerEvents(ctx context.Context, common listener) error {
-	defer f.Containers.lostEvents()
-	return f.docker.events(ctx, listener{
-		subscribed: func() {
-			f.Containers.followed.Store(true)
-			common.subscribed()
-		},
-		changed: common.changed,
-		removed: func(id string) {
-			f.Containers.forget(id)
-			common.removed(id)
-		},
-		created: func(id string) {
-			f.group.Go(func() {
-				ctx, cancel := context.WithTimeout(ctx, askTime)
-				defer cancel()
-				_, _ = f.Containers.inspect(ctx, id) // unknown settings only make Containers.Starting more cautious
-			})
-		},
-		paused: func(id string) {
-			f.group.Go(func() {
-				f.markPaused(ctx, id)
-				common.changed(id) // corrects the mark if the event is outdated
-			})
-		},
-		signalled: func(id string, signal int, at time.Time) { f.signalled(ctx, id, signal, at) },
-	})
 }

@@ -10,30 +10,27 @@ import (
 	"time"
 
 	"github.com/moby/sys/signal"
+
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
-// Docker's defaults for a container's stop signal and stop timeout.
-const (
-	defaultStopSignal  = "SIGTERM"
-	defaultStopTimeout = 10 * time.Second
-)
+// defaultStopSignal is the stop signal of a Docker container that names none.
+const defaultStopSignal = "SIGTERM"
 
 // settings are the parts of a Docker container's configuration that are needed while it starts or exits. Docker blocks
 // inspect requests at those times, so the settings are read in advance. They never change.
 type settings struct {
-	stopSignal  int
-	stopTimeout time.Duration
+	stopSignal int
+	// stopTimeout is the container's Config.StopTimeout.
+	stopTimeout *int
 	// exposed lists the exposed ports, such as "80/tcp", sorted.
 	exposed []string
 }
 
 func settingsOf(c container) settings {
-	out := settings{stopTimeout: defaultStopTimeout, exposed: slices.Sorted(maps.Keys(c.Config.ExposedPorts))}
+	out := settings{stopTimeout: c.Config.StopTimeout, exposed: slices.Sorted(maps.Keys(c.Config.ExposedPorts))}
 	number, _ := signal.ParseSignal(cmp.Or(c.Config.StopSignal, defaultStopSignal)) // Docker has accepted it with the same parser
 	out.stopSignal = int(number)
-	if seconds := c.Config.StopTimeout; seconds != nil && *seconds >= 0 { // a negative value means no limit
-		out.stopTimeout = time.Duration(*seconds) * time.Second
-	}
 	return out
 }
 
@@ -53,7 +50,7 @@ type Containers struct {
 
 // NewContainers returns an empty Containers for the Docker daemon at the given API socket.
 func NewContainers(socket string) *Containers {
-	return &Containers{api: api(socket), answerTime: defaultAnswerTime, settings: make(map[string]settings)}
+	return &Containers{api: api{dockerapi.New(socket)}, answerTime: defaultAnswerTime, settings: make(map[string]settings)}
 }
 
 // inspect is api.inspect, and remembers the container's settings.
@@ -72,6 +69,19 @@ func (d *Containers) settingsOf(id string) (_ settings, known bool) {
 	defer d.mu.Unlock()
 	s, known := d.settings[id]
 	return s, known
+}
+
+// stopTimeout returns how long Docker waits for a container to exit. limited is false if it waits for ever, or if the
+// container has not been inspected yet.
+func (d *Containers) stopTimeout(id string) (_ time.Duration, limited bool) {
+	s, known := d.settingsOf(id)
+	switch {
+	case !known:
+		return 0, false
+	case s.stopTimeout == nil:
+		return d.api.Settings().StopTimeout, true
+	}
+	return time.Duration(*s.stopTimeout) * time.Second, *s.stopTimeout >= 0
 }
 
 // forget drops the settings of a removed container.

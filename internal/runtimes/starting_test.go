@@ -47,7 +47,7 @@ func serveStopped(t *testing.T, all []stoppedContainer) *Containers {
 		}
 		_, _ = fmt.Fprintf(w, `{"Id": %q}`, r.PathValue("id"))
 	})
-	listener, err := net.Listen("unix", string(d.api))
+	listener, err := net.Listen("unix", d.api.Socket())
 	if err != nil {
 		t.Fatal(err)
 	}

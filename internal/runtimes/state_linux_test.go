@@ -202,7 +202,7 @@ func newDockerHost(t *testing.T) *dockerHost {
 
 func (h *dockerHost) restart(socket string) {
 	h.containers = NewContainers(socket)
-	h.follow(Options{Plugin: "dnet", Docker: socket, Containers: h.containers, RemoveEnded: h.plugin.RemoveEnded})
+	h.follow(Options{Plugin: "dnet", Containers: h.containers, RemoveEnded: h.plugin.RemoveEnded})
 }
 
 func (h *dockerHost) call(method string, request any) []byte {

@@ -50,9 +50,9 @@ func (f *follower) signalled(ctx context.Context, id string, signal int, at time
 // awaitExit gives a stopping container its stop timeout to exit, and then calls returnSurvivor in the background. If the
 // timeout is already running, it is reset only if restart is true.
 func (f *follower) awaitExit(ctx context.Context, sb *cnm.Sandbox, restart bool) {
-	timeout := defaultStopTimeout
-	if s, known := f.Containers.settingsOf(sb.Runtime.ID); known {
-		timeout = s.stopTimeout
+	timeout, limited := f.Containers.stopTimeout(sb.Runtime.ID)
+	if !limited {
+		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

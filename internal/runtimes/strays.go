@@ -5,28 +5,33 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
 // strayTime is the timeout for listing one runtime's containers.
 const strayTime = 5 * time.Second
 
 // Strays returns the sorted names of the running containers that have service labels, but no network of the engine. [Follow]
-// never hears of them. After an error, it still returns those of the other runtime. It uses o.Engine, o.Plugin and the sockets.
+// never hears of them. After an error, it still returns those of the other runtime. It uses o.Engine, o.Plugin, o.Podman and o.Containers.
 func Strays(ctx context.Context, o Options) (names []string, err error) {
-	for _, r := range []*runtime{{api: api(o.Docker), name: "Docker"}, {api: api(o.Podman), name: "podman"}} {
-		if absent(r) || (r.name == "Docker" && (o.Plugin == "" || !dockerRuns(o.Docker))) {
+	all := []*runtime{{api: api{dockerapi.OnDemand(o.Podman)}, name: "podman"}}
+	if o.Plugin != "" {
+		all = append(all, &runtime{api: o.Containers.api, name: "Docker"})
+	}
+	for _, r := range all {
+		if absent(r) {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, strayTime)
 		running, listErr := get[[]listed](limited, r.api, "/containers/json")
 		cancel()
-		if listErr != nil {
+		off := errors.Is(listErr, dockerapi.ErrStopped) || (r.name == "Docker" && errors.Is(listErr, syscall.ECONNREFUSED))
+		if listErr != nil && !off {
 			err = errors.Join(err, fmt.Errorf("list the containers of %s: %w", r.name, listErr))
 		}
 		known := knownIDs(o.Engine.View())
@@ -38,13 +43,6 @@ func Strays(ctx context.Context, o Options) (names []string, err error) {
 	}
 	slices.Sort(names)
 	return names, err
-}
-
-// dockerRuns reports whether Docker's PID file is beside its socket, as it is by default. The socket alone may be systemd's,
-// and a request would then start a Docker that was stopped on purpose.
-func dockerRuns(socket string) bool {
-	_, err := os.Stat(filepath.Join(filepath.Dir(socket), "docker.pid"))
-	return err == nil
 }
 
 // knownIDs returns the IDs by which runtimes know the engine's containers. Until a container of Docker has been inspected,

@@ -14,8 +14,8 @@ import (
 // function is called.
 func (d *daemon) startPlugin(ctx context.Context) (stop func(), err error) {
 	options := runtimes.Options{
-		Engine: d.engine().Engine, Plugin: d.config.Dnet.Plugin, Docker: runtimes.DockerSocket(), Podman: cnm.PodmanSocket,
-		Containerd: d.containerd(), Containers: runtimes.NewContainers(runtimes.DockerSocket()),
+		Engine: d.engine().Engine, Plugin: d.config.Dnet.Plugin, Podman: cnm.PodmanSocket,
+		Containerd: d.containerd(), Containers: d.docker,
 		DistrustImages: d.config.Dnet.DistrustImageLabels, Log: d.log,
 	}
 	stopServing, err := d.servePlugin(ctx, &options)
@@ -25,7 +25,6 @@ func (d *daemon) startPlugin(ctx context.Context) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	group.Go(func() { runtimes.Follow(ctx, options) })
-	group.Go(func() { runtimes.FollowNetworks(ctx, options) })
 	group.Go(func() { backend.GrowNeighborTables(ctx, options.Engine, d.log) })
 	return func() {
 		cancel()

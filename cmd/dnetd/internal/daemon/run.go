@@ -25,6 +25,7 @@ import (
 	"github.com/docker/libnetwork/internal/dns/fdstore"
 	"github.com/docker/libnetwork/internal/kernel/process"
 	"github.com/docker/libnetwork/internal/portmap"
+	"github.com/docker/libnetwork/internal/runtimes"
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 	"github.com/docker/libnetwork/internal/util/connlimit"
 )
@@ -41,6 +42,8 @@ type daemon struct {
 	token atomic.Pointer[string]
 	// labels are reported by GET /info. A reload replaces them.
 	labels atomic.Pointer[[]string]
+	// docker is the only client of Docker's API.
+	docker *runtimes.Containers
 	// sockets keeps the containers' DNS sockets open while the daemon restarts.
 	sockets *fdstore.Store
 	// proxies keeps the userland proxies of published ports running while the daemon closes one engine and opens the
@@ -69,6 +72,7 @@ var errHurried = cnm.E("end", cnm.Unavailable, errors.New("interrupted by a seco
 func Run(ctx context.Context, o Options) (err error) {
 	// Register for signals first, so that a signal during startup is queued instead of killing the process.
 	d := &daemon{options: o, signals: make(chan os.Signal, signalBacklog), broken: make(chan error, 1)}
+	d.docker = runtimes.NewContainers(runtimes.DockerSocket())
 	signal.Notify(d.signals, handledSignals()...)
 	defer signal.Stop(d.signals)
 	if d.config, _, err = o.load(); err != nil {

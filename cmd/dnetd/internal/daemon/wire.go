@@ -19,7 +19,7 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 	o.Members, o.Forks, o.Disk = d.cluster.Members, d.cluster.Forks, new(diag.DiskProbe)
 	o.Database, _ = os.Stat(s.engine.Inside().Config.StorePath) // nil if the records are in another store
 	o.Strays = func(ctx context.Context) ([]string, error) {
-		return runtimes.Strays(ctx, runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Docker: runtimes.DockerSocket(), Podman: cnm.PodmanSocket})
+		return runtimes.Strays(ctx, runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Containers: d.docker, Podman: cnm.PodmanSocket})
 	}
 	server := httpserver.New(httpserver.Options{
 		Engine: s.engine, Version: d.options.Version, Started: s.started, Kernel: kernel.Release(),

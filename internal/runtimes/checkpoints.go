@@ -1,0 +1,98 @@
+package runtimes
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/internal/runtimes/docker/server"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+// After a boot, Docker's API is silent until all containers have started, and the first of them already resolve names.
+// Meanwhile their networks come from the file in which Docker checkpoints each container, which has the fields of an
+// inspection. Only the DNS server uses it: labels, and so rights, come from the API alone.
+
+// checkpointPause is the interval at which the files are read. A container's first query waits for three times as long.
+const checkpointPause = time.Second
+
+// reportCheckpoints keeps the DNS server informed until the API has answered.
+func (s *session) reportCheckpoints(ctx context.Context) {
+	for surveyed := false; !surveyed && backoff.Sleep(ctx, checkpointPause) == nil; {
+		s.mu.Lock()
+		if surveyed = s.surveyed; !surveyed {
+			s.f.reportCheckpoints()
+		}
+		s.mu.Unlock()
+	}
+}
+
+// reportCheckpoints passes what Docker has on disk to the DNS server. If that is nothing, the last report stays.
+func (f *follower) reportCheckpoints() {
+	v, ours := f.Engine.View(), make(map[string]networkKind)
+	for _, ep := range v.Endpoints() {
+		if n := v.Network(ep.NetworkID); n != nil && ep.Labels[server.LabelPlugin] == f.Plugin {
+			ours[ep.Name] = networkKind{ours: true, internal: n.Internal}
+		}
+	}
+	if report := readCheckpoints(f.docker.Settings().DataRoot, ours); len(report.Order) > 0 {
+		f.Engine.Inside().Naming.SetDockerNetworks(report)
+	}
+}
+
+// readCheckpoints skips the containers whose files cannot be read. The keys of ours are Docker's IDs of the plugin's endpoints.
+func readCheckpoints(dataRoot string, ours map[string]networkKind) cnm.DockerNetworks {
+	directory, found := filepath.Join(dataRoot, "containers"), make(map[string]placed)
+	entries, _ := os.ReadDir(directory) // the API will answer in the end
+	for _, entry := range entries {
+		found[entry.Name()] = readCheckpoint(filepath.Join(directory, entry.Name()), ours)
+	}
+	report := dockerNetworks(found)
+	report.Provisional = true
+	return report
+}
+
+func readCheckpoint(directory string, ours map[string]networkKind) placed {
+	c := readJSON[struct {
+		container
+		HasBeenManuallyStopped bool
+	}](filepath.Join(directory, "config.v2.json"))
+	kinds := make(map[string]networkKind)
+	for name, a := range c.NetworkSettings.Networks {
+		kind, known := ours[a.EndpointID]
+		if !known {
+			kind.internal = a.gateways(kind) == 0
+		}
+		kinds[name] = kind
+	}
+	p := place(c.container, kinds)
+	if c.State.Running && p.namespace != "" {
+		if alive, _ := netns.Alive(p.namespace); alive { // after a power cut, the file still says that it runs
+			return p
+		}
+	}
+	policy := readJSON[struct{ RestartPolicy struct{ Name string } }](filepath.Join(directory, "hostconfig.json")).RestartPolicy.Name
+	if policy == "" || policy == "no" || (policy != "always" && c.HasBeenManuallyStopped) {
+		return placed{}
+	}
+	// Docker is about to start it. Its names are reserved, so that its clients do not turn to a namesake on another network.
+	p.namespace = ""
+	for i := range p.names {
+		p.names[i].Addresses = nil
+	}
+	return p
+}
+
+// readJSON returns the zero value if the file is missing or malformed.
+func readJSON[T any](path string) (zero T) {
+	var out T
+	if text, err := atomicfile.ReadLinked(path, largestReply); err != nil || json.Unmarshal(text, &out) != nil {
+		return zero
+	}
+	return out
+}
