@@ -39,7 +39,7 @@ type dnsSite struct {
 // The host's DNS server answers every name with hostAnswer, and the one for --dns with ownAnswer.
 const hostAnswer, ownServer, ownAnswer = "198.51.100.1", "203.0.113.2", "198.51.100.2"
 
-func newDNSSite(t *testing.T) *dnsSite {
+func newDNSSite(t testing.TB) *dnsSite {
 	t.Helper()
 	s := &dnsSite{firewallSite: newFirewallSite(t), far: make(map[string]string)}
 	s.manager = testhost.NewServiceManager(t, s.folder)
@@ -257,7 +257,7 @@ func (s *dnsSite) names(client string) {
 	s.dockerDo("network", "disconnect", "back", "client")
 	s.dockerDo("network", "disconnect", "plain", "client")
 	s.want(client, "far.back", "NXDOMAIN")
-	s.want(client, "plain", "NXDOMAIN") // Docker's answers are not cached
+	s.want(client, "plain", "NXDOMAIN") // Docker's names are not cached
 
 	internal := s.box("internal", "--network", "back")
 	s.want(internal, "internal.example", "SERVFAIL")

@@ -23,7 +23,7 @@ type firewallSite struct {
 const servicePort = kerneltest.HostIPv4 + ":8080"
 
 // newFirewallSite uses the Docker in the directory $LIBNETWORK_DOCKER, or else that of scripts/install-runtime, or else the installed one.
-func newFirewallSite(t *testing.T) *firewallSite {
+func newFirewallSite(t testing.TB) *firewallSite {
 	t.Helper()
 	kerneltest.RequireRoot(t)
 	path, directory := program(t), os.Getenv("LIBNETWORK_DOCKER")

@@ -151,10 +151,15 @@ func (s *site) await(what string, try func() error) {
 
 func (s *site) allLogs() string { return s.scratch.Logs() }
 
+// engineFlags returns the arguments of an engine that listens at host.
+func (s *site) engineFlags(host string, more ...string) []string {
+	return append(more, "--data-root", s.folder+"/data", "--exec-root", s.folder+"/exec", "--pidfile", s.folder+"/pid",
+		"--containerd", s.folder+"/c.sock", "--host", host, "--storage-driver", "vfs", "--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", "/"+s.cgroup)
+}
+
 func (s *site) startEngine(more ...string) {
 	s.t.Helper()
-	s.engine = s.start("dockerd", s.daemon, append(more, "--data-root", s.folder+"/data", "--exec-root", s.folder+"/exec", "--pidfile", s.folder+"/pid",
-		"--containerd", s.folder+"/c.sock", "--host", "unix://"+s.folder+"/d.sock", "--storage-driver", "vfs", "--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", "/"+s.cgroup)...)
+	s.engine = s.start("dockerd", s.daemon, s.engineFlags("unix://"+s.folder+"/d.sock", more...)...)
 	s.await("the engine", func() error { _, err := s.tryDocker("version"); return err })
 }
 
