@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
 // Options configures a setup command.
@@ -230,7 +232,7 @@ func (s *dockerSetup) editSettings(text string) (string, error) {
 
 func (s *dockerSetup) setDNS() (changed bool) {
 	ours := s.usesDaemon() && !s.theirs
-	switch flag := flagValue(s.dockerd.arguments, "dns"); {
+	switch flag := dockerapi.FlagValue(s.dockerd.arguments, "dns"); {
 	case s.Undo || s.NoDNS:
 		if ours {
 			delete(s.settings, "dns")

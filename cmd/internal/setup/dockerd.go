@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -77,26 +76,8 @@ func argumentsOf(process string) []string {
 	return strings.Split(string(text), "\x00")
 }
 
-// flagValue returns the last value of a long flag, which is empty if the flag is absent.
-func flagValue(arguments []string, name string) (value string) {
-	for i, argument := range arguments {
-		if rest, is := strings.CutPrefix(argument, "--"+name+"="); is {
-			value = rest
-		} else if argument == "--"+name && i+1 < len(arguments) {
-			value = arguments[i+1]
-		}
-	}
-	return value
-}
-
 // configFile returns the path of daemon.json.
-func (d dockerd) configFile() string {
-	path := cmp.Or(flagValue(d.arguments, "config-file"), "/etc/docker/daemon.json")
-	if strings.HasPrefix(path, "/") {
-		return path
-	}
-	return filepath.Join("/", d.directory, path)
-}
+func (d dockerd) configFile() string { return dockerapi.ConfigFile(d.arguments, d.directory) }
 
 // ask queries Docker's API for its version, firewall backend and networks, and stores the results in d.
 func (d *dockerd) ask(ctx context.Context, socket string) error {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
 // markOption is the daemon.json option that makes Docker 29 and later accept packets with a given firewall mark on its
@@ -23,7 +24,7 @@ func (s *dockerSetup) setMark() (changed bool, err error) {
 		delete(s.settings, markOption)
 		return true, nil
 	case s.Undo || ours || !s.usesNFTables():
-	case mark != "" || flagValue(s.dockerd.arguments, markOption) != "": // Docker refuses to start if an option is set both by flag and in daemon.json
+	case mark != "" || dockerapi.FlagValue(s.dockerd.arguments, markOption) != "": // Docker refuses to start if an option is set both by flag and in daemon.json
 		s.note("Docker has its own %s, which is kept: add a rule that gives that mark to packets marked %s", markOption, netstate.ServiceMarkText)
 	default:
 		s.settings[markOption] = fmt.Appendf(nil, "%q", netstate.ServiceMarkText)
@@ -35,5 +36,5 @@ func (s *dockerSetup) setMark() (changed bool, err error) {
 // usesNFTables reports whether Docker uses the nftables firewall backend, or will after its next start.
 func (s *dockerSetup) usesNFTables() bool {
 	const option = "firewall-backend"
-	return s.dockerd.nftables || string(s.settings[option]) == `"nftables"` || flagValue(s.dockerd.arguments, option) == "nftables"
+	return s.dockerd.nftables || string(s.settings[option]) == `"nftables"` || dockerapi.FlagValue(s.dockerd.arguments, option) == "nftables"
 }

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
 // portTaken reports whether UDP or TCP port 53 is already bound on the address.
@@ -32,7 +34,7 @@ func portTaken(address netip.Addr) bool {
 func daemonServes(o Options, address netip.Addr) bool {
 	sockets, _ := os.ReadFile("/proc/net/udp") // on error, the port is assumed to belong to another program
 	return slices.ContainsFunc(processes(o, "dnetd"), func(process string) bool {
-		return flagValue(argumentsOf(process), "dns") == address.String() || holdsPort53(process, string(sockets), address)
+		return dockerapi.FlagValue(argumentsOf(process), "dns") == address.String() || holdsPort53(process, string(sockets), address)
 	})
 }
 
