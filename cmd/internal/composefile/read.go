@@ -26,26 +26,31 @@ func Read(ctx context.Context, request declaration.ComposeRequest) (out declarat
 	if err := s.prepare(); err != nil {
 		return out, err
 	}
-	var names []string
-	for _, file := range s.Files {
-		names = append(names, inputfile.Name(file.Path))
-	}
 	p, err := s.load(ctx)
 	if err != nil {
-		kind := cnm.Invalid
-		if errors.Is(err, fs.ErrNotExist) {
-			kind = cnm.NotFound
-		}
-		return out, cnm.E("", kind, fmt.Errorf("compose file %s: %s", strings.Join(names, ", "), inputfile.Shorten(err.Error())))
+		return out, s.loadError(err)
 	}
 	if len(p.AllServices()) == 0 && !s.emptyServices && (!s.emptyNetworks || len(p.Networks) > 0) {
 		return out, invalid(`%s: is a Compose file without services, so it declares nothing; a file of networks has no "name" or "version" key `+
-			`and is not called compose.yaml; to delete all that the project has declared, write "services: {}"`, names[0])
+			`and is not called compose.yaml; to delete all that the project has declared, write "services: {}"`, inputfile.Name(s.Files[0].Path))
 	}
 	c := converter{Project: p, places: s.places, notes: s.notes}
 	out, err = c.declared()
 	out.Files = s.paths
 	return out, err
+}
+
+// loadError gives an error of the Compose loader its kind, and the names of the files.
+func (s *sources) loadError(err error) error {
+	var names []string
+	for _, file := range s.Files {
+		names = append(names, inputfile.Name(file.Path))
+	}
+	kind := cnm.Invalid
+	if errors.Is(err, fs.ErrNotExist) {
+		kind = cnm.NotFound
+	}
+	return cnm.E("", kind, fmt.Errorf("compose file %s: %s", strings.Join(names, ", "), inputfile.Shorten(err.Error())))
 }
 
 func invalid(format string, args ...any) error {

@@ -31,6 +31,10 @@ import (
 type sources struct {
 	declaration.ComposeRequest
 	environment types.Mapping
+	// envFiles lists the environment files that were read. A later one overrides an earlier one.
+	envFiles []string
+	// workingDir is the value of Compose's --project-directory, or empty.
+	workingDir string
 	// paths lists the paths of the project's Compose files, and of all files that they include or extend.
 	paths []string
 	// places maps keys such as "networks/web" to positions such as "compose.yaml:3".
@@ -44,6 +48,9 @@ type sources struct {
 // projectDirectory returns the Compose project's directory. Relative paths are resolved against this directory, and the
 // default project name is derived from it.
 func (s *sources) projectDirectory() string {
+	if s.workingDir != "" {
+		return s.workingDir
+	}
 	if len(s.Files) == 0 || declaration.IsPipe(s.Files[0].Path) {
 		return "."
 	}
@@ -65,6 +72,10 @@ func (s *sources) prepare() error {
 	if len(s.Files) == 0 {
 		return invalid("directory %q: has no compose.yaml, and COMPOSE_FILE is not set", s.Directory)
 	}
+	return s.inspectAll()
+}
+
+func (s *sources) inspectAll() error {
 	for i, file := range s.Files {
 		nodes, err := s.inspect(file, s.projectDirectory())
 		if err == nil && len(nodes) == 1 && json.Valid(file.Text) {
@@ -80,7 +91,7 @@ func (s *sources) prepare() error {
 // useFiles replaces the directory's default Compose files with those in list, the value of $COMPOSE_FILE.
 func (s *sources) useFiles(list string) error {
 	var files []declaration.File
-	for path := range strings.SplitSeq(list, cmp.Or(s.environment[consts.ComposePathSeparator], string(os.PathListSeparator))) {
+	for path := range strings.SplitSeq(list, s.separator()) {
 		path = within(s.Directory, path)
 		text, err := inputfile.Read(path, nil, inputfile.MaxSize)
 		if err != nil {
@@ -93,6 +104,11 @@ func (s *sources) useFiles(list string) error {
 		return nil
 	}
 	return s.readEnvironment(s.projectDirectory())
+}
+
+// separator returns what separates the paths in $COMPOSE_FILE.
+func (s *sources) separator() string {
+	return cmp.Or(s.environment[consts.ComposePathSeparator], string(os.PathListSeparator))
 }
 
 func within(directory, path string) string {
@@ -134,6 +150,7 @@ func (s *sources) readEnvironment(directory string) error {
 		maps.Copy(all, variables)
 	}
 	s.environment.Merge(all)
+	s.envFiles = slices.Compact(slices.Concat(paths, s.envFiles))
 	return nil
 }
 

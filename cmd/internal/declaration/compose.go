@@ -104,7 +104,8 @@ func (from Source) readCompose(ctx context.Context, f found) (Declared, error) {
 	if f.directory == "" && p.Source != "" {
 		beside, _, _ := loadDirectory(filepath.Dir(p.Files[0])) // ignore errors: the directory may be unreadable
 		f.others = append(f.others, slices.DeleteFunc(beside, func(d document) bool {
-			return !isDeclaration(d) && !slices.Contains(composeChanges, filepath.Base(d.Path))
+			_, overrides := ComposeNames()
+			return !isDeclaration(d) && !slices.Contains(overrides, filepath.Base(d.Path))
 		})...)
 	}
 	p.skip(f.others)

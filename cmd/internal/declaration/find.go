@@ -171,12 +171,12 @@ func sourcePath(path string) string {
 	return filepath.Join(directory, name)
 }
 
-// The default names of Compose files and of their override files, in Docker Compose's order of preference. Compose uses
-// the first match from each list.
-var (
-	composeNames   = []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
-	composeChanges = []string{"compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"}
-)
+// ComposeNames returns the default names of Compose files and of their override files, in Docker Compose's order of
+// preference. Compose uses the first match from each list.
+func ComposeNames() (main, overrides []string) {
+	return []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"},
+		[]string{"compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"}
+}
 
 // projectIn picks the files of a Compose project from the files of a directory. It returns nil if there is no project.
 // If the directory has only one file, the Compose file may have any name. Otherwise the main file must have a default
@@ -188,7 +188,8 @@ func projectIn(all []document) (out []document) {
 		}
 		return nil
 	}
-	for _, names := range [][]string{composeNames, composeChanges} {
+	main, overrides := ComposeNames()
+	for _, names := range [][]string{main, overrides} {
 		for _, name := range names {
 			i := slices.IndexFunc(all, func(d document) bool { return filepath.Base(d.Path) == name })
 			if i < 0 {
