@@ -1,0 +1,224 @@
+package placement
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/spelling"
+)
+
+const (
+	driverPlugin  = "dnet"
+	driverBridge  = "bridge"
+	driverOverlay = "overlay"
+	optNetwork    = "network"
+	optDriver     = "driver"
+)
+
+func attachment(s types.ServiceConfig, key string) *types.ServiceNetworkConfig {
+	return cmp.Or(s.Networks[key], &types.ServiceNetworkConfig{})
+}
+
+// hostsOn returns the hosts that have a service on a network.
+func (p *Plan) hostsOn(key string) []string {
+	return p.hostsOf(func(s types.ServiceConfig) bool {
+		_, on := s.Networks[key]
+		return on
+	})
+}
+
+func isOwnBridge(n types.NetworkConfig) bool {
+	return !bool(n.External) && cmp.Or(n.Driver, driverBridge) == driverBridge
+}
+
+// converts reports whether the override turns a network into an overlay.
+func (p *Plan) converts(key string) bool {
+	return isOwnBridge(p.project.Networks[key]) && !p.asks(key, optLocal) && len(p.hostsOn(key)) > 0
+}
+
+// planNetworks fills p.overlays, except for the external networks.
+func (p *Plan) planNetworks() (problems []error) {
+	for _, o := range p.options {
+		switch n, known := p.project.Networks[o.key]; {
+		case !known:
+			problems = append(problems, lineError(o.line, "the project has no network %q; %s", o.key, spelling.Hint(o.key, sorted(p.project.Networks))))
+		case o.option == cnm.OptOneInterface && (n.Internal || !p.converts(o.key)):
+			problems = append(problems, lineError(o.line, "network %q is internal, external, local or unused, or has its own driver; remove one_interface", o.key))
+		case !isOwnBridge(n) && !bool(n.External):
+			problems = append(problems, lineError(o.line, "network %q has its own driver, and stays as it is; remove the line", o.key))
+		}
+	}
+	for _, key := range sorted(p.project.Networks) {
+		n := p.project.Networks[key]
+		if name := (Network{Driver: n.Driver, Options: n.DriverOpts}).overlay(); name != "" {
+			p.overlays[key] = name
+		}
+		if !p.converts(key) {
+			continue
+		}
+		p.overlays[key] = n.Name
+		for _, option := range sorted(n.DriverOpts) {
+			if restricts(option, n.DriverOpts[option]) {
+				problems = append(problems, fmt.Errorf("network %q: an overlay cannot obey %s=%s; to keep a bridge on each host, add to %s: network %[1]s: local",
+					key, option, n.DriverOpts[option], FileName))
+			}
+		}
+	}
+	return problems
+}
+
+// restricts reports whether a network would be more open without one of the bridge driver's options.
+func restricts(option, value string) bool {
+	switch strings.TrimPrefix(option, "com.docker.network.bridge.") {
+	case "enable_icc", "enable_ip_masquerade":
+		on, err := strconv.ParseBool(value)
+		return err != nil || !on
+	case "host_binding_ipv4":
+		return value != "0.0.0.0"
+	}
+	return false
+}
+
+// LearnExternal finds out which external networks are dnet's. Overrides depend on that.
+func (p *Plan) LearnExternal(hosts []*Facts) {
+	for key, n := range p.project.Networks {
+		for _, h := range hosts {
+			if found, _ := h.network(n.Name); bool(n.External) && found.overlay() != "" && slices.Contains(p.hostsOn(key), h.Name) {
+				p.overlays[key] = found.overlay()
+			}
+		}
+	}
+}
+
+// HasExternal reports whether the project has an external network.
+func (p *Plan) HasExternal() bool {
+	return slices.ContainsFunc(sorted(p.project.Networks), func(key string) bool { return bool(p.project.Networks[key].External) })
+}
+
+// OwnNetworks returns the names of the dnet networks that the project creates.
+func (p *Plan) OwnNetworks() (out []string) {
+	for _, key := range sorted(p.overlays) {
+		if p.converts(key) || p.project.Networks[key].DriverOpts[optDriver] != "" {
+			out = append(out, p.overlays[key])
+		}
+	}
+	return out
+}
+
+func hasIPv4(n types.NetworkConfig) bool { return n.EnableIPv4 == nil || *n.EnableIPv4 }
+func hasIPv6(n types.NetworkConfig) bool { return n.EnableIPv6 != nil && *n.EnableIPv6 }
+func isIPv6(address string) bool         { return strings.Contains(address, ":") }
+
+// usable reports whether a network has the family of an address or subnet. Docker ignores the others.
+func usable(n types.NetworkConfig, address string) bool {
+	if isIPv6(address) {
+		return hasIPv6(n)
+	}
+	return address != "" && hasIPv4(n)
+}
+
+// overlayOptions returns the driver options of a converted network. It has multicast, because a bridge has.
+func (p *Plan) overlayOptions(key string) map[string]string {
+	out := map[string]string{"multicast": "true"}
+	if p.asks(key, cnm.OptOneInterface) {
+		out[cnm.OptOneInterface] = "true"
+	}
+	return out
+}
+
+// pluginOptions returns the options of Docker's network for a converted one.
+func (p *Plan) pluginOptions(key string) map[string]string {
+	n, out := p.project.Networks[key], p.overlayOptions(key)
+	out[optNetwork], out[optDriver] = n.Name, driverOverlay
+	var subnets []string
+	for _, pool := range n.Ipam.Config {
+		if usable(n, pool.Subnet) {
+			subnets = append(subnets, pool.Subnet)
+		}
+	}
+	if len(subnets) > 0 {
+		out["subnet"] = strings.Join(subnets, ",")
+	}
+	return out
+}
+
+// FixedNetworks returns the converted networks that have subnets in the file. They are created before Compose runs, because Docker
+// passes a plugin no address range, and hosts would take fixed addresses for other containers.
+func (p *Plan) FixedNetworks() (out []httpapi.NetworkCreate) {
+	for _, key := range sorted(p.overlays) {
+		n := p.project.Networks[key]
+		create := httpapi.NetworkCreate{
+			Name: n.Name, NetworkType: driverOverlay, DriverOpts: p.overlayOptions(key), Internal: n.Internal, EnableIPv4: n.EnableIPv4, EnableIPv6: hasIPv6(n),
+		}
+		create.DriverOpts[cnm.OptEncrypted] = "true"
+		for _, pool := range n.Ipam.Config {
+			config := httpapi.IPAMConfig{PreferredPool: pool.Subnet, SubPool: cmp.Or(pool.IPRange, p.freeRange(key, pool.Subnet)), AuxAddresses: pool.AuxiliaryAddresses}
+			if p.asks(key, cnm.OptOneInterface) {
+				config.Gateway = cmp.Or(pool.Gateway, firstAddress(cmp.Or(pool.IPRange, pool.Subnet)))
+			}
+			switch {
+			case !usable(n, pool.Subnet):
+			case isIPv6(pool.Subnet):
+				create.IPv6Conf = append(create.IPv6Conf, config)
+			default:
+				create.IPv4Conf = append(create.IPv4Conf, config)
+			}
+		}
+		if p.converts(key) && len(create.IPv4Conf)+len(create.IPv6Conf) > 0 {
+			out = append(out, create)
+		}
+	}
+	return out
+}
+
+// firstAddress returns the gateway that Docker would choose in a range.
+func firstAddress(subnet string) string {
+	prefix, err := netip.ParsePrefix(subnet)
+	if err != nil {
+		return ""
+	}
+	return prefix.Masked().Addr().Next().String()
+}
+
+// freeRange returns the largest block of a subnet that has no fixed address. It returns "" if that is all of it, or too small.
+func (p *Plan) freeRange(key, subnet string) string {
+	const minBits = 5 // 32 addresses, since each host keeps spare ones
+	whole, err := netip.ParsePrefix(subnet)
+	if err != nil {
+		return "" // the daemon reports it
+	}
+	var fixed []netip.Addr
+	for _, s := range p.services {
+		for _, text := range p.fixedAddresses(s, key) {
+			if address, err := netip.ParseAddr(text); err == nil && whole.Contains(address) {
+				fixed = append(fixed, address)
+			}
+		}
+	}
+	for queue := []netip.Prefix{whole.Masked()}; len(fixed) > 0 && queue[0].Bits() <= whole.Addr().BitLen()-minBits; queue = queue[1:] {
+		block := queue[0]
+		if !slices.ContainsFunc(fixed, block.Contains) {
+			return block.String()
+		}
+		bytes := block.Addr().AsSlice()
+		bytes[block.Bits()/8] |= 0x80 >> (block.Bits() % 8)
+		upper, _ := netip.AddrFromSlice(bytes)
+		queue = append(queue, netip.PrefixFrom(upper, block.Bits()+1), netip.PrefixFrom(block.Addr(), block.Bits()+1))
+	}
+	return ""
+}
+
+func (p *Plan) fixedAddresses(s types.ServiceConfig, key string) []string {
+	in := attachment(s, key)
+	return slices.DeleteFunc([]string{in.Ipv4Address, in.Ipv6Address}, func(address string) bool {
+		return address == "" || (p.converts(key) && !usable(p.project.Networks[key], address))
+	})
+}

@@ -1,0 +1,162 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// Step is one run of Compose on one host. Each service comes after those that it depends on.
+type Step struct {
+	Host     string
+	Services []string
+}
+
+// All returns the services of all profiles.
+func (p *Plan) All() []string { return sorted(p.services) }
+
+// Select returns the named services, or without names those of the active profiles. It can add what they depend on.
+func (p *Plan) Select(names []string, dependencies bool) ([]string, error) {
+	if len(names) == 0 {
+		return sorted(p.project.Services), nil
+	}
+	if err := p.CheckNames(names...); err != nil {
+		return nil, err
+	}
+	enabled, err := p.project.WithServicesEnabled(names...)
+	if err != nil {
+		return nil, err
+	}
+	out := slices.Clone(names)
+	for i := 0; dependencies && i < len(out); i++ {
+		for name, dependency := range p.services[out[i]].DependsOn {
+			_, active := enabled.Services[name]
+			if !active && dependency.Required {
+				return nil, invalid("service %q depends on %q, which is in no active profile; add --profile", out[i], name)
+			}
+			if active && !slices.Contains(out, name) {
+				out = append(out, name)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(out))), nil
+}
+
+// WithRestarted adds the active services that ask, in depends_on, to be restarted with some of these.
+func (p *Plan) WithRestarted(services []string) []string {
+	out := slices.Clone(services)
+	for i := 0; i < len(out); i++ {
+		for _, name := range sorted(p.project.Services) {
+			if p.services[name].DependsOn[out[i]].Restart && !slices.Contains(out, name) {
+				out = append(out, name)
+			}
+		}
+	}
+	return out
+}
+
+// Order returns the steps that start some services. Hosts go in the file's order, unless depends_on needs another.
+// A host has several steps only if hosts depend on each other.
+func (p *Plan) Order(services []string) (steps []Step, _ error) {
+	pending := map[string][]string{}
+	for _, h := range p.Hosts {
+		if share := p.Share(h.Name, services); len(share) > 0 {
+			pending[h.Name] = share
+		}
+	}
+	for len(pending) > 0 {
+		var next Step
+		for _, h := range p.Hosts {
+			ready := p.startable(h.Name, pending)
+			if len(ready) > 0 && len(ready) == len(pending[h.Name]) {
+				next = Step{h.Name, ready}
+				break
+			}
+			if len(next.Services) == 0 {
+				next = Step{h.Name, ready}
+			}
+		}
+		if len(next.Services) == 0 {
+			return nil, invalid("the services %s wait for a cycle; correct depends_on", list(pending[sorted(pending)[0]]))
+		}
+		steps = append(steps, next)
+		pending[next.Host] = slices.DeleteFunc(pending[next.Host], func(name string) bool { return slices.Contains(next.Services, name) })
+		if len(pending[next.Host]) == 0 {
+			delete(pending, next.Host)
+		}
+	}
+	return steps, nil
+}
+
+// startable returns a host's pending services that wait for no other host. A dependency with a replica on the host needs only that.
+func (p *Plan) startable(host string, pending map[string][]string) (out []string) {
+	blocks := func(name string) bool {
+		if p.Runs(host, name) {
+			return slices.Contains(pending[host], name) && !slices.Contains(out, name)
+		}
+		return slices.ContainsFunc(p.where[name], func(other string) bool { return slices.Contains(pending[other], name) })
+	}
+	for before := -1; before < len(out); {
+		before = len(out)
+		for _, name := range pending[host] {
+			if !slices.Contains(out, name) && !slices.ContainsFunc(sorted(p.services[name].DependsOn), blocks) {
+				out = append(out, name)
+			}
+		}
+	}
+	return out
+}
+
+// Split divides steps, so that each has only named services or none of them.
+func Split(steps []Step, named []string) (out []Step) {
+	for _, step := range steps {
+		for i, name := range step.Services {
+			if i == 0 || slices.Contains(named, name) != slices.Contains(named, step.Services[i-1]) {
+				out = append(out, Step{Host: step.Host})
+			}
+			out[len(out)-1].Services = append(out[len(out)-1].Services, name)
+		}
+	}
+	return out
+}
+
+// Backwards returns all hosts, in the order in which they stop.
+func (p *Plan) Backwards() (out []string) {
+	steps, _ := p.Order(p.All()) // with a cycle, the file's order will do
+	for _, step := range slices.Backward(steps) {
+		if !slices.Contains(out, step.Host) {
+			out = append(out, step.Host)
+		}
+	}
+	for _, h := range slices.Backward(p.Hosts) {
+		if !slices.Contains(out, h.Name) {
+			out = append(out, h.Name)
+		}
+	}
+	return out
+}
+
+// Builders returns the services outside a step that build an image which it uses.
+func (p *Plan) Builders(step Step) (out []string) {
+	for _, name := range sorted(p.project.Services) {
+		image := p.services[name].Image
+		if image == "" {
+			image = p.project.Name + "-" + name
+		}
+		uses := func(user string) bool { return p.services[user].Build == nil && p.services[user].Image == image }
+		if p.services[name].Build != nil && !slices.Contains(step.Services, name) && slices.ContainsFunc(step.Services, uses) {
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
+// isJob reports whether another service waits for this one to exit.
+func (p *Plan) isJob(name string) bool {
+	for _, s := range p.services {
+		if s.DependsOn[name].Condition == types.ServiceConditionCompletedSuccessfully {
+			return true
+		}
+	}
+	return false
+}

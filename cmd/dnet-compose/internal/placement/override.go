@@ -1,0 +1,249 @@
+package placement
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"go.yaml.in/yaml/v3"
+)
+
+const (
+	labelService = "dnet.service"
+	// LabelPublish is the container label that lists a service's published ports.
+	LabelPublish = labelService + ".publish"
+	// maxPorts is how many ports or ranges the daemon lets a service publish.
+	maxPorts = 64
+	// maxHolder is the longest value of the endpoint option "holder".
+	maxHolder = 255
+)
+
+// reset, if true, removes a key from the project.
+type reset bool
+
+// MarshalYAML implements yaml.Marshaler.
+func (reset) MarshalYAML() (any, error) {
+	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!reset", Value: "null"}, nil
+}
+
+// replaced is a value that takes the place of the project's, instead of being merged with it.
+type replaced[T any] struct{ value T }
+
+// MarshalYAML implements yaml.Marshaler.
+func (r replaced[T]) MarshalYAML() (any, error) {
+	var node yaml.Node
+	err := node.Encode(r.value)
+	node.Tag = "!override"
+	return &node, err
+}
+
+// override is a Compose file. It has no field for an environment, a command or the user's labels, so it holds no secret.
+type override struct {
+	Name     string                     `yaml:"name"`
+	Services map[string]serviceOverride `yaml:"services"`
+	Networks map[string]networkOverride `yaml:"networks,omitempty"`
+}
+
+type networkOverride struct {
+	Driver  string                      `yaml:"driver"`
+	Options replaced[map[string]string] `yaml:"driver_opts"`
+	IPAM    replaced[map[string]string] `yaml:"ipam"`
+}
+
+type serviceOverride struct {
+	Scale       *int                                   `yaml:"scale,omitempty"`
+	Deploy      map[string]int                         `yaml:"deploy,omitempty"`
+	PullPolicy  string                                 `yaml:"pull_policy,omitempty"`
+	NetworkMode string                                 `yaml:"network_mode,omitempty"`
+	Pid         reset                                  `yaml:"pid,omitempty"`
+	Ipc         reset                                  `yaml:"ipc,omitempty"`
+	VolumesFrom reset                                  `yaml:"volumes_from,omitempty"`
+	Volumes     *replaced[[]types.ServiceVolumeConfig] `yaml:"volumes,omitempty"`
+	Labels      map[string]string                      `yaml:"labels,omitempty"`
+	Ports       *replaced[[]types.ServicePortConfig]   `yaml:"ports,omitempty"`
+	Networks    map[string]attachmentOverride          `yaml:"networks,omitempty"`
+}
+
+type attachmentOverride struct {
+	Aliases []string          `yaml:"aliases,omitempty"`
+	Options map[string]string `yaml:"driver_opts,omitempty"`
+	IPv4    reset             `yaml:"ipv4_address,omitempty"`
+	IPv6    reset             `yaml:"ipv6_address,omitempty"`
+}
+
+// Override returns the Compose file that turns the project into a host's share of it. A host without a line gets no containers.
+func (p *Plan) Override(host string) ([]byte, error) {
+	out := override{Name: p.project.Name, Services: map[string]serviceOverride{}, Networks: map[string]networkOverride{}}
+	for key := range p.project.Networks {
+		if p.converts(key) {
+			n := networkOverride{Driver: driverPlugin}
+			n.Options.value, n.IPAM.value = p.pluginOptions(key), map[string]string{"driver": "null"}
+			out.Networks[key] = n
+		}
+	}
+	for name, s := range p.services {
+		if p.Runs(host, name) {
+			out.Services[name] = p.present(host, s)
+		} else {
+			out.Services[name] = absent(s)
+		}
+	}
+	var text bytes.Buffer
+	encoder := yaml.NewEncoder(&text)
+	encoder.SetIndent(2)
+	err := cmp.Or(encoder.Encode(out), encoder.Close())
+	// The values have been interpolated once already.
+	return bytes.ReplaceAll(text.Bytes(), []byte("$"), []byte("$$")), err
+}
+
+// absent keeps another host's service in the project, because depends_on may name it, but gives it no container and no volume.
+func absent(s types.ServiceConfig) serviceOverride {
+	out := serviceOverride{Scale: new(0), PullPolicy: types.PullPolicyNever}
+	if s.Deploy != nil {
+		out.Deploy = map[string]int{"replicas": 0}
+	}
+	if len(s.Volumes) > 0 {
+		out.Volumes = &replaced[[]types.ServiceVolumeConfig]{}
+	}
+	// Compose looks for a partner's container even at scale 0.
+	out.Pid, out.Ipc, out.VolumesFrom = s.Pid != "", s.Ipc != "", len(s.VolumesFrom) > 0
+	if s.NetworkMode != "" {
+		out.NetworkMode = "none"
+	}
+	return out
+}
+
+func (p *Plan) present(host string, s types.ServiceConfig) serviceOverride {
+	out := serviceOverride{Labels: map[string]string{}, Networks: map[string]attachmentOverride{}}
+	for key := range s.Networks {
+		if p.overlays[key] != "" {
+			out.Networks[key] = p.attach(s, key)
+		}
+	}
+	if host != p.Hosts[0].Name && slices.ContainsFunc(s.Volumes, createsPath) {
+		out.Volumes = &replaced[[]types.ServiceVolumeConfig]{strictBinds(s.Volumes)}
+	}
+	name, publishes := p.balancer(s)
+	if name != s.Labels[labelService] {
+		out.Labels[labelService] = name
+	}
+	if published, kept := splitPorts(s.Ports); publishes && len(published) > 0 {
+		out.Labels[LabelPublish], out.Ports = strings.Join(published, ","), &replaced[[]types.ServicePortConfig]{kept}
+	}
+	return out
+}
+
+func createsPath(v types.ServiceVolumeConfig) bool {
+	return v.Type == types.VolumeTypeBind && v.Bind != nil && bool(v.Bind.CreateHostPath)
+}
+
+// strictBinds keeps Docker from mounting an empty directory in the place of a file that nobody has copied to the host.
+func strictBinds(volumes []types.ServiceVolumeConfig) (out []types.ServiceVolumeConfig) {
+	for _, v := range volumes {
+		if createsPath(v) {
+			v.Bind = new(*v.Bind)
+			v.Bind.CreateHostPath = false
+		}
+		v.Extensions = nil
+		out = append(out, v)
+	}
+	return out
+}
+
+func (p *Plan) attach(s types.ServiceConfig, key string) attachmentOverride {
+	in := attachment(s, key)
+	out := attachmentOverride{Options: map[string]string{}, IPv4: in.Ipv4Address != "", IPv6: in.Ipv6Address != ""}
+	holder := p.project.Name + "-" + s.Name
+	for option, value := range map[string]string{"holder": holder[:min(len(holder), maxHolder)], "ip": strings.Join(p.fixedAddresses(s, key), ",")} {
+		if value != "" && in.DriverOpts[option] == "" {
+			out.Options[option] = value
+		}
+	}
+	// Docker resolves a link's alias only on the target's host.
+	for _, client := range p.services {
+		_, shares := client.Networks[key]
+		for _, link := range client.Links {
+			if target, alias, _ := strings.Cut(link, ":"); shares && target == s.Name && alias != "" && alias != target {
+				out.Aliases = append(out.Aliases, alias)
+			}
+		}
+	}
+	out.Aliases = slices.Compact(slices.Sorted(slices.Values(out.Aliases)))
+	return out
+}
+
+// balancer returns the label dnet.service of a service's containers, or "", and whether that service takes over their ports.
+func (p *Plan) balancer(s types.ServiceConfig) (name string, publishes bool) {
+	name = s.Labels[labelService]
+	keys := slices.DeleteFunc(sorted(s.Networks), func(key string) bool { return p.overlays[key] == "" })
+	if !p.Replicated(s.Name) || len(keys) == 0 {
+		return name, false
+	}
+	var own string
+	var shared bool
+	for _, key := range keys {
+		n := p.project.Networks[key]
+		publishes, shared = publishes || !n.Internal, shared || bool(n.External)
+		if !n.Internal && !bool(n.External) && !strings.Contains(p.overlays[key], ".") {
+			own = cmp.Or(own, p.overlays[key])
+		}
+	}
+	// On an external network, another project's containers of the same name would become backends too.
+	switch {
+	case name != "":
+	case !shared:
+		name = s.Name
+	case own != "":
+		name = s.Name + "." + own
+	default:
+		name = p.project.Name + "-" + s.Name
+	}
+	return name, publishes && s.Labels[LabelPublish] == ""
+}
+
+// Declares reports whether the labels of one of the project's services declare a dnet service.
+func (p *Plan) Declares(service, name, network string) bool {
+	s := p.services[service]
+	label, _ := p.balancer(s)
+	return (label == name || label == name+"."+network) && slices.ContainsFunc(sorted(s.Networks), func(key string) bool { return p.overlays[key] == network })
+}
+
+// splitPorts returns the ports that every host can publish, in the label's syntax, and those that stay with each container.
+func splitPorts(ports []types.ServicePortConfig) (published []string, kept []types.ServicePortConfig) {
+	for len(ports) > 0 {
+		first, count := ports[0], 1
+		outer, err := strconv.Atoi(first.Published)
+		address := strings.Trim(first.HostIP, "[]")
+		if err != nil || outer == 0 || first.Mode == "host" || address == "::1" { // the first two let Docker choose the port
+			first.Extensions = nil
+			kept, ports = append(kept, first), ports[1:]
+			continue
+		}
+		for _, next := range ports[1:] { // the loader has expanded ranges
+			if next.HostIP != first.HostIP || next.Protocol != first.Protocol || next.Mode != first.Mode ||
+				next.Published != strconv.Itoa(outer+count) || next.Target != first.Target+uint32(count) {
+				break
+			}
+			count++
+		}
+		ports = ports[count:]
+		text := portRange(outer, count) + ":" + portRange(int(first.Target), count) + "/" + cmp.Or(first.Protocol, "tcp")
+		if address == "" { // Docker relays IPv6 clients to an IPv4 container, and dnet does so at [::]
+			published, address = append(published, text), "::"
+		}
+		published = append(published, net.JoinHostPort(address, text))
+	}
+	return published, kept
+}
+
+func portRange(first, count int) string {
+	if count == 1 {
+		return strconv.Itoa(first)
+	}
+	return fmt.Sprintf("%d-%d", first, first+count-1)
+}

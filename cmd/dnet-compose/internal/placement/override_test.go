@@ -1,0 +1,97 @@
+package placement
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// merged returns the project that Compose sees on a host.
+func merged(t *testing.T, file string, p *Plan, host string) *types.Project {
+	t.Helper()
+	text, err := p.Override(host)
+	if err != nil || strings.Contains(string(text), "hunter2") {
+		t.Fatalf("%v:\n%s", err, text)
+	}
+	return load(t, file, string(text))
+}
+
+func TestOverride(t *testing.T) {
+	const file = `
+services:
+  web:
+    image: x
+    environment: [PASSWORD=$SECRET]
+    labels: [auth=$SECRET]
+    ports: ["8080:80", "127.0.0.1:90-92:190-192/udp", "81", "7000-7010:70"]
+    links: ["db:database"]
+    volumes: ["./a $$b:/conf:ro,z", "cache:/cache"]
+    networks: [front, back]
+  db:
+    image: x
+    ports: ["5432:5432"]
+    deploy: {replicas: 1}
+    volumes: ["data:/data"]
+    networks: {back: {aliases: [pg], ipv4_address: 10.1.0.5, ipv6_address: "fd00::5"}}
+  side.car: {image: x, network_mode: "service:db", pid: "service:db", volumes_from: [db]}
+networks:
+  front: {driver: bridge, driver_opts: {com.docker.network.bridge.name: br0}, labels: {key: $SECRET}}
+  back: {internal: true, enable_ipv6: true, ipam: {config: [{subnet: 10.1.0.0/24}, {subnet: "fd00::/64", ip_range: "fd00::1:0/112"}]}}
+volumes: {data: , cache: }`
+	p := place(t, load(t, file), "h1 web;h2 web;network front: one_interface")
+	first, second := merged(t, file, p, "h1"), merged(t, file, p, "h2")
+
+	front, back := second.Networks["front"], second.Networks["back"]
+	prints(t, "front", fmt.Sprint(front.Driver, front.DriverOpts, front.Labels), "dnetmap[driver:overlay multicast:true network:app_front one_interface:true] map[key:hunter2]")
+	prints(t, "back", fmt.Sprintf("%t %s %s %v", back.Internal, back.DriverOpts["subnet"], back.Ipam.Driver, back.Ipam.Config), "true 10.1.0.0/24,fd00::/64 null []")
+	fixed := p.FixedNetworks()
+	prints(t, "the ranges", fmt.Sprint(len(fixed), fixed[0].IPv4Conf, fixed[0].IPv6Conf, fixed[0].DriverOpts),
+		"1 [{10.1.0.0/24 10.1.0.128/25  map[]}] [{fd00::/64 fd00::1:0/112  map[]}] map[encrypted:true multicast:true]")
+
+	web := second.Services["web"]
+	prints(t, "web's labels", web.Labels, "map[auth:hunter2 dnet.service:web dnet.service.publish:8080:80/tcp,[::]:8080:80/tcp,127.0.0.1:90-92:190-192/udp]")
+	prints(t, "web's own ports", fmt.Sprintf("%d %d %s", len(web.Ports), web.Ports[0].Target, web.Ports[1].Published), "2 81 7000-7010")
+	prints(t, "web's volumes", fmt.Sprint(web.Volumes, web.Volumes[0].Bind.CreateHostPath), "[/srv/app/a $b:/conf:ro,z cache:/cache:rw] false")
+	prints(t, "create_host_path on the first host", first.Services["web"].Volumes[0].Bind.CreateHostPath, "true")
+
+	db := first.Services["db"]
+	in := db.Networks["back"]
+	prints(t, "db", fmt.Sprint(db.GetScale(), len(db.Ports), db.Labels, in.Aliases, in.DriverOpts, in.Ipv4Address, in.Ipv6Address),
+		"1 1 map[] [pg database] map[holder:app-db ip:10.1.0.5,fd00::5]")
+	for _, name := range []string{"db", "side.car"} {
+		s := second.Services[name]
+		prints(t, "the absent "+name, fmt.Sprint(s.GetScale(), s.Volumes, partners(s), s.PullPolicy), "0 [] []never")
+	}
+}
+
+func TestOverrideBesideOtherNetworks(t *testing.T) {
+	const file = `
+x-web: &web {image: x, ports: ["0.0.0.0:80:80"]}
+services:
+  own: {<<: *web, labels: {dnet.service: site, dnet.service.publish: "81:80"}, networks: {mine: {driver_opts: {holder: me}}}}
+  both: {<<: *web, networks: [default, proxy]}
+  only: {<<: *web, networks: [proxy]}
+  inner: {<<: *web, networks: [back]}
+  lan: {<<: *web, networks: [lan]}
+networks:
+  mine: {driver: dnet, driver_opts: {network: shop}, ipam: {driver: "null"}}
+  proxy: {external: true}
+  back: {internal: true}
+  lan: {driver: macvlan}`
+	p := place(t, load(t, file), "h1 own both only inner lan;h2 own both only inner lan")
+	p.LearnExternal([]*Facts{{Name: "h1", Networks: []Network{{Name: "proxy", Driver: "dnet", Options: map[string]string{"network": "edge"}}}}})
+	project := merged(t, file, p, "h2")
+	for name, want := range map[string]string{
+		"own":   "map[dnet.service:site dnet.service.publish:81:80] 1",
+		"both":  "map[dnet.service:both.app_default dnet.service.publish:0.0.0.0:80:80/tcp] 0",
+		"only":  "map[dnet.service:app-only dnet.service.publish:0.0.0.0:80:80/tcp] 0",
+		"inner": "map[dnet.service:inner] 1",
+		"lan":   "map[] 1",
+	} {
+		prints(t, name, fmt.Sprint(project.Services[name].Labels, len(project.Services[name].Ports)), want)
+	}
+	prints(t, "the user's options", fmt.Sprint(project.Networks["mine"].DriverOpts, project.Services["own"].Networks["mine"].DriverOpts), "map[network:shop] map[holder:me]")
+	prints(t, "what down removes", p.OwnNetworks(), "[app_back app_default]")
+}

@@ -1,0 +1,160 @@
+// Package placement computes what dnet compose does with a project and its compose.hosts: each host's override, the order of the
+// hosts, and the reasons not to start. It reads no file and asks no host.
+package placement
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/spelling"
+)
+
+// Plan is a project whose services have their hosts.
+type Plan struct {
+	hostsFile
+	project *types.Project
+	// services includes those of inactive profiles.
+	services types.Services
+	// where holds each service's hosts, in the file's order.
+	where map[string][]string
+	// overlays maps the keys of the networks that span the hosts to dnet's names for them.
+	overlays map[string]string
+}
+
+func invalid(format string, args ...any) error {
+	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
+}
+
+func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+func list(names []string) string { return strings.Join(names, ", ") }
+
+// New places a project by the text of its compose.hosts. It refuses a placement that cannot work.
+func New(project *types.Project, text string) (*Plan, error) {
+	file, err := parseHosts(text)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{hostsFile: file, project: project, services: project.AllServices(), where: map[string][]string{}, overlays: map[string]string{}}
+	for _, h := range p.Hosts {
+		for _, name := range h.services {
+			if err := p.CheckNames(name); err != nil {
+				return nil, lineError(h.line, "%v", err)
+			}
+			if p.Runs(h.Name, name) {
+				return nil, lineError(h.line, "service %q is named twice; for more containers on each host, use scale", name)
+			}
+			p.where[name] = append(p.where[name], h.Name)
+		}
+	}
+	for name := range p.services {
+		if p.where[name] == nil {
+			p.where[name] = []string{p.Hosts[0].Name}
+		}
+	}
+	problems := p.planNetworks()
+	for _, name := range sorted(p.services) {
+		problems = append(problems, p.checkService(p.services[name]))
+	}
+	if err := errors.Join(problems...); err != nil {
+		return nil, cnm.E("", cnm.Invalid, err)
+	}
+	return p, nil
+}
+
+// CheckNames returns an error unless the project has these services.
+func (p *Plan) CheckNames(services ...string) error {
+	for _, name := range services {
+		if _, known := p.services[name]; !known {
+			return invalid("the project has no service %q; %s", name, spelling.Hint(name, sorted(p.services)))
+		}
+	}
+	return nil
+}
+
+// Runs reports whether a service belongs on a host.
+func (p *Plan) Runs(host, service string) bool { return slices.Contains(p.where[service], host) }
+
+// Share returns those of the services that belong on a host.
+func (p *Plan) Share(host string, services []string) []string {
+	return slices.DeleteFunc(slices.Clone(services), func(name string) bool { return !p.Runs(host, name) })
+}
+
+// Replicated reports whether a service has several hosts.
+func (p *Plan) Replicated(service string) bool { return len(p.where[service]) > 1 }
+
+// hostsOf returns the hosts of the services that a function selects, in the file's order.
+func (p *Plan) hostsOf(selects func(types.ServiceConfig) bool) (out []string) {
+	services := slices.DeleteFunc(sorted(p.services), func(name string) bool { return !selects(p.services[name]) })
+	for _, h := range p.Hosts {
+		if len(p.Share(h.Name, services)) > 0 {
+			out = append(out, h.Name)
+		}
+	}
+	return out
+}
+
+// partners returns the services whose namespaces or volumes a service shares.
+func partners(s types.ServiceConfig) (out []string) {
+	for _, mode := range []string{s.NetworkMode, s.Pid, s.Ipc} {
+		if name, is := strings.CutPrefix(mode, types.ServicePrefix); is {
+			out = append(out, name)
+		}
+	}
+	for _, from := range s.VolumesFrom {
+		if !strings.HasPrefix(from, types.ContainerPrefix) {
+			name, _, _ := strings.Cut(from, ":")
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
+func (p *Plan) checkService(s types.ServiceConfig) error {
+	for _, host := range p.where[s.Name] {
+		for _, partner := range partners(s) {
+			if !p.Runs(host, partner) {
+				return fmt.Errorf("service %q shares a namespace or volumes with %q, which %s does not run; give both the same hosts", s.Name, partner, host)
+			}
+		}
+	}
+	if !p.Replicated(s.Name) {
+		return nil
+	}
+	for _, key := range sorted(s.Networks) {
+		if in := attachment(s, key); in.Ipv4Address+in.Ipv6Address+in.MacAddress+s.MacAddress != "" && !p.asks(key, optLocal) {
+			return fmt.Errorf("service %q has a fixed address on network %q, and the hosts %s; give it one host", s.Name, key, list(p.where[s.Name]))
+		}
+	}
+	if published, _ := splitPorts(s.Ports); len(published) > maxPorts {
+		return fmt.Errorf("service %q publishes more than %d ports or ranges, counting IPv4 and IPv6 apart; give it one host", s.Name, maxPorts)
+	}
+	return nil
+}
+
+// Starter returns a compose.hosts that keeps everything on the first of the hosts.
+func Starter(project *types.Project, hosts []string) string {
+	var stateless []string
+	for _, name := range sorted(project.Services) {
+		if s := project.Services[name]; len(s.Ports) > 0 && !slices.ContainsFunc(s.Volumes, holdsData) {
+			stateless = append(stateless, name)
+		}
+	}
+	lines := []string{"# Each line is a host and its services. The first host also runs whatever no line names.", "# Services: " + list(sorted(project.AllServices()))}
+	if len(stateless) > 0 {
+		lines = append(lines, "# With ports, and without a writable volume in the file: "+list(stateless))
+	}
+	for _, host := range hosts {
+		if !hostName.MatchString(host) { // another host chose this name
+			host = fmt.Sprintf("# %q", host)
+		}
+		lines = append(lines, host)
+	}
+	return strings.Join(lines, "\n") + "\n"
+}

@@ -1,0 +1,143 @@
+package placement
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// load merges files with Compose's own loader, as the project "app" in /srv/app.
+func load(t testing.TB, files ...string) *types.Project {
+	t.Helper()
+	details := types.ConfigDetails{WorkingDir: "/srv/app", Environment: types.Mapping{"SECRET": "hunter2"}}
+	for i, text := range files {
+		details.ConfigFiles = append(details.ConfigFiles, types.ConfigFile{Filename: fmt.Sprint(i, ".yaml"), Content: []byte(text)})
+	}
+	project, err := loader.LoadWithContext(t.Context(), details, func(o *loader.Options) { o.SetProjectName("app", true) })
+	if err != nil {
+		t.Fatalf("%v\n%s", err, files[len(files)-1])
+	}
+	return project
+}
+
+// place makes a plan from the lines of a compose.hosts, which ";" separates.
+func place(t *testing.T, project *types.Project, hosts string) *Plan {
+	t.Helper()
+	p, err := New(project, strings.ReplaceAll(hosts, ";", "\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func prints[T any](t *testing.T, what string, got T, want string) {
+	t.Helper()
+	if text := fmt.Sprint(got); text != want {
+		t.Errorf("%s is %s, want %s", what, text, want)
+	}
+}
+
+func TestHostLines(t *testing.T) {
+	file, err := parseHosts("# all\r\n\r\nh1\tweb  db # more\r\nme@h2\nssh://me@h3:22 web\nfar=ssh://[2001:db8::1]\nc=prod\nnetwork default : one_interface")
+	prints(t, "the error", err, "<nil>")
+	prints(t, "the file", file, "{[{h1   [web db] 3} {me@h2   [] 4} {h3 ssh://me@h3:22  [web] 5} {far ssh://[2001:db8::1]  [] 6} {c  prod [] 7}] [{default one_interface 8}]}")
+}
+
+func TestRefusedPlacements(t *testing.T) {
+	project := load(t, `
+services:
+  web: {image: x, networks: [default, back]}
+  vpn: {image: x}
+  tool: {image: x, network_mode: "service:vpn"}
+  backup: {image: x, volumes_from: ["vpn:ro"]}
+  dns: {image: x, networks: {default: {ipv4_address: 10.1.0.5}}}
+networks: {back: {internal: true}}`)
+	for text, want := range map[string]string{
+		"# nothing":                       "names no host",
+		"-v web":                          `:1: "-v" is not a host's name`,
+		"me@-v":                           "is not a host's name",
+		"h$x":                             "is not a host's name",
+		"h1: web":                         "is not a host's name",
+		"h=ssh://-v":                      "is invalid",
+		"h=ssh://-v@h":                    "is invalid",
+		"h=ssh://me:hunter2@h":            `"ssh://me:xxxxx@h" is invalid`,
+		"h=http://h":                      "is invalid",
+		"h=-v":                            "neither a Docker context",
+		"h=":                              "neither a Docker context",
+		"h1\nh1":                          "on line 1 too",
+		"h1\nh2 wbe":                      `:2: the project has no service "wbe"; did you mean "web"?`,
+		"h1 web web":                      "named twice",
+		"h1\none_interface":               "network default: one_interface",
+		"h1\nnetwork back: one_interface": "is internal",
+		"h1\nnetwork front: local":        `no network "front"`,
+		"h1\nnetwork back: fast":          `unknown option "fast"`,
+		"h1\nvolume data: local":          "unknown kind of line",
+		"h1\nh2 tool":                     `with "vpn", which h2 does not run`,
+		"h1\nh2 backup":                   `with "vpn", which h2 does not run`,
+		"h1 dns\nh2 dns":                  "has a fixed address",
+	} {
+		if _, err := New(project, text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestRestrictedBridgeIsNotOpened(t *testing.T) {
+	for _, option := range []string{`enable_icc: "false"`, `enable_ip_masquerade: "0"`, "host_binding_ipv4: 127.0.0.1"} {
+		project := load(t, "services: {web: {image: x}}\nnetworks: {default: {driver_opts: {com.docker.network.bridge."+option+"}}}")
+		if _, err := New(project, "h1"); err == nil || !strings.Contains(err.Error(), "network default: local") {
+			t.Errorf("%s: got %v", option, err)
+		}
+		prints(t, "the overlays", place(t, project, "h1;network default: local").OwnNetworks(), "[]")
+	}
+}
+
+func FuzzHosts(f *testing.F) {
+	f.Add("h1 web\nme@h2\nx=ssh://me@h:22\nc=prod\nnetwork default: local")
+	f.Fuzz(func(t *testing.T, text string) {
+		file, _ := parseHosts(text)
+		for _, h := range file.Hosts {
+			words := []string{h.Name, h.Context}
+			if u, err := ParseAddress(h.Address); err == nil && u.Scheme == "ssh" {
+				words = append(words, u.Hostname(), u.User.Username())
+			}
+			for _, word := range words {
+				if strings.HasPrefix(word, "-") || strings.ContainsAny(word, " /'\"$`;\\") {
+					t.Errorf("accepts %q", word)
+				}
+			}
+		}
+	})
+}
+
+func TestOrder(t *testing.T) {
+	project := load(t, `
+services:
+  db: {image: x}
+  migrate: {image: app, depends_on: [db]}
+  web: {image: app, build: ., depends_on: {migrate: {condition: service_completed_successfully, restart: true}}}
+  tool: {image: x, profiles: [tools], depends_on: [db]}`)
+	for _, test := range []struct{ hosts, names, want string }{
+		{"a web;b web;c web", "", "[{a [db migrate web]} {b [web]} {c [web]}]"},
+		{"a web;b web;c db migrate", "", "[{c [db migrate]} {a [web]} {b [web]}]"},
+		{"a web;b migrate web", "", "[{a [db]} {b [migrate web]} {a [web]}]"},
+		{"a db;b db", "", "[{a [db migrate web]} {b [db]}]"},
+		{"a;b db;c db", "", "[{b [db]} {c [db]} {a [migrate web]}]"},
+		{"a;b tool;c", "tool", "[{a [db]} {b [tool]}]"},
+	} {
+		p := place(t, project, test.hosts)
+		services, err := p.Select(strings.Fields(test.names), true)
+		prints(t, "the error", err, "<nil>")
+		steps, err := p.Order(services)
+		prints(t, test.hosts, fmt.Sprint(steps, err), test.want+" <nil>")
+	}
+	p := place(t, project, "a web;b web;c db migrate;d")
+	prints(t, "the way down", p.Backwards(), "[b a c d]")
+	prints(t, "c's builders", p.Builders(Step{"c", []string{"db", "migrate"}}), "[web]")
+	prints(t, "a restart", p.WithRestarted([]string{"migrate"}), "[migrate web]")
+	prints(t, "a split step", Split([]Step{{"a", []string{"db", "migrate", "web"}}}, []string{"web"}), "[{a [db migrate]} {a [web]}]")
+	prints(t, "the starter's hosts", len(place(t, project, Starter(project, []string{"a", "b", "c db\nd"})).Hosts), "2")
+}

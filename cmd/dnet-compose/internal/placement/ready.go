@@ -1,0 +1,86 @@
+package placement
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/httpapi"
+)
+
+// State is a container's state, as in docker inspect.
+type State struct {
+	Status, StartedAt string
+	ExitCode          int
+	Health            struct{ Status string }
+}
+
+// Progress says how far a started container has come.
+type Progress int
+
+// The stages of a started container.
+const (
+	// Failed is final.
+	Failed Progress = iota
+	// Working is a job that runs, or a container whose health check has not decided.
+	Working
+	// Stalled is a container that restarts, or is not a ready backend. Nothing but a time limit may end that.
+	Stalled
+	// Running is a container without a health check, which may yet exit at once.
+	Running
+	// Done is a healthy container, or a job that has succeeded.
+	Done
+)
+
+// Progress judges a container, given the cluster's services. The text completes a sentence about it.
+func (p *Plan) Progress(c Container, state State, services []httpapi.BalancedService) (Progress, string) {
+	name := c.Service(p.project.Name)
+	switch {
+	case state.Status == "exited" && state.ExitCode == 0 && (p.isJob(name) || c.Labels[LabelPublish] == ""):
+		return Done, "has completed"
+	case state.Status == "exited":
+		return Failed, fmt.Sprintf("has exited with code %d", state.ExitCode)
+	case state.Status == "restarting":
+		return Stalled, fmt.Sprintf("keeps restarting, with exit code %d", state.ExitCode)
+	case state.Status != "running":
+		return Failed, "is " + state.Status
+	case p.isJob(name):
+		return Working, "has not completed"
+	case state.Health.Status == "unhealthy":
+		return Failed, "is unhealthy"
+	case state.Health.Status == "starting":
+		return Working, "has not passed its health check"
+	}
+	if problem := p.backendProblem(c, services); problem != "" {
+		return Stalled, problem
+	}
+	if state.Health.Status == "healthy" {
+		return Done, "is healthy"
+	}
+	return Running, "has only just started"
+}
+
+// backendProblem says why a container gets no connections from the service of its label, or returns "".
+func (p *Plan) backendProblem(c Container, services []httpapi.BalancedService) string {
+	label, spans, found := c.Labels[labelService], false, false
+	for key, network := range p.overlays {
+		own, attached := c.NetworkSettings.Networks[p.project.Networks[key].Name]
+		spans = spans || attached
+		isOwn := func(a netip.Addr) bool { return a.String() == own.IPAddress || a.String() == own.GlobalIPv6Address }
+		for _, s := range services {
+			i := slices.IndexFunc(s.Members, func(m httpapi.ServiceMember) bool { return slices.ContainsFunc(m.Addresses, isOwn) })
+			if i < 0 || s.Network != network || (!strings.EqualFold(label, s.Name) && !strings.EqualFold(label, s.Name+"."+network)) {
+				continue
+			}
+			if m := s.Members[i]; m.State != httpapi.MemberReady {
+				return strings.TrimSuffix(fmt.Sprintf("is a %s backend of %s.%s: %s", m.State, s.Name, network, m.Reason), ": ")
+			}
+			found = true
+		}
+	}
+	if label != "" && spans && !found {
+		return "is no backend of service " + label + " (dnet doctor on its host says why)"
+	}
+	return ""
+}
