@@ -1,5 +1,5 @@
-// Command dnet-compose prints the networking of a Compose project as JSON, for dnet apply. It is a separate binary because the Compose
-// loader would slow the start of dnet, and add to the daemon's memory.
+// Command dnet-compose implements dnet compose, and prints the networking of a Compose project as JSON for dnet apply. It is a separate
+// binary because the Compose loader would slow the start of dnet, and add to the daemon's memory.
 package main
 
 import (
@@ -7,23 +7,34 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 
 	"github.com/sirupsen/logrus"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/deploy"
+	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
+	"github.com/docker/libnetwork/cmd/internal/version"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
 func main() {
+	if len(os.Args) > 1 && os.Args[1] == command.DeployFlag {
+		logrus.SetOutput(io.Discard) // Docker Compose prints the loader's warnings itself
+		os.Exit(command.Run(context.Background(), command.Options{
+			Args: os.Args[2:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+			Getenv: os.Getenv, Version: version.Version(), Deployer: deploy.Deployer{},
+		}))
+	}
 	project := flag.String("project", "", "`name` of the project")
 	piped := flag.Bool("request", false, "read the files and options from the standard input, as JSON")
 	flag.Usage = func() {
-		fmt.Fprintln(os.Stderr, "usage: dnet-compose [--project=NAME] FILE...\nIt is started by: dnet apply -f compose.yaml")
+		fmt.Fprintln(os.Stderr, "usage: dnet-compose [--project=NAME] FILE...\nIt is started by dnet compose, and by: dnet apply -f compose.yaml")
 	}
 	flag.Parse()
 	if flag.NArg() == 0 && !*piped {

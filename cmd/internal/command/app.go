@@ -30,6 +30,8 @@ type Options struct {
 	Plugin Plugin
 	// Compose reads Compose files. Commands that read declarations require it.
 	Compose declaration.Compose
+	// Deployer implements "dnet compose".
+	Deployer Deployer
 }
 
 // Daemon implements `dnet daemon` and `dnet config`. An implementation may exec another program; its methods then return only on

@@ -52,6 +52,9 @@ func flagHabits(cmd *cobra.Command) map[string]string {
 		return out
 	case "network create":
 		return networkHabits()
+	case "compose up", "compose down", "compose ps", "compose logs", "compose pull", "compose start", "compose stop", "compose restart",
+		"compose run", "compose exec", "compose config":
+		return composeHabits()
 	case "events":
 		const end = "use --count, or set a time limit: timeout 10 dnet events"
 		return map[string]string{"until": end, "stream": end, "no-trunc": "JSON output is not truncated: --format json"}
@@ -78,7 +81,7 @@ func flagHabits(cmd *cobra.Command) map[string]string {
 // otherFlag returns the advice for an unknown flag that flagHabits does not list, or "".
 func otherFlag(cmd *cobra.Command) string {
 	switch {
-	case cmd.Annotations[program] != "":
+	case cmd.Annotations[program] != "" && cmd.Parent().Name() != "compose":
 		return "dnet only sets up networking: the command is otherwise an ordinary host process"
 	case cmd.Name() == "create" && cmd.Parent().Name() == "container":
 		return "this only creates a container's network; pass process options to dnet run"
@@ -134,21 +137,20 @@ func commandHabits() map[string]string {
 	for why, commands := range map[string][]string{
 		"there are no images: dnet run starts a host command, as in dnet run -- PROGRAM": {
 			"images", "image", "pull", "push", "build", "buildx", "builder", "rmi", "tag", "load", "save", "export", "commit", "history", "login", "logout", "search", "manifest"},
-		"dnet keeps no logs; redirect the output: dnet run ... > FILE":                                   {"logs", "attach", "container logs"},
-		"run the command again: dnet run --name NAME -- PROGRAM":                                         {"start", "restart", "container start", "container restart"},
-		"pause the process with kill -STOP PID, and resume it with kill -CONT PID":                       {"pause", "unpause"},
-		"dnet run waits for its command and returns its exit code":                                       {"wait"},
-		"there are no volumes: containers use the host's filesystem":                                     {"volume", "cp", "mount"},
-		"choose the name with: dnet run --name NAME":                                                     {"rename", "container rename"},
-		"to remove unused networks, use: dnet network prune":                                             {"system", "container prune"},
-		"to create a cluster, use: dnet cluster init":                                                    {"swarm", "node", "stack"},
-		"create each network with dnet network create, and start each container with dnet run":           {"kube", "generate"},
-		"start the containers with dnet run, then apply the file's networks: dnet apply -f compose.yaml": {"compose"},
-		"to share a container's network, use: dnet exec NAME -- PROGRAM":                                 {"pod"},
-		"to restore links, addresses and firewall rules, use: dnet repair":                               {"network reload"},
-		"check the exit code of: dnet network inspect NAME":                                              {"network exists"},
-		"re-create the network with the new settings: dnet network rm, dnet network create":              {"network update"},
-		"the daemon runs as root; use: sudo dnet":                                                        {"unshare"},
+		"dnet keeps no logs; redirect the output: dnet run ... > FILE":                         {"logs", "attach", "container logs"},
+		"run the command again: dnet run --name NAME -- PROGRAM":                               {"start", "restart", "container start", "container restart"},
+		"pause the process with kill -STOP PID, and resume it with kill -CONT PID":             {"pause", "unpause"},
+		"dnet run waits for its command and returns its exit code":                             {"wait"},
+		"there are no volumes: containers use the host's filesystem":                           {"volume", "cp", "mount"},
+		"choose the name with: dnet run --name NAME":                                           {"rename", "container rename"},
+		"to remove unused networks, use: dnet network prune":                                   {"system", "container prune"},
+		"to create a cluster, use: dnet cluster init":                                          {"swarm", "node", "stack"},
+		"create each network with dnet network create, and start each container with dnet run": {"kube", "generate"},
+		"to share a container's network, use: dnet exec NAME -- PROGRAM":                       {"pod"},
+		"to restore links, addresses and firewall rules, use: dnet repair":                     {"network reload"},
+		"check the exit code of: dnet network inspect NAME":                                    {"network exists"},
+		"re-create the network with the new settings: dnet network rm, dnet network create":    {"network update"},
+		"the daemon runs as root; use: sudo dnet":                                              {"unshare"},
 	} {
 		for _, command := range commands {
 			out[command] = why

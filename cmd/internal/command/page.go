@@ -60,7 +60,7 @@ func writePage(out io.Writer, root *cobra.Command) {
 		if cmd.Hidden || cmd.Name() == "help" || cmd.Name() == "completion" {
 			return
 		}
-		if !cmd.HasSubCommands() || cmd == root {
+		if !cmd.HasSubCommands() || cmd.HasAvailableLocalFlags() {
 			writeSection(out, cmd)
 		}
 		for _, below := range cmd.Commands() {

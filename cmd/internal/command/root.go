@@ -27,7 +27,7 @@ func (a *app) root() *cobra.Command {
 		&cobra.Group{ID: watch, Title: "Containers and monitoring:"}, &cobra.Group{ID: fleet, Title: "Cluster:"}, &cobra.Group{ID: care, Title: "Daemon:"})
 	add(root, things, a.networkCommand(), a.endpointCommand(), a.sandboxCommand(), a.serviceCommand(), a.policyCommand(), a.peerCommand(), a.containerCommand(), a.applyCommand(), a.diffCommand(), a.getCommand(), a.importCommand())
 	add(root, watch, a.runCommand(), a.execCommand(), a.stopCommand(), a.killCommand(), a.removeCommand(), a.psCommand(), a.portCommand(), a.inspectCommand(), a.topCommand(), a.webCommand(), a.eventsCommand(), a.flowsCommand(), a.dnsCommand(), a.whyCommand())
-	add(root, fleet, a.clusterCommand())
+	add(root, fleet, a.clusterCommand(), a.composeCommand())
 	add(root, care, a.daemonCommand(), a.pluginCommand(), a.setupCommand(), a.configCommand(), a.repairCommand(), a.doctorCommand(), a.dumpCommand(),
 		a.infoCommand(), a.versionCommand())
 	root.AddCommand(a.pageCommand())

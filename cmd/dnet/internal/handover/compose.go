@@ -7,9 +7,15 @@ import (
 	"os"
 	"os/exec"
 
+	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 	"github.com/docker/libnetwork/internal/cnm"
 )
+
+// Deploy execs dnet-compose. It ignores its parameters, because that program parses the flags again from d.Args.
+func (d Daemon) Deploy(context.Context, command.ComposeCall) (int, error) {
+	return 0, become("run Compose", Compose, append([]string{command.DeployFlag}, d.Args...))
+}
 
 // ReadCompose runs dnet-compose to read a Compose project.
 func (Daemon) ReadCompose(ctx context.Context, request declaration.ComposeRequest) (declaration.ComposeProject, error) {

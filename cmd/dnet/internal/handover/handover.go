@@ -21,7 +21,7 @@ import (
 const (
 	// Name is the daemon's binary.
 	Name = "dnetd"
-	// Compose is the binary that reads Compose files.
+	// Compose is the binary that reads and deploys Compose projects.
 	Compose = "dnet-compose"
 	// Folder is the directory in which packages install dnetd and dnet-compose. It is not in $PATH.
 	Folder = "/usr/libexec/dnet"
@@ -47,13 +47,15 @@ func (d Daemon) Serve(context.Context, settings.Plugin) error {
 	return d.become("run the Docker plugin")
 }
 
-func (d Daemon) become(operation string) error {
-	// Ignore the error. If the running binary's path is unknown, the search for dnetd just skips that binary's
+func (d Daemon) become(operation string) error { return become(operation, Name, d.Args) }
+
+func become(operation, program string, args []string) error {
+	// Ignore the error. If the running binary's path is unknown, the search just skips that binary's
 	// directory.
 	self, _ := os.Executable()
-	path, err := find(Name, self, Folder)
+	path, err := find(program, self, Folder)
 	if err == nil {
-		err = replace(path, d.Args)
+		err = replace(path, args)
 	}
 	return cnm.E(operation, cnm.Unavailable, err)
 }

@@ -1,0 +1,121 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+func (j *job) down(ctx context.Context) error {
+	if err := j.plan.CheckNames(j.Args...); err != nil {
+		return err
+	}
+	if err := j.surveyAll(ctx); err != nil {
+		return err
+	}
+	if err := j.consent(ctx, j.plan.CheckHosts(j.found)); err != nil {
+		return err
+	}
+	networks := j.plan.OwnNetworks()
+	var left []string
+	for _, name := range j.plan.Backwards() {
+		h := j.host(name)
+		for _, n := range h.Networks {
+			if j.ownsNetwork(n) { // the file may no longer have it
+				networks = append(networks, n.Creates())
+			}
+		}
+		j.markChanged(h)
+		if err := cmp.Or(j.compose(ctx, h, "down", passOn(j.Flags), j.Args), h.refresh(ctx)); err != nil {
+			return j.conclude(err)
+		}
+		left = append(left, h.Services(j.project.Name)...)
+	}
+	if j.DryRun {
+		return nil
+	}
+	j.spread(ctx)
+	declared, err := j.declared(ctx, slices.DeleteFunc(j.plan.All(), func(name string) bool { return slices.Contains(left, name) }))
+	if err := cmp.Or(err, j.removeServices(ctx, declared)); err != nil {
+		return err
+	}
+	if len(left) == 0 {
+		return errors.Join(j.removeNetworks(ctx, networks), j.removeOverride())
+	}
+	if len(j.Args) == 0 {
+		j.Notef("warning: the networks stay, for the containers of %s; to remove all, run: dnet compose --profile '*' down --remove-orphans\n",
+			strings.Join(slices.Compact(slices.Sorted(slices.Values(left))), ", "))
+	}
+	return nil
+}
+
+// removeServices removes those that have no backend. A service with an option would outlive them.
+func (j *job) removeServices(ctx context.Context, services []httpapi.BalancedService) error {
+	for _, s := range services {
+		if len(s.Members) > 0 {
+			continue
+		}
+		if err := j.Daemon.DeleteBalancedService(ctx, s.ID); err != nil && !errors.Is(err, cnm.NotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeNetworks removes dnet networks that no container uses.
+func (j *job) removeNetworks(ctx context.Context, names []string) error {
+	networks, err := j.Daemon.Networks(ctx, client.NetworkFilter{})
+	if err != nil {
+		return err
+	}
+	endpoints, err := j.Daemon.Services(ctx, client.EndpointFilter{})
+	if err != nil {
+		return err
+	}
+	for _, n := range networks {
+		switch i := slices.IndexFunc(endpoints, func(e httpapi.Endpoint) bool { return e.NetworkID == n.ID && e.Container != "" }); {
+		case !slices.Contains(names, n.Name):
+		case i >= 0:
+			j.Notef("warning: network %s stays, because container %s uses it\n", n.Name, cmp.Or(endpoints[i].ContainerName, endpoints[i].Container))
+		default:
+			err = errors.Join(err, j.removeNetwork(ctx, n))
+		}
+	}
+	j.spread(ctx)
+	return err
+}
+
+// removeNetwork removes a dnet network with its services, and what Compose has left of it in Docker.
+func (j *job) removeNetwork(ctx context.Context, n httpapi.Network) error {
+	for _, h := range j.hosts {
+		if i := slices.IndexFunc(h.Networks, func(own placement.Network) bool { return j.ownsNetwork(own) && own.Creates() == n.Name }); i >= 0 {
+			if err := h.removeNetwork(ctx, h.Networks[i]); err != nil {
+				return err
+			}
+		}
+	}
+	services, err := j.Daemon.BalancedServices(ctx, n.ID)
+	if err := cmp.Or(err, j.removeServices(ctx, services)); err != nil {
+		return err
+	}
+	ingress, ingressErr := j.Daemon.Policies(ctx, n.ID)
+	egress, egressErr := j.Daemon.EgressPolicies(ctx, n.ID)
+	if err := cmp.Or(ingressErr, egressErr); err != nil {
+		return err
+	}
+	j.spread(ctx)
+	if err := j.Daemon.DeleteNetwork(ctx, n.ID, false); err != nil {
+		return err
+	}
+	for _, policy := range slices.Concat(ingress, egress) {
+		j.Notef("warning: policy %s was removed with network %s; create it again after the next up\n", policy.Name, n.Name)
+	}
+	return nil
+}

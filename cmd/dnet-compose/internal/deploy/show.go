@@ -1,0 +1,137 @@
+package deploy
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+func (j *job) ps(ctx context.Context) error {
+	if _, err := j.begin(ctx, false); err != nil {
+		return err
+	}
+	format, flags := cmp.Or(j.value("format"), "table"), passOn(j.Flags)
+	structured := (format == "table" || format == "json") && !j.on("quiet") && !j.on("services")
+	if structured {
+		flags = append(passOn(j.Flags, "format"), "--format=json")
+	}
+	answers := make([]string, len(j.hosts))
+	errs := together(j.hosts, func(i int, h *host) error {
+		cmd, err := j.command(ctx, h, "ps", flags, j.Args)
+		if err == nil {
+			cmd.Stdout = nil
+			answers[i], err = output(cmd)
+		}
+		return cnm.Wrap(h.Name, err)
+	})
+	var lines []string
+	var rows [][]string
+	for i, h := range j.hosts {
+		for n, line := range strings.Split(answers[i], "\n") {
+			switch {
+			case line == "", j.on("services") && slices.Contains(lines, line):
+			case !structured && n == 0 && len(lines) > 0 && strings.HasPrefix(format, "table "): // another heading
+			case !structured:
+				lines = append(lines, line)
+			case format == "json":
+				lines = append(lines, fmt.Sprintf(`{"Host":%q,%s`, h.Name, strings.TrimPrefix(line, "{")))
+			default:
+				row, err := h.row(line)
+				rows, errs = append(rows, row), append(errs, err)
+			}
+		}
+	}
+	return errors.Join(j.print(structured && format == "table", rows, lines), errors.Join(errs...), j.silent)
+}
+
+func (j *job) print(table bool, rows [][]string, lines []string) (err error) {
+	if table {
+		j.Table([]string{"HOST", "NAME", "IMAGE", "SERVICE", "STATUS", "PORTS"}, rows, j.on("no-trunc"))
+	} else if len(lines) > 0 {
+		_, err = fmt.Fprintln(j.Stdout, strings.Join(lines, "\n"))
+	}
+	return err
+}
+
+// row converts a line of Compose's JSON. It adds the ports of the container's service, which Docker does not know.
+func (h *host) row(line string) ([]string, error) {
+	var entry struct{ Name, Image, Service, Status, Ports string }
+	err := json.Unmarshal([]byte(line), &entry)
+	ports := []string{entry.Ports}
+	for _, c := range h.Containers {
+		if c.Name() == entry.Name && c.Running() && c.Service(c.Labels[placement.LabelProject]) != "" {
+			ports = append(strings.Split(c.Labels[placement.LabelPublish], ","), ports...)
+		}
+	}
+	ports = slices.DeleteFunc(ports, func(text string) bool { return text == "" })
+	return []string{h.Name, entry.Name, entry.Image, entry.Service, entry.Status, strings.Join(ports, ", ")}, cnm.Wrap(h.Name, err)
+}
+
+func (j *job) logs(ctx context.Context) error {
+	services, err := j.begin(ctx, false)
+	if err != nil {
+		return err
+	}
+	if j.silent != nil && j.on("follow") {
+		j.Notef("warning: %v\n", j.silent)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var mu sync.Mutex
+	errs := together(j.hosts, func(_ int, h *host) error {
+		present := j.present(h, services)
+		if len(present) == 0 {
+			return nil
+		}
+		cmd, err := j.command(ctx, h, "logs", passOn(j.Flags), present)
+		if err != nil {
+			return err
+		}
+		out := &lineWriter{mu: &mu, to: j.Stdout, failed: cancel}
+		if !j.on("no-log-prefix") {
+			out.prefix = h.Name + " "
+		}
+		cmd.Stdout = out
+		return cnm.Wrap(h.Name+": docker compose logs", cmd.Run())
+	})
+	if ctx.Err() != nil { // the user has seen enough
+		return exitStatus(130)
+	}
+	return errors.Join(append(errs, j.silent)...)
+}
+
+// lineWriter writes whole lines with a prefix, so that those of several hosts do not mix. Compose ends every line.
+type lineWriter struct {
+	mu     *sync.Mutex
+	to     io.Writer
+	prefix string
+	failed func()
+	rest   []byte
+}
+
+// Write implements io.Writer.
+func (w *lineWriter) Write(text []byte) (int, error) {
+	end := bytes.LastIndexByte(text, '\n') + 1
+	var out []byte
+	for line := range bytes.Lines(text[:end]) {
+		out, w.rest = append(append(append(out, w.prefix...), w.rest...), line...), nil
+	}
+	w.rest = append(w.rest, text[end:]...)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, err := w.to.Write(out)
+	if err != nil {
+		w.failed()
+	}
+	return len(text), err
+}

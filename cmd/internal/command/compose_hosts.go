@@ -1,0 +1,195 @@
+package command
+
+import (
+	"context"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/internal/declaration"
+)
+
+// DeployFlag, as the first argument of dnet-compose, says that the others are dnet's.
+const DeployFlag = "--dnet"
+
+// Deployer implements `dnet compose`. An implementation may exec another program, and then returns only on failure.
+type Deployer interface {
+	// Deploy returns an exit code other than 0 only for the user's command in run and exec.
+	Deploy(context.Context, ComposeCall) (exitCode int, err error)
+}
+
+// ComposeCall is a parsed command line of `dnet compose`.
+type ComposeCall struct {
+	// Verb is the subcommand, such as "up", and Args are its positional arguments.
+	Verb string
+	Args []string
+	// Files, Directory and Project hold the flags that select the project.
+	Files     []string
+	Directory string
+	Project   declaration.ComposeOptions
+	// Global holds Compose's other flags before the verb, and Flags those after it.
+	Global, Flags ComposeFlags
+	DryRun        bool
+
+	Daemon                *client.Client
+	Stdin, Stdout, Stderr *os.File
+	// Notef prints to the standard error, and Table to the standard output. Both escape control characters.
+	Notef func(format string, args ...any)
+	Table func(heading []string, rows [][]string, whole bool)
+}
+
+// ComposeFlags holds the values of the flags that were given, by their long names. Those of a switch are "true" or "false".
+type ComposeFlags map[string][]string
+
+// composeVerb describes a subcommand of dnet compose.
+type composeVerb struct {
+	use, short string
+	args       cobra.PositionalArgs
+	// switches and values list Compose's own flags without and with a value, each as NAME or NAME,LETTER.
+	switches, values string
+}
+
+func composeVerbs() []composeVerb {
+	return []composeVerb{
+		{
+			use: "up [SERVICE...]", short: "Deploy or update the project, one host at a time",
+			switches: "always-recreate-deps build detach,d force-recreate no-build no-color no-deps no-recreate no-start quiet-build quiet-pull remove-orphans renew-anon-volumes,V",
+			values:   "pull scale timeout,t",
+		},
+		{use: "down [SERVICE...]", short: "Remove the project's containers, services and networks", switches: "remove-orphans volumes,v", values: "rmi timeout,t"},
+		{use: "ps [SERVICE...]", short: "List the containers of all hosts", switches: "all,a no-trunc orphans quiet,q services", values: "filter format status"},
+		{use: "logs [SERVICE...]", short: "Show the logs of all hosts", switches: "follow,f no-color no-log-prefix timestamps,t", values: "index since tail,n until"},
+		{use: "pull [SERVICE...]", short: "Pull each host's images", switches: "ignore-buildable ignore-pull-failures include-deps quiet,q", values: "policy"},
+		{use: "stop [SERVICE...]", short: "Stop containers on all hosts", values: "timeout,t"},
+		{use: "start [SERVICE...]", short: "Start stopped containers, one host at a time"},
+		{use: "restart [SERVICE...]", short: "Restart containers, one host at a time", switches: "no-deps", values: "timeout,t"},
+		{
+			use: "run SERVICE [COMMAND...]", short: "Run a one-off container on a host of a service", args: serviceAndCommand("SERVICE"),
+			switches: "build detach,d interactive,i no-deps no-TTY,T no-tty quiet,q quiet-build quiet-pull remove-orphans rm service-ports,P tty,t use-aliases",
+			values:   "cap-add cap-drop entrypoint env,e env-from-file label,l name publish,p pull user,u volume,v workdir,w",
+		},
+		{
+			use: "exec SERVICE COMMAND...", short: "Run a command in a running container of a service", args: serviceAndCommand("SERVICE", "COMMAND"),
+			switches: "detach,d interactive,i no-TTY,T no-tty privileged tty,t", values: "env,e index user,u workdir,w",
+		},
+		{use: "config HOST", short: "Print the override that Compose gets for a host", args: exactly("HOST")},
+	}
+}
+
+// serviceAndCommand is like atLeast, but lets a command have empty arguments.
+func serviceAndCommand(names ...string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		return count(args[:min(len(args), len(names))], -1, names)
+	}
+}
+
+func (a *app) composeCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "compose", Short: "Run an unchanged Compose project on several hosts",
+		Long: `Runs Docker Compose for each host in the project's file compose.hosts, here directly and elsewhere over SSH. A generated
+override puts the project on overlay networks, and gives each host its own services. Your files stay as they are.
+
+Each line of compose.hosts is a host and its services. The first host also runs whatever no line names:
+
+  host1 web
+  host2 web worker`,
+		Example: "  dnet compose up\n  dnet compose --profile tools run --rm migrate\n  dnet compose logs -f web",
+	}
+	call := &ComposeCall{Stdin: a.Stdin, Stdout: a.Stdout, Stderr: a.Stderr, Notef: a.notef, Table: a.table}
+	flags := cmd.Flags()
+	flags.StringArrayVarP(&call.Files, "file", "f", nil, "Compose `file`; repeatable")
+	flags.StringVar(&call.Directory, "project-directory", "", "`directory` of the project and of compose.hosts (default that of the first file)")
+	flags.StringVarP(&call.Project.ProjectName, "project-name", "p", "", "`name` of the project")
+	flags.StringArrayVar(&call.Project.EnvFiles, "env-file", nil, "`file` with variables, instead of .env; repeatable")
+	flags.StringArrayVar(&call.Project.Profiles, "profile", nil, "`profile` to enable; repeatable")
+	cmd.PersistentFlags().BoolVar(&call.DryRun, "dry-run", false, "check the hosts, and only show what Compose would do")
+	acceptComposeFlags(cmd, "compatibility", "ansi parallel progress")
+	for _, verb := range composeVerbs() {
+		cmd.AddCommand(a.composeVerbCommand(verb, call))
+	}
+	return group(cmd)
+}
+
+func (a *app) composeVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Command {
+	cmd := &cobra.Command{Use: verb.use, Short: verb.short, Long: verb.short + ".", Args: verb.args, ValidArgsFunction: cobra.NoFileCompletions}
+	acceptComposeFlags(cmd, verb.switches, verb.values)
+	flags, name := cmd.Flags(), cmd.Name()
+	if name == "up" || name == "start" || name == "restart" {
+		flags.Bool("wait", true, "go to the next host only when this one's containers are healthy and its backends ready")
+		flags.Uint32("wait-timeout", 0, "`seconds` to wait for each host; 0 leaves that to the health checks")
+	}
+	if name == "up" || name == "down" {
+		flags.BoolP("yes", "y", false, "answer yes to all questions")
+	}
+	switch name {
+	case "up":
+		flags.StringArray("leave-data", nil, "let this `service` move away from its volumes, which are not copied; repeatable")
+	case "run", "exec":
+		cmd.Annotations = map[string]string{program: "true"}
+		flags.SetInterspersed(false)
+	}
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
+		call.Verb, call.Args, call.Daemon = name, args, c
+		call.Global = givenFlags(cmd.Parent(), func(f *pflag.Flag) bool { return f.Hidden })
+		call.Flags = givenFlags(cmd, func(*pflag.Flag) bool { return true })
+		code, err := a.Deployer.Deploy(ctx, *call)
+		if code != 0 {
+			return exitCode(code)
+		}
+		return err
+	})
+	return cmd
+}
+
+// acceptComposeFlags adds flags that are passed on to Docker Compose. The help only lists them, since Compose describes them.
+func acceptComposeFlags(cmd *cobra.Command, switches, values string) {
+	for i, spelling := range strings.Fields(switches + " " + values) {
+		name, letter, _ := strings.Cut(spelling, ",")
+		if i < len(strings.Fields(switches)) {
+			cmd.Flags().BoolP(name, letter, false, "")
+		} else {
+			cmd.Flags().StringArrayP(name, letter, nil, "")
+		}
+		cmd.Flags().Lookup(name).Hidden = true
+		if i == 0 {
+			cmd.Long += "\n\nThese flags are Docker Compose's own:"
+		}
+		if i%5 == 0 {
+			cmd.Long += "\n "
+		}
+		cmd.Long += " " + dashed(name)
+	}
+}
+
+// givenFlags returns some of the flags that the user gave a command, without the inherited ones.
+func givenFlags(cmd *cobra.Command, wanted func(*pflag.Flag) bool) ComposeFlags {
+	out := ComposeFlags{}
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if !f.Changed || !wanted(f) {
+			return
+		}
+		out[f.Name] = []string{f.Value.String()}
+		if list, is := f.Value.(pflag.SliceValue); is {
+			out[f.Name] = list.GetSlice()
+		}
+	})
+	return out
+}
+
+// composeHabits returns the advice for flags that a verb of dnet compose lacks.
+func composeHabits() map[string]string {
+	out := map[string]string{}
+	for why, flags := range map[string]string{
+		"containers always run in the background; follow them with: dnet compose logs -f": "abort-on-container-exit abort-on-container-failure " +
+			"attach attach-dependencies exit-code-from menu no-attach no-log-prefix timestamps watch",
+		"put it before the command, as in: dnet compose -f prod.yaml up": "f file p project-name project-directory profile env-file",
+	} {
+		for flag := range strings.FieldsSeq(flags) {
+			out[flag] = why
+		}
+	}
+	return out
+}
