@@ -71,11 +71,15 @@ func (s *site) checkNames(t *testing.T) {
 	const addresses = "getent ahostsv4 %s | cut -d ' ' -f 1 | sort -u"
 	front := strings.Join(s.webs(t, "{{.NetworkSettings.Networks.shop_front.IPAddress}}"), "\n")
 	back := strings.Join(s.webs(t, "{{.NetworkSettings.Networks.shop_back.IPAddress}}"), "\n")
+	web := "web"
+	if s.unchanged { // the replicas are a service, whose own name is its VIP
+		web = "tasks.web"
+	}
 	await(t, "the names of all replicas", func() error {
 		return errors.Join(
-			s.says("proxy", fmt.Sprintf(addresses, "web"), front),
+			s.says("proxy", fmt.Sprintf(addresses, web), front),
 			s.says("admin", fmt.Sprintf(addresses, "www"), front),
-			s.says("db", fmt.Sprintf(addresses, "web"), back),
+			s.says("db", fmt.Sprintf(addresses, web), back),
 			s.says("web", fmt.Sprintf(addresses, "shop-replica-1"), s.address(t, "replica", "back")),
 		)
 	})
@@ -121,7 +125,7 @@ func (s *site) rabbitMQ(t *testing.T) {
 			return s.says(node, fmt.Sprintf(call, "rabbit_nodes list_running []")+" | grep -o 'rabbit[0-9]' | sort | xargs", "rabbit1 rabbit2 rabbit3")
 		})
 	}
-	s.onAll(t, s.composeCommand("queue", "down"))
+	s.remove(t, "queue")
 }
 
 // formRedisCluster gives each node a third of the slots.

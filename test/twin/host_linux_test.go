@@ -27,7 +27,7 @@ func await(t testing.TB, what string, try func() error) {
 }
 
 // newHost installs a host with Docker, and with dnet unless programs is empty.
-func newHost(t *testing.T, number int, programs string) *host {
+func newHost(t testing.TB, number int, programs string) *host {
 	t.Helper()
 	h := testhost.NewServer(t, testhost.ServerConfig{Name: fmt.Sprint("host", number), Number: number, Programs: programs, Docker: true})
 	t.Cleanup(func() {

@@ -64,16 +64,23 @@ type site struct {
 	// hostDNS says that dnet runs beside a Docker before 28, with the limits that docs/runtimes/docker.md lists: names on internal
 	// networks and those of several replicas resolve only on their own host, and other names resolve on all networks.
 	hostDNS bool
+	// unchanged says that the projects are as on the bridge, and that dnet compose runs them.
+	unchanged bool
 }
 
 // newSite boots hosts that have the image and the projects. With the directory of dnet's programs, they form a cluster.
-func newSite(t *testing.T, hosts int, programs, compose, image string) *site {
-	s := &site{services: placement(), compose: compose, version: 1}
+func newSite(t *testing.T, hosts int, programs, compose, image string, unchanged bool) *site {
+	s := &site{services: placement(), compose: compose, version: 1, unchanged: unchanged}
 	testhost.NewLAN(t)
 	for i := range hosts {
 		h := newHost(t, i+1, programs)
 		s.hosts = append(s.hosts, h)
-		copyProjects(t, h)
+		s.copyProjects(t, h)
+	}
+	if unchanged {
+		installSSH(t, s.hosts, compose)
+	}
+	for _, h := range s.hosts {
 		check(t, h.PowerOn())
 	}
 	for _, h := range s.hosts {
@@ -89,11 +96,11 @@ func newSite(t *testing.T, hosts int, programs, compose, image string) *site {
 	return s
 }
 
-// copyProjects gives a host the projects. On a host with dnet, a project's dnet.yaml replaces the networks: block, which
+// copyProjects gives a host the projects. Where they are edited for dnet, a project's dnet.yaml replaces the networks: block, which
 // ends each file. A project without one has only an external network and Docker's default.
-func copyProjects(t *testing.T, h *host) {
+func (s *site) copyProjects(t *testing.T, h *host) {
 	check(t, os.CopyFS(filepath.Join(h.Dir, "projects"), os.DirFS("testdata")))
-	if h.Programs == "" {
+	if h.Programs == "" || s.unchanged {
 		return
 	}
 	const block = "\nnetworks:\n"
@@ -161,6 +168,10 @@ func (s *site) composeCommand(project, arguments string) string {
 // up starts each host's share of a project.
 func (s *site) up(t *testing.T, project, flags string) {
 	t.Helper()
+	if s.unchanged {
+		s.deploy(t, project, flags)
+		return
+	}
 	for _, h := range s.hosts {
 		var scales, names string
 		for _, v := range s.services {
@@ -173,6 +184,16 @@ func (s *site) up(t *testing.T, project, flags string) {
 			h.Run(t, s.composeCommand(project, "up --detach --no-deps --pull never "+flags+scales+names))
 		}
 	}
+}
+
+// remove takes a project down on all hosts.
+func (s *site) remove(t *testing.T, project string) {
+	t.Helper()
+	if s.unchanged {
+		s.hosts[0].Run(t, s.deployCommand(project, "down"))
+		return
+	}
+	s.onAll(t, s.composeCommand(project, "down"))
 }
 
 // inside runs a shell script in the first container of a service.

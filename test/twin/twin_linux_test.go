@@ -23,9 +23,10 @@ func TestTwin(t *testing.T) {
 	testhost.Reserve(t, 3)
 	testhost.UseDocker(t)
 	compose := filepath.Join(kerneltest.Conda(t, "compose"), "bin", "docker-compose")
-	programs := binaries.Dir(t, "dnet", "dnetd", "dnet-store", "dnet-wireguard")
-	t.Run("bridge", func(t *testing.T) { newSite(t, 1, "", compose, image).drive(t) })
-	t.Run("dnet", func(t *testing.T) { newSite(t, 3, programs, compose, image).drive(t) })
+	programs := binaries.Dir(t, "dnet", "dnetd", "dnet-compose", "dnet-store", "dnet-wireguard")
+	t.Run("bridge", func(t *testing.T) { newSite(t, 1, "", compose, image, false).drive(t) })
+	t.Run("dnet", func(t *testing.T) { newSite(t, 3, programs, compose, image, false).drive(t) })
+	t.Run("compose", func(t *testing.T) { newSite(t, 3, programs, compose, image, true).drive(t) })
 }
 
 // drive runs the operations, each on the result of those before it.
@@ -127,7 +128,11 @@ func (s *site) followProxy(t *testing.T, old string) {
 }
 
 func (s *site) scale(t *testing.T) {
-	for _, hosts := range [][]int{{0, 1, 2, 1, 2}, {0, 1, 2}} {
+	more := []int{0, 1, 2, 1, 2}
+	if s.unchanged { // dnet compose gives each host the same number
+		more = append(more, 0)
+	}
+	for _, hosts := range [][]int{more, {0, 1, 2}} {
 		s.service("web").hosts = hosts
 		s.up(t, "shop", "")
 		s.checkProxy(t)
@@ -225,7 +230,7 @@ func (s *site) powerCut(t *testing.T) {
 // down leaves nothing behind, and a project starts again afterwards.
 func (s *site) down(t *testing.T) {
 	for _, project := range append(projects(), "alerts") {
-		s.onAll(t, s.composeCommand(project, "down"))
+		s.remove(t, project)
 	}
 	for _, h := range s.hosts {
 		if left := h.Run(t, "docker ps --all --quiet; docker network ls --quiet --filter label=com.docker.compose.project; ip -oneline link show type veth | grep -v eth0@ || true"); left != "" {

@@ -1,0 +1,315 @@
+package twin
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
+	"github.com/docker/libnetwork/test/stats"
+)
+
+// fleet is a cluster of three hosts with sshd and the image "box". Only the first has the projects.
+type fleet []*host
+
+// boxScript makes an image that serves $VERSION and its host name at port 80.
+const boxScript = `mkdir -p /run/box/bin /run/box/tmp; cd /run/box; cp "$(command -v busybox)" bin; chroot . /bin/busybox --install -s /bin
+	echo 'trap exit TERM; echo "started $VERSION"; echo "$VERSION/$(hostname)" >/tmp/index.html; httpd -f -p 0.0.0.0:80 -h /tmp & wait' >serve
+	tar -c . | docker import --change 'ENV PATH=/bin' --change 'CMD ["sh", "/serve"]' - box; docker tag box box:1`
+
+func newFleet(t testing.TB) (f fleet) {
+	if !testhost.UseDocker(t) {
+		t.Skip("needs LIBNETWORK_DOCKER=$(scripts/install-runtime docker), which make long ONLY=runtimes sets")
+	}
+	testhost.Reserve(t, 3)
+	programs := binaries.Dir(t, "dnet", "dnetd", "dnet-compose", "dnet-store", "dnet-wireguard")
+	testhost.NewLAN(t)
+	for i := range 3 {
+		f = append(f, newHost(t, i+1, programs))
+	}
+	installSSH(t, f, filepath.Join(kerneltest.Conda(t, "compose"), "bin", "docker-compose"))
+	check(t, os.CopyFS(filepath.Join(f[0].Dir, "my projects"), os.DirFS("testdata/shapes")))
+	for _, h := range f {
+		check(t, h.PowerOn())
+	}
+	check(t, testhost.Together(f, (*host).SetUpDocker))
+	check(t, testhost.FormCluster(f...))
+	for _, h := range f {
+		h.Run(t, boxScript)
+	}
+	return f
+}
+
+// project is a shell in a project's directory on the first host.
+type project struct {
+	fleet
+	t    testing.TB
+	name string
+}
+
+func (p project) try(script string) (string, error) {
+	return p.fleet[0].Try("cd '/var/lib/my projects/" + p.name + "'; export DOCKER_BUILDKIT=0; exec 2>&1; " + script)
+}
+
+func (p project) wants(script, out string, texts []string) string {
+	p.t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(out, text) {
+			p.t.Errorf("%s does not print %q:\n%s", script, text, out)
+		}
+	}
+	return out
+}
+
+// run runs a script that must succeed, and print these texts.
+func (p project) run(script string, texts ...string) string {
+	p.t.Helper()
+	out, err := p.try(script)
+	check(p.t, err)
+	return p.wants(script, out, texts)
+}
+
+// fails is run for a script that must fail.
+func (p project) fails(script string, texts ...string) string {
+	p.t.Helper()
+	out, err := p.try(script)
+	if err == nil {
+		p.t.Fatalf("%s succeeds:\n%s", script, out)
+	}
+	return p.wants(script, out, texts)
+}
+
+func (p project) place(lines ...string) {
+	check(p.t, p.fleet[0].Write("my projects/"+p.name+"/compose.hosts", strings.Join(lines, "\n")))
+}
+
+// each compares the sorted words that a script prints on each host. "|" separates the hosts.
+func (p project) each(script, want string) {
+	p.t.Helper()
+	var got []string
+	for _, h := range p.fleet {
+		got = append(got, strings.Join(slices.Sorted(strings.FieldsSeq(h.Run(p.t, script))), " "))
+	}
+	if text := strings.Join(got, "|"); text != want {
+		p.t.Errorf("%s prints %q, want %q", script, text, want)
+	}
+}
+
+// runs compares the services of the running containers.
+func (p project) runs(want string) {
+	p.t.Helper()
+	p.each(`docker ps --filter label=com.docker.compose.project=`+p.name+` --format '{{.Label "com.docker.compose.service"}}'`, want)
+}
+
+// serves compares the versions of the containers that answer at a port. No request may fail.
+func (p project) serves(address string, port int, want string) {
+	p.t.Helper()
+	var pages []string
+	for range 60 {
+		page, err := testhost.Get(address, port)
+		check(p.t, err)
+		pages = append(pages, page)
+	}
+	pages = slices.Compact(slices.Sorted(slices.Values(pages)))
+	for i := range pages {
+		pages[i], _, _ = strings.Cut(pages[i], "/")
+	}
+	if got := strings.Join(pages, " "); got != want {
+		p.t.Errorf("port %d of %s serves %q, want %q", port, address, got, want)
+	}
+}
+
+// down must leave nothing but the user's files, as they were.
+func (p project) down() {
+	p.t.Helper()
+	p.run("dnet compose --profile '*' down; test ! -e compose.dnet.yaml; ! grep -s Generated compose.override.yaml")
+	p.each("{ docker ps --all; docker network ls; dnet network ls; dnet service ls --balanced; } | grep "+p.name+" || true", "||")
+	original, err := os.ReadFile("testdata/shapes/" + p.name + "/compose.yaml")
+	check(p.t, err)
+	if now := p.run("cat compose.yaml"); now+"\n" != string(original) {
+		p.t.Errorf("the file has become:\n%s", now)
+	}
+}
+
+// TestDeploy runs dnet compose on the projects in testdata/shapes.
+func TestDeploy(t *testing.T) {
+	f := newFleet(t)
+	t.Run("store", func(t *testing.T) {
+		p := project{f, t, "store"}
+		p.leaveBridge()
+		p.update()
+		p.operate()
+		p.move()
+		p.down()
+	})
+	t.Run("fixed", func(t *testing.T) { project{f, t, "fixed"}.fixed() })
+	t.Run("jobs", func(t *testing.T) { project{f, t, "jobs"}.jobs() })
+	t.Run("guest", func(t *testing.T) { project{f, t, "guest"}.guest() })
+}
+
+func (p project) leaveBridge() {
+	p.run("docker compose up -d --wait; docker compose exec db sh -c 'echo named >/data/x; echo anonymous >/scratch/x'")
+	p.fails("dnet compose up", "host1\nhost2\nhost3\n")
+	p.place("host1 web", "host2 web", "host3 web")
+	for line := range strings.Lines(p.fails("dnet compose up --yes", "host2 lacks files", "host3 lacks files")) {
+		if _, command, found := strings.Cut(line, "copy them: "); found {
+			p.run(command)
+		}
+	}
+	p.fails("dnet compose up </dev/null", "Take it down", "nothing has changed")
+	p.run("dnet compose up --dry-run; test ! -e compose.override.yaml", "host3: would start web")
+	p.runs("db web||")
+
+	p.run("echo y | dnet compose up", "changed: host1, host2, host3;")
+	p.runs("db web|web|web")
+	p.serves("192.0.2.2", 8080, "1 1 1")
+	p.run("dnet compose exec db cat /data/x /scratch/x", "named\nanonymous")
+	p.each("docker volume ls --quiet --filter name=store", "store_data||")
+	p.each("docker exec store-web-1 sh -ec 'cat /motd; wget -qO- database; wget -qO- db.store_back' | cut -d / -f 1", "db db hello|db db hello|db db hello")
+	p.fails("dnet compose exec db ping -c 1 -W 1 "+testhost.Router, "unreachable")
+	p.each("busybox wget -qO- 127.0.0.1:8090 | cut -d / -f 1", "1|1|1")
+	if _, err := testhost.Get("192.0.2.2", 8090); err == nil {
+		p.t.Error("the LAN reaches the port on 127.0.0.1")
+	}
+	testhost.IP(p.t, "address", "add", "2001:db8::fe/64", "dev", "lan", "nodad")
+	p.fleet[1].Run(p.t, "ip address add 2001:db8::2/64 dev eth0 nodad")
+	p.serves("2001:db8::2", 8080, "1 1 1")
+
+	p.run(`before=$(docker ps -q); docker compose up -d; test "$before" = "$(docker ps -q)"; ! grep hunter2 compose.override.yaml`)
+	p.run("dnet compose up", "changed: none;")
+}
+
+func (p project) update() {
+	p.fails("VERSION=bad dnet compose up", "host1: container store-web-1 is unhealthy", "changed: host1; unchanged: host2, host3")
+	p.serves("192.0.2.1", 8080, "1 1")
+	p.run(`echo VERSION=2 >.env; db=$(docker ps -qf name=db); dnet compose up --force-recreate --scale db=1 web; test "$db" = "$(docker ps -qf name=db)"`)
+	p.serves("192.0.2.3", 8080, "2 2 2")
+	p.runs("db web|web|web")
+}
+
+func (p project) operate() {
+	p.run("dnet compose ps | awk '{print $1, $2}' | xargs", "HOST NAME host1 store-db-1 host1 store-web-1 host2 store-web-1 host3 store-web-1")
+	p.run("dnet compose ps --format json web", `{"Host":"host3",`)
+	p.run("dnet compose logs --tail 5 web | tr -s ' '", "host1 web-1 | started 2", "host3 web-1 | started 2")
+	p.run("dnet compose pull --policy missing", "host1: pull db web", "host3: pull web")
+	p.run("dnet compose stop web")
+	p.runs("db||")
+	p.run("dnet compose start", "changed: host1, host2, host3;")
+	p.serves("192.0.2.1", 8080, "2 2 2")
+	p.run("dnet compose restart db", "host1: restart db web", "host3: restart web") // a link asks for that
+	p.run("dnet compose logs db | grep -c started", "2")
+}
+
+func (p project) move() {
+	p.place("host1 web", "host2 web")
+	p.fails("dnet compose up", "has containers on host3 (store-web-1)")
+	p.place("host1 web", "host2 db", "host3")
+	p.fails("dnet compose up", `service "db" would leave its data on host1`, "volume store_data")
+	p.runs("db web|web|web")
+	p.run("dnet compose up --leave-data db")
+	p.serves("192.0.2.1", 8080, "2")
+	p.run("docker compose up -d; docker compose run --rm web wget -qO- db", "db/")
+	p.runs("web|db|")
+	p.place("host1 web", "host2 db web")
+	p.run("dnet compose up")
+	p.serves("192.0.2.1", 8080, "2 2")
+}
+
+func (p project) fixed() {
+	p.run("docker context create third --docker host=ssh://host3")
+	p.place("192.0.2.1 client", "second=ssh://root@192.0.2.2:22 vpn panel", "host3=third dns")
+	p.run("dnet compose up")
+	p.runs("client|panel vpn|dns")
+	p.run("dnet compose exec client sh -ec 'wget -qO- 172.29.0.2; wget -qO- 172.29.0.3; ping -c 1 fd00:29::2'", "dns/", "panel/")
+	p.serves("192.0.2.2", 8081, "panel")
+	p.run("dnet compose up --force-recreate dns; dnet compose exec panel wget -qO- 172.29.0.2", "changed: host3;", "dns/")
+	p.run("docker compose up -d")
+	p.runs("client|panel vpn|dns")
+	p.run("{ echo; echo 'network default: one_interface'; } >>compose.hosts")
+	p.fails("dnet compose up", "first run: dnet compose down")
+	p.down()
+	p.run("dnet compose up; dnet compose exec dns ip route", "default via 172.29.0.1 ")
+	p.down()
+}
+
+func (p project) jobs() {
+	p.place("host1 app", "host2 migrate", "host3 seed tool")
+	p.fails("CODE=3 dnet compose up", "exit 3", "dnet: host2: ")
+	p.runs("db||")
+	line := p.run("dnet compose up >log 2>&1 || { cat log; false; }; grep ^COMPOSE_FILE= log", "compose.yaml:compose.override.yaml:compose.dnet.yaml")
+	p.runs("app db||")
+	p.serves("192.0.2.1", 8082, "built")
+	p.each("cat '/var/lib/my projects/jobs/out/'* 2>/dev/null | cut -d / -f 1", "|db|")
+	p.run("echo " + line + " >.env; docker compose --profile tools up -d")
+	p.runs("app db||")
+	p.run(`echo input | dnet compose run --rm -T -e A=b tool sh -c 'echo "$A $(cat) <$1>"; exit 7' - '$x -v' || echo code $?`, "b input <$x -v>", "code 7")
+	p.run("dnet compose --profile tools up --no-deps --scale tool=2 tool")
+	p.runs("app db||tool tool")
+	p.run("dnet compose down; test -e compose.dnet.yaml", "the networks stay, for the containers of tool")
+	p.down()
+}
+
+// guest has no line for the host of the command, and ends with the loss of a host.
+func (p project) guest() {
+	p.place("host2 web", "host3 web")
+	_, create, _ := strings.Cut(p.fails("dnet compose up", "host2 lacks the external network proxy"), "run there: ")
+	create, _, _ = strings.Cut(create, "\n")
+	for _, h := range p.fleet {
+		h.Run(p.t, create)
+	}
+	p.run("docker run -d --name other --network proxy --network-alias web -e VERSION=other box; dnet compose up; docker compose up -d || true")
+	p.runs("|web|web")
+	p.serves("192.0.2.1", 8083, "guest guest")
+	p.run("dnet compose exec web wget -qO- other", "other/")
+	p.down()
+	p.run("dnet network inspect proxy; dnet compose up")
+
+	check(p.t, p.fleet[1].PowerOff())
+	p.fails("dnet compose up", "host2 does not answer")
+	p.fails("dnet compose ps", "host2 does not answer", "guest-web-1")
+	p.run("dnet compose exec web wget -qO- other", "other/")
+	p.place("host3 web")
+	p.fails("dnet compose up", "dnet cluster rm host2")
+	p.run("dnet cluster rm --force host2; dnet compose up")
+	p.serves("192.0.2.3", 8083, "guest")
+}
+
+// BenchmarkGoalComposeUp compares dnet compose up, with nothing to change, to Compose's own commands for the same hosts.
+func BenchmarkGoalComposeUp(b *testing.B) {
+	const goal = 1.5
+	p := project{newFleet(b), b, "store"}
+	p.place("host1 web", "host2 web", "host3 web")
+	for _, h := range p.fleet[1:] {
+		check(b, os.CopyFS(filepath.Join(h.Dir, "my projects"), os.DirFS("testdata/shapes")))
+	}
+	p.run("dnet compose up; for h in 1 2 3; do dnet compose config host$h >$h.yaml; done")
+	var plain string
+	for i, flag := range []string{"", "-H ssh://host2", "-H ssh://host3"} {
+		plain += fmt.Sprintf("docker %s compose -f compose.yaml -f %d.yaml up -d --wait\n", flag, i+1)
+	}
+	seconds := func(script, text string) float64 {
+		began := time.Now()
+		p.run(script, text)
+		return time.Since(began).Seconds()
+	}
+	var ours, theirs []float64
+	for b.Loop() {
+		for range 7 {
+			ours, theirs = append(ours, seconds("dnet compose up", "changed: none;")), append(theirs, seconds(plain, "Running"))
+		}
+	}
+	ratio := stats.Median(ours) / stats.Median(theirs)
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(stats.Median(ours), "s")
+	b.ReportMetric(stats.Median(theirs), "plain-s")
+	b.ReportMetric(ratio, "ratio")
+	if ratio > goal {
+		b.Errorf("takes %.2f times as long as the plain commands; the goal is %.1f", ratio, goal)
+	}
+}

@@ -1,0 +1,3 @@
+services:
+  app:
+    ports: ["8082:80"]
