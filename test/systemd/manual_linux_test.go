@@ -83,9 +83,10 @@ func TestManual(t *testing.T) {
 	}
 }
 
-// equip gives the hosts what the pages take for granted: images, Python, and an internet. The third gets podman beside Docker.
+// equip gives the hosts what the pages take for granted: images, SSH, Python, and an internet. The third gets podman beside Docker.
 func (c *cluster) equip(t *testing.T) {
 	serveDNS(t)
+	c.installSSH(t)
 	testhost.IP(t, "address", "add", outsideAnswer+"/32", "dev", "lan")
 	listener, err := net.Listen("tcp", outsideAnswer+":80")
 	check(t, err)
@@ -136,7 +137,7 @@ func (r reader) run(name, script string) (string, error) {
 	return string(out), err
 }
 
-// do types a step. It stands in for SSH, which the hosts lack, and for the power switch: a host is turned on when the page needs it.
+// do types a step. It stands in for scp, which the hosts lack, and for the power switch: a host is turned on when the page needs it.
 func (r reader) do(t *testing.T, step pages.Step) {
 	t.Helper()
 	for _, name := range step.Hosts {

@@ -50,13 +50,7 @@ func (c *cluster) rollingUpdates(t *testing.T) {
 			c.update(t, l, h, "")
 		}
 	}
-	l.stop()
-	t.Logf("%d downloads; %d of %d new connections were refused", l.loaded, len(l.refused), l.connections)
-	check(t, errors.Join(l.broken...))
-	// A backend that stayed in the service until its exit would refuse a third of them, for much of the time.
-	if l.loaded == 0 || len(l.refused) > l.connections/50 {
-		t.Error("want downloads, and few refusals")
-	}
+	l.judge(t)
 	c.awaitApplication(t)
 }
 

@@ -1,0 +1,135 @@
+package systemd
+
+import (
+	"errors"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+// installSSH lets root log in from each host to the others. The programs are this machine's, with all their libraries but glibc.
+func (c *cluster) installSSH(t *testing.T) {
+	const copyPrograms = `programs="$(command -v ssh) $(command -v sshd)"
+		cp $programs $(ldd $programs | grep -o '=> /[^ ]*' | cut -c 4- | grep -vE '/lib(c|m|resolv|pthread|dl)\.so' | sort -u) "$0"`
+	files := testhost.SSHFiles(t, "/usr/sbin:/usr/bin")
+	for _, h := range c.hosts {
+		h.Run(t, "mkdir -p /opt/ssh /etc/ssh; useradd --system sshd")
+		if out, err := exec.Command("sh", "-ec", copyPrograms, h.file("/opt/ssh")).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		for name, text := range files {
+			h.write(t, "/etc/ssh/"+name, []byte(text))
+		}
+		h.write(t, "/usr/bin/ssh", []byte("#!/bin/sh\nLD_LIBRARY_PATH=/opt/ssh exec /opt/ssh/ssh \"$@\"\n"))
+		h.write(t, "/etc/systemd/system/sshd.service", []byte("[Service]\nType=forking\nEnvironment=LD_LIBRARY_PATH=/opt/ssh\nRuntimeDirectory=sshd\n"+
+			"ExecStart=/opt/ssh/sshd\n[Install]\nWantedBy=multi-user.target\n"))
+		h.Run(t, "chmod 755 /usr/bin/ssh; chmod 600 /etc/ssh/key; systemctl enable --now sshd")
+	}
+}
+
+// TestMoveCompose types the guide on dnet compose, with updates under load, a broken image and a power cut.
+func TestMoveCompose(t *testing.T) {
+	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker")
+	c.installSSH(t)
+	first := c.hosts[0]
+	first.Run(t, "mkdir /images/redis/data")
+	first.pull(t, "redis", `CMD ["redis-server", "--protected-mode", "no", "--dir", "/data"]`, "SIGTERM")
+	c.follow(t, "Install")
+	c.follow(t, "Create the cluster")
+	c.typist.Run = reader{cluster: c, home: t.TempDir()}.run
+	follow := func(t *testing.T, sections ...string) string {
+		return c.typist.Follow(t, lesson{"docs/guides/move-compose.md", sections}.steps(t))
+	}
+	for _, h := range c.hosts {
+		h.Run(t, "systemd-run -p StandardOutput=append:/root/databases docker events --filter event=create --filter label=com.docker.compose.service=db")
+	}
+	follow(t, "The application today", "Move it")
+	var ways []way
+	for _, h := range c.hosts {
+		ways = append(ways, way{address: h.address + ":8080"})
+	}
+
+	stage(t, "updates", func(t *testing.T) {
+		l := startLoad(t, ways)
+		for range 5 {
+			for _, h := range c.hosts {
+				h.pullNginx(t)
+			}
+			if out := follow(t, "Update it"); !strings.Contains(out, "changed: host1, host2, host3;") {
+				t.Error("not all hosts were updated")
+			}
+		}
+		l.judge(t)
+		check(t, blogServes(t, c.hosts, c.hosts))
+	})
+	stage(t, "broken image", func(t *testing.T) {
+		l := startLoad(t, ways)
+		for _, h := range c.hosts {
+			h.pull(t, "nginx", `CMD ["sleep", "1d"]`, "SIGKILL")
+		}
+		if out, err := first.try("dnet compose up"); err == nil || !strings.Contains(out, "is unhealthy") || !strings.Contains(out, "changed: host1; unchanged: host2, host3") {
+			t.Errorf("the update does not stop at host1:\n%s", out)
+		}
+		check(t, blogServes(t, c.hosts, c.hosts[1:]))
+		for _, h := range c.hosts {
+			h.pullNginx(t)
+		}
+		follow(t, "Update it")
+		l.judge(t)
+	})
+	stage(t, "one database", func(t *testing.T) {
+		first.Run(t, "docker compose up -d --wait")
+		for i, want := range []string{"2", "0", "0"} { // on the bridge, and on the overlay
+			if got := c.hosts[i].Run(t, "wc -l <databases"); got != want {
+				t.Errorf("%s has created %s databases, want %s", c.hosts[i].name, got, want)
+			}
+		}
+	})
+	stage(t, "power cut", func(t *testing.T) {
+		c.hosts[2].cutPower(t)
+		await(t, "the site without host3", func() error { return blogServes(t, c.hosts[:2], c.hosts[:2]) })
+		c.hosts[1].Run(t, "docker run --rm --network blog_default redis redis-cli -h db get greeting | grep hello")
+		c.hosts[2].powerOn(t)
+		c.hosts[2].Await(t, `docker exec blog-web-1 true; test "$(docker ps --all --format '{{.Names}}')" = blog-web-1`)
+		await(t, "the site with host3", func() error { return blogServes(t, c.hosts, c.hosts) })
+	})
+	follow(t, "Go back")
+}
+
+// judge stops the load, and fails if a reply was cut. A few connections are refused between a stop signal and Docker's report of it.
+func (l *load) judge(t *testing.T) {
+	t.Helper()
+	l.stop()
+	t.Logf("%d downloads; %d of %d new connections were refused", l.loaded, len(l.refused), l.connections)
+	check(t, errors.Join(l.broken...))
+	// A backend that stayed in the service until its exit would refuse a third of them, for much of the time.
+	if l.loaded == 0 || len(l.refused) > l.connections/50 {
+		t.Error("want downloads, and few refusals")
+	}
+}
+
+// blogServes returns an error unless the port of each entry balances over the web containers of some hosts, with no failure.
+func blogServes(t *testing.T, entries, hosts []*host) error {
+	var want []string
+	for _, h := range hosts {
+		want = append(want, h.Run(t, "docker exec blog-web-1 hostname"))
+	}
+	slices.Sort(want)
+	for _, h := range entries {
+		var answers []string
+		for range 60 {
+			name, err := h.get()
+			if err != nil {
+				return err
+			}
+			answers = append(answers, name)
+		}
+		if err := balanced(answers, want); err != nil {
+			return err
+		}
+	}
+	return nil
+}
