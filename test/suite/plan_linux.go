@@ -20,7 +20,7 @@ func systemTests() []selection {
 			"TestDoctorConnectsToServices", "TestHostnameResolves", "TestPeerDoesNotReachHost", "TestForwardedUDPFlowsMove",
 			"TestPodmanCreatesOverlay", "TestServiceExistsAlready", "TestPreferLocal",
 		)},
-		{dir: "test/engine", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks", "TestDNSInsideDockerContainers", "TestDNSAddressOnTheHost"}},
+		{dir: "test/engine", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks", "TestDNSInsideDockerContainers", "TestDNSAddressOnTheHost", "TestSetupLeavesDockerStopped"}},
 		{dir: "test/cni", only: []string{
 			"TestPodman5", "TestDaemon", "TestPackets", "TestNetavark", "TestPortsOnOverlay", "TestPortsReservedByNerdctl", "TestPortsReservedByPodman",
 			"TestMatrix", "TestMatrixPage", "TestStockLists", "TestNetavarkPortsOnLAN",
