@@ -69,9 +69,12 @@ func TestWrittenUpdates(t *testing.T) {
 	o.programs, o.podman = binaries.Dir(t, "dnet-netavark"), kerneltest.Conda(t, "podman")
 	dual, docker, podman, lower := secretNet, backend("left", 1), backend("right", 2), backend("lower", 1)
 	dual.IPv6, docker.Runtime, podman.Runtime = true, model.Docker, model.Podman
+	held := backend("held", 1)
+	held.Runtime, held.Holder = model.Docker, "shop-web"
 	playWritten(t, []model.Host{{Runtime: model.Docker}, {Runtime: model.Podman}}, []model.Step{
-		dual, model.Network{Name: "base", Host: 1, Overlay: true}, web, lower, docker, podman, model.Remove{Step: lower},
+		dual, model.Network{Name: "base", Host: 1, Overlay: true}, web, lower, docker, held, podman, model.Remove{Step: lower},
 		model.Policy{Name: "office", Network: "shop", Host: 1, From: []string{model.Office, "app=left", "app=right"}},
 		model.Recreate{Container: "left"}, model.Recreate{Container: "right"}, model.Reboot{PowerLoss: true}, model.Recreate{Container: "left"},
+		model.Recreate{Container: "held"},
 	}, o)
 }

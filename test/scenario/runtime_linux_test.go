@@ -96,10 +96,15 @@ func (l *lab) runContainer(c model.Container) error {
 	if e.Alias() != "" {
 		settings += " --network-alias " + e.Alias()
 	}
-	l.note("%s$ %s run --detach --name %s --network %s %s busybox", h, c.Runtime, c.Name, e.Network, settings)
+	if c.Holder != "" {
+		settings += " --network name=" + e.Network + ",driver-opt=holder=" + c.Holder
+	} else {
+		settings += " --network " + e.Network
+	}
+	l.note("%s$ %s run --detach --name %s %s busybox", h, c.Runtime, c.Name, settings)
 	pid, err := h.engine(fmt.Sprintf(`{
 			$engine network inspect %[2]s || $engine network create %[3]s %[2]s
-			$engine container inspect %[1]s || $engine create --name %[1]s --network %[2]s %[4]s --cgroup-parent /%[5]s/%[6]s busybox /busybox sleep 1000000
+			$engine container inspect %[1]s || $engine create --name %[1]s %[4]s --cgroup-parent /%[5]s/%[6]s busybox /busybox sleep 1000000
 			$engine start %[1]s
 		} >/dev/null
 		$engine container inspect --format '{{.State.Pid}}' %[1]s`, c.Name, e.Network, network, settings, l.cgroup(), h))

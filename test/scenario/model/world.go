@@ -84,6 +84,8 @@ type Container struct {
 	Port int
 	// Runtime, if it is not dnet, starts it on one network and without ports.
 	Runtime Runtime
+	// Holder is Docker's endpoint option of that name, or empty.
+	Holder string
 	// gateway6 says that its gateway network is the dual-stack one.
 	gateway6 bool
 }
