@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/identity"
+	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -46,17 +46,23 @@ func addressComplaints(e engine.Inside) (out []complaint) {
 	return out
 }
 
-// sharedMACs reports the local containers of an overlay network whose MAC address another has too. Hosts that start
+// sharedMACs reports the local containers of an overlay network whose MAC address one on another host has too. Hosts that start
 // them at the same moment, or without quorum, cannot know of each other.
 func sharedMACs(v *cnm.View, n *cnm.Network) (out []complaint) {
 	if n.TunnelID == 0 {
 		return nil
 	}
+	local := make(map[netstate.MAC]*cnm.Sandbox)
 	for _, ep := range v.EndpointsOf(n.ID) {
-		sb := v.Sandbox(ep.SandboxID)
-		if other := identity.SameMAC(v, n, ep); sb != nil && other != "" {
+		if sb := v.Sandbox(ep.SandboxID); sb != nil && !ep.MAC.IsZero() {
+			local[ep.MAC] = sb
+		}
+	}
+	for _, other := range cnm.RemotesOf(v, n.ID).All() {
+		if sb := local[other.MAC]; sb != nil {
 			out = append(out, wrong("re-create one of them with another MAC address, or without asking for one",
-				"container %q has the MAC address %s on network %q, and so has %s: both lose traffic", sb.Called(), ep.MAC, n.Name, other))
+				"container %q has the MAC address %s on network %q, and so has %q on another host: both lose traffic",
+				sb.Called(), other.MAC, n.Name, cmp.Or(cnm.RemoteName(other), other.Name)))
 		}
 	}
 	return out
