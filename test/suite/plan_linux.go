@@ -63,6 +63,7 @@ func kernelTests() []selection {
 		}},
 		{dir: "test/histories", only: []string{"TestModel"}},
 		{dir: "test/faults", only: []string{"TestFaultsAreDocumented"}},
+		{dir: "test/parity", skip: []string{"TestTable", "TestSequences"}},
 		{dir: "test/oldapi", skip: []string{"TestProgramBuildsWithOneMoreLine"}},
 		{dir: "cmd/readme_test", skip: []string{"TestNewModule"}},
 		{dir: "internal/datastore/discovery", skip: []string{"TestZooKeeper", "TestConsul"}},
@@ -98,7 +99,7 @@ func fullOnly() []string {
 
 // inOtherParts are the packages that the full form leaves to another part of `make long`.
 func inOtherParts() []string {
-	return []string{"test/gossip", "test/histories", "test/faults", "test/guest/vm"} // the parts "engine", "histories", "faults" and "guest"
+	return []string{"test/gossip", "test/histories", "test/faults", "test/parity", "test/guest/vm"} // the parts "engine", "histories", "faults", "table", "twins" and "guest"
 }
 
 // runsUnderWine reports whether a test file is built only by the part "wine".

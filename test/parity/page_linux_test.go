@@ -1,0 +1,88 @@
+package parity
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("update", false, "write the manual's page")
+
+const pageFile = "../../docs/runtimes/docker-differences.md"
+
+const pageText = `# Differences from Docker's bridge
+
+<!-- Written by: go test ./test/parity -run TestPage -update -->
+
+This page lists where a [cluster network](docker.md#cluster-networks) with the overlay driver does not behave like a bridge network of Docker 28.
+Earlier versions have [further limits](docker.md#before-docker-28).
+
+[A test](../internals/testing.md#parity-with-dockers-bridge) has a row for each network key of a Compose file, each network flag of ` + "`docker run` and `docker network`" + `, and each Compose command
+that acts on containers. It runs each on a bridge and on an overlay across two hosts, and compares names, reachability, client addresses and published ports.
+
+| Rows | Equal | Equal since 0.6.0 | Refused | Different |
+|---|---|---|---|---|
+| %d | %d | %d | %d | %d |
+
+## Refused
+
+The command fails with an error. The names of driver options begin with ` + "`com.docker.network.`" + `
+
+| Setting | Why, and what to do |
+|---|---|
+%s
+## Different
+
+| Setting | Difference, and what to do |
+|---|---|
+%s`
+
+// lines returns a line of the page for each note of the trials with a verdict.
+func lines(verdict string) (out string) {
+	var notes []string
+	settings := make(map[string][]string)
+	for _, r := range table() {
+		if r.verdict() != verdict {
+			continue
+		}
+		note, setting := r.note, "`"+strings.ReplaceAll(r.rows, ", ", "`, `")+"`"
+		if r.doctor != "" {
+			note += " `dnet doctor` reports it."
+		}
+		if strings.Contains(r.with, " ") {
+			setting += " with " + r.with
+		} else if r.with != "" {
+			setting += " with `" + r.with + "`"
+		}
+		if !slices.Contains(notes, note) {
+			notes = append(notes, note)
+		}
+		settings[note] = append(settings[note], setting)
+	}
+	for _, note := range notes {
+		out += fmt.Sprintf("| %s | %s |\n", strings.Join(settings[note], "<br>"), note)
+	}
+	return out
+}
+
+// The page has the verdicts that TestTable asserts.
+func TestPage(t *testing.T) {
+	for _, r := range table() {
+		if (r.note != "") != (r.refused != "" || r.differs != "") {
+			t.Errorf("%s: exactly the refusals and differences need a note", r.name())
+		}
+	}
+	n := countRows(table())
+	want := fmt.Sprintf(pageText, n["rows"], n["equal"], n["mended"], n["refused"], n["different"], lines("refused"), lines("different"))
+	if *update {
+		check(t, os.WriteFile(pageFile, []byte(want), 0o644))
+	}
+	got, err := os.ReadFile(pageFile)
+	check(t, err)
+	if string(got) != want {
+		t.Errorf("%s is out of date: run this test with -update", pageFile)
+	}
+}

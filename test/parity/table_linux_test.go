@@ -1,0 +1,188 @@
+package parity
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+var settle = flag.Duration("settle", 15*time.Second, "how long the twins may differ after a change")
+
+// trial tests one row of the table, or several that only work together. It runs beside three witnesses: near and far on the
+// network net, on the first and the second host, and stranger on the network other, on the second.
+type trial struct {
+	// rows is an entry of a schema or a help text, followed by ", " and the last words of further ones.
+	rows string
+	// with names the value, if the entry has several trials.
+	with  string
+	steps []step
+	// names are looked up in each container, beside those that Docker lists.
+	names string
+	// shows matches a fact of the bridge that proves the trial's effect. Scripts add the facts "prints LINE" and "fails".
+	shows string
+	// since is the first version of Docker in which the bridge can do this.
+	since int
+
+	// mended says that release 0.5.0 differed.
+	mended bool
+	// refused matches the error with which the overlay fails.
+	refused string
+	// differs matches all differences, and doctor is a part of what dnet doctor then says on the first host.
+	differs, doctor string
+	// note explains a refusal or a difference in the manual.
+	note string
+	// before28 matches further differences with a Docker before 28.
+	before28 string
+}
+
+// step is a script for site.run.
+type step struct {
+	where  place
+	script string
+}
+
+func table() []trial {
+	return slices.Concat(runTrials(), portTrials(), createTrials(), optionTrials(), networkTrials(),
+		serviceTrials(), attachmentTrials(), composeNetworkTrials(), verbTrials())
+}
+
+// entries returns the full name of each row.
+func (r trial) entries() []string {
+	all := strings.Split(r.rows, ", ")
+	for i := 1; i < len(all); i++ {
+		all[i] = all[0][:strings.LastIndexAny(all[0], " .")+1] + all[i]
+	}
+	return all
+}
+
+func (r trial) name() string {
+	return strings.Join(regexp.MustCompile(`\w+`).FindAllString(strings.TrimPrefix(r.entries()[0], "docker ")+" "+r.with, -1), "-")
+}
+
+func (r trial) verdict() string {
+	switch {
+	case r.refused != "":
+		return "refused"
+	case r.differs != "":
+		return "different"
+	case r.mended:
+		return "mended"
+	}
+	return "equal"
+}
+
+func countRows(trials []trial) map[string]int {
+	counts := make(map[string]int)
+	for _, r := range trials {
+		counts["rows"] += len(r.entries())
+		counts[r.verdict()] += len(r.entries())
+	}
+	return counts
+}
+
+func TestTable(t *testing.T) {
+	kerneltest.NeedLong(t)
+	testhost.Reserve(t, 3)
+	testhost.UseDocker(t)
+	w := newTwins(t)
+	check(t, w.each(func(s *site) error {
+		_, err := s.play([]step{
+			{first, "start near --label witness=1 --network net"},
+			{second, "start far --label witness=1 --network net; start stranger --label witness=1 --network other"},
+		})
+		return err
+	}))
+	var passed []trial
+	for _, r := range table() {
+		if r.since > w.docker {
+			t.Logf("%s needs Docker %d", r.name(), r.since)
+			continue
+		}
+		var leftovers error
+		t.Run(r.name(), func(t *testing.T) {
+			defer func() { leftovers = w.each((*site).clear) }()
+			r.play(t, w)
+			passed = append(passed, r)
+		})
+		check(t, leftovers)
+	}
+	n := countRows(passed)
+	t.Logf("%d rows passed: %d equal, %d mended, %d refused, %d different", n["rows"], n["equal"], n["mended"], n["refused"], n["different"])
+}
+
+// play runs steps until one fails, and returns their facts.
+func (s *site) play(steps []step) (facts []string, _ error) {
+	for _, step := range steps {
+		out, err := s.run(step.where, step.script)
+		if err != nil {
+			return append(facts, "fails"), err
+		}
+		for line := range strings.Lines(out) {
+			facts = append(facts, "prints "+strings.Join(strings.Fields(line), " "))
+		}
+	}
+	return facts, nil
+}
+
+func (r trial) play(t *testing.T, w *twins) {
+	var saidOnBridge, saidOnOverlay []string
+	var refusal error
+	err := w.each(func(s *site) (err error) {
+		if s.overlay {
+			saidOnOverlay, refusal = s.play(r.steps)
+		} else {
+			saidOnBridge, err = s.play(r.steps)
+		}
+		return err
+	})
+	if err != nil && r.shows != "fails" {
+		t.Fatalf("on the bridge: %v", err)
+	}
+	if refusal != nil {
+		t.Logf("on the overlay: %v", refusal)
+	}
+	if r.refused != "" && (refusal == nil || !regexp.MustCompile(r.refused).MatchString(refusal.Error())) {
+		t.Fatalf("want the refusal %q", r.refused)
+	}
+	check(t, testhost.Await(*settle, "the twins to agree", func() error {
+		bridge, overlay, err := w.survey(strings.Fields(r.names))
+		if err != nil {
+			return err
+		}
+		return r.judge(w, append(bridge, saidOnBridge...), append(overlay, saidOnOverlay...))
+	}))
+	if r.doctor != "" {
+		if said, _ := w.overlay.run(first, "dnet doctor"); !strings.Contains(said, r.doctor) { // an error among the findings sets the exit status
+			t.Fatalf("doctor does not say %q:\n%s", r.doctor, said)
+		}
+	}
+}
+
+func (r trial) judge(w *twins, bridge, overlay []string) error {
+	if len(without(bridge, r.shows)) == len(bridge) {
+		return fmt.Errorf("the bridge does not show %q, but:\n%s", r.shows, strings.Join(bridge, "\n"))
+	}
+	if r.refused != "" {
+		return nil
+	}
+	found := differences(bridge, overlay)
+	unexpected := without(found, r.differs)
+	if r.differs != "" && len(unexpected) == len(found) {
+		return errors.Join(fmt.Errorf("no difference is like %q", r.differs), wantNone(found))
+	}
+	if w.docker < 28 {
+		unexpected = without(without(unexpected, hostWideDNS), r.before28)
+	}
+	return wantNone(unexpected)
+}
+
+// hostWideDNS matches what differs in all rows with a Docker before 28: containers resolve the names of all networks.
+const hostWideDNS = `^\+\S+ resolves .* to \S+(@\S+|\.)$`
