@@ -72,10 +72,29 @@ func bind(open socketCall, protocol netstate.Protocol, address netip.AddrPort, a
 	if err = prepare(fd, family, protocol, admit); err == nil {
 		err = unix.Bind(fd, to)
 	}
+	if errors.Is(err, unix.EADDRINUSE) && protocol == netstate.TCP && !admit {
+		err = bindOverTimeWait(fd, to)
+	}
 	if err != nil {
 		return nil, errors.Join(err, unix.Close(fd))
 	}
 	return os.NewFile(uintptr(fd), fmt.Sprintf("%s port %s", protocol, address)), nil
+}
+
+// bindOverTimeWait reserves a port that only the connections of an earlier listener still have, such as docker-proxy's.
+// SO_REUSEADDR would let others bind it too, even after it is cleared: the kernel remembers it for the port until a socket
+// listens there. So this one listens for a moment. It stays bound after the shutdown.
+func bindOverTimeWait(fd int, to unix.Sockaddr) error {
+	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
+		return err
+	}
+	if err := unix.Bind(fd, to); err != nil {
+		return err
+	}
+	if err := unix.Listen(fd, 0); err != nil {
+		return err
+	}
+	return errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 0), unix.Shutdown(fd, unix.SHUT_RD))
 }
 
 // prepare sets the socket options that are needed before bind. A UDP socket gets a filter that drops all datagrams,
