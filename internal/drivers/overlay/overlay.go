@@ -106,7 +106,10 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 	} else if len(ids) > 0 {
 		o.tunnelID, o.moreTunnelIDs = ids[0], ids[1:]
 	}
-	return o, decoder.Err()
+	if err := decoder.Err(); err != nil {
+		return o, cmp.Or(refuseBridgeOptions(n.Options), err)
+	}
+	return o, nil
 }
 
 // clusterMTU returns the container MTU of a Swarm network, which must be the same on all its hosts. The path parameter

@@ -1,0 +1,33 @@
+package overlay
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// refuseBridgeOptions explains the options that a Compose file brings along from a bridge network, which are no typing errors.
+func refuseBridgeOptions(options map[string]string) error {
+	for _, key := range slices.Sorted(maps.Keys(options)) {
+		var reason string
+		switch strings.TrimPrefix(key, "com.docker.network.") {
+		case "bridge.name", "bridge.inhibit_ipv4":
+			reason = "the links of an overlay network cannot be configured, so omit it"
+		case "bridge.enable_icc":
+			reason = "keep containers apart with dnet policy create"
+		case "bridge.host_binding_ipv4":
+			reason = "give the address with each published port"
+		case "container_iface_prefix":
+			reason = "name each interface with the endpoint option com.docker.network.endpoint.ifname"
+		case "bridge.enable_ip_masquerade", "bridge.gateway_mode_ipv4", "bridge.gateway_mode_ipv6", "bridge.trusted_host_interfaces", "host_ipv4", "host_ipv6":
+			reason = "it concerns one host's gateway, so also connect the containers to a bridge network that has it"
+		default:
+			continue
+		}
+		return cnm.E("", cnm.Invalid, fmt.Errorf("option %q: not for overlay networks; %s", key, reason))
+	}
+	return nil
+}
