@@ -32,6 +32,12 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 		case problem != "":
 			out = append(out, warn("correct the container's settings or the runtime's API socket, and re-create the container", "container %q: %s", name, problem))
 		}
+		for _, ep := range members {
+			if n := v.Network(ep.NetworkID); n != nil && n.TunnelID != 0 && len(ep.LinkLocal) > 0 {
+				out = append(out, warn("give it a fixed address in the network's subnet instead",
+					"container %q: other hosts of network %q cannot reach its link-local address %s", name, n.Name, ep.LinkLocal[0].Addr()))
+			}
+		}
 		if sb.Namespace.Kind == cnm.Handover {
 			out = append(out, dockerComplaints(e, sb, name, services)...)
 		}
