@@ -16,16 +16,21 @@ const (
 
 // The notes that several rows share.
 const (
-	useIP      = "Docker does not know the subnet. Use the endpoint option `ip=ADDRESS`."
-	useSubnet  = "dnet allocates the addresses. Use the driver option `subnet=CIDR`."
-	usePool    = "dnet allocates the addresses. Give this to `dnet network create`, and let Docker join that network."
-	useNull    = "Each Docker would allocate the same addresses. Use the IPAM driver `null`."
-	useAlias   = "Docker links only containers of its own host. Give the target a network alias."
-	noIPv6Exit = "Containers have IPv6 among themselves, but not to the outside, and a published port hides its IPv6 clients' addresses. Use `one_interface`."
+	useIP        = "Docker does not know the subnet. Use the endpoint option `ip=ADDRESS`."
+	useSubnet    = "dnet allocates the addresses. Use the driver option `subnet=CIDR`."
+	usePool      = "dnet allocates the addresses. Give this to `dnet network create`, and let Docker join that network."
+	useNull      = "Each Docker would allocate the same addresses. Use the IPAM driver `null`."
+	useAlias     = "Compose passes on no link to a service without a container on this host. Give the target a network alias."
+	noLinkLocal  = "Other hosts cannot reach the address. Use the endpoint option `ip=ADDRESS`."
+	onlyIPv4Exit = "Containers still use IPv4 to the outside and for published ports, and have no IPv6 there. Use `one_interface`."
+	noIPv6Exit   = "Containers have IPv6 among themselves, but not to the outside, and a published port hides its IPv6 clients' addresses. Use `one_interface`."
 )
 
 // ipv6Exit matches the differences that noIPv6Exit explains.
 const ipv6Exit = `^-\S+ goes out by IPv6|outside reaches port 8080/tcp by IPv6`
+
+// ipv4Exit matches those of onlyIPv4Exit.
+const ipv4Exit = ipv6Exit + `|^\+.*(goes out by IPv4|8080)`
 
 func here(lines ...string) []step { return []step{{first, strings.Join(lines, "\n")}} }
 
@@ -55,6 +60,10 @@ const (
 	showOwn     = `docker exec app ip -o address | grep -o ' 10\.82\.0\.'`
 )
 
+// countAddresses prints 1 if a new container on app's network gets the address of one that has just left, and otherwise 2.
+const countAddresses = `network=$(docker inspect -f '{{.HostConfig.NetworkMode}}' app)
+	for name in one two; do docker run --rm --name $name --network $network box hostname -i; done | sort -u | wc -l`
+
 // linkLocal has a container of the second host connect to a link-local address of app.
 func linkLocal(steps []step) []step {
 	return append(steps, step{second, `start peer --network net --link-local-ip 169.254.7.8
@@ -83,7 +92,8 @@ func runTrials() []trial {
 		{rows: "docker run --network-alias", with: "one alias on two hosts", steps: append(run("--network-alias api"), step{second, "start peer --network net --network-alias api"}), shows: "near resolves api to peer@net"},
 		{rows: "docker run --network-alias", with: "an outside name", steps: run("--network-alias " + outsideName), shows: "far resolves www.example.test to app@net"},
 		{rows: "docker run --hostname, --domainname", steps: run("--hostname mail --domainname corp.test", "docker exec app hostname -f"), names: "mail.corp.test", shows: "far resolves mail to app@net"},
-		{rows: "docker run --hostname", with: "its line in /etc/hosts", steps: run("--hostname mail", `docker exec app grep mail /etc/hosts | sed 's/\.[0-9]*\s/.N /'`), shows: "prints 10.81.0.N mail"},
+		{rows: "docker run --hostname", with: "its line in /etc/hosts", steps: run("--hostname mail", `docker exec app grep mail /etc/hosts | sed 's/\.[0-9]*\s/.N /'`), shows: "prints 10.81.0.N mail",
+			differs: `^.prints .*N mail`, onlyIn: 28, note: "Docker 28 writes the address as `::ffff:10.0.0.2`, which `hostname -i` can print. Use the host name."},
 		{rows: "docker run --uts", steps: run("--uts host"), names: "host1", shows: connected},
 		{rows: "docker run --add-host", steps: run("--add-host far:192.0.2.254", "docker exec app nc far 80"), shows: "prints outside"},
 		{rows: "docker run --add-host", with: "host-gateway", steps: run("--add-host gate:host-gateway -p 8080:80", "await 'docker exec app nc -w 3 gate 8080 | grep -o ^net'"), shows: "prints net"},
@@ -94,7 +104,8 @@ func runTrials() []trial {
 		{rows: "docker run --link", with: "a container of another host", steps: run("--link far:db"), names: "db", shows: "app resolves db to far@net", mended: true},
 		{rows: "docker run --ip", steps: run("--ip 10.81.0.78", showAddress), shows: "prints inet 10.81.0.78/24", refused: noAddress, note: useIP},
 		{rows: "docker run --ip6", steps: here("create own "+dualStack, "start app --network own --ip6 fd00:82::77"), shows: "app@own/6", refused: noAddress, note: useIP},
-		{rows: "docker run --link-local-ip", steps: linkLocal(run("--link-local-ip 169.254.7.7")), shows: "prints 169.254.7.8"},
+		{rows: "docker run --link-local-ip", steps: linkLocal(run("--link-local-ip 169.254.7.7")), shows: "prints 169.254.7.8",
+			differs: "^-prints 169", doctor: "link-local address 169.254.7.7", note: noLinkLocal},
 		{rows: "docker run --mac-address", steps: run("--mac-address 02:11:22:33:44:55", showMAC), shows: "prints ether 02:11:22:33:44:55"},
 		{rows: "docker run --sysctl", steps: run("--sysctl net.ipv4.conf.all.rp_filter=1 --sysctl net.ipv6.conf.all.disable_ipv6=1 -p 8080:80", "docker exec app cat /proc/sys/net/ipv4/conf/all/rp_filter"), shows: "prints 1"},
 		{rows: "docker run --cap-drop, --read-only, --user", steps: run("--cap-drop ALL --read-only --user 1000"), shows: connected},
@@ -123,11 +134,12 @@ func createTrials() []trial {
 		{rows: "docker network create --driver, --label, --attachable", steps: create("--label a=b --attachable", "docker network inspect -f '{{.Labels}} {{.Attachable}}' own"), shows: onOwn},
 		{rows: "docker network create --internal", steps: create("--internal"), shows: onOwn},
 		{rows: "docker network create --ipv6", steps: create(dualStack), shows: "app goes out by IPv6", since: 27, differs: ipv6Exit, doctor: "one_interface", note: noIPv6Exit},
-		{rows: "docker network create --ipv4", with: "false", steps: create("--ipv4=false " + dualStack), shows: "far reaches app@own/6", since: 28},
+		{rows: "docker network create --ipv4", with: "false", steps: create("--ipv4=false " + dualStack), shows: "far reaches app@own/6", since: 28,
+			differs: ipv4Exit, doctor: "one_interface", note: onlyIPv4Exit},
 		{rows: "docker network create --subnet", steps: create(subnet, showOwn), shows: "prints 10.82.0.", refused: noPool, note: useSubnet},
 		{rows: "docker network create --gateway, --ip-range, --aux-address", steps: create(subnet + "--gateway 10.82.0.9 --ip-range 10.82.0.128/25 --aux-address a=10.82.0.130"), shows: onOwn, refused: noPool, note: usePool},
 		{rows: "docker network create --ipam-driver", steps: create("--ipam-driver default"), shows: onOwn, refused: "add --ipam-driver null", note: useNull},
-		{rows: "docker network create --ipam-opt", steps: create("--ipam-opt com.docker.network.ipam.serial=true"), shows: onOwn},
+		{rows: "docker network create --ipam-opt", steps: create("--ipam-opt com.docker.network.ipam.serial=true", countAddresses), shows: "prints 2"},
 		{rows: "docker network create --scope", with: "local", steps: create("--scope local"), shows: onOwn},
 		{rows: "docker network create --scope", with: "swarm", steps: create("--scope swarm"), shows: "fails"},
 		{rows: "docker network create --ingress", steps: create("--ingress"), shows: "fails"},
@@ -148,8 +160,8 @@ func optionTrials() []trial {
 	}
 	const gateway = "Docker's `docker_gwbridge` leads to the outside, with its own options. Add a bridge network that has this one."
 	for _, o := range [][3]string{
-		{"bridge.name", "own0", "An overlay network has no bridge in the host's namespace."},
-		{"bridge.inhibit_ipv4", "true", "An overlay network has no bridge in the host's namespace."},
+		{"bridge.name", "own0", "The links of an overlay network cannot be configured."},
+		{"bridge.inhibit_ipv4", "true", "The links of an overlay network cannot be configured."},
 		{"bridge.enable_icc", "false", "Use a [policy](../guides/policies.md)."},
 		{"bridge.host_binding_ipv4", "127.0.0.1", "Give the address with each published port."},
 		{"container_iface_prefix", "lan", "Give each container an `interface_name`."},
@@ -160,7 +172,7 @@ func optionTrials() []trial {
 		{"host_ipv4", "192.0.2.1", gateway},
 		{"host_ipv6", "2001:db8::1", gateway},
 	} {
-		all = append(all, trial{rows: row, with: o[0], steps: here("create own "+prefix+o[0]+"="+o[1], "docker network inspect -f '{{.Options}}' own"), shows: o[0], refused: o[0], note: o[2]})
+		all = append(all, trial{rows: row, with: o[0], steps: here("create own "+prefix+o[0]+"="+o[1], "docker network inspect -f '{{.Options}}' own"), shows: o[0], refused: o[0] + `": not for overlay networks`, note: o[2]})
 	}
 	return all
 }
@@ -173,11 +185,13 @@ func networkTrials() []trial {
 		{rows: "docker network connect --gw-priority", steps: append(connect("--gw-priority -1"), step{second, "start peer --network net --network other"}), shows: "app resolves peer to peer@other", since: 28},
 		{rows: "docker network connect --gw-priority", with: "a bridge network too", since: 28, shows: "prints 0",
 			steps: here("docker network create --subnet 10.82.0.0/24 local >/dev/null", "start app --network local -p 8080:80", "docker network connect --gw-priority 1 net app",
-				"docker exec app ip route | grep -c 'default via 10.82' || true")},
+				"docker exec app ip route | grep -c 'default via 10.82' || true"),
+			differs: "^.prints", doctor: "gateway priority", note: "The priority orders names, but the bridge network keeps the default route. Use `one_interface`."},
 		{rows: "docker network connect --ip", steps: connect("--ip 10.81.0.78", showAddress), shows: "prints inet 10.81.0.78/24", refused: noAddress, note: useIP},
 		{rows: "docker network connect --ip6", steps: run("", "create own "+dualStack, "docker network connect --ip6 fd00:82::77 own app"), shows: "app@own/6", refused: noAddress, note: useIP},
 		{rows: "docker network connect --link", steps: connect("--link near:far"), shows: "app resolves far to near@net", mended: true},
-		{rows: "docker network connect --link-local-ip", steps: linkLocal(connect("--link-local-ip 169.254.7.7")), shows: "prints 169.254.7.8"},
+		{rows: "docker network connect --link-local-ip", steps: linkLocal(connect("--link-local-ip 169.254.7.7")), shows: "prints 169.254.7.8",
+			differs: "^-prints 169", doctor: "link-local address 169.254.7.7", note: noLinkLocal},
 		{rows: "docker network disconnect", steps: run("--network other -p 8080:80", "docker network disconnect net app"), names: "app.net", shows: "outside reaches port 8080/tcp: app"},
 		{rows: "docker network disconnect --force", steps: run("-p 8080:80", "docker network disconnect --force net app"), names: "app", shows: "app is running"},
 		{rows: "docker network connect", with: "a container that has left its last network", steps: run("-p 8080:80", "docker network disconnect net app", "docker network connect net app"), shows: "outside reaches port 8080/tcp: app"},

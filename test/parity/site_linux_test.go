@@ -179,7 +179,7 @@ func (s *site) choose(text string) string {
 }
 
 // prelude has the functions that scripts can use. The classic builder needs no buildx.
-const prelude = `cd /var/lib/p; export DOCKER_BUILDKIT=0
+const prelude = `cd /var/lib/p; export DOCKER_BUILDKIT=0 COMPOSE_PROGRESS=quiet
 create() { n=$1; shift; docker network create <<|-d dnet --ipam-driver null -o network=$n -o driver=overlay>> "$@" $n >/dev/null; }
 start() { n=$1; shift; docker run --detach --name $n "$@" box >/dev/null; }
 compose() { timeout 120 $COMPOSE "$@"; }

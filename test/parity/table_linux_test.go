@@ -37,6 +37,8 @@ type trial struct {
 	refused string
 	// differs matches all differences, and doctor is a part of what dnet doctor then says on the first host.
 	differs, doctor string
+	// onlyIn, if set, is the only version of Docker with that difference.
+	onlyIn int
 	// note explains a refusal or a difference in the manual.
 	note string
 	// before28 matches further differences with a Docker before 28.
@@ -105,6 +107,9 @@ func TestTable(t *testing.T) {
 		if r.since > w.docker {
 			t.Logf("%s needs Docker %d", r.name(), r.since)
 			continue
+		}
+		if r.onlyIn != 0 && r.onlyIn != w.docker {
+			r.differs = ""
 		}
 		var leftovers error
 		t.Run(r.name(), func(t *testing.T) {
