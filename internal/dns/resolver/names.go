@@ -42,6 +42,8 @@ type Names struct {
 	table *table
 	// final and delegated are set by [Names.Final].
 	final, delegated bool
+	// domain is nil unless set by [WithDomain].
+	domain *domain
 }
 
 // table holds the records of a Names and its variants. A change replaces nodes, so readers hold mu only for the lookup.
@@ -72,7 +74,7 @@ func (t *table) name(addr netip.Addr) []byte {
 // has such a name answers for all record types. If delegated is true, the view treats n's names as unknown, so that
 // queries for them are forwarded.
 func (n *Names) Final(delegated bool) *Names {
-	return &Names{table: n.table, final: true, delegated: delegated}
+	return &Names{table: n.table, final: true, delegated: delegated, domain: n.domain}
 }
 
 // node holds the records of one name.
@@ -154,7 +156,7 @@ func (v *View) each(key []byte, fn func(*node) bool) bool {
 		return false
 	}
 	for _, layer := range v.layers {
-		at := layer.table.node(key)
+		at := layer.node(key)
 		if at == nil {
 			continue
 		}
@@ -206,7 +208,7 @@ func (v *View) name(addr netip.Addr) (name []byte, inside bool) {
 	}
 	for _, layer := range v.layers {
 		if name := layer.table.name(addr); name != nil {
-			return name, true
+			return layer.domain.show(name), true
 		}
 	}
 	for _, layer := range v.layers {

@@ -105,13 +105,17 @@ func (s *dnsScope) layers(report *dockerReport) (out []layer) {
 // namesIn returns the tables in which a layer's names are looked up. If delegate is true, the names of Docker's networks
 // are left to Docker's server, which has their latest addresses.
 func (f *Feature) namesIn(s *dnsScope, l layer, report *dockerReport, delegate bool) []*resolver.Names {
-	switch {
-	case l.ours == nil:
+	if l.ours == nil {
 		return []*resolver.Names{report.names[l.docker]().Final(delegate)}
-	case s.mode == netstate.RedirectExclusive:
-		return []*resolver.Names{f.ownServices(s, l.ours), f.current(l.ours, s.outside), (*l.ours.docker.Load())()}
 	}
-	return []*resolver.Names{f.ownServices(s, l.ours), f.current(l.ours, s.outside)}
+	names := []*resolver.Names{f.ownServices(s, l.ours), f.current(l.ours, s.outside)}
+	for i := range names { // Docker may have another name for the network
+		names[i] = resolver.WithDomain(names[i], l.ours.tables.Load().name, s.reported(report, l).Network)
+	}
+	if s.mode == netstate.RedirectExclusive {
+		names = append(names, (*l.ours.docker.Load())())
+	}
+	return names
 }
 
 // lookInOrder returns the View function of a Docker container's DNS server. Applications resolve their database as they
