@@ -41,6 +41,23 @@ func (f *follower) checkInterfaces(ctx context.Context, sb *cnm.Sandbox, d *desc
 	}
 }
 
+// checkGatewayPriority records a problem if an overlay network outranks all that have a gateway. Docker gives it the default
+// route, through docker_gwbridge, only if there is no such network.
+func (d *description) checkGatewayPriority() {
+	var rivals []int
+	for _, a := range d.attachments {
+		if a.Gateway.IsValid() {
+			rivals = append(rivals, a.GwPriority)
+		}
+	}
+	if len(rivals) > 0 && slices.ContainsFunc(d.members, func(ep *cnm.Endpoint) bool {
+		a, reported := d.attachments[ep.Name]
+		return reported && ep.SeeksGateway && a.GwPriority > slices.Max(rivals)
+	}) {
+		d.complain("the gateway priority of its overlay network orders only names, and another network has the default route; an overlay network with %s can take it", cnm.OptOneInterface)
+	}
+}
+
 // applyOptions applies the container's labels and link-local addresses to ep, the not yet saved record of one of its
 // endpoints.
 func (d *description) applyOptions(ep *cnm.Endpoint, reported attachment) {
