@@ -107,7 +107,7 @@ func composeNetworkTrials() []trial {
 		{rows: "networks.enable_ipv4", with: "false", steps: network(plain + ", enable_ipv6: true, enable_ipv4: false"), shows: "p-peer-1 reaches app@p_own/6", since: 28,
 			differs: ipv4Exit, doctor: "one_interface", note: onlyIPv4Exit},
 		{rows: "networks.ipam.driver", steps: network(strings.Replace(plain, `"null"`, "default", 1)), shows: onOwn, refused: "add --ipam-driver null", note: useNull},
-		{rows: "networks.ipam.options", steps: network(driver("p_own", "", `options: {com.docker.network.ipam.serial: "true"}`), countAddresses), shows: "prints 2"},
+		{rows: "networks.ipam.options", steps: network(driver("p_own", "", `options: {com.docker.network.ipam.serial: "true"}`)), shows: onOwn}, // without effect on the bridge too
 		{rows: "networks.ipam.config.subnet", steps: network(driver("p_own", "", "config: [{subnet: 10.82.0.0/24}]"), showOwn), shows: "prints 10.82.0.", refused: noPool, note: useSubnet},
 		{rows: "networks.ipam.config.gateway, ip_range, aux_addresses", shows: onOwn, refused: noPool, note: usePool,
 			steps: network(driver("p_own", "", "config: [{subnet: 10.82.0.0/24, gateway: 10.82.0.9, ip_range: 10.82.0.128/25, aux_addresses: {a: 10.82.0.130}}]"))},

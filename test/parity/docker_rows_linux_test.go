@@ -60,10 +60,6 @@ const (
 	showOwn     = `docker exec app ip -o address | grep -o ' 10\.82\.0\.'`
 )
 
-// countAddresses prints 1 if a new container on app's network gets the address of one that has just left, and otherwise 2.
-const countAddresses = `network=$(docker inspect -f '{{.HostConfig.NetworkMode}}' app)
-	for name in one two; do docker run --rm --name $name --network $network box hostname -i; done | sort -u | wc -l`
-
 // linkLocal has a container of the second host connect to a link-local address of app.
 func linkLocal(steps []step) []step {
 	return append(steps, step{second, `start peer --network net --link-local-ip 169.254.7.8
@@ -139,7 +135,7 @@ func createTrials() []trial {
 		{rows: "docker network create --subnet", steps: create(subnet, showOwn), shows: "prints 10.82.0.", refused: noPool, note: useSubnet},
 		{rows: "docker network create --gateway, --ip-range, --aux-address", steps: create(subnet + "--gateway 10.82.0.9 --ip-range 10.82.0.128/25 --aux-address a=10.82.0.130"), shows: onOwn, refused: noPool, note: usePool},
 		{rows: "docker network create --ipam-driver", steps: create("--ipam-driver default"), shows: onOwn, refused: "add --ipam-driver null", note: useNull},
-		{rows: "docker network create --ipam-opt", steps: create("--ipam-opt com.docker.network.ipam.serial=true", countAddresses), shows: "prints 2"},
+		{rows: "docker network create --ipam-opt", steps: create("--ipam-opt com.docker.network.ipam.serial=true"), shows: onOwn}, // without effect on the bridge too
 		{rows: "docker network create --scope", with: "local", steps: create("--scope local"), shows: onOwn},
 		{rows: "docker network create --scope", with: "swarm", steps: create("--scope swarm"), shows: "fails"},
 		{rows: "docker network create --ingress", steps: create("--ingress"), shows: "fails"},
