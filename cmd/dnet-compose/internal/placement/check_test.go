@@ -59,6 +59,9 @@ func TestChecks(t *testing.T) {
 			Options: map[string]string{"network": "app_default", "driver": "overlay", "multicast": "true"},
 		})
 	}
+	copied := func(s *site) {
+		s.a.SSH, s.a.Paths["/srv/app/files"], s.b.Paths["/srv/app/files"] = nil, Directory, Directory
+	}
 	onC := func(name string) func(*site) {
 		return func(s *site) {
 			s.Cluster.Endpoints = []httpapi.Endpoint{{EndpointSummary: httpapi.EndpointSummary{Network: "app_default"}, Host: "c", HostID: "c", ContainerName: name}}
@@ -89,6 +92,8 @@ func TestChecks(t *testing.T) {
 		{"move back after down", "a;b", func(s *site) { s.a.Volumes, s.b.Volumes = volumes, volumes }, "on b: volume app_data"},
 		{"has moved", "a;b db", func(s *site) { s.a.Volumes, s.b.Volumes = volumes, volumes; s.b.start("db", data) }, fine},
 		{"move from a directory", "a;b", func(s *site) { s.b.Paths["/srv/app/files"] = Directory }, `on b: directory "/srv/app/files"`},
+		{"move back to an original", "a;b", copied, `on b: directory "/srv/app/files"`},
+		{"copied directory", "a;b files", copied, fine},
 		{"move from an image's volume", "a;b web", func(s *site) { s.a.start("web", anonymous) }, `on a: the volume at "/var/x"`},
 		{"one replica less", "a;b web", func(s *site) { s.a.start("web", anonymous); s.b.start("web", anonymous) }, fine},
 		{"move from a socket", "a;b web", func(s *site) { s.a.start("web", Mount{Type: "bind", Source: "/var/run/docker.sock", RW: true}) }, fine},

@@ -179,10 +179,11 @@ func (c *checker) restingData(h *Facts, s types.ServiceConfig) (out []string) {
 			continue
 		}
 		atHome := slices.ContainsFunc(c.Survey.Hosts, func(home *Facts) bool { return c.Runs(home.Name, s.Name) && exists(home) })
-		// Another service of that host explains a volume, and a copy of the project explains a directory.
+		// Another service of that host explains the data. So does being the original, here, of a directory that was copied.
 		explained := slices.Contains(c.hostsOf(mounts(v)), h.Name)
 		inUse := explained && len(h.Services(c.project.Name)) > 0
-		if !inUse && (!atHome || (v.Type == types.VolumeTypeVolume && !explained)) {
+		original := v.Type == types.VolumeTypeBind && h.SSH == nil
+		if !inUse && (!atHome || (!explained && !original)) {
 			out = append(out, c.describe(v))
 		}
 	}
