@@ -24,9 +24,10 @@ func (c *cluster) installSSH(t *testing.T) {
 			h.write(t, "/etc/ssh/"+name, []byte(text))
 		}
 		h.write(t, "/usr/bin/ssh", []byte("#!/bin/sh\nLD_LIBRARY_PATH=/opt/ssh exec /opt/ssh/ssh \"$@\"\n"))
-		h.write(t, "/etc/systemd/system/sshd.service", []byte("[Service]\nType=forking\nEnvironment=LD_LIBRARY_PATH=/opt/ssh\nRuntimeDirectory=sshd\n"+
-			"ExecStart=/opt/ssh/sshd\n[Install]\nWantedBy=multi-user.target\n"))
+		h.write(t, "/etc/systemd/system/sshd.service", []byte("[Service]\nEnvironment=LD_LIBRARY_PATH=/opt/ssh\nRuntimeDirectory=sshd\n"+
+			"ExecStart=/opt/ssh/sshd -D -e\n[Install]\nWantedBy=multi-user.target\n"))
 		h.Run(t, "chmod 755 /usr/bin/ssh; chmod 600 /etc/ssh/key; systemctl enable --now sshd")
+		h.Await(t, "ssh "+h.name+" true")
 	}
 }
 
