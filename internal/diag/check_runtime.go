@@ -39,7 +39,7 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 			}
 		}
 		if sb.Namespace.Kind == cnm.Handover {
-			out = append(out, dockerComplaints(e, sb, name, services)...)
+			out = slices.Concat(out, dockerComplaints(e, sb, name, services), bypassedHostDNS(e, sb, name))
 		}
 	}
 	return slices.Concat(out, unlabelled(v), ignoredOptions(v), imageRights(v))
@@ -71,6 +71,21 @@ func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services m
 		}
 	}
 	return out
+}
+
+// bypassedHostDNS reports a container of a Docker before 28 whose own DNS server takes the place of the daemon's.
+func bypassedHostDNS(e *engine.Engine, sb *cnm.Sandbox, name string) []complaint {
+	v, ours := e.View(), e.Inside().Config.DNS
+	if !ours.IsValid() || e.Inside().Naming.Resolve(sb.ID, "").Serving {
+		return nil
+	}
+	for _, ep := range v.Members(sb.ID) {
+		if len(ep.DNS) > 0 && ep.DNS[0] != ours.String() && cnm.RemotesOf(v, ep.NetworkID).Len() > 0 {
+			return []complaint{warn("re-create it with --dns "+ours.String()+", or upgrade Docker",
+				"container %q: cannot resolve the names of other hosts, because Docker before 28 asks %s instead of dnet", name, ep.DNS[0])}
+		}
+	}
+	return nil
 }
 
 // strayComplaints reports the containers whose service labels the daemon never reads.
