@@ -10,8 +10,9 @@ const (
 
 // Docker's own refusals, for networks with the null IPAM driver.
 const (
-	noPool    = "null ipam driver does not handle specific address"
-	noAddress = "user.specified IP address is supported only|no configured subnet"
+	noPool     = "null ipam driver does not handle specific address"
+	noAddress  = "user.specified IP address is supported only|no configured subnet"
+	noAddress6 = noAddress + "|null ipam driver does not handle IPv6"
 )
 
 // The notes that several rows share.
@@ -31,6 +32,13 @@ const ipv6Exit = `^-\S+ goes out by IPv6|outside reaches port 8080/tcp by IPv6`
 
 // ipv4Exit matches those of onlyIPv4Exit.
 const ipv4Exit = ipv6Exit + `|^\+.*(goes out by IPv4|8080)`
+
+// Differences with a Docker before 28.
+const (
+	remoteNames = `^-(app resolves .*(far|p-peer-1)|(far|p-peer-1) resolves .*app)[@.]\S+$`
+	// On the bridge, a container gets no reply from a UDP port of its own host. Containers of another host do.
+	udpHairpin = `^\+(far|stranger) reaches port \w+/udp`
+)
 
 func here(lines ...string) []step { return []step{{first, strings.Join(lines, "\n")}} }
 
@@ -85,21 +93,21 @@ func runTrials() []trial {
 			differs: `^-app reaches \w+@`, note: "The host does not reach containers at their overlay addresses. Enable [host access](../guides/access.md)."},
 		{rows: "docker run --network", with: "driver-opt=ip", steps: here("start app --network name=net,<<|driver-opt=>>ip=10.81.0.77", showAddress), shows: "prints inet 10.81.0.77/24", mended: true},
 		{rows: "docker run --network-alias", steps: run("--network-alias api --network-alias Api.Example.org --network-alias my_db"), shows: "far resolves Api.Example.org to app@net"},
-		{rows: "docker run --network-alias", with: "one alias on two hosts", steps: append(run("--network-alias api"), step{second, "start peer --network net --network-alias api"}), shows: "near resolves api to peer@net"},
-		{rows: "docker run --network-alias", with: "an outside name", steps: run("--network-alias " + outsideName), shows: "far resolves www.example.test to app@net"},
+		{rows: "docker run --network-alias", with: "one alias on two hosts", before28: `^-\w+ resolves api`, steps: append(run("--network-alias api"), step{second, "start peer --network net --network-alias api"}), shows: "near resolves api to peer@net"},
+		{rows: "docker run --network-alias", with: "an outside name", before28: "^-stranger resolves www", steps: run("--network-alias " + outsideName), shows: "far resolves www.example.test to app@net"},
 		{rows: "docker run --hostname, --domainname", steps: run("--hostname mail --domainname corp.test", "docker exec app hostname -f"), names: "mail.corp.test", shows: "far resolves mail to app@net"},
 		{rows: "docker run --hostname", with: "its line in /etc/hosts", steps: run("--hostname mail", `docker exec app grep mail /etc/hosts | sed 's/\.[0-9]*\s/.N /'`), shows: "prints 10.81.0.N mail",
 			differs: `^.prints .*N mail`, onlyIn: 28, note: "Docker 28 writes the address as `::ffff:10.0.0.2`, which `hostname -i` can print. Use the host name."},
 		{rows: "docker run --uts", steps: run("--uts host"), names: "host1", shows: connected},
 		{rows: "docker run --add-host", steps: run("--add-host far:192.0.2.254", "docker exec app nc far 80"), shows: "prints outside"},
 		{rows: "docker run --add-host", with: "host-gateway", steps: run("--add-host gate:host-gateway -p 8080:80", "await 'docker exec app nc -w 3 gate 8080 | grep -o ^net'"), shows: "prints net"},
-		{rows: "docker run --dns", steps: run("--dns " + secondDNS), shows: "app resolves www.example.test to " + secondDNS},
-		{rows: "docker run --dns-search, --dns-option", steps: run("--dns-search example.test --dns-option ndots:2", showDNS, "docker exec app sh -c 'nc www 80; nc far 80 | grep -o ^net'"), shows: "prints outside"},
+		{rows: "docker run --dns", before28: remoteNames, doctorBefore28: "asks " + secondDNS, steps: run("--dns " + secondDNS), shows: "app resolves www.example.test to " + secondDNS},
+		{rows: "docker run --dns-search, --dns-option", before28: "^-app resolves (the ID of )?far to|^-prints net$", steps: run("--dns-search example.test --dns-option ndots:2", showDNS, "docker exec app nc far 80 | cut -c -3", "docker exec app nc www 80"), shows: "prints outside"},
 		{rows: "docker run --link", steps: run("--link near:db"), names: "db", shows: "app resolves db to near@net"},
 		{rows: "docker run --link", with: "an alias that another container has", steps: run("--link near:far"), shows: "app resolves far to near@net", mended: true},
-		{rows: "docker run --link", with: "a container of another host", steps: run("--link far:db"), names: "db", shows: "app resolves db to far@net", mended: true},
+		{rows: "docker run --link", with: "a container of another host", before28: "^-app resolves db", steps: run("--link far:db"), names: "db", shows: "app resolves db to far@net", mended: true},
 		{rows: "docker run --ip", steps: run("--ip 10.81.0.78", showAddress), shows: "prints inet 10.81.0.78/24", refused: noAddress, note: useIP},
-		{rows: "docker run --ip6", steps: here("create own "+dualStack, "start app --network own --ip6 fd00:82::77"), shows: "app@own/6", refused: noAddress, note: useIP},
+		{rows: "docker run --ip6", steps: here("create own "+dualStack, "start app --network own --ip6 fd00:82::77"), shows: "app@own/6", refused: noAddress6, note: useIP},
 		{rows: "docker run --link-local-ip", steps: linkLocal(run("--link-local-ip 169.254.7.7")), shows: "prints 169.254.7.8",
 			differs: "^-prints 169", doctor: "link-local address 169.254.7.7", note: noLinkLocal},
 		{rows: "docker run --mac-address", steps: run("--mac-address 02:11:22:33:44:55", showMAC), shows: "prints ether 02:11:22:33:44:55"},
@@ -116,7 +124,7 @@ func runTrials() []trial {
 
 func portTrials() []trial {
 	return []trial{
-		{rows: "docker run --publish", steps: run("-p 8080:80 -p 8081:81/udp"), shows: "outside reaches port 8081/udp: app sees outside"},
+		{rows: "docker run --publish", before28: udpHairpin, steps: run("-p 8080:80 -p 8081:81/udp"), shows: "outside reaches port 8081/udp: app sees outside"},
 		{rows: "docker run --publish", with: "an address", steps: run("-p 127.0.0.1:8080:80 -p 192.0.2.1:8082:80 -p [2001:db8::1]:8083:80"), shows: "loopback reaches port 8080/tcp: app"},
 		{rows: "docker run --publish", with: "a range", steps: run("-p 8080-8081:80-81 -p 20000-20010:80"), shows: "outside reaches port 8081/tcp: app"},
 		{rows: "docker run --publish", with: "a port in use", steps: run("-p 8080:80", "start rival --network net -p 8080:80"), names: "rival", shows: "fails"},
@@ -128,7 +136,7 @@ func createTrials() []trial {
 	const subnet = "--subnet 10.82.0.0/24 "
 	return []trial{
 		{rows: "docker network create --driver, --label, --attachable", steps: create("--label a=b --attachable", "docker network inspect -f '{{.Labels}} {{.Attachable}}' own"), shows: onOwn},
-		{rows: "docker network create --internal", steps: create("--internal"), shows: onOwn},
+		{rows: "docker network create --internal", before28: remoteNames, steps: create("--internal"), shows: onOwn},
 		{rows: "docker network create --ipv6", steps: create(dualStack), shows: "app goes out by IPv6", since: 27, differs: ipv6Exit, doctor: "one_interface", note: noIPv6Exit},
 		{rows: "docker network create --ipv4", with: "false", steps: create("--ipv4=false " + dualStack), shows: "far reaches app@own/6", since: 28,
 			differs: ipv4Exit, doctor: "one_interface", note: onlyIPv4Exit},
@@ -187,7 +195,7 @@ func networkTrials() []trial {
 			steps: here("docker network create --subnet 10.82.0.0/24 local >/dev/null", "start app --network local", "create own <<|-o one_interface=true>>",
 				"docker network connect --gw-priority 1 own app", "docker exec app ip route | grep -c 'default via 10.82' || true")},
 		{rows: "docker network connect --ip", steps: connect("--ip 10.81.0.78", showAddress), shows: "prints inet 10.81.0.78/24", refused: noAddress, note: useIP},
-		{rows: "docker network connect --ip6", steps: run("", "create own "+dualStack, "docker network connect --ip6 fd00:82::77 own app"), shows: "app@own/6", refused: noAddress, note: useIP},
+		{rows: "docker network connect --ip6", steps: run("", "create own "+dualStack, "docker network connect --ip6 fd00:82::77 own app"), shows: "app@own/6", refused: noAddress6, note: useIP},
 		{rows: "docker network connect --link", steps: connect("--link near:far"), shows: "app resolves far to near@net", mended: true},
 		{rows: "docker network connect --link-local-ip", steps: linkLocal(connect("--link-local-ip 169.254.7.7")), shows: "prints 169.254.7.8",
 			differs: "^-prints 169", doctor: "link-local address 169.254.7.7", note: noLinkLocal},

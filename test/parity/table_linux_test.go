@@ -1,6 +1,7 @@
 package parity
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -41,8 +42,8 @@ type trial struct {
 	onlyIn int
 	// note explains a refusal or a difference in the manual.
 	note string
-	// before28 matches further differences with a Docker before 28.
-	before28 string
+	// before28 matches further differences with a Docker before 28, and doctorBefore28 is like doctor.
+	before28, doctorBefore28 string
 }
 
 // step is a script for site.run.
@@ -110,6 +111,9 @@ func TestTable(t *testing.T) {
 		}
 		if r.onlyIn != 0 && r.onlyIn != w.docker {
 			r.differs = ""
+		}
+		if w.docker < 28 && r.before28 != "" {
+			r.differs, r.doctor = strings.TrimPrefix(r.differs+"|"+r.before28, "|"), cmp.Or(r.doctorBefore28, r.doctor)
 		}
 		var leftovers error
 		t.Run(r.name(), func(t *testing.T) {
@@ -184,7 +188,7 @@ func (r trial) judge(w *twins, bridge, overlay []string) error {
 		return errors.Join(fmt.Errorf("no difference is like %q", r.differs), wantNone(found))
 	}
 	if w.docker < 28 {
-		unexpected = without(without(unexpected, hostWideDNS), r.before28)
+		unexpected = without(unexpected, hostWideDNS)
 	}
 	return wantNone(unexpected)
 }
