@@ -70,6 +70,9 @@ func (j *job) survey(ctx context.Context, thorough bool) (err error) {
 	if thorough && j.here == "" {
 		j.surveyUnlisted(ctx, self)
 	}
+	if thorough && j.silent == nil && !j.allRun() {
+		j.surveyOthers(ctx)
+	}
 	j.plan.LearnExternal(j.found.Hosts)
 	return err
 }

@@ -19,7 +19,7 @@ type Cluster struct {
 
 // Facts is what a host has reported.
 type Facts struct {
-	// Name is its name in compose.hosts. Unlisted is true for the host of the command, if it has no line there.
+	// Name is its name in compose.hosts. Unlisted is true for a host of the cluster that has no line there.
 	Name     string
 	Unlisted bool
 	// SSH holds the arguments with which ssh reaches it, if it does.
