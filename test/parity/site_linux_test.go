@@ -126,7 +126,7 @@ func (s *site) serveDNS(t *testing.T, address string) {
 	go func() { ended <- server.ActivateAndServe() }()
 	t.Cleanup(func() {
 		check(t, server.PacketConn.Close())
-		<-ended
+		_ = <-ended // it reports the closed socket
 	})
 }
 

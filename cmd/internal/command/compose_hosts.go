@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 )
 
-// DeployFlag, as the first argument of dnet-compose, says that the others are dnet's.
+// DeployFlag is a first argument of dnet-compose, which says that the others are dnet's.
 const DeployFlag = "--dnet"
 
 // Deployer implements `dnet compose`. An implementation may exec another program, and then returns only on failure.

@@ -124,7 +124,7 @@ func (p *Plan) CheckStart(s Survey, services, leaveData []string) *Report {
 
 func (c *checker) checkHosts() {
 	listed := map[string]string{} // by ID
-	for _, h := range c.Survey.Hosts {
+	for _, h := range c.Hosts {
 		switch services := h.Services(c.project.Name); {
 		case h.Unlisted && len(services) > 0:
 			c.refuseStrays(h.Name, services)
@@ -139,7 +139,7 @@ func (c *checker) checkHosts() {
 		listed[h.ID] = h.Name
 	}
 	for _, line := range c.Plan.Hosts {
-		if !slices.ContainsFunc(c.Survey.Hosts, func(h *Facts) bool { return h.Name == line.Name }) {
+		if !slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return h.Name == line.Name }) {
 			return // a host that has not answered could be any of the cluster's
 		}
 	}

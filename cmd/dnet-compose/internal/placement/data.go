@@ -126,8 +126,8 @@ func (c *checker) warnOfCopies(s types.ServiceConfig) {
 
 // checkMove refuses to run a service without data that it has on a host which is no longer one of its own.
 func (c *checker) checkMove(s types.ServiceConfig) {
-	stays := slices.ContainsFunc(c.Survey.Hosts, func(h *Facts) bool { return c.Runs(h.Name, s.Name) && c.has(h, s.Name) })
-	for _, h := range c.Survey.Hosts {
+	stays := slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return c.Runs(h.Name, s.Name) && c.has(h, s.Name) })
+	for _, h := range c.Hosts {
 		var left []string
 		switch {
 		case c.Runs(h.Name, s.Name):
@@ -178,7 +178,7 @@ func (c *checker) restingData(h *Facts, s types.ServiceConfig) (out []string) {
 		if v.Source == "" || !c.isOnHost(v) || !exists(h) {
 			continue
 		}
-		atHome := slices.ContainsFunc(c.Survey.Hosts, func(home *Facts) bool { return c.Runs(home.Name, s.Name) && exists(home) })
+		atHome := slices.ContainsFunc(c.Hosts, func(home *Facts) bool { return c.Runs(home.Name, s.Name) && exists(home) })
 		// Another service of that host explains the data. So does being the original, here, of a directory that was copied.
 		explained := slices.Contains(c.hostsOf(mounts(v)), h.Name)
 		inUse := explained && len(h.Services(c.project.Name)) > 0
