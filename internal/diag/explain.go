@@ -113,7 +113,8 @@ func (w *walk) trace(ctx context.Context, o Options) {
 	if w.withinAccess() && w.toService(e) && w.leavesSender(ctx) {
 		w.start()
 	}
-	if last := len(w.steps) - 1; w.arrived && !w.followsRoutes(ctx, e) {
+	last := len(w.steps) - 1
+	if w.arrived && !w.followsRoutes(ctx, e) {
 		w.steps, w.reached, w.arrived = slices.Delete(w.steps, last, last+1), nil, false // that step was the arrival
 	}
 	if w.arrived && w.unrouted {

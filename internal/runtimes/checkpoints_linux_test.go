@@ -38,7 +38,8 @@ func TestCheckpoints(t *testing.T) {
 	for _, member := range report.Members["own"] {
 		names = append(names, fmt.Sprint(member.Names, member.Addresses))
 	}
-	if slices.Sort(names); !slices.Equal(names, []string{"[client] [172.18.0.2]", "[cut] []"}) {
+	slices.Sort(names)
+	if !slices.Equal(names, []string{"[client] [172.18.0.2]", "[cut] []"}) {
 		t.Errorf("Docker's network has %q", names)
 	}
 }

@@ -218,7 +218,8 @@ func (s *session) set(id string, p placed) {
 	if reflect.DeepEqual(s.running[id], p) {
 		return
 	}
-	if s.running[id] = p; len(p.order) == 0 {
+	s.running[id] = p
+	if len(p.order) == 0 {
 		delete(s.running, id)
 	}
 	s.report()

@@ -62,10 +62,12 @@ func TestDockerCache(t *testing.T) {
 		}
 	}
 	before := cache.Epoch("www.example")
-	if f.SetDockerNetworks(report); cache.Epoch("www.example") == before {
+	f.SetDockerNetworks(report)
+	if cache.Epoch("www.example") == before {
 		t.Error("answers outlive a report")
 	}
-	if f.SetDockerNetworks(cnm.DockerNetworks{}); cache.Epoch("www.example") != 0 {
+	f.SetDockerNetworks(cnm.DockerNetworks{})
+	if cache.Epoch("www.example") != 0 {
 		t.Error("answers are cached although Docker's names are unknown")
 	}
 	if got := fmt.Sprint(cache.Life(time.Hour, false), cache.Life(dockerTTL, false), cache.Life(time.Hour, true), cache.Life(0, true)); got != "1h0m0s 1s 1s 0s" {

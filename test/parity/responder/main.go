@@ -1,4 +1,4 @@
-// Responder is the program of the containers in test/parity. It answers on TCP and UDP ports 80 and 81 with its network namespace
+// Command responder is the program of the containers in test/parity. It answers on TCP and UDP ports 80 and 81 with its network namespace
 // and the client's address, and exits at once on SIGTERM.
 package main
 
