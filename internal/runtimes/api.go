@@ -54,7 +54,10 @@ type attachment struct {
 	Gateway, IPv6Gateway         netip.Addr
 	// DNSNames are the container's name, aliases, short ID and host name. Only Docker 25 and later report them.
 	DNSNames   []string
-	IPAMConfig struct{ LinkLocalIPs []netip.Addr }
+	IPAMConfig struct {
+		IPv4Address, IPv6Address netip.Addr
+		LinkLocalIPs             []netip.Addr
+	}
 }
 
 // health returns "paused", "starting" or "unhealthy" if the container cannot serve traffic, and "" if it can. A paused

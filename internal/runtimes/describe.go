@@ -63,6 +63,7 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 		}
 		f.checkInterfaces(ctx, sb, &d)
 		d.checkGatewayPriority()
+		d.checkFixedAddresses()
 	}
 	d.checkLabels(c.Config.Labels)
 	keys, unread := f.fromImage(ctx, r, listed{ID: c.ID, ImageID: c.Image, Labels: c.Config.Labels})

@@ -58,6 +58,19 @@ func (d *description) checkGatewayPriority() {
 	}
 }
 
+// checkFixedAddresses records a problem for each --ip or --ip6 that the container has not got. Docker 29 accepts them with the null
+// IPAM driver, and does not pass them to the plugin.
+func (d *description) checkFixedAddresses() {
+	for _, ep := range d.members {
+		asked := d.attachments[ep.Name].IPAMConfig
+		for _, address := range valid(asked.IPv4Address.Unmap(), asked.IPv6Address) {
+			if address != ep.IPv4.Addr() && address != ep.IPv6.Addr() {
+				d.complain("Docker has ignored its fixed address; use the endpoint option ip=%s", address)
+			}
+		}
+	}
+}
+
 // applyOptions applies the container's labels and link-local addresses to ep, the not yet saved record of one of its
 // endpoints.
 func (d *description) applyOptions(ep *cnm.Endpoint, reported attachment) {

@@ -17,7 +17,7 @@ const (
 
 // The notes that several rows share.
 const (
-	useIP        = "Docker does not know the subnet. Use the endpoint option `ip=ADDRESS`."
+	useIP        = "Docker does not know the subnet. Use the endpoint option `ip=ADDRESS`. Docker 29 ignores the address instead of failing, and `dnet doctor` reports that."
 	useSubnet    = "dnet allocates the addresses. Use the driver option `subnet=CIDR`."
 	usePool      = "dnet allocates the addresses. Give this to `dnet network create`, and let Docker join that network."
 	useNull      = "Each Docker would allocate the same addresses. Use the IPAM driver `null`."
@@ -39,6 +39,13 @@ const (
 	// On the bridge, a container gets no reply from a UDP port of its own host. Containers of another host do.
 	udpHairpin = `^\+(far|stranger) reaches port \w+/udp`
 )
+
+func ignoredIP(r *trial) {
+	r.refused, r.differs, r.doctor = "", "^.prints inet|"+ipv6Exit, "use the endpoint option ip="
+}
+
+// unlistedPorts is for internal networks, where neither twin publishes a port.
+func unlistedPorts(r *trial) { r.differs = "^-app lists 80/tcp$" }
 
 func here(lines ...string) []step { return []step{{first, strings.Join(lines, "\n")}} }
 
@@ -63,6 +70,7 @@ const (
 	showLink    = `docker exec app ip address show $(` + showDevice + `)`
 	showMAC     = showLink + ` | grep -o 'ether [^ ]*'`
 	showAddress = showLink + ` | grep -o 'inet [^ ]*'`
+	showIPv6    = `docker exec app ip address | grep -o 'inet6 fd[^ ]*'`
 	showDNS     = `docker exec app grep -v '^#' /etc/resolv.conf`
 	showSysctl  = `docker exec app cat /proc/sys/net/ipv4/conf/$(` + showDevice + ` | cut -c 5-)/log_martians`
 	showOwn     = `docker exec app ip -o address | grep -o ' 10\.82\.0\.'`
@@ -106,8 +114,8 @@ func runTrials() []trial {
 		{rows: "docker run --link", steps: run("--link near:db"), names: "db", shows: "app resolves db to near@net"},
 		{rows: "docker run --link", with: "an alias that another container has", steps: run("--link near:far"), shows: "app resolves far to near@net", mended: true},
 		{rows: "docker run --link", with: "a container of another host", before28: "^-app resolves db", steps: run("--link far:db"), names: "db", shows: "app resolves db to far@net", mended: true},
-		{rows: "docker run --ip", steps: run("--ip 10.81.0.78", showAddress), shows: "prints inet 10.81.0.78/24", refused: noAddress, note: useIP},
-		{rows: "docker run --ip6", steps: here("create own "+dualStack, "start app --network own --ip6 fd00:82::77"), shows: "app@own/6", refused: noAddress6, note: useIP},
+		{rows: "docker run --ip", steps: run("--ip 10.81.0.78", showAddress), shows: "prints inet 10.81.0.78/24", refused: noAddress, note: useIP, from29: ignoredIP},
+		{rows: "docker run --ip6", steps: here("create own "+dualStack, "start app --network own --ip6 fd00:82::77", showIPv6), shows: "prints inet6 fd00:82::77/", refused: noAddress6, note: useIP, from29: ignoredIP},
 		{rows: "docker run --link-local-ip", steps: linkLocal(run("--link-local-ip 169.254.7.7")), shows: "prints 169.254.7.8",
 			differs: "^-prints 169", doctor: "link-local address 169.254.7.7", note: noLinkLocal},
 		{rows: "docker run --mac-address", steps: run("--mac-address 02:11:22:33:44:55", showMAC), shows: "prints ether 02:11:22:33:44:55"},
@@ -136,7 +144,7 @@ func createTrials() []trial {
 	const subnet = "--subnet 10.82.0.0/24 "
 	return []trial{
 		{rows: "docker network create --driver, --label, --attachable", steps: create("--label a=b --attachable", "docker network inspect -f '{{.Labels}} {{.Attachable}}' own"), shows: onOwn},
-		{rows: "docker network create --internal", before28: remoteNames, steps: create("--internal"), shows: onOwn},
+		{rows: "docker network create --internal", before28: remoteNames, steps: create("--internal"), from29: unlistedPorts, shows: onOwn},
 		{rows: "docker network create --ipv6", steps: create(dualStack), shows: "app goes out by IPv6", since: 27, differs: ipv6Exit, doctor: "one_interface", note: noIPv6Exit},
 		{rows: "docker network create --ipv4", with: "false", steps: create("--ipv4=false " + dualStack), shows: "far reaches app@own/6", since: 28,
 			differs: ipv4Exit, doctor: "one_interface", note: onlyIPv4Exit},
@@ -194,8 +202,8 @@ func networkTrials() []trial {
 		{rows: "docker network connect --gw-priority", with: "one_interface", since: 28, shows: "prints 0",
 			steps: here("docker network create --subnet 10.82.0.0/24 local >/dev/null", "start app --network local", "create own <<|-o one_interface=true>>",
 				"docker network connect --gw-priority 1 own app", "docker exec app ip route | grep -c 'default via 10.82' || true")},
-		{rows: "docker network connect --ip", steps: connect("--ip 10.81.0.78", showAddress), shows: "prints inet 10.81.0.78/24", refused: noAddress, note: useIP},
-		{rows: "docker network connect --ip6", steps: run("", "create own "+dualStack, "docker network connect --ip6 fd00:82::77 own app"), shows: "app@own/6", refused: noAddress6, note: useIP},
+		{rows: "docker network connect --ip", steps: connect("--ip 10.81.0.78", showAddress), shows: "prints inet 10.81.0.78/24", refused: noAddress, note: useIP, from29: ignoredIP},
+		{rows: "docker network connect --ip6", steps: run("", "create own "+dualStack, "docker network connect --ip6 fd00:82::77 own app", showIPv6), shows: "prints inet6 fd00:82::77/", refused: noAddress6, note: useIP, from29: ignoredIP},
 		{rows: "docker network connect --link", steps: connect("--link near:far"), shows: "app resolves far to near@net", mended: true},
 		{rows: "docker network connect --link-local-ip", steps: linkLocal(connect("--link-local-ip 169.254.7.7")), shows: "prints 169.254.7.8",
 			differs: "^-prints 169", doctor: "link-local address 169.254.7.7", note: noLinkLocal},

@@ -18,7 +18,7 @@ const pageText = `# Differences from Docker's bridge
 <!-- Written by: go test ./test/parity -run TestPage -update -->
 
 This page lists where a [cluster network](docker.md#cluster-networks) with the overlay driver does not behave like a bridge network of Docker 28.
-Earlier versions have [further limits](docker.md#before-docker-28).
+Earlier versions have [further limits](docker.md#before-docker-28). Docker 29 lists a container's exposed ports on an internal bridge network, but not on an internal overlay.
 
 [A test](../internals/testing.md#parity-with-dockers-bridge) has a row for each network key of a Compose file, each network flag of ` + "`docker run` and `docker network`" + `, and each Compose command
 that acts on containers. It runs each on a bridge and on an overlay across two hosts, and compares names, reachability, client addresses and published ports.

@@ -44,6 +44,8 @@ type trial struct {
 	note string
 	// before28 matches further differences with a Docker before 28, and doctorBefore28 is like doctor.
 	before28, doctorBefore28 string
+	// from29, if set, changes what is expected of Docker 29 and later.
+	from29 func(*trial)
 }
 
 // step is a script for site.run.
@@ -114,6 +116,9 @@ func TestTable(t *testing.T) {
 		}
 		if w.docker < 28 && r.before28 != "" {
 			r.differs, r.doctor = strings.TrimPrefix(r.differs+"|"+r.before28, "|"), cmp.Or(r.doctorBefore28, r.doctor)
+		}
+		if w.docker >= 29 && r.from29 != nil {
+			r.from29(&r)
 		}
 		var leftovers error
 		t.Run(r.name(), func(t *testing.T) {
