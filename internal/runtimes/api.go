@@ -50,14 +50,24 @@ type attachment struct {
 	NetworkID, EndpointID        string
 	Aliases, Links               []string
 	GwPriority                   int
-	IPAddress, GlobalIPv6Address netip.Addr
-	Gateway, IPv6Gateway         netip.Addr
+	IPAddress, GlobalIPv6Address reportedAddress
+	Gateway, IPv6Gateway         reportedAddress
 	// DNSNames are the container's name, aliases, short ID and host name. Only Docker 25 and later report them.
 	DNSNames   []string
 	IPAMConfig struct {
-		IPv4Address, IPv6Address netip.Addr
+		IPv4Address, IPv6Address reportedAddress
 		LinkLocalIPs             []netip.Addr
 	}
+}
+
+// reportedAddress is an address that a runtime may not have. podman then says "<nil>", and Docker "".
+type reportedAddress struct{ netip.Addr }
+
+// UnmarshalText implements encoding.TextUnmarshaler. It never fails, because that would cost the container its labels and health.
+func (a *reportedAddress) UnmarshalText(text []byte) error {
+	parsed, _ := netip.ParseAddr(string(text)) // zero if it is no address
+	a.Addr = parsed.Unmap()
+	return nil
 }
 
 // health returns "paused", "starting" or "unhealthy" if the container cannot serve traffic, and "" if it can. A paused

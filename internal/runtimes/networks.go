@@ -39,8 +39,13 @@ func (f *follower) networkKinds(ctx context.Context, c container) (map[string]ne
 	return kinds, nil
 }
 
-func valid(addresses ...netip.Addr) []netip.Addr {
-	return slices.DeleteFunc(addresses, func(a netip.Addr) bool { return !a.IsValid() })
+func valid(addresses ...reportedAddress) (out []netip.Addr) {
+	for _, a := range addresses {
+		if a.IsValid() {
+			out = append(out, a.Addr)
+		}
+	}
+	return out
 }
 
 // gateways returns the number of IP families in which a network has a gateway, or -1 for an internal network.

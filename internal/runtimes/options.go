@@ -63,7 +63,7 @@ func (d *description) checkGatewayPriority() {
 func (d *description) checkFixedAddresses() {
 	for _, ep := range d.members {
 		asked := d.attachments[ep.Name].IPAMConfig
-		for _, address := range valid(asked.IPv4Address.Unmap(), asked.IPv6Address) {
+		for _, address := range valid(asked.IPv4Address, asked.IPv6Address) {
 			if address != ep.IPv4.Addr() && address != ep.IPv6.Addr() {
 				d.complain("Docker has ignored its fixed address; use the endpoint option ip=%s", address)
 			}
