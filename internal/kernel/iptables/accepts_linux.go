@@ -169,8 +169,13 @@ func (s *script) acceptServices(user []line, target string) {
 	for _, l := range old {
 		s.add(tableFilter, "-D", l.spec)
 	}
-	if target != "" {
-		s.add(tableFilter, "-I", chainUser, strconv.Itoa(position), matchService(), fmt.Sprintf("-m comment --comment %q -j %s", comment, target))
+	rule := fmt.Sprintf("%s -m comment --comment %q -j %s", matchService(), comment, target)
+	switch {
+	case target == "":
+	case ended:
+		s.add(tableFilter, "-I", chainUser, strconv.Itoa(position), rule)
+	default: // a position would put it before a rule that the operator has added since the chain was read
+		s.add(tableFilter, "-A", chainUser, rule)
 	}
 }
 
