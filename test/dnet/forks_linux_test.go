@@ -170,7 +170,7 @@ func TestRevertedHostIsNotObeyed(t *testing.T) {
 	two.stop(syscall.SIGTERM)
 	two.start()
 	two.await("the second host's etcd member", func() error {
-		if log := two.daemon.log.String(); strings.Contains(log, "has exited") {
+		if log := two.daemon.log.String(); strings.Contains(log, "has exited") || strings.Contains(log, "this host was removed") {
 			t.Fatalf("it obeys the reverted member:\n%s", log)
 		} else if !strings.Contains(log, "the etcd member is ready") {
 			return errors.New("it is not ready")
