@@ -32,7 +32,8 @@ func knows(t *testing.T, driver cnm.Driver, option string, ofEndpoint bool) bool
 			t.Fatal(err)
 		}
 		_, err := driver.Plan(n)
-		return err == nil || !strings.Contains(err.Error(), `"`+option+`": unknown`) && !strings.Contains(err.Error(), "choose the driver")
+		refusals := []string{`"` + option + `": unknown`, `"` + option + `": not for overlay networks`, "choose the driver"}
+		return err == nil || !slices.ContainsFunc(refusals, func(text string) bool { return strings.Contains(err.Error(), text) })
 	}
 	ep := &cnm.Endpoint{ID: n.ID, NetworkID: n.ID}
 	if err := ep.SetOption(option, "02:00:00:00:00:01"); err != nil {
