@@ -107,9 +107,12 @@ func joinsService(s *site) {
 	})
 }
 
+// Only the worker's own daemon refuses a MAC address that is in use. One that has not seen the victim stands for one that does not check.
 func choosesMAC(s *site) {
+	s.worker.Uplink.SetStoreCut(true)
 	victim := s.attach(s.other, engine.Endpoint{Name: "victim"})
-	ep := s.attach(s.worker, engine.Endpoint{Name: "twin", MAC: victim.MAC})
+	ep := s.worker.MustAttach(s.network, engine.Endpoint{Name: "twin", MAC: victim.MAC}).Endpoint
+	s.worker.Uplink.SetStoreCut(false)
 	await(s.c, "the victim's frames to go to the worker", func() bool { return s.admin.sendsTo(victim.MAC) == s.worker.Address() })
 	s.must(s.worker.DeleteSandbox(s.t.Context(), s.worker.View().Sandbox(ep.SandboxID)))
 	await(s.c, "its frames to return", func() bool { return s.admin.sendsTo(victim.MAC) == s.other.Address() })
