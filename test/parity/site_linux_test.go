@@ -122,11 +122,14 @@ func (s *site) serveDNS(t *testing.T, address string) {
 		server.PacketConn, err = net.ListenPacket("udp", address+":53")
 		return err
 	}))
-	ended := make(chan error)
-	go func() { ended <- server.ActivateAndServe() }()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = server.ActivateAndServe() // it reports the closed socket
+	}()
 	t.Cleanup(func() {
 		check(t, server.PacketConn.Close())
-		_ = <-ended // it reports the closed socket
+		<-ended
 	})
 }
 
