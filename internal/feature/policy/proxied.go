@@ -89,7 +89,7 @@ func atRuntimeProxy(v *cnm.View, sb *cnm.Sandbox) (out []netstate.Intent) {
 		if uplink.Gateway != "" || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(uplink.Host) }) {
 			allowed = disjoint(append(allowed, netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")))
 		}
-		if slices.Contains(allowed, netip.PrefixFrom(first.target, 0).Masked()) { // a port for everybody needs no base chain
+		if slices.Contains(allowed, netip.PrefixFrom(first.target, 0).Masked()) { // a port that allows any source needs no base chain
 			return
 		}
 		i := netstate.Intent{Kind: netstate.FilterProxy, Protocol: netstate.Protocol(first.protocol), Target: first.target, Port: first.port, PortEnd: last}

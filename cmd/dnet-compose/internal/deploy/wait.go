@@ -99,7 +99,7 @@ func (w *waiter) age(key string) time.Duration {
 }
 
 func (w *waiter) wait(ctx context.Context) error {
-	began, told := time.Now(), map[string]bool{}
+	began, printed := time.Now(), map[string]bool{}
 	for pause := (backoff.Backoff{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}); ; {
 		pending, err := w.look(ctx)
 		switch {
@@ -107,8 +107,8 @@ func (w *waiter) wait(ctx context.Context) error {
 			return err
 		case w.limit > 0 && time.Since(began) > max(w.limit, settleTime):
 			return cnm.E("", cnm.Timeout, fmt.Errorf("after %s, %s", w.limit, pending))
-		case time.Since(began) > 2*settleTime && !told[pending]:
-			told[pending] = true
+		case time.Since(began) > 2*settleTime && !printed[pending]:
+			printed[pending] = true
 			w.Notef("%s: waiting: %s\n", w.host.Name, pending)
 		}
 		if err := cmp.Or(pause.Wait(ctx), w.host.refreshContainers(ctx)); err != nil {
