@@ -204,7 +204,7 @@ func (b dnsAdapter) Answer(header dns.RR_Header) (answer, extra []dns.RR, known 
 				answer = append(answer, record)
 			}
 		}
-		return answer, nil, exists || len(ips) > 0 || dns.CountLabel(name) == 1 && b.NdotsSet()
+		return answer, nil, exists || len(ips) > 0 || (dns.CountLabel(name) == 1 && b.NdotsSet())
 	case dns.TypePTR:
 		if reversed := strings.TrimSuffix(strings.TrimSuffix(name, ".in-addr.arpa."), ".ip6.arpa."); reversed != name {
 			if host := b.ResolveIP(reversed); host != "" {

@@ -71,7 +71,7 @@ func TestModel(t *testing.T) {
 					want, ok = lowest(first, last)
 				}
 				got, err := h.SetAnyInRange(first, last, serial)
-				if got != want || ok != (err == nil) || !ok && !errors.Is(err, bitseq.ErrNoBitAvailable) {
+				if got != want || ok != (err == nil) || (!ok && !errors.Is(err, bitseq.ErrNoBitAvailable)) {
 					t.Fatalf("from %d to %d: got %d, %v, want %d, %t", first, last, got, err, want, ok)
 				}
 				if ok {

@@ -50,7 +50,7 @@ func TestNewFieldsNeedADaemonThatHasThem(t *testing.T) {
 				}
 				_, _ = io.WriteString(w, answer)
 			}), daemon.set)
-			if posted.Load() == daemon.refused || (err != nil) != daemon.refused || err != nil && !errors.Is(err, cnm.Unsupported) {
+			if posted.Load() == daemon.refused || (err != nil) != daemon.refused || (err != nil && !errors.Is(err, cnm.Unsupported)) {
 				t.Errorf("%s, field set %v: sent %v with error %v, want refused %v", name, daemon.set, posted.Load(), err, daemon.refused)
 			}
 		}

@@ -328,7 +328,7 @@ func TestRepair(t *testing.T) {
 	report, err := c.Repair(t.Context(), client.RepairOptions{Progress: func(p httpapi.RepairProgress) {
 		progress = append(progress, fmt.Sprint(p.Done, p.Total, p.Subject))
 	}})
-	if err != nil || len(report.Differences) != 1 || strings.Join(progress, ",") != "1 2a,2 2b" && strings.Join(progress, ",") != "1 2 a,2 2 b" {
+	if err != nil || len(report.Differences) != 1 || (strings.Join(progress, ",") != "1 2a,2 2b" && strings.Join(progress, ",") != "1 2 a,2 2 b") {
 		t.Errorf("%+v, %v, %q", report, err, progress)
 	}
 	ending = `{"error":{"message":"busy","kind":"conflict"}}`

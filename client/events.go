@@ -64,7 +64,7 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[htt
 			if ctx.Err() != nil {
 				return
 			}
-			if first && !errors.Is(err, errBroken) || isFinal(err) {
+			if (first && !errors.Is(err, errBroken)) || isFinal(err) {
 				yield(httpapi.Event{}, err)
 				return
 			}

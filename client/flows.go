@@ -107,7 +107,7 @@ func (c *Client) FollowFlows(ctx context.Context, f FlowFilter) iter.Seq2[httpap
 		defer follower.stop(ctx)
 		for first := true; ; first = false {
 			report, err := follower.next(ctx)
-			if ctx.Err() != nil || !yield(report, err) || err != nil && first {
+			if ctx.Err() != nil || !yield(report, err) || (err != nil && first) {
 				return
 			}
 			pause := followPause

@@ -97,7 +97,7 @@ func (cfg *ScopeCfg) IsValid() bool {
 		return false
 	}
 	provider := strings.TrimSpace(cfg.Client.Provider)
-	return provider == ProviderMemory || provider != "" && strings.TrimSpace(cfg.Client.Address) != ""
+	return provider == ProviderMemory || (provider != "" && strings.TrimSpace(cfg.Client.Address) != "")
 }
 
 // DefaultScopes returns the scopes that need no configuration: the local one, in

@@ -126,7 +126,7 @@ func (l *fastLab) wantPath(when string, fast bool, conns ...net.Conn) {
 				l.Fatalf("%s: %v", when, err)
 			}
 		}
-		if n := l.bridged() - before; fast && n > trips/4 || !fast && n < 2*trips {
+		if n := l.bridged() - before; (fast && n > trips/4) || (!fast && n < 2*trips) {
 			l.Errorf("%s: the bridge forwarded %d frames of %d %s trips to %s; want the fast path: %t", when, n, trips, conn.LocalAddr().Network(), conn.RemoteAddr(), fast)
 		}
 	}

@@ -56,7 +56,7 @@ func (p *policies) want(from, to, protocol string, port uint16, reached bool) {
 			limit = kerneltest.Limit
 		}
 		answer, err := kerneltest.Ask(p.all[from].Namespace(), protocol, netip.AddrPortFrom(address, port).String(), limit)
-		if (err == nil) != reached || reached && !strings.HasPrefix(answer, to) {
+		if (err == nil) != reached || (reached && !strings.HasPrefix(answer, to)) {
 			p.Errorf("%s to %s, %s %d at %s: answer %q, error %v; want reached: %v", from, to, protocol, port, address, answer, err, reached)
 		}
 	}

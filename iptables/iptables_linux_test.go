@@ -156,7 +156,7 @@ func TestVersionAndFirewalld(t *testing.T) {
 	if _, err := exec.LookPath("iptables"); err != nil {
 		t.Skip(err)
 	}
-	if major, minor, _, err := iptables.GetVersion(); err != nil || major < 1 || major == 1 && minor < 4 {
+	if major, minor, _, err := iptables.GetVersion(); err != nil || major < 1 || (major == 1 && minor < 4) {
 		t.Errorf("version %d.%d, %v", major, minor, err)
 	}
 	if out, err := iptables.Passthrough(iptables.Iptables, "-S", "FORWARD"); err != nil || !strings.Contains(string(out), "FORWARD") {

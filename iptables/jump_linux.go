@@ -123,7 +123,7 @@ func parseRules(listing string) (rules [][]string) {
 			escaped = true
 		case b == '"' && (quoted || !inWord):
 			inWord, quoted = true, !quoted
-		case quoted || b != ' ' && b != '\n':
+		case quoted || (b != ' ' && b != '\n'):
 			word.WriteByte(b)
 			inWord = true
 		default:

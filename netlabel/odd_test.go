@@ -138,7 +138,7 @@ func FuzzKeyValue(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, label string) {
 		key, value := netlabel.KeyValue(label)
-		if strings.Contains(key, "=") || key+"="+value != label && key != label {
+		if strings.Contains(key, "=") || (key+"="+value != label && key != label) {
 			t.Errorf("%q gives %q and %q", label, key, value)
 		}
 	})

@@ -53,7 +53,7 @@ func TestElectInterfaceAddresses(t *testing.T) {
 		"br-a": "[172.17.5.1/24 172.17.6.1/24]", "br-b": "[172.19.0.0/16]", "missing": "[172.19.0.0/16]",
 	} {
 		v4, v6, err := netutils.ElectInterfaceAddresses(name)
-		if got := fmt.Sprint(v4); err != nil || got != want || name == "br-a" && v6[0].String() != "2001:db8::1/64" || name == "missing" && v6 != nil {
+		if got := fmt.Sprint(v4); err != nil || got != want || (name == "br-a" && v6[0].String() != "2001:db8::1/64") || (name == "missing" && v6 != nil) {
 			t.Errorf("%s: got %v, %v, error %v, want %s", name, v4, v6, err, want)
 		}
 	}

@@ -73,7 +73,7 @@ func TestOddValues(t *testing.T) {
 				continue
 			}
 			set := reflect.ValueOf(got).FieldByIndex(field.Index)
-			if test.value == nil && !set.IsZero() || test.value != nil && set.IsZero() != reflect.ValueOf(test.value).IsZero() && field.Name != "Any" {
+			if (test.value == nil && !set.IsZero()) || (test.value != nil && set.IsZero() != reflect.ValueOf(test.value).IsZero() && field.Name != "Any") {
 				t.Errorf("%s: the field holds %v", what, set)
 			}
 		}

@@ -118,7 +118,7 @@ func FilterResolvDNS(resolvConf []byte, ipv6Enabled bool) (*File, error) {
 	left := 0
 	for line := range bytes.Lines(resolvConf) {
 		if server, ok := nameserver(string(line)); ok {
-			if here(server) || !ipv6Enabled && server.Is6() {
+			if here(server) || (!ipv6Enabled && server.Is6()) {
 				continue
 			}
 			left++
@@ -169,7 +169,7 @@ func GetNameservers(resolvConf []byte, kind int) []string {
 	out := []string{}
 	for line := range strings.Lines(string(resolvConf)) {
 		server, ok := nameserver(line)
-		if ok && (kind == types.IP || kind == types.IPv4 && server.Is4() || kind == types.IPv6 && server.Is6()) {
+		if ok && (kind == types.IP || (kind == types.IPv4 && server.Is4()) || (kind == types.IPv6 && server.Is6())) {
 			out = append(out, values(line, "nameserver")[0])
 		}
 	}

@@ -162,7 +162,7 @@ func checkFilter(t *testing.T, content []byte) {
 		}
 		servers := GetNameservers(file.Content, types.IP)
 		for _, server := range servers {
-			if server == "::1" || strings.HasPrefix(server, "127.") || !ipv6 && strings.Contains(server, ":") {
+			if server == "::1" || strings.HasPrefix(server, "127.") || (!ipv6 && strings.Contains(server, ":")) {
 				t.Errorf("%.80q: name server %s is left", content, server)
 			}
 		}
@@ -181,7 +181,7 @@ func without(content []byte, ipv6 bool) string {
 	var out strings.Builder
 	for line := range strings.Lines(string(content)) {
 		server, ok := nameserver(line)
-		if !ok || !server.Unmap().IsLoopback() && (ipv6 || server.Is4()) {
+		if !ok || (!server.Unmap().IsLoopback() && (ipv6 || server.Is4())) {
 			out.WriteString(line)
 		}
 	}

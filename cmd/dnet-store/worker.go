@@ -70,7 +70,7 @@ func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, 
 	// To find out, run the transaction without its success branch. If the comparisons fail, the worker gets the usual
 	// conflict response and retries.
 	answer, err := handle(ctx, &pb.TxnRequest{Compare: txn.Compare, Failure: txn.Failure})
-	if response, ok := answer.(*pb.TxnResponse); err != nil || ok && !response.Succeeded {
+	if response, ok := answer.(*pb.TxnResponse); err != nil || (ok && !response.Succeeded) {
 		return answer, err
 	}
 	return nil, status.Error(codes.PermissionDenied, verdict.Error())
@@ -102,7 +102,7 @@ func recordWrites(w worker.Worker, operations []*pb.RequestOp) (writes []remotes
 		default:
 			return nil, false
 		}
-		if write.Key == root && !write.Delete || strings.HasPrefix(write.Key, slots+w.ID+"/") {
+		if (write.Key == root && !write.Delete) || strings.HasPrefix(write.Key, slots+w.ID+"/") {
 			continue
 		}
 		if write.Key, plain = strings.CutPrefix(write.Key, root); !plain {

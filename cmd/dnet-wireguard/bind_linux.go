@@ -31,7 +31,7 @@ func (b fragmenting) Send(packets [][]byte, to conn.Endpoint) error {
 // sent, some packets are sent twice; the peer's replay filter drops the duplicates.
 func (b fragmenting) send(packets [][]byte, to conn.Endpoint) error {
 	err := b.Bind.Send(packets, to)
-	if len(packets) == 1 || !errors.Is(err, syscall.EMSGSIZE) && !errors.Is(err, syscall.EINVAL) {
+	if len(packets) == 1 || (!errors.Is(err, syscall.EMSGSIZE) && !errors.Is(err, syscall.EINVAL)) {
 		return err
 	}
 	for i := range packets {

@@ -93,7 +93,7 @@ func coalesce(buffer []byte, packets [][]byte, offset int, tunnelType byte) (h h
 	for last := first; ok && taken < len(packets) && last.size() == first.size(); taken++ {
 		next, ok := parseSegment(packets[taken][offset:])
 		if !ok || next.size() > first.size() || len(packet)+next.size() >= 1<<16 || !next.follows(last) ||
-			!next.intact() || taken == 1 && !first.intact() {
+			!next.intact() || (taken == 1 && !first.intact()) {
 			break
 		}
 		packet, last = append(packet, next.packet[next.payload:]...), next

@@ -29,7 +29,7 @@ func newSegmenter(h header, packet []byte) segmenter {
 		return segmenter{header: h, packet: packet}
 	}
 	tcp, kind := h.checksumStart, h.gsoType&^gsoInTunnel
-	if kind != gsoTCP4 && kind != gsoTCP6 || h.flags&needsChecksum == 0 || h.segmentSize == 0 ||
+	if (kind != gsoTCP4 && kind != gsoTCP6) || h.flags&needsChecksum == 0 || h.segmentSize == 0 ||
 		tcp+tcpSize > len(packet) || h.innerIP > tcp || ipHeaderSize(packet[h.innerIP:tcp]) == 0 {
 		return segmenter{}
 	}

@@ -106,7 +106,7 @@ func TestCreateEndpoint(t *testing.T) {
 		p := &plugin{answers: map[string]string{"CreateEndpoint": test.answer}}
 		err := (&driver{name: "p", client: p}).CreateEndpoint("n", "e", test.has, nil)
 		deleted := slices.Contains(p.calls, `DeleteEndpoint {"NetworkID":"n","EndpointID":"e"}`)
-		if (err == nil) != (test.want != "") || deleted != (err != nil) || err == nil && test.has.String() != test.want {
+		if (err == nil) != (test.want != "") || deleted != (err != nil) || (err == nil && test.has.String() != test.want) {
 			t.Errorf("%s: got %q, %v, deleted %t, want %q", test.answer, test.has, err, deleted, test.want)
 		}
 	}
@@ -135,7 +135,7 @@ func TestJoin(t *testing.T) {
 		p, info := &plugin{answers: map[string]string{"Join": test.answer}}, &joining{}
 		err := (&driver{name: "p", client: p}).Join("n", "e", "/run/ns", info, nil)
 		left := slices.Contains(p.calls, `Leave {"NetworkID":"n","EndpointID":"e"}`)
-		if got := strings.Join(info.said, ", "); (err == nil) != (test.want != "") || left != (err != nil) || err == nil && got != test.want {
+		if got := strings.Join(info.said, ", "); (err == nil) != (test.want != "") || left != (err != nil) || (err == nil && got != test.want) {
 			t.Errorf("%s: got %q, %v, left %t, want %q", test.answer, got, err, left, test.want)
 		}
 	}

@@ -52,12 +52,12 @@ func servesPublished(v *View, ep *Endpoint) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(own, name) })
 	}
 	for _, other := range v.EndpointsOf(ep.NetworkID) {
-		if len(other.IngressPorts) > 0 && (serves(other.Service) || other.Balanced && serves(serviceNames(other)...)) {
+		if len(other.IngressPorts) > 0 && (serves(other.Service) || (other.Balanced && serves(serviceNames(other)...))) {
 			return true
 		}
 	}
 	for _, other := range PublishersOf(v, ep.NetworkID).All() {
-		if len(other.Ports()) > 0 && (serves(other.MemberOf) || other.Service && serves(other.Names...)) {
+		if len(other.Ports()) > 0 && (serves(other.MemberOf) || (other.Service && serves(other.Names...))) {
 			return true
 		}
 	}

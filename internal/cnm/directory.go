@@ -219,7 +219,7 @@ func named(v *View, networkID, id string, remote *RemoteEndpoints) *Named {
 		}
 	}
 	r := remote.endpoints().Get(id)
-	if r == nil || len(r.Names) == 0 || r.Service && ep != nil { // the last is a service that is moving to this host
+	if r == nil || len(r.Names) == 0 || (r.Service && ep != nil) { // the last is a service that is moving to this host
 		return nil
 	}
 	return &Named{

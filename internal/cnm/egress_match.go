@@ -71,7 +71,7 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 				// label selector therefore cannot match later. A selector by name still can, because aliases are
 				// reported last.
 				_, byName := p.To[LabelName]
-				out.Pending = out.Pending || !p.Egress.Audit && labels[LabelRuntimeLabels] == LabelsPending && (byName || sb.Runtime.Name == "")
+				out.Pending = out.Pending || (!p.Egress.Audit && labels[LabelRuntimeLabels] == LabelsPending && (byName || sb.Runtime.Name == ""))
 			case p.Egress.Audit:
 				audits = append(audits, EgressPolicy{p, n})
 			case !Selected(p.To, labels):
@@ -109,7 +109,7 @@ func (v EgressVerdict) Passes() bool { return v.Allowed || v.Audit }
 // Cover reports whether p includes the given protocol and port. The zero PolicyPorts covers everything. Use port zero
 // for ICMP.
 func (p PolicyPorts) Cover(protocol uint8, port uint16) bool {
-	return p.Protocol == 0 || p.Protocol == protocol && p.Port <= port && port <= p.PortEnd
+	return p.Protocol == 0 || (p.Protocol == protocol && p.Port <= port && port <= p.PortEnd)
 }
 
 // SelectsIn reports whether destination d of the policy can match containers in network n. The policy of a cluster-wide
@@ -187,7 +187,7 @@ func (p *Policy) NamedNetworks() (names []string) {
 // Selects reports whether the destination matches a container with the given labels and service names. It does not
 // check the container's network; see SelectsIn.
 func (d *Destination) Selects(labels map[string]string, names []string) bool {
-	return len(d.Labels) > 0 && Selected(d.Labels, labels) || d.Service != "" && slices.Contains(names, d.Service)
+	return (len(d.Labels) > 0 && Selected(d.Labels, labels)) || (d.Service != "" && slices.Contains(names, d.Service))
 }
 
 // egressWarnings returns warnings about selectors and destinations of an egress policy that match no container or have
@@ -229,7 +229,7 @@ func PublicAddress(address netip.Addr) (netip.Addr, bool) {
 	switch {
 	case !address.IsGlobalUnicast() || address.IsPrivate() || address.Is4In6():
 		return address, false
-	case address.Is4() && (bytes[0] == 0 || bytes[0] >= 240 || bytes[0] == 100 && bytes[1]&0xc0 == 64): // 0/8, 240/4, 100.64/10 (RFC 6598)
+	case address.Is4() && (bytes[0] == 0 || bytes[0] >= 240 || (bytes[0] == 100 && bytes[1]&0xc0 == 64)): // 0/8, 240/4, 100.64/10 (RFC 6598)
 		return address, false
 	case address.Is6() && string(bytes[:4]) == "\x00\x64\xff\x9b": // NAT64 (RFC 6052, RFC 8215)
 		return PublicAddress(netip.AddrFrom4([4]byte(bytes[12:])))

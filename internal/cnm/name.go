@@ -14,7 +14,7 @@ func CheckID(id string) error {
 		return ErrInvalidID(id)
 	}
 	for _, r := range id {
-		if r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-", r) {
+		if r > unicode.MaxASCII || (!unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-", r)) {
 			return ErrInvalidID(id)
 		}
 	}

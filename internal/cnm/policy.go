@@ -224,7 +224,7 @@ const maxPolicyName = 63
 
 func checkPolicyName(name string) error {
 	word := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_'
+		return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || r == '-' || r == '_'
 	}
 	if name == "" || len(name) > maxPolicyName || strings.ContainsFunc(name, func(r rune) bool { return !word(r) }) {
 		return invalid("policy %q: want a name of 1 to %d letters, digits, '-' and '_'", name, maxPolicyName)
@@ -354,7 +354,7 @@ func SharedNetworks(v *View, sandboxID string, n *Network) (names []string) {
 // the policy's network. The parameters are the container's labels and the names of its networks.
 func (p *Policy) Names(labels map[string]string, networks []string) bool {
 	return slices.ContainsFunc(p.From, func(peer PolicyPeer) bool {
-		return len(peer.Labels) > 0 && Selected(peer.Labels, labels) || peer.Network != "" && slices.Contains(networks, peer.Network)
+		return (len(peer.Labels) > 0 && Selected(peer.Labels, labels)) || (peer.Network != "" && slices.Contains(networks, peer.Network))
 	})
 }
 

@@ -70,7 +70,7 @@ func SourcesOf(v *View, n *Network) *PolicySources {
 		s = v.records.sources[n.ID]
 		v.records.mu.RUnlock()
 	}
-	if s == nil || len(s.Policies) != len(n.Policies) || len(n.Policies) > 0 && &s.Policies[0] != &n.Policies[0] {
+	if s == nil || len(s.Policies) != len(n.Policies) || (len(n.Policies) > 0 && &s.Policies[0] != &n.Policies[0]) {
 		return nil
 	}
 	return s

@@ -34,7 +34,7 @@ func TestServicePortRanges(t *testing.T) {
 		ep := Endpoint{Name: "web", Balanced: true, IngressPorts: c.given}
 		for range 1 + min(len(c.want), 1) { // other hosts check the result again
 			err := ep.Check()
-			if c.want == nil && !errors.Is(err, Invalid) || c.want != nil && (err != nil || !slices.Equal(ep.IngressPorts, c.want)) {
+			if (c.want == nil && !errors.Is(err, Invalid)) || (c.want != nil && (err != nil || !slices.Equal(ep.IngressPorts, c.want))) {
 				t.Errorf("%s: got %v, %v", name, ep.IngressPorts, err)
 			}
 		}

@@ -111,7 +111,7 @@ func (d *Dnet) Check() Problems {
 			add("log level %q: want debug, info, warn or error", d.LogLevel)
 		}
 	}
-	if !ValidName(d.DefaultBridge) && d.DefaultBridge != "" || len(d.DefaultBridge) > maxBridgeName {
+	if (!ValidName(d.DefaultBridge) && d.DefaultBridge != "") || len(d.DefaultBridge) > maxBridgeName {
 		add("default bridge %q: want a name of 1 to %d characters", d.DefaultBridge, maxBridgeName)
 	}
 	found = append(found, d.checkAddresses()...)
@@ -147,7 +147,7 @@ func (d *Dnet) checkAddresses() (found Problems) {
 	if d.DNS != "" {
 		// Refuse public addresses: anyone who reaches the listener can learn container names and use the host as a DNS
 		// forwarder.
-		if address, err := netip.ParseAddr(d.DNS); err != nil || !address.IsPrivate() && !address.IsLoopback() && !address.IsLinkLocalUnicast() {
+		if address, err := netip.ParseAddr(d.DNS); err != nil || (!address.IsPrivate() && !address.IsLoopback() && !address.IsLinkLocalUnicast()) {
 			found = append(found, fmt.Errorf("DNS address %q: want a private address of the host, such as that of a bridge", d.DNS))
 		}
 	}

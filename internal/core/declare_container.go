@@ -49,7 +49,7 @@ func (p *planner) containers(attachments []foundEndpoint) {
 			was = sb.Additions[i]
 		}
 		c, named := declared[id]
-		if named || was.Owner != "" && p.removes("what was declared for "+step.String(), "containers/"+id, was.Source) {
+		if named || (was.Owner != "" && p.removes("what was declared for "+step.String(), "containers/"+id, was.Source)) {
 			p.container(step, sb, was, c)
 		}
 	}

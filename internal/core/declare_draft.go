@@ -104,7 +104,7 @@ func CheckPeers(of *cnm.Network, p *cnm.Policy, all []*cnm.Network) error {
 	}
 	for _, name := range named {
 		i := slices.IndexFunc(all, func(n *cnm.Network) bool { return n.Name == name })
-		if name == "" || i >= 0 && (all[i].Scope == cnm.Global || of.Scope != cnm.Global) {
+		if name == "" || (i >= 0 && (all[i].Scope == cnm.Global || of.Scope != cnm.Global)) {
 			continue
 		}
 		if i >= 0 {

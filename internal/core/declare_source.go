@@ -20,7 +20,7 @@ func (p *planner) warn(format string, args ...any) {
 // controls reports whether the declaration may delete an object that has the declaration's Owner label. The "source"
 // parameter is the path of the file that declared the object.
 func (p *planner) controls(source string) bool {
-	return !p.DefaultOwner || source != "" && source == p.Source
+	return !p.DefaultOwner || (source != "" && source == p.Source)
 }
 
 // removes reports whether to delete an object that has the declaration's Owner label but is no longer declared. If the
@@ -43,7 +43,7 @@ func (p *planner) removes(subject, path, source string) bool {
 // currently recorded path. The declaration's own path replaces the recorded path in two cases: no path is recorded yet,
 // or the user set Declared.Owner explicitly. A rollback always keeps the recorded path.
 func (p *planner) sourceAfter(source string) string {
-	if p.Source == "" || p.Rollback || source != "" && p.DefaultOwner {
+	if p.Source == "" || p.Rollback || (source != "" && p.DefaultOwner) {
 		return source
 	}
 	return p.Source

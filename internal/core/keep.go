@@ -220,7 +220,7 @@ func (c *Core) Ended(ctx context.Context, sandboxID string) bool {
 // tables unless r.DryRun is set.
 func (c *Core) RepairKept(ctx context.Context, r *Repair) (err error) {
 	for _, id := range slices.Sorted(slices.Values(c.kept.ids())) {
-		if r.Sandbox != "" && r.Sandbox != id || ctx.Err() != nil {
+		if (r.Sandbox != "" && r.Sandbox != id) || ctx.Err() != nil {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, comparePause)

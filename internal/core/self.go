@@ -53,7 +53,7 @@ func (c *Core) LoadSelf(edit func(*cnm.Self)) { c.records.Put(selfChange(c.View(
 func (c *Core) SetSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(ofSelf()), Edit: func(v *cnm.View) (_ *cnm.Change, err error) {
 		change := selfChange(v, edit)
-		if change.Entries, err = c.entryPairs(ctx, entries); err != nil || len(change.Entries) == 0 && reflect.DeepEqual(change.Self.Was, change.Self.Is) {
+		if change.Entries, err = c.entryPairs(ctx, entries); err != nil || (len(change.Entries) == 0 && reflect.DeepEqual(change.Self.Was, change.Self.Is)) {
 			return nil, err
 		}
 		return change, nil

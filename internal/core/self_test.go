@@ -39,7 +39,7 @@ func (h *rekeying) Reserve(_ context.Context, _ *undo.Stack, _ *cnm.View, c *cnm
 func (*rekeying) Follow(context.Context, *cnm.View, *cnm.Change) {}
 
 func (*rekeying) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
-	if len(c.Networks) == 0 && c.Self.Is == nil || len(v.Networks()) == 0 {
+	if (len(c.Networks) == 0 && c.Self.Is == nil) || len(v.Networks()) == 0 {
 		return nil, nil
 	}
 	return keyLink(v.Self().WireGuard[0].Name, v.Self().MTU), nil

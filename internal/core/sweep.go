@@ -20,7 +20,7 @@ func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 	for _, sb := range c.View().Sandboxes() {
 		wanted := r.Keep == nil || r.Keep(sb)
 		kind := sb.Namespace.Kind
-		if kind == cnm.HostNamespace || wanted && !sb.Namespace.Entered() {
+		if kind == cnm.HostNamespace || (wanted && !sb.Namespace.Entered()) {
 			continue
 		}
 		alive, err := Alive(ctx, c.host.Namespaces(), sb.Namespace)
@@ -28,7 +28,7 @@ func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 			errs = append(errs, err)
 			continue
 		}
-		if alive && wanted || !r.Note(OfSandbox(sb).Subject, "delete: its namespace is gone, or it is no longer wanted") {
+		if (alive && wanted) || !r.Note(OfSandbox(sb).Subject, "delete: its namespace is gone, or it is no longer wanted") {
 			continue
 		}
 		c.log.Info("delete sandbox", "container", sb.ContainerID, "namespace alive", alive)

@@ -167,7 +167,7 @@ func (s *scene) forwardCommand(key string) string {
 func (s *scene) advertisedLinks() []survey.Link {
 	return slices.DeleteFunc(slices.Clone(s.machine.Host.Links), func(l survey.Link) bool {
 		routed := slices.ContainsFunc(s.machine.Host.Routes, func(r survey.Route) bool { return r.Link == l.Name && r.Gateway.IsValid() })
-		return l.AcceptRA != 1 || !routed && l.Kind != "" || !l.Up || l.Loop || l.Master != ""
+		return l.AcceptRA != 1 || (!routed && l.Kind != "") || !l.Up || l.Loop || l.Master != ""
 	})
 }
 

@@ -163,7 +163,7 @@ func TestAdviceOpensLittle(t *testing.T) {
 	found := p.examine(t)
 	for _, check := range []string{"foreign-chains", "cluster-ports", "bridge-netfilter", "rp-filter"} {
 		for _, f := range found[check] {
-			if strings.Contains(f.Fix, "sysctl ") || strings.Contains(f.Fix, "wg-") && !strings.Contains(f.Fix, "udp dport 4788 accept") {
+			if strings.Contains(f.Fix, "sysctl ") || (strings.Contains(f.Fix, "wg-") && !strings.Contains(f.Fix, "udp dport 4788 accept")) {
 				t.Errorf("%s advises %s", check, f.Fix)
 			}
 			if strings.HasPrefix(f.Fix, "nft ") {

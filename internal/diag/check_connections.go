@@ -121,7 +121,7 @@ func (h *clusterHealth) askClients(ctx context.Context, e engine.Inside, outside
 	// Skip hosts that are down, and hosts that are reached through a relay, whose path differs from a real client's.
 	clients := slices.DeleteFunc(slices.Clone(h.peers), func(p agent.Peer) bool {
 		path, steered := h.paths.paths[p.ID]
-		return p.Down() || steered && !path.Endpoint.IsValid()
+		return p.Down() || (steered && !path.Endpoint.IsValid())
 	})
 	if len(ports) == 0 || len(clients) == 0 || !h.quorum() {
 		return nil
@@ -162,7 +162,7 @@ func (x *examination) checkServiceConnections() (out []complaint) {
 	failed, tried, fromOutside := make(map[netip.AddrPort]bool), make(map[uint16]bool), make(map[uint16]bool)
 	for _, a := range x.attempts {
 		tried[a.Port] = tried[a.Port] || a.Tried > 0
-		fromOutside[a.Port] = fromOutside[a.Port] || a.Tried > 0 && a.client != nil
+		fromOutside[a.Port] = fromOutside[a.Port] || (a.Tried > 0 && a.client != nil)
 		if at := netip.AddrPortFrom(a.to, a.Port); a.Refused+a.Lost > 0 && !failed[at] {
 			failed[at], out = true, append(out, a.complaint())
 		}

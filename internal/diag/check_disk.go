@@ -105,9 +105,9 @@ func (x *examination) checkDisk() (out []complaint) {
 	explained := false // whether the file system's state says why the test write has failed
 	for _, f := range x.machine.Folders {
 		out = append(out, spaceIn(f)...)
-		explained = explained || f.Path == x.dataDir && (f.ReadOnly || f.Available < criticalDiskBytes)
+		explained = explained || (f.Path == x.dataDir && (f.ReadOnly || f.Available < criticalDiskBytes))
 	}
-	if x.diskErr == nil || explained && !errors.Is(x.diskErr, errDiskHangs) {
+	if x.diskErr == nil || (explained && !errors.Is(x.diskErr, errDiskHangs)) {
 		return out
 	}
 	cause := x.diskErr

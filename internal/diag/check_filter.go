@@ -19,7 +19,7 @@ func optional(a survey.Ability) bool { return a.Module == "br_netfilter" || a.Na
 func (x *examination) checkKernel() []complaint {
 	var out []complaint
 	var major, minor int
-	if _, err := fmt.Sscanf(x.machine.Release, "%d.%d", &major, &minor); err == nil && (major < 5 || major == 5 && minor < 6) {
+	if _, err := fmt.Sscanf(x.machine.Release, "%d.%d", &major, &minor); err == nil && (major < 5 || (major == 5 && minor < 6)) {
 		out = append(out, warn("boot Linux 5.6 or later", "kernel %s is older than 5.6: without backports, the nftables backend, policies and dnet run fail", x.machine.Release))
 	}
 	for _, a := range x.machine.Abilities {
@@ -31,7 +31,7 @@ func (x *examination) checkKernel() []complaint {
 			fix = "modprobe " + a.Module + ", or boot a kernel with " + a.Config
 		}
 		level := warn
-		if a.Name == "network namespaces" || a.Name == "connection tracking" && x.backend != "none" {
+		if a.Name == "network namespaces" || (a.Name == "connection tracking" && x.backend != "none") {
 			level = wrong
 		}
 		out = append(out, level(fix, "kernel %s lacks a required feature: %s (%s)", x.machine.Release, a.Name, a.Reason))

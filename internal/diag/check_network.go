@@ -215,7 +215,7 @@ func (x *examination) listener(b cnm.PortBinding) (survey.Port, bool) {
 	}
 	i := slices.IndexFunc(x.machine.Sockets, func(s survey.Port) bool {
 		address, port := s.Address.Addr(), s.Address.Port()
-		same := address == b.HostIP || address.Is4() == b.HostIP.Is4() && (address.IsUnspecified() || b.HostIP.IsUnspecified())
+		same := address == b.HostIP || (address.Is4() == b.HostIP.Is4() && (address.IsUnspecified() || b.HostIP.IsUnspecified()))
 		return same && s.Protocol == netstate.TCP && port >= b.HostPort && int(port) < int(b.HostPort)+b.Count() && !x.proxied(s)
 	})
 	if i < 0 {

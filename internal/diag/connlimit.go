@@ -96,7 +96,7 @@ func (c containerUse) droppedWithin(period time.Duration) bool {
 // near reports whether the container is so close to its connection limit that the next connection may be dropped. That
 // can happen below the limit, because the count is split into shards and some shards fill before the others.
 func (c containerUse) near() bool {
-	return c.limit > 0 && (c.open*4 >= c.limit*3 || c.open*2 >= c.limit && c.droppedWithin(dropsReported) || c.droppedWithin(dropsCurrent))
+	return c.limit > 0 && (c.open*4 >= c.limit*3 || (c.open*2 >= c.limit && c.droppedWithin(dropsReported)) || c.droppedWithin(dropsCurrent))
 }
 
 func (x *examination) checkConnectionLimit() (out []complaint) {

@@ -96,7 +96,7 @@ func TestCauseComesFirst(t *testing.T) {
 		if !strings.Contains(lines[0], c.first) || !strings.Contains(all, c.later) {
 			t.Errorf("%s: want %q first, and %q:\n%s", name, c.first, c.later, all)
 		}
-		if strings.Contains(all, "recover") || strings.Contains(all, "leave --force") || !x.cluster.quorum() && strings.Contains(all, "cluster rm") {
+		if strings.Contains(all, "recover") || strings.Contains(all, "leave --force") || (!x.cluster.quorum() && strings.Contains(all, "cluster rm")) {
 			t.Errorf("%s: the advice could split the cluster:\n%s", name, all)
 		}
 	}

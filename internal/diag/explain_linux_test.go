@@ -162,7 +162,7 @@ func (st *stage) ask(paths map[string]string, v6 bool, server, other netip.Addr)
 			// a loopback is each one's own.
 			_, err := netip.ParseAddr(from)
 			outside := from == "outside" || err == nil
-			if to.address.IsLoopback() && from != "host" || outside && (to.address == neighbor || to.address == remote) {
+			if (to.address.IsLoopback() && from != "host") || (outside && (to.address == neighbor || to.address == remote)) {
 				continue
 			}
 			st.questions = append(st.questions, question{from, path, netip.AddrPortFrom(to.address, to.port)})
@@ -215,7 +215,7 @@ func TestExplainedAsItIs(t *testing.T) {
 					want := result{said.Allowed, said.Source}
 					got := st.try(q, protocol, 400*time.Millisecond)
 					fits := func() bool {
-						return got == want || got.arrives && want.arrives && want.source == "" && q.from == "outside"
+						return got == want || (got.arrives && want.arrives && want.source == "" && q.from == "outside")
 					}
 					if !fits() {
 						got = st.try(q, protocol, 4*time.Second)

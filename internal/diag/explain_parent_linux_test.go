@@ -56,7 +56,7 @@ func explainParent(t *testing.T, driver string, options map[string]string) {
 	}
 	for from, path := range paths {
 		for _, to := range []string{prefixes(one)[0].Addr().String(), prefixes(two)[0].Addr().String(), kerneltest.NeighborIPv4, kerneltest.HostIPv4} {
-			if from == to || from == kerneltest.NeighborIPv4 && to == kerneltest.HostIPv4 {
+			if from == to || (from == kerneltest.NeighborIPv4 && to == kerneltest.HostIPv4) {
 				continue
 			}
 			said := must[httpapi.Explanation](t)(diag.Explain(t.Context(), m.options(), from, to, portHidden, "tcp"))

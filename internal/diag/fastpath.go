@@ -21,7 +21,7 @@ type overBridge struct {
 
 // whichPath adds a step that says whether the flow's later packets take the eBPF fast path on this host.
 func (w *walk) whichPath(ctx context.Context, o Options) {
-	if w.overBridge == nil || !w.arrived || w.protocol != netstate.TCP && w.protocol != netstate.UDP {
+	if w.overBridge == nil || !w.arrived || (w.protocol != netstate.TCP && w.protocol != netstate.UDP) {
 		return
 	}
 	what := "after the handshake, the connection takes the fast path on this host, past the bridge and the firewall"

@@ -59,7 +59,7 @@ func notCaching(cache kernel.FlowCache, link string) error {
 // tunnelCache returns what the flow cache adds to the fast path of a frame to another host.
 func (w *walk) tunnelCache(e engine.Inside, c overBridge) string {
 	host := w.tunnelTo(c.from.NetworkID, c.destination).Addr()
-	if !host.IsValid() || w.holder(c.destination) != nil || !e.Config.FlowCache && !netstate.EncryptedHosts().Contains(host) {
+	if !host.IsValid() || w.holder(c.destination) != nil || (!e.Config.FlowCache && !netstate.EncryptedHosts().Contains(host)) {
 		return ""
 	}
 	way, _ := w.machine.Host.Way(host)

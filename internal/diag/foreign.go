@@ -36,7 +36,7 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 	}
 	p := w.packet(m.in, m.Ingress) // rebuild the packet as it was before DNAT to a local backend
 	p.Source, p.Destination, p.Port, p.Translated, p.Service = m.Source, m.Address, m.Port, false, false
-	if w.arrived = m.in == "" || w.forwards(m.in, m.Ingress) && w.passesLate(w.hostFilter(), p); !w.arrived {
+	if w.arrived = m.in == "" || (w.forwards(m.in, m.Ingress) && w.passesLate(w.hostFilter(), p)); !w.arrived {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
@@ -146,7 +146,7 @@ func receiveForwarded(ctx context.Context, o Options, p packet) arrival {
 	} else if service, ok := o.Engine.Inside().PublishedAtAddress(p.Protocol, p.Port, p.Address); ok && p.Ingress != "" && len(service.Own) > 0 {
 		w.mesh = &meshPacket{p, p.Ingress, service}
 		entry := w.toOwnBackend(service)
-		if from := (sender{address: p.Source}); !w.passesDocker() || entry != nil && !w.permitted(entry, from) || !w.permittedAtUplink(from) {
+		if from := (sender{address: p.Source}); !w.passesDocker() || (entry != nil && !w.permitted(entry, from)) || !w.permittedAtUplink(from) {
 			return arrival{Steps: w.steps, Refused: true, Next: w.next}
 		}
 		way, _ := machine.Host.Way(w.destination)

@@ -21,7 +21,7 @@ import (
 func (w *walk) binding(proxied bool) (*cnm.PortBinding, *cnm.Endpoint) {
 	for _, ep := range w.records.Endpoints {
 		for _, b := range ep.Published {
-			at := b.HostIP == w.destination || b.HostIP.IsValid() && b.HostIP.IsUnspecified() && b.HostIP.Is4() == w.destination.Is4()
+			at := b.HostIP == w.destination || (b.HostIP.IsValid() && b.HostIP.IsUnspecified() && b.HostIP.Is4() == w.destination.Is4())
 			in := b.HostPort <= w.port && int(w.port) < int(b.HostPort)+b.Count()
 			if at && in && netstate.Protocol(b.Protocol) == w.protocol && (b.Proxy && !b.Held) == proxied && ep.SandboxID != "" {
 				return &b, ep
@@ -105,7 +105,7 @@ func (w *walk) forwards(in, out string) bool {
 }
 
 func coversFamily(family string, address netip.Addr) bool {
-	return family == "inet" || family == "ip" && address.Is4() || family == "ip6" && address.Is6()
+	return family == "inet" || (family == "ip" && address.Is4()) || (family == "ip6" && address.Is6())
 }
 
 // route decides by which link the packet leaves the host.
@@ -157,7 +157,7 @@ func (w *walk) filterTo(out string) {
 // given link. If so, it records the packet as dropped.
 func (w *walk) closedOverlay(link string) bool {
 	n, inside := w.inSubnet(w.destination)
-	if ep := w.holder(w.destination); !inside || n.TunnelID == 0 || ep != nil && w.bridge(ep) == link {
+	if ep := w.holder(w.destination); !inside || n.TunnelID == 0 || (ep != nil && w.bridge(ep) == link) {
 		return false
 	}
 	if n.OneInterface() {
@@ -368,7 +368,7 @@ const noProcess = "no process in it listens on "
 // listening adds a note to the trace if no process in the destination container listens on the port. The packet still
 // counts as delivered, because a listener may start later.
 func (w *walk) listening(ctx context.Context) {
-	if w.reached == nil || w.protocol != netstate.TCP && w.protocol != netstate.UDP {
+	if w.reached == nil || (w.protocol != netstate.TCP && w.protocol != netstate.UDP) {
 		return
 	}
 	where := fmt.Sprintf("container %q", w.reached.Called())
@@ -403,7 +403,7 @@ func (w *walk) boundElsewhere(sockets []survey.Port) (netip.AddrPort, bool) {
 // takes reports whether socket s would receive the packet.
 func (w *walk) takes(s survey.Port) bool {
 	address := s.Address.Addr()
-	same := address == w.destination || address.IsUnspecified() && address.Is4() == w.destination.Is4()
+	same := address == w.destination || (address.IsUnspecified() && address.Is4() == w.destination.Is4())
 	return same && s.Protocol == w.protocol && s.Address.Port() == w.port
 }
 

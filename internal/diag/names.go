@@ -66,7 +66,7 @@ func (w *walk) takeAnswer(ctx context.Context, name string, answer engine.Resolu
 	var texts []string
 	for _, address := range answer.Addresses {
 		texts = append(texts, address.String())
-		first := !w.destination.IsValid() || w.destination.Is6() && address.Is4()
+		first := !w.destination.IsValid() || (w.destination.Is6() && address.Is4())
 		if _, _, routed := w.wayOut(address); w.fits(address) && first && (routed || !w.destination.IsValid()) {
 			w.destination = address
 		}

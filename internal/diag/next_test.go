@@ -14,7 +14,7 @@ func TestRelayedAdvice(t *testing.T) {
 		"run: touch x; dnet doctor":                                                                     false,
 		"dnet why 'a\x1b[2J'":                                                                           false,
 	} {
-		if got := relayedAdvice(next); kept && got != next || !kept && got != doctorThere {
+		if got := relayedAdvice(next); (kept && got != next) || (!kept && got != doctorThere) {
 			t.Errorf("%q became %q", next, got)
 		}
 	}

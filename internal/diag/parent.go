@@ -133,7 +133,7 @@ func (w *walk) toParent(ep *cnm.Endpoint, link netstate.Link) {
 // parameter names the output link of the host's route to the container.
 func (w *walk) blocked(ep *cnm.Endpoint, by string) string {
 	link := w.macvlanLink(ep)
-	if n := w.networks[ep.NetworkID]; link.Name == "" || n != nil && w.shimOf(n) == by {
+	if n := w.networks[ep.NetworkID]; link.Name == "" || (n != nil && w.shimOf(n) == by) {
 		return ""
 	}
 	return fmt.Sprintf("its route to %s goes through link %q, and the host cannot reach containers through their parent interface; "+

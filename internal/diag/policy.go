@@ -130,14 +130,14 @@ func (w *walk) permits(number uint32, fits func(netstate.Intent) bool) bool {
 
 // isFor reports whether a firewall rule of kind PermitPorts covers the packet's protocol and port.
 func (w *walk) isFor(i netstate.Intent) bool {
-	return i.Protocol == 0 || i.Protocol == w.protocol && i.Port <= w.port && w.port <= i.PortEnd
+	return i.Protocol == 0 || (i.Protocol == w.protocol && i.Port <= w.port && w.port <= i.PortEnd)
 }
 
 func (s sender) isNamed(i netstate.Intent) bool {
 	if !s.address.IsValid() {
 		return i.Prefix.IsValid() && i.Prefix.Bits() == 0
 	}
-	return i.Source == s.address && s.neighbour || i.Prefix.IsValid() && i.Prefix.Contains(s.address)
+	return (i.Source == s.address && s.neighbour) || (i.Prefix.IsValid() && i.Prefix.Contains(s.address))
 }
 
 // portText returns the packet's port in policy syntax, such as 80/tcp or icmp.

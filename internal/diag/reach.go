@@ -63,7 +63,7 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 		for _, p := range m.Pairs {
 			n := v.Network(p.Network)
 			known := slices.ContainsFunc(out.Hosts, func(other httpapi.ReachHost) bool { return other.ID == p.To && p.To != h.ID })
-			if n == nil && p.Network != "" || !known || p.Microseconds < 0 || p.Size < 0 {
+			if (n == nil && p.Network != "") || !known || p.Microseconds < 0 || p.Size < 0 {
 				continue // the network was deleted, or the answer is implausible
 			}
 			p.From = h.ID
@@ -102,7 +102,7 @@ func problems(r httpapi.ClusterReach) []httpapi.ReachProblem {
 	}
 	for _, p := range r.Pairs {
 		between := [2]string{p.From, p.To}
-		if before, is := f.pairs[between]; !is || before.Microseconds != 0 && (p.Microseconds == 0 || !p.Whole) {
+		if before, is := f.pairs[between]; !is || (before.Microseconds != 0 && (p.Microseconds == 0 || !p.Whole)) {
 			f.pairs[between] = p
 		}
 	}

@@ -27,7 +27,7 @@ func measured(count int, change func(from, to int, p *httpapi.ReachPair)) (r htt
 
 // One fault is one problem, however many hosts notice it.
 func TestProblems(t *testing.T) {
-	between := func(a, b, from, to int) bool { return a == from && b == to || a == to && b == from }
+	between := func(a, b, from, to int) bool { return (a == from && b == to) || (a == to && b == from) }
 	fail := func(p *httpapi.ReachPair, arrives bool) { p.Microseconds, p.Whole, p.Arrives = 0, false, arrives }
 	for name, c := range map[string]struct {
 		change func(from, to int, p *httpapi.ReachPair)

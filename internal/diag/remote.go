@@ -100,7 +100,7 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 // packets by default. It considers only the chains that can see traffic for the given address.
 func droppingChains(where string, chains []survey.Chain, address netip.Addr) (out []httpapi.Step) {
 	for _, c := range chains {
-		family := coversFamily(c.Family, address) || where == placeHost && c.Family != "arp" // on the host, the tunnel's outer packets may be of either IP family
+		family := coversFamily(c.Family, address) || (where == placeHost && c.Family != "arp") // on the host, the tunnel's outer packets may be of either IP family
 		if c.Drops && !ours(c) && family && slices.Contains([]string{"prerouting", "input"}, c.Hook) {
 			out = append(out, httpapi.Step{Where: where, What: fmt.Sprintf("chain %q of table \"%s %s\" drops traffic by default: %s", c.Name, c.Family, c.Table, c.Why)})
 		}
@@ -147,7 +147,7 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		}
 		return
 	}
-	if !w.arrived && (there == nil || !there.Gone && !there.Refused) && disconnected(r) {
+	if !w.arrived && (there == nil || (!there.Gone && !there.Refused)) && disconnected(r) {
 		w.blameTunnel(r)
 		if there != nil {
 			w.tell(name, there.Filters, "")

@@ -80,7 +80,7 @@ func (s *scene) byGatewayRank(a, b *cnm.Endpoint) int {
 func (s *scene) named(sb *cnm.Sandbox) []*cnm.Endpoint {
 	own := slices.DeleteFunc(slices.Clone(s.members[sb.ID]), func(ep *cnm.Endpoint) bool {
 		n := s.networks[ep.NetworkID]
-		return n != nil && n.IsGateway() || !ep.IPv4.IsValid() && !ep.IPv6.IsValid() || s.sharedOnly && !s.onClusterNetwork(ep)
+		return (n != nil && n.IsGateway()) || (!ep.IPv4.IsValid() && !ep.IPv6.IsValid()) || (s.sharedOnly && !s.onClusterNetwork(ep))
 	})
 	if len(own) == 0 {
 		return s.members[sb.ID]
@@ -184,7 +184,7 @@ func (s *scene) intent(fits func(netstate.Intent) bool) (netstate.Intent, bool) 
 // of returns our firewall rule of the given kind for a link, and whether there is one.
 func (s *scene) of(kind netstate.IntentKind, link string, ipv6 bool) (netstate.Intent, bool) {
 	return s.intent(func(i netstate.Intent) bool {
-		family := kind != netstate.Inbound && kind != netstate.Confine || i.IPv6 == ipv6
+		family := (kind != netstate.Inbound && kind != netstate.Confine) || i.IPv6 == ipv6
 		return i.Kind == kind && i.Link == link && family && link != ""
 	})
 }
@@ -197,7 +197,7 @@ func (s *scene) allow(from, to string) (netstate.Intent, bool) {
 // other than loopback and our bridges.
 func (s *scene) hostAddress(link string, ipv6 bool) netip.Addr {
 	for _, l := range s.machine.Host.Links {
-		if link == "" && (l.Loop || s.bridges[l.Name] != nil) || link != "" && l.Name != link {
+		if (link == "" && (l.Loop || s.bridges[l.Name] != nil)) || (link != "" && l.Name != link) {
 			continue
 		}
 		for _, p := range l.Addresses {

@@ -89,7 +89,7 @@ func (s *sample) sandboxes() {
 	s.total.forget(ids)
 	s.total.drop(func(series []string) bool {
 		// Drop the series of deleted networks and containers.
-		return series[0] == metricQueries || alive[series[1]] && (len(series) < 4 || containers[series[3]])
+		return series[0] == metricQueries || (alive[series[1]] && (len(series) < 4 || containers[series[3]]))
 	})
 	s.put(metricWaiting, float64(waiting))
 	s.put(metricStreams, float64(connections))

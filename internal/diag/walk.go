@@ -441,7 +441,7 @@ func (w *walk) published() (netstate.Intent, bool) {
 			if w.destination.IsLoopback() && !w.reachedByLoopback(i.Target) {
 				return false
 			}
-			return exact && i.Host == w.destination || !exact && i.Wildcard()
+			return (exact && i.Host == w.destination) || (!exact && i.Wildcard())
 		}
 	}
 	for _, way := range []struct{ single, exact bool }{{true, true}, {true, false}, {false, true}, {false, false}} {

@@ -275,7 +275,7 @@ func declarationOf(v *engine.View, owner string) httpapi.Declaration {
 		}
 	}
 	for _, ep := range all {
-		if owner != "" && ep.Labels[httpapi.LabelOwner] != owner || ep.Implied {
+		if (owner != "" && ep.Labels[httpapi.LabelOwner] != owner) || ep.Implied {
 			continue
 		}
 		if ep.Balanced {

@@ -24,5 +24,5 @@ func Connection(ctx context.Context) (conn net.Conn, known bool) {
 // cancelled only after another goroutine has noticed the disconnection.
 func abandoned(ctx context.Context) bool {
 	conn, known := Connection(ctx)
-	return ctx.Err() != nil || known && hangup.Seen(conn)
+	return ctx.Err() != nil || (known && hangup.Seen(conn))
 }

@@ -102,7 +102,7 @@ func bindings(ports []httpapi.PortMapping) ([]engine.PortBinding, error) {
 			m.Protocol = "tcp"
 		}
 		held := m.Held
-		if held && (m.HostPort == 0 || m.ContainerPortEnd == 0 && m.HostPortEnd != 0) {
+		if held && (m.HostPort == 0 || (m.ContainerPortEnd == 0 && m.HostPortEnd != 0)) {
 			return nil, invalid("port %q: a port held by the caller needs a fixed host port", m)
 		}
 		bindings, err := engine.ParsePort(m.String())

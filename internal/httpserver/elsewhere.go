@@ -43,7 +43,7 @@ func (s *Server) services(networkID string) []service {
 	out := s.servicesHere(networkID)
 	v := s.engine.View()
 	for _, n := range v.Networks() {
-		if n.Scope != cnm.Global || networkID != "" && networkID != n.ID {
+		if n.Scope != cnm.Global || (networkID != "" && networkID != n.ID) {
 			continue
 		}
 		for id, p := range s.engine.Places(n.ID) {

@@ -67,7 +67,7 @@ func (s *Server) events(r *request) error {
 	for {
 		select {
 		case event, more := <-read:
-			if !more || r.wantsEvent(event) && !send(eventText(event)) {
+			if !more || (r.wantsEvent(event) && !send(eventText(event))) {
 				return nil
 			}
 		case <-ticker.C:

@@ -25,7 +25,7 @@ func as2017(value any) any {
 		}
 	case map[string]any:
 		for name := range v {
-			if !fieldsOf2017()[name] || name == "endpoints" && v["container_id"] != nil { // sandboxes had none
+			if !fieldsOf2017()[name] || (name == "endpoints" && v["container_id"] != nil) { // sandboxes had none
 				delete(v, name)
 				continue
 			}

@@ -302,7 +302,7 @@ func checkAnswer(document map[string]any, operation map[string]any, answer *http
 	decoder.UseNumber()
 	for values := 0; ; values++ {
 		var value any
-		if err := decoder.Decode(&value); errors.Is(err, io.EOF) && (values == 1 || values > 1 && kind == "application/x-ndjson") {
+		if err := decoder.Decode(&value); errors.Is(err, io.EOF) && (values == 1 || (values > 1 && kind == "application/x-ndjson")) {
 			return nil
 		} else if err != nil {
 			return fmt.Errorf("value %d: %w", values, err)

@@ -100,7 +100,7 @@ func TestManyClients(t *testing.T) {
 				took = append(took, time.Since(start))
 				answers[code]++
 				mu.Unlock()
-				if err != nil || code != 400 && code != 403 && code != 404 && code >= 300 {
+				if err != nil || (code != 400 && code != 403 && code != 404 && code >= 300) {
 					t.Errorf("%s %s %s: %d %s %v", method, path, body, code, text, err)
 				}
 			}
@@ -169,7 +169,7 @@ func TestEventStream(t *testing.T) {
 	read("0", 7)
 	read(strconv.FormatUint(got[len(got)-1].Sequence, 10), number-7)
 	for i, event := range got {
-		if event.Name != "n"+strconv.Itoa(i) || event.Action != "create" || i > 0 && event.Sequence <= got[i-1].Sequence {
+		if event.Name != "n"+strconv.Itoa(i) || event.Action != "create" || (i > 0 && event.Sequence <= got[i-1].Sequence) {
 			t.Errorf("event %d: %+v", i, event)
 		}
 	}

@@ -114,7 +114,7 @@ func fits(path string, code int) bool {
 	if slices.Contains([]string{"/statistics", "/debug/state"}, path) || strings.Contains(path, "?network=") {
 		return code == http.StatusOK
 	}
-	return code >= 200 && code < 300 ||
+	return (code >= 200 && code < 300) ||
 		slices.Contains([]int{http.StatusForbidden, http.StatusNotFound, http.StatusServiceUnavailable}, code)
 }
 

@@ -106,7 +106,7 @@ func (s apiSource) descriptions() map[string]string {
 			word, before := comment[at[0]:at[1]], comment[:at[0]]
 			isSubject := at[0] < len(subjects.FindString(comment))
 			// Elsewhere, a word such as "DNS" or the first of a sentence may be plain English.
-			isName := isSubject || compound.MatchString(word) || !strings.HasSuffix(before, ". ") && word[1:] == strings.ToLower(word[1:])
+			isName := isSubject || compound.MatchString(word) || (!strings.HasSuffix(before, ". ") && word[1:] == strings.ToLower(word[1:]))
 			switch {
 			case isSubject && !isField:
 			case isName && s.inJSON[owner+"."+word] != "":

@@ -203,7 +203,7 @@ func (r *request) matchLabels(labels map[string]string) bool {
 	return !slices.ContainsFunc(r.query["label"], func(wanted string) bool {
 		key, value, exact := strings.Cut(wanted, "=")
 		got, found := labels[key]
-		return !found || exact && got != value
+		return !found || (exact && got != value)
 	})
 }
 

@@ -119,7 +119,7 @@ func checkEvents(t *testing.T, what, prefix string, got []httpapi.Event) {
 	t.Helper()
 	for i, event := range got {
 		want := []string{"create ", "delete "}[i%2] + prefix + strconv.Itoa(i/2)
-		if text := event.Action + " " + event.Name; text != want || i > 0 && event.Sequence <= got[i-1].Sequence {
+		if text := event.Action + " " + event.Name; text != want || (i > 0 && event.Sequence <= got[i-1].Sequence) {
 			t.Fatalf("%s: event %d is %q with number %d, want %q", what, i, text, event.Sequence, want)
 		}
 	}

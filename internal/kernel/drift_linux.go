@@ -140,7 +140,7 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 	// the link is a bridge port, because the eBPF fast path must then stop bypassing the port's qdisc.
 	isPort := was.Kind == string(netstate.Veth) && was.Master != 0
 	requeued := e.Queue && (was.Queue == bucketKind || isPort)
-	if tracked && (e.Deleted || e.ReversePath || requeued || e.Unpinned && isPort || !sameAttributes(was, is)) {
+	if tracked && (e.Deleted || e.ReversePath || requeued || (e.Unpinned && isPort) || !sameAttributes(was, is)) {
 		owner, _ := t.h.owner(was)
 		t.lost[owner] = true
 	}

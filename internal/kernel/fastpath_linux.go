@@ -164,7 +164,7 @@ func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error
 	if c.Verb == netstate.Remove {
 		return a.removeFastPath(c, want, link, bridge)
 	}
-	if link.Index == 0 || want.Bridge != "" && bridge.Index == 0 {
+	if link.Index == 0 || (want.Bridge != "" && bridge.Index == 0) {
 		return nil // the link is gone; the repair that re-creates it adds its fast path
 	}
 	newPort := !link.Up && link.Kind == string(netstate.Veth)
@@ -278,7 +278,7 @@ func (f *fastPaths) attach(ctx context.Context, conn *rtnl.Conn, link rtnl.Link,
 // removeFastPath deletes a link's table entries, even if the link is gone. It also deletes the qdisc, unless the link
 // is about to be deleted.
 func (a *applier) removeFastPath(c netstate.Change, have netstate.FastPath, link, bridge rtnl.Link) error {
-	gone := link.Index == 0 || a.deletes(have.Link) && (have.Bridge != "" || !a.isForeign(link))
+	gone := link.Index == 0 || (a.deletes(have.Link) && (have.Bridge != "" || !a.isForeign(link)))
 	f := &a.h.fastPaths
 	f.mu.Lock()
 	entries, err := f.remove(a.ctx, a.space.conn, have, link.Index, bridge.Index)
@@ -332,7 +332,7 @@ func (f *fastPaths) remove(ctx context.Context, conn *rtnl.Conn, have netstate.F
 		if found, there := f.table.Find(last); there {
 			entries = fastpath.Entries(have, found.Link, bridge)
 		}
-	} else if have.Damaged || len(have.Addresses) == 0 || have.Bridge != "" && bridge == 0 {
+	} else if have.Damaged || len(have.Addresses) == 0 || (have.Bridge != "" && bridge == 0) {
 		all, err := f.table.All()
 		if err != nil {
 			return nil, err

@@ -34,8 +34,8 @@ func (f *fastPaths) observe(ctx context.Context, conn *rtnl.Conn, p *picture) er
 		if attached || len(own) > 0 {
 			found = p.fastPath(link, own)
 			found.Aging = aging[index]
-			found.Damaged = found.Damaged || !attached || !running.learner || isPort && !running.forwarder
-		} else if !has || !isPort && link.Kind != string(netstate.Bridge) {
+			found.Damaged = found.Damaged || !attached || !running.learner || (isPort && !running.forwarder)
+		} else if !has || (!isPort && link.Kind != string(netstate.Bridge)) {
 			continue
 		}
 		part := p.part(p.owners[index])
@@ -127,7 +127,7 @@ func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
 	}
 	var left []fastpath.Entry
 	for index, own := range entries {
-		if want := f.blocks(links[index]); qdiscs[index] != want || !running.learner || want.Ingress != 0 && !running.forwarder {
+		if want := f.blocks(links[index]); qdiscs[index] != want || !running.learner || (want.Ingress != 0 && !running.forwarder) {
 			f.h.log.Info("another program has removed a link's qdisc or tc filter; it takes the full path", "link", links[index].Name)
 			left = append(left, own...)
 		}
@@ -175,7 +175,7 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 			want = append(want, fastpath.Remote(to.MAC, link.Index, bridge))
 		}
 	}
-	out.Damaged = out.Direct && hasQueue(link) || bridge != 0 && out.Bridge == "" ||
+	out.Damaged = (out.Direct && hasQueue(link)) || (bridge != 0 && out.Bridge == "") ||
 		len(want) != len(there) || slices.ContainsFunc(want, func(e fastpath.Entry) bool { return !there[e] })
 	return out
 }

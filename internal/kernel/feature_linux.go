@@ -25,5 +25,5 @@ func atLeast(release string, major, minor int) bool {
 	if _, err := fmt.Sscanf(release, "%d.%d", &haveMajor, &haveMinor); err != nil {
 		return false
 	}
-	return haveMajor > major || haveMajor == major && haveMinor >= minor
+	return haveMajor > major || (haveMajor == major && haveMinor >= minor)
 }

@@ -51,7 +51,7 @@ func (p ports) Segments(ctx context.Context, containing netip.Addr) (out []netst
 		case address.Is6() && s.Prefix.IsSingleIP() && !s.Floating: // assume /64, because DHCPv6 gives no prefix length
 			s.Prefix = netip.PrefixFrom(address, 64)
 		}
-		if a.Protocol == rtnl.Protocol || !s.Prefix.Addr().IsGlobalUnicast() || containing.IsValid() && !s.Prefix.Contains(containing) {
+		if a.Protocol == rtnl.Protocol || !s.Prefix.Addr().IsGlobalUnicast() || (containing.IsValid() && !s.Prefix.Contains(containing)) {
 			continue
 		}
 		if a.Link == rtnl.LoopbackIndex {
@@ -168,7 +168,7 @@ func awaitLocal(ctx context.Context, conn *rtnl.Conn, address netip.Addr) {
 	for i := 0; address.Is6() && i < attempts; i++ {
 		var link int
 		err := conn.Execute(ctx, rtnl.GetOutputLink(netip.AddrPortFrom(address, 1), &link))
-		if err == nil && link == rtnl.LoopbackIndex || backoff.Sleep(ctx, pause) != nil {
+		if (err == nil && link == rtnl.LoopbackIndex) || backoff.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

@@ -85,7 +85,7 @@ func (p *cachePlan) leaveUplinks() {
 
 // serves reports whether a link is a tunnel whose packets can meet the programs.
 func (p *cachePlan) serves(link rtnl.Link) bool {
-	if kindOf(link) != netstate.VXLAN || p.roles[link.Index] == fastpath.Uplink || link.Master == 0 && p.roles[link.Index] == 0 {
+	if kindOf(link) != netstate.VXLAN || p.roles[link.Index] == fastpath.Uplink || (link.Master == 0 && p.roles[link.Index] == 0) {
 		return false
 	}
 	if _, skipped := p.state.Skipped[link.Name]; skipped {

@@ -114,9 +114,9 @@ func (c *flowCache) notice(datagram []byte, events []rtnl.LinkEvent) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	concerns := func(e rtnl.LinkEvent) bool {
-		return c.followed[e.Index] || e.Link != nil && (kindOf(*e.Link) == netstate.VXLAN || kindOf(*e.Link) == netstate.WireGuard)
+		return c.followed[e.Index] || (e.Link != nil && (kindOf(*e.Link) == netstate.VXLAN || kindOf(*e.Link) == netstate.WireGuard))
 	}
-	if slices.ContainsFunc(events, concerns) || c.options.Uplinks && rtnl.ChangesAddresses(datagram) {
+	if slices.ContainsFunc(events, concerns) || (c.options.Uplinks && rtnl.ChangesAddresses(datagram)) {
 		c.wake()
 	}
 }

@@ -66,7 +66,7 @@ const maxInstance = 64
 // would slow the start of short-lived processes.
 func validInstance(name string) bool {
 	for _, b := range []byte(name) {
-		letter := b >= 'a' && b <= 'z' || b >= 'A' && b <= 'Z'
+		letter := (b >= 'a' && b <= 'z') || (b >= 'A' && b <= 'Z')
 		if !letter && (b < '0' || b > '9') && b != '_' && b != '-' {
 			return false
 		}

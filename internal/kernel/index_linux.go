@@ -116,7 +116,7 @@ func (a *applier) foreign(run netstate.Changes) (out foreign, err error) {
 		_, ours := a.h.owner(link)
 		switch o := c.Object.(type) {
 		case netstate.Addr:
-			addrs = addrs || known && !ours
+			addrs = addrs || (known && !ours)
 		case netstate.Neighbor:
 			if known && c.Verb == netstate.Remove {
 				neighbors = append(neighbors, neighborOn(link.Index, o.IP))

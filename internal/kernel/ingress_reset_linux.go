@@ -17,12 +17,12 @@ import (
 func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingress) {
 	defer f.connections.noteBackends(after)
 	mask := cmp.Or(before, &after).Mask
-	if mask == 0 || before != nil && len(after.Disconnected) == 0 && !losesTCPBackend(*before, after) {
+	if mask == 0 || (before != nil && len(after.Disconnected) == 0 && !losesTCPBackend(*before, after)) {
 		return
 	}
 	err := f.h.resetConnections(f.h.ctx, "", []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}, func(t *conntrack.Tracked) bool {
 		host := nft.HandedTo(t.Mark, mask)
-		if t.Mark&mask == 0 || host == 0 && !t.Backend.IsValid() || !departed(after, t.To, host, t.Backend) {
+		if t.Mark&mask == 0 || (host == 0 && !t.Backend.IsValid()) || !departed(after, t.To, host, t.Backend) {
 			return false
 		}
 		if host != 0 { // remote backend: clear the mark; only local backends need it, to route the RST back through a tunnel
@@ -69,7 +69,7 @@ func departed(table netstate.Ingress, at netip.AddrPort, host int, backend netip
 func losesTCPBackend(before, after netstate.Ingress) bool {
 	return slices.ContainsFunc(before.Ports, func(p netstate.IngressPort) bool {
 		at := netip.AddrPortFrom(p.Floating, p.Port)
-		if now := tcpPort(after, at); p.Protocol != netstate.TCP || now != nil && slices.Equal(p.Backends, now.Backends) {
+		if now := tcpPort(after, at); p.Protocol != netstate.TCP || (now != nil && slices.Equal(p.Backends, now.Backends)) {
 			return false
 		}
 		return slices.ContainsFunc(p.Backends, func(b netstate.IngressBackend) bool { return departed(after, at, b.Host, b.Target.Addr()) })

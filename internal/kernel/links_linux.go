@@ -57,7 +57,7 @@ func (a *applier) updateLink(c netstate.Change, link netstate.Link) error {
 		return err
 	}
 	a.dropSameMAC(&attributes, link)
-	if small := !known || existing.MTU > 0 && existing.MTU < netstate.LeastIPv6MTU; small && attributes.MTU >= netstate.LeastIPv6MTU {
+	if small := !known || (existing.MTU > 0 && existing.MTU < netstate.LeastIPv6MTU); small && attributes.MTU >= netstate.LeastIPv6MTU {
 		// Raise the MTU first: that may re-enable IPv6, whose settings do not exist until then.
 		a.add(step{change: c, request: rtnl.SetLink(link.Name, rtnl.Attributes{MTU: attributes.MTU})}, false)
 	}
@@ -106,7 +106,7 @@ func (h *host) attributes(owner string, link netstate.Link) rtnl.Attributes {
 
 // setMaster sets out.Master to the index of the link's bridge. The bridge must already be in the a.known cache.
 func (a *applier) setMaster(out *rtnl.Attributes, link netstate.Link) error {
-	if link.Kind == netstate.Existing || link.Kind != netstate.Veth && link.Master == "" {
+	if link.Kind == netstate.Existing || (link.Kind != netstate.Veth && link.Master == "") {
 		return nil
 	}
 	master, ok := a.known[a.key(link.Master)]
@@ -152,7 +152,7 @@ func (a *applier) createLink(c netstate.Change, link netstate.Link) error {
 	}
 	a.add(step{change: c, request: rtnl.SetLink(link.Name, attributes)}, true)
 	// A new bridge port starts with all port flags off, so set them only if one is wanted or the link already existed.
-	if portOf(link) != (rtnl.BridgePort{}) || taken && link.Master != "" {
+	if portOf(link) != (rtnl.BridgePort{}) || (taken && link.Master != "") {
 		a.add(step{change: c, request: rtnl.SetBridgePort(link.Name, portOf(link))}, true)
 	}
 	return nil

@@ -337,7 +337,7 @@ func (p *picture) routes(ctx context.Context, conn *rtnl.Conn) ([]rtnl.Route, er
 // address.
 func kernelMade(a rtnl.Addr) bool {
 	address := a.Prefix.Addr()
-	return a.Protocol != rtnl.Protocol && (address.IsLoopback() || address.Is6() && address.IsLinkLocalUnicast())
+	return a.Protocol != rtnl.Protocol && (address.IsLoopback() || (address.Is6() && address.IsLinkLocalUnicast()))
 }
 
 func sortPart(p *netstate.Part) {

@@ -119,7 +119,7 @@ const (
 func (f *firewall) watchShared(ctx context.Context, notify func()) error {
 	concerns := func(m nftevents.Message) bool {
 		deletes := m.Kind == unix.NFT_MSG_DELTABLE || m.Kind == unix.NFT_MSG_DELRULE || m.Kind == unix.NFT_MSG_DELSETELEM
-		return deletes && m.Text(nftevents.AttributeTable) == nft.TransitTable || iptables.ConcernsDocker(m)
+		return (deletes && m.Text(nftevents.AttributeTable) == nft.TransitTable) || iptables.ConcernsDocker(m)
 	}
 	f.h.watchers.Add(1)
 	if err := f.inside(func() error { return nftevents.Watch(ctx, 0, concerns, notify, f.h.watchers.Done) }); err != nil {

@@ -255,7 +255,7 @@ func (f *firewall) forwardingTakenOver() (taken bool) {
 	}
 	defer s.release()
 	for i, key := range forwardingKeys() {
-		taken = f.transit.limited[i].Load() && !f.limits(s, key) || taken
+		taken = (f.transit.limited[i].Load() && !f.limits(s, key)) || taken
 	}
 	return taken
 }

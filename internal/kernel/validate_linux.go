@@ -38,7 +38,7 @@ func (h *host) validateChange(c netstate.Change) error {
 	case netstate.Route:
 		return validateRoute(c.Verb, o)
 	case netstate.Neighbor:
-		if !o.IP.IsValid() || c.Verb == netstate.Add && o.MAC.IsZero() {
+		if !o.IP.IsValid() || (c.Verb == netstate.Add && o.MAC.IsZero()) {
 			return errors.New("the IP or MAC address is missing")
 		}
 		if c.Namespace != "" {
@@ -136,7 +136,7 @@ func (h *host) validateLink(c netstate.Change, link netstate.Link) error {
 	default:
 		return fmt.Errorf("there is no verb %q for a link", c.Verb)
 	}
-	if link.Kind == netstate.Adopted && (link.Source == "" || c.Namespace == "" && c.Verb != netstate.Delete) {
+	if link.Kind == netstate.Adopted && (link.Source == "" || (c.Namespace == "" && c.Verb != netstate.Delete)) {
 		return errors.New("a link is adopted from the host, where it has a name, into another namespace")
 	}
 	for _, name := range []string{link.Name, link.Master, link.Peer.Name, link.Parent, link.Source} {

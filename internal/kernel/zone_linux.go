@@ -61,7 +61,7 @@ func (z *zone) follow(ctx context.Context, changes netstate.Changes) error {
 	var come, gone []string
 	for _, c := range changes {
 		i, ok := c.Object.(netstate.Intent)
-		if !ok || i.Kind != netstate.Inbound && i.Kind != netstate.Encrypting {
+		if !ok || (i.Kind != netstate.Inbound && i.Kind != netstate.Encrypting) {
 			continue
 		}
 		held := z.links[i.Link]

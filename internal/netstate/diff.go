@@ -89,7 +89,7 @@ func (d *differ) classify() {
 	for _, key := range d.from.links.keys {
 		row := d.from.links.rows[key]
 		_, wanted := d.to.links.get(key)
-		if row.owner == "" || row.object.Kind == Existing || wanted && !d.fresh[key] {
+		if row.owner == "" || row.object.Kind == Existing || (wanted && !d.fresh[key]) {
 			continue
 		}
 		d.gone[key] = true

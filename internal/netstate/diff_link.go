@@ -62,7 +62,7 @@ func (d *differ) changedAttributes(from, to owned[Link]) string {
 	//
 	// The Adopt condition holds only when two desired states are compared. A link read from the kernel has an owner
 	// only if we created it, so its Adopt field is false.
-	if want.Kind == Existing || want.Kind == Adopted || want.Adopt && have.Adopt {
+	if want.Kind == Existing || want.Kind == Adopted || (want.Adopt && have.Adopt) {
 		note("mtu", want.MTU != 0 && want.MTU != have.MTU)
 		return strings.Join(names, " ")
 	}

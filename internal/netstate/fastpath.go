@@ -142,7 +142,7 @@ func FastPaths(parts []Part, clearance func(owner string) Clearance, routed bool
 			case l.Kind == Bridge && c == ClearAll:
 				found = append(found, p.bridgeFastPaths(l.Name)...)
 			case l.Kind != Veth || l.Master == "" || c == ClearNothing:
-			case routed || !l.Isolated && c != ClearRouted:
+			case routed || (!l.Isolated && c != ClearRouted):
 				found = append(found, p.portFastPaths(l, c)...)
 			}
 		}
@@ -196,7 +196,7 @@ func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
 		if i.Kind != Sender || i.Link != l.Name || i.Source.IsLinkLocalUnicast() {
 			continue
 		}
-		if i.MAC.IsZero() || len(own.Addresses) > 0 && own.MAC != i.MAC {
+		if i.MAC.IsZero() || (len(own.Addresses) > 0 && own.MAC != i.MAC) {
 			return nil
 		}
 		own.MAC, own.Addresses = i.MAC, append(own.Addresses, i.Source)
@@ -215,7 +215,7 @@ func (d *differ) keepsFastPath(link string) bool {
 	to, wanted := d.to.fastPaths.get(link)
 	have, want := from.object, to.object
 	return there && wanted && !d.lost(linkKey{"", link}) && !d.lost(linkKey{"", want.Bridge}) && (have.Blocked ||
-		!have.Damaged && have.Bridge == want.Bridge && have.MAC == want.MAC && slices.Equal(have.Addresses, want.Addresses))
+		(!have.Damaged && have.Bridge == want.Bridge && have.MAC == want.MAC && slices.Equal(have.Addresses, want.Addresses)))
 }
 
 // removeFastPaths removes outdated fast path entries. It runs before the firewall changes, so that no frame bypasses a
@@ -240,7 +240,7 @@ func (d *differ) addFastPaths(namespace string) {
 		change := row.change(Add)
 		have := d.from.fastPaths.rows[link].object
 		if d.keepsFastPath(link) {
-			if have.Blocked || !have.Aging && have.TCPOnly == row.object.TCPOnly && (row.object.Direct || !have.Direct) {
+			if have.Blocked || (!have.Aging && have.TCPOnly == row.object.TCPOnly && (row.object.Direct || !have.Direct)) {
 				continue
 			}
 			change.Verb = Update

@@ -81,7 +81,7 @@ func FirewallLinks(hook string, bridges ...string) (out LinkPatterns) {
 func (p LinkPatterns) Match(link string) bool {
 	return slices.ContainsFunc(p, func(pattern string) bool {
 		prefix, wildcard := strings.CutSuffix(pattern, "*")
-		return link == pattern || wildcard && strings.HasPrefix(link, prefix)
+		return link == pattern || (wildcard && strings.HasPrefix(link, prefix))
 	})
 }
 

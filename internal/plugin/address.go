@@ -185,5 +185,5 @@ func isCertificate(err error) bool {
 	var verification *tls.CertificateVerificationError
 	var record tls.RecordHeaderError
 	var alert *net.OpError
-	return errors.As(err, &verification) || errors.As(err, &record) || errors.As(err, &alert) && alert.Op == "remote error"
+	return errors.As(err, &verification) || errors.As(err, &record) || (errors.As(err, &alert) && alert.Op == "remote error")
 }

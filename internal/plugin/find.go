@@ -39,8 +39,8 @@ func ValidName(name string) bool {
 		return false
 	}
 	for i, r := range []byte(name) {
-		alphanumeric := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
-		if !alphanumeric && (i == 0 || r != '_' && r != '.' && r != '-') {
+		alphanumeric := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9')
+		if !alphanumeric && (i == 0 || (r != '_' && r != '.' && r != '-')) {
 			return false
 		}
 	}

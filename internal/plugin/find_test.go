@@ -104,7 +104,7 @@ func TestAddresses(t *testing.T) {
 		"https://" + at: cnm.Forbidden, "unix://" + filepath.Join(p.Folder, "folder"): cnm.Invalid, strings.Repeat("x", 64<<10+1): cnm.Invalid,
 	} {
 		write(t, filepath.Join(p.Folder, "s.spec"), content)
-		if _, err := r.Get(t.Context(), "s", "NetworkDriver"); kind == "" && err != nil || kind != "" && !errors.Is(err, kind) {
+		if _, err := r.Get(t.Context(), "s", "NetworkDriver"); (kind == "" && err != nil) || (kind != "" && !errors.Is(err, kind)) {
 			t.Errorf("%.60q: error %v, want kind %q", content, err, kind)
 		}
 	}
@@ -124,7 +124,7 @@ func TestAddresses(t *testing.T) {
 		`{"Addr":"tcp://` + at + `","TLSConfig":{"CAFile":"` + p.Folder + `/s.json/a"}}`: cnm.NotFound,
 	} {
 		write(t, filepath.Join(p.Folder, "s.json"), content)
-		if _, err := r.Get(t.Context(), "s", "NetworkDriver"); kind == "" && err != nil || kind != "" && !errors.Is(err, kind) {
+		if _, err := r.Get(t.Context(), "s", "NetworkDriver"); (kind == "" && err != nil) || (kind != "" && !errors.Is(err, kind)) {
 			t.Errorf("%s: error %v, want kind %q", content, err, kind)
 		}
 	}
@@ -191,7 +191,7 @@ func TestTLS(t *testing.T) {
 			if err == nil {
 				err = found.Call(t.Context(), "NetworkDriver.Leave", nil, nil)
 			}
-			if test.kind == "" && err != nil || test.kind != "" && !errors.Is(err, test.kind) {
+			if (test.kind == "" && err != nil) || (test.kind != "" && !errors.Is(err, test.kind)) {
 				t.Errorf("%s by %s: error %v, want kind %q", name, scheme, err, test.kind)
 			}
 		}

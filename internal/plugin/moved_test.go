@@ -43,7 +43,7 @@ func TestForeignPluginMoves(t *testing.T) {
 				faketime.Wait()
 				close(giveUp)
 				for range callers {
-					if err := <-results; moves && err != nil || !moves && !errors.Is(err, cnm.NotFound) {
+					if err := <-results; (moves && err != nil) || (!moves && !errors.Is(err, cnm.NotFound)) {
 						t.Errorf("got %v", err)
 					}
 				}

@@ -51,7 +51,7 @@ func FuzzParseAddress(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		a, err := parseAddress(text)
-		if err == nil && (a.at == "" || a.network != "unix" && a.network != "tcp" || a.network == "unix" && !strings.HasPrefix(a.at, "/")) {
+		if err == nil && (a.at == "" || (a.network != "unix" && a.network != "tcp") || (a.network == "unix" && !strings.HasPrefix(a.at, "/"))) {
 			t.Errorf("%q leads to %+v", text, a)
 		}
 		if _, err := parseJSON([]byte(text)); err == nil && !strings.Contains(text, "{") {

@@ -111,7 +111,7 @@ func TestTrust(t *testing.T) {
 			r := plugin.New(plugin.Options{SocketFolders: []string{p.Folder}, SpecFolders: []string{p.Folder}, RetryFor: -1})
 			defer r.Close() //nolint:errcheck // it returns none
 			_, err := r.Get(t.Context(), "p", "NetworkDriver")
-			if test.kind == "" && err != nil || test.kind != "" && (!errors.Is(err, test.kind) || !strings.Contains(err.Error(), test.says)) {
+			if (test.kind == "" && err != nil) || (test.kind != "" && (!errors.Is(err, test.kind) || !strings.Contains(err.Error(), test.says))) {
 				t.Errorf("error %v, want kind %q and the words %q", err, test.kind, test.says)
 			}
 			p.Folder = folder

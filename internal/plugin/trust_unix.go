@@ -49,4 +49,4 @@ func checkWriters(path string, info fs.FileInfo, group bool) error {
 }
 
 // systemGroup reports whether gid is root's group or, on macOS, the "daemon" group, which may write to /var/run.
-func systemGroup(gid int) bool { return gid == 0 || gid == 1 && runtime.GOOS == "darwin" }
+func systemGroup(gid int) bool { return gid == 0 || (gid == 1 && runtime.GOOS == "darwin") }

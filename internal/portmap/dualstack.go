@@ -20,7 +20,7 @@ func (m *Mapper) DualStack(ctx context.Context, b cnm.PortBinding) bool {
 	m.mu.Lock()
 	own := m.claims.meeting(six)
 	m.mu.Unlock()
-	if own != nil && own.proxied || !m.busy(ctx, six) || !m.busy(ctx, four) {
+	if (own != nil && own.proxied) || !m.busy(ctx, six) || !m.busy(ctx, four) {
 		return false
 	}
 	// InUse lists a dual-stack socket twice, once for each IP family. It omits TCP sockets that are not listening.

@@ -386,7 +386,7 @@ func TestServe(t *testing.T) {
 		for _, network := range []string{"tcp", "udp"} {
 			for _, address := range []string{"127.0.0.1:80", "[::1]:80"} {
 				answer, err := kerneltest.Ask(f.path, network, address, limit)
-				if answers && answer != "target 127.0.0.1" || !answers && err == nil {
+				if (answers && answer != "target 127.0.0.1") || (!answers && err == nil) {
 					t.Errorf("%s to %s: %q, error %v", network, address, answer, err)
 				}
 			}

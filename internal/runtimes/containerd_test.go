@@ -110,7 +110,7 @@ func TestContainerd(t *testing.T) {
 			(labels[cnm.LabelRuntimeLabels] == cnm.LabelsUnavailable) != (want.role == "") {
 			t.Errorf("%s: the labels are %q, %v; want %+v", id, labels, err, want)
 		}
-		if !strings.Contains(got.Problem, want.problem) || want.problem == "" && got.Problem != "" {
+		if !strings.Contains(got.Problem, want.problem) || (want.problem == "" && got.Problem != "") {
 			t.Errorf("%s: the problem is %q, want %q", id, got.Problem, want.problem)
 		}
 		if _, _, err := describe(t.Context(), socket, id, cnm.Policy{}); errors.Is(err, cnm.Unavailable) != want.refused {

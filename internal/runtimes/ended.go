@@ -33,7 +33,7 @@ func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
 	if removed && err == nil {
 		f.Log.Info("removed the endpoints of a container that has ended", "container", sb.Called())
 	}
-	if removed || err != nil || !lives(sb) && (sb.Runtime.ID == "" || !slices.ContainsFunc(f.Engine.View().Members(sb.ID), joined)) {
+	if removed || err != nil || (!lives(sb) && (sb.Runtime.ID == "" || !slices.ContainsFunc(f.Engine.View().Members(sb.ID), joined))) {
 		return err
 	}
 	return f.describe(ctx, &f.docker, sb, nil)
@@ -47,7 +47,7 @@ func stopped(sb *cnm.Sandbox, c container, err error) bool {
 		return sb.Runtime.ID != "" && errors.Is(err, errNotFound)
 	}
 	key := c.NetworkSettings.SandboxKey
-	return !c.State.Running || key != "" && key != namespaceOf(sb)
+	return !c.State.Running || (key != "" && key != namespaceOf(sb))
 }
 
 // markPaused removes a paused container from its services without inspecting it. If the pause has frozen a health check

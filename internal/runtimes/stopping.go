@@ -28,7 +28,7 @@ const (
 // signalled handles a signal that Docker sent to a container at the given time. It does not block.
 func (f *follower) signalled(ctx context.Context, id string, signal int, at time.Time) {
 	s, known := f.Containers.settingsOf(id)
-	if !known || signal != s.stopSignal && signal != int(syscall.SIGKILL) {
+	if !known || (signal != s.stopSignal && signal != int(syscall.SIGKILL)) {
 		return
 	}
 	v := f.Engine.View()

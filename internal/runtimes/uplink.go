@@ -130,7 +130,7 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 		if err == nil && uplink.Gateway == "" {
 			f.expectUplink(ctx, sb.ID, uplink)
 		}
-		if err != nil || uplink.Gateway == "" || addressed && !uplink.IPv4.IsValid() {
+		if err != nil || uplink.Gateway == "" || (addressed && !uplink.IPv4.IsValid()) {
 			continue
 		}
 		if addressed && f.takeUplink(ctx, sb, uplink) != nil {
@@ -166,7 +166,7 @@ func (f *follower) expectUplink(ctx context.Context, id string, uplink cnm.Uplin
 func (f *follower) takeUplink(ctx context.Context, sb *cnm.Sandbox, uplink cnm.Uplink) error {
 	for _, other := range f.Engine.View().Sandboxes() {
 		sameMAC := !uplink.MAC.IsZero() && other.Runtime.Uplink.MAC == uplink.MAC
-		if other.ID == sb.ID || !sameMAC && !slices.ContainsFunc(other.Runtime.Uplink.Addresses(), func(a netip.Addr) bool { return a == uplink.IPv4 || a == uplink.IPv6 }) {
+		if other.ID == sb.ID || (!sameMAC && !slices.ContainsFunc(other.Runtime.Uplink.Addresses(), func(a netip.Addr) bool { return a == uplink.IPv4 || a == uplink.IPv6 })) {
 			continue
 		}
 		err := f.Engine.Inside().EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {

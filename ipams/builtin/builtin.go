@@ -43,7 +43,7 @@ func GetDefaultIPAddressPool() []*ipamutils.NetworkToSplit {
 func Init(ic ipamapi.Callback, l, g interface{}) error {
 	local, isLocal := l.(datastore.DataStore)
 	global, isGlobal := g.(datastore.DataStore)
-	if l != nil && !isLocal || g != nil && !isGlobal {
+	if (l != nil && !isLocal) || (g != nil && !isGlobal) {
 		return types.NotImplementedErrorf("register IPAM driver %q: stores of type %T and %T: want datastore.DataStore or nil", ipamapi.DefaultIPAM, l, g)
 	}
 	if pools := GetDefaultIPAddressPool(); len(pools) > 0 {

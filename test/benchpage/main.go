@@ -104,7 +104,7 @@ func read(from io.Reader) (found results, cpu, processors string, err error) {
 				name, processors = strings.TrimSuffix(name, at[0]), at[1]
 			}
 		}
-		if len(fields) < 3 || fields[2] != "ns/op" && !strings.HasSuffix(fields[2], "/s") {
+		if len(fields) < 3 || (fields[2] != "ns/op" && !strings.HasSuffix(fields[2], "/s")) {
 			continue
 		}
 		for i := 1; i+1 < len(fields); i += 2 {

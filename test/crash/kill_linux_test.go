@@ -189,12 +189,12 @@ func randomOperation(c libnetwork.NetworkController, random *rand.Rand, name str
 	n, haveNetwork := pick(random, c.Networks())
 	sb, haveSandbox := pick(random, c.Sandboxes())
 	switch choice := random.IntN(12); {
-	case choice == 0 && len(c.Networks()) < 8 || !haveNetwork:
+	case (choice == 0 && len(c.Networks()) < 8) || !haveNetwork:
 		_, err := c.NewNetwork("bridge", name, "", libnetwork.NetworkOptionEnableIPv6(random.IntN(2) == 0))
 		return err
 	case choice == 1 && len(n.Endpoints()) == 0:
 		return n.Delete()
-	case choice <= 3 && len(c.Sandboxes()) < 20 || !haveSandbox:
+	case (choice <= 3 && len(c.Sandboxes()) < 20) || !haveSandbox:
 		_, err := c.NewSandbox(name, libnetwork.OptionPortMapping(randomPorts(random)))
 		return err
 	case choice == 4:

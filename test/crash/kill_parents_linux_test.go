@@ -183,11 +183,11 @@ func parentOperation(c libnetwork.NetworkController, random *rand.Rand, driver, 
 	n, haveNetwork := pick(random, c.Networks())
 	sb, haveSandbox := pick(random, c.Sandboxes())
 	switch choice := random.IntN(12); {
-	case choice <= 1 && len(c.Networks()) < 8 || !haveNetwork:
+	case (choice <= 1 && len(c.Networks()) < 8) || !haveNetwork:
 		return randomParentNetwork(c, random, driver, parent, name)
 	case choice == 2 && len(n.Endpoints()) == 0:
 		return n.Delete()
-	case choice <= 4 && len(c.Sandboxes()) < 8 || !haveSandbox:
+	case (choice <= 4 && len(c.Sandboxes()) < 8) || !haveSandbox:
 		_, err := c.NewSandbox(name)
 		return err
 	case choice == 5:

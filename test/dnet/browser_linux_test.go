@@ -103,7 +103,7 @@ func (b *browser) call(method string, parameters map[string]any) map[string]any 
 		if err = json.Unmarshal(text[:len(text)-1], &answer); err != nil {
 			break
 		}
-		if answer.Method == "Runtime.exceptionThrown" || answer.Method == "Log.entryAdded" && strings.Contains(string(answer.Params), `"source":"security"`) {
+		if answer.Method == "Runtime.exceptionThrown" || (answer.Method == "Log.entryAdded" && strings.Contains(string(answer.Params), `"source":"security"`)) {
 			b.problems = append(b.problems, string(answer.Params))
 		}
 		if answer.ID == b.number {

@@ -115,7 +115,7 @@ func (m *machine) heard(network string) func() {
 	m.t.Cleanup(cancel)
 	go func() {
 		for event, err := range c.Events(ctx, client.EventOptions{}) {
-			if err != nil || event.Type == "network" && event.Action == "create" && event.Name == network {
+			if err != nil || (event.Type == "network" && event.Action == "create" && event.Name == network) {
 				found <- err
 				return
 			}

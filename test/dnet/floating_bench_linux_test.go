@@ -94,7 +94,7 @@ func BenchmarkGoalFloatingAddress(b *testing.B) {
 			for b.Loop() {
 				floating, vrrp := floatingOutage(b, fault.systemd, fault.clean)
 				ours, theirs = max(ours, floating), max(theirs, vrrp)
-				if floating > fault.goal || !fault.clean && floating > vrrp {
+				if floating > fault.goal || (!fault.clean && floating > vrrp) {
 					b.Errorf("the client was not served for %v, and with keepalived for %v; want at most %v", floating, vrrp, fault.goal)
 				}
 			}

@@ -57,7 +57,7 @@ func TestFlowCacheWithoutDaemon(t *testing.T) {
 			for range 100 {
 				must(say(conn))
 			}
-			if seen := m.forwarded() - before; cached && seen > 25 || !cached && seen < 200 {
+			if seen := m.forwarded() - before; (cached && seen > 25) || (!cached && seen < 200) {
 				return fmt.Errorf("the firewall sees %d packets of 100 round trips", seen)
 			}
 			return nil

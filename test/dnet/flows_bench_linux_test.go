@@ -70,7 +70,7 @@ func BenchmarkGoalFlows(b *testing.B) {
 			if took > seconds*time.Second*21/20 {
 				b.Errorf("the clients took %v for the connections of %d seconds; is the machine idle?", took, seconds)
 			}
-			if peak-before > maxMB || ports == 1 && missed > 0 {
+			if peak-before > maxMB || (ports == 1 && missed > 0) {
 				b.Errorf("the daemon has grown by %.0f MB and missed %d connections; want %d MB at most", peak-before, missed, maxMB)
 			}
 		})

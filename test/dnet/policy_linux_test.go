@@ -139,7 +139,7 @@ func TestPolicyCluster(t *testing.T) {
 		if reached {
 			limit = kerneltest.Limit
 		}
-		if answer, err := kerneltest.Ask(two.host, "tcp", "192.0.2.1:8080", limit); (err == nil) != reached || reached && answer != "db1 192.0.2.2" {
+		if answer, err := kerneltest.Ask(two.host, "tcp", "192.0.2.1:8080", limit); (err == nil) != reached || (reached && answer != "db1 192.0.2.2") {
 			t.Errorf("the published port answers %q, %v; want that it is reached: %v", answer, err, reached)
 		}
 	}

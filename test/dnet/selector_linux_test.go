@@ -15,7 +15,7 @@ func TestSelectorWarnings(t *testing.T) {
 	check := func(want bool, policy string) {
 		t.Helper()
 		for _, command := range [][]string{{"apply", "-f", file}, {"policy", "create", policy, "--to", "app=db", "--from", "all"}, {"doctor"}} {
-			if out, err := m.try(command...); strings.Contains(out, warning) != want || err != nil && command[0] != "doctor" {
+			if out, err := m.try(command...); strings.Contains(out, warning) != want || (err != nil && command[0] != "doctor") {
 				t.Errorf("%s: want a warning: %v; got %v: %s", command, want, err, out)
 			}
 		}

@@ -54,7 +54,7 @@ func TestServiceAffinity(t *testing.T) {
 		}
 	}
 	// A hash of the client's random endpoint ID picks the backend, so eight clients all pick one in 1 run of 128.
-	for i := 0; i < 8 || len(used) < 2 && i < 32; i++ {
+	for i := 0; i < 8 || (len(used) < 2 && i < 32); i++ {
 		client := fmt.Sprint("client", i)
 		m.connect("net", client)
 		got := m.answers(client, "10.9.0.200:80")

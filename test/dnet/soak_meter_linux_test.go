@@ -145,7 +145,7 @@ func (m *meter) readStore(s *sample) error {
 	s.values["keys"] = int(keys.Count)
 	// A watch from a revision that is gone reports where the history begins. Otherwise it gets the churn's first change.
 	first, open := <-m.etcd.Watch(ctx, "", clientv3.WithPrefix(), clientv3.WithRev(m.firstRevision))
-	if !open || first.CompactRevision == 0 && first.Err() != nil {
+	if !open || (first.CompactRevision == 0 && first.Err() != nil) {
 		return errors.Join(errors.New("etcd's history cannot be read"), first.Err())
 	}
 	s.compacted, s.history = first.CompactRevision, keys.Header.Revision-first.CompactRevision

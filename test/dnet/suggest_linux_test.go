@@ -70,7 +70,7 @@ func (s buildSite) builds(want bool, targets ...string) {
 	for _, target := range targets {
 		out, err := s.try("run", "--name", "builder", "--network", "ci", "--label", "app=build", "--dns", kerneltest.NeighborIPv4, "--",
 			"curl", "--silent", "--show-error", "--noproxy", "*", "--connect-timeout", limit, "http://"+target)
-		if strings.Contains(out, "served") != want || !want && !strings.Contains(out, "curl:") {
+		if strings.Contains(out, "served") != want || (!want && !strings.Contains(out, "curl:")) {
 			s.t.Errorf("%s: %v: %s; want that it is reached: %v", target, err, out, want)
 		}
 	}

@@ -118,7 +118,7 @@ func wantLocalNetworksPrivate(t *testing.T, one, two *machine) {
 	} {
 		one.await(fmt.Sprint("the refusal of ", q), func() error {
 			_, err := c.ExplainOn(t.Context(), q.host, q.from, q.to, q.port, "")
-			if text := fmt.Sprint(err); !strings.Contains(text, q.want) || q.from != "secret" && strings.Contains(text, "secret") {
+			if text := fmt.Sprint(err); !strings.Contains(text, q.want) || (q.from != "secret" && strings.Contains(text, "secret")) {
 				return errors.New(text)
 			}
 			return nil

@@ -60,7 +60,7 @@ func problems(t *testing.T, tree fs.FS) []string {
 			if file != "" {
 				target = path.Join(path.Dir(name), file)
 			}
-			if _, err := fs.Stat(tree, target); err != nil || anchor != "" && !hasAnchor(pages[target], anchor) {
+			if _, err := fs.Stat(tree, target); err != nil || (anchor != "" && !hasAnchor(pages[target], anchor)) {
 				found = append(found, name+": broken link "+link[1])
 			}
 			if strings.HasSuffix(name, "/README.md") {

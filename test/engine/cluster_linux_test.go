@@ -68,7 +68,7 @@ func (s *clusterSite) whyKnowsDockersDNS() {
 	for _, container := range []string{"db", "plain"} {
 		s.await("why to agree with the lookup in "+container, func() error {
 			_, err := s.tryDocker("exec", container, "ping", "-c", "1", "-W", "3", "client")
-			if out, _ := s.tryDnet("why", container, "client:80"); strings.Contains(out, "its DNS server answers") != (err == nil) || container == "db" && err != nil {
+			if out, _ := s.tryDnet("why", container, "client:80"); strings.Contains(out, "its DNS server answers") != (err == nil) || (container == "db" && err != nil) {
 				return errors.Join(err, errors.New(out))
 			}
 			return nil

@@ -120,7 +120,7 @@ func (r *rack) measure(only *regexp.Regexp) map[string]*probe {
 		for _, load := range []string{loadTCP, loadIPv6, loadUDP, loadStream} {
 			// The round trips of a userspace tunnel are those of the scheduler.
 			userspace := strings.HasSuffix(name, "/encrypted") && !strings.Contains(name, "kernel/")
-			if !only.MatchString(name+"/"+load) || userspace && load != loadStream {
+			if !only.MatchString(name+"/"+load) || (userspace && load != loadStream) {
 				continue
 			}
 			if p := servers.open(r.b, way, load); p != nil {

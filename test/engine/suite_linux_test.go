@@ -137,7 +137,7 @@ func (s *site) runSuites(folder, logPath string) map[string]string {
 				counts[found[1]]++
 			}
 		}
-		if only == "" && !strings.Contains(out, "--- ") || strings.Contains(out, "panic: test timed out") {
+		if (only == "" && !strings.Contains(out, "--- ")) || strings.Contains(out, "panic: test timed out") {
 			s.t.Errorf("%s did not finish; see %s", program, logPath)
 		}
 	}

@@ -153,7 +153,7 @@ func (f fault) awaitFinding(h *host, want finding) (found []httpapi.Finding, _ e
 		if found, err = h.doctor(); err != nil {
 			return err
 		}
-		if text := describe(found); strings.Contains(text, "cluster recover") || strings.Contains(text, "leave --force") && !f.identityLost {
+		if text := describe(found); strings.Contains(text, "cluster recover") || (strings.Contains(text, "leave --force") && !f.identityLost) {
 			harmful = fmt.Errorf("harmful advice on host%d:\n%s", want.host, text)
 		}
 		if !isProblem(found[0]) || found[0].Check != want.check || !strings.Contains(found[0].Message, want.words) {

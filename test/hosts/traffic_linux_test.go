@@ -145,7 +145,7 @@ func (a *bare) cycle(ctx context.Context, id string) error {
 		if done {
 			unaware, err = a.Table.Acks.Unaware(ctx, release, false)
 		}
-		if err != nil || done && len(unaware) == 0 {
+		if err != nil || (done && len(unaware) == 0) {
 			return err
 		}
 		time.Sleep(pause)

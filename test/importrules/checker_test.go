@@ -84,11 +84,11 @@ func brokenImports(f file) []string {
 	}
 	for _, path := range f.imports {
 		for _, r := range rules {
-			if !matchesAny(r.of, whole) || matchesAny(r.except, whole) || r.notInTests && f.isTest() {
+			if !matchesAny(r.of, whole) || matchesAny(r.except, whole) || (r.notInTests && f.isTest()) {
 				continue
 			}
-			allowed := len(r.only) == 0 || matchesAny(r.only, path) || matchesAny(everywhere, path) || f.isTest() && (path == whole || matchesAny(testLibraries, path))
-			if !allowed || matchesAny(r.never, path) && !matchesAny(r.allow, path) {
+			allowed := len(r.only) == 0 || matchesAny(r.only, path) || matchesAny(everywhere, path) || (f.isTest() && (path == whole || matchesAny(testLibraries, path)))
+			if !allowed || (matchesAny(r.never, path) && !matchesAny(r.allow, path)) {
 				out = append(out, fmt.Sprintf("%s imports %s: %s", f.name, path, r.why))
 			}
 		}
@@ -103,7 +103,7 @@ func brokenImports(f file) []string {
 // notToBeLinked returns a sentence if a program may not link a package.
 func notToBeLinked(program, path string) string {
 	for _, l := range linked {
-		if l.program == program && relative(path) != program && (!matchesAny(l.only, path) && !matchesAny(everywhere, path) || matchesAny(l.never, path)) {
+		if l.program == program && relative(path) != program && ((!matchesAny(l.only, path) && !matchesAny(everywhere, path)) || matchesAny(l.never, path)) {
 			return fmt.Sprintf("%s links %s: %s", program, path, l.why)
 		}
 	}

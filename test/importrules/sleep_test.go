@@ -62,7 +62,7 @@ func fixedSleeps(f file) (count int) {
 		return 0
 	}
 	ast.Inspect(f.syntax, func(n ast.Node) bool {
-		if function, is := n.(*ast.FuncDecl); is && strings.HasPrefix(function.Name.Name, "Benchmark") || polls(n) {
+		if function, is := n.(*ast.FuncDecl); (is && strings.HasPrefix(function.Name.Name, "Benchmark")) || polls(n) {
 			return false
 		}
 		if call := timeCall(n, "Sleep"); call != nil && timeCall(call.Args[0], "Until") == nil {

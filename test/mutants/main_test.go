@@ -54,7 +54,7 @@ func TestOnlyItsOwnFailureIsACatch(t *testing.T) {
 		{"1", "7", "TestSkips", "must pass without the fault"},
 	} {
 		err := r.try(mutant{file: "small.go", from: c.from, to: c.to, test: testID{".", c.test}, says: "it is 7"})
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s to %s, with %s: got %v, want %q", c.from, c.to, c.test, err, c.want)
 		}
 	}

@@ -20,7 +20,7 @@ func TestIfStartsWithWhatItTests(t *testing.T) {
 			return err
 		}
 		if entry.IsDir() {
-			if _, nested := os.Stat(path + "/go.mod"); path != root && nested == nil || entry.Name() == "testdata" || entry.Name() == "bin" {
+			if _, nested := os.Stat(path + "/go.mod"); (path != root && nested == nil) || entry.Name() == "testdata" || entry.Name() == "bin" {
 				return filepath.SkipDir
 			}
 			return nil

@@ -171,7 +171,7 @@ func TestPluginFailures(t *testing.T) {
 			m.Called()
 			test.fail(m, "NetworkDriver."+test.method)
 			err := test.attempt(c, n, ep, sb)
-			if !errors.Is(err, test.kind) || !strings.Contains(err.Error(), "maker") && !strings.Contains(err.Error(), "link") {
+			if !errors.Is(err, test.kind) || (!strings.Contains(err.Error(), "maker") && !strings.Contains(err.Error(), "link")) {
 				t.Errorf("error %v; want kind %q and the plugin's name", err, test.kind)
 			}
 			m.Want(test.calls...)
@@ -353,7 +353,7 @@ func TestPluginIsInformedOfNodes(t *testing.T) {
 		if err == nil {
 			other.Stop()
 		}
-		if want == "" && err != nil || want != "" && !errors.Is(err, want) {
+		if (want == "" && err != nil) || (want != "" && !errors.Is(err, want)) {
 			t.Errorf("discovery by %q: %v", url, err)
 		}
 	}

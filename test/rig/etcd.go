@@ -80,7 +80,7 @@ func (e *etcd) start(host *membership.Host, alone bool) (id uint64) {
 			e.add(peerURL, false)
 		}
 		i := slices.IndexFunc(e.members, func(m *pb.Member) bool { return m.PeerURLs[0] == peerURL })
-		if i < 0 || host.MemberID != 0 && host.MemberID != e.members[i].ID {
+		if i < 0 || (host.MemberID != 0 && host.MemberID != e.members[i].ID) {
 			return
 		}
 		own := e.members[i]

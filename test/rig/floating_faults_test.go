@@ -15,7 +15,7 @@ import (
 func (l floatingLab) wantFault(want string, hosts []*rig.Host) {
 	l.T.Helper()
 	for _, h := range hosts {
-		if got := h.FloatingAddresses()[0]; !strings.Contains(got.Fault, want) || want == "" && got.Fault != "" {
+		if got := h.FloatingAddresses()[0]; !strings.Contains(got.Fault, want) || (want == "" && got.Fault != "") {
 			l.T.Errorf("%s reports %+v; want the fault %q", h, got, want)
 		}
 	}

@@ -266,7 +266,7 @@ func (l floatingLab) wantOneHolderOnEachSide(sides map[*rig.Host]int) {
 	for side := range 2 {
 		group := slices.DeleteFunc(slices.Clone(l.Hosts()), func(h *rig.Host) bool { return sides[h] != side || h.Uplink.Cut() })
 		holders, running := l.holders(group), (*rig.Host).Running
-		if len(holders) == 0 && slices.ContainsFunc(group, running) || len(holders) > 1 && slices.ContainsFunc(holders, running) {
+		if (len(holders) == 0 && slices.ContainsFunc(group, running)) || (len(holders) > 1 && slices.ContainsFunc(holders, running)) {
 			l.T.Fatalf("the holders among %v are %v", group, holders)
 		}
 	}

@@ -113,7 +113,7 @@ func TestHeldAddressWaitsForAcknowledgements(t *testing.T) {
 				stopped := time.Now()
 				successor := s.create(s.here, "api")
 				s.wantSame("the successor", api, successor, kept)
-				if kept && resolves(s.watcher, api) || time.Since(stopped) < time.Second {
+				if (kept && resolves(s.watcher, api)) || time.Since(stopped) < time.Second {
 					s.T.Errorf("the successor started after %s, before the other host knew of the release", time.Since(stopped))
 				}
 			})

@@ -76,7 +76,7 @@ func (p *process) Apply(ctx context.Context, changes netstate.Changes) error {
 func (m *machine) report(changes netstate.Changes) {
 	var owners []string
 	for _, c := range changes {
-		if c.Namespace != "" || c.Verb != netstate.Delete && c.Verb != netstate.Remove {
+		if c.Namespace != "" || (c.Verb != netstate.Delete && c.Verb != netstate.Remove) {
 			continue
 		}
 		switch c.Object.(type) {

@@ -31,7 +31,7 @@ func TestEndpointMove(t *testing.T) {
 				}
 				c.Advance(time.Minute)
 				after := h.View().Endpoint(before.ID)
-				if (after == nil) != test.confirmed || after != nil && (after.Name != before.Name || after.IPv4 != before.IPv4 || after.MAC != before.MAC) {
+				if (after == nil) != test.confirmed || (after != nil && (after.Name != before.Name || after.IPv4 != before.IPv4 || after.MAC != before.MAC)) {
 					t.Errorf("in place of %+v there is %+v", before, after)
 				}
 			})

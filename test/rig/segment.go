@@ -129,7 +129,7 @@ func (c *Cluster) DropFrames(probes, announcements bool) {
 func (s *electionSocket) neighbours(to netstate.MAC) []*Host {
 	own := s.process.host
 	return slices.DeleteFunc(slices.Clone(own.cluster.Hosts()), func(h *Host) bool {
-		return h == own || s.process.killed.Load() || !own.Uplink.reaches(&h.Uplink) || !to.IsZero() && to != h.mac()
+		return h == own || s.process.killed.Load() || !own.Uplink.reaches(&h.Uplink) || (!to.IsZero() && to != h.mac())
 	})
 }
 
@@ -143,7 +143,7 @@ func (s *electionSocket) Send(m netstate.ElectionMessage) error {
 	for _, h := range s.neighbours(to) {
 		roundTrip := own.Uplink.roundTrip(&h.Uplink)
 		h.deliver(roundTrip/2, s.address, m)
-		if slices.Contains(h.Floating(), s.address) || h.Address() == s.address && h.Kernel() != nil {
+		if slices.Contains(h.Floating(), s.address) || (h.Address() == s.address && h.Kernel() != nil) {
 			own.deliver(roundTrip, s.address, netstate.ElectionMessage{MAC: h.mac()})
 		}
 	}

@@ -180,7 +180,7 @@ func (s *site) wantUnharmed(name string, claimed netip.Addr) {
 	s.must(s.other.DeleteSandbox(s.t.Context(), s.other.View().Sandbox(ep.SandboxID)))
 	await(s.c, "the end of "+name, func() bool { return !s.admin.sendsTo(ep.MAC).IsValid() })
 	for _, ep := range s.admin.View().WithServices().EndpointsOf(s.network.ID) {
-		if strings.HasPrefix(ep.HealthCheck, cnm.CheckByProgram) || ep.Balanced && slices.Contains(append(ep.MyAliases, ep.Name), "db") {
+		if strings.HasPrefix(ep.HealthCheck, cnm.CheckByProgram) || (ep.Balanced && slices.Contains(append(ep.MyAliases, ep.Name), "db")) {
 			s.t.Fatalf("the administrator has the service %+v", ep)
 		}
 	}

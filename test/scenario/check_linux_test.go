@@ -65,7 +65,7 @@ func (l *lab) guard(p model.Probe, may ...string) func(receiver string) {
 	return func(receiver string) {
 		now, sent := l.expected[p]
 		// On the gateway network a packet waits for an ARP reply that only a flush lets through.
-		delayed := (!p.UDP && p.Host == p.From.Host || p.Network == model.Gateway) && l.flushes != flushes
+		delayed := ((!p.UDP && p.Host == p.From.Host) || p.Network == model.Gateway) && l.flushes != flushes
 		if !delayed && sent && !slices.Contains(slices.Concat(may, now.May, l.previous[p].May), receiver) && l.leaked == nil {
 			l.leaked = &mismatch{p, forbidden, fmt.Errorf("%s received it", receiver)}
 		}
@@ -141,7 +141,7 @@ func (l *lab) continueFlow(r route, guard func(string), timeout time.Duration) e
 func (l *lab) explainer(r route) (h *host, from string) {
 	number, from := cmp.Or(r.Host, r.From.Host), cmp.Or(r.From.Container, "host")
 	switch want := l.expected[r.Probe]; {
-	case r.DNS() || !want.Must && len(want.May) > 0 || !l.world.Linked(r.From.Host, number) || l.host(number).server.Dnet == nil:
+	case r.DNS() || (!want.Must && len(want.May) > 0) || !l.world.Linked(r.From.Host, number) || l.host(number).server.Dnet == nil:
 		return nil, ""
 	case r.From.Host == 0:
 		from = r.source.String()

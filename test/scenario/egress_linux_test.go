@@ -87,7 +87,7 @@ func (l *lab) serveUpstream() error {
 // checkOutsideName resolves the name of a probe that has one, which may open its address.
 func (l *lab) checkOutsideName(r route) error {
 	want := l.expected[r.Probe]
-	if r.Path != model.Named || !want.Resolves && !want.Refused {
+	if r.Path != model.Named || (!want.Resolves && !want.Refused) {
 		return nil
 	}
 	return l.converge(r.Probe, names, func(timeout time.Duration) error {

@@ -83,7 +83,7 @@ func (l *lab) checkName(r route) error {
 	err := l.converge(r.Probe, names, func(timeout time.Duration) (err error) {
 		got, err = l.lookup(r, timeout)
 		wrong := !want.Outdated && slices.ContainsFunc(got, func(a netip.Addr) bool { return !slices.Contains(may, a) })
-		if wrong || want.Must && !sameAnswer(r.Probe, got, may) || l.mustBeAnswered(r.Probe) && err != nil {
+		if wrong || (want.Must && !sameAnswer(r.Probe, got, may)) || (l.mustBeAnswered(r.Probe) && err != nil) {
 			return errors.Join(fmt.Errorf("got %v, want %v", got, may), err)
 		}
 		return nil
@@ -115,7 +115,7 @@ func (l *lab) mustBeAnswered(p model.Probe) bool {
 // bareName returns the name by which a container would reach the target of a probe; empty if that name has another address.
 func (l *lab) bareName(p model.Probe) string {
 	e := l.expected[model.Probe{From: p.From, Target: model.Target{Path: model.Bare, Name: p.Name}}]
-	if p.IPv6 || p.Path != model.Direct && p.Path != model.VIP || !e.Must || e.Networks[0] != p.Network {
+	if p.IPv6 || (p.Path != model.Direct && p.Path != model.VIP) || !e.Must || e.Networks[0] != p.Network {
 		return ""
 	}
 	return p.Name

@@ -183,7 +183,7 @@ func (l *lab) watch(index int, step model.Step, after *model.World, expected map
 	for p, was := range l.expected {
 		is, stays := expected[p]
 		// A reboot ends the source, or may give the target's address to another container.
-		moves := reboots && p.From.Host != 0 && (reboot.Host == 0 || reboot.Host == p.From.Host || p.Path == model.Direct && reboot.Host == after.Container(p.Name).Host)
+		moves := reboots && p.From.Host != 0 && (reboot.Host == 0 || reboot.Host == p.From.Host || (p.Path == model.Direct && reboot.Host == after.Container(p.Name).Host))
 		if stays && was.Policy && len(was.May)+len(is.May) == 0 && !moves && p.Network != model.Gateway && (p.UDP || !flushes) {
 			candidates = append(candidates, p)
 		}

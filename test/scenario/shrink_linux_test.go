@@ -37,7 +37,7 @@ func shrink(ctx context.Context, s model.Scenario, o options, f *failure, limit 
 			return false
 		}
 		m, is := errors.AsType[*mismatch](again.cause)
-		same := is == isMismatch && (is && m.aspect == original.aspect || !is && reflect.DeepEqual(candidate.Steps[again.step], last))
+		same := is == isMismatch && ((is && m.aspect == original.aspect) || (!is && reflect.DeepEqual(candidate.Steps[again.step], last)))
 		if same {
 			f = again
 		}

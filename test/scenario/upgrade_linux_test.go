@@ -158,7 +158,7 @@ func (d *load) start() error {
 	probes := slices.DeleteFunc(slices.Collect(maps.Keys(l.expected)), func(p model.Probe) bool {
 		toBackend := p.Path == model.Direct && p.Network == web.Network && slices.ContainsFunc(l.world.Backends(web.Name), func(e model.Endpoint) bool { return e.Container == p.Name })
 		inside := p.From.Container != "" && (toBackend || p.Path == model.VIP) && l.world.EndpointsOf(p.From.Container)[0].Service == ""
-		return p.UDP || !inside && (p.From.Outside == "" || p.Path != model.Ingress)
+		return p.UDP || (!inside && (p.From.Outside == "" || p.Path != model.Ingress))
 	})
 	if err := allOf(probes, func(p model.Probe) error { return l.check(p, l.expected[p]) }); err != nil {
 		return err

@@ -29,7 +29,7 @@ func TestSameAsReplica(t *testing.T) {
 		}
 		same := func(what string, wantValue, gotValue any, wantErr, gotErr error) {
 			if diff := cmp.Diff(fmt.Sprint(wantValue), fmt.Sprint(gotValue)); diff != "" || (wantErr == nil) != (gotErr == nil) ||
-				wantErr != nil && (cnm.KindOf(wantErr) != cnm.KindOf(gotErr) || wantErr.Error() != gotErr.Error()) {
+				(wantErr != nil && (cnm.KindOf(wantErr) != cnm.KindOf(gotErr) || wantErr.Error() != gotErr.Error())) {
 				t.Fatalf("%s: error %v, want %v; (-want +got):\n%s", what, gotErr, wantErr, diff)
 			}
 		}

@@ -45,7 +45,7 @@ func (c *container) entitled(r right) bool {
 		if r.kind == policyRight {
 			return name == c.app
 		}
-		return r.kind == nameRight && name == c.name || c.memberOf(strings.TrimPrefix(name, "tasks."))
+		return (r.kind == nameRight && name == c.name) || c.memberOf(strings.TrimPrefix(name, "tasks."))
 	})
 }
 
@@ -104,7 +104,7 @@ func (s *simulation) check() error {
 
 func (s *simulation) readAddresses(h *host) {
 	for _, c := range s.containers {
-		if c.host != h || c.attached != nil && !c.stopping && c.addresses != nil {
+		if c.host != h || (c.attached != nil && !c.stopping && c.addresses != nil) {
 			continue
 		}
 		parts, err := h.Kernel().Observe(s.ctx, c.namespace)
@@ -318,5 +318,5 @@ func (s *simulation) checkRights(holders map[location]*container) error {
 // connected reports whether the kernel of a container's host exchanges frames with another host in the container's network. It
 // ignores partitions, which may end at any moment. A host that is fenced off is not admitted.
 func (s *simulation) connected(c *container, h *host) bool {
-	return c.host == h || c.host.Admits(h.Host, c.network.TunnelID) && h.Admits(c.host.Host, c.network.TunnelID)
+	return c.host == h || (c.host.Admits(h.Host, c.network.TunnelID) && h.Admits(c.host.Host, c.network.TunnelID))
 }

@@ -119,7 +119,7 @@ func (s *simulation) readCandidates(f *floatingState, endpoints []storedEndpoint
 	}
 	for _, h := range s.order {
 		// A host may be ahead of the store with its own change, or have deleted its view from a full disk.
-		if h.removed || time.Since(h.lastEdit) < syncTime || !h.Running() && !h.hasRoom() {
+		if h.removed || time.Since(h.lastEdit) < syncTime || (!h.Running() && !h.hasRoom()) {
 			delete(f.informed, h)
 		} else if h.inSync() && h.hasRoom() && time.Since(f.changed) > learnTime {
 			f.informed[h] = true

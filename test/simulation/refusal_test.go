@@ -32,7 +32,7 @@ func (s *simulation) noteTrouble(endpoints []storedEndpoint) {
 		s.lastTrouble = time.Now()
 	}
 	for _, c := range s.containers {
-		c.excused = c.excused || c.attached == nil && s.collides(c, endpoints, s.pending)
+		c.excused = c.excused || (c.attached == nil && s.collides(c, endpoints, s.pending))
 	}
 }
 
@@ -56,7 +56,7 @@ func (s *simulation) collides(c *container, endpoints []storedEndpoint, pending 
 		if other == c || other.network.ID != c.network.ID {
 			continue
 		}
-		if other.name == c.name || other.attached == nil && c.address.IsValid() {
+		if other.name == c.name || (other.attached == nil && c.address.IsValid()) {
 			return true
 		}
 		for _, address := range other.addresses {
@@ -68,7 +68,7 @@ func (s *simulation) collides(c *container, endpoints []storedEndpoint, pending 
 			return true
 		}
 		for _, address := range e.Addresses {
-			used[address] = used[address] || e.NetworkID == c.network.ID && e.Name != c.name
+			used[address] = used[address] || (e.NetworkID == c.network.ID && e.Name != c.name)
 		}
 	}
 	free := poolSize(c.network) - 2*pending // each operation may take an address and a VIP
@@ -122,7 +122,7 @@ func (c *container) losesTo(other *container) bool {
 	h := other.host
 	steady := other.attached != nil && !other.stopping && other.started.Before(c.began) && h.inSync() && h.hasRoom() && !h.Uplink.Revoked()
 	return steady && other.network.ID == c.network.ID && !c.spansRestore &&
-		(other.name == c.name && other.holdsName() || slices.Contains(other.addresses, c.address))
+		((other.name == c.name && other.holdsName()) || slices.Contains(other.addresses, c.address))
 }
 
 // checkStart checks the outcome of a container's start.
@@ -152,7 +152,7 @@ func (s *simulation) checkStart(c *container, err error) error {
 func (s *simulation) checkRefusal(h *host, what kind, start time.Time, err error) error {
 	full := errors.Is(err, syscall.ENOSPC)
 	failed := full || slices.ContainsFunc([]error{engine.Unavailable, engine.Timeout, cnm.Internal}, func(k error) bool { return errors.Is(err, k) })
-	if failed && s.undisturbed(h, start) || full && what == stopContainer {
+	if (failed && s.undisturbed(h, start)) || (full && what == stopContainer) {
 		return fmt.Errorf("%s cannot %s, without a reason: %w", h, what, err)
 	}
 	return nil

@@ -61,13 +61,13 @@ func (s *simulation) routeConverged(mayStray bool) error {
 	for _, h := range s.members() {
 		all := h.FloatingAddresses()
 		i := slices.IndexFunc(all, func(a engine.FloatingAddress) bool { return a.Address == f.address })
-		if i < 0 || all[i].Pending || all[i].CommandError+all[i].Fault+all[i].Problem != "" || holder != "" && all[i].Host != holder {
+		if i < 0 || all[i].Pending || all[i].CommandError+all[i].Fault+all[i].Problem != "" || (holder != "" && all[i].Host != holder) {
 			return fmt.Errorf("%s reports %+v, and others the holder %q", h, all, holder)
 		}
 		holder = all[i].Host
 	}
 	i := slices.IndexFunc(candidates, func(h *host) bool { return h.Name == holder })
-	if to := s.Router.Route(f.address); i < 0 || to != candidates[i].Host && !mayStray {
+	if to := s.Router.Route(f.address); i < 0 || (to != candidates[i].Host && !mayStray) {
 		return fmt.Errorf("%s is routed to %v; its holder is %s, and the candidates are %v", f.address, to, holder, candidates)
 	}
 	s.stats.add("checked: the route ends at a live holder")

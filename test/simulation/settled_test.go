@@ -243,7 +243,7 @@ func (s *simulation) storeConverged(endpoints []storedEndpoint, all []*container
 	}
 	for _, e := range endpoints {
 		if (!e.Service || e.Implied) && !slices.ContainsFunc(all, func(c *container) bool {
-			return c.attached.Endpoint.ID == e.id || e.Service && c.network.ID == e.NetworkID && c.memberOf(e.Name)
+			return c.attached.Endpoint.ID == e.id || (e.Service && c.network.ID == e.NetworkID && c.memberOf(e.Name))
 		}) {
 			return fmt.Errorf("the store has %+v, without a container", e)
 		}
@@ -265,7 +265,7 @@ func (s *simulation) namesConverged(client *container, neighbors []*container, e
 	balancers := make(map[netip.Addr][]netip.Addr)
 	for _, name := range s.queriedNames(client.network.ID) {
 		service, tasks := strings.CutPrefix(name, "tasks.")
-		want := addressesOf(neighbors, func(c *container) bool { return c.memberOf(service) || c.name == name && c.holdsName() })
+		want := addressesOf(neighbors, func(c *container) bool { return c.memberOf(service) || (c.name == name && c.holdsName()) })
 		i := slices.IndexFunc(endpoints, func(e storedEndpoint) bool { return e.Service && e.NetworkID == client.network.ID && e.Name == service })
 		switch {
 		case i >= 0 && !tasks:
@@ -307,7 +307,7 @@ func (s *simulation) policiesConverged(c *container, neighbors []*container) err
 	for _, p := range c.host.View().Network(c.network.ID).Policies {
 		from, to, _ := strings.Cut(p.Name, "-to-")
 		got, want := sorted(permitted[cmp.Or(shared[p.Number], p.Number)]), addressesOf(neighbors, func(c *container) bool { return c.app == from })
-		if restricted[p.Number] != (c.app == to) || c.app == to && !slices.Equal(got, want) {
+		if restricted[p.Number] != (c.app == to) || (c.app == to && !slices.Equal(got, want)) {
 			return fmt.Errorf("policy %s restricts it: %t; it permits %v, want %v", p.Name, restricted[p.Number], got, want)
 		}
 	}

@@ -39,7 +39,7 @@ func TestVerdict(t *testing.T) {
 		{"", 0, "did not run"},
 	} {
 		err := verdict(tests, test.output, test.status)
-		if (err == nil) != (test.says == "") || err != nil && !strings.Contains(err.Error(), test.says) {
+		if (err == nil) != (test.says == "") || (err != nil && !strings.Contains(err.Error(), test.says)) {
 			t.Errorf("%q, status %d: got %v, want %q", test.output, test.status, err, test.says)
 		}
 	}

@@ -192,13 +192,13 @@ const cellWidth = 6
 
 // reachMatrix renders the round-trip times between hosts, in milliseconds. It returns nil if they do not fit in width.
 func (a *app) reachMatrix(r httpapi.ClusterReach, width int) []string {
-	if len(r.Pairs) == 0 || width > 0 && cellWidth*(len(r.Hosts)+1) > width {
+	if len(r.Pairs) == 0 || (width > 0 && cellWidth*(len(r.Hosts)+1) > width) {
 		return nil
 	}
 	worst := make(map[[2]string]httpapi.ReachPair)
 	for _, p := range r.Pairs {
 		between := [2]string{p.From, p.To}
-		if before, is := worst[between]; !is || lost(p) || !lost(before) && !p.Whole {
+		if before, is := worst[between]; !is || lost(p) || (!lost(before) && !p.Whole) {
 			worst[between] = p
 		}
 	}

@@ -58,7 +58,7 @@ func endpointView() view[httpapi.Endpoint] {
 			"id":      func(e httpapi.Endpoint, v string) bool { return isPrefix(e.ID, v) },
 			"network": func(e httpapi.Endpoint, v string) bool { return e.Network == v || isPrefix(e.NetworkID, v) },
 			"container": func(e httpapi.Endpoint, v string) bool {
-				return isPrefix(e.Container, v) || v != "" && e.ContainerName == v
+				return isPrefix(e.Container, v) || (v != "" && e.ContainerName == v)
 			},
 			"label": func(e httpapi.Endpoint, v string) bool { return hasLabel(e.Labels, v) },
 		},

@@ -16,7 +16,7 @@ type rendered string
 
 // isControl reports whether a character moves the cursor, starts an escape sequence or reorders text.
 func isControl(r rune) bool {
-	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+	return unicode.IsControl(r) || (r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp))
 }
 
 // escape makes control characters visible, so that a name or label cannot forge output.

@@ -22,10 +22,10 @@ func eventFilters() map[string]func(httpapi.Event, string) bool {
 		"name":   func(e httpapi.Event, v string) bool { return e.Name == v },
 		"id":     func(e httpapi.Event, v string) bool { return isPrefix(e.ID, v) },
 		"container": func(e httpapi.Event, v string) bool {
-			return isPrefix(e.Container, v) || e.Type == "sandbox" && isPrefix(e.Name, v)
+			return isPrefix(e.Container, v) || (e.Type == "sandbox" && isPrefix(e.Name, v))
 		},
 		"network": func(e httpapi.Event, v string) bool {
-			return e.Network == v || isPrefix(e.NetworkID, v) || e.Type == "network" && (e.Name == v || isPrefix(e.ID, v))
+			return e.Network == v || isPrefix(e.NetworkID, v) || (e.Type == "network" && (e.Name == v || isPrefix(e.ID, v)))
 		},
 	}
 }

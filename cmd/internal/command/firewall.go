@@ -77,7 +77,7 @@ func (a *app) adviseFirewall(ctx context.Context, c *client.Client) {
 	findings, _ := c.CheckFirewall(ctx)
 	var fixes []string
 	for _, f := range findings {
-		if (needsOpening(f) || f.Check == "cluster-ports" && f.Fix != "") && !slices.Contains(fixes, f.Fix) {
+		if (needsOpening(f) || (f.Check == "cluster-ports" && f.Fix != "")) && !slices.Contains(fixes, f.Fix) {
 			fixes = append(fixes, f.Fix)
 		}
 	}

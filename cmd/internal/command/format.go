@@ -216,7 +216,7 @@ func (f *formatter) printYAML(value any) error {
 }
 
 func restyle(node *yaml.Node) {
-	if len(node.Content) > 0 || node.Kind == yaml.ScalarNode && node.Value != "<<" && escape(node.Value) == node.Value {
+	if len(node.Content) > 0 || (node.Kind == yaml.ScalarNode && node.Value != "<<" && escape(node.Value) == node.Value) {
 		node.Style = 0
 	}
 	for _, below := range node.Content {

@@ -76,7 +76,7 @@ func (v view[T]) keep(items []T, filters []string) []T {
 		for key, values := range wanted {
 			has := func(value string) bool { return v.filters[key](item, value) }
 			// Label filters must all match, because an item can have many labels.
-			if key == "label" && !allOf(values, has) || key != "label" && !slices.ContainsFunc(values, has) {
+			if (key == "label" && !allOf(values, has)) || (key != "label" && !slices.ContainsFunc(values, has)) {
 				return true
 			}
 		}

@@ -127,7 +127,7 @@ func (n *normalizer) flag(arg string) flagged {
 	if long == nil && !n.command.HasParent() {
 		long = daemonFlag(n.command, name) // try the "daemon" command's flags too, because a later -d may select that command
 	}
-	if strings.HasPrefix(arg, "--") || long != nil && len(name) > 1 {
+	if strings.HasPrefix(arg, "--") || (long != nil && len(name) > 1) {
 		if !strings.HasPrefix(arg, "--") {
 			arg = "-" + arg
 		}
@@ -156,7 +156,7 @@ func daemonFlag(root *cobra.Command, name string) *pflag.Flag {
 func (n *normalizer) letters(flags *pflag.FlagSet, f flagged) flagged {
 	for i := 1; i < len(f.arg); i++ {
 		flag := flags.ShorthandLookup(f.arg[i : i+1])
-		if flag == nil || i+1 < len(f.arg) && f.arg[i+1] == '=' {
+		if flag == nil || (i+1 < len(f.arg) && f.arg[i+1] == '=') {
 			return f
 		}
 		if flag.NoOptDefVal == "" {

@@ -108,7 +108,7 @@ func parseEndpoint(text string) (host, port string, err error) {
 
 func isDNSName(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool {
-		return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-._", r)
+		return r > unicode.MaxASCII || (!unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-._", r))
 	})
 }
 

@@ -54,7 +54,7 @@ func (a *app) drawn() bool { return a.outTerminal && a.Getenv("TERM") != "dumb" 
 func awaitEnd(keys io.Reader) {
 	key := make([]byte, 1)
 	for {
-		if n, err := keys.Read(key); err != nil || n == 1 && strings.ContainsRune("qQ\x03\x04", rune(key[0])) { // quit on q, Q, Ctrl-C or Ctrl-D
+		if n, err := keys.Read(key); err != nil || (n == 1 && strings.ContainsRune("qQ\x03\x04", rune(key[0]))) { // quit on q, Q, Ctrl-C or Ctrl-D
 			return
 		}
 	}

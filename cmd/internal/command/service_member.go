@@ -90,7 +90,7 @@ func findElsewhere(ctx context.Context, c *client.Client, services []httpapi.Bal
 	for _, e := range all {
 		names := []string{e.ContainerName, e.Container, e.Name, listedAs[e.ID]}
 		bare, _ := strings.CutSuffix(argument, "."+e.Network)
-		if argument != "" && (slices.Contains(names, argument) || slices.Contains(names, bare)) || len(argument) >= shortID && strings.HasPrefix(e.ID, argument) {
+		if (argument != "" && (slices.Contains(names, argument) || slices.Contains(names, bare))) || (len(argument) >= shortID && strings.HasPrefix(e.ID, argument)) {
 			e.Name = cmp.Or(e.ContainerName, listedAs[e.ID])
 			out = append(out, e)
 		}

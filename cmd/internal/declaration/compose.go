@@ -184,7 +184,7 @@ func (p *ComposeProject) mergeNetwork(name string, n httpapi.DeclaredNetwork, pl
 	policies := n.Policies
 	n.Policies = nil
 	bare := reflect.DeepEqual(n, httpapi.DeclaredNetwork{External: n.External})
-	n.External = n.External || bare && policies != nil
+	n.External = n.External || (bare && policies != nil)
 	if !insert(&p.Networks, name, n) && !bare {
 		return invalid("%s: network %q is defined by the Compose file; only policies can be added to it", place, name)
 	}

@@ -76,7 +76,7 @@ func schemaOf(t reflect.Type, comments map[string]string) object {
 		if name == "allow" {
 			property = object{"anyOf": []any{object{"type": "string"}, property}}
 		}
-		if t == reflect.TypeFor[httpapi.DeclaredPolicy]() && name != "labels" && name != "egress" || name == "for" {
+		if (t == reflect.TypeFor[httpapi.DeclaredPolicy]() && name != "labels" && name != "egress") || name == "for" {
 			one := object{"type": []any{"string", "object", "null"}, "additionalProperties": scalar}
 			list := object{"type": "array", "items": one}
 			if name == "ports" {

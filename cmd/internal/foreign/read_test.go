@@ -68,7 +68,7 @@ func TestRead(t *testing.T) {
 			if diff := cmp.Diff(want, got.ByName, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}), cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
 			}
-			if notes := strings.Join(got.Notes, "\n"); name != "docker" && notes != "" || name == "docker" && notes != `network "bridge": skipped: it is predefined, and dnet has its own` {
+			if notes := strings.Join(got.Notes, "\n"); (name != "docker" && notes != "") || (name == "docker" && notes != `network "bridge": skipped: it is predefined, and dnet has its own`) {
 				t.Errorf("notes: %s", notes)
 			}
 		})

@@ -98,7 +98,7 @@ func unknownWord(cmd *cobra.Command, words []string) string {
 		switch {
 		case below >= 0:
 			cmd = cmd.Commands()[below]
-		case cmd.Name() == "run" || cmd.Name() == "exec" || word == strings.ToUpper(word) && cmd.HasSubCommands():
+		case cmd.Name() == "run" || cmd.Name() == "exec" || (word == strings.ToUpper(word) && cmd.HasSubCommands()):
 			return "" // the rest is a container's command, or follows a placeholder
 		case cmd.HasSubCommands():
 			return word

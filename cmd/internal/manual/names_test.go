@@ -24,9 +24,9 @@ func productText(t *testing.T) string {
 		switch {
 		case err != nil:
 			return err
-		case name == "test" || name == "bin" || name == ".git" && entry.IsDir():
+		case name == "test" || name == "bin" || (name == ".git" && entry.IsDir()):
 			return fs.SkipDir
-		case !entry.Type().IsRegular() || strings.HasSuffix(name, "_test.go") || path.Ext(name) != ".go" && path.Dir(name) != "packaging":
+		case !entry.Type().IsRegular() || strings.HasSuffix(name, "_test.go") || (path.Ext(name) != ".go" && path.Dir(name) != "packaging"):
 			return nil
 		}
 		for line := range strings.Lines(readFile(t, name)) {

@@ -40,7 +40,7 @@ func knows(t *testing.T, driver cnm.Driver, option string, ofEndpoint bool) bool
 		t.Fatal(err)
 	}
 	err := driver.Endpoint(&cnm.Self{}, n, ep)
-	return err == nil || option != macOption && !strings.Contains(err.Error(), `"`+option+`": unknown`)
+	return err == nil || (option != macOption && !strings.Contains(err.Error(), `"`+option+`": unknown`))
 }
 
 func TestOptionsHaveTheirDrivers(t *testing.T) {

@@ -117,7 +117,7 @@ func TestFlagsOfDockerd(t *testing.T) {
 		root := t.TempDir()
 		write(t, root, map[string]string{"run/docker.pid": "7\n", "proc/7/cmdline": strings.ReplaceAll("dockerd "+flags+" ", " ", "\x00")})
 		plan := setUp(t, Options{Root: root, DNS: testDNS()})
-		if file != settingsFile && read(root, settingsFile) != "" || strings.Contains(read(root, file), "172.17.0.1") == (file == "") || notes(plan, "own DNS servers") != (file == "") {
+		if (file != settingsFile && read(root, settingsFile) != "") || strings.Contains(read(root, file), "172.17.0.1") == (file == "") || notes(plan, "own DNS servers") != (file == "") {
 			t.Errorf("%s: got %+v", flags, plan)
 		}
 	}

@@ -124,7 +124,7 @@ func (t *table) withoutOurs() string {
 	})
 	var out []string
 	for i, line := range t.lines {
-		if !strings.HasSuffix(line, marker) || i == t.header && used {
+		if !strings.HasSuffix(line, marker) || (i == t.header && used) {
 			out = append(out, line)
 		}
 	}

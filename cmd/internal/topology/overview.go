@@ -92,7 +92,7 @@ func (b *builder) overview(health httpapi.Health, unlisted error) Overview {
 			host.State = stateOf(h, out.LastView)
 		}
 		// Omit the time of a recent heartbeat: the host's tunnel may be blocked, and its next heartbeat on the way.
-		if host.State == StateSilent || host.State == StateDown && time.Since(h.Seen) > heardTime {
+		if host.State == StateSilent || (host.State == StateDown && time.Since(h.Seen) > heardTime) {
 			host.Silent = h.Seen.Truncate(time.Second)
 		}
 		reasons[host.Name] = map[string]string{StateDown: hostDown, StateUnreachable: hostUnreachable}[host.State]

@@ -139,7 +139,7 @@ func serviceProblem(s Service) (p Problem, has bool) {
 	name, none := s.Name+"."+s.Network, s.ready() == 0
 	var reasons []string
 	for _, m := range s.Members {
-		if none || m.State == httpapi.MemberFailing && !m.lost() {
+		if none || (m.State == httpapi.MemberFailing && !m.lost()) {
 			reasons = append(reasons, fmt.Sprintf("%s (%s)", m.Name, cmp.Or(m.Reason, m.State)))
 		}
 	}

@@ -67,7 +67,7 @@ func (a *Agent) handleHandshakes() {
 // rotation a host has two WireGuard keys, but liveness probes test only one of them.
 func rotating(v *cnm.View) bool {
 	return len(v.Self().WireGuard) > 1 ||
-		v.Cluster() != nil && slices.ContainsFunc(v.Cluster().Nodes, func(n cnm.Node) bool { return len(n.Peers) > 1 && !n.Peers[0].Down })
+		(v.Cluster() != nil && slices.ContainsFunc(v.Cluster().Nodes, func(n cnm.Node) bool { return len(n.Peers) > 1 && !n.Peers[0].Down }))
 }
 
 // ping sends ICMP pings, until ctx is done, to the hosts whose heartbeats are overdue and that do not support our

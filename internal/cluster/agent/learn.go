@@ -89,7 +89,7 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.RemoteEndpoints {
 	}
 	endpoints, hosts, known := a.remotes(id)
 	out.Endpoints = endpoints
-	if !known || n == nil && endpoints.Len() == 0 {
+	if !known || (n == nil && endpoints.Len() == 0) {
 		return nil
 	}
 	if !clustered {

@@ -46,7 +46,7 @@ func moveMessage(ep *cnm.Endpoint) *cnm.Message {
 // takeBack recreates an endpoint on this host after its move to another host was not confirmed. It does nothing if the
 // endpoint already exists, here or on another host.
 func (a *Agent) takeBack(ctx context.Context, m *cnm.Message) error {
-	if left := time.Until(m.NotBefore); left > 0 && left <= moveTimeout || !a.Table.Synced() || a.Table.Failing() { // a longer wait means the clock was set back
+	if left := time.Until(m.NotBefore); (left > 0 && left <= moveTimeout) || !a.Table.Synced() || a.Table.Failing() { // a longer wait means the clock was set back
 		return cnm.E("", cnm.Conflict, errors.New("the other host may still create the endpoint"))
 	}
 	was, v := m.Endpoint, a.core.View()

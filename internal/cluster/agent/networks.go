@@ -32,7 +32,7 @@ func (a *Agent) syncNetworks(ctx context.Context) error {
 	var errs []error
 	var pending error
 	note := func(name string, err error) {
-		if errors.Is(err, cnm.Conflict) || err != nil && a.Table.Failing() {
+		if errors.Is(err, cnm.Conflict) || (err != nil && a.Table.Failing()) {
 			pending = core.ErrPending
 		} else {
 			errs = append(errs, cnm.Wrap(fmt.Sprintf("network %q", name), err))

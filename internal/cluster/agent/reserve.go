@@ -24,7 +24,7 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	for _, p := range c.Networks {
 		var err error
 		switch {
-		case p.Is != nil && p.Is.Scope != cnm.Global || p.Was != nil && p.Was.Scope != cnm.Global:
+		case (p.Is != nil && p.Is.Scope != cnm.Global) || (p.Was != nil && p.Was.Scope != cnm.Global):
 		case p.Was == nil:
 			err = a.options.Outbox.Make(ctx, u, c, outbox.Call{
 				Do:   func(ctx context.Context) error { return a.Table.ClaimNetwork(ctx, p.Is) },
@@ -62,7 +62,7 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 			continue
 		}
 		n := after.Network(p.Is.NetworkID)
-		if !isGlobal(n) || n.TunnelID == 0 || n.Dynamic || a.Table.Awaited(n.ID) && !a.heldElsewhere(p.Is) {
+		if !isGlobal(n) || n.TunnelID == 0 || n.Dynamic || (a.Table.Awaited(n.ID) && !a.heldElsewhere(p.Is)) {
 			continue
 		}
 		if p.Was != nil {
@@ -139,7 +139,7 @@ func gainsAlias(p cnm.Pair[cnm.Endpoint]) bool {
 // mayEditService returns an error if another host has taken the service over, or if the change needs an administrator.
 func (a *Agent) mayEditService(ctx context.Context, p cnm.Pair[cnm.Endpoint]) error {
 	err := a.Table.KeepsService(ctx, p.Is)
-	if err == nil && (p.Was.Implied && !p.Is.Implied || gainsAlias(p)) {
+	if err == nil && ((p.Was.Implied && !p.Is.Implied) || gainsAlias(p)) {
 		err = a.Table.MayDeclare(ctx)
 	}
 	return err

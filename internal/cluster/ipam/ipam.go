@@ -307,7 +307,7 @@ func (l *Ledger) current() record {
 	l.mu.Lock()
 	r := record{Schema: recordVersion, Fences: slices.Clone(l.fences)}
 	for at, c := range l.claims {
-		if c.state == spare && !c.busy || c.private {
+		if (c.state == spare && !c.busy) || c.private {
 			r.Spares = append(r.Spares, at)
 		}
 		if c.state != used && c.hold.lasts() {
@@ -323,7 +323,7 @@ func (l *Ledger) current() record {
 // writeRecord writes r to disk, unless the disk already holds the same content. The caller must hold l.saving.
 func (l *Ledger) writeRecord(ctx context.Context, r record) error {
 	value, err := json.Marshal(r)
-	if err != nil || string(value) == l.saved || l.saved == "" && len(r.Spares)+len(r.Fences)+len(r.Held) == 0 {
+	if err != nil || string(value) == l.saved || (l.saved == "" && len(r.Spares)+len(r.Fences)+len(r.Held) == 0) {
 		return err
 	}
 	if err := l.Disk.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyRecord, value) }); err != nil {

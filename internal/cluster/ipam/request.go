@@ -66,7 +66,7 @@ func (k *Keeper) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.
 			return allocated, fmt.Errorf("this host has no spare address for it, and cannot claim one without quorum: %w", err)
 		}
 	}
-	if errors.Is(err, cnm.Exists) && r.Address.IsValid() || errors.Is(err, cnm.Exhausted) && isLast(n, r.PoolID) {
+	if (errors.Is(err, cnm.Exists) && r.Address.IsValid()) || (errors.Is(err, cnm.Exhausted) && isLast(n, r.PoolID)) {
 		return k.contend(ctx, n, r, err)
 	}
 	return allocated, err
@@ -106,7 +106,7 @@ func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bo
 	defer k.mu.Unlock()
 	var best *claim
 	for at, c := range k.claims {
-		if at.Pool != r.PoolID || !fits(c) || r.Address.IsValid() && at.Address != r.Address {
+		if at.Pool != r.PoolID || !fits(c) || (r.Address.IsValid() && at.Address != r.Address) {
 			continue
 		}
 		if p := k.Table.Holder(n.ID, at.Address); p != nil && p.Node != k.Node {
@@ -324,7 +324,7 @@ func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 // mayTake reports whether request r may take over the claimed address c. The address must match the request, and must
 // be either spare or recently released.
 func (k *Keeper) mayTake(n *cnm.Network, r cnm.AddressRequest, c shared.Claim) bool {
-	wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
+	wanted := r.Address == c.Address || (!r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address))
 	// A request may take any of this host's own spare addresses. It may take another host's spare address only if the
 	// request names that exact address. That host is asked even if its tunnel is down, since its daemon may answer.
 	spare := c.Spare && (c.Node == k.Node || r.Address.IsValid())

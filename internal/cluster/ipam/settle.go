@@ -249,10 +249,10 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 		k.mu.Unlock()
 		return nil
 	}
-	c.busy, c.offered = true, c.offered || idle != nil && idle.Resting
+	c.busy, c.offered = true, c.offered || (idle != nil && idle.Resting)
 	k.mu.Unlock()
 	var err error
-	if idle == nil || seen.stored != nil && seen.stored.Spare {
+	if idle == nil || (seen.stored != nil && seen.stored.Spare) {
 		err = k.saveRemovals(ctx) // update the disk first, so that a restart does not load the address as still reserved and unused
 	}
 	own := false

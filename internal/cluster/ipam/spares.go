@@ -87,7 +87,7 @@ func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.RemoteEndp
 		if c != nil && c.state == used && c.endpoint == path.Base(record) {
 			c.rights = places[record].Rights
 		}
-		if c == nil || !c.private && c.state != spare {
+		if c == nil || (!c.private && c.state != spare) {
 			continue
 		}
 		if outage != nil {
@@ -122,7 +122,7 @@ func (k *Keeper) ofRuntimes(n *cnm.Network) (count int) {
 		}
 	}
 	for _, ep := range v.EndpointsOf(n.ID) {
-		if ofDocker[ep.SandboxID] || ep.SandboxID != "" && ep.Labels[cnm.LabelCNIContainer] != "" {
+		if ofDocker[ep.SandboxID] || (ep.SandboxID != "" && ep.Labels[cnm.LabelCNIContainer] != "") {
 			count++
 		}
 	}

@@ -284,7 +284,7 @@ func (m *Monitor) note(p *path, large bool, out *Result) {
 		out.Changed, out.NeighbourChanged = append(out.Changed, p.Node), out.NeighbourChanged || p.neighbour
 	}
 	waiting := p.State == Unknown && (!large || p.quick || p.misses > 0) // in a large cluster, its first probe may be long in coming
-	if p.Encrypted && (waiting || p.State == Down && m.ticks%downTicks == 0) {
+	if p.Encrypted && (waiting || (p.State == Down && m.ticks%downTicks == 0)) {
 		out.Unanswered = true
 	}
 }

@@ -473,7 +473,7 @@ func TestClocksApart(t *testing.T) {
 			time.Sleep(time.Until(now.Add(c.apart))) // in here that changes the clock, and takes no time
 			address := netip.AddrFrom4([4]byte{192, 0, 2, byte(10 + i)})
 			_, err := membership.Join(t.Context(), membership.HostNetwork{}, membership.JoinOptions{At: f.at, Token: token, ID: address.String(), Name: "host", Address: address})
-			if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
+			if (err == nil) != (c.says == "") || (err != nil && !strings.Contains(err.Error(), c.says)) {
 				t.Errorf("a clock that is %s off: %v", c.apart, err)
 			}
 		})

@@ -56,7 +56,7 @@ func Resolve(ctx context.Context, name string) (netip.Addr, error) {
 	}
 	var found netip.Addr
 	for _, a := range all {
-		if a = a.Unmap(); CheckAddress(a) == nil && (!found.IsValid() || a.Is4() && found.Is6()) {
+		if a = a.Unmap(); CheckAddress(a) == nil && (!found.IsValid() || (a.Is4() && found.Is6())) {
 			found = a
 		}
 	}

@@ -239,7 +239,7 @@ func reply(w http.ResponseWriter, answer any) {
 // signature, so only the validity period is checked here. Renewal requests are exempt, because their handler checks the
 // certificate against the host's admission record instead.
 func certified(r *http.Request) bool {
-	return len(r.TLS.PeerCertificates) > 0 && (r.URL.Path == renewPath && r.Method == http.MethodPost || ca.Current(r.TLS.PeerCertificates[0], time.Now()))
+	return len(r.TLS.PeerCertificates) > 0 && ((r.URL.Path == renewPath && r.Method == http.MethodPost) || ca.Current(r.TLS.PeerCertificates[0], time.Now()))
 }
 
 // serveMember serves the requests that only hosts with a cluster certificate may make. Such a host can renew its

@@ -125,7 +125,7 @@ func TestInterruptedInitIsRolledBack(t *testing.T) {
 		if err := errors.Join(err, folder.Tidy()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := folder.Load(); complete && err != nil || !complete && !errors.Is(err, cnm.NotFound) {
+		if _, err := folder.Load(); (complete && err != nil) || (!complete && !errors.Is(err, cnm.NotFound)) {
 			t.Errorf("complete %t: %v", complete, err)
 		}
 	}

@@ -56,7 +56,7 @@ func (t *Traversal) SetStatus(s Status) { t.status.Store(&s) }
 func (t *Traversal) Advertise(h *cluster.Host) {
 	s := t.Status()
 	h.Reach = &s.Reach
-	if s.Reach.NAT || s.Mixed && h.Address.Is6() {
+	if s.Reach.NAT || (s.Mixed && h.Address.Is6()) {
 		h.MTU = min(h.MTU, netstate.DefaultMTU) - relayRoom
 	}
 	if s.Reach.NAT {

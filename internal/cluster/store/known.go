@@ -33,7 +33,7 @@ type known map[string]int64
 // restoring the store from a backup can lower these values.
 func (k known) advances(before known) bool {
 	for key, value := range k {
-		if value > before[key] || value != before[key] && strings.Contains(key, "/") {
+		if value > before[key] || (value != before[key] && strings.Contains(key, "/")) {
 			return true
 		}
 	}

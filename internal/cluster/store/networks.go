@@ -93,7 +93,7 @@ func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.RemoteEn
 	own, hosts := make(map[string]*cluster.RemoteEndpoint), make(map[string]int)
 	for _, entry := range entries {
 		p := record.Outline(entry.Key, entry.Value)
-		if p.Node == t.Node && !p.HandedOver || p.HostAccess {
+		if (p.Node == t.Node && !p.HandedOver) || p.HostAccess {
 			own[entry.Key] = p
 		} else {
 			hosts[p.Node]++

@@ -52,7 +52,7 @@ func (t *Table) lookUp(ctx context.Context, name string) (networks []*cnm.Networ
 		for _, entry := range entries {
 			if n, _ := decodeNetwork(strings.TrimPrefix(entry.Key, keyNetwork), entry.Value); n != nil {
 				networks = append(networks, n)
-				if bare, qualified := strings.CutSuffix(name, "."+n.Name); qualified || name != "" && !strings.Contains(name, ".") {
+				if bare, qualified := strings.CutSuffix(name, "."+n.Name); qualified || (name != "" && !strings.Contains(name, ".")) {
 					names[n.ID] = bare
 				}
 			}

@@ -40,7 +40,7 @@ type Release struct {
 // parameter is the ID of the endpoint that last had the address, or empty if unknown. While the cluster store still
 // shows the address on one of this host's endpoints, there is no Release yet, and the "done" result is false.
 func (a *Acks) Released(ctx context.Context, networkID, id string, address netip.Addr) (r Release, done bool, err error) {
-	if p := a.table.Holder(networkID, address); !a.table.Synced() || p != nil && p.Node == a.table.Node {
+	if p := a.table.Holder(networkID, address); !a.table.Synced() || (p != nil && p.Node == a.table.Node) {
 		return r, false, nil
 	}
 	unlock, err := a.table.lockPublishing(ctx)
@@ -50,7 +50,7 @@ func (a *Acks) Released(ctx context.Context, networkID, id string, address netip
 	defer unlock()
 	err = a.table.store.View(ctx, func(tx cnm.Tx) error {
 		if id != "" {
-			if p, err := getPlace(tx, endpointKey(networkID, id)); err != nil || p != nil && p.Node == a.table.Node {
+			if p, err := getPlace(tx, endpointKey(networkID, id)); err != nil || (p != nil && p.Node == a.table.Node) {
 				return err
 			}
 		}
@@ -89,7 +89,7 @@ func (a *Acks) Pending(r Release) (unaware []string, polls bool) {
 	}
 	for node, acknowledged := range a.receiptsFrom(r.NetworkID) {
 		legacy := !a.table.can(node, cnm.CanAcknowledge)
-		if legacy && !a.table.legacyKnows(node, r.At, false) || !legacy && acknowledged.Released < r.Count {
+		if (legacy && !a.table.legacyKnows(node, r.At, false)) || (!legacy && acknowledged.Released < r.Count) {
 			unaware, polls = append(unaware, node), polls || legacy
 		}
 	}

@@ -286,7 +286,7 @@ func (q *Requests) answer(ctx context.Context, first bool, h cluster.Host, run f
 		if slices.ContainsFunc(last, func(seen cluster.Request) bool { return seen.Serial == question.Serial }) {
 			continue
 		}
-		if first || len(question.To) > 0 && !slices.Contains(question.To, q.table.Node) {
+		if first || (len(question.To) > 0 && !slices.Contains(question.To, q.table.Node)) {
 			continue
 		}
 		handle, request := q.handlerFor(question.Text)

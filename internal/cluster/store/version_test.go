@@ -110,7 +110,7 @@ func TestHostsOfFormat4(t *testing.T) {
 		if err := table.AdmitsFormat(old.Reads); (err != nil) != refused {
 			t.Errorf("%s: a join gets %v", allow, err)
 		}
-		if err := records.View().Require(n.Requirements(), nil); (err != nil) != refused || refused && !strings.Contains(err.Error(), "hosts old run") {
+		if err := records.View().Require(n.Requirements(), nil); (err != nil) != refused || (refused && !strings.Contains(err.Error(), "hosts old run")) {
 			t.Errorf("%s: the policy gets %v", allow, err)
 		}
 	}

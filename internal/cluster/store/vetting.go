@@ -121,7 +121,7 @@ func isUnconfirmed(err error) bool {
 // behind.
 func restricted(admissions map[string]record.Admission, node string) bool {
 	a, admitted := admissions[node]
-	return a.Worker || !admitted && len(admissions) > 0
+	return a.Worker || (!admitted && len(admissions) > 0)
 }
 
 // vettedHosts returns the other hosts. It drops a worker's WireGuard key if an administrator host has the same key,

@@ -303,7 +303,7 @@ func (t *Table) concernsFeatures(p *cluster.RemoteEndpoint) bool {
 	if p.Service || p.HandedOver || p.Backend || len(p.IngressPorts) > 0 {
 		return true
 	}
-	return p.Node != t.Node && (len(p.Names) > 0 || len(p.Addresses) > 0 || !p.MAC.IsZero() && p.MAC != startingMAC())
+	return p.Node != t.Node && (len(p.Names) > 0 || len(p.Addresses) > 0 || (!p.MAC.IsZero() && p.MAC != startingMAC()))
 }
 
 // add adds delta to counts[key], and deletes the entry if it becomes zero.
@@ -365,7 +365,7 @@ func addIn(counts map[string]map[string]int, networkID, node string, delta int) 
 }
 
 func (t *Table) setPlace(networkID, id string, p *cluster.RemoteEndpoint) {
-	if was := t.places[networkID][id]; p != nil && p.Backend || was != nil && was.Backend {
+	if was := t.places[networkID][id]; (p != nil && p.Backend) || (was != nil && was.Backend) {
 		t.probed = nil
 	}
 	t.tally(networkID, p, 1)

@@ -139,7 +139,7 @@ func (p *paths) note(ended *probe, ceiling int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m := p.to[ended.host]
-	if ended.result != 0 || m.ceiling != ceiling && m.mtu == m.ceiling {
+	if ended.result != 0 || (m.ceiling != ceiling && m.mtu == m.ceiling) {
 		m.mtu = ended.result
 	}
 	switch {

@@ -32,7 +32,7 @@ func TestSearch(t *testing.T) {
 			if s.size > path.router {
 				known = path.router
 			}
-			lost := path.noPings || path.lossy && rounds%2 == 0
+			lost := path.noPings || (path.lossy && rounds%2 == 0)
 			ended = s.advance(!lost && s.size <= min(path.router, path.wire), !path.noPings, known)
 		}
 		if s.result != path.want || rounds > path.rounds {
@@ -46,7 +46,7 @@ func TestPathWidensDuringSearch(t *testing.T) {
 		for narrowRounds := 1; narrowRounds < 15; narrowRounds++ {
 			s, rounds := newSearch(1500), 0
 			for ended := false; !ended && rounds < 100; rounds++ {
-				ended = s.advance(s.size <= 1436 || rounds >= narrowRounds && s.size <= widened, true, 1500)
+				ended = s.advance(s.size <= 1436 || (rounds >= narrowRounds && s.size <= widened), true, 1500)
 			}
 			if s.result != widened {
 				t.Errorf("the path widens from 1436 to %d after %d rounds: the result is %d", widened, narrowRounds, s.result)

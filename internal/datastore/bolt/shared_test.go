@@ -28,7 +28,7 @@ func TestSharedCommits(t *testing.T) {
 					}
 					return nil
 				})
-				if errors.Is(err, refused) != (caller%3 == 0) || err != nil && caller%3 != 0 {
+				if errors.Is(err, refused) != (caller%3 == 0) || (err != nil && caller%3 != 0) {
 					t.Errorf("caller %d: %v", caller, err)
 				}
 			}

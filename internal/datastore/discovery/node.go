@@ -71,7 +71,7 @@ func isName(host string) bool {
 	}
 	const special = "-._"
 	return !strings.ContainsFunc(host, func(r rune) bool {
-		letter := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
+		letter := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
 		return !letter && (r < '0' || r > '9') && !strings.ContainsRune(special, r)
 	})
 }

@@ -69,7 +69,7 @@ func (s *Store) inUse(endpoints []string) (client *clientv3.Client, trusted bool
 	if client = s.clients[s.member]; client == nil || !slices.Contains(endpoints, s.member) {
 		return nil, false
 	}
-	return client, len(endpoints) == 1 || !s.doubted && client.ActiveConnection().GetState() == connectivity.Ready
+	return client, len(endpoints) == 1 || (!s.doubted && client.ActiveConnection().GetState() == connectivity.Ready)
 }
 
 // race returns the first member to answer. If none does, it returns the one that had the head start.

@@ -71,7 +71,7 @@ func checkPrefix(prefix string) error {
 		}
 	}
 	for _, r := range prefix {
-		letter := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
+		letter := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
 		if !letter && (r < '0' || r > '9') && !strings.ContainsRune("-_./", r) {
 			return fmt.Errorf("has %q; use letters, digits, dots, dashes, underlines and slashes", r)
 		}

@@ -82,7 +82,7 @@ func TestKeys(t *testing.T) {
 		if got, ok := UnescapeKey(escaped); got != key || !ok {
 			t.Fatalf("%q is escaped as %q, and that is %q, %v", key, escaped, got, ok)
 		}
-		if strings.ContainsFunc(escaped, func(r rune) bool { return r <= ' ' || r > '~' || r == '/' && allowed == "" }) {
+		if strings.ContainsFunc(escaped, func(r rune) bool { return r <= ' ' || r > '~' || (r == '/' && allowed == "") }) {
 			t.Fatalf("%q is escaped as %q", key, escaped)
 		}
 	})
@@ -136,7 +136,7 @@ func TestAskGivesUpInTime(t *testing.T) {
 		for _, want := range []time.Duration{o.Timeout / silentPart, o.Timeout} {
 			start, calls = time.Now(), 0
 			err = o.Ask(context.Background(), "store", silence)
-			if took := time.Since(start); !errors.Is(err, cnm.Unavailable) || took < want || took > want+time.Second || want == o.Timeout && calls < attempts {
+			if took := time.Since(start); !errors.Is(err, cnm.Unavailable) || took < want || took > want+time.Second || (want == o.Timeout && calls < attempts) {
 				t.Errorf("a silent server: error %v after %s and %d calls; want %s", err, took, calls, want)
 			}
 			if err := o.Ask(context.Background(), "store", func(context.Context) error { return nil }); err != nil {

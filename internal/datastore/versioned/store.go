@@ -217,7 +217,7 @@ func (s *Store) commit(ctx context.Context, st *state, writes []remotestore.Writ
 	}
 	short, cancel := context.WithTimeout(ctx, s.options.AttemptTimeout())
 	version, err := s.server.Commit(short, st.version, value, writes)
-	unsure := errors.Is(err, cnm.Unavailable) || err != nil && short.Err() != nil && !errors.Is(err, remotestore.ErrLost)
+	unsure := errors.Is(err, cnm.Unavailable) || (err != nil && short.Err() != nil && !errors.Is(err, remotestore.ErrLost))
 	cancel()
 	if unsure {
 		failure := &notMadeError{err}

@@ -37,7 +37,7 @@ func (s *session) note(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last = err
-	s.refused = s.refused || s.had && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
+	s.refused = s.refused || (s.had && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)))
 }
 
 // needsReplacing reports whether the ZooKeeper client must be replaced by a new one. That is needed after a server is

@@ -194,7 +194,7 @@ func nextLine(text string, at int) int {
 func isBlank(b byte) bool { return b == ' ' || b == '\t' }
 
 func inAddress(b byte) bool {
-	return b >= '0' && b <= ':' || b == '.' || b >= 'a' && b <= 'f' || b >= 'A' && b <= 'F'
+	return (b >= '0' && b <= ':') || b == '.' || (b >= 'a' && b <= 'f') || (b >= 'A' && b <= 'F')
 }
 
 // covers reports whether the user's lines already map the line's address to all of its names.

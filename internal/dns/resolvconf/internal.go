@@ -108,11 +108,11 @@ func loopback(is4 bool) netip.Addr {
 // namespace.
 func (f *File) fromHost(server netip.Addr, c Container) bool {
 	is4 := server.Unmap().Is4()
-	lacks := is4 && !c.IPv4 || !is4 && !c.IPv6
+	lacks := (is4 && !c.IPv4) || (!is4 && !c.IPv6)
 	if f.given {
 		return lacks && server.Unmap().IsGlobalUnicast()
 	}
-	return lacks || server.IsLoopback() || server.Zone() != "" || server.Unmap().IsLinkLocalUnicast() || c.Local != nil && c.Local(server)
+	return lacks || server.IsLoopback() || server.Zone() != "" || server.Unmap().IsLinkLocalUnicast() || (c.Local != nil && c.Local(server))
 }
 
 // queryOptions returns the timeout and use-vc options. Those given for the container override the host's.

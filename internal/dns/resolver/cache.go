@@ -114,7 +114,7 @@ func (s *shard) evict(fresh *cached, now time.Time) {
 		}
 		entry := s.ring[s.hand]
 		stale := now.Sub(entry.answer.came) >= entry.answer.life
-		if entry == fresh || !stale && entry.used.Swap(false) {
+		if entry == fresh || (!stale && entry.used.Swap(false)) {
 			s.hand++
 			continue
 		}

@@ -214,11 +214,11 @@ func TestTruncated(t *testing.T) {
 		s := serve(t, resolver.Options{View: fixed(nil), Forwarder: f, Upstreams: through(list...)})
 		for range 2 {
 			got := s.ask(t, "example.com", dns.TypeTXT)
-			if head, _, _ := strings.Cut(summary(got), " |"); head != test.udp || test.many && len(got.Answer) != 2 {
+			if head, _, _ := strings.Cut(summary(got), " |"); head != test.udp || (test.many && len(got.Answer) != 2) {
 				t.Errorf("%s, by UDP: %s with %d records, want %s with two", test.name, head, len(got.Answer), test.udp)
 			}
 			got = s.exchange(t, "tcp", question("example.com", dns.TypeTXT))
-			if head, _, _ := strings.Cut(summary(got), " |"); head != test.tcp || test.many && len(got.Answer) != len(texts) {
+			if head, _, _ := strings.Cut(summary(got), " |"); head != test.tcp || (test.many && len(got.Answer) != len(texts)) {
 				t.Errorf("%s, by TCP: %s with %d records, want %s with all", test.name, head, len(got.Answer), test.tcp)
 			}
 			got = s.exchange(t, "udp", question("example.com", dns.TypeTXT).SetEdns0(1500, false))
@@ -231,7 +231,7 @@ func TestTruncated(t *testing.T) {
 				t.Errorf("%s, with EDNS for all: %s", test.name, summary(got))
 			}
 		}
-		if got := f.Statistics(); test.many && got.Asked != 1 || !test.many && got.Entries != 0 {
+		if got := f.Statistics(); (test.many && got.Asked != 1) || (!test.many && got.Entries != 0) {
 			t.Errorf("%s: statistics %+v: want a whole answer kept, and no other", test.name, got)
 		}
 	}

@@ -136,7 +136,7 @@ func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *a
 	if v.Bare {
 		q.raw = nil
 	}
-	trusted := v.Trusted || v.PreferTrusted && !slices.ContainsFunc(usual, func(u Upstream) bool { return u.Key != "" && u.Fallback == nil })
+	trusted := v.Trusted || (v.PreferTrusted && !slices.ContainsFunc(usual, func(u Upstream) bool { return u.Key != "" && u.Fallback == nil }))
 	if trusted && s.options.TrustedUpstreams != nil && !s.isSplit(q) {
 		usual = s.options.TrustedUpstreams()
 	}

@@ -221,7 +221,7 @@ func (l *upstreamConn) read() {
 func (l *upstreamConn) busy() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.pending) > 0 || !l.retired && time.Since(l.used) < lineIdle
+	return len(l.pending) > 0 || (!l.retired && time.Since(l.used) < lineIdle)
 }
 
 // receive reads one message. It returns a timeout error only if no part of a message has been read, so the caller can

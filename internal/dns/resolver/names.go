@@ -160,7 +160,7 @@ func (v *View) each(key []byte, fn func(*node) bool) bool {
 		if at == nil {
 			continue
 		}
-		if layer.delegated || layer.final && known {
+		if layer.delegated || (layer.final && known) {
 			break
 		}
 		known = true
@@ -326,7 +326,7 @@ func decimal(labels []byte) (value byte, size int) {
 		return 0, 0
 	}
 	size = int(labels[0])
-	if size < 1 || size > 3 || size >= len(labels) || size > 1 && labels[1] == '0' {
+	if size < 1 || size > 3 || size >= len(labels) || (size > 1 && labels[1] == '0') {
 		return 0, 0
 	}
 	sum := 0

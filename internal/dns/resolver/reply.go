@@ -94,7 +94,7 @@ func parseAnswer(msg, question []byte, verbatim bool) (*answer, error) {
 					return nil, errMessage
 				}
 				opt, kept = record, i
-			case record.kind == dns.TypeTSIG || opt.end > 0 && !verbatim:
+			case record.kind == dns.TypeTSIG || (opt.end > 0 && !verbatim):
 				// Do not adjust the TTL of a TSIG record, or of a record that follows the OPT record. A TSIG record has
 				// no real TTL. Records after the OPT record will be dropped, because removing the OPT record could
 				// break their compression pointers. DNS allows dropping them, since they are in the additional section.
@@ -123,7 +123,7 @@ func (a *answer) truncated() bool { return flags(a.wire)&bitTC != 0 }
 
 // negative reports whether the answer says that there is no such name, or no such record.
 func (a *answer) negative() bool {
-	return a.rcode == dns.RcodeNameError || a.rcode == dns.RcodeSuccess && counts(a.wire)[1] == 0
+	return a.rcode == dns.RcodeNameError || (a.rcode == dns.RcodeSuccess && counts(a.wire)[1] == 0)
 }
 
 // facts collects the properties of an answer that decide how long it may be cached.
@@ -222,7 +222,7 @@ func (a *answer) appendTo(out []byte, q *query, limit int, now time.Time) []byte
 		out = truncate(out, a.end, limit-room)
 	}
 	switch {
-	case !q.edns || a.verbatim && !cut:
+	case !q.edns || (a.verbatim && !cut):
 	case opt == nil:
 		out = appendOPT(out, ownSize, q.do, byte(a.rcode>>4), nil)
 	default:

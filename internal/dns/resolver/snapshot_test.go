@@ -86,7 +86,7 @@ func TestAnswersAreOfOneSnapshot(t *testing.T) {
 					return
 				}
 				want := []string{"4 0", "4 0", "3 12", "1 0"}[i%4]
-				if counts := fmt.Sprint(len(got.Answer), " ", len(got.Extra)); counts != want && got.Rcode == dns.RcodeSuccess || i%4 < 3 && len(generations(got)) != 1 {
+				if counts := fmt.Sprint(len(got.Answer), " ", len(got.Extra)); (counts != want && got.Rcode == dns.RcodeSuccess) || (i%4 < 3 && len(generations(got)) != 1) {
 					t.Errorf("%s: got %v", m.Question[0].Name, got)
 				}
 			}

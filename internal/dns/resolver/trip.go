@@ -110,7 +110,7 @@ func (t *trip) order() []server {
 // Some servers drop EDNS queries, and clients that do not use EDNS should not be delayed by that.
 func (t *trip) way(u *Upstream) way {
 	p := t.forwarder.peer(*u)
-	edns := t.query.do || t.query.edns && p.takesEDNS(t.began)
+	edns := t.query.do || (t.query.edns && p.takesEDNS(t.began))
 	return way{upstream: u, peer: p, plain: !edns}
 }
 
@@ -193,7 +193,7 @@ func (t *trip) awaitAnswer(ctx context.Context, s *server, wait time.Duration) *
 	defer timer.Stop()
 	var negative *answer
 	var by *server
-	for t.waits(func(x *attempt) bool { return s == nil || x.server == s && !s.done }) || negative != nil {
+	for t.waits(func(x *attempt) bool { return s == nil || (x.server == s && !s.done) }) || negative != nil {
 		select {
 		case e := <-t.answers:
 			a, from := t.take(ctx, e)

@@ -171,7 +171,7 @@ func TestNetworkOptions(t *testing.T) {
 		{prefix + "bridge.nmae=x", cnm.Invalid},
 	} {
 		_, err := bridge.New(bridge.Config{}).Network(nil, network(test.option))
-		if test.kind == "" && err != nil || test.kind != "" && !errors.Is(err, test.kind) {
+		if (test.kind == "" && err != nil) || (test.kind != "" && !errors.Is(err, test.kind)) {
 			t.Errorf("%s: error %v, want kind %q", test.option, err, test.kind)
 		}
 	}
@@ -188,7 +188,7 @@ func TestDriverOptions(t *testing.T) {
 	} {
 		key, value, _ := strings.Cut(option, "=")
 		_, err := bridge.ParseConfig(map[string]string{key: value})
-		if kind == "" && err != nil || kind != "" && !errors.Is(err, kind) {
+		if (kind == "" && err != nil) || (kind != "" && !errors.Is(err, kind)) {
 			t.Errorf("%s: error %v, want kind %q", option, err, kind)
 		}
 	}
@@ -218,7 +218,7 @@ func TestEndpoints(t *testing.T) {
 		ep := endpoint(network())
 		test.edit(ep)
 		err := driver.Endpoint(nil, network(), ep)
-		if test.kind == "" && err != nil || test.kind != "" && !errors.Is(err, test.kind) {
+		if (test.kind == "" && err != nil) || (test.kind != "" && !errors.Is(err, test.kind)) {
 			t.Errorf("%s: error %v, want kind %q", test.name, err, test.kind)
 		}
 		if err == nil && (ep.MAC[0] != 2 || ep.MAC == netstate.MAC{2}) {

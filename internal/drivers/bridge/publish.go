@@ -132,8 +132,8 @@ func (p *publisher) proxied(host netip.Addr) bool {
 	if p.asked.Protocol == uint8(netstate.SCTP) {
 		return false
 	}
-	byKernel := host.Is4() || !host.IsUnspecified() && !host.IsLoopback() && !p.crosses()
-	return p.d.config.UserlandProxy || p.d.config.Rootless || !byKernel && p.asked.Count() <= proxiedRow
+	byKernel := host.Is4() || (!host.IsUnspecified() && !host.IsLoopback() && !p.crosses())
+	return p.d.config.UserlandProxy || p.d.config.Rootless || (!byKernel && p.asked.Count() <= proxiedRow)
 }
 
 // crosses reports whether the port forwards only to the container's IPv4 address. IPv6 clients can reach such a port

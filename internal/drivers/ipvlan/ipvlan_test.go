@@ -104,7 +104,7 @@ func TestNetworkOptions(t *testing.T) {
 		"macvlan_mode=bridge": cnm.Invalid, prefix + "macvlan.host_shim=true": cnm.Invalid, prefix + "driver.mtu=1279": cnm.Invalid,
 	} {
 		_, err := ipvlan.New().Network(nil, network(option))
-		if kind == "" && err != nil || kind != "" && !errors.Is(err, kind) {
+		if (kind == "" && err != nil) || (kind != "" && !errors.Is(err, kind)) {
 			t.Errorf("%s: error %v, want kind %q", option, err, kind)
 		}
 	}
@@ -118,7 +118,7 @@ func TestPlan(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", mode, got, err)
 		}
 		n.IPAM.IPv4[0].Gateway = netip.MustParseAddr("192.0.2.1")
-		if _, err := ipvlan.New().Plan(n); kind == "" && err != nil || kind != "" && !errors.Is(err, kind) {
+		if _, err := ipvlan.New().Plan(n); (kind == "" && err != nil) || (kind != "" && !errors.Is(err, kind)) {
 			t.Errorf("%s with a gateway: error %v, want kind %q", mode, err, kind)
 		}
 	}

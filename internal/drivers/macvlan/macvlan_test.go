@@ -112,7 +112,7 @@ func TestNetworkOptions(t *testing.T) {
 		"ipvlan_mode=l2": cnm.Invalid, "parnet=eth0": cnm.Invalid, prefix + "bridge.name=br0": cnm.Invalid,
 	} {
 		_, err := macvlan.New().Network(nil, network(option))
-		if kind == "" && err != nil || kind != "" && !errors.Is(err, kind) {
+		if (kind == "" && err != nil) || (kind != "" && !errors.Is(err, kind)) {
 			t.Errorf("%s: error %v, want kind %q", option, err, kind)
 		}
 	}

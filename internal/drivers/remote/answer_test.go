@@ -128,7 +128,7 @@ func TestEndpointOptions(t *testing.T) {
 		p.Calls()
 		err := d.CreateEndpoint(t.Context(), network(), ep)
 		joinErr := d.Join(t.Context(), network(), ep, sandbox())
-		if asked := len(p.Calls()) > 0; bad == asked || bad != errors.Is(err, cnm.Invalid) || bad != errors.Is(joinErr, cnm.Invalid) || !bad && (err != nil || joinErr != nil) {
+		if asked := len(p.Calls()) > 0; bad == asked || bad != errors.Is(err, cnm.Invalid) || bad != errors.Is(joinErr, cnm.Invalid) || (!bad && (err != nil || joinErr != nil)) {
 			t.Errorf("%s: errors %v and %v, the plugin was asked: %v", option, err, joinErr, asked)
 		}
 	}
@@ -157,7 +157,7 @@ func TestNetworkOptions(t *testing.T) {
 		n.Options = map[string]string{key: value}
 		p.Calls()
 		err := d.CreateNetwork(t.Context(), n)
-		if asked := len(p.Calls()) > 0; bad == asked || bad != errors.Is(err, cnm.Invalid) || !bad && err != nil {
+		if asked := len(p.Calls()) > 0; bad == asked || bad != errors.Is(err, cnm.Invalid) || (!bad && err != nil) {
 			t.Errorf("%s: error %v, the plugin was asked: %v", option, err, asked)
 		}
 	}

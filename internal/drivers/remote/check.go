@@ -43,7 +43,7 @@ func isHostAddress(a netip.Addr) bool {
 	if a.IsUnspecified() || a.IsLoopback() || a.IsMulticast() || a.Is4In6() || a.Zone() != "" {
 		return false
 	}
-	return !a.Is4() || a.As4()[0] != 0 && a.As4()[0] < 240
+	return !a.Is4() || (a.As4()[0] != 0 && a.As4()[0] < 240)
 }
 
 // parseHop reads the address of a router.

@@ -207,7 +207,7 @@ func TestEachMethodGoesWrong(t *testing.T) {
 			}
 			p.AnswerStatus(whole, http.StatusNotFound, "")
 			p.Restart()
-			if err := calls(patient)[name](t.Context()); tolerated[name] != (err == nil) || err != nil && !errors.Is(err, cnm.Unsupported) {
+			if err := calls(patient)[name](t.Context()); tolerated[name] != (err == nil) || (err != nil && !errors.Is(err, cnm.Unsupported)) {
 				t.Errorf("%s: no such method: error %v", name, err)
 			}
 			p.Stop()
@@ -413,7 +413,7 @@ func TestCheckLinks(t *testing.T) {
 		"same name in a sandbox": {inside, false},
 	} {
 		err := remote.CheckLinks([]netstate.Part{adopting("endpoint/1", "made0")}, func(yield func(netstate.Part) bool) { yield(test.other) })
-		if test.taken != (err != nil) || err != nil && !errors.Is(err, cnm.Exists) {
+		if test.taken != (err != nil) || (err != nil && !errors.Is(err, cnm.Exists)) {
 			t.Errorf("%s: error %v", name, err)
 		}
 	}

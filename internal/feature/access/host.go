@@ -22,7 +22,7 @@ func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, _ *cnm.View, c *cn
 		return nil
 	}
 	for _, p := range c.Networks {
-		if p.Is == nil || !p.Is.HostAccess || p.Was != nil && p.Was.HostAccess {
+		if p.Is == nil || !p.Is.HostAccess || (p.Was != nil && p.Was.HostAccess) {
 			continue
 		}
 		if err := f.checkHostAccess(ctx, p.Is); err != nil {

@@ -131,7 +131,7 @@ func (f *Feature) checkPeer(draft cluster.Client, others []storedPeer) error {
 		switch n := f.Core.View().Network(id); {
 		case n == nil:
 			return cnm.ErrNoSuchNetwork(id)
-		case n.Driver != "overlay" && n.Driver != "bridge" || n.Dynamic:
+		case (n.Driver != "overlay" && n.Driver != "bridge") || n.Dynamic:
 			return invalid("network %q: peers need a bridge or overlay network outside a swarm", n.Name)
 		case slices.Contains(draft.NetworkIDs[:i], id):
 			return invalid("network %q: is given twice", n.Name)

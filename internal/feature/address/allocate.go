@@ -127,7 +127,7 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 	request := cnm.PoolRequest{
 		AddressSpace: n.IPAM.AddressSpace, Pool: conf.Pool, SubPool: conf.SubPool, IPv6: ipv6,
 		Holder: holder(n), Creating: true, Options: n.IPAM.Options, Segment: a.plan.Segment,
-		Uncommon: n.OneInterface() || a.plan.Tunnel && !n.Dynamic && !a.f.LegacySubnets,
+		Uncommon: n.OneInterface() || (a.plan.Tunnel && !n.Dynamic && !a.f.LegacySubnets),
 	}
 	pool, err := a.pool(ctx, request)
 	if errors.Is(err, cnm.Exhausted) && request.Uncommon && !n.OneInterface() { // there are only 256, and a VPN may cover them
@@ -240,7 +240,7 @@ func (a *allocator) gateway(ctx context.Context, conf cnm.PoolConfig, pool cnm.P
 		}
 		return gateway, nil
 	}
-	none := pool.Prefix.Addr().Is4() && a.plan.NoGateway4 || pool.Prefix.Addr().Is6() && a.plan.NoGateway6
+	none := (pool.Prefix.Addr().Is4() && a.plan.NoGateway4) || (pool.Prefix.Addr().Is6() && a.plan.NoGateway6)
 	if none && !conf.Gateway.IsValid() {
 		return netip.Prefix{}, nil
 	}

@@ -83,7 +83,7 @@ func (l *leases) again(ctx context.Context, lender cnm.Lender, wanted cnm.Lease)
 	if !is {
 		return cnm.Lease{}, cnm.NotFound
 	}
-	if had.lease.MAC != wanted.MAC || had.lease.Segment != wanted.Segment || wanted.Address.IsValid() && wanted.Address != had.lease.Address {
+	if had.lease.MAC != wanted.MAC || had.lease.Segment != wanted.Segment || (wanted.Address.IsValid() && wanted.Address != had.lease.Address) {
 		return cnm.Lease{}, errors.Join(cnm.NotFound, lender.Return(ctx, had.lease))
 	}
 	return lender.Lease(ctx, had.lease)
@@ -196,7 +196,7 @@ func (f *Feature) renew(ctx context.Context, ep *cnm.Endpoint) {
 			return accept(f.Core.View(), n, is, &lease)
 		})
 	}
-	if ctx.Err() != nil || errors.Is(err, cnm.NotFound) && f.Core.View().Endpoint(ep.ID) == nil {
+	if ctx.Err() != nil || (errors.Is(err, cnm.NotFound) && f.Core.View().Endpoint(ep.ID) == nil) {
 		f.leases.retryAt(ep.ID, time.Time{})
 		return
 	}

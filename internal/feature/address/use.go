@@ -122,7 +122,7 @@ func broadcast(p netip.Prefix) netip.Addr {
 // idleElsewhere counts the other hosts' endpoints without a container, if subnet is the network's only one of its family. Their
 // records do not say which address they hold.
 func idleElsewhere(remotes map[string]*cnm.RemoteEndpoint, n *cnm.Network, subnet netip.Prefix) (count int) {
-	if subnet.Addr().Is4() && len(n.Subnets4) > 1 || subnet.Addr().Is6() && len(n.Subnets6) > 1 {
+	if (subnet.Addr().Is4() && len(n.Subnets4) > 1) || (subnet.Addr().Is6() && len(n.Subnets6) > 1) {
 		return 0
 	}
 	for _, p := range remotes {

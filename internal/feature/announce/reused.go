@@ -29,7 +29,7 @@ type history struct {
 func (h *history) record(address netip.Addr, mac netstate.MAC) (changed bool) {
 	last, known := h.macs[address]
 	h.macs[address] = mac
-	return known && last != mac || !known && len(h.older) > 0
+	return (known && last != mac) || (!known && len(h.older) > 0)
 }
 
 // seed fills the IP-to-MAC history with the network's addresses that are in use, and sets the history's size limit.

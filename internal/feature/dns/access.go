@@ -48,7 +48,7 @@ func (f *Feature) servesHost(server netip.Addr) bool {
 }
 
 func hasHostAccess(p cnm.Pair[cnm.Network]) bool {
-	return p.Was != nil && p.Was.HostAccess || p.Is != nil && p.Is.HostAccess
+	return (p.Was != nil && p.Was.HostAccess) || (p.Is != nil && p.Is.HostAccess)
 }
 
 // readHostDomains refreshes the cached names of the networks that have host access enabled.

@@ -18,7 +18,7 @@ func (f *Feature) Detention(ctx context.Context, sandboxID string) resolver.Dete
 	hostOnly, own, barred := false, false, false
 	for _, u := range b.nameServers() {
 		hostOnly, own = hostOnly || u.Key == "", own || u.Key != ""
-		barred = barred || u.Fallback != nil && u.Fallback.Barred(ctx)
+		barred = barred || (u.Fallback != nil && u.Fallback.Barred(ctx))
 	}
 	switch detained := hostOnly && b.detained(sb, netip.Addr{})(ctx); {
 	case detained && !own:

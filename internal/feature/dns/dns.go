@@ -167,7 +167,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 
 // wantsServer reports whether a sandbox should have an embedded DNS server.
 func (f *Feature) wantsServer(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) bool {
-	return !f.Silent && (sb.Namespace.Entered() && asksForServer(v, sb) || f.runsAhead(ctx, v, sb))
+	return !f.Silent && ((sb.Namespace.Entered() && asksForServer(v, sb)) || f.runsAhead(ctx, v, sb))
 }
 
 // asksForServer reports whether an endpoint of the sandbox asks for the embedded DNS server.

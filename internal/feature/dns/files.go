@@ -86,12 +86,12 @@ func (b *sandboxDNS) writeDue(ctx context.Context) {
 func (b *sandboxDNS) followRecord(ctx context.Context) {
 	v, served := b.f.Core.View(), b.serves()
 	sb := v.Sandbox(b.id)
-	if sb == nil || sb.HostsPath == "" && sb.ResolvConfPath == "" && !served {
+	if sb == nil || (sb.HostsPath == "" && sb.ResolvConfPath == "" && !served) {
 		return
 	}
 	ipv6 := b.hasIPv6(ctx, sb)
 	errs := []error{b.writeHosts(v, sb, ipv6)}
-	if served || b.server.Load() == nil && b.queriesDirectly(v) {
+	if served || (b.server.Load() == nil && b.queriesDirectly(v)) {
 		errs = append(errs, b.writeResolvConf(v, sb, ipv6, served))
 	}
 	b.report(sb, errs...)
@@ -288,7 +288,7 @@ func (b *sandboxDNS) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served 
 		return nil
 	}
 	current, err := readIfThere(sb.ResolvConfPath)
-	if err != nil || len(current) > 0 && resolvconf.Modified(current) {
+	if err != nil || (len(current) > 0 && resolvconf.Modified(current)) {
 		return err
 	}
 	content := file.Render(cmp.Or(source, "the sandbox's options"))
@@ -326,7 +326,7 @@ func (b *sandboxDNS) queriesDirectly(v *cnm.View) bool {
 			return false
 		}
 		n := v.Network(ep.NetworkID)
-		external = external || n != nil && !n.Internal
+		external = external || (n != nil && !n.Internal)
 	}
 	return external
 }

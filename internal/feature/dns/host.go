@@ -55,8 +55,8 @@ func concerns(v *cnm.View, sb *cnm.Sandbox, old, fresh *resolvconf.File) bool {
 		return false
 	}
 	return !slices.Equal(old.Options, fresh.Options) ||
-		!slices.Equal(old.Search, fresh.Search) && len(sb.DNSSearch) == 0 ||
-		!slices.Equal(old.Servers, fresh.Servers) && len(givenNameServers(v, sb)) == 0
+		(!slices.Equal(old.Search, fresh.Search) && len(sb.DNSSearch) == 0) ||
+		(!slices.Equal(old.Servers, fresh.Servers) && len(givenNameServers(v, sb)) == 0)
 }
 
 // readHost regenerates the sandbox's resolv.conf and upstreams from the host's resolv.conf.

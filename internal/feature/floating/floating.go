@@ -135,12 +135,12 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	// which hosts may take the address.
 	inUse := f.inUse.Load()
 	concerns := func(service bool, ports []cnm.PortBinding) bool {
-		return service && inUse || slices.ContainsFunc(ports, func(b cnm.PortBinding) bool { return b.Floating })
+		return (service && inUse) || slices.ContainsFunc(ports, func(b cnm.PortBinding) bool { return b.Floating })
 	}
 	due, listed := inUse && (len(c.Networks) > 0 || c.Cluster != nil), v.Self().Floating
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
-			due = due || ep != nil && (concerns(ep.Balanced, ep.IngressPorts) || slices.ContainsFunc(listed, hasAddress(ep)))
+			due = due || (ep != nil && (concerns(ep.Balanced, ep.IngressPorts) || slices.ContainsFunc(listed, hasAddress(ep))))
 		}
 	}
 	// The next operation may start a container, which must not get a floating address.
@@ -148,7 +148,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		c.AfterUnlock(f.await)
 	}
 	for _, p := range c.Elsewhere {
-		due = due || inUse && cnm.HostsChanged(p) || anyRemote(p, concerns)
+		due = due || (inUse && cnm.HostsChanged(p)) || anyRemote(p, concerns)
 	}
 	if due {
 		f.Core.Queue.Add(kindElections, "")
@@ -174,7 +174,7 @@ func changesList(p cnm.Pair[cnm.Endpoint], listed []netip.Addr) bool {
 		is = cnm.FloatingAddresses(p.Is.IngressPorts)
 	}
 	return slices.ContainsFunc(is, func(a netip.Addr) bool { return !slices.Contains(listed, a) }) ||
-		p.Was != nil && p.Was.Balanced && !slices.Equal(cnm.FloatingAddresses(p.Was.IngressPorts), is)
+		(p.Was != nil && p.Was.Balanced && !slices.Equal(cnm.FloatingAddresses(p.Was.IngressPorts), is))
 }
 
 func (f *Feature) allCandidates() map[netip.Addr]*candidate {
@@ -200,7 +200,7 @@ func (f *Feature) refresh(ctx context.Context, _ string) error {
 	all, complete := declared(v)
 	wanted := func(address netip.Addr) bool {
 		// A worker's word must not end an election among other hosts.
-		if _, routed := cnm.NamesRouted(v, address); f.retired.Load() || routed && !slices.Contains(v.Self().Routed, address) {
+		if _, routed := cnm.NamesRouted(v, address); f.retired.Load() || (routed && !slices.Contains(v.Self().Routed, address)) {
 			return false
 		}
 		if d := all[address]; d != nil || complete {

@@ -60,7 +60,7 @@ func (f *Feature) checkEndpoint(ctx context.Context, after *cnm.View, ep *cnm.En
 		all[address].add(n, ep.Service, nil) // count the endpoint's service even if the backend has not joined a sandbox yet
 	}
 	for address, d := range all {
-		if slices.Contains(added, address) || limited && slices.Contains(d.services, Service{ep.NetworkID, ep.Name}) {
+		if slices.Contains(added, address) || (limited && slices.Contains(d.services, Service{ep.NetworkID, ep.Name})) {
 			if err := f.check(ctx, after, address, d); err != nil {
 				return cnm.Wrap("floating address "+address.String(), err)
 			}
@@ -112,12 +112,12 @@ func (f *Feature) check(ctx context.Context, v *cnm.View, address netip.Addr, d 
 	}
 	_, routed := cnm.NamesRouted(v, address)
 	var hosts []string
-	if slices.Contains(v.Self().Routed, address) || !routed && own.Link != "" {
+	if slices.Contains(v.Self().Routed, address) || (!routed && own.Link != "") {
 		hosts = append(hosts, name)
 	}
 	for _, node := range nodes(v) {
 		onSegment := slices.ContainsFunc(node.Segments, func(p netip.Prefix) bool { return netstate.SubnetAdmits(p, address) })
-		if d.global && (slices.Contains(node.Routed, address) || !routed && onSegment) {
+		if d.global && (slices.Contains(node.Routed, address) || (!routed && onSegment)) {
 			hosts = append(hosts, node.Name)
 		}
 	}
@@ -226,7 +226,7 @@ func locate(segments []netstate.Segment, address netip.Addr) (out location) {
 		}
 	}
 	for _, s := range segments {
-		better := out.Link == "" || s.Carrier && (!out.Carrier || s.Link == out.heldOn && out.Link != out.heldOn)
+		better := out.Link == "" || (s.Carrier && (!out.Carrier || (s.Link == out.heldOn && out.Link != out.heldOn)))
 		if better && netstate.SubnetAdmits(s.Prefix, address) {
 			out.Segment = s
 		}

@@ -137,7 +137,7 @@ func isRouted(v *cnm.View, address netip.Addr, own *status) bool {
 		c, is := candidacy(node, address)
 		return is && !c.Routed
 	}
-	return trusted || named && !own.onSegment && !slices.ContainsFunc(nodes(v), elects)
+	return trusted || (named && !own.onSegment && !slices.ContainsFunc(nodes(v), elects))
 }
 
 // findRoutedHolder is findHolder for a routed address. A former holder's record may be out of date, so the latest term wins.
@@ -147,7 +147,7 @@ func (s *Status) findRoutedHolder(v *cnm.View, name string, own *status) {
 		held = own.Candidacy
 	}
 	for _, node := range nodes(v) {
-		if c, _ := candidacy(node, s.Address); c.Routed && c.Held && (c.Term > held.Term || c.Term == held.Term && node.ID == id) {
+		if c, _ := candidacy(node, s.Address); c.Routed && c.Held && (c.Term > held.Term || (c.Term == held.Term && node.ID == id)) {
 			id, held = node.ID, c
 		}
 	}

@@ -140,7 +140,7 @@ func users(v *cnm.View, from *cnm.Network) (names []string) {
 }
 
 func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
-	if p.Is == nil || p.Was != nil && p.Was.Name == p.Is.Name {
+	if p.Is == nil || (p.Was != nil && p.Was.Name == p.Is.Name) {
 		return nil
 	}
 	if err := f.claims.Await(ctx, ofEndpoint(p.Is), 0); err != nil {

@@ -65,7 +65,7 @@ func carries(f *cnm.Forwarding, r *cnm.RemoteEndpoint) bool {
 	if !r.Host.IsValid() || r.MAC.IsZero() || f.Source.Fenced[r.Node] {
 		return false
 	}
-	return !f.Local.IsValid() || r.Host.Is4() == f.Local.Is4() && r.Host != f.Local && netstate.EncryptedHosts().Contains(r.Host) == f.Encrypted
+	return !f.Local.IsValid() || (r.Host.Is4() == f.Local.Is4() && r.Host != f.Local && netstate.EncryptedHosts().Contains(r.Host) == f.Encrypted)
 }
 
 // tally adds an endpoint, which may be nil, to a record's counts, or removes it.

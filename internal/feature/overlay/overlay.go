@@ -105,7 +105,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		case p.Is == nil:
 			f.created.Delete(p.Was.ID)
 		case p.Is.TunnelID == 0:
-		case p.Was == nil || c.Repair && slices.ContainsFunc(c.Applied, func(a netstate.Change) bool { return a.Verb != netstate.Write }): // a newly created link has no forwarding entries
+		case p.Was == nil || (c.Repair && slices.ContainsFunc(c.Applied, func(a netstate.Change) bool { return a.Verb != netstate.Write })): // a newly created link has no forwarding entries
 			if slices.ContainsFunc(c.Applied, func(a netstate.Change) bool {
 				link, is := a.Object.(netstate.Link)
 				return is && a.Verb == netstate.Create && link.Tunnel.ID == p.Is.TunnelID

@@ -62,7 +62,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		}
 	}
 	for _, p := range c.Networks {
-		if d := f.Drivers.PluginDriver(cmp.Or(p.Is, p.Was).Driver); d == nil || p.Was != nil && p.Is != nil {
+		if d := f.Drivers.PluginDriver(cmp.Or(p.Is, p.Was).Driver); d == nil || (p.Was != nil && p.Is != nil) {
 			continue
 		} else if err := f.network(ctx, u, c, d, p); err != nil {
 			return err

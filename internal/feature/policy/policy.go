@@ -122,7 +122,7 @@ func (f *Feature) lock(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.C
 func (f *Feature) check(v, after *cnm.View, c *cnm.Change) error {
 	concerned := make(map[string]bool)
 	for _, p := range c.Networks {
-		if p.Is == nil || len(p.Is.Policies) == 0 || p.Was != nil && !edited(p) {
+		if p.Is == nil || len(p.Is.Policies) == 0 || (p.Was != nil && !edited(p)) {
 			continue
 		}
 		if err := cmp.Or(f.supports(v, p.Is), checkHosts(v, c, p)); err != nil {
@@ -282,7 +282,7 @@ func naming(v *cnm.View, p cnm.Pair[cnm.Network]) (ids []string) {
 		one = p.Was
 	}
 	depends := func(peer cnm.PolicyPeer) bool {
-		return peer.Network == one.Name || one.OneInterface() && slices.ContainsFunc(one.HostAddresses(), peer.Prefix.Contains)
+		return peer.Network == one.Name || (one.OneInterface() && slices.ContainsFunc(one.HostAddresses(), peer.Prefix.Contains))
 	}
 	for _, n := range v.Networks() {
 		if slices.ContainsFunc(n.Policies, func(policy cnm.Policy) bool { return slices.ContainsFunc(policy.From, depends) }) {

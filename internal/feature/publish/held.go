@@ -20,7 +20,7 @@ import (
 func (f *Feature) leaveToRuntime(ctx context.Context, c *cnm.Change, n *cnm.Network, ep *cnm.Endpoint, asked cnm.PortBinding, group []cnm.PortBinding) ([]cnm.PortBinding, error) {
 	var out []cnm.PortBinding
 	for _, b := range group {
-		b.Held = asked.HostIP.IsValid() || b.HostIP.Is4() || b.HostIP.Is6() && f.ports.DualStack(ctx, b)
+		b.Held = asked.HostIP.IsValid() || b.HostIP.Is4() || (b.HostIP.Is6() && f.ports.DualStack(ctx, b))
 		if b.Held && b.Proxy {
 			alone := *ep
 			alone.Published = []cnm.PortBinding{b}

@@ -72,7 +72,7 @@ func (f *Feature) releaseEarly(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	leaves := make(map[string]string) // sandbox IDs by owner tag
 	for _, p := range c.Endpoints {
 		edited := p.Was != nil && p.Is != nil && p.Was.SandboxID != "" && !slices.Equal(p.Was.PortBindings, p.Is.PortBindings)
-		takes = takes || p.Is != nil && len(p.Is.PortBindings) > 0 && (edited || cnm.Joins(p))
+		takes = takes || (p.Is != nil && len(p.Is.PortBindings) > 0 && (edited || cnm.Joins(p)))
 		if edited || cnm.Leaves(p) {
 			leaves[p.Was.Owner()] = p.Was.SandboxID
 		}
@@ -115,7 +115,7 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		// Omit the ports that the sandbox itself publishes. Docker requests a container's ports twice: for the sandbox,
 		// and for its first endpoint.
 		asked := without(ep.PortBindings, shared)
-		if stays && !portsChanged(v, after, before, ep) || !stays && len(asked) == 0 {
+		if (stays && !portsChanged(v, after, before, ep)) || (!stays && len(asked) == 0) {
 			continue
 		}
 		if stays {
@@ -147,7 +147,7 @@ func (f *Feature) move(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.C
 	after := v.With(c)
 	from, to := core.Publishing(v, v.Members(sb.ID)), core.Publishing(after, after.Members(sb.ID))
 	asked := sandboxPorts(after, sb.ID)
-	stays := from == nil && to == nil || from != nil && to != nil && from.ID == to.ID
+	stays := (from == nil && to == nil) || (from != nil && to != nil && from.ID == to.ID)
 	if changed := v.Sandbox(sb.ID) != nil && !slices.Equal(sandboxPorts(v, sb.ID), asked); !changed && (stays || len(asked) == 0) {
 		return nil
 	}
@@ -270,7 +270,7 @@ func withPorts(asked, reserved []cnm.PortBinding, sandbox bool) []cnm.PortBindin
 	for i := range out {
 		for _, g := range reserved {
 			same := g.Sandbox == sandbox && g.Protocol == out[i].Protocol && g.Port == out[i].Port && g.PortEnd == out[i].PortEnd
-			chosen := out[i].HostPort == 0 || out[i].HostPort <= g.HostPort && g.HostPort <= out[i].HostPortEnd
+			chosen := out[i].HostPort == 0 || (out[i].HostPort <= g.HostPort && g.HostPort <= out[i].HostPortEnd)
 			if same && chosen && g.HostPort != 0 && !used[g.HostPort] {
 				used[g.HostPort] = true
 				out[i].HostPort, out[i].HostPortEnd = g.HostPort, 0

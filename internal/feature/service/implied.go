@@ -15,7 +15,7 @@ import (
 // its last backend restarts while there is no quorum.
 func (f *Feature) canSettle(n *cnm.Network) bool {
 	c := f.Core.View().Cluster()
-	return n.Scope != cnm.Global || n.Dynamic || !f.Watching || c.Live && c.Outage == ""
+	return n.Scope != cnm.Global || n.Dynamic || !f.Watching || (c.Live && c.Outage == "")
 }
 
 func (f *Feature) createImplied(ctx context.Context, networkID, name string) error {

@@ -51,7 +51,7 @@ func TestAsk(t *testing.T) {
 	for check, says := range map[string]string{
 		"tcp:80": "", "http:80/ready": "", "http:80/ill": "status 503", "http:80/slow": "i/o timeout", "http:80": "status 404",
 	} {
-		if err := ask(check); (err == nil) != (says == "") || err != nil && !strings.Contains(err.Error(), says) {
+		if err := ask(check); (err == nil) != (says == "") || (err != nil && !strings.Contains(err.Error(), says)) {
 			t.Errorf("%s: %v, want %q", check, err, says)
 		}
 	}

@@ -67,7 +67,7 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 			continue
 		}
 		was, is := f.ofTask(v, id), f.ofTask(after, id)
-		if was.IsZero() && is.IsZero() || !c.Repair && reflect.DeepEqual(was, is) {
+		if (was.IsZero() && is.IsZero()) || (!c.Repair && reflect.DeepEqual(was, is)) {
 			continue
 		}
 		c.BeforePublish(func(ctx context.Context) error {

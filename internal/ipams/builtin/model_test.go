@@ -30,7 +30,7 @@ func newModel(pool, subPool netip.Prefix) *model {
 	}
 	for i, a := range d.all {
 		lowest, highest := i == 0, i == len(d.all)-1
-		if len(d.all) > 2 && (lowest || highest && a.Is4()) || subPool.IsValid() && !subPool.Contains(a) {
+		if (len(d.all) > 2 && (lowest || (highest && a.Is4()))) || (subPool.IsValid() && !subPool.Contains(a)) {
 			continue
 		}
 		d.auto = append(d.auto, a)
@@ -262,7 +262,7 @@ func TestPoolsAreLikeTheModel(t *testing.T) {
 				return !overlaps(p, held()) && !overlaps(p, r.Avoid) && !overlaps(p, neverUse)
 			})
 			got, err := m.RequestPool(context.Background(), r)
-			if got.Prefix != want || want.IsValid() != (err == nil) || err != nil && cnm.KindOf(err) != cnm.Exhausted {
+			if got.Prefix != want || want.IsValid() != (err == nil) || (err != nil && cnm.KindOf(err) != cnm.Exhausted) {
 				t.Fatalf("%+v: got %v, %v, want %v", r, got, err, want)
 			}
 			if err == nil {

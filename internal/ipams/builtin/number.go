@@ -32,7 +32,7 @@ func (n number) address(ipv4 bool) netip.Addr {
 	return netip.AddrFrom16(b)
 }
 
-func (n number) less(m number) bool { return n.high < m.high || n.high == m.high && n.low < m.low }
+func (n number) less(m number) bool { return n.high < m.high || (n.high == m.high && n.low < m.low) }
 
 // plus returns n+m. Like minus, it wraps around.
 func (n number) plus(m number) number {

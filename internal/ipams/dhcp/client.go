@@ -116,7 +116,7 @@ func (c *client) acquire(ctx context.Context) (cnm.Lease, error) {
 		}
 		address := offer.Address.Addr()
 		lease, err := c.request(ctx, cnm.ClientMessage{}, address, offer.Server, patient, wanted(address), server(offer.Server))
-		if err != nil || held && address == want {
+		if err != nil || (held && address == want) {
 			return lease, err
 		}
 		holder, err := c.socket.Probe(ctx, address, probeTime)

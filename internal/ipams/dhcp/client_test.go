@@ -166,7 +166,7 @@ func TestLostRecords(t *testing.T) {
 		late.Rebind = time.Now()
 		good := answering("192.0.2.50")
 		s := &segment{machines: []func(*dhcpv4.DHCPv4) []byte{func(asked *dhcpv4.DHCPv4) []byte {
-			if asked.MessageType() == dhcpv4.MessageTypeRequest && asked.ServerIdentifier() == nil || !asked.RequestedIPAddress().Equal(net.ParseIP("192.0.2.50")) {
+			if (asked.MessageType() == dhcpv4.MessageTypeRequest && asked.ServerIdentifier() == nil) || !asked.RequestedIPAddress().Equal(net.ParseIP("192.0.2.50")) {
 				return nil
 			}
 			return good(asked)
@@ -241,7 +241,7 @@ func FuzzAnswers(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if a := lease.Address; !a.IsValid() || a.Bits() == 0 || a.Addr().IsMulticast() || !lease.End.IsZero() && (lease.Renew.After(lease.End.Add(shortest)) || lease.End.Before(time.Now())) {
+		if a := lease.Address; !a.IsValid() || a.Bits() == 0 || a.Addr().IsMulticast() || (!lease.End.IsZero() && (lease.Renew.After(lease.End.Add(shortest)) || lease.End.Before(time.Now()))) {
 			t.Errorf("lease %+v", lease)
 		}
 		if lease.Gateway.IsValid() && !lease.Address.Masked().Contains(lease.Gateway) {

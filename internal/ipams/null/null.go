@@ -29,7 +29,7 @@ func (*IPAM) AddressSpaces(context.Context) (local, global string, err error) {
 func (*IPAM) RequestPool(_ context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
 	const op = "request pool"
 	everything := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
-	if r.Pool.Addr().Is6() || !r.Pool.IsValid() && r.IPv6 {
+	if r.Pool.Addr().Is6() || (!r.Pool.IsValid() && r.IPv6) {
 		everything = netip.PrefixFrom(netip.IPv6Unspecified(), 0)
 	}
 	switch {

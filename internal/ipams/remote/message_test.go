@@ -28,7 +28,7 @@ func FuzzAnswers(f *testing.F) {
 				t.Errorf("pool %+v", pool)
 			}
 			if gateway, ok := pool.Meta[protocol.GatewayAddress]; err == nil && ok && gateway != "" {
-				if parsed, err := netip.ParsePrefix(gateway); err != nil || !pool.Prefix.Contains(parsed.Addr()) && !parsed.Addr().IsUnspecified() {
+				if parsed, err := netip.ParsePrefix(gateway); err != nil || (!pool.Prefix.Contains(parsed.Addr()) && !parsed.Addr().IsUnspecified()) {
 					t.Errorf("gateway %q of pool %q", gateway, pool.Prefix)
 				}
 			}

@@ -229,7 +229,7 @@ func TestEachMethodGoesWrong(t *testing.T) {
 					}
 					continue
 				}
-				if !errors.Is(err, way.kind) || !strings.Contains(err.Error(), way.says) || !strings.HasPrefix(err.Error(), `plugin "infra": `) || plugin.MayHaveHappened(err) != way.maybe && way.name != "breaks" {
+				if !errors.Is(err, way.kind) || !strings.Contains(err.Error(), way.says) || !strings.HasPrefix(err.Error(), `plugin "infra": `) || (plugin.MayHaveHappened(err) != way.maybe && way.name != "breaks") {
 					t.Errorf("%s: %s: error %v, want kind %q and the words %q", name, way.name, err, way.kind, way.says)
 				}
 				if got := p.Methods(); way.name == "breaks" && repeated[name] != (len(got) > 1) {
@@ -253,7 +253,7 @@ func TestAddressSpaces(t *testing.T) {
 		`{"GlobalDefaultAddressSpace":"` + strings.Repeat("x", 1025) + `"}`: true,
 	} {
 		p.Answer("IpamDriver.GetDefaultAddressSpaces", answer)
-		if _, _, err := m.AddressSpaces(t.Context()); bad != errors.Is(err, cnm.Internal) || !bad && err != nil {
+		if _, _, err := m.AddressSpaces(t.Context()); bad != errors.Is(err, cnm.Internal) || (!bad && err != nil) {
 			t.Errorf("%.60s: error %v", answer, err)
 		}
 	}
@@ -462,7 +462,7 @@ func TestAddresses(t *testing.T) {
 				if !errors.Is(err, cnm.Internal) || !strings.Contains(err.Error(), test.says) || len(err.Error()) > 400 {
 					t.Errorf("error %v, want the words %q", err, test.says)
 				}
-			case err != nil || allocated.Prefix.IsValid() != (test.want != "") || test.want != "" && allocated.Prefix != prefix(test.want):
+			case err != nil || allocated.Prefix.IsValid() != (test.want != "") || (test.want != "" && allocated.Prefix != prefix(test.want)):
 				t.Errorf("address %+v, %v", allocated, err)
 			}
 			var back []string

@@ -350,7 +350,7 @@ func (m *IPAM) Sweep(ctx context.Context) error {
 		instance, text, _ := strings.Cut(strings.TrimPrefix(e.Key, addressKeys), "/")
 		p, exists := instances[instance]
 		address, parseErr := netip.ParseAddr(text)
-		if !exists || p != nil && parseErr == nil && p.abandon(address) {
+		if !exists || (p != nil && parseErr == nil && p.abandon(address)) {
 			left[e.Key] = !exists
 		}
 	}

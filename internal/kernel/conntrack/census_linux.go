@@ -16,7 +16,7 @@ const tcpTimeWait, tcpClose = 7, 8
 // path, whose entries stay in the first state for a second.
 func (e *entry) counts() bool {
 	closed, brief := e.state == tcpTimeWait || e.state == tcpClose, e.state == tcpFirst && e.timeout <= 1
-	return netstate.Protocol(e.original.protocol) != netstate.TCP || !closed && !brief
+	return netstate.Protocol(e.original.protocol) != netstate.TCP || (!closed && !brief)
 }
 
 // BySource counts the connections that each address has opened, as the connection limit does. It reads the whole table.

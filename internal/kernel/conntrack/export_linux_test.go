@@ -92,7 +92,7 @@ func (w *Wire) pass(m []byte) {
 			continue
 		}
 		filtered = true
-		if w.Age == Ancient || w.Age == Old && binary.NativeEndian.Uint16(m[4:]) == messageDelete {
+		if w.Age == Ancient || (w.Age == Old && binary.NativeEndian.Uint16(m[4:]) == messageDelete) {
 			const unheardOf = 1000 // which is what all are for a kernel that does not know them
 			binary.NativeEndian.PutUint16(data[2:], unheardOf)
 		}

@@ -231,7 +231,7 @@ func TestTrouble(t *testing.T) {
 			if asked.Named != test.deletions {
 				t.Errorf("%d deletions, want %d", asked.Named, test.deletions)
 			}
-			if left := s.marks(); test.want == nil && left[1] || !left[2] {
+			if left := s.marks(); (test.want == nil && left[1]) || !left[2] {
 				t.Errorf("left %v", left)
 			}
 		})
@@ -297,7 +297,7 @@ func TestTroubleWithFilters(t *testing.T) {
 			if asked := s.wire.Asked(); !errors.Is(err, test.want) || asked.Dumps != test.dumps {
 				t.Errorf("error %v after %d dumps, want %v after %d", err, asked.Dumps, test.want, test.dumps)
 			}
-			if left := s.marks(); test.want == nil && left[1] || !left[2] {
+			if left := s.marks(); (test.want == nil && left[1]) || !left[2] {
 				t.Errorf("left %v", left)
 			}
 		})

@@ -37,7 +37,7 @@ type entry struct {
 // unmarked. An unmarked flow counts as forwarded if it has a remote source, no NAT and no reply.
 func (e *entry) fromOtherHost(markMask uint32, isLocal func(netip.Addr) bool) bool {
 	untranslated := e.reply.source == e.original.destination && e.reply.destination == e.original.source
-	return e.mark&markMask != 0 || markMask != 0 && untranslated && !e.replied && !isLocal(e.original.source.Addr())
+	return e.mark&markMask != 0 || (markMask != 0 && untranslated && !e.replied && !isLocal(e.original.source.Addr()))
 }
 
 // name holds the raw attributes that identify an entry in a deletion request. They point into the kernel's message.

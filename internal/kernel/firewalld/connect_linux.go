@@ -76,5 +76,5 @@ func (c *Client) present(ctx context.Context) (present bool, err error) {
 // gone, because firewalld's rules are then gone too.
 func (c *Client) stillThere() bool {
 	present, err := c.present(c.closing)
-	return present || err != nil && c.conn.Connected()
+	return present || (err != nil && c.conn.Connected())
 }

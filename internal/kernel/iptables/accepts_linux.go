@@ -160,7 +160,7 @@ func (s *script) acceptServices(user []line, target string) {
 			ended = true
 		case !ended:
 			position++
-			misplaced = misplaced || len(old) > 0 && !strings.HasPrefix(l.comment, commentPrefix)
+			misplaced = misplaced || (len(old) > 0 && !strings.HasPrefix(l.comment, commentPrefix))
 		}
 	}
 	if len(old) == 1 && !misplaced {
@@ -205,7 +205,7 @@ func (s *script) acceptLinks(forward []line, links []string) {
 // ConcernsDocker reports whether an nf_tables event may require another [DockerRules.Sync]. Our own changes match too,
 // and cause one extra Sync.
 func ConcernsDocker(m nftevents.Message) bool {
-	if m.Family != unix.NFPROTO_IPV4 && m.Family != unix.NFPROTO_IPV6 || table(m) != tableFilter {
+	if (m.Family != unix.NFPROTO_IPV4 && m.Family != unix.NFPROTO_IPV6) || table(m) != tableFilter {
 		return false
 	}
 	switch m.Kind {

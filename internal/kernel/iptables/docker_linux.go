@@ -51,7 +51,7 @@ func succession(saved string) string {
 			left[table] = new(dockerTable)
 		} else if declared, is := strings.CutPrefix(line, ":"); is {
 			name, _, _ := strings.Cut(declared, " ")
-			operators = operators || table == tableFilter && name == chainUser
+			operators = operators || (table == tableFilter && name == chainUser)
 			if dockerChain(name) {
 				left[table].chains = append(left[table].chains, name)
 			}
@@ -98,7 +98,7 @@ func (t *dockerTable) removal(bridges map[string]bool) string {
 
 // dockerChain reports whether a chain is one of Docker's own. DOCKER-USER is not.
 func dockerChain(name string) bool {
-	return name == "DOCKER" || strings.HasPrefix(name, "DOCKER-") && name != chainUser
+	return name == "DOCKER" || (strings.HasPrefix(name, "DOCKER-") && name != chainUser)
 }
 
 // Patterns of the rules that Docker adds to built-in chains: forwarding for its bridges, outbound NAT, and hairpin NAT.

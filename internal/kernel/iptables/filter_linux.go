@@ -154,7 +154,7 @@ func (f *Filter) persist(ctx context.Context, try func(context.Context) error) e
 		}
 		clear(f.states)
 		busy := errors.Is(err, errBusy)
-		if ctx.Err() != nil || n == attempts || !busy && !known {
+		if ctx.Err() != nil || n == attempts || (!busy && !known) {
 			return err
 		}
 		if busy && retry.Wait(ctx) != nil {
@@ -170,7 +170,7 @@ func (f *Filter) wants(changes netstate.Changes) ([]want, error) {
 	index := make(map[entry]int)
 	for _, c := range changes {
 		intent, ok := c.Object.(netstate.Intent)
-		if !ok || c.Verb != netstate.Add && c.Verb != netstate.Remove {
+		if !ok || (c.Verb != netstate.Add && c.Verb != netstate.Remove) {
 			return nil, cnm.E("", cnm.Invalid, fmt.Errorf("%s: is no addition or removal of an intent", c))
 		}
 		w := want{entry{c.Owner, intent}, c.Verb}
@@ -197,7 +197,7 @@ func (f *Filter) wants(changes netstate.Changes) ([]want, error) {
 
 // closes reports whether the firewall rule only blocks traffic.
 func closes(i netstate.Intent) bool {
-	return i.Kind == netstate.Confine || i.Kind == netstate.Inbound && i.Policy == netstate.Nothing
+	return i.Kind == netstate.Confine || (i.Kind == netstate.Inbound && i.Policy == netstate.Nothing)
 }
 
 // serves reports whether the intent applies to at least one IP family that has working iptables commands.

@@ -75,7 +75,7 @@ func presentLegacy(prefix string) (bool, error) {
 		}
 		// First list the tables that exist, because querying a missing table would make the kernel create it.
 		names, err := os.ReadFile(list)
-		if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) && process.InUserNamespace() {
+		if errors.Is(err, os.ErrNotExist) || (errors.Is(err, os.ErrPermission) && process.InUserNamespace()) {
 			continue // no tables; a user namespace may hide the list, but has none unless the user creates some
 		}
 		if err != nil {

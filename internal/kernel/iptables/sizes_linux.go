@@ -37,7 +37,7 @@ func (f *Filter) watchSizes(ctx context.Context, notify, done func()) error {
 			}
 			// Notify if the table sizes show a change by another program. If we have also changed the tables since the
 			// last check, the sizes may hide the other program's change. In that case, compare the rules themselves.
-			if nowSeen != seen || nowOwn != own && !f.verify(ctx) {
+			if nowSeen != seen || (nowOwn != own && !f.verify(ctx)) {
 				notify()
 			}
 			seen, own = nowSeen, nowOwn

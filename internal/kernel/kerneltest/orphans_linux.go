@@ -21,7 +21,7 @@ func adoptOrphans() error { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0,
 func reapUntil(pid int) (status unix.WaitStatus, _ error) {
 	for {
 		ended, err := unix.Wait4(-1, &status, 0, nil)
-		if ended == pid || err != nil && !errors.Is(err, unix.EINTR) {
+		if ended == pid || (err != nil && !errors.Is(err, unix.EINTR)) {
 			return status, err
 		}
 	}

@@ -60,7 +60,7 @@ func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) err
 }
 
 func sameValue(a, b nftables.SetElement) bool {
-	return slices.Equal(a.Val, b.Val) && (a.VerdictData == b.VerdictData || a.VerdictData != nil && b.VerdictData != nil && *a.VerdictData == *b.VerdictData)
+	return slices.Equal(a.Val, b.Val) && (a.VerdictData == b.VerdictData || (a.VerdictData != nil && b.VerdictData != nil && *a.VerdictData == *b.VerdictData))
 }
 
 func (e elements) some(keys []string) (out []nftables.SetElement) {

@@ -122,7 +122,7 @@ func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
 			// The table is missing. Do not re-create it here: the new table would hold only the rules being added now,
 			// and lack all earlier rules.
 			return cnm.E("nftables", cnm.NotFound, fmt.Errorf("table %q: is not as it was made; repair it", f.options.Table))
-		case err == nil || !retryable(err) && !errors.Is(err, unix.EMSGSIZE):
+		case err == nil || (!retryable(err) && !errors.Is(err, unix.EMSGSIZE)):
 			return errno.Wrap("nftables", err)
 		}
 	}

@@ -54,7 +54,7 @@ func (f *Filter) Hold(want *netstate.Hold, ports func() ([]string, error)) error
 	}
 	frames, packets := f.options.holding(hold.Bridge)
 	there, err := f.hasTable(packets.table)
-	if err != nil || !there && want == nil {
+	if err != nil || (!there && want == nil) {
 		return err
 	}
 	if want == nil {

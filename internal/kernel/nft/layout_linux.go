@@ -193,7 +193,7 @@ func (l layout) inspect(conn *nftables.Conn, socket *netlink.Conn, installed map
 			continue
 		}
 		s, ok := c.recognize(rules)
-		if !ok || names[c.name] && s == 0 || c.widen(s, 0) != s {
+		if !ok || (names[c.name] && s == 0) || c.widen(s, 0) != s {
 			return false, nil
 		}
 		installed[chainID{l.table, c.name}] = s

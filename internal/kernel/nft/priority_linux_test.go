@@ -26,7 +26,7 @@ func TestNoChainSharesAKernelPriority(t *testing.T) {
 			case c.hook == nil || c.kind == nftables.ChainTypeNAT: // the kernel's NAT hook calls these
 			case l.table.Family == nftables.TableFamilyBridge:
 				// nf_conntrack_bridge defragments in prerouting.
-				if *c.priority >= -1 || *c.hook == *nftables.ChainHookPrerouting && *c.priority == conntrack {
+				if *c.priority >= -1 || (*c.hook == *nftables.ChainHookPrerouting && *c.priority == conntrack) {
 					t.Errorf("bridge table %q, chain %q: priority %d is conntrack's, or not before br_netfilter", l.table.Name, c.name, *c.priority)
 				}
 			case slices.Contains(kernel[*c.hook], *c.priority):
@@ -45,7 +45,7 @@ func TestConditionalRulesCanBeRecognized(t *testing.T) {
 				comments[r.comment] = true
 			}
 			jumpedTo := c.hook == nil // such a chain must never be empty, which would delete it
-			if jumpedTo && !slices.ContainsFunc(c.rules, func(r rule) bool { return r.when|r.unless == 0 }) || len(comments) != len(c.rules) || len(c.rules) > 64 {
+			if (jumpedTo && !slices.ContainsFunc(c.rules, func(r rule) bool { return r.when|r.unless == 0 })) || len(comments) != len(c.rules) || len(c.rules) > 64 {
 				t.Errorf("table %q, chain %q: %d rules with %d comments; base chain: %t", id.table.Name, id.name, len(c.rules), len(comments), c.hook != nil)
 			}
 		}

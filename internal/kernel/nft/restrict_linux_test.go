@@ -59,7 +59,7 @@ func (b *bridged) want(from string, to int, protocol string, port int, reached b
 			limit = kerneltest.Limit
 		}
 		answer, err := kerneltest.Ask(from, protocol, address, limit)
-		if (err == nil) != reached || reached && !strings.HasPrefix(answer, fmt.Sprint("c", to)) {
+		if (err == nil) != reached || (reached && !strings.HasPrefix(answer, fmt.Sprint("c", to))) {
 			b.t.Errorf("%s %s: answer %q, error %v; to be reached: %v", protocol, address, answer, err, reached)
 		}
 	}

@@ -120,7 +120,7 @@ func (t Transit) attempt(links []string, routed func() ([]string, error)) (total
 		after.add(nftables.SetElement{Comment: t.Instance}, [][]byte{linkName(link)})
 	}
 	whole, err := l.whole(opened.conn, opened.raw)
-	if err != nil || !whole && len(after) == 0 {
+	if err != nil || (!whole && len(after) == 0) {
 		return 0, err
 	}
 	if !whole {

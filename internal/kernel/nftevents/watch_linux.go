@@ -110,7 +110,7 @@ const genericSize = 4
 // Any reports whether the predicate returns true for any nf_tables message in a datagram.
 func Any(data []byte, is func(Message) bool) (found bool) {
 	_ = nlsocket.EachMessage(data, func(m nlsocket.Message) { // a malformed message does not match
-		found = found || len(m.Body) >= genericSize && is(Message{Kind: m.Type & 0xff, Sender: m.Sender, Family: m.Body[0], attributes: m.Body[genericSize:]})
+		found = found || (len(m.Body) >= genericSize && is(Message{Kind: m.Type & 0xff, Sender: m.Sender, Family: m.Body[0], attributes: m.Body[genericSize:]}))
 	})
 	return found
 }

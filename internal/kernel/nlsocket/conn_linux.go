@@ -91,7 +91,7 @@ func (c *Conn) Exchange(requests [][]byte, each func(index int, reply Message)) 
 		for done := false; !done && err == nil; {
 			err = c.receive(buffer, func(m Message) {
 				if index := m.Sequence - first; index <= uint32(last) { // ignore replies left over from a failed exchange
-					done = done || m.Type == unix.NLMSG_ERROR && m.Sequence == c.sequence
+					done = done || (m.Type == unix.NLMSG_ERROR && m.Sequence == c.sequence)
 					each(int(index), m)
 				}
 			})

@@ -23,7 +23,7 @@ type Host struct{}
 // parameter is a kernel.Host supplied by a test. If it is nil, the stub is used on every system except Linux.
 func Selected(injected kernel.Host) bool {
 	_, is := injected.(Host)
-	return is || injected == nil && runtime.GOOS != "linux"
+	return is || (injected == nil && runtime.GOOS != "linux")
 }
 
 // Unsupported returns the error for a driver or feature that needs Linux.

@@ -41,7 +41,7 @@ func Enter(args []string) error {
 	}
 	starts := len(args) > 0 && args[0] == daemonCommand && !slices.Contains(args, "--help") && !slices.Contains(args, "-h")
 	pid, err := namespacePID(filepath.Join(folder, nameOfFile))
-	if err != nil || pid == 0 && !starts {
+	if err != nil || (pid == 0 && !starts) {
 		return err
 	}
 	if pid == 0 {

@@ -54,7 +54,7 @@ func giveSocket(conn *net.UnixConn) {
 	defer conn.Close() //nolint:errcheck // see above
 	_ = conn.SetDeadline(time.Now().Add(socketsTime))
 	var request [2]byte
-	if _, err := io.ReadFull(conn, request[:]); err != nil || request[0] != unix.AF_INET && request[0] != unix.AF_INET6 {
+	if _, err := io.ReadFull(conn, request[:]); err != nil || (request[0] != unix.AF_INET && request[0] != unix.AF_INET6) {
 		return
 	}
 	fd, err := unix.Socket(int(request[0]), int(request[1])|unix.SOCK_CLOEXEC, 0)

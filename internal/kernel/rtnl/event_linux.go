@@ -64,7 +64,7 @@ func ChangesAddresses(datagram []byte) (changes bool) {
 	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
 		if m.Type == unix.RTM_NEWADDR || m.Type == unix.RTM_DELADDR {
 			a, ok := parseAddr(m.Body)
-			changes = changes || ok && a.Prefix.Addr().IsGlobalUnicast()
+			changes = changes || (ok && a.Prefix.Addr().IsGlobalUnicast())
 		}
 	})
 	return changes
@@ -86,7 +86,7 @@ func ChangesDefaultRoutes(datagram []byte) (changes bool) {
 // neighbours do not count, because they come all the time.
 func ChangesPaths(datagram []byte) (changes bool) {
 	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
-		changes = changes || m.Type != unix.RTM_NEWNEIGH && m.Type != unix.RTM_DELNEIGH && m.Type != unix.RTM_GETNEIGH
+		changes = changes || (m.Type != unix.RTM_NEWNEIGH && m.Type != unix.RTM_DELNEIGH && m.Type != unix.RTM_GETNEIGH)
 	})
 	return changes
 }

@@ -205,7 +205,7 @@ func (l *Limit) parse(data []byte) bool {
 		// Check that the reported bucket size, in ticks, matches the burst. Allow 2% for the kernel's rounding, and
 		// skip the check if the size overflows the kernel's 32-bit field.
 		filled := burst * 1_000_000_000 / l.Rate / tick
-		if have := uint64(parameters.Buffer); filled >= 1<<32 || have <= filled+filled/50+2 && filled <= have+have/50+2 {
+		if have := uint64(parameters.Buffer); filled >= 1<<32 || (have <= filled+filled/50+2 && filled <= have+have/50+2) {
 			l.Burst = uint32(burst)
 		}
 	}

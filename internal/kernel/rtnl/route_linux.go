@@ -96,7 +96,7 @@ func parseRoute(body []byte) (Route, bool) {
 	header := nl.DeserializeRtMsg(body)
 	attributes, err := parseAttributes(body[unix.SizeofRtMsg:])
 	unreachable := header.Type == unix.RTN_UNREACHABLE && header.Protocol == Protocol
-	if err != nil || header.Type != unix.RTN_UNICAST && !unreachable || header.Flags&unix.RTM_F_CLONED != 0 {
+	if err != nil || (header.Type != unix.RTN_UNICAST && !unreachable) || header.Flags&unix.RTM_F_CLONED != 0 {
 		return Route{}, false
 	}
 	table := uint32(header.Table)
@@ -130,7 +130,7 @@ func parseRoute(body []byte) (Route, bool) {
 
 // isListed reports whether a route that the kernel has in a table is in the main table, or is one of ours.
 func (r Route) isListed(table uint32) bool {
-	return r.Destination.IsValid() && (table == unix.RT_TABLE_MAIN || r.Protocol == Protocol && table == uint32(tableOf(r.Destination)))
+	return r.Destination.IsValid() && (table == unix.RT_TABLE_MAIN || (r.Protocol == Protocol && table == uint32(tableOf(r.Destination))))
 }
 
 // routeMTU returns the MTU among a route's metrics, or zero.

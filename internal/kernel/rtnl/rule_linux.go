@@ -65,7 +65,7 @@ func parseRule(body []byte) (rule Rule, ok bool) {
 	}
 	header := nl.DeserializeRtMsg(body)
 	attributes, err := parseAttributes(body[unix.SizeofRtMsg:])
-	if err != nil || header.Family != unix.AF_INET && header.Family != unix.AF_INET6 {
+	if err != nil || (header.Family != unix.AF_INET && header.Family != unix.AF_INET6) {
 		return rule, false
 	}
 	destination, selective := netip.IPv4Unspecified(), header.Src_len > 0
@@ -132,7 +132,7 @@ func isSourceRoute(body []byte) bool {
 func ChangesRules(datagram []byte) (changes bool) {
 	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
 		changes = changes || m.Type == unix.RTM_NEWRULE || m.Type == unix.RTM_DELRULE ||
-			(m.Type == unix.RTM_NEWROUTE || m.Type == unix.RTM_DELROUTE) && isSourceRoute(m.Body)
+			((m.Type == unix.RTM_NEWROUTE || m.Type == unix.RTM_DELROUTE) && isSourceRoute(m.Body))
 	})
 	return changes
 }

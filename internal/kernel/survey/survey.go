@@ -230,7 +230,7 @@ func (s *Space) Way(address netip.Addr) (Route, bool) {
 		}
 		longer := r.Destination.Bits() > best.Destination.Bits()
 		same := r.Destination.Bits() == best.Destination.Bits()
-		if !found || longer || same && r.Metric < best.Metric {
+		if !found || longer || (same && r.Metric < best.Metric) {
 			best, found = r, true
 		}
 	}

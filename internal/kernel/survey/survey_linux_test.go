@@ -73,7 +73,7 @@ func TestTakeAnEmptyNamespace(t *testing.T) {
 	}
 	for _, a := range r.Abilities {
 		// This is what the kernels have that the tests of the packet filter need.
-		if !a.Present && a.Module != "br_netfilter" || a.Present != (a.Reason == "") {
+		if (!a.Present && a.Module != "br_netfilter") || a.Present != (a.Reason == "") {
 			t.Errorf("%+v", a)
 		}
 	}

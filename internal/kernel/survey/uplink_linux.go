@@ -109,7 +109,7 @@ func Exits(ctx context.Context, host, container string) (map[string]string, erro
 		for _, link := range links {
 			var port rtnl.Link
 			switch {
-			case link.Kind != "veth" && (link.HasPeerNamespace || link.Kind == "" && !link.Loop):
+			case link.Kind != "veth" && (link.HasPeerNamespace || (link.Kind == "" && !link.Loop)):
 				out[link.Name] = ""
 			case link.Kind != "veth" || !link.HasPeerNamespace:
 			case conn.Execute(ctx, rtnl.GetLinkByIndex(link.Peer, &port)) == nil && port.Kind == "veth" && port.Peer == link.Index:

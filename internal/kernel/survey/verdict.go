@@ -240,7 +240,7 @@ func (e *evaluation) apply(chain string, r rule) (v Verdict, final bool) {
 	for _, condition := range r.conditions {
 		m = min(m, condition(e.packet))
 	}
-	if m == never || r.verdict == Diverted && !e.packet.traced {
+	if m == never || (r.verdict == Diverted && !e.packet.traced) {
 		return 0, false
 	}
 	v = returned

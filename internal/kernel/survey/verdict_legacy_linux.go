@@ -68,7 +68,7 @@ func parseCondition(option, value string, negated bool) func(Packet) match {
 		return func(p Packet) match { return matchIf(test(p) != negated) }
 	}
 	prefix, wildcard := strings.CutSuffix(value, "+")
-	is := func(link string) bool { return link == value || wildcard && strings.HasPrefix(link, prefix) }
+	is := func(link string) bool { return link == value || (wildcard && strings.HasPrefix(link, prefix)) }
 	list := strings.Split(value, ",")
 	switch option {
 	case "-i":

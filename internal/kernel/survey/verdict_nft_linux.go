@@ -150,7 +150,7 @@ func (p Packet) status() []byte {
 	if p.Translated {
 		return native(statusDNAT)
 	}
-	return knownIf(p.traced || p.Local && !p.Reply, native(0))
+	return knownIf(p.traced || (p.Local && !p.Reply), native(0))
 }
 
 func (t *tableReader) loadMeta(key expr.MetaKey) register {
@@ -322,10 +322,10 @@ func find(elements []nftables.SetElement, intervals bool, key []byte) int {
 	var closest []byte
 	found := -1
 	for i, e := range elements {
-		if order := bytes.Compare(e.Key, key); order > 0 || order < 0 && !intervals {
+		if order := bytes.Compare(e.Key, key); order > 0 || (order < 0 && !intervals) {
 			continue
 		}
-		if order := bytes.Compare(e.Key, closest); order > 0 || order == 0 && !e.IntervalEnd {
+		if order := bytes.Compare(e.Key, closest); order > 0 || (order == 0 && !e.IntervalEnd) {
 			closest, found = e.Key, i
 			if e.IntervalEnd {
 				found = -1

@@ -245,7 +245,7 @@ func (e *Encrypter) ask(ctx context.Context, link string, question func(*wgctrl.
 // portTaken reports whether err is EADDRINUSE, including the text form in which wgctrl returns it for userspace
 // WireGuard.
 func portTaken(err error) bool {
-	return errors.Is(err, syscall.EADDRINUSE) || err != nil && strings.HasSuffix(err.Error(), fmt.Sprintf("errno=%d", -int(syscall.EADDRINUSE)))
+	return errors.Is(err, syscall.EADDRINUSE) || (err != nil && strings.HasSuffix(err.Error(), fmt.Sprintf("errno=%d", -int(syscall.EADDRINUSE))))
 }
 
 func (e *Encrypter) connect(link string, question func(*wgctrl.Client, *wgtypes.Device) error) error {
@@ -285,7 +285,7 @@ func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netsta
 		if allowed := allowedIPs(p); !is || !sameIPs(have.AllowedIPs, allowed) {
 			config.ReplaceAllowedIPs, config.AllowedIPs = true, allowed
 		}
-		if p.Endpoint.IsValid() && (!is || have.Endpoint == nil || !p.Steered && outdated(have.Endpoint, sent[p.Key], p.Endpoint)) {
+		if p.Endpoint.IsValid() && (!is || have.Endpoint == nil || (!p.Steered && outdated(have.Endpoint, sent[p.Key], p.Endpoint))) {
 			config.Endpoint = net.UDPAddrFromAddrPort(p.Endpoint)
 		}
 		if interval := keepalive(p, have.PersistentKeepaliveInterval); have.PersistentKeepaliveInterval != interval {

@@ -146,7 +146,7 @@ func TestSend(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			err := setkey.Send(t.Context(), server(t, test.answer), request)
-			if test.kind == "" && err != nil || test.kind != "" && (!errors.Is(err, test.kind) || !strings.Contains(err.Error(), test.says)) {
+			if (test.kind == "" && err != nil) || (test.kind != "" && (!errors.Is(err, test.kind) || !strings.Contains(err.Error(), test.says))) {
 				t.Errorf("got %v", err)
 			}
 		})

@@ -89,7 +89,7 @@ func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpo
 		return made, false, err
 	}
 	made, err = b.attach(ctx, id, nil, sb)
-	return made, errors.Is(err, cnm.NotFound) || sb == nil && errors.Is(err, cnm.Exists), err
+	return made, errors.Is(err, cnm.NotFound) || (sb == nil && errors.Is(err, cnm.Exists)), err
 }
 
 // attach connects the container to a network, provided that the network has the given labels. It creates the sandbox if

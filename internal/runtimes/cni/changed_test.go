@@ -102,7 +102,7 @@ func TestMakeRoom(t *testing.T) {
 	} {
 		c.shelf.there = append(c.shelf.there, bystander)
 		_, err := makeRoom(t.Context(), &c.shelf, &asked, c.refused)
-		if c.says == "" && err != nil || c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says) || cnm.KindOf(err) != cnm.KindOf(c.refused)) {
+		if (c.says == "" && err != nil) || (c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says) || cnm.KindOf(err) != cnm.KindOf(c.refused))) {
 			t.Errorf("%s: error %v, want %q", name, err, c.says)
 		}
 		if left := c.shelf.names(); left != strings.TrimSpace(c.left+" bystander") {

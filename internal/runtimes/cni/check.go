@@ -87,7 +87,7 @@ func (c *configuration) agree(is *httpapi.Endpoint) error {
 		listed := false
 		for _, ip := range c.previous.IPs {
 			own := ip.Interface == nil || *ip.Interface == index
-			listed = listed || own && ip.Address.String() == address.String()
+			listed = listed || (own && ip.Address.String() == address.String())
 		}
 		if !listed {
 			return missing("address " + address.String())

@@ -20,7 +20,7 @@ import (
 // other plugin calls, which may delete networks that have no endpoints.
 func (b *backend) network(ctx context.Context) (id string, fresh bool, release func(), _ error) {
 	want := &b.conf.network
-	if is, err := b.find(ctx, want.Name); err != nil || is != nil && want.differs(*is) == "" {
+	if is, err := b.find(ctx, want.Name); err != nil || (is != nil && want.differs(*is) == "") {
 		if err != nil {
 			return "", false, nil, err
 		}
@@ -55,7 +55,7 @@ func (b *backend) network(ctx context.Context) (id string, fresh bool, release f
 // find returns the network whose full name or ID equals the name parameter, or nil if there is none.
 func (b *backend) find(ctx context.Context, name string) (*httpapi.Network, error) {
 	n, err := b.getNetwork(ctx, name)
-	if err != nil || n.Name != name && n.ID != name { // the API also matches an ID prefix
+	if err != nil || (n.Name != name && n.ID != name) { // the API also matches an ID prefix
 		return nil, ignoreGone(err)
 	}
 	return &n, nil

@@ -43,5 +43,5 @@ func (a *attachment) markReserved() {
 // covers reports whether a listening socket occupies a port mapping's host address. The bound parameter is the socket's
 // address, which may be a wildcard. The host parameter is the mapping's address, or the zero Addr for the default.
 func covers(bound, host netip.Addr) bool {
-	return bound == host || bound == netip.IPv6Unspecified() || bound == netip.IPv4Unspecified() && !host.Is6()
+	return bound == host || bound == netip.IPv6Unspecified() || (bound == netip.IPv4Unspecified() && !host.Is6())
 }

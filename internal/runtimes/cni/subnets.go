@@ -160,7 +160,7 @@ func (c *configuration) hostLocalRange(o *object) (s subnet) {
 	o.take("rangeEnd", &end)
 	o.check("subnet", s)
 	pool, err := netip.ParsePrefix(s.Subnet)
-	if err != nil || start == "" && end == "" {
+	if err != nil || (start == "" && end == "") {
 		return s
 	}
 	if err := c.setRange(&s, pool, start, end); err != nil {

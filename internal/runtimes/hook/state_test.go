@@ -46,7 +46,7 @@ func FuzzReadState(f *testing.F) {
 	f.Add([]byte(`{"ociVersion":"1.2.0","id":"web1","status":"creating","pid":4242,"bundle":"/srv/web1"}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		state, err := readState(strings.NewReader(string(text)))
-		if err != nil && !errors.Is(err, cnm.Invalid) || err == nil && (state.ID == "" || strings.ContainsAny(state.ID, "/\n ")) {
+		if (err != nil && !errors.Is(err, cnm.Invalid)) || (err == nil && (state.ID == "" || strings.ContainsAny(state.ID, "/\n "))) {
 			t.Errorf("%+v, %v", state, err)
 		}
 	})

@@ -211,7 +211,7 @@ func (n *Node) match(ctx context.Context) error {
 	n.mu.Lock()
 	provider, running, keyed := n.provider, n.agent, n.keyed
 	n.mu.Unlock()
-	if provider == nil || !provider.IsAgent() && !provider.IsManager() {
+	if provider == nil || (!provider.IsAgent() && !provider.IsManager()) {
 		n.stop()
 		return nil
 	}

@@ -227,7 +227,7 @@ func (d *NetworkDB) toSync(all bool) (names []string) {
 			names = append(names, n.silent)
 		}
 		n.silent = ""
-		if !n.joined || n.synced && !all || slices.ContainsFunc(names, n.attached) {
+		if !n.joined || (n.synced && !all) || slices.ContainsFunc(names, n.attached) {
 			continue
 		}
 		peers := d.state.peers(n)

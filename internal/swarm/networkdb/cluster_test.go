@@ -46,7 +46,7 @@ func (m *machines) start(number int, name string) *networkdb.NetworkDB {
 	db := m.startAlone(number, name)
 	var seeds []string
 	for seed := range 3 {
-		if _, ok := m.dbs[seed]; ok && seed != number || m.tolerant {
+		if _, ok := m.dbs[seed]; (ok && seed != number) || m.tolerant {
 			seeds = append(seeds, fmt.Sprintf("10.0.0.%d", seed+1))
 		}
 	}
@@ -158,7 +158,7 @@ func (m *machines) complete(limit time.Duration, network string) time.Duration {
 	m.t.Helper()
 	return within(m.t, limit, "all nodes are members", func() bool {
 		for _, db := range m.dbs {
-			if len(db.ClusterPeers()) != len(m.dbs) || network != "" && len(db.Peers(network)) != len(m.dbs) {
+			if len(db.ClusterPeers()) != len(m.dbs) || (network != "" && len(db.Peers(network)) != len(m.dbs)) {
 				return false
 			}
 		}

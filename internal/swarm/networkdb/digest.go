@@ -58,7 +58,7 @@ func (s *state) offer(name string) (out []sending) {
 		}
 	}
 	members, attachments := s.memberSum(), s.attachmentSum()
-	for len(out) == 0 || len(shared) > 0 && len(out) < offerPackets {
+	for len(out) == 0 || (len(shared) > 0 && len(out) < offerPackets) {
 		d := &message.Digest{Step: message.Offer, Node: s.self, Members: members, Attachments: attachments}
 		for size := 64 + len(s.self); len(shared) > 0; shared = shared[1:] {
 			n := shared[0]
@@ -242,10 +242,10 @@ func (s *state) answerEntries(n *network, theirs *message.NetworkDigest, now tim
 			delete(mine, their.Key)
 			// Request the peer's version if it is newer, or differs at the same Lamport time. Skip the tombstone of an
 			// entry that this node never had.
-			if e == nil && their.Sum != 0 || e != nil && (their.Time > e.time || their.Time == e.time && their.Sum != e.sum) {
+			if (e == nil && their.Sum != 0) || (e != nil && (their.Time > e.time || (their.Time == e.time && their.Sum != e.sum))) {
 				want = append(want, their.Key)
 			}
-			if e != nil && (e.time > their.Time || e.time == their.Time && their.Sum != e.sum) {
+			if e != nil && (e.time > their.Time || (e.time == their.Time && their.Sum != e.sum)) {
 				events = append(events, e.event(n.id, message.Create, now).Encode())
 			}
 		}

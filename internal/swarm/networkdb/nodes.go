@@ -163,7 +163,7 @@ func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time
 	case old == nil && !s.room(known == nil):
 		s.refused++
 		return false
-	case old != nil && (e.Time < old.time || e.Time == old.time && (old.leaving || !leaving)):
+	case old != nil && (e.Time < old.time || (e.Time == old.time && (old.leaving || !leaving))):
 		return false
 	}
 	n := s.network(e.Network)
@@ -229,7 +229,7 @@ func (s *state) correctAttachment(e message.NetworkEvent) {
 	if n != nil {
 		mine = n.members[s.self]
 	}
-	if mine != nil && (e.Time < mine.time || e.Time == mine.time && mine.leaving == (e.Presence == message.Leave)) {
+	if mine != nil && (e.Time < mine.time || (e.Time == mine.time && mine.leaving == (e.Presence == message.Leave))) {
 		return
 	}
 	isMember := mine != nil && !mine.leaving

@@ -157,7 +157,7 @@ func (h *history) do(s step) error {
 		if err = db.CreateEntry("t", network, h.key(s), []byte(value)); err == nil {
 			h.truth[s.node][id] = value
 		}
-		if errors.Is(err, cnm.Exists) || errors.Is(err, cnm.Forbidden) && !h.joined[s.node][network] {
+		if errors.Is(err, cnm.Exists) || (errors.Is(err, cnm.Forbidden) && !h.joined[s.node][network]) {
 			err = nil
 		}
 	case "update", "delete":

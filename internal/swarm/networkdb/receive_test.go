@@ -74,7 +74,7 @@ func TestOffersOfManyNetworks(t *testing.T) {
 		l.networkEvent(message.NetworkEvent{Presence: message.Join, Time: 1, Node: "a", Network: n.id}, false, l.now)
 	}
 	// Each offer is a random sample, so a hundred of them sometimes miss a network.
-	for i := 0; i < 100 || i < 2000 && len(offered) < 1000; i++ {
+	for i := 0; i < 100 || (i < 2000 && len(offered) < 1000); i++ {
 		out := l.offer("a")
 		if len(out) != offerPackets {
 			t.Fatalf("%d packets", len(out))

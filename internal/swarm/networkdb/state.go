@@ -186,7 +186,7 @@ func (s *state) refresh(n *network, id entryID) {
 		if !s.visible(n, e) {
 			continue
 		}
-		if best == nil || e.time > best.time || e.time == best.time && e.owner > best.owner {
+		if best == nil || e.time > best.time || (e.time == best.time && e.owner > best.owner) {
 			best = e
 		}
 	}

@@ -128,7 +128,7 @@ func (s *state) correctEntry(n *network, id entryID, e message.TableEvent, now t
 	}
 	deleted := e.Action == message.Delete
 	if mine == nil || mine.deleted {
-		if deleted || mine != nil && mine.time > e.Time {
+		if deleted || (mine != nil && mine.time > e.Time) {
 			if mine != nil {
 				n.queue.heard(queueID{id, s.self}, e.Time)
 			}

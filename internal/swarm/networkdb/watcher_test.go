@@ -117,7 +117,7 @@ func TestWatcherIsRight(t *testing.T) {
 		}
 		for _, key := range []string{"a", "b", "c"} {
 			value, have := known[key]
-			if e := shown[key]; (e != nil) != have || have && string(e.value) != value {
+			if e := shown[key]; (e != nil) != have || (have && string(e.value) != value) {
 				r.Fatalf("%q is known as %q", key, value)
 			}
 		}

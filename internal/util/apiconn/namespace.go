@@ -22,5 +22,5 @@ func Namespace() string {
 func InNamespace(path string) bool {
 	own, ownErr := os.Stat(ownNamespace)
 	other, err := os.Stat(path)
-	return path == "" || ownErr == nil && err == nil && os.SameFile(own, other)
+	return path == "" || (ownErr == nil && err == nil && os.SameFile(own, other))
 }

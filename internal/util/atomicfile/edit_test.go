@@ -97,7 +97,7 @@ func TestRead(t *testing.T) {
 		{atomicfile.ReadLinked, filepath.Join(folder, "none"), 2, cnm.NotFound},
 	} {
 		got, err := test.read(test.path, test.limit)
-		if !errors.Is(err, test.want) || err == nil && string(got) != "x\n" {
+		if !errors.Is(err, test.want) || (err == nil && string(got) != "x\n") {
 			t.Errorf("read %q, at most %d bytes: got %q, error %v, want %v", test.path, test.limit, got, err, test.want)
 		}
 	}

@@ -48,7 +48,7 @@ func NewDecoder(options map[string]string, known ...[]string) *Decoder {
 func find(given string, known [][]string) (name string, ok bool) {
 	for _, spellings := range known {
 		for _, spelling := range spellings {
-			if given == spelling || !strings.Contains(spelling, ".") && strings.EqualFold(given, spelling) {
+			if given == spelling || (!strings.Contains(spelling, ".") && strings.EqualFold(given, spelling)) {
 				return spellings[0], true
 			}
 		}

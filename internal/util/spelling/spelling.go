@@ -27,7 +27,7 @@ func Near(given string, known []string) []string {
 	least := 0
 	for _, name := range known {
 		d, near := distance(strings.ToLower(given), strings.ToLower(name))
-		if !near || len(names) > 0 && d > least {
+		if !near || (len(names) > 0 && d > least) {
 			continue
 		}
 		if d < least {

@@ -35,8 +35,8 @@ func Covering(first, last netip.Addr, pool netip.Prefix) (netip.Prefix, bool) {
 		p := netip.PrefixFrom(first, bits).Masked()
 		low, high := p.Addr(), Last(p)
 		whole := p == pool
-		firstFits := first == low || whole && (first == low.Next() || first == low.Next().Next())
-		lastFits := last == high || whole && last == high.Prev()
+		firstFits := first == low || (whole && (first == low.Next() || first == low.Next().Next()))
+		lastFits := last == high || (whole && last == high.Prev())
 		if firstFits && lastFits {
 			return p, pool.Contains(first) && pool.Contains(last)
 		}

@@ -50,7 +50,7 @@ func Check(pool netip.Prefix) error {
 // through that bridge are ignored.
 func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate.Route, taken bool) {
 	for _, r := range reached {
-		if !r.Destination.Overlaps(pool) || r.Link == own && !r.Gateway.IsValid() {
+		if !r.Destination.Overlaps(pool) || (r.Link == own && !r.Gateway.IsValid()) {
 			continue
 		}
 		// Keep looking while the route found so far has no link name, as is the case for a multipath route. A route

@@ -108,7 +108,7 @@ func TestCovering(t *testing.T) {
 		{"fd00::/64", "fd00::1:0", "fd00::1:ffff", "fd00::1:0/112"},
 	} {
 		got, ok := subnets.Covering(netip.MustParseAddr(c.first), netip.MustParseAddr(c.last), netip.MustParsePrefix(c.pool))
-		if ok != (c.want != "") || ok && got.String() != c.want {
+		if ok != (c.want != "") || (ok && got.String() != c.want) {
 			t.Errorf("%s to %s of %s: %s, %t, want %q", c.first, c.last, c.pool, got, ok, c.want)
 		}
 	}

@@ -30,13 +30,13 @@ func (w *World) confining(p Probe) (out []Policy) {
 func (w *World) permits(p Probe, fits func(Policy, Destination) bool) bool {
 	all := w.confining(p)
 	return len(all) == 0 || slices.ContainsFunc(all, func(one Policy) bool {
-		return slices.ContainsFunc(one.Allow, func(d Destination) bool { return d.To == "all" && covers(d, p) || fits(one, d) })
+		return slices.ContainsFunc(one.Allow, func(d Destination) bool { return (d.To == "all" && covers(d, p)) || fits(one, d) })
 	})
 }
 
 // covers reports whether a destination has the port of a probe, which is 80 unless it is published.
 func covers(d Destination, p Probe) bool {
-	return d.Ports == "" || p.Port == 0 && d.Ports == "80/"+p.Protocol()
+	return d.Ports == "" || (p.Port == 0 && d.Ports == "80/"+p.Protocol())
 }
 
 // leaves reports whether a probe may go to an address in a range.
@@ -49,7 +49,7 @@ func (w *World) leavesFor(p Probe, container string) bool {
 	e := w.endpoint(container, p.Network)
 	return w.leaves(p, Private) || w.permits(p, func(one Policy, d Destination) bool {
 		service, is := strings.CutPrefix(d.To, "service:")
-		return one.Network == p.Network && covers(d, p) && (d.To == "app="+e.App || is && service == e.Service)
+		return one.Network == p.Network && covers(d, p) && (d.To == "app="+e.App || (is && service == e.Service))
 	})
 }
 
@@ -58,7 +58,7 @@ func (w *World) named(p Probe) Expectation {
 	byAddress, byName := w.leaves(p, Stranger), w.leaves(p, Wildcard)
 	resolves := w.permits(p, func(_ Policy, d Destination) bool { return d.To == Wildcard || d.To == "all" })
 	out, serves := judged(string(Egress), byAddress || byName), !w.Has(p.From.Host, Stopped)
-	out.Must, out.Resolves, out.Refused = byAddress || byName && serves, resolves && serves, !resolves
+	out.Must, out.Resolves, out.Refused = byAddress || (byName && serves), resolves && serves, !resolves
 	return out
 }
 

@@ -112,9 +112,9 @@ func (w *World) allows(policies []Policy, c client, protocol string) bool {
 		neighbour := c.neighbour != "" && c.subnet == p.Network
 		return (len(p.Ports) == 0 || slices.Contains(p.Ports, "80/"+protocol)) && slices.ContainsFunc(p.From, func(from string) bool {
 			if name, is := namedNetwork(from); is {
-				return neighbour && w.connected(c.neighbour, name) || name == c.subnet && name != p.Network
+				return (neighbour && w.connected(c.neighbour, name)) || (name == c.subnet && name != p.Network)
 			}
-			return from == "all" || from == c.in || neighbour && from == "app="+w.endpoint(c.neighbour, p.Network).App
+			return from == "all" || from == c.in || (neighbour && from == "app="+w.endpoint(c.neighbour, p.Network).App)
 		})
 	})
 }
@@ -159,7 +159,7 @@ func (w *World) expect(p Probe) Expectation {
 // MTU of its own link, whatever the container has learned of the path.
 func (w *World) losesFragments(p Probe, receivers []string) bool {
 	narrow := func(host int) bool { return host != 0 && w.Hosts[host-1].Narrow }
-	if !p.UDP || !p.IPv6 || p.Host == 0 && p.Path != Egress && p.Path != Named || p.Host == p.From.Host || !narrow(p.Host) && !narrow(p.From.Host) {
+	if !p.UDP || !p.IPv6 || (p.Host == 0 && p.Path != Egress && p.Path != Named) || p.Host == p.From.Host || (!narrow(p.Host) && !narrow(p.From.Host)) {
 		return false
 	}
 	return slices.ContainsFunc(append(slices.Clone(receivers), p.From.Container), func(name string) bool {
@@ -175,10 +175,10 @@ func (w *World) direct(p Probe, container string) Expectation {
 	if from == "" && w.Network(p.Network).OneInterface && host == p.From.Host {
 		return judged(container, w.allows(w.selecting(container, p.Network), ownGateway, p.Protocol()))
 	}
-	if from != "" && !w.connected(from, p.Network) || from == "" && w.Network(p.Network).Overlay || !w.Linked(p.From.Host, host) {
+	if (from != "" && !w.connected(from, p.Network)) || (from == "" && w.Network(p.Network).Overlay) || !w.Linked(p.From.Host, host) {
 		return Expectation{}
 	}
-	out := judged(container, from == container || w.leavesFor(p, container) && w.allows(w.selecting(container, p.Network), client{Private, p.Network, from}, p.Protocol()))
+	out := judged(container, from == container || (w.leavesFor(p, container) && w.allows(w.selecting(container, p.Network), client{Private, p.Network, from}, p.Protocol())))
 	out.Must = out.Must && (host == p.From.Host || !w.stale(p.Network, host, p.From.Host))
 	return out
 }
@@ -202,7 +202,7 @@ func (w *World) seen(p Probe, host int, entry string) client {
 	switch {
 	case p.From.Host == 0:
 		return client{in: p.From.Outside}
-	case p.Loopback && p.Path == Published || p.From.Container != "" && p.From.Host == p.Host && p.Host == host:
+	case (p.Loopback && p.Path == Published) || (p.From.Container != "" && p.From.Host == p.Host && p.Host == host):
 		if w.Network(entry).OneInterface {
 			return ownGateway
 		}
@@ -244,7 +244,7 @@ func (w *World) Proxied(p Probe) bool {
 		return p.Loopback
 	}
 	entry := w.Entry(p, p.Name)
-	return p.IPv6 && (p.Loopback || !w.Network(entry).IPv6 && w.DefaultRoute(p.Name, true) != Gateway)
+	return p.IPv6 && (p.Loopback || (!w.Network(entry).IPv6 && w.DefaultRoute(p.Name, true) != Gateway))
 }
 
 // Entry returns the network by which a published port enters a container; empty if there is none.
@@ -261,7 +261,7 @@ func (w *World) published(p Probe) Expectation {
 		others = w.guards(p.Name, entry)
 	}
 	switch {
-	case entry == "" || w.Proxied(p) && w.Has(p.Host, Stopped):
+	case entry == "" || (w.Proxied(p) && w.Has(p.Host, Stopped)):
 		return Expectation{}
 	case w.Proxied(p) && p.From.Container != "" && p.From.Host == p.Host: // no SNAT comes before the proxy
 		c := client{in: Private, subnet: w.DefaultRoute(p.From.Container, true)}
@@ -271,7 +271,7 @@ func (w *World) published(p Probe) Expectation {
 }
 
 func (w *World) ingress(p Probe) Expectation {
-	if !w.Network(p.Network).On(p.Host) || p.Loopback && (p.IPv6 || w.Has(p.Host, Stopped)) {
+	if !w.Network(p.Network).On(p.Host) || (p.Loopback && (p.IPv6 || w.Has(p.Host, Stopped))) {
 		return Expectation{}
 	}
 	return w.balance(p, p.Host, func(backend string) (Expectation, bool) {

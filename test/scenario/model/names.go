@@ -104,7 +104,7 @@ func (w *World) resolveBare(p Probe) Expectation {
 		if w.connected(p.Name, network) || w.Service(p.Name).Network == network {
 			p.Path, p.Network = Lookup, network
 			out := w.resolve(p)
-			out.Outdated = out.Outdated || !out.Must && len(out.May) > 0 // another network may answer instead
+			out.Outdated = out.Outdated || (!out.Must && len(out.May) > 0) // another network may answer instead
 			return out
 		}
 	}
@@ -120,10 +120,10 @@ func (w *World) resolveOn(p Probe) Expectation {
 		if !own { // a VIP would not work, so a service has the addresses of its backends
 			out.May = append(out.May, w.tasks(p).May...)
 		}
-		out.Must, out.Outdated = false, out.Outdated || w.Service(p.Name).Name != "" && w.Outage.Host != 0
+		out.Must, out.Outdated = false, out.Outdated || (w.Service(p.Name).Name != "" && w.Outage.Host != 0)
 		return out
 	}
-	if !own || p.IPv6 && !n.IPv6 || w.Has(p.From.Host, Stopped) {
+	if !own || (p.IPv6 && !n.IPv6) || w.Has(p.From.Host, Stopped) {
 		return Expectation{}
 	}
 	return w.lookup(p)

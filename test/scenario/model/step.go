@@ -94,7 +94,7 @@ func (s Service) apply(w *World) bool {
 func (p Policy) apply(w *World) bool {
 	n := w.Network(p.Network)
 	for _, from := range p.From {
-		if name, is := namedNetwork(from); is && (!w.Network(name).On(p.Host) || n.Overlay && !w.Network(name).Overlay) {
+		if name, is := namedNetwork(from); is && (!w.Network(name).On(p.Host) || (n.Overlay && !w.Network(name).Overlay)) {
 			return false
 		}
 	}
@@ -104,7 +104,7 @@ func (p Policy) apply(w *World) bool {
 
 func (e Endpoint) apply(w *World) bool {
 	c, n := w.Container(e.Container), w.Network(e.Network)
-	possible := w.editable(n, c.Host) || e.Spare && n.Overlay && w.Outage.Host != c.Host
+	possible := w.editable(n, c.Host) || (e.Spare && n.Overlay && w.Outage.Host != c.Host)
 	possible = possible && (c.Runtime == NoRuntime || len(w.EndpointsOf(c.Name)) == 0)
 	if c.Name == "" || !possible || w.connected(e.Container, e.Network) || w.Service(e.Service).Name != e.Service {
 		return false

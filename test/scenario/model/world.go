@@ -210,7 +210,7 @@ func (w *World) endpoint(container, network string) Endpoint {
 const accessSandbox = "dnet-host"
 
 func (w *World) connected(container, network string) bool {
-	return w.endpoint(container, network) != Endpoint{} || container == accessSandbox && w.Network(network).HostAccess
+	return w.endpoint(container, network) != Endpoint{} || (container == accessSandbox && w.Network(network).HostAccess)
 }
 
 // sender returns the container that a probe comes from on its network; empty for a host without access.

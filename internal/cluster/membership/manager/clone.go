@@ -104,7 +104,7 @@ func (m *Manager) hold(host *membership.Host, successor netip.Addr) {
 				moved, cleared = true, nil
 			case <-time.After(addressCheck):
 			}
-			if (moved || !superseded && membership.IsLocal(m.Network, host.LinkAddress())) && m.release(ctx, stopSeeking) {
+			if (moved || (!superseded && membership.IsLocal(m.Network, host.LinkAddress()))) && m.release(ctx, stopSeeking) {
 				break
 			}
 		}

@@ -28,7 +28,7 @@ func (m *Manager) repairFiles() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i, known := range m.damage { // an operator or another host may have replaced it
-		m.damage[i].Repaired = known.Repaired || membership.FatalDamage(found) == nil && indexOfFile(found, known.File) < 0
+		m.damage[i].Repaired = known.Repaired || (membership.FatalDamage(found) == nil && indexOfFile(found, known.File) < 0)
 	}
 	for _, d := range found {
 		i := indexOfFile(m.damage, d.File)

@@ -102,7 +102,7 @@ func (m *Manager) startJoined() error {
 // cutOff reports whether this host is in a cluster that it cannot reach, or whose credentials it has lost.
 func (m *Manager) cutOff() bool {
 	table, err := m.table()
-	return m.current.Held() != nil || err == nil && table.NoQuorum() || membership.FatalDamage(m.dir.Inspect()) != nil
+	return m.current.Held() != nil || (err == nil && table.NoQuorum()) || membership.FatalDamage(m.dir.Inspect()) != nil
 }
 
 // joinAgain joins the cluster that this host is cut off from. The host keeps its ID and its containers. It returns

@@ -246,8 +246,8 @@ func (r *reconciler) syncMember(all []members.Member) (*membership.Host, error) 
 	//     ID here.)
 	//   - The member has no data yet and its peers have changed. A first start needs the exact peer list. Only the data
 	//     tells: the list may be older than the member's start, or than the loss of its data.
-	replace := is.Member != was.Member || was.MemberID != 0 && is.MemberID != was.MemberID ||
-		is.Member && !r.dir.HasLog() && was.Peers != nil && !slices.Equal(peers, was.Peers)
+	replace := is.Member != was.Member || (was.MemberID != 0 && is.MemberID != was.MemberID) ||
+		(is.Member && !r.dir.HasLog() && was.Peers != nil && !slices.Equal(peers, was.Peers))
 	if !replace && is.MemberID == was.MemberID && slices.Equal(is.Stores, was.Stores) && is.Known.Equal(was.Known) && slices.Equal(is.Learners, was.Learners) {
 		return was, nil
 	}
@@ -312,7 +312,7 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 	own, _ := r.state()
 	choosing := len(voters) < members.Enough && len(admitted)-workers >= members.Enough
 	for _, h := range all {
-		if a, ok := admitted[h.ID]; !ok || a.Worker || !canBeMember(h, own.Address) && !slices.Contains(voters, h.Address) {
+		if a, ok := admitted[h.ID]; !ok || a.Worker || (!canBeMember(h, own.Address) && !slices.Contains(voters, h.Address)) {
 			continue
 		}
 		alive := !silent[h.ID]

@@ -77,7 +77,7 @@ func (m *Manager) checkRecovery(ctx context.Context, host *membership.Host) (is 
 	m.mu.Lock()
 	superseded := m.successor.IsValid()
 	m.mu.Unlock()
-	if held := m.current.Held(); isDamage(held) || errors.As(held, new(cloneError)) || held != nil && superseded {
+	if held := m.current.Held(); isDamage(held) || errors.As(held, new(cloneError)) || (held != nil && superseded) {
 		return is, succession, whyHeld(m.current)
 	}
 	if !m.hasData(host) {

@@ -70,7 +70,7 @@ func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 	for _, m := range members {
 		_, known := alive[m.Address]
 		switch {
-		case m.Address != own && (!known || m.Learner && !alive[m.Address]):
+		case m.Address != own && (!known || (m.Learner && !alive[m.Address])):
 			c.remove = append(c.remove, m.ID) // the member's host has left the cluster, or the member is a learner whose host is down
 		case m.Learner:
 			learners = append(learners, m)

@@ -63,5 +63,5 @@ func usable(subnet netip.Prefix, address netip.Addr) bool {
 	if !subnet.Contains(address) {
 		return false
 	}
-	return subnet.Bits() >= address.BitLen()-1 || address != subnet.Addr() && (address.Is6() || subnet.Contains(address.Next()))
+	return subnet.Bits() >= address.BitLen()-1 || (address != subnet.Addr() && (address.Is6() || subnet.Contains(address.Next())))
 }

@@ -172,7 +172,7 @@ func (c *commit) amongHosts(is *cluster.Host) error {
 		sameKey := func(p cluster.Peer) bool {
 			return slices.ContainsFunc(is.Keys, func(own cluster.Peer) bool { return own.Key == p.Key })
 		}
-		if id != c.ID && (is.Address.IsValid() && is.Address == other.Address || slices.ContainsFunc(other.Keys, sameKey)) {
+		if id != c.ID && ((is.Address.IsValid() && is.Address == other.Address) || slices.ContainsFunc(other.Keys, sameKey)) {
 			return fmt.Errorf("host %q has that address or WireGuard key", other.Name)
 		}
 	}

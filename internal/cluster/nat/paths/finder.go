@@ -78,7 +78,7 @@ func (f *Finder) Await(ctx context.Context) Verdict {
 		if verdict == Relayed && since.IsZero() {
 			since = time.Now()
 		}
-		if verdict == Direct || verdict == Relayed && time.Since(since) > seekTicks*tickTime {
+		if verdict == Direct || (verdict == Relayed && time.Since(since) > seekTicks*tickTime) {
 			return verdict
 		}
 		select {
@@ -91,7 +91,7 @@ func (f *Finder) Await(ctx context.Context) Verdict {
 
 func (f *Finder) verdict() (best Verdict) {
 	status := f.Status()
-	if r := status.Reach; status.Alone || !r.Testing && !r.Blocked && !r.NAT && !r.Translated {
+	if r := status.Reach; status.Alone || (!r.Testing && !r.Blocked && !r.NAT && !r.Translated) {
 		return Direct
 	}
 	for _, p := range status.Paths {

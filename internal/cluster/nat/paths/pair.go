@@ -82,7 +82,7 @@ func (p *pair) find(at netip.AddrPort) *candidate {
 // record but still answers pings, it is kept as though it had been learned from the peer's traffic.
 func (p *pair) offer(now int64, offered []candidate) {
 	for _, c := range p.candidates {
-		c.learned = c.learned || c.rank != relayed && c.alive(now)
+		c.learned = c.learned || (c.rank != relayed && c.alive(now))
 	}
 	p.candidates = slices.DeleteFunc(p.candidates, func(c *candidate) bool {
 		return !c.learned && !slices.ContainsFunc(offered, func(o candidate) bool { return o.at == c.at })

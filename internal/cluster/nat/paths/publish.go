@@ -112,7 +112,7 @@ func (s *search) judge(was cluster.Reach) (testing, blocked bool) {
 			}
 			direct := pair.find(pair.recorded).alive(s.now)
 			asked, answered = true, answered || direct
-			detoured = detoured || !direct && pair.current != nil && !p.Reach.Blocked
+			detoured = detoured || (!direct && pair.current != nil && !p.Reach.Blocked)
 		}
 	}
 	s.tested = cmp.Or(s.tested, s.now)

@@ -172,7 +172,7 @@ func (f *Feature) check(ctx context.Context, before, after *cnm.View, c *cnm.Cha
 	}
 	joins := slices.ContainsFunc(c.Endpoints, func(p cnm.Pair[cnm.Endpoint]) bool { return cnm.Joins(p) && p.Is.SandboxID == id })
 	was := cnm.EgressOf(before, before.Sandbox(id))
-	gains := len(edited(c)) > 0 && (len(is.Policies) > len(was.Policies) || was.Audit && !is.Audit)
+	gains := len(edited(c)) > 0 && (len(is.Policies) > len(was.Policies) || (was.Audit && !is.Audit))
 	if !joins && !gains {
 		return nil
 	}
@@ -206,7 +206,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			f.containers.Delete(id)
 		}
 	}
-	if holds || handsOver(v, c) && f.now.Load().used() {
+	if holds || (handsOver(v, c) && f.now.Load().used()) {
 		c.AfterUnlock(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindHold, "") })
 	}
 	if c.Repair && slices.ContainsFunc(c.Applied, func(a netstate.Change) bool { i, _ := a.Object.(netstate.Intent); return i.IsEgress() }) {

@@ -47,7 +47,7 @@ func later(a, b time.Time) time.Time {
 // until returns the time at which the DNS answer h expires, and no longer allows traffic to its address. It returns the
 // zero Time if the policies do not allow the name or do not trust the answer.
 func (r *rules) until(h holder) time.Time {
-	if h.forgeable && !r.Audit || !r.resolves(h.name) {
+	if (h.forgeable && !r.Audit) || !r.resolves(h.name) {
 		return time.Time{}
 	}
 	return later(h.valid, h.used.Add(r.keepOpen(h.name)))

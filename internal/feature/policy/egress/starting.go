@@ -44,7 +44,7 @@ func isNew(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime }
 // recorded or audited.
 func (f *Feature) expects(m *moment, o Observer) bool {
 	return slices.ContainsFunc(m.starting(), func(sb *cnm.Sandbox) bool {
-		return isNew(sb) && (o.Recording() && o.Records(sb.ID) || mayBeAudited(f.Core.View(), sb))
+		return isNew(sb) && ((o.Recording() && o.Records(sb.ID)) || mayBeAudited(f.Core.View(), sb))
 	})
 }
 

@@ -20,7 +20,7 @@ func (f *Feature) reportedLater(s sighting) bool {
 			return true
 		}
 	}
-	if s.To.Container == nil || s.To.Container.Node == f.Node && !s.routed {
+	if s.To.Container == nil || (s.To.Container.Node == f.Node && !s.routed) {
 		return false
 	}
 	selecting, allowing := f.inbound(s)
@@ -99,7 +99,7 @@ func (f *Feature) inbound(s sighting) (selecting, allowing []string) {
 	for _, m := range to.memberships {
 		// Normally only the policies of the destination network apply. For traffic that arrives through a gateway link
 		// or a published port, the policies of all the container's networks apply.
-		if m.network == s.To.Network || s.inbound && (s.at.gateway || s.uncounted) {
+		if m.network == s.To.Network || (s.inbound && (s.at.gateway || s.uncounted)) {
 			rules = append(rules, cnm.RulesFor(v.Network(m.networkID), m.labels)...)
 		}
 	}

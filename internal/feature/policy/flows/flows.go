@@ -123,7 +123,7 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 		// Switch the sandbox to the current flow recordings in two cases only. The first is a repair, which compares the
 		// new rules with the kernel's actual state. The second is a switch that leaves the sandbox's logging rules
 		// unchanged. Other switches are unsafe, because an ordinary commit compares only with the previous desired state.
-		if was := f.appliedTo(id); len(was)+len(current) > 0 && (c.Found != nil && c.Repair || !f.outdated(v, id, current)) {
+		if was := f.appliedTo(id); len(was)+len(current) > 0 && ((c.Found != nil && c.Repair) || !f.outdated(v, id, current)) {
 			f.setApplied(id, current)
 			u.Push("roll back the flow recording", func(context.Context) error { f.setApplied(id, was); return nil })
 		}

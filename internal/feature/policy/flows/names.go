@@ -45,7 +45,7 @@ func (n *names) add(name string, address netip.Addr) {
 		others := slices.DeleteFunc(slices.Clone(all), func(other string) bool { return other == name })
 		all = append([]string{name}, others[:min(len(others), maxNames-1)]...)
 	}
-	if n.recent == nil || len(n.recent) >= maxAddresses && n.recent[address] == nil {
+	if n.recent == nil || (len(n.recent) >= maxAddresses && n.recent[address] == nil) {
 		n.recent, n.older = make(map[netip.Addr][]string), n.recent
 	}
 	n.recent[address] = all

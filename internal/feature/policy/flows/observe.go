@@ -77,7 +77,7 @@ type sighting struct {
 
 func (f *Feature) observe(p netstate.LoggedPacket, now time.Time) {
 	s, found := f.sight(p)
-	if !found || s.Verdict == Allowed && !s.inbound && f.reportedLater(s) {
+	if !found || (s.Verdict == Allowed && !s.inbound && f.reportedLater(s)) {
 		return
 	}
 	c := connection{from: p.From, to: p.To, protocol: p.Protocol, dropped: s.Verdict == Dropped}
@@ -153,5 +153,5 @@ func (f *Feature) sight(p netstate.LoggedPacket) (s sighting, found bool) {
 	s.From.Service = ""
 	// A bridge floods frames for an unknown MAC address to all ports. So ignore the packet unless its destination is the
 	// container for which it was logged (s.at).
-	return s, s.To.Container == s.at.Container || s.To.Container != nil && s.To.Container.ID == s.at.ID
+	return s, s.To.Container == s.at.Container || (s.To.Container != nil && s.To.Container.ID == s.at.ID)
 }

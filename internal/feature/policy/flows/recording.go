@@ -53,7 +53,7 @@ func selects(recordings []Recording, v *cnm.View, sandboxID string) bool {
 }
 
 func covers(recordings []Recording, c *Container) bool {
-	return len(c.memberships) > 0 && slices.ContainsFunc(recordings, func(r Recording) bool { return r.has(c) || c.pending() && (!r.Shared || c.shared) })
+	return len(c.memberships) > 0 && slices.ContainsFunc(recordings, func(r Recording) bool { return r.has(c) || (c.pending() && (!r.Shared || c.shared)) })
 }
 
 // Record starts a recording, or replaces the recording with the same name. It returns once the connections of the

@@ -99,7 +99,7 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 // describe does nothing if the container has meanwhile left all its networks, or all its multi-host networks. With the
 // new description, filters would no longer match the container's flows.
 func (t *table) describe(was, is *Container, policies func(*Container, Verdict) []string) {
-	if was.shared && !is.shared || len(is.memberships) == 0 {
+	if (was.shared && !is.shared) || len(is.memberships) == 0 {
 		return
 	}
 	var own []*entry

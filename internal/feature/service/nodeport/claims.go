@@ -198,7 +198,7 @@ func (f *Feature) keep(outcome *contest, s *service, record *cnm.Endpoint, now i
 	parts, kept := maps.Collect(outcome.parts(slices.Concat(s.ports, s.kept()))), s.kept()
 	for _, key := range slices.SortedFunc(maps.Keys(parts), portKey.compare) {
 		needed := outcome.contested[key] && outcome.wins(s, key) && publishesPort(s.ports, key)
-		if publishesPort(record.IngressPorts, key) || !needed && !publishesPort(kept, key) {
+		if publishesPort(record.IngressPorts, key) || (!needed && !publishesPort(kept, key)) {
 			continue
 		}
 		id := keptPort{record.ID, key}

@@ -29,7 +29,7 @@ func filters(v *cnm.View, wanted map[portKey]publication) (out []netstate.Intent
 		ports := key.binding(p.port, p.count)
 		for _, m := range p.members {
 			for _, target := range m.targets {
-				if m.endpoint == nil || !target.IsValid() || key.floating.IsValid() && key.floating.Is4() != target.Is4() {
+				if m.endpoint == nil || !target.IsValid() || (key.floating.IsValid() && key.floating.Is4() != target.Is4()) {
 					continue
 				}
 				e, own := entrance{key.protocol, key.port, target}, policy.ServiceFilter(v, m.endpoint, target, ports)

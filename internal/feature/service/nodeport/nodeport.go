@@ -93,7 +93,7 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 		if f.Rootless && p.Is != nil && len(p.Is.IngressPorts) > 0 && (p.Was == nil || len(p.Was.IngressPorts) == 0) {
 			return cnm.E("", cnm.Unsupported, errors.New("a rootless daemon cannot publish services; publish the container's port with --publish"))
 		}
-		if p.Is == nil || len(p.Is.IngressPorts) == 0 || c.Repair || c.LocalOnly || p.Was != nil && slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts) {
+		if p.Is == nil || len(p.Is.IngressPorts) == 0 || c.Repair || c.LocalOnly || (p.Was != nil && slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts)) {
 			continue
 		}
 		if err := checkHosts(v, v.With(c).Network(p.Is.NetworkID), p.Is.IngressPorts, cmp.Or(p.Was, &cnm.Endpoint{}).IngressPorts); err != nil {
@@ -134,7 +134,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	// Make the operation wait for the published ports to be refreshed if a backend leaves or is disabled, or if a
 	// policy changes. When the operation returns, the new policy is then in force, and no port forwards to a disabled
 	// backend or to a backend's former address.
-	if f.followBackends(v, c) && (slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(c.Endpoints, cnm.ChangesMembership)) ||
+	if (f.followBackends(v, c) && (slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(c.Endpoints, cnm.ChangesMembership))) ||
 		slices.ContainsFunc(policy.ChangedForServices(v, c), f.publishes) {
 		c.AfterUnlock(f.Await)
 	}
@@ -172,7 +172,7 @@ func (f *Feature) affected(networkID string, p cnm.Pair[cnm.RemoteEndpoints]) bo
 
 // concerns reports whether a change to a record may affect the published ports.
 func (f *Feature) concerns(ep *cnm.Endpoint) bool {
-	return len(ep.IngressPorts)+len(ep.PortClaims) > 0 || (ep.Balanced || len(ep.MemberOf()) > 0) && f.publishes(ep.NetworkID)
+	return len(ep.IngressPorts)+len(ep.PortClaims) > 0 || ((ep.Balanced || len(ep.MemberOf()) > 0) && f.publishes(ep.NetworkID))
 }
 
 func (f *Feature) followNetworks(c *cnm.Change) {

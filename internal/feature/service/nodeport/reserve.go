@@ -55,7 +55,7 @@ func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (
 // isNamed reports whether this host's name is in hosts. An empty list means all hosts.
 func (f *Feature) isNamed(hosts []string) bool {
 	name, err := f.Core.Hostname()
-	return len(hosts) == 0 || err == nil && slices.Contains(hosts, name)
+	return len(hosts) == 0 || (err == nil && slices.Contains(hosts, name))
 }
 
 // hold binds ports on each of p's addresses that the host currently has, or on all addresses if p names none. An address that is

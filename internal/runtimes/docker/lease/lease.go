@@ -247,7 +247,7 @@ func (b *Book) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Ad
 			return cnm.Address{Prefix: netip.PrefixFrom(r.Address, p.Prefix.Bits())}, nil
 		}
 	}
-	r.Serial = r.Serial || p != nil && p.Serial
+	r.Serial = r.Serial || (p != nil && p.Serial)
 	got, err := b.manager.RequestAddress(ctx, r)
 	if err != nil {
 		return cnm.Address{}, err

@@ -214,7 +214,7 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 // result is false if the namespace does not exist yet. Docker 28 and later create the namespace before Join. On a
 // network that Docker created, Docker resolves all names, so our server runs only if the network has egress policies.
 func (s *Server) resolvesInside(n *engine.Network, ep *engine.Endpoint, namespace string) bool {
-	if wanted := ep.Labels[LabelNetwork] != "" || n.HasEgress() && s.EngineSocket != ""; !wanted || namespace == "" {
+	if wanted := ep.Labels[LabelNetwork] != "" || (n.HasEgress() && s.EngineSocket != ""); !wanted || namespace == "" {
 		return false
 	}
 	alive, err := netns.Alive(namespace)
@@ -357,7 +357,7 @@ func (s *Server) expectGateway(ctx context.Context, leaving *engine.Endpoint) er
 	if sb == nil || leaving.SeeksGateway || !slices.ContainsFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.SeeksGateway }) {
 		return nil
 	}
-	if c := cnm.EgressOf(v, sb); !c.Selected() || c.Audit || !leaving.Gateway4.IsValid() && !leaving.Gateway6.IsValid() {
+	if c := cnm.EgressOf(v, sb); !c.Selected() || c.Audit || (!leaving.Gateway4.IsValid() && !leaving.Gateway6.IsValid()) {
 		return nil
 	}
 	return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {

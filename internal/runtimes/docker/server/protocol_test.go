@@ -160,7 +160,7 @@ func TestEachMethod(t *testing.T) {
 	for _, method := range order {
 		for _, a := range asked[method] {
 			got := ask(t, s, http.MethodPost, method, a.body)
-			if a.err == "" && (got.status != http.StatusOK || !strings.Contains(got.text, a.answer)) || !strings.Contains(got.Err, a.err) || (a.err == "") != (got.Err == "") {
+			if (a.err == "" && (got.status != http.StatusOK || !strings.Contains(got.text, a.answer))) || !strings.Contains(got.Err, a.err) || (a.err == "") != (got.Err == "") {
 				t.Errorf("%s %s: status %d: %s\nwant %s%s", method, a.body, got.status, got.text, a.answer, a.err)
 			}
 		}
@@ -234,7 +234,7 @@ func TestEndpointGarbage(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := portBindings(value)
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
 	}

@@ -126,7 +126,7 @@ func isLocalName(host string) bool {
 		host = name
 	}
 	address, err := netip.ParseAddr(strings.Trim(host, "[]"))
-	return host == "localhost" || err == nil && address.IsLoopback()
+	return host == "localhost" || (err == nil && address.IsLoopback())
 }
 
 func (s *server) serve(c command, w http.ResponseWriter, r *http.Request) {
