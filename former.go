@@ -112,7 +112,8 @@ func (c *controller) former(ctx context.Context) (found []*formerNetwork, err er
 			}
 			// Skip networks that were being deleted, and swarm networks, which the swarm managers supply. Also skip the
 			// default network if no containers are running, because Docker then re-creates it.
-			if n.InDelete || (n.Scope != "" && n.Scope != string(cnm.Local)) || (n.isDefault() && !c.adopting()) {
+			ofSwarm := n.Scope != "" && n.Scope != string(cnm.Local)
+			if n.InDelete || ofSwarm || (n.isDefault() && !c.adopting()) {
 				continue
 			}
 			if value, err := tx.Get(formerBridges + id + "/"); err == nil {

@@ -78,7 +78,8 @@ func (s spans) count() (total uint64) {
 // valid reports whether the ranges are sorted, separate, and below limit.
 func (s spans) valid(limit uint64) bool {
 	for i, run := range s {
-		if run.First > run.Last || run.Last >= limit || (i > 0 && (run.First <= s[i-1].Last || run.First == s[i-1].Last+1)) {
+		touchesPrevious := i > 0 && (run.First <= s[i-1].Last || run.First == s[i-1].Last+1)
+		if run.First > run.Last || run.Last >= limit || touchesPrevious {
 			return false
 		}
 	}

@@ -127,7 +127,8 @@ func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Differe
 		err = errors.Join(err, e.core.RepairKept(ctx, r))
 	}
 	// Until the cluster store has answered, a restart needs the losses to save this host's services.
-	if !options.DryRun && options.Sandbox == "" && !e.config.Transient && e.core.Running() == nil && (e.shared == nil || e.shared.Synced()) {
+	fullRepair := !options.DryRun && options.Sandbox == "" && !e.config.Transient
+	if fullRepair && e.core.Running() == nil && (e.shared == nil || e.shared.Synced()) {
 		err = errors.Join(err, e.core.ForgetLosses(ctx))
 	}
 	slices.SortStableFunc(r.Differences, func(a, b Difference) int { return strings.Compare(a.Subject, b.Subject) })

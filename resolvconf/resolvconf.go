@@ -169,7 +169,8 @@ func GetNameservers(resolvConf []byte, kind int) []string {
 	out := []string{}
 	for line := range strings.Lines(string(resolvConf)) {
 		server, ok := nameserver(line)
-		if ok && (kind == types.IP || (kind == types.IPv4 && server.Is4()) || (kind == types.IPv6 && server.Is6())) {
+		ofFamily := (kind == types.IPv4 && server.Is4()) || (kind == types.IPv6 && server.Is6())
+		if ok && (kind == types.IP || ofFamily) {
 			out = append(out, values(line, "nameserver")[0])
 		}
 	}

@@ -77,8 +77,8 @@ func (s segment) follows(previous segment) bool {
 	sameIP := same(ip, ip+4) && same(ip+6, s.tcp)
 	if s.is4() {
 		const dontFragment = 0x40 // with DF set, the IP ID is meaningless (RFC 6864)
-		sameIP = same(ip, ip+2) && same(ip+6, ip+10) && same(ip+12, s.tcp) &&
-			(s.packet[ip+6]&dontFragment != 0 || get16(s.packet[ip+4:]) == get16(previous.packet[ip+4:])+1)
+		idFollows := s.packet[ip+6]&dontFragment != 0 || get16(s.packet[ip+4:]) == get16(previous.packet[ip+4:])+1
+		sameIP = same(ip, ip+2) && same(ip+6, ip+10) && same(ip+12, s.tcp) && idFollows
 	}
 	return sameIP && same(0, 4) && same(6, outerUDPAt+4) && same(vxlanAt, ip) && same(s.tcp, s.tcp+tcpSequence) &&
 		same(s.tcp+tcpAck, s.tcp+tcpFlags) && same(s.tcp+tcpFlags+1, s.tcp+tcpChecksum) && same(s.tcp+tcpChecksum+2, s.payload)
@@ -92,8 +92,11 @@ func coalesce(buffer []byte, packets [][]byte, offset int, tunnelType byte) (h h
 	first, ok := parseSegment(packets[0][offset:])
 	for last := first; ok && taken < len(packets) && last.size() == first.size(); taken++ {
 		next, ok := parseSegment(packets[taken][offset:])
-		if !ok || next.size() > first.size() || len(packet)+next.size() >= 1<<16 || !next.follows(last) ||
-			!next.intact() || (taken == 1 && !first.intact()) {
+		fits := ok && next.size() <= first.size() && len(packet)+next.size() < 1<<16
+		if !fits || !next.follows(last) {
+			break
+		}
+		if !next.intact() || (taken == 1 && !first.intact()) {
 			break
 		}
 		packet, last = append(packet, next.packet[next.payload:]...), next

@@ -29,8 +29,8 @@ func newSegmenter(h header, packet []byte) segmenter {
 		return segmenter{header: h, packet: packet}
 	}
 	tcp, kind := h.checksumStart, h.gsoType&^gsoInTunnel
-	if (kind != gsoTCP4 && kind != gsoTCP6) || h.flags&needsChecksum == 0 || h.segmentSize == 0 ||
-		tcp+tcpSize > len(packet) || h.innerIP > tcp || ipHeaderSize(packet[h.innerIP:tcp]) == 0 {
+	isTSO := (kind == gsoTCP4 || kind == gsoTCP6) && h.flags&needsChecksum != 0 && h.segmentSize != 0
+	if !isTSO || tcp+tcpSize > len(packet) || h.innerIP > tcp || ipHeaderSize(packet[h.innerIP:tcp]) == 0 {
 		return segmenter{}
 	}
 	if h.gsoType&gsoInTunnel != 0 && (h.outerUDP+udpSize > h.innerIP || ipHeaderSize(packet[:h.outerUDP]) == 0) {

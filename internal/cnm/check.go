@@ -26,7 +26,8 @@ func (n *Network) Check() error {
 	if n.Ingress && (!n.Dynamic || !n.BalancerIP.Is4()) {
 		return E("", Unsupported, errors.New("an ingress network comes from the manager of a swarm, with an IPv4 address for this host's load balancer; other services publish ports without one"))
 	}
-	if n.ConfigOnly && (n.ConfigFrom != "" || n.Internal || n.Attachable || n.Scope != "") {
+	moreThanConfig := n.ConfigFrom != "" || n.Internal || n.Attachable || n.Scope != ""
+	if n.ConfigOnly && moreThanConfig {
 		return E("", Forbidden, errors.New("a config-only network cannot use another's configuration, be internal or attachable, or have a scope; set these on the networks that use it"))
 	}
 	for i, pool := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {

@@ -225,7 +225,10 @@ func (d Destination) checkName() error {
 // PlainDomain reports whether a DNS name has only labels of lower-case letters, digits, '-' and '_'.
 func PlainDomain(name string) bool {
 	for label := range strings.SplitSeq(name, ".") {
-		odd := strings.ContainsFunc(label, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' })
+		odd := strings.ContainsFunc(label, func(r rune) bool {
+			letter, digit := r >= 'a' && r <= 'z', r >= '0' && r <= '9'
+			return !letter && !digit && r != '-' && r != '_'
+		})
 		if odd || label == "" || len(label) > maxPolicyName {
 			return false
 		}

@@ -71,7 +71,8 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 				// label selector therefore cannot match later. A selector by name still can, because aliases are
 				// reported last.
 				_, byName := p.To[LabelName]
-				out.Pending = out.Pending || (!p.Egress.Audit && labels[LabelRuntimeLabels] == LabelsPending && (byName || sb.Runtime.Name == ""))
+				maySelect := labels[LabelRuntimeLabels] == LabelsPending && (byName || sb.Runtime.Name == "")
+				out.Pending = out.Pending || (!p.Egress.Audit && maySelect)
 			case p.Egress.Audit:
 				audits = append(audits, EgressPolicy{p, n})
 			case !Selected(p.To, labels):
@@ -229,7 +230,9 @@ func PublicAddress(address netip.Addr) (netip.Addr, bool) {
 	switch {
 	case !address.IsGlobalUnicast() || address.IsPrivate() || address.Is4In6():
 		return address, false
-	case address.Is4() && (bytes[0] == 0 || bytes[0] >= 240 || (bytes[0] == 100 && bytes[1]&0xc0 == 64)): // 0/8, 240/4, 100.64/10 (RFC 6598)
+	case address.Is4() && (bytes[0] == 0 || bytes[0] >= 240): // 0/8, 240/4
+		return address, false
+	case address.Is4() && bytes[0] == 100 && bytes[1]&0xc0 == 64: // 100.64/10 (RFC 6598)
 		return address, false
 	case address.Is6() && string(bytes[:4]) == "\x00\x64\xff\x9b": // NAT64 (RFC 6052, RFC 8215)
 		return PublicAddress(netip.AddrFrom4([4]byte(bytes[12:])))

@@ -224,12 +224,18 @@ const maxPolicyName = 63
 
 func checkPolicyName(name string) error {
 	word := func(r rune) bool {
-		return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || r == '-' || r == '_'
+		return alphanumeric(r) || r == '-' || r == '_'
 	}
 	if name == "" || len(name) > maxPolicyName || strings.ContainsFunc(name, func(r rune) bool { return !word(r) }) {
 		return invalid("policy %q: want a name of 1 to %d letters, digits, '-' and '_'", name, maxPolicyName)
 	}
 	return nil
+}
+
+// alphanumeric reports whether r is an ASCII letter or digit.
+func alphanumeric(r rune) bool {
+	letter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+	return letter || (r >= '0' && r <= '9')
 }
 
 // NumberPolicies assigns an unused Number to each new policy of the network. Cluster networks use the upper half of the

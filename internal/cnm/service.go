@@ -118,7 +118,7 @@ func (e *Endpoint) checkService() error {
 func (p ServicePort) check() error {
 	const longest = 15 // maximum length of a port name: RFC 6335 section 5.1
 	letter := func(r rune) bool {
-		return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || r == '-'
+		return alphanumeric(r) || r == '-'
 	}
 	if p.Name == "" || len(p.Name) > longest || strings.ContainsFunc(p.Name, func(r rune) bool { return !letter(r) }) {
 		return invalid("port %q: want a name of 1 to %d letters, digits and hyphens, such as http", p.Name, longest)

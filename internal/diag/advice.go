@@ -25,8 +25,9 @@ func (s *scene) advisable(c survey.Chain) bool {
 	// With an iptables backend, we share the filter table's FORWARD chain with other programs. Ignore that chain,
 	// because our rules precede theirs.
 	shared := map[string]string{"iptables-nft": "filter", "iptables-legacy": "filter (legacy)"}[s.backend]
-	return !ours(c) && c.Family != "bridge" && c.Family != "arp" && strings.HasSuffix(c.Table, " (legacy)") == (c.Table == "filter (legacy)") &&
-		(c.Table != shared || c.Name != "FORWARD" || c.Family == "inet")
+	isShared := c.Table == shared && c.Name == "FORWARD" && c.Family != "inet"
+	legacyNonFilter := strings.HasSuffix(c.Table, " (legacy)") && c.Table != "filter (legacy)"
+	return !ours(c) && c.Family != "bridge" && c.Family != "arp" && !legacyNonFilter && !isShared
 }
 
 // firewallLinks returns name patterns for the links whose traffic a host firewall must accept at a netfilter hook. If a
@@ -167,7 +168,8 @@ func (s *scene) forwardCommand(key string) string {
 func (s *scene) advertisedLinks() []survey.Link {
 	return slices.DeleteFunc(slices.Clone(s.machine.Host.Links), func(l survey.Link) bool {
 		routed := slices.ContainsFunc(s.machine.Host.Routes, func(r survey.Route) bool { return r.Link == l.Name && r.Gateway.IsValid() })
-		return l.AcceptRA != 1 || (!routed && l.Kind != "") || !l.Up || l.Loop || l.Master != ""
+		isUplink := routed || l.Kind == ""
+		return l.AcceptRA != 1 || !isUplink || !l.Up || l.Loop || l.Master != ""
 	})
 }
 

@@ -236,5 +236,8 @@ func (w *walk) bridged(bridge string) bool {
 		}
 	}
 	key := map[bool]string{false: keyBridged4, true: keyBridged6}[w.destination.Is6()]
-	return w.machine.Sysctls[key] != "1" || ((w.sparedByLimit(bridge) || w.withinLimit(bridge)) && w.passesEarly(w.hostFilter(), w.packet(bridge, bridge)) && w.foreign(bridge, bridge))
+	if w.machine.Sysctls[key] != "1" {
+		return true
+	}
+	return (w.sparedByLimit(bridge) || w.withinLimit(bridge)) && w.passesEarly(w.hostFilter(), w.packet(bridge, bridge)) && w.foreign(bridge, bridge)
 }

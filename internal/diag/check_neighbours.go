@@ -30,7 +30,8 @@ func remoteEndpoints(e *engine.Engine) map[string]int {
 func (x *examination) neighborsNeeded(ipv6 bool) (needed int) {
 	local := make(map[string]int)
 	for _, ep := range x.records.Endpoints {
-		if ep.SandboxID != "" && ((ipv6 && ep.IPv6.IsValid()) || (!ipv6 && ep.IPv4.IsValid())) {
+		hasFamily := (ipv6 && ep.IPv6.IsValid()) || (!ipv6 && ep.IPv4.IsValid())
+		if ep.SandboxID != "" && hasFamily {
 			local[ep.NetworkID]++
 		}
 	}

@@ -84,7 +84,8 @@ func (s *scene) useOf(u connectionUse, sb *cnm.Sandbox) containerUse {
 func (s *scene) counted(sb *cnm.Sandbox, bridge string) bool {
 	account, byUplink := netstate.AccountOf(sb.ID), bridge == cnm.GatewayNetwork && !sb.Runtime.Uplink.MAC.IsZero()
 	_, found := s.intent(func(i netstate.Intent) bool {
-		return i.Kind == netstate.Count && i.Account == account && (bridge == "" || i.Link == bridge || byUplink)
+		onBridge := bridge == "" || i.Link == bridge || byUplink
+		return i.Kind == netstate.Count && i.Account == account && onBridge
 	})
 	return found
 }
@@ -96,7 +97,10 @@ func (c containerUse) droppedWithin(period time.Duration) bool {
 // near reports whether the container is so close to its connection limit that the next connection may be dropped. That
 // can happen below the limit, because the count is split into shards and some shards fill before the others.
 func (c containerUse) near() bool {
-	return c.limit > 0 && (c.open*4 >= c.limit*3 || (c.open*2 >= c.limit && c.droppedWithin(dropsReported)) || c.droppedWithin(dropsCurrent))
+	if c.limit <= 0 {
+		return false
+	}
+	return c.open*4 >= c.limit*3 || (c.open*2 >= c.limit && c.droppedWithin(dropsReported)) || c.droppedWithin(dropsCurrent)
 }
 
 func (x *examination) checkConnectionLimit() (out []complaint) {

@@ -138,7 +138,8 @@ func (w *walk) publishedByRuntime() (*cnm.Sandbox, uint16) {
 // isDockerNAT reports whether a chain that translates the packet does so for a port that Docker publishes for a known container.
 func (w *walk) isDockerNAT(c survey.Chain, by string) bool {
 	sb, _ := w.publishedByRuntime()
-	return c.NAT && (by == "DOCKER" || c.Table == "docker-bridges") && sb != nil && w.machine.Host.Local(w.destination)
+	ofDocker := by == "DOCKER" || c.Table == "docker-bridges"
+	return c.NAT && ofDocker && sb != nil && w.machine.Host.Local(w.destination)
 }
 
 // toDockerPort follows the packet through Docker's NAT, or through docker-proxy, to the container that publishes its port.

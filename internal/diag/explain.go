@@ -135,7 +135,8 @@ func (w *walk) trace(ctx context.Context, o Options) {
 	if w.mesh != nil && w.arrived {
 		w.followMesh(ctx, o)
 	}
-	if (w.mesh != nil || w.reached != nil) && w.from == placeOutside && w.outcome() == httpapi.OutcomeArrives && !w.sharedOnly {
+	toPublishedPort := w.mesh != nil || w.reached != nil
+	if toPublishedPort && w.from == placeOutside && w.outcome() == httpapi.OutcomeArrives && !w.sharedOnly {
 		w.connectFromOutside(ctx, e, client, entrance)
 	}
 	w.confirmOutbound(ctx, o)
@@ -154,7 +155,8 @@ func (w *walk) doubtSourceRule(entrance netip.Addr) {
 	if relayed { // the userland proxy makes such a connection
 		entrance = w.mesh.Address
 	}
-	if (w.from != placeHost && !relayed) || !w.arrived || (w.mesh == nil && w.reached == nil) || !w.machine.Host.Local(entrance) {
+	fromHost, toPublishedPort := w.from == placeHost || relayed, w.mesh != nil || w.reached != nil
+	if !fromHost || !w.arrived || !toPublishedPort || !w.machine.Host.Local(entrance) {
 		return
 	}
 	if slices.ContainsFunc(w.machine.Host.RoutedSources, func(p netip.Prefix) bool { return p.Contains(entrance) }) {

@@ -105,7 +105,13 @@ func (w *walk) forwards(in, out string) bool {
 }
 
 func coversFamily(family string, address netip.Addr) bool {
-	return family == "inet" || (family == "ip" && address.Is4()) || (family == "ip6" && address.Is6())
+	switch family {
+	case "ip":
+		return address.Is4()
+	case "ip6":
+		return address.Is6()
+	}
+	return family == "inet"
 }
 
 // route decides by which link the packet leaves the host.
@@ -145,7 +151,10 @@ func (w *walk) route() {
 
 // filterTo follows a packet through the host's firewall to a link.
 func (w *walk) filterTo(out string) {
-	if w.in != "" && (!w.forwards(w.in, out) || !w.forward(out) || (w.mesh != nil && !w.passesDocker())) {
+	if w.in != "" && (!w.forwards(w.in, out) || !w.forward(out)) {
+		return
+	}
+	if w.in != "" && w.mesh != nil && !w.passesDocker() {
 		return
 	}
 	if w.foreign(w.in, out) {

@@ -169,7 +169,8 @@ func (w *walk) onOtherNetwork(name string) bool {
 	for _, n := range w.records.Networks {
 		joined := slices.ContainsFunc(w.members[w.container.ID], func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.ID })
 		short := strings.TrimSuffix(strings.ToLower(strings.TrimSuffix(name, ".")), "."+strings.ToLower(n.Name))
-		if joined || n.IsGateway() || (w.sharedOnly && n.Scope != cnm.Global) || strings.Contains(short, ".") { // a dotted alias may be a public name too
+		hidden := n.IsGateway() || (w.sharedOnly && n.Scope != cnm.Global)
+		if joined || hidden || strings.Contains(short, ".") { // a dotted alias may be a public name too
 			continue
 		}
 		for _, one := range w.names(n.ID) {

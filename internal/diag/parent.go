@@ -145,7 +145,8 @@ func (w *walk) blocked(ep *cnm.Endpoint, by string) string {
 func lostWithParent(ctx context.Context, v *cnm.View) (out []complaint) {
 	for _, ep := range v.Endpoints() {
 		n, sb := v.Network(ep.NetworkID), v.Sandbox(ep.SandboxID)
-		if n == nil || sb == nil || sb.Namespace.Kind != cnm.Handover || (n.Driver != string(netstate.Macvlan) && n.Driver != string(netstate.IPvlan)) {
+		hasParent := n != nil && (n.Driver == string(netstate.Macvlan) || n.Driver == string(netstate.IPvlan))
+		if !hasParent || sb == nil || sb.Namespace.Kind != cnm.Handover {
 			continue
 		}
 		key, _ := sb.Labels[cnm.LabelEngineNamespace].(string)

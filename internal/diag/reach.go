@@ -63,7 +63,8 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 		for _, p := range m.Pairs {
 			n := v.Network(p.Network)
 			known := slices.ContainsFunc(out.Hosts, func(other httpapi.ReachHost) bool { return other.ID == p.To && p.To != h.ID })
-			if (n == nil && p.Network != "") || !known || p.Microseconds < 0 || p.Size < 0 {
+			deleted := n == nil && p.Network != ""
+			if deleted || !known || p.Microseconds < 0 || p.Size < 0 {
 				continue // the network was deleted, or the answer is implausible
 			}
 			p.From = h.ID

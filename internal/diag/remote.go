@@ -147,7 +147,8 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		}
 		return
 	}
-	if !w.arrived && (there == nil || (!there.Gone && !there.Refused)) && disconnected(r) {
+	explained := there != nil && (there.Gone || there.Refused)
+	if !w.arrived && !explained && disconnected(r) {
 		w.blameTunnel(r)
 		if there != nil {
 			w.tell(name, there.Filters, "")

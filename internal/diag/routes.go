@@ -114,11 +114,12 @@ func (w *walk) doubtReplyRoute(f filter, space survey.Space) {
 	link, routed := space.Link(back.Link)
 	addressed := slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() })
 	next := "see its routes: " + shellcmd.New("dnet exec", f.container).Program("ip", "route").String()
+	ofNetwork := (link.Kind == string(netstate.Veth) && addressed) || link.Kind == string(netstate.Macvlan) || link.Kind == string(netstate.IPvlan)
 	switch {
 	case err != nil || back.Link == linkWith(space, w.destination):
 	case !routed && w.dockerPort:
 		w.doubt(f.where, "it has no route for the replies", next)
-	case routed && (link.Kind != string(netstate.Veth) || !addressed) && !link.Loop && link.Kind != string(netstate.Macvlan) && link.Kind != string(netstate.IPvlan):
+	case routed && !ofNetwork && !link.Loop:
 		w.doubt(f.where, fmt.Sprintf("its routes send the replies by its link %q, as a VPN's do, and not back the way the packet came", link.Name), next)
 	}
 }

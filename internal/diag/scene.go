@@ -80,7 +80,8 @@ func (s *scene) byGatewayRank(a, b *cnm.Endpoint) int {
 func (s *scene) named(sb *cnm.Sandbox) []*cnm.Endpoint {
 	own := slices.DeleteFunc(slices.Clone(s.members[sb.ID]), func(ep *cnm.Endpoint) bool {
 		n := s.networks[ep.NetworkID]
-		return (n != nil && n.IsGateway()) || (!ep.IPv4.IsValid() && !ep.IPv6.IsValid()) || (s.sharedOnly && !s.onClusterNetwork(ep))
+		onGateway, addressed := n != nil && n.IsGateway(), ep.IPv4.IsValid() || ep.IPv6.IsValid()
+		return onGateway || !addressed || (s.sharedOnly && !s.onClusterNetwork(ep))
 	})
 	if len(own) == 0 {
 		return s.members[sb.ID]
@@ -197,7 +198,8 @@ func (s *scene) allow(from, to string) (netstate.Intent, bool) {
 // other than loopback and our bridges.
 func (s *scene) hostAddress(link string, ipv6 bool) netip.Addr {
 	for _, l := range s.machine.Host.Links {
-		if (link == "" && (l.Loop || s.bridges[l.Name] != nil)) || (link != "" && l.Name != link) {
+		internal := l.Loop || s.bridges[l.Name] != nil
+		if (link == "" && internal) || (link != "" && l.Name != link) {
 			continue
 		}
 		for _, p := range l.Addresses {

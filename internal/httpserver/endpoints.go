@@ -213,7 +213,8 @@ func (s *Server) deleteService(r *request) (any, error) {
 	if in.Name != "" && in.Name != x.name {
 		return nil, invalid("service: the body says %q and the path %q", in.Name, x.name)
 	}
-	if n := s.engine.View().Network(x.networkID); n != nil && !n.Dynamic && ((x.here != nil && x.here.Balanced) || (x.here == nil && x.there.Service)) {
+	balanced := (x.here != nil && x.here.Balanced) || (x.here == nil && x.there.Service)
+	if n := s.engine.View().Network(x.networkID); n != nil && !n.Dynamic && balanced {
 		return nil, s.deleteAnywhere(r.Context(), n, x.id, x.name)
 	}
 	if x.here == nil {

@@ -16,8 +16,8 @@ func (s *Server) listNetworks(r *request) (any, error) {
 	out := []httpapi.Network{}
 	for _, n := range s.engine.View().Networks() {
 		driver, scope := r.query.Get("driver"), r.query.Get("scope")
-		if r.matchName(n.Name, n.ID) && r.matchLabels(n.Labels) &&
-			(driver == "" || driver == n.Driver) && (scope == "" || scope == string(n.Scope)) {
+		matchDriver, matchScope := driver == "" || driver == n.Driver, scope == "" || scope == string(n.Scope)
+		if r.matchName(n.Name, n.ID) && r.matchLabels(n.Labels) && matchDriver && matchScope {
 			out = append(out, s.networkView(n, false))
 		}
 	}

@@ -25,9 +25,8 @@ func (s *Server) listSandboxes(r *request) (any, error) {
 			}
 		}
 		container := r.query.Get("container-id")
-		if (container == "" || container == sb.ContainerID) &&
-			strings.HasPrefix(sb.ContainerID, r.query.Get("partial-container-id")) &&
-			strings.HasPrefix(sb.ID, r.query.Get("partial-id")) && r.matchLabels(labels) {
+		matchContainer := (container == "" || container == sb.ContainerID) && strings.HasPrefix(sb.ContainerID, r.query.Get("partial-container-id"))
+		if matchContainer && strings.HasPrefix(sb.ID, r.query.Get("partial-id")) && r.matchLabels(labels) {
 			out = append(out, s.sandboxView(sb))
 		}
 	}

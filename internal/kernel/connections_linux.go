@@ -92,8 +92,9 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 	var valid []conntrack.Publication
 	for _, p := range after.Ports {
 		old := was[netip.AddrPortFrom(p.Floating, p.Port)]
-		opens := len(p.IPv4) > len(old.IPv4) || len(p.IPv6) > len(old.IPv6) || (old.Closed && !p.Closed) || old.PortEnd != p.PortEnd ||
-			!slices.Equal(old.Addresses, p.Addresses)
+		gainsSlots := len(p.IPv4) > len(old.IPv4) || len(p.IPv6) > len(old.IPv6)
+		rebound := old.PortEnd != p.PortEnd || !slices.Equal(old.Addresses, p.Addresses)
+		opens := gainsSlots || rebound || (old.Closed && !p.Closed)
 		loses := slices.ContainsFunc(old.Backends, func(b netstate.IngressBackend) bool { return !slices.Contains(p.Backends, b) })
 		if p.Protocol != netstate.UDP || (!opens && !loses) {
 			continue

@@ -24,7 +24,8 @@ func (h *host) drift(link rtnl.Link) string {
 // a veth pair and adopted links were never in our group.
 func (h *host) leftGroup(link rtnl.Link) bool {
 	_, ours := h.owner(link)
-	return ours && link.Group != h.group && h.adoptedName(link) == "" && (link.Kind != string(netstate.Veth) || link.Master != 0)
+	isPeer := link.Kind == string(netstate.Veth) && link.Master == 0
+	return ours && link.Group != h.group && h.adoptedName(link) == "" && !isPeer
 }
 
 // undoDrift resets the link attributes that another program has changed (see host.drift). It skips bridge port
@@ -140,7 +141,9 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 	// the link is a bridge port, because the eBPF fast path must then stop bypassing the port's qdisc.
 	isPort := was.Kind == string(netstate.Veth) && was.Master != 0
 	requeued := e.Queue && (was.Queue == bucketKind || isPort)
-	if tracked && (e.Deleted || e.ReversePath || requeued || (e.Unpinned && isPort) || !sameAttributes(was, is)) {
+	unpinned := e.Unpinned && isPort
+	damaged := e.Deleted || e.ReversePath || requeued || unpinned
+	if tracked && (damaged || !sameAttributes(was, is)) {
 		owner, _ := t.h.owner(was)
 		t.lost[owner] = true
 	}

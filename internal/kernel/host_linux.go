@@ -67,7 +67,8 @@ const maxInstance = 64
 func validInstance(name string) bool {
 	for _, b := range []byte(name) {
 		letter := (b >= 'a' && b <= 'z') || (b >= 'A' && b <= 'Z')
-		if !letter && (b < '0' || b > '9') && b != '_' && b != '-' {
+		digit := b >= '0' && b <= '9'
+		if !letter && !digit && b != '_' && b != '-' {
 			return false
 		}
 	}

@@ -48,7 +48,8 @@ func (s Secret) hidden() bool { return strings.Trim(string(s), "\x00") == "" && 
 
 // Same reports whether two associations are equal. A key that the kernel redacted matches any key of the same length.
 func (a Association) Same(b Association) bool {
-	return a.SPI == b.SPI && (a.Key == b.Key || (len(a.Key) == len(b.Key) && (a.Key.hidden() || b.Key.hidden())))
+	redacted := len(a.Key) == len(b.Key) && (a.Key.hidden() || b.Key.hidden())
+	return a.SPI == b.SPI && (a.Key == b.Key || redacted)
 }
 
 // same reports whether c and o are equivalent, so that no kernel change is needed.

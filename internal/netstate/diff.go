@@ -303,7 +303,8 @@ func (d *differ) completeAll() {
 		for _, key := range d.to.neighbors.near(namespace) {
 			row := d.to.neighbors.rows[key]
 			have, ok := d.from.neighbors.get(key)
-			if row.namespace == namespace && (!ok || have.object != row.object || d.lost(key.link) || d.macChanged(key.link)) {
+			differs := !ok || have.object != row.object
+			if row.namespace == namespace && (differs || d.lost(key.link) || d.macChanged(key.link)) {
 				d.emit(row.change(Add))
 			}
 		}
@@ -312,7 +313,8 @@ func (d *differ) completeAll() {
 		for _, key := range d.to.forwards.near(namespace) {
 			row := d.to.forwards.rows[key]
 			have, ok := d.from.forwards.get(key)
-			if row.namespace == namespace && (!ok || have.object != row.object || d.lost(key.link) || d.rejoins(key.link)) {
+			differs := !ok || have.object != row.object
+			if row.namespace == namespace && (differs || d.lost(key.link) || d.rejoins(key.link)) {
 				d.emit(row.change(Add))
 			}
 		}
@@ -333,7 +335,8 @@ func (d *differ) addLimits(namespace string) {
 	for _, key := range d.to.limits.near(namespace) {
 		row := d.to.limits.rows[key]
 		have, ok := d.from.limits.get(key)
-		if row.namespace == namespace && (!ok || have.object != row.object || d.lost(key.link) || d.lost(linkKey{namespace, row.object.Through})) {
+		differs := !ok || have.object != row.object
+		if row.namespace == namespace && (differs || d.lost(key.link) || d.lost(linkKey{namespace, row.object.Through})) {
 			d.emit(row.change(Add))
 		}
 	}

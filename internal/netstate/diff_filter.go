@@ -23,7 +23,8 @@ func (d *differ) deleteRestricted() {
 // changeIntents emits all firewall changes consecutively, so that a backend can apply them atomically.
 func (d *differ) changeIntents() {
 	for _, key := range d.from.intents.keys {
-		elsewhere := key.intent.Kind == Admit || (key.intent.Kind == Permit && key.intent.Source.IsValid()) || (key.intent.Kind == Reach && key.intent.Target.IsValid())
+		namesPeer := (key.intent.Kind == Permit && key.intent.Source.IsValid()) || (key.intent.Kind == Reach && key.intent.Target.IsValid())
+		elsewhere := key.intent.Kind == Admit || namesPeer
 		kept := elsewhere && d.to.keeps[key.owner]
 		if _, wanted := d.to.intents.get(key); !wanted && key.owner != "" && !kept {
 			d.emit(d.from.intents.rows[key].change(Remove))

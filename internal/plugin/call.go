@@ -215,8 +215,8 @@ func (p *Plugin) retry(ctx context.Context, missing, repeat bool, attempt func()
 	for pause := (backoff.Backoff{First: firstWait, Max: maxWait}); ; {
 		err := attempt()
 		var early unsent
-		again := (errors.As(err, &early) && (errors.Is(err, cnm.Unavailable) || errors.Is(err, errRestarted) || (missing && errors.Is(err, cnm.NotFound)))) ||
-			(repeat && errors.As(err, new(broken)))
+		transient := errors.Is(err, cnm.Unavailable) || errors.Is(err, errRestarted) || (missing && errors.Is(err, cnm.NotFound))
+		again := (errors.As(err, &early) && transient) || (repeat && errors.As(err, new(broken)))
 		left := time.Until(until)
 		if !again || limit == 0 {
 			return err

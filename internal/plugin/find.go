@@ -39,8 +39,10 @@ func ValidName(name string) bool {
 		return false
 	}
 	for i, r := range []byte(name) {
-		alphanumeric := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9')
-		if !alphanumeric && (i == 0 || (r != '_' && r != '.' && r != '-')) {
+		letter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+		alphanumeric := letter || (r >= '0' && r <= '9')
+		separator := r == '_' || r == '.' || r == '-'
+		if !alphanumeric && (i == 0 || !separator) {
 			return false
 		}
 	}

@@ -106,7 +106,8 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 		}
 	}
 	err := f.record(ctx, sb, d)
-	if d.service.name != "" && (errors.Is(err, cnm.Exists) || errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) || errors.Is(err, cnm.Forbidden)) {
+	rejected := errors.Is(err, cnm.Exists) || errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) || errors.Is(err, cnm.Forbidden)
+	if d.service.name != "" && rejected {
 		d.service = service{}
 		d.complain("label %s is not applied: %v", labelService, err)
 		err = f.record(ctx, sb, d)

@@ -33,8 +33,11 @@ func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
 	if removed && err == nil {
 		f.Log.Info("removed the endpoints of a container that has ended", "container", sb.Called())
 	}
-	if removed || err != nil || (!lives(sb) && (sb.Runtime.ID == "" || !slices.ContainsFunc(f.Engine.View().Members(sb.ID), joined))) {
+	if removed || err != nil {
 		return err
+	}
+	if !lives(sb) && (sb.Runtime.ID == "" || !slices.ContainsFunc(f.Engine.View().Members(sb.ID), joined)) {
+		return nil
 	}
 	return f.describe(ctx, &f.docker, sb, nil)
 }

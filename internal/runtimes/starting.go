@@ -98,7 +98,8 @@ func (a api) unconnected(ctx context.Context, networkID string) ([]listed, error
 	out, err := a.list(ctx, filters{})
 	return slices.DeleteFunc(out, func(c listed) bool {
 		atRest := c.State == "created" || c.State == "exited"
-		return connected[c.name()] || c.State == "removing" || c.State == "dead" || (atRest && !c.uses(n.Name, networkID))
+		gone := c.State == "removing" || c.State == "dead"
+		return connected[c.name()] || gone || (atRest && !c.uses(n.Name, networkID))
 	}), err
 }
 

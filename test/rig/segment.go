@@ -129,7 +129,8 @@ func (c *Cluster) DropFrames(probes, announcements bool) {
 func (s *electionSocket) neighbours(to netstate.MAC) []*Host {
 	own := s.process.host
 	return slices.DeleteFunc(slices.Clone(own.cluster.Hosts()), func(h *Host) bool {
-		return h == own || s.process.killed.Load() || !own.Uplink.reaches(&h.Uplink) || (!to.IsZero() && to != h.mac())
+		reachable := h != own && !s.process.killed.Load() && own.Uplink.reaches(&h.Uplink)
+		return !reachable || (!to.IsZero() && to != h.mac())
 	})
 }
 

@@ -34,7 +34,7 @@ func readTree(root string) (testTree, error) {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && name != "." && (name == "bin" || entry.Name() == "testdata" || strings.HasPrefix(entry.Name(), ".")):
+		case entry.IsDir() && name != "." && holdsNoTests(name, entry):
 			return fs.SkipDir
 		case !strings.HasSuffix(name, "_test.go"):
 			return nil
@@ -54,6 +54,10 @@ func readTree(root string) (testTree, error) {
 		return tree[dir].add(filepath.Join(root, name), names)
 	})
 	return tree, err
+}
+
+func holdsNoTests(name string, dir fs.DirEntry) bool {
+	return name == "bin" || dir.Name() == "testdata" || strings.HasPrefix(dir.Name(), ".")
 }
 
 // add records the test functions of one file.

@@ -25,7 +25,8 @@ func eventFilters() map[string]func(httpapi.Event, string) bool {
 			return isPrefix(e.Container, v) || (e.Type == "sandbox" && isPrefix(e.Name, v))
 		},
 		"network": func(e httpapi.Event, v string) bool {
-			return e.Network == v || isPrefix(e.NetworkID, v) || (e.Type == "network" && (e.Name == v || isPrefix(e.ID, v)))
+			aboutNetwork := e.Type == "network" && (e.Name == v || isPrefix(e.ID, v))
+			return e.Network == v || isPrefix(e.NetworkID, v) || aboutNetwork
 		},
 	}
 }

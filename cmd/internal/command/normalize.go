@@ -131,7 +131,8 @@ func (n *normalizer) flag(arg string) flagged {
 		if !strings.HasPrefix(arg, "--") {
 			arg = "-" + arg
 		}
-		if long != nil && name == "daemon" && !n.command.HasParent() && (!given || value == "true") {
+		enabled := !given || value == "true"
+		if long != nil && name == "daemon" && !n.command.HasParent() && enabled {
 			return flagged{daemon: true}
 		}
 		return flagged{arg: arg, takesNext: long != nil && long.NoOptDefVal == "" && !given}

@@ -90,7 +90,9 @@ func findElsewhere(ctx context.Context, c *client.Client, services []httpapi.Bal
 	for _, e := range all {
 		names := []string{e.ContainerName, e.Container, e.Name, listedAs[e.ID]}
 		bare, _ := strings.CutSuffix(argument, "."+e.Network)
-		if (argument != "" && (slices.Contains(names, argument) || slices.Contains(names, bare))) || (len(argument) >= shortID && strings.HasPrefix(e.ID, argument)) {
+		byName := argument != "" && (slices.Contains(names, argument) || slices.Contains(names, bare))
+		byID := len(argument) >= shortID && strings.HasPrefix(e.ID, argument)
+		if byName || byID {
 			e.Name = cmp.Or(e.ContainerName, listedAs[e.ID])
 			out = append(out, e)
 		}

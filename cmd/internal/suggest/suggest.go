@@ -241,7 +241,11 @@ func (b *builder) permit(network string, d cnm.Destination) bool {
 func (b *builder) keepAudited() {
 	for _, p := range b.Egress {
 		title := p.Name + "." + p.Network
-		if !p.Egress.Audit || len(p.Egress.Allow) == 0 || (!b.audits[title] && (b.allow[p.Network] == nil || !cnm.Selected(p.Egress.For, b.For))) {
+		if !p.Egress.Audit || len(p.Egress.Allow) == 0 {
+			continue
+		}
+		applies := b.audits[title] || (b.allow[p.Network] != nil && cnm.Selected(p.Egress.For, b.For))
+		if !applies {
 			continue
 		}
 		for _, text := range p.Egress.Allow {

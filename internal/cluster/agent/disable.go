@@ -46,7 +46,8 @@ func (a *Agent) HandleBackends(awaitBalancers func(ctx context.Context, networkI
 func (a *Agent) ConfirmDisabled(ctx context.Context, id string) (unconfirmed []string) {
 	v := a.core.View()
 	ep := v.Endpoint(id)
-	if a.Table == nil || ep == nil || (!ep.Disabled && !ep.Stopping) || !v.IsBackend(ep) {
+	withdrawn := ep != nil && (ep.Disabled || ep.Stopping)
+	if a.Table == nil || !withdrawn || !v.IsBackend(ep) {
 		return nil
 	}
 	if n := v.Network(ep.NetworkID); n == nil || n.TunnelID == 0 || n.Dynamic {

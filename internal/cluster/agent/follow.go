@@ -55,7 +55,8 @@ func (a *Agent) acknowledge(all []cnm.Programmed) {
 func (a *Agent) holdAddresses(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		// An endpoint that names its holder is deleted without having joined if its container fails to start.
-		ended := cnm.Leaves(p) || (p.Is == nil && !c.LocalOnly && (p.Was.Implied || p.Was.Labels[cnm.LabelHolder] != ""))
+		deleted := p.Is == nil && !c.LocalOnly
+		ended := cnm.Leaves(p) || (deleted && (p.Was.Implied || p.Was.Labels[cnm.LabelHolder] != ""))
 		if !ended || a.options.Transient || !isGlobal(v.Network(p.Was.NetworkID)) {
 			continue
 		}

@@ -70,7 +70,9 @@ func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) erro
 	networks, _ := a.clusterNetworks()
 	for _, n := range networks {
 		for id, p := range a.Table.RemoteEndpoints(n.ID) {
-			if own := a.core.View().Endpoint(id); !p.Service || p.Node != h.ID || (own != nil && (!own.Balanced || own.NetworkID != n.ID)) {
+			own := a.core.View().Endpoint(id)
+			collides := own != nil && (!own.Balanced || own.NetworkID != n.ID)
+			if !p.Service || p.Node != h.ID || collides {
 				continue // skip endpoints that are not services of the removed host, or whose ID collides with a local endpoint's
 			}
 			switch err := a.takeService(ctx, n, id, true); {

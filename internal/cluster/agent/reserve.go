@@ -62,7 +62,8 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 			continue
 		}
 		n := after.Network(p.Is.NetworkID)
-		if !isGlobal(n) || n.TunnelID == 0 || n.Dynamic || (a.Table.Awaited(n.ID) && !a.heldElsewhere(p.Is)) {
+		clusterOverlay := isGlobal(n) && n.TunnelID != 0 && !n.Dynamic
+		if !clusterOverlay || (a.Table.Awaited(n.ID) && !a.heldElsewhere(p.Is)) {
 			continue
 		}
 		if p.Was != nil {

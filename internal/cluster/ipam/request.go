@@ -134,7 +134,8 @@ func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bo
 func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequest) (netip.Addr, error) {
 	offline := k.Table.NoQuorum()
 	same := func(c *claim) bool {
-		return c.state == resting && r.Rights != "" && c.rights == r.Rights && (!offline || !c.offered)
+		maybeTaken := offline && c.offered
+		return c.state == resting && r.Rights != "" && c.rights == r.Rights && !maybeTaken
 	}
 	var address netip.Addr
 	k.Table.AwaitFor(ctx, markTime, func() bool {

@@ -89,7 +89,8 @@ func (m *Monitor) schedule(tunnel cnm.IngressTunnel, socket sys.ProbeSocket, pat
 		if p.neighbour = large && watched < neighbours; p.neighbour && p.State != Down {
 			watched++
 		}
-		p.quick = (p.backends && (!thrifty || m.used.includes(p))) || (p.neighbour && p.State != Down)
+		inUse := p.backends && (!thrifty || m.used.includes(p))
+		p.quick = inUse || (p.neighbour && p.State != Down)
 		_, inherited := m.inherited[p.Path]
 		switch {
 		case p.misses > 0 && p.misses <= lostMisses(), p.suspect && p.State != Unknown, inherited && p.State == Unknown, p.quick && p.mayProbe(self):

@@ -146,7 +146,10 @@ func (i *inspection) run() []Damage {
 		}},
 		{keyFile, adviseRejoin, func(text []byte) error { _, err := tls.X509KeyPair(certificate, text); return err }},
 		{hostFile, adviseRejoin, func(text []byte) (err error) {
-			if host, summed, err = decodeHost(text); err == nil && host.Version == 0 && (host.ID == "" || !host.Address.IsValid() || len(host.Stores) == 0) {
+			if host, summed, err = decodeHost(text); err != nil {
+				return err
+			}
+			if host.Version == 0 && (host.ID == "" || !host.Address.IsValid() || len(host.Stores) == 0) {
 				err = errors.New("it lacks the host's ID, its address or the etcd members")
 			}
 			return err

@@ -75,7 +75,8 @@ func (d *JoinServer) replaceRebuilt(ctx context.Context, store cnm.Store, id str
 	for _, other := range hosts {
 		// A removal deletes the admission first, so a host without one is left from a join that was interrupted.
 		admission, has := admitted[other.ID]
-		if cmp.Or(admission.Address, other.Address) != address || other.ID == id || (has && worker && !admission.Worker) {
+		outranksToken := has && worker && !admission.Worker
+		if cmp.Or(admission.Address, other.Address) != address || other.ID == id || outranksToken {
 			continue
 		}
 		if err := d.RemoveHost(ctx, other.ID); err != nil {

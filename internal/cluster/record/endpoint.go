@@ -181,7 +181,8 @@ func checkName(state State, id string, p, was *cluster.RemoteEndpoint) error {
 	}
 	var owner string
 	value := state.Get(NameKey(p.NetworkID, p.Name))
-	if (json.Unmarshal(value, &owner) == nil && owner == id) || (value == nil && kept && was.Service) {
+	reserved := json.Unmarshal(value, &owner) == nil && owner == id
+	if reserved || (value == nil && kept && was.Service) {
 		return nil
 	}
 	return unconfirmed("it has not claimed the name %q", p.Name)

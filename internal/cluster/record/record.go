@@ -79,5 +79,6 @@ func DecodeAdmission(value []byte) (a Admission, err error) {
 
 // isUnicast reports whether the kernel accepts a as an interface's unicast address.
 func isUnicast(a netip.Addr) bool {
-	return a.Zone() == "" && !a.Is4In6() && (a.IsGlobalUnicast() || a.IsLinkLocalUnicast() || a.IsLoopback())
+	canonical := a.Zone() == "" && !a.Is4In6()
+	return canonical && (a.IsGlobalUnicast() || a.IsLinkLocalUnicast() || a.IsLoopback())
 }

@@ -54,7 +54,9 @@ func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bo
 	if dropped {
 		maps.DeleteFunc(dirty, func(_ string, value []byte) bool { return value == nil })
 	}
-	if t.disk == nil || (len(dirty) == 0 && (!whole || t.savedWhole)) || (dropped && time.Since(t.dropped) < compareInterval) { // savedWhole: save even an empty table once
+	upToDate := len(dirty) == 0 && (!whole || t.savedWhole) // save even an empty table once
+	backingOff := dropped && time.Since(t.dropped) < compareInterval
+	if t.disk == nil || upToDate || backingOff {
 		return nil
 	}
 	err := t.disk.Update(ctx, func(tx cnm.Tx) error { return saveView(tx, dirty, whole) })

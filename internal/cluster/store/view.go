@@ -303,7 +303,8 @@ func (t *Table) concernsFeatures(p *cluster.RemoteEndpoint) bool {
 	if p.Service || p.HandedOver || p.Backend || len(p.IngressPorts) > 0 {
 		return true
 	}
-	return p.Node != t.Node && (len(p.Names) > 0 || len(p.Addresses) > 0 || (!p.MAC.IsZero() && p.MAC != startingMAC()))
+	hasMAC := !p.MAC.IsZero() && p.MAC != startingMAC()
+	return p.Node != t.Node && (len(p.Names) > 0 || len(p.Addresses) > 0 || hasMAC)
 }
 
 // add adds delta to counts[key], and deletes the entry if it becomes zero.

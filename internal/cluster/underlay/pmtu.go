@@ -119,7 +119,8 @@ func (p *paths) due(destinations map[string]destination, ceiling int) (out []*pr
 	for id, to := range destinations {
 		m := p.to[id]
 		known[id], all = m, all && m.mtu != 0
-		if to.address.IsValid() && (m.destination != to || m.ceiling != ceiling || now.After(m.due)) && len(out) < measuredAtOnce {
+		stale := m.destination != to || m.ceiling != ceiling || now.After(m.due)
+		if to.address.IsValid() && stale && len(out) < measuredAtOnce {
 			out = append(out, &probe{id, to, newSearch(ceiling)})
 		}
 	}

@@ -265,7 +265,8 @@ func (s *server) Wait(ctx context.Context, version uint64) error {
 	return s.ask(func(client *api.Client) error {
 		query := consistent(ctx)
 		pair, meta, err := client.KV().Get(s.headKey(), query)
-		if err != nil || (pair != nil && pair.ModifyIndex != version) || (pair == nil && version != 0) {
+		committed := (pair != nil && pair.ModifyIndex != version) || (pair == nil && version != 0)
+		if err != nil || committed {
 			return err
 		}
 		query = consistent(ctx)

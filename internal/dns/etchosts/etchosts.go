@@ -194,7 +194,8 @@ func nextLine(text string, at int) int {
 func isBlank(b byte) bool { return b == ' ' || b == '\t' }
 
 func inAddress(b byte) bool {
-	return (b >= '0' && b <= ':') || b == '.' || (b >= 'a' && b <= 'f') || (b >= 'A' && b <= 'F')
+	digit, hexLetter := b >= '0' && b <= '9', (b >= 'a' && b <= 'f') || (b >= 'A' && b <= 'F')
+	return digit || hexLetter || b == ':' || b == '.'
 }
 
 // covers reports whether the user's lines already map the line's address to all of its names.

@@ -112,7 +112,8 @@ func (f *File) fromHost(server netip.Addr, c Container) bool {
 	if f.given {
 		return lacks && server.Unmap().IsGlobalUnicast()
 	}
-	return lacks || server.IsLoopback() || server.Zone() != "" || server.Unmap().IsLinkLocalUnicast() || (c.Local != nil && c.Local(server))
+	scoped := server.IsLoopback() || server.Zone() != "" || server.Unmap().IsLinkLocalUnicast()
+	return lacks || scoped || (c.Local != nil && c.Local(server))
 }
 
 // queryOptions returns the timeout and use-vc options. Those given for the container override the host's.

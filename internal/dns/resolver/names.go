@@ -326,7 +326,8 @@ func decimal(labels []byte) (value byte, size int) {
 		return 0, 0
 	}
 	size = int(labels[0])
-	if size < 1 || size > 3 || size >= len(labels) || (size > 1 && labels[1] == '0') {
+	validLength := size >= 1 && size <= 3 && size < len(labels)
+	if !validLength || (size > 1 && labels[1] == '0') {
 		return 0, 0
 	}
 	sum := 0

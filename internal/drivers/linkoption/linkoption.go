@@ -86,7 +86,8 @@ func parse(options map[string]string, mtu int) (*Endpoint, error) {
 		}
 		key, value, ok := strings.Cut(setting, "=")
 		parts := strings.Split(key, ".")
-		if !ok || len(parts) < 5 || parts[0] != "net" || (parts[1] != "ipv4" && parts[1] != "ipv6") || parts[3] != placeholder {
+		isIPSysctl := len(parts) >= 5 && parts[0] == "net" && (parts[1] == "ipv4" || parts[1] == "ipv6")
+		if !ok || !isIPSysctl || parts[3] != placeholder {
 			d.Refuse(optSysctls, "settings such as net.ipv4.conf.IFNAME.log_martians=1, separated by commas")
 			break
 		}

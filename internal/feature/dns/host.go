@@ -54,9 +54,9 @@ func concerns(v *cnm.View, sb *cnm.Sandbox, old, fresh *resolvconf.File) bool {
 	if sb.OriginResolvConfPath != "" && sb.OriginResolvConfPath != hostResolvConf {
 		return false
 	}
-	return !slices.Equal(old.Options, fresh.Options) ||
-		(!slices.Equal(old.Search, fresh.Search) && len(sb.DNSSearch) == 0) ||
-		(!slices.Equal(old.Servers, fresh.Servers) && len(givenNameServers(v, sb)) == 0)
+	newSearch := !slices.Equal(old.Search, fresh.Search) && len(sb.DNSSearch) == 0
+	newServers := !slices.Equal(old.Servers, fresh.Servers) && len(givenNameServers(v, sb)) == 0
+	return !slices.Equal(old.Options, fresh.Options) || newSearch || newServers
 }
 
 // readHost regenerates the sandbox's resolv.conf and upstreams from the host's resolv.conf.

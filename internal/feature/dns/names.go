@@ -89,7 +89,8 @@ func (b *sandboxDNS) updateScope(v *cnm.View) {
 	// Omit the ingress network. Unrelated services share that network, and only their published ports are reachable on it.
 	s.endpoints = slices.DeleteFunc(core.Listed(v, b.id), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
-		return (n != nil && n.Ingress) || (docker && (ep.DisableResolution || ep.Labels[cnm.LabelLocalNames] != ""))
+		leftToDocker := docker && (ep.DisableResolution || ep.Labels[cnm.LabelLocalNames] != "")
+		return (n != nil && n.Ingress) || leftToDocker
 	})
 	for i, ep := range s.endpoints {
 		n := b.f.network(ep.NetworkID)

@@ -226,7 +226,8 @@ func locate(segments []netstate.Segment, address netip.Addr) (out location) {
 		}
 	}
 	for _, s := range segments {
-		better := out.Link == "" || (s.Carrier && (!out.Carrier || (s.Link == out.heldOn && out.Link != out.heldOn)))
+		avoidsMove := s.Link == out.heldOn && out.Link != out.heldOn
+		better := out.Link == "" || (s.Carrier && (!out.Carrier || avoidsMove))
 		if better && netstate.SubnetAdmits(s.Prefix, address) {
 			out.Segment = s
 		}

@@ -147,7 +147,9 @@ func (s *Status) findRoutedHolder(v *cnm.View, name string, own *status) {
 		held = own.Candidacy
 	}
 	for _, node := range nodes(v) {
-		if c, _ := candidacy(node, s.Address); c.Routed && c.Held && (c.Term > held.Term || (c.Term == held.Term && node.ID == id)) {
+		c, _ := candidacy(node, s.Address)
+		supersedes := c.Term > held.Term || (c.Term == held.Term && node.ID == id)
+		if c.Routed && c.Held && supersedes {
 			id, held = node.ID, c
 		}
 	}

@@ -146,7 +146,8 @@ func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwardi
 		}
 	}
 	for host, left := range cmp.Or(v.Forwarding(n.ID), &cnm.Forwarding{}).Admitted {
-		if _, there := out.Admitted[host]; !there && (left.IsZero() || now.Sub(left) < relayTime) && (n.Dynamic || !isStranger(hosts, host)) {
+		mayRelay := left.IsZero() || now.Sub(left) < relayTime
+		if _, there := out.Admitted[host]; !there && mayRelay && (n.Dynamic || !isStranger(hosts, host)) {
 			out.Admitted[host] = cmp.Or(left, now)
 		}
 	}

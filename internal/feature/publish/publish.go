@@ -72,7 +72,8 @@ func (f *Feature) releaseEarly(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 	leaves := make(map[string]string) // sandbox IDs by owner tag
 	for _, p := range c.Endpoints {
 		edited := p.Was != nil && p.Is != nil && p.Was.SandboxID != "" && !slices.Equal(p.Was.PortBindings, p.Is.PortBindings)
-		takes = takes || (p.Is != nil && len(p.Is.PortBindings) > 0 && (edited || cnm.Joins(p)))
+		hasPorts := p.Is != nil && len(p.Is.PortBindings) > 0
+		takes = takes || (hasPorts && (edited || cnm.Joins(p)))
 		if edited || cnm.Leaves(p) {
 			leaves[p.Was.Owner()] = p.Was.SandboxID
 		}
@@ -147,7 +148,8 @@ func (f *Feature) move(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.C
 	after := v.With(c)
 	from, to := core.Publishing(v, v.Members(sb.ID)), core.Publishing(after, after.Members(sb.ID))
 	asked := sandboxPorts(after, sb.ID)
-	stays := (from == nil && to == nil) || (from != nil && to != nil && from.ID == to.ID)
+	sameEndpoint := from != nil && to != nil && from.ID == to.ID
+	stays := sameEndpoint || (from == nil && to == nil)
 	if changed := v.Sandbox(sb.ID) != nil && !slices.Equal(sandboxPorts(v, sb.ID), asked); !changed && (stays || len(asked) == 0) {
 		return nil
 	}

@@ -78,7 +78,8 @@ func (u *update) note(p cnm.Pair[cnm.Named]) {
 		if !was.Ended {
 			u.left = append(u.left, was.Addresses...)
 		}
-		if (is.Lost && !was.Lost) || (is.Ended && !was.Ended) || !slices.Equal(was.Addresses, is.Addresses) {
+		justGone := (is.Lost && !was.Lost) || (is.Ended && !was.Ended)
+		if justGone || !slices.Equal(was.Addresses, is.Addresses) {
 			u.ended = append(u.ended, was)
 		}
 	}

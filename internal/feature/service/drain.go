@@ -21,7 +21,8 @@ const (
 // followDrain starts a goroutine to drain a backend if its record has a new drain deadline. Before Start it does
 // nothing; Start calls it for the existing records.
 func (f *Feature) followDrain(was, is *cnm.Endpoint) {
-	if is == nil || !is.Disabled || is.DrainUntil.IsZero() || (was != nil && was.DrainUntil.Equal(is.DrainUntil)) {
+	draining := is != nil && is.Disabled && !is.DrainUntil.IsZero()
+	if !draining || (was != nil && was.DrainUntil.Equal(is.DrainUntil)) {
 		return
 	}
 	f.mu.Lock()

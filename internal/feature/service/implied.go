@@ -15,7 +15,8 @@ import (
 // its last backend restarts while there is no quorum.
 func (f *Feature) canSettle(n *cnm.Network) bool {
 	c := f.Core.View().Cluster()
-	return n.Scope != cnm.Global || n.Dynamic || !f.Watching || (c.Live && c.Outage == "")
+	hasQuorum := c.Live && c.Outage == ""
+	return n.Scope != cnm.Global || n.Dynamic || !f.Watching || hasQuorum
 }
 
 func (f *Feature) createImplied(ctx context.Context, networkID, name string) error {

@@ -231,7 +231,8 @@ func (f *Feature) concerns(networkID string, p cnm.Pair[cnm.RemoteEndpoints]) bo
 	has := f.networks[networkID]
 	f.mu.Unlock()
 	for _, d := range cnm.ChangedRemotes(p) {
-		if has || (d.Was != nil && d.Was.Service) || (d.Is != nil && d.Is.Service) {
+		isService := (d.Was != nil && d.Was.Service) || (d.Is != nil && d.Is.Service)
+		if has || isService {
 			return true
 		}
 	}

@@ -347,7 +347,9 @@ func (m *IPAM) claim(ctx context.Context, p *pool, address netip.Addr, r cnm.Add
 			return err
 		}
 		held, err := decodeAddress(key, value)
-		allocated = err == nil && ((earlier && held.Node == m.node) || (r.Gateway && held.Gateway && r.Address.IsValid()))
+		ownClaim := err == nil && earlier && held.Node == m.node
+		sharedGateway := err == nil && r.Gateway && held.Gateway && r.Address.IsValid()
+		allocated = ownClaim || sharedGateway
 		return nil
 	})
 	if err != nil && earlier { // the store update failed, so allow the address to be requested again

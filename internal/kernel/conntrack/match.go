@@ -37,7 +37,8 @@ type entry struct {
 // unmarked. An unmarked flow counts as forwarded if it has a remote source, no NAT and no reply.
 func (e *entry) fromOtherHost(markMask uint32, isLocal func(netip.Addr) bool) bool {
 	untranslated := e.reply.source == e.original.destination && e.reply.destination == e.original.source
-	return e.mark&markMask != 0 || (markMask != 0 && untranslated && !e.replied && !isLocal(e.original.source.Addr()))
+	missedRules := markMask != 0 && untranslated && !e.replied
+	return e.mark&markMask != 0 || (missedRules && !isLocal(e.original.source.Addr()))
 }
 
 // name holds the raw attributes that identify an entry in a deletion request. They point into the kernel's message.
@@ -125,7 +126,8 @@ func addedMatcher(publications []Publication, isLocal func(netip.Addr) bool) fun
 			return !led
 		}
 		covered, led := look(netip.Addr{})
-		return covered && !led && isLocal != nil && (isLocal(destination.Addr()) || e.fromOtherHost(markMask, isLocal))
+		misdirected := covered && !led
+		return misdirected && isLocal != nil && (isLocal(destination.Addr()) || e.fromOtherHost(markMask, isLocal))
 	}
 }
 

@@ -120,8 +120,8 @@ func ranges(i netstate.Intent) bool { return i.Kind == netstate.Publish && i.Por
 
 // overlap reports whether two published ranges share a port, in which case rule order would decide between them.
 func overlap(a, b netstate.Intent) bool {
-	return a.Protocol == b.Protocol && a.Host.Is4() == b.Host.Is4() &&
-		(a.Host == b.Host || a.Wildcard() || b.Wildcard()) && a.Port <= b.PortEnd && b.Port <= a.PortEnd
+	shareAddress := a.Host.Is4() == b.Host.Is4() && (a.Host == b.Host || a.Wildcard() || b.Wildcard())
+	return a.Protocol == b.Protocol && shareAddress && a.Port <= b.PortEnd && b.Port <= a.PortEnd
 }
 
 // maxComment is the maximum length of a rule comment in bytes: for iptables-nft, NFT_USERDATA_MAXLEN

@@ -392,7 +392,7 @@ func randomParts(random *rand.Rand, namespaces ...string) []netstate.Part {
 		if coin() {
 			p := bridgePart(name)
 			for i, address := range []string{"192.0.2.1/24", "192.0.2.9/24", "2001:db8::1/64"} {
-				if (coin() && name == "br1") || (coin() && i == 2 && name == "br2") {
+				if suitsSecond := i == 2 && name == "br2"; (coin() && name == "br1") || (coin() && suitsSecond) {
 					p.Addrs = append(p.Addrs, netstate.Addr{Link: name, Prefix: netip.MustParsePrefix(address)})
 				}
 			}

@@ -131,8 +131,9 @@ func isSourceRoute(body []byte) bool {
 // ChangesRules reports whether a datagram contains a notification about a routing rule or a source-specific route.
 func ChangesRules(datagram []byte) (changes bool) {
 	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
-		changes = changes || m.Type == unix.RTM_NEWRULE || m.Type == unix.RTM_DELRULE ||
-			((m.Type == unix.RTM_NEWROUTE || m.Type == unix.RTM_DELROUTE) && isSourceRoute(m.Body))
+		isRule := m.Type == unix.RTM_NEWRULE || m.Type == unix.RTM_DELRULE
+		isRoute := m.Type == unix.RTM_NEWROUTE || m.Type == unix.RTM_DELROUTE
+		changes = changes || isRule || (isRoute && isSourceRoute(m.Body))
 	})
 	return changes
 }

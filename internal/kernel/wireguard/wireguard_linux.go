@@ -285,7 +285,8 @@ func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netsta
 		if allowed := allowedIPs(p); !is || !sameIPs(have.AllowedIPs, allowed) {
 			config.ReplaceAllowedIPs, config.AllowedIPs = true, allowed
 		}
-		if p.Endpoint.IsValid() && (!is || have.Endpoint == nil || (!p.Steered && outdated(have.Endpoint, sent[p.Key], p.Endpoint))) {
+		noEndpoint := !is || have.Endpoint == nil
+		if p.Endpoint.IsValid() && (noEndpoint || (!p.Steered && outdated(have.Endpoint, sent[p.Key], p.Endpoint))) {
 			config.Endpoint = net.UDPAddrFromAddrPort(p.Endpoint)
 		}
 		if interval := keepalive(p, have.PersistentKeepaliveInterval); have.PersistentKeepaliveInterval != interval {

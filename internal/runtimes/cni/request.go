@@ -85,7 +85,8 @@ func validID(id string) bool {
 		return false
 	}
 	for i, r := range []byte(id) {
-		alphanumeric := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9')
+		letter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+		alphanumeric := letter || (r >= '0' && r <= '9')
 		if !alphanumeric && (i == 0 || !strings.ContainsRune("_.-", rune(r))) {
 			return false
 		}

@@ -242,7 +242,9 @@ func (s *state) answerEntries(n *network, theirs *message.NetworkDigest, now tim
 			delete(mine, their.Key)
 			// Request the peer's version if it is newer, or differs at the same Lamport time. Skip the tombstone of an
 			// entry that this node never had.
-			if (e == nil && their.Sum != 0) || (e != nil && (their.Time > e.time || (their.Time == e.time && their.Sum != e.sum))) {
+			missing := e == nil && their.Sum != 0
+			outdated := e != nil && (their.Time > e.time || (their.Time == e.time && their.Sum != e.sum))
+			if missing || outdated {
 				want = append(want, their.Key)
 			}
 			if e != nil && (e.time > their.Time || (e.time == their.Time && their.Sum != e.sum)) {

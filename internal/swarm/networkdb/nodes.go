@@ -163,7 +163,9 @@ func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time
 	case old == nil && !s.room(known == nil):
 		s.refused++
 		return false
-	case old != nil && (e.Time < old.time || (e.Time == old.time && (old.leaving || !leaving))):
+	case old != nil && e.Time < old.time:
+		return false
+	case old != nil && e.Time == old.time && (old.leaving || !leaving): // at the same time, only a leave overrides a join
 		return false
 	}
 	n := s.network(e.Network)
@@ -182,8 +184,8 @@ func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time
 }
 
 func (s *state) acceptable(e message.NetworkEvent) bool {
-	return e.Network != "" && len(e.Network) <= MaxNameLength && e.Node != "" && len(e.Node) <= MaxNameLength &&
-		(e.Presence == message.Join || e.Presence == message.Leave) && s.networkClock.witness(e.Time)
+	validNames := e.Network != "" && len(e.Network) <= MaxNameLength && e.Node != "" && len(e.Node) <= MaxNameLength
+	return validNames && (e.Presence == message.Join || e.Presence == message.Leave) && s.networkClock.witness(e.Time)
 }
 
 // room reports whether the limits allow storing one more record of a node's membership in a network. The unknown

@@ -43,7 +43,8 @@ func newWatcher(table, network, key string) *watcher {
 }
 
 func (w *watcher) matches(s subject) bool {
-	return (w.network == "" || w.network == s.network) && (w.table == "" || w.table == s.table) && (w.key == "" || w.key == s.key)
+	match := func(filter, value string) bool { return filter == "" || filter == value }
+	return match(w.network, s.network) && match(w.table, s.table) && match(w.key, s.key)
 }
 
 // offer queues a notification that a database entry has changed from one version to another. A nil version means that

@@ -49,7 +49,8 @@ func (w *World) leavesFor(p Probe, container string) bool {
 	e := w.endpoint(container, p.Network)
 	return w.leaves(p, Private) || w.permits(p, func(one Policy, d Destination) bool {
 		service, is := strings.CutPrefix(d.To, "service:")
-		return one.Network == p.Network && covers(d, p) && (d.To == "app="+e.App || (is && service == e.Service))
+		applies := one.Network == p.Network && covers(d, p)
+		return applies && (d.To == "app="+e.App || (is && service == e.Service))
 	})
 }
 

@@ -159,7 +159,9 @@ func (w *World) expect(p Probe) Expectation {
 // MTU of its own link, whatever the container has learned of the path.
 func (w *World) losesFragments(p Probe, receivers []string) bool {
 	narrow := func(host int) bool { return host != 0 && w.Hosts[host-1].Narrow }
-	if !p.UDP || !p.IPv6 || (p.Host == 0 && p.Path != Egress && p.Path != Named) || p.Host == p.From.Host || (!narrow(p.Host) && !narrow(p.From.Host)) {
+	outsideTunnel := p.Host != 0 || p.Path == Egress || p.Path == Named
+	routedDatagram := p.UDP && p.IPv6 && outsideTunnel && p.Host != p.From.Host
+	if !routedDatagram || (!narrow(p.Host) && !narrow(p.From.Host)) {
 		return false
 	}
 	return slices.ContainsFunc(append(slices.Clone(receivers), p.From.Container), func(name string) bool {
@@ -175,7 +177,8 @@ func (w *World) direct(p Probe, container string) Expectation {
 	if from == "" && w.Network(p.Network).OneInterface && host == p.From.Host {
 		return judged(container, w.allows(w.selecting(container, p.Network), ownGateway, p.Protocol()))
 	}
-	if (from != "" && !w.connected(from, p.Network)) || (from == "" && w.Network(p.Network).Overlay) || !w.Linked(p.From.Host, host) {
+	noRoute := (from != "" && !w.connected(from, p.Network)) || (from == "" && w.Network(p.Network).Overlay)
+	if noRoute || !w.Linked(p.From.Host, host) {
 		return Expectation{}
 	}
 	out := judged(container, from == container || (w.leavesFor(p, container) && w.allows(w.selecting(container, p.Network), client{Private, p.Network, from}, p.Protocol())))
@@ -199,10 +202,11 @@ func (w *World) balance(p Probe, host int, to func(backend string) (e Expectatio
 
 // seen returns the client of a published port as a container on a host sees it, after SNAT.
 func (w *World) seen(p Probe, host int, entry string) client {
+	hairpin := p.From.Container != "" && p.From.Host == p.Host && p.Host == host
 	switch {
 	case p.From.Host == 0:
 		return client{in: p.From.Outside}
-	case (p.Loopback && p.Path == Published) || (p.From.Container != "" && p.From.Host == p.Host && p.Host == host):
+	case (p.Loopback && p.Path == Published) || hairpin:
 		if w.Network(entry).OneInterface {
 			return ownGateway
 		}

@@ -4,7 +4,8 @@ package model
 // Judged is false if the manual promises neither. An Outage is taken to last until its host is lost.
 func (w *World) Cuts(step Step, p Probe) (backends []string, judged bool) {
 	after := w.After(step)
-	if p.UDP || (p.Path != VIP && p.Path != Ingress) || w.Outage.Host != 0 || !w.expect(p).Must {
+	balanced := p.Path == VIP || p.Path == Ingress
+	if p.UDP || !balanced || w.Outage.Host != 0 || !w.expect(p).Must {
 		return nil, false
 	}
 	switch s := step.(type) {

@@ -199,7 +199,8 @@ func (r Reboot) apply(w *World) bool {
 }
 
 func (o Outage) apply(w *World) bool {
-	possible := w.Outage.Host == 0 && (len(w.Hosts) > 1 || o.Fault == Stopped) && (o.Fault != DiskHangs || w.Hosts[o.Host-1].Disk)
+	enoughHosts := len(w.Hosts) > 1 || o.Fault == Stopped
+	possible := w.Outage.Host == 0 && enoughHosts && (o.Fault != DiskHangs || w.Hosts[o.Host-1].Disk)
 	w.Outage, w.lastKnown, w.changed = o, slices.Clone(w.Policies), make(map[string]bool)
 	return possible
 }

@@ -244,7 +244,8 @@ func (w *World) Quorum(host int) bool {
 
 // Linked reports whether packets pass between two hosts. Zero is the outside, which a partition does not cut off.
 func (w *World) Linked(a, b int) bool {
-	cut := a != b && a != 0 && b != 0 && (w.Has(a, Partitioned) || w.Has(b, Partitioned))
+	twoHosts := a != b && a != 0 && b != 0
+	cut := twoHosts && (w.Has(a, Partitioned) || w.Has(b, Partitioned))
 	return !cut && !w.Has(a, PoweredOff) && !w.Has(b, PoweredOff)
 }
 

@@ -107,7 +107,8 @@ func (m *Manager) Health(ctx context.Context) *membership.Health {
 		}
 	}
 	answered := slices.ContainsFunc(out.Members, func(member membership.MemberHealth) bool { return member.Err == nil })
-	if !answered && (held == nil || errors.As(held, new(strandedError))) && !host.NAT && !membership.IsLocal(m.Network, host.LinkAddress()) {
+	isolated := !answered && (held == nil || errors.As(held, new(strandedError)))
+	if isolated && !host.NAT && !membership.IsLocal(m.Network, host.LinkAddress()) {
 		out.Moved = &membership.Moved{From: host.LinkAddress(), Member: m.hasData(host), OnlyMember: m.hasData(host) && len(host.Stores) == 1}
 	}
 	if e := m.Daemon.Engine(); e != nil && host.ID != "" && host.ID != e.ID() {

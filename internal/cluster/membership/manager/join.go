@@ -25,7 +25,8 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 	was, _ := m.state()
 	token, tokenErr := ca.ParseToken(asked.Token)
 	options := membership.JoinOptions{At: asked.Host, Token: token, ID: m.engine().ID(), Name: m.hostName()}
-	if was != nil && (tokenErr != nil || m.dir.Trusts(token)) && (m.cutOff() || m.isRival(ctx, asked.Host)) {
+	rejoins := was != nil && (tokenErr != nil || m.dir.Trusts(token))
+	if rejoins && (m.cutOff() || m.isRival(ctx, asked.Host)) {
 		options.Key = m.dir.Key()
 	} else if err := m.checkOutside(); err != nil {
 		return out, cnm.Wrap(op, err)

@@ -32,7 +32,8 @@ func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLef
 		return out, cnm.Wrap(op, fmt.Errorf("%w; use --force to leave anyway", err))
 	}
 	var staying *lineage.Content // what the cluster keeps; nil if that is not known
-	if err == nil && !out.Ended && (m.dir.HasLog() || len(m.dir.Copies()) > 0 || host.Member) {
+	clusterRemains := err == nil && !out.Ended
+	if clusterRemains && (m.dir.HasLog() || len(m.dir.Copies()) > 0 || host.Member) {
 		staying, _ = m.clusterContent(ctx)
 	}
 	if err := m.engine().Cluster().Leave(ctx); err != nil {

@@ -246,8 +246,10 @@ func (r *reconciler) syncMember(all []members.Member) (*membership.Host, error) 
 	//     ID here.)
 	//   - The member has no data yet and its peers have changed. A first start needs the exact peer list. Only the data
 	//     tells: the list may be older than the member's start, or than the loss of its data.
-	replace := is.Member != was.Member || (was.MemberID != 0 && is.MemberID != was.MemberID) ||
-		(is.Member && !r.dir.HasLog() && was.Peers != nil && !slices.Equal(peers, was.Peers))
+	newID := was.MemberID != 0 && is.MemberID != was.MemberID
+	newPeers := was.Peers != nil && !slices.Equal(peers, was.Peers)
+	newMembership := is.Member != was.Member || newID
+	replace := newMembership || (is.Member && !r.dir.HasLog() && newPeers)
 	if !replace && is.MemberID == was.MemberID && slices.Equal(is.Stores, was.Stores) && is.Known.Equal(was.Known) && slices.Equal(is.Learners, was.Learners) {
 		return was, nil
 	}

@@ -45,7 +45,8 @@ func (m *Manager) rivals(ctx context.Context, host *membership.Host, access memb
 	maps.Copy(reports, askMembers(ctx, strangers[:min(len(strangers), maxSuspects)], access, question))
 	var obeyed netip.Addr
 	for _, at := range m.Members() {
-		if r := reports[at]; r != nil && r.Quorum && r.Successor && (!obeyed.IsValid() || at == host.Address) {
+		preferred := !obeyed.IsValid() || at == host.Address
+		if r := reports[at]; r != nil && r.Quorum && r.Successor && preferred {
 			obeyed = at
 		}
 	}

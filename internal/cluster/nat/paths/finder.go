@@ -91,7 +91,9 @@ func (f *Finder) Await(ctx context.Context) Verdict {
 
 func (f *Finder) verdict() (best Verdict) {
 	status := f.Status()
-	if r := status.Reach; status.Alone || (!r.Testing && !r.Blocked && !r.NAT && !r.Translated) {
+	r := status.Reach
+	reachable := !r.Testing && !r.Blocked && !r.NAT && !r.Translated
+	if status.Alone || reachable {
 		return Direct
 	}
 	for _, p := range status.Paths {

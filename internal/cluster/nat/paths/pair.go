@@ -130,7 +130,8 @@ func (p *pair) learn(now int64, at netip.AddrPort, r rank) *candidate {
 func (p *pair) due(now int64, recorded bool) (out []*candidate) {
 	healthy := p.current.within(now, suspectTicks)
 	for _, c := range p.candidates {
-		if healthy && c != p.current && c.rank >= p.current.rank && (!recorded || c.at != p.recorded) {
+		requested := recorded && c.at == p.recorded
+		if healthy && c != p.current && c.rank >= p.current.rank && !requested {
 			c.misses = 0
 			continue
 		}

@@ -98,7 +98,8 @@ func (f *Feature) Restore() {
 // policy before or after the change.
 func edited(c *cnm.Change) (ids []string) {
 	for _, p := range c.Networks {
-		if p.Was != nil && p.Is != nil && (p.Was.HasEgress() || p.Is.HasEgress()) && !reflect.DeepEqual(p.Was.Policies, p.Is.Policies) {
+		updated := p.Was != nil && p.Is != nil
+		if updated && (p.Was.HasEgress() || p.Is.HasEgress()) && !reflect.DeepEqual(p.Was.Policies, p.Is.Policies) {
 			ids = append(ids, p.Is.ID)
 		}
 	}

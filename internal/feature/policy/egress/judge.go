@@ -24,8 +24,10 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	for i, x := range r.indexes {
 		if slices.ContainsFunc(x.others, func(d cnm.Destination) bool {
 			selects := func(p peer) bool { return r.Policies[i].SelectsIn(&d, p.network) && d.Selects(p.labels, p.names) }
-			return d.Ports.Cover(uint8(protocol), to.Port()) &&
-				(d.Everything || d.Prefix.Contains(to.Addr()) || (!d.Prefix.IsValid() && slices.ContainsFunc(owners(), selects)))
+			if !d.Ports.Cover(uint8(protocol), to.Port()) {
+				return false
+			}
+			return d.Everything || d.Prefix.Contains(to.Addr()) || (!d.Prefix.IsValid() && slices.ContainsFunc(owners(), selects))
 		}) {
 			out.By = r.Policies[i].Title()
 			return out

@@ -170,7 +170,9 @@ func (d *directory) peer(from attachment, address netip.Addr) End {
 func (d *directory) find(networkID string, address netip.Addr) End {
 	v := d.f.Core.View()
 	local, isLocal := d.byAddress[address]
-	if n := v.Network(networkID); n != nil && n.Scope == cnm.Global && (!isLocal || local.networkID != n.ID) && within(n, address) {
+	n := v.Network(networkID)
+	maybeRemote := n != nil && n.Scope == cnm.Global && (!isLocal || local.networkID != n.ID)
+	if maybeRemote && within(n, address) {
 		for p := range cnm.RemotesOf(v, n.ID).Values() {
 			if slices.Contains(p.Addresses, address) {
 				return d.withService(n, End{Address: address, Container: containerAt(n, p), Network: n.Name})

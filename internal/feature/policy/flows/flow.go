@@ -110,7 +110,8 @@ func containerAt(n *cnm.Network, p *cnm.RemoteEndpoint) *Container {
 }
 
 func (c *Container) called(key string) bool {
-	return key == c.Name || key == c.ID || (len(key) >= shortID && cnm.ShortenID(c.ID) != c.ID && strings.HasPrefix(c.ID, key))
+	byPrefix := len(key) >= shortID && cnm.ShortenID(c.ID) != c.ID && strings.HasPrefix(c.ID, key)
+	return key == c.Name || key == c.ID || byPrefix
 }
 
 // NetworksWith returns the names of the networks in which the container has all these labels.

@@ -36,7 +36,11 @@ type Selection struct {
 }
 
 func (s Selection) has(c *Container) bool {
-	return c != nil && (s.Container == "" || c.called(s.Container)) && (!s.Shared || c.shared) && (len(s.Labels) == 0 || len(c.NetworksWith(s.Labels)) > 0)
+	if c == nil {
+		return false
+	}
+	named, visible := s.Container == "" || c.called(s.Container), !s.Shared || c.shared
+	return named && visible && (len(s.Labels) == 0 || len(c.NetworksWith(s.Labels)) > 0)
 }
 
 // selects reports whether any of the recordings covers a sandbox. A sandbox whose name and labels are still pending is

@@ -44,9 +44,11 @@ func floatingAddress(b cnm.PortBinding) netip.Addr {
 // Serves reports whether the port accepts connections at the given host address. fromHost is true for the host's own
 // processes.
 func (a Answer) Serves(address netip.Addr, fromHost bool) bool {
-	byProxy := fromHost && address.Is4() && (slices.ContainsFunc(a.Addresses, netip.Addr.IsLoopback) || (a.relayed && !address.IsLoopback()))
+	proxied := slices.ContainsFunc(a.Addresses, netip.Addr.IsLoopback) || (a.relayed && !address.IsLoopback())
+	byProxy := fromHost && address.Is4() && proxied
 	named := slices.Contains(a.Addresses, address) || (address.Is6() && slices.Contains(a.Addresses, netip.IPv6Unspecified()))
-	return !a.Closed && (!a.NoLoopback || !address.IsLoopback()) && (len(a.Addresses) == 0 || named || byProxy)
+	refused := a.Closed || (a.NoLoopback && address.IsLoopback())
+	return !refused && (len(a.Addresses) == 0 || named || byProxy)
 }
 
 // checkHosts returns an error if hosts that run an earlier release would not publish the ports as requested. The

@@ -46,8 +46,8 @@ func (f *Feature) keepsInherited(ctx context.Context, ports map[portKey]publicat
 	known, table := viewKnown(v), f.plan(v, ports, f.currentTunnels())
 	unsure := !known || (!v.Cluster().Live && age < storeTime)
 	anyTable := netstate.Ingress{Ports: make([]netstate.IngressPort, 1)}
-	if unsure && reflect.DeepEqual(table, f.inherited.table) && f.Core.KernelHas(ctx, core.OnHost(anyTable), false) &&
-		(len(table.Ports) == 0 || !known || !f.Core.KernelHas(ctx, core.OnHost(table), true)) {
+	mayKeep := unsure && reflect.DeepEqual(table, f.inherited.table) && f.Core.KernelHas(ctx, core.OnHost(anyTable), false)
+	if mayKeep && (len(table.Ports) == 0 || !known || !f.Core.KernelHas(ctx, core.OnHost(table), true)) {
 		return true
 	}
 	f.inherited = nil

@@ -90,10 +90,13 @@ func New(options Options) *Feature {
 // with options that other hosts' releases do not support, or at a floating address where another service has them.
 func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Endpoints {
-		if f.Rootless && p.Is != nil && len(p.Is.IngressPorts) > 0 && (p.Was == nil || len(p.Was.IngressPorts) == 0) {
+		if p.Is == nil || len(p.Is.IngressPorts) == 0 {
+			continue
+		}
+		if f.Rootless && (p.Was == nil || len(p.Was.IngressPorts) == 0) {
 			return cnm.E("", cnm.Unsupported, errors.New("a rootless daemon cannot publish services; publish the container's port with --publish"))
 		}
-		if p.Is == nil || len(p.Is.IngressPorts) == 0 || c.Repair || c.LocalOnly || (p.Was != nil && slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts)) {
+		if c.Repair || c.LocalOnly || (p.Was != nil && slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts)) {
 			continue
 		}
 		if err := checkHosts(v, v.With(c).Network(p.Is.NetworkID), p.Is.IngressPorts, cmp.Or(p.Was, &cnm.Endpoint{}).IngressPorts); err != nil {
@@ -291,7 +294,8 @@ func (f *Feature) at(key portKey, address netip.Addr) (Answer, bool) {
 	out.NoLoopback, out.InRange = p.count > cnm.MostProxiedPorts, p.inRange(key)
 	chosen, rank := f.chosen(p, family)
 	out.relayed = p.relayed
-	if p.relayed && !p.closed && family == six && (len(chosen) == 0 || address.IsLoopback()) {
+	needsRelay := family == six && (len(chosen) == 0 || address.IsLoopback())
+	if p.relayed && !p.closed && needsRelay {
 		out.Relay = func(client netip.Addr) cnm.Relay { return f.relay(key, client) }
 	}
 	out.Rank, out.PreferLocal = rank, rank == cnm.RankLocal
