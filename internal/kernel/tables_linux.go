@@ -145,16 +145,16 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 		if backend, err := inside.redirecting(ctx); backend != NFTables {
 			return true, err
 		}
-		return read(nft.Redirect{Table: redirectTable, UDP: table.UDP, TCP: table.TCP}.Present)
+		return read(intercept(table).Redirect.Present)
 	case netstate.Gateway:
 		// A gateway namespace connects one client to container networks. Check that its link to the client still exists.
 		// The link may lie entirely inside the namespace, where no watcher would notice its deletion.
 		if links, err := inside.Statistics(ctx, c.Namespace, []string{table.Link}); len(links) == 0 {
 			return false, err
 		}
-		return read(nft.HasGateway)
+		return read(func() (bool, error) { return nft.HasGateway(table) })
 	case netstate.Mesh:
-		return read(func() (bool, error) { return nft.HasMesh(meshTable, table) })
+		return read(func() (bool, error) { return nft.HasMesh(meshTable, table, deep) })
 	}
 	return true, nil
 }

@@ -8,8 +8,6 @@ import (
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
-
-	"github.com/docker/libnetwork/internal/kernel/errno"
 )
 
 // Balance describes the nftables table that load-balances connections to service VIPs, by DNAT to the backends. It
@@ -35,18 +33,18 @@ type Balance struct {
 // The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if there is an
 // error.
 func (b Balance) Apply() (fresh []netip.Addr, closeSocket func() error, err error) {
-	opened, err := dial(Options{})
-	if err != nil {
-		return nil, nil, err
+	had := b.Was
+	closeSocket, err = update("change services", func(s socket) (err error) {
+		if b.Was != nil {
+			return b.change(s)
+		}
+		had, err = b.sync(s)
+		return err
+	})
+	if b.Was != nil && (errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EEXIST) || errors.Is(err, unix.EBUSY)) {
+		err = ErrOtherwise
 	}
-	conn, had := opened.conn, b.Was
-	if b.Was != nil {
-		err = otherwise(b.change(conn))
-	} else {
-		had, err = b.replace(conn)
-	}
 	if err != nil {
-		_ = conn.CloseLasting() // report the earlier error instead
 		return nil, nil, err
 	}
 	for vip := range b.Targets {
@@ -54,41 +52,33 @@ func (b Balance) Apply() (fresh []netip.Addr, closeSocket func() error, err erro
 			fresh = append(fresh, vip)
 		}
 	}
-	return fresh, conn.CloseLasting, nil
+	return fresh, closeSocket, nil
 }
 
 // ErrOtherwise means that the VIPs and backends in the kernel's table differ from those in Balance.Was.
 var ErrOtherwise = errors.New("the namespace has other services than it was given")
 
-func otherwise(err error) error {
-	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.EEXIST) || errors.Is(err, unix.EBUSY) {
-		return ErrOtherwise
-	}
-	return errno.Wrap("nftables: change services", err)
-}
-
 // change updates the kernel's table from the old backends (b.Was) to the new ones (b.Targets), without reading it.
-func (b Balance) change(conn *nftables.Conn) error {
-	l, before, after := newBalanceLayout(b.Table), backendCounts(b.Was), backendCounts(b.Targets)
+func (b Balance) change(s socket) error {
+	l, before, after := b.maps(), backendCounts(b.Was), backendCounts(b.Targets)
 	for _, count := range slices.Sorted(maps.Keys(after)) {
 		if !before[count] && !b.Unchanged[count] {
-			l.addAmong(conn, count)
+			l.queueChains(s, []chain{among(count)})
 		}
 	}
-	for _, m := range l.families {
-		was, is := m.elements(b.Was), m.elements(b.Targets)
-		for _, set := range m.sets() {
-			if err := replace(conn, set, was[set], is[set]); err != nil {
-				return err
-			}
-		}
+	// To a packet that meets the commit of a new chain, that chain is empty. No element may lead there yet.
+	if err := s.conn.Flush(); err != nil {
+		return err
+	}
+	if err := l.queueElements(s, balanceElements(b.Was), balanceElements(b.Targets)); err != nil {
+		return err
 	}
 	for count := range before {
 		if !after[count] && !b.Unchanged[count] {
-			conn.DelChain(l.among(count))
+			s.conn.DelChain(&nftables.Chain{Name: chainAmong(count), Table: l.table})
 		}
 	}
-	return conn.Flush()
+	return s.conn.Flush()
 }
 
 // backendCounts returns the backend counts that need a chain.
@@ -102,70 +92,72 @@ func backendCounts(targets map[netip.Addr][]netip.Addr) map[int]bool {
 	return out
 }
 
-// replace makes the kernel's table match b.Targets, and returns the VIPs that it had. A table that is damaged, or of
-// another version, is recreated in the transaction that fills it, so that no connection meets an empty one.
-func (b Balance) replace(conn *nftables.Conn) (had map[netip.Addr][]netip.Addr, err error) {
-	l := newBalanceLayout(b.Table)
-	had, state, err := l.read(conn)
-	switch {
-	case err != nil:
-		return nil, errno.Wrap("nftables: read services", err)
-	case state == balanceAbsent && len(b.Targets) == 0:
-		return nil, nil
-	case state == balanceIntact:
-		b.Was = had
-		if err = otherwise(b.change(conn)); !errors.Is(err, ErrOtherwise) {
-			return had, err
+// sync makes the kernel's table match b.Targets, and returns the VIPs that it served, without their backends. A container
+// can change the table, so sync trusts nothing in it.
+func (b Balance) sync(s socket) (had map[netip.Addr][]netip.Addr, err error) {
+	serving, err := b.serving(s)
+	if err != nil || (!serving && len(b.Targets) == 0) {
+		return nil, err
+	}
+	l, known, want := b.layout(), make(setElements), balanceElements(b.Targets)
+	if !serving {
+		return nil, l.sync(s, nil, want)
+	}
+	had = make(map[netip.Addr][]netip.Addr)
+	for _, f := range families() {
+		for _, set := range []string{setSingle, setBackends, "slots%s-b", "slots%s-c", "slots%s-d"} { // releases up to 0.4.0 have the last three
+			name := f.named(set)
+			if known[name], err = s.readElements(&nftables.Set{Table: l.table, Name: name}); err != nil {
+				return nil, err
+			}
+			for _, e := range known[name] {
+				vip, _ := netip.AddrFromSlice(e.Key[:min(len(e.Key), int(f.bytes))])
+				had[vip] = nil
+			}
 		}
 	}
-	b.Was = nil
-	if err = l.make(conn); err == nil {
-		err = b.change(conn)
-	}
-	return had, errno.Wrap("nftables: make the table of services", err)
+	return had, l.sync(s, known, want)
+}
+
+// serving reports whether a table of any release translates the namespace's own connections.
+func (b Balance) serving(s socket) (bool, error) {
+	rules, err := s.listRules(b.maps().table, chainBalance)
+	return len(rules) > 0, err
 }
 
 // Present reports whether the table exists and has the rules of its base chains.
 func (b Balance) Present() (bool, error) {
-	state, err := newBalanceLayout(b.Table).baseChains()
-	return state == balanceIntact, errno.Wrap("nftables: look for services", err)
+	return query("look for services", func(s socket) (bool, error) { return b.layout().holds(s, nil, false) })
 }
 
 // Holds reports whether the kernel's table contains exactly the VIPs and backends in b.Targets.
 func (b Balance) Holds() (same bool, err error) {
-	opened, err := dial(Options{})
-	if err != nil {
-		return false, err
-	}
-	defer opened.conn.CloseLasting() //nolint:errcheck // nothing was written
-	there, state, err := newBalanceLayout(b.Table).read(opened.conn)
-	return err == nil && state != balanceDamaged && maps.EqualFunc(there, b.Targets, slices.Equal), errno.Wrap("nftables: read services", err)
+	return query("read services", func(s socket) (bool, error) {
+		if serving, err := b.serving(s); !serving {
+			return err == nil && len(b.Targets) == 0, err
+		}
+		return b.layout().holds(s, balanceElements(b.Targets), true)
+	})
 }
 
 // Single returns the VIPs in the calling thread's namespace that have exactly one backend, each mapped to that
 // backend's address.
 func (b Balance) Single() (map[netip.Addr]netip.Addr, error) {
-	there, err := hasChain(unix.NFPROTO_INET, b.Table, chainBalance)
-	if err != nil || !there {
-		return nil, errno.Wrap("nftables: look for services", err)
-	}
-	conn, err := nftables.New()
-	if err != nil {
-		return nil, err
-	}
-	out := make(map[netip.Addr]netip.Addr)
-	for _, m := range newBalanceLayout(b.Table).families {
-		elements, err := conn.GetSetElements(m.single)
-		if err != nil {
-			return nil, errno.Wrap("nftables: read services", err)
-		}
-		for _, e := range elements {
-			service, ok := netip.AddrFromSlice(e.Key)
-			target, led := netip.AddrFromSlice(e.Val)
-			if ok && led {
-				out[service] = target
+	return query("read services", func(s socket) (map[netip.Addr]netip.Addr, error) {
+		out, sets := make(map[netip.Addr]netip.Addr), b.maps().sets()
+		for _, f := range families() {
+			found, err := s.readElements(sets[f.named(setSingle)])
+			if err != nil {
+				return nil, err
+			}
+			for _, e := range found {
+				service, ok := netip.AddrFromSlice(e.Key)
+				target, led := netip.AddrFromSlice(e.Val)
+				if ok && led {
+					out[service] = target
+				}
 			}
 		}
-	}
-	return out, nil
+		return out, nil
+	})
 }

@@ -3,9 +3,13 @@ package nft
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/nftrules"
 )
 
 // elements holds a set's elements, by key.
@@ -57,6 +61,29 @@ func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) err
 		}
 	}
 	return nil
+}
+
+// readElements returns a set's elements in the form in which they are written, or none if the set does not exist.
+func (s socket) readElements(set *nftables.Set) (elements, error) {
+	found, err := s.conn.GetSetElements(set)
+	if err != nil { // the library's error lacks the errno
+		if there, err := s.has(unix.NFT_MSG_GETSET, set.Table, unix.NFTA_SET_NAME, set.Name); !there {
+			return elements{}, err
+		}
+	}
+	out := make(elements, len(found))
+	for _, e := range found {
+		one, key := nftables.SetElement{Key: e.Key, KeyEnd: e.KeyEnd, Val: e.Val, Comment: strings.TrimRight(e.Comment, "\x00")}, e.Key
+		if set.DataType.Name == nftables.TypeVerdict.Name {
+			kind, chain, _ := nftrules.ParseVerdict(e.Val) // an unreadable verdict differs from every wanted one
+			one.Val, one.VerdictData = nil, &expr.Verdict{Kind: kind, Chain: chain}
+		}
+		if e.KeyEnd != nil {
+			key = join(e.Key, e.KeyEnd)
+		}
+		out[string(key)] = one
+	}
+	return out, err
 }
 
 func sameValue(a, b nftables.SetElement) bool {

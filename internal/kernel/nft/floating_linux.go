@@ -7,7 +7,6 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
-	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -23,27 +22,16 @@ const (
 	floatingSolicitation, floatingAdvertisement = 135, 136
 )
 
-// GuardFloating replaces the nftables table that protects floating addresses, in the calling thread's namespace. The
+// GuardFloating writes the nftables table that protects floating addresses, in the calling thread's namespace. The
 // table restricts those addresses to serving published services. If want has no addresses, the table is deleted.
 //
 // The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil on error.
 func GuardFloating(table string, want netstate.Floating) (closeSocket func() error, err error) {
-	opened, err := dial(Options{})
-	if err != nil {
-		return nil, err
-	}
 	l := floatingLayout(table, want)
-	if len(want.Addresses) > 0 {
-		l.make(opened.conn, nil)
-	} else {
-		opened.conn.AddTable(l.table) // add the table first, so that deleting it cannot fail
-		opened.conn.DelTable(l.table)
+	if len(want.Addresses) == 0 {
+		return update("floating addresses", l.remove)
 	}
-	if err := opened.conn.Flush(); err != nil {
-		_ = opened.conn.CloseLasting() // report the earlier error instead
-		return nil, errno.Wrap("nftables: floating addresses", err)
-	}
-	return opened.conn.CloseLasting, nil
+	return update("floating addresses", func(s socket) error { return l.sync(s, nil, nil) })
 }
 
 // GuardsFloating reports whether the table that [GuardFloating] writes exists with all its rules. It returns true if
@@ -52,12 +40,8 @@ func GuardsFloating(table string, want netstate.Floating) (bool, error) {
 	if len(want.Addresses) == 0 {
 		return true, nil
 	}
-	rules := 0
-	for _, c := range floatingLayout(table, want).chains {
-		rules += len(c.rules)
-	}
-	found, err := countRules(unix.NFPROTO_INET, table, "")
-	return found == rules, errno.Wrap("nftables: read the rules for floating addresses", ignoreAbsent(err))
+	same, err := query("read the rules for floating addresses", func(s socket) (bool, error) { return floatingLayout(table, want).holds(s, nil, false) })
+	return same, ignoreAbsent(err)
 }
 
 // floatingLayout returns the nftables table that drops traffic to floating addresses, except traffic for published

@@ -1,43 +1,41 @@
 package nft
 
 import (
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
-	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 const (
 	gatewayTable = "libnetwork-gateway"
-	chainGateway = "forward"
 	portDNS      = 53
 )
 
-// Gateway atomically replaces the gateway table in the calling thread's namespace. The returned closeSocket function
+// Gateway writes the gateway table in the calling thread's namespace. The returned closeSocket function
 // may take 10 ms, so callers run it in the background. It is nil if there is an error.
 func Gateway(want netstate.Gateway) (closeSocket func() error, err error) {
-	opened, err := dial(Options{})
-	if err != nil {
-		return nil, err
-	}
-	gatewayLayout(want).make(opened.conn, nil)
-	if err := opened.conn.Flush(); err != nil {
-		_ = opened.conn.CloseLasting() // report the earlier error instead
-		return nil, errno.Wrap("nftables: gateway", err)
-	}
-	return opened.conn.CloseLasting, nil
+	return update("gateway", func(s socket) error { return gatewayLayout(want).sync(s, nil, nil) })
+}
+
+// HasGateway reports whether the table that [Gateway] writes exists with all its rules.
+func HasGateway(want netstate.Gateway) (bool, error) {
+	return query("look for the gateway", func(s socket) (bool, error) { return gatewayLayout(want).holds(s, nil, false) })
 }
 
 func gatewayLayout(want netstate.Gateway) layout {
 	by := func(link expr.MetaKey) match { return all(meta(link, register1), equals(linkName(want.Link)...)) }
 	fromClient, v4 := by(expr.MetaKeyIIFNAME), families()[0]
 	queries := base("dns", nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT)
-	for protocol, server := range map[netstate.Protocol]netip.AddrPort{netstate.UDP: want.DNSOverUDP, netstate.TCP: want.DNSOverTCP} {
+	servers := map[netstate.Protocol]netip.AddrPort{netstate.UDP: want.DNSOverUDP, netstate.TCP: want.DNSOverTCP}
+	for _, protocol := range slices.Sorted(maps.Keys(servers)) {
+		server := servers[protocol]
 		if !server.IsValid() {
 			continue
 		}
@@ -49,7 +47,7 @@ func gatewayLayout(want netstate.Gateway) layout {
 				&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: register1, RegProtoMin: register2},
 			}))
 	}
-	forward := base(chainGateway, nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
+	forward := base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
 		static("accept established connections", answers(), accept()))
 	for _, address := range want.Except {
 		forward.rules = append(forward.rules, static("drop packets to the host's own address in a network", toSubnet(netip.PrefixFrom(address, address.BitLen())), drop()))

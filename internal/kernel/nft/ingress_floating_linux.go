@@ -81,7 +81,7 @@ func (l ingressLayout) floatingBack(s slotting) (out []rule) {
 // addFloatingPort adds the set elements for a port or range published at a floating address. The port gets a numeric
 // tag, by which its backends are looked up. The tag is a hash of the protocol, address and port, so that it stays the
 // same while other ports come and go. The "tags" parameter holds the hashes already in use.
-func (l ingressLayout) addFloatingPort(sets map[string]elements, p netstate.IngressPort, slots []netstate.IngressSlot, tags map[uint16]bool) {
+func (l ingressLayout) addFloatingPort(sets setElements, p netstate.IngressPort, slots []netstate.IngressSlot, tags map[uint16]bool) {
 	if p.Floating.Is6() != (l.suffix == ipv6) {
 		return
 	}

@@ -62,9 +62,9 @@ const icmp6TooBig = 2
 func newIngressLayout(f family, v ingressVariant) ingressLayout {
 	l := ingressLayout{family: f, variant: v, links: v.links, mark: markFields{v.mask}}
 	address := nftables.TypeIPAddr
-	l.table = (&nftables.Table{Name: v.table, Family: nftables.TableFamilyIPv4})
+	l.table = f.tableNamed(v.table)
 	if f.suffix == ipv6 {
-		address, l.table.Family = nftables.TypeIP6Addr, nftables.TableFamilyIPv6
+		address = nftables.TypeIP6Addr
 	}
 	proto, service, slot := nftables.TypeInetProto, nftables.TypeInetService, typeNumber
 	l.shapes = []setShape{

@@ -12,7 +12,6 @@ import (
 	"github.com/google/nftables/expr"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -35,7 +34,7 @@ type Ingress struct {
 // madeIngress records what was written to one table: its layout hash (see [layout.mark]), and its elements by set name.
 type madeIngress struct {
 	mark     string
-	elements map[string]elements
+	elements setElements
 }
 
 // Sets and maps of an ingress table.
@@ -52,7 +51,8 @@ const (
 )
 
 // Apply updates the tables in the calling thread's namespace, or removes them if want is nil. If check is true, it also
-// looks for rules that other programs have removed. The boolean result reports whether a table's rules were written.
+// looks for rules that other programs have removed. The boolean result reports whether a table was new to this
+// process, or had other rules.
 //
 // The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if there is an
 // error.
@@ -69,11 +69,34 @@ func (i *Ingress) Apply(want *netstate.Ingress, check bool) (made bool, closeSoc
 // HasIngress reports whether the named nftables table for published service ports exists in the calling thread's
 // network namespace.
 func HasIngress(table string) (bool, error) {
-	there, err := hasChain(families()[0].protocol, table, chainBack)
-	return there, errno.Wrap("nftables: look for ports of services", ignoreAbsent(err))
+	there, err := query("look for ports of services", func(s socket) (bool, error) { return s.hasChain(families()[0].tableNamed(table), chainBack) })
+	return there, ignoreAbsent(err)
 }
 
-// Forget drops the cached state, so that the next Apply rewrites all rules, and reads the elements from the kernel.
+// tableNamed returns a table of family ip or ip6.
+func (f family) tableNamed(name string) *nftables.Table {
+	return &nftables.Table{Name: name, Family: nftables.TableFamily(f.protocol)}
+}
+
+// Holds reports whether the kernel has ingress tables with rules, of any layout. If deep is true, their rules and elements
+// must be the wanted ones.
+func (i *Ingress) Holds(want *netstate.Ingress, deep bool) (bool, error) {
+	return query("read the ports of services", func(s socket) (bool, error) {
+		for _, f := range families() {
+			if deep {
+				l := i.layout(f, want)
+				if same, err := l.holds(s, l.elements(want), true); !same {
+					return false, err
+				}
+			} else if rules, err := s.listRules(f.tableNamed(i.Table), chainBack); len(rules) == 0 {
+				return false, err
+			}
+		}
+		return true, nil
+	})
+}
+
+// Forget drops the cached state, so that the next Apply reads the rules and elements from the kernel.
 func (i *Ingress) Forget() { i.made = [2]madeIngress{} }
 
 // layout returns one family's layout for a table. Building and hashing it costs more than changing a backend, so it is
@@ -97,64 +120,37 @@ func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 }
 
 func (i *Ingress) applyFamilies(want *netstate.Ingress, check bool) (made bool, closeSocket func() error, err error) {
-	opened, err := dial(Options{})
+	closeSocket, err = update("ports of services", func(s socket) (err error) {
+		for n, f := range families() {
+			fresh, familyErr := i.apply(s, f, &i.made[n], want, check)
+			made, err = made || fresh, errors.Join(err, familyErr)
+		}
+		return err
+	})
 	if err != nil {
-		return false, nil, err
+		i.Forget()
 	}
-	for n, f := range families() {
-		fresh, familyErr := i.apply(opened, f, &i.made[n], want, check)
-		made, err = made || fresh, errors.Join(err, familyErr)
-	}
-	if err != nil {
-		i.made = [2]madeIngress{}
-		_ = opened.conn.CloseLasting() // report the earlier error instead
-		return false, nil, errno.Wrap("nftables: ports of services", err)
-	}
-	return made, opened.conn.CloseLasting, nil
+	return made && err == nil, closeSocket, err
 }
 
-func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netstate.Ingress, check bool) (made bool, err error) {
-	conn := opened.conn
+func (i *Ingress) apply(s socket, f family, state *madeIngress, want *netstate.Ingress, check bool) (made bool, err error) {
 	if want == nil {
 		*state = madeIngress{}
-		// Check that the table exists before deleting it. Most hosts do not have it, and a deletion blocks other
-		// nftables changes for about 15 ms.
-		if there, err := hasChain(f.protocol, i.Table, chainBack); !there {
-			return false, err
-		}
-		table := newIngressLayout(f, ingressVariant{table: i.Table}).table
-		conn.AddTable(table) // add the table first, so that deleting it cannot fail
-		conn.DelTable(table)
-		return false, conn.Flush()
+		return false, layout{table: f.tableNamed(i.Table)}.remove(s)
 	}
-	l := i.layout(f, want)
-	sets := make(map[string]*nftables.Set)
-	for id, shape := range l.shapes {
-		sets[shape.name] = shape.set(l.table, uint32(id+1))
-	}
-	mark := l.layout.mark()
-	there, err := hasChain(f.protocol, i.Table, mark)
+	l, before := i.layout(f, want), *state
+	*state = madeIngress{mark: l.layout.mark(), elements: l.elements(want)}
+	there, err := s.hasChain(l.table, state.mark)
 	if there && check {
-		there, err = l.whole(conn, opened.raw)
+		there, err = l.holds(s, nil, false)
 	}
 	if err != nil {
 		return false, err
 	}
-	before, after := state.elements, l.elements(want)
-	made = !there || state.mark != mark
-	*state = madeIngress{mark: mark, elements: after}
-	if made {
-		// Keep the table that is serving clients. Replace it only if it is missing, or too different.
-		if serving, _ := hasChain(f.protocol, i.Table, chainBack); serving && l.rewrite(conn, sets, after) == nil {
-			return true, nil
-		}
-		l.make(conn, sets)
-		before = nil
+	if there && before.mark == state.mark {
+		return false, l.change(s, before.elements, state.elements)
 	}
-	if err := l.replaceAll(conn, sets, before, after); err != nil {
-		return false, err
-	}
-	return made, conn.Flush()
+	return true, l.sync(s, nil, state.elements)
 }
 
 // markFields encodes where a service connection is forwarded from or to, as a number in the masked bits of its
@@ -187,8 +183,8 @@ func chainTo(host int) string   { return fmt.Sprint("to-", host) }
 // Directions of a connection (include/uapi/linux/netfilter/nf_conntrack_tuple_common.h).
 const original, reply = 0, 1
 
-func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
-	out := make(map[string]elements)
+func (l ingressLayout) elements(want *netstate.Ingress) setElements {
+	out := make(setElements)
 	for _, shape := range l.shapes {
 		out[shape.name] = make(elements)
 	}
@@ -241,7 +237,7 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 }
 
 // open adds the elements that make a port accept new connections.
-func (l ingressLayout) open(sets map[string]elements, p netstate.IngressPort) {
+func (l ingressLayout) open(sets setElements, p netstate.IngressPort) {
 	if len(p.Addresses) == 0 {
 		sets[setServices].put(nil, number(p.Protocol), port(p.Port))
 	}

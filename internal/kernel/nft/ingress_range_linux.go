@@ -77,7 +77,7 @@ func (l ingressLayout) rangeBack(s slotting) []rule {
 }
 
 // addRange adds the set elements for a published port range.
-func (l ingressLayout) addRange(sets map[string]elements, p netstate.IngressPort, slots []netstate.IngressSlot) {
+func (l ingressLayout) addRange(sets setElements, p netstate.IngressPort, slots []netstate.IngressSlot) {
 	protocol, tag := number(p.Protocol), native(rangePriority|uint32(p.Port))
 	first, end := join(protocol, port(p.Port)), join(protocol, port(p.PortEnd))
 	sets[setRanges].putInterval(nil, first, end)
@@ -94,7 +94,7 @@ func (l ingressLayout) addRange(sets map[string]elements, p netstate.IngressPort
 // addTaggedSlots adds the map elements that assign each load-balancing slot of a published port range to a backend. The
 // "tag" parameter is the number that identifies the range in those maps. The result is the backends' port number minus
 // the published port number.
-func addTaggedSlots(sets map[string]elements, p netstate.IngressPort, tag []byte, slots []netstate.IngressSlot) (shift uint16) {
+func addTaggedSlots(sets setElements, p netstate.IngressPort, tag []byte, slots []netstate.IngressSlot) (shift uint16) {
 	protocol := number(p.Protocol)
 	for number, slot := range slots {
 		key := [][]byte{protocol, tag, slotKey(p, slots, number)}
@@ -113,7 +113,7 @@ func addTaggedSlots(sets map[string]elements, p netstate.IngressPort, tag []byte
 }
 
 // openRange adds the set elements that make a published port range accept new connections.
-func (l ingressLayout) openRange(sets map[string]elements, p netstate.IngressPort) {
+func (l ingressLayout) openRange(sets setElements, p netstate.IngressPort) {
 	protocol := number(p.Protocol)
 	at := func(first, end netip.Addr) {
 		sets[setRangeAddresses].putInterval(nil, join(protocol, first.AsSlice(), port(p.Port)), join(protocol, end.AsSlice(), port(p.PortEnd)))

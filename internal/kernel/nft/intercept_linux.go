@@ -1,14 +1,12 @@
 package nft
 
 import (
-	"errors"
 	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
-	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -19,35 +17,23 @@ type Intercept struct {
 	Mode netstate.RedirectMode
 }
 
-// baseChain describes an nftables chain that is attached to a netfilter hook, in the table that redirects a container's
-// DNS queries.
-type baseChain struct {
-	name     string
-	kind     nftables.ChainType
-	hook     *nftables.ChainHook
-	priority *nftables.ChainPriority
-	rules    []rule
-	// set, if not nil, is created with the chain.
-	set *nftables.Set
-}
-
-// layouts returns two alternative lists of chains for the table. The first is preferred. The second uses DNAT, and is
+// layouts returns two alternative layouts for the table. The first is preferred. The second uses DNAT, and is
 // the fallback for a kernel that has no tproxy or refuses rules that write into packets.
-func (i Intercept) layouts() [][]baseChain {
+func (i Intercept) layouts() alternatives {
 	filter, output, ports := nftables.ChainTypeFilter, nftables.ChainHookOutput, i.chain()
-	translate := baseChain{
+	translate := chain{
 		name: "translate-" + ports, kind: nftables.ChainTypeNAT, hook: output, priority: priorityOffset(nftables.ChainPriorityNATDest, -10), rules: i.translation(),
 	}
 	if i.Mode == netstate.RedirectExclusive {
-		guard := baseChain{name: "guard-" + ports, kind: filter, hook: nftables.ChainHookInput, priority: nftables.ChainPriorityFilter, rules: i.guard()}
-		return [][]baseChain{append(i.rewriting(), guard), {translate, guard}}
+		guard := chain{name: "guard-" + ports, kind: filter, hook: nftables.ChainHookInput, priority: nftables.ChainPriorityFilter, rules: i.guard()}
+		return alternatives{i.layout(append(i.rewriting(), guard)...), i.layout(translate, guard)}
 	}
 	translate.name, translate.rules = "ahead-"+translate.name, append([]rule{ownQueries()}, translate.rules...)
-	noted := &nftables.Set{Name: enginePorts, IsMap: true, Dynamic: true, HasTimeout: true, KeyType: nftables.TypeInetService, DataType: nftables.TypeInetService}
-	return [][]baseChain{{
-		{name: "ahead-" + ports, kind: filter, hook: nftables.ChainHookPrerouting, priority: nftables.ChainPriorityMangle, rules: i.steering(), set: noted},
-		{name: "replies-" + ports, kind: filter, hook: output, priority: nftables.ChainPriorityRaw, rules: i.replies()},
-	}, {translate}}
+	steer := i.layout(
+		base("ahead-"+ports, nftables.ChainHookPrerouting, nftables.ChainPriorityMangle, filter, i.steering()...),
+		base("replies-"+ports, output, nftables.ChainPriorityRaw, filter, i.replies()...))
+	steer.shapes = []setShape{{name: enginePorts, key: types(nftables.TypeInetService), data: types(nftables.TypeInetService), learned: unsized}}
+	return alternatives{steer, i.layout(translate)}
 }
 
 // enginePorts is the name of a map from the source port of a recent UDP query to the port that the container engine's
@@ -123,37 +109,26 @@ func (i Intercept) guard() []rule {
 // Apply writes the table in the calling thread's namespace, unless it is already correct. See [Redirect.Apply] for the
 // closeSocket result.
 func (i Intercept) Apply() (closeSocket func() error, err error) {
-	if there, err := i.Present(); there || err != nil {
+	if i.Mode != netstate.RedirectOff {
+		return update("redirect "+i.Address.String(), i.layouts().sync)
+	}
+	if off, err := i.Present(); off || err != nil {
 		return nil, err
 	}
-	if i.Mode == netstate.RedirectOff {
-		closeSocket, err = i.make()
-		return closeSocket, errno.Wrap("nftables: remove the redirect of "+i.Address.String(), err)
-	}
-	for _, chains := range i.layouts() {
-		if closeSocket, err = i.make(chains...); !errors.Is(err, unix.EPERM) && !errors.Is(err, unix.ENOENT) {
-			break
-		}
-	}
-	return closeSocket, errno.Wrap("nftables: redirect "+i.Address.String(), err)
+	return update("remove the redirect of "+i.Address.String(), i.layout().remove)
 }
 
 // Present reports whether the calling thread's namespace is already in the state that Apply would create.
-func (i Intercept) Present() (there bool, err error) {
-	layouts := i.layouts()
-	if i.Mode == netstate.RedirectOff {
+func (i Intercept) Present() (bool, error) {
+	return query("look for a redirect", func(s socket) (bool, error) {
+		if i.Mode != netstate.RedirectOff {
+			return i.layouts().holds(s)
+		}
+		if rules, err := s.listRules(i.layout().table, ""); len(rules) == 0 {
+			return err == nil, err
+		}
 		// With the redirect off, there should be no table. Accept a leftover table of tproxy rules anyway. Those rules
 		// do nothing once our DNS sockets are closed, and deleting them would slow down stopping a container.
-		if there, err = i.has(layouts[0]); there || err != nil {
-			return there, err
-		}
-		count, err := countRules(unix.NFPROTO_IPV4, i.Table, "")
-		return count == 0, errno.Wrap("nftables: look for a redirect", err)
-	}
-	for _, chains := range layouts {
-		if there, err = i.has(chains); there || err != nil {
-			break
-		}
-	}
-	return there, err
+		return i.layouts()[0].holds(s, nil, false)
+	})
 }

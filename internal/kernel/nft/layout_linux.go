@@ -103,6 +103,15 @@ func describe(to io.Writer, e expr.Any) {
 	_, _ = fmt.Fprintf(to, "%T %+v;", e, e)
 }
 
+// sets returns the table's sets by name.
+func (l layout) sets() map[string]*nftables.Set {
+	out := make(map[string]*nftables.Set)
+	for i, shape := range l.shapes {
+		out[shape.name] = shape.set(l.table, uint32(i+1))
+	}
+	return out
+}
+
 // make queues the creation of the table with its sets and chains. Any existing table of the same name is replaced.
 func (l layout) make(conn *nftables.Conn, sets map[string]*nftables.Set) { l.makeFor(conn, sets, 0) }
 
@@ -148,11 +157,6 @@ func (r rule) add(conn *nftables.Conn, to *nftables.Chain) {
 	conn.AddRule(&nftables.Rule{Table: to.Table, Chain: to, Exprs: r.expressions, UserData: r.userData()})
 }
 
-// whole reports whether the table exists with all its chains and rules.
-func (l layout) whole(conn *nftables.Conn, socket *netlink.Conn) (bool, error) {
-	return l.inspect(conn, socket, make(map[chainID]selection))
-}
-
 // inspect reports whether the table exists with all its required chains and rules. Some chains have optional rules,
 // which are installed only when needed. For each such chain, inspect records in the "installed" map which of those
 // rules the kernel has.
@@ -164,39 +168,45 @@ func (l layout) inspect(conn *nftables.Conn, socket *netlink.Conn, installed map
 	if !slices.ContainsFunc(tables, func(t *nftables.Table) bool { return t.Name == l.table.Name }) {
 		return false, nil
 	}
-	chains, err := conn.ListChainsOfTableFamily(l.table.Family)
-	if err != nil {
+	found, err := l.listChains(conn)
+	if err != nil || found[l.mark()] == nil {
 		return false, err
-	}
-	names := make(map[string]bool)
-	for _, c := range chains {
-		if c.Table.Name == l.table.Name {
-			names[c.Name] = true
-		}
-	}
-	if !names[l.mark()] {
-		return false, nil
 	}
 	for _, c := range l.chains {
 		var rules []nftrules.Rule
-		if names[c.name] {
+		if found[c.name] != nil {
 			if rules, err = nftrules.List(socket, byte(l.table.Family), l.table.Name, c.name); err != nil {
 				return false, err
 			}
 		}
 		if c.conditions() == 0 {
-			// A rule's comment identifies it.
-			same := func(got nftrules.Rule, want rule) bool { return bytes.Equal(got.UserData, want.userData()) }
-			if !names[c.name] || !slices.EqualFunc(rules, c.rules, same) {
+			if found[c.name] == nil || !c.consistsOf(rules) {
 				return false, nil
 			}
 			continue
 		}
 		s, ok := c.recognize(rules)
-		if !ok || (names[c.name] && s == 0) || c.widen(s, 0) != s {
+		if !ok || (found[c.name] != nil && s == 0) || c.widen(s, 0) != s {
 			return false, nil
 		}
 		installed[chainID{l.table, c.name}] = s
 	}
 	return true, nil
+}
+
+// listChains returns the chains of the kernel's table by name.
+func (l layout) listChains(conn *nftables.Conn) (map[string]*nftables.Chain, error) {
+	chains, err := conn.ListChainsOfTableFamily(l.table.Family)
+	out := make(map[string]*nftables.Chain)
+	for _, c := range chains {
+		if c.Table.Name == l.table.Name {
+			out[c.Name] = c
+		}
+	}
+	return out, err
+}
+
+// consistsOf reports whether the kernel's rules are the chain's. A rule's comment identifies it.
+func (c chain) consistsOf(rules []nftrules.Rule) bool {
+	return slices.EqualFunc(rules, c.rules, func(got nftrules.Rule, want rule) bool { return bytes.Equal(got.UserData, want.userData()) })
 }

@@ -7,10 +7,8 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -30,23 +28,25 @@ type Redirect struct {
 	UDP, TCP uint16
 }
 
-// Apply creates or replaces the table in the calling thread's namespace. If the table is already correct, Apply does
-// nothing, because replacing a table blocks all other changes for 15 ms.
+// Apply writes the table in the calling thread's namespace, unless it is already correct.
 //
-// The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if nothing was
-// changed, or if there is an error.
+// The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if there is an error.
 //
 // Newer kernels refuse rules that modify packets if the network namespace is not owned by the initial user namespace. In
 // that case Apply falls back to DNAT.
 func (r Redirect) Apply() (closeSocket func() error, err error) {
-	if there, err := r.Present(); there || err != nil {
-		return nil, err
+	return update("redirect "+r.Address.String(), r.layouts().sync)
+}
+
+func (r Redirect) layouts() alternatives {
+	return alternatives{
+		r.layout(r.rewriting()...),
+		r.layout(base(r.chain(), nftables.ChainHookOutput, nftables.ChainPriorityNATDest, nftables.ChainTypeNAT, r.translation()...)),
 	}
-	closeSocket, err = r.make(r.rewriting()...)
-	if errors.Is(err, unix.EPERM) {
-		closeSocket, err = r.make(baseChain{name: r.chain(), kind: nftables.ChainTypeNAT, hook: nftables.ChainHookOutput, priority: nftables.ChainPriorityNATDest, rules: r.translation()})
-	}
-	return closeSocket, errno.Wrap("nftables: redirect "+r.Address.String(), err)
+}
+
+func (r Redirect) layout(chains ...chain) layout {
+	return layout{table: &nftables.Table{Name: r.Table, Family: nftables.TableFamilyIPv4}, chains: chains}
 }
 
 // chain returns the chain's name, which contains the server's ports.
@@ -54,72 +54,31 @@ func (r Redirect) chain() string { return fmt.Sprintf("udp-%d-tcp-%d", r.UDP, r.
 
 // Present reports whether the namespace of the calling thread has the redirect.
 func (r Redirect) Present() (bool, error) {
-	count, err := countRules(unix.NFPROTO_IPV4, r.Table, r.chain())
-	if err != nil || count == 0 || count == len(r.translation()) {
-		return count > 0, errno.Wrap("nftables: look for a redirect", err)
-	}
-	return r.has(r.rewriting())
+	return query("look for a redirect", r.layouts().holds)
 }
 
-// has reports whether each of the chains has its number of rules.
-func (r Redirect) has(chains []baseChain) (bool, error) {
-	for _, c := range chains {
-		if count, err := countRules(unix.NFPROTO_IPV4, r.Table, c.name); count != len(c.rules) || err != nil {
-			return false, errno.Wrap("nftables: look for a redirect", err)
-		}
-	}
-	return true, nil
-}
+// alternatives lists layouts of one table, of which the first that the kernel accepts is used.
+type alternatives []layout
 
-// hasChain reports whether a chain exists in the calling thread's namespace.
-func hasChain(family byte, table, chain string) (bool, error) {
-	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETCHAIN, 0)
-	request.AddData(&nl.Nfgenmsg{NfgenFamily: family, Version: unix.NFNETLINK_V0})
-	request.AddData(nl.NewRtAttr(unix.NFTA_CHAIN_TABLE, nl.ZeroTerminated(table)))
-	request.AddData(nl.NewRtAttr(unix.NFTA_CHAIN_NAME, nl.ZeroTerminated(chain)))
-	_, err := request.Execute(unix.NETLINK_NETFILTER, 0)
-	if errors.Is(err, unix.ENOENT) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-// make creates the redirect's table with the given chains, replacing any existing table.
-func (r Redirect) make(chains ...baseChain) (closeSocket func() error, err error) {
-	conn, err := nftables.New(nftables.AsLasting())
-	if err != nil {
-		return nil, err
-	}
-	table := &nftables.Table{Name: r.Table, Family: nftables.TableFamilyIPv4}
-	// First try to create the table without deleting an old one. A new namespace has no old table, and a deletion is
-	// slow.
-	for _, replace := range []bool{false, true} {
-		if replace {
-			conn.AddTable(table)
-			conn.DelTable(table)
-		}
-		conn.CreateTable(table)
-		for _, c := range chains {
-			if c.set != nil {
-				c.set.Table = table
-				if err := conn.AddSet(c.set, nil); err != nil {
-					return nil, errors.Join(err, conn.CloseLasting())
-				}
-			}
-			chain := conn.AddChain(&nftables.Chain{Name: c.name, Table: table, Type: c.kind, Hooknum: c.hook, Priority: c.priority})
-			for _, rule := range c.rules {
-				conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule.expressions, UserData: rule.userData()})
-			}
-		}
-		if err = conn.Flush(); !errors.Is(err, unix.EEXIST) {
+func (a alternatives) holds(s socket) (same bool, err error) {
+	for _, l := range a {
+		if same, err = l.holds(s, nil, false); same || err != nil {
 			break
 		}
 	}
-	if err != nil {
-		_ = conn.CloseLasting() // report the earlier error instead
-		return nil, err
+	return same, err
+}
+
+func (a alternatives) sync(s socket) (err error) {
+	if same, err := a.holds(s); same || err != nil {
+		return err
 	}
-	return conn.CloseLasting, nil
+	for _, l := range a {
+		if err = l.sync(s, nil, nil); !errors.Is(err, unix.EPERM) && !errors.Is(err, unix.ENOENT) {
+			break
+		}
+	}
+	return err
 }
 
 // translation returns rules that implement the redirect with DNAT. They are the fallback if the kernel refuses stateless
@@ -162,7 +121,7 @@ func (r Redirect) servers() []server {
 
 // rewriting returns the chains of the stateless redirect. Queries are rewritten before conntrack sees them, and replies
 // after conntrack and the namespace's output rules have.
-func (r Redirect) rewriting() []baseChain {
+func (r Redirect) rewriting() []chain {
 	v4 := families()[0]
 	loopback := append(meta(expr.MetaKeyOIFNAME, register1), &expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: linkName("lo")})
 	skip := static("skip packets that leave the container", loopback, accept())
@@ -179,7 +138,7 @@ func (r Redirect) rewriting() []baseChain {
 		replies = append(replies, change("rewrite the source port of replies to the port that the client queried", v4.source, offsetSourcePort, p.port, r.Port))
 	}
 	filter, afterNAT := nftables.ChainTypeFilter, priorityOffset(nftables.ChainPriorityNATSource, 10)
-	return []baseChain{
+	return []chain{
 		{name: r.chain(), kind: filter, hook: nftables.ChainHookOutput, priority: nftables.ChainPriorityRaw, rules: queries},
 		{name: "restore-" + r.chain(), kind: filter, hook: nftables.ChainHookPostrouting, priority: afterNAT, rules: replies},
 	}

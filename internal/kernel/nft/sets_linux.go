@@ -37,6 +37,9 @@ type setShape struct {
 	untimed bool
 }
 
+// unsized, as setShape.learned, leaves the maximum to the kernel, which then allocates nothing in advance.
+const unsized = 1<<32 - 1
+
 // shapes returns the filter table's sets for both IP families.
 func shapes() []setShape {
 	proto, port, name := nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeIFName
@@ -72,7 +75,10 @@ func (s setShape) set(table *nftables.Table, id uint32) *nftables.Set {
 	out := &nftables.Set{
 		Table: table, ID: id, Name: s.name, KeyType: joined(s.key), Interval: s.interval,
 		Concatenation: s.interval && len(s.key) > 1, IsMap: len(s.data) > 0,
-		Dynamic: s.learned > 0, HasTimeout: s.learned > 0 && !s.untimed, Size: s.learned,
+		Dynamic: s.learned > 0, HasTimeout: s.learned > 0 && !s.untimed,
+	}
+	if s.learned != unsized {
+		out.Size = s.learned
 	}
 	if out.IsMap {
 		out.DataType = joined(s.data)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/kernel/nftrules"
 )
 
 // socket is a netlink connection to a namespace's nftables.
@@ -58,17 +59,49 @@ func (s *socket) prepare() error {
 	return errors.Join(controlErr, err, s.raw.SetReadBuffer(socketBuffer), s.raw.SetWriteBuffer(socketBuffer))
 }
 
-// hasChain reports whether a chain exists in the socket's namespace.
-func (s socket) hasChain(family byte, table, chain string) (bool, error) {
+// update runs do with a socket in the calling thread's namespace. Closing a socket after a change may take 10 ms, so it
+// leaves that to the caller, unless there is an error.
+func update(op string, do func(socket) error) (closeSocket func() error, err error) {
+	s, err := dial(Options{})
+	if err != nil {
+		return nil, err
+	}
+	if err := do(s); err != nil {
+		_ = s.conn.CloseLasting() // report the earlier error instead
+		return nil, errno.Wrap("nftables: "+op, err)
+	}
+	return s.conn.CloseLasting, nil
+}
+
+// query is like [update], for a function that only reads.
+func query[T any](op string, do func(socket) (T, error)) (out T, err error) {
+	closeSocket, err := update(op, func(s socket) (err error) { out, err = do(s); return err })
+	if err == nil {
+		_ = closeSocket() // nothing was written
+	}
+	return out, err
+}
+
+// listRules returns a chain's rules, or none if it does not exist.
+func (s socket) listRules(table *nftables.Table, chain string) ([]nftrules.Rule, error) {
+	return nftrules.List(s.raw, byte(table.Family), table.Name, chain)
+}
+
+func (s socket) hasChain(table *nftables.Table, name string) (bool, error) {
+	return s.has(unix.NFT_MSG_GETCHAIN, table, unix.NFTA_CHAIN_NAME, name)
+}
+
+// has reports whether a table has a chain or set. The requests for both name the table in the same attribute.
+func (s socket) has(request netlink.HeaderType, table *nftables.Table, attribute uint16, name string) (bool, error) {
 	attributes, err := netlink.MarshalAttributes([]netlink.Attribute{
-		{Type: unix.NFTA_CHAIN_TABLE, Data: []byte(table + "\x00")}, {Type: unix.NFTA_CHAIN_NAME, Data: []byte(chain + "\x00")},
+		{Type: unix.NFTA_CHAIN_TABLE, Data: []byte(table.Name + "\x00")}, {Type: attribute, Data: []byte(name + "\x00")},
 	})
 	if err != nil {
 		return false, err
 	}
 	_, err = s.raw.Execute(netlink.Message{
-		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETCHAIN, Flags: netlink.Request},
-		Data:   append([]byte{family, unix.NFNETLINK_V0, 0, 0}, attributes...),
+		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | request, Flags: netlink.Request},
+		Data:   append([]byte{byte(table.Family), unix.NFNETLINK_V0, 0, 0}, attributes...),
 	})
 	if errors.Is(err, unix.ENOENT) {
 		return false, nil

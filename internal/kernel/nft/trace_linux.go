@@ -153,10 +153,7 @@ func (f *Filter) trace(changes netstate.Changes) error {
 		next = traces{unlogged: next.unlogged + last.Unlogged}
 	case next.table == nil:
 		l := f.options.tracing()
-		next.table, next.sets = l.table, make(map[string]*nftables.Set)
-		for i, shape := range l.shapes {
-			next.sets[shape.name] = shape.set(l.table, uint32(i+1))
-		}
+		next.table, next.sets = l.table, l.sets()
 		l.make(f.conn, next.sets)
 	}
 	var err error

@@ -2,14 +2,11 @@ package nft
 
 import (
 	"errors"
-	"slices"
-	"strings"
+	"maps"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
-
-	"github.com/docker/libnetwork/internal/kernel/errno"
 )
 
 // TransitTable is the name of the tables of [Transit], in families ip and ip6.
@@ -67,121 +64,64 @@ func (t Transit) layout() layout {
 }
 
 // Present reports whether the table exists.
-func (t Transit) Present() (bool, error) {
-	opened, err := dial(Options{})
-	if err != nil {
-		return false, ignoreAbsent(err)
-	}
-	defer t.CloseLater(opened.conn.CloseLasting)
-	return t.present(opened)
-}
-
-func (t Transit) present(opened socket) (bool, error) {
-	there, err := opened.hasChain(byte(t.layout().table.Family), TransitTable, chainTransit)
+func (t Transit) Present() (there bool, err error) {
+	err = t.use("look for the limit on forwarding", func(s socket) (err error) { there, err = s.hasTable(t.layout().table); return err })
 	return there, ignoreAbsent(err)
 }
 
+func (t Transit) use(op string, do func(socket) error) error {
+	closeSocket, err := update(op, do)
+	if err == nil {
+		t.CloseLater(closeSocket)
+	}
+	return err
+}
+
 // Apply replaces this instance's list of container links in the table, and returns the total number of links of all
-// instances. If that total is not zero and the table is missing or damaged, Apply re-creates the table. Only in that
+// instances. If that total is not zero and the table is missing or damaged, Apply rewrites the table. Only in that
 // case does it call the "routed" callback, to get the links from which any packet may be forwarded.
 func (t Transit) Apply(links []string, routed func() ([]string, error)) (total int, err error) {
 	// Another instance may delete the table while we read it. The nftables library hides the errno of a failed read, so
 	// retry after any error.
 	for range attempts {
-		if total, err = t.attempt(links, routed); err == nil {
+		err = t.use("limit forwarding to containers", func(s socket) (err error) { total, err = t.attempt(s, links, routed); return err })
+		if err == nil {
 			return total, nil
 		}
 	}
-	return 0, errno.Wrap("nftables: limit forwarding to containers", err)
+	return 0, err
 }
 
-func (t Transit) attempt(links []string, routed func() ([]string, error)) (total int, err error) {
-	opened, err := dial(Options{})
+func (t Transit) attempt(s socket, links []string, routed func() ([]string, error)) (total int, err error) {
+	l := t.layout().withCachedMark()
+	before, err := s.readElements(l.sets()[setTransitLinks])
 	if err != nil {
 		return 0, err
 	}
-	defer t.CloseLater(opened.conn.CloseLasting)
-	l := t.layout()
-	sets := make(map[string]*nftables.Set)
-	for id, shape := range l.shapes {
-		sets[shape.name] = shape.set(l.table, uint32(id+1))
-	}
-	before, err := t.links(opened, sets[setTransitLinks])
-	if err != nil {
-		return 0, err
-	}
-	after := make(elements)
-	for key, e := range before {
-		if e.Comment != t.Instance {
-			after[key] = e
-		}
-	}
+	after := maps.Clone(before)
+	maps.DeleteFunc(after, func(_ string, e nftables.SetElement) bool { return e.Comment == t.Instance })
 	for _, link := range links {
 		after.add(nftables.SetElement{Comment: t.Instance}, [][]byte{linkName(link)})
 	}
-	whole, err := l.whole(opened.conn, opened.raw)
-	if err != nil || (!whole && len(after) == 0) {
+	have, want := setElements{setTransitLinks: before}, setElements{setTransitLinks: after, setTransitOpen: {}}
+	if whole, err := l.holds(s, nil, false); whole {
+		return len(after), l.change(s, have, want)
+	} else if err != nil || len(after) == 0 {
 		return 0, err
 	}
-	if !whole {
-		before = nil
-		if err := t.create(opened.conn, sets, routed); err != nil {
-			return 0, err
-		}
-	}
-	if err := replace(opened.conn, sets[setTransitLinks], before, after); err != nil {
-		return 0, err
-	}
-	return len(after), opened.conn.Flush()
-}
-
-// create queues the creation of the table. The "routed" callback lists the links from which any packet may be
-// forwarded, and create adds those links to the table. The caller must add the container links.
-func (t Transit) create(conn *nftables.Conn, sets map[string]*nftables.Set, routed func() ([]string, error)) error {
-	links, err := routed()
+	open, err := routed()
 	if err != nil {
-		return err
+		return 0, err
 	}
-	open := make(elements)
-	for _, link := range links {
-		open.put(nil, linkName(link))
+	for _, link := range open {
+		want[setTransitOpen].put(nil, linkName(link))
 	}
-	t.layout().make(conn, sets)
-	return replace(conn, sets[setTransitOpen], nil, open)
-}
-
-// links reads the table's set of container links. Each element's comment names the instance that added the link.
-func (t Transit) links(opened socket, set *nftables.Set) (elements, error) {
-	if there, err := t.present(opened); !there {
-		return nil, err
-	}
-	sets, err := opened.conn.GetSets(set.Table)
-	if err != nil || !slices.ContainsFunc(sets, func(s *nftables.Set) bool { return s.Name == set.Name }) {
-		return nil, err
-	}
-	list, err := opened.conn.GetSetElements(set)
-	out := make(elements)
-	for _, e := range list {
-		out.add(nftables.SetElement{Comment: strings.TrimRight(e.Comment, "\x00")}, [][]byte{e.Key})
-	}
-	return out, err
+	return len(after), l.sync(s, have, want)
 }
 
 // Delete removes the table, if there is one.
 func (t Transit) Delete() error {
-	const op = "nftables: stop limiting forwarding"
-	opened, err := dial(Options{})
-	if err != nil {
-		return ignoreAbsent(err)
-	}
-	defer t.CloseLater(opened.conn.CloseLasting)
-	if there, err := t.present(opened); !there {
-		return errno.Wrap(op, err)
-	}
-	table := t.layout().table
-	opened.conn.AddTable(table) // add the table first, in case another instance has just deleted it
-	opened.conn.DelTable(table)
-	return errno.Wrap(op, opened.conn.Flush())
+	return ignoreAbsent(t.use("stop limiting forwarding", t.layout().remove))
 }
 
 // ignoreAbsent returns nil if err means that the kernel lacks nftables, and err otherwise. Such a kernel cannot have
