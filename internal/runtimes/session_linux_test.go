@@ -24,13 +24,17 @@ const unitSocket = "/run/docker.sock"
 type socketUnit struct {
 	t        *testing.T
 	listener *net.UnixListener
+	// cache is BuildKit's file, which dockerd has open. Its age says that the start is over.
+	cache string
 }
 
 func newSocketUnit(t *testing.T) socketUnit {
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: unitSocket})
 	ok(t, err)
 	t.Cleanup(func() { ok(t, listener.Close()) })
-	return socketUnit{t, listener}
+	cache := filepath.Join(t.TempDir(), "buildkit", "cache.db")
+	ok(t, errors.Join(os.Mkdir(filepath.Dir(cache), 0o700), os.WriteFile(cache, nil, 0o600), os.Chtimes(cache, time.Time{}, time.Unix(1, 0))))
+	return socketUnit{t, listener, cache}
 }
 
 // start serves the socket, while a process named dockerd has it open. shutDown closes it as dockerd does, and returns a
@@ -40,14 +44,16 @@ func (u socketUnit) start(handler http.Handler, flags ...string) (shutDown func(
 	ok(u.t, err)
 	program := filepath.Join(u.t.TempDir(), "dockerd")
 	ok(u.t, os.Symlink("/bin/sh", program))
-	cmd := exec.Command(program, append([]string{"-c", "echo; read x; exec 3<&-; echo; read x", "sh"}, flags...)...)
-	cmd.ExtraFiles = []*os.File{file}
+	cmd := exec.Command(program, append([]string{"-c", "echo $$ >/run/docker.pid; echo; read x; exec 3<&-; echo; read x", "sh"}, flags...)...)
+	cache, err := os.Open(u.cache)
+	ok(u.t, err)
+	cmd.ExtraFiles = []*os.File{file, cache}
 	input, inputErr := cmd.StdinPipe()
 	output, outputErr := cmd.StdoutPipe()
 	ok(u.t, errors.Join(inputErr, outputErr, cmd.Start()))
 	_, readErr := output.Read(make([]byte, 1))
 	listener, err := net.FileListener(file)
-	ok(u.t, errors.Join(readErr, err, file.Close()))
+	ok(u.t, errors.Join(readErr, err, file.Close(), cache.Close()))
 	server := &http.Server{Handler: handler, ReadHeaderTimeout: kerneltest.Limit}
 	var group sync.WaitGroup
 	group.Go(func() { _ = server.Serve(listener) })
@@ -100,6 +106,45 @@ func TestDockerStaysStopped(t *testing.T) {
 	unit.start(h.api)
 	h.run("next")
 	h.awaitReady(1)
+}
+
+func TestNoRequestWhileDockerStarts(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	systemdSays := func(state string) func(socketUnit) {
+		return func(u socketUnit) {
+			directory := u.t.TempDir()
+			script := "#!/bin/sh\nread pid </run/docker.pid; echo Type=notify; echo MainPID=$pid; echo SubState=" + state
+			ok(u.t, errors.Join(os.MkdirAll("/run/systemd/system", 0o755), os.WriteFile(directory+"/systemctl", []byte(script), 0o700)))
+			u.t.Cleanup(func() { ok(u.t, os.RemoveAll("/run/systemd")) })
+			u.t.Setenv("PATH", directory)
+		}
+	}
+	for name, c := range map[string]struct{ begin, finish func(socketUnit) }{
+		"with systemd": {systemdSays("start"), systemdSays("running")},
+		"without": {
+			func(u socketUnit) { ok(u.t, os.Rename(u.cache, u.cache+".other")) },
+			func(u socketUnit) { ok(u.t, os.Rename(u.cache+".other", u.cache)) },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			unit, client := newSocketUnit(t), dockerapi.New(unitSocket)
+			unit.start(http.NotFoundHandler())
+			c.begin(unit)
+			result := make(chan error, 1)
+			ctx, cancel := context.WithTimeout(t.Context(), kerneltest.Limit)
+			defer cancel()
+			go func() { _, err := dockerapi.Get[struct{}](ctx, client, "/info"); result <- err }()
+			select {
+			case err := <-result:
+				t.Fatalf("a request has not waited: %v", err)
+			case <-time.After(150 * time.Millisecond):
+			}
+			c.finish(unit)
+			if err := <-result; !errors.Is(err, dockerapi.ErrNotFound) {
+				t.Errorf("after the start: %v", err)
+			}
+		})
+	}
 }
 
 func TestOneStreamAndOneInspection(t *testing.T) {

@@ -2,7 +2,7 @@
 //
 // Docker's packages listen through a systemd socket unit. A connection that dockerd does not accept waits there, even
 // after the client has closed it, and starts Docker as soon as it is not running. So a [Client] connects only while
-// dockerd has the listening socket open. Closing it is the first step of dockerd's shutdown.
+// dockerd serves the socket: from the end of its start until it closes the socket, which is the first step of its shutdown.
 package dockerapi
 
 import (
@@ -30,6 +30,8 @@ var (
 	ErrNotFound = errors.New("404 Not Found")
 	// ErrStopped means that no request was sent, because it would have started Docker.
 	ErrStopped = errors.New("dockerd is stopped or shutting down")
+
+	errStarting = errors.New("dockerd is still starting")
 )
 
 // Client sends GET requests to a Unix socket. They name no API version, so the runtime uses its default. It is safe for
@@ -61,22 +63,33 @@ func (c *Client) Socket() string { return c.socket }
 // CloseIdle closes the connections that are kept for later requests. The client remains usable.
 func (c *Client) CloseIdle() { c.transport.CloseIdleConnections() }
 
-func (c *Client) stopped() bool { return c.guard != nil && c.guard.stopped() }
-
 func (c *Client) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	if c.stopped() {
-		return nil, ErrStopped
+	if c.guard != nil {
+		switch c.guard.state(ctx) {
+		case starting:
+			return nil, errStarting
+		case stopped:
+			return nil, ErrStopped
+		}
 	}
 	return new(net.Dialer).DialContext(ctx, "unix", c.socket)
 }
 
-// Open returns the body of a successful response. The caller must close it.
+// Open returns the body of a successful response. The caller must close it. While Docker starts, it waits.
 func (c *Client) Open(ctx context.Context, path string) (io.ReadCloser, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://runtime"+path, nil)
 	if err != nil {
 		return nil, err
 	}
 	reply, err := c.transport.RoundTrip(request)
+	for errors.Is(err, errStarting) { // dial cannot wait, because the transport lets it outlive the request
+		select {
+		case <-ctx.Done():
+			return nil, fmt.Errorf("%w: %w", err, ctx.Err())
+		case <-time.After(searchPause):
+		}
+		reply, err = c.transport.RoundTrip(request)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,58 +1,106 @@
 package dockerapi
 
 import (
+	"context"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// stoppedFor is how long Docker is taken to be stopped before the processes are searched again. Its start takes longer.
-const stoppedFor = 250 * time.Millisecond
+// searchPause is how long Docker is taken to be stopped or starting before the processes are searched again.
+const searchPause = 250 * time.Millisecond
 
 // unitSocket is where docker.socket listens.
 const unitSocket = "/run/docker.sock"
 
-// guard finds out whether a connection to Docker's socket would start Docker. The PID file cannot tell: its path is
+// state says what would become of a connection to Docker's socket.
+type state int
+
+const (
+	unknown  state = iota // no service manager is seen to have the socket
+	serving               // it is accepted, or ends with the process that listens
+	starting              // it waits, and would start Docker again after a stop
+	stopped               // it starts Docker
+)
+
+// guard finds out whether a connection to Docker's socket could start Docker. The PID file cannot tell: its path is
 // configurable, and it exists throughout a shutdown and after a crash.
 type guard struct {
 	socket string
-
-	mu sync.Mutex // guards what follows
-	// server is the listening socket in the process that last served it.
-	server    descriptor
-	stoppedAt time.Time
+	last   atomic.Pointer[finding]
+	// server is the listening socket in the process that last had it in order to serve it.
+	server atomic.Pointer[descriptor]
 }
 
-// stopped reports whether only a service manager has the listening socket. While Docker runs, it costs one system call.
-func (g *guard) stopped() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.server.isOpen() {
+// finding is the result of one search, which concurrent requests share. Its fields are set once done is closed.
+type finding struct {
+	done   chan struct{}
+	state  state
+	holder descriptor
+	at     time.Time
+}
+
+func (f *finding) holds() bool {
+	switch f.state {
+	case unknown:
 		return false
+	case serving:
+		return f.holder.isOpen()
 	}
-	if time.Since(g.stoppedAt) < stoppedFor {
-		return true
+	return time.Since(f.at) < searchPause
+}
+
+// state returns starting if ctx is done first. While Docker runs, it costs one system call.
+func (g *guard) state(ctx context.Context) state {
+	for {
+		last := g.last.Load()
+		if last != nil {
+			select {
+			case <-last.done:
+			case <-ctx.Done():
+				return starting
+			}
+			if last.holds() {
+				return last.state
+			}
+		}
+		if next := (&finding{done: make(chan struct{})}); g.last.CompareAndSwap(last, next) {
+			if next.holder, next.state = g.search(); next.state == starting {
+				next.state = progress(context.WithoutCancel(ctx), next.holder.pid, g.socket)
+			}
+			next.at = time.Now()
+			close(next.done)
+			return next.state
+		}
 	}
-	sockets := listenersAt(g.socket)
+}
+
+// search finds the process that has the listening socket. For a dockerd that got it from a service manager, it returns
+// starting, and [progress] knows more.
+func (g *guard) search() (descriptor, state) {
+	sockets := socketsAt(g.socket, listening)
 	if len(sockets) == 0 { // a connection is refused, unless the socket is in another network namespace
-		return false
+		return descriptor{}, unknown
 	}
 	all := processes()
 	daemons := slices.DeleteFunc(slices.Clone(all), func(pid int) bool { return !strings.Contains(process.Name(pid), "dockerd") })
 	holder, found := findDescriptor(slices.Concat(daemons, all), sockets)
-	switch {
-	case !found: // its process is in another PID namespace
-	case slices.Contains(daemons, holder.pid), !g.activates(holder.pid):
-		g.server = holder
-	default:
-		g.stoppedAt = time.Now()
-		return true
+	if !found { // its process is in another PID namespace
+		return holder, unknown
 	}
-	return false
+	isDaemon := slices.Contains(daemons, holder.pid)
+	if !isDaemon && g.activates(holder.pid) {
+		return holder, stopped
+	}
+	g.server.Store(&holder)
+	if manager, shared := findDescriptor([]int{parentOf(holder.pid), 1}, sockets); isDaemon && shared && manager != holder {
+		return holder, starting
+	}
+	return holder, serving
 }
 
 // activates reports whether a process other than dockerd has the socket in order to start Docker, and is not a proxy.
@@ -63,8 +111,11 @@ func (g *guard) activates(pid int) bool {
 
 // pid returns the process that serves the socket or last did, or 0.
 func (g *guard) pid() int {
-	g.stopped()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.server.pid
+	if server := g.server.Load(); server == nil || !server.isOpen() {
+		g.state(context.Background())
+	}
+	if server := g.server.Load(); server != nil {
+		return server.pid
+	}
+	return 0
 }

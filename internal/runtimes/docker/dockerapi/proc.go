@@ -1,6 +1,7 @@
 package dockerapi
 
 import (
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,10 +24,12 @@ func (d descriptor) isOpen() bool {
 	return err == nil && target == d.target
 }
 
-// listenersAt returns the Unix sockets of this network namespace that listen at a path, as targets of descriptors.
-func listenersAt(path string) (out []string) {
-	// The columns of /proc/net/unix, and the flag __SO_ACCEPTCON (proc_net(5)).
-	const flags, inode, name, listening = 3, 6, 7, "00010000"
+// The flags of a socket in /proc/net/unix: with and without __SO_ACCEPTCON.
+const listening, connected = "00010000", "00000000"
+
+// socketsAt returns the listening or connected Unix sockets of this network namespace that have a path, as targets of descriptors.
+func socketsAt(path, kind string) (out []string) {
+	const flags, inode, name = 3, 6, 7 // columns (proc_net(5))
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return nil
@@ -34,7 +37,7 @@ func listenersAt(path string) (out []string) {
 	table, _ := os.ReadFile("/proc/thread-self/net/unix")
 	for line := range strings.Lines(string(table)) {
 		fields := strings.Fields(line)
-		if len(fields) <= name || fields[flags] != listening || !strings.HasSuffix(line, "/"+filepath.Base(path)+"\n") {
+		if len(fields) <= name || fields[flags] != kind || !strings.HasSuffix(line, "/"+filepath.Base(path)+"\n") {
 			continue
 		}
 		if bound, _ := filepath.EvalSymlinks(strings.Join(fields[name:], " ")); bound == path {
@@ -55,15 +58,35 @@ func processes() (out []int) {
 	return out
 }
 
-// findDescriptor searches processes, in order, for a descriptor with one of the targets.
-func findDescriptor(pids []int, targets []string) (_ descriptor, found bool) {
-	for _, pid := range pids {
+// parentOf returns the ID of a process's parent, or 0.
+func parentOf(pid int) int {
+	status, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "status"))
+	_, rest, _ := strings.Cut(string(status), "\nPPid:\t")
+	number, _, _ := strings.Cut(rest, "\n")
+	parent, _ := strconv.Atoi(number)
+	return parent
+}
+
+// descriptors yields the open files of a process.
+func descriptors(pid int) iter.Seq[descriptor] {
+	return func(yield func(descriptor) bool) {
 		directory := filepath.Join("/proc", strconv.Itoa(pid), "fd")
 		entries, _ := os.ReadDir(directory)
 		for _, entry := range entries {
 			link := filepath.Join(directory, entry.Name())
-			if target, _ := os.Readlink(link); slices.Contains(targets, target) {
-				return descriptor{pid, link, target}, true
+			if target, err := os.Readlink(link); err == nil && !yield(descriptor{pid, link, target}) {
+				return
+			}
+		}
+	}
+}
+
+// findDescriptor searches processes, in order, for a descriptor with one of the targets.
+func findDescriptor(pids []int, targets []string) (_ descriptor, found bool) {
+	for _, pid := range pids {
+		for d := range descriptors(pid) {
+			if slices.Contains(targets, d.target) {
+				return d, true
 			}
 		}
 	}

@@ -1,0 +1,62 @@
+package dockerapi
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	// systemdRuntime exists if systemd is the init system (sd_booted(3)).
+	systemdRuntime = "/run/systemd/system"
+	systemctlTime  = 2 * time.Second
+	// builderCache is a file that dockerd opens and writes in the last step of its start, and then keeps open.
+	builderCache = "/buildkit/cache.db"
+	// lastStepTime is how long dockerd may take from there until it serves the socket, or closes it after a stop signal.
+	lastStepTime = 2 * time.Second
+)
+
+// progress finds out whether a dockerd that has a service manager's socket accepts connections yet. One that is told to stop
+// before then completes its start, and exits without accepting any.
+func progress(ctx context.Context, pid int, socket string) state {
+	if _, accepted := findDescriptor([]int{pid}, socketsAt(socket, connected)); accepted {
+		return serving
+	}
+	if s := unitState(ctx, pid); s != unknown {
+		return s
+	}
+	for d := range descriptors(pid) {
+		if !strings.HasSuffix(d.target, builderCache) {
+			continue
+		}
+		if info, err := os.Stat(d.link); err == nil && time.Since(info.ModTime()).Abs() > lastStepTime {
+			return serving
+		}
+	}
+	return starting
+}
+
+// unitState asks systemd whether dockerd has reported that it is ready. It returns unknown unless the process is that of
+// docker.service, and the unit waits for the report.
+func unitState(ctx context.Context, pid int) state {
+	if _, err := os.Stat(systemdRuntime); err != nil {
+		return unknown
+	}
+	ctx, cancel := context.WithTimeout(ctx, systemctlTime)
+	defer cancel()
+	out, err := exec.CommandContext(ctx, "systemctl", "show", "--property=MainPID,Type,SubState", "docker.service").Output()
+	lines := strings.Fields(string(out))
+	switch {
+	case err != nil, !slices.Contains(lines, "MainPID="+strconv.Itoa(pid)), !strings.Contains(string(out), "Type=notify"):
+		return unknown
+	case slices.Contains(lines, "SubState=start"):
+		return starting
+	case strings.Contains(string(out), "SubState=stop"):
+		return stopped
+	}
+	return serving
+}
