@@ -61,3 +61,15 @@ func inRanges(ports []cnm.PortBinding) (out []cnm.PortBinding) {
 	}
 	return out
 }
+
+// overlapping returns a function that reports whether a binding shares a host port with one of these.
+func overlapping(ports []cnm.PortBinding) func(cnm.PortBinding) bool {
+	return func(a cnm.PortBinding) bool {
+		return slices.ContainsFunc(ports, func(b cnm.PortBinding) bool {
+			everywhere := !a.HostIP.IsValid() || !b.HostIP.IsValid()
+			wildcard := a.HostIP.Is4() == b.HostIP.Is4() && (a.HostIP.IsUnspecified() || b.HostIP.IsUnspecified())
+			samePort := a.Protocol == b.Protocol && (a.HostPorts().Contains(b.HostPort) || b.HostPorts().Contains(a.HostPort))
+			return samePort && (everywhere || wildcard || a.HostIP == b.HostIP)
+		})
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -195,7 +196,10 @@ func newDockerHost(t *testing.T) *dockerHost {
 	h.api = h.serveAPI()
 	book, err := lease.Open(t.Context(), memory.New(), lease.Options{})
 	ok(t, err)
-	h.plugin, err = server.New(server.Options{Name: "dnet", Controller: h.Engine, Leases: book, EngineSocket: h.socket})
+	cover := func(ctx context.Context, id string) {
+		CoverPorts(ctx, Options{Engine: h.Engine, Containers: h.containers, Log: slog.New(slog.DiscardHandler)}, id)
+	}
+	h.plugin, err = server.New(server.Options{Name: "dnet", Controller: h.Engine, Leases: book, EngineSocket: h.socket, CoverPorts: cover})
 	ok(t, err)
 	h.call(protocol.CreateNetwork, protocol.CreateNetworkRequest{NetworkID: "n", Options: map[string]any{"network": "app"}})
 	h.restart(h.socket)

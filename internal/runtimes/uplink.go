@@ -11,7 +11,6 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 	"github.com/docker/libnetwork/internal/kernel/survey"
-	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
@@ -116,7 +115,7 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 // awaitGateway polls a starting container until it is connected to docker_gwbridge, and then records its bridge port.
 //
 // Polling is needed because Docker blocks inspect requests while a container starts. Once the bridge port is recorded,
-// policies can cover the container's published ports. Until then, egress policies drop the container's packets.
+// policies are enforced there. Until then, egress policies drop the container's packets.
 //
 // Egress policies and connection recordings need the container's IP address for DNS. If either is in use, awaitGateway
 // also waits for that address.
@@ -127,49 +126,39 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 	}
 	for began := time.Now(); ctx.Err() == nil; _ = backoff.Sleep(ctx, gatewayPoll+time.Since(began)/patience) {
 		uplink, err := f.uplink(ctx, sb)
-		if err == nil && uplink.Gateway == "" {
-			f.expectUplink(ctx, sb.ID, uplink)
-		}
 		if err != nil || uplink.Gateway == "" || (addressed && !uplink.IPv4.IsValid()) {
 			continue
 		}
 		if addressed && f.takeUplink(ctx, sb, uplink) != nil {
 			continue
 		}
+		moved := false
 		err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
-			sb.Runtime.Uplink.Gateway = uplink.Gateway
-			if addressed {
+			switch covered := sb.Runtime.Uplink; {
+			case len(covered.Ports) > 0 && covered.IPv4 != uplink.IPv4: // coverPorts may have found a newer uplink
+				moved = true
+			case addressed:
 				sb.Runtime.Uplink = uplink
+			default:
+				sb.Runtime.Uplink = cnm.Uplink{Gateway: uplink.Gateway}
 			}
 		})
-		if err == nil || errors.Is(err, cnm.NotFound) {
+		if (err == nil && !moved) || errors.Is(err, cnm.NotFound) {
 			return
 		}
 	}
 }
 
-// expectUplink has policies cover the ports that a starting container has asked for on one of Docker's own networks. Its
-// default route may still move to another.
-func (f *follower) expectUplink(ctx context.Context, id string, uplink cnm.Uplink) {
-	sb := f.Engine.View().Sandbox(id)
-	if sb == nil || len(sb.Runtime.Published) == 0 || slices.Equal(uplink.Addresses(), sb.Runtime.Uplink.Addresses()) || f.takeUplink(ctx, sb, uplink) != nil {
-		return
-	}
-	uplink.Ports = onUplink(sb.Runtime.Published)
-	// After an error, the caller's next poll tries again.
-	_ = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Uplink = uplink })
-}
-
 // takeUplink clears stale uplink addresses from other sandboxes. An uplink is a container's default-route interface. If
 // another sandbox's record has the same IP or MAC address as the given uplink, that record is out of date: Docker
 // reuses addresses, and a Docker crash leaves old sandboxes behind.
-func (f *follower) takeUplink(ctx context.Context, sb *cnm.Sandbox, uplink cnm.Uplink) error {
-	for _, other := range f.Engine.View().Sandboxes() {
+func (o Options) takeUplink(ctx context.Context, sb *cnm.Sandbox, uplink cnm.Uplink) error {
+	for _, other := range o.Engine.View().Sandboxes() {
 		sameMAC := !uplink.MAC.IsZero() && other.Runtime.Uplink.MAC == uplink.MAC
 		if other.ID == sb.ID || (!sameMAC && !slices.ContainsFunc(other.Runtime.Uplink.Addresses(), func(a netip.Addr) bool { return a == uplink.IPv4 || a == uplink.IPv6 })) {
 			continue
 		}
-		err := f.Engine.Inside().EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {
+		err := o.Engine.Inside().EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {
 			other.Runtime.Uplink = cnm.Uplink{Gateway: other.Runtime.Uplink.Gateway}
 		})
 		if err != nil && !errors.Is(err, cnm.NotFound) {
@@ -181,13 +170,13 @@ func (f *follower) takeUplink(ctx context.Context, sb *cnm.Sandbox, uplink cnm.U
 
 // takePorts is takeUplink for the host ports that Docker publishes. Otherwise a dead container's policies would filter the
 // clients of the port's next holder.
-func (f *follower) takePorts(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) error {
-	taken := server.Overlapping(ports)
-	for _, other := range f.Engine.View().Sandboxes() {
+func (o Options) takePorts(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) error {
+	taken := overlapping(ports)
+	for _, other := range o.Engine.View().Sandboxes() {
 		if other.ID == sb.ID || !slices.ContainsFunc(other.Runtime.Published, taken) {
 			continue
 		}
-		err := f.Engine.Inside().EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {
+		err := o.Engine.Inside().EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {
 			other.Runtime.Published = slices.DeleteFunc(slices.Clone(other.Runtime.Published), taken)
 		})
 		if err != nil && !errors.Is(err, cnm.NotFound) {

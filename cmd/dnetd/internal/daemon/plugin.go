@@ -48,7 +48,8 @@ func (d *daemon) servePlugin(ctx context.Context, follower *runtimes.Options) (s
 	}
 	p, err := plugin.Open(ctx, plugin.Setup{
 		Name: name, Socket: d.options.PluginSocket, Engine: d.engine().Engine, EngineSocket: runtimes.DockerSocket(), Log: d.log,
-		Starting: follower.Containers.Starting,
+		Starting:   follower.Containers.Starting,
+		CoverPorts: func(ctx context.Context, id string) { runtimes.CoverPorts(ctx, *follower, id) },
 	})
 	if err != nil {
 		return nil, err

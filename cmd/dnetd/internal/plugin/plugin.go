@@ -34,9 +34,10 @@ type Setup struct {
 	Engine *engine.Engine
 	// EngineSocket is the path of Docker's API socket, if the daemon watches containers through it; otherwise empty.
 	EngineSocket string
-	// Starting is passed on as server.Options.Starting. It may be nil.
-	Starting func(ctx context.Context, networkID string, exposed, names []string) string
-	Log      *slog.Logger
+	// Starting and CoverPorts are passed on in server.Options. They may be nil.
+	Starting   func(ctx context.Context, networkID string, exposed, names []string) string
+	CoverPorts func(ctx context.Context, sandboxID string)
+	Log        *slog.Logger
 }
 
 // Plugin serves Docker's plugin protocol. Create one with Open.
@@ -77,7 +78,7 @@ func (p *Plugin) open(ctx context.Context) error {
 		return err
 	}
 	p.handler, err = server.New(server.Options{
-		Name: s.Name, Controller: s.Engine, Leases: book, EngineSocket: s.EngineSocket, Starting: s.Starting, Log: s.Log,
+		Name: s.Name, Controller: s.Engine, Leases: book, EngineSocket: s.EngineSocket, Starting: s.Starting, CoverPorts: s.CoverPorts, Log: s.Log,
 	})
 	if err != nil {
 		return err

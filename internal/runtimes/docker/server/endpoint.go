@@ -156,6 +156,7 @@ func (s *Server) endpointInfo(ctx context.Context, r *protocol.EndpointRequest) 
 	out := &protocol.EndpointInfoReply{Value: make(map[string]any)}
 	err := s.withEndpoint(ctx, "inspect", r.NetworkID, r.EndpointID, func(_ *engine.Network, ep *engine.Endpoint) error {
 		s.renameInterface(ctx, ep)
+		s.coverPorts(ctx, ep) // Docker asks after it has connected a network, and before the process starts
 		if !ep.MAC.IsZero() {
 			out.Value[protocol.MACAddress] = ep.MAC.String()
 		}
@@ -168,6 +169,12 @@ func (s *Server) endpointInfo(ctx context.Context, r *protocol.EndpointRequest) 
 		return nil, err
 	}
 	return out, nil
+}
+
+func (s *Server) coverPorts(ctx context.Context, ep *engine.Endpoint) {
+	if s.CoverPorts != nil && ep.SandboxID != "" {
+		s.CoverPorts(ctx, ep.SandboxID)
+	}
 }
 
 // sandboxName returns a placeholder container ID for the sandbox that is created when an endpoint joins, since Docker
@@ -200,8 +207,8 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		if joined := s.controller.View().Endpoint(ep.ID); joined != nil {
 			ep = joined
 		}
-		if err := s.expectPorts(ctx, n, ep, ports); err != nil {
-			return errors.Join(err, s.leaveSandbox(context.WithoutCancel(ctx), ep))
+		if len(ports) > 0 { // Docker may have bound them on one of its own networks
+			s.coverPorts(ctx, ep)
 		}
 		out = joinReply(n, ep, s.controller.Parts(ep.Owner()))
 		out.StaticRoutes = append(out.StaticRoutes, s.multicastRoutes(ep, r.SandboxKey)...)

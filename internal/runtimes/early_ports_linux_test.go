@@ -1,0 +1,154 @@
+package runtimes
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/plugin/protocol"
+)
+
+// openNetworkStore keeps the file locked, as Docker does. bind stores a sandbox's host ports 8080 and 8081.
+func openNetworkStore(t *testing.T, dataRoot string) (bind func(sandbox string)) {
+	path := filepath.Join(dataRoot, networkStoreFile)
+	ok(t, os.MkdirAll(filepath.Dir(path), 0o700))
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
+	ok(t, err)
+	t.Cleanup(func() { ok(t, errors.Join(db.Close(), os.Remove(path))) })
+	return func(sandbox string) {
+		const port = `{"Proto": 6, "IP": "10.99.1.2", "Port": 80, "HostIP": "0.0.0.0", "HostPort": %d}`
+		ok(t, db.Update(func(tx *bbolt.Tx) error {
+			b, err := tx.CreateBucketIfNotExists([]byte(networkStoreBucket))
+			ok(t, err)
+			return errors.Join(
+				b.Put([]byte(endpointKeys+"own/e/"), fmt.Appendf(nil, `revision{"id": "e", "name": "rival", "sandbox": "%s0123"}`, sandbox)),
+				b.Put([]byte(bridgeEndpointKeys+"e/"), fmt.Appendf(nil, `revision{"PortMapping": [`+port+`,`+port+`]}`, 8080, 8081)))
+		}))
+	}
+}
+
+// bootingHost has a Docker whose API says nothing. A container on a bridge of Docker's gets port 8080 through a proxy, and
+// 8081 through DNAT.
+type bootingHost struct {
+	*dockerHost
+	container, client string
+	bind              func(sandbox string)
+}
+
+func newBootingHost(t *testing.T) bootingHost {
+	h := bootingHost{newDockerHost(t), kerneltest.NewNamespace(t), kerneltest.NewNamespace(t), openNetworkStore(t, "/var/lib/docker")}
+	h.api.replies.Store("/networks/n", "silent")
+	ok(t, kerneltest.Do(h.HostNamespace(), exec.Command("sh", "-ec", `
+		plug() {
+			ip link add $1 up type bridge; ip address add 10.99.$2.1/24 dev $1
+			ip link add port$2 up master $1 type veth peer name eth9 netns $3
+			nsenter --net=$3 sh -ec "ip link set eth9 up; ip address add 10.99.$2.2/24 dev eth9; ip route add default via 10.99.$2.1"
+		}
+		plug br-own 1 $0; plug lan 2 $1
+		sysctl -q net.ipv4.ip_forward=1
+		nft 'table ip docker { chain ports { type nat hook prerouting priority -100; tcp dport 8081 dnat to 10.99.1.2:80; }; }'`, h.container, h.client).Run))
+	kerneltest.Serve(t, h.container, "db", 80)
+	kerneltest.Serve(t, h.HostNamespace(), "docker-proxy", 8080)
+	return h
+}
+
+// join names a namespace that does not exist yet, as Docker does before version 28.
+func (h bootingHost) join(name string, hostPort uint16) {
+	ports := []protocol.PortBinding{{Proto: 6, Port: 80, HostPort: hostPort}}
+	h.call(protocol.CreateEndpoint, protocol.CreateEndpointRequest{NetworkID: "n", EndpointID: name})
+	h.call(protocol.Join, protocol.JoinRequest{NetworkID: "n", EndpointID: name, SandboxKey: "/run/docker/netns/" + name, Options: map[string]any{protocol.LabelPorts: ports}})
+}
+
+func (h bootingHost) wantOpen(open bool) {
+	h.t.Helper()
+	for _, address := range []string{"10.99.2.1:8080", "10.99.2.1:8081"} {
+		h.wantReach(member{namespace: h.client}, member{address: address}, open)
+	}
+}
+
+func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
+	db := protocol.EndpointRequest{NetworkID: "n", EndpointID: "db"}
+	for name, start := range map[string]func(bootingHost){
+		"bound before the join": func(h bootingHost) {
+			h.stop()
+			h.bind("db")
+			h.join("db", 0)
+		},
+		"bound after the join, and left by a dead container": func(h bootingHost) {
+			h.stop()
+			h.bind("dead")
+			h.join("dead", 0)
+			h.join("db", 0)
+			h.bind("db")
+			h.call(protocol.EndpointInfo, db)
+			h.call(protocol.Leave, protocol.EndpointRequest{NetworkID: "n", EndpointID: "dead"})
+		},
+		"bound without another call": func(h bootingHost) {
+			h.join("db", 0)
+			h.bind("db")
+			await(h.t, "the ports", func() bool { return len(h.View().Sandboxes()[0].Runtime.Published) > 0 })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newBootingHost(t)
+			start(h)
+			h.wantOpen(false)
+			h.call(protocol.Leave, db)
+			h.join("rival", 8080) // whose start fails, because the port is taken
+			h.wantOpen(true)
+		})
+	}
+}
+
+// The proxy connects for a client that came before the filter. It must fail, and not retransmit until the container runs.
+func TestEarlyClientOfTheProxyIsCut(t *testing.T) {
+	h := newBootingHost(t)
+	inHost := func(script string) error {
+		return kerneltest.Do(h.HostNamespace(), exec.Command("sh", "-ec", script).Run)
+	}
+	ok(t, inHost("ip neighbour add 10.99.1.2 dev br-own lladdr 02:00:00:00:00:01"))
+	result := make(chan error, 1)
+	go func() {
+		result <- kerneltest.Do(h.HostNamespace(), func() error {
+			conn, err := net.DialTimeout("tcp", "10.99.1.2:80", kerneltest.Limit)
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		})
+	}()
+	await(t, "the handshake", func() bool { return inHost("ss -Ht state syn-sent | grep -q .") == nil })
+	h.bind("db")
+	h.join("db", 0)
+	ok(t, inHost("ip neighbour del 10.99.1.2 dev br-own"))
+	if <-result == nil {
+		t.Error("the proxy has reached the container")
+	}
+}
+
+func TestNetworkStoreFiles(t *testing.T) {
+	root := t.TempDir()
+	openNetworkStore(t, filepath.Join(root, "100000.100000"))("db")
+	if bound, err := readBoundPorts(networkStorePath(root), root, "db"); err != nil || len(bound.ports) != 2 {
+		t.Errorf("with userns-remap: %v, %v", bound, err)
+	}
+	whole, err := os.ReadFile(networkStorePath(root))
+	ok(t, err)
+	head := 2 * os.Getpagesize()
+	for name, text := range map[string][]byte{
+		"empty": nil, "zeros": make([]byte, len(whole)), "cut short": whole[:head], "lost pages": append(whole[:head:head], make([]byte, len(whole))...),
+	} {
+		path := filepath.Join(root, name)
+		ok(t, os.WriteFile(path, text, 0o600))
+		if bound, err := readBoundPorts(path, root, "db"); err == nil {
+			t.Errorf("%s: got %v", name, bound)
+		}
+	}
+}
