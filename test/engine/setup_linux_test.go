@@ -26,6 +26,7 @@ func TestSetupLeavesDockerStopped(t *testing.T) {
 	s.sh(s.Host, "cd "+programs+`
 		printf '#!/bin/sh\necho --ip-forward-no-drop; read line; true\n' >dockerd
 		printf '#!/bin/sh\necho "iptables-restore v1.8.9 (legacy)"\n' >iptables-restore
+		mkdir buildkit; touch -d yesterday buildkit/cache.db
 		chmod +x dockerd iptables-restore`)
 	setUp := func(state string, asks bool) {
 		t.Helper()
@@ -42,7 +43,10 @@ func TestSetupLeavesDockerStopped(t *testing.T) {
 	passed, err := listener.(*net.UnixListener).File()
 	ok(t, err)
 	defer passed.Close() //nolint:errcheck // nothing is written
-	for state, files := range map[string][]*os.File{"stopping": nil, "running": {passed}} {
+	cache, err := os.Open(programs + "/buildkit/cache.db") // a dockerd without it is still starting
+	ok(t, err)
+	defer cache.Close() //nolint:errcheck // nothing is written
+	for state, files := range map[string][]*os.File{"stopping": nil, "running": {passed, cache}} {
 		dockerd := exec.Command(filepath.Join(programs, "dockerd"))
 		dockerd.ExtraFiles = files
 		input, err := dockerd.StdinPipe()
