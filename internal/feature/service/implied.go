@@ -14,9 +14,11 @@ import (
 // while they have backends. It returns false for a cluster network without quorum. A service therefore keeps its VIP if
 // its last backend restarts while there is no quorum.
 func (f *Feature) canSettle(n *cnm.Network) bool {
+	if n.Scope != cnm.Global || n.Dynamic || !f.Watching {
+		return true
+	}
 	c := f.Core.View().Cluster()
-	hasQuorum := c.Live && c.Outage == ""
-	return n.Scope != cnm.Global || n.Dynamic || !f.Watching || hasQuorum
+	return c.Live && c.Outage == ""
 }
 
 func (f *Feature) createImplied(ctx context.Context, networkID, name string) error {
