@@ -148,8 +148,10 @@ func (s *Store) begin(op string) (err error) {
 			if err := durable.SyncParent(s.path); err != nil {
 				return err
 			}
-			_, err := t.CreateBucketIfNotExists(bucket)
-			return err
+			if _, err := t.CreateBucketIfNotExists(bucket); err != nil {
+				return err
+			}
+			return stamp(t)
 		})
 	}
 	return storeError(op, s.path, err)
@@ -312,6 +314,9 @@ func (s *Store) run(op string, transaction func(*bbolt.DB, func(*bbolt.Tx) error
 			} else if err := t.rollBack(); err != nil {
 				return err
 			}
+		}
+		if end == nil && t.writable && stamped(b) {
+			return stamp(b)
 		}
 		return end
 	})
