@@ -54,3 +54,11 @@ func lockHolder(locks string, major, minor uint32, inode uint64) int {
 	}
 	return 0
 }
+
+// Outdated is a process whose program differs from the installed one.
+type Outdated struct {
+	*Process
+	// Name is the base name of the program's file, and Deleted is true if that file has been deleted or replaced.
+	Name    string
+	Deleted bool
+}

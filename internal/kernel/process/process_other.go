@@ -55,3 +55,12 @@ func Descriptors() int { return 0 }
 
 // Become returns Unsupported.
 func Become(string, []byte) error { return errUnsupported }
+
+// FindOutdated finds nothing.
+func FindOutdated(string, ...string) []Outdated { return nil }
+
+// RunsOther returns false.
+func RunsOther(int, string) bool { return false }
+
+// Kill returns Unsupported.
+func (*Process) Kill() error { return errUnsupported }
