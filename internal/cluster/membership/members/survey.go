@@ -91,6 +91,8 @@ func Enforced(ctx context.Context, stores []netip.AddrPort, access membership.Ac
 	return silent
 }
 
+var errStalled = errors.New("it runs, but completes no request")
+
 // Survey returns the health of each etcd member that the host knows. Survey works even if etcd has lost quorum. On a
 // host with the worker role, the result says only whether each member can reach a quorum.
 func Survey(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.MemberHealth) {
@@ -105,11 +107,21 @@ func Survey(ctx context.Context, host *membership.Host, access membership.Access
 			}
 		}
 		if _, err = judge(ctx, conn, host.Worker); s != nil && status.Code(err) == codes.DeadlineExceeded {
-			err = errors.New("it runs, but completes no request, as when its disk hangs")
+			err = errStalled
 		}
 		return s, err
 	}
-	for _, a := range askEach(ctx, host.Stores, access, ask) {
+	answers := askEach(ctx, host.Stores, access, ask)
+	// A member that has just lost quorum still names its leader, and stalls too. The fault is its own only if it needs no
+	// other member, or if another one completes requests.
+	cause := "quorum has just been lost"
+	if len(answers) == 1 || slices.ContainsFunc(answers, func(a answer[*pb.StatusResponse]) bool { return a.err == nil }) {
+		cause = "its disk hangs"
+	}
+	for _, a := range answers {
+		if errors.Is(a.err, errStalled) {
+			a.err = fmt.Errorf("%w, as when %s", a.err, cause)
+		}
 		h := membership.MemberHealth{Address: a.at.Addr(), Size: a.value.GetDbSize(), Quota: a.value.GetDbSizeQuota()}
 		if a.err != nil {
 			h.Err = errors.New(status.Convert(a.err).Message())
