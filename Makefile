@@ -79,7 +79,7 @@ ARCHITECTURES ?= amd64 arm64
 packages: ## build the deb, the rpm and the tarball for amd64 and arm64 (ARCHITECTURES=)
 	@for architecture in $(ARCHITECTURES); do ARCHITECTURE=$$architecture OUT='$(OUT)' VERSION='$(VERSION)' ./scripts/package deb rpm tar || exit 1; done
 
-release: ## build the packages, their sums, notes and a signed apt repository into bin/release (SIGNING_KEY=, MAINTAINER=)
+release: ## build the packages, their sums, notes and a signed apt repository into bin/release (SIGNING_KEY=, MAINTAINER=, EARLIER=)
 	@OUT='$(OUT)' ARCHITECTURES='$(ARCHITECTURES)' ./scripts/release
 
 site: ## build the manual as a static site with search into bin/site; fails on a broken link

@@ -41,7 +41,18 @@ func wantLicenses(t *testing.T, root string) {
 }
 
 func TestReleaseRefusesBadInput(t *testing.T) {
+	files := t.TempDir()
+	for _, name := range []string{"go1.26.0", "go1.27rc1", "other.deb"} {
+		if err := os.WriteFile(filepath.Join(files, name), []byte("#!/bin/sh\necho "+name), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for arguments, want := range map[string]string{
+		"release SIGNING_KEY=a GO=" + files + "/go1.26.0":  "and this is go1.26.0",
+		"release SIGNING_KEY=a GO=" + files + "/go1.27rc1": "and this is go1.27rc1",
+		"release SIGNING_KEY=a EARLIER=" + files:           "is no package of dnet",
+		"release SIGNING_KEY=a EARLIER=" + files + "/none": "is no directory with debs",
+
 		"release SIGNING_KEY=":                      "name the GnuPG key",
 		"release SIGNING_KEY=a ARCHITECTURES=sparc": "unknown architecture 'sparc'",
 		"release SIGNING_KEY=a VERSION=0.0.9":       "VERSION 0.0.9 is neither",
@@ -77,7 +88,8 @@ func TestRelease(t *testing.T) {
 			deb=libnetwork-dnet_${version}_$architecture.deb
 			index=main/binary-$architecture/Packages
 			grep "^ $(sha256sum <"apt/dists/stable/$index" | cut -c 1-64) .* $index\$" "$2/Release"
-			[ "$(grep ^Filename: "apt/dists/stable/$index")" = "Filename: pool/main/$deb" ]
+			grep -Fx "Filename: pool/main/$deb" "apt/dists/stable/$index"
+			[ "$architecture" != "$(go env GOHOSTARCH)" ] || [ "$(grep -c ^Filename: "apt/dists/stable/$index")" = 2 ] # with the previous release
 			grep -x "SHA256: $(sha256sum <"$deb" | cut -c 1-64)" "apt/dists/stable/$index"
 			dpkg-deb --extract "$deb" "$2/$architecture"
 			go version -m "$2/$architecture/usr/libexec/dnet/dnetd" | grep "GOARCH=$architecture"

@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  # A release waits for these jobs.
+  workflow_call:
   # New vulnerabilities appear without a push.
   schedule:
     - cron: "17 4 * * 1"
@@ -36,6 +38,8 @@ jobs:
       - run: go install golang.org/x/vuln/cmd/govulncheck@v1.11.0
       - run: govulncheck ./...
       - run: govulncheck -C swarm ./...
+      # nfpm ships nothing, but runs while the signing key is loaded.
+      - run: govulncheck -C packaging/nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm
 
   site:
     runs-on: ubuntu-latest
