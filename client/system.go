@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -71,6 +72,17 @@ func (c *Client) Doctor(ctx context.Context) ([]httpapi.Finding, error) {
 // return the findings of other checks too.
 func (c *Client) CheckFirewall(ctx context.Context) ([]httpapi.Finding, error) {
 	return ask[[]httpapi.Finding](ctx, c, get("doctor").where("only", "firewall"))
+}
+
+// CheckRollback lists what stands in the way of installing the previous release on the daemon's host. A daemon before
+// 0.6.0 gives an Unsupported error.
+func (c *Client) CheckRollback(ctx context.Context) ([]httpapi.Finding, error) {
+	const check = "rollback"
+	findings, err := ask[[]httpapi.Finding](ctx, c, get("doctor").where("only", check))
+	if ranOthers := len(findings) > 0 && findings[0].Check != check; ranOthers || errors.Is(err, cnm.Invalid) {
+		return nil, &httpapi.Error{Kind: cnm.Unsupported, Message: "the daemon is older than 0.6.0, and cannot check a rollback", Detail: "the changelog has the steps for its release"}
+	}
+	return findings, err
 }
 
 // Explain traces the path that a packet would take from a source to a port of a destination. The result lists the rules

@@ -40,6 +40,8 @@ type Host struct {
 	Daemon string `json:"daemon,omitempty"`
 	// Format is the newest format version of cluster store records that the host can read.
 	Format int `json:"format,omitempty"`
+	// Release is the release that the host runs, such as "0.6.0". It is empty if unknown.
+	Release string `json:"release,omitempty"`
 	// NAT is true if the host is behind NAT, so that other hosts cannot connect to it. It then has no Address.
 	NAT bool `json:"nat,omitempty"`
 	// Path says how encrypted packets travel to this host from the host that served the request: PathDirect,

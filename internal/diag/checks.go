@@ -86,6 +86,7 @@ func (x *examination) checks() []examine {
 		{name: "cluster-store", fine: "the built-in etcd, if used, has all its members, free space and no alarm", rank: rank{failure: 190, warning: 200}, look: x.checkStore},
 		{name: "cluster-identity", fine: "the host is not a clone, and its cluster certificate, if any, is current", rank: rank{failure: 50}, look: x.checkIdentity},
 		{name: "disk", fine: "the data directory can be written, and there is enough free disk space", rank: rank{failure: 10, warning: 140}, sources: from("folders"), look: x.checkDisk},
+		{name: "release", fine: "the programs that run are the installed ones, and no other installation hides the package", measure: x.checkRelease},
 		{name: "data-dir", fine: "the data directory is persistent, and writable only by its owner", sources: from("folders"), look: x.checkDataDir},
 	}
 }

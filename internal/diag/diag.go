@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
@@ -23,6 +24,10 @@ type Options struct {
 	Engine *engine.Engine
 	// Version is the program's version, for display. It may be empty.
 	Version string
+	// Program is the path from which the daemon was started. It is empty in other programs.
+	Program string
+	// Started is when the engine was opened. It may be zero.
+	Started time.Time
 	// DefaultNetwork is the name of the configured default network, or empty if there is none.
 	DefaultNetwork string
 	// Settings holds the program's settings, to be included in the support bundle. It must be encodable as JSON. The

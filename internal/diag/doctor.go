@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
@@ -18,6 +19,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
+
+// electionTime is how long after the daemon's start Doctor waits for the cluster store. An etcd member that restarts with
+// the daemon needs some seconds to find a leader, which is no fault.
+const electionTime = 8 * time.Second
 
 // examination holds the data that Doctor's checks share.
 type examination struct {
@@ -100,6 +105,9 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	x := &examination{options: o, skipped: make(map[string]error), dataDir: e.Config.DataDir, instance: engine.ShortID(e.ID()), defaultNetwork: o.DefaultNetwork}
 	if x.diskErr = o.disk().test(ctx, x.dataDir, diskTime); errors.Is(x.diskErr, errDiskHangs) {
 		return x.diskOnly(), nil
+	}
+	if e.Shared != nil {
+		e.Shared.AwaitFor(ctx, electionTime-time.Since(o.Started), func() bool { return e.Shared.Synced() && !e.Shared.Failing() })
 	}
 	records := e.Records()
 	machine, err := o.survey(ctx, records, heldPorts(records))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -122,7 +123,7 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 		out = append(out, httpapi.ReachHost{Networks: networks, Host: httpapi.Host{
 			ID: h.ID, Name: h.Name, Address: h.Address, Seen: h.Seen, Endpoints: h.Endpoints,
 			Rotation: h.Rotation, Keys: len(h.Keys), Waits: h.Waits,
-			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(), Format: formatOf(h),
+			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(), Format: formatOf(h), Release: releaseOf(h),
 			Status: states[h.ID].Status, Daemon: states[h.ID].Daemon, NAT: h.Reach != nil && h.Reach.NAT, MTU: h.MTU,
 		}})
 	}
@@ -167,6 +168,20 @@ func formatOf(h engine.ClusterHost) int {
 		return cluster.FirstVersion
 	}
 	return cmp.Or(h.Reads, cluster.RecordVersion)
+}
+
+var releaseNumber = regexp.MustCompile(`^\d{1,4}\.\d{1,4}\.\d{1,4}$`)
+
+// releaseOf returns the release that a host announces, if that is a plain number. Each release that announces none has a
+// format of its own.
+func releaseOf(h engine.ClusterHost) string {
+	switch {
+	case releaseNumber.MatchString(h.Release):
+		return h.Release
+	case h.Seen.IsZero() && h.Reads == 0: // the host has no valid record
+		return ""
+	}
+	return map[int]string{1: "0.1.0", 3: "0.2.0", 4: "0.3.0", 5: "0.4.0", 6: "0.5.0"}[formatOf(h)]
 }
 
 func (s *Server) rotateKeys(r *request) (any, error) {

@@ -194,7 +194,7 @@ func systemRoutes() []route {
 		{method: "GET", path: "/health", summary: "check the daemon's health: 503 if unhealthy", out: httpapi.Health{}, unhealthyBody: httpapi.Health{}, status: 200, handle: (*Server).health},
 		{
 			method: "GET", path: "/doctor", summary: "diagnose problems on the host",
-			query: []parameter{param[string]("only", `"firewall" runs only the checks of other programs' firewalls.`)},
+			query: []parameter{param[string]("only", `"firewall" runs only the checks of other programs' firewalls. "rollback" lists what stands in the way of the previous release instead.`)},
 			out:   []httpapi.Finding{}, status: 200, handle: (*Server).doctor,
 		},
 		{

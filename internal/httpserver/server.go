@@ -38,9 +38,9 @@ type Options struct {
 	// If isNew is true, the sandbox is also about to be created, and Describe fills in the sandbox as well.
 	Describe func(_ context.Context, _ *engine.Network, _ *engine.Sandbox, isNew bool, _ *engine.Endpoint) error
 	// Membership manages the host's cluster membership. It is nil if the program has no built-in etcd.
-	Membership            Membership
-	Doctor, CheckFirewall func(context.Context) ([]httpapi.Finding, error)
-	Explain               func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
+	Membership                           Membership
+	Doctor, CheckFirewall, CheckRollback func(context.Context) ([]httpapi.Finding, error)
+	Explain                              func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
 	// ExplainShared is Explain for another host's request. It reveals no container that is on single-host networks only.
 	ExplainShared func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
 	// Reach measures the connectivity between the given cluster hosts, and returns the hosts with the results.

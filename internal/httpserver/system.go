@@ -49,8 +49,10 @@ func (s *Server) doctor(r *request) (any, error) {
 	case "":
 	case "firewall":
 		examine = s.CheckFirewall
+	case "rollback":
+		examine = s.CheckRollback
 	default:
-		return nil, invalid("query: only=%s: want firewall", only)
+		return nil, invalid("query: only=%s: want firewall or rollback", only)
 	}
 	if examine == nil {
 		return nil, missing("doctor")

@@ -19,6 +19,30 @@ const strayTime = 5 * time.Second
 // Strays returns the sorted names of the running containers that have service labels, but no network of the engine. [Follow]
 // never hears of them. After an error, it still returns those of the other runtime. It uses o.Engine, o.Plugin, o.Podman and o.Containers.
 func Strays(ctx context.Context, o Options) (names []string, err error) {
+	running, err := listEverywhere(ctx, o, "/containers/json")
+	known := knownIDs(o.Engine.View())
+	for _, c := range running {
+		if slices.ContainsFunc(slices.Collect(maps.Keys(c.Labels)), isServiceLabel) && !isOneOff(c.Labels) && !c.isAmong(known) {
+			names = append(names, c.name())
+		}
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+// Labelled returns the names of the containers that have a label, running or not. In other respects it is like [Strays].
+func Labelled(ctx context.Context, o Options, key string) (names []string, err error) {
+	all, err := listEverywhere(ctx, o, "/containers/json?all=1")
+	for _, c := range all {
+		if _, has := c.Labels[key]; has {
+			names = append(names, c.name())
+		}
+	}
+	return names, err
+}
+
+// listEverywhere asks each runtime that runs for a list of containers.
+func listEverywhere(ctx context.Context, o Options, path string) (out []listed, err error) {
 	all := []*runtime{{api: api{dockerapi.OnDemand(o.Podman)}, name: "podman"}}
 	if o.Plugin != "" {
 		all = append(all, &runtime{api: o.Containers.api, name: "Docker"})
@@ -28,21 +52,15 @@ func Strays(ctx context.Context, o Options) (names []string, err error) {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, strayTime)
-		running, listErr := get[[]listed](limited, r.api, "/containers/json")
+		its, listErr := get[[]listed](limited, r.api, path)
 		cancel()
 		off := errors.Is(listErr, dockerapi.ErrStopped) || (r.name == "Docker" && errors.Is(listErr, syscall.ECONNREFUSED))
 		if listErr != nil && !off {
 			err = errors.Join(err, fmt.Errorf("list the containers of %s: %w", r.name, listErr))
 		}
-		known := knownIDs(o.Engine.View())
-		for _, c := range running {
-			if slices.ContainsFunc(slices.Collect(maps.Keys(c.Labels)), isServiceLabel) && !isOneOff(c.Labels) && !c.isAmong(known) {
-				names = append(names, c.name())
-			}
-		}
+		out = append(out, its...)
 	}
-	slices.Sort(names)
-	return names, err
+	return out, err
 }
 
 // knownIDs returns the IDs by which runtimes know the engine's containers. Until a container of Docker has been inspected,

@@ -76,7 +76,7 @@ func TestOptionsBesidePreviousRelease(t *testing.T) {
 		}
 	}
 	check()
-	must(old.upgrade(true))
+	must(old.upgrade())
 	check()
 	must(together(l.hosts, (*host).awaitHealth))
 }

@@ -70,7 +70,7 @@ func TestWrittenPortHolder(t *testing.T) {
 	must(l.awaitHolder(8080, "dev1", "dev"))
 
 	// Only its label gives the Docker container's service port 9090.
-	must(old.upgrade(true))
+	must(old.upgrade())
 	must(other.says(`port 9090/tcp is held by service "app.shop"`, "service update --publish 8080:80 --publish 9090:80 dev.shop"))
 	_, err = other.api.WaitCluster(l.ctx, l.lifetime)
 	must(err)

@@ -17,7 +17,7 @@ func TestWrittenPreferLocal(t *testing.T) {
 	_, err := docker.engine("docker network create " + docker.networkFlags("shop") + " shop")
 	must(err)
 	must(docker.dnet("service", "create", "--prefer-local", "early.shop")) // the previous release has the option
-	must(other.upgrade(true))
+	must(other.upgrade())
 	_, err = docker.api.WaitCluster(l.ctx, l.lifetime)
 	must(err)
 

@@ -65,17 +65,10 @@ func (l *lab) checkReleases() error {
 	})
 }
 
-// upgrade restarts the daemon with the current programs, and waits as the manual says. Like the deb, asPackage also ends
-// the old dnet-wireguard, which "make install" leaves running.
-func (h *host) upgrade(asPackage bool) error {
+// upgrade restarts the daemon with the current programs, and waits as the manual says.
+func (h *host) upgrade() error {
 	if err := h.stop(false); err != nil {
 		return err
-	}
-	if asPackage { // the host's /proc lists only its own processes
-		script := `for process in /proc/[0-9]*; do ! test $process/exe -ef '%s/dnet-wireguard' || kill ${process#/proc/}; done`
-		if err := shell(h.server.Machine, fmt.Sprintf(script, h.programs())); err != nil {
-			return err
-		}
 	}
 	delete(h.lab.outdated, h.number)
 	return inOrder(h.start, h.lab.awaitQuorum, h.lab.checkReleases, h.awaitHealth)
@@ -109,7 +102,7 @@ func TestUpgradeUnderLoad(t *testing.T) {
 	must(load.start())
 	must(load.awaitProgress())
 	for _, h := range l.hosts {
-		must(errors.Join(h.upgrade(h.number > 1), load.awaitProgress()))
+		must(errors.Join(h.upgrade(), load.awaitProgress()))
 	}
 	load.stop()
 	t.Log(load)

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -81,23 +82,23 @@ func (a *app) showRepair(report httpapi.RepairReport) {
 }
 
 func (a *app) doctorCommand() *cobra.Command {
-	var all, fix bool
+	var all, fix, rollback bool
 	var form formatter
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Check the host and the daemon for problems",
 		Long: `Check the host and the daemon for problems, and suggest fixes. The exit code is 1 if any finding
-is an error. Each published TCP service gets a few connections, without data.`,
-		Example: "  dnet doctor\n  dnet doctor --all\n  sudo dnet doctor --fix",
+is an error. Each published TCP service gets a few connections, without data.
+
+With --rollback, list instead what stands in the way of installing the previous release on this host.`,
+		Example: "  dnet doctor\n  dnet doctor --all\n  sudo dnet doctor --fix\n  dnet doctor --rollback",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show the checks that passed and, on a terminal, all notes")
 	cmd.Flags().BoolVar(&fix, "fix", false, "first run the commands that open this host's firewall")
+	cmd.Flags().BoolVar(&rollback, "rollback", false, "list what stands in the way of a rollback to the previous release")
 	addFormat[httpapi.Finding](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
-		findings, err := c.Doctor(ctx)
-		if err == nil && fix {
-			findings, err = a.fixFirewall(ctx, c, findings)
-		}
+		findings, err := a.examine(ctx, c, fix, rollback)
 		if err != nil {
 			return err
 		}
@@ -106,7 +107,7 @@ is an error. Each published TCP service gets a few connections, without data.`,
 			bad = bad || f.Level == httpapi.LevelError
 		}
 		if form.text == "table" {
-			a.showFindings(findings, all)
+			a.showFindings(findings, all || rollback)
 		} else if err := printList(&form, findings); err != nil {
 			return err
 		}
@@ -118,13 +119,48 @@ is an error. Each published TCP service gets a few connections, without data.`,
 	return cmd
 }
 
+func (a *app) examine(ctx context.Context, c *client.Client, fix, rollback bool) ([]httpapi.Finding, error) {
+	switch {
+	case rollback && fix:
+		return nil, invalid("flag", "--fix", "cannot be combined with --rollback")
+	case rollback:
+		return c.CheckRollback(ctx)
+	}
+	findings, err := c.Doctor(ctx)
+	if err == nil && fix {
+		findings, err = a.fixFirewall(ctx, c, findings)
+	}
+	if err != nil {
+		return nil, err
+	}
+	daemon, err := c.Version(ctx)
+	if err != nil || daemon == a.Version {
+		return findings, err
+	}
+	// The command compares them, because an old daemon would not.
+	differ := httpapi.Finding{
+		Check: "release", Level: httpapi.LevelWarning, Message: fmt.Sprintf("this command has the version %q, and the daemon %q", a.Version, daemon),
+		Fix: "install one release, and restart the daemon; programs in /usr/local hide those of the package until you run: make uninstall",
+	}
+	findings = slices.DeleteFunc(findings, func(f httpapi.Finding) bool { return f.Check == differ.Check && f.Level == httpapi.LevelOK })
+	problems := 0
+	for problems < len(findings) && isProblem(findings[problems]) {
+		problems++
+	}
+	return slices.Insert(findings, problems, differ), nil
+}
+
+func isProblem(f httpapi.Finding) bool {
+	return f.Level == httpapi.LevelWarning || f.Level == httpapi.LevelError
+}
+
 func (a *app) showFindings(findings []httpapi.Finding, all bool) {
 	colours := map[string]string{httpapi.LevelOK: green, httpapi.LevelInfo: "0", httpapi.LevelWarning: yellow, httpapi.LevelError: red}
 	troubled := make(map[string]bool)
 	for _, f := range findings {
-		troubled[f.Check] = troubled[f.Check] || f.Level == httpapi.LevelWarning || f.Level == httpapi.LevelError
+		troubled[f.Check] = troubled[f.Check] || isProblem(f)
 	}
-	well, hidden := 0, 0
+	well, noted, hide := 0, 0, a.outTerminal && !all
 	for _, f := range findings {
 		if f.Level == httpapi.LevelOK {
 			well++
@@ -133,9 +169,11 @@ func (a *app) showFindings(findings []httpapi.Finding, all bool) {
 			}
 		}
 		// On a terminal, hide an informational finding unless the same check also reported a warning or an error.
-		if f.Level == httpapi.LevelInfo && a.outTerminal && !all && !troubled[f.Check] {
-			hidden++
-			continue
+		if f.Level == httpapi.LevelInfo && !troubled[f.Check] {
+			noted++
+			if hide {
+				continue
+			}
 		}
 		pad := strings.Repeat(" ", max(0, len(httpapi.LevelWarning)-len(f.Level)))
 		a.printf("%s%s  %s: %s\n", a.colour(colours[f.Level], f.Level), pad, f.Check, f.Message)
@@ -144,8 +182,11 @@ func (a *app) showFindings(findings []httpapi.Finding, all bool) {
 		}
 	}
 	notes := ""
-	if hidden > 0 {
-		notes = fmt.Sprintf(", %d with notes only (dnet doctor --all shows them)", hidden)
+	if noted > 0 {
+		notes = fmt.Sprintf(", %d with notes only", noted)
+		if hide {
+			notes += " (dnet doctor --all shows them)"
+		}
 	}
 	a.notef("%d checks, %d passed%s\n", len(findings), well, notes)
 }

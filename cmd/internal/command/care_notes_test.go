@@ -33,7 +33,7 @@ func TestDoctorNotesOnTerminal(t *testing.T) {
 			t.Fatal(err)
 		}
 		for text, want := range map[string]bool{
-			"lone note": !c.hidden, "1 with notes only": c.hidden, "related note": true, "too large": true, "there is room": c.all, "4 checks, 1 passed": true,
+			"lone note": !c.hidden, "--all shows them": c.hidden, "related note": true, "too large": true, "there is room": c.all, "4 checks, 1 passed, 1 with notes only": true,
 		} {
 			if strings.Contains(string(out), text) != want {
 				t.Errorf("%+v: want %q: %t, got\n%s", c, text, want, out)

@@ -87,6 +87,7 @@ func hostView() view[httpapi.Host] {
 			{"FLOATING", func(h httpapi.Host, _ bool) string { return joined(*cmp.Or(h.Floating, new([]netip.Addr))) }},
 			{"DAEMON", func(h httpapi.Host, _ bool) string { return h.Daemon }},
 			{"ETCD", func(h httpapi.Host, _ bool) string { return h.Etcd }},
+			{"RELEASE", func(h httpapi.Host, _ bool) string { return h.Release }},
 		},
 		filters: map[string]func(httpapi.Host, string) bool{
 			"name": func(h httpapi.Host, v string) bool { return h.Name == v },
@@ -106,6 +107,7 @@ SEEN is when a host's daemon was last heard, STATUS whether the host answers pro
 tunnels, and FORMAT the highest version of shared records that it reads. PATH says whether
 encrypted traffic from this host goes there directly or through a relay. DAEMON is "running" or
 "silent" by its heartbeats: if a host is down and its daemon is running, its tunnel is blocked.
+RELEASE is the release of its daemon.
 
 In a cluster created by "dnet cluster init", STORE shows which hosts are etcd members, and ETCD
 whether each member is "running" or "stopped".`,

@@ -48,7 +48,7 @@ func (t *Table) report(ctx context.Context) error {
 	own := t.local.Record()
 	own.Schema, own.ID, own.Name, own.Seen = cluster.RecordVersion, t.Node, name, time.Now().UTC().Truncate(time.Second)
 	quiet, unreached := t.quiet()
-	own.Reads, own.Receipts, own.Quiet = cluster.Reads, true, quiet
+	own.Reads, own.Release, own.Receipts, own.Quiet = cluster.Reads, cluster.Release, true, quiet
 	own.Suspects = t.liveness.DownNeighbours()
 	t.reporting.Lock()
 	defer t.reporting.Unlock()
@@ -405,7 +405,7 @@ func (t *Table) LastHosts() []cluster.Host {
 		return nil
 	}
 	own := t.local.Record()
-	own.ID, own.Reads = t.Node, cluster.Reads
+	own.ID, own.Reads, own.Release = t.Node, cluster.Reads, cluster.Release
 	own.Name, _ = t.local.Core.Hostname() // empty on error
 	var all []*cluster.RemoteEndpoint
 	t.mu.Lock()

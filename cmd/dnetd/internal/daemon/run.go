@@ -38,6 +38,8 @@ type daemon struct {
 	log      *slog.Logger
 	notifier notifier
 	certs    certificates
+	// program is the path from which the daemon was started, or empty if that is unknown.
+	program string
 	// token is the bearer token that TCP clients must send, or nil.
 	token atomic.Pointer[string]
 	// labels are reported by GET /info. A reload replaces them.
@@ -74,6 +76,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	// Register for signals first, so that a signal during startup is queued instead of killing the process.
 	d := &daemon{options: o, signals: make(chan os.Signal, signalBacklog), broken: make(chan error, 1)}
 	d.docker = runtimes.NewContainers(runtimes.DockerSocket())
+	d.program, _ = os.Executable() // now, because the answer follows a file that is renamed
 	signal.Notify(d.signals, handledSignals()...)
 	defer signal.Stop(d.signals)
 	if d.config, _, err = o.load(); err != nil {

@@ -40,13 +40,17 @@ func (d *daemon) Engine() *engine.Engine {
 
 // configure completes the configuration of an engine that is about to be opened. It adds what the daemon keeps from one
 // engine to the next: the containers' DNS sockets, the userland proxies and the cluster settings.
-func (d *daemon) configure(c *engine.Config) error {
+func (d *daemon) configure(ctx context.Context, c *engine.Config) error {
 	c.Sockets, c.Proxies = d.sockets, &d.proxies
 	if d.dockerAPI.catalog != nil {
 		c.Observer = d.dockerAPI.catalog.Observer()
 	}
 	c.Earlier.Used = c.Store == nil && storeIsGone(c.StorePath, c.DataDir)
-	return d.cluster.Configure(c)
+	err := d.cluster.Configure(c)
+	if isFirst := d.Engine() == nil; err == nil && isFirst {
+		d.takeOver(ctx, c)
+	}
+	return err
 }
 
 // storeIsGone reports whether the store file at path was emptied or deleted. Its default directory is created with it, so
@@ -67,7 +71,7 @@ func (d *daemon) open(ctx context.Context) error {
 	s := &session{started: time.Now(), stopPlugin: func() {}, stopListing: func() {}}
 	d.log.Info("opening the data dir", "data", d.config.Daemon.DataDir, "version", d.options.Version)
 	var err error
-	if s.engine, err = backend.Open(ctx, d.config, d.configure); err != nil {
+	if s.engine, err = backend.Open(ctx, d.config, func(c *engine.Config) error { return d.configure(ctx, c) }); err != nil {
 		return err
 	}
 	d.labels.Store(&d.config.Daemon.Labels)

@@ -19,9 +19,9 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 	o.Members, o.Forks, o.Disk = d.cluster.Members, d.cluster.Forks, new(diag.DiskProbe)
 	o.Answers = d.cluster.Answers
 	o.Database, _ = os.Stat(s.engine.Inside().Config.StorePath) // nil if the records are in another store
-	o.Strays = func(ctx context.Context) ([]string, error) {
-		return runtimes.Strays(ctx, runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Containers: d.docker, Podman: cnm.PodmanSocket})
-	}
+	o.Program, o.Started = d.program, s.started
+	containers := runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Containers: d.docker, Podman: cnm.PodmanSocket}
+	o.Strays = func(ctx context.Context) ([]string, error) { return runtimes.Strays(ctx, containers) }
 	if catalog := d.dockerAPI.catalog; catalog != nil {
 		o.Unlisted = func() []string { return catalog.Omitted(s.engine.View()) }
 	}
@@ -31,6 +31,7 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		Describe:      d.containerd().Describe,
 		Doctor:        func(ctx context.Context) ([]httpapi.Finding, error) { return diag.Doctor(ctx, o) },
 		CheckFirewall: func(ctx context.Context) ([]httpapi.Finding, error) { return diag.CheckFirewall(ctx, o) },
+		CheckRollback: func(ctx context.Context) ([]httpapi.Finding, error) { return d.checkRollback(ctx, containers), nil },
 		Explain: func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {
 			return diag.Explain(ctx, o, from, to, port, protocol)
 		},

@@ -1,0 +1,28 @@
+package daemon
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/docker/libnetwork/cmd/dnetd/internal/upgrade"
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/runtimes"
+)
+
+// takeOver prepares the start after another release. The configuration is that of the engine that is about to open.
+func (d *daemon) takeOver(ctx context.Context, c *engine.Config) {
+	if c.Store == nil && upgrade.KeepRecords(c.StorePath, c.DataDir, d.options.Version, d.log) != nil {
+		return // the engine reports it, and could start no new helpers
+	}
+	if d.program != "" {
+		upgrade.EndOldHelpers(ctx, filepath.Dir(d.program), c.Shared != nil, d.log)
+	}
+}
+
+func (d *daemon) checkRollback(ctx context.Context, o runtimes.Options) []httpapi.Finding {
+	return upgrade.CheckRollback(upgrade.Host{
+		Engine: o.Engine.Inside(), Settings: d.options.load, EtcdCopies: len(d.cluster.Forks(ctx).Copies),
+		Labelled: func(key string) ([]string, error) { return runtimes.Labelled(ctx, o, key) },
+	})
+}

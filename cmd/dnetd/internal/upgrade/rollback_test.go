@@ -1,0 +1,162 @@
+package upgrade
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/netip"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/cmd/internal/version"
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/configfile"
+	"github.com/docker/libnetwork/internal/datastore/memory"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+const (
+	root      = "../../../.."
+	knownFile = "testdata/previous.txt"
+)
+
+var record = flag.String("record", "", "write "+knownFile+" from this checkout of the previous release")
+
+// reported has a part of the finding for each thing that the previous release lacks.
+var reported = map[string]string{
+	"setting DockerAPI":       `error f.toml has the setting "dockerapi"`,
+	"ability CanProxyIPv6":    `error "web" on network "shop" has the service port [::]:8080`,
+	"ability CanPortAffinity": `warning service "web" on network "shop" has session affinity`,
+	"label labelAffinity":     `error container "sticky" has the label`,
+	"option server.optHolder": `error container "db" has the option "holder"`,
+	"option server.optIP":     `or "ip" on network "shop"`,
+}
+
+// harmless says why the others are not reported.
+var harmless = map[string]string{
+	"ability CanAdoptServices":   "no user asks for it, and other hosts follow the format",
+	"claim ClaimService":         "it waits only without quorum, which is reported",
+	"field message.nonce":        "as ClaimService",
+	"field remote.listing":       "only with dockerapi",
+	"field runtime.listing":      "only with dockerapi",
+	"field remote.otherPolicies": "only for ports at [::]",
+	"field runtime.host":         "the runtime reports it again",
+	"field runtime.stopping":     "it lasts until the container has stopped",
+	"field service.stopping":     "it lasts until the container has stopped",
+	"field listing":              "only with dockerapi",
+}
+
+// vocabulary returns the settings, abilities, options, labels and stored fields that a source tree declares.
+func vocabulary(t *testing.T, dir string) []string {
+	tree, found := os.DirFS(dir), make(map[string]bool)
+	const option = `^(?:\t|const )([oO]pt[A-Z]\w*) += `
+	for _, kind := range []struct{ name, files, pattern string }{
+		{"setting ", "internal/configfile/*.go", `^\t([A-Z]\w*(?:, \w+)*) +[\w\[*]`},
+		{"ability ", "internal/cnm/ability.go", fmt.Sprintf(`^\t\t(Can\w+): +format%s,`, strings.ReplaceAll(version.Number, ".", ""))},
+		{"claim ", "internal/cnm/*.go", `(Claim\w+) +Claim = `},
+		{"field FILE.", "internal/cnm/*.go", `json:"(\w+)`},
+		{"label ", "internal/runtimes/*.go", `(label\w+) += labelService \+`},
+		{"option PACKAGE.", "internal/cnm/*.go", option},
+		{"option PACKAGE.", "internal/drivers/*/*.go", option},
+		{"option PACKAGE.", "internal/runtimes/docker/server/*.go", option},
+	} {
+		files, err := fs.Glob(tree, kind.files)
+		check(t, err)
+		pattern := regexp.MustCompile("(?m)" + kind.pattern)
+		for _, file := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+			text, err := fs.ReadFile(tree, file)
+			check(t, err)
+			prefix := strings.NewReplacer("FILE", strings.TrimSuffix(path.Base(file), ".go"), "PACKAGE", path.Base(path.Dir(file))).Replace(kind.name)
+			for _, match := range pattern.FindAllSubmatch(text, -1) {
+				found[prefix+string(match[1])] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(found))
+}
+
+func TestEverythingNewIsClassified(t *testing.T) {
+	if *record != "" {
+		check(t, os.WriteFile(knownFile, []byte(strings.Join(vocabulary(t, *record), "\n")+"\n"), 0o644))
+	}
+	text, err := os.ReadFile(knownFile)
+	check(t, err)
+	known, unused := strings.Split(string(text), "\n"), maps.Clone(reported)
+	maps.Copy(unused, harmless)
+	for _, name := range vocabulary(t, root) {
+		if slices.Contains(known, name) {
+			continue
+		}
+		group, _, _ := strings.Cut(name, ".")
+		if reported[name]+harmless[name]+harmless[group] == "" {
+			t.Errorf("%q is new since %s: have CheckRollback report it, or say in this test why it is harmless", name, previous)
+		}
+		delete(unused, name)
+		delete(unused, group)
+	}
+	for name := range unused {
+		t.Errorf("%q is classified, but is not new", name)
+	}
+}
+
+func TestReleaseNumbers(t *testing.T) {
+	text, err := os.ReadFile(root + "/CHANGELOG.md")
+	check(t, err)
+	headings := regexp.MustCompile(`(?m)^## (\S+)`).FindAllStringSubmatch(string(text), 2)
+	if headings[0][1] != version.Number || cluster.Release != version.Number || headings[1][1] != previous {
+		t.Errorf("the changelog has %q; the programs are %s, announce %s, and roll back to %s", headings, version.Number, cluster.Release, previous)
+	}
+}
+
+func TestCheckRollback(t *testing.T) {
+	e, err := engine.Open(t.Context(), engine.Config{Machine: kerneltest.NewFake(), Store: memory.New(), ExecRoot: t.TempDir()})
+	check(t, err)
+	defer e.Close()
+	n, err := e.Inside().CreateNetwork(t.Context(), engine.Network{Name: "shop", Driver: "bridge", EnableIPv4: true})
+	check(t, err)
+	create := func(ep engine.Endpoint) {
+		ep.NetworkID = n.ID
+		_, err := e.Inside().CreateEndpoint(t.Context(), ep)
+		check(t, err)
+	}
+	var labelled []string
+	var failure error
+	settings := configfile.Default()
+	h := Host{
+		Engine:   e.Inside(),
+		Settings: func() (*configfile.File, string, error) { return settings, "f.toml", failure },
+		Labelled: func(string) ([]string, error) { return labelled, failure },
+	}
+	want := func(parts ...string) {
+		t.Helper()
+		findings := CheckRollback(h)
+		for _, part := range parts {
+			if !slices.ContainsFunc(findings, func(f httpapi.Finding) bool { return strings.Contains(f.Level+" "+f.Message, part) }) {
+				t.Errorf("no finding has %q: %+v", part, findings)
+			}
+		}
+	}
+	create(engine.Endpoint{Name: "near", Balanced: true, ServiceOptions: cnm.ServiceOptions{PreferLocal: true}})
+	want("ok no setting or record")
+
+	settings.Dnet.DockerAPI, labelled, h.EtcdCopies = "false", []string{"sticky"}, 1
+	ports, err := engine.ParsePort("8080:80")
+	check(t, err)
+	ports[0].HostIP = netip.IPv6Unspecified()
+	create(engine.Endpoint{Name: "web", Balanced: true, IngressPorts: ports, ServiceOptions: cnm.ServiceOptions{Affinity: true}})
+	create(engine.Endpoint{Name: "db", Labels: map[string]string{cnm.LabelHolder: "db"}})
+	want(slices.Collect(maps.Values(reported))...)
+	want("warning this host has copies of etcd data")
+
+	failure = errors.New("unreadable")
+	want("error not checked: the configuration", "error not checked: the labels")
+}
