@@ -36,7 +36,13 @@ func newLAN(t testing.TB) string {
 // newCluster boots hosts that have the images, and in root's home directory the package that a variable names.
 func newCluster(t testing.TB, variable string, runtimes ...string) *cluster {
 	t.Helper()
-	c, base := &cluster{}, newLAN(t)
+	return bootCluster(t, newLAN(t), variable, runtimes...)
+}
+
+// bootCluster is newCluster on an existing LAN, from any base root.
+func bootCluster(t testing.TB, base, variable string, runtimes ...string) *cluster {
+	t.Helper()
+	c := &cluster{}
 	c.typist.Run = func(name, script string) (string, error) { return c.host(name).try(script) }
 	testhost.Reserve(t, len(runtimes))
 	for i, runtime := range runtimes {

@@ -32,7 +32,7 @@ func TestSections(t *testing.T) {
 		"Restrict access", "Update nginx", "Upgrade dnet", "Remove everything",
 	}
 	if !slices.Equal(headings, typed) {
-		t.Errorf("%s has the sections %q; TestGuide, TestUpgrade and TestManual type %q", guidePath, headings, typed)
+		t.Errorf("%s has the sections %q; TestGuide and TestManual type %q", guidePath, headings, typed)
 	}
 }
 

@@ -3,8 +3,10 @@ package systemd
 import (
 	"net"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,18 +59,34 @@ func (l lesson) steps(t *testing.T) []pages.Step {
 
 // TestLessons needs no hosts. It fails if a page has commands that TestManual could not type.
 func TestLessons(t *testing.T) {
-	for _, l := range append(lessons(), lesson{httpsGuide, []string{"Traefik", "Caddy"}}) {
+	for _, l := range append(lessons(), lesson{httpsGuide, []string{"Traefik", "Caddy"}}, lesson{upgradePage, nil}) {
 		l.steps(t)
 	}
 }
 
 // TestManual types the README and the tutorials on one set of hosts, and compares the output that they show.
 func TestManual(t *testing.T) {
-	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker")
+	newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker").study(t, lessons())
+}
+
+// TestManualOnStockDebian does the same with Debian 13's own Docker and podman. It is a second set of hosts, because
+// dnet compose needs Docker 28 on all.
+func TestManualOnStockDebian(t *testing.T) {
+	newLAN(t)
+	base := os.Getenv("LIBNETWORK_STOCK_ROOT")
+	if base == "" {
+		t.Fatal("LIBNETWORK_STOCK_ROOT must name the directory that scripts/systemd-root stock prints")
+	}
+	c := bootCluster(t, base, "LIBNETWORK_DEB", "docker", "docker", "docker")
+	t.Log(c.hosts[0].Run(t, "dockerd --version; docker compose version; podman --version"))
+	c.study(t, slices.DeleteFunc(lessons(), func(l lesson) bool { return l.page == "docs/guides/move-compose.md" }))
+}
+
+func (c *cluster) study(t *testing.T, all []lesson) {
 	c.equip(t)
 	r := reader{cluster: c, home: t.TempDir()}
 	c.typist.Run = r.run
-	for _, l := range lessons() {
+	for _, l := range all {
 		completed := false
 		t.Run(strings.TrimSuffix(filepath.Base(l.page), ".md"), func(t *testing.T) {
 			for _, step := range l.steps(t) {

@@ -1,27 +1,52 @@
 package systemd
 
 import (
-	"bufio"
-	"context"
-	"fmt"
-	"io"
+	"errors"
 	"net"
+	"net/http"
 	"os"
+	"os/exec"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
+
+	records "github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// TestUpgrade runs the guide's application on the previous release, and upgrades it.
+const (
+	upgradePage = "docs/operations/upgrade.md"
+	// previousRelease is that of LIBNETWORK_PREVIOUS_DEB.
+	previousRelease = "0.5.0"
+	recordCopy      = "/var/lib/libnetwork/record-copies/0.5.0-or-earlier.db"
+)
+
+// TestUpgrade runs the guide's application on the release before the previous one. Under load, it types the upgrade page
+// up to this release, back, and up again. One set of connections must last through all of that.
 func TestUpgrade(t *testing.T) {
-	c := newCluster(t, "LIBNETWORK_PREVIOUS_DEB", "docker", "docker", "podman")
+	c := &upgrades{cluster: newCluster(t, "LIBNETWORK_OLDER_DEB", "docker", "docker", "podman")}
+	publish := serveRepository(t)
+	publish("LIBNETWORK_PREVIOUS_DEB")
+	for _, h := range c.hosts {
+		h.Run(t, `curl -fsS -o /etc/apt/keyrings/dnet.asc `+repository+`/dnet.asc
+			echo "deb [signed-by=/etc/apt/keyrings/dnet.asc] `+repository+` stable main" >/etc/apt/sources.list.d/dnet.list`)
+	}
 	before := c.traces(t)
 	c.install(t)
-	stage(t, "connections", c.upgrade)
+	stage(t, "under load", func(t *testing.T) {
+		c.connectAll(t)
+		t.Run("up to the previous release", func(t *testing.T) { c.change(t, "Upgrade", "LIBNETWORK_PREVIOUS_DEB") })
+		publish("LIBNETWORK_DEB")
+		t.Run("up", func(t *testing.T) { c.upgrade(t, "made-before-the-upgrade") })
+		t.Run("obstacles", c.obstacles)
+		t.Run("back", func(t *testing.T) { c.change(t, "Roll back", "LIBNETWORK_PREVIOUS_DEB") })
+		for _, h := range c.hosts {
+			h.Run(t, "apt upgrade -y | grep 'Not Upgrading: 1'; apt-mark unhold libnetwork-dnet")
+		}
+		t.Run("up again", func(t *testing.T) { c.upgrade(t, "made-after-the-rollback") })
+		c.hosts[2].Run(t, "dnet stop cache1")
+	})
 	stage(t, "policy", func(t *testing.T) {
-		c.awaitApplication(t)
 		c.restrict(t)
 		c.awaitHealthy(t)
 	})
@@ -29,106 +54,107 @@ func TestUpgrade(t *testing.T) {
 	stage(t, "purge", func(t *testing.T) { c.purge(t, before) })
 }
 
-func (c *cluster) upgrade(t *testing.T) {
-	c.hosts[2].Run(t, `dnet run -d --network shop --name cache1 --service cache --publish-service 6380:6379 -- redis-server --protected-mode no`)
-	var all []*connection
-	for _, h := range c.hosts {
-		all = append(all, h.connect(t, "redis"), h.connect(t, "cache"), h.connectFromOutside(t, "6380"))
+const repository = "http://" + testhost.Router + ":8000"
+
+// serveRepository serves an apt repository. The function that it returns adds the package that a variable names.
+func serveRepository(t *testing.T) (publish func(variable string)) {
+	dir := t.TempDir()
+	t.Setenv("GNUPGHOME", t.TempDir())
+	t.Setenv("SIGNING_KEY", "test@example.invalid")
+	t.Cleanup(func() { output(t, exec.Command("gpgconf", "--kill", "gpg-agent")) })
+	output(t, exec.Command("gpg", "--batch", "--passphrase", "", "--quick-generate-key", os.Getenv("SIGNING_KEY"), "ed25519", "sign", "never"))
+	listener, err := net.Listen("tcp", strings.TrimPrefix(repository, "http://"))
+	check(t, err)
+	t.Cleanup(func() { check(t, listener.Close()) })
+	go http.Serve(listener, http.FileServer(http.Dir(dir))) //nolint:errcheck // it ends with its listener
+	return func(variable string) {
+		output(t, exec.Command("sh", "../../scripts/apt-repository", dir, os.Getenv(variable)))
 	}
-	awaitAnswers := func() {
-		for _, conn := range all {
+}
+
+func output(t *testing.T, cmd *exec.Cmd) string {
+	t.Helper()
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v: %s", cmd, err, out)
+	}
+	return strings.TrimSpace(string(out))
+}
+
+// upgrades is a cluster with clients.
+type upgrades struct {
+	*cluster
+	connections []*connection
+	toNginx     []way
+}
+
+func (c *upgrades) connectAll(t *testing.T) {
+	c.awaitMembers(t)
+	c.toNginx = c.ways(t)
+	c.hosts[2].Run(t, `dnet run -d --network shop --name cache1 --service cache --publish-service 6380:6379 -- redis-server --protected-mode no`)
+	for _, h := range c.hosts {
+		c.connections = append(c.connections, h.connect(t, "redis"), h.connect(t, "cache"), h.connectFromOutside(t, "6380"))
+	}
+	c.awaitApplication(t)
+}
+
+// change types a section of the page on one host after the other, which must leave them with the package that a variable names.
+func (c *upgrades) change(t *testing.T, heading, variable string) {
+	version := output(t, exec.Command("dpkg-deb", "--field", os.Getenv(variable), "Version"))
+	l, stopLookups := startLoad(t, c.toNginx), c.startLookups(t)
+	for _, h := range c.hosts {
+		for _, step := range (lesson{upgradePage, []string{heading}}).steps(t) {
+			step.Text = strings.ReplaceAll(step.Text, "="+previousRelease, "="+version) // a package from the git history has no number
+			c.typeOn(t, h, step)
+		}
+		if got := h.Run(t, "dnet version --format '{{.Daemon}}'"); got != version {
+			t.Fatalf("%s runs %s, want %s", h.name, got, version)
+		}
+		h.Await(t, `dnet doctor | tee /run/doctor; grep -q '3 of 3 etcd members' /run/doctor; [ -z "$(grep ^warning /run/doctor | grep -v resolv-conf)" ]`)
+		// Only the supervisors of dnet run may be old.
+		h.Run(t, `[ -z "$(ls -l /proc/[0-9]*/exe 2>/dev/null | grep '/usr/libexec/dnet/.*(deleted)')" ]`)
+		for _, conn := range c.connections {
 			conn.awaitAnswer(t)
 		}
 	}
-	awaitAnswers()
-	for _, h := range c.hosts {
-		h.download(t, "LIBNETWORK_DEB")
-		for _, b := range section(t, "Upgrade dnet") {
-			c.typeOn(t, h, b)
-		}
-		h.Await(t, "dnet doctor")
-		// Only the supervisors of dnet run may be old.
-		h.Await(t, "! ls -l /proc/[0-9]*/exe 2>/dev/null | grep '/usr/libexec/dnet/.*(deleted)'")
-		awaitAnswers()
+	l.stop()
+	var stall int64
+	for _, conn := range c.connections {
+		stall = max(stall, conn.slowest.Swap(0))
 	}
-	for _, conn := range all {
-		t.Logf("%s: %d answers, the slowest after %v", conn.name, conn.answers.Load(), time.Duration(conn.slowest.Load()))
+	t.Logf("%d downloads; %d of %d new connections were refused; the longest stall was %v", l.loaded, len(l.refused), l.connections, time.Duration(stall))
+	if err := errors.Join(append(l.broken, stopLookups())...); err != nil || l.loaded == 0 || len(l.refused) > 0 {
+		t.Errorf("want downloads, and no refusal or failure: %v", err)
 	}
-	c.hosts[2].Run(t, "dnet stop cache1")
+	c.awaitApplication(t)
 }
 
-// connection is one TCP connection to a redis, which is pinged until it breaks or the test ends.
-type connection struct {
-	name             string
-	answers, slowest atomic.Int64
-	broken           atomic.Pointer[error]
+// upgrade goes to this release. The copy of the records must then have a network that the previous one has just created.
+func (c *upgrades) upgrade(t *testing.T, network string) {
+	h := c.hosts[0]
+	h.Run(t, "dnet network create "+network)
+	c.change(t, "Upgrade", "LIBNETWORK_DEB")
+	h.Run(t, "grep -q "+network+" "+recordCopy+"; dnet network rm "+network)
+	if got := h.Run(t, "dnet cluster ls | awk 'NR > 1 {print $NF}' | uniq"); got != records.Release {
+		t.Errorf("the hosts' releases are %q", got)
+	}
 }
 
-func keepPinging(t *testing.T, name string, to io.WriteCloser, from io.ReadCloser) *connection {
-	c := &connection{name: name}
-	var pinger sync.WaitGroup
-	pinger.Go(func() {
-		for lines := bufio.NewReader(from); ; time.Sleep(50 * time.Millisecond) {
-			sent := time.Now()
-			_, _ = io.WriteString(to, "PING\r\n") // reading fails, too
-			if line, err := lines.ReadString('\n'); line != "+PONG\r\n" {
-				err = fmt.Errorf("read %q: %w", line, err)
-				c.broken.Store(&err)
-				return
-			}
-			c.answers.Add(1)
-			c.slowest.Store(max(c.slowest.Load(), int64(time.Since(sent))))
+// obstacles checks that the page's command refuses to go back while the host or the cluster uses something new.
+func (c *upgrades) obstacles(t *testing.T) {
+	h, other := c.hosts[0], c.hosts[1]
+	other.Run(t, "dnet service create --publish '[::]:8086:80' six.shop; dnet cluster wait")
+	h.Run(t, `sed -i '/^plugin/a dockerapi = false' /etc/default/libnetwork.toml
+		docker create --name sticky --label dnet.service.session-affinity=ClientIP redis
+		docker run -d --name held --network name=shop_default,driver-opt=holder=held redis`)
+	h.Await(t, "dnet ps | grep -w held")
+	out, err := h.try(lesson{upgradePage, []string{"Roll back"}}.steps(t)[0].Text)
+	t.Log(out)
+	for _, want := range []string{"[::]:8086", `"dockerapi"`, `"sticky"`, `"held"`} {
+		if err == nil || !strings.Contains(out, want) || strings.Contains(out, "package lists") {
+			t.Errorf("the rollback does not stop for %s", want)
 		}
-	})
-	t.Cleanup(func() {
-		_, _ = to.Close(), from.Close() // they may be one
-		pinger.Wait()
-	})
-	return c
-}
-
-func (c *connection) awaitAnswer(t *testing.T) {
-	t.Helper()
-	had := c.answers.Load()
-	await(t, c.name, func() error {
-		if err := c.broken.Load(); err != nil {
-			t.Fatalf("%s broke after %d answers: %v", c.name, c.answers.Load(), *err)
-		}
-		if c.answers.Load() < had+2 { // the first may have been on its way
-			return fmt.Errorf("stalled after %d answers", had)
-		}
-		return nil
-	})
-}
-
-// connect opens a connection from the host's nginx container.
-func (h *host) connect(t *testing.T, name string) *connection {
-	t.Helper()
-	h.Await(t, h.inNginx(`sh -c 'printf "PING\r\nQUIT\r\n" | timeout 10 nc `+name+` 6379'`)+" | grep PONG")
-	from, output, err := os.Pipe()
-	check(t, err)
-	defer output.Close() //nolint:errcheck // the shell has its own copy
-	ctx, cancel := context.WithTimeout(context.Background(), 10*limit)
-	shell := h.shell(ctx)
-	shell.Stdout, shell.Stderr = output, output
-	to, err := shell.StdinPipe()
-	check(t, err)
-	check(t, h.enter(shell))
-	t.Cleanup(func() {
-		cancel()
-		_ = shell.Wait() // killed
-	})
-	_, err = io.Copy(to, strings.NewReader("exec "+h.inNginx("nc "+name+" 6379")+"\n"))
-	check(t, err)
-	return keepPinging(t, "from nginx on "+h.name+" to "+name, to, from)
-}
-
-func (h *host) connectFromOutside(t *testing.T, port string) *connection {
-	t.Helper()
-	var conn net.Conn
-	await(t, "port "+port+" of "+h.name, func() (err error) {
-		conn, err = net.DialTimeout("tcp", net.JoinHostPort(h.address, port), 5*time.Second)
-		return err
-	})
-	return keepPinging(t, "from outside to "+conn.RemoteAddr().String(), conn, conn)
+	}
+	h.Run(t, "sed -i /^dockerapi/d /etc/default/libnetwork.toml; docker rm -f sticky held")
+	other.Run(t, "dnet service rm six.shop; dnet cluster wait")
 }
