@@ -48,7 +48,7 @@ func (r release) boot(t *testing.T) *daemon {
 func (d *daemon) storedValues() (facts []string) {
 	for _, command := range []string{
 		"network inspect bridge", "network inspect shop", "network inspect vault", "endpoint inspect till.shop",
-		"sandbox ls --format json", "service inspect pool.shop", "policy ls --format json", "service inspect media.shop",
+		"sandbox ls --format json", "service inspect pool.shop", "policy ls --format json", "service inspect media.shop", "service inspect near.shop",
 	} {
 		out, err := d.try(command)
 		if err != nil {
@@ -79,6 +79,7 @@ func recordData(t *testing.T, r release) {
 		"service create media.shop --publish 20000-20099:30000-30099/udp",
 		"policy create build.shop --egress --for role=build --allow example.org:443 --allow lookup:example.net --allow network:vault,role=db --keep-open 1h",
 	})
+	d.outputs([]string{"service create near.shop --prefer-local"}) // of format 6
 	key := strings.TrimSpace(d.run("sandbox key running"))
 	d.stop()
 	check(t, netns.Delete(key)) // as a reboot does
@@ -86,6 +87,7 @@ func recordData(t *testing.T, r release) {
 	var content bytes.Buffer
 	archive := zip.NewWriter(&content)
 	check(t, errors.Join(archive.AddFS(os.DirFS(dir)), archive.Close()))
+	check(t, os.MkdirAll(r.path(""), 0o755))
 	check(t, os.WriteFile(r.path("data.zip"), content.Bytes(), 0o644))
 	r.write(t, "data.txt", r.boot(t).storedValues())
 }
