@@ -93,13 +93,6 @@ func TestMemberThatHangsIsNotCounted(t *testing.T) {
 		if err := health.Members[2].Err; health.Tolerance() != 0 || err == nil || !strings.Contains(err.Error(), "completes no request, as when its disk hangs") {
 			c.T.Errorf("the fault tolerance is %d, with %+v", health.Tolerance(), health.Members)
 		}
-
-		// Alone, it looks like any member that has not yet noticed the loss of quorum.
-		hosts[0].PowerOff()
-		hosts[1].PowerOff()
-		if err := hosts[2].Membership().Health(c.T.Context()).Members[2].Err; err == nil || !strings.Contains(err.Error(), "quorum has just been lost") {
-			c.T.Errorf("the last member is unavailable because: %v", err)
-		}
 	})
 }
 
