@@ -68,8 +68,10 @@ func (x *examination) checkStore() (out []complaint) {
 			largest = m
 		}
 	}
+	// If members report their size but none completes a request, the daemon has yet to notice the loss of quorum.
+	stalled := up == 0 && largest.Size > 0
 	switch tolerance := h.Tolerance(); {
-	case tolerance < 0 && x.cluster.quorum():
+	case tolerance < 0 && x.cluster.quorum() && !stalled:
 		out = append(out, warn(fixMember, "%d of %d etcd members are available to this host, although the cluster has quorum", up, len(h.Members)))
 	case tolerance < 0:
 		out = append(out, warn(fixNoQuorum, "%d of %d etcd members are available to this host: no quorum here", up, len(h.Members)))

@@ -22,10 +22,11 @@ func TestDoctorRightAfterQuorumIsLost(t *testing.T) {
 	kerneltest.NeedLong(t)
 	hosts := newCluster(t, 3)
 	hosts[0].says("3 of 3 etcd members", "doctor")
+	defer hosts[0].stop(syscall.SIGKILL) // it could not leave
 	for _, m := range hosts[1:] {
-		run(t, m.host, "ip", "link", "set", "eth0", "down")
+		m.powerOff()
 	}
-	if out, _ := hosts[0].try("doctor"); !strings.Contains(out, "0 of 3 etcd members") || strings.Contains(out, "disk hangs") {
+	if out, _ := hosts[0].try("doctor"); !strings.Contains(out, "no quorum here") || strings.Contains(out, "disk hangs") {
 		t.Errorf("the other members are gone, and doctor says:\n%s", out)
 	}
 }
