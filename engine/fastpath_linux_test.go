@@ -29,8 +29,13 @@ const watching = `table bridge operator { chain forward { type filter hook forwa
 func newFastLab(t *testing.T) *fastLab {
 	t.Helper()
 	kerneltest.RequireRoot(t)
-	l := &fastLab{config: engine.Config{DataDir: t.TempDir(), ExecRoot: t.TempDir(), HostNamespace: kerneltest.NewNamespace(t)}}
-	l.policies = newPolicies(t, must[*engine.Engine](t)(engine.Open(t.Context(), l.config)))
+	return newFastLabOn(t, kerneltest.NewNamespace(t))
+}
+
+func newFastLabOn(t *testing.T, host string, options ...engine.NetworkOption) *fastLab {
+	t.Helper()
+	l := &fastLab{config: engine.Config{DataDir: t.TempDir(), ExecRoot: t.TempDir(), HostNamespace: host}}
+	l.policies = newPolicies(t, must[*engine.Engine](t)(engine.Open(t.Context(), l.config)), options...)
 	t.Cleanup(func() {
 		defer l.Close()
 		for _, sb := range l.View().Sandboxes() {
@@ -68,30 +73,36 @@ func (l *fastLab) bridged() int {
 
 // connect returns a TCP and a UDP socket of a for each address of b, which echoes.
 func (l *fastLab) connect(port uint16) (tcp, udp []net.Conn) {
-	for _, address := range l.all["b"].Addresses() {
-		at := netip.AddrPortFrom(address, port)
+	b := l.all["b"]
+	return l.connectBetween(l.all["a"].Namespace(), b.Addresses(), b.Namespace(), b.Addresses(), port)
+}
+
+// connectBetween is connect for any two namespaces. The client reaches the server's own addresses by the targets.
+func (l *fastLab) connectBetween(client string, targets []netip.Addr, server string, own []netip.Addr, port uint16) (tcp, udp []net.Conn) {
+	for i, address := range own {
+		at, target := netip.AddrPortFrom(address, port), netip.AddrPortFrom(targets[i], port)
 		var listener *net.TCPListener
 		var packets *net.UDPConn
-		ok(l.T, kerneltest.Do(l.all["b"].Namespace(), func() (err error) {
+		ok(l.T, kerneltest.Do(server, func() (err error) {
 			if listener, err = net.ListenTCP("tcp", net.TCPAddrFromAddrPort(at)); err == nil {
 				packets, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(at))
 			}
 			return err
 		}))
-		ok(l.T, kerneltest.Do(l.all["a"].Namespace(), func() error {
-			stream, err := net.DialTimeout("tcp", at.String(), kerneltest.Limit)
+		ok(l.T, kerneltest.Do(client, func() error {
+			stream, err := net.DialTimeout("tcp", target.String(), kerneltest.Limit)
 			if err != nil {
 				return err
 			}
-			flow, err := net.Dial("udp", at.String())
+			flow, err := net.Dial("udp", target.String())
 			tcp, udp = append(tcp, stream), append(udp, flow)
 			return err
 		}))
-		server := must[net.Conn](l.T)(listener.Accept())
-		for _, c := range []io.Closer{listener, packets, server, tcp[len(tcp)-1], udp[len(udp)-1]} {
+		accepted := must[net.Conn](l.T)(listener.Accept())
+		for _, c := range []io.Closer{listener, packets, accepted, tcp[len(tcp)-1], udp[len(udp)-1]} {
 			l.Cleanup(func() { _ = c.Close() })
 		}
-		go func() { _, _ = io.Copy(server, struct{ io.Reader }{server}) }()
+		go func() { _, _ = io.Copy(accepted, struct{ io.Reader }{accepted}) }()
 		go func() {
 			for buffer := make([]byte, 2000); ; {
 				n, from, err := packets.ReadFrom(buffer)
@@ -185,19 +196,20 @@ func TestFastPathObeysRules(t *testing.T) {
 	}
 }
 
+const flagACK = 16
+
 // Segments without SYN need no connection to take the fast path, but they do need the port's own addresses.
 func TestFastPathChecksSources(t *testing.T) {
 	l := newFastLab(t)
 	l.add("c", "c")
 	a, b, c := kerneltest.NewTap(t, l.all["a"].Namespace(), "eth0"), kerneltest.NewTap(t, l.all["b"].Namespace(), "eth0"), kerneltest.NewTap(t, l.all["c"].Namespace(), "eth0")
-	const ack = 16
 	for family := range 2 {
 		at := func(name string) netip.AddrPort { return netip.AddrPortFrom(l.all[name].Addresses()[family], 7000) }
 		own := fmt.Sprint("own source ", family)
-		a.Send(kerneltest.Frame(b.MAC, a.MAC, kerneltest.Segment(at("c"), at("b"), 1, 1, ack, "forged")))
-		a.Send(kerneltest.Frame(b.MAC, c.MAC, kerneltest.Segment(at("a"), at("b"), 1, 1, ack, "forged")))
-		a.Send(kerneltest.Frame(b.MAC, c.MAC, kerneltest.Segment(at("c"), at("b"), 1, 1, ack, "forged")))
-		a.Send(kerneltest.Frame(b.MAC, a.MAC, kerneltest.Segment(at("a"), at("b"), 1, 1, ack, own)))
+		a.Send(kerneltest.Frame(b.MAC, a.MAC, kerneltest.Segment(at("c"), at("b"), 1, 1, flagACK, "forged")))
+		a.Send(kerneltest.Frame(b.MAC, c.MAC, kerneltest.Segment(at("a"), at("b"), 1, 1, flagACK, "forged")))
+		a.Send(kerneltest.Frame(b.MAC, c.MAC, kerneltest.Segment(at("c"), at("b"), 1, 1, flagACK, "forged")))
+		a.Send(kerneltest.Frame(b.MAC, a.MAC, kerneltest.Segment(at("a"), at("b"), 1, 1, flagACK, own)))
 		for range kerneltest.Poll(kerneltest.Limit) {
 			if b.Saw(own) {
 				break
@@ -291,7 +303,8 @@ func TestFastPathUnderEgressPolicy(t *testing.T) {
 // The verifiers of older kernels accept the programs, which deliver by the port there. Their links show no false drift.
 func TestFastPathOnOlderKernels(t *testing.T) {
 	kerneltest.NeedEveryKernel(t)
-	l := newFastLab(t)
+	l := newGatewayLab(t)
+	l.wantAllFast("in the guest")
 	tcp, udp := l.connect(7000)
 	l.wantPath("in the guest", true, append(tcp, udp...)...)
 	must[*engine.Network](t)(l.EnsureNetwork(t.Context(), "without-ipv6"))

@@ -103,16 +103,21 @@ func TestFastPathYieldsToOtherPrograms(t *testing.T) {
 	l.wantPath("without the program", false, tcp...)
 }
 
+// label gives a container one label, as a runtime would report it.
+func (l *fastLab) label(container, key, value string) {
+	sb := l.View().Sandboxes()[slices.IndexFunc(l.View().Sandboxes(), func(sb *cnm.Sandbox) bool { return sb.ContainerID == container })]
+	ok(l.T, l.Inside().EditContainer(l.T.Context(), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+		sb.Runtime.Labels = map[string]string{key: value}
+	}))
+}
+
 // The label counts on the container as on the endpoint, and a runtime may report it after the container has started.
 func TestFullPathLabel(t *testing.T) {
 	l := newFastLab(t)
 	tcp, udp := l.connect(7000)
 	port, _ := l.port("b")
 	for _, value := range []string{"true", "false"} {
-		sb := l.View().Sandboxes()[slices.IndexFunc(l.View().Sandboxes(), func(sb *cnm.Sandbox) bool { return sb.ContainerID == "b" })]
-		ok(t, l.Inside().EditContainer(t.Context(), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
-			sb.Runtime.Labels = map[string]string{cnm.LabelFullPath: value}
-		}))
+		l.label("b", cnm.LabelFullPath, value)
 		l.wantPath("with the label "+value, value == "false", append(tcp, udp...)...)
 		if qdiscs := l.host("tc qdisc show dev %s", port); strings.Contains(qdiscs, "clsact") != (value == "false") {
 			t.Errorf("with the label %s, the port has:\n%s", value, qdiscs)

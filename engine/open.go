@@ -122,7 +122,6 @@ func (e opening) assemble(ctx context.Context) error {
 	e.paths.NoNamespaces = e.portable()
 	e.core = core.New(e.host, e.store, e.log)
 	e.core.RecordFirst, e.core.NoFastPath = e.config.Transient, e.config.DisableFastPath
-	e.core.FlowCache = e.config.FlowCache
 	e.core.Repaired = e.noteRepair
 	e.core.LoadSelf(func(self *cnm.Self) { self.ID = e.id })
 	e.outbox = outbox.New(e.core, e.deliver, e.log)

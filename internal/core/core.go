@@ -46,8 +46,6 @@ type Core struct {
 	RecordFirst bool
 	// NoFastPath disables the eBPF fast path for container traffic.
 	NoFastPath bool
-	// FlowCache is set if the flow cache serves the connections that the host routes for containers.
-	FlowCache bool
 	// Queue runs the background work caused by events other than this host's operations, such as other hosts' changes.
 	Queue *Queue
 }

@@ -24,7 +24,7 @@ func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
 		default:
 			return max(clearances[owner], clearances[v.Sandbox(ep.SandboxID).Owner()])
 		}
-	}, c.FlowCache)
+	})
 	if len(out) == 0 || c.host.Features().FastPath() != nil {
 		return nil
 	}

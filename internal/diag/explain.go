@@ -141,7 +141,7 @@ func (w *walk) trace(ctx context.Context, o Options) {
 	}
 	w.confirmOutbound(ctx, o)
 	w.whichPath(ctx, o)
-	w.whichCache(ctx, e)
+	w.whichRoutedPath(ctx, e)
 	w.explainSilence(ctx, o)
 	w.doubtSharedMAC(e.View())
 	w.noteLongDatagrams(e)

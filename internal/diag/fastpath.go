@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -39,6 +40,40 @@ func (w *walk) whichPath(ctx context.Context, o Options) {
 	}
 	where := fmt.Sprintf("network %q", w.networkName(w.overBridge.from.NetworkID))
 	w.steps = slices.Insert(w.steps, w.overBridge.step, httpapi.Step{Where: where, What: what})
+}
+
+// whichRoutedPath adds a step if the later packets between a container and an uplink skip the bridge. With the setting
+// flowcache, the step is about the cache.
+func (w *walk) whichRoutedPath(ctx context.Context, e engine.Inside) {
+	var uplink string
+	container := w.destination
+	switch {
+	case !w.arrived:
+		return
+	case w.from == placeOutside && (w.reached != nil || w.mesh != nil):
+		uplink = w.packet(w.in, "").In
+	case w.from == placeContainer && w.reached == nil && w.mesh == nil && w.remote == nil && w.firstOut != "":
+		uplink, container = w.firstOut, w.routedFrom
+	default:
+		return
+	}
+	if e.Config.FlowCache {
+		w.whichCache(ctx, e, uplink, container)
+	} else if w.skipsBridge(ctx, e, container) {
+		const what = "later packets take the fast path past the bridge; conntrack and the IP firewall see them all"
+		w.steps = slices.Insert(w.steps, max(len(w.steps)-1, 0), httpapi.Step{Where: placeHost, What: what})
+	}
+}
+
+// skipsBridge reports whether the flow takes the fast path between a container's port and its gateway.
+func (w *walk) skipsBridge(ctx context.Context, e engine.Inside, container netip.Addr) bool {
+	ep := w.holder(container)
+	if ep == nil || (w.protocol != netstate.TCP && w.protocol != netstate.UDP) {
+		return false
+	}
+	fast, err := e.FastPaths(ctx)
+	gateway := fast[w.bridge(ep)]
+	return err == nil && gateway.Direct && !gateway.Damaged && w.endpointMember("the container", fast, ep, container) == nil
 }
 
 // fullPath returns an error that says why a packet cannot take the eBPF fast path, or nil if it can.
@@ -100,7 +135,7 @@ func (w *walk) member(who string, fast map[string]netstate.FastPath, link string
 				return fmt.Errorf("%s has the rule %q", who, p.Intents[i])
 			}
 		}
-		if !there && len(netstate.FastPaths(w.records.Parts(owner), func(string) netstate.Clearance { return netstate.ClearAll }, false)) > 0 {
+		if !there && len(netstate.FastPaths(w.records.Parts(owner), func(string) netstate.Clearance { return netstate.ClearAll })) > 0 {
 			return fmt.Errorf("the fast path of %q was removed; run dnet repair", link)
 		}
 	}

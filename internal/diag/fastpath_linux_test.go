@@ -41,3 +41,17 @@ func TestExplainNamesThePath(t *testing.T) {
 	m.open(t, engine.Config{DisableFastPath: true})
 	want("b", "tcp", "firewall: the setting disablefastpath is on")
 }
+
+func TestExplainNamesTheRoutedPath(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	m := newMachine(t, kerneltest.NewLan(t).Host, engine.Config{})
+	n := m.network(t, engine.Network{Name: "app"})
+	m.attach(t, n, "a")
+	m.join(t, engine.Sandbox{ContainerID: "labelled"}, engine.Endpoint{Name: "labelled", NetworkID: n.ID, Labels: map[string]string{cnm.LabelFullPath: "true"}})
+	for from, fast := range map[string]bool{"a": true, "labelled": false} {
+		steps := fmt.Sprint(must[httpapi.Explanation](t)(diag.Explain(t.Context(), m.options(), from, kerneltest.NeighborIPv4, portWeb, "tcp")).Steps)
+		if strings.Contains(steps, "fast path past the bridge") != fast {
+			t.Errorf("from %s: want the fast path: %t; got %s", from, fast, steps)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -69,21 +70,8 @@ func (w *walk) tunnelCache(e engine.Inside, c overBridge) string {
 	return "; the flow cache wraps its short packets, and the firewall sees one VXLAN packet a second"
 }
 
-// whichCache adds a step that says whether the flow cache translates a connection between a container and an uplink. It
-// adds none without the setting.
-func (w *walk) whichCache(ctx context.Context, e engine.Inside) {
-	var uplink string
-	container := w.destination
-	switch {
-	case !e.Config.FlowCache || !w.arrived:
-		return
-	case w.from == placeOutside && (w.reached != nil || w.mesh != nil):
-		uplink = w.packet(w.in, "").In
-	case w.from == placeContainer && w.reached == nil && w.mesh == nil && w.remote == nil && w.firstOut != "":
-		uplink, container = w.firstOut, w.routedFrom
-	default:
-		return
-	}
+// whichCache adds a step that says whether the flow cache translates a connection between a container and an uplink.
+func (w *walk) whichCache(ctx context.Context, e engine.Inside, uplink string, container netip.Addr) {
 	err := notCaching(e.FlowCache(), uplink)
 	if w.protocol != netstate.TCP {
 		err = errors.New("it translates only TCP")

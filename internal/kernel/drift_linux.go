@@ -138,9 +138,9 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 		is.SetPort(e.Port)
 	}
 	// A new qdisc needs a repair in two cases. The first is that it replaces our bandwidth limit. The second is that
-	// the link is a bridge port, because the eBPF fast path must then stop bypassing the port's qdisc.
+	// the link is a bridge or its port, because the eBPF fast path must then stop bypassing the qdisc.
 	isPort := was.Kind == string(netstate.Veth) && was.Master != 0
-	requeued := e.Queue && (was.Queue == bucketKind || isPort)
+	requeued := e.Queue && (was.Queue == bucketKind || isPort || was.Kind == string(netstate.Bridge))
 	unpinned := e.Unpinned && isPort
 	damaged := e.Deleted || e.ReversePath || requeued || unpinned
 	if tracked && (damaged || !sameAttributes(was, is)) {

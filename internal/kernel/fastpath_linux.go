@@ -18,7 +18,7 @@ import (
 
 // fastPaths manages the host's eBPF fast path, which forwards frames directly between bridge ports. The eBPF programs
 // are attached to two shared tc blocks, ingress and egress. Each port's clsact qdisc uses both blocks. The bridge
-// itself uses the egress block, so that the BPF map survives even with no ports and no running daemon.
+// itself uses the egress block, which also keeps the BPF map alive with no ports and no running daemon.
 type fastPaths struct {
 	h *host
 
@@ -179,9 +179,9 @@ func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error
 	if err := f.prepare(a.ctx, a.space.conn); err != nil || f.unable != nil {
 		return err
 	}
-	want.Direct = want.Direct && !hasQueue(link) && f.countsDirect()
+	want.Direct = want.Direct && a.maySkipQueue(link)
 	entries := fastpath.Entries(want, link.Index, bridge.Index)
-	if !want.MAC.IsZero() { // add a static FDB entry (see netstate.FastPath.Aging); if that fails, a later repair retries
+	if want.Bridge != "" && !want.MAC.IsZero() { // add a static FDB entry (see netstate.FastPath.Aging); if that fails, a later repair retries
 		a.add(step{change: c, request: rtnl.PinMAC(link.Index, want.MAC), tolerate: func(error) bool { return true }}, false)
 	}
 	if c.Verb == netstate.Update {
@@ -205,7 +205,15 @@ func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error
 	return f.put(entries)
 }
 
-// hasQueue reports whether a link has a root qdisc, which a veth lacks by default.
+// maySkipQueue reports whether frames may bypass a link's transmit queue. That of an adopted bridge is not ours to skip.
+func (a *applier) maySkipQueue(link rtnl.Link) bool {
+	if link.Kind == string(netstate.Bridge) {
+		return !hasQueue(link) && !a.isForeign(link)
+	}
+	return !hasQueue(link) && a.h.fastPaths.countsDirect()
+}
+
+// hasQueue reports whether a link has a root qdisc, which a veth or bridge lacks by default.
 func hasQueue(link rtnl.Link) bool { return link.Queue != "noqueue" && link.Queue != "noop" }
 
 // addToLink enables the fast path on an existing link, which may already have a qdisc, FDB entries and open

@@ -163,7 +163,10 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 		if e.Receiver {
 			continue
 		}
-		bridge, out.Bridge, out.MAC, out.TCPOnly, out.Direct = e.Bridge, p.links[e.Bridge].Name, e.MAC, e.TCPOnly, e.Direct
+		bridge, out.Bridge = e.Bridge, p.links[e.Bridge].Name
+		if !e.MAC.IsZero() {
+			out.MAC, out.TCPOnly, out.Direct = e.MAC, e.TCPOnly, e.Direct
+		}
 		if e.Address.IsValid() {
 			out.Addresses = append(out.Addresses, e.Address)
 		}

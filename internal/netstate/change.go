@@ -16,7 +16,7 @@ const (
 	// updated instead. Any other existing link is an error, unless Link.Adopt is set.
 	Create Verb = "create"
 	// Update sets the MAC, MTU and Master of an existing Link, and marks it as belonging to Change.Owner. Unset fields
-	// are left unchanged. For a FastPath it sets TCPOnly and Direct.
+	// are left unchanged. For a FastPath it sets TCPOnly and Direct, and adds a gateway's MAC.
 	Update Verb = "update"
 	// Raise brings a Link up. For a VLAN, it also brings up the Parent. Raise first checks that the link can support the
 	// child links that Link.Carries describes.

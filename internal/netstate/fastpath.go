@@ -11,7 +11,8 @@ import (
 // another, bypassing the bridge and the firewall (the "full path"). A frame takes it only if the bridge and both ports
 // have a FastPath, and its source address belongs to the sending port. It must also be either a TCP segment other
 // than the initial SYN, or a UDP datagram of a flow that the full path has delivered within the last second. So the
-// firewall still decides on every connection.
+// firewall still decides on every connection. Between a port and the bridge's own interface, the gateway, the fast path
+// bypasses only the bridge and its hooks.
 //
 // Only [FastPaths] creates a FastPath, from the links and firewall rules of a network or endpoint. It creates none
 // unless all of those rules are known to be safe to bypass.
@@ -21,13 +22,14 @@ type FastPath struct {
 	Bridge string `json:"bridge,omitempty"`
 	// MAC and Addresses depend on the kind of link. For a container's port, they are the container's MAC address and
 	// its sorted IP addresses. For a bridge, Addresses holds 0.0.0.0 or :: for each IP family that may take the fast
-	// path. For a VXLAN link both are empty, and its FDB entries ([Forward]) supply the MAC addresses.
+	// path between ports, and MAC is the gateway's, if there is one.
+	// For a VXLAN link both are empty, and its FDB entries ([Forward]) supply the MAC addresses.
 	MAC       MAC          `json:"mac,omitzero"`
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// TCPOnly keeps UDP off the fast path, so that it goes through the bridge and the firewall.
 	TCPOnly bool `json:"tcpOnly,omitempty"`
-	// Direct lets frames skip the port's transmit queue. It is ignored for a port that has a qdisc. It is also ignored
-	// before Linux 6.7, where the container's counters would miss those frames.
+	// Direct lets frames skip the link's transmit queue. It is ignored for a link that has a qdisc. For a port it is also
+	// ignored before Linux 6.7, where the container's counters would miss those frames.
 	Direct bool `json:"direct,omitempty"`
 	// Damaged, set only in observed parts, means that some of the link's fast path state is missing or stale.
 	Damaged bool `json:"damaged,omitempty"`
@@ -67,18 +69,16 @@ func (f FastPath) String() string {
 // Clearance says which traffic of a network or endpoint may take the fast path, given its firewall rules.
 type Clearance int
 
-// Values of Clearance, from the most to the least permissive: all traffic, only TCP, only the TCP that the host routes,
-// or none.
+// Values of Clearance, from the most to the least permissive: all traffic, only TCP, or none.
 const (
 	ClearAll Clearance = iota
 	ClearTCP
-	ClearRouted
 	ClearNothing
 )
 
 // Clearance returns which traffic may bypass this firewall rule by taking the eBPF fast path. Only rules on an
-// allow-list may be bypassed. These are the rules that do not affect an established connection between two bridge
-// ports. Any other rule, including one with a new kind or field, disables the fast path for its network or endpoint.
+// allow-list may be bypassed. These are the rules that do not affect an established connection on its way across a
+// bridge. Any other rule, including one with a new kind or field, disables the fast path for its network or endpoint.
 func (i Intent) Clearance() Clearance {
 	known := Intent{
 		Kind: i.Kind, Link: i.Link, From: i.From, IPv6: i.IPv6, Policy: i.Policy, Prefix: i.Prefix, Source: i.Source, MAC: i.MAC,
@@ -90,13 +90,13 @@ func (i Intent) Clearance() Clearance {
 		return ClearNothing
 	}
 	switch i.Kind {
-	case Inbound, Confine, Allow, Loopback, Hairpin, Masquerade, Publish, Open, FilterClients, AllowClients: // these affect only routed traffic
+	case Inbound, Confine, Allow, Loopback, Hairpin, Masquerade, Publish, Open, FilterClients, AllowClients, FilterProxy, AllowProxy: // these affect only the host's and routed traffic
 		return ClearAll
 	case Guard, Bound, Sender: // the fast path checks sources itself
 		return ClearAll
 	case Tunneled, Admit, Meter, Relay: // these affect only outer packets, and frames sent back into their tunnel
 		return ClearAll
-	case LocalGateway, FilterProxy, AllowProxy: // the fast path leads neither to nor from the host, and opens no connection
+	case LocalGateway: // the fast path does not connect a tunnel with the gateway
 		return ClearAll
 	case Share, Permit, PermitPorts, Enforce, Audit, Reach: // these have no effect until a port has a Restrict or Egress rule
 		return ClearAll
@@ -104,8 +104,8 @@ func (i Intent) Clearance() Clearance {
 		return ClearAll
 	case Restrict: // an ingress policy needs only the first segment of a TCP connection, but every UDP datagram
 		return ClearTCP
-	case Isolate: // only a bridge without the Allow rule, and so without a fast path, has such ports
-		return ClearRouted
+	case Isolate, Separate: // their bridge lacks the Allow rule, and so has no fast path between ports
+		return ClearAll
 	}
 	return ClearNothing
 }
@@ -127,10 +127,7 @@ func Clearances(parts []Part) map[string]Clearance {
 // FastPaths returns the desired fast path state for the eligible host links in parts. The clearance callback says which
 // traffic of a network or endpoint may take the fast path. The callback must consider all of that owner's firewall
 // rules, not only those in parts.
-//
-// routed includes isolated ports, such as those of the gateway network. Their bridge has no fast path, so only the flow
-// cache has a use for them.
-func FastPaths(parts []Part, clearance func(owner string) Clearance, routed bool) (out []Part) {
+func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part) {
 	for _, p := range parts {
 		if p.Namespace != "" || len(p.Links) == 0 {
 			continue
@@ -140,9 +137,8 @@ func FastPaths(parts []Part, clearance func(owner string) Clearance, routed bool
 		for _, l := range p.Links {
 			switch {
 			case l.Kind == Bridge && c == ClearAll:
-				found = append(found, p.bridgeFastPaths(l.Name)...)
-			case l.Kind != Veth || l.Master == "" || c == ClearNothing:
-			case routed || (!l.Isolated && c != ClearRouted):
+				found = append(found, p.bridgeFastPaths(l)...)
+			case l.Kind == Veth && l.Master != "" && c != ClearNothing:
 				found = append(found, p.portFastPaths(l, c)...)
 			}
 		}
@@ -153,32 +149,42 @@ func FastPaths(parts []Part, clearance func(owner string) Clearance, routed bool
 	return out
 }
 
-// bridgeFastPaths returns the fast path entries for a bridge and its VXLAN link. It returns none unless the bridge's
-// containers may talk to each other.
+// bridgeFastPaths returns the fast path entries for a bridge and its VXLAN link.
+func (p Part) bridgeFastPaths(bridge Link) []FastPath {
+	if !slices.Contains(p.Intents, Intent{Kind: Guard, Link: bridge.Name}) {
+		return nil
+	}
+	own := FastPath{Link: bridge.Name, Addresses: p.fastFamilies(bridge.Name)}
+	if !bridge.MAC.IsZero() && slices.ContainsFunc(p.Addrs, func(a Addr) bool { return a.Link == bridge.Name }) {
+		own.MAC, own.Direct = bridge.MAC, true
+	} else if len(own.Addresses) == 0 {
+		return nil
+	}
+	out := []FastPath{own}
+	for _, l := range p.Links {
+		if l.Kind == VXLAN && l.Master == bridge.Name {
+			out = append(out, FastPath{Link: l.Name, Bridge: bridge.Name})
+		}
+	}
+	return out
+}
+
+// fastFamilies returns 0.0.0.0 or :: for each IP family that may take the fast path between a bridge's ports. It returns
+// none unless the bridge's containers may talk to each other.
 //
 // With br_netfilter, one container can reach another through DNAT. The replies must then pass conntrack, which the fast
 // path bypasses. The fast path is therefore enabled for an IP family only if the bridge has one of these rules:
 //   - Hairpin, which sends the replies to DNATed connections through the host;
 //   - Confine, which stops the host from forwarding the bridge's traffic at all.
-func (p Part) bridgeFastPaths(bridge string) []FastPath {
-	if !slices.Contains(p.Intents, Intent{Kind: Allow, From: bridge, Link: bridge}) || !slices.Contains(p.Intents, Intent{Kind: Guard, Link: bridge}) {
+func (p Part) fastFamilies(bridge string) (out []netip.Addr) {
+	if !slices.Contains(p.Intents, Intent{Kind: Allow, From: bridge, Link: bridge}) {
 		return nil
 	}
-	own := FastPath{Link: bridge}
 	for _, family := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
 		if slices.ContainsFunc(p.Intents, func(i Intent) bool {
 			return (i.Kind == Hairpin || i.Kind == Confine) && i.Link == bridge && i.Is6() == family.Is6()
 		}) {
-			own.Addresses = append(own.Addresses, family)
-		}
-	}
-	if len(own.Addresses) == 0 {
-		return nil
-	}
-	out := []FastPath{own}
-	for _, l := range p.Links {
-		if l.Kind == VXLAN && l.Master == bridge {
-			out = append(out, FastPath{Link: l.Name, Bridge: bridge})
+			out = append(out, family)
 		}
 	}
 	return out
@@ -209,13 +215,17 @@ func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
 	return []FastPath{own}
 }
 
-// keepsFastPath reports whether the link already has the wanted FastPath, ignoring TCPOnly, Direct and Aging.
+// keepsFastPath reports whether the link already has the wanted FastPath, apart from what an Update sets.
 func (d *differ) keepsFastPath(link string) bool {
 	from, there := d.from.fastPaths.get(link)
 	to, wanted := d.to.fastPaths.get(link)
 	have, want := from.object, to.object
-	return there && wanted && !d.lost(linkKey{"", link}) && !d.lost(linkKey{"", want.Bridge}) && (have.Blocked ||
-		(!have.Damaged && have.Bridge == want.Bridge && have.MAC == want.MAC && slices.Equal(have.Addresses, want.Addresses)))
+	if !there || !wanted || d.lost(linkKey{"", link}) || d.lost(linkKey{"", want.Bridge}) {
+		return false
+	}
+	gainsGateway := have.Bridge == "" && have.MAC.IsZero() // after an upgrade from 0.5.0
+	sameAddresses := (have.MAC == want.MAC || gainsGateway) && slices.Equal(have.Addresses, want.Addresses)
+	return have.Blocked || (!have.Damaged && have.Bridge == want.Bridge && sameAddresses)
 }
 
 // removeFastPaths removes outdated fast path entries. It runs before the firewall changes, so that no frame bypasses a
@@ -240,7 +250,9 @@ func (d *differ) addFastPaths(namespace string) {
 		change := row.change(Add)
 		have := d.from.fastPaths.rows[link].object
 		if d.keepsFastPath(link) {
-			if have.Blocked || (!have.Aging && have.TCPOnly == row.object.TCPOnly && (row.object.Direct || !have.Direct)) {
+			losesDirect := have.Direct && !row.object.Direct
+			current := !have.Aging && !losesDirect && have.TCPOnly == row.object.TCPOnly && have.MAC == row.object.MAC
+			if have.Blocked || current {
 				continue
 			}
 			change.Verb = Update

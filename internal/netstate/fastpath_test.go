@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/netstate"
@@ -30,6 +29,10 @@ func TestFastPaths(t *testing.T) {
 	}
 	isolated := port
 	isolated.Links = []netstate.Link{{Name: "p", Kind: netstate.Veth, Master: "b", Isolated: true}}
+	gateway := bridge
+	gateway.Links = []netstate.Link{{Name: "b", Kind: netstate.Bridge, MAC: mac}}
+	gateway.Addrs = []netstate.Addr{{Link: "b", Prefix: netip.MustParsePrefix("10.0.0.1/24")}}
+	const onlyGateway = "host: add fast path dev b 02:00:00:00:00:01"
 	const whole = "host: add fast path dev p master b 02:00:00:00:00:01 10.0.0.2"
 	for name, c := range map[string]struct {
 		parts []netstate.Part
@@ -39,24 +42,21 @@ func TestFastPaths(t *testing.T) {
 		"policy":                 {[]netstate.Part{port, beside("o", netstate.Restrict)}, whole + " tcp only\n"},
 		"another owner's intent": {[]netstate.Part{port, beside("x", "future")}, whole + "\n"},
 		"unknown intent":         {[]netstate.Part{port, beside("o", netstate.Restrict), beside("o", "future")}, ""},
-		"isolated by rule":       {[]netstate.Part{port, beside("o", netstate.Isolate)}, ""},
-		"isolated":               {[]netstate.Part{isolated}, ""},
+		"isolated by rule":       {[]netstate.Part{port, beside("o", netstate.Isolate)}, whole + "\n"},
+		"isolated":               {[]netstate.Part{isolated}, whole + "\n"},
 		"no source check":        {[]netstate.Part{without(port, netstate.Bound)}, ""},
 		"bridge":                 {[]netstate.Part{bridge}, "host: add fast path dev b 0.0.0.0\n"},
 		"routed":                 {[]netstate.Part{without(bridge, netstate.Hairpin)}, ""},
 		"icc off":                {[]netstate.Part{without(bridge, netstate.Allow)}, ""},
+		"gateway":                {[]netstate.Part{gateway}, onlyGateway + " 0.0.0.0\n"},
+		"gateway, icc off":       {[]netstate.Part{without(gateway, netstate.Allow), beside("o", netstate.Separate)}, onlyGateway + "\n"},
+		"gateway, no guard":      {[]netstate.Part{without(gateway, netstate.Guard)}, ""},
 		"unknown on a network":   {[]netstate.Part{bridge, beside("o", "future")}, ""},
 	} {
 		clearances := netstate.Clearances(c.parts)
-		derived := netstate.FastPaths(c.parts, func(owner string) netstate.Clearance { return clearances[owner] }, false)
+		derived := netstate.FastPaths(c.parts, func(owner string) netstate.Clearance { return clearances[owner] })
 		if got := netstate.Diff(nil, derived).String(); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
-		}
-		if strings.HasPrefix(name, "isolated") {
-			derived = netstate.FastPaths(c.parts, func(owner string) netstate.Clearance { return clearances[owner] }, true)
-			if got := netstate.Diff(nil, derived).String(); !strings.HasPrefix(got, whole) {
-				t.Errorf("%s, for the flow cache: got %q, want %q", name, got, whole)
-			}
 		}
 	}
 }
@@ -69,5 +69,15 @@ func TestFastPathOrder(t *testing.T) {
 	want := []string{"host: remove fast path dev p\nhost: add isolate p\n", "host: remove isolate p\nhost: add fast path dev p\n"}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// The bridges of release 0.5.0 have no gateway. Their ports stay on the fast path while it is added.
+func TestFastPathGainsGateway(t *testing.T) {
+	bridge := func(mac netstate.MAC) []netstate.Part {
+		return []netstate.Part{{Owner: "o", FastPaths: []netstate.FastPath{{Link: "b", MAC: mac, Addresses: []netip.Addr{netip.IPv4Unspecified()}}}}}
+	}
+	if got := netstate.Diff(bridge(netstate.MAC{}), bridge(netstate.MAC{2})); len(got) != 1 || got[0].Verb != netstate.Update {
+		t.Errorf("got %s, want one update", got)
 	}
 }

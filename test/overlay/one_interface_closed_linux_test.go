@@ -68,6 +68,10 @@ func TestGatewayServesOnlyItsHost(t *testing.T) {
 	}
 	for family, own := range near.Addresses() {
 		add("out through the gateway", outside, gatewayMAC, farMAC, far.Addresses()[family], lanAddress(outsideMachine, family))
+		const ack = 16 // the fast path takes such a segment
+		text := fmt.Sprint("TCP out through the gateway, ", own)
+		from, to := netip.AddrPortFrom(far.Addresses()[family], 4000), netip.AddrPortFrom(lanAddress(outsideMachine, family), 7)
+		attempts[text] = attempt{kerneltest.Frame(gatewayMAC, farMAC, kerneltest.Segment(from, to, 1, 1, ack, text)), outside, text}
 		add("from the gateway's address", inside, inside.MAC, farMAC, s.gateway(family), own)
 		add("from the gateway's MAC address", inside, inside.MAC, gatewayMAC, far.Addresses()[family], own)
 	}

@@ -23,7 +23,7 @@ func TestGatewayOnlyByOption(t *testing.T) {
 		if n.OneInterface() != want || (len(own[0].Addrs) == 1) != want || (len(n.HostAddresses()) == 1) != want || own[0].Links[0].MTU != 1450 {
 			t.Errorf("%q: the host has %v on %v", value, own[0].Addrs, own[0].Links[0])
 		}
-		if fast := netstate.FastPaths(own, func(owner string) netstate.Clearance { return netstate.Clearances(own)[owner] }, false); len(fast) != 1 || len(fast[0].FastPaths) != 2 {
+		if fast := netstate.FastPaths(own, func(owner string) netstate.Clearance { return netstate.Clearances(own)[owner] }); len(fast) != 1 || len(fast[0].FastPaths) != 2 {
 			t.Errorf("%q: the fast path is %v, want one for the bridge and the tunnel", value, fast)
 		}
 		for _, kind := range []cnm.AccessKind{"", cnm.AccessPeer} {

@@ -10,6 +10,15 @@
 // not. A UDP datagram takes the fast path only if the full path has delivered its flow within the last second. The
 // learner, at the egress of the receiving port, records those deliveries.
 //
+// # Between a port and the gateway
+//
+// The forwarder hands a member's frame for the gateway to the bridge's own interface, and the learner, which also runs at
+// the bridge's egress, sends the host's frames straight to their ports. Such packets skip the bridge and its hooks, but
+// pass the IP hooks and conntrack. An initial SYN takes the full path, and so does a UDP flow unless that has delivered a
+// datagram to the container within the last second.
+//
+// # Membership
+//
 // The packages in internal/feature need not know this package, because their firewall rules determine who may use the
 // fast path. [netstate.Intent.Clearance] is an allow-list of the rules that are compatible with the fast path. An
 // endpoint, sandbox or network that has any other rule takes the full path.

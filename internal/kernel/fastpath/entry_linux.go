@@ -18,7 +18,7 @@ const (
 	valueFlags = 4
 	valueSize  = 8
 
-	familyIPv4, familyIPv6 = 4, 6
+	familyGateway, familyIPv4, familyIPv6 = 1, 4, 6
 
 	flagTCPOnly  = 1
 	flagReceiver = 2
@@ -27,7 +27,8 @@ const (
 
 // Entry is a row of the BPF map that lists the links and addresses allowed to use the fast path. Each container address
 // has two rows. The row for frames from the container is keyed by the container's bridge port. The row for frames to
-// the container is keyed by the bridge.
+// the container is keyed by the bridge. A bridge has a row for each IP family that may pass between its ports, and one
+// with its gateway's MAC address.
 type Entry struct {
 	// Link is the interface index of the port or bridge that the entry describes.
 	// Bridge is the interface index of the bridge that Link is a port of. It is zero if Link is itself a bridge.
@@ -37,13 +38,19 @@ type Entry struct {
 	Address  netip.Addr
 	Receiver bool
 	TCPOnly  bool
-	// Direct is true if frames are delivered straight to the veth's peer, bypassing the bridge port's qdisc.
+	// Direct is true if frames are delivered past the link's qdisc: for a bridge port, straight to the veth's peer.
 	Direct bool
 }
 
 // Entries returns the rows that a link needs in the fast path's BPF map. For a tunnel link, the caller must also add
 // one [Remote] row for each MAC address at the far end of the tunnel.
 func Entries(f netstate.FastPath, link, bridge int) (out []Entry) {
+	if bridge == 0 && !f.MAC.IsZero() {
+		for _, family := range f.Addresses {
+			out = append(out, Entry{Link: link, Address: family})
+		}
+		return append(out, Entry{Link: link, MAC: f.MAC, Direct: f.Direct})
+	}
 	if len(f.Addresses) == 0 {
 		return []Entry{{Link: link, Bridge: bridge}}
 	}
@@ -77,10 +84,13 @@ func (e Entry) encode() (key, value []byte) {
 	}
 	binary.NativeEndian.PutUint32(key, uint32(by))
 	copy(key[keyMAC:], e.MAC[:])
-	if e.Address.Is4() {
+	switch {
+	case e.Address.Is4():
 		binary.NativeEndian.PutUint16(key[keyFamily:], familyIPv4)
-	} else if e.Address.Is6() {
+	case e.Address.Is6():
 		binary.NativeEndian.PutUint16(key[keyFamily:], familyIPv6)
+	case e.Bridge == 0 && !e.MAC.IsZero():
+		binary.NativeEndian.PutUint16(key[keyFamily:], familyGateway)
 	}
 	copy(key[keyAddress:], e.Address.AsSlice())
 	binary.NativeEndian.PutUint32(value[valueLink:], uint32(to))

@@ -15,7 +15,7 @@ import (
 
 // A daemon keeps the programs of an earlier one whose filters have the same name.
 func TestVersionNamesThePrograms(t *testing.T) {
-	const pinned = "libnetwork-fastpath-2 726e157cf0e2993f"
+	const pinned = "libnetwork-fastpath-3 51d98ecb7462eb17"
 	spec, err := loadForward()
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +51,7 @@ func TestProgramsAgreeWithGo(t *testing.T) {
 func TestEntriesSurviveEncoding(t *testing.T) {
 	mac, v4, v6 := netstate.MAC{2, 0, 0, 0, 0, 1}, netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("::ffff:10.0.0.2")
 	entries := Entries(netstate.FastPath{MAC: mac, Addresses: []netip.Addr{v4, v6}, TCPOnly: true, Direct: true}, 7, 3)
-	entries = append(entries, Entries(netstate.FastPath{Addresses: []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}}, 3, 0)...)
+	entries = append(entries, Entries(netstate.FastPath{MAC: mac, Direct: true, Addresses: []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}}, 3, 0)...)
 	entries = append(entries, Entries(netstate.FastPath{}, 4, 3)[0], Remote(mac, 4, 3))
 	keys := make(map[string]bool)
 	for _, e := range entries {

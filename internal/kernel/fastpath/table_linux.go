@@ -12,10 +12,10 @@ import (
 
 // Version is the name of the tc filters of both programs. It must be changed whenever one of them changes, so that a
 // daemon replaces the programs of another release. A test enforces that.
-const Version = "libnetwork-fastpath-2"
+const Version = "libnetwork-fastpath-3"
 
 // Versions returns the names of the learner's filter under which [Open] can take over the maps, the current one first.
-func Versions() []string { return []string{Version, "libnetwork-fastpath-1"} }
+func Versions() []string { return []string{Version, "libnetwork-fastpath-2", "libnetwork-fastpath-1"} }
 
 // FlowTime is how long a flow skips the firewall before one of its packets has to pass it again.
 const FlowTime = time.Second
@@ -138,7 +138,7 @@ func (t *Table) load(into *program, name string) error {
 // Maps returns the table's maps, which stay open until Close.
 func (t *Table) Maps() Maps { return maps.Clone(t.maps) }
 
-// Learner returns the program that records UDP flows, for the tc egress of bridge ports.
+// Learner returns the program for the tc egress of bridges and their ports. It records UDP flows, and forwards for the gateway.
 func (t *Table) Learner() Program { return Program{t.learner.FD(), uint32(t.learner.id)} }
 
 // Forwarder returns the eBPF program that redirects frames, to be attached to the tc ingress of bridge ports. The

@@ -40,7 +40,8 @@ int dnet_port_in(struct __sk_buff *skb)
 
 	struct place next = {};
 	enum choice choice = choose_path(&h, skb->ifindex, &next);
-	if (choice == PATH_ROUTED)
+	// A redirect to the gateway queues the segment, so translated ones would overtake it.
+	if (choice == PATH_ROUTED || (choice == PATH_GATEWAY && translating && h.protocol == PROTOCOL_TCP))
 		return translate(skb, &h, SIDE_PORT);
 	if (choice == PATH_FAST && next.flags & MEMBER_REMOTE)
 		return send_through(skb, &h, next.link);
@@ -50,12 +51,10 @@ int dnet_port_in(struct __sk_buff *skb)
 SEC("tc")
 int dnet_port_out(struct __sk_buff *skb)
 {
-	struct probe *p = translation_probe(skb);
-	if (!p) {
-		record_sample(skb);
-		return NEXT;
-	}
 	struct headers h = {};
+	struct probe *p = translation_probe(skb);
+	if (!p)
+		return leave_link(skb, &h);
 	struct member receiver;
 	if (!read_frame(skb, 0, &h))
 		return NEXT;

@@ -25,15 +25,14 @@ int dnet_forwarder(struct __sk_buff *skb)
 	return take_path(skb, choose_path(&h, skb->ifindex, &next), &next);
 }
 
+// A later process finds all maps through this program.
 SEC("tc")
 int dnet_learner(struct __sk_buff *skb)
 {
 	bpf_tail_call(skb, &dnet_hooks, HOOK_EGRESS);
 
-	// A later process finds all maps through this program, so it refers to the one that it does not use.
-	asm volatile("" : : "r"(&dnet_members));
-	record_sample(skb);
-	return NEXT;
+	struct headers h = {};
+	return leave_link(skb, &h);
 }
 
 char dnet_license[] SEC("license") = "Apache-2.0";

@@ -107,6 +107,8 @@ static __always_inline void copy_destination(struct address *to, const struct he
 	*to = is_ipv6(h) ? h->v6.destination : (struct address){{h->v4.destination}};
 }
 
+static __always_inline __be32 swap_ports(__be32 ports) { return ports << 16 | ports >> 16; }
+
 // read_packet reads the IP header at offset and the TCP or UDP header behind it. h->ethernet.type must be set. It
 // reports false for other protocols, IPv4 options, fragments and IPv6 extension headers.
 static __always_inline bool read_packet(struct __sk_buff *skb, __u32 offset, struct headers *h)

@@ -124,7 +124,7 @@ static __always_inline void reverse(struct flow *f)
 	struct address source = f->source;
 	f->source = f->destination;
 	f->destination = source;
-	f->ports = f->ports << 16 | f->ports >> 16;
+	f->ports = swap_ports(f->ports);
 }
 
 // expect_answers gives the other direction an entry without a lease, unless it has one, so that no ACK goes unnoted. It
