@@ -12,7 +12,7 @@ import (
 // The order is fixed:
 //
 //  1. Restore sysctls, because the firewall may guard what they allow. Remove fast paths, and delete bridge ports that
-//     have policies.
+//     have policies or the source check.
 //  2. Remove and then add firewall intents, so that nothing is reachable before it is filtered, and nothing is
 //     forwarded to a deleted target.
 //  3. Remove routes, neighbours, addresses and limits, first in each container and then on the host. Then delete links:

@@ -2,12 +2,14 @@ package netstate
 
 import "slices"
 
-// deleteRestricted deletes the unwanted bridge ports that have policies or an Isolate rule. These ports must be deleted
-// before their firewall rules are removed. Otherwise their containers would briefly be open to every source.
+// deleteRestricted deletes the unwanted bridge ports that have policies, an Isolate rule or the source check. These ports
+// must be deleted before their firewall rules are removed. Otherwise their containers would briefly be open to every
+// source, or could send from any address.
 func (d *differ) deleteRestricted() {
 	restricted := make(map[string]bool)
 	for _, key := range d.from.intents.keys {
-		if key.intent.Kind == Restrict || key.intent.Kind == Egress || key.intent.Kind == Isolate {
+		switch key.intent.Kind {
+		case Restrict, Egress, Isolate, Bound:
 			restricted[key.intent.Link] = true
 		}
 	}
