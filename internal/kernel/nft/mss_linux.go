@@ -35,10 +35,21 @@ func (l *layout) addClamp(group uint32) {
 	}})
 	syn := static("fit the MSS of TCP handshakes to the route", transport(), equals(byte(netstate.TCP)), synFlag(), jump(chainMSS))
 	if i := slices.IndexFunc(l.chains, func(c chain) bool { return c.hook == nftables.ChainHookForward }); i >= 0 {
-		l.chains[i].rules = slices.Insert(l.chains[i].rules, 0, syn)
+		l.chains[i].rules = slices.Concat(pastHandshake(), []rule{syn}, l.chains[i].rules)
 		return
 	}
 	l.chains = append(l.chains, base("forward", nftables.ChainHookForward, priorityOffset(nftables.ChainPriorityMangle, 1), nftables.ChainTypeFilter, syn))
+}
+
+// pastHandshake returns rules that spare most packets of the main table's forward chain the test for a SYN. They accept
+// only what its rules for established connections would.
+func pastHandshake() []rule {
+	const statusAssured = 1 << 2 // IPS_ASSURED
+	assured := all(bits(expr.CtKeySTATUS, statusAssured), accept())
+	return []rule{
+		static("accept connections that are past their handshake", assured).exceptFor(needStrict4 | needStrict6),
+		static("accept IPv4 connections that are past their handshake", families()[0].is(), assured).exceptFor(needStrict4),
+	}
 }
 
 // lowerMSS writes the first register into the MSS option; the kernel never raises it. The option has kind 2, and its value is at
