@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/docker/libnetwork/engine"
@@ -201,62 +200,4 @@ func TestGatewayPathObeysTheOperator(t *testing.T) {
 		return !found.Direct && !found.MAC.IsZero()
 	})
 	l.wantSkips("with a qdisc on the bridge", true, false, tcp...)
-}
-
-// Each packet is of a kind that the fast path takes: a segment without SYN, or the reply to a datagram of the host's.
-func TestGatewayPathKeepsTheGuards(t *testing.T) {
-	l := newGatewayLab(t)
-	l.host("sysctl -qew net.ipv4.conf.all.route_localnet=1 net.ipv4.conf.all.rp_filter=0")
-	port, bridge := l.port("a")
-	l.host("sysctl -qw net.ipv4.conf.%s.rp_filter=0", port)
-	gateway, a := kerneltest.NewTap(t, l.Host, bridge).MAC, kerneltest.NewTap(t, l.all["a"].Namespace(), "eth0")
-	arrived := func(port uint16) bool {
-		return strings.Contains(l.host("nft list set inet gateway ports"), fmt.Sprint(port))
-	}
-	next := func(address netip.Addr) netip.AddrPort { l.last++; return netip.AddrPortFrom(address, l.last+20000) }
-	forbidden := make(map[string]uint16)
-	for family, own := range l.all["a"].Addresses() {
-		host := hostAddresses()[family]
-		segment := func(toMAC, fromMAC netstate.MAC, from, to netip.Addr) uint16 {
-			target := next(to)
-			a.Send(kerneltest.Frame(toMAC, fromMAC, kerneltest.Segment(netip.AddrPortFrom(from, 4000), target, 1, 1, flagACK, "")))
-			return target.Port()
-		}
-		reply := func(port uint16) uint16 {
-			source, target := netip.AddrPortFrom(own, port), next(host)
-			l.sendFromHost(target, source)
-			l.await("the host's datagram arrives", func() bool { return a.Saw(target.String()) })
-			a.Send(kerneltest.Frame(gateway, a.MAC, kerneltest.Datagram(source, target, "")))
-			return target.Port()
-		}
-		try := func(what string, port uint16) { forbidden[fmt.Sprintf("%s, to %s", what, host)] = port }
-		try("from another container's address", segment(gateway, a.MAC, l.all["b"].Addresses()[family], host))
-		try("from the host's address", segment(gateway, a.MAC, host, host))
-		try("from another MAC address", segment(gateway, netstate.MAC{2, 0, 0, 0, 0, 0x77}, own, host))
-		try("in a frame that the bridge hands back to its port", segment(netstate.MAC{1, 0x80, 0xc2, 0, 0, 0xe}, a.MAC, own, host))
-		try("from a DHCP server's port", reply([]uint16{67, 547}[family]))
-		if own.Is4() {
-			try("for the loopback address", segment(gateway, a.MAC, own, netip.MustParseAddr("127.0.0.1")))
-		}
-		honest := []uint16{segment(gateway, a.MAC, own, host), reply(4000)}
-		l.await("honest packets arrive", func() bool { return arrived(honest[0]) && arrived(honest[1]) })
-	}
-	for what, port := range forbidden {
-		if arrived(port) {
-			t.Errorf("the host receives a packet %s", what)
-		}
-	}
-}
-
-// sendFromHost sends a datagram that holds its source.
-func (l *gatewayLab) sendFromHost(from, to netip.AddrPort) {
-	ok(l.T, kerneltest.Do(l.Host, func() error {
-		conn, err := net.DialUDP("udp", net.UDPAddrFromAddrPort(from), net.UDPAddrFromAddrPort(to))
-		if err != nil {
-			return err
-		}
-		l.Cleanup(func() { _ = conn.Close() })
-		_, err = conn.Write([]byte(from.String()))
-		return err
-	}))
 }

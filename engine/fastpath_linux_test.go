@@ -311,4 +311,5 @@ func TestFastPathOnOlderKernels(t *testing.T) {
 	if found := l.differences(true); found != "[]" {
 		t.Errorf("a repair finds %s", found)
 	}
+	l.wantGuardsBySourceCheck()
 }

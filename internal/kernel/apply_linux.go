@@ -27,6 +27,9 @@ func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 	if err := h.firewall.connections.waitForForgetting(ctx, changes); err != nil {
 		return cnm.E("apply", cnm.Timeout, err)
 	}
+	if err := h.guardBefore(changes); err != nil {
+		return err
+	}
 	a := &applier{h: h, ctx: ctx, all: changes, known: make(map[netstate.Peer]rtnl.Link)}
 	defer a.leave()
 	defer h.flowCache.invalidate()

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -136,6 +137,9 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 		is.Settings = nil
 	} else if e.Port != nil {
 		is.SetPort(e.Port)
+	}
+	if !e.Deleted && t.h.isUnchecked(was, is) {
+		t.h.notePorts(nft.PortsUnchecked)
 	}
 	// A new qdisc needs a repair in two cases. The first is that it replaces our bandwidth limit. The second is that
 	// the link is a bridge or its port, because the eBPF fast path must then stop bypassing the qdisc.

@@ -74,7 +74,7 @@ func (a *applier) updateLink(c netstate.Change, link netstate.Link) error {
 }
 
 func portOf(link netstate.Link) rtnl.BridgePort {
-	return rtnl.BridgePort{Isolated: link.Isolated, Hairpin: link.Hairpin, Static: link.Kind == netstate.VXLAN && link.Master != ""}
+	return rtnl.BridgePort{Isolated: link.Isolated, Hairpin: link.Hairpin, Checked: link.Checked, Static: link.Kind == netstate.VXLAN && link.Master != ""}
 }
 
 // dropSameMAC clears out.MAC if the link already has that MAC address. Setting the address again would flush the link's

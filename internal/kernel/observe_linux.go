@@ -225,7 +225,8 @@ func (h *host) observeSpace(ctx context.Context, s *openNamespace, peers *peerFi
 
 func (p *picture) describe(link rtnl.Link, peers *peerFinder) netstate.Link {
 	out := netstate.Link{Name: link.Name, Kind: netstate.Kind(link.Kind), MTU: link.MTU, NoIPv6: link.NoIPv6, Isolated: link.Port.Isolated, Hairpin: link.Port.Hairpin, Down: !link.Up,
-		Mode: link.Mode, Flag: link.Flag, VLANID: link.VLANID, Tunnel: link.Tunnel}
+		Checked: link.Port.Checked,
+		Mode:    link.Mode, Flag: link.Flag, VLANID: link.VLANID, Tunnel: link.Tunnel}
 	switch {
 	case link.Loop:
 		out.Kind = netstate.Existing

@@ -20,13 +20,7 @@ func (h *host) followRules(ctx context.Context) {
 // the rules cannot be read, it assumes that there are some. It does nothing if the firewall backend is not open yet;
 // the engine has normally opened it by calling Firewall.Watch.
 func (h *host) followSourceRouting(ctx context.Context) error {
-	h.firewall.mu.Lock()
-	opened := h.firewall.filter
-	h.firewall.mu.Unlock()
-	guard, _ := opened.(*nft.Filter)
-	if g, is := opened.(guarded); is {
-		guard = g.guard
-	}
+	guard := h.firewall.openGuard()
 	if guard == nil {
 		return nil
 	}
@@ -40,4 +34,15 @@ func (h *host) followSourceRouting(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(err, guard.SetSourceRouting(bySource || err != nil))
+}
+
+// openGuard returns the filter that has the guard tables, or nil if none is open.
+func (f *firewall) openGuard() *nft.Filter {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if g, is := f.filter.(guarded); is {
+		return g.guard
+	}
+	guard, _ := f.filter.(*nft.Filter)
+	return guard
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 )
@@ -45,7 +46,8 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	}
 	clear(links.lost) // the links of the first scan are not new
 	h.followRules(ctx)
-	h.flowCache.wake() // for the links that came before the watch
+	h.notePorts(nft.PortsChecked) // unless the scan has found otherwise
+	h.flowCache.wake()            // for the links that came before the watch
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -58,6 +60,7 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	stopReading := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	h.watchers.Go(func() {
 		h.watch(ctx, socket, links, notify)
+		h.notePorts(nft.PortsUnknown)
 		stopOnClose()
 		if stopReading() {
 			_ = socket.Close()

@@ -75,6 +75,7 @@ func (d *differ) changedAttributes(from, to owned[Link]) string {
 		note("master", want.Master != have.Master || d.lost(linkKey{to.namespace, want.Master}))
 		note("isolated", want.Isolated != have.Isolated)
 		note("hairpin", want.Hairpin != have.Hairpin)
+		note("group_fwd_mask", want.Checked != have.Checked)
 	}
 	note(have.Drift, have.Drift != "")
 	return strings.Join(names, " ")

@@ -22,7 +22,7 @@ func TestBaseChainsOfAPlainHost(t *testing.T) {
 	fixture.Published(t, c, fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "n", "")), "web", fixture.TCP(80, 8080))
 	fixture.WantAnswer(t, l.Neighbor, "tcp", kerneltest.HostIPv4+":8080", "web "+kerneltest.NeighborIPv4)
 	want := []string{
-		"bridge guard prerouting", "inet guard raw", "inet main forward", "inet main resets",
+		"bridge guard prerouting", "inet main forward", "inet main resets",
 		"inet guard connections", "inet main output", "inet main postrouting", "inet main prerouting", // NAT
 		"ip transit forward", "ip transit postrouting", // only where nobody else has enabled forwarding
 	}

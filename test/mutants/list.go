@@ -62,6 +62,16 @@ func packetMutants() []mutant {
 			test: testID{"test/dnet", "TestForeignRouteSendsNothingInClear"}, says: "in clear:",
 		},
 		{
+			name: "a bridge hands link-local frames past the source check",
+			file: "internal/kernel/rtnl/link_linux.go", from: "allLinkLocal = 0xfffd", to: "allLinkLocal = 0xbffd",
+			test: testID{"engine", "TestSourceCheckGuardsTheHost"}, says: "in a frame for 01:80:c2:00:00:0e",
+		},
+		{
+			name: "the host stays unguarded beside a port without the source check",
+			file: "internal/kernel/nft/hooks_linux.go", from: "if f.ports != PortsChecked {", to: "if f.ports == PortsUnknown {",
+			test: testID{"engine", "TestHostIsGuardedAgainstUncheckedEndpoints"}, says: "from the host's address",
+		},
+		{
 			name: "DNS answers open private addresses",
 			file: "internal/cnm/egress_match.go", from: " || address.IsPrivate()", to: "",
 			test: testID{"internal/feature/policy/egress", "TestAnswersOpenOnlyPublicAddresses"}, says: "want open: false",

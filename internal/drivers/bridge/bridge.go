@@ -127,6 +127,7 @@ func (d *Driver) Attach(_ *cnm.Self, network *cnm.Network, ep *cnm.Endpoint, san
 	ep.Gateway4, ep.Gateway6 = o.gateways(network, ep)
 	hostLink := netstate.VethPrefix + ep.ID[:min(hostLinkDigits, len(ep.ID))]
 	sources, sysctls := d.sources(o, ep, e, hostLink)
+	checked := len(sources) > 0 && len(e.allowed) == 0 // an allowed address may be one of the host's
 	policy := d.policy(network, o)
 	if policy.IsolatesByRule() {
 		sources = append(sources, netstate.Intent{Kind: netstate.Isolate, Link: hostLink})
@@ -136,7 +137,7 @@ func (d *Driver) Attach(_ *cnm.Self, network *cnm.Network, ep *cnm.Endpoint, san
 			Owner: ep.Owner(), Intents: sources, Sysctls: sysctls,
 			Links: []netstate.Link{{
 				Name: hostLink, Kind: netstate.Veth, MTU: o.mtu, Master: o.bridge, NoIPv6: true,
-				Isolated: !o.icc && !policy.IsolatesByRule(), Hairpin: policy.TurnsRound(),
+				Isolated: !o.icc && !policy.IsolatesByRule(), Hairpin: policy.TurnsRound(), Checked: checked,
 				Peer: netstate.Peer{Namespace: sandbox.Namespace.Path, Name: ep.Interface},
 			}},
 			// Shape the container's incoming traffic as egress traffic of the host end of the veth pair.

@@ -15,7 +15,7 @@ import (
 
 // A daemon keeps the programs of an earlier one whose filters have the same name.
 func TestVersionNamesThePrograms(t *testing.T) {
-	const pinned = "libnetwork-fastpath-3 51d98ecb7462eb17"
+	const pinned = "libnetwork-fastpath-3 4b1bd475efcf8bff"
 	spec, err := loadForward()
 	if err != nil {
 		t.Fatal(err)

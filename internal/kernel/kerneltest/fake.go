@@ -296,7 +296,7 @@ func (f *Fake) update(s *fakeSpace, have *fakeLink, owner string, want netstate.
 		return notFound("bridge %q: does not exist", want.Master)
 	}
 	have.owner, have.NoIPv6, have.Master = owner, want.NoIPv6, want.Master
-	have.Isolated, have.Hairpin = want.Isolated, want.Hairpin
+	have.Isolated, have.Hairpin, have.Checked = want.Isolated, want.Hairpin, want.Checked
 	if want.Parent == "" || want.MTU != 0 {
 		have.MTU = cmp.Or(want.MTU, netstate.DefaultMTU)
 	}

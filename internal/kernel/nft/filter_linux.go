@@ -51,6 +51,7 @@ type Filter struct {
 	traces  traces
 	hooks   hooks
 	routing routing
+	ports   Ports
 	// limit is the per-container connection limit that the rules enforce.
 	limit int
 	// limitErr is set if the kernel cannot enforce a connection limit.

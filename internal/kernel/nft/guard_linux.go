@@ -76,7 +76,7 @@ func (o Options) replies() layout {
 	}}}, o.tunnelChains()...)
 	l.chains = append(l.chains,
 		base("raw", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
-			static("check the VXLAN packets of overlay networks", byTunnel(setTunnelIn)).onlyFor(needTunnels), byLink()),
+			static("check the VXLAN packets of overlay networks", byTunnel(setTunnelIn)).onlyFor(needTunnels), byLink().onlyFor(needLinkCheck)),
 		base("sent", nftables.ChainHookOutput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
 			static("check the VXLAN packets of overlay networks", byTunnel(setTunnelOut)).onlyFor(needTunnels)))
 	if !o.KeepPackets {
@@ -216,6 +216,7 @@ func lowerTTL(field expr.Payload) match {
 func bound() chain {
 	v4, v6 := families()[0], families()[1]
 	return chain{name: chainBound, rules: []rule{
+		static("drop 802.1Q link-local frames", toLinkLocal(), drop()),
 		static("IPv4 from the port's own MAC and IP addresses", etherType(unix.ETH_P_IP), sender(etherSource, v4.address(v4.source, afterEther)), inSet(setSender+ipv4), goTo(chainIPv4)),
 		static("IPv6 from the port's own MAC and IP addresses", etherType(unix.ETH_P_IPV6), sender(etherSource, v6.address(v6.source, afterEther)), inSet(setSender+ipv6), goTo(chainIPv6)),
 		static("accept ARP from the port's own MAC and IP addresses", etherType(unix.ETH_P_ARP),
@@ -226,8 +227,15 @@ func bound() chain {
 	}}
 }
 
+// toLinkLocal matches frames for 01:80:c2:00:00:XX (IEEE 802.1Q section 8.6.3).
+func toLinkLocal() match {
+	return append(match{&expr.Payload{Base: expr.PayloadBaseLLHeader, Len: 5, DestRegister: register1}}, equals(1, 0x80, 0xc2, 0, 0)...)
+}
+
 func checkedIPv4() chain {
+	network := &expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: families()[0].destination, Len: 1, DestRegister: register1}
 	return chain{name: chainIPv4, rules: []rule{
+		static("drop packets to the host's loopback", match{network}, equals(127), drop()),
 		static("drop DHCP server replies", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPServer), drop()),
 		static("drop ICMP redirects", transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(icmpRedirect), drop()),
 	}}

@@ -90,12 +90,16 @@ func (h hooks) causesAfter(gone, come []entry) map[entry]bool {
 }
 
 // needsWith returns the conditions that decide which conditional rules to install. It derives them from the given
-// firewall rules, and from whether the host routes by source address.
+// firewall rules, and from what is known of the host's routing and bridge ports.
 func (f *Filter) needsWith(causes map[entry]bool) needs {
-	if f.routing == routingPlain {
-		return needsOf(maps.Keys(causes))
+	n := needsOf(maps.Keys(causes))
+	if f.routing != routingPlain {
+		n |= needReplyRouting
 	}
-	return needsOf(maps.Keys(causes)) | needReplyRouting
+	if f.ports != PortsChecked {
+		n |= needLinkCheck
+	}
+	return n
 }
 
 // selections returns, for each chain with conditional rules, which rules to install while the given conditions hold.
@@ -118,6 +122,9 @@ func (f *Filter) widenUnseen(gone, come []entry) error {
 	n := needsOf(slices.Values(come))
 	if slices.ContainsFunc(gone, func(e entry) bool { return e.intent.Kind == netstate.Guard }) {
 		n |= needLoopback
+	}
+	if f.ports == PortsUnchecked {
+		n |= needLinkCheck
 	}
 	var queue []func()
 	for _, l := range f.layouts {
@@ -155,36 +162,72 @@ const (
 // routing, replies from published ports must have the host's source address before the route lookup. The Filter
 // therefore installs a rule that rewrites the address early, but only if bySource is true. Until the first call, new
 // tables assume source routing, and existing tables stay as they are.
-func (f *Filter) SetSourceRouting(bySource bool) (err error) {
+func (f *Filter) SetSourceRouting(bySource bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.routing = routingPlain
 	if bySource {
 		f.routing = routingBySource
 	}
+	return errno.Wrap("nftables: route replies", f.adapt())
+}
+
+// Ports says what is known of the host's bridge ports.
+type Ports int
+
+// Values of Ports.
+const (
+	// PortsUnknown means that nothing watches for new ports.
+	PortsUnknown Ports = iota
+	// PortsChecked means that all have the source check. The host's packets then need no check of their input link.
+	PortsChecked
+	// PortsUnchecked means that one has lacked it. That is final, so that ports which come and go change no chain.
+	PortsUnchecked
+)
+
+// SetPorts installs or removes the check of input links.
+func (f *Filter) SetPorts(ports Ports) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	was := f.ports
+	if was == PortsUnchecked {
+		return nil
+	}
+	f.ports = ports
+	if was != PortsChecked && ports != PortsChecked {
+		return nil
+	}
+	err := f.adapt()
+	if err != nil {
+		f.present = nil // the next change reads the tables, and tries again
+	}
+	return errno.Wrap("nftables: guard the host against bridge ports", err)
+}
+
+// adapt calls followHost, and reads the tables if it must.
+func (f *Filter) adapt() error {
 	if f.present != nil {
-		if err = f.routeReplies(); !retryable(err) {
-			return errno.Wrap("nftables: route replies", err)
+		if err := f.followHost(); !retryable(err) {
+			return err
 		}
 	}
 	if err := f.load(); err != nil {
 		return err
 	}
-	return errno.Wrap("nftables: route replies", f.routeReplies())
+	return f.followHost()
 }
 
-// routeReplies adds or deletes the chain that rewrites the source of replies from published ports before routing. That
-// chain is needed only if the host routes by source address (needReplyRouting). A damaged table is left alone.
-func (f *Filter) routeReplies() error {
+// followHost adds or deletes the rules that depend on needsOfHost. A damaged table is left alone.
+func (f *Filter) followHost() error {
 	for _, l := range f.layouts {
 		for id, c := range l.conditional {
-			if c.conditions() != needReplyRouting || len(f.present) == 0 || f.broken[l.table.Name] {
+			if c.conditions()&needsOfHost == 0 || len(f.present) == 0 || f.broken[l.table.Name] {
 				continue
 			}
-			if f.routing == routingUnknown && f.hooks.installed[id] == 0 {
+			if c.conditions() == needReplyRouting && f.routing == routingUnknown && f.hooks.installed[id] == 0 {
 				f.routing = routingPlain // the previous process found no source routing
 			}
-			want := c.selectFor(f.needsWith(nil))
+			want := c.selectFor(f.needsWith(f.hooks.causes))
 			c.reselect(f.conn, l.table, f.hooks.installed[id], want)
 			if err := f.conn.Flush(); err != nil {
 				return err

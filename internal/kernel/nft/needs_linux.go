@@ -36,10 +36,14 @@ const (
 	needManyEgress
 	needMeter
 	needProxyFilter
-	// needReplyRouting is set if the host has routes or routing rules that select by source address. It is the only
-	// condition that is not derived from firewall rules. The nftables rules that it enables only rewrite replies, and
-	// drop nothing.
+	// needReplyRouting is set if the host has routes or routing rules that select by source address. The nftables rules
+	// that it enables only rewrite replies, and drop nothing.
 	needReplyRouting
+	// needLinkCheck is set unless the source check covers all links that the host must be guarded against; see [Ports].
+	needLinkCheck
+
+	// needsOfHost are the conditions that depend on more than firewall rules.
+	needsOfHost = needReplyRouting | needLinkCheck
 )
 
 // strict returns needStrict6 for IPv6, and needStrict4 for IPv4.
@@ -57,7 +61,9 @@ func needOf(i netstate.Intent) needs {
 	case netstate.Loopback:
 		return needLoopback
 	case netstate.Tunneled:
-		return needTunnels
+		return needTunnels | needLinkCheck
+	case netstate.Encrypting:
+		return needLinkCheck
 	case netstate.Isolate:
 		return needIsolation
 	case netstate.Relay:

@@ -98,7 +98,7 @@ func (f *Filter) load() error {
 	all := slices.Collect(maps.Keys(f.present))
 	f.filled = f.filledAfter(nil, all)
 	f.hooks = hooks{hooks{}.causesAfter(nil, all), there.installed}
-	_ = f.routeReplies() // if this fails, the next change tries again
+	_ = f.followHost() // if this fails, the next change tries again
 	return err
 }
 

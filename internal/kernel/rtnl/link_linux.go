@@ -36,8 +36,9 @@ type Link struct {
 	NoIPv6 bool // the kernel generates no IPv6 address for the link
 	// Settings holds the values of some of the link's sysctls; the linkSettings table lists which.
 	Settings []Setting
-	// Port is zero unless the link is a bridge port.
-	Port BridgePort
+	// Bridged is true for a bridge port. Port is zero for other links.
+	Bridged bool
+	Port    BridgePort
 	// Drift lists the link options that no longer have the fixed value that we set. PortDrift does the same for bridge
 	// port options. The names are separated by spaces.
 	Drift, PortDrift string
@@ -62,6 +63,8 @@ type BridgePort struct {
 	Isolated bool
 	// Hairpin lets frames leave by the port that they arrived on.
 	Hairpin bool
+	// Checked makes the bridge treat frames for 01:80:c2:00:00:0X like any multicast, so that its hooks see them.
+	Checked bool
 	// Static turns off MAC learning on the port. It also makes the bridge answer ARP and NDP requests itself, from the
 	// bridge's permanent neighbour entries.
 	Static bool
@@ -175,6 +178,9 @@ const (
 	bridgePortIsolated = 33
 )
 
+// allLinkLocal is the group_fwd_mask of a checked port. It lacks the bit for pause frames, which a bridge always drops.
+const allLinkLocal = 0xfffd
+
 // MoveLink returns a request that renames the link with the given index, and moves it into the namespace of the given
 // descriptor.
 func MoveLink(index int, name string, namespace int) Request {
@@ -206,6 +212,11 @@ func SetBridgePort(name string, port BridgePort) Request {
 	data := info.AddRtAttr(infoSlaveData, nil)
 	data.AddRtAttr(bridgePortMode, flag(port.Hairpin))
 	data.AddRtAttr(bridgePortIsolated, flag(port.Isolated))
+	var forwarded uint16
+	if port.Checked {
+		forwarded = allLinkLocal
+	}
+	data.AddRtAttr(unix.IFLA_BRPORT_GROUP_FWD_MASK, nl.Uint16Attr(forwarded))
 	addOptions(data, portOptions(port.Static))
 	r.AddData(info)
 	return Request{message: r}
@@ -326,6 +337,8 @@ func (l *Link) parseAttribute(kind uint16, value []byte) {
 				} else {
 					l.parseParented(a.value)
 				}
+			case infoSlaveKind:
+				l.Bridged = text(a.value) == string(netstate.Bridge)
 			case infoSlaveData:
 				l.SetPort(a.value)
 			}
@@ -351,6 +364,8 @@ func bridgePort(data []byte) (port BridgePort) {
 			port.Hairpin = on
 		case bridgePortIsolated:
 			port.Isolated = on
+		case unix.IFLA_BRPORT_GROUP_FWD_MASK:
+			port.Checked = bytes.Equal(a.value, nl.Uint16Attr(allLinkLocal))
 		}
 	}
 	return port

@@ -107,8 +107,10 @@ static __always_inline const struct place *find_gateway(__u32 bridge, struct mac
 // passes up, so a datagram uses the lease of the opposite direction.
 static __always_inline enum choice path_to_gateway(const struct headers *h, __u32 link, __u32 flags, struct udp_flow *flow)
 {
-	enum { PORT_DHCP_SERVER = 67, PORT_DHCPV6_SERVER = 547 }; // the source check drops their datagrams
+	enum { LOOPBACK_NETWORK = 127, PORT_DHCP_SERVER = 67, PORT_DHCPV6_SERVER = 547 }; // left for the source check to drop
 
+	if (!is_ipv6(h) && bpf_ntohl(h->v4.destination) >> 24 == LOOPBACK_NETWORK)
+		return PATH_FULL;
 	if (h->protocol == PROTOCOL_TCP)
 		return is_initial_syn(h) ? PATH_ROUTED : PATH_GATEWAY;
 	__u16 port = bpf_ntohs(h->vxlan.udp.source);
