@@ -123,9 +123,9 @@ bench-page: ## measure what docs/performance.md says, and write it: some minutes
 	$(GO) run ./test/benchpage <bin/bench.txt >bin/performance.md
 	mv bin/performance.md docs/performance.md
 
-bench-path: ## measure the packet path beside Docker and netavark, and write its table in docs/performance.md
+bench-path: ## measure the packet path beside Docker and netavark, and write its tables in the manual
 	@./scripts/install-deps bench
-	LIBNETWORK_DOCKER=$$(./scripts/install-runtime docker) $(GO) test -timeout 1h -run '^$$' -bench GuardPacketPath -benchtime 1x ./test/engine -args -page $(CURDIR)/docs/performance.md
+	LIBNETWORK_DOCKER=$$(./scripts/install-runtime docker) $(GO) test -timeout 1h -run '^$$' -bench GuardPacketPath -benchtime 1x ./test/engine -args -docs $(CURDIR)/docs
 
 bench-path-guest: ## measure the path that the kernel's WireGuard encrypts, by instructions in the guest
 	$(GO) run ./test/binaries/build -real-intervals bin/guest dnet dnetd dnet-store dnet-relay

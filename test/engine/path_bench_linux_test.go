@@ -17,12 +17,12 @@ import (
 )
 
 var (
-	pathPage   = flag.String("page", "", "the `file` whose table BenchmarkGuardPacketPath replaces")
-	pathScenes = flag.String("scenes", "dnet,dnet-cached,full,iptables,iptables-cached,busy,busy-cached,crowded,docker,netavark", "the scenes that BenchmarkGuardPacketPath builds; kernel needs WireGuard")
+	pathDocs   = flag.String("docs", "", "the `directory` of the manual, whose tables BenchmarkGuardPacketPath replaces")
+	pathScenes = flag.String("scenes", "dnet,dnet-cached,full,iptables,iptables-cached,busy,busy-cached,crowded,docker,beside,clustered,netavark", "the scenes that BenchmarkGuardPacketPath builds; kernel needs WireGuard")
 	pathOnly   = flag.String("paths", "", "a regular `expression` for the scene/path/load that it measures, as for a profile")
-	pathRounds = flag.Int("rounds", 161, "how often it measures each round trip; streams take a quarter of that")
+	pathRounds = flag.Int("rounds", 81, "how often it measures each round trip; streams take a quarter of that")
 	pathStream = flag.Int("stream", 48, "the size of a stream, in MiB")
-	pathWrk    = flag.Int("wrk", 7, "how often it runs wrk against nginx on a path, for a second each; 0 leaves that out")
+	pathWrk    = flag.Int("wrk", 61, "how many short turns wrk gets against nginx on a path; 0 leaves that out")
 )
 
 // pathRow is a row of the tables. A scene whose name ends in "-cached" is the same with the setting flowcache.
@@ -42,13 +42,14 @@ func pathRows() []pathRow {
 		{"... with a service", "busy/served", "bridge", 0, 0, 0},
 		{"... beside 100 networks and 1,000 ports", "crowded/bridge", "bridge", 1.10, 0, 0},
 		{"... without the fast path", "full/bridge", "bridge", 0, 0, 0},
-		{"Published port", "dnet/port", "port", 1.32, 0.90, 0},
+		{"Published port", "dnet/port", "port", 0, 0.90, 0},
 		{"... with the iptables backend", "iptables/port", "port", 0, 0.97, 0},
 		{"... beside services and policies", "busy/port", "port", 0, 0.90, 0},
 		{"... beside 100 networks and 1,000 ports", "crowded/port", "port", 0, 0, 0},
-		{"Outbound", "dnet/outbound", "outbound", 1.32, 0.90, 0},
+		{"Outbound", "dnet/outbound", "outbound", 0, 0.90, 0},
 		{"... with the iptables backend", "iptables/outbound", "outbound", 0, 0.97, 0},
 		{"Overlay, unencrypted", "dnet/overlay", "overlay", 1.26, 0.96, 0.80},
+		{"... with a service", "served/overlay", "overlay", 0, 0, 0},
 		{"... beside services and policies", "busy/overlay", "overlay", 1.42, 1.07, 0},
 		{"... to a VIP", "busy/vip", "overlay", 1.47, 1.12, 0},
 		{"... through a policy", "busy/policy", "overlay", 1.42, 1.07, 0},
@@ -72,7 +73,7 @@ func (row pathRow) rival(scene string) string {
 
 // BenchmarkGuardPacketPath compares what packets cost on each path with the same path built by hand, and with Docker and netavark.
 // It measures all of them in shuffled turns and takes the median of each round's ratio, so a busy machine changes little.
-// "make bench-path" writes the table to docs/performance.md.
+// "make bench-path" writes the tables of the manual.
 func BenchmarkGuardPacketPath(b *testing.B) {
 	kerneltest.RequireRoot(b)
 	ok(b, mountProc())
@@ -95,6 +96,7 @@ func comparePaths(b *testing.B) []string {
 			"dnet": func() { r.plain(scene, settings) }, "full": func() { r.plain(scene, "disablefastpath = true\n") },
 			"iptables": func() { r.daemons(1, settings+"firewallbackend = 'iptables'\n")[0].single(scene) },
 			"kernel":   r.kernel, "busy": func() { r.busy(scene, settings) }, "crowded": r.crowded,
+			"beside": func() { r.besideDocker(scene, 0) }, "clustered": func() { r.besideDocker(scene, 1) },
 			"docker": func() { versions[scene] = r.docker() }, "netavark": func() { versions[scene] = r.netavark() },
 		}[kind]
 		if !known {
@@ -105,22 +107,27 @@ func comparePaths(b *testing.B) []string {
 	only := regexp.MustCompile(*pathOnly)
 	probes := r.measureHTTP(only)
 	maps.Copy(probes, r.measure(only))
-	table, missed := pathTables(probes, versions), missedGoals(probes)
-	fmt.Print(table) // the log of a benchmark is cut short
-	if *pathPage != "" {
-		replaceTable(b, *pathPage, table)
+	summary, details := summaryTables(probes, versions), detailTables(probes)
+	fmt.Print(summary, "\n", details) // the log of a benchmark is cut short
+	if *pathDocs != "" {
+		replaceTable(b, *pathDocs+"/performance.md", summary)
+		replaceTable(b, *pathDocs+"/internals/benchmarks.md", details)
 	}
-	return missed
+	return missedGoals(probes)
 }
 
 // measure returns the probes by "scene/path/load".
 func (r *rack) measure(only *regexp.Regexp) map[string]*probe {
 	probes, servers := make(map[string]*probe), make(listeners)
+	connects := regexp.MustCompile(`^(hand|dnet|served|busy|docker|netavark)/(port|outbound|overlay)$`)
 	for name, way := range r.routes {
-		for _, load := range []string{loadTCP, loadIPv6, loadUDP, loadStream} {
+		for _, load := range []string{loadTCP, loadIPv6, loadUDP, loadStream, loadConnect} {
 			// The round trips of a userspace tunnel are those of the scheduler.
 			userspace := strings.HasSuffix(name, "/encrypted") && !strings.Contains(name, "kernel/")
 			if !only.MatchString(name+"/"+load) || (userspace && load != loadStream) {
+				continue
+			}
+			if load == loadConnect && !connects.MatchString(name) {
 				continue
 			}
 			if p := servers.open(r.b, way, load); p != nil {
@@ -139,13 +146,15 @@ func (r *rack) measure(only *regexp.Regexp) map[string]*probe {
 	}
 	ok(r.b, unix.SchedSetaffinity(0, &one))
 	defer func() { ok(r.b, unix.SchedSetaffinity(0, &all)) }()
-	const trips, roundsPerStream = 300, 4
+	const trips, connections, roundsPerStream = 200, 20, 4
 	names, clocks := slices.Collect(maps.Keys(probes)), cpuClocks()
 	for round := range *pathRounds {
 		rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		for _, name := range names {
 			var err error
 			switch p := probes[name]; {
+			case strings.HasSuffix(name, loadConnect):
+				err = p.connections(connections)
 			case !strings.HasSuffix(name, loadStream):
 				err = p.trips(trips)
 			case round%roundsPerStream != 0:

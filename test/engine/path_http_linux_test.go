@@ -9,26 +9,31 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
+	"strings"
 	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// httpRoutes matches what wrk measures. Each takes a second per round, so variants of a path are left out.
-const httpRoutes = `^((hand|dnet|dnet-cached|docker|netavark)/port/.*|(hand|dnet|docker|netavark)/bridge/http|(hand|docker|busy|busy-cached)/overlay/.*|` +
+// httpRoutes matches what wrk measures.
+const httpRoutes = `^((hand|dnet|dnet-cached|docker|netavark)/(port|overlay)/.*|(hand|dnet|dnet-cached|docker|netavark)/bridge/http|` +
 	`(hand|busy|busy-cached)/mesh/http)$`
 
 // nginxConfig takes the file for the process ID. One process answers each request from memory.
 const nginxConfig = `daemon off; master_process off; pid %s; events {}
-http { access_log off; keepalive_requests 1000000; server { listen 80; return 200 ok; } }`
+http { access_log off; keepalive_requests 1000000; keepalive_timeout 1h; client_header_timeout 1h; server { listen 80; return 200 ok; } }`
 
 // measureHTTP returns probes by "scene/path/load", whose costs are the CPU nanoseconds per request of wrk against nginx. It must
 // run before anything else listens on the servers' port 80.
 func (r *rack) measureHTTP(only *regexp.Regexp) map[string]*probe {
 	wanted := regexp.MustCompile(httpRoutes)
 	probes, servers := make(map[string]*probe), make(map[string]*testhost.Process)
+	clients := make(map[string]wrk)
 	for path, way := range r.routes {
 		for _, name := range []string{path + "/" + loadHTTP, path + "/" + loadConnections} {
 			if *pathWrk == 0 || !wanted.MatchString(name) || !only.MatchString(name) {
@@ -44,15 +49,18 @@ func (r *rack) measureHTTP(only *regexp.Regexp) map[string]*probe {
 			if err != nil {
 				r.b.Fatalf("%v\n%s", err, servers[way.server].Log)
 			}
-			probes[name] = &probe{}
+			probes[name], clients[name] = &probe{}, r.startWrk(way, filepath.Base(name), servers[way.server])
 		}
 	}
 	names := slices.Collect(maps.Keys(probes))
 	for range *pathWrk {
 		rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		for _, name := range names {
-			probes[name].costs = append(probes[name].costs, r.requestCost(r.routes[filepath.Dir(name)], filepath.Base(name)))
+			probes[name].costs = append(probes[name].costs, clients[name].turn())
 		}
+	}
+	for name, client := range clients {
+		client.finish(name)
 	}
 	for _, server := range servers {
 		ok(r.b, server.Stop(syscall.SIGTERM))
@@ -67,22 +75,64 @@ func (r *rack) startNginx(namespace string) *testhost.Process {
 	return h.Start(r.b, "nginx", exec.Command("taskset", "--cpu-list", "0", "nginx", "-e", "stderr", "-c", h.Dir+"/conf"))
 }
 
-// requestCost returns the CPU time of a request while wrk has 32 connections open. wrk and nginx share one CPU, so that none
-// of that time goes into waking another.
-func (r *rack) requestCost(way route, load string) float64 {
+// wrk is a client with 32 connections, which is stopped between its turns. Turns of a second would follow the machine's
+// changing speed more than the path. It shares one CPU with its server, so that no time goes into waking another.
+type wrk struct {
+	b              *testing.B
+	client, server *testhost.Process
+}
+
+func (r *rack) startWrk(way route, load string, server *testhost.Process) wrk {
 	header := "Connection: keep-alive"
 	if load == loadConnections {
 		header = "Connection: close"
 	}
-	out := testhost.Run(r.b, way.client, "taskset", "--cpu-list", "0",
-		"wrk", "--threads", "1", "--connections", "32", "--duration", "1s", "--header", header, "http://"+way.ipv4()+"/")
-	found := regexp.MustCompile(`Requests/sec: +([1-9][0-9.]*)`).FindStringSubmatch(out)
-	if found == nil || regexp.MustCompile(`Socket errors|Non-2xx`).MatchString(out) {
-		r.b.Fatalf("wrk's requests failed:\n%s", out)
+	command := exec.Command("taskset", "--cpu-list", "0",
+		"wrk", "--threads", "1", "--connections", "32", "--duration", "20m", "--header", header, "http://"+way.ipv4()+"/")
+	w := wrk{r.b, testhost.NewIdle(r.b, way.client).Start(r.b, "wrk", command), server}
+	w.turn()
+	return w
+}
+
+// progress returns the CPU nanoseconds of both programs, and the number of requests, each of which is one write.
+func (w wrk) progress() (cpu, requests int64) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", w.client.Process.Pid))
+	ok(w.b, err)
+	_, writes, _ := strings.Cut(string(text), "syscw:")
+	_, err = fmt.Sscan(writes, &requests)
+	ok(w.b, err)
+	return cpuTime([]int32{processClock(w.client.Process.Pid), processClock(w.server.Process.Pid)}), requests
+}
+
+// turn lets the client run briefly, and returns the CPU nanoseconds of a request.
+func (w wrk) turn() float64 {
+	const length = int64(30 * time.Millisecond)
+	firstCPU, firstRequests := w.progress()
+	ok(w.b, w.client.Process.Signal(syscall.SIGCONT))
+	cpu, requests := firstCPU, firstRequests
+	for end := time.Now().Add(kerneltest.Limit); cpu-firstCPU < length || requests == firstRequests; cpu, requests = w.progress() {
+		if time.Now().After(end) {
+			w.b.Fatalf("wrk makes no progress:\n%s", w.client.Log)
+		}
+		time.Sleep(10 * time.Millisecond)
 	}
-	rate, err := strconv.ParseFloat(found[1], 64)
-	ok(r.b, err)
-	return 1e9 / rate // that CPU is never idle
+	ok(w.b, w.client.Process.Signal(syscall.SIGSTOP))
+	for last := firstCPU; cpu != last; cpu, requests = w.progress() { // until the server has answered all
+		last = cpu
+		time.Sleep(3 * time.Millisecond)
+	}
+	return float64(cpu-firstCPU) / float64(requests-firstRequests)
+}
+
+// finish ends the client, and fails if a request did.
+func (w wrk) finish(name string) {
+	pid := w.client.Process.Pid
+	ok(w.b, unix.Tgkill(pid, pid, unix.SIGINT)) // the main thread must wake up
+	ok(w.b, w.client.Process.Signal(syscall.SIGCONT))
+	ok(w.b, w.client.Wait())
+	if out := w.client.Log.String(); regexp.MustCompile(`(connect|read|write) [1-9]|Non-2xx`).MatchString(out) { // its pauses count as timeouts
+		w.b.Errorf("%s: wrk's requests failed:\n%s", name, out)
+	}
 }
 
 // ipv4 returns the route's IPv4 address and port.

@@ -25,7 +25,9 @@ const (
 	loadIPv6   = "tcp6"
 	loadUDP    = "udp"
 	loadStream = "stream"
-	loadHTTP   = "http"
+	// loadConnect is a TCP connection with one round trip.
+	loadConnect = "connect"
+	loadHTTP    = "http"
 	// loadConnections is HTTP with a connection for each request.
 	loadConnections = "connections"
 )
@@ -41,6 +43,10 @@ type probe struct {
 	client, server int
 	// peer is where the server's datagrams go; nil for TCP.
 	peer unix.Sockaddr
+	// Further connections go from the namespace to the target, and arrive at the listener.
+	namespace string
+	target    unix.Sockaddr
+	listener  int
 	// costs has the result of each round: nanoseconds for a round trip, or CPU nanoseconds for a KiB.
 	costs []float64
 }
@@ -73,12 +79,17 @@ func patientSocket(b *testing.B, family, kind int) int {
 		b.Error(err)
 	}
 	b.Cleanup(func() { _ = unix.Close(fd) })
+	tune(fd)
+	return fd
+}
+
+// tune sets the options of all measured sockets. A UDP socket refuses those of TCP.
+func tune(fd int) {
 	limit := unix.NsecToTimeval(int64(2 * time.Second))
 	_ = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &limit)
 	_ = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_SNDTIMEO, &limit)
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	_ = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "cubic")
-	return fd
 }
 
 // open connects a route for a load, as soon as it works. It returns nil if the route lacks the family.
@@ -104,6 +115,7 @@ func dialProbe(b *testing.B, namespace string, to netip.AddrPort, servers [2]int
 	if to.Addr().Is4() {
 		family, address = unix.AF_INET, &unix.SockaddrInet4{Addr: to.Addr().As4(), Port: int(to.Port())}
 	}
+	p.namespace, p.target, p.listener = namespace, address, servers[0]
 	if udp {
 		kind = unix.SOCK_DGRAM
 	}
@@ -132,19 +144,61 @@ func receiveByte(fd int, one []byte) error {
 	}
 }
 
+func roundTrip(client, server int, peer unix.Sockaddr, one []byte) error {
+	return errors.Join(unix.Sendto(client, one, 0, nil), receiveByte(server, one), unix.Sendto(server, one, 0, peer), receiveByte(client, one))
+}
+
 // trips notes the median time of a byte there and back. Nothing waits in a trip, so that is its CPU time, and the median leaves out
 // those that were preempted.
 func (p *probe) trips(count int) error {
 	one, took := make([]byte, 1), make([]float64, count)
 	for i := range took {
 		start := time.Now()
-		if err := errors.Join(unix.Sendto(p.client, one, 0, nil), receiveByte(p.server, one), unix.Sendto(p.server, one, 0, p.peer), receiveByte(p.client, one)); err != nil {
+		if err := roundTrip(p.client, p.server, p.peer, one); err != nil {
 			return err
 		}
 		took[i] = float64(time.Since(start))
 	}
 	p.costs = append(p.costs, stats.Median(took))
 	return nil
+}
+
+// connections notes the median time to open an IPv4 connection, send a byte there and back, and close it.
+func (p *probe) connections(count int) error {
+	took := make([]float64, count)
+	err := kerneltest.Do(p.namespace, func() error {
+		for i := range took {
+			start := time.Now()
+			if err := p.connectOnce(); err != nil {
+				return err
+			}
+			took[i] = float64(time.Since(start))
+		}
+		return nil
+	})
+	p.costs = append(p.costs, stats.Median(took))
+	return err
+}
+
+func (p *probe) connectOnce() error {
+	client, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(client) //nolint:errcheck // all was read
+	tune(client)
+	if err := unix.Connect(client, p.target); err != nil && !errors.Is(err, unix.EINTR) { // the handshake goes on after a signal
+		return err
+	}
+	server, _, err := unix.Accept4(p.listener, unix.SOCK_CLOEXEC)
+	for errors.Is(err, unix.EINTR) {
+		server, _, err = unix.Accept4(p.listener, unix.SOCK_CLOEXEC)
+	}
+	if err != nil {
+		return err
+	}
+	one := make([]byte, 1)
+	return errors.Join(roundTrip(client, server, nil, one), unix.Close(server), receiveByte(client, one))
 }
 
 // stream notes the CPU time of a stream, by a clock in nanoseconds.
@@ -196,14 +250,17 @@ func machineTime(b *testing.B) (sum int64) {
 	return sum
 }
 
-// cpuClocks returns the clock of this process, and those of all dnet-wireguard processes (clock_getcpuclockid(3)).
+// processClock is clock_getcpuclockid(3).
+func processClock(pid int) int32 { return int32(^pid<<3 | 2) }
+
+// cpuClocks returns the clock of this process, and those of all dnet-wireguard processes.
 func cpuClocks() []int32 {
 	clocks := []int32{unix.CLOCK_PROCESS_CPUTIME_ID}
 	names, _ := filepath.Glob("/proc/[0-9]*/comm")
 	for _, name := range names {
 		if text, _ := os.ReadFile(name); strings.TrimSpace(string(text)) == "dnet-wireguard" {
 			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(name)))
-			clocks = append(clocks, int32(^pid<<3|2))
+			clocks = append(clocks, processClock(pid))
 		}
 	}
 	return clocks

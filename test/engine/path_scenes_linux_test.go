@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -257,11 +256,17 @@ func (r *rack) overlay(hosts []racked, scene, network string) string {
 	return client
 }
 
+// plain has a single host, as Docker's and netavark's scenes do, and a cluster for the overlay networks.
 func (r *rack) plain(scene, settings string) {
+	r.daemons(1, settings)[0].single(scene)
 	hosts := r.daemons(2, settings)
-	hosts[0].single(scene)
 	r.overlay(hosts, scene, "overlay")
-	if _, there := r.routes["hand/encrypted"]; there && scene == "dnet" {
+	if scene != "dnet" {
+		return
+	}
+	hosts[0].dnet("network create --driver overlay --ipv6 --encrypt=false served")
+	r.between("served/overlay", hosts[0].container("served", "asking", ""), hosts[1].container("served", "answering", "--service web"))
+	if _, there := r.routes["hand/encrypted"]; there {
 		r.overlay(hosts, scene, "encrypted")
 	}
 }
@@ -315,56 +320,4 @@ func (r *rack) crowded() {
 		d.dnet("container create c%d", i)
 		d.dnet("network connect --publish %d-%d:1000-1009 n%d c%[3]d", 20000+10*i, 20009+10*i, i)
 	}
-}
-
-// docker adds the paths of the installed Docker Engine, and returns its version.
-func (r *rack) docker() string {
-	manager, worker := newHost(r.b), newHost(r.b)
-	r.plug(manager.Host)
-	r.plug(worker.Host)
-	beginSwarm(manager, worker, r.address(manager.Host).String())
-	box := func(s *site, name string, options ...string) string {
-		s.dockerDo(append(append([]string{"run", "--detach", "--name", name}, options...), image, "sleep", "3600")...)
-		return "/proc/" + s.dockerDo("inspect", "--format", "{{.State.Pid}}", name) + "/ns/net"
-	}
-	manager.dockerDo("network", "create", "local")
-	server := box(manager, "server", "--network=local", "--publish=81:80", "--publish=81:80/udp")
-	r.through("docker/host", manager.Host, 80, manager.Host)
-	r.between("docker/bridge", box(manager, "client", "--network=local"), server)
-	r.through("docker/port", manager.Host, 81, server)
-	r.onlyIPv4("docker/port")
-	r.outbound("docker/outbound", server)
-	r.onlyIPv4("docker/outbound")
-	r.between("docker/overlay", box(manager, "near", "--network=app"), box(worker, "far", "--network=app"))
-	return manager.dockerDo("version", "--format", "{{.Server.Version}}")
-}
-
-// netavark adds the paths of podman's network stack, and returns its version.
-func (r *rack) netavark() string {
-	netavark := "/usr/lib/podman/netavark"
-	if folder, err := kerneltest.CondaDir("podman"); err == nil {
-		netavark = filepath.Join(folder, "lib/podman/netavark")
-	}
-	version, err := exec.Command(netavark, "--version").Output()
-	if err != nil {
-		r.b.Fatalf("%v; scripts/install-conda installs netavark", err)
-	}
-	host, folder := r.plug(kerneltest.NewNamespace(r.b)), r.b.TempDir()
-	inside := [2]string{kerneltest.NewNamespace(r.b), kerneltest.NewNamespace(r.b)}
-	for i, namespace := range inside {
-		setup := exec.Command(netavark, "--config", folder, "setup", namespace)
-		setup.Stdin = strings.NewReader(fmt.Sprintf(`{"container_id": "%064[1]d", "container_name": "n%[1]d",
-			"networks": {"n": {"interface_name": "eth0", "static_ips": ["10.6.0.1%[1]d", "fd06::1%[1]d"]}},
-			"port_mappings": [{"host_ip": "", "container_port": 80, "host_port": 8%[1]d, "range": 1, "protocol": "tcp"},
-				{"host_ip": "", "container_port": 80, "host_port": 8%[1]d, "range": 1, "protocol": "udp"}],
-			"network_info": {"n": {"name": "n", "id": "%064[2]d", "driver": "bridge", "network_interface": "podman1", "internal": false,
-				"ipv6_enabled": true, "dns_enabled": false,
-				"subnets": [{"subnet": "10.6.0.0/24", "gateway": "10.6.0.1"}, {"subnet": "fd06::/64", "gateway": "fd06::1"}]}}}`, i+1, 7))
-		ok(r.b, kerneltest.Do(host, setup.Run))
-	}
-	r.through("netavark/host", host, 80, host)
-	r.between("netavark/bridge", inside[1], inside[0])
-	r.through("netavark/port", host, 81, inside[0])
-	r.outbound("netavark/outbound", inside[0])
-	return strings.TrimPrefix(strings.TrimSpace(string(version)), "netavark ")
 }

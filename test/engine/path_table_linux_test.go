@@ -28,39 +28,67 @@ func figure(value float64) string {
 
 func tableRow(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |\n" }
 
-// pathTables returns the tables in Markdown: one of round trips and streams, and one of HTTP.
-func pathTables(m measured, versions map[string]string) string {
-	trips := "| Path | By hand, µs | TCP | With `flowcache` | Docker | netavark | IPv6; with `flowcache` | UDP; with it | Stream; with it |\n" + strings.Repeat("|---", 9) + "|\n"
-	requests := "| HTTP by wrk | dnet | With `flowcache` | Docker | netavark |\n" + strings.Repeat("|---", 5) + "|\n"
+func tableHead(cells ...string) string {
+	return tableRow(cells...) + strings.Repeat("|---", len(cells)) + "|\n"
+}
+
+// compared returns a path's figures: dnet's without and with the setting flowcache, Docker's and netavark's.
+func (m measured) compared(row pathRow, load string) (cells []string) {
+	for _, name := range []string{row.name, row.cached(), row.rival("docker"), row.rival("netavark")} {
+		cells = append(cells, figure(m.cost(row, name, load)))
+	}
+	return cells
+}
+
+// overDocker returns a path's CPU time for a TCP round trip, against a path of Docker alone.
+func (m measured) overDocker(name, baseline string) float64 {
+	return m[name+"/"+loadTCP].against(m["docker/"+baseline+"/"+loadTCP])
+}
+
+// summaryTables returns the tables for operators in Markdown: the main paths, and a host with Docker.
+func summaryTables(m measured, versions map[string]string) string {
+	out := fmt.Sprintf("Linux %s, %d cores, Docker %s, netavark %s:\n\n", kernel.Release(), runtime.NumCPU(), versions["docker"], versions["netavark"])
+	out += tableHead("Against the path built by hand", "dnet", "With `flowcache`", "Docker", "netavark")
 	for _, row := range pathRows() {
-		four := func(load string) (cells []string) {
-			for _, name := range []string{row.name, row.cached(), row.rival("docker"), row.rival("netavark")} {
-				cells = append(cells, figure(m.cost(row, name, load)))
-			}
-			return cells
+		if strings.HasPrefix(row.title, "...") {
+			continue
 		}
-		both := func(load string) string { return strings.Trim(strings.Join(four(load)[:2], "; "), "; ") }
-		cells := []string{row.title, ""}
-		if hand := m["hand/"+row.baseline+"/"+loadTCP]; hand != nil {
-			cells[1] = fmt.Sprintf("%.1f", stats.Median(hand.costs)/1000)
-		}
-		if both(loadTCP)+both(loadStream) != "" {
-			trips += tableRow(append(append(cells, four(loadTCP)...), both(loadIPv6), both(loadUDP), both(loadStream))...)
-		}
-		title := row.title
-		if row.name == "busy/overlay" { // the only overlay that wrk measures
-			title = "Overlay with a service"
-		}
-		for _, load := range []struct{ name, title string }{{loadHTTP, title}, {loadConnections, "... a connection for each request"}} {
-			if cells := four(load.name); cells[0] != "" {
-				if row.name == "busy/overlay" {
-					cells[2] = figure(m.cost(row, "docker/overlay", load.name))
-				}
-				requests += tableRow(append([]string{load.title}, cells...)...)
+		for _, load := range [][2]string{{loadTCP, row.title}, {loadHTTP, "... HTTP"}, {loadConnections, "... HTTP, a connection for each request"}} {
+			if cells := m.compared(row, load[0]); cells[0] != "" {
+				out += tableRow(append([]string{load[1]}, cells...)...)
 			}
 		}
 	}
-	return fmt.Sprintf("Linux %s, %d cores, Docker %s, netavark %s:\n\n%s\n%s", kernel.Release(), runtime.NumCPU(), versions["docker"], versions["netavark"], trips, requests)
+	out += "\n" + tableHead("Docker with an overlay and a published service, against Docker alone", "One host", "In a cluster")
+	for _, row := range []pathRow{
+		{title: "The host's own traffic", name: "host", baseline: "host"},
+		{title: "A port of a container on Docker's bridge", name: "port", baseline: "port"},
+		{title: "A port of a container on the overlay", name: "attached", baseline: "port"},
+		{title: "The published service", name: "service", baseline: "port"},
+	} {
+		out += tableRow(row.title, figure(m.overDocker("beside/"+row.name, row.baseline)), figure(m.overDocker("clustered/"+row.name, row.baseline)))
+	}
+	return out
+}
+
+// detailTables returns dnet's figures for all paths and loads, and those of new connections.
+func detailTables(m measured) string {
+	trips := tableHead("Path", "By hand, µs", "TCP; with `flowcache`", "IPv6; with it", "UDP; with it", "Stream; with it")
+	connections := tableHead("A connection with one round trip", "dnet", "Docker", "netavark")
+	for _, row := range pathRows() {
+		both := func(load string) string { return strings.Trim(strings.Join(m.compared(row, load)[:2], "; "), "; ") }
+		var micros string
+		if hand := m["hand/"+row.baseline+"/"+loadTCP]; hand != nil {
+			micros = fmt.Sprintf("%.1f", stats.Median(hand.costs)/1000)
+		}
+		if both(loadTCP)+both(loadStream) != "" {
+			trips += tableRow(row.title, micros, both(loadTCP), both(loadIPv6), both(loadUDP), both(loadStream))
+		}
+		if cells := m.compared(row, loadConnect); cells[0] != "" {
+			connections += tableRow(row.title, cells[0], cells[2], cells[3])
+		}
+	}
+	return trips + "\n" + connections
 }
 
 func missedGoals(m measured) (missed []string) {
@@ -70,17 +98,28 @@ func missedGoals(m measured) (missed []string) {
 			missed = append(missed, fmt.Sprintf("%s: %.2f, want at most %.2f", what, got, most))
 		}
 	}
+	nearNetavark := func(row pathRow, load string, margin float64) {
+		if theirs := m.cost(row, row.rival("netavark"), load); theirs != 0 {
+			atMost(row.name+", "+load+" beside netavark", m.cost(row, row.name, load), theirs+margin)
+		}
+	}
+	atMost("Docker's port beside dnet", m.overDocker("beside/port", "port"), 1.09)
 	for _, row := range pathRows() {
 		atMost(row.name, m.cost(row, row.name, loadTCP), row.trip)
 		atMost(row.cached(), m.cost(row, row.cached(), loadTCP), row.cachedTrip)
 		if row.stream != 0 {
 			atMost(row.name+", stream", m.cost(row, row.name, loadStream), 1/row.stream)
 		}
-		// What the setting cannot speed up must not pay much for it.
 		switch row.name {
-		case "dnet/host":
+		case "served/overlay":
+			atMost(row.name+", a new connection", m.cost(row, row.name, loadConnect), 1.7)
+		case "dnet/outbound":
+			nearNetavark(row, loadTCP, 0.02)
+		case "dnet/host": // what the setting cannot speed up must not pay much for it
 			atMost(row.cached(), m.cost(row, row.cached(), loadTCP), m.cost(row, row.name, loadTCP)+0.05)
 		case "dnet/port":
+			nearNetavark(row, loadTCP, 0.02)
+			nearNetavark(row, loadHTTP, 0.04)
 			atMost(row.cached()+", HTTP", m.cost(row, row.cached(), loadHTTP), 0.95)
 			atMost(row.cached()+", a connection for each request", m.cost(row, row.cached(), loadConnections), m.cost(row, row.name, loadConnections)+0.15)
 		}
