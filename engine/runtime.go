@@ -38,5 +38,6 @@ func (e Inside) EditContainer(ctx context.Context, sb *Sandbox, edit func(*Sandb
 		}
 		return change, nil
 	})
+	e.core.WidenInterfaces(sb.ID) // the runtime may have configured an interface, even if no record changes
 	return named("refresh "+subject(core.OfSandbox(sb)), err)
 }

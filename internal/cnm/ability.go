@@ -45,6 +45,8 @@ const (
 	CanPortAffinity
 	// CanProxyIPv6 is publishing a service at [::], and reporting RemoteEndpoint.OtherPolicies.
 	CanProxyIPv6
+	// CanWideGateway is taking packets from the outside that exceed the overlay's MTU, with OptOneInterface.
+	CanWideGateway
 
 	abilities // their number
 )
@@ -84,6 +86,7 @@ func (a Ability) Format() int {
 		CanAdoptServices: format060,
 		CanPortAffinity:  format060,
 		CanProxyIPv6:     format060,
+		CanWideGateway:   format060,
 	}[a]
 }
 

@@ -3,6 +3,7 @@ package core
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -88,6 +89,15 @@ func (c *Core) ResizeInterfaces() {
 	}
 }
 
+// WidenInterfaces queues that update for one container, if it is on a network with one_interface. Call it once Docker has
+// configured the interface, which has the overlay's MTU until then.
+func (c *Core) WidenInterfaces(sandboxID string) {
+	v := c.View()
+	if slices.ContainsFunc(v.Members(sandboxID), func(ep *cnm.Endpoint) bool { return v.Network(ep.NetworkID).OneInterface() }) {
+		c.queueResize(v.Sandbox(sandboxID))
+	}
+}
+
 func (c *Core) queueResize(sb *cnm.Sandbox) {
 	if sb != nil && !sb.Namespace.Entered() && sb.NamespacePath() != "" {
 		c.Queue.Add(kindResize, sb.ID)
@@ -123,19 +133,58 @@ func (c *Core) resize(ctx context.Context, sb *cnm.Sandbox) error {
 		return err
 	}
 	var changes netstate.Changes
-	for _, want := range linksOf(wanted) {
-		for _, link := range linksOf(found) {
-			tunneled := slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
-				n := v.Network(ep.NetworkID)
-				return ep.MAC == link.MAC && n != nil && n.TunnelID != 0
-			})
-			if want.Handover && link.MAC == want.MAC && link.MTU != want.MTU && tunneled {
-				resized := netstate.Link{Name: link.Name, Kind: netstate.Existing, MTU: want.MTU}
-				changes = append(changes, netstate.Change{Verb: netstate.Update, Owner: sb.Owner(), Namespace: namespace, Object: resized})
-			}
+	for _, ep := range v.Members(sb.ID) {
+		if n := v.Network(ep.NetworkID); n == nil || n.TunnelID == 0 {
+			continue
+		}
+		for _, change := range resized(ep, linksOf(wanted), found) {
+			change.Owner, change.Namespace = sb.Owner(), namespace
+			changes = append(changes, change)
 		}
 	}
 	return c.host.Apply(ctx, changes)
+}
+
+// resized returns the changes to one endpoint's interface. An interface is handed over with the overlay's MTU. If its bridge
+// port is wider, that MTU moves to the routes to its subnets, and the interface gets the port's.
+func resized(ep *cnm.Endpoint, wanted []netstate.Link, found []netstate.Part) (changes netstate.Changes) {
+	links := linksOf(found)
+	moved := slices.IndexFunc(links, func(l netstate.Link) bool { return l.MAC == ep.MAC && l.Kind == netstate.Veth })
+	handed := slices.IndexFunc(wanted, func(l netstate.Link) bool { return l.Handover && l.Name == ep.Interface })
+	port := slices.IndexFunc(wanted, func(l netstate.Link) bool { return l.Peer.Name == ep.Interface })
+	if moved < 0 || handed < 0 || port < 0 {
+		return nil
+	}
+	link, mtu := links[moved], wanted[handed].MTU
+	var routes []netstate.Route
+	if wanted[port].MTU > mtu {
+		if routes = subnetRoutes(ep, link, mtu, found); len(routes) > 0 {
+			mtu = wanted[port].MTU
+		}
+	}
+	if link.MTU != mtu {
+		changes = append(changes, netstate.Change{Verb: netstate.Update, Object: netstate.Link{Name: link.Name, Kind: netstate.Existing, MTU: mtu}})
+	}
+	// The routes come last, because Linux changes the MTU of IPv6 routes along with their link's.
+	for _, route := range routes {
+		if link.MTU != mtu || !slices.ContainsFunc(found, func(p netstate.Part) bool { return slices.Contains(p.Routes, route) }) {
+			changes = append(changes, netstate.Change{Verb: netstate.Add, Object: route})
+		}
+	}
+	return changes
+}
+
+// subnetRoutes returns the routes for those of an endpoint's addresses that are in use on its interface.
+func subnetRoutes(ep *cnm.Endpoint, link netstate.Link, mtu int, found []netstate.Part) (routes []netstate.Route) {
+	for _, address := range []netip.Prefix{ep.IPv4, ep.IPv6} {
+		has := func(p netstate.Part) bool {
+			return slices.Contains(p.Addrs, netstate.Addr{Link: link.Name, Prefix: address})
+		}
+		if !link.Down && slices.ContainsFunc(found, has) {
+			routes = append(routes, netstate.SubnetRoutes(link.Name, address, mtu)...)
+		}
+	}
+	return routes
 }
 
 func linksOf(parts []netstate.Part) (out []netstate.Link) {

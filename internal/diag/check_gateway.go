@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
@@ -25,7 +26,7 @@ func (x *examination) checkMTU() (out []complaint) {
 			continue
 		}
 		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
-			add(fmt.Sprintf("network %q", n.Name), bridgeOf(x.records, n).Name, subnet.Pool.Prefix.Addr().Is6(), n.IsGateway() || n.Name == x.defaultNetwork)
+			add(fmt.Sprintf("network %q", n.Name), bridgeOf(x.records, n).Name, subnet.Pool.Prefix.Addr().Is6(), n.IsGateway() || n.Name == x.defaultNetwork || overlay.Wide(n))
 		}
 	}
 	for _, sb := range x.records.Sandboxes {
@@ -38,11 +39,18 @@ func (x *examination) checkMTU() (out []complaint) {
 	return out
 }
 
-// tooWide returns the finding for such a bridge. builtIn is true for a network that the user did not create.
+// tooWide returns the finding for such a bridge. builtIn is true for a network that the user did not create, and for an overlay's
+// gateway, whose MTU has no option of its own.
 func (x *examination) tooWide(subject string, bridge, uplink survey.Link, builtIn bool) complaint {
 	const datagrams = "%s; TCP's MSS is lowered to fit, but longer UDP datagrams may be lost"
 	what := fmt.Sprintf("%s has an MTU of %d, but uplink %q has only %d", subject, bridge.MTU, uplink.Name, uplink.MTU)
-	fix := fmt.Sprintf("re-create the network with the option com.docker.network.driver.mtu=%d", uplink.MTU)
+	fitting := uplink.MTU
+	for _, l := range x.machine.Host.Links {
+		if l.Master == bridge.Name && l.Kind == "vxlan" { // the option sets the tunnel's MTU too
+			fitting = min(fitting, l.MTU)
+		}
+	}
+	fix := fmt.Sprintf("re-create the network with the option com.docker.network.driver.mtu=%d", fitting)
 	switch {
 	case !x.filtered || !bridge.Clamped:
 		return warn(fix, "%s; connections may stall", what)

@@ -49,15 +49,16 @@ func (w *walk) mtuOf(link string) int {
 // longToService returns the MTU on the way to a published service's backends on other hosts, and what becomes of longer datagrams.
 func (w *walk) longToService(e engine.Inside) (mtu int, fate string) {
 	m := w.mesh
-	encrypted, narrow := e.Plan(m.service.Network).Encrypted, m.service.Network.OneInterface() && m.Address.Is4()
+	gatewayMTU := overlay.GatewayMTU(e.View(), m.service.Network)
+	encrypted, narrow := e.Plan(m.service.Network).Encrypted, gatewayMTU != 0 && m.Address.Is4()
 	mtu = overlay.IngressMTU(e.View().Self())
 	switch sender := hostAt(e, m.Source); {
 	case !encrypted && e.Self().Address.Is6():
 		return mtu, "it is lost between hosts that use IPv6 without encryption"
 	case narrow && w.from == placeContainer:
-		return overlay.GatewayMTU(e.View()), "with one_interface, a reply of that length from another host is lost; use the service's name"
+		return gatewayMTU, "with one_interface, a reply of that length from another host is lost; use the service's name"
 	case narrow && sender != "" && m.service.Ready[sender] > 0:
-		return overlay.GatewayMTU(e.View()), lostToOwnBackend
+		return gatewayMTU, lostToOwnBackend
 	}
 	return mtu, "it needs fragments on its way to another host, and may be lost where those or ICMP errors are dropped"
 }
@@ -66,8 +67,8 @@ func (w *walk) longToService(e engine.Inside) (mtu int, fate string) {
 func (w *walk) longToOutside(e engine.Inside) (mtu int, fate string) {
 	uplink := w.mtuOf(w.wayTaken.Link)
 	switch service, published := w.service(w.protocol, w.port, w.destination); {
-	case w.from == placeHost && published && w.destination.Is4() && service.Network.OneInterface() && len(service.Own) > 0 && hostAt(e, w.destination) != "":
-		return overlay.GatewayMTU(e.View()), lostToOwnBackend
+	case w.from == placeHost && published && w.destination.Is4() && len(service.Own) > 0 && hostAt(e, w.destination) != "":
+		return overlay.GatewayMTU(e.View(), service.Network), lostToOwnBackend
 	case w.from != placeContainer:
 	case w.destination.Is6() && w.machine.Sysctls[keyBridged6] == "1":
 		return min(uplink, w.mtuOf(w.in)), "with br_netfilter, its fragments are lost if a later link is narrower than the host's"

@@ -202,12 +202,20 @@ func tunnelPort(e *engine.Engine, n *cnm.Network) (port uint16) {
 	return port
 }
 
-// longest returns the MTU of an endpoint's interface, or zero if unknown. Both ends of a veth pair have the same MTU, so
-// it is also known for an interface that Docker has moved.
+// longest returns the MTU from an endpoint to the others of its network, or zero if unknown. That is the lowest MTU of its links and
+// routes. An interface that Docker has moved counts with the MTU that it was handed over with.
 func longest(e *engine.Engine, ep *cnm.Endpoint) (mtu int) {
+	lower := func(to int) {
+		if to != 0 && (mtu == 0 || to < mtu) {
+			mtu = to
+		}
+	}
 	for _, part := range e.Inside().Parts(ep.Owner()) {
 		for _, link := range part.Links {
-			mtu = max(mtu, link.MTU)
+			lower(link.MTU)
+		}
+		for _, route := range part.Routes {
+			lower(int(route.MTU))
 		}
 	}
 	return mtu

@@ -41,7 +41,7 @@ type Ingress struct {
 	// clamped to it.
 	MTU int
 	// BackendMTU is the lowest MTU of the overlay networks through which published ports can enter a backend, in bytes. It
-	// is zero if there is no such network.
+	// is zero if there is no such network, or if all of them take whatever fits a tunnel's link.
 	BackendMTU int
 	// Mask selects the bits of the connection mark that identify the other host of a forwarded connection. The mask
 	// must have at least two bits, and they must be contiguous.

@@ -29,6 +29,7 @@ type dnsSite struct {
 	manager *testhost.ServiceManager
 	// far has that container's address on each network, and farNamespace is its namespace.
 	far          map[string]string
+	farDaemon    string // the other host's API address
 	farNamespace string
 
 	mu sync.Mutex
@@ -62,7 +63,8 @@ func newDNSSite(t testing.TB) *dnsSite {
 
 	other := &firewallSite{clusterSite: &clusterSite{site: s.neighbor()}}
 	other.dnet = s.dnet
-	t.Setenv("DNET_HOST", "unix://"+other.folder+"/dnet.sock")
+	s.farDaemon = "unix://" + other.folder + "/dnet.sock"
+	t.Setenv("DNET_HOST", s.farDaemon)
 	other.startDaemon("--no-default-network")
 	t.Cleanup(func() { other.end(&other.dnetd, syscall.SIGTERM) })
 	other.dnetDo(strings.Fields(join)...)

@@ -179,26 +179,14 @@ func TestOneInterface(t *testing.T) {
 	if e := s.why(0, "host", pair[1].Addresses()[0], 80); e.Outcome != httpapi.OutcomeDropped || strings.Contains(e.Next, "host-access") {
 		t.Errorf("why, from the host to another host's container: %+v", e)
 	}
-
-	// Outside traffic has the overlay's MTU. These datagrams fit the LAN but not the overlay, or neither.
-	echo(t, pair[0].Namespace(), 81)
-	for family := range 2 {
-		for _, to := range []string{at(lanAddress(0, family), 8000), at(lanAddress(0, family), 8080), at(lanAddress(1, family), 8080)} {
-			for _, size := range []int{1450, 4000} {
-				s.shell(outsideMachine, "ip route flush cache; ip -6 route flush cache")
-				wantEcho(t, s.outside, to, size)
-			}
-		}
-		wantEcho(t, s.Each[0].Host, at(lanAddress(1, family), 8080), 4000) // it returns to the client's own host
-		for _, size := range []int{1450, 4000} {
-			wantEcho(t, s.Each[1].Host, at(lanAddress(1, family), 8080), size) // to the host's own address
-		}
-	}
+	s.wantLongDatagrams(pair)
 }
 
-func echo(t *testing.T, namespace string, port int) {
+func echo(t *testing.T, namespace string, port int) { echoOn(t, namespace, "udp", port) }
+
+func echoOn(t *testing.T, namespace, network string, port int) {
 	var conn net.PacketConn
-	fixture.OK(t, kerneltest.Do(namespace, func() (err error) { conn, err = net.ListenPacket("udp", fmt.Sprint(":", port)); return err }))
+	fixture.OK(t, kerneltest.Do(namespace, func() (err error) { conn, err = net.ListenPacket(network, fmt.Sprint(":", port)); return err }))
 	t.Cleanup(func() { fixture.OK(t, conn.Close()) })
 	go func() {
 		for buffer := make([]byte, 8192); ; {

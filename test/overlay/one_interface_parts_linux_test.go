@@ -20,7 +20,7 @@ func TestGatewayOnlyByOption(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n.OneInterface() != want || (len(own[0].Addrs) == 1) != want || (len(n.HostAddresses()) == 1) != want || own[0].Links[0].MTU != 1450 {
+		if n.OneInterface() != want || (len(own[0].Addrs) == 1) != want || (len(n.HostAddresses()) == 1) != want || own[0].Links[0].MTU != map[bool]int{false: 1450, true: 1500}[want] {
 			t.Errorf("%q: the host has %v on %v", value, own[0].Addrs, own[0].Links[0])
 		}
 		if fast := netstate.FastPaths(own, func(owner string) netstate.Clearance { return netstate.Clearances(own)[owner] }); len(fast) != 1 || len(fast[0].FastPaths) != 2 {

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/rig"
 )
@@ -88,6 +89,12 @@ func TestOneInterfaceBesideEarlierRelease(t *testing.T) {
 		for _, n := range h.Shared.Networks() {
 			if (n.Schema > 5) != (n.Name == "app") {
 				c.T.Errorf("network %s is stored in format %d", n.Name, n.Schema)
+			}
+		}
+		for _, format := range []int{7, 6} {
+			setFormat(format)
+			if mtu := overlay.GatewayMTU(h.View(), h.View().Networks()...); (mtu != 0) != (format == 6) {
+				c.T.Errorf("beside a host of format %d, the narrowest gateway has the MTU %d", format, mtu)
 			}
 		}
 	})

@@ -177,6 +177,12 @@ func ParseBits(text string) (uint64, error) {
 	return n * factor, nil
 }
 
+// Passing returns b with a burst that holds a packet of the given MTU. The shaper drops longer packets.
+func (b Bandwidth) Passing(mtu int) Bandwidth {
+	b.Burst = max(b.Burst, uint32(mtu+headerLength))
+	return b
+}
+
 // Limits returns the rate limit to install on link, or nil if b is unlimited. To limit incoming traffic, set the
 // through parameter to the name of the IFB link on which that traffic is shaped.
 func (b Bandwidth) Limits(link, through string) []netstate.Limit {

@@ -25,19 +25,6 @@ func parseOneInterface(decoder *label.Decoder, n *cnm.Network) bool {
 	return on
 }
 
-// GatewayMTU returns the lowest MTU of the networks with one_interface, or zero if there are none.
-func GatewayMTU(v *cnm.View) (mtu int) {
-	for _, n := range v.Tunneled() {
-		if !n.OneInterface() {
-			continue
-		}
-		if o, err := (host{v.Self()}).parse(n); err == nil && (mtu == 0 || o.mtu < mtu) {
-			mtu = o.mtu
-		}
-	}
-	return mtu
-}
-
 // asBridge returns the record of the bridge network that has n's ID and subnets, and default options.
 func asBridge(n *cnm.Network) *cnm.Network {
 	out := *n
@@ -52,7 +39,7 @@ func (d *Driver) gatewayPart(self *cnm.Self, n *cnm.Network, o options) (netstat
 		return netstate.Part{}, err
 	}
 	own := parts[0]
-	own.Links[0].MTU = o.mtu
+	own.Links[0].MTU = host{self}.linkMTU(o)
 	mac, tunnel := own.Links[0].MAC, tunnelName(n.ID, 0)
 	own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.LocalGateway, Link: tunnel, MAC: mac})
 	addresses := n.HostAddresses()

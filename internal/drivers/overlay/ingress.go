@@ -110,7 +110,9 @@ func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 			// host's tunnel address.
 			hop := nextHop(address)
 			part.Routes = append(part.Routes, netstate.Route{Destination: netip.PrefixFrom(address, address.BitLen()), Gateway: hop, Link: link})
-			part.Routes = append(part.Routes, netstate.NarrowRoute(address, hop, link))
+			if !h.Wide {
+				part.Routes = append(part.Routes, netstate.NarrowRoute(address, hop, link))
+			}
 			part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: link, IP: hop, MAC: mac})
 		}
 	}

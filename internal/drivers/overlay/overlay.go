@@ -59,7 +59,10 @@ type host struct{ *cnm.Self }
 
 // options holds an overlay network's parsed options.
 type options struct {
+	// mtu is the overlay's MTU: that of packets between containers.
 	mtu int
+	// wide is true if traffic to and from the outside may exceed mtu.
+	wide bool
 	// tunnelID is the VNI that the options specify, or zero if they specify none.
 	tunnelID int
 	// A swarm network has one VNI per subnet. moreTunnelIDs holds the VNIs of the second and later subnets.
@@ -83,22 +86,15 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 		decoder.Refuse(optDirect, "it unset outside a swarm: service backends already see the client's address")
 	}
 	o.mtu = linkoption.MTU(decoder, optMTU, n.EnableIPv6)
+	automaticMTU := o.mtu == 0
 	if n.Dynamic {
 		o.mtu = clusterMTU(o.mtu, o.channeled)
-	} else if o.mtu == 0 {
-		switch {
-		case o.encrypted:
-			o.mtu = c.encryptedMTU() - overhead6
-		case c.Address.Is6():
-			o.mtu = c.pathMTU() - overhead6
-		default:
-			o.mtu = c.pathMTU() - overhead4
-		}
-		if n.EnableIPv6 { // IPv6 needs 1280 bytes, even if the tunnel's packets must then be fragmented
-			o.mtu = max(o.mtu, netstate.LeastIPv6MTU)
-		}
+	} else if automaticMTU {
+		o.mtu = c.automaticMTU(o.encrypted, n.EnableIPv6)
 	}
 	o.multicast, o.oneInterface = decoder.Bool(optMulticast, false), parseOneInterface(decoder, n)
+	// A route's MTU does not bind all broadcasts and multicast, so a network that tunnels those needs it on the interface.
+	o.wide = o.oneInterface && automaticMTU && !o.multicast
 	if !n.Dynamic {
 		o.tunnelID = decoder.Int(optTunnelID, 1, cnm.LastNetworkTunnelID, 0)
 	} else if ids, valid := TunnelIDs(n.Options); !valid {
@@ -329,21 +325,22 @@ func (d *Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbo
 	if ipv6 {
 		port.Addresses = append(port.Addresses, linkoption.LinkLocal(ep.MAC))
 	}
+	portMTU, ownMTU, routes := host{self}.sizeVeth(o, ep, sandbox)
 	return []netstate.Part{
 		{
 			Owner: ep.Owner(), Intents: port.Intents(), Sysctls: linkoption.PortSysctls(hostLink),
 			Links: []netstate.Link{{
-				Name: hostLink, Kind: netstate.Veth, MTU: o.mtu, Master: bridgeName(n.ID), NoIPv6: true, Hairpin: hairpin,
+				Name: hostLink, Kind: netstate.Veth, MTU: portMTU, Master: bridgeName(n.ID), NoIPv6: true, Hairpin: hairpin,
 				Peer: netstate.Peer{Namespace: sandbox.Namespace.Path, Name: ep.Interface},
 			}},
-			Limits: options.Ingress.Limits(hostLink, ""),
+			Limits: options.Ingress.Passing(portMTU).Limits(hostLink, ""),
 		},
 		{
 			Owner: ep.Owner(), Namespace: sandbox.Namespace.Path,
-			Links:   []netstate.Link{{Name: ep.Interface, Kind: netstate.Veth, MAC: ep.MAC, MTU: o.mtu, NoIPv6: !ipv6}},
+			Links:   []netstate.Link{{Name: ep.Interface, Kind: netstate.Veth, MAC: ep.MAC, MTU: ownMTU, NoIPv6: !ipv6}},
 			Addrs:   linkoption.Addresses(ep),
-			Routes:  routeSubnets(n, ep),
-			Limits:  options.Egress.Limits(ep.Interface, ""),
+			Routes:  append(routeSubnets(n, ep), routes...),
+			Limits:  options.Egress.Passing(portMTU).Limits(ep.Interface, ""),
 			Sysctls: append(linkoption.Sysctls(ep.Interface, ipv6), options.Sysctls(ep.Interface)...),
 		},
 	}, nil

@@ -22,11 +22,12 @@ func needsTunnel(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic }
 func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cnm.IngressTunnel, error) {
 	var out []cnm.IngressTunnel
 	numbers, networks := f.numbers(), f.Core.View().Networks()
+	wide := overlaydriver.GatewayMTU(f.Core.View(), networks...) == 0
 	for _, encrypted := range []bool{false, true} {
 		h := cnm.IngressTunnel{Encrypted: encrypted, Idle: true}
 		for _, s := range all {
 			if s.network.TunnelID != 0 && f.Drivers.PlanOf(s.network).Encrypted == encrypted {
-				h.Idle = false
+				h.Idle, h.Wide = false, wide
 				h.IPv6 = h.IPv6 || slices.ContainsFunc(s.members, func(m member) bool { return m.reached[six] })
 			}
 		}
@@ -141,11 +142,14 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 	if len(wanted) == 0 {
 		return netstate.Ingress{}
 	}
-	out := netstate.Ingress{MTU: overlaydriver.IngressMTU(v.Self()), BackendMTU: overlaydriver.GatewayMTU(v), Mask: f.Mask, IPv4Only: true}
+	out := netstate.Ingress{MTU: overlaydriver.IngressMTU(v.Self()), BackendMTU: overlaydriver.GatewayMTU(v, v.Tunneled()...), Mask: f.Mask, IPv4Only: true}
 	numbers := make(map[end]int)
 	for _, h := range tunnels {
 		if h.Idle {
 			continue
+		}
+		if h.Wide { // even if a narrow network has just appeared: its rules must wait for their routes
+			out.BackendMTU = 0
 		}
 		out.Links, out.IPv4Only = append(out.Links, h.Link()), out.IPv4Only && !h.IPv6
 		for _, host := range h.Hosts {

@@ -48,6 +48,7 @@ func withRoutesOf(current, wanted []cnm.IngressTunnel) []cnm.IngressTunnel {
 			out[i] = old
 		default:
 			out[i].IPv6 = out[i].IPv6 || old.IPv6
+			out[i].Wide = out[i].Wide && old.Wide
 		}
 	}
 	return out

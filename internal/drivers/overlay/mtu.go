@@ -1,0 +1,70 @@
+package overlay
+
+import (
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// automaticMTU returns the overlay's MTU for a network without the option.
+func (c host) automaticMTU(encrypted, ipv6 bool) (mtu int) {
+	switch {
+	case encrypted:
+		mtu = c.encryptedMTU() - overhead6
+	case c.Address.Is6():
+		mtu = c.pathMTU() - overhead6
+	default:
+		mtu = c.pathMTU() - overhead4
+	}
+	if ipv6 { // IPv6 needs 1280 bytes, even if the tunnel's packets must then be fragmented
+		return max(mtu, netstate.LeastIPv6MTU)
+	}
+	return mtu
+}
+
+// linkMTU returns the MTU of a network's bridge and veths. A wide network takes every packet that an ingress tunnel can bring,
+// and its containers have the overlay's MTU on their routes to the subnet.
+func (c host) linkMTU(o options) int {
+	if o.wide {
+		return c.ingressLinkMTU()
+	}
+	return o.mtu
+}
+
+// sizeVeth returns the MTUs of an endpoint's bridge port and of its own interface, and the routes that a wide interface needs.
+func (c host) sizeVeth(o options, ep *cnm.Endpoint, sandbox *cnm.Sandbox) (port, own int, routes []netstate.Route) {
+	switch wide := c.linkMTU(o); {
+	case !o.wide || sandbox.Access.Kind != "":
+		return o.mtu, o.mtu, nil
+	case sandbox.Namespace.Kind == cnm.Handover: // Docker cannot add the routes; see core.Core.WidenInterfaces
+		return wide, o.mtu, nil
+	default:
+		return wide, wide, append(netstate.SubnetRoutes(ep.Interface, ep.IPv4, o.mtu), netstate.SubnetRoutes(ep.Interface, ep.IPv6, o.mtu)...)
+	}
+}
+
+// Wide reports whether a network's bridge has a higher MTU than its tunnel, for traffic to and from the outside.
+func Wide(n *cnm.Network) bool {
+	if !n.OneInterface() {
+		return false
+	}
+	o, err := host{&cnm.Self{}}.parse(n)
+	return err == nil && o.wide
+}
+
+// GatewayMTU returns the lowest MTU of those given networks whose gateway has only the overlay's MTU on some host, or zero
+// if there are none.
+func GatewayMTU(v *cnm.View, networks ...*cnm.Network) (mtu int) {
+	for _, n := range networks {
+		if !n.OneInterface() {
+			continue
+		}
+		o, err := host{v.Self()}.parse(n)
+		if err != nil || (o.wide && len(cnm.HostsWithout(v, cnm.CanWideGateway)) == 0) {
+			continue
+		}
+		if mtu == 0 || o.mtu < mtu {
+			mtu = o.mtu
+		}
+	}
+	return mtu
+}
