@@ -34,7 +34,8 @@ func (f *fastPaths) observe(ctx context.Context, conn *rtnl.Conn, p *picture) er
 		if attached || len(own) > 0 {
 			found = p.fastPath(link, own)
 			found.Aging = aging[index]
-			found.Damaged = found.Damaged || !attached || !running.learner || (isPort && !running.forwarder)
+			programsRun := attached && running.learner && (!isPort || running.forwarder)
+			found.Damaged = found.Damaged || !programsRun
 		} else if !has || (!isPort && link.Kind != string(netstate.Bridge)) {
 			continue
 		}
@@ -178,8 +179,8 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 			want = append(want, fastpath.Remote(to.MAC, link.Index, bridge))
 		}
 	}
-	out.Damaged = (out.Direct && hasQueue(link)) || (bridge != 0 && out.Bridge == "") ||
-		len(want) != len(there) || slices.ContainsFunc(want, func(e fastpath.Entry) bool { return !there[e] })
+	bypassesQueue, bridgeGone := out.Direct && hasQueue(link), bridge != 0 && out.Bridge == ""
+	out.Damaged = bypassesQueue || bridgeGone || len(want) != len(there) || slices.ContainsFunc(want, func(e fastpath.Entry) bool { return !there[e] })
 	return out
 }
 

@@ -87,7 +87,8 @@ func (s socket) readElements(set *nftables.Set) (elements, error) {
 }
 
 func sameValue(a, b nftables.SetElement) bool {
-	return slices.Equal(a.Val, b.Val) && (a.VerdictData == b.VerdictData || (a.VerdictData != nil && b.VerdictData != nil && *a.VerdictData == *b.VerdictData))
+	sameVerdict := a.VerdictData == b.VerdictData || (a.VerdictData != nil && b.VerdictData != nil && *a.VerdictData == *b.VerdictData)
+	return sameVerdict && slices.Equal(a.Val, b.Val)
 }
 
 func (e elements) some(keys []string) (out []nftables.SetElement) {

@@ -111,7 +111,8 @@ const maxName = 64
 // CheckName rejects plugin names that Docker would not find, or that would point outside Folder.
 func CheckName(name string) error {
 	plain := func(r rune) bool {
-		return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || strings.ContainsRune("_.-", r)
+		letter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+		return letter || (r >= '0' && r <= '9') || strings.ContainsRune("_.-", r)
 	}
 	if name == "" || len(name) > maxName || strings.HasPrefix(name, ".") || strings.ContainsFunc(name, func(r rune) bool { return !plain(r) }) {
 		return cnm.E(fmt.Sprintf("plugin name %q", name), cnm.Invalid, fmt.Errorf(
