@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,19 +37,17 @@ func TestUpgrade(t *testing.T) {
 	stage(t, "under load", func(t *testing.T) {
 		c.connectAll(t)
 		t.Run("up to the previous release", func(t *testing.T) { c.change(t, "Upgrade", "LIBNETWORK_PREVIOUS_DEB") })
+		c.restrict(t)
+		layouts := c.layouts(t)
 		publish("LIBNETWORK_DEB")
 		t.Run("up", func(t *testing.T) { c.upgrade(t, "made-before-the-upgrade") })
 		t.Run("obstacles", c.obstacles)
-		t.Run("back", func(t *testing.T) { c.change(t, "Roll back", "LIBNETWORK_PREVIOUS_DEB") })
+		t.Run("back", func(t *testing.T) { c.rollBack(t, layouts) })
 		for _, h := range c.hosts {
 			h.Run(t, "apt upgrade -y | grep 'Not Upgrading: 1'; apt-mark unhold libnetwork-dnet")
 		}
 		t.Run("up again", func(t *testing.T) { c.upgrade(t, "made-after-the-rollback") })
 		c.hosts[2].Run(t, "dnet stop cache1")
-	})
-	stage(t, "policy", func(t *testing.T) {
-		c.restrict(t)
-		c.awaitHealthy(t)
 	})
 	stage(t, "power cut", c.bootTogether)
 	stage(t, "purge", func(t *testing.T) { c.purge(t, before) })
@@ -90,7 +89,8 @@ type upgrades struct {
 
 func (c *upgrades) connectAll(t *testing.T) {
 	c.awaitMembers(t)
-	c.toNginx = c.ways(t)
+	ways := c.ways(t)
+	c.toNginx = []way{ways[0], ways[3]} // the port of host1 and the VIP on host2, which both lead to all hosts
 	c.hosts[2].Run(t, `dnet run -d --network shop --name cache1 --service cache --publish-service 6380:6379 -- redis-server --protected-mode no`)
 	for _, h := range c.hosts {
 		c.connections = append(c.connections, h.connect(t, "redis"), h.connect(t, "cache"), h.connectFromOutside(t, "6380"))
@@ -134,9 +134,34 @@ func (c *upgrades) upgrade(t *testing.T, network string) {
 	h := c.hosts[0]
 	h.Run(t, "dnet network create "+network)
 	c.change(t, "Upgrade", "LIBNETWORK_DEB")
+	c.checkPolicy(t)
 	h.Run(t, "grep -q "+network+" "+recordCopy+"; dnet network rm "+network)
 	if got := h.Run(t, "dnet cluster ls | awk 'NR > 1 {print $NF}' | uniq"); got != records.Release {
 		t.Errorf("the hosts' releases are %q", got)
+	}
+}
+
+// layouts names the nftables objects and eBPF filters of each host, and of its nginx container.
+func (c *upgrades) layouts(t *testing.T) (out []string) {
+	for _, h := range c.hosts {
+		names := h.Run(t, `for pid in 1 $(pgrep --oldest --exact nginx); do
+				nsenter --target $pid --net nft --terse list ruleset 2>/dev/null |
+					awk '$1 == "table" {table = $2 " " $3} table ~ /libnetwork/ && $1 ~ /^(chain|set|map)$/ {print table, $1, $2}'
+			done
+			for link in $(ls /sys/class/net); do tc filter show dev $link ingress; tc filter show dev $link egress; done | grep -o 'libnetwork[^ ]*' | sort -u`)
+		for name := range strings.SplitSeq(names, "\n") {
+			out = append(out, h.name+": "+name)
+		}
+	}
+	return out
+}
+
+// rollBack goes to the previous release, which must take over or delete all that this one has put into the kernel.
+func (c *upgrades) rollBack(t *testing.T, layouts []string) {
+	c.change(t, "Roll back", "LIBNETWORK_PREVIOUS_DEB")
+	c.checkPolicy(t)
+	if left := slices.DeleteFunc(c.layouts(t), func(name string) bool { return slices.Contains(layouts, name) }); len(left) > 0 {
+		t.Errorf("the previous release did not have these before:\n%s", strings.Join(left, "\n"))
 	}
 }
 
