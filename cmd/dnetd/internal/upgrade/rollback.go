@@ -51,7 +51,7 @@ func CheckRollback(h Host) []httpapi.Finding {
 	}
 	v := h.Engine.View()
 	for _, n := range v.Networks() {
-		r.require(fmt.Sprintf("network %q", n.Name), n.Requirements())
+		r.network(n)
 		for _, ep := range v.EndpointsOf(n.ID) {
 			name := ep.Name
 			if sb := v.Sandbox(ep.SandboxID); sb != nil {
@@ -102,6 +102,14 @@ func (r report) require(subject string, all []cnm.Requirement) {
 			r.add(httpapi.LevelError, "remove it from the service or network, and from the labels and files that ask for it",
 				"%s has %s, which %s does not support", subject, needed.Option, previous)
 		}
+	}
+}
+
+func (r report) network(n *cnm.Network) {
+	r.require(fmt.Sprintf("network %q", n.Name), n.Requirements())
+	if n.OneInterface() {
+		r.add(httpapi.LevelWarning, "restart its Docker containers after the rollback, or their routes may keep today's MTU",
+			"network %q has %s, with which %s has only the overlay's MTU to the outside", n.Name, cnm.OptOneInterface, previous)
 	}
 }
 

@@ -36,6 +36,7 @@ var reported = map[string]string{
 	"setting DockerAPI":       `error f.toml has the setting "dockerapi"`,
 	"ability CanProxyIPv6":    `error "web" on network "shop" has the service port [::]:8080`,
 	"ability CanPortAffinity": `warning service "web" on network "shop" has session affinity`,
+	"ability CanWideGateway":  `warning network "one" has one_interface`,
 	"label labelAffinity":     `error container "sticky" has the label`,
 	"option server.optHolder": `error container "db" has the option "holder"`,
 	"option server.optIP":     `or "ip" on network "shop"`,
@@ -52,6 +53,7 @@ var harmless = map[string]string{
 	"field runtime.host":         "the runtime reports it again",
 	"field runtime.stopping":     "it lasts until the container has stopped",
 	"field service.stopping":     "it lasts until the container has stopped",
+	"field ingress_tunnel.wide":  "it is computed again at each start",
 	"field listing":              "only with dockerapi",
 }
 
@@ -136,9 +138,11 @@ func TestCheckRollback(t *testing.T) {
 		Settings: func() (*configfile.File, string, error) { return settings, "f.toml", failure },
 		Labelled: func(string) ([]string, error) { return labelled, failure },
 	}
+	overlay := make(report) // this engine has no cluster
+	overlay.network(&cnm.Network{Name: "one", Driver: "overlay", Options: map[string]string{cnm.OptOneInterface: "true"}})
 	want := func(parts ...string) {
 		t.Helper()
-		findings := CheckRollback(h)
+		findings := slices.AppendSeq(CheckRollback(h), maps.Keys(overlay))
 		for _, part := range parts {
 			if !slices.ContainsFunc(findings, func(f httpapi.Finding) bool { return strings.Contains(f.Level+" "+f.Message, part) }) {
 				t.Errorf("no finding has %q: %+v", part, findings)
