@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -135,17 +134,9 @@ func (r *rack) measure(only *regexp.Regexp) map[string]*probe {
 			}
 		}
 	}
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	var all, one unix.CPUSet
-	ok(r.b, unix.SchedGetaffinity(0, &all))
-	for cpu := 0; one.Count() == 0; cpu++ {
-		if all.IsSet(cpu) {
-			one.Set(cpu)
-		}
-	}
-	ok(r.b, unix.SchedSetaffinity(0, &one))
-	defer func() { ok(r.b, unix.SchedSetaffinity(0, &all)) }()
+	unpin, err := pinThread()
+	ok(r.b, err)
+	defer unpin()
 	const trips, connections, roundsPerStream = 200, 20, 4
 	names, clocks := slices.Collect(maps.Keys(probes)), cpuClocks()
 	for round := range *pathRounds {

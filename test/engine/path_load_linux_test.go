@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -144,6 +145,24 @@ func receiveByte(fd int, one []byte) error {
 	}
 }
 
+// pinThread keeps the goroutine on the first CPU that it may use.
+func pinThread() (unpin func(), _ error) {
+	runtime.LockOSThread()
+	var all, one unix.CPUSet
+	if err := unix.SchedGetaffinity(0, &all); err != nil {
+		return nil, err
+	}
+	for cpu := 0; one.Count() == 0; cpu++ {
+		if all.IsSet(cpu) {
+			one.Set(cpu)
+		}
+	}
+	return func() {
+		_ = unix.SchedSetaffinity(0, &all) // it had these before
+		runtime.UnlockOSThread()
+	}, unix.SchedSetaffinity(0, &one)
+}
+
 func roundTrip(client, server int, peer unix.Sockaddr, one []byte) error {
 	return errors.Join(unix.Sendto(client, one, 0, nil), receiveByte(server, one), unix.Sendto(server, one, 0, peer), receiveByte(client, one))
 }
@@ -167,6 +186,11 @@ func (p *probe) trips(count int) error {
 func (p *probe) connections(count int) error {
 	took := make([]float64, count)
 	err := kerneltest.Do(p.namespace, func() error {
+		unpin, err := pinThread()
+		if err != nil {
+			return err
+		}
+		defer unpin()
 		for i := range took {
 			start := time.Now()
 			if err := p.connectOnce(); err != nil {
