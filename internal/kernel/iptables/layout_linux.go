@@ -181,7 +181,7 @@ func (f family) chains(table string) []string {
 func (f family) jumps(table string, operators bool) []rule {
 	switch table {
 	case tableRaw:
-		return []rule{to(tableRaw, builtinPrerouting, "", chainRaw).first()}
+		return []rule{to(tableRaw, builtinPrerouting, "-d "+f.loopback, chainRaw).first()}
 	case tableFilter:
 		jumps := []rule{to(tableFilter, builtinForward, "", chainForward).first(), to(tableFilter, builtinOutput, "", chainReset).first()}
 		if operators {
@@ -233,7 +233,11 @@ func (o Options) translating(f family) []rule {
 func (o Options) layout(f family) string {
 	hash := sha256.New()
 	for _, table := range f.tables() {
-		_, _ = fmt.Fprintln(hash, f.chains(table), f.jumps(table, true))
+		jumps := f.jumps(table, true)
+		for i := range jumps {
+			jumps[i].match = "" // it only saves time, which is no reason to rebuild the rules of a running host
+		}
+		_, _ = fmt.Fprintln(hash, f.chains(table), jumps)
 	}
 	_, _ = fmt.Fprintln(hash, o.static(f))
 	// Also hash the rules of some sample intents. iptables deletes a rule by its exact text, so the hash must change

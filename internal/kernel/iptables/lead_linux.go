@@ -4,18 +4,21 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // This file keeps our inbound policies effective next to Docker. Docker inserts rules at the top of FORWARD that accept
 // all traffic from Docker's bridges, even traffic to our bridges. If those rules precede the jump to our forward chain,
-// we insert extra jumps above them, so that our inbound policies see the traffic first. We cannot move the jump to our
+// we insert an extra jump above them, so that our inbound policies see the traffic first. We cannot move the jump to our
 // forward chain up instead, because that chain accepts packets that Docker 28 would drop.
 
 // Docker's chains. Since version 28, DOCKER-BRIDGE holds the jumps to DOCKER.
 const chainDocker, chainDockerBridge = "DOCKER", "DOCKER-BRIDGE"
+
+// chainLead holds the jumps for each of Docker's bridges, so that established connections pass one rule however many bridges
+// there are. It exists only while it is needed, and is not part of the layout.
+const chainLead = "LEAD"
 
 // leadComment returns the iptables comment for the jumps that we insert above Docker's rules in FORWARD. The comments on
 // all our jumps share the prefix staticMark, so that the jumps can be found and deleted together.
@@ -46,20 +49,20 @@ func dockerBridges(lines []line) (out []string) {
 // Docker's bridges. It returns "" if they are up to date.
 func (o Options) lead(f family, saved string) string {
 	chains, lines := parseSave(saved)
+	own := chainID{tableFilter, o.prefix() + chainLead}
 	var led []string
 	var old []line
 	found, overtaken, displaced := false, false, false
 	for _, l := range lines {
 		switch {
-		case l.table != tableFilter || l.chain != builtinForward:
-		case l.comment == o.leadComment():
-			old, displaced = append(old, l), displaced || overtaken
-			if l.target != chainUser {
-				led = append(led, l.linkAfter("-i"))
-			}
+		case l.chain == own.chain && l.target != chainUser:
+			led = append(led, l.linkAfter("-i"))
+		case chainID{l.table, l.chain} != chainID{tableFilter, builtinForward}:
+		case l.comment == o.leadComment(): // releases up to 0.5.0 have each bridge's jumps here
+			old, displaced = append(old, l), displaced || overtaken || l.target != own.chain
 		case l.target == o.prefix()+chainForward:
 			found = true
-		case strings.HasPrefix(l.target, chainDocker) && l.target != chainUser:
+		case dockerChain(l.target):
 			overtaken = overtaken || !found
 		}
 	}
@@ -67,21 +70,32 @@ func (o Options) lead(f family, saved string) string {
 	if found && overtaken {
 		bridges = dockerBridges(lines)
 	}
-	if !displaced && slices.Equal(bridges, led) {
+	if !displaced && slices.Equal(bridges, led) && len(old) == min(len(bridges), 1) {
 		return ""
 	}
 	s := newScript(o, f)
+	s.empty(own)
 	for _, l := range old {
 		s.add(tableFilter, "-D", l.spec)
 	}
-	for _, bridge := range slices.Backward(bridges) {
-		match := "-i " + bridge + " -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT"
-		s.put(to(tableFilter, builtinForward, match, chainInbound).first(), o.leadComment())
-		if chains[chainID{tableFilter, chainUser}] {
-			s.put(does(tableFilter, builtinForward, match, chainUser).first(), o.leadComment())
-		}
-	}
+	s.lead(bridges, chains[chainID{tableFilter, chainUser}])
 	return s.String()
+}
+
+// lead fills the empty chainLead and jumps to it, or deletes it if there are no bridges. operators says that DOCKER-USER exists.
+func (s *script) lead(bridges []string, operators bool) {
+	if len(bridges) == 0 {
+		s.add(tableFilter, "-X", s.prefix+chainLead)
+		return
+	}
+	comment := s.options.leadComment()
+	for _, bridge := range bridges {
+		if operators {
+			s.put(does(tableFilter, chainLead, "-i "+bridge, chainUser), comment)
+		}
+		s.put(to(tableFilter, chainLead, "-i "+bridge, chainInbound), comment)
+	}
+	s.put(to(tableFilter, builtinForward, "-m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT", chainLead).first(), comment)
 }
 
 // KeepLead updates the jumps that precede Docker's rules in FORWARD, if Observe has found them outdated.

@@ -1,6 +1,7 @@
 package iptables_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -25,6 +26,7 @@ func TestDockerStartsLast(t *testing.T) {
 			return s.saved()
 		}
 		var foreign string
+		leading := regexp.MustCompile(`-A FORWARD .*layout lead.* -j (\S+)LEAD`)
 		for number := 2; number <= 3; number++ {
 			var link string
 			foreign, link = container(t, s.namespace, number)
@@ -32,14 +34,23 @@ func TestDockerStartsLast(t *testing.T) {
 			if ask(foreign, "tcp", "10.9.1.2:80", kerneltest.Limit) == "" {
 				t.Fatalf("%s: Docker's rule has no effect", link)
 			}
-			if first := keepLead(); first != keepLead() || strings.Count(first, "layout lead") != 2*(number-1) {
-				t.Errorf("%s: want two lasting jumps for each bridge:\n%s", link, first)
+			if first := keepLead(); first != keepLead() || strings.Count(first, "layout lead") != 1+2*(number-1) || len(leading.FindAllString(first, -1)) != 1 {
+				t.Errorf("%s: want one lasting jump in FORWARD, and two behind it for each bridge:\n%s", link, first)
 			}
 			if got := ask(foreign, "tcp", "10.9.1.2:80", silence); got != "" {
 				t.Errorf("%s: an unpublished port answers %q", link, got)
 			}
 			if ask(foreign, "tcp", "10.9.1.1:8080", kerneltest.Limit) == "" {
 				t.Errorf("%s: the published port does not answer", link)
+			}
+		}
+		want := keepLead()
+		jump := leading.FindStringSubmatch(want)
+		earlier := strings.NewReplacer("-A FORWARD", "-R FORWARD 1 -i br-3", ".LEAD", ".IN").Replace(jump[0]) // as release 0.5.0 has it
+		for _, change := range []string{"-D FORWARD 1", "-F " + jump[1] + "LEAD", earlier} {
+			s.restore("iptables", "*filter\n"+change+"\nCOMMIT\n")
+			if got := keepLead(); got != want {
+				t.Errorf("after iptables %s:\n%s", change, got)
 			}
 		}
 		s.run("iptables -A DOCKER-USER -i br-3 -j ACCEPT")
