@@ -42,6 +42,8 @@ type ingressVariant struct {
 	floating, filtered bool
 	// unused is true for the IPv6 table while all services are IPv4-only.
 	unused bool
+	// alone is true while there is no other host to exchange packets with.
+	alone bool
 }
 
 const (
@@ -51,7 +53,9 @@ const (
 	chainDecideIn  = "decide-in"
 	chainBack      = "back"
 	chainTrue      = "true-source"
-	chainReturning = "returning"
+	chainReturning = "from-tunnel"
+	chainThrough   = "forward"
+	chainLeave     = "leave"
 )
 
 // icmp6TooBig is the ICMPv6 type of Packet Too Big (RFC 4443 section 3.2).
@@ -84,21 +88,31 @@ func newIngressLayout(f family, v ingressVariant) ingressLayout {
 	l.chains = append(l.chains, l.routing()...)
 	l.chains = append(l.chains, l.restoring(v.mtu)...)
 	if v.zones {
-		l.chains = append(l.chains, l.returning())
+		l.chains = append(l.chains, l.returning(), base("returning", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
+			static("choose the conntrack zone of packets from tunnels", l.over(expr.MetaKeyIIFNAME), goTo(chainReturning))))
 	}
 	if v.floating {
 		l.addFloating()
 	}
-	if v.unused {
-		// Keep just one base chain. It drops new connections from an ingress tunnel, in case IPv6 is enabled on the
-		// tunnel, and sees only the first packet of each connection.
-		l.chains = slices.DeleteFunc(l.chains, func(c chain) bool { return c.hook != nil && c.name != chainDecideIn })
-	}
+	l.chains = slices.DeleteFunc(l.chains, v.omits)
 	if v.filtered {
 		l.addClientFilter(Options{Table: v.filter}, 0, f)
 	}
 	l.layout = l.withCachedMark()
 	return l
+}
+
+// omits reports whether a chain is a base chain without work. It would cost every packet of the host.
+func (v ingressVariant) omits(c chain) bool {
+	switch {
+	case c.hook == nil:
+		return false
+	case v.unused: // the remaining chain drops new connections from a tunnel, in case IPv6 is enabled on it
+		return c.name != chainDecideIn
+	case v.alone: // the remaining filter chains set and clear the mark for Docker's firewall
+		return c.kind != nftables.ChainTypeNAT && c.name != chainThrough && c.name != chainLeave
+	}
+	return false
 }
 
 // lastHost returns the highest host number that needs chains. It rounds up to the next power of two, so that adding a
@@ -185,7 +199,6 @@ const returningZone = 0x6c6e
 // part of the outgoing connection, and apply no DNAT.
 func (l ingressLayout) returning() chain {
 	rules := []rule{
-		static("skip packets that come from no tunnel", l.notOver(expr.MetaKeyIIFNAME), accept()),
 		static("use a separate conntrack zone for the host's own connections that return through a tunnel",
 			transport(), destinationPort(behindOne), inSet(setPorts), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
 		static("use a separate conntrack zone for the host's own connections to port ranges that return through a tunnel",
@@ -204,7 +217,7 @@ func (l ingressLayout) returning() chain {
 				icmp6(icmp6TooBig), quoted(l.destination), l.writeAddress(l.destination), toHost(), setOriginalZone(returningZone)),
 			static("restore the destination of Packet Too Big", icmp6(icmp6TooBig), quoted(l.source), l.writeAddress(l.destination)))
 	}
-	return base(chainReturning, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, rules...)
+	return chain{name: chainReturning, rules: rules}
 }
 
 // decide returns the chain that matches new connections to published ports.
@@ -230,11 +243,16 @@ func (l ingressLayout) take() chain {
 // deciding returns the base chains that pick a backend. They are of type nat, so they see only a connection's first
 // packet.
 func (l ingressLayout) deciding() []chain {
+	incoming := []rule{
+		static("DNAT for connections that another host forwards here", l.over(expr.MetaKeyIIFNAME), jump(chainBack)),
+		static("drop connections that another host forwards here if there is no local backend", l.over(expr.MetaKeyIIFNAME), drop()),
+		static("look up published services for other incoming connections", goTo(chainDecide)),
+	}
+	if l.variant.alone {
+		incoming = slices.Replace(incoming, 0, 2, static("drop connections from unknown hosts", l.over(expr.MetaKeyIIFNAME), drop()))
+	}
 	return []chain{
-		base(chainDecideIn, nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
-			static("DNAT for connections that another host forwards here", l.over(expr.MetaKeyIIFNAME), jump(chainBack)),
-			static("drop connections that another host forwards here if there is no local backend", l.over(expr.MetaKeyIIFNAME), drop()),
-			static("look up published services for other incoming connections", goTo(chainDecide))),
+		base(chainDecideIn, nftables.ChainHookPrerouting, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT, incoming...),
 		base("decide-out", nftables.ChainHookOutput, priorityOffset(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
 			static("leave loopback connections to the userland proxy", l.toLoopback(), accept()),
 			static("pick a backend for the userland proxy's connections to ports published on the loopback",
@@ -302,11 +320,11 @@ func (l ingressLayout) restoring(mtu int) []chain {
 			static("restore the destination that the client used", isOriginal(), l.originalDestination(), l.writeAddress(l.destination), accept()),
 			static("restore the client as the destination of replies", l.originalSource(), l.writeAddress(l.destination)),
 		})},
-		base("forward", nftables.ChainHookForward, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
+		base(chainThrough, nftables.ChainHookForward, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
 			static("handle forwarded packets of published services", l.marked(), goTo(forward))),
 		base("input", nftables.ChainHookInput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
 			static(fromTunnel, l.marked(), l.over(expr.MetaKeyIIFNAME), goTo(chainTrue))),
-		base("leave", nftables.ChainHookPostrouting, priorityOffset(nftables.ChainPriorityNATSource, 1), nftables.ChainTypeFilter,
+		base(chainLeave, nftables.ChainHookPostrouting, priorityOffset(nftables.ChainPriorityNATSource, 1), nftables.ChainTypeFilter,
 			static("handle outgoing packets of published services", l.marked(), goTo(leaving))),
 	}
 }

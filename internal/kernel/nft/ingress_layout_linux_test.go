@@ -11,6 +11,7 @@ import (
 func TestIngressLayoutIsReused(t *testing.T) {
 	i, f := Ingress{Table: "ingress"}, families()[0]
 	want := netstate.Ingress{Mask: 0xff00, MTU: 1400, Links: []string{"tunnel"}, Ports: []netstate.IngressPort{{Protocol: netstate.TCP, Port: 80}}}
+	want.Hosts = []netstate.IngressHost{{Number: 1}}
 	first := i.layout(f, &want)
 	want.Ports[0].IPv4, want.Hosts = make([]netstate.IngressSlot, netstate.IngressSlots), []netstate.IngressHost{{Number: 2}}
 	if i.layout(f, &want).table != first.table {

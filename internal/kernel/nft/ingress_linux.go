@@ -105,7 +105,7 @@ func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 	is6 := f.suffix == ipv6
 	v := ingressVariant{
 		table: i.Table, filter: i.Filter, links: want.Links, mask: want.Mask, mtu: want.MTU, backendMTU: want.BackendMTU, lastHost: lastHost(want.Hosts),
-		slottings: slottings(want.Ports), zones: !i.noZones, unused: want.IPv4Only && is6,
+		slottings: slottings(want.Ports), zones: !i.noZones, unused: want.IPv4Only && is6, alone: len(want.Hosts) == 0,
 		floating: slices.ContainsFunc(want.Ports, func(p netstate.IngressPort) bool { return p.Floating.IsValid() && p.Floating.Is6() == is6 }),
 		filtered: slices.ContainsFunc(want.Filters, func(filter netstate.Intent) bool { return filter.Is6() == is6 }),
 	}

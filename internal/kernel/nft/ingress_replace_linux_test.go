@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/kernel/nft"
@@ -123,5 +124,38 @@ func TestIngressRewrittenEqualsFresh(t *testing.T) {
 		if after := ingressHandles(m.hosts[0]); i > 0 && !slices.Equal(before, after) {
 			t.Fatalf("step %d: the tables were %q, and are %q", i, before, after)
 		}
+	}
+}
+
+// A host without peers has no base chains for its tunnels. They come and go without harm to its clients.
+func TestIngressOfAHostAlone(t *testing.T) {
+	m, table := newMesh(t, 2), &nft.Ingress{Table: "libnetwork-test-ingress"}
+	host, joined, alone := m.hosts[1], m.ingress(1), m.ingress(1)
+	alone.Hosts, alone.IPv4Only = nil, true
+	m.apply(t, 0, &nft.Ingress{Table: table.Table}, m.ingress(0))
+	m.apply(t, 1, table, alone)
+	refused, all := refusalsDuring(t, m.client, "192.0.2.2:8081", func() {
+		for range kerneltest.Count(1, 10) {
+			m.apply(t, 1, table, joined)
+			m.apply(t, 1, table, alone)
+		}
+	})
+	if refused > 0 {
+		t.Errorf("%d of %d connections were refused", refused, all)
+	}
+	want := []string{"ip ingress decide-in", "ip ingress decide-out", "ip ingress forward", "ip ingress leave", "ip6 ingress decide-in"}
+	if got := kerneltest.BaseChains(t, host.namespace); !slices.Equal(got, want) {
+		t.Errorf("the base chains are %q, want %q", got, want)
+	}
+	host.run("sysctl", "-qw", "net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.mesh.rp_filter=0")
+	if answer, err := kerneltest.Ask(m.client, "udp", "192.0.2.1:8080", 200*time.Millisecond); err == nil {
+		t.Errorf("through an unknown host: %q", answer)
+	}
+	m.apply(t, 1, table, joined)
+	if _, err := kerneltest.Ask(m.client, "udp", "192.0.2.1:8080", kerneltest.Limit); err != nil {
+		t.Errorf("through a host that has joined: %v", err)
+	}
+	if got := kerneltest.BaseChains(t, host.namespace); len(got) != 2*8 {
+		t.Errorf("beside another host, want 8 base chains for each family: %q", got)
 	}
 }

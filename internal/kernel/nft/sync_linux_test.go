@@ -126,8 +126,8 @@ func TestRewritesMissNoPacket(t *testing.T) {
 			write(0)
 			tables := s.run("nft", "--json", "list", "tables")
 			sendDuring(t, client, netip.AddrPortFrom(to, 53), func() {
-				for round := range kerneltest.Count(6, 120) {
-					if round%12 == 3 { // as if another release had written the table
+				for round := range kerneltest.Count(6, 240) {
+					if round%24 == 3 { // as if another release had written the table
 						mark := regexp.MustCompile(`(?s).*table (\S+ \S+) .*chain (layout-\w+)`).FindStringSubmatch(s.run("nft", "list", "chains"))
 						s.run("nft", "rename chain", mark[1], mark[2], "layout-other")
 					}
