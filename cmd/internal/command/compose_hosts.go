@@ -95,7 +95,9 @@ override puts the project on overlay networks, and gives each host its own servi
 Each line of compose.hosts is a host and its services. The first host also runs whatever no line names:
 
   host1 web
-  host2 web worker`,
+  host2 web worker
+
+A host that runs nothing needs no line. To retire one, leave its line without services for one "up".`,
 		Example: "  dnet compose up\n  dnet compose --profile tools run --rm migrate\n  dnet compose logs -f web",
 	}
 	call := &ComposeCall{Stdin: a.Stdin, Stdout: a.Stdout, Stderr: a.Stderr, Notef: a.notef, Table: a.table}
