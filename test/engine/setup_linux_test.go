@@ -42,7 +42,7 @@ func TestSetupLeavesDockerStopped(t *testing.T) {
 
 	passed, err := listener.(*net.UnixListener).File()
 	ok(t, err)
-	defer passed.Close() //nolint:errcheck // nothing is written
+	defer passed.Close()                                   //nolint:errcheck // nothing is written
 	cache, err := os.Open(programs + "/buildkit/cache.db") // a dockerd without it is still starting
 	ok(t, err)
 	defer cache.Close() //nolint:errcheck // nothing is written
