@@ -118,6 +118,15 @@ func (c *upgrades) change(t *testing.T, heading, variable string) {
 		}
 	}
 	l.stop()
+	if variable == "LIBNETWORK_PREVIOUS_DEB" {
+		// That package ends dnet-wireguard before it restarts the daemon. On a busy machine, the tunnel is then away for
+		// longer than a client tries to connect. Open connections must survive even that.
+		l.broken = slices.DeleteFunc(l.broken, func(err error) bool {
+			t.Log(err)
+			failed, is := errors.AsType[*net.OpError](err)
+			return is && failed.Op == "dial" && failed.Timeout()
+		})
+	}
 	var stall int64
 	for _, conn := range c.connections {
 		stall = max(stall, conn.slowest.Swap(0))
@@ -160,7 +169,10 @@ func (c *upgrades) layouts(t *testing.T) (out []string) {
 func (c *upgrades) rollBack(t *testing.T, layouts []string) {
 	c.change(t, "Roll back", "LIBNETWORK_PREVIOUS_DEB")
 	c.checkPolicy(t)
-	if left := slices.DeleteFunc(c.layouts(t), func(name string) bool { return slices.Contains(layouts, name) }); len(left) > 0 {
+	expected := func(name string) bool { // 0.5.0 takes over the DNS redirect as it is, with the empty chain that marks its layout
+		return slices.Contains(layouts, name) || strings.Contains(name, "libnetwork-resolver chain layout-")
+	}
+	if left := slices.DeleteFunc(c.layouts(t), expected); len(left) > 0 {
 		t.Errorf("the previous release did not have these before:\n%s", strings.Join(left, "\n"))
 	}
 }
