@@ -107,6 +107,8 @@ func (h *limitedHost) openEcho(namespace string) func(when string) {
 	check(h.t, kerneltest.Do(h.lan.Neighbor, func() (err error) { listener, err = net.Listen("tcp", ":7"); return err }))
 	check(h.t, kerneltest.Do(namespace, func() (err error) { client, err = net.Dial("tcp", kerneltest.NeighborIPv4+":7"); return err }))
 	server := must[net.Conn](h.t)(listener.Accept())
+	// The host would reset a keepalive that the server sends while the conntrack entry is missing.
+	check(h.t, server.(*net.TCPConn).SetKeepAlive(false))
 	h.t.Cleanup(func() { _, _, _ = listener.Close(), client.Close(), server.Close() })
 	go func() { _, _ = io.Copy(server, struct{ io.Reader }{server}) }()
 	return func(when string) {
