@@ -141,13 +141,7 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 	if !e.Deleted && t.h.isUnchecked(was, is) {
 		t.h.notePorts(nft.PortsUnchecked)
 	}
-	// A new qdisc needs a repair in two cases. The first is that it replaces our bandwidth limit. The second is that
-	// the link is a bridge or its port, because the eBPF fast path must then stop bypassing the qdisc.
-	isPort := was.Kind == string(netstate.Veth) && was.Master != 0
-	requeued := e.Queue && (was.Queue == bucketKind || isPort || was.Kind == string(netstate.Bridge))
-	unpinned := e.Unpinned && isPort
-	damaged := e.Deleted || e.ReversePath || requeued || unpinned
-	if tracked && (damaged || !sameAttributes(was, is)) {
+	if tracked && (damages(e, was) || !sameAttributes(was, is)) {
 		owner, _ := t.h.owner(was)
 		t.lost[owner] = true
 	}
@@ -159,6 +153,16 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 	} else if owner != "" {
 		t.links[e.Index] = is
 	}
+}
+
+// damages reports whether an event needs a repair of one of our links, whatever its attributes are now.
+func damages(e rtnl.LinkEvent, was rtnl.Link) bool {
+	// A new qdisc needs a repair in two cases. The first is that it replaces our bandwidth limit. The second is that
+	// the link is a bridge or its port, because the eBPF fast path must then stop bypassing the qdisc.
+	isPort := was.Kind == string(netstate.Veth) && was.Master != 0
+	requeued := e.Queue && (was.Queue == bucketKind || isPort || was.Kind == string(netstate.Bridge))
+	unpinned := e.Unpinned && isPort
+	return e.Deleted || e.ReversePath || requeued || unpinned
 }
 
 func sameAttributes(a, b rtnl.Link) bool {
