@@ -18,6 +18,7 @@ absent $socket
 [ /lib/systemd/system/libnetwork-dnet.socket -ef /lib/systemd/system/dnet.socket ]
 
 boot
+echo >>/usr/libexec/dnet/dnet-wireguard # the upgrade below must bring another program, or the running one stays
 rm -f /etc/docker/daemon.json
 dnet setup docker --dns 10.99.0.1 # the plugin selects iptables
 systemctl restart dnet.service
