@@ -20,7 +20,7 @@ const (
 	lastStepTime = 2 * time.Second
 )
 
-// progress finds out whether a dockerd that has a service manager's socket accepts connections yet. One that is told to stop
+// progress finds out whether a dockerd that has a service manager's socket accepts connections yet. One that gets SIGTERM
 // before then completes its start, and exits without accepting any.
 func progress(ctx context.Context, pid int, socket string) state {
 	if _, accepted := findDescriptor([]int{pid}, socketsAt(socket, connected)); accepted {
