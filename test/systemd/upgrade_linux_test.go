@@ -118,15 +118,6 @@ func (c *upgrades) change(t *testing.T, heading, variable string) {
 		}
 	}
 	l.stop()
-	if variable == "LIBNETWORK_PREVIOUS_DEB" {
-		// That package ends dnet-wireguard before it restarts the daemon. On a busy machine, the tunnel is then away for
-		// longer than a client tries to connect. Open connections must survive even that.
-		l.broken = slices.DeleteFunc(l.broken, func(err error) bool {
-			t.Log(err)
-			failed, is := errors.AsType[*net.OpError](err)
-			return is && failed.Op == "dial" && failed.Timeout()
-		})
-	}
 	var stall int64
 	for _, conn := range c.connections {
 		stall = max(stall, conn.slowest.Swap(0))
