@@ -52,6 +52,8 @@ type Filter struct {
 	hooks   hooks
 	routing routing
 	ports   Ports
+	// portsDue is true if the last SetPorts has failed.
+	portsDue bool
 	// limit is the per-container connection limit that the rules enforce.
 	limit int
 	// limitErr is set if the kernel cannot enforce a connection limit.

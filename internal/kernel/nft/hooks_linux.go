@@ -190,15 +190,14 @@ func (f *Filter) SetPorts(ports Ports) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	was := f.ports
-	if was == PortsUnchecked {
-		return nil
+	if was != PortsUnchecked {
+		f.ports = ports
 	}
-	f.ports = ports
-	if was != PortsChecked && ports != PortsChecked {
+	if was != PortsChecked && f.ports != PortsChecked && !f.portsDue {
 		return nil
 	}
 	err := f.adapt()
-	if err != nil {
+	if f.portsDue = err != nil; err != nil {
 		f.present = nil // the next change reads the tables, and tries again
 	}
 	return errno.Wrap("nftables: guard the host against bridge ports", err)

@@ -243,3 +243,16 @@ func TestIngressWithoutIPv6(t *testing.T) {
 		t.Errorf("want that IPv6 from the tunnel arrives and is dropped:\n%s", backend.run("nft", "list table ip6 seen"))
 	}
 }
+
+// A caller that is told of success goes on to make a port without the source check.
+func TestMissingLinkCheckStaysAnError(t *testing.T) {
+	s := newPlainHost(t)
+	if err := errors.Join(s.filter.SetPorts(nft.PortsChecked), s.filter.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for call := range 2 {
+		if s.filter.SetPorts(nft.PortsUnchecked) == nil {
+			t.Errorf("call %d succeeds without a socket", call+1)
+		}
+	}
+}
