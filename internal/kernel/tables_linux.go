@@ -138,14 +138,14 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 		}
 	case netstate.Redirect:
 		if table.Mode != 0 {
-			return read(intercept(table).Present)
+			return read(func() (bool, error) { return intercept(table).Present(deep) })
 		}
 		// With a backend other than nftables, assume that the redirect is present. Reading iptables rules would need a
 		// subprocess.
 		if backend, err := inside.redirecting(ctx); backend != NFTables {
 			return true, err
 		}
-		return read(intercept(table).Redirect.Present)
+		return read(func() (bool, error) { return intercept(table).Redirect.Present(deep) })
 	case netstate.Gateway:
 		// A gateway namespace connects one client to container networks. Check that its link to the client still exists.
 		// The link may lie entirely inside the namespace, where no watcher would notice its deletion.

@@ -112,23 +112,24 @@ func (i Intercept) Apply() (closeSocket func() error, err error) {
 	if i.Mode != netstate.RedirectOff {
 		return update("redirect "+i.Address.String(), i.layouts().sync)
 	}
-	if off, err := i.Present(); off || err != nil {
+	if off, err := i.Present(true); off || err != nil {
 		return nil, err
 	}
 	return update("remove the redirect of "+i.Address.String(), i.layout().remove)
 }
 
-// Present reports whether the calling thread's namespace is already in the state that Apply would create.
-func (i Intercept) Present() (bool, error) {
+// Present reports whether the calling thread's namespace is already in the state that Apply would create. For deep, see
+// [Redirect.Present].
+func (i Intercept) Present(deep bool) (bool, error) {
 	return query("look for a redirect", func(s socket) (bool, error) {
 		if i.Mode != netstate.RedirectOff {
-			return i.layouts().holds(s)
+			return i.layouts().holds(s, deep)
 		}
 		if rules, err := s.listRules(i.layout().table, ""); len(rules) == 0 {
 			return err == nil, err
 		}
 		// With the redirect off, there should be no table. Accept a leftover table of tproxy rules anyway. Those rules
 		// do nothing once our DNS sockets are closed, and deleting them would slow down stopping a container.
-		return i.layouts()[0].holds(s, nil, false)
+		return i.layouts()[:1].holds(s, deep)
 	})
 }

@@ -52,17 +52,22 @@ func (r Redirect) layout(chains ...chain) layout {
 // chain returns the chain's name, which contains the server's ports.
 func (r Redirect) chain() string { return fmt.Sprintf("udp-%d-tcp-%d", r.UDP, r.TCP) }
 
-// Present reports whether the namespace of the calling thread has the redirect.
-func (r Redirect) Present() (bool, error) {
-	return query("look for a redirect", r.layouts().holds)
+// Present reports whether the namespace of the calling thread has the redirect. Unless deep is true, it may be another release's.
+func (r Redirect) Present(deep bool) (bool, error) {
+	return query("look for a redirect", func(s socket) (bool, error) { return r.layouts().holds(s, deep) })
 }
 
 // alternatives lists layouts of one table, of which the first that the kernel accepts is used.
 type alternatives []layout
 
-func (a alternatives) holds(s socket) (same bool, err error) {
+func (a alternatives) holds(s socket, deep bool) (same bool, err error) {
 	for _, l := range a {
-		if same, err = l.holds(s, nil, false); same || err != nil {
+		if deep {
+			same, err = l.holds(s, nil, false)
+		} else {
+			same, err = l.hasRules(s)
+		}
+		if same || err != nil {
 			break
 		}
 	}
@@ -70,7 +75,7 @@ func (a alternatives) holds(s socket) (same bool, err error) {
 }
 
 func (a alternatives) sync(s socket) (err error) {
-	if same, err := a.holds(s); same || err != nil {
+	if same, err := a.holds(s, true); same || err != nil {
 		return err
 	}
 	for _, l := range a {

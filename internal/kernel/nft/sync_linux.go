@@ -26,6 +26,17 @@ func (l layout) holds(s socket, want setElements, deep bool) (bool, error) {
 	return err == nil && !slices.ContainsFunc(l.shapes, differs), err
 }
 
+// hasRules is a cheaper holds, for polling each container's tables. It compares only the rules' comments, and so does not
+// notice the layout of another release.
+func (l layout) hasRules(s socket) (bool, error) {
+	for _, c := range l.chains {
+		if rules, err := s.listRules(l.table, c.name); err != nil || !c.consistsOf(rules) {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
 // read returns the elements of the layout's sets, except those that rules fill. It does not read the sets in known.
 func (l layout) read(s socket, known setElements) (out setElements, err error) {
 	out = make(setElements)
