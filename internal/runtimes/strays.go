@@ -19,7 +19,7 @@ const strayTime = 5 * time.Second
 // Strays returns the sorted names of the running containers that have service labels, but no network of the engine. [Follow]
 // never hears of them. After an error, it still returns those of the other runtime. It uses o.Engine, o.Plugin, o.Podman and o.Containers.
 func Strays(ctx context.Context, o Options) (names []string, err error) {
-	running, err := listEverywhere(ctx, o, "/containers/json")
+	running, err := listEverywhere(ctx, o, false)
 	known := knownIDs(o.Engine.View())
 	for _, c := range running {
 		if slices.ContainsFunc(slices.Collect(maps.Keys(c.Labels)), isServiceLabel) && !isOneOff(c.Labels) && !c.isAmong(known) {
@@ -32,7 +32,7 @@ func Strays(ctx context.Context, o Options) (names []string, err error) {
 
 // Labelled returns the names of the containers that have a label, running or not. In other respects it is like [Strays].
 func Labelled(ctx context.Context, o Options, key string) (names []string, err error) {
-	all, err := listEverywhere(ctx, o, "/containers/json?all=1")
+	all, err := listEverywhere(ctx, o, true)
 	for _, c := range all {
 		if _, has := c.Labels[key]; has {
 			names = append(names, c.name())
@@ -41,21 +41,27 @@ func Labelled(ctx context.Context, o Options, key string) (names []string, err e
 	return names, err
 }
 
-// listEverywhere asks each runtime that runs for a list of containers.
-func listEverywhere(ctx context.Context, o Options, path string) (out []listed, err error) {
+// listEverywhere asks each runtime that runs for a list of containers. If that is to include stopped ones, a stopped Docker
+// is an error.
+func listEverywhere(ctx context.Context, o Options, withStopped bool) (out []listed, err error) {
+	path := "/containers/json"
+	if withStopped {
+		path += "?all=1"
+	}
 	all := []*runtime{{api: api{dockerapi.OnDemand(o.Podman)}, name: "podman"}}
 	if o.Plugin != "" {
 		all = append(all, &runtime{api: o.Containers.api, name: "Docker"})
 	}
 	for _, r := range all {
-		if absent(r) {
+		needed := withStopped && r.name == "Docker"
+		if absent(r) && !needed {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, strayTime)
 		its, listErr := get[[]listed](limited, r.api, path)
 		cancel()
 		off := errors.Is(listErr, dockerapi.ErrStopped) || (r.name == "Docker" && errors.Is(listErr, syscall.ECONNREFUSED))
-		if listErr != nil && !off {
+		if listErr != nil && (needed || !off) {
 			err = errors.Join(err, fmt.Errorf("list the containers of %s: %w", r.name, listErr))
 		}
 		out = append(out, its...)
