@@ -17,7 +17,7 @@ import (
 
 var (
 	pathDocs   = flag.String("docs", "", "the `directory` of the manual, whose tables BenchmarkGuardPacketPath replaces")
-	pathScenes = flag.String("scenes", "dnet,dnet-cached,full,iptables,iptables-cached,busy,busy-cached,crowded,docker,beside,clustered,netavark", "the scenes that BenchmarkGuardPacketPath builds; kernel needs WireGuard")
+	pathScenes = flag.String("scenes", "dnet,dnet-cached,full,iptables,iptables-cached,busy,busy-cached,crowded,docker,beside,clustered,late,netavark", "the scenes that BenchmarkGuardPacketPath builds; kernel needs WireGuard")
 	pathOnly   = flag.String("paths", "", "a regular `expression` for the scene/path/load that it measures, as for a profile")
 	pathRounds = flag.Int("rounds", 81, "how often it measures each round trip; streams take a quarter of that")
 	pathStream = flag.Int("stream", 48, "the size of a stream, in MiB")
@@ -95,7 +95,8 @@ func comparePaths(b *testing.B) []string {
 			"dnet": func() { r.plain(scene, settings) }, "full": func() { r.plain(scene, "disablefastpath = true\n") },
 			"iptables": func() { r.daemons(1, settings+"firewallbackend = 'iptables'\n")[0].single(scene) },
 			"kernel":   r.kernel, "busy": func() { r.busy(scene, settings) }, "crowded": r.crowded,
-			"beside": func() { r.besideDocker(scene, 0) }, "clustered": func() { r.besideDocker(scene, 1) },
+			"beside": func() { r.besideDocker(scene, 0, false) }, "clustered": func() { r.besideDocker(scene, 1, false) },
+			"late":   func() { r.besideDocker(scene, 0, true) },
 			"docker": func() { versions[scene] = r.docker() }, "netavark": func() { versions[scene] = r.netavark() },
 		}[kind]
 		if !known {

@@ -17,10 +17,14 @@ func (s *site) idle(name string, options ...string) string {
 	return "/proc/" + s.dockerDo("inspect", "--format", "{{.State.Pid}}", name) + "/ns/net"
 }
 
-// dockerHost adds the paths of a host with Docker's own bridge network.
-func (r *rack) dockerHost(scene string) (s *site, server string) {
-	s = newHost(r.b)
+func (r *rack) newSite() *site {
+	s := newHost(r.b)
 	r.plug(s.Host)
+	return s
+}
+
+// startDocker adds the paths of a host with Docker's own bridge network.
+func (r *rack) startDocker(s *site, scene string) (server string) {
 	s.startEngine()
 	s.importImage()
 	s.dockerDo("network", "create", "local")
@@ -28,27 +32,29 @@ func (r *rack) dockerHost(scene string) (s *site, server string) {
 	r.through(scene+"/host", s.Host, 80, s.Host)
 	r.through(scene+"/port", s.Host, 81, server)
 	r.onlyIPv4(scene + "/port")
-	return s, server
+	return server
 }
 
 // docker adds the paths of Docker Engine, and returns its version.
 func (r *rack) docker() string {
-	alone, server := r.dockerHost("docker")
+	alone := r.newSite()
+	server := r.startDocker(alone, "docker")
 	r.between("docker/bridge", alone.idle("client", "--network=local"), server)
 	r.outbound("docker/outbound", server)
 	r.onlyIPv4("docker/outbound")
-	manager, worker := newHost(r.b), newHost(r.b)
-	r.plug(manager.Host)
-	r.plug(worker.Host)
+	manager, worker := r.newSite(), r.newSite()
 	beginSwarm(manager, worker, r.address(manager.Host).String())
 	r.between("docker/overlay", manager.idle("near", "--network=app"), worker.idle("far", "--network=app"))
 	return alone.dockerDo("version", "--format", "{{.Server.Version}}")
 }
 
 // besideDocker has Docker and dnet on one host, with an overlay network and a published service. The cluster has that many
-// other hosts.
-func (r *rack) besideDocker(scene string, others int) {
-	s, _ := r.dockerHost(scene)
+// other hosts. dnet starts first, as at a boot, unless it is late. The iptables rules of the later one come first.
+func (r *rack) besideDocker(scene string, others int, late bool) {
+	s := r.newSite()
+	if late {
+		r.startDocker(s, scene)
+	}
 	d := racked{r, s.Host, "unix://" + s.folder + "/dnet.sock", s.scratch}
 	daemon := s.start("daemon", "env", "DOCKER_HOST=unix://"+s.folder+"/d.sock", program(r.b), "daemon", "--host", d.socket,
 		"--data-dir", s.folder+"/daemon", "--exec-root", s.folder+"/run", "--plugin", scene, "--cfg-file", "/dev/null")
@@ -57,6 +63,9 @@ func (r *rack) besideDocker(scene string, others int) {
 		s.end(&daemon, syscall.SIGTERM)
 	})
 	d.await("info")
+	if !late {
+		r.startDocker(s, scene)
+	}
 	join := strings.TrimPrefix(testhost.JoinLine(d.dnet("cluster init --address %s", r.address(s.Host))), "dnet ")
 	for range others {
 		r.daemons(1, "")[0].dnet("%s", join)

@@ -59,14 +59,15 @@ func summaryTables(m measured, versions map[string]string) string {
 			}
 		}
 	}
-	out += "\n" + tableHead("Docker with an overlay and a published service, against Docker alone", "One host", "In a cluster")
+	out += "\n" + tableHead("Docker with an overlay and a published service, against Docker alone", "One host", "In a cluster", "One host, dnet started last")
 	for _, row := range []pathRow{
 		{title: "The host's own traffic", name: "host", baseline: "host"},
 		{title: "A port of a container on Docker's bridge", name: "port", baseline: "port"},
 		{title: "A port of a container on the overlay", name: "attached", baseline: "port"},
 		{title: "The published service", name: "service", baseline: "port"},
 	} {
-		out += tableRow(row.title, figure(m.overDocker("beside/"+row.name, row.baseline)), figure(m.overDocker("clustered/"+row.name, row.baseline)))
+		in := func(scene string) string { return figure(m.overDocker(scene+"/"+row.name, row.baseline)) }
+		out += tableRow(row.title, in("beside"), in("clustered"), in("late"))
 	}
 	return out
 }
