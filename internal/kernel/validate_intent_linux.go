@@ -33,6 +33,8 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 		return nil
 	case netstate.Admit:
 		return validateAddress(i.Source)
+	case netstate.Covered:
+		return validateAddress(i.Target)
 	case netstate.Hairpin:
 		return errors.Join(validateName(i.Link), validatePrefix(i.Prefix))
 	case netstate.Masquerade:

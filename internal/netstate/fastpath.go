@@ -90,7 +90,7 @@ func (i Intent) Clearance() Clearance {
 		return ClearNothing
 	}
 	switch i.Kind {
-	case Inbound, Confine, Allow, Loopback, Hairpin, Masquerade, Publish, Open, FilterClients, AllowClients, FilterProxy, AllowProxy: // these affect only the host's and routed traffic
+	case Inbound, Confine, Allow, Loopback, Hairpin, Masquerade, Publish, Open, FilterClients, AllowClients, FilterProxy, AllowProxy, Covered: // these affect only the host's and routed traffic
 		return ClearAll
 	case Guard, Bound, Sender: // the fast path checks sources itself
 		return ClearAll

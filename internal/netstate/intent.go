@@ -159,6 +159,9 @@ const (
 	// the host. Intent.Target is the address that it listens on, which may be unspecified.
 	FilterProxy IntentKind = "proxy"
 	AllowProxy  IntentKind = "proxied"
+	// Covered says that other rules filter the connections that a runtime DNATs to Intent.Target. If it DNATs a port of
+	// FilterProxy to any other address, the port has moved, and only the clients of AllowProxy pass.
+	Covered IntentKind = "covered"
 )
 
 // MostPolicies is the maximum number of policies on one bridge port.
@@ -178,7 +181,7 @@ func (i Intent) Guards() bool {
 // nftables, whichever firewall backend is in use.
 func (i Intent) Restricts() bool {
 	switch i.Kind {
-	case Restrict, Share, Permit, PermitPorts, FilterClients, AllowClients, FilterProxy, AllowProxy:
+	case Restrict, Share, Permit, PermitPorts, FilterClients, AllowClients, FilterProxy, AllowProxy, Covered:
 		return true
 	}
 	return false
@@ -311,6 +314,8 @@ func (i Intent) restriction() string {
 	switch i.Kind {
 	case AllowClients, AllowProxy:
 		return fmt.Sprintf("%s %s %s from %s", i.Kind, i.Protocol, ports(i.Target, i.Port, i.PortEnd), i.Prefix)
+	case Covered:
+		return fmt.Sprintf("covered %s", i.Target)
 	case Restrict:
 		return fmt.Sprintf("restrict %s place %d by %08x", i.Link, i.Place, i.PolicyNumber)
 	case Share:

@@ -90,6 +90,8 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 			p.word("from")
 			i.Prefix = p.prefix()
 		}
+	case Covered:
+		i.Target = p.address()
 	case Restrict, Share, Permit, PermitPorts:
 		p.restriction(&i)
 	case Egress, Enforce, Audit, Reach, Resolve:

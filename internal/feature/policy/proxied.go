@@ -66,7 +66,7 @@ func ProxiedToBackend(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, p c
 }
 
 // atRuntimeProxy returns the firewall rules that enforce a container's policies on the clients of its runtime's proxy, such
-// as docker-proxy.
+// as docker-proxy. They depend only on the host ports, and so also hold while the runtime moves those to another network.
 func atRuntimeProxy(v *cnm.View, sb *cnm.Sandbox) (out []netstate.Intent) {
 	all, uplink := layersOf(v, v.Members(sb.ID)), sb.Runtime.Uplink
 	if len(all) == 0 {
@@ -95,5 +95,10 @@ func atRuntimeProxy(v *cnm.View, sb *cnm.Sandbox) (out []netstate.Intent) {
 		i := netstate.Intent{Kind: netstate.FilterProxy, Protocol: netstate.Protocol(first.protocol), Target: first.target, Port: first.port, PortEnd: last}
 		out = append(out, allowing(i, netstate.AllowProxy, allowed)...)
 	})
+	if len(out) > 0 {
+		for _, address := range uplink.Addresses() { // see atUplink
+			out = append(out, netstate.Intent{Kind: netstate.Covered, Target: address})
+		}
+	}
 	return out
 }

@@ -139,6 +139,8 @@ func (o Options) published() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + policySuffix, Family: tableFamily}, only: netstate.Intent.Restricts,
 		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter,
+			static("check where a runtime has sent a client that is not on the port's allow list",
+				meta(expr.MetaKeyPRIORITY, register1), equals(native(unlistedPriority)...), setPriority(0), translated(), goTo(chainMoved)),
 			static("tag non-TCP replies of published ports for the bridge table", noTCP(), replying(), translated(), setPriority(answerPriority)))},
 	}
 	l.addClientFilter(o, needClientFilter, families()...)
@@ -364,6 +366,8 @@ func restriction(i netstate.Intent) []element {
 		return clientElements(i)
 	case netstate.FilterProxy, netstate.AllowProxy:
 		return proxyElements(i, suffix)
+	case netstate.Covered:
+		add(setCovered+suffix, nftables.SetElement{Key: i.Target.AsSlice()})
 	case netstate.Restrict:
 		out = inboundPolicies().elements(i)
 		if i.Place == 0 {

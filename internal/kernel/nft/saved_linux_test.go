@@ -41,6 +41,7 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 		"ports udp:53 by 80000002", "ports sctp:7-9 by 80000002",
 		"filter tcp 172.18.0.2:8080", "clients tcp 172.18.0.2:8080 from 192.0.2.0/24",
 		"proxy tcp 0.0.0.0:8080-8082", "proxied tcp 0.0.0.0:8080-8082 from 127.0.0.0/8", "proxy udp [::]:53", "proxied udp [::]:53 from ::1/128",
+		"covered 172.18.0.2", "covered "+longAddress,
 		"proxy tcp 192.0.2.1:80", "proxy tcp ["+longAddress+"]:65535", "proxied tcp ["+longAddress+"]:65535 from "+longAddress+"/128",
 		"enforce by 00000009", "audit by 8000000a", "egress veth7 place 0 by 00000009", "egress veth7 place 1 by 8000000a", "egress veth8 place 0 by fffd0000",
 		"reach 10.0.0.0/8 tcp:80-90 by 00000009", "reach ::/0 all by 00000009", "reach 10.0.0.2 icmp by 00000009", "reach fd00::2 udp:53 by 8000000a",
