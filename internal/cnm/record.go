@@ -278,7 +278,7 @@ type PortBinding struct {
 	HostPort    uint16 `json:"hostPort,omitempty"`
 	HostPortEnd uint16 `json:"hostPortEnd,omitempty"`
 	// Sandbox is true if the binding was requested for the whole sandbox, and false if it was requested for one
-	// endpoint. It is set only in Endpoint.Published.
+	// endpoint. It is set only in Endpoint.Published, and in Runtime.Published for a port that Docker is taking over.
 	Sandbox bool `json:"sandbox,omitempty"`
 	// Proxy is true if a userland proxy relays the traffic that DNAT cannot forward. It is set only in
 	// Endpoint.Published.

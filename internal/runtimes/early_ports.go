@@ -20,12 +20,48 @@ import (
 // Docker's API reports a container's host ports only when it runs, and at a boot only when all containers do. Policies need
 // them before that, so they are first read from Docker's network store.
 
-// CoverPorts applies policies to the ports that Docker has bound so far for a starting container. The plugin calls it while
-// Docker waits. It uses o.Engine, o.Containers and o.Log.
-func CoverPorts(ctx context.Context, o Options, sandboxID string) {
-	if err := o.coverPorts(ctx, sandboxID); err != nil && !errors.Is(err, cnm.NotFound) {
-		o.Log.Warn("policies may not cover a container's published ports until Docker reports its start", "sandbox", sandboxID, "error", err)
+// CoverPorts applies policies to the ports that Docker has bound so far for a container. The plugin calls it while Docker
+// waits, and at a join passes the ports that the container requests. It returns an error if those would be unprotected. It uses
+// o.Engine, o.Containers and o.Log.
+func CoverPorts(ctx context.Context, o Options, sandboxID string, requested []cnm.PortBinding) error {
+	err := o.coverPorts(ctx, sandboxID)
+	if err == nil || errors.Is(err, cnm.NotFound) {
+		return nil
 	}
+	o.Log.Warn("cannot apply policies to the host ports that Docker has bound", "sandbox", sandboxID, "error", err)
+	sb := o.Engine.View().Sandbox(sandboxID)
+	if sb == nil || len(requested) == 0 || len(sb.Runtime.Published) > 0 {
+		return nil
+	}
+	for _, b := range requested {
+		if b.HostPort == 0 || b.HostPortEnd > b.HostPort {
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("policies cannot cover the host port that Docker chooses for port %d: %w; "+
+				"publish it on a fixed host port, or let the daemon read Docker's data root", b.Port, err))
+		}
+	}
+	return o.coverRequested(ctx, sb, requested)
+}
+
+// coverRequested applies policies to fixed host ports that Docker has yet to bind. It takes none from a running container,
+// since Docker cannot either.
+func (o Options) coverRequested(ctx context.Context, sb *cnm.Sandbox, requested []cnm.PortBinding) error {
+	var ports []cnm.PortBinding
+	for _, b := range requested {
+		if b.HostIP == netip.IPv4Unspecified() { // Docker may bind IPv6 too
+			b.HostIP = netip.Addr{}
+		}
+		ports = append(ports, cnm.PortBinding{Protocol: b.Protocol, Port: b.Port, HostIP: b.HostIP, HostPort: b.HostPort})
+	}
+	ports = inRanges(ports)
+	for _, other := range o.Engine.View().Sandboxes() {
+		if taken := overlapping(other.Runtime.Published); slices.ContainsFunc(ports, taken) && !vanished(other) {
+			ports = slices.DeleteFunc(ports, taken)
+		}
+	}
+	if err := o.takePorts(ctx, sb, ports); err != nil {
+		return err
+	}
+	return o.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Published = ports })
 }
 
 // followPorts covers a starting container's ports until it has a namespace. Before version 28, Docker connects all networks
@@ -40,14 +76,14 @@ func (f *follower) followPorts(ctx context.Context, sb *cnm.Sandbox) {
 	}
 }
 
-// needsEarlyPorts reports whether a policy may select a container that Docker has yet to report. sb may be nil.
+// needsEarlyPorts reports whether a policy may select a container that Docker has reported, or will. sb may be nil.
 func needsEarlyPorts(v *cnm.View, sb *cnm.Sandbox) bool {
-	if sb == nil || sb.Runtime.ID != "" {
+	if sb == nil {
 		return false
 	}
 	members := v.Members(sb.ID)
 	pending := func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelRuntimeLabels] == cnm.LabelsPending }
-	return slices.ContainsFunc(members, pending) && len(cnm.RulesOf(v, members...)) > 0
+	return (sb.Runtime.ID != "" || slices.ContainsFunc(members, pending)) && len(cnm.RulesOf(v, members...)) > 0
 }
 
 func (o Options) coverPorts(ctx context.Context, id string) error {
@@ -65,8 +101,33 @@ func (o Options) coverPorts(ctx context.Context, id string) error {
 	if err != nil || len(bound.ports) == 0 {
 		return err
 	}
+	if sb.Runtime.ID != "" {
+		return o.coverRunning(ctx, sb, bound)
+	}
+	return o.coverStarting(ctx, sb, bound)
+}
+
+// coverRunning covers the host ports that Docker has bound because the container's networks have changed. The uplink follows
+// with Docker's event.
+func (o Options) coverRunning(ctx context.Context, sb *cnm.Sandbox, bound boundPorts) error {
 	published, uplink := bound.records()
-	if !slices.ContainsFunc(v.Members(id), joined) { // as in locate
+	if slices.Equal(sb.Runtime.Published, published) {
+		return nil
+	}
+	if err := o.takePorts(ctx, sb, published); err != nil {
+		return err
+	}
+	return o.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+		sb.Runtime.Published = published
+		if len(sb.Runtime.Uplink.Ports) > 0 { // the container's address may be the same
+			sb.Runtime.Uplink.Ports = uplink.Ports
+		}
+	})
+}
+
+func (o Options) coverStarting(ctx context.Context, sb *cnm.Sandbox, bound boundPorts) error {
+	published, uplink := bound.records()
+	if !slices.ContainsFunc(o.Engine.View().Members(sb.ID), joined) { // as in locate
 		uplink = cnm.Uplink{}
 	}
 	hasUplink := func(sb *cnm.Sandbox) bool {
@@ -80,7 +141,7 @@ func (o Options) coverPorts(ctx context.Context, id string) error {
 	if err := errors.Join(o.takeUplink(ctx, sb, uplink), o.takePorts(ctx, sb, published)); err != nil {
 		return err
 	}
-	err = o.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+	err := o.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 		if sb.Runtime.ID != "" {
 			return
 		}

@@ -7,10 +7,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"go.etcd.io/bbolt"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
@@ -59,11 +61,22 @@ func newBootingHost(t *testing.T) bootingHost {
 	return h
 }
 
-// join names a namespace that does not exist yet, as Docker does before version 28.
-func (h bootingHost) join(name string, hostPort uint16) {
-	ports := []protocol.PortBinding{{Proto: 6, Port: 80, HostPort: hostPort}}
+// prepare creates an endpoint. The request names a namespace that does not exist yet, as Docker's do before version 28.
+func (h bootingHost) prepare(name string, hostPorts ...uint16) protocol.JoinRequest {
+	var ports []protocol.PortBinding
+	for _, port := range hostPorts {
+		ports = append(ports, protocol.PortBinding{Proto: 6, Port: 80, HostPort: port, HostPortEnd: port})
+	}
 	h.call(protocol.CreateEndpoint, protocol.CreateEndpointRequest{NetworkID: "n", EndpointID: name})
-	h.call(protocol.Join, protocol.JoinRequest{NetworkID: "n", EndpointID: name, SandboxKey: "/run/docker/netns/" + name, Options: map[string]any{protocol.LabelPorts: ports}})
+	return protocol.JoinRequest{NetworkID: "n", EndpointID: name, SandboxKey: "/run/docker/netns/" + name, Options: map[string]any{protocol.LabelPorts: ports}}
+}
+
+func (h bootingHost) join(name string, hostPorts ...uint16) {
+	h.call(protocol.Join, h.prepare(name, hostPorts...))
+}
+
+func (h bootingHost) sh(namespace, script string) error {
+	return kerneltest.Do(namespace, exec.Command("sh", "-ec", script).Run)
 }
 
 func (h bootingHost) wantOpen(open bool) {
@@ -90,7 +103,24 @@ func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 			h.call(protocol.EndpointInfo, db)
 			h.call(protocol.Leave, protocol.EndpointRequest{NetworkID: "n", EndpointID: "dead"})
 		},
+		"moved to another address without a call": func(h bootingHost) {
+			h.stop()
+			h.bind("db")
+			h.join("db", 0)
+			ok(h.t, h.sh(h.container, "ip address add 10.99.1.3/24 dev eth9"))
+			ok(h.t, h.sh(h.HostNamespace(), "nft insert rule docker ports tcp dport 8081 dnat to 10.99.1.3:80"))
+			h.wantReach(member{namespace: h.client}, member{address: "10.99.9.9:8081"}, true) // another program's VIP
+		},
+		"bound while it runs": func(h bootingHost) {
+			h.stop()
+			h.bind("other")
+			h.join("db", 0)
+			ok(h.t, h.EditContainer(h.t.Context(), h.View().Sandboxes()[0], func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.ID = "db" }))
+			h.bind("db")
+			h.call(protocol.EndpointInfo, db)
+		},
 		"bound without another call": func(h bootingHost) {
+			h.bind("other")
 			h.join("db", 0)
 			h.bind("db")
 			await(h.t, "the ports", func() bool { return len(h.View().Sandboxes()[0].Runtime.Published) > 0 })
@@ -107,12 +137,25 @@ func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 	}
 }
 
+// Until the first bind, the store lacks its bucket, as one in another format would.
+func TestUnreadableStoreOpensNoPort(t *testing.T) {
+	h := newBootingHost(t)
+	h.stop()
+	if reply := h.try(protocol.Join, h.prepare("chosen", 8080, 0)).Body.String(); !strings.Contains(reply, "on a fixed host port") || len(h.View().Sandboxes()) > 0 {
+		t.Errorf("with a port that Docker chooses: %s, and %d sandboxes", reply, len(h.View().Sandboxes()))
+	}
+	h.join("unpublished")
+	h.wantOpen(true)
+	h.join("db", 8080, 8081)
+	h.join("rival", 8080, 8081)
+	h.call(protocol.Leave, protocol.EndpointRequest{NetworkID: "n", EndpointID: "rival"})
+	h.wantOpen(false)
+}
+
 // The proxy connects for a client that came before the filter. It must fail, and not retransmit until the container runs.
 func TestEarlyClientOfTheProxyIsCut(t *testing.T) {
 	h := newBootingHost(t)
-	inHost := func(script string) error {
-		return kerneltest.Do(h.HostNamespace(), exec.Command("sh", "-ec", script).Run)
-	}
+	inHost := func(script string) error { return h.sh(h.HostNamespace(), script) }
 	ok(t, inHost("ip neighbour add 10.99.1.2 dev br-own lladdr 02:00:00:00:00:01"))
 	result := make(chan error, 1)
 	go func() {

@@ -196,8 +196,8 @@ func newDockerHost(t *testing.T) *dockerHost {
 	h.api = h.serveAPI()
 	book, err := lease.Open(t.Context(), memory.New(), lease.Options{})
 	ok(t, err)
-	cover := func(ctx context.Context, id string) {
-		CoverPorts(ctx, Options{Engine: h.Engine, Containers: h.containers, Log: slog.New(slog.DiscardHandler)}, id)
+	cover := func(ctx context.Context, id string, requested []cnm.PortBinding) error {
+		return CoverPorts(ctx, Options{Engine: h.Engine, Containers: h.containers, Log: slog.New(slog.DiscardHandler)}, id, requested)
 	}
 	h.plugin, err = server.New(server.Options{Name: "dnet", Controller: h.Engine, Leases: book, EngineSocket: h.socket, CoverPorts: cover})
 	ok(t, err)
@@ -211,12 +211,18 @@ func (h *dockerHost) restart(socket string) {
 	h.follow(Options{Plugin: "dnet", Containers: h.containers, RemoveEnded: h.plugin.RemoveEnded})
 }
 
-func (h *dockerHost) call(method string, request any) []byte {
+func (h *dockerHost) try(method string, request any) *httptest.ResponseRecorder {
 	h.t.Helper()
 	text, err := json.Marshal(request)
 	ok(h.t, err)
 	reply := httptest.NewRecorder()
 	h.plugin.ServeHTTP(reply, httptest.NewRequest(http.MethodPost, "/"+method, bytes.NewReader(text)))
+	return reply
+}
+
+func (h *dockerHost) call(method string, request any) []byte {
+	h.t.Helper()
+	reply := h.try(method, request)
 	if reply.Code != http.StatusOK {
 		h.t.Fatalf("%s: %s", method, reply.Body)
 	}
@@ -306,5 +312,12 @@ func TestListingEndsWithItsSetting(t *testing.T) {
 		}))
 		h.follow(o)
 		await(t, "the end of the listing", func() bool { return h.sandboxOf(m).Runtime.Listing == nil })
+	}
+}
+
+func TestLabelsOfAStoppedDockerAreUnknown(t *testing.T) {
+	o := Options{Plugin: "dnet", Containers: NewContainers(filepath.Join(t.TempDir(), "socket"))}
+	if names, err := Labelled(t.Context(), o, "role"); err == nil {
+		t.Errorf("got %v", names)
 	}
 }

@@ -97,3 +97,43 @@ func TestPoliciesCoverPortsDuringBoot(t *testing.T) {
 		s.awaitWeb(s.Neighbor, net.JoinHostPort(host, portOf("both")), "both")
 	}
 }
+
+// Docker moves a container's ports to the network that has its default route, and tells no plugin before.
+func TestPoliciesCoverPortsThatMove(t *testing.T) {
+	kerneltest.NeedLong(t)
+	s := newFirewallSite(t)
+	s.startDaemon("--no-default-network", "--plugin", "cluster")
+	s.startEngine()
+	s.publish()
+	s.dockerDo("network", "create", "second")
+	s.dockerDo("network", "create", "--ipv6", "--subnet", "fd00:77::/64", "first")
+	s.dnetDo("network", "create", "--driver", "overlay", "--subnet", "10.70.0.0/24", "--opt", "one_interface=true", "single")
+	s.dockerDo("network", "create", "-d", "cluster", "--ipam-driver", "null", "-o", "network=single", "single")
+	s.movePorts("shop")
+	s.movePorts("single") // where dnet publishes them at first
+}
+
+// movePorts needs a network whose name sorts after "second", or the default route would stay there.
+func (s *firewallSite) movePorts(network string) {
+	s.run("db", "--network", network, "--publish", "9000:80")
+	defer s.dockerDo("rm", "--force", "db")
+	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":9000", "db")
+	s.dnetDo("policy", "create", "bridges."+network, "--from", "172.16.0.0/12", "--from", "10.70.0.1")
+	s.await("the policy", func() error { return closed(s.Neighbor, net.JoinHostPort(kerneltest.HostIPv6, "9000")) })
+
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var group sync.WaitGroup
+	defer group.Wait()
+	defer cancel()
+	for _, host := range []string{kerneltest.HostIPv4, kerneltest.HostIPv6} {
+		group.Go(func() { s.knock(ctx, net.JoinHostPort(host, "9000")) })
+	}
+	for _, move := range [][2]string{{"connect", "second"}, {"connect", "first"}, {"disconnect", "first"}, {"disconnect", "second"}, {"connect", "second"}} {
+		s.dockerDo("network", move[0], move[1], "db")
+		s.awaitWeb(s.Host, "127.0.0.1:9000", "db")
+	}
+	cancel()
+	group.Wait()
+	s.dnetDo("policy", "create", "neighbor."+network, "--from", kerneltest.NeighborIPv4+"/32")
+	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":9000", "db")
+}

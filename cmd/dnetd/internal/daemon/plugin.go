@@ -48,8 +48,10 @@ func (d *daemon) servePlugin(ctx context.Context, follower *runtimes.Options) (s
 	}
 	p, err := plugin.Open(ctx, plugin.Setup{
 		Name: name, Socket: d.options.PluginSocket, Engine: d.engine().Engine, EngineSocket: runtimes.DockerSocket(), Log: d.log,
-		Starting:   follower.Containers.Starting,
-		CoverPorts: func(ctx context.Context, id string) { runtimes.CoverPorts(ctx, *follower, id) },
+		Starting: follower.Containers.Starting,
+		CoverPorts: func(ctx context.Context, id string, requested []cnm.PortBinding) error {
+			return runtimes.CoverPorts(ctx, *follower, id, requested)
+		},
 	})
 	if err != nil {
 		return nil, err

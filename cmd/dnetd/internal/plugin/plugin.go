@@ -36,7 +36,7 @@ type Setup struct {
 	EngineSocket string
 	// Starting and CoverPorts are passed on in server.Options. They may be nil.
 	Starting   func(ctx context.Context, networkID string, exposed, names []string) string
-	CoverPorts func(ctx context.Context, sandboxID string)
+	CoverPorts func(ctx context.Context, sandboxID string, requested []engine.PortBinding) error
 	Log        *slog.Logger
 }
 

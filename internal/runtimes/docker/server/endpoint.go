@@ -156,14 +156,13 @@ func (s *Server) endpointInfo(ctx context.Context, r *protocol.EndpointRequest) 
 	out := &protocol.EndpointInfoReply{Value: make(map[string]any)}
 	err := s.withEndpoint(ctx, "inspect", r.NetworkID, r.EndpointID, func(_ *engine.Network, ep *engine.Endpoint) error {
 		s.renameInterface(ctx, ep)
-		s.coverPorts(ctx, ep) // Docker asks after it has connected a network, and before the process starts
 		if !ep.MAC.IsZero() {
 			out.Value[protocol.MACAddress] = ep.MAC.String()
 		}
 		if ep.Published != nil {
 			out.Value[protocol.LabelPorts] = portsTo(ep.Published)
 		}
-		return nil
+		return s.coverPorts(ctx, ep, nil) // Docker asks when the container's networks have changed, and before its process starts
 	})
 	if err != nil {
 		return nil, err
@@ -171,10 +170,11 @@ func (s *Server) endpointInfo(ctx context.Context, r *protocol.EndpointRequest) 
 	return out, nil
 }
 
-func (s *Server) coverPorts(ctx context.Context, ep *engine.Endpoint) {
-	if s.CoverPorts != nil && ep.SandboxID != "" {
-		s.CoverPorts(ctx, ep.SandboxID)
+func (s *Server) coverPorts(ctx context.Context, ep *engine.Endpoint, requested []engine.PortBinding) error {
+	if s.CoverPorts == nil || ep.SandboxID == "" {
+		return nil
 	}
+	return s.CoverPorts(ctx, ep.SandboxID, requested)
 }
 
 // sandboxName returns a placeholder container ID for the sandbox that is created when an endpoint joins, since Docker
@@ -208,7 +208,9 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 			ep = joined
 		}
 		if len(ports) > 0 { // Docker may have bound them on one of its own networks
-			s.coverPorts(ctx, ep)
+			if err := s.coverPorts(ctx, ep, ports); err != nil {
+				return errors.Join(err, s.leaveSandbox(context.WithoutCancel(ctx), ep))
+			}
 		}
 		out = joinReply(n, ep, s.controller.Parts(ep.Owner()))
 		out.StaticRoutes = append(out.StaticRoutes, s.multicastRoutes(ep, r.SandboxKey)...)
@@ -387,73 +389,4 @@ func (s *Server) leaveSandbox(ctx context.Context, ep *engine.Endpoint) error {
 		return err
 	}
 	return s.deleteIfEmpty(ctx, sb)
-}
-
-func (s *Server) programConnectivity(ctx context.Context, r *protocol.ConnectivityRequest) (*protocol.Empty, error) {
-	err := s.withEndpoint(ctx, "publish ports of", r.NetworkID, r.EndpointID, func(_ *engine.Network, ep *engine.Endpoint) error {
-		ports, err := publishedPorts(r.Options)
-		if err != nil {
-			return err
-		}
-		sb := s.sandboxOf(ep)
-		if sb == nil {
-			return cnm.E("", cnm.Forbidden, errors.New("the endpoint is in no container; join it first"))
-		}
-		if isTrue(r.Options[protocol.LabelNoProxy6To4]) && !ep.IPv6.IsValid() {
-			ports = onlyIPv4(ports)
-		}
-		return s.sweeping(ctx, func() error {
-			return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
-				setPorts(sb, members, ep, ports)
-			})
-		})
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &protocol.Empty{}, nil
-}
-
-// setPorts publishes a container's ports through the endpoint that Docker chose for the default route. The port
-// bindings are normally stored in the sandbox's record. If the chosen endpoint has only IPv6, the bindings are stored
-// in the endpoint's record instead, because Docker may choose another endpoint for IPv4.
-func setPorts(sb *engine.Sandbox, members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
-	if !chosen.IPv4.IsValid() {
-		setOwnPorts(members, chosen, ports)
-		return
-	}
-	sb.PortBindings = ports
-	for _, member := range members {
-		member.Priority = 0
-		if member.ID == chosen.ID {
-			member.Priority = 1
-		}
-	}
-}
-
-func setOwnPorts(members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
-	for _, member := range members {
-		if member.ID == chosen.ID {
-			member.PortBindings = ports
-		}
-	}
-}
-
-func (s *Server) revokeConnectivity(ctx context.Context, r *protocol.EndpointRequest) (*protocol.Empty, error) {
-	err := s.withEndpoint(ctx, "unpublish ports of", r.NetworkID, r.EndpointID, func(_ *engine.Network, ep *engine.Endpoint) error {
-		sb := s.sandboxOf(ep)
-		if sb == nil {
-			return nil
-		}
-		return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
-			setOwnPorts(members, ep, nil)
-			if !slices.ContainsFunc(members, func(other *engine.Endpoint) bool { return other.ID != ep.ID && other.Priority > 0 }) {
-				sb.PortBindings = nil
-			}
-		})
-	})
-	if err := ignoreNotFound(err); err != nil {
-		return nil, err
-	}
-	return &protocol.Empty{}, nil
 }

@@ -63,7 +63,7 @@ type Options struct {
 	// names; see runtimes.Containers.Starting. If it is nil, a restarted container does not get its old addresses back.
 	Starting func(ctx context.Context, networkID string, exposed, names []string) string
 	// CoverPorts is called when Docker may have bound host ports for a sandbox; see runtimes.CoverPorts. It may be nil.
-	CoverPorts func(ctx context.Context, sandboxID string)
+	CoverPorts func(ctx context.Context, sandboxID string, requested []engine.PortBinding) error
 	// Log receives problems that cannot be reported to Docker. If it is nil, they are discarded.
 	Log *slog.Logger
 }

@@ -1,0 +1,101 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/plugin/protocol"
+)
+
+func (s *Server) programConnectivity(ctx context.Context, r *protocol.ConnectivityRequest) (*protocol.Empty, error) {
+	err := s.withEndpoint(ctx, "publish ports of", r.NetworkID, r.EndpointID, func(_ *engine.Network, ep *engine.Endpoint) error {
+		ports, err := publishedPorts(r.Options)
+		if err != nil {
+			return err
+		}
+		sb := s.sandboxOf(ep)
+		if sb == nil {
+			return cnm.E("", cnm.Forbidden, errors.New("the endpoint is in no container; join it first"))
+		}
+		if isTrue(r.Options[protocol.LabelNoProxy6To4]) && !ep.IPv6.IsValid() {
+			ports = onlyIPv4(ports)
+		}
+		return s.sweeping(ctx, func() error {
+			return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
+				setPorts(sb, members, ep, ports)
+			})
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &protocol.Empty{}, nil
+}
+
+// setPorts publishes a container's ports through the endpoint that Docker chose for the default route. The port
+// bindings are normally stored in the sandbox's record. If the chosen endpoint has only IPv6, the bindings are stored
+// in the endpoint's record instead, because Docker may choose another endpoint for IPv4.
+func setPorts(sb *engine.Sandbox, members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
+	if !chosen.IPv4.IsValid() {
+		setOwnPorts(members, chosen, ports)
+		return
+	}
+	takeBack(sb)
+	sb.PortBindings = ports
+	for _, member := range members {
+		member.Priority = 0
+		if member.ID == chosen.ID {
+			member.Priority = 1
+		}
+	}
+}
+
+func setOwnPorts(members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
+	for _, member := range members {
+		if member.ID == chosen.ID {
+			member.PortBindings = ports
+		}
+	}
+}
+
+func (s *Server) revokeConnectivity(ctx context.Context, r *protocol.EndpointRequest) (*protocol.Empty, error) {
+	err := s.withEndpoint(ctx, "unpublish ports of", r.NetworkID, r.EndpointID, func(_ *engine.Network, ep *engine.Endpoint) error {
+		sb := s.sandboxOf(ep)
+		if sb == nil {
+			return nil
+		}
+		return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
+			setOwnPorts(members, ep, nil)
+			if !slices.ContainsFunc(members, func(other *engine.Endpoint) bool { return other.ID != ep.ID && other.Priority > 0 }) {
+				handOver(s.controller.View(), sb)
+				sb.PortBindings = nil
+			}
+		})
+	})
+	if err := ignoreNotFound(err); err != nil {
+		return nil, err
+	}
+	return &protocol.Empty{}, nil
+}
+
+// handOver keeps policies on a container's fixed host ports, which Docker may be about to bind on a network of its own.
+// Docker's next report replaces the list.
+func handOver(v *cnm.View, sb *engine.Sandbox) {
+	if sb.Runtime.ID == "" || sb.Runtime.Stopping || len(cnm.RulesOf(v, v.Members(sb.ID)...)) == 0 {
+		return
+	}
+	for _, b := range sb.PortBindings {
+		if b.HostPort != 0 && b.HostPortEnd <= b.HostPort {
+			b.Sandbox = true // unlike those that Docker reports
+			sb.Runtime.Published = append(slices.Clip(sb.Runtime.Published), b)
+		}
+	}
+}
+
+// takeBack undoes handOver.
+func takeBack(sb *engine.Sandbox) {
+	sb.Runtime.Published = slices.DeleteFunc(slices.Clone(sb.Runtime.Published), func(b engine.PortBinding) bool { return b.Sandbox })
+}
