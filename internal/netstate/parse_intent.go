@@ -84,12 +84,7 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		p.word("to")
 		i.Target, i.TargetPort, _ = p.ports()
 	case Open, FilterClients, AllowClients, FilterProxy, AllowProxy:
-		i.Protocol = p.protocol()
-		i.Target, i.Port, i.PortEnd = p.ports()
-		if kind == AllowClients || kind == AllowProxy {
-			p.word("from")
-			i.Prefix = p.prefix()
-		}
+		p.portRule(&i)
 	case Covered:
 		i.Target = p.address()
 	case Restrict, Share, Permit, PermitPorts:
@@ -100,6 +95,15 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		p.fail("there is no kind %q", kind)
 	}
 	return i
+}
+
+func (p *intentParser) portRule(i *Intent) {
+	i.Protocol = p.protocol()
+	i.Target, i.Port, i.PortEnd = p.ports()
+	if i.Kind == AllowClients || i.Kind == AllowProxy {
+		p.word("from")
+		i.Prefix = p.prefix()
+	}
 }
 
 func (p *intentParser) localGateway(i *Intent) {
