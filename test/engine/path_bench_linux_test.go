@@ -17,7 +17,7 @@ import (
 
 var (
 	pathDocs   = flag.String("docs", "", "the `directory` of the manual, whose tables BenchmarkGuardPacketPath replaces")
-	pathScenes = flag.String("scenes", "dnet,dnet-cached,full,iptables,iptables-cached,busy,busy-cached,crowded,docker,beside,clustered,late,netavark", "the scenes that BenchmarkGuardPacketPath builds; kernel needs WireGuard")
+	pathScenes = flag.String("scenes", "dnet,dnet-cached,full,iptables,iptables-cached,busy,busy-cached,crowded,docker,beside,clustered,restarted,netavark", "the scenes that BenchmarkGuardPacketPath builds; kernel needs WireGuard")
 	pathOnly   = flag.String("paths", "", "a regular `expression` for the scene/path/load that it measures, as for a profile")
 	pathRounds = flag.Int("rounds", 81, "how often it measures each round trip; streams take a quarter of that")
 	pathStream = flag.Int("stream", 48, "the size of a stream, in MiB")
@@ -96,8 +96,8 @@ func comparePaths(b *testing.B) []string {
 			"iptables": func() { r.daemons(1, settings+"firewallbackend = 'iptables'\n")[0].single(scene) },
 			"kernel":   r.kernel, "busy": func() { r.busy(scene, settings) }, "crowded": r.crowded,
 			"beside": func() { r.besideDocker(scene, 0, false) }, "clustered": func() { r.besideDocker(scene, 1, false) },
-			"late":   func() { r.besideDocker(scene, 0, true) },
-			"docker": func() { versions[scene] = r.docker() }, "netavark": func() { versions[scene] = r.netavark() },
+			"restarted": func() { r.besideDocker(scene, 0, true) },
+			"docker":    func() { versions[scene] = r.docker() }, "netavark": func() { versions[scene] = r.netavark() },
 		}[kind]
 		if !known {
 			b.Fatalf("there is no scene %q", scene)

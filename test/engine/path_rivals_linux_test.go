@@ -49,11 +49,12 @@ func (r *rack) docker() string {
 }
 
 // besideDocker has Docker and dnet on one host, with an overlay network and a published service. The cluster has that many
-// other hosts. dnet starts first, as at a boot, unless it is late. The iptables rules of the later one come first.
-func (r *rack) besideDocker(scene string, others int, late bool) {
+// other hosts. dnet starts first, as at a boot. It rebuilds its iptables rules when DOCKER-USER appears, and so puts them first.
+// If the chain is already there, as when Docker is restarted, Docker's rules stay first.
+func (r *rack) besideDocker(scene string, others int, restarted bool) {
 	s := r.newSite()
-	if late {
-		r.startDocker(s, scene)
+	if restarted {
+		testhost.Run(r.b, s.Host, "iptables", "--new-chain", "DOCKER-USER")
 	}
 	d := racked{r, s.Host, "unix://" + s.folder + "/dnet.sock", s.scratch}
 	daemon := s.start("daemon", "env", "DOCKER_HOST=unix://"+s.folder+"/d.sock", program(r.b), "daemon", "--host", d.socket,
@@ -63,14 +64,12 @@ func (r *rack) besideDocker(scene string, others int, late bool) {
 		s.end(&daemon, syscall.SIGTERM)
 	})
 	d.await("info")
-	if !late {
-		r.startDocker(s, scene)
-	}
 	join := strings.TrimPrefix(testhost.JoinLine(d.dnet("cluster init --address %s", r.address(s.Host))), "dnet ")
 	for range others {
 		r.daemons(1, "")[0].dnet("%s", join)
 	}
 	d.dnet("network create --driver overlay app")
+	r.startDocker(s, scene)
 	s.dockerDo("network", "create", "--driver", scene, "--ipam-driver", "null", "--opt", "network=app", "app")
 	backend := s.idle("backend", "--network=app", "--publish=83:80", "--publish=83:80/udp",
 		"--label=dnet.service=web", "--label=dnet.service.publish=82:80,82:80/udp")

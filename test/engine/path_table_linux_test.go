@@ -59,7 +59,7 @@ func summaryTables(m measured, versions map[string]string) string {
 			}
 		}
 	}
-	out += "\n" + tableHead("Docker with an overlay and a published service, against Docker alone", "One host", "In a cluster", "One host, dnet started last")
+	out += "\n" + tableHead("Docker with an overlay and a published service, against Docker alone", "One host", "In a cluster", "One host, Docker's rules first")
 	for _, row := range []pathRow{
 		{title: "The host's own traffic", name: "host", baseline: "host"},
 		{title: "A port of a container on Docker's bridge", name: "port", baseline: "port"},
@@ -67,7 +67,7 @@ func summaryTables(m measured, versions map[string]string) string {
 		{title: "The published service", name: "service", baseline: "port"},
 	} {
 		in := func(scene string) string { return figure(m.overDocker(scene+"/"+row.name, row.baseline)) }
-		out += tableRow(row.title, in("beside"), in("clustered"), in("late"))
+		out += tableRow(row.title, in("beside"), in("clustered"), in("restarted"))
 	}
 	return out
 }
