@@ -127,7 +127,7 @@ func (b Balance) serving(s socket) (bool, error) {
 
 // Present reports whether the table exists and has the rules of its base chains.
 func (b Balance) Present() (bool, error) {
-	return query("look for services", b.layout().hasRules)
+	return b.layout().hasRules()
 }
 
 // Holds reports whether the kernel's table contains exactly the VIPs and backends in b.Targets.

@@ -121,15 +121,15 @@ func (i Intercept) Apply() (closeSocket func() error, err error) {
 // Present reports whether the calling thread's namespace is already in the state that Apply would create. For deep, see
 // [Redirect.Present].
 func (i Intercept) Present(deep bool) (bool, error) {
+	if i.Mode != netstate.RedirectOff {
+		return i.layouts().present(deep)
+	}
 	return query("look for a redirect", func(s socket) (bool, error) {
-		if i.Mode != netstate.RedirectOff {
-			return i.layouts().holds(s, deep)
-		}
 		if rules, err := s.listRules(i.layout().table, ""); len(rules) == 0 {
 			return err == nil, err
 		}
 		// With the redirect off, there should be no table. Accept a leftover table of tproxy rules anyway. Those rules
 		// do nothing once our DNS sockets are closed, and deleting them would slow down stopping a container.
-		return i.layouts()[:1].holds(s, deep)
+		return i.layouts()[0].holds(s, nil, false)
 	})
 }

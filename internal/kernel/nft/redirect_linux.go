@@ -54,20 +54,28 @@ func (r Redirect) chain() string { return fmt.Sprintf("udp-%d-tcp-%d", r.UDP, r.
 
 // Present reports whether the namespace of the calling thread has the redirect. Unless deep is true, it may be another release's.
 func (r Redirect) Present(deep bool) (bool, error) {
-	return query("look for a redirect", func(s socket) (bool, error) { return r.layouts().holds(s, deep) })
+	return r.layouts().present(deep)
 }
 
 // alternatives lists layouts of one table, of which the first that the kernel accepts is used.
 type alternatives []layout
 
-func (a alternatives) holds(s socket, deep bool) (same bool, err error) {
+// present reports whether the calling thread's namespace has one of the layouts.
+func (a alternatives) present(deep bool) (same bool, err error) {
+	if deep {
+		return query("look for a redirect", a.holds)
+	}
 	for _, l := range a {
-		if deep {
-			same, err = l.holds(s, nil, false)
-		} else {
-			same, err = l.hasRules(s)
+		if same, err = l.hasRules(); same || err != nil {
+			break
 		}
-		if same || err != nil {
+	}
+	return same, err
+}
+
+func (a alternatives) holds(s socket) (same bool, err error) {
+	for _, l := range a {
+		if same, err = l.holds(s, nil, false); same || err != nil {
 			break
 		}
 	}
@@ -75,7 +83,7 @@ func (a alternatives) holds(s socket, deep bool) (same bool, err error) {
 }
 
 func (a alternatives) sync(s socket) (err error) {
-	if same, err := a.holds(s, true); same || err != nil {
+	if same, err := a.holds(s); same || err != nil {
 		return err
 	}
 	for _, l := range a {

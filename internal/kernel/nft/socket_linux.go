@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/mdlayher/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/errno"
@@ -85,6 +86,16 @@ func query[T any](op string, do func(socket) (T, error)) (out T, err error) {
 // listRules returns a chain's rules, or none if it does not exist.
 func (s socket) listRules(table *nftables.Table, chain string) ([]nftrules.Rule, error) {
 	return nftrules.List(s.raw, byte(table.Family), table.Name, chain)
+}
+
+// dumpRules is listRules for the calling thread's namespace, with fewer system calls and without decoding.
+func dumpRules(table *nftables.Table, chain string) ([][]byte, error) {
+	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP)
+	request.AddData(&nl.Nfgenmsg{NfgenFamily: byte(table.Family), Version: unix.NFNETLINK_V0})
+	request.AddData(nl.NewRtAttr(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(table.Name)))
+	request.AddData(nl.NewRtAttr(unix.NFTA_RULE_CHAIN, nl.ZeroTerminated(chain)))
+	rules, err := request.Execute(unix.NETLINK_NETFILTER, 0)
+	return rules, errno.Wrap("nftables: list rules", err)
 }
 
 func (s socket) hasChain(table *nftables.Table, name string) (bool, error) {

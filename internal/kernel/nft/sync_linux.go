@@ -1,6 +1,7 @@
 package nft
 
 import (
+	"bytes"
 	"maps"
 	"reflect"
 	"slices"
@@ -26,11 +27,12 @@ func (l layout) holds(s socket, want setElements, deep bool) (bool, error) {
 	return err == nil && !slices.ContainsFunc(l.shapes, differs), err
 }
 
-// hasRules is a cheaper holds, for polling each container's tables. It compares only the rules' comments, and so does not
-// notice the layout of another release.
-func (l layout) hasRules(s socket) (bool, error) {
+// hasRules is a cheaper holds, for polling each container's tables from a thread in its namespace. It compares only the rules'
+// comments, and so does not notice the layout of another release.
+func (l layout) hasRules() (bool, error) {
 	for _, c := range l.chains {
-		if rules, err := s.listRules(l.table, c.name); err != nil || !c.consistsOf(rules) {
+		found, err := dumpRules(l.table, c.name)
+		if err != nil || !slices.EqualFunc(found, c.rules, func(got []byte, want rule) bool { return bytes.Contains(got, want.userData()) }) {
 			return false, err
 		}
 	}
