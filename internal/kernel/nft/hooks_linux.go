@@ -197,7 +197,8 @@ func (f *Filter) SetPorts(ports Ports) error {
 		return nil
 	}
 	err := f.adapt()
-	if f.portsDue = err != nil; err != nil {
+	f.portsDue = err != nil
+	if err != nil {
 		f.present = nil // the next change reads the tables, and tries again
 	}
 	return errno.Wrap("nftables: guard the host against bridge ports", err)
