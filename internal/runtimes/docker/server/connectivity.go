@@ -70,7 +70,7 @@ func (s *Server) revokeConnectivity(ctx context.Context, r *protocol.EndpointReq
 		return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
 			setOwnPorts(members, ep, nil)
 			if !slices.ContainsFunc(members, func(other *engine.Endpoint) bool { return other.ID != ep.ID && other.Priority > 0 }) {
-				handOver(s.controller.View(), sb)
+				s.handOver(sb)
 				sb.PortBindings = nil
 			}
 		})
@@ -83,8 +83,8 @@ func (s *Server) revokeConnectivity(ctx context.Context, r *protocol.EndpointReq
 
 // handOver keeps policies on a container's fixed host ports, which Docker may be about to bind on a network of its own.
 // Docker's next report replaces the list.
-func handOver(v *cnm.View, sb *engine.Sandbox) {
-	if sb.Runtime.ID == "" || sb.Runtime.Stopping || len(cnm.RulesOf(v, v.Members(sb.ID)...)) == 0 {
+func (s *Server) handOver(sb *engine.Sandbox) {
+	if v := s.controller.View(); s.EngineSocket == "" || sb.Runtime.Stopping || len(cnm.RulesOf(v, v.Members(sb.ID)...)) == 0 {
 		return
 	}
 	for _, b := range sb.PortBindings {
