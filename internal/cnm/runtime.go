@@ -33,6 +33,8 @@ type Runtime struct {
 	Uplink Uplink `json:"uplink,omitzero"`
 	// Published are the ports that Docker publishes on its own bridges.
 	Published []PortBinding `json:"published,omitempty"`
+	// UnsettledPorts is true if a change of the container's networks can make Docker open a new host port for it.
+	UnsettledPorts bool `json:"unsettledPorts,omitempty"`
 	// Listing is nil unless this host serves the read-only Docker API.
 	Listing *Listing `json:"listing,omitempty"`
 	// Problem describes any failure to read or apply the runtime's data, with advice for the operator.

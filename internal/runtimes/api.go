@@ -40,6 +40,11 @@ type container struct {
 		// StopTimeout is in seconds; nil means the default, and a negative value no limit.
 		StopTimeout *int
 	}
+	HostConfig struct {
+		// PortBindings are the requested ports. A host port may be empty or a range.
+		PortBindings    map[string][]struct{ HostPort string }
+		PublishAllPorts bool
+	}
 	NetworkSettings struct {
 		// SandboxKey is the path of the container's network namespace, which changes each time the container starts.
 		SandboxKey string

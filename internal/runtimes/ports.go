@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"strconv"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -42,6 +43,18 @@ func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding
 		}
 	}
 	return out, nil
+}
+
+// unsettledPorts returns cnm.Runtime.UnsettledPorts. A container's ports are not open while it has only internal networks.
+func (c container) unsettledPorts(open bool) bool {
+	for _, bindings := range c.HostConfig.PortBindings {
+		for _, b := range bindings {
+			if fixed, _ := strconv.Atoi(b.HostPort); fixed == 0 || !open { // a range gives zero too
+				return true
+			}
+		}
+	}
+	return c.HostConfig.PublishAllPorts && len(c.Config.ExposedPorts) > len(c.HostConfig.PortBindings)
 }
 
 // inRanges merges single-port bindings into port ranges. Two bindings are merged if both their container ports and

@@ -28,7 +28,7 @@ func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *
 	if err != nil {
 		return err
 	}
-	d.Published = inRanges(ports)
+	d.Published, d.UnsettledPorts = inRanges(ports), c.unsettledPorts(len(ports)+len(sb.PortBindings) > 0)
 	if !slices.ContainsFunc(d.members, joined) {
 		return nil
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
+const unsettledNote = `": if its networks change`
+
 // stallStart makes the next dockerd stall when it has started its containers, and before it serves its API.
 func (s *site) stallStart() (resume func()) {
 	file, err := os.Open(s.folder + "/data/buildkit/containerdmeta.db")
@@ -90,6 +92,9 @@ func TestPoliciesCoverPortsDuringBoot(t *testing.T) {
 	time.AfterFunc(2*time.Second, cancel)
 	group.Wait()
 	resume()
+	for _, name := range []string{"alone", "both"} {
+		s.await("doctor's note", func() error { return s.says(name+unsettledNote, "doctor") })
+	}
 
 	s.dnetDo("policy", "rm", "bridges.shop")
 	for _, host := range hosts {
@@ -134,6 +139,9 @@ func (s *firewallSite) movePorts(network string) {
 	}
 	cancel()
 	group.Wait()
+	if s.says(unsettledNote, "doctor") == nil {
+		s.t.Error("doctor reports a fixed host port")
+	}
 	s.dnetDo("policy", "create", "neighbor."+network, "--from", kerneltest.NeighborIPv4+"/32")
 	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":9000", "db")
 }

@@ -44,17 +44,18 @@ var reported = map[string]string{
 
 // harmless says why the others are not reported.
 var harmless = map[string]string{
-	"ability CanAdoptServices":   "no user asks for it, and other hosts follow the format",
-	"claim ClaimService":         "it waits only without quorum, which is reported",
-	"field message.nonce":        "as ClaimService",
-	"field remote.listing":       "only with dockerapi",
-	"field runtime.listing":      "only with dockerapi",
-	"field remote.otherPolicies": "only for ports at [::]",
-	"field runtime.host":         "the runtime reports it again",
-	"field runtime.stopping":     "it lasts until the container has stopped",
-	"field service.stopping":     "it lasts until the container has stopped",
-	"field ingress_tunnel.wide":  "it is computed again at each start",
-	"field listing":              "only with dockerapi",
+	"ability CanAdoptServices":     "no user asks for it, and other hosts follow the format",
+	"claim ClaimService":           "it waits only without quorum, which is reported",
+	"field message.nonce":          "as ClaimService",
+	"field remote.listing":         "only with dockerapi",
+	"field runtime.listing":        "only with dockerapi",
+	"field remote.otherPolicies":   "only for ports at [::]",
+	"field runtime.host":           "the runtime reports it again",
+	"field runtime.unsettledPorts": "only doctor reads it",
+	"field runtime.stopping":       "it lasts until the container has stopped",
+	"field service.stopping":       "it lasts until the container has stopped",
+	"field ingress_tunnel.wide":    "it is computed again at each start",
+	"field listing":                "only with dockerapi",
 }
 
 // vocabulary returns the settings, abilities, options, labels and stored fields that a source tree declares.
