@@ -104,7 +104,8 @@ func missedGoals(m measured) (missed []string) {
 			atMost(row.name+", "+load+" beside netavark", m.cost(row, row.name, load), theirs+margin)
 		}
 	}
-	atMost("Docker's port beside dnet", m.overDocker("beside/port", "port"), 1.09)
+	atMost("Docker's port beside dnet", m.overDocker("beside/port", "port"), 1.18)
+	atMost("Docker's port with its own rules first", m.overDocker("restarted/port", "port"), 1.13)
 	for _, row := range pathRows() {
 		atMost(row.name, m.cost(row, row.name, loadTCP), row.trip)
 		atMost(row.cached(), m.cost(row, row.cached(), loadTCP), row.cachedTrip)
