@@ -5,6 +5,8 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,7 +64,7 @@ func (f *follower) dockerEvents(following context.Context, common listener) erro
 	defer cancel()
 	s.group.Go(func() { s.reportCheckpoints(ctx) })
 	changed := func(id string) { s.group.Go(func() { s.refresh(ctx, id) }) }
-	reloaded := func() { s.group.Go(func() { s.readLiveRestore(ctx) }) }
+	reloaded := func() { s.group.Go(func() { s.readInfo(ctx) }) }
 	return f.docker.events(ctx, listener{
 		subscribed: func() {
 			f.Containers.followed.Store(true)
@@ -90,10 +92,18 @@ func (f *follower) dockerEvents(following context.Context, common listener) erro
 	})
 }
 
-func (s *session) readLiveRestore(ctx context.Context) {
-	if info, err := get[struct{ LiveRestoreEnabled bool }](ctx, s.f.docker.api, "/info"); err == nil {
-		s.liveRestore.Store(info.LiveRestoreEnabled)
+func (s *session) readInfo(ctx context.Context) {
+	info, err := get[struct {
+		LiveRestoreEnabled bool
+		ServerVersion      string
+	}](ctx, s.f.docker.api, "/info")
+	if err != nil {
+		return
 	}
+	s.liveRestore.Store(info.LiveRestoreEnabled)
+	major, _, _ := strings.Cut(info.ServerVersion, ".")
+	number, _ := strconv.Atoi(major) // a build from source may have no number, or that of its Go module
+	s.f.Containers.listsExposed.Store(17 <= number && number < 29)
 }
 
 // awaitSignals returns when a Docker that shuts down has no more stop signals of backends to report. Docker has to wait

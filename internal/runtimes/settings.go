@@ -24,12 +24,18 @@ type settings struct {
 	stopSignal int
 	// stopTimeout is the container's Config.StopTimeout.
 	stopTimeout *int
-	// exposed lists the exposed ports, such as "80/tcp", sorted.
-	exposed []string
+	// exposed and published list container ports, such as "80/tcp", sorted.
+	exposed, published []string
 }
 
 func settingsOf(c container) settings {
 	out := settings{stopTimeout: c.Config.StopTimeout, exposed: slices.Sorted(maps.Keys(c.Config.ExposedPorts))}
+	published := slices.Collect(maps.Keys(c.HostConfig.PortBindings))
+	if c.HostConfig.PublishAllPorts {
+		published = append(published, out.exposed...)
+	}
+	slices.Sort(published)
+	out.published = slices.Compact(published)
 	number, _ := signal.ParseSignal(cmp.Or(c.Config.StopSignal, defaultStopSignal)) // Docker has accepted it with the same parser
 	out.stopSignal = int(number)
 	return out
@@ -45,6 +51,9 @@ type Containers struct {
 	// followed is true while Docker's event stream is open. It is false while Docker starts: Docker serves its API only
 	// after it has started the containers that have a restart policy.
 	followed atomic.Bool
+	// listsExposed is true if Docker's requests are known to list all exposed ports. From version 29 on, they may list only
+	// the published ones.
+	listsExposed atomic.Bool
 	// answerTime is defaultAnswerTime, except in tests.
 	answerTime time.Duration
 
@@ -98,6 +107,7 @@ func (d *Containers) forget(id string) {
 // lostEvents drops all settings when the event stream has ended, because removals go unnoticed until it is open again.
 func (d *Containers) lostEvents() {
 	d.followed.Store(false)
+	d.listsExposed.Store(false)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	clear(d.settings)

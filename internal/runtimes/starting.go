@@ -46,7 +46,8 @@ func (d *Containers) Starting(ctx context.Context, networkID string, exposed, na
 		exposed = slices.Compact(slices.Sorted(slices.Values(exposed)))
 		candidates = slices.DeleteFunc(candidates, func(c listed) bool {
 			s, known := d.settingsOf(c.ID)
-			return known && !slices.Equal(s.exposed, exposed)
+			byPublished := !d.listsExposed.Load() && slices.Equal(s.published, exposed)
+			return known && !slices.Equal(s.exposed, exposed) && !byPublished
 		})
 	}
 	isNamed := func(c listed) bool { return slices.Contains(names, c.name()) }

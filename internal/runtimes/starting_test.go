@@ -88,3 +88,30 @@ func TestStarting(t *testing.T) {
 		})
 	}
 }
+
+// Docker 29 lists only the published ports in its request, and older versions all exposed ones.
+func TestStartingWithUnpublishedPorts(t *testing.T) {
+	for _, c := range []struct {
+		hostConfig   string
+		request      []string
+		listsExposed bool
+		want         string
+	}{
+		{`{}`, []string{}, false, "api"},
+		{`{}`, []string{}, true, ""},
+		{`{"PortBindings": {"80/tcp": [{}]}}`, []string{"80/tcp"}, false, "api"},
+		{`{"PortBindings": {"80/tcp": [{}]}}`, []string{"80/tcp", "443/tcp"}, false, "api"},
+		{`{"PublishAllPorts": true}`, []string{}, false, ""},
+	} {
+		var inspected container
+		if err := json.Unmarshal([]byte(`{"Config": {"ExposedPorts": {"80/tcp": {}, "443/tcp": {}}}, "HostConfig": `+c.hostConfig+`}`), &inspected); err != nil {
+			t.Fatal(err)
+		}
+		d := serveStopped(t, []stoppedContainer{{name: "api", network: "app", starting: true}})
+		d.settings["api"], d.answerTime = settingsOf(inspected), time.Millisecond
+		d.listsExposed.Store(c.listsExposed)
+		if got := d.Starting(t.Context(), "0123abcd", c.request, []string{"api"}); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
