@@ -134,10 +134,15 @@ func TestSends(t *testing.T) {
 	if got := count(nil, endpointParts(1, namespace)); got > 3 {
 		t.Errorf("an attachment takes %d sends, want 3", got)
 	}
-	// A look whether the link is ours, and looks whether it is gone. The request to
-	// delete it goes through a socket of its own.
-	if got := count(endpointParts(1, namespace), nil); got > 5 {
-		t.Errorf("a detachment takes %d sends, want 5 at most", got)
+	// A look whether the link is ours. The request to delete it goes through a socket of its own. Waiting for that is left
+	// out, because the number of polls depends on the scheduler.
+	changes, before := netstate.Diff(endpointParts(1, namespace), nil), kernel.Sends(host)
+	for i := range changes {
+		changes[i].NoWait = changes[i].Verb == netstate.Delete
+	}
+	check(t, host.Apply(t.Context(), changes))
+	if got := kernel.Sends(host) - before; got != 1 {
+		t.Errorf("a detachment takes %d sends, want 1", got)
 	}
 }
 
