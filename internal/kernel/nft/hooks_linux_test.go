@@ -244,7 +244,7 @@ func TestIngressWithoutIPv6(t *testing.T) {
 	}
 }
 
-// A caller that is told of success goes on to make a port without the source check.
+// If SetPorts returns nil, its caller creates a port without the source check.
 func TestMissingLinkCheckStaysAnError(t *testing.T) {
 	s := newPlainHost(t)
 	if err := errors.Join(s.filter.SetPorts(nft.PortsChecked), s.filter.Close()); err != nil {
