@@ -269,14 +269,10 @@ func TestUpgradeKeepsGrants(t *testing.T) {
 	grants, targets := echoGrants(time.Hour, "192.0.2.2", "2001:db8::2")
 	b.ok(b.filter.Grant(grants))
 	b.run("sh", "-ec", `saved=$(nft list ruleset); printf 'flush ruleset\n%s\n' "$saved" | nft -f -`)
-	b.ok(kerneltest.Do(b.namespace, func() error {
-		next, err := nft.Open(nft.Options{})
-		if err != nil {
-			return err
-		}
-		_, err = next.Observe(t.Context())
-		return errors.Join(err, next.Close())
-	}))
+	b.filter = b.open(nft.Options{Table: "libnetwork-test"})
+	if got := b.observed(); len(got) != 2 {
+		t.Fatalf("the next process has the intents %q", got)
+	}
 	for _, to := range targets {
 		if _, err := b.dialEcho(to, kerneltest.Limit); err != nil {
 			t.Errorf("%s %s: %v", to.Network(), to, err)
