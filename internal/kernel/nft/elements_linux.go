@@ -15,13 +15,13 @@ import (
 // elements holds a set's elements, by key.
 type elements map[string]nftables.SetElement
 
-// elementsPerChunk is the maximum number of set elements in one netlink message. A netlink attribute holds at most 64
-// KiB.
-const elementsPerChunk = 500
+// elementsPerMessage is the maximum number of set elements in one netlink message. With their comments they must fit into a
+// netlink attribute, which holds 64 KiB.
+const elementsPerMessage = 128
 
 // batchElements is the maximum number of set element changes in one transaction. The whole transaction must fit into a
 // socket buffer of a few megabytes.
-const batchElements = 32 * elementsPerChunk
+const batchElements = 125 * elementsPerMessage
 
 // replace queues the changes that turn a set's old elements (before) into its new ones (after), and flushes after every
 // batchElements changes. The caller must do the final flush, so that small changes to several sets are atomic.
@@ -42,7 +42,7 @@ func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) err
 		slices.SortStableFunc(order, func(a, b string) int { return len(before[b].Key) - len(before[a].Key) })
 	}
 	queued := 0
-	for keys := range slices.Chunk(order, elementsPerChunk) {
+	for keys := range slices.Chunk(order, elementsPerMessage) {
 		if old := before.some(keys); len(old) > 0 {
 			if err := conn.SetDeleteElements(set, old); err != nil {
 				return err
@@ -73,20 +73,23 @@ func (s socket) readElements(set *nftables.Set) (elements, error) {
 	}
 	out := make(elements, len(found))
 	for _, e := range found {
-		one, key := nftables.SetElement{Key: e.Key, KeyEnd: e.KeyEnd, Val: e.Val, Comment: strings.TrimRight(e.Comment, "\x00")}, e.Key
+		one := nftables.SetElement{Key: e.Key, KeyEnd: e.KeyEnd, IntervalEnd: e.IntervalEnd, Val: e.Val, Comment: strings.TrimRight(e.Comment, "\x00")}
 		if set.DataType.Name == nftables.TypeVerdict.Name {
 			kind, chain, _ := nftrules.ParseVerdict(e.Val) // an unreadable verdict differs from every wanted one
 			one.Val, one.VerdictData = nil, &expr.Verdict{Kind: kind, Chain: chain}
 		}
-		if e.KeyEnd != nil {
-			key = join(e.Key, e.KeyEnd)
-		}
-		out[string(key)] = one
+		out.insert(one)
 	}
 	return out, err
 }
 
+// sameValue reports whether element a can stay in place of b. A comment counts only if it names an intent.
 func sameValue(a, b nftables.SetElement) bool {
+	if a.Comment != b.Comment {
+		if _, named := parseComment(b.Comment); named {
+			return false
+		}
+	}
 	sameVerdict := a.VerdictData == b.VerdictData || (a.VerdictData != nil && b.VerdictData != nil && *a.VerdictData == *b.VerdictData)
 	return sameVerdict && slices.Equal(a.Val, b.Val)
 }
@@ -104,7 +107,7 @@ func (e elements) put(value []byte, key ...[]byte) { e.add(nftables.SetElement{V
 
 // putInterval adds an element that maps a range of concatenated keys, from "first" to "end" inclusive, to a value.
 func (e elements) putInterval(value, first, end []byte) {
-	e[string(join(first, end))] = nftables.SetElement{Key: first, KeyEnd: end, Val: value}
+	e.insert(nftables.SetElement{Key: first, KeyEnd: end, Val: value})
 }
 
 // lead adds a verdict map element that sends a key to a chain, by jump or goto.
@@ -119,5 +122,16 @@ func (e elements) add(one nftables.SetElement, key [][]byte) {
 	if len(key) > 1 {
 		one.Key = join(key...)
 	}
-	e[string(one.Key)] = one
+	e.insert(one)
+}
+
+func (e elements) insert(one nftables.SetElement) {
+	key := string(one.Key)
+	switch {
+	case one.KeyEnd != nil:
+		key = string(join(one.Key, one.KeyEnd))
+	case one.IntervalEnd: // the next interval may start at the same address
+		key += "end"
+	}
+	e[key] = one
 }

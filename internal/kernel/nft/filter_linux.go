@@ -295,10 +295,6 @@ func (f *Filter) flushElements(gone, come []entry) error {
 	return f.conn.Flush()
 }
 
-// elementsPerMessage is the maximum number of set elements in one netlink message. The element list's length in bytes
-// must fit into a 16-bit field.
-const elementsPerMessage = 128
-
 func (f *Filter) queue(entries []entry, do func(*nftables.Set, []nftables.SetElement) error, commented bool) error {
 	var order []string
 	bySet := make(map[string][]nftables.SetElement)

@@ -65,7 +65,7 @@ func (l layout) withCachedMark() layout {
 }
 
 // mark returns the name of the empty chain that identifies the table's layout. The name contains a hash of the layout's
-// sets, chains and rules. A table created by another version or with other options lacks that chain, and is recreated.
+// sets, chains and rules. A table created by another version or with other options lacks that chain, and is rewritten.
 func (l layout) mark() string {
 	if l.marked != nil {
 		return l.marked()
@@ -133,18 +133,26 @@ func (l layout) add(conn *nftables.Conn, sets map[string]*nftables.Set, n needs)
 		// Ignore the error: AddSet can fail only when it is given elements.
 		_ = conn.AddSet(sets[shape.name], nil)
 	}
-	for _, c := range l.chains {
-		if c.conditions() != 0 && c.selectFor(n) == 0 {
-			continue
-		}
+	for _, c := range l.selected(n).chains {
 		made := c.add(conn, l.table)
 		for _, r := range c.rules {
-			if r.wanted(n) {
-				r.add(conn, made)
-			}
+			r.add(conn, made)
 		}
 	}
 	conn.AddChain(&nftables.Chain{Name: l.mark(), Table: l.table})
+}
+
+// selected returns the layout with only the chains and rules for the given conditions. Its mark stays the same.
+func (l layout) selected(n needs) layout {
+	out := l
+	out.chains, out.marked = nil, l.mark
+	for _, c := range l.chains {
+		if c.conditions() == 0 || c.selectFor(n) != 0 {
+			c.rules = slices.DeleteFunc(slices.Clone(c.rules), func(r rule) bool { return !r.wanted(n) })
+			out.chains = append(out.chains, c)
+		}
+	}
+	return out
 }
 
 // add queues the chain, without its rules.

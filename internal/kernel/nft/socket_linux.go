@@ -31,19 +31,23 @@ func dial(options Options) (s socket, err error) {
 		return s, errno.Wrap("nftables socket", err)
 	}
 	if err = s.prepare(); err == nil {
-		// The nftables library cannot be given an existing netlink connection. So let it create a dummy one, and
-		// overwrite that with ours in the socket options callback, before its first use.
-		s.conn, err = nftables.New(nftables.AsLasting(),
-			nftables.WithTestDial(func([]netlink.Message) ([]netlink.Message, error) { return nil, errors.ErrUnsupported }),
-			nftables.WithSockOptions(func(conn *netlink.Conn) error {
-				*conn = *netlink.NewConn(&passthrough{to: s.raw}, s.portID)
-				return nil
-			}))
+		s.conn, err = s.over(&passthrough{to: s.raw})
 	}
 	if err != nil {
 		_ = s.raw.Close() // report the earlier error instead
 	}
 	return s, errno.Wrap("nftables socket", err)
+}
+
+// over returns a connection of the nftables library that uses the given socket. The library cannot be given one. So let it
+// create a dummy, and overwrite that in the socket options callback, before its first use.
+func (s socket) over(transport netlink.Socket) (*nftables.Conn, error) {
+	return nftables.New(nftables.AsLasting(),
+		nftables.WithTestDial(func([]netlink.Message) ([]netlink.Message, error) { return nil, errors.ErrUnsupported }),
+		nftables.WithSockOptions(func(conn *netlink.Conn) error {
+			*conn = *netlink.NewConn(transport, s.portID)
+			return nil
+		}))
 }
 
 func (s *socket) prepare() error {

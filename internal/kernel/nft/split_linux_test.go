@@ -3,6 +3,7 @@ package nft_test
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
@@ -97,6 +98,53 @@ func TestLargeChangesAreSplit(t *testing.T) {
 	b.apply(netstate.Diff(now, nil))
 	if left := b.run("nft", "list", "tables"); left != "" {
 		t.Errorf("left behind:\n%s", left)
+	}
+}
+
+// Tables with a rule that the nft program has loaded are replaced. Only the datagram that meets the commit can miss both.
+func TestLargeReplacementStaysClosedBetweenItsSteps(t *testing.T) {
+	b := newBridged(t, 2)
+	b.apply(netstate.Diff(nil, largePolicy(t, 1, 11, 2500)))
+	before, tables := b.observed(), b.tables()
+	b.run("nft", "add rule bridge libnetwork-test-guard checked4 counter")
+	b.filter = b.open(nft.Options{Table: "libnetwork-test"})
+	b.ok(b.filter.LimitBuffers(smallBuffer))
+	var after []string
+	if _, passed := b.passedDuring(90, func() { after = b.observed() }); passed > 1 || !slices.Equal(before, after) || b.tables() == tables {
+		t.Errorf("%d datagrams passed; %d of %d intents are left; replaced: %t", passed, len(after), len(before), b.tables() != tables)
+	}
+}
+
+// A datagram that the policies forbid before and after a change does not pass during it.
+func TestPolicyChangesMissNoPacket(t *testing.T) {
+	for name, policy := range map[string][]string{
+		"egress":  {"egress veth1 place PLACE", "enforce", "reach 10.0.0.0/24 udp:80"},
+		"inbound": {"restrict veth2 place PLACE", "ports udp:80", "permit 10.0.0.0/24"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, random := newBridged(t, 2), rand.New(rand.NewPCG(kerneltest.Seed(t), 0))
+			var now []netstate.Part
+			change := func() {
+				texts := []string{"guard br-1", "allow br-1 to br-1"}
+				for place, number := range random.Perm(5)[:1+random.IntN(3)] {
+					for _, text := range policy {
+						texts = append(texts, fmt.Sprintf("%s by %08x", strings.ReplaceAll(text, "PLACE", fmt.Sprint(place)), 0x10000+number))
+					}
+				}
+				next := []netstate.Part{{Owner: "network/1", Intents: parse(t, texts...)}}
+				b.apply(netstate.Diff(now, next))
+				now = next
+			}
+			change()
+			sent, passed := b.passedDuring(90, func() {
+				for range kerneltest.Count(100, 5000) {
+					change()
+				}
+			})
+			if passed > 0 {
+				t.Errorf("%d of %d datagrams passed", passed, sent)
+			}
+		})
 	}
 }
 

@@ -65,7 +65,7 @@ func rewrittenTables() map[string]rewritten {
 }
 
 // sendDuring sends one datagram after another from a namespace while change runs.
-func sendDuring(t *testing.T, namespace string, to netip.AddrPort, change func()) {
+func sendDuring(t testing.TB, namespace string, to netip.AddrPort, change func()) {
 	t.Helper()
 	var conn *net.UDPConn
 	if err := kerneltest.Do(namespace, func() (err error) { conn, err = net.ListenUDP("udp4", nil); return err }); err != nil {
@@ -147,7 +147,7 @@ func TestRewritesMissNoPacket(t *testing.T) {
 			if now := s.run("nft", "--json", "list", "tables"); now != tables {
 				t.Errorf("a table was replaced:\n%s%s", tables, now)
 			}
-			if rules := s.run("nft", "list", "ruleset"); strings.Count(rules, "chain layout-") != 1 || strings.Contains(rules, "layout-other") || strings.Contains(rules, "-next") {
+			if rules := s.run("nft", "list", "ruleset"); strings.Count(rules, "chain layout-") != 1 || strings.Contains(rules, "layout-other") || strings.Contains(rules, "-interim") {
 				t.Errorf("chains are left over:\n%s", rules)
 			}
 		})

@@ -1,6 +1,7 @@
 package nft
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -8,19 +9,35 @@ import (
 	"github.com/google/nftables"
 )
 
-// upgrade rebuilds tables that were created by another version, with other options, or from a saved ruleset. The same
-// batch copies the old entries into the new tables. Leaving the entries to a later repair would leave containers
-// unfiltered, because a repair restores one network or endpoint at a time.
+// upgrade takes over tables that were created by another version, with other options, or from a saved ruleset, and keeps
+// their entries. Leaving the entries to a later repair would leave containers unfiltered, because a repair restores one
+// network or endpoint at a time.
+//
+// A packet can miss both a table and its replacement. So tables are replaced only if the kernel refuses to rewrite them,
+// or if the nft program has declared their sets.
 func (f *Filter) upgrade() error {
-	tables, outdated, err := f.existing()
-	if err != nil || !outdated {
+	there, err := f.existing()
+	if err != nil || (!there.outdated && !there.reloaded) {
 		return err
 	}
+	entries, err := f.entriesIn(there.tables)
+	if err != nil || len(entries) == 0 {
+		return err
+	}
+	if !there.reloaded && f.rewriteFor(entries) == nil {
+		return nil
+	}
+	f.present, f.filled, f.remnant = make(map[entry]bool), nil, true
+	return f.keepingGrants(func() error { return f.commit(nil, entries) })
+}
+
+// entriesIn returns the entries that have an element in the tables, whatever their layout.
+func (f *Filter) entriesIn(tables []*nftables.Table) ([]entry, error) {
 	found := make(map[entry]int)
 	for _, table := range tables {
 		sets, err := f.conn.GetSets(table)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, set := range sets {
 			if ours := f.sets[set.Name]; ours != nil && ours.Table == table {
@@ -30,31 +47,70 @@ func (f *Filter) upgrade() error {
 				continue
 			}
 			if err := f.count(set, found); err != nil {
-				return err
+				return nil, err
 			}
 		}
 	}
-	if len(found) == 0 {
-		return nil
-	}
-	f.present, f.filled, f.remnant = make(map[entry]bool), nil, true
-	return f.keepingGrants(func() error { return f.commit(nil, slices.Collect(maps.Keys(found))) })
+	return slices.Collect(maps.Keys(found)), nil
 }
 
-// existing returns those of the Filter's tables that exist in the kernel. The "outdated" result is true if any of them
-// has an unexpected layout, or was loaded from a saved ruleset.
-func (f *Filter) existing() (tables []*nftables.Table, outdated bool, err error) {
+// rewriteFor gives the tables their layouts in place, with exactly the given entries.
+func (f *Filter) rewriteFor(entries []entry) error {
+	want := make(setElements)
+	for name := range f.sets {
+		want[name] = make(elements)
+	}
+	err := f.queue(entries, func(set *nftables.Set, items []nftables.SetElement) error {
+		for _, item := range items {
+			want[set.Name].insert(item)
+		}
+		return nil
+	}, true)
+	if err != nil {
+		return err
+	}
+	var targets []target
+	var unused []layout
+	n := f.needsWith(hooks{}.causesAfter(nil, entries))
+	for _, l := range f.layouts {
+		if l.only != nil && l.count(entries) == 0 {
+			unused = append(unused, l)
+			continue
+		}
+		f.conn.AddTable(l.table)
+		targets = append(targets, target{layout: l.selected(n), want: want})
+	}
+	if err := f.conn.Flush(); err != nil {
+		return err
+	}
+	if err := f.rewrite(targets...); err != nil {
+		return err
+	}
+	for _, l := range unused {
+		err = errors.Join(err, l.remove(f.socket))
+	}
+	return err
+}
+
+// inherited describes those of a Filter's tables that exist in the kernel.
+type inherited struct {
+	tables []*nftables.Table
+	// outdated is true if one has another layout, and reloaded if one was loaded from a saved ruleset.
+	outdated, reloaded bool
+}
+
+func (f *Filter) existing() (there inherited, err error) {
 	chains, err := f.conn.ListChains()
 	for _, l := range f.layouts {
 		for _, c := range chains {
 			if c.Table.Name == l.table.Name && c.Table.Family == l.table.Family && strings.HasPrefix(c.Name, markPrefix) {
 				reloaded, err := l.reloaded(f.raw)
 				if err != nil {
-					return nil, false, err
+					return there, err
 				}
-				tables, outdated = append(tables, l.table), outdated || reloaded || c.Name != l.mark()
+				there = inherited{append(there.tables, l.table), there.outdated || c.Name != l.mark(), there.reloaded || reloaded}
 			}
 		}
 	}
-	return tables, outdated, err
+	return there, err
 }
