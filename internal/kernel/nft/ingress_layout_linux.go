@@ -73,6 +73,7 @@ func newIngressLayout(f family, v ingressVariant) ingressLayout {
 	proto, service, slot := nftables.TypeInetProto, nftables.TypeInetService, typeNumber
 	l.shapes = []setShape{
 		{name: setFrom, key: types(nftables.TypeEtherAddr), data: types(nftables.TypeVerdict)},
+		{name: setFromKeys, key: types(nftables.TypeEtherAddr)},
 		{name: setFromAs, key: types(nftables.TypeEtherAddr), data: types(address)},
 		{name: setTo, key: types(nftables.TypeMark, nftables.TypeCTDir), data: types(address)},
 		{name: setServices, key: types(proto, service)},
@@ -164,7 +165,7 @@ func (l ingressLayout) sparingLongDatagrams() []rule {
 		transport(), equals(byte(netstate.UDP)), match{
 			&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetLength, Len: 2, DestRegister: register1},
 			&expr.Cmp{Op: expr.CmpOpGt, Register: register1, Data: binary.BigEndian.AppendUint16(nil, uint16(longest))},
-		}, routable, sourceMAC(), inSet(setFromAs), leave())}
+		}, routable, sourceMAC(), inSet(setFromKeys), leave())}
 }
 
 // sparingTooBig returns a rule that preserves the source address of ICMPv6 Packet Too Big messages. Other packets from

@@ -41,6 +41,7 @@ type madeIngress struct {
 const (
 	setFrom      = "from"      // maps a host's MAC address to the chain that marks connections from it
 	setFromAs    = "fromas"    // maps a host's MAC address to its packets' temporary source address
+	setFromKeys  = "fromkeys"  // the keys of setFromAs, because Linux 6.1 cannot test whether a map has a key
 	setTo        = "to"        // maps connection mark and direction to the temporary destination
 	setServices  = "services"  // ports published on all addresses
 	setAddresses = "addresses" // ports published on one address, with that address
@@ -195,6 +196,7 @@ func (l ingressLayout) elements(want *netstate.Ingress) setElements {
 		}
 		out[setFrom].lead(expr.VerdictJump, chainFrom(h.Number), h.MAC[:])
 		out[setFromAs].put(address, h.MAC[:])
+		out[setFromKeys].put(nil, h.MAC[:])
 		out[setTo].put(address, native(l.mark.value(toUnits(h.Number))), []byte{original})
 		out[setTo].put(address, native(l.mark.value(fromUnits(h.Number))), []byte{reply})
 	}

@@ -78,6 +78,13 @@ func TestSavedRulesetLoads(t *testing.T) {
 	if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	for table := range strings.SplitSeq(saved, "\ntable ") {
+		for _, use := range regexp.MustCompile(`(\S+) @([\w-]+)`).FindAllStringSubmatch(table, -1) {
+			if !strings.HasSuffix(use[1], "map") && strings.Contains(table, "\tmap "+use[2]+" {") {
+				t.Errorf("%q: Linux 6.1 cannot test whether a map has a key", use[0])
+			}
+		}
+	}
 	booted := newScratch(t, options)
 	booted.run("nft", "-f", file)
 	rules := func(listing string) []string {
