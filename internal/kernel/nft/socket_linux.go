@@ -41,7 +41,7 @@ func dial(options Options) (s socket, err error) {
 
 // over returns a connection of the nftables library that uses the given socket. The library cannot be given one. So let it
 // create a dummy, and overwrite that in the socket options callback, before its first use.
-func (s socket) over(transport netlink.Socket) (*nftables.Conn, error) {
+func (s socket) over(transport netlink.Socket) (*nftables.Conn, error) { //nolint:staticcheck // netlink.NewConn takes nothing else
 	return nftables.New(nftables.AsLasting(),
 		nftables.WithTestDial(func([]netlink.Message) ([]netlink.Message, error) { return nil, errors.ErrUnsupported }),
 		nftables.WithSockOptions(func(conn *netlink.Conn) error {
