@@ -278,7 +278,7 @@ type PortBinding struct {
 	HostPort    uint16 `json:"hostPort,omitempty"`
 	HostPortEnd uint16 `json:"hostPortEnd,omitempty"`
 	// Sandbox is true if the binding was requested for the whole sandbox, and false if it was requested for one
-	// endpoint. It is set only in Endpoint.Published, and in Runtime.Published for a port that Docker is taking over.
+	// endpoint. It is set only in Endpoint.Published.
 	Sandbox bool `json:"sandbox,omitempty"`
 	// Proxy is true if a userland proxy relays the traffic that DNAT cannot forward. It is set only in
 	// Endpoint.Published.
@@ -297,6 +297,9 @@ func (b PortBinding) Count() int {
 	}
 	return int(b.PortEnd) - int(b.Port) + 1
 }
+
+// HasFixedHostPort reports whether a requested binding leaves no choice of its host port.
+func HasFixedHostPort(b PortBinding) bool { return b.HostPort != 0 && b.HostPortEnd <= b.HostPort }
 
 // HostPorts returns the host ports of a binding whose HostPort is set.
 func (b PortBinding) HostPorts() netstate.PortRange {

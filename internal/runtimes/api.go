@@ -42,7 +42,7 @@ type container struct {
 	}
 	HostConfig struct {
 		// PortBindings are the requested ports. A host port may be empty or a range.
-		PortBindings    map[string][]struct{ HostPort string }
+		PortBindings    map[string][]struct{ HostIP, HostPort string }
 		PublishAllPorts bool
 	}
 	NetworkSettings struct {

@@ -231,12 +231,14 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 	if err := errors.Join(f.takeUplink(ctx, sb, d.Uplink), f.takePorts(ctx, sb, d.Published)); err != nil {
 		return err
 	}
+	before := sb.Runtime
 	err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {
 		members = slices.DeleteFunc(slices.Clone(members), func(ep *cnm.Endpoint) bool {
 			return !slices.ContainsFunc(d.members, func(asked *cnm.Endpoint) bool { return asked.ID == ep.ID })
 		})
 		rename(members, sb.Runtime.Name, d.Name)
 		d.Stopping = sb.Runtime.Stopping // Docker still reports the container as running; see returnSurvivor
+		d.Published = withLaterPorts(d.Published, before, sb.Runtime)
 		sb.Runtime = d.Runtime
 		for _, ep := range members {
 			reported, listed := d.attachments[ep.Name]

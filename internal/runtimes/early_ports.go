@@ -34,7 +34,7 @@ func CoverPorts(ctx context.Context, o Options, sandboxID string, requested []cn
 		return nil
 	}
 	for _, b := range requested {
-		if b.HostPort == 0 || b.HostPortEnd > b.HostPort {
+		if !cnm.HasFixedHostPort(b) {
 			return cnm.E("", cnm.Forbidden, fmt.Errorf("policies cannot cover the host port that Docker chooses for port %d: %w; "+
 				"publish it on a fixed host port, or let the daemon read Docker's data root", b.Port, err))
 		}

@@ -1,9 +1,11 @@
 package runtimes
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -86,6 +88,43 @@ func (h bootingHost) wantOpen(open bool) {
 	}
 }
 
+// handOver has Docker take both ports from dnet. It returns the sandbox as it was before.
+func (h bootingHost) handOver(stopping bool) *cnm.Sandbox {
+	h.stop()
+	h.bind("other")
+	h.join("db")
+	ok(h.t, h.EditContainer(h.t.Context(), h.View().Sandboxes()[0], func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+		sb.Runtime.ID, sb.Runtime.Stopping = "db", stopping
+		sb.PortBindings = []cnm.PortBinding{{Protocol: 6, Port: 80, PortEnd: 81, HostIP: netip.IPv4Unspecified(), HostPort: 8080, Held: true}}
+	}))
+	before := h.View().Sandboxes()[0]
+	h.call(protocol.RevokeConnectivity, protocol.EndpointRequest{NetworkID: "n", EndpointID: "db"})
+	return before
+}
+
+func TestUnsettledPorts(t *testing.T) {
+	ipv4, ipv6 := cnm.PortBinding{HostIP: netip.IPv4Unspecified()}, cnm.PortBinding{HostIP: netip.IPv6Unspecified()}
+	for _, c := range []struct {
+		request       string
+		open          []cnm.PortBinding
+		hasIPv6, want bool
+	}{
+		{`"HostPort": "80"`, []cnm.PortBinding{ipv4, ipv6}, true, false},
+		{`"HostPort": "80-81"`, []cnm.PortBinding{ipv4, ipv6}, true, true},
+		{`"HostPort": "80"`, nil, true, true},
+		{`"HostPort": "80"`, []cnm.PortBinding{ipv6}, true, true},
+		{`"HostPort": "80"`, []cnm.PortBinding{ipv4}, true, true},
+		{`"HostPort": "80"`, []cnm.PortBinding{ipv4}, false, false},
+		{`"HostPort": "80", "HostIp": "0.0.0.0"`, []cnm.PortBinding{ipv4}, true, false},
+	} {
+		var inspected container
+		ok(t, json.Unmarshal([]byte(`{"HostConfig": {"PortBindings": {"80/tcp": [{`+c.request+`}]}}}`), &inspected))
+		if got := inspected.unsettledPorts(c.open, func() bool { return c.hasIPv6 }); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
+	}
+}
+
 func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 	db := protocol.EndpointRequest{NetworkID: "n", EndpointID: "db"}
 	for name, start := range map[string]func(bootingHost){
@@ -118,6 +157,12 @@ func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 			ok(h.t, h.EditContainer(h.t.Context(), h.View().Sandboxes()[0], func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.ID = "db" }))
 			h.bind("db")
 			h.call(protocol.EndpointInfo, db)
+		},
+		"handed over while it stops": func(h bootingHost) { h.handOver(true) },
+		"handed over before an older report": func(h bootingHost) {
+			asked := h.handOver(false)
+			f := follower{Options: Options{Engine: h.Engine}}
+			ok(h.t, f.record(h.t.Context(), asked, description{Runtime: asked.Runtime}))
 		},
 		"bound without another call": func(h bootingHost) {
 			h.bind("other")

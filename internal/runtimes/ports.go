@@ -2,6 +2,7 @@ package runtimes
 
 import (
 	"cmp"
+	"net"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -16,12 +17,13 @@ func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding
 	type hostPort struct {
 		protocol uint8
 		port     int
+		ipv6     bool // Docker may publish one family, and dnet the other
 	}
 	ours := make(map[hostPort]bool)
 	for _, ep := range members {
 		for _, b := range ep.Published {
 			for i := range b.Count() {
-				ours[hostPort{b.Protocol, int(b.HostPort) + i}] = true
+				ours[hostPort{b.Protocol, int(b.HostPort) + i, b.HostIP.Is6()}] = true
 			}
 		}
 	}
@@ -36,7 +38,7 @@ func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding
 			}
 			for _, one := range parsed {
 				one.HostIP, _ = netip.ParseAddr(b.HostIP)
-				if !ours[hostPort{one.Protocol, int(one.HostPort)}] { // an empty HostIP means all host addresses
+				if !ours[hostPort{one.Protocol, int(one.HostPort), one.HostIP.Is6()}] { // an empty HostIP means all host addresses
 					out = append(out, one)
 				}
 			}
@@ -45,16 +47,40 @@ func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding
 	return out, nil
 }
 
-// unsettledPorts returns cnm.Runtime.UnsettledPorts. A container's ports are not open while it has only internal networks.
-func (c container) unsettledPorts(open bool) bool {
+// unsettledPorts returns cnm.Runtime.UnsettledPorts, given the ports that Docker and dnet have opened. A container has none
+// while all its networks are internal, and may have them in only one IP family.
+func (c container) unsettledPorts(open []cnm.PortBinding, hostHasIPv6 func() bool) bool {
+	everywhere := false
 	for _, bindings := range c.HostConfig.PortBindings {
 		for _, b := range bindings {
-			if fixed, _ := strconv.Atoi(b.HostPort); fixed == 0 || !open { // a range gives zero too
+			if fixed, _ := strconv.Atoi(b.HostPort); fixed == 0 || len(open) == 0 { // a range gives zero too
 				return true
 			}
+			everywhere = everywhere || b.HostIP == ""
 		}
 	}
+	at := func(address netip.Addr) bool {
+		return slices.ContainsFunc(open, func(b cnm.PortBinding) bool { return b.HostIP == address })
+	}
+	if ipv4, ipv6 := at(netip.IPv4Unspecified()), at(netip.IPv6Unspecified()); everywhere && ipv4 != ipv6 && hostHasIPv6() {
+		return true
+	}
 	return c.HostConfig.PublishAllPorts && len(c.Config.ExposedPorts) > len(c.HostConfig.PortBindings)
+}
+
+// hostHasIPv6 reports whether a program can bind ::1. Docker opens no IPv6 port otherwise.
+func hostHasIPv6() bool {
+	conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback})
+	return err == nil && conn.Close() == nil
+}
+
+// withLaterPorts adds to the ports in Docker's report those that the plugin has covered since the report was requested, for
+// a change of networks. That change brings another report.
+func withLaterPorts(reported []cnm.PortBinding, asked, now cnm.Runtime) []cnm.PortBinding {
+	if asked.ID == "" || slices.Equal(asked.Published, now.Published) {
+		return reported
+	}
+	return slices.Concat(reported, slices.DeleteFunc(slices.Clone(now.Published), overlapping(reported)))
 }
 
 // inRanges merges single-port bindings into port ranges. Two bindings are merged if both their container ports and

@@ -28,7 +28,11 @@ func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *
 	if err != nil {
 		return err
 	}
-	d.Published, d.UnsettledPorts = inRanges(ports), c.unsettledPorts(len(ports)+len(sb.PortBindings) > 0)
+	open := slices.Clone(ports)
+	for _, ep := range d.members {
+		open = append(open, ep.Published...)
+	}
+	d.Published, d.UnsettledPorts = inRanges(ports), c.unsettledPorts(open, hostHasIPv6)
 	if !slices.ContainsFunc(d.members, joined) {
 		return nil
 	}

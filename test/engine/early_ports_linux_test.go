@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"strings"
@@ -114,34 +115,69 @@ func TestPoliciesCoverPortsThatMove(t *testing.T) {
 	s.dockerDo("network", "create", "--ipv6", "--subnet", "fd00:77::/64", "first")
 	s.dnetDo("network", "create", "--driver", "overlay", "--subnet", "10.70.0.0/24", "--opt", "one_interface=true", "single")
 	s.dockerDo("network", "create", "-d", "cluster", "--ipam-driver", "null", "-o", "network=single", "single")
-	s.movePorts("shop")
-	s.movePorts("single") // where dnet publishes them at first
+	others := []string{"second", "first"}
+	s.movePorts("shop", "shop", others) // beside only6, Docker would take its gateway away, and with it the IPv4 ports
+	version := s.dockerDo("version", "--format", "{{.Server.APIVersion}}")
+	if version >= "1.48" { // Docker 28 can give each family its own network
+		s.dockerDo("network", "create", "--ipv4=false", "--ipv6", "--subnet", "fd00:78::/64", "only6")
+		id := s.dockerDo("network", "create", "-d", "cluster", "--ipv4=false", "--ipv6", "--subnet", "fd00:79::/64", "six")
+		others = append(others, "only6")
+		s.movePorts("six", "docker-"+id[:12], others)
+	}
+	if version >= "1.52" { // Docker 29 does not ask a plugin for its IPv6 ports, and so refuses to connect only6
+		others = others[:2]
+	}
+	s.movePorts("single", "single", others) // where dnet publishes them at first
 }
 
-// movePorts needs a network whose name sorts after "second", or the default route would stay there.
-func (s *firewallSite) movePorts(network string) {
-	s.run("db", "--network", network, "--publish", "9000:80")
+// movePorts connects and disconnects each of the other networks, and then random ones. Their names must sort before the
+// container's own network, or the default route would stay there.
+func (s *firewallSite) movePorts(network, inDnet string, others []string) {
+	hasIPv4, oneFamily, hosts := network != "six", "[::]", []string{kerneltest.HostIPv6}
+	if hasIPv4 {
+		oneFamily, hosts = "0.0.0.0", append(hosts, kerneltest.HostIPv4)
+	}
+	s.run("db", "--network", network, "--publish", "9000:80", "--publish", oneFamily+":9001:80")
 	defer s.dockerDo("rm", "--force", "db")
-	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":9000", "db")
-	s.dnetDo("policy", "create", "bridges."+network, "--from", "172.16.0.0/12", "--from", "10.70.0.1")
+	s.awaitWeb(s.Neighbor, net.JoinHostPort(kerneltest.HostIPv6, "9000"), "db")
+	s.dnetDo("policy", "create", "bridges."+inDnet, "--from", "172.16.0.0/12", "--from", "10.70.0.1", "--from", "fd00:70::/28")
 	s.await("the policy", func() error { return closed(s.Neighbor, net.JoinHostPort(kerneltest.HostIPv6, "9000")) })
+	if !hasIPv4 { // Docker will open the IPv4 port without notice
+		s.await("doctor's note", func() error { return s.says(unsettledNote, "doctor") })
+	}
 
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var group sync.WaitGroup
 	defer group.Wait()
 	defer cancel()
-	for _, host := range []string{kerneltest.HostIPv4, kerneltest.HostIPv6} {
-		group.Go(func() { s.knock(ctx, net.JoinHostPort(host, "9000")) })
+	for _, host := range hosts {
+		for _, port := range []string{"9000", "9001"} {
+			group.Go(func() { s.knock(ctx, net.JoinHostPort(host, port)) })
+		}
 	}
-	for _, move := range [][2]string{{"connect", "second"}, {"connect", "first"}, {"disconnect", "first"}, {"disconnect", "second"}, {"connect", "second"}} {
-		s.dockerDo("network", move[0], move[1], "db")
-		s.awaitWeb(s.Host, "127.0.0.1:9000", "db")
+	connected, random := make(map[string]bool), rand.New(rand.NewPCG(kerneltest.Seed(s.t), 0))
+	toggle := func(other string) {
+		verb := map[bool]string{false: "connect", true: "disconnect"}[connected[other]]
+		s.t.Logf("on %s: %s %s", network, verb, other)
+		s.dockerDo("network", verb, other, "db")
+		connected[other] = !connected[other]
+		if hasIPv4 {
+			s.awaitWeb(s.Host, "127.0.0.1:9000", "db")
+		}
+		s.await("the policy", func() error { return closed(s.Neighbor, kerneltest.HostIPv4+":9000") })
+	}
+	for _, other := range others {
+		toggle(other)
+		toggle(other)
+	}
+	for i := 0; i < 8 || !connected["second"]; i++ {
+		toggle(others[random.IntN(len(others))])
 	}
 	cancel()
 	group.Wait()
 	if s.says(unsettledNote, "doctor") == nil {
 		s.t.Error("doctor reports a fixed host port")
 	}
-	s.dnetDo("policy", "create", "neighbor."+network, "--from", kerneltest.NeighborIPv4+"/32")
+	s.dnetDo("policy", "create", "neighbor."+inDnet, "--from", kerneltest.NeighborIPv4+"/32")
 	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":9000", "db")
 }

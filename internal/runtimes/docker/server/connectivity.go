@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
@@ -39,11 +40,11 @@ func (s *Server) programConnectivity(ctx context.Context, r *protocol.Connectivi
 // bindings are normally stored in the sandbox's record. If the chosen endpoint has only IPv6, the bindings are stored
 // in the endpoint's record instead, because Docker may choose another endpoint for IPv4.
 func setPorts(sb *engine.Sandbox, members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
+	takeBack(sb, fixedPorts(ports, chosen))
 	if !chosen.IPv4.IsValid() {
 		setOwnPorts(members, chosen, ports)
 		return
 	}
-	takeBack(sb)
 	sb.PortBindings = ports
 	for _, member := range members {
 		member.Priority = 0
@@ -68,9 +69,10 @@ func (s *Server) revokeConnectivity(ctx context.Context, r *protocol.EndpointReq
 			return nil
 		}
 		return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
+			s.handOver(sb, fixedPorts(ep.PortBindings, ep))
 			setOwnPorts(members, ep, nil)
 			if !slices.ContainsFunc(members, func(other *engine.Endpoint) bool { return other.ID != ep.ID && other.Priority > 0 }) {
-				s.handOver(sb)
+				s.handOver(sb, fixedPorts(sb.PortBindings, ep))
 				sb.PortBindings = nil
 			}
 		})
@@ -81,21 +83,35 @@ func (s *Server) revokeConnectivity(ctx context.Context, r *protocol.EndpointReq
 	return &protocol.Empty{}, nil
 }
 
-// handOver keeps policies on a container's fixed host ports, which Docker may be about to bind on a network of its own.
-// Docker's next report replaces the list.
-func (s *Server) handOver(sb *engine.Sandbox) {
-	if v := s.controller.View(); s.EngineSocket == "" || sb.Runtime.Stopping || len(cnm.RulesOf(v, v.Members(sb.ID)...)) == 0 {
-		return
-	}
-	for _, b := range sb.PortBindings {
-		if b.HostPort != 0 && b.HostPortEnd <= b.HostPort {
-			b.Sandbox = true // unlike those that Docker reports
-			sb.Runtime.Published = append(slices.Clip(sb.Runtime.Published), b)
+// fixedPorts returns the requested ports that have a fixed host port, once for each IP family that the endpoint serves.
+func fixedPorts(requested []engine.PortBinding, ep *engine.Endpoint) (out []engine.PortBinding) {
+	for _, b := range requested {
+		addresses := []netip.Addr{b.HostIP}
+		if !b.HostIP.IsValid() {
+			addresses = []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}
 		}
+		for _, b.HostIP = range addresses {
+			if cnm.HasFixedHostPort(b) && (b.HostIP.Is6() || ep.IPv4.IsValid()) {
+				out = append(out, b)
+			}
+		}
+	}
+	return out
+}
+
+// handOver keeps policies on host ports that Docker may be about to bind on a network of its own. Docker's next report
+// replaces the list.
+func (s *Server) handOver(sb *engine.Sandbox, ports []engine.PortBinding) {
+	if v := s.controller.View(); s.EngineSocket != "" && len(cnm.RulesOf(v, v.Members(sb.ID)...)) > 0 {
+		sb.Runtime.Published = slices.Concat(sb.Runtime.Published, ports)
 	}
 }
 
-// takeBack undoes handOver.
-func takeBack(sb *engine.Sandbox) {
-	sb.Runtime.Published = slices.DeleteFunc(slices.Clone(sb.Runtime.Published), func(b engine.PortBinding) bool { return b.Sandbox })
+// takeBack undoes handOver for the given ports. Those of the other IP family may still go to Docker.
+func takeBack(sb *engine.Sandbox, ports []engine.PortBinding) {
+	taken := make(map[engine.PortBinding]bool, len(ports))
+	for _, b := range ports {
+		taken[b] = true
+	}
+	sb.Runtime.Published = slices.DeleteFunc(slices.Clone(sb.Runtime.Published), func(b engine.PortBinding) bool { return taken[b] })
 }
