@@ -68,10 +68,10 @@ func (c container) unsettledPorts(open []cnm.PortBinding, hostHasIPv6 func() boo
 	return c.HostConfig.PublishAllPorts && len(c.Config.ExposedPorts) > len(c.HostConfig.PortBindings)
 }
 
-// hostHasIPv6 reports whether a program can bind ::1. Docker opens no IPv6 port otherwise.
+// hostHasIPv6 reports whether the host may have the address ::1. Docker opens no IPv6 port without it.
 func hostHasIPv6() bool {
-	conn, err := net.ListenUDP("udp6", &net.UDPAddr{IP: net.IPv6loopback})
-	return err == nil && conn.Close() == nil
+	addresses, err := net.InterfaceAddrs()
+	return err != nil || slices.ContainsFunc(addresses, func(a net.Addr) bool { return a.String() == "::1/128" })
 }
 
 // withLaterPorts adds to the ports in Docker's report those that the plugin has covered since the report was requested, for
