@@ -160,6 +160,14 @@ func TestUpgradeAppliesAnotherConnectionLimit(t *testing.T) {
 
 func TestUpgradeOnOlderKernels(t *testing.T) {
 	kerneltest.NeedEveryKernel(t)
-	t.Run("as fresh", TestUpgradedEqualsFresh)
+	t.Run("every feature", func(t *testing.T) {
+		options := nft.Options{IPsec: true, ConnectionLimit: limitOf(100), Group: 108}
+		s := everyFeature(t, options)
+		tables := s.tables()
+		s.upgradeTo(2, options)
+		if s.tables() != tables {
+			t.Error("a table was replaced")
+		}
+	})
 	t.Run("connection limit", TestUpgradeAppliesAnotherConnectionLimit)
 }
