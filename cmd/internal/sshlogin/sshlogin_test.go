@@ -1,0 +1,34 @@
+package sshlogin
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestParse(t *testing.T) {
+	for text, want := range map[string]string{
+		"host2":                       "host2",
+		"deploy@host2":                "deploy@host2",
+		"root@192.0.2.2:2222":         "-p 2222 root@192.0.2.2",
+		"2001:db8::2":                 "2001:db8::2",
+		"root@2001:db8::2":            "root@2001:db8::2",
+		"[2001:db8::2]":               "2001:db8::2",
+		"ssh://root@[2001:db8::2]:22": "-p 22 root@2001:db8::2",
+	} {
+		target, err := Parse(text)
+		if got := strings.Join(target.Words(), " "); err != nil || got != want {
+			t.Errorf("%s gives %q, %v; want %q", text, got, err, want)
+		}
+		if again, err := Parse(target.String()); err != nil || again != target {
+			t.Errorf("%s is printed as %s, which gives %v, %v", text, target, again, err)
+		}
+	}
+}
+
+func TestParseRefuses(t *testing.T) {
+	for _, text := range []string{"", "-oProxyCommand=x", "-l@host", "u:secret@host", "u@", "a b", "a;b", "host:0", "host:65536", "host:", "fe80::1%$(x)", "ssh://host/path"} {
+		if target, err := Parse(text); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%q gives %v, %v", text, target, err)
+		}
+	}
+}
