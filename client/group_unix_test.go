@@ -54,23 +54,28 @@ func TestPermissionNamesTheGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, err := range []error{
-		os.Chmod(folder, 0o755), os.Chmod(socket, 0o660), os.Chown(socket, 0, 1),
+		os.Chmod(folder, 0o755), os.Chmod(socket, 0o660),
 		os.WriteFile(program, self, 0o755), os.Chmod(program, 0o755),
 	} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	command := exec.Command(program, "-test.run", "^TestPermissionNamesTheGroup$", "-test.v")
-	command.Dir = folder
-	command.Env = append(os.Environ(), socketOfRoot+"="+socket)
-	command.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
-	out, err := command.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	want := "refused: cannot reach the daemon at unix://" + socket + ": permission denied; run it as root, or as a member of the group daemon"
-	if !strings.Contains(string(out), want) {
-		t.Errorf("got %s, want %s", out, want)
+	for group, advice := range []string{`: sudo dnet ...; or admit a group with "socketgroup"`, ", or as a member of the group daemon"} {
+		if err := os.Chown(socket, 0, group); err != nil {
+			t.Fatal(err)
+		}
+		command := exec.Command(program, "-test.run", "^TestPermissionNamesTheGroup$", "-test.v")
+		command.Dir = folder
+		command.Env = append(os.Environ(), socketOfRoot+"="+socket)
+		command.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+		out, err := command.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		want := "refused: cannot reach the daemon at unix://" + socket + ": permission denied; run it as root" + advice
+		if !strings.Contains(string(out), want) {
+			t.Errorf("got %s, want %s", out, want)
+		}
 	}
 }

@@ -105,7 +105,7 @@ func reason(cause error) string {
 func (p Place) permission() string {
 	group := socketGroup(p.Target)
 	if group == "" {
-		return "run it as root: sudo dnet ..."
+		return `run it as root: sudo dnet ...; or admit a group with "socketgroup" in /etc/default/libnetwork.toml, and restart the daemon`
 	}
 	return fmt.Sprintf("run it as root, or as a member of the group %s: sudo usermod --append --groups %s $USER, then log in again", group, shellcmd.Word(group))
 }

@@ -206,6 +206,9 @@ func (d *daemon) listen(ctx context.Context, files []*os.File) (_ []listener, er
 		return nil, err
 	}
 	group, err := groupID(d.config.Dnet.SocketGroup)
+	if err == nil {
+		err = d.applySocketGroup(passed, group)
+	}
 	if err != nil {
 		closeAll(passed)
 		return nil, err
