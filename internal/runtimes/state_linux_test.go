@@ -314,10 +314,3 @@ func TestListingEndsWithItsSetting(t *testing.T) {
 		await(t, "the end of the listing", func() bool { return h.sandboxOf(m).Runtime.Listing == nil })
 	}
 }
-
-func TestLabelsOfAStoppedDockerAreUnknown(t *testing.T) {
-	o := Options{Plugin: "dnet", Containers: NewContainers(filepath.Join(t.TempDir(), "socket"))}
-	if names, err := Labelled(t.Context(), o, "role"); err == nil {
-		t.Errorf("got %v", names)
-	}
-}

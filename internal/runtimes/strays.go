@@ -19,7 +19,7 @@ const strayTime = 5 * time.Second
 // Strays returns the sorted names of the running containers that have service labels, but no network of the engine. [Follow]
 // never hears of them. After an error, it still returns those of the other runtime. It uses o.Engine, o.Plugin, o.Podman and o.Containers.
 func Strays(ctx context.Context, o Options) (names []string, err error) {
-	running, err := listEverywhere(ctx, o, false)
+	running, err := listEverywhere(ctx, o)
 	known := knownIDs(o.Engine.View())
 	for _, c := range running {
 		if slices.ContainsFunc(slices.Collect(maps.Keys(c.Labels)), isServiceLabel) && !isOneOff(c.Labels) && !c.isAmong(known) {
@@ -30,38 +30,21 @@ func Strays(ctx context.Context, o Options) (names []string, err error) {
 	return names, err
 }
 
-// Labelled returns the names of the containers that have a label, running or not. In other respects it is like [Strays].
-func Labelled(ctx context.Context, o Options, key string) (names []string, err error) {
-	all, err := listEverywhere(ctx, o, true)
-	for _, c := range all {
-		if _, has := c.Labels[key]; has {
-			names = append(names, c.name())
-		}
-	}
-	return names, err
-}
-
-// listEverywhere asks each runtime that runs for a list of containers. If that is to include stopped ones, a stopped Docker
-// is an error.
-func listEverywhere(ctx context.Context, o Options, withStopped bool) (out []listed, err error) {
-	path := "/containers/json"
-	if withStopped {
-		path += "?all=1"
-	}
+// listEverywhere asks each runtime that runs for its running containers.
+func listEverywhere(ctx context.Context, o Options) (out []listed, err error) {
 	all := []*runtime{{api: api{dockerapi.OnDemand(o.Podman)}, name: "podman"}}
 	if o.Plugin != "" {
 		all = append(all, &runtime{api: o.Containers.api, name: "Docker"})
 	}
 	for _, r := range all {
-		needed := withStopped && r.name == "Docker"
-		if absent(r) && !needed {
+		if absent(r) {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, strayTime)
-		its, listErr := get[[]listed](limited, r.api, path)
+		its, listErr := get[[]listed](limited, r.api, "/containers/json")
 		cancel()
 		off := errors.Is(listErr, dockerapi.ErrStopped) || (r.name == "Docker" && errors.Is(listErr, syscall.ECONNREFUSED))
-		if listErr != nil && (needed || !off) {
+		if listErr != nil && !off {
 			err = errors.Join(err, fmt.Errorf("list the containers of %s: %w", r.name, listErr))
 		}
 		out = append(out, its...)

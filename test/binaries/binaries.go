@@ -71,9 +71,20 @@ func Path(t testing.TB, name string) string {
 // Previous returns the directory of the previous release's programs, which scripts/long builds from the git history.
 func Previous(t testing.TB) string {
 	t.Helper()
-	dir := os.Getenv("LIBNETWORK_PREVIOUS_PROGRAMS")
+	return released(t, "LIBNETWORK_PREVIOUS_PROGRAMS")
+}
+
+// Older is like Previous, for the release before that one.
+func Older(t testing.TB) string {
+	t.Helper()
+	return released(t, "LIBNETWORK_OLDER_PROGRAMS")
+}
+
+func released(t testing.TB, variable string) string {
+	t.Helper()
+	dir := os.Getenv(variable)
 	if dir == "" {
-		t.Skip("needs LIBNETWORK_PREVIOUS_PROGRAMS=DIRECTORY, which make long ONLY=full sets")
+		t.Skipf("needs %s=DIRECTORY, which make long ONLY=full sets", variable)
 	}
 	return dir
 }

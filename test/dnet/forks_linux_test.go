@@ -246,14 +246,14 @@ func TestRevertedMembersFollowTheThird(t *testing.T) {
 	wantNoExit(hosts[2])
 }
 
-// Members of the previous release cannot say whether they are successors. They are believed, and the data is kept.
-func TestRecoveryByThePreviousRelease(t *testing.T) {
+// Members of release 0.5.0 cannot say whether they are successors. They are believed, and the data is kept.
+func TestRecoveryByAnOlderRelease(t *testing.T) {
 	kerneltest.NeedLong(t)
-	previous, count := filepath.Join(binaries.Previous(t), "dnet"), 0
+	older, count := filepath.Join(binaries.Older(t), "dnet"), 0
 	hosts, one, two, three := threeMembers(t, func(m *machine) {
 		if count++; count == 3 {
 			prepare := m.prepare
-			m.prepare = func(c *exec.Cmd) { c.Args[0] = previous; prepare(c) }
+			m.prepare = func(c *exec.Cmd) { c.Args[0] = older; prepare(c) }
 		}
 	})
 	three.powerOff()

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
 	"github.com/docker/libnetwork/test/fixture/testhost"
@@ -48,7 +48,7 @@ func mixedLab(t *testing.T, hosts []model.Host, outdated ...int) (l *lab, must f
 	return l, must
 }
 
-// checkReleases waits for the cluster on each host. Exactly the outdated hosts must then be listed with an older format.
+// checkReleases waits for the cluster on each host. Exactly the outdated hosts must then be listed with another release.
 func (l *lab) checkReleases() error {
 	return together(l.hosts, func(h *host) error {
 		if _, err := h.api.WaitCluster(l.ctx, 2*kerneltest.Limit); err != nil {
@@ -57,7 +57,7 @@ func (l *lab) checkReleases() error {
 		listed, err := h.api.Hosts(l.ctx)
 		for _, other := range l.hosts {
 			i := slices.IndexFunc(listed, func(one httpapi.Host) bool { return one.Name == other.String() })
-			if i < 0 || (listed[i].Format < cnm.OwnFormat) != (l.outdated[other.number] != "") {
+			if i < 0 || (listed[i].Release != cluster.Release) != (l.outdated[other.number] != "") {
 				return errors.Join(fmt.Errorf("%s is wrong about the release of %s: %+v", h, other, listed), err)
 			}
 		}

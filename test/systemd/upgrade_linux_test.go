@@ -18,8 +18,8 @@ import (
 const (
 	upgradePage = "docs/operations/upgrade.md"
 	// previousRelease is that of LIBNETWORK_PREVIOUS_DEB.
-	previousRelease = "0.5.0"
-	recordCopy      = "/var/lib/libnetwork/record-copies/0.5.0-or-earlier.db"
+	previousRelease = "0.6.0"
+	recordCopy      = "/var/lib/libnetwork/record-copies/" + previousRelease + ".db"
 )
 
 // TestUpgrade runs the guide's application on the release before the previous one. Under load, it types the upgrade page
@@ -41,7 +41,6 @@ func TestUpgrade(t *testing.T) {
 		layouts := c.layouts(t)
 		publish("LIBNETWORK_DEB")
 		t.Run("up", func(t *testing.T) { c.upgrade(t, "made-before-the-upgrade") })
-		t.Run("obstacles", c.obstacles)
 		t.Run("back", func(t *testing.T) { c.rollBack(t, layouts) })
 		for _, h := range c.hosts {
 			h.Run(t, "apt upgrade -y | grep 'Not Upgrading: 1'; apt-mark unhold libnetwork-dnet")
@@ -104,7 +103,7 @@ func (c *upgrades) change(t *testing.T, heading, variable string) {
 	l, stopLookups := startLoad(t, c.toNginx), c.startLookups(t)
 	for _, h := range c.hosts {
 		for _, step := range (lesson{upgradePage, []string{heading}}).steps(t) {
-			step.Text = strings.ReplaceAll(step.Text, "="+previousRelease, "="+version) // a package from the git history has no number
+			step.Text = strings.ReplaceAll(step.Text, "="+previousRelease, "="+version) // the package may be a build of any commit
 			c.typeOn(t, h, step)
 		}
 		if got := h.Run(t, "dnet version --format '{{.Daemon}}'"); got != version {
@@ -160,29 +159,8 @@ func (c *upgrades) layouts(t *testing.T) (out []string) {
 func (c *upgrades) rollBack(t *testing.T, layouts []string) {
 	c.change(t, "Roll back", "LIBNETWORK_PREVIOUS_DEB")
 	c.checkPolicy(t)
-	expected := func(name string) bool { // 0.5.0 takes over the DNS redirect as it is, with the empty chain that marks its layout
-		return slices.Contains(layouts, name) || strings.Contains(name, "libnetwork-resolver chain layout-")
-	}
+	expected := func(name string) bool { return slices.Contains(layouts, name) }
 	if left := slices.DeleteFunc(c.layouts(t), expected); len(left) > 0 {
 		t.Errorf("the previous release did not have these before:\n%s", strings.Join(left, "\n"))
 	}
-}
-
-// obstacles checks that the page's command refuses to go back while the host or the cluster uses something new.
-func (c *upgrades) obstacles(t *testing.T) {
-	h, other := c.hosts[0], c.hosts[1]
-	other.Run(t, "dnet service create --publish '[::]:8086:80' six.shop; dnet cluster wait")
-	h.Run(t, `sed -i '/^plugin/a dockerapi = false' /etc/default/libnetwork.toml
-		docker create --name sticky --label dnet.service.session-affinity=ClientIP redis
-		docker run -d --name held --network name=shop_default,driver-opt=holder=held redis`)
-	h.Await(t, "dnet ps | grep -w held")
-	out, err := h.try(lesson{upgradePage, []string{"Roll back"}}.steps(t)[0].Text)
-	t.Log(out)
-	for _, want := range []string{"[::]:8086", `"dockerapi"`, `"sticky"`, `"held"`} {
-		if err == nil || !strings.Contains(out, want) || strings.Contains(out, "package lists") {
-			t.Errorf("the rollback does not stop for %s", want)
-		}
-	}
-	h.Run(t, "sed -i /^dockerapi/d /etc/default/libnetwork.toml; docker rm -f sticky held")
-	other.Run(t, "dnet service rm six.shop; dnet cluster wait")
 }

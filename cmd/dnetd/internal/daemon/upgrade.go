@@ -7,7 +7,6 @@ import (
 	"github.com/docker/libnetwork/cmd/dnetd/internal/upgrade"
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/runtimes"
 )
 
 // takeOver prepares the start after another release. The configuration is that of the engine that is about to open.
@@ -20,9 +19,6 @@ func (d *daemon) takeOver(ctx context.Context, c *engine.Config) {
 	}
 }
 
-func (d *daemon) checkRollback(ctx context.Context, o runtimes.Options) []httpapi.Finding {
-	return upgrade.CheckRollback(upgrade.Host{
-		Engine: o.Engine.Inside(), Settings: d.options.load, EtcdCopies: len(d.cluster.Forks(ctx).Copies),
-		Labelled: func(key string) ([]string, error) { return runtimes.Labelled(ctx, o, key) },
-	})
+func (d *daemon) checkRollback(e *engine.Engine) []httpapi.Finding {
+	return upgrade.CheckRollback(upgrade.Host{Engine: e.Inside(), Settings: d.options.load})
 }

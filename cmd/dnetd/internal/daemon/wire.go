@@ -31,7 +31,7 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		Describe:      d.containerd().Describe,
 		Doctor:        func(ctx context.Context) ([]httpapi.Finding, error) { return diag.Doctor(ctx, o) },
 		CheckFirewall: func(ctx context.Context) ([]httpapi.Finding, error) { return diag.CheckFirewall(ctx, o) },
-		CheckRollback: func(ctx context.Context) ([]httpapi.Finding, error) { return d.checkRollback(ctx, containers), nil },
+		CheckRollback: func(context.Context) ([]httpapi.Finding, error) { return d.checkRollback(containers.Engine), nil },
 		Explain: func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {
 			return diag.Explain(ctx, o, from, to, port, protocol)
 		},

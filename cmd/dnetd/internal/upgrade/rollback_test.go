@@ -32,31 +32,10 @@ const (
 var record = flag.String("record", "", "write "+knownFile+" from this checkout of the previous release")
 
 // reported has a part of the finding for each thing that the previous release lacks.
-var reported = map[string]string{
-	"setting DockerAPI":       `error f.toml has the setting "dockerapi"`,
-	"ability CanProxyIPv6":    `error "web" on network "shop" has the service port [::]:8080`,
-	"ability CanPortAffinity": `warning service "web" on network "shop" has session affinity`,
-	"ability CanWideGateway":  `warning network "one" has one_interface`,
-	"label labelAffinity":     `error container "sticky" has the label`,
-	"option server.optHolder": `error container "db" has the option "holder"`,
-	"option server.optIP":     `or "ip" on network "shop"`,
-}
+var reported = map[string]string{}
 
 // harmless says why the others are not reported.
-var harmless = map[string]string{
-	"ability CanAdoptServices":     "no user asks for it, and other hosts follow the format",
-	"claim ClaimService":           "it waits only without quorum, which is reported",
-	"field message.nonce":          "as ClaimService",
-	"field remote.listing":         "only with dockerapi",
-	"field runtime.listing":        "only with dockerapi",
-	"field remote.otherPolicies":   "only for ports at [::]",
-	"field runtime.host":           "the runtime reports it again",
-	"field runtime.unsettledPorts": "only doctor reads it",
-	"field runtime.stopping":       "it lasts until the container has stopped",
-	"field service.stopping":       "it lasts until the container has stopped",
-	"field ingress_tunnel.wide":    "it is computed again at each start",
-	"field listing":                "only with dockerapi",
-}
+var harmless = map[string]string{}
 
 // vocabulary returns the settings, abilities, options, labels and stored fields that a source tree declares.
 func vocabulary(t *testing.T, dir string) []string {
@@ -131,37 +110,38 @@ func TestCheckRollback(t *testing.T) {
 		_, err := e.Inside().CreateEndpoint(t.Context(), ep)
 		check(t, err)
 	}
-	var labelled []string
 	var failure error
 	settings := configfile.Default()
-	h := Host{
-		Engine:   e.Inside(),
-		Settings: func() (*configfile.File, string, error) { return settings, "f.toml", failure },
-		Labelled: func(string) ([]string, error) { return labelled, failure },
-	}
-	overlay := make(report) // this engine has no cluster
-	overlay.network(&cnm.Network{Name: "one", Driver: "overlay", Options: map[string]string{cnm.OptOneInterface: "true"}})
+	h := Host{Engine: e.Inside(), Settings: func() (*configfile.File, string, error) { return settings, "f.toml", failure }}
 	want := func(parts ...string) {
 		t.Helper()
-		findings := slices.AppendSeq(CheckRollback(h), maps.Keys(overlay))
+		findings := CheckRollback(h)
 		for _, part := range parts {
 			if !slices.ContainsFunc(findings, func(f httpapi.Finding) bool { return strings.Contains(f.Level+" "+f.Message, part) }) {
 				t.Errorf("no finding has %q: %+v", part, findings)
 			}
 		}
 	}
-	create(engine.Endpoint{Name: "near", Balanced: true, ServiceOptions: cnm.ServiceOptions{PreferLocal: true}})
-	want("ok no setting or record")
-
-	settings.Dnet.DockerAPI, labelled, h.EtcdCopies = "false", []string{"sticky"}, 1
+	settings.Dnet.DockerAPI = "true"
 	ports, err := engine.ParsePort("8080:80")
 	check(t, err)
 	ports[0].HostIP = netip.IPv6Unspecified()
 	create(engine.Endpoint{Name: "web", Balanced: true, IngressPorts: ports, ServiceOptions: cnm.ServiceOptions{Affinity: true}})
 	create(engine.Endpoint{Name: "db", Labels: map[string]string{cnm.LabelHolder: "db"}})
+	want("ok no setting or record")
+
+	// Use each thing of the table "reported" here.
 	want(slices.Collect(maps.Values(reported))...)
-	want("warning this host has copies of etcd data")
 
 	failure = errors.New("unreadable")
-	want("error not checked: the configuration", "error not checked: the labels")
+	want("error not checked: the configuration")
+}
+
+func TestRollbackRefusesANewerFormat(t *testing.T) {
+	r := make(report)
+	r.require("network n", []cnm.Requirement{{Format: previousFormat, Option: "old"}, {Format: previousFormat + 1, Option: "new"}})
+	got := slices.Collect(maps.Keys(r))
+	if len(got) != 1 || got[0].Level != httpapi.LevelError || !strings.Contains(got[0].Message, "network n has new") {
+		t.Errorf("got %+v, want one error about the new option", got)
+	}
 }
