@@ -81,15 +81,14 @@ type meter struct {
 	heard, failing map[cluster.PublicKey]time.Time
 }
 
-// AnswerHosts registers the handlers for diagnostic requests from other hosts: connectivity measurements, packet traces,
-// test connections and this host's faults.
-func AnswerHosts(o Options) {
+// answerTests registers the handlers for other hosts' requests to measure connectivity, open test connections and trace a packet.
+// The receive function does the tracing.
+func answerTests(o Options, receive func(context.Context, Options, packet) arrival) {
 	shared := o.Engine.Inside().Shared
 	if shared == nil {
 		return
 	}
 	m := &meter{Options: o, heard: make(map[cluster.PublicKey]time.Time), failing: make(map[cluster.PublicKey]time.Time)}
-	store.Handle(shared.Requests, "faults", (&reporter{Options: o}).report)
 	store.Handle(shared.Requests, "connect", func(ctx context.Context, from string, ports []uint16) measurement {
 		return m.connectToServices(ctx, from, ports[:min(len(ports), maxConnections)])
 	})

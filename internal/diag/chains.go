@@ -165,14 +165,19 @@ func (w *walk) passesChain(f filter, c survey.Chain, p survey.Packet) bool {
 func whyDropped(c survey.Chain) string { return cmp.Or(c.Why, "it has a matching rule") }
 
 // listCommand returns a shell command that prints the named chain in c's table.
-func (f filter) listCommand(c survey.Chain, chain string) string {
+func listCommand(c survey.Chain, chain string) string {
 	if table, legacy := strings.CutSuffix(c.Table, " (legacy)"); legacy {
 		return c.Family + "tables-legacy -t " + shellcmd.Word(table) + " -S " + shellcmd.Word(chain)
 	}
-	if f.container != "" { // nft parses its arguments, so never pass it names that a container chose
+	return shellcmd.Line("nft list chain", c.Family, c.Table, chain)
+}
+
+// listCommand returns a shell command that prints the named chain in the filter's namespace.
+func (f filter) listCommand(c survey.Chain, chain string) string {
+	if f.container != "" && !strings.HasSuffix(c.Table, " (legacy)") { // nft parses its arguments, so never pass it names that a container chose
 		return shellcmd.New("dnet exec", f.container).Program("nft", "list", "ruleset").String()
 	}
-	return shellcmd.Line("nft list chain", c.Family, c.Table, chain)
+	return listCommand(c, chain)
 }
 
 // opening returns advice on how to change a host firewall chain so that it accepts packet p, which it now drops. It

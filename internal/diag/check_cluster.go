@@ -21,32 +21,36 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// clusterHealth is the cluster's state as seen from this host. Only the "lagging" field needs a cluster store with a
-// quorum. The other fields are available without one.
-type clusterHealth struct {
+// clusterState is the cluster's state as this host sees it. Reading it needs no quorum.
+type clusterState struct {
 	member bool
 	outage *store.Outage
 	// live is true if the store has answered since the daemon started.
 	live bool
 	// trouble is the error that prevents this host from writing its records to the cluster store, or nil.
-	trouble error
-	peers   []agent.Peer
-	legacy  []string
-	paths   pathHealth
-	ignored []store.Ignored
+	trouble  error
+	peers    []agent.Peer
+	legacy   []string
+	paths    pathHealth
+	ignored  []store.Ignored
+	failures []core.Failure
+}
+
+// clusterHealth adds the results of doctor's requests to the cluster's state.
+type clusterHealth struct {
+	clusterState
 	lagging []lag
 	// laggingErr is the reason why lagging may be incomplete.
 	laggingErr error
 	// inquiries has what doctor has learned about each peer, by host ID.
 	inquiries map[string]inquiry
-	failures  []core.Failure
 }
 
 // lag is a host, by ID and name, that does not yet enforce the current policies of a network, by name.
 type lag struct{ host, hostName, network string }
 
-func healthOf(e engine.Inside) clusterHealth {
-	h := clusterHealth{member: e.Shared != nil, failures: e.Failures()}
+func healthOf(e engine.Inside) clusterState {
+	h := clusterState{member: e.Shared != nil, failures: e.Failures()}
 	if h.member {
 		h.outage, h.live, h.trouble, h.peers, h.legacy = e.Shared.Outage(), e.Shared.Synced(), e.Shared.PublishError(), e.Agent.Peers(), e.Shared.Legacy()
 		h.paths, h.ignored = pathsOf(e), e.Shared.Ignored()
@@ -54,9 +58,9 @@ func healthOf(e engine.Inside) clusterHealth {
 	return h
 }
 
-func (h *clusterHealth) quorum() bool { return h.outage == nil && h.live }
+func (h *clusterState) quorum() bool { return h.outage == nil && h.live }
 
-func (h *clusterHealth) stateOf(p agent.Peer) hoststate.State { return hoststate.Of(p, h.outage) }
+func (h *clusterState) stateOf(p agent.Peer) hoststate.State { return hoststate.Of(p, h.outage) }
 
 // findLagging fills in h.lagging from the store, waiting at most answerTime.
 func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
@@ -117,7 +121,7 @@ func (x *examination) checkPeers() (out []complaint) {
 	if err := x.cluster.laggingErr; err != nil && len(x.cluster.peers) > 0 {
 		out = append(out, unchecked("whether other hosts are behind: %s", plain(err.Error())))
 	}
-	out = append(out, x.cluster.paths.complaints(x.cluster.peers)...)
+	out = append(out, pathComplaints(x.cluster.paths, x.cluster.peers)...)
 	if len(x.cluster.legacy) > 0 {
 		out = append(out, inform("upgrade them to 0.3.0 or later",
 			"hosts %s run an earlier release: their liveness is based on heartbeats, and no host keeps spare addresses",

@@ -113,7 +113,7 @@ func unservedServices(e engine.Inside) (out []complaint) {
 
 // askClients asks up to "most" other hosts to open test connections to the question's ports of this host. A host that
 // runs an older release answers without connecting.
-func (h *clusterHealth) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, q hostQuestion, most int) (out []attempt) {
+func (h *clusterState) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, q hostQuestion, most int) (out []attempt) {
 	ports := q.Connect
 	if q.Port != 0 {
 		ports = []uint16{q.Port}
@@ -164,7 +164,7 @@ func (x *examination) checkServiceConnections() (out []complaint) {
 		tried[a.Port] = tried[a.Port] || a.Tried > 0
 		fromOutside[a.Port] = fromOutside[a.Port] || (a.Tried > 0 && a.client != nil)
 		if at := netip.AddrPortFrom(a.to, a.Port); a.Refused+a.Lost > 0 && !failed[at] {
-			failed[at], out = true, append(out, a.complaint())
+			failed[at], out = true, append(out, failedAttempt(a))
 		}
 	}
 	var guarded, local []uint16
@@ -190,7 +190,7 @@ func (x *examination) checkServiceConnections() (out []complaint) {
 	return out
 }
 
-func (a attempt) complaint() complaint {
+func failedAttempt(a attempt) complaint {
 	at := netip.AddrPortFrom(a.to, a.Port).String()
 	client, from, fix := "this host", placeHost, ""
 	if a.client != nil {

@@ -32,7 +32,8 @@ func (h pathHealth) behindNAT() bool { return h.self.Reach != nil && h.self.Reac
 // mayRelay reports whether this host offers to relay traffic, and some host in the cluster needs NAT traversal.
 func (h pathHealth) mayRelay() bool { return len(h.paths) > 0 && h.self.Reach.Relay }
 
-func (h pathHealth) complaints(peers []agent.Peer) (out []complaint) {
+// pathComplaints reports the hosts that are reached through a relay, or not at all.
+func pathComplaints(h pathHealth, peers []agent.Peer) (out []complaint) {
 	if h.trouble != nil {
 		out = append(out, wrong("", "hosts behind NAT or a firewall may be unreachable: %s", plain(h.trouble.Error())))
 	}

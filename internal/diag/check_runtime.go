@@ -11,7 +11,7 @@ import (
 
 func (x *examination) checkRuntimes(ctx context.Context, e engine.Inside) []complaint {
 	return slices.Concat(runtimeComplaints(e.Engine), x.checkGatewayIPv6(), x.checkProxiedClients(e.View()),
-		x.checkDNSAddress(e.Naming.OutsideError()), lostWithParent(ctx, e.View()), x.options.strayComplaints(ctx))
+		x.checkDNSAddress(e.Naming.OutsideError()), lostWithParent(ctx, e.View()), strayComplaints(ctx, x.options))
 }
 
 // runtimeComplaints reports features that do not work because of a container runtime's behaviour or settings.
@@ -97,7 +97,7 @@ func bypassedHostDNS(e *engine.Engine, sb *cnm.Sandbox, name string) []complaint
 }
 
 // strayComplaints reports the containers whose service labels the daemon never reads.
-func (o Options) strayComplaints(ctx context.Context) (out []complaint) {
+func strayComplaints(ctx context.Context, o Options) (out []complaint) {
 	if o.Strays == nil {
 		return nil
 	}

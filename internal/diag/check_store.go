@@ -21,9 +21,10 @@ const (
 	metricHeld          = prefix + "cluster_clone"
 )
 
+// scrapeTime is how long a Prometheus metrics scrape waits for an etcd member to answer.
+const scrapeTime = 2 * time.Second
+
 const (
-	// scrapeTime is how long a Prometheus metrics scrape waits for an etcd member to answer.
-	scrapeTime = 2 * time.Second
 	// renewalOverdue is the remaining certificate lifetime below which doctor warns. By then, automatic renewal has
 	// been failing for a month.
 	renewalOverdue = 90 * 24 * time.Hour

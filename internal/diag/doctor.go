@@ -199,7 +199,7 @@ func CheckFirewall(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 }
 
 func (x *examination) placeInCluster(ctx context.Context, o Options) {
-	x.cluster, x.underlay = healthOf(o.Engine.Inside()), underlayOf(ctx, o.Engine)
+	x.cluster.clusterState, x.underlay = healthOf(o.Engine.Inside()), underlayOf(ctx, o.Engine)
 	if apiconn.InNamespace(o.Engine.HostNamespace()) {
 		x.namespace = apiconn.Namespace()
 	}

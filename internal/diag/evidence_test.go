@@ -25,7 +25,7 @@ import (
 func healthyMember() *examination {
 	x := &examination{scene: newScene(engine.Records{}, &survey.Report{}, "nftables"), dataDir: "/data"}
 	x.etcd = &membership.Health{Expires: time.Now().AddDate(1, 0, 0)}
-	x.cluster = clusterHealth{member: true, live: true, inquiries: make(map[string]inquiry)}
+	x.cluster = clusterHealth{clusterState: clusterState{member: true, live: true}, inquiries: make(map[string]inquiry)}
 	for i, name := range []string{"rack1", "rack2", "rack3"} {
 		address := netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)})
 		x.etcd.Members = append(x.etcd.Members, membership.MemberHealth{Address: address})

@@ -48,7 +48,7 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 		m.Source = w.hostAddress(m.in, true)
 	}
 	var answers map[string]measurement
-	hosts, err := o.hostsOf(ctx, ids...)
+	hosts, err := hostsOf(ctx, o, ids...)
 	if err == nil {
 		_, answers, _ = o.gather(ctx, hostQuestion{Packet: &m.packet}, hosts, ids) // on error, no host has an answer
 	}
@@ -118,7 +118,7 @@ func (w *walk) connectFromOutside(ctx context.Context, e engine.Inside, client n
 }
 
 // hostsOf returns the cluster's hosts with the given IDs.
-func (o Options) hostsOf(ctx context.Context, ids ...string) (hosts []httpapi.ReachHost, _ error) {
+func hostsOf(ctx context.Context, o Options, ids ...string) (hosts []httpapi.ReachHost, _ error) {
 	all, err := o.Engine.Cluster().Hosts(ctx)
 	for _, h := range all {
 		if slices.Contains(ids, h.ID) {

@@ -18,6 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/hoststate"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
@@ -58,6 +59,15 @@ type inquiry struct {
 	alive bool
 }
 
+// AnswerHosts registers the handlers for diagnostic requests from other hosts: connectivity measurements, packet traces,
+// test connections and this host's faults.
+func AnswerHosts(o Options) {
+	if shared := o.Engine.Inside().Shared; shared != nil {
+		store.Handle(shared.Requests, "faults", (&reporter{Options: o}).report)
+	}
+	answerTests(o, receive)
+}
+
 // reporter answers requests for this host's faults. It keeps the result briefly, because any host may ask, and each examination
 // writes to the disk.
 type reporter struct {
@@ -71,7 +81,7 @@ func (r *reporter) report(ctx context.Context, _ string, _ bool) faultReport {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.at) > measuredFor {
-		r.last = r.ownFaults(ctx)
+		r.last = ownFaults(ctx, r.Options)
 		r.at = time.Now()
 	}
 	r.last.Now, r.last.Routed = time.Now(), r.routesAnywhere() // the asker compares these with its own
@@ -80,7 +90,7 @@ func (r *reporter) report(ctx context.Context, _ string, _ bool) faultReport {
 
 // ownFaults runs the checks whose failure other hosts can notice. Their messages name no container or local network, since a worker
 // may ask.
-func (o Options) ownFaults(ctx context.Context) faultReport {
+func ownFaults(ctx context.Context, o Options) faultReport {
 	e := o.Engine.Inside()
 	x := &examination{options: o, scene: newScene(engine.Records{}, &survey.Report{}, ""), dataDir: e.Config.DataDir, instance: engine.ShortID(e.ID())}
 	x.diskErr = o.disk().test(ctx, x.dataDir, askedDiskTime)

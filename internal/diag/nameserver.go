@@ -142,13 +142,8 @@ func (x *examination) whySilent(e engine.Inside, q query) obstacle {
 	if way, err := survey.RouteOf(e.HostNamespace(), "", netip.Addr{}, server); err == nil && way.Link == "" && !x.hasDefaultRoute() {
 		return obstacle{"the host has no default route", fixDefaultRoute}
 	}
-	w := x.walkTo(x.options, nil, server)
-	w.fromHost()
-	if w.leaves {
-		w.findsGateway(e)
-	}
-	switch found := w.stoppedBy(); {
-	case found.what != "" && !w.noListener:
+	switch found := blockedOnHost(x.scene, x.options, server); {
+	case found.what != "":
 		return found
 	case errors.Is(q.err, syscall.ECONNREFUSED):
 		return obstacle{"nothing listens on its UDP port 53, or a firewall rejects the query", fix}
@@ -173,9 +168,9 @@ func (s *scene) chosenServers(e engine.Inside, sb *cnm.Sandbox) (out []netip.Add
 }
 
 // blockedServers returns the first obstacle on the host, if there is one on a container's way to each of the name servers.
-func (s *scene) blockedServers(o Options, sb *cnm.Sandbox, servers []netip.Addr) (first obstacle) {
+func blockedServers(s *scene, o Options, sb *cnm.Sandbox, servers []netip.Addr) (first obstacle) {
 	for _, server := range servers {
-		w := s.walkTo(o, sb, server)
+		w := queryWalk(s, o, sb, server)
 		if _, managed := w.inSubnet(server); !managed && server.IsGlobalUnicast() && w.exit(o.Engine.View()) != "" {
 			w.start()
 		}
@@ -191,7 +186,7 @@ func (s *scene) blockedServers(o Options, sb *cnm.Sandbox, servers []netip.Addr)
 // checkChosenServers reports the first container that the host keeps from the name servers that were set for it.
 func (x *examination) checkChosenServers(e engine.Inside) []complaint {
 	for _, sb := range x.records.Sandboxes {
-		if found := x.blockedServers(x.options, sb, x.chosenServers(e, sb)); found.what != "" {
+		if found := blockedServers(x.scene, x.options, sb, x.chosenServers(e, sb)); found.what != "" {
 			return []complaint{warn(found.fix, "container %q: %s", sb.Called(), found.what)}
 		}
 	}
@@ -216,7 +211,7 @@ func (w *walk) reachesUpstream(ctx context.Context, servers []netip.Addr) bool {
 	if len(servers) == 0 || slices.ContainsFunc(queryServers(ctx, from, servers...), query.answered) {
 		return true
 	}
-	if found := w.blockedServers(w.options, w.container, own); found.what != "" {
+	if found := blockedServers(w.scene, w.options, w.container, own); found.what != "" {
 		w.drop(w.place(), found.what, "", found.fix)
 		return false
 	}

@@ -38,8 +38,8 @@ func (x *examination) hasDefaultRoute() bool {
 	return x.defaultLink(false) != "" || x.options.routesAnywhere() || (x.defaultLink(true) != "" && !x.underlay.address.Is4())
 }
 
-// walkTo prepares the trace of a DNS query from a container, or from the host if that is nil.
-func (s *scene) walkTo(o Options, sb *cnm.Sandbox, server netip.Addr) *walk {
+// queryWalk prepares the trace of a DNS query from a container, or from the host if sb is nil.
+func queryWalk(s *scene, o Options, sb *cnm.Sandbox, server netip.Addr) *walk {
 	w := &walk{scene: s, options: o, egress: o.Engine.Inside().Egress, from: placeHost, protocol: netstate.UDP, destination: server, port: dnsPort}
 	if sb != nil {
 		w.from, w.container = placeContainer, sb
@@ -96,17 +96,16 @@ func answering(ctx context.Context, e engine.Inside, servers []netip.Addr) netip
 	return netip.Addr{}
 }
 
-// sampleExits returns traces to a destination for some containers of each exit.
-func (x *examination) sampleExits(e engine.Inside, to netip.Addr) (out [][]*walk) {
+// sampleExits groups the containers by their exit towards a destination, and returns a few of each group.
+func (x *examination) sampleExits(to netip.Addr) (out [][]*cnm.Sandbox) {
 	var exits []string
 	for _, sb := range x.records.Sandboxes {
-		w := x.walkTo(x.options, sb, to)
-		exit := w.exit(e.View())
+		exit := exitOf(x.scene, x.options, sb, to)
 		switch i := slices.Index(exits, exit); {
 		case exit != "" && i < 0:
-			exits, out = append(exits, exit), append(out, []*walk{w})
+			exits, out = append(exits, exit), append(out, []*cnm.Sandbox{sb})
 		case i >= 0 && len(out[i]) < perExit:
-			out[i] = append(out[i], w)
+			out[i] = append(out[i], sb)
 		}
 	}
 	return out
@@ -115,24 +114,22 @@ func (x *examination) sampleExits(e engine.Inside, to netip.Addr) (out [][]*walk
 // checkOutbound tests the host's gateway, and queries the host's name server from containers.
 func (x *examination) checkOutbound(ctx context.Context, e engine.Inside) (out []complaint) {
 	server := answering(ctx, e, x.outsideServers(x.options))
-	exits := x.sampleExits(e, cmp.Or(server, anywhere()))
+	exits := x.sampleExits(cmp.Or(server, anywhere()))
 	if len(exits) == 0 {
 		return nil
 	}
-	host := x.walkTo(x.options, nil, anywhere())
-	host.fromHost()
-	if host.leaves && !host.findsGateway(e) {
-		out = append(out, warn(host.next, "containers do not reach the outside: %s", host.stoppedBy().what))
+	if found := silentGateway(x.scene, x.options); found.what != "" {
+		out = append(out, warn(found.fix, "containers do not reach the outside: %s", found.what))
 	}
 	if len(exits) > maxExits {
 		exits, out = exits[:maxExits], append(out, unchecked("outbound connectivity of %d further networks", len(exits)-maxExits))
 	}
 	found := make([][]complaint, len(exits))
 	var group sync.WaitGroup
-	for i, walks := range exits {
+	for i, containers := range exits {
 		group.Go(func() {
-			for j := 0; j < len(walks) && found[i] == nil; j++ {
-				found[i] = walks[j].tryOutbound(ctx, e, server.IsValid())
+			for j := 0; j < len(containers) && found[i] == nil; j++ {
+				found[i] = x.tryOutbound(ctx, containers[j], server)
 			}
 		})
 	}
@@ -146,32 +143,81 @@ func (x *examination) checkOutbound(ctx context.Context, e engine.Inside) (out [
 	return out
 }
 
-// tryOutbound returns the finding about one container. If it cannot measure, it looks only at the container's bridge.
-func (w *walk) tryOutbound(ctx context.Context, e engine.Inside, measure bool) []complaint {
-	name := w.container.Called()
-	if !w.onItsBridge(w.container) {
-		return []complaint{warn(w.next, "container %q has no outbound connectivity: %s", name, w.stoppedBy().what)}
+// tryOutbound returns the finding about one container. If server is zero, it looks only at the container's bridge.
+func (x *examination) tryOutbound(ctx context.Context, sb *cnm.Sandbox, server netip.Addr) []complaint {
+	if found := brokenBridge(x.scene, sb, cmp.Or(server, anywhere())); found.what != "" {
+		return []complaint{warn(found.fix, "container %q has no outbound connectivity: %s", sb.Called(), found.what)}
 	}
-	if !measure || !w.leavesSender(ctx) || w.undecided { // its own firewall or VPN is intended
+	if !server.IsValid() {
 		return nil
 	}
-	q := queryServers(ctx, w.container.NamespacePath(), w.destination)[0]
-	if q.answered() || e.View().Sandbox(w.container.ID) == nil {
+	cause, harmless := lostQuery(ctx, x.scene, x.options, sb, server)
+	if cause.what == "" {
 		return nil
 	}
 	say := warn
+	if harmless {
+		say = inform
+	}
+	return []complaint{say(cause.fix, "the name server %s answers the host, but not container %q: %s", server, sb.Called(), cause.what)}
+}
+
+// exitOf returns a key that is the same for containers whose packets to a destination leave the host in the same way. It is empty if
+// the container is not meant to reach the destination.
+func exitOf(s *scene, o Options, sb *cnm.Sandbox, to netip.Addr) string {
+	return queryWalk(s, o, sb, to).exit(o.Engine.View())
+}
+
+// silentGateway returns an obstacle if the gateway of the host's default route does not answer ARP.
+func silentGateway(s *scene, o Options) obstacle {
+	w := queryWalk(s, o, nil, anywhere())
+	w.fromHost()
+	if w.leaves && !w.findsGateway(o.Engine.Inside()) {
+		return w.stoppedBy()
+	}
+	return obstacle{}
+}
+
+// blockedOnHost returns the route, firewall rule or gateway that stops the host's own query to a name server, if any does.
+func blockedOnHost(s *scene, o Options, server netip.Addr) obstacle {
+	w := queryWalk(s, o, nil, server)
+	w.fromHost()
+	if w.leaves {
+		w.findsGateway(o.Engine.Inside())
+	}
+	if w.noListener {
+		return obstacle{}
+	}
+	return w.stoppedBy()
+}
+
+// brokenBridge returns an obstacle if the runtime's bridge by which a container reaches a destination is down.
+func brokenBridge(s *scene, sb *cnm.Sandbox, to netip.Addr) obstacle {
+	w := &walk{scene: s, destination: to}
+	w.onItsBridge(sb)
+	return w.stoppedBy()
+}
+
+// lostQuery queries a name server from a container, and returns the cause if no reply comes. The loss is harmless if the container
+// may be on another segment than the host, as on a macvlan network.
+func lostQuery(ctx context.Context, s *scene, o Options, sb *cnm.Sandbox, server netip.Addr) (cause obstacle, harmless bool) {
+	w, e := queryWalk(s, o, sb, server), o.Engine.Inside()
+	if !w.leavesSender(ctx) || w.undecided { // the container's own firewall or VPN is intended
+		return obstacle{}, false
+	}
+	q := queryServers(ctx, sb.NamespacePath(), server)[0]
+	if q.answered() || e.View().Sandbox(sb.ID) == nil {
+		return obstacle{}, false
+	}
 	w.start()
 	if w.arrived {
 		w.followsRoutes(ctx, e)
 	}
-	cause := w.stoppedBy()
-	if cause.what == "" {
-		var certain bool
-		if cause, certain = w.whereItStops(ctx, e, q); !certain && w.in == "" { // a macvlan network may be on another segment than the host
-			say = inform
-		}
+	if cause = w.stoppedBy(); cause.what != "" {
+		return cause, false
 	}
-	return []complaint{say(cause.fix, "the name server %s answers the host, but not container %q: %s", q.to.Addr(), name, cause.what)}
+	cause, certain := w.whereItStops(ctx, e, q)
+	return cause, !certain && w.in == ""
 }
 
 // whereItStops reads from the kernel how far a container's unanswered query got, when no rule explains the loss. The cause is
@@ -217,7 +263,7 @@ func (w *walk) whereItStops(ctx context.Context, e engine.Inside, q query) (_ ob
 // checkDefaultRoute reports a host whose containers have a gateway, but which has none itself. A site without internet is no fault,
 // so that is a warning only if all other hosts have one.
 func (x *examination) checkDefaultRoute() []complaint {
-	if x.options.Engine == nil || x.hasDefaultRoute() || len(x.sampleExits(x.options.Engine.Inside(), anywhere())) == 0 {
+	if x.options.Engine == nil || x.hasDefaultRoute() || len(x.sampleExits(anywhere())) == 0 {
 		return nil
 	}
 	const message = "the host has no default route, so its containers reach only the networks that it has a route to"
@@ -251,7 +297,7 @@ func (w *walk) confirmOutbound(ctx context.Context, o Options) {
 	}
 	traces := make(map[netip.Addr]*walk)
 	servers := slices.DeleteFunc(w.outsideServers(o), func(server netip.Addr) bool { // a query must share the packet's way, and be allowed
-		t := w.walkTo(o, w.container, server)
+		t := queryWalk(w.scene, o, w.container, server)
 		traces[server] = t
 		if w.fits(server) && t.exit(e.View()) != "" && t.leavesSender(ctx) {
 			t.start()

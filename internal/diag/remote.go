@@ -50,13 +50,14 @@ type arrival struct {
 	Unheard bool `json:"unheard"`
 }
 
-const (
-	// Another host's answer to a trace request is shown to the user, so its size is limited. maxSteps is the maximum
-	// number of trace steps, and maxStep is the maximum length of a step's text in bytes.
-	maxSteps, maxStep = 10, 500
-	// pingTime is the timeout for pinging a remote container, enough for two rounds of pings.
-	pingTime = 2*echo.Limit + 1500*time.Millisecond
-)
+// maxSteps is how many trace steps are taken from another host's answer.
+const maxSteps = 10
+
+// maxText is the maximum length in bytes of a text from another host that is shown to the user.
+const maxText = 500
+
+// pingTime is the timeout for pinging a remote container, enough for two rounds of pings.
+const pingTime = 2*echo.Limit + 1500*time.Millisecond
 
 // receive traces a packet that another host sends to this host, starting at its arrival here.
 func receive(ctx context.Context, o Options, p packet) arrival {
@@ -137,7 +138,7 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		cross(ctx, one, true)
 		pings <- one[0]
 	}()
-	r, there, err := o.askReceiver(ctx, p)
+	r, there, err := askReceiver(ctx, o, p)
 	ping := <-pings
 	name := called(r.Hosts, p.Host)
 	w.pinged(network, ping)
@@ -191,7 +192,7 @@ func (w *walk) pinged(network string, ping pingTest) {
 // the tunnel with a probe, and with pings between other containers.
 func (w *walk) followUnpinged(ctx context.Context, o Options, p packet) {
 	w.step(fmt.Sprintf("network %q", w.networkName(p.Network)), "policies do not allow pings to the container, so none is sent", "", "")
-	r, there, err := o.askReceiver(ctx, p)
+	r, there, err := askReceiver(ctx, o, p)
 	name := called(r.Hosts, p.Host)
 	switch {
 	case there != nil && (there.Gone || there.Refused):
@@ -304,13 +305,13 @@ func disconnected(r httpapi.ClusterReach) bool {
 
 // askReceiver asks the destination host what happens to a packet there. It returns the results of connectivity tests
 // between that host and this one, and that host's report on the packet. The report is nil if the host did not answer.
-func (o Options) askReceiver(ctx context.Context, p packet) (httpapi.ClusterReach, *arrival, error) {
+func askReceiver(ctx context.Context, o Options, p packet) (httpapi.ClusterReach, *arrival, error) {
 	if o.Engine.Inside().Shared == nil { // swarm hosts cannot be queried
 		return httpapi.ClusterReach{}, nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	hosts, err := o.hostsOf(ctx, p.Host, o.Engine.ID())
+	hosts, err := hostsOf(ctx, o, p.Host, o.Engine.ID())
 	if err != nil {
 		return httpapi.ClusterReach{}, nil, err
 	}
@@ -323,14 +324,14 @@ func (o Options) askReceiver(ctx context.Context, p packet) (httpapi.ClusterReac
 	return r, there, nil
 }
 
-// plain removes control characters from text sent by another host, and truncates it to maxStep bytes.
+// plain removes control characters from text sent by another host, and truncates it to maxText bytes.
 func plain(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}
 		return -1
-	}, text[:min(len(text), maxStep)])
+	}, text[:min(len(text), maxText)])
 	return strings.ToValidUTF8(text, "")
 }
 

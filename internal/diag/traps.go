@@ -86,7 +86,7 @@ func (x *examination) shadowedPorts(context.Context, engine.Inside) (out []compl
 			for _, b := range x.publishedBy(sb) {
 				p := survey.Packet{In: cmp.Or(uplink, otherLink), Protocol: netstate.Protocol(b.Protocol), Port: b.HostPort, Destination: x.hostAddress(uplink, false), Local: true}
 				if verdict, by := c.Trace(p); verdict == survey.Diverted && (b.HostIP == netip.IPv4Unspecified() || b.HostIP == p.Destination) {
-					out = append(out, warn("remove that rule: "+filter{}.listCommand(c, by),
+					out = append(out, warn("remove that rule: "+listCommand(c, by),
 						"port %d/%s is published for container %q, but %s translates it first", p.Port, p.Protocol, sb.Called(), chainName(c)))
 				}
 			}
@@ -95,46 +95,49 @@ func (x *examination) shadowedPorts(context.Context, engine.Inside) (out []compl
 	return out
 }
 
-// Limits for conntrack's timeout of idle TCP connections, which is five days by default.
-const (
-	// keepaliveTime is when Linux sends its first keepalive by default. A shorter timeout is worth a note.
-	keepaliveTime = 2 * time.Hour
-	// hastyTimeout is less than tuned routers use. A shorter timeout is worth a warning.
-	hastyTimeout = 5 * time.Minute
-)
+// keepaliveTime is when Linux sends its first TCP keepalive by default. Conntrack keeps an idle connection for five days by default.
+const keepaliveTime = 2 * time.Hour
 
-// forgetful returns a finding if conntrack forgets idle connections early in a namespace.
-func forgetful(where, namespace string) []complaint {
-	const key = "net.netfilter.nf_conntrack_tcp_timeout_established"
-	say, timeout := inform, survey.IdleTimeout(namespace)
-	if timeout == 0 || timeout >= keepaliveTime {
-		return nil
-	}
-	if timeout < hastyTimeout {
-		say = warn
-	}
-	return []complaint{say("raise that sysctl there, or send keepalives more often",
-		"conntrack of %s forgets a TCP connection that is idle for %s (%s), which can break it behind NAT or a VIP", where, timeout, key)}
+// shortTimeout is a conntrack timeout for idle TCP connections that is shorter than keepaliveTime.
+type shortTimeout struct {
+	timeout time.Duration
+	message string
 }
 
-// idleTimeouts is forgetful for the host and the given containers.
-func idleTimeouts(e *engine.Engine, sandboxes ...*cnm.Sandbox) []complaint {
-	out := forgetful("the host", e.HostNamespace())
+// shortTimeouts returns the short conntrack timeouts of the host and of the given containers.
+func shortTimeouts(e *engine.Engine, sandboxes ...*cnm.Sandbox) (out []shortTimeout) {
+	const key = "net.netfilter.nf_conntrack_tcp_timeout_established"
+	add := func(where, namespace string) {
+		if timeout := survey.IdleTimeout(namespace); timeout != 0 && timeout < keepaliveTime {
+			const format = "conntrack of %s forgets a TCP connection that is idle for %s (%s), which can break it behind NAT or a VIP"
+			out = append(out, shortTimeout{timeout, fmt.Sprintf(format, where, timeout, key)})
+		}
+	}
+	add("the host", e.HostNamespace())
 	for _, sb := range sandboxes {
 		if sb != nil && sb.NamespacePath() != "" {
-			out = append(out, forgetful(fmt.Sprintf("container %q", sb.Called()), sb.NamespacePath())...)
+			add(fmt.Sprintf("container %q", sb.Called()), sb.NamespacePath())
 		}
 	}
 	return out
 }
 
-func (x *examination) checkIdleTimeouts(_ context.Context, e engine.Inside) []complaint {
-	return idleTimeouts(e.Engine, x.records.Sandboxes...)
+// checkIdleTimeouts reports the namespaces in which conntrack forgets idle connections early.
+func (x *examination) checkIdleTimeouts(_ context.Context, e engine.Inside) (out []complaint) {
+	const hasty = 5 * time.Minute // less than tuned routers use
+	for _, found := range shortTimeouts(e.Engine, x.records.Sandboxes...) {
+		say := inform
+		if found.timeout < hasty {
+			say = warn
+		}
+		out = append(out, say("raise that sysctl there, or send keepalives more often", "%s", found.message))
+	}
+	return out
 }
 
 func (w *walk) noteIdleTimeout() {
 	if w.arrived && w.protocol == netstate.TCP {
-		for _, c := range idleTimeouts(w.options.Engine, w.container) {
+		for _, c := range shortTimeouts(w.options.Engine, w.container) {
 			w.step(w.place(), c.message, "", "")
 		}
 	}

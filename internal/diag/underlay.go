@@ -78,7 +78,7 @@ func (s *scene) localObstacle(e engine.Inside, p agent.Peer, encrypted bool) obs
 			if verdict, by := c.Trace(packet); verdict == survey.Dropped {
 				return obstacle{
 					fmt.Sprintf("this host's chain %q of table \"%s %s\" drops or rejects UDP %d %s %s", by, c.Family, c.Table, out.Port, []string{"from", "to"}[i], p.Address),
-					"accept it there; see the rules: " + filter{}.listCommand(c, by),
+					"accept it there; see the rules: " + listCommand(c, by),
 				}
 			}
 		}
