@@ -13,6 +13,10 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/bundle"
+	"github.com/docker/libnetwork/internal/diag/doctor"
+	"github.com/docker/libnetwork/internal/diag/metrics"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/legacy/unwrap"
 )
 
@@ -45,7 +49,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	return diag.Doctor(ctx, options)
+	return doctor.Doctor(ctx, options)
 }
 
 // Explain traces a packet from a source to a destination port, and reports whether it arrives and why.
@@ -54,7 +58,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 	if err != nil {
 		return httpapi.Explanation{}, err
 	}
-	return diag.Explain(ctx, options, from, to, port, protocol)
+	return why.Explain(ctx, options, from, to, port, protocol)
 }
 
 // Dump writes a support bundle.
@@ -63,7 +67,7 @@ func Dump(ctx context.Context, o Options, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return diag.Dump(ctx, options, to)
+	return bundle.Dump(ctx, options, to)
 }
 
 // State returns a controller's state, to be encoded as JSON. If inspector was not returned by libnetwork.New, the
@@ -73,7 +77,7 @@ func State(inspector libnetwork.Inspector) any {
 	if err != nil {
 		return inspector.Records()
 	}
-	return diag.State(e)
+	return bundle.State(e)
 }
 
 // Handler serves the metrics. With invalid options it answers with status 501.
@@ -82,7 +86,7 @@ func Handler(o Options) http.Handler {
 	if err != nil {
 		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, err.Error(), http.StatusNotImplemented) })
 	}
-	return diag.Handler(options)
+	return metrics.Handler(options)
 }
 
 // NewCollector returns a Prometheus collector for the controller's metrics. If the options are invalid, registering the
@@ -92,7 +96,7 @@ func NewCollector(o Options) prometheus.Collector {
 	if err != nil {
 		return invalid{err}
 	}
-	return diag.NewCollector(options)
+	return metrics.NewCollector(options)
 }
 
 type invalid struct{ err error }

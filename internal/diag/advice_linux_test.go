@@ -10,7 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -29,7 +29,7 @@ func TestFirewallAdvice(t *testing.T) {
 			limit = 100 * time.Millisecond
 		}
 		_, err := kerneltest.Ask(p.lan.Neighbor, "tcp", fmt.Sprint(kerneltest.HostIPv4, ":", port), limit)
-		e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), p.options(), "outside", "host", port, "tcp"))
+		e := must[httpapi.Explanation](t)(why.Explain(t.Context(), p.options(), "outside", "host", port, "tcp"))
 		if e.Outcome != outcome || (err != nil) != (outcome == httpapi.OutcomeDropped) {
 			t.Fatalf("port %d: want %s; the client got %v, and why says %s:\n%s", port, outcome, err, e.Outcome, lines(e))
 		}

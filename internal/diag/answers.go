@@ -13,23 +13,24 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 const (
-	// probeTime is how long a host waits for the other hosts' probe packets in a cluster-wide connectivity test. The
+	// ProbeTime is how long a host waits for the other hosts' probe packets in a cluster-wide connectivity test. The
 	// hosts do not all start the test at the same moment.
-	probeTime = time.Second
-	// measuredFor is how long the result of a connectivity test is cached.
-	measuredFor = time.Second
+	ProbeTime = time.Second
+	// MeasuredFor is how long the result of a connectivity test is cached.
+	MeasuredFor = time.Second
 	// heardFor is how long a received packet counts as proof that its sender can reach this host. It is longer than the 5
 	// s after which WireGuard retries an unanswered handshake (REKEY_TIMEOUT).
 	heardFor = 9 * time.Second
 )
 
-// hostQuestion is a diagnostic request to the daemon of another host. It asks which hosts that daemon can reach. If
+// HostQuestion is a diagnostic request to the daemon of another host. It asks which hosts that daemon can reach. If
 // Packet is set, it also asks what would happen to that packet on the daemon's host.
-type hostQuestion struct {
-	Packet *packet `json:"packet,omitempty"`
+type HostQuestion struct {
+	Packet *RemotePacket `json:"packet,omitempty"`
 	// Connect lists TCP ports of the requesting host. If it is set, the answering host opens test connections to them,
 	// and skips its ping tests.
 	Connect []uint16 `json:"connect,omitempty"`
@@ -39,16 +40,16 @@ type hostQuestion struct {
 	Faults bool `json:"faults,omitempty"`
 }
 
-// measurement is a host's answer to a hostQuestion: the results of its connectivity tests. In each element of Pairs,
+// Measurement is a host's answer to a HostQuestion: the results of its connectivity tests. In each element of Pairs,
 // Network holds the network's ID and From is left empty.
-type measurement struct {
+type Measurement struct {
 	Containers int     `json:"containers"`
 	Pairs      []tried `json:"pairs"`
-	// Packet reports what would happen to the packet in hostQuestion.Packet on the answering host. It is nil if the
+	// Packet reports what would happen to the packet in HostQuestion.Packet on the answering host. It is nil if the
 	// request described no packet.
-	Packet *arrival `json:"packet,omitempty"`
-	// Connections are the results of the test connections requested by hostQuestion.Connect.
-	Connections []connections `json:"connections,omitempty"`
+	Packet *Arrival `json:"packet,omitempty"`
+	// Connections are the results of the test connections requested by HostQuestion.Connect.
+	Connections []Connections `json:"connections,omitempty"`
 }
 
 // tried is the result of testing the path to another host.
@@ -67,7 +68,7 @@ type meter struct {
 
 	mu sync.Mutex // held during a measurement; guards the fields below
 	// last is the cached measurement.
-	last measurement
+	last Measurement
 	// lastAll is true if the cached measurement was part of a cluster-wide test, in which all hosts send probes.
 	lastAll bool
 	// at is the time of the cached measurement.
@@ -81,19 +82,19 @@ type meter struct {
 	heard, failing map[cluster.PublicKey]time.Time
 }
 
-// answerTests registers the handlers for other hosts' requests to measure connectivity, open test connections and trace a packet.
+// AnswerTests registers the handlers for other hosts' requests to measure connectivity, open test connections and trace a packet.
 // The receive function does the tracing.
-func answerTests(o Options, receive func(context.Context, Options, packet) arrival) {
+func AnswerTests(o Options, receive func(context.Context, Options, RemotePacket) Arrival) {
 	shared := o.Engine.Inside().Shared
 	if shared == nil {
 		return
 	}
 	m := &meter{Options: o, heard: make(map[cluster.PublicKey]time.Time), failing: make(map[cluster.PublicKey]time.Time)}
-	store.Handle(shared.Requests, "connect", func(ctx context.Context, from string, ports []uint16) measurement {
-		return m.connectToServices(ctx, from, ports[:min(len(ports), maxConnections)])
+	store.Handle(shared.Requests, "connect", func(ctx context.Context, from string, ports []uint16) Measurement {
+		return m.connectToServices(ctx, from, ports[:min(len(ports), MaxConnections)])
 	})
 	store.Handle(shared.Requests, "port", m.connectToPort)
-	store.Handle(shared.Requests, "packet", func(ctx context.Context, _ string, p packet) (out measurement) {
+	store.Handle(shared.Requests, "packet", func(ctx context.Context, _ string, p RemotePacket) (out Measurement) {
 		if p.Ingress == "" {
 			out = m.measure(ctx, false)
 		}
@@ -103,7 +104,7 @@ func answerTests(o Options, receive func(context.Context, Options, packet) arriv
 		}
 		return out
 	})
-	store.Handle(shared.Requests, "", func(ctx context.Context, _ string, _ struct{}) measurement {
+	store.Handle(shared.Requests, "", func(ctx context.Context, _ string, _ struct{}) Measurement {
 		out := m.measure(ctx, true)
 		out.Containers = len(o.Engine.View().Sandboxes())
 		return out
@@ -113,33 +114,33 @@ func answerTests(o Options, receive func(context.Context, Options, packet) arriv
 // measure pings the other hosts and returns the results, or returns a recent cached result. The all parameter is true
 // if every host is running this test now. In that case measure also exchanges probes with the hosts that share no
 // network with this one.
-func (m *meter) measure(ctx context.Context, all bool) measurement {
+func (m *meter) measure(ctx context.Context, all bool) Measurement {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.at) < measuredFor && (m.lastAll || !all) {
+	if time.Since(m.at) < MeasuredFor && (m.lastAll || !all) {
 		return m.last
 	}
-	ways := chosen(pingTests(m.Engine))
+	ways := chosen(PingTests(m.Engine))
 	m.listen(ctx)
 	start := time.Now()
 	var others []cluster.Peer
 	if all {
 		others = m.probe(ctx, ways)
 	}
-	cross(ctx, ways, false)
+	RunPings(ctx, ways, false)
 	m.listen(ctx)
-	out := measurement{Pairs: []tried{}}
+	out := Measurement{Pairs: []tried{}}
 	for _, c := range ways {
-		if c.err != nil {
+		if c.Err != nil {
 			continue
 		}
 		out.Pairs = append(out.Pairs, tried{Hears: m.hears(c, start), ReachPair: httpapi.ReachPair{
-			To: c.node, Network: c.network.ID, Port: c.port, Microseconds: microseconds(c.trip), Size: c.size, Whole: c.whole,
+			To: c.Node, Network: c.Network.ID, Port: c.Port, Microseconds: microseconds(c.Trip), Size: c.Size, Whole: c.Whole,
 		}})
 	}
 	heard := func(p cluster.Peer) bool { return time.Since(m.heard[p.Key]) < heardFor }
-	for time.Since(start) < probeTime && !allOf(others, heard) && ctx.Err() == nil {
-		time.Sleep(probeTime / 20)
+	for time.Since(start) < ProbeTime && !allOf(others, heard) && ctx.Err() == nil {
+		time.Sleep(ProbeTime / 20)
 		m.listen(ctx)
 	}
 	for _, p := range others {
@@ -156,16 +157,16 @@ func allOf(peers []cluster.Peer, is func(cluster.Peer) bool) bool {
 // probe sends a datagram to each WireGuard peer that the given ping tests do not cover, and returns those peers. The
 // receiving host discards the datagram. That host still detects the arrival, because its WireGuard counter of received
 // bytes grows.
-func (m *meter) probe(ctx context.Context, ways []pingTest) []cluster.Peer {
+func (m *meter) probe(ctx context.Context, ways []PingTest) []cluster.Peer {
 	var others []cluster.Peer
 	var addresses []netip.Addr
 	for address, p := range m.Engine.Inside().Shared.Peers() {
 		_, linked := m.received[p.Key]
-		if linked && !slices.ContainsFunc(ways, func(c pingTest) bool { return c.node == p.Node }) {
+		if linked && !slices.ContainsFunc(ways, func(c PingTest) bool { return c.Node == p.Node }) {
 			others, addresses = append(others, p), append(addresses, address)
 		}
 	}
-	if len(others) > crossedAtMost { // too many peers; a random sample would not work, because each host would pick a different one
+	if len(others) > MaxPingTests { // too many peers; a random sample would not work, because each host would pick a different one
 		return nil
 	}
 	if err := m.Engine.Inside().Discard(ctx, addresses); err != nil {
@@ -176,7 +177,7 @@ func (m *meter) probe(ctx context.Context, ways []pingTest) []cluster.Peer {
 
 // listen reads the WireGuard byte counters, and records which peers have sent anything since the last call.
 func (m *meter) listen(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, probeTime/2) // a userspace WireGuard process may hang
+	ctx, cancel := context.WithTimeout(ctx, ProbeTime/2) // a userspace WireGuard process may hang
 	defer cancel()
 	received, lately := m.Engine.Inside().Received(ctx), time.Since(m.listened) < heardFor
 	for key, bytes := range received {
@@ -189,8 +190,8 @@ func (m *meter) listen(ctx context.Context) {
 
 // hears reports whether this host has recently received WireGuard packets from the target host of the ping test c. If
 // the target does not answer pings, only packets received since the pings began to fail count.
-func (m *meter) hears(c pingTest, start time.Time) bool {
-	if c.trip != 0 {
+func (m *meter) hears(c PingTest, start time.Time) bool {
+	if c.Trip != 0 {
 		delete(m.failing, c.key)
 		return c.key != cluster.PublicKey{}
 	}
@@ -201,15 +202,15 @@ func (m *meter) hears(c pingTest, start time.Time) bool {
 }
 
 // chosen selects the ping tests to run: for each host and tunnel port, the one with the largest packet size. If that
-// gives more than crossedAtMost tests, it returns a random sample of them.
-func chosen(ways []pingTest) []pingTest {
-	slices.SortStableFunc(ways, func(a, b pingTest) int {
-		return cmp.Or(cmp.Compare(a.node, b.node), cmp.Compare(a.port, b.port), cmp.Compare(b.size, a.size))
+// gives more than MaxPingTests tests, it returns a random sample of them.
+func chosen(ways []PingTest) []PingTest {
+	slices.SortStableFunc(ways, func(a, b PingTest) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Port, b.Port), cmp.Compare(b.Size, a.Size))
 	})
-	ways = slices.CompactFunc(ways, func(a, b pingTest) bool { return a.node == b.node && a.port == b.port })
-	if len(ways) > crossedAtMost {
+	ways = slices.CompactFunc(ways, func(a, b PingTest) bool { return a.Node == b.Node && a.Port == b.Port })
+	if len(ways) > MaxPingTests {
 		rand.Shuffle(len(ways), func(i, j int) { ways[i], ways[j] = ways[j], ways[i] })
-		ways = ways[:crossedAtMost]
+		ways = ways[:MaxPingTests]
 	}
 	return ways
 }
@@ -226,4 +227,36 @@ func microseconds(d time.Duration) int64 {
 func inSandbox(v *cnm.View, ep *cnm.Endpoint) bool {
 	sb := v.Sandbox(ep.SandboxID)
 	return sb != nil && sb.NamespacePath() != ""
+}
+
+// RemotePacket describes a packet for a container on another host, as sent to that host's daemon.
+type RemotePacket struct {
+	// Host is the ID of the destination host. Network is the ID of the network that carries the packet.
+	Host     string            `json:"host"`
+	Network  string            `json:"network"`
+	Address  netip.Addr        `json:"address"`
+	Source   netip.Addr        `json:"source,omitzero"`
+	Port     uint16            `json:"port,omitempty"`
+	Protocol netstate.Protocol `json:"protocol"`
+	// Ingress is the name of the link on which a packet for a published service arrives. It is empty for other packets.
+	// If Ingress is set, Host and Network are empty.
+	Ingress string `json:"ingress,omitempty"`
+}
+
+// Arrival is the destination host's report of what happens to a packet there.
+type Arrival struct {
+	// Steps are the trace steps that the packet is certain to take on the destination host.
+	Steps []httpapi.Step `json:"steps"`
+	// Filters name the firewall chains that may be to blame if the packet does not arrive.
+	Filters []httpapi.Step `json:"filters"`
+	// Refused is true if a policy or the host's firewall drops the packet.
+	Refused bool `json:"refused,omitempty"`
+	// Next is advice on how to allow the packet.
+	Next string `json:"next,omitempty"`
+	// Unsure is true if one of the steps may drop the packet.
+	Unsure bool `json:"unsure,omitempty"`
+	// Gone is true if the destination container no longer exists.
+	Gone bool `json:"gone"`
+	// Unheard is true if no process in the container listens on the port.
+	Unheard bool `json:"unheard"`
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -101,7 +101,7 @@ func TestWhyBesideForeignRules(t *testing.T) {
 				}
 				sh(t, namespace, r.script)
 				_, err := kerneltest.Ask(client, "tcp", fmt.Sprint(address, ":", r.port), limit)
-				e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), m.options(), r.from, "host", r.port, "tcp"))
+				e := must[httpapi.Explanation](t)(why.Explain(t.Context(), m.options(), r.from, "host", r.port, "tcp"))
 				if (err == nil) != r.answered || e.Outcome != r.outcome || !strings.Contains(lines(e), r.words) || (e.Next == "") != (r.outcome == arrives) {
 					t.Errorf("%s\nfrom %s: want %s and %q; the client got %v, and why says %s, then %q:\n%s", r.script, r.from, r.outcome, r.words, err, e.Outcome, e.Next, lines(e))
 				}
@@ -129,7 +129,7 @@ func TestWhyLooksIntoTheSender(t *testing.T) {
 		{"ip tuntap add tun0 mode tun; ip link set tun0 up; ip route add " + p.pool().Addr().String() + "/28 dev tun0", unknown, `tunnel "tun0"`},
 	} {
 		sh(t, p.engine.Key(client), c.script)
-		e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), p.options(), "client", "web", portWeb, "tcp"))
+		e := must[httpapi.Explanation](t)(why.Explain(t.Context(), p.options(), "client", "web", portWeb, "tcp"))
 		if e.Outcome != c.outcome || !strings.Contains(lines(e), c.words) {
 			t.Errorf("%s: want %s and %s, got %s:\n%s", c.script, c.outcome, c.words, e.Outcome, lines(e))
 		}
@@ -174,7 +174,7 @@ func TestAdviceOpensLittle(t *testing.T) {
 	answers(p.lan.Neighbor, fmt.Sprint(kerneltest.HostIPv4, ":", portPublished), true)
 	answers(p.lan.Neighbor, "203.0.113.2:80", false)
 
-	e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), p.options(), "web", "host", portOfHost, "tcp"))
+	e := must[httpapi.Explanation](t)(why.Explain(t.Context(), p.options(), "web", "host", portOfHost, "tcp"))
 	answers(p.engine.Key(p.sandbox), fmt.Sprint(e.Address, ":", portOfHost), false)
 	sh(t, p.host, e.Next)
 	answers(p.engine.Key(p.sandbox), fmt.Sprint(e.Address, ":", portOfHost), true)

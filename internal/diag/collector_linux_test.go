@@ -11,6 +11,8 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/bundle"
+	"github.com/docker/libnetwork/internal/diag/metrics"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -18,7 +20,7 @@ import (
 func gather(t testing.TB, o diag.Options) map[string]float64 {
 	t.Helper()
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(diag.NewCollector(o))
+	registry.MustRegister(metrics.NewCollector(o))
 	return gathered(t, registry)
 }
 
@@ -98,7 +100,7 @@ func TestCollector(t *testing.T) {
 func TestTrafficStays(t *testing.T) {
 	p := newHost(t)
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(diag.NewCollector(p.options()))
+	registry.MustRegister(metrics.NewCollector(p.options()))
 	const series = "libnetwork_network_packets_total{direction=receive,network=web}"
 	check(t, kerneltest.Ping(p.host, prefixes(p.engine.View().Members(p.sandbox.ID)[0])[0].Addr()))
 	before := gathered(t, registry)[series]
@@ -140,7 +142,7 @@ func TestEachMetricIsThere(t *testing.T) {
 		there[name[:strings.IndexByte(name, '{')]] = true
 	}
 	descriptions := make(chan *prometheus.Desc, 100)
-	diag.NewCollector(p.options()).Describe(descriptions)
+	metrics.NewCollector(p.options()).Describe(descriptions)
 	close(descriptions)
 	for d := range descriptions {
 		_, name, _ := strings.Cut(d.String(), `fqName: "`)
@@ -158,7 +160,7 @@ func TestEachMetricIsThere(t *testing.T) {
 func TestHandler(t *testing.T) {
 	p := newHost(t)
 	answer := httptest.NewRecorder()
-	diag.Handler(p.options()).ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
+	metrics.Handler(p.options()).ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
 	body := answer.Body.String()
 	for _, want := range []string{`libnetwork_build_info{go="go1.`, `libnetwork_operation_duration_seconds_bucket{operation="join endpoint",le="+Inf"} 1`, "go_goroutines ", "process_open_fds "} {
 		if !strings.Contains(body, want) {
@@ -169,7 +171,7 @@ func TestHandler(t *testing.T) {
 
 func TestState(t *testing.T) {
 	p := newHost(t)
-	text := encoded(t, diag.State(p.engine.Engine))
+	text := encoded(t, bundle.State(p.engine.Engine))
 	for _, want := range []string{`"records"`, p.network.ID, p.sandbox.ID, `"statistics"`, "join endpoint"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("without %q:\n%s", want, text)

@@ -1,8 +1,11 @@
 package diag
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -10,21 +13,22 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 const (
-	// connectTime is the timeout for test connections. It allows for one lost SYN.
-	connectTime = 2500 * time.Millisecond
-	// maxPerPort and maxConnections limit the test connections of one check, per port and in total. Each port gets at
+	// ConnectTime is the timeout for test connections. It allows for one lost SYN.
+	ConnectTime = 2500 * time.Millisecond
+	// maxPerPort and MaxConnections limit the test connections of one check, per port and in total. Each port gets at
 	// least one.
-	maxPerPort, maxConnections = 8, 512
+	maxPerPort, MaxConnections = 8, 512
 )
 
-// connections counts the results of test connections to one published port. Tried is zero if the port was not tested
+// Connections counts the results of test connections to one published port. Tried is zero if the port was not tested
 // because a policy might refuse the test client.
-type connections struct {
+type Connections struct {
 	Port    uint16 `json:"port"`
 	Tried   int    `json:"tried"`
 	Refused int    `json:"refused,omitempty"`
@@ -33,7 +37,7 @@ type connections struct {
 }
 
 // count adds the result of one of the connections that were tried.
-func (c *connections) count(err error) {
+func (c *Connections) count(err error) {
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		c.Refused++
 	} else if err != nil {
@@ -41,21 +45,21 @@ func (c *connections) count(err error) {
 	}
 }
 
-// connect opens test TCP connections to the given ports of the address "to", and returns the results by port. It tests
+// ConnectToServices opens test TCP connections to the given ports of the address "to", and returns the results by port. It tests
 // only ports at which a service with ready backends is published, and sends no data. The source parameter is the client
 // address against which policies are checked; it is the zero Addr if unknown.
-func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports []uint16) []connections {
-	ctx, cancel := context.WithTimeout(ctx, connectTime)
+func ConnectToServices(ctx context.Context, e engine.Inside, source, to netip.Addr, ports []uint16) []Connections {
+	ctx, cancel := context.WithTimeout(ctx, ConnectTime)
 	defer cancel()
-	out := make([]connections, 0, len(ports))
+	out := make([]Connections, 0, len(ports))
 	for _, port := range ports {
 		service, published := e.PublishedAtAddress(netstate.TCP, port, to)
-		if !published || service.InRange || backends(service) == 0 {
+		if !published || service.InRange || ReadyBackends(service) == 0 {
 			continue
 		}
-		c := connections{Port: port}
+		c := Connections{Port: port}
 		if admits(e, service, source) { // try several connections, because each one reaches only one backend
-			c.Tried = max(1, min(2*backends(service)-1, maxPerPort, maxConnections/len(ports)))
+			c.Tried = max(1, min(2*ReadyBackends(service)-1, maxPerPort, MaxConnections/len(ports)))
 		}
 		out = append(out, c)
 	}
@@ -76,8 +80,8 @@ func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports 
 	return out
 }
 
-// backends counts the backends that get the new connections to a published service.
-func backends(service engine.PublishedService) (total int) {
+// ReadyBackends counts the backends that get the new connections to a published service.
+func ReadyBackends(service engine.PublishedService) (total int) {
 	for _, count := range service.Ready {
 		total += count
 	}
@@ -114,7 +118,7 @@ func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addre
 	if len(addresses) == 0 {
 		return out
 	}
-	place := placeOf(e.Engine, own.ID, addresses[0])
+	place := PlaceOf(e.Engine, own.ID, addresses[0])
 	for _, n := range v.Networks() {
 		if place == nil || len(n.Policies) == 0 {
 			continue
@@ -131,7 +135,7 @@ func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addre
 // connectBack has try open test connections to the host that requested them, acting as an outside client. That host is
 // untrusted and cannot choose the target: it is always its verified address. Nothing is tried if a test for the same host is
 // already running.
-func (m *meter) connectBack(ctx context.Context, asker string, try func(e engine.Inside, source, to netip.Addr) []connections) (out measurement) {
+func (m *meter) connectBack(ctx context.Context, asker string, try func(e engine.Inside, source, to netip.Addr) []Connections) (out Measurement) {
 	if _, busy := m.connecting.LoadOrStore(asker, nil); busy {
 		return out
 	}
@@ -148,28 +152,81 @@ func (m *meter) connectBack(ctx context.Context, asker string, try func(e engine
 	if reach := e.Self().Reach; reach != nil && (reach.NAT || reach.Translated) {
 		source = netip.Addr{}
 	}
-	return measurement{Connections: try(e, source, to)}
+	return Measurement{Connections: try(e, source, to)}
 }
 
-// connectToServices answers hostQuestion.Connect. It tries only the published ports of services.
-func (m *meter) connectToServices(ctx context.Context, asker string, ports []uint16) measurement {
-	return m.connectBack(ctx, asker, func(e engine.Inside, source, to netip.Addr) []connections {
+// connectToServices answers HostQuestion.Connect. It tries only the published ports of services.
+func (m *meter) connectToServices(ctx context.Context, asker string, ports []uint16) Measurement {
+	return m.connectBack(ctx, asker, func(e engine.Inside, source, to netip.Addr) []Connections {
 		wanted := slices.DeleteFunc(e.ServicePorts(netstate.TCP), func(port uint16) bool { return !slices.Contains(ports, port) })
-		return connect(ctx, e, source, to, wanted[:min(len(wanted), maxConnections)])
+		return ConnectToServices(ctx, e, source, to, wanted[:min(len(wanted), MaxConnections)])
 	})
 }
 
-// connectToPort answers hostQuestion.Port. A worker gets no connection, because it could scan its NAT router with it. An
+// connectToPort answers HostQuestion.Port. A worker gets no connection, because it could scan its NAT router with it. An
 // administrator could publish a service on that port anyway.
-func (m *meter) connectToPort(ctx context.Context, asker string, port uint16) measurement {
-	return m.connectBack(ctx, asker, func(e engine.Inside, _, to netip.Addr) []connections {
+func (m *meter) connectToPort(ctx context.Context, asker string, port uint16) Measurement {
+	return m.connectBack(ctx, asker, func(e engine.Inside, _, to netip.Addr) []Connections {
 		if e.Shared.Restricted(asker) {
 			return nil
 		}
-		ctx, cancel := context.WithTimeout(ctx, connectTime)
+		ctx, cancel := context.WithTimeout(ctx, ConnectTime)
 		defer cancel()
-		c := connections{Port: port, Tried: 1}
+		c := Connections{Port: port, Tried: 1}
 		c.count(e.Connect(ctx, netip.AddrPortFrom(to, port)))
-		return []connections{c}
+		return []Connections{c}
 	})
+}
+
+// Attempt is the result of test connections to one of this host's published ports.
+type Attempt struct {
+	Connections
+	To      netip.Addr
+	Service string
+	// Client is the host that opened the connections, or nil if this host did.
+	Client *agent.Peer
+}
+
+// AskClients asks up to "most" other hosts to open test connections to the question's ports of this host. A host that
+// runs an older release answers without connecting.
+func (h *ClusterState) AskClients(ctx context.Context, e engine.Inside, outside netip.Addr, q HostQuestion, most int) (out []Attempt) {
+	ports := q.Connect
+	if q.Port != 0 {
+		ports = []uint16{q.Port}
+	}
+	// Skip hosts that are down, and hosts that are reached through a relay, whose path differs from a real client's.
+	clients := slices.DeleteFunc(slices.Clone(h.Peers), func(p agent.Peer) bool {
+		path, steered := h.Paths.Paths[p.ID]
+		return p.Down() || (steered && !path.Endpoint.IsValid())
+	})
+	if len(ports) == 0 || len(clients) == 0 || !h.Quorum() {
+		return nil
+	}
+	rand.Shuffle(len(clients), func(i, j int) { clients[i], clients[j] = clients[j], clients[i] })
+	clients = clients[:min(len(clients), most)]
+	var ids []string
+	for _, p := range clients {
+		ids = append(ids, p.ID)
+	}
+	ctx, cancel := context.WithTimeout(ctx, ConnectTime+AnswerTime) // a dropped connection takes all of ConnectTime
+	defer cancel()
+	// Ignore the error: if no other host answers, this host opens the test connections itself.
+	answers, _ := e.Shared.Requests.Ask(ctx, ids, q, ids)
+	slices.SortFunc(clients, func(a, b agent.Peer) int { return cmp.Compare(a.Name, b.Name) })
+	for _, p := range clients {
+		var m Measurement
+		if json.Unmarshal(answers[p.ID], &m) != nil {
+			continue
+		}
+		for _, c := range m.Connections[:min(len(m.Connections), len(ports))] {
+			if slices.Contains(ports, c.Port) && c.plausible() {
+				out = append(out, Attempt{Connections: c, To: outside, Client: &p})
+			}
+		}
+	}
+	return out
+}
+
+func (c Connections) plausible() bool {
+	return min(c.Refused, c.Lost) >= 0 && max(c.Tried, c.Refused, c.Lost) <= maxPerPort && c.Refused+c.Lost <= c.Tried
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/datastore/memory"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -97,7 +97,7 @@ func (h *limitedHost) entries() int {
 }
 
 func (h *limitedHost) why(from, to string) httpapi.Explanation {
-	return must[httpapi.Explanation](h.t)(diag.Explain(h.t.Context(), h.options(), from, to, portWeb, "tcp"))
+	return must[httpapi.Explanation](h.t)(why.Explain(h.t.Context(), h.options(), from, to, portWeb, "tcp"))
 }
 
 // openEcho returns a function that checks a TCP connection from a namespace to the LAN.
@@ -159,7 +159,7 @@ func TestConnectionLimit(t *testing.T) {
 			if e := h.why("hog", "server"); !e.Allowed || err != nil {
 				t.Errorf("TCP on the fast path: %v; why: %+v", err, e)
 			}
-			if e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), h.options(), "hog", "server", portWeb, "udp")); e.Allowed != (bridgeNetfilter == 0) {
+			if e := must[httpapi.Explanation](t)(why.Explain(t.Context(), h.options(), "hog", "server", portWeb, "udp")); e.Allowed != (bridgeNetfilter == 0) {
 				t.Errorf("why within the network, by UDP: %+v", e)
 			}
 			if found := h.examine(t)["connection-limit"]; len(found) != 1 || !has(found, httpapi.LevelWarning, `container "hog" has reached its limit`) {

@@ -1,8 +1,12 @@
-// Package diag diagnoses an engine and its host. [NewCollector] exports Prometheus metrics, [Doctor] looks for current
-// and upcoming problems, [Explain] traces why a packet does or does not arrive, and [Dump] writes a support bundle.
+// Package diag holds what the diagnostic tools share: their [Options], a [Scene] with the engine's records and the host's state,
+// and the measurements that more than one of them makes. The tools are the packages below it:
 //
-// Nothing here changes the host, except for one temporary file. Package kernel/survey reads the machine's state, and the checks
-// compare it with the engine's records and with the fate of a few test packets.
+//   - metrics exports Prometheus metrics.
+//   - doctor looks for current and upcoming problems.
+//   - why traces a packet, and says why it does or does not arrive.
+//   - bundle writes a support bundle.
+//
+// None of them changes the host, except for one temporary file. Package kernel/survey reads the machine's state.
 package diag
 
 import (
@@ -60,21 +64,24 @@ type Options struct {
 	Disk *DiskProbe
 }
 
-func (o Options) disk() *DiskProbe { return cmp.Or(o.Disk, new(DiskProbe)) }
+// SharedDisk returns the Disk field, or a new probe if that field is nil.
+func (o Options) SharedDisk() *DiskProbe { return cmp.Or(o.Disk, new(DiskProbe)) }
 
-func (o Options) members() []netip.Addr {
+// MemberAddresses returns the addresses of the built-in etcd's members, if there are any.
+func (o Options) MemberAddresses() []netip.Addr {
 	if o.Members == nil {
 		return nil
 	}
 	return o.Members()
 }
 
-func (o Options) resolvConf() string { return cmp.Or(o.ResolvConf, "/etc/resolv.conf") }
+// ResolvConfPath returns the path of the host's resolv.conf.
+func (o Options) ResolvConfPath() string { return cmp.Or(o.ResolvConf, "/etc/resolv.conf") }
 
-// survey reads the host's state that the checks need.
-func (o Options) survey(ctx context.Context, records engine.Records, ports []survey.Port) (*survey.Report, error) {
+// Survey reads the host's state that the checks need.
+func (o Options) Survey(ctx context.Context, records engine.Records, ports []survey.Port) (*survey.Report, error) {
 	keys := wantedSysctls()
-	for _, setting := range hostSettings(records) {
+	for _, setting := range HostSettings(records) {
 		if !slices.Contains(keys, setting.Key) {
 			keys = append(keys, setting.Key)
 		}
@@ -86,28 +93,28 @@ func (o Options) survey(ctx context.Context, records engine.Records, ports []sur
 	})
 }
 
-// surveyPath reads only the host's state that affects a packet's path.
-func (o Options) surveyPath(ctx context.Context) (*survey.Report, error) {
+// SurveyPath reads only the host's state that affects a packet's path.
+func (o Options) SurveyPath(ctx context.Context) (*survey.Report, error) {
 	return survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Inside().Config.HostNamespace, Sysctls: wantedSysctls(), PathOnly: true})
 }
 
 // Host sysctls that affect containers.
 const (
-	keyForward4  = netstate.Forwarding4
-	keyForward6  = netstate.Forwarding6
-	keyRPFilter  = "net/ipv4/conf/all/rp_filter"
-	keyThresh4   = "net/ipv4/neigh/default/gc_thresh3"
-	keyThresh6   = "net/ipv6/neigh/default/gc_thresh3"
-	keyEphemeral = "net/ipv4/ip_local_port_range"
-	keyReserved  = "net/ipv4/ip_local_reserved_ports"
-	keyBridged4  = "net/bridge/bridge-nf-call-iptables"
-	keyBridged6  = "net/bridge/bridge-nf-call-ip6tables"
-	keyLoose     = "net/netfilter/nf_conntrack_tcp_loose"
+	KeyForward4  = netstate.Forwarding4
+	KeyForward6  = netstate.Forwarding6
+	KeyRPFilter  = "net/ipv4/conf/all/rp_filter"
+	KeyThresh4   = "net/ipv4/neigh/default/gc_thresh3"
+	KeyThresh6   = "net/ipv6/neigh/default/gc_thresh3"
+	KeyEphemeral = "net/ipv4/ip_local_port_range"
+	KeyReserved  = "net/ipv4/ip_local_reserved_ports"
+	KeyBridged4  = "net/bridge/bridge-nf-call-iptables"
+	KeyBridged6  = "net/bridge/bridge-nf-call-ip6tables"
+	KeyLoose     = "net/netfilter/nf_conntrack_tcp_loose"
 )
 
 func wantedSysctls() []string {
 	return []string{
-		keyForward4, keyForward6, keyRPFilter, keyThresh4, keyThresh6, keyEphemeral, keyReserved, keyBridged4, keyBridged6, keyLoose,
+		KeyForward4, KeyForward6, KeyRPFilter, KeyThresh4, KeyThresh6, KeyEphemeral, KeyReserved, KeyBridged4, KeyBridged6, KeyLoose,
 		"net/ipv4/ip_nonlocal_bind", "net/ipv6/conf/all/disable_ipv6", "net/netfilter/nf_conntrack_max",
 	}
 }

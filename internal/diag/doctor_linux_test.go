@@ -15,7 +15,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/doctor"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -87,7 +87,7 @@ func (p *examinedHost) bridge() string { return "br-" + p.network.ID[:12] }
 func (p *examinedHost) examine(t testing.TB) map[string][]httpapi.Finding {
 	t.Helper()
 	found := make(map[string][]httpapi.Finding)
-	for _, f := range must[[]httpapi.Finding](t)(diag.Doctor(t.Context(), p.options())) {
+	for _, f := range must[[]httpapi.Finding](t)(doctor.Doctor(t.Context(), p.options())) {
 		found[f.Check] = append(found[f.Check], f)
 	}
 	return found

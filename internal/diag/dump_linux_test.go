@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/bundle"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -27,7 +28,7 @@ func encoded(t testing.TB, value any) string {
 func unpacked(t testing.TB, o diag.Options) map[string]string {
 	t.Helper()
 	var out bytes.Buffer
-	check(t, diag.Dump(t.Context(), o, &out))
+	check(t, bundle.Dump(t.Context(), o, &out))
 	files := make(map[string]string)
 	archive := tar.NewReader(must[*gzip.Reader](t)(gzip.NewReader(&out)))
 	for {
@@ -139,7 +140,7 @@ func (f *full) Write(p []byte) (int, error) {
 
 func TestDumpToAFullDisk(t *testing.T) {
 	p := newHost(t)
-	if err := diag.Dump(t.Context(), p.options(), &full{1000}); err == nil || !strings.Contains(err.Error(), "no space left") {
+	if err := bundle.Dump(t.Context(), p.options(), &full{1000}); err == nil || !strings.Contains(err.Error(), "no space left") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -206,7 +206,7 @@ func TestExplainedAsItIs(t *testing.T) {
 				if number++; number%step != 0 {
 					continue
 				}
-				said, err := diag.Explain(t.Context(), st.options(), q.from, q.to.Addr().String(), int(q.to.Port()), protocol)
+				said, err := why.Explain(t.Context(), st.options(), q.from, q.to.Addr().String(), int(q.to.Port()), protocol)
 				check(t, err)
 				if !said.Allowed && said.Next == "" {
 					t.Errorf("%s: %s from %s to %s: does not say what to do:\n%s", s.title, protocol, q.from, q.to, lines(said))

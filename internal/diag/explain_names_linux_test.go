@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -62,7 +62,7 @@ func TestExplainWords(t *testing.T) {
 		{"outside", "127.0.0.1", portPublished, "tcp", false, "can reach its loopback", ""},
 		{"web", "127.0.0.1", 9, "tcp", true, "does not leave it", ""},
 	} {
-		said, err := diag.Explain(t.Context(), p.options(), c.from, c.to, c.port, c.protocol)
+		said, err := why.Explain(t.Context(), p.options(), c.from, c.to, c.port, c.protocol)
 		check(t, err)
 		spoken := slices.ContainsFunc(said.Steps, func(s httpapi.Step) bool { return strings.Contains(s.What, c.words) })
 		ruled := slices.ContainsFunc(said.Steps, func(s httpapi.Step) bool { return strings.Contains(s.Rule, c.rule) })
@@ -83,7 +83,7 @@ func TestExplainService(t *testing.T) {
 	p := town(t)
 	ask := func(from, words string, outcome string) {
 		t.Helper()
-		said, err := diag.Explain(t.Context(), p.options(), from, "shop", portWeb, "tcp")
+		said, err := why.Explain(t.Context(), p.options(), from, "shop", portWeb, "tcp")
 		check(t, err)
 		spoken := slices.ContainsFunc(said.Steps, func(s httpapi.Step) bool { return strings.Contains(s.What, words) })
 		if !spoken || said.Outcome != outcome {
@@ -117,7 +117,7 @@ func TestExplainOutcomes(t *testing.T) {
 		{"dbcontainer", "172.17.99.99", 443, "tcp", httpapi.OutcomeDropped, "dnet ps"},
 		{"outside", "dbcontainer", 5432, "tcp", httpapi.OutcomeDropped, "dnet run --publish 5432"},
 	} {
-		said, err := diag.Explain(t.Context(), p.options(), c.from, c.to, c.port, c.protocol)
+		said, err := why.Explain(t.Context(), p.options(), c.from, c.to, c.port, c.protocol)
 		check(t, err)
 		if said.Outcome != c.outcome || !strings.Contains(said.Next, c.next) || (said.Next == "") != (c.next == "") {
 			t.Errorf("from %s to %s:%d: %s, next %q; want %s, next %q", c.from, c.to, c.port, said.Outcome, said.Next, c.outcome, c.next)
@@ -150,7 +150,7 @@ func TestExplainRefuses(t *testing.T) {
 		{"web", "db", 80, "icmp", cnm.Invalid},
 		{"", "db", 80, "tcp", cnm.NotFound},
 	} {
-		if _, err := diag.Explain(t.Context(), p.options(), c.from, c.to, c.port, c.protocol); !errors.Is(err, c.kind) {
+		if _, err := why.Explain(t.Context(), p.options(), c.from, c.to, c.port, c.protocol); !errors.Is(err, c.kind) {
 			t.Errorf("%+v: error %v, want kind %s", c, err, c.kind)
 		}
 	}
@@ -160,7 +160,7 @@ func TestExplainRefuses(t *testing.T) {
 func TestExplainWhatIsNotOurs(t *testing.T) {
 	p := town(t)
 	said := func() httpapi.Explanation {
-		return must[httpapi.Explanation](t)(diag.Explain(t.Context(), p.options(), "outside", "host", portPublished, "tcp"))
+		return must[httpapi.Explanation](t)(why.Explain(t.Context(), p.options(), "outside", "host", portPublished, "tcp"))
 	}
 	sh(t, p.host, "nft 'table inet operator { chain theirs { type filter hook forward priority 0; policy drop; }; }'")
 	if text := lines(said()); !strings.Contains(text, `chain "theirs"`) {
@@ -180,11 +180,11 @@ func TestExplainRange(t *testing.T) {
 		ports = append(ports, binding(netstate.TCP, "", port, port))
 	}
 	_, ep := p.attach(t, p.network, "range", ports...)
-	e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), p.options(), "outside", "host", 20042, "tcp"))
+	e := must[httpapi.Explanation](t)(why.Explain(t.Context(), p.options(), "outside", "host", 20042, "tcp"))
 	if want := prefixes(ep)[0].Addr().String() + ":20042"; !e.Allowed || !strings.Contains(lines(e), want) {
 		t.Errorf("without %s:\n%s", want, lines(e))
 	}
-	if e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), p.options(), "outside", "host", 20100, "tcp")); e.Allowed {
+	if e := must[httpapi.Explanation](t)(why.Explain(t.Context(), p.options(), "outside", "host", 20100, "tcp")); e.Allowed {
 		t.Errorf("a port behind the range:\n%s", lines(e))
 	}
 }

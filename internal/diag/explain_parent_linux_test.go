@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -59,7 +59,7 @@ func explainParent(t *testing.T, driver string, options map[string]string) {
 			if from == to || (from == kerneltest.NeighborIPv4 && to == kerneltest.HostIPv4) {
 				continue
 			}
-			said := must[httpapi.Explanation](t)(diag.Explain(t.Context(), m.options(), from, to, portHidden, "tcp"))
+			said := must[httpapi.Explanation](t)(why.Explain(t.Context(), m.options(), from, to, portHidden, "tcp"))
 			patience := kerneltest.Limit
 			if !said.Allowed {
 				if said.Next == "" {

@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -25,7 +25,7 @@ func TestExplainNamesThePath(t *testing.T) {
 	check(t, m.engine.CreatePolicy(t.Context(), n, must[engine.Policy](t)(engine.NewEgressPolicy("out", "name=confined", "name=a"))))
 	want := func(to, protocol, text string) {
 		t.Helper()
-		steps := fmt.Sprint(must[httpapi.Explanation](t)(diag.Explain(t.Context(), m.options(), "a", to, portWeb, protocol)).Steps)
+		steps := fmt.Sprint(must[httpapi.Explanation](t)(why.Explain(t.Context(), m.options(), "a", to, portWeb, protocol)).Steps)
 		if !strings.Contains(steps, text) {
 			t.Errorf("to %s by %s: want %q in %s", to, protocol, text, steps)
 		}
@@ -49,7 +49,7 @@ func TestExplainNamesTheRoutedPath(t *testing.T) {
 	m.attach(t, n, "a")
 	m.join(t, engine.Sandbox{ContainerID: "labelled"}, engine.Endpoint{Name: "labelled", NetworkID: n.ID, Labels: map[string]string{cnm.LabelFullPath: "true"}})
 	for from, fast := range map[string]bool{"a": true, "labelled": false} {
-		steps := fmt.Sprint(must[httpapi.Explanation](t)(diag.Explain(t.Context(), m.options(), from, kerneltest.NeighborIPv4, portWeb, "tcp")).Steps)
+		steps := fmt.Sprint(must[httpapi.Explanation](t)(why.Explain(t.Context(), m.options(), from, kerneltest.NeighborIPv4, portWeb, "tcp")).Steps)
 		if strings.Contains(steps, "fast path past the bridge") != fast {
 			t.Errorf("from %s: want the fast path: %t; got %s", from, fast, steps)
 		}

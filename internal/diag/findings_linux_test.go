@@ -12,7 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -30,7 +30,7 @@ func TestKillSwitchIsReported(t *testing.T) {
 		draft.OriginResolvConfPath = origin
 		sb, _ := p.join(t, draft, engine.Endpoint{Name: c.name, NetworkID: p.network.ID})
 		why := func() httpapi.Explanation {
-			return must[httpapi.Explanation](t)(diag.Explain(t.Context(), p.options(), c.name, "example.org", portWeb, "tcp"))
+			return must[httpapi.Explanation](t)(why.Explain(t.Context(), p.options(), c.name, "example.org", portWeb, "tcp"))
 		}
 		if e := why(); e.Outcome != httpapi.OutcomeUnknown || strings.Contains(fmt.Sprint(e.Steps), "VPN") {
 			t.Errorf("%s without a kill switch: %+v", c.name, e)
@@ -64,7 +64,7 @@ func TestExplainProposesALabelOfAnotherNetwork(t *testing.T) {
 		check(t, m.engine.CreatePolicy(t.Context(), m.engine.View().Network(front.ID), must[engine.Policy](t)(engine.NewEgressPolicy(name, "app=web", destination))))
 	}
 	allow("first", "example.org")
-	e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), m.options(), "web", "db", portWeb, "tcp"))
+	e := must[httpapi.Explanation](t)(why.Explain(t.Context(), m.options(), "web", "db", portWeb, "tcp"))
 	_, proposed, _ := strings.Cut(e.Next, "--allow ")
 	if e.Allowed || !strings.HasPrefix(strings.Trim(proposed, "'"), "network:back,app=db") {
 		t.Fatalf("got %+v", e)
@@ -78,7 +78,7 @@ func TestExplainProposesALabelOfAnotherNetwork(t *testing.T) {
 func TestExplainHintHasThePort(t *testing.T) {
 	p := newHost(t)
 	check(t, p.engine.CreatePolicy(t.Context(), p.network, must[engine.Policy](t)(engine.NewPolicy("closed", "name=web", nil))))
-	e := must[httpapi.Explanation](t)(diag.Explain(t.Context(), p.options(), "outside", "host", portPublished, "udp"))
+	e := must[httpapi.Explanation](t)(why.Explain(t.Context(), p.options(), "outside", "host", portPublished, "udp"))
 	if want := fmt.Sprintf("dnet why ADDRESS host:%d/udp", portPublished); !strings.HasSuffix(e.Next, want) {
 		t.Errorf("want the advice %q, got %+v", want, e)
 	}

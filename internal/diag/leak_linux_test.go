@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/bundle"
+	"github.com/docker/libnetwork/internal/diag/doctor"
+	"github.com/docker/libnetwork/internal/diag/why"
 )
 
 // Whoever asks often must not fill the process with goroutines and descriptors.
@@ -15,11 +17,11 @@ func TestNothingIsLeftOpen(t *testing.T) {
 	p := newHost(t)
 	all := func() {
 		t.Helper()
-		_, err := diag.Doctor(t.Context(), p.options())
+		_, err := doctor.Doctor(t.Context(), p.options())
 		check(t, err)
-		_, err = diag.Explain(t.Context(), p.options(), "host", "web", portWeb, "tcp")
+		_, err = why.Explain(t.Context(), p.options(), "host", "web", portWeb, "tcp")
 		check(t, err)
-		check(t, diag.Dump(t.Context(), p.options(), io.Discard))
+		check(t, bundle.Dump(t.Context(), p.options(), io.Discard))
 	}
 	count := func() (goroutines, descriptors int) {
 		entries, err := os.ReadDir("/proc/self/fd")

@@ -12,98 +12,98 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// opening describes traffic that a host firewall must accept. The traffic is identified by its link, by its destination
+// Opening describes traffic that a host firewall must accept. The traffic is identified by its link, by its destination
 // port on the host, or by both.
-type opening struct {
-	// link is a link name pattern. It matches the output link if out is true, and otherwise the input link.
-	link string
+type Opening struct {
+	// Link is a link name pattern. It matches the output link if out is true, and otherwise the input link.
+	Link string
 	out  bool
 
-	protocol netstate.Protocol
-	ports    netstate.PortRange
-	// blocked is the part of ports that a firewall drops, for messages.
-	blocked netstate.PortRange
-	// source, if valid, limits an opening without a link to one sender.
-	source netip.Addr
-	// by names the chain that drops the traffic, unless it is the base chain.
-	by string
-	// replies stands for that sender's replies to this host's own connections; the ports are then the sender's.
-	replies bool
+	Protocol netstate.Protocol
+	Ports    netstate.PortRange
+	// Blocked is the part of ports that a firewall drops, for messages.
+	Blocked netstate.PortRange
+	// Source, if valid, limits an opening without a link to one sender.
+	Source netip.Addr
+	// By names the chain that drops the traffic, unless it is the base chain.
+	By string
+	// Replies stands for that sender's replies to this host's own connections; the ports are then the sender's.
+	Replies bool
 }
 
-// portText formats the port, or the first and last port of a range joined by separator.
-func (o opening) portText(separator string) string {
-	text := strconv.Itoa(int(o.ports.First))
-	if o.ports.Last != o.ports.First {
-		text += separator + strconv.Itoa(int(o.ports.Last))
+// PortText formats the port, or the first and last port of a range joined by separator.
+func (o Opening) PortText(separator string) string {
+	text := strconv.Itoa(int(o.Ports.First))
+	if o.Ports.Last != o.Ports.First {
+		text += separator + strconv.Itoa(int(o.Ports.Last))
 	}
 	return text
 }
 
 // interfaceWord returns the link pattern in the syntax of iptables and ufw, quoted for the shell.
-func (o opening) interfaceWord() string {
-	if prefix, wildcard := strings.CutSuffix(o.link, "*"); wildcard {
+func (o Opening) interfaceWord() string {
+	if prefix, wildcard := strings.CutSuffix(o.Link, "*"); wildcard {
 		return shellcmd.Word(prefix + "+")
 	}
-	return shellcmd.Word(o.link)
+	return shellcmd.Word(o.Link)
 }
 
-func (o opening) ufw() string {
+func (o Opening) ufw() string {
 	switch {
-	case o.replies:
-		return fmt.Sprintf("ufw prepend allow from %s port %s proto %s", o.source, o.portText(":"), o.protocol)
-	case o.source.IsValid():
-		return fmt.Sprintf("ufw prepend allow from %s to any port %s proto %s", o.source, o.portText(":"), o.protocol)
-	case o.link == "":
-		return fmt.Sprintf("ufw allow %s/%s", o.portText(":"), o.protocol)
-	case o.protocol != 0:
-		return fmt.Sprintf("ufw allow in on %s to any port %s proto %s", o.interfaceWord(), o.portText(":"), o.protocol)
+	case o.Replies:
+		return fmt.Sprintf("ufw prepend allow from %s port %s proto %s", o.Source, o.PortText(":"), o.Protocol)
+	case o.Source.IsValid():
+		return fmt.Sprintf("ufw prepend allow from %s to any port %s proto %s", o.Source, o.PortText(":"), o.Protocol)
+	case o.Link == "":
+		return fmt.Sprintf("ufw allow %s/%s", o.PortText(":"), o.Protocol)
+	case o.Protocol != 0:
+		return fmt.Sprintf("ufw allow in on %s to any port %s proto %s", o.interfaceWord(), o.PortText(":"), o.Protocol)
 	case o.out:
 		return "ufw route allow out on " + o.interfaceWord()
 	}
 	return "ufw route allow in on " + o.interfaceWord()
 }
 
-func (o opening) iptables() string {
+func (o Opening) iptables() string {
 	switch {
-	case o.replies:
-		return fmt.Sprintf("-s %s -m conntrack --ctstate ESTABLISHED -j ACCEPT", o.source)
-	case o.source.IsValid():
-		return fmt.Sprintf("-s %s -p %s --dport %s -j ACCEPT", o.source, o.protocol, o.portText(":"))
-	case o.link == "":
-		return fmt.Sprintf("-p %s --dport %s -j ACCEPT", o.protocol, o.portText(":"))
-	case o.protocol != 0:
-		return fmt.Sprintf("-i %s -p %s --dport %s -j ACCEPT", o.interfaceWord(), o.protocol, o.portText(":"))
+	case o.Replies:
+		return fmt.Sprintf("-s %s -m conntrack --ctstate ESTABLISHED -j ACCEPT", o.Source)
+	case o.Source.IsValid():
+		return fmt.Sprintf("-s %s -p %s --dport %s -j ACCEPT", o.Source, o.Protocol, o.PortText(":"))
+	case o.Link == "":
+		return fmt.Sprintf("-p %s --dport %s -j ACCEPT", o.Protocol, o.PortText(":"))
+	case o.Protocol != 0:
+		return fmt.Sprintf("-i %s -p %s --dport %s -j ACCEPT", o.interfaceWord(), o.Protocol, o.PortText(":"))
 	case o.out:
 		return "-o " + o.interfaceWord() + " -j ACCEPT"
 	}
 	return "-i " + o.interfaceWord() + " -j ACCEPT"
 }
 
-func (o opening) nft() []string {
+func (o Opening) nft() []string {
 	switch {
-	case o.source.IsValid():
-		family := map[bool]string{false: "ip", true: "ip6"}[o.source.Is6()]
-		if o.replies {
-			return []string{fmt.Sprintf("%s saddr %s ct state established accept", family, o.source)}
+	case o.Source.IsValid():
+		family := map[bool]string{false: "ip", true: "ip6"}[o.Source.Is6()]
+		if o.Replies {
+			return []string{fmt.Sprintf("%s saddr %s ct state established accept", family, o.Source)}
 		}
-		return []string{fmt.Sprintf("%s saddr %s %s dport %s accept", family, o.source, o.protocol, o.portText("-"))}
-	case o.link == "":
-		return []string{fmt.Sprintf("%s dport %s accept", o.protocol, o.portText("-"))}
-	case o.protocol != 0:
-		return []string{fmt.Sprintf("iifname %q %s dport %s accept", o.link, o.protocol, o.portText("-"))}
+		return []string{fmt.Sprintf("%s saddr %s %s dport %s accept", family, o.Source, o.Protocol, o.PortText("-"))}
+	case o.Link == "":
+		return []string{fmt.Sprintf("%s dport %s accept", o.Protocol, o.PortText("-"))}
+	case o.Protocol != 0:
+		return []string{fmt.Sprintf("iifname %q %s dport %s accept", o.Link, o.Protocol, o.PortText("-"))}
 	case o.out:
-		return netstate.LinkPatterns{o.link}.NFTRules("oifname")
+		return netstate.LinkPatterns{o.Link}.NFTRules("oifname")
 	}
-	return netstate.LinkPatterns{o.link}.NFTRules("iifname")
+	return netstate.LinkPatterns{o.Link}.NFTRules("iifname")
 }
 
-// openCommand returns a shell command that makes chain c accept the given traffic. The new rules are inserted before
+// OpenCommand returns a shell command that makes chain c accept the given traffic. The new rules are inserted before
 // the rule with index "first", or appended if that index is -1. The command uses ufw if ufw manages the chain. It never
 // deletes or reloads anything.
-func (s *scene) openCommand(c survey.Chain, first int, openings []opening) string {
+func (s *Scene) OpenCommand(c survey.Chain, first int, openings []Opening) string {
 	var commands []string
-	beforeUFW := slices.ContainsFunc(openings, func(o opening) bool { return o.source.IsValid() && o.by != "" && !strings.HasPrefix(o.by, "ufw") }) // as fail2ban's chains are
+	beforeUFW := slices.ContainsFunc(openings, func(o Opening) bool { return o.Source.IsValid() && o.By != "" && !strings.HasPrefix(o.By, "ufw") }) // as fail2ban's chains are
 	switch program := s.iptablesOf(c); {
 	case !beforeUFW && (c.Beside("ufw-user-"+c.Hook) || c.Beside("ufw6-user-"+c.Hook)):
 		for _, o := range openings {
@@ -132,20 +132,9 @@ func (s *scene) openCommand(c survey.Chain, first int, openings []opening) strin
 	return strings.Join(commands, "; ")
 }
 
-// ofFirewalld reports whether a running firewalld manages the chain. Users should not be advised to edit such a chain.
+// OfFirewalld reports whether a running firewalld manages the chain. Users should not be advised to edit such a chain.
 // firewalld already accepts traffic on the links that we put in our firewalld zone, and a reload of firewalld would
 // discard any rules added by hand.
-func (s *scene) ofFirewalld(c survey.Chain) bool {
-	return c.Table == "firewalld" && s.machine.Firewalld
-}
-
-// firewalldCommand returns a shell command that opens ports in a link's firewalld zone, both now and permanently. It
-// needs no reload, which would drop runtime rules.
-func firewalldCommand(link string, openings []opening) string {
-	command := `firewall-cmd --zone="$zone"`
-	for _, o := range openings {
-		command += fmt.Sprintf(" --add-port=%s/%s", o.portText("-"), o.protocol)
-	}
-	return fmt.Sprintf("zone=$(firewall-cmd --get-zone-of-interface=%s 2>/dev/null) || zone=$(firewall-cmd --get-default-zone); %s; %[2]s --permanent",
-		shellcmd.Word(link), command)
+func (s *Scene) OfFirewalld(c survey.Chain) bool {
+	return c.Table == "firewalld" && s.Machine.Firewalld
 }

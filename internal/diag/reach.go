@@ -17,26 +17,27 @@ import (
 )
 
 const (
-	// answerTime is how long to wait for another host's measurement. It allows for three rounds of unanswered pings,
+	// AnswerTime is how long to wait for another host's measurement. It allows for three rounds of unanswered pings,
 	// plus the store's delay.
-	answerTime = 3*echo.Limit + time.Second
-	// several is the minimum number of peers with which a host's tests must fail before the host itself is blamed,
+	AnswerTime = 3*echo.Limit + time.Second
+	// Several is the minimum number of peers with which a host's tests must fail before the host itself is blamed,
 	// rather than the paths to those peers.
-	several   = 2
-	fixNarrow = "raise the MTU between the hosts, or re-create the networks with a smaller com.docker.network.driver.mtu"
+	Several = 2
+	// FixNarrow is the advice for a path that loses full-size packets.
+	FixNarrow = "raise the MTU between the hosts, or re-create the networks with a smaller com.docker.network.driver.mtu"
 )
 
 // Reach asks all hosts to test their connectivity to each other, and reports the problems found. It waits up to
-// answerTime for each host. If a host times out, later calls of Reach stop waiting for that host until it answers
+// AnswerTime for each host. If a host times out, later calls of Reach stop waiting for that host until it answers
 // again. The report still includes the tests that other hosts ran against the unresponsive host.
 func Reach(ctx context.Context, o Options, hosts []httpapi.ReachHost) (httpapi.ClusterReach, error) {
-	out, _, err := o.gather(ctx, hostQuestion{}, hosts, nil)
+	out, _, err := o.Gather(ctx, HostQuestion{}, hosts, nil)
 	return out, cnm.Wrap("query other hosts", err)
 }
 
-// gather sends the question q to cluster hosts, and returns both the combined result and each answer by host ID. The
+// Gather sends the question q to cluster hosts, and returns both the combined result and each answer by host ID. The
 // "to" parameter lists the IDs of the hosts to ask; an empty list means all hosts.
-func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.ReachHost, to []string) (httpapi.ClusterReach, map[string]measurement, error) {
+func (o Options) Gather(ctx context.Context, q HostQuestion, hosts []httpapi.ReachHost, to []string) (httpapi.ClusterReach, map[string]Measurement, error) {
 	out := httpapi.ClusterReach{Hosts: hosts, Pairs: []httpapi.ReachPair{}, Problems: []httpapi.ReachProblem{}}
 	var expected []string
 	for _, h := range hosts {
@@ -44,17 +45,17 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 			expected = append(expected, h.ID)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, AnswerTime)
 	defer cancel()
 	texts, err := o.Engine.Inside().Shared.Requests.Ask(ctx, to, q, expected)
 	if err != nil {
 		return out, nil, err
 	}
-	v, answers := o.Engine.View(), make(map[string]measurement)
+	v, answers := o.Engine.View(), make(map[string]Measurement)
 	hears := make(map[[2]string]bool)
 	for i := range out.Hosts {
 		h := &out.Hosts[i]
-		var m measurement
+		var m Measurement
 		if text, answered := texts[h.ID]; !answered || json.Unmarshal(text, &m) != nil {
 			continue
 		}
@@ -162,7 +163,7 @@ func (f *faults) find(fails func(httpapi.ReachPair) bool, host func(id string, e
 				tried++
 			}
 		}
-		if bad >= several && bad == tried {
+		if bad >= Several && bad == tried {
 			alone[a] = true
 			host(a, example, bad)
 		}
@@ -203,10 +204,10 @@ func (f *faults) silentPair(p, back httpapi.ReachPair) {
 }
 
 func (f *faults) narrowHost(id string, p httpapi.ReachPair, others int) {
-	f.add(id, "", fixNarrow, "%s: small packets pass between it and all %d other hosts that were probed, but %d-byte packets do not: connections will stall",
+	f.add(id, "", FixNarrow, "%s: small packets pass between it and all %d other hosts that were probed, but %d-byte packets do not: connections will stall",
 		f.names[id], others, p.Size)
 }
 
 func (f *faults) narrowPair(p, _ httpapi.ReachPair) {
-	f.add(p.From, p.To, fixNarrow, "%s -> %s: small packets pass, but %d-byte packets do not: connections will stall", f.names[p.From], f.names[p.To], p.Size)
+	f.add(p.From, p.To, FixNarrow, "%s -> %s: small packets pass, but %d-byte packets do not: connections will stall", f.names[p.From], f.names[p.To], p.Size)
 }

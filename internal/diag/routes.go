@@ -1,125 +1,83 @@
 package diag
 
 import (
-	"cmp"
-	"errors"
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
-	"syscall"
 
+	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// hostRoute returns the host's route for the packet. For one that leaves the host it asks the kernel, which also knows the routing
-// rules, the other tables and the blackholes. followsRoutes does that for packets to containers.
-func (w *walk) hostRoute() (survey.Route, bool) {
-	way, found := w.machine.Host.Way(w.destination)
-	_, managed := w.inSubnet(w.destination)
-	in, _ := w.machine.Host.Link(w.in)
-	if managed || w.behindUplink() != nil || w.from == placeOutside || in.NoForwarding || !w.destination.IsGlobalUnicast() {
-		return way, found
-	}
-	source := w.source
-	if w.in == "" {
-		source = netip.Addr{}
-	}
-	if asked, err := survey.RouteOf(w.options.Engine.HostNamespace(), w.in, source, w.destination); err == nil {
-		return asked, asked.Link != ""
-	}
-	return way, found
-}
-
-func (w *walk) dropUnrouted() {
-	what, next := fmt.Sprintf("it has no route to %s%s", w.destination, w.without()), w.routeOfHost()
-	if _, inMain := w.machine.Host.Way(w.destination); inMain {
-		what, next = what+": a routing rule or a blackhole route discards the packet", "check the host's rules and routes: ip rule; ip route show table all"
-	}
-	w.drop(placeHost, what, "", next)
-}
-
-// notForwarding describes the first of the links that does not forward IPv4, although the host does.
-func (s *scene) notForwarding(links ...string) obstacle {
+// NotForwarding describes the first of the links that does not forward IPv4, although the host does.
+func (s *Scene) NotForwarding(links ...string) Obstacle {
 	for _, name := range links {
-		if l, _ := s.machine.Host.Link(name); l.NoForwarding && s.machine.Sysctls[keyForward4] != "0" {
+		if l, _ := s.Machine.Host.Link(name); l.NoForwarding && s.Machine.Sysctls[KeyForward4] != "0" {
 			key := "net/ipv4/conf/" + name + "/forwarding"
-			return obstacle{fmt.Sprintf("IPv4 forwarding is disabled on link %q: %s is 0", name, key), "sysctl -w " + shellcmd.Word(key+"=1")}
+			return Obstacle{fmt.Sprintf("IPv4 forwarding is disabled on link %q: %s is 0", name, key), "sysctl -w " + shellcmd.Word(key+"=1")}
 		}
 	}
-	return obstacle{}
+	return Obstacle{}
 }
 
-// onItsBridge reports whether the host has a working bridge in the subnet that a container has from its runtime. It is true for nil.
-func (w *walk) onItsBridge(sb *cnm.Sandbox) bool {
-	if sb == nil {
-		return true
-	}
-	address := sb.Runtime.Uplink.IPv4
-	if w.destination.Is6() {
-		address = sb.Runtime.Uplink.IPv6
-	}
-	if !address.IsValid() || slices.ContainsFunc(w.machine.Host.Links, func(l survey.Link) bool {
-		return l.Up && l.Kind == string(netstate.Bridge) && slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Contains(address) })
-	}) {
-		return true
-	}
-	bridge := "Docker's bridge"
-	if port, _ := w.machine.Host.Link(sb.Runtime.Uplink.Gateway); port.Master != "" {
-		bridge += fmt.Sprintf(" %q", port.Master)
-	}
-	w.drop(placeHost, fmt.Sprintf("%s is down or has lost its address, so there is no route to the container's address %s", bridge, address), "",
-		"restart Docker, and keep network managers away from its bridges: systemctl restart docker")
-	return false
+// detour is a route that takes the packets for a container away from its bridge.
+type detour struct {
+	address netip.Addr
+	Subnet  netip.Prefix
+	// link is where the packets go instead, or empty if nowhere.
+	bridge, link string
 }
 
-// captured ends the trace if another program's bridge has the destination's subnet, but no machine with its address.
-func (w *walk) captured(way survey.Route) bool {
-	link, _ := w.machine.Host.Link(way.Link)
-	i := slices.IndexFunc(link.Addresses, func(p netip.Prefix) bool { return p.Contains(w.destination) })
-	known := w.bridges[link.Name] != nil || link.Name == cnm.GatewayNetwork || link.Name == w.defaultLink(false) || w.behindUplink() != nil || w.holder(w.destination) != nil
-	if link.Kind != string(netstate.Bridge) || i < 0 || known || w.translated || w.sharedOnly {
-		return false
+func (d detour) String() string {
+	if d.link == "" {
+		return fmt.Sprintf("a routing rule or route discards packets for %s, which is on bridge %q", d.address, d.bridge)
 	}
-	if mac, err := survey.Claimant(w.options.Engine.HostNamespace(), link.Name, link.Addresses[i].Addr(), w.destination, nil, probeTime); err != nil || !mac.IsZero() {
-		return false
-	}
-	w.drop(placeHost, fmt.Sprintf("its bridge %q has the subnet %s, and so takes the packet, but nothing there answers for %s", link.Name, link.Addresses[i].Masked(), w.destination), "",
-		"if that address is on another network, give the bridge another subnet; this lists Docker's: docker network ls")
-	return true
+	return fmt.Sprintf("a routing rule or route, such as a VPN's, sends packets for %s by link %q instead of bridge %q", d.address, d.link, d.bridge)
 }
 
-// doubtReversePath adds a step if the kernel would refuse an outside client's packet on the link that has its destination, because
-// the route back leads to a router on another.
-func (w *walk) doubtReversePath(back survey.Route) {
-	link := linkWith(w.machine.Host, w.destination)
-	if link == "" || link == "lo" || link == back.Link || !back.Gateway.Is4() {
-		return
+// Detours asks the kernel for the routes to those of the addresses that are in the subnet of a bridge, and returns the ones
+// that lead elsewhere. It leaves out a bridge that has lost its route: other checks report that.
+func (s *Scene) Detours(ctx context.Context, e engine.Inside, addresses ...netip.Addr) (out []detour, _ error) {
+	links, err := survey.OutputLinks(ctx, e.HostNamespace(), addresses)
+	if err != nil {
+		return nil, cnm.Wrap("look up the routes to containers", err)
 	}
-	if way, err := survey.RouteOf(w.options.Engine.HostNamespace(), link, w.source, w.destination); errors.Is(err, syscall.EXDEV) || (err == nil && way.Link == "") {
-		w.doubt(placeHost, fmt.Sprintf("if it arrives on link %q, the strict rp_filter drops it, because the route back to %s is on %q", link, w.source, back.Link),
-			"allow asymmetric routes: sysctl -w "+shellcmd.Word("net/ipv4/conf/"+link+"/rp_filter=2"))
+	for _, address := range addresses {
+		d := detour{address: address, link: links[address]}
+		for _, r := range s.Machine.Host.Routes {
+			if !r.Destination.Contains(address) || r.Destination.Bits() <= d.Subnet.Bits() {
+				continue
+			}
+			l, _ := s.Machine.Host.Link(r.Link)
+			if l.Kind == string(netstate.Bridge) && slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Masked() == r.Destination }) {
+				d.Subnet, d.bridge = r.Destination, r.Link
+			}
+		}
+		if d.bridge != "" && d.link != d.bridge {
+			out = append(out, d)
+		}
 	}
+	return out, nil
 }
 
-// doubtReplyRoute adds a step if the receiving container's kernel routes the replies into a link of its own making.
-func (w *walk) doubtReplyRoute(f filter, space survey.Space) {
-	client := cmp.Or(w.source, anywhere())
-	if client.Is4() != w.destination.Is4() || space.Local(client) {
-		return
+// DetourAdvice returns the advice for a detour.
+func (s *Scene) DetourAdvice(d detour) string {
+	if way, _ := s.Machine.Host.Way(d.address); way.Link != d.bridge {
+		return fmt.Sprintf("remove the route to %s, or give bridge %q another subnet", way.Destination, d.bridge)
 	}
-	back, err := survey.RouteOf(w.reached.NamespacePath(), "", w.destination, client)
-	link, routed := space.Link(back.Link)
-	addressed := slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() })
-	next := "see its routes: " + shellcmd.New("dnet exec", f.container).Program("ip", "route").String()
-	ofNetwork := (link.Kind == string(netstate.Veth) && addressed) || link.Kind == string(netstate.Macvlan) || link.Kind == string(netstate.IPvlan)
-	switch {
-	case err != nil || back.Link == linkWith(space, w.destination):
-	case !routed && w.dockerPort:
-		w.doubt(f.where, "it has no route for the replies", next)
-	case routed && !ofNetwork && !link.Loop:
-		w.doubt(f.where, fmt.Sprintf("its routes send the replies by its link %q, as a VPN's do, and not back the way the packet came", link.Name), next)
-	}
+	family := map[bool]string{false: "-4", true: "-6"}[d.address.Is6()]
+	return fmt.Sprintf("ip %s rule add to %s lookup main", family, d.Subnet) // without a priority, it precedes all other added rules
+}
+
+// Anywhere returns an IPv4 address that only a default route covers (RFC 5737). Nothing is sent to it.
+func Anywhere() netip.Addr { return netip.AddrFrom4([4]byte{203, 0, 113, 251}) }
+
+// RoutesAnywhere asks the kernel for an IPv4 default route, which a VPN has in a table of its own.
+func (o Options) RoutesAnywhere() bool {
+	way, err := survey.RouteOf(o.Engine.HostNamespace(), "", netip.Addr{}, Anywhere())
+	return err == nil && way.Link != ""
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/doctor"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	_ "github.com/docker/libnetwork/stores/etcd"
 	"github.com/docker/libnetwork/test/storeserver"
@@ -29,7 +29,7 @@ func TestOtherHosts(t *testing.T) {
 	first.attach(t, n, "one")
 	second.attach(t, n, "two")
 	finding := func() string {
-		for _, f := range must[[]httpapi.Finding](t)(diag.Doctor(t.Context(), first.options())) {
+		for _, f := range must[[]httpapi.Finding](t)(doctor.Doctor(t.Context(), first.options())) {
 			if f.Check == "other-hosts" {
 				return f.Level + " " + f.Message
 			}

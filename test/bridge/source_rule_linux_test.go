@@ -9,6 +9,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -21,7 +22,7 @@ func TestWhyBesideSourceRule(t *testing.T) {
 	l.Uplink(t, "lan1", []string{"198.18.0.1"}, []string{"198.18.0.2"})
 	why := func() httpapi.Explanation {
 		o := diag.Options{Engine: c.(interface{ Inside() engine.Inside }).Inside().Engine}
-		return fixture.Must[httpapi.Explanation](t)(diag.Explain(t.Context(), o, "host", "198.18.0.1", 8080, "tcp"))
+		return fixture.Must[httpapi.Explanation](t)(why.Explain(t.Context(), o, "host", "198.18.0.1", 8080, "tcp"))
 	}
 	if e := why(); e.Outcome != httpapi.OutcomeArrives {
 		t.Errorf("without the rule: %+v", e)

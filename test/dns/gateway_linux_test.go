@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/dns/etchosts"
 	"github.com/docker/libnetwork/internal/dns/resolvconf"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -98,7 +99,7 @@ func TestGatewayNetworkHasNoNames(t *testing.T) {
 			wantNames(t, client, dns.TypeA, map[string]string{stranger: "SERVFAIL"}) // there is no upstream server
 		}
 		strangers = append(strangers, name)
-		said := fixture.Must[httpapi.Explanation](t)(diag.Explain(t.Context(), diag.Options{Engine: engineOf(c).Engine}, "host", name, 80, "tcp"))
+		said := fixture.Must[httpapi.Explanation](t)(why.Explain(t.Context(), diag.Options{Engine: engineOf(c).Engine}, "host", name, 80, "tcp"))
 		if !slices.ContainsFunc(said.Steps, func(s httpapi.Step) bool { return strings.Contains(s.What, "has the address "+own[0].String()+" ") }) {
 			t.Errorf("why does not take %s for %s: %+v", name, own[0], said.Steps)
 		}

@@ -13,6 +13,8 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/doctor"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -239,7 +241,7 @@ func TestUnfilteredLinks(t *testing.T) {
 	fixture.Run(t, s.Host, "ip", "link", "add", "side0", "type", "veth", "peer", "name", "side1", "netns", build.Namespace())
 	refused(s.engine.CreatePolicy(t.Context(), s.network, s.policy("more", "")), `interface "side1"`)
 	var found []httpapi.Finding
-	for _, f := range fixture.Must[[]httpapi.Finding](t)(diag.Doctor(t.Context(), diag.Options{Engine: s.engine})) {
+	for _, f := range fixture.Must[[]httpapi.Finding](t)(doctor.Doctor(t.Context(), diag.Options{Engine: s.engine})) {
 		if f.Check == "egress-policies" {
 			found = append(found, f)
 		}
@@ -257,7 +259,7 @@ func TestWhy(t *testing.T) {
 	build := s.add("build", "build")
 	s.add("db", "db")
 	explain := func(to string) httpapi.Explanation {
-		return fixture.Must[httpapi.Explanation](t)(diag.Explain(t.Context(), diag.Options{Engine: s.engine}, "build", to, 80, "tcp"))
+		return fixture.Must[httpapi.Explanation](t)(why.Explain(t.Context(), diag.Options{Engine: s.engine}, "build", to, 80, "tcp"))
 	}
 	for to, want := range map[string]string{"db": "app=db:80/tcp", other6: "[" + other6 + "]:80/tcp", "www.example.org": "www.example.org:80/tcp"} {
 		e := explain(to)

@@ -10,6 +10,8 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/doctor"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -63,10 +65,10 @@ func TestHostsFileNames(t *testing.T) {
 	s.add("build", "build", engine.WithHost("files.example.org", kerneltest.RemoteIPv4))
 	s.create("names", "", "files.example.org:80")
 	options, advice := diag.Options{Engine: s.engine}, kerneltest.RemoteIPv4+":80/tcp"
-	if found := fmt.Sprint(fixture.Must[[]httpapi.Finding](t)(diag.Doctor(t.Context(), options))); !strings.Contains(found, "write "+advice) {
+	if found := fmt.Sprint(fixture.Must[[]httpapi.Finding](t)(doctor.Doctor(t.Context(), options))); !strings.Contains(found, "write "+advice) {
 		t.Errorf("doctor finds %s", found)
 	}
-	if e := fixture.Must[httpapi.Explanation](t)(diag.Explain(t.Context(), options, "build", "files.example.org", 80, "tcp")); e.Allowed || !strings.Contains(e.Next, advice) {
+	if e := fixture.Must[httpapi.Explanation](t)(why.Explain(t.Context(), options, "build", "files.example.org", 80, "tcp")); e.Allowed || !strings.Contains(e.Next, advice) {
 		t.Errorf("the explanation is %+v", e)
 	}
 }

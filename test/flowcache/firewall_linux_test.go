@@ -10,6 +10,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/doctor"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -95,7 +97,7 @@ func TestPoliciesAndLabels(t *testing.T) {
 }
 
 // wantSaid waits until doctor's findings on the cache, and why's steps for the published port, have the texts.
-func (l *lab) wantSaid(doctor, why string) {
+func (l *lab) wantSaid(finding, step string) {
 	l.Helper()
 	o := diag.Options{Engine: l.engines[first]}
 	var said string
@@ -104,15 +106,15 @@ func (l *lab) wantSaid(doctor, why string) {
 			l.Log(said)
 		}
 	}()
-	fixture.Eventually(l.T, fmt.Sprintf("%q and %q", doctor, why), func() bool {
+	fixture.Eventually(l.T, fmt.Sprintf("%q and %q", finding, step), func() bool {
 		said = ""
-		for _, f := range fixture.Must[[]httpapi.Finding](l)(diag.Doctor(l.Context(), o)) {
+		for _, f := range fixture.Must[[]httpapi.Finding](l)(doctor.Doctor(l.Context(), o)) {
 			if f.Check == "flow-cache" {
 				said += f.Level + ": " + f.Message + "\n"
 			}
 		}
-		said += fmt.Sprint(fixture.Must[httpapi.Explanation](l)(diag.Explain(l.Context(), o, lanAddress(outside, 0).String(), lanAddress(first, 0).String(), 81, "tcp")).Steps)
-		return strings.Contains(said, doctor) && strings.Contains(said, why)
+		said += fmt.Sprint(fixture.Must[httpapi.Explanation](l)(why.Explain(l.Context(), o, lanAddress(outside, 0).String(), lanAddress(first, 0).String(), 81, "tcp")).Steps)
+		return strings.Contains(said, finding) && strings.Contains(said, step)
 	})
 }
 

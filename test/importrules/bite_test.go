@@ -37,6 +37,10 @@ func TestImportRulesBite(t *testing.T) {
 		{"engine", "a.go", module + "/internal/datastore/etcd", "if it imports their packages"},
 		{"engine", "a.go", module + "/internal/ipams/dhcp", "if it imports their packages"},
 
+		{"internal/diag/doctor", "a.go", module + "/internal/diag/why", ""},
+		{"internal/diag/why", "a.go", module + "/internal/diag/metrics", "share code through diag"},
+		{"internal/diag/doctor", "a.go", "github.com/prometheus/client_golang/prometheus", "only diag/metrics"},
+
 		{"internal/kernel", "a.go", "golang.org/x/sys/unix", ""},
 		{"internal/kernel/rtnl", "a.go", "github.com/vishvananda/netlink/nl", ""},
 		{"internal/kernel/rtnl", "a.go", module + "/internal/kernel/netns", ""},

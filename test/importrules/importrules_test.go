@@ -167,6 +167,14 @@ var rules = []rule{
 		why: "only programs of 2017 import the root: ours use the engine",
 	},
 	{
+		of: []string{"internal/diag", "internal/diag/metrics", "internal/diag/why"}, notInTests: true, never: []string{"internal/diag/..."}, allow: []string{"internal/diag"},
+		why: "diagnostic tools share code through diag; only doctor builds on why, and the bundle on doctor",
+	},
+	{
+		of: []string{"internal/diag/..."}, except: []string{"internal/diag/metrics"}, notInTests: true, never: []string{"github.com/prometheus/...", "internal/diag/metrics"},
+		why: "only diag/metrics knows Prometheus",
+	},
+	{
 		of: []string{"internal/runtimes/hook/...", "cmd/dnet-hook/..."},
 		only: []string{
 			"std", "github.com/opencontainers/runtime-spec/specs-go", "internal/cnm", "internal/util/undo", "httpapi", "client", "internal/runtimes/hook",

@@ -16,6 +16,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/doctor"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 	"github.com/docker/libnetwork/test/storeserver"
@@ -54,7 +56,7 @@ func newTwoHosts(t *testing.T, script string, options ...engine.NetworkOption) *
 		s.shell(i, script)
 		s.controllers[i] = s.Open(i, config.OptionDiscoveryAddress(addresses[i]), config.OptionFirewallBackend(backend))
 		s.engines[i] = s.controllers[i].(interface{ Inside() engine.Inside }).Inside()
-		diag.AnswerHosts(diag.Options{Engine: s.engines[i].Engine})
+		doctor.AnswerHosts(diag.Options{Engine: s.engines[i].Engine})
 	}
 	s.shop = s.overlay("shop", append(options, oneInterface(), engine.WithIPv6())...)
 	kerneltest.Serve(t, s.outside, "outside", 80)
@@ -92,7 +94,7 @@ func (s *twoHosts) gateway(family int) netip.Addr { return s.shop.HostAddresses(
 
 func (s *twoHosts) why(host int, from string, to netip.Addr, port int) httpapi.Explanation {
 	s.T.Helper()
-	return fixture.Must[httpapi.Explanation](s.T)(diag.Explain(s.T.Context(), diag.Options{Engine: s.engines[host].Engine}, from, to.String(), port, "tcp"))
+	return fixture.Must[httpapi.Explanation](s.T)(why.Explain(s.T.Context(), diag.Options{Engine: s.engines[host].Engine}, from, to.String(), port, "tcp"))
 }
 
 // wantAnswer tries new connections, since the other host may not have the port yet.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/metrics"
 	"github.com/docker/libnetwork/test/rig"
 )
 
@@ -38,7 +39,7 @@ func scrape(c *rig.Cluster, daemons bool) (out []series) {
 		if daemons {
 			options.Cluster = h.Membership().Health
 		}
-		diag.Handler(options).ServeHTTP(page, httptest.NewRequest("GET", "/metrics", nil))
+		metrics.Handler(options).ServeHTTP(page, httptest.NewRequest("GET", "/metrics", nil))
 		for _, m := range sample.FindAllStringSubmatch(page.Body.String(), -1) {
 			value, err := strconv.ParseFloat(m[3], 64)
 			must(c, err)

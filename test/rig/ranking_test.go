@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/rig"
@@ -191,7 +191,7 @@ func (l *rankLab) check(when string, client *rig.Container) (tier int) {
 	}
 	want, tier := l.expected(h, l.preferLocal, true)
 	same("the VIP's rules", l.holding(client.Backends(l.service.IPv4.Addr())), want)
-	said, to := diag.AtVIP(h.View(), l.shop.ID, "web", true)
+	said, to := why.AtVIP(h.View(), l.shop.ID, "web", true)
 	same("why, for the VIP", l.called(func(b *rig.Container) bool { return to.IsValid() && strings.Contains(said, b.Endpoint.Name) }), want)
 
 	want, _ = l.expected(h, false, true)

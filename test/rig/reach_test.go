@@ -8,6 +8,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/doctor"
 	icmp "github.com/docker/libnetwork/internal/kernel/echo"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/rig"
@@ -20,7 +21,7 @@ func TestHostsAsked(t *testing.T) {
 		hosts := c.Hosts()
 		populate(c, c.CreateNetwork("app", false))
 		for _, h := range hosts {
-			diag.AnswerHosts(diag.Options{Engine: h.Engine})
+			doctor.AnswerHosts(diag.Options{Engine: h.Engine})
 		}
 		store.Handle(hosts[1].Inside().Shared.Requests, "", func(ctx context.Context, _ string, _ struct{}) []byte { <-ctx.Done(); return nil })
 		store.Handle(hosts[2].Inside().Shared.Requests, "", func(context.Context, string, struct{}) []byte { return make([]byte, 1<<19) })

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/doctor"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -92,7 +93,7 @@ func TestGrowNeighborTables(t *testing.T) {
 	e, log := openWithContainer(t, initialNamespace), slog.New(slog.DiscardHandler)
 	doctor := func(want string) {
 		t.Helper()
-		findings, err := diag.Doctor(t.Context(), diag.Options{Engine: e})
+		findings, err := doctor.Doctor(t.Context(), diag.Options{Engine: e})
 		ok(t, err)
 		if got := findings[slices.IndexFunc(findings, func(f httpapi.Finding) bool { return f.Check == "neighbours" })]; got.Level != want {
 			t.Errorf("doctor says %+v, want the level %s", got, want)

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/doctor"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -105,7 +106,7 @@ func TestDisableIPTables(t *testing.T) {
 
 func TestDoctorNamesDisabledRules(t *testing.T) {
 	for table, want := range map[string]string{"": "", "disableiptables = true": "disableiptables", "disableip6tables = true": "disableip6tables"} {
-		findings, err := diag.Doctor(t.Context(), diag.Options{Engine: openConfigured(t, table).engine})
+		findings, err := doctor.Doctor(t.Context(), diag.Options{Engine: openConfigured(t, table).engine})
 		ok(t, err)
 		warnings := slices.DeleteFunc(findings, func(f httpapi.Finding) bool { return f.Check != "firewall" || f.Level != httpapi.LevelWarning })
 		if len(warnings) != min(len(want), 1) || !strings.Contains(fmt.Sprint(warnings), want) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/configfile"
-	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/bundle"
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
@@ -93,7 +93,7 @@ func (d *daemon) dump() {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
 	encoder.SetIndent("", "  ")
-	if err := encoder.Encode(diag.State(d.engine().Engine)); err != nil {
+	if err := encoder.Encode(bundle.State(d.engine().Engine)); err != nil {
 		d.log.Error("dump the state", "error", err)
 	}
 	// Debug level 2 prints the stacks as a panic does, including how long each goroutine has been blocked.

@@ -8,6 +8,10 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/bundle"
+	"github.com/docker/libnetwork/internal/diag/doctor"
+	"github.com/docker/libnetwork/internal/diag/metrics"
+	"github.com/docker/libnetwork/internal/diag/why"
 	"github.com/docker/libnetwork/internal/httpserver"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/runtimes"
@@ -29,23 +33,23 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		Engine: s.engine, Version: d.options.Version, Started: s.started, Kernel: kernel.Release(), DockerAPI: d.dockerAPI.path,
 		DefaultNetwork: d.config.Daemon.DefaultNetwork, Labels: func() []string { return *d.labels.Load() }, Lifetimes: s.life, Membership: d.cluster, Log: d.log,
 		Describe:      d.containerd().Describe,
-		Doctor:        func(ctx context.Context) ([]httpapi.Finding, error) { return diag.Doctor(ctx, o) },
-		CheckFirewall: func(ctx context.Context) ([]httpapi.Finding, error) { return diag.CheckFirewall(ctx, o) },
 		CheckRollback: func(context.Context) ([]httpapi.Finding, error) { return d.checkRollback(containers.Engine), nil },
+		Doctor:        func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.Doctor(ctx, o) },
+		CheckFirewall: func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.CheckFirewall(ctx, o) },
 		Explain: func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {
-			return diag.Explain(ctx, o, from, to, port, protocol)
+			return why.Explain(ctx, o, from, to, port, protocol)
 		},
 		ExplainShared: func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {
-			return diag.ExplainShared(ctx, o, from, to, port, protocol)
+			return why.ExplainShared(ctx, o, from, to, port, protocol)
 		},
 		Reach: func(ctx context.Context, hosts []httpapi.ReachHost) (httpapi.ClusterReach, error) {
 			return diag.Reach(ctx, o, hosts)
 		},
-		Dump:    func(ctx context.Context, to io.Writer) error { return diag.Dump(ctx, o, to) },
-		State:   func() any { return diag.State(s.engine) },
-		Metrics: diag.Handler(o), Health: newHealth(s.engine).check,
+		Dump:    func(ctx context.Context, to io.Writer) error { return bundle.Dump(ctx, o, to) },
+		State:   func() any { return bundle.State(s.engine) },
+		Metrics: metrics.Handler(o), Health: newHealth(s.engine).check,
 	})
-	diag.AnswerHosts(o)
+	doctor.AnswerHosts(o)
 	server.AnswerHosts()
 	return server
 }

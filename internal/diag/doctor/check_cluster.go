@@ -1,0 +1,173 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/liveness"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/drivers/overlay"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// clusterHealth adds the results of doctor's requests to the cluster's state.
+type clusterHealth struct {
+	diag.ClusterState
+	lagging []lag
+	// laggingErr is the reason why lagging may be incomplete.
+	laggingErr error
+	// inquiries has what doctor has learned about each peer, by host ID.
+	inquiries map[string]inquiry
+}
+
+// lag is a host, by ID and name, that does not yet enforce the current policies of a network, by name.
+type lag struct{ host, hostName, network string }
+
+// findLagging fills in h.lagging from the store, waiting at most AnswerTime.
+func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
+	if !h.Member {
+		return
+	}
+	if !h.Quorum() {
+		h.laggingErr = errors.New("the cluster store does not answer")
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, diag.AnswerTime)
+	defer cancel()
+	for _, n := range e.View().Networks() {
+		nodes, err := e.Shared.Acks.Lagging(ctx, n)
+		if err != nil {
+			h.laggingErr = err
+			continue
+		}
+		for _, node := range nodes {
+			h.lagging = append(h.lagging, lag{node, diag.Plain(e.Shared.NameOf(node)), n.Name})
+		}
+	}
+}
+
+func (x *examination) checkQuorum() []complaint {
+	const fix = "start the etcd members and check the path to them; until then, this host works from its last view"
+	switch h := x.cluster; {
+	case h.Outage != nil:
+		found := wrong(fix, "the cluster store is unreachable or has no quorum (for %s): networks, services and policies cannot change: %s",
+			time.Since(h.Outage.Since).Round(time.Second), diag.Plain(h.Outage.Err.Error()))
+		if i := slices.IndexFunc(h.Peers, func(p agent.Peer) bool { return h.StateOf(p).Daemon == httpapi.DaemonRunning }); i >= 0 {
+			found.message += fmt.Sprintf("; host %q reaches the store, so the others have quorum", diag.Plain(h.Peers[i].Name))
+			found.fix = "restore this host's path to the etcd members; until then, it works from its last view"
+		}
+		return []complaint{found}
+	case h.Member && !h.Live:
+		return []complaint{warn(fix, "the cluster store has not answered since the daemon started")}
+	case h.Trouble != nil:
+		return []complaint{warn("", "some endpoints of this host are not visible to other hosts: %s", diag.Plain(h.Trouble.Error()))}
+	}
+	return nil
+}
+
+func (x *examination) checkPeers() (out []complaint) {
+	for _, p := range x.cluster.Peers {
+		if found := x.absence(p); found != nil {
+			out = append(out, x.explained(*found, diag.WithID(p.ID)))
+		}
+		for _, network := range p.Fenced {
+			found := warn("start its daemon", "host %q is cut off from network %q: addresses that it knows have been reassigned", diag.Plain(p.Name), network)
+			out = append(out, x.explained(found, diag.WithID(p.ID)))
+		}
+	}
+	for _, l := range x.cluster.lagging {
+		found := warn(fixDaemon, "host %q does not enforce the current policies of network %q yet", l.hostName, l.network)
+		out = append(out, x.explained(found, diag.WithID(l.host)))
+	}
+	if err := x.cluster.laggingErr; err != nil && len(x.cluster.Peers) > 0 {
+		out = append(out, unchecked("whether other hosts are behind: %s", diag.Plain(err.Error())))
+	}
+	out = append(out, pathComplaints(x.cluster.Paths, x.cluster.Peers)...)
+	if len(x.cluster.Legacy) > 0 {
+		out = append(out, inform("upgrade them to 0.3.0 or later",
+			"hosts %s run an earlier release: their liveness is based on heartbeats, and no host keeps spare addresses",
+			diag.Plain(strings.Join(x.cluster.Legacy, ", "))))
+	}
+	return out
+}
+
+const fixTunnel = "allow the tunnel's UDP ports between the hosts, also in a provider's firewall or security group; this shows the direction: dnet cluster top"
+
+func (x *examination) onlyTunnelIsDown(p agent.Peer) bool {
+	state := x.cluster.StateOf(p)
+	return state.Status == httpapi.HostDown && state.Daemon == httpapi.DaemonRunning
+}
+
+// absence returns the finding about a host whose tunnel or daemon does not answer, or nil if both do.
+func (x *examination) absence(p agent.Peer) *complaint {
+	const noProbes = "host %q answers no probes through %s%s: its backends get no new connections"
+	name, state, found := diag.Plain(p.Name), x.cluster.StateOf(p), x.cluster.inquiries[p.ID]
+	remove := "" // without quorum no host can be removed, and this one may be the host that is cut off
+	if x.cluster.Quorum() {
+		remove = "; if it is lost: " + shellcmd.Line("dnet cluster rm", p.Name)
+	}
+	switch cause := x.obstacles[p.ID]; {
+	case cause.What != "" && x.onlyTunnelIsDown(p):
+		return new(warn(x.tunnelAdvice(cause.Fix), noProbes+"; %s", name, downTunnels(p), ", although its daemon runs", cause.What))
+	case cause.What != "":
+		return new(warn(x.tunnelAdvice("if its daemon runs, "+cause.Fix+remove), noProbes+"; %s", name, downTunnels(p), ", and its daemon is not heard", cause.What))
+	case x.onlyTunnelIsDown(p):
+		return new(warn(x.tunnelAdvice(fixTunnel),
+			noProbes, name, downTunnels(p), ", although its daemon runs, so a firewall or a route blocks the tunnel"))
+	case state.Status == httpapi.HostDown:
+		return new(warn(x.tunnelAdvice(fixHost+remove),
+			noProbes, name, downTunnels(p), ", and its daemon is not heard, so it is off or cut off"))
+	case state.Daemon == httpapi.DaemonSilent:
+		return new(warn(fixDaemon+remove, "the daemon of host %q has sent no heartbeat for %s: it is stopped, or does not reach the cluster store",
+			name, time.Since(p.Seen).Round(time.Second)))
+	case found.asked && !found.answered:
+		return new(warn(fixDaemon, "the daemon of host %q did not answer within %s: it is stopped, or does not reach the cluster store", name, inquiryTime))
+	}
+	return nil
+}
+
+const (
+	fixHost   = "start the host; if it is up, check the firewalls between the hosts with: dnet cluster top"
+	fixDaemon = "start that host's daemon; if it runs, run there: dnet doctor"
+)
+
+// tunnelAdvice returns the given advice for a tunnel that fails, unless this host's own routes or firewall are known to be at fault.
+func (x *examination) tunnelAdvice(otherwise string) string {
+	if diverted := x.measured["routing-rules"]; len(diverted) > 0 {
+		return diverted[0].fix
+	}
+	if slices.ContainsFunc(x.closedClusterPorts(), func(c complaint) bool { return c.runs }) {
+		return "open this host's firewall: dnet doctor --fix"
+	}
+	return otherwise
+}
+
+func downTunnels(p agent.Peer) string {
+	var tunnels []string
+	if p.Encrypted == liveness.Down {
+		tunnels = append(tunnels, fmt.Sprintf("the encrypted tunnel (UDP %d and %d)", cluster.OtherPort, cluster.EncryptedPort))
+	}
+	if p.Plain == liveness.Down {
+		tunnels = append(tunnels, fmt.Sprintf("the unencrypted tunnel (UDP %d)", overlay.UDPPort))
+	}
+	return strings.Join(tunnels, " or ")
+}
+
+func (x *examination) checkQueue() (out []complaint) {
+	for _, f := range x.cluster.Failures {
+		subject := f.Kind
+		if n := x.Networks[f.ID]; n != nil {
+			subject += fmt.Sprintf(" in network %q", n.Name)
+		}
+		out = append(out, warn("", "%s cannot be applied (failing for %s): %s", subject, time.Since(f.Since).Round(time.Second), diag.Plain(f.Err.Error())))
+	}
+	return out
+}

@@ -1,0 +1,43 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/kernel"
+)
+
+func (*examination) checkFlowCache(_ context.Context, e engine.Inside) []complaint {
+	return flowCacheComplaints(e.FlowCache(), e.Config.FlowCache)
+}
+
+// flowCacheComplaints says where the flow cache is in use, or why not. It warns only if the setting asks for more.
+func flowCacheComplaints(cache kernel.FlowCache, setting bool) (out []complaint) {
+	const unset = "or remove flowcache from the configuration file"
+	switch {
+	case cache.Unavailable != nil && setting:
+		return []complaint{warn("remove that cause, "+unset, "the setting flowcache has no effect: %v", cache.Unavailable)}
+	case cache.Unavailable != nil:
+		return []complaint{{level: httpapi.LevelOK, message: fmt.Sprintf("there is no flow cache: %v", cache.Unavailable)}}
+	case cache.Suspended != nil:
+		out = append(out, warn("remove that cause, "+unset, "the setting flowcache has no effect: %v", cache.Suspended))
+	case setting && len(cache.Uplinks) == 0:
+		out = append(out, warn("give the host an Ethernet uplink without an ingress qdisc, "+unset, "the setting flowcache has no effect: no uplink can have the cache"))
+	}
+	used := "on no link"
+	if links := slices.Concat(cache.Uplinks, cache.WireGuard); len(links) > 0 {
+		used = "on " + strings.Join(links, ", ")
+	}
+	for _, name := range slices.Sorted(maps.Keys(cache.Skipped)) {
+		used += fmt.Sprintf("; not on %s: %s", name, cache.Skipped[name])
+	}
+	if !setting {
+		used += "; uplinks need the setting flowcache"
+	}
+	return append(out, complaint{level: httpapi.LevelOK, message: "the flow cache is " + used})
+}

@@ -1,0 +1,105 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"syscall"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
+	"github.com/docker/libnetwork/internal/dns/resolvconf"
+	"github.com/docker/libnetwork/internal/dns/resolver"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+)
+
+// detainedContainers returns a finding for each container whose own firewall or VPN blocks DNS queries. The host does
+// not forward such a container's queries. The finding is a warning if any of the container's queries has failed.
+// Otherwise it is only informational, because a container with a VPN often has its own resolver.
+func (x *examination) detainedContainers(ctx context.Context, e engine.Inside) (out []complaint) {
+	for _, sb := range x.Records.Sandboxes {
+		detention, say := e.Naming.Detention(ctx, sb.ID), inform
+		if detention == resolver.NotDetained {
+			continue
+		}
+		if e.ResolverStatistics(sb.ID).Failed > 0 {
+			say = warn
+		}
+		result := "external names get SERVFAIL"
+		if detention == resolver.PartlyDetained {
+			result = "external names resolve only if it reaches a name server itself"
+		}
+		out = append(out, say(diag.FixKillSwitch, "container %q: %s: %s", sb.Called(), diag.KillSwitch, result))
+	}
+	return out
+}
+
+// checkResolvConf asks each of the host's name servers from the host.
+func (x *examination) checkResolvConf(ctx context.Context, e engine.Inside) (out []complaint) {
+	servers, err := x.options.NameServers()
+	if err != nil {
+		return []complaint{unchecked("%v", err)}
+	}
+	if len(servers) == 0 {
+		if diag.QueryServers(ctx, e.HostNamespace(), netip.AddrFrom4([4]byte{127, 0, 0, 1}))[0].Answered() { // the C library's default
+			return nil
+		}
+		return []complaint{inform("add one to /etc/resolv.conf, or set one per network with --dns",
+			"the host has no name server configured: containers can resolve only container names")}
+	}
+	all := diag.QueryServers(ctx, e.HostNamespace(), servers...)
+	if !slices.ContainsFunc(all, func(q diag.Query) bool {
+		return !q.To.Addr().IsLoopback() || (q.From.IsValid() && !errors.Is(q.Err, syscall.ECONNREFUSED))
+	}) {
+		return []complaint{wrong("start the host's name server, or add another one to /etc/resolv.conf",
+			"all of the host's name servers are on loopback (%s), and none is running", servers[0])}
+	}
+	working := slices.ContainsFunc(all, func(q diag.Query) bool { return q.Resolves })
+	for _, q := range all {
+		if q.Answered() {
+			continue
+		}
+		say, cause := warn, x.whySilent(e, q)
+		if working && (!q.From.IsValid() || (all[0].Resolves && resolvconf.IsResolvedStub(servers[0]))) {
+			say = inform // a server without a route costs no time, and systemd-resolved may use TLS
+		}
+		out = append(out, say(cause.Fix, "the host's name server %s does not answer: %s", q.To.Addr(), cause.What))
+	}
+	if len(out) == 0 && !working {
+		out = append(out, inform("if the host should have internet, check that server's access list and its upstream servers",
+			"the host's name server %s answers, but does not resolve the root zone, so public names may fail", servers[0]))
+	}
+	return out
+}
+
+// whySilent says where the host's own query has stopped.
+func (x *examination) whySilent(e engine.Inside, q diag.Query) diag.Obstacle {
+	const fix = "start that server, or replace it in the host's DNS settings"
+	server := q.To.Addr().WithZone("")
+	if way, err := survey.RouteOf(e.HostNamespace(), "", netip.Addr{}, server); err == nil && way.Link == "" && !x.hasDefaultRoute() {
+		return diag.Obstacle{What: "the host has no default route", Fix: fixDefaultRoute}
+	}
+	switch found := why.BlockedOnHost(x.Scene, x.options, server); {
+	case found.What != "":
+		return found
+	case errors.Is(q.Err, syscall.ECONNREFUSED):
+		return diag.Obstacle{What: "nothing listens on its UDP port 53, or a firewall rejects the query", Fix: fix}
+	case errors.Is(q.Err, os.ErrDeadlineExceeded):
+		return diag.Obstacle{What: fmt.Sprintf("no reply came within %s, so outside names fail or are slow", diag.QueryTime), Fix: fix}
+	}
+	return diag.Obstacle{What: q.Err.Error(), Fix: fix}
+}
+
+// checkChosenServers reports the first container that the host keeps from the name servers that were set for it.
+func (x *examination) checkChosenServers(e engine.Inside) []complaint {
+	for _, sb := range x.Records.Sandboxes {
+		if found := why.BlockedServers(x.Scene, x.options, sb, x.ChosenServers(e, sb)); found.What != "" {
+			return []complaint{warn(found.Fix, "container %q: %s", sb.Called(), found.What)}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/diag/why"
+)
+
+// This file measures outbound connectivity. The host's name server is the only machine outside the cluster that is known to expect packets
+// from here. If it answers the host but not a container, the fault lies between the two, whatever it is.
+
+const (
+	// perExit and maxExits limit the containers whose outbound connectivity doctor tests.
+	perExit, maxExits = 4, 16
+	fixDefaultRoute   = "if the host should reach the outside, restore its default route: ip route add default via GATEWAY"
+)
+
+func (x *examination) hasDefaultRoute() bool {
+	return x.DefaultLink(false) != "" || x.options.RoutesAnywhere() || (x.DefaultLink(true) != "" && !x.underlay.address.Is4())
+}
+
+// sampleExits groups the containers by their exit towards a destination, and returns a few of each group.
+func (x *examination) sampleExits(to netip.Addr) (out [][]*cnm.Sandbox) {
+	var exits []string
+	for _, sb := range x.Records.Sandboxes {
+		exit := why.ExitOf(x.Scene, x.options, sb, to)
+		switch i := slices.Index(exits, exit); {
+		case exit != "" && i < 0:
+			exits, out = append(exits, exit), append(out, []*cnm.Sandbox{sb})
+		case i >= 0 && len(out[i]) < perExit:
+			out[i] = append(out[i], sb)
+		}
+	}
+	return out
+}
+
+// checkOutbound tests the host's gateway, and queries the host's name server from containers.
+func (x *examination) checkOutbound(ctx context.Context, e engine.Inside) (out []complaint) {
+	server := diag.FirstAnswering(ctx, e, x.OutsideServers(x.options))
+	exits := x.sampleExits(cmp.Or(server, diag.Anywhere()))
+	if len(exits) == 0 {
+		return nil
+	}
+	if found := why.SilentGateway(x.Scene, x.options); found.What != "" {
+		out = append(out, warn(found.Fix, "containers do not reach the outside: %s", found.What))
+	}
+	if len(exits) > maxExits {
+		exits, out = exits[:maxExits], append(out, unchecked("outbound connectivity of %d further networks", len(exits)-maxExits))
+	}
+	found := make([][]complaint, len(exits))
+	var group sync.WaitGroup
+	for i, containers := range exits {
+		group.Go(func() {
+			for j := 0; j < len(containers) && found[i] == nil; j++ {
+				found[i] = x.tryOutbound(ctx, containers[j], server)
+			}
+		})
+	}
+	group.Wait()
+	if out = append(out, slices.Concat(found...)...); len(out) == 0 {
+		out = x.checkChosenServers(e)
+	}
+	if !server.IsValid() {
+		out = append(out, unchecked("no name server on another machine answers the host, so containers have sent no packet"))
+	}
+	return out
+}
+
+// tryOutbound returns the finding about one container. If server is zero, it looks only at the container's bridge.
+func (x *examination) tryOutbound(ctx context.Context, sb *cnm.Sandbox, server netip.Addr) []complaint {
+	if found := why.BrokenBridge(x.Scene, sb, cmp.Or(server, diag.Anywhere())); found.What != "" {
+		return []complaint{warn(found.Fix, "container %q has no outbound connectivity: %s", sb.Called(), found.What)}
+	}
+	if !server.IsValid() {
+		return nil
+	}
+	cause, harmless := why.LostQuery(ctx, x.Scene, x.options, sb, server)
+	if cause.What == "" {
+		return nil
+	}
+	say := warn
+	if harmless {
+		say = inform
+	}
+	return []complaint{say(cause.Fix, "the name server %s answers the host, but not container %q: %s", server, sb.Called(), cause.What)}
+}
+
+// checkDefaultRoute reports a host whose containers have a gateway, but which has none itself. A site without internet is no fault,
+// so that is a warning only if all other hosts have one.
+func (x *examination) checkDefaultRoute() []complaint {
+	if x.options.Engine == nil || x.hasDefaultRoute() || len(x.sampleExits(diag.Anywhere())) == 0 {
+		return nil
+	}
+	const message = "the host has no default route, so its containers reach only the networks that it has a route to"
+	if len(x.cluster.Peers) == 0 || slices.ContainsFunc(x.cluster.Peers, func(p agent.Peer) bool { return !x.cluster.inquiries[p.ID].Routed }) {
+		return []complaint{inform(fixDefaultRoute, message)}
+	}
+	return []complaint{warn(fixDefaultRoute, message+"; all other hosts have one")}
+}

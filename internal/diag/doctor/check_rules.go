@@ -1,0 +1,67 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// fixRoutingRules is a shell command that makes the kernel use the main routing table for the addresses of our tunnels
+// between hosts: the WireGuard tunnel, and the two tunnels for published services.
+const fixRoutingRules = "ip -6 rule add pref 100 to fd48:abaf:7430::/44 lookup main; ip rule add pref 100 to 247.88.0.0/15 lookup main"
+
+func (x *examination) checkRoutingRules(ctx context.Context, e engine.Inside) []complaint {
+	return append(x.divertedTunnel(ctx, e), x.divertedContainers(ctx, e)...)
+}
+
+// divertedTunnel returns a finding if a routing rule, such as a VPN's, diverts packets from the encrypted tunnel to
+// another link.
+func (x *examination) divertedTunnel(ctx context.Context, e engine.Inside) []complaint {
+	tunnel := netstate.EncryptedHosts()
+	if !slices.ContainsFunc(x.Machine.Host.Routes, func(r survey.Route) bool { return r.Destination == tunnel && r.Link != "lo" }) {
+		return nil
+	}
+	source := e.Source(ctx, tunnel.Addr().Next())
+	if !source.IsValid() || tunnel.Contains(source) {
+		return nil
+	}
+	by := "address " + source.String()
+	for _, link := range x.Machine.Host.Links {
+		if slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr() == source }) {
+			by = fmt.Sprintf("link %q", link.Name)
+		}
+	}
+	return []complaint{wrong(fixRoutingRules, "a routing rule before the main table sends packets for encrypted networks by %s, so they do not reach other hosts", by)}
+}
+
+// divertedContainers returns a finding for each bridge whose containers the host routes elsewhere.
+func (x *examination) divertedContainers(ctx context.Context, e engine.Inside) (out []complaint) {
+	var addresses []netip.Addr
+	for _, sb := range x.Records.Sandboxes {
+		addresses = append(addresses, sb.Runtime.Uplink.Addresses()...)
+		for _, ep := range x.Members[sb.ID] {
+			for _, address := range cnm.Addresses(ep) {
+				if way, _ := x.Machine.Host.Way(address); x.Bridges[way.Link] != nil { // the check "subnets" covers the main table
+					addresses = append(addresses, address)
+				}
+			}
+		}
+	}
+	all, err := x.Detours(ctx, e, addresses...)
+	if err != nil {
+		return []complaint{unchecked("%v", err)}
+	}
+	seen := make(map[netip.Prefix]bool)
+	for _, d := range all {
+		if !seen[d.Subnet] {
+			seen[d.Subnet], out = true, append(out, wrong(x.DetourAdvice(d), "%s", d))
+		}
+	}
+	return out
+}

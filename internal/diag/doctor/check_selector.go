@@ -1,0 +1,55 @@
+package doctor
+
+import (
+	"context"
+	"regexp"
+	"strings"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// unmatchedSelectors returns the warnings about all policies, such as that a label selector matches no container on any
+// host.
+func unmatchedSelectors(e *engine.Engine) (out []cnm.Warning) {
+	v := e.View()
+	for _, n := range v.Networks() {
+		if len(n.Policies) == 0 {
+			continue
+		}
+		warnings := cluster.TypedPolicyWarnings(v, n, e.Inside().Elsewhere)
+		for i := range n.Policies {
+			out = append(out, warnings(&n.Policies[i])...)
+		}
+	}
+	return out
+}
+
+func (*examination) checkSelectors(_ context.Context, e engine.Inside) (out []complaint) {
+	// A job may run only at night. The other warnings of that cause, such as about labels that cannot be read, end differently.
+	justNow := regexp.MustCompile(`selects? no container( yet|, so the policy protects nothing)?$`)
+	for _, w := range unmatchedSelectors(e.Engine) {
+		fix := "correct the selector, or start a container with these labels"
+		switch w.Cause {
+		case cnm.InHostsFile:
+			fix = "add the address to the policy"
+		case cnm.OldHosts:
+			fix = "upgrade these hosts"
+		}
+		say := warn
+		if w.Cause == cnm.Unmatched && justNow.MatchString(w.Text) {
+			say = inform
+		}
+		out = append(out, say(fix, "%s", w.Text))
+	}
+	return out
+}
+
+func (*examination) checkEgress(ctx context.Context, e engine.Inside) (out []complaint) {
+	for _, text := range e.Egress.Problems(ctx) {
+		problem, fix, _ := strings.Cut(text, "; ")
+		out = append(out, wrong(fix, "%s", problem))
+	}
+	return out
+}

@@ -1,0 +1,62 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/liveness"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+)
+
+// This file finds out why a tunnel is silent, before a firewall between the hosts is blamed.
+
+// claimTime is how long another machine on the link gets to claim this host's address. Each doctor waits for all of it.
+const claimTime = 160 * time.Millisecond
+
+// checkOwnAddress reports another machine that answers ARP for this host's address.
+func (x *examination) checkOwnAddress(_ context.Context, e engine.Inside) []complaint {
+	address, host := x.underlay.address, x.Machine.Host
+	link := diag.LinkWith(host, address)
+	if link == "" || !x.cluster.Member {
+		return nil
+	}
+	var ignored []string // this host's other links on the segment, and a provider's router that answers for every address
+	for _, l := range host.Links {
+		ignored = append(ignored, l.MAC.String())
+	}
+	for _, n := range host.Neighbors {
+		if slices.ContainsFunc(host.Routes, func(r survey.Route) bool { return r.Gateway == n.Address }) {
+			ignored = append(ignored, n.MAC)
+		}
+	}
+	switch mac, err := survey.Claimant(e.HostNamespace(), link, netip.IPv4Unspecified(), address, ignored, claimTime); {
+	case err != nil && !errors.Is(err, errors.ErrUnsupported):
+		return []complaint{unchecked("whether another machine has the address %s: %v", address, err)}
+	case !mac.IsZero():
+		return []complaint{warn("give one of the two another address", "another machine (%s) answers for this host's address %s on link %q", mac, address, link)}
+	}
+	return nil
+}
+
+// findObstacles examines the hosts that are down, and returns the results by ID.
+func (x *examination) findObstacles(ctx context.Context) map[string]diag.Obstacle {
+	down := slices.DeleteFunc(slices.Clone(x.cluster.Peers), func(p agent.Peer) bool { return !p.Down() })
+	found := make([]diag.Obstacle, min(len(down), diag.MaxPingTests))
+	var group sync.WaitGroup
+	for i := range found {
+		group.Go(func() { found[i] = x.ObstacleTo(ctx, x.options, down[i].ID, down[i].Encrypted == liveness.Down) })
+	}
+	group.Wait()
+	out := make(map[string]diag.Obstacle)
+	for i := range found {
+		out[down[i].ID] = found[i]
+	}
+	return out
+}

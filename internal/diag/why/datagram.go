@@ -1,0 +1,80 @@
+package why
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/drivers/overlay"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// noteLongDatagrams adds a step if the path of a UDP packet loses long datagrams. A question has no length, so the outcome stays
+// that of a short one.
+func (w *walk) noteLongDatagrams(e engine.Inside) {
+	if w.protocol != netstate.UDP || !w.arrived {
+		return
+	}
+	var mtu int
+	var fate string
+	switch {
+	case w.mesh != nil && diag.ReadyBackends(w.mesh.service) > len(w.mesh.service.Own):
+		mtu, fate = w.longToService(e)
+	case w.leaves:
+		mtu, fate = w.longToOutside(e)
+	}
+	if headers := map[bool]int{false: 28, true: 48}[w.destination.Is6()]; mtu > headers {
+		w.step(diag.PlaceHost, fmt.Sprintf("a datagram with more than %d bytes of data is too long for this path (MTU %d): %s", mtu-headers, mtu, fate), "", "")
+	}
+}
+
+const lostToOwnBackend = "with one_interface, it is lost on its way back to a backend on the sender's host"
+
+// hostAt returns the ID of the other host that has an address, or "".
+func hostAt(e engine.Inside, address netip.Addr) string {
+	peers := diag.ClusterStateOf(e).Peers
+	if i := slices.IndexFunc(peers, func(p agent.Peer) bool { return address.IsValid() && p.Address == address }); i >= 0 {
+		return peers[i].ID
+	}
+	return ""
+}
+
+func (w *walk) mtuOf(link string) int {
+	l, _ := w.Machine.Host.Link(link)
+	return l.MTU
+}
+
+// longToService returns the MTU on the way to a published service's backends on other hosts, and what becomes of longer datagrams.
+func (w *walk) longToService(e engine.Inside) (mtu int, fate string) {
+	m := w.mesh
+	gatewayMTU := overlay.GatewayMTU(e.View(), m.service.Network)
+	encrypted, narrow := e.Plan(m.service.Network).Encrypted, gatewayMTU != 0 && m.Address.Is4()
+	mtu = overlay.IngressMTU(e.View().Self())
+	switch sender := hostAt(e, m.Source); {
+	case !encrypted && e.Self().Address.Is6():
+		return mtu, "it is lost between hosts that use IPv6 without encryption"
+	case narrow && w.from == placeContainer:
+		return gatewayMTU, "with one_interface, a reply of that length from another host is lost; use the service's name"
+	case narrow && sender != "" && m.service.Ready[sender] > 0:
+		return gatewayMTU, lostToOwnBackend
+	}
+	return mtu, "it needs fragments on its way to another host, and may be lost where those or ICMP errors are dropped"
+}
+
+// longToOutside is longToService for a packet that leaves the host. The MTU is zero if no loss is known.
+func (w *walk) longToOutside(e engine.Inside) (mtu int, fate string) {
+	uplink := w.mtuOf(w.wayTaken.Link)
+	switch service, published := w.service(w.protocol, w.port, w.destination); {
+	case w.from == diag.PlaceHost && published && w.destination.Is4() && len(service.Own) > 0 && hostAt(e, w.destination) != "":
+		return overlay.GatewayMTU(e.View(), service.Network), lostToOwnBackend
+	case w.from != placeContainer:
+	case w.destination.Is6() && w.Machine.Sysctls[diag.KeyBridged6] == "1":
+		return min(uplink, w.mtuOf(w.in)), "with br_netfilter, its fragments are lost if a later link is narrower than the host's"
+	case w.mtuOf(w.in) > uplink:
+		return uplink, "the container's link is wider, so it is lost unless the sender allows fragments, or sends it again after the ICMP error"
+	}
+	return 0, ""
+}

@@ -1,0 +1,67 @@
+package why
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/diag"
+)
+
+// toFloating traces a packet to a floating address, an address that moves between hosts. It reports whether the trace
+// continues on this host. The result is true if this host holds the address, and the packet is ICMP or is for a
+// published service. It is also true if the destination is not a floating address.
+func (w *walk) toFloating() bool {
+	i := slices.IndexFunc(w.floating, func(a engine.FloatingAddress) bool { return a.Address == w.destination })
+	if i < 0 {
+		return true
+	}
+	a, place := w.floating[i], fmt.Sprintf("floating address %s", w.destination)
+	// Every host that names a routed address answers at it, but the router sends outside clients only to the holder.
+	here := w.Machine.Host.Local(w.destination)
+	direct := a.Routed && here && w.from != diag.PlaceOutside
+	holder := fmt.Sprintf("host %q holds it", diag.Plain(a.Host))
+	switch {
+	case direct:
+		holder = "each host that names it answers its own clients"
+	case a.HostID == "" && a.Routed:
+		w.loseSight(place, "no host holds it, so the router may send it anywhere: "+diag.Plain(a.Problem), "dnet doctor")
+		return false
+	case a.HostID == "":
+		w.drop(place, "no host holds it: "+diag.Plain(a.Problem), "", "dnet doctor")
+		return false
+	case a.Routed:
+		here = here && a.HostID == w.hostID
+	}
+	answer, published := w.service(w.protocol, w.port, w.destination)
+	answer.Closed = false // Closed describes this host, but another host may hold the floating address
+	switch {
+	case w.protocol != diag.AnyICMP && (!published || !answer.Serves(w.destination, false)):
+		w.drop(place, fmt.Sprintf("%s, and no service publishes port %d there", holder, w.port), "", "list the published ports: dnet service ls --balanced")
+	case direct:
+		w.step(place, holder, "", pass)
+		return true
+	case trouble(a) != "":
+		w.loseSight(place, holder+", but "+diag.Plain(trouble(a)), "dnet doctor")
+	case here:
+		w.step(place, holder+", which is this host", "", pass)
+		return true
+	case published && diag.ReadyBackends(answer) == 0:
+		w.dropWithoutBackend(place, fmt.Sprintf("%s for service %q", holder, answer.Service), answer)
+	default:
+		w.unknown, w.next = true, fmt.Sprintf("follow it on host %q, with outside as the source", diag.Plain(a.Host))
+		w.step(place, holder+", whose firewall this command does not check", "", "")
+	}
+	return false
+}
+
+// trouble returns why clients may not get to the holder of a floating address, or "".
+func trouble(a engine.FloatingAddress) string {
+	switch {
+	case a.CommandError != "":
+		return "its command fails: " + a.CommandError
+	case a.Pending:
+		return "its command has not finished"
+	}
+	return a.Fault
+}

@@ -1,0 +1,61 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// notCaching returns the reason why the flow cache does not run on a link, or nil if it does.
+func notCaching(cache kernel.FlowCache, link string) error {
+	if slices.Contains(cache.Uplinks, link) || slices.Contains(cache.WireGuard, link) {
+		return nil
+	}
+	if reason, skipped := cache.Skipped[link]; skipped {
+		return fmt.Errorf("link %q is left out, because %s", link, reason)
+	}
+	return cmp.Or(cache.Unavailable, cache.Suspended, fmt.Errorf("link %q is no uplink of this host", link))
+}
+
+// tunnelCache returns what the flow cache adds to the fast path of a frame to another host.
+func (w *walk) tunnelCache(e engine.Inside, c overBridge) string {
+	host := w.tunnelTo(c.from.NetworkID, c.destination).Addr()
+	if !host.IsValid() || w.Holder(c.destination) != nil || (!e.Config.FlowCache && !netstate.EncryptedHosts().Contains(host)) {
+		return ""
+	}
+	way, _ := w.Machine.Host.Way(host)
+	if err := notCaching(e.FlowCache(), way.Link); err != nil {
+		return "; the flow cache does not serve its tunnel: " + err.Error()
+	}
+	return "; the flow cache wraps its short packets, and the firewall sees one VXLAN packet a second"
+}
+
+// whichCache adds a step that says whether the flow cache translates a connection between a container and an uplink.
+func (w *walk) whichCache(ctx context.Context, e engine.Inside, uplink string, container netip.Addr) {
+	err := notCaching(e.FlowCache(), uplink)
+	if w.protocol != netstate.TCP {
+		err = errors.New("it translates only TCP")
+	}
+	if ep := w.Holder(container); err == nil && ep != nil {
+		var fast map[string]netstate.FastPath
+		if fast, err = e.FastPaths(ctx); err == nil {
+			err = w.endpointMember("the container", fast, ep, container)
+		}
+	} else if err == nil && (w.mesh == nil || w.reached != nil) {
+		err = errors.New("the container's traffic passes another program's bridge")
+	}
+	what := fmt.Sprintf("while the connection is busy, the flow cache on %q forwards it, and the firewall sees one segment a second", uplink)
+	if err != nil {
+		what = "the flow cache does not serve it, so the firewall sees all packets: " + err.Error()
+	}
+	w.steps = slices.Insert(w.steps, max(len(w.steps)-1, 0), httpapi.Step{Where: diag.PlaceHost, What: what})
+}

@@ -1,0 +1,176 @@
+package why
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// meshPacket is a packet for a published service, as it enters this host.
+type meshPacket struct {
+	diag.RemotePacket
+	in      string
+	service engine.PublishedService
+}
+
+// followMesh traces a packet for a published service to the backends on other hosts, and checks the firewalls and
+// policies on the way.
+func (w *walk) followMesh(ctx context.Context, o diag.Options) {
+	m := *w.mesh
+	m.Ingress = cnm.IngressTunnel{Encrypted: o.Engine.Plan(m.service.Network).Encrypted}.Link()
+	var ids []string
+	for id, ready := range m.service.Ready {
+		if id != "" && ready > 0 {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) == 0 || o.Engine.Inside().Shared == nil {
+		return
+	}
+	p := w.packet(m.in, m.Ingress) // rebuild the packet as it was before DNAT to a local backend
+	p.Source, p.Destination, p.Port, p.Translated, p.Service = m.Source, m.Address, m.Port, false, false
+	if w.arrived = m.in == "" || (w.forwards(m.in, m.Ingress) && w.passesLate(w.hostFilter(), p)); !w.arrived {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, diag.AnswerTime)
+	defer cancel()
+	slices.Sort(ids)
+	if _, masqueraded := w.inSubnet(m.Source); masqueraded && m.Source.Is4() {
+		m.Source = w.HostAddress(w.uplink(), false)
+	} else if masqueraded { // IPv6: the next hop has a unique local address, so the kernel prefers a unique local source too
+		m.Source = w.HostAddress(m.in, true)
+	}
+	var answers map[string]diag.Measurement
+	hosts, err := hostsOf(ctx, o, ids...)
+	if err == nil {
+		_, answers, _ = o.Gather(ctx, diag.HostQuestion{Packet: &m.RemotePacket}, hosts, ids) // on error, no host has an answer
+	}
+	for _, id := range ids {
+		w.atBackendHost(ctx, o.Engine.Inside(), id, called(hosts, id), answers[id].Packet)
+	}
+	w.noListener = w.noListener && w.arrived
+}
+
+// atBackendHost adds what happens to a packet for a published service on its way to another host, and there. The report is nil if
+// that host did not answer.
+func (w *walk) atBackendHost(ctx context.Context, e engine.Inside, id, name string, there *diag.Arrival) {
+	if there != nil && there.Refused {
+		w.tell(name, there.Steps[:min(len(there.Steps), maxSteps)], drop)
+		w.arrived, w.next = false, relayedAdvice(there.Next)
+		return
+	}
+	if !w.arrived { // one host that loses the packet settles the outcome, and each further probe could take a second
+		return
+	}
+	switch w.arrived = w.crossesTunnel(ctx, e, w.mesh.service.Network, id); {
+	case !w.arrived:
+	case there == nil:
+		w.doubt(fmt.Sprintf("host %q", name), "its daemon did not report whether its firewall and policies allow the packet", "")
+	case there.Unsure || there.Unheard:
+		w.tell(name, there.Steps[:min(len(there.Steps), maxSteps)], "")
+		w.undecided, w.noListener = w.undecided || there.Unsure, w.noListener || there.Unheard
+		w.next = diag.DoctorThere
+	}
+}
+
+// connectFromOutside has another host connect to the published TCP port, because no rule on this host shows a firewall in front of
+// it. The result is certain only if that host is the packet's source: a firewall may treat other clients differently.
+func (w *walk) connectFromOutside(ctx context.Context, e engine.Inside, client netip.Addr, at netip.AddrPort) {
+	h := diag.ClusterStateOf(e)
+	if len(h.Peers) == 0 || w.protocol != netstate.TCP || at.Addr() != e.Self().Address {
+		return
+	}
+	i := slices.IndexFunc(h.Peers, func(p agent.Peer) bool { return p.Address.IsValid() && p.Address == client })
+	if i >= 0 {
+		h.Peers = h.Peers[i : i+1]
+	}
+	var attempts []diag.Attempt
+	if w.mesh != nil {
+		attempts = h.AskClients(ctx, e, at.Addr(), diag.HostQuestion{Connect: []uint16{at.Port()}}, 1)
+	} else if i >= 0 || len(cnm.RulesOf(e.View(), e.View().Members(w.reached.ID)...)) == 0 { // a policy that allows the client may refuse the other host
+		attempts = h.AskClients(ctx, e, at.Addr(), diag.HostQuestion{Port: at.Port()}, 1)
+	}
+	if len(attempts) == 0 || attempts[0].Tried == 0 {
+		w.step(diag.PlaceOutside, "a firewall in front of this host would go unnoticed: no other host played an outside client", "", "")
+		return
+	}
+	const next = "allow the port in the firewalls in front of this host, such as a provider's security group"
+	a := attempts[0]
+	what := fmt.Sprintf("%d of %d test connections from host %q to %s got no answer", a.Lost, a.Tried, diag.Plain(a.Client.Name), at)
+	switch {
+	case a.Lost == a.Tried && i >= 0:
+		w.drop(diag.PlaceOutside, what, "", next)
+		w.arrived = false
+	case a.Lost > 0:
+		w.doubt(diag.PlaceOutside, what, next)
+	case a.Refused > 0:
+		w.doubt(diag.PlaceOutside, fmt.Sprintf("%d of %d test connections from host %q to %s were refused", a.Refused, a.Tried, diag.Plain(a.Client.Name), at), "find the cause: dnet doctor")
+	default:
+		w.step(diag.PlaceOutside, fmt.Sprintf("host %q connects to %s", diag.Plain(a.Client.Name), at), "", pass)
+	}
+}
+
+// hostsOf returns the cluster's hosts with the given IDs.
+func hostsOf(ctx context.Context, o diag.Options, ids ...string) (hosts []httpapi.ReachHost, _ error) {
+	all, err := o.Engine.Cluster().Hosts(ctx)
+	for _, h := range all {
+		if slices.Contains(ids, h.ID) {
+			hosts = append(hosts, httpapi.ReachHost{Host: httpapi.Host{ID: h.ID, Name: diag.Plain(h.Name), Seen: h.Seen}})
+		}
+	}
+	return hosts, err
+}
+
+// receiveForwarded checks a packet from another host against this host's firewall and, for a published service, against
+// its policies and its backend.
+func receiveForwarded(ctx context.Context, o diag.Options, p diag.RemotePacket) diag.Arrival {
+	machine, err := o.SurveyPath(ctx)
+	if err != nil {
+		return diag.Arrival{Steps: []httpapi.Step{{Where: diag.PlaceHost, What: "cannot tell: " + err.Error()}}, Unsure: true}
+	}
+	w := &walk{
+		Scene:    diag.NewScene(o.Engine.Inside().Records(), machine, o.Engine.Statistics().Firewall),
+		protocol: p.Protocol, source: p.Source, destination: p.Address, port: p.Port,
+	}
+	w.doubtUnread()
+	passes := true
+	if n := w.Networks[p.Network]; n != nil {
+		passes = w.bridged(diag.BridgeOf(w.Records, n).Name)
+	} else if service, ok := o.Engine.Inside().PublishedAtAddress(p.Protocol, p.Port, p.Address); ok && p.Ingress != "" && len(service.Own) > 0 {
+		w.mesh = &meshPacket{p, p.Ingress, service}
+		entry := w.toOwnBackend(service)
+		if from := (sender{address: p.Source}); !w.passesDocker() || (entry != nil && !w.permitted(entry, from)) || !w.permittedAtUplink(from) {
+			return diag.Arrival{Steps: w.steps, Refused: true, Next: w.next}
+		}
+		way, _ := machine.Host.Way(w.destination)
+		w.routed = append(w.routed, w.destination)
+		passes = w.onItsBridge(w.behindUplink()) && w.forwards(p.Ingress, way.Link) && w.followsRoutes(ctx, o.Engine.Inside()) && w.foreign(p.Ingress, way.Link) && w.entersBackend(ctx, entry)
+	}
+	return diag.Arrival{Steps: w.steps, Refused: !passes && !w.unknown, Unsure: w.unknown || w.undecided, Unheard: w.noListener, Next: diag.DoctorThere}
+}
+
+// entersBackend evaluates the firewall and the sockets of the backend that has the packet's destination address, and reports whether
+// the packet passes. The endpoint is nil if the address is on a runtime's own bridge.
+func (w *walk) entersBackend(ctx context.Context, entry *cnm.Endpoint) bool {
+	w.reached = w.behindUplink()
+	if entry != nil {
+		w.reached = w.Sandboxes[entry.SandboxID]
+	}
+	if w.reached == nil {
+		w.doubt(diag.PlaceHost, "the backend has just been removed", "")
+		return true
+	}
+	if !w.entersReceiver(ctx) {
+		return false
+	}
+	w.listening(ctx)
+	return true
+}

@@ -1,0 +1,300 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/kernel/echo"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+)
+
+// maxSteps is how many trace steps are taken from another host's answer.
+const maxSteps = 10
+
+// pingTime is the timeout for pinging a remote container, enough for two rounds of pings.
+const pingTime = 2*echo.Limit + 1500*time.Millisecond
+
+// Receive traces a packet that another host sends to this host, starting at its arrival here.
+func Receive(ctx context.Context, o diag.Options, p diag.RemotePacket) diag.Arrival {
+	forwarded := receiveForwarded(ctx, o, p)
+	if forwarded.Refused || p.Ingress != "" {
+		return forwarded
+	}
+	v := o.Engine.View()
+	w := &walk{Scene: diag.NewScene(o.Engine.Inside().Records(), nil, ""), protocol: p.Protocol, destination: p.Address, port: p.Port, elsewhere: o.Engine.Inside().Elsewhere}
+	w.source, w.steps = p.Source, forwarded.Steps
+	for _, ep := range v.EndpointsOf(p.Network) {
+		if ep.SandboxID == "" || !diag.HasAddress(ep, p.Address) {
+			continue
+		}
+		if w.reached = v.Sandbox(ep.SandboxID); p.Source.IsValid() && w.reached != nil && !w.permitted(ep, sender{p.Source, true}) {
+			return diag.Arrival{Steps: w.steps, Refused: true, Next: w.next}
+		}
+	}
+	if w.reached == nil {
+		w.drop(diag.PlaceHost, fmt.Sprintf("no container on this host has the address %s any more", p.Address), "", askAgain)
+		return diag.Arrival{Steps: w.steps, Gone: true}
+	}
+	where := fmt.Sprintf("container %q", w.reached.Called())
+	inside, err := survey.Chains(ctx, w.reached.NamespacePath())
+	if err != nil {
+		w.drop(where, "it cannot be inspected, and may have exited: "+err.Error(), "", askAgain)
+		return diag.Arrival{Steps: w.steps, Gone: true}
+	}
+	if w.entersReceiver(ctx) {
+		w.listening(ctx)
+	} else if !w.unknown {
+		return diag.Arrival{Steps: w.steps, Refused: true, Next: w.next}
+	}
+	out := diag.Arrival{Steps: w.steps, Unheard: w.noListener, Unsure: forwarded.Unsure || w.undecided}
+	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains
+	out.Filters = slices.Concat(droppingChains(where, inside, p.Address), droppingChains(diag.PlaceHost, host, p.Address))
+	return out
+}
+
+// droppingChains returns a trace step for each prerouting or input chain that belongs to another program and drops
+// packets by default. It considers only the chains that can see traffic for the given address.
+func droppingChains(where string, chains []survey.Chain, address netip.Addr) (out []httpapi.Step) {
+	for _, c := range chains {
+		family := diag.CoversFamily(c.Family, address) || (where == diag.PlaceHost && c.Family != "arp") // on the host, the tunnel's outer packets may be of either IP family
+		if c.Drops && !diag.IsOurChain(c) && family && slices.Contains([]string{"prerouting", "input"}, c.Hook) {
+			out = append(out, httpapi.Step{Where: where, What: fmt.Sprintf("chain %q of table \"%s %s\" drops traffic by default: %s", c.Name, c.Family, c.Table, c.Why)})
+		}
+	}
+	return out
+}
+
+// called returns the name of a host, or its short ID if it has no name.
+func called(hosts []httpapi.ReachHost, id string) string {
+	if i := slices.IndexFunc(hosts, func(h httpapi.ReachHost) bool { return h.ID == id && h.Name != "" }); i >= 0 {
+		return hosts[i].Name
+	}
+	return cluster.ShortNode(id)
+}
+
+// follow traces a packet to a container on another host, by pinging the container and asking that host's daemon.
+func (w *walk) follow(ctx context.Context, o diag.Options) {
+	p, network, size := *w.remote, fmt.Sprintf("network %q", w.NetworkName(w.remote.Network)), diag.PathMTU(o.Engine, w.by)
+	place := diag.PlaceOf(o.Engine, p.Network, p.Address)
+	if place == nil {
+		w.doubt(network, "the container has just been removed", askAgain)
+		return
+	}
+	p.Host, w.remote.Host = place.Node, place.Node
+	if !diag.Pingable(o.Engine, w.by, place, p.Address) {
+		w.followUnpinged(ctx, o, p)
+		return
+	}
+	pings := make(chan diag.PingTest, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(ctx, pingTime)
+		defer cancel()
+		one := []diag.PingTest{{From: w.container.NamespacePath(), Asked: []netip.Addr{p.Address}, Size: size}}
+		diag.RunPings(ctx, one, true)
+		pings <- one[0]
+	}()
+	r, there, err := askReceiver(ctx, o, p)
+	ping := <-pings
+	name := called(r.Hosts, p.Host)
+	w.pinged(network, ping)
+	if ping.Trip != 0 && !w.arrived { // the path is too narrow
+		if there != nil {
+			w.conclude(name, there)
+		}
+		return
+	}
+	explained := there != nil && (there.Gone || there.Refused)
+	if !w.arrived && !explained && disconnected(r) {
+		w.blameTunnel(r)
+		if there != nil {
+			w.tell(name, there.Filters, "")
+		}
+		return
+	}
+	if there == nil {
+		w.unexplained(name, err)
+		return
+	}
+	if !w.arrived && !there.Gone && !there.Refused {
+		w.step(network, "the container answers no pings", "", "")
+		w.arrived = w.crossesTunnel(ctx, o.Engine.Inside(), w.Networks[p.Network], p.Host) // it may ignore pings and still accept the traced packet
+		if len(there.Filters) > 0 {
+			w.tell(name, there.Filters, drop)
+			w.arrived, w.next = false, diag.DoctorThere
+		}
+	}
+	w.conclude(name, there)
+}
+
+// pinged adds the result of pinging the destination to the trace.
+func (w *walk) pinged(network string, ping diag.PingTest) {
+	switch w.arrived = ping.Trip != 0; {
+	case !w.arrived:
+	case ping.Loss() != "":
+		w.step(network, "pings are answered, but with "+ping.Loss(), "", "")
+		w.next = diag.FixLoss
+	case ping.Whole:
+		w.step(network, fmt.Sprintf("pings are answered in %s", ping.Trip.Round(time.Microsecond)), "", pass)
+	case ping.Err != nil:
+		w.doubt(network, "a small ping is answered, but a full-size one could not be sent: "+ping.Err.Error(), askAgain)
+	default:
+		w.drop(network, fmt.Sprintf("a small ping is answered, but one of %d bytes is not: connections will stall", ping.Size), "", diag.FixNarrow)
+		w.arrived = false
+	}
+}
+
+// followUnpinged traces a packet to a container on another host, when policies forbid pinging that container. It tests
+// the tunnel with a probe, and with pings between other containers.
+func (w *walk) followUnpinged(ctx context.Context, o diag.Options, p diag.RemotePacket) {
+	w.step(fmt.Sprintf("network %q", w.NetworkName(p.Network)), "policies do not allow pings to the container, so none is sent", "", "")
+	r, there, err := askReceiver(ctx, o, p)
+	name := called(r.Hosts, p.Host)
+	switch {
+	case there != nil && (there.Gone || there.Refused):
+	case there != nil && disconnected(r):
+		w.blameTunnel(r)
+		return
+	case !w.crossesTunnel(ctx, o.Engine.Inside(), w.Networks[p.Network], p.Host):
+		w.arrived = false
+		return
+	case there == nil:
+		w.unexplained(name, err)
+		return
+	default:
+		w.blameNarrow(r, diag.PathMTU(o.Engine, w.by))
+	}
+	w.conclude(name, there)
+}
+
+// blameNarrow adds a step if pings between other containers of the two hosts show that packets of the given size are lost.
+func (w *walk) blameNarrow(r httpapi.ClusterReach, size int) {
+	if i := slices.IndexFunc(r.Pairs, func(p httpapi.ReachPair) bool { return p.Microseconds != 0 && !p.Whole && p.Size <= size }); i >= 0 {
+		w.drop(betweenHosts, fmt.Sprintf("between other containers, a small ping is answered, but one of %d bytes is not: connections will stall", r.Pairs[i].Size), "", diag.FixNarrow)
+		w.arrived = false
+	}
+}
+
+func (w *walk) blameTunnel(r httpapi.ClusterReach) {
+	w.arrived, w.silent = false, tunnel{w.remote.Host, w.Networks[w.remote.Network]}
+	for _, problem := range r.Problems {
+		w.drop(betweenHosts, problem.Message, "", problem.Fix)
+	}
+}
+
+// tunnel is the way of a network's packets to the host with an ID.
+type tunnel struct {
+	host    string
+	network *cnm.Network
+}
+
+// betweenHosts is the place of the steps that concern a tunnel.
+const betweenHosts = "between the hosts"
+
+// crossesTunnel looks for evidence that a network's tunnel to a host carries packets. It returns false if the host is known to be
+// down, by the liveness that services and the list of hosts use. Otherwise a probe must be answered now, or the trace is undecided.
+func (w *walk) crossesTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) bool {
+	const next = "run on both hosts: dnet doctor"
+	if e.Shared == nil {
+		w.doubt(betweenHosts, "the hosts of a swarm answer no probes", next)
+		return true
+	}
+	host := diag.Plain(e.Shared.NameOf(hostID))
+	if e.Agent.Down(n, hostID) {
+		w.silent = tunnel{hostID, n}
+		w.drop(betweenHosts, fmt.Sprintf("host %q answers no probes through the tunnel", host), "", next)
+		return false
+	}
+	switch answered, err := e.Probe(ctx, hostID, e.Plan(n).Encrypted); {
+	case err != nil:
+		w.doubt(betweenHosts, fmt.Sprintf("no probe could be sent to host %q: %v", host, err), next)
+	case !answered:
+		w.silent = tunnel{hostID, n}
+		w.doubt(betweenHosts, fmt.Sprintf("host %q did not answer a probe through the tunnel just now", host), next)
+	default:
+		w.step(betweenHosts, fmt.Sprintf("host %q answers a probe through the tunnel", host), "", pass)
+	}
+	return true
+}
+
+// conclude finishes the trace with the destination host's answer.
+func (w *walk) conclude(name string, there *diag.Arrival) {
+	w.noListener, w.undecided = w.arrived && there.Unheard, w.undecided || there.Unsure
+	verdict := ""
+	if there.Gone {
+		verdict, w.arrived, w.next = drop, false, askAgain
+	} else if there.Refused {
+		verdict, w.arrived, w.next = drop, false, relayedAdvice(there.Next)
+	}
+	w.tell(name, there.Steps, verdict)
+}
+
+// unexplained finishes the trace when the destination host did not answer. err is the reason, if known.
+func (w *walk) unexplained(host string, err error) {
+	what := "its daemon did not report whether a process listens"
+	if n := w.Networks[w.remote.Network]; w.arrived && (len(n.Policies) > 0 || n.PolicyRevision > 0) {
+		w.unknown, what = true, what+", nor which policies it enforces"
+	}
+	if err != nil {
+		what += ": " + err.Error()
+	}
+	if !w.arrived {
+		w.silent = tunnel{w.remote.Host, w.Networks[w.remote.Network]}
+		w.drop(betweenHosts, "no answer: the other host is down, or its tunnel's UDP port is blocked for this host", "", "check that it is running: dnet cluster ls")
+	}
+	w.step(fmt.Sprintf("host %q", host), what, "", "")
+}
+
+// tell appends steps reported by another host.
+func (w *walk) tell(host string, steps []httpapi.Step, verdict string) {
+	for _, s := range steps {
+		w.step(fmt.Sprintf("host %q, %s", host, diag.Plain(s.Where)), diag.Plain(s.What), diag.Plain(s.Rule), verdict)
+	}
+}
+
+// disconnected reports whether the tunnel between the two hosts in r loses all packets in at least one direction.
+func disconnected(r httpapi.ClusterReach) bool {
+	answered := slices.ContainsFunc(r.Pairs, func(p httpapi.ReachPair) bool { return p.Microseconds != 0 })
+	deaf := slices.ContainsFunc(r.Pairs, func(p httpapi.ReachPair) bool { return !p.Arrives })
+	return len(r.Problems) > 0 && !answered && (deaf || len(r.Pairs) < 2)
+}
+
+// askReceiver asks the destination host what happens to a packet there. It returns the results of connectivity tests
+// between that host and this one, and that host's report on the packet. The report is nil if the host did not answer.
+func askReceiver(ctx context.Context, o diag.Options, p diag.RemotePacket) (httpapi.ClusterReach, *diag.Arrival, error) {
+	if o.Engine.Inside().Shared == nil { // swarm hosts cannot be queried
+		return httpapi.ClusterReach{}, nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, diag.AnswerTime)
+	defer cancel()
+	hosts, err := hostsOf(ctx, o, p.Host, o.Engine.ID())
+	if err != nil {
+		return httpapi.ClusterReach{}, nil, err
+	}
+	r, answers, err := o.Gather(ctx, diag.HostQuestion{Packet: &p}, hosts, []string{o.Engine.ID(), p.Host})
+	there := answers[p.Host].Packet
+	if err != nil || there == nil {
+		return r, nil, err
+	}
+	there.Steps, there.Filters = there.Steps[:min(len(there.Steps), maxSteps)], there.Filters[:min(len(there.Filters), maxSteps)]
+	return r, there, nil
+}
+
+// explainSilence adds the cause to a trace that has met a silent tunnel.
+func (w *walk) explainSilence(ctx context.Context, o diag.Options) {
+	if w.silent.host == "" || w.SharedOnly {
+		return
+	}
+	if found := w.ObstacleTo(ctx, o, w.silent.host, o.Engine.Plan(w.silent.network).Encrypted); found.What != "" {
+		at := slices.IndexFunc(w.steps, func(s httpapi.Step) bool { return s.Where == betweenHosts && s.Verdict != pass })
+		w.steps, w.next = slices.Insert(w.steps, max(at, 0), httpapi.Step{Where: diag.PlaceHost, What: found.What}), cmp.Or(found.Fix, w.next)
+	}
+}

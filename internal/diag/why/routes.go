@@ -1,0 +1,133 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"syscall"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// hostRoute returns the host's route for the packet. For one that leaves the host it asks the kernel, which also knows the routing
+// rules, the other tables and the blackholes. followsRoutes does that for packets to containers.
+func (w *walk) hostRoute() (survey.Route, bool) {
+	way, found := w.Machine.Host.Way(w.destination)
+	_, managed := w.inSubnet(w.destination)
+	in, _ := w.Machine.Host.Link(w.in)
+	if managed || w.behindUplink() != nil || w.from == diag.PlaceOutside || in.NoForwarding || !w.destination.IsGlobalUnicast() {
+		return way, found
+	}
+	source := w.source
+	if w.in == "" {
+		source = netip.Addr{}
+	}
+	if asked, err := survey.RouteOf(w.options.Engine.HostNamespace(), w.in, source, w.destination); err == nil {
+		return asked, asked.Link != ""
+	}
+	return way, found
+}
+
+func (w *walk) dropUnrouted() {
+	what, next := fmt.Sprintf("it has no route to %s%s", w.destination, w.without()), w.routeOfHost()
+	if _, inMain := w.Machine.Host.Way(w.destination); inMain {
+		what, next = what+": a routing rule or a blackhole route discards the packet", "check the host's rules and routes: ip rule; ip route show table all"
+	}
+	w.drop(diag.PlaceHost, what, "", next)
+}
+
+// onItsBridge reports whether the host has a working bridge in the subnet that a container has from its runtime. It is true for nil.
+func (w *walk) onItsBridge(sb *cnm.Sandbox) bool {
+	if sb == nil {
+		return true
+	}
+	address := sb.Runtime.Uplink.IPv4
+	if w.destination.Is6() {
+		address = sb.Runtime.Uplink.IPv6
+	}
+	if !address.IsValid() || slices.ContainsFunc(w.Machine.Host.Links, func(l survey.Link) bool {
+		return l.Up && l.Kind == string(netstate.Bridge) && slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Contains(address) })
+	}) {
+		return true
+	}
+	bridge := "Docker's bridge"
+	if port, _ := w.Machine.Host.Link(sb.Runtime.Uplink.Gateway); port.Master != "" {
+		bridge += fmt.Sprintf(" %q", port.Master)
+	}
+	w.drop(diag.PlaceHost, fmt.Sprintf("%s is down or has lost its address, so there is no route to the container's address %s", bridge, address), "",
+		"restart Docker, and keep network managers away from its bridges: systemctl restart docker")
+	return false
+}
+
+// captured ends the trace if another program's bridge has the destination's subnet, but no machine with its address.
+func (w *walk) captured(way survey.Route) bool {
+	link, _ := w.Machine.Host.Link(way.Link)
+	i := slices.IndexFunc(link.Addresses, func(p netip.Prefix) bool { return p.Contains(w.destination) })
+	known := w.Bridges[link.Name] != nil || link.Name == cnm.GatewayNetwork || link.Name == w.DefaultLink(false) || w.behindUplink() != nil || w.Holder(w.destination) != nil
+	if link.Kind != string(netstate.Bridge) || i < 0 || known || w.translated || w.SharedOnly {
+		return false
+	}
+	if mac, err := survey.Claimant(w.options.Engine.HostNamespace(), link.Name, link.Addresses[i].Addr(), w.destination, nil, diag.ProbeTime); err != nil || !mac.IsZero() {
+		return false
+	}
+	w.drop(diag.PlaceHost, fmt.Sprintf("its bridge %q has the subnet %s, and so takes the packet, but nothing there answers for %s", link.Name, link.Addresses[i].Masked(), w.destination), "",
+		"if that address is on another network, give the bridge another subnet; this lists Docker's: docker network ls")
+	return true
+}
+
+// doubtReversePath adds a step if the kernel would refuse an outside client's packet on the link that has its destination, because
+// the route back leads to a router on another.
+func (w *walk) doubtReversePath(back survey.Route) {
+	link := diag.LinkWith(w.Machine.Host, w.destination)
+	if link == "" || link == "lo" || link == back.Link || !back.Gateway.Is4() {
+		return
+	}
+	if way, err := survey.RouteOf(w.options.Engine.HostNamespace(), link, w.source, w.destination); errors.Is(err, syscall.EXDEV) || (err == nil && way.Link == "") {
+		w.doubt(diag.PlaceHost, fmt.Sprintf("if it arrives on link %q, the strict rp_filter drops it, because the route back to %s is on %q", link, w.source, back.Link),
+			"allow asymmetric routes: sysctl -w "+shellcmd.Word("net/ipv4/conf/"+link+"/rp_filter=2"))
+	}
+}
+
+// doubtReplyRoute adds a step if the receiving container's kernel routes the replies into a link of its own making.
+func (w *walk) doubtReplyRoute(f filter, space survey.Space) {
+	client := cmp.Or(w.source, diag.Anywhere())
+	if client.Is4() != w.destination.Is4() || space.Local(client) {
+		return
+	}
+	back, err := survey.RouteOf(w.reached.NamespacePath(), "", w.destination, client)
+	link, routed := space.Link(back.Link)
+	addressed := slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() })
+	next := "see its routes: " + shellcmd.New("dnet exec", f.container).Program("ip", "route").String()
+	ofNetwork := (link.Kind == string(netstate.Veth) && addressed) || link.Kind == string(netstate.Macvlan) || link.Kind == string(netstate.IPvlan)
+	switch {
+	case err != nil || back.Link == diag.LinkWith(space, w.destination):
+	case !routed && w.dockerPort:
+		w.doubt(f.where, "it has no route for the replies", next)
+	case routed && !ofNetwork && !link.Loop:
+		w.doubt(f.where, fmt.Sprintf("its routes send the replies by its link %q, as a VPN's do, and not back the way the packet came", link.Name), next)
+	}
+}
+
+// followsRoutes reports whether the kernel routes the packet to the container that the trace has reached, and the replies to
+// the container that sent it. The trace itself knows only the main routing table.
+func (w *walk) followsRoutes(ctx context.Context, e engine.Inside) bool {
+	if len(w.routed) == 0 {
+		return true
+	}
+	all, err := w.Detours(ctx, e, w.routed...)
+	if err != nil {
+		w.doubt(diag.PlaceHost, err.Error(), askAgain)
+	}
+	for _, d := range all {
+		w.drop(diag.PlaceHost, d.String(), "", w.DetourAdvice(d))
+	}
+	return len(all) == 0
+}

@@ -1,0 +1,158 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// toService follows a packet addressed to a service's VIP to the service's first backend, which may be on any host. It
+// reports whether the trace continues. If the destination is not a VIP, it does nothing and returns true.
+func (w *walk) toService(e engine.Inside) bool {
+	for id := range w.Networks {
+		for one := range cnm.DirectoryOf(e.View(), id).At(w.destination) {
+			if one.Service {
+				return w.toMember(e, id, one.Names[0])
+			}
+		}
+	}
+	return true
+}
+
+func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
+	place := fmt.Sprintf("service %q", service)
+	inside := w.container != nil && slices.ContainsFunc(w.Members[w.container.ID], func(ep *cnm.Endpoint) bool { return ep.NetworkID == networkID })
+	if w.from != placeContainer || !inside {
+		w.drop(place, fmt.Sprintf("only containers on network %q can reach it", w.NetworkName(networkID)), "",
+			asContainer(w.NetworkName(networkID))+"; or publish the service's port: "+shellcmd.New("dnet run").Flag("--service", service).Flag("--publish-service", "PORT").String())
+		return false
+	}
+	what, to := AtVIP(e.View(), networkID, service, w.destination.Is4())
+	if !to.IsValid() {
+		next := "list its backends: " + shellcmd.Line("dnet service inspect", service)
+		if what == noBackends {
+			next = diag.AddBackend(w.NetworkName(networkID), service)
+		}
+		w.drop(place, what, "", next)
+		return false
+	}
+	w.destination = to
+	w.step(place, what, "", translate)
+	return true
+}
+
+const noBackends = "it has no backends"
+
+// AtVIP says what happens to a connection to a service's VIP in one IP family. It returns the address of the first backend that
+// may get it, or the zero Addr if there is none.
+func AtVIP(v *cnm.View, networkID, service string, ipv4 bool) (what string, to netip.Addr) {
+	directory := cnm.DirectoryOf(v, networkID)
+	chosen, rank := directory.BehindVIP(directory.Service(service), ipv4)
+	var names []string
+	for _, b := range chosen {
+		names = append(names, fmt.Sprintf("%q", b.Names[0]))
+	}
+	if chosen != nil {
+		return fmt.Sprintf("each connection goes to one of its backends%s, %s; the path to the first follows", chosenFor(rank), strings.Join(names, ", ")),
+			cnm.TargetOf(chosen[0], ipv4)
+	}
+	for _, b := range directory.Backends(directory.Service(service)) {
+		names = append(names, fmt.Sprintf("%q: %s", b.Names[0], cmp.Or(b.Reason, "it has no address in that IP family")))
+	}
+	if names == nil {
+		return noBackends, to
+	}
+	return "none of its backends accepts new connections: " + strings.Join(names, "; "), to
+}
+
+// chosenFor returns the words that follow "backends", to say why those of a rank get the connections.
+func chosenFor(rank cnm.Rank) string {
+	return map[cnm.Rank]string{
+		cnm.RankLocal:    " on this host, which it prefers",
+		cnm.RankStopping: " (stopping, but none is ready)",
+		cnm.RankHostDown: " (their hosts do not answer, but there are no others)",
+	}[rank]
+}
+
+// dropWithoutBackend ends the trace at a published service that has no ready backend in the packet's IP family.
+func (w *walk) dropWithoutBackend(place, what string, a engine.PublishedService) {
+	what, next := what+", which has no ready backend", diag.AddBackend(a.Network.Name, a.Service)
+	four, _ := w.service(w.protocol, w.port, netip.IPv4Unspecified())
+	if w.destination.Is6() && (!a.Network.EnableIPv6 || diag.ReadyBackends(four) > 0) {
+		what, next = what+" with IPv6", "connect by IPv4, or "+diag.GiveIPv6(a.Network)
+		if !w.toFloatingAddress() && !a.NoLoopback && w.protocol != netstate.SCTP {
+			next += fmt.Sprintf("; or publish the port at [::]:%d too, for the userland proxy", w.port)
+		}
+	}
+	w.drop(place, what, "", next)
+}
+
+// atServicePort follows a packet to an address of the host, and reports true, if a service is published at its port.
+func (w *walk) atServicePort() bool {
+	a, ok := w.service(w.protocol, w.port, w.destination)
+	switch {
+	case !ok || !a.Serves(w.destination, w.in == ""):
+		return false
+	case a.Relay != nil && !w.toFloatingAddress():
+		w.byServiceProxy(a)
+		return true
+	case w.destination == netip.IPv6Loopback():
+		return false
+	case w.destination.IsLoopback(): // the userland proxy relays loopback connections, using the host's own address
+		w.source = w.HostAddress(w.uplink(), false)
+	}
+	w.mesh = &meshPacket{diag.RemotePacket{Address: w.destination, Source: w.source, Port: w.port, Protocol: w.protocol}, w.in, a}
+	w.toPublishedService(a)
+	return true
+}
+
+func (w *walk) toFloatingAddress() bool {
+	return slices.ContainsFunc(w.floating, func(a engine.FloatingAddress) bool { return a.Address == w.destination })
+}
+
+// toPublishedService traces a packet for a published service to a backend on this host. If all backends are on other
+// hosts, it records that this host forwards the packet without NAT.
+func (w *walk) toPublishedService(a engine.PublishedService) {
+	for _, c := range a.Conflicts {
+		w.step(diag.PlaceHost, c.String(), "", "")
+	}
+	total := diag.ReadyBackends(a)
+	what := fmt.Sprintf("port %d is published on all hosts for service %q of network %q", w.port, a.Service, a.Network.Name)
+	switch {
+	case a.Network.Ingress:
+		w.unknown, w.next = true, "check on a manager that its tasks are running: "+shellcmd.Line("docker service ps", a.Service)
+		w.step(diag.PlaceHost, what+": this host's load balancer sends each connection to one of the swarm's tasks, which this command does not check", "", translate)
+	case total == 0:
+		w.dropWithoutBackend(diag.PlaceHost, what, a)
+	case len(a.Own) == 0:
+		w.arrive(diag.PlaceHost, fmt.Sprintf("%s: this host forwards it to one of %d backends on other hosts%s, which see %s", what, total, chosenFor(a.Rank), w.seen()))
+	case a.PreferLocal:
+		w.toOwnBackend(a)
+		w.step(diag.PlaceHost, fmt.Sprintf("%s: each connection goes to one of its %d backends%s; the path to one follows", what, total, chosenFor(a.Rank)), "", translate)
+		w.route()
+	default:
+		w.toOwnBackend(a)
+		w.step(diag.PlaceHost, fmt.Sprintf("%s: each connection goes to one of its %d backends%s, %d of which are on this host; the path to a local one follows",
+			what, total, chosenFor(a.Rank), len(a.Own)), "", translate)
+		w.route()
+	}
+}
+
+// toOwnBackend rewrites the packet's destination to the service's first backend on this host. It returns the endpoint
+// through which the packet enters that container, or nil if that endpoint has just been deleted.
+func (w *walk) toOwnBackend(a engine.PublishedService) *cnm.Endpoint {
+	w.destination, w.port, w.translated = a.Own[0].Addr(), a.Own[0].Port(), true
+	entry := w.Holder(w.destination)
+	if entry != nil {
+		w.inheritForService(entry, a.Network.ID)
+	}
+	return entry
+}

@@ -1,0 +1,111 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// This file has the faults that do not show on the path of one first packet.
+
+// noteProxy adds a step if the sender's HTTP clients would take a container's name to a proxy. The outcome is in doubt only at
+// the usual ports of HTTP.
+func (w *walk) noteProxy(c survey.Client, name string) {
+	if c.Proxy == "" || w.protocol != netstate.TCP {
+		return
+	}
+	for exception := range strings.SplitSeq(strings.ToLower(c.NoProxy), ",") {
+		exception = strings.TrimSuffix(strings.TrimSpace(exception), fmt.Sprint(":", w.port))
+		if exception == "*" || (exception != "" && strings.HasSuffix("."+strings.ToLower(name), "."+strings.TrimLeft(exception, "*."))) {
+			return
+		}
+	}
+	what := fmt.Sprintf("it has the variable %s, and no_proxy lacks %q, so its HTTP clients may connect to that proxy instead", c.Proxy, name)
+	if slices.Contains([]uint16{80, 443, 8000, 8080, 8443}, w.port) {
+		w.doubt(w.place(), what, "add that name to the container's variable no_proxy")
+	} else {
+		w.step(w.place(), what, "", "")
+	}
+}
+
+// traceOthers follows the packet to some further addresses of the name, since a client may pick any. It adds a step for each at
+// which nothing listens, or the packet is dropped.
+func (w *walk) traceOthers(ctx context.Context, q question) {
+	const most = 4
+	for _, address := range w.others[:min(len(w.others), most)] {
+		if w.outcome() != httpapi.OutcomeArrives {
+			return
+		}
+		q.to = address.String()
+		other, err := explain(ctx, w.options, q)
+		i := slices.IndexFunc(other.Steps, func(s httpapi.Step) bool { return s.Verdict == drop || strings.HasPrefix(s.What, noProcess) })
+		if err == nil && i >= 0 {
+			w.doubt(other.Steps[i].Where, fmt.Sprintf("the name also has the address %s, which fails: %s", address, other.Steps[i].What), cmp.Or(other.Next, whoHas))
+		}
+	}
+}
+
+// publishedOtherwise ends the trace if a container publishes the packet's port, but for another protocol or address.
+func (w *walk) publishedOtherwise() bool {
+	for _, sb := range w.Records.Sandboxes {
+		same := slices.DeleteFunc(w.PublishedBy(sb), func(b cnm.PortBinding) bool { return !b.HostPorts().Contains(w.port) })
+		if len(same) == 0 || w.hidden(sb.ID) {
+			continue
+		}
+		only := "for " + netstate.Protocol(same[0].Protocol).String()
+		if i := slices.IndexFunc(same, func(b cnm.PortBinding) bool { return netstate.Protocol(b.Protocol) == w.protocol }); i >= 0 {
+			only = "on " + netip.AddrPortFrom(same[i].HostIP, w.port).String()
+		}
+		if publisher, _ := w.publishedByRuntime(); publisher == nil {
+			w.drop(diag.PlaceHost, fmt.Sprintf("no process listens on %s, and container %q publishes that port only %s", netip.AddrPortFrom(w.destination, w.port), sb.Called(), only), "",
+				fmt.Sprintf("publish the port for %s on that address, or on all", w.protocol))
+			return true
+		}
+	}
+	return false
+}
+
+func (w *walk) noteIdleTimeout() {
+	if w.arrived && w.protocol == netstate.TCP {
+		for _, c := range diag.ShortTimeouts(w.options.Engine, w.container) {
+			w.step(w.place(), c.Message, "", "")
+		}
+	}
+}
+
+// doubtSharedMAC adds a step if either end of a packet on an overlay network shares its MAC address with another container.
+func (w *walk) doubtSharedMAC(v *cnm.View) {
+	if w.overBridge == nil {
+		return
+	}
+	id := w.overBridge.from.NetworkID
+	names, ends := make(map[netstate.MAC][]string), []netstate.MAC{w.overBridge.from.MAC}
+	add := func(mac netstate.MAC, name string, addresses []netip.Addr) {
+		names[mac] = append(names[mac], diag.Plain(name))
+		if slices.Contains(addresses, w.overBridge.destination) {
+			ends = append(ends, mac)
+		}
+	}
+	for _, ep := range v.EndpointsOf(id) {
+		if sb := v.Sandbox(ep.SandboxID); sb != nil {
+			add(ep.MAC, sb.Called(), cnm.Addresses(ep))
+		}
+	}
+	for _, other := range cnm.RemotesOf(v, id).All() {
+		add(other.MAC, cmp.Or(cnm.RemoteName(other), other.Name), other.Addresses)
+	}
+	for _, mac := range slices.Compact(ends) {
+		if both := names[mac]; len(both) > 1 && !mac.IsZero() {
+			w.doubt(fmt.Sprintf("network %q", w.NetworkName(id)), fmt.Sprintf("%q and %q share the MAC address %s, so either may get the other's frames", both[0], both[1], mac), diag.FixSharedMAC)
+		}
+	}
+}
