@@ -24,7 +24,7 @@ type backendRequest struct {
 // disableRequest has two requests with the same kind of answer. A host takes the first field, in alphabetical order, that it
 // knows. So only one of 0.5.0 applies everything before it answers.
 type disableRequest struct {
-	Backend backendRequest `json:"backend"`
+	Backend backendRequest `json:"backend,omitzero"`
 	Wait    waitRequest    `json:"wait"`
 }
 
@@ -78,7 +78,10 @@ func (a *Agent) ConfirmDisabled(ctx context.Context, id string) (unconfirmed []s
 	ctx, cancel := context.WithTimeout(ctx, rulesTime+answerTime)
 	defer cancel()
 	request := disableRequest{backendRequest{ep.NetworkID, id, published}, waitRequest{rulesTime.Milliseconds()}}
-	answers, _ := a.Table.Requests.Ask(ctx, asked, request, asked) // after an error, no host has confirmed
+	answers, err := a.Table.Requests.Ask(ctx, asked, request, asked)
+	if err != nil && v.Cluster().Worker { // an etcd member before 0.7.0 lets a worker ask only for the longer wait
+		answers, _ = a.Table.Requests.Ask(ctx, asked, disableRequest{Wait: request.Wait}, asked)
+	}
 	return slices.DeleteFunc(unconfirmed, func(node string) bool {
 		var reply waitReply
 		return json.Unmarshal(answers[node], &reply) == nil && reply.Wait != nil && reply.Wait.Done

@@ -28,7 +28,7 @@ const (
 	released  = "global/endpoint-released/" // NETWORK/HOST
 	receipts  = "global/receipt/"           // NETWORK/PUBLISHER/HOST
 	taken     = "global/taken/"             // HOST/ENDPOINT
-	answers   = "global/answer/"            // ASKER/HOST
+	answers   = "global/answer/"            // ASKER/HOST or ASKER/HOST/SERIAL
 	pools     = "ipam/pools/"               // POOL
 	addresses = "ipam/addresses/"           // INSTANCE/ADDRESS
 )
@@ -183,11 +183,12 @@ func (c *commit) amongHosts(is *cluster.Host) error {
 }
 
 // commands reports whether a request to other hosts might change their state. It returns true for every request except
-// measurements, packet traces and waits, which are known to be read-only.
+// measurements, packet traces, and waits for all work or for one backend, which are known to be read-only.
 func commands(q cluster.Request) bool {
 	var harmless struct {
-		Packet json.RawMessage `json:"packet"`
-		Wait   json.RawMessage `json:"wait"`
+		Backend json.RawMessage `json:"backend"`
+		Packet  json.RawMessage `json:"packet"`
+		Wait    json.RawMessage `json:"wait"`
 	}
 	decoder := json.NewDecoder(bytes.NewReader(q.Text))
 	decoder.DisallowUnknownFields()
@@ -283,6 +284,9 @@ func (c *commit) perNetwork(rest string, _ remotestore.Write) error {
 // endpoints. A worker may write its own acknowledgements, and delete those that are addressed to it.
 func (c *commit) receipt(rest string, w remotestore.Write) error {
 	_, hosts, _ := strings.Cut(rest, "/")
+	if strings.Count(hosts, "/") > 1 {
+		return errForeign
+	}
 	return c.answer(hosts, w)
 }
 
@@ -298,7 +302,9 @@ func (c *commit) notice(rest string, w remotestore.Write) error {
 // answer checks a worker's write to a reply record; hosts use these records to answer each other's requests. A worker
 // may write its own replies, and delete the replies sent to it.
 func (c *commit) answer(rest string, w remotestore.Write) error {
-	if asker, host, _ := strings.Cut(rest, "/"); host != c.ID && (asker != c.ID || !w.Delete) {
+	asker, host, _ := strings.Cut(rest, "/")
+	host, _, _ = strings.Cut(host, "/") // a host accepts a request for a change under the request's serial number
+	if host != c.ID && (asker != c.ID || !w.Delete) {
 		return errForeign
 	}
 	return nil
