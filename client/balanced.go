@@ -60,8 +60,11 @@ func (c *Client) DisableMember(ctx context.Context, endpoint string) error {
 // DisableMemberReport is DisableMember, and also returns the warnings about hosts that have not confirmed. A daemon before
 // 0.6.0 gives none.
 func (c *Client) DisableMemberReport(ctx context.Context, endpoint string) (httpapi.DisableReport, error) {
-	var report httpapi.DisableReport
-	r := post(nil, "endpoints", endpoint, "disable")
+	return askReport[httpapi.DisableReport](ctx, c, post(nil, "endpoints", endpoint, "disable"))
+}
+
+// askReport is like ask, for a route that an earlier daemon answers without a body.
+func askReport[T any](ctx context.Context, c *Client, r request) (report T, _ error) {
 	answer, err := c.send(ctx, r)
 	if err != nil {
 		return report, err
@@ -73,10 +76,21 @@ func (c *Client) DisableMemberReport(ctx context.Context, endpoint string) (http
 	return report, nil
 }
 
-// MarkStopping marks an endpoint of the daemon's host that is about to get its stop signal. It then gets new service
-// connections only if no backend is ready. EnableMember reverses it.
+// MarkStopping marks an endpoint that is about to get its stop signal. It then gets new service connections only if no
+// backend is ready. ClearStopping and EnableMember reverse it.
 func (c *Client) MarkStopping(ctx context.Context, endpoint string) error {
 	return c.execute(ctx, post(nil, "endpoints", endpoint, "stopping"))
+}
+
+// MarkStoppingFor is MarkStopping with a mark that expires after the given lifetime, unless that is zero. It also reports the
+// hosts that have not confirmed. A daemon of 0.6.0 marks only its own endpoints, sets no lifetime, and returns the zero report.
+func (c *Client) MarkStoppingFor(ctx context.Context, endpoint string, lifetime time.Duration) (httpapi.StoppingReport, error) {
+	return askReport[httpapi.StoppingReport](ctx, c, post(httpapi.MemberStopping{Seconds: lifetime.Seconds()}, "endpoints", endpoint, "stopping"))
+}
+
+// ClearStopping reverses MarkStopping. Unlike EnableMember, it leaves a disabled backend disabled. It needs a daemon of 0.7.0.
+func (c *Client) ClearStopping(ctx context.Context, endpoint string) error {
+	return c.execute(ctx, remove("endpoints", endpoint, "stopping"))
 }
 
 // EnableMember lets an endpoint receive new service connections again, after DisableMember or DrainMember.

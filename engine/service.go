@@ -86,13 +86,22 @@ func (e *Engine) DrainMember(ctx context.Context, ep *Endpoint, limit time.Durat
 
 // MarkStopping marks a backend that is about to get its stop signal. It then gets new connections only if no backend is ready.
 // Like DisableMember, it waits for the other hosts, and EnableMember reverses it.
-func (e Inside) MarkStopping(ctx context.Context, ep *Endpoint) (err error) {
+func (e Inside) MarkStopping(ctx context.Context, ep *Endpoint) error {
+	_, err := e.SetStopping(ctx, ep, true, time.Time{})
+	return err
+}
+
+// SetStopping sets or clears the mark of MarkStopping, and leaves a disabled backend disabled. The mark expires at the given
+// time, unless that is zero. It returns the IDs of the hosts that have not confirmed a new mark.
+func (e Inside) SetStopping(ctx context.Context, ep *Endpoint, stopping bool, until time.Time) (unconfirmed []string, err error) {
 	defer e.begin("stop member")(&err)
-	err = e.service.Edit(ctx, ep, func(draft *cnm.Endpoint) { draft.Stopping = true })
-	if err == nil {
-		e.warnUnconfirmed(ep, e.agent.ConfirmDisabled(ctx, ep.ID))
+	err = e.service.Edit(ctx, ep, func(draft *cnm.Endpoint) { draft.Stopping, draft.StoppingUntil = stopping, until })
+	if err != nil || !stopping {
+		return nil, named("stop "+subject(core.OfEndpoint(ep)), err)
 	}
-	return named("stop "+subject(core.OfEndpoint(ep)), err)
+	unconfirmed = e.agent.ConfirmDisabled(ctx, ep.ID)
+	e.warnUnconfirmed(ep, unconfirmed)
+	return unconfirmed, nil
 }
 
 func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm.Membership) error {

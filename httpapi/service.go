@@ -107,6 +107,24 @@ type DisableReport struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
+// MemberStopping is the optional body of POST /endpoints/{id}/stopping.
+type MemberStopping struct {
+	// Seconds is the lifetime of the mark, at most an hour. Zero means that it lasts until it is cleared or the container stops.
+	Seconds float64 `json:"seconds,omitempty"`
+}
+
+// StoppingReport is the response to marking a backend as stopping.
+type StoppingReport struct {
+	// Unconfirmed names the live hosts that may still send the backend new connections. Repeat the request to ask them again.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
+	// Down names the hosts that were not asked, because they answer no probes.
+	Down []string `json:"down,omitempty"`
+	// Replaced is true if other backends now get the new connections of at least one of the backend's services.
+	Replaced bool `json:"replaced,omitempty"`
+	// Until is the time at which the mark expires, by the clock of the backend's host. It is omitted if the mark has no lifetime.
+	Until time.Time `json:"until,omitzero"`
+}
+
 // Values of Membership.State.
 const (
 	MemberReady    = "ready"

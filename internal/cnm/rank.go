@@ -89,3 +89,15 @@ func (d Directory) BestByName(name string) (best Rank) {
 	}
 	return best
 }
+
+// Outranked reports whether other backends get the new connections of at least one service that an endpoint is a backend of.
+func (d Directory) Outranked(id string) bool {
+	one := d.Get(id)
+	return slices.ContainsFunc(one.AllNames(), func(name string) bool {
+		if !d.IsService(name) {
+			return false
+		}
+		chosen, _ := Best(d.Backends(d.Service(name)), func(b Backend) Rank { return RankOf(b, false) })
+		return len(chosen) > 0 && !slices.ContainsFunc(chosen, func(b Backend) bool { return b.ID == id })
+	})
+}

@@ -46,8 +46,10 @@ type Membership struct {
 	// DrainUntil is when the backend's open connections are reset; zero means never. It is set only if Disabled is
 	// true.
 	DrainUntil time.Time `json:"drainUntil,omitzero"`
-	// Stopping is like [Runtime.Stopping], for a backend that is about to get its stop signal from dnet stop.
+	// Stopping is like [Runtime.Stopping], for a backend that is about to get its stop signal.
 	Stopping bool `json:"stopping,omitempty"`
+	// StoppingUntil is when Stopping is cleared, in case its caller never stops the container. Zero means never.
+	StoppingUntil time.Time `json:"stoppingUntil,omitzero"`
 }
 
 // Task describes the swarm service that an endpoint is a task of.

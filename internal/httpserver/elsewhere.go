@@ -172,7 +172,7 @@ type serviceRequest struct {
 	ID      string `json:"id"`
 	Sandbox string `json:"sandbox,omitempty"`
 	Force   bool   `json:"force,omitempty"`
-	// Seconds is the time limit of actionDrain.
+	// Seconds is the time limit of actionDrain or actionStopping.
 	Seconds float64 `json:"seconds,omitempty"`
 }
 
@@ -187,8 +187,11 @@ type serviceReply struct {
 	Sandboxes  []httpapi.Sandbox  `json:"sandboxes,omitempty"`
 	Endpoint   *engine.Endpoint   `json:"endpoint,omitempty"`
 	Membership httpapi.Membership `json:"membership,omitzero"`
-	// Unconfirmed has the IDs of the hosts that have not confirmed actionDisable.
+	// Unconfirmed has the IDs of the hosts that have not confirmed actionDisable or actionStopping.
 	Unconfirmed []string `json:"unconfirmed,omitempty"`
+	// Replaced and Until are as in [httpapi.StoppingReport].
+	Replaced bool      `json:"replaced,omitempty"`
+	Until    time.Time `json:"until,omitzero"`
 }
 
 // AnswerHosts registers the handlers for other hosts' requests about endpoints, packets and flows.
@@ -237,7 +240,7 @@ func (s *Server) serveHost(ctx context.Context, asked *serviceRequest) (*service
 			reply.Sandboxes = append(reply.Sandboxes, s.sandboxView(sb))
 		}
 		return reply, nil
-	case actionDrain, actionDisable, actionEnable, actionMembership:
+	case actionDrain, actionDisable, actionEnable, actionMembership, actionStopping, actionStaying:
 		return s.serveMember(ctx, ep, asked)
 	case actionGive:
 		reply.Endpoint = ep

@@ -27,9 +27,10 @@ func memberRoutes() []route {
 		},
 		{method: "POST", path: member + "/enable", summary: "enable a disabled or drained backend", status: 200, handle: (*Server).enableMember},
 		{
-			method: "POST", path: member + "/stopping", summary: "mark a backend of this host as stopping: send it new connections only if no backend is ready",
-			status: 200, handle: (*Server).markStopping,
+			method: "POST", path: member + "/stopping", summary: "mark a backend as stopping: send it new connections only if no backend is ready",
+			in: body[httpapi.MemberStopping], optional: true, out: httpapi.StoppingReport{}, status: 200, handle: (*Server).markStopping,
 		},
+		{method: "DELETE", path: member + "/stopping", summary: "clear a backend's stopping mark", status: 200, handle: (*Server).clearStopping},
 		{
 			method: "GET", path: member + "/membership", summary: "show whether a backend is disabled or draining, and its open connections",
 			out: httpapi.Membership{}, status: 200, handle: (*Server).getMembership,
@@ -43,10 +44,15 @@ const (
 	actionDisable    = "disable"
 	actionEnable     = "enable"
 	actionMembership = "membership"
+	actionStopping   = "stopping"
+	actionStaying    = "staying" // clears the mark of actionStopping
 )
 
 // maxDrain is the maximum time that a backend may drain, in seconds: a week.
 const maxDrain = 7 * 24 * 3600
+
+// maxStopping is the maximum lifetime of a stopping mark, in seconds.
+const maxStopping = 3600
 
 func (s *Server) drainMember(r *request) (any, error) {
 	_, err := s.onMember(r, serviceRequest{Action: actionDrain, Seconds: r.body.(*httpapi.MemberDrain).Seconds})
@@ -72,11 +78,38 @@ func (s *Server) enableMember(r *request) (any, error) {
 }
 
 func (s *Server) markStopping(r *request) (any, error) {
-	ep, err := s.endpointOfPath(r)
+	reply, err := s.onMember(r, serviceRequest{Action: actionStopping, Seconds: r.body.(*httpapi.MemberStopping).Seconds})
 	if err != nil {
 		return nil, err
 	}
-	return nil, s.engine.MarkStopping(r.Context(), ep)
+	report := httpapi.StoppingReport{Replaced: reply.Replaced, Until: reply.Until}
+	for _, node := range reply.Unconfirmed {
+		if s.engine.Shared.Down(node) {
+			report.Down = append(report.Down, s.hostName(node))
+		} else {
+			report.Unconfirmed = append(report.Unconfirmed, s.hostName(node))
+		}
+	}
+	return report, nil
+}
+
+func (s *Server) clearStopping(r *request) (any, error) {
+	_, err := s.onMember(r, serviceRequest{Action: actionStaying})
+	return nil, err
+}
+
+// serveStopping marks one of this host's backends as stopping.
+func (s *Server) serveStopping(ctx context.Context, ep *engine.Endpoint, seconds float64) (_ *serviceReply, err error) {
+	if !(seconds >= 0 && seconds <= maxStopping) {
+		return nil, invalid("seconds %g: want 0 to %d", seconds, maxStopping)
+	}
+	reply := &serviceReply{}
+	if seconds > 0 {
+		reply.Until = time.Now().Add(time.Duration(seconds * float64(time.Second))).UTC()
+	}
+	reply.Unconfirmed, err = s.engine.SetStopping(ctx, ep, true, reply.Until)
+	reply.Replaced = cnm.DirectoryOf(s.engine.View(), ep.NetworkID).Outranked(ep.ID)
+	return reply, err
 }
 
 func (s *Server) getMembership(r *request) (any, error) {
@@ -96,6 +129,9 @@ func (s *Server) onMember(r *request, asked serviceRequest) (*serviceReply, erro
 	if errors.Is(err, cnm.NotFound) && s.engine.Shared != nil {
 		var x service
 		if x, err = s.serviceOfPath(r); err == nil && x.there != nil {
+			if asked.Action == actionStopping && s.engine.Shared.Down(x.there.Node) { // do not delay the stop of its container
+				return nil, cnm.E(quote("host", s.hostName(x.there.Node)), cnm.Unavailable, errors.New("it has the backend, and answers no probes; see dnet doctor"))
+			}
 			return s.askHost(r.Context(), x, asked)
 		}
 		ep = x.here
@@ -113,6 +149,11 @@ func (s *Server) serveMember(ctx context.Context, ep *engine.Endpoint, asked *se
 	case actionDisable:
 		unconfirmed, err := s.engine.SetMember(ctx, "disable", ep, cnm.Membership{Disabled: true})
 		return &serviceReply{Unconfirmed: unconfirmed}, err
+	case actionStopping:
+		return s.serveStopping(ctx, ep, asked.Seconds)
+	case actionStaying:
+		_, err := s.engine.SetStopping(ctx, ep, false, time.Time{})
+		return reply, err
 	case actionEnable:
 		return reply, s.engine.EnableMember(ctx, ep)
 	case actionDrain:

@@ -173,6 +173,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 		}
 		f.followServices(c, p)
 		f.followDrain(p.Was, p.Is)
+		f.followStopping(p.Was, p.Is)
 		if cnm.ChangesMembership(p) {
 			c.AfterUnlock(func(ctx context.Context) { _ = f.AwaitClients(ctx, p.Is.NetworkID) }) // the queue reports and retries a failure
 		}
@@ -268,6 +269,7 @@ func (f *Feature) Start(ctx context.Context) (wait func()) {
 	f.catalogLastView()
 	for _, ep := range f.Core.View().Endpoints() {
 		f.followDrain(nil, ep)
+		f.followStopping(nil, ep)
 		f.syncChecks(ep.ID)
 	}
 	f.awaitChecks()

@@ -35,7 +35,9 @@ var record = flag.String("record", "", "write "+knownFile+" from this checkout o
 var reported = map[string]string{}
 
 // harmless says why the others are not reported.
-var harmless = map[string]string{}
+var harmless = map[string]string{
+	"field service.stoppingUntil": "the mark then lasts until the container has stopped",
+}
 
 // vocabulary returns the settings, abilities, options, labels and stored fields that a source tree declares.
 func vocabulary(t *testing.T, dir string) []string {
