@@ -13,6 +13,7 @@ import (
 	"github.com/pion/logging"
 
 	"github.com/docker/libnetwork/internal/cluster/nat/relay"
+	"github.com/docker/libnetwork/internal/kernel/lowmem"
 )
 
 // lookInterval is how often the configuration is checked for changes.
@@ -23,6 +24,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: dnet-relay DIRECTORY\nIt is started by the daemon, dnetd.")
 		os.Exit(2)
 	}
+	lowmem.Lock()
 	if err := run(relay.Directory(os.Args[1])); err != nil {
 		complain(err)
 		os.Exit(1)

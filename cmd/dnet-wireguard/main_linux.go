@@ -16,6 +16,8 @@ import (
 	"golang.zx2c4.com/wireguard/device"
 	"golang.zx2c4.com/wireguard/ipc"
 	"golang.zx2c4.com/wireguard/tun"
+
+	"github.com/docker/libnetwork/internal/kernel/lowmem"
 )
 
 const (
@@ -72,6 +74,7 @@ func begin(name string) error {
 // carry creates the interface and forwards its packets until it is deleted.
 func carry(name string) {
 	debug.SetGCPercent(gcPercent)
+	lowmem.Lock()
 	to := os.NewFile(report, "report")
 	d, err := open(name)
 	if err != nil {

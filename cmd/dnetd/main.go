@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"strconv"
 
 	"github.com/docker/libnetwork/cmd/dnetd/internal/daemon"
 	"github.com/docker/libnetwork/cmd/dnetd/internal/plugin"
@@ -15,6 +16,7 @@ import (
 	_ "github.com/docker/libnetwork/dhcp"
 	_ "github.com/docker/libnetwork/encryption"
 	_ "github.com/docker/libnetwork/gossip"
+	"github.com/docker/libnetwork/internal/kernel/lowmem"
 	_ "github.com/docker/libnetwork/stores/consul"
 	_ "github.com/docker/libnetwork/stores/etcd"
 	_ "github.com/docker/libnetwork/stores/zookeeper"
@@ -27,10 +29,19 @@ func main() {
 	}))
 }
 
+// stayResponsive prepares a server for a host whose memory fills up. Under systemd, the OOM score is the unit's choice.
+func stayResponsive() {
+	lowmem.Lock()
+	if os.Getenv("SYSTEMD_EXEC_PID") != strconv.Itoa(os.Getpid()) {
+		lowmem.Protect()
+	}
+}
+
 // background implements command.Daemon by running the daemon in this process.
 type background struct{}
 
 func (background) Run(ctx context.Context, flags settings.Flags) error {
+	stayResponsive()
 	return daemon.Run(ctx, daemon.Options{Flags: flags, Version: version.Version()})
 }
 
@@ -38,6 +49,7 @@ func (background) Run(ctx context.Context, flags settings.Flags) error {
 type enginePlugin struct{}
 
 func (enginePlugin) Serve(ctx context.Context, flags settings.Plugin) error {
+	stayResponsive()
 	return plugin.Run(ctx, plugin.Options{Plugin: flags, Version: version.Version()})
 }
 

@@ -11,6 +11,8 @@ import (
 	"unicode"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/lowmem"
 )
 
 // RunCommand implements Ports.
@@ -21,6 +23,7 @@ func (p ports) RunCommand(ctx context.Context, command, environment []string) er
 	cmd.Dir, cmd.Stderr = "/", output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: unix.SIGKILL}
 	cmd.WaitDelay = 100 * time.Millisecond // in case a child left the process group and holds the output pipe open
+	lowmem.Unprotect(cmd)
 	var outcome error
 	// Keep the thread until the process has ended: Pdeathsig fires when the thread that started it exits.
 	err := container(p).within("", "", func() error {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/kernel/lowmem"
 )
 
 func openForCommands(t *testing.T) kernel.Ports {
@@ -19,6 +20,20 @@ func openForCommands(t *testing.T) kernel.Ports {
 	check(t, err)
 	t.Cleanup(func() { check(t, host.Close()) })
 	return host.Ports()
+}
+
+// TestCommandsAreNotProtected shows the fault only with CAP_SYS_RESOURCE, without which no score can be lowered.
+func TestCommandsAreNotProtected(t *testing.T) {
+	namespace := kerneltest.NewNamespace(t)
+	host := kerneltest.NewHost(t)
+	const file = "/proc/self/oom_score_adj"
+	own, err := os.ReadFile(file)
+	check(t, err)
+	lowmem.Protect()
+	defer func() { check(t, os.WriteFile(file, own, 0)) }()
+	command := []string{"/bin/sh", "-c", "test $(cat " + file + ") -ge 0"}
+	check(t, host.Ports().RunCommand(t.Context(), command, nil))
+	check(t, host.Container().Run(t.Context(), namespace, command))
 }
 
 func TestRunCommand(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/conntrack"
+	"github.com/docker/libnetwork/internal/kernel/lowmem"
 	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -216,6 +217,7 @@ func (c container) Run(ctx context.Context, namespace string, command []string) 
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }
 	cmd.WaitDelay = 100 * time.Millisecond // in case a child left the process group and holds the output pipe open
+	lowmem.Unprotect(cmd)
 	// The process inherits the namespace of the thread that starts it.
 	if err := c.within("run "+command[0], namespace, cmd.Start); err != nil {
 		return err

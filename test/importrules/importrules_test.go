@@ -234,7 +234,7 @@ var linked = []struct {
 	{program: "cmd/dnet-cni", only: []string{"..."}, never: clusterLibraries, why: "a container waits for the start of dnet-cni"},
 	{program: "cmd/dnet-hook", only: []string{"..."}, never: clusterLibraries, why: "a container waits for the start of dnet-hook"},
 	{
-		program: "cmd/dnet-wireguard", only: []string{"std", "golang.zx2c4.com/wireguard/...", "golang.org/x/crypto/...", "golang.org/x/net/...", "golang.org/x/sys/..."},
+		program: "cmd/dnet-wireguard", only: []string{"std", "internal/kernel/lowmem", "golang.zx2c4.com/wireguard/...", "golang.org/x/crypto/...", "golang.org/x/net/...", "golang.org/x/sys/..."},
 		why: "dnet-wireguard carries what a host's containers send, for longer than any daemon runs: it has the key, and nothing else to do",
 	},
 }
