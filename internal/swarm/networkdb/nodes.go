@@ -3,6 +3,7 @@ package networkdb
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -37,31 +38,62 @@ func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
 		n = &node{name: member.Name, place: ringPosition(member.Name)}
 		s.nodes[n.name] = n
 	}
-	gone := false
-	if own := s.nodes[s.self]; n != own {
-		s.retireSameAddress(member, now)
-		gone = own != nil && sameAddress(member, &own.member) // this node under its name from before a restart, which others still think is alive
-	}
 	n.member = *member
 	n.member.Addr = bytes.Clone(member.Addr)
 	n.member.Meta = bytes.Clone(member.Meta)
 	n.digests = string(member.Meta) == digestMeta
-	s.setCondition(n, true, gone, now)
+	s.change(n, now, func() { n.alive, n.gone, n.replaced = true, false, s.isFormerSelf(n) })
+	s.retireSameAddress(n, now)
+}
+
+// isFormerSelf reports whether n is this node under its name from before a restart, which others still think is alive.
+func (s *state) isFormerSelf(n *node) bool {
+	own := s.nodes[s.self]
+	return own != nil && n != own && sameAddress(&n.member, &own.member)
 }
 
 // sameAddress reports whether two nodes have the same address and port.
 func sameAddress(a, b *memberlist.Node) bool { return a.Port == b.Port && a.Addr.Equal(b.Addr) }
 
-// retireSameAddress finds the other nodes that have the given member's address, and records that they have left the
-// cluster. Such a node has restarted under a new name, and will not return under the old one.
-func (s *state) retireSameAddress(member *memberlist.Node, now time.Time) {
+// sharingAddress returns the other nodes that have n's address, except for this node.
+func (s *state) sharingAddress(n *node) (out []*node) {
 	for _, other := range s.nodes {
-		if other.name == member.Name || other.name == s.self || other.gone {
-			continue
+		if other != n && other.name != s.self && sameAddress(&other.member, &n.member) {
+			out = append(out, other)
 		}
-		if sameAddress(&other.member, member) {
-			s.setCondition(other, other.alive, true, now)
+	}
+	return out
+}
+
+// retireSameAddress records that n has replaced the other nodes at its address: one process has restarted under a new name.
+func (s *state) retireSameAddress(n *node, now time.Time) {
+	for _, other := range s.sharingAddress(n) {
+		s.change(other, now, func() { other.replaced = true })
+	}
+}
+
+// settleAddress corrects which node has n's address. At first that is the one that memberlist has reported last, but those
+// reports can be out of order. A replaced node gets the address back if it is alive while its successor is not, or if its
+// join event is the later one.
+func (s *state) settleAddress(n *node, now time.Time) {
+	if s.isFormerSelf(n) {
+		return
+	}
+	all := append(s.sharingAddress(n), n)
+	i := slices.IndexFunc(all, func(other *node) bool { return !other.replaced })
+	if i < 0 {
+		return
+	}
+	best := all[i]
+	for _, other := range all {
+		later := best.time != 0 && other.time > best.time
+		if other.alive && !other.gone && (!best.alive || later) {
+			best = other
 		}
+	}
+	if best.replaced {
+		s.retireSameAddress(best, now)
+		s.change(best, now, func() { best.replaced = false })
 	}
 }
 
@@ -75,16 +107,17 @@ func (s *state) nodeUpdated(member *memberlist.Node) {
 // nodeDead records that memberlist can no longer reach a node.
 func (s *state) nodeDead(name string, now time.Time) {
 	if n := s.nodes[name]; n != nil && name != s.self {
-		s.setCondition(n, false, n.gone, now)
+		s.change(n, now, func() { n.alive = false })
+		s.settleAddress(n, now)
 	}
 }
 
-// setCondition records whether a node is alive and whether it has left the cluster. It also updates the table entries
+// change calls edit, which sets the fields that decide a node's condition. It then updates the table entries
 // that the node owns. They are visible while the node is active, hidden while it has failed, and dropped once it has
 // left.
-func (s *state) setCondition(n *node, alive, gone bool, now time.Time) {
+func (s *state) change(n *node, now time.Time, edit func()) {
 	before := n.condition()
-	n.alive, n.gone = alive, gone
+	edit()
 	after := n.condition()
 	if before == after {
 		return
@@ -121,7 +154,8 @@ func (s *state) nodeEvent(e message.NodeEvent, now time.Time) bool {
 		return false
 	}
 	n.time = e.Time
-	s.setCondition(n, n.alive, e.Presence == message.Leave, now)
+	s.change(n, now, func() { n.gone = e.Presence == message.Leave })
+	s.settleAddress(n, now)
 	return true
 }
 

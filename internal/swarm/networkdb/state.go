@@ -49,6 +49,9 @@ type node struct {
 	// The alive field is true if memberlist reports the node as reachable. The gone field is true if the node has left
 	// the cluster.
 	alive, gone bool
+	// replaced is true if another node has this node's address. The node then counts as having left, whatever it has
+	// announced, since its events may arrive late.
+	replaced bool
 	// time is the Lamport time of the node's last join or leave event.
 	time uint64
 	// since is the time of the node's last transition between the states active, failed and left.
@@ -63,7 +66,7 @@ func (n *node) condition() condition {
 	switch {
 	case n == nil:
 		return left
-	case n.gone:
+	case n.gone, n.replaced:
 		return left
 	case !n.alive:
 		return failed

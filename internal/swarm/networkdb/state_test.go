@@ -160,6 +160,57 @@ func TestAnotherNameAtTheSameAddress(t *testing.T) {
 	}
 }
 
+// orders returns every order of the words.
+func orders(words ...string) (out [][]string) {
+	if len(words) == 0 {
+		return [][]string{nil}
+	}
+	for i, first := range words {
+		for _, rest := range orders(slices.Concat(words[:i], words[i+1:])...) {
+			out = append(out, append([]string{first}, rest...))
+		}
+	}
+	return out
+}
+
+// A node has restarted under a new name. memberlist's reports and the join events arrive in any order.
+func TestNewNameInEveryOrder(t *testing.T) {
+	for _, order := range orders("meet old", "join old", "meet new", "join new", "dead old") {
+		before := func(a, b string) bool { return slices.Index(order, a) < slices.Index(order, b) }
+		if before("dead old", "meet old") {
+			continue
+		}
+		l, done := newLone(t, nil), make(map[string]bool)
+		for i, step := range order {
+			verb, name, _ := strings.Cut(step, " ")
+			switch verb {
+			case "meet":
+				l.meet(name, 5)
+			case "join":
+				l.nodeEvent(message.NodeEvent{Presence: message.Join, Time: map[string]uint64{"old": 3, "new": 7}[name], Node: name}, l.now)
+			case "dead":
+				l.nodeDead(name, l.now)
+			}
+			done[step] = verb == "meet" || done["meet "+name] // events of an unknown node are dropped
+			old, fresh := l.nodes["old"].condition(), l.nodes["new"].condition()
+			evident := before("meet old", "meet new") || done["dead old"] || (done["join old"] && done["join new"])
+			if (old == active && fresh == active) || (done["meet new"] && evident && (old != left || fresh != active)) {
+				t.Errorf("after %q, the old name is %s, and the new one %s", order[:i+1], old, fresh)
+				break
+			}
+		}
+	}
+}
+
+func TestLateJoinOfTheOwnFormerName(t *testing.T) {
+	l := newLone(t, nil)
+	l.meet("self-before", 1)
+	l.nodeEvent(message.NodeEvent{Presence: message.Join, Time: 3, Node: "self-before"}, l.now)
+	if got := l.nodes["self-before"].condition(); got != left {
+		t.Errorf("the node that had this one's address is %s", got)
+	}
+}
+
 func TestContradictsWhatIsSaidInItsName(t *testing.T) {
 	l := newLone(t, nil)
 	n := l.networks["net"]
