@@ -49,6 +49,7 @@ func (d *daemon) storedValues() (facts []string) {
 	for _, command := range []string{
 		"network inspect bridge", "network inspect shop", "network inspect vault", "endpoint inspect till.shop",
 		"sandbox ls --format json", "service inspect pool.shop", "policy ls --format json", "service inspect media.shop", "service inspect near.shop",
+		"service inspect six.shop",
 	} {
 		out, err := d.try(command)
 		if err != nil {
@@ -79,7 +80,8 @@ func recordData(t *testing.T, r release) {
 		"service create media.shop --publish 20000-20099:30000-30099/udp",
 		"policy create build.shop --egress --for role=build --allow example.org:443 --allow lookup:example.net --allow network:vault,role=db --keep-open 1h",
 	})
-	d.outputs([]string{"service create near.shop --prefer-local"}) // of format 6
+	d.outputs([]string{"service create near.shop --prefer-local"})                                    // of format 6
+	d.outputs([]string{"service create six.shop --publish [::]:8063:80 --session-affinity ClientIP"}) // of format 7
 	key := strings.TrimSpace(d.run("sandbox key running"))
 	d.stop()
 	check(t, netns.Delete(key)) // as a reboot does
