@@ -157,7 +157,11 @@ func TestPoliciesByNetwork(t *testing.T) {
 	host := p.network.Subnets4[0].Gateway.Addr()
 	published := func(reached bool) {
 		t.Helper()
-		if answer, err := kerneltest.Ask(p.all["web"].Namespace(), "tcp", netip.AddrPortFrom(host, 8080).String(), unanswered); (err == nil) != reached {
+		limit := unanswered
+		if reached {
+			limit = kerneltest.Limit
+		}
+		if answer, err := kerneltest.Ask(p.all["web"].Namespace(), "tcp", netip.AddrPortFrom(host, 8080).String(), limit); (err == nil) != reached {
 			t.Errorf("the published port: got %q, %v; want reached: %v", answer, err, reached)
 		}
 	}

@@ -59,7 +59,7 @@ func TestNodes(t *testing.T) {
 				if got != want {
 					t.Errorf("%v: got %s, want %s", step.hosts, got, want)
 				}
-			case <-time.After(10 * time.Second):
+			case <-time.After(30 * time.Second):
 				t.Fatalf("%v: %s does not come", step.hosts, want)
 			}
 		}

@@ -32,7 +32,7 @@ func Example() {
 	var err error
 	must(server.InvokeFunc(func() { listener, err = net.Listen("tcp", "10.0.0.1:80") }))
 	must(err)
-	must(client.InvokeFunc(func() { conn, err = net.DialTimeout("tcp", "10.0.0.1:80", 10*time.Second) }))
+	must(client.InvokeFunc(func() { conn, err = net.DialTimeout("tcp", "10.0.0.1:80", time.Minute) }))
 	must(err)
 	must(errors.Join(conn.Close(), listener.Close(), client.Destroy(), server.Destroy()))
 }

@@ -122,7 +122,7 @@ func startProgram(t *testing.T, program string, args []string) (*exec.Cmd, strin
 		t.Fatal(err)
 	}
 	defer func() { _ = read.Close() }()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	t.Cleanup(cancel)
 	command := exec.CommandContext(ctx, program, args...)
 	command.ExtraFiles = []*os.File{write}

@@ -218,7 +218,7 @@ func TestExplainedAsItIs(t *testing.T) {
 						return got == want || (got.arrives && want.arrives && want.source == "" && q.from == "outside")
 					}
 					if !fits() {
-						got = st.try(q, protocol, 4*time.Second)
+						got = st.try(q, protocol, kerneltest.Limit)
 					}
 					mu.Lock()
 					defer mu.Unlock()

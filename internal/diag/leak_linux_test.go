@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/diag/bundle"
 	"github.com/docker/libnetwork/internal/diag/doctor"
 	"github.com/docker/libnetwork/internal/diag/why"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // Whoever asks often must not fill the process with goroutines and descriptors.
@@ -33,7 +34,7 @@ func TestNothingIsLeftOpen(t *testing.T) {
 	for range 5 {
 		all()
 	}
-	for deadline := time.Now().Add(5 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(kerneltest.Limit); ; time.Sleep(10 * time.Millisecond) {
 		g, d := count()
 		if g <= goroutines && d <= descriptors {
 			return

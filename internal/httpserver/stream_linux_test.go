@@ -85,7 +85,7 @@ func (f *follower) stop() {
 func (f *follower) take(t *testing.T, count int) []httpapi.Event {
 	t.Helper()
 	var got []httpapi.Event
-	limit := time.After(20 * time.Second)
+	limit := time.After(kerneltest.Limit)
 	for len(got) < count {
 		select {
 		case event, more := <-f.events:
@@ -244,7 +244,7 @@ func TestDeafClientsSlowNobody(t *testing.T) {
 	if err := d.handler.Close(); err != nil {
 		t.Error(err)
 	}
-	waitFor(t, "the reader's stream ends", 5*time.Second, func() bool {
+	waitFor(t, "the reader's stream ends", kerneltest.Limit, func() bool {
 		select {
 		case _, more := <-reader.events:
 			return !more
@@ -255,6 +255,6 @@ func TestDeafClientsSlowNobody(t *testing.T) {
 	if reader.err != nil {
 		t.Errorf("the reader's stream was cut: %v", reader.err)
 	}
-	waitFor(t, "the streams of deaf clients end", 5*time.Second, func() bool { return blockedStreams() == 0 })
+	waitFor(t, "the streams of deaf clients end", kerneltest.Limit, func() bool { return blockedStreams() == 0 })
 	t.Logf("all streams ended %s after Close", time.Since(start))
 }

@@ -20,10 +20,10 @@ const folderOfRoot = "LIBNETWORK_TEST_PLUGINS_OF_ROOT"
 // A process without root that may not connect to a plugin gets an error at once.
 func TestNoPermission(t *testing.T) {
 	if folder := os.Getenv(folderOfRoot); folder != "" {
-		r := plugin.New(plugin.Options{SocketFolders: []string{folder}})
+		r := plugin.New(plugin.Options{SocketFolders: []string{folder}, RetryFor: 2 * longLimit})
 		defer r.Close() //nolint:errcheck // it returns none
 		start := time.Now()
-		if _, err := r.Get(t.Context(), "p", "NetworkDriver"); !errors.Is(err, cnm.Forbidden) || time.Since(start) > 10*time.Second {
+		if _, err := r.Get(t.Context(), "p", "NetworkDriver"); !errors.Is(err, cnm.Forbidden) || time.Since(start) > longLimit {
 			t.Errorf("after %s: error %v", time.Since(start), err)
 		}
 		return

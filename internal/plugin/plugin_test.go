@@ -24,7 +24,7 @@ import (
 // machine.
 const (
 	shortLimit = time.Second
-	longLimit  = 20 * time.Second
+	longLimit  = 30 * time.Second
 )
 
 func registry(t *testing.T, p *plugintest.Plugin) *plugin.Registry {

@@ -76,7 +76,7 @@ func TestFlood(t *testing.T) {
 			}
 			for _, asked := range []string{"tcp", "udp"} {
 				for _, at := range []string{"127.0.0.1:81", "[::1]:81"} {
-					if answer, err := kerneltest.Ask(f.path, asked, at, 10*time.Second); err != nil {
+					if answer, err := kerneltest.Ask(f.path, asked, at, kerneltest.Limit); err != nil {
 						t.Errorf("%s to %s, with a flood by %s to %s: %q, %v", asked, at, network, host, answer, err)
 					}
 				}

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -192,12 +191,12 @@ func thefts() []attempt {
 			// Errors that come back for these have their text in them.
 			before, after := strings.ToUpper(text)+" BEFORE", strings.ToUpper(text)+" AFTER"
 			deceived.say(t, 0, to, before)
-			if !eventually(5*time.Second, func() bool { return s.victim.tap.Saw(before) }) {
+			if !eventually(kerneltest.Limit, func() bool { return s.victim.tap.Saw(before) }) {
 				t.Errorf("%s: the victim does not get what it is sent", text)
 			}
 			claim(s, thief, deceived, v6)
 			thief.datagram(deceived.tap.MAC, port(thief.address(v6), 4000), port(deceived.address(v6), 4000), after)
-			if !eventually(5*time.Second, func() bool { return deceived.tap.Saw(after) }) {
+			if !eventually(kerneltest.Limit, func() bool { return deceived.tap.Saw(after) }) {
 				t.Errorf("%s: what the thief sends honestly does not arrive", text)
 			}
 			deceived.say(t, 0, to, text)

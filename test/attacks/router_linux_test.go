@@ -69,7 +69,7 @@ func TestFalseRouter(t *testing.T) {
 			}
 			evil, victim := join(t, c, n, "evil", unchecked), join(t, c, n, "victim", nil)
 			attacker, seen := kerneltest.NewTap(t, evil, "eth0"), kerneltest.NewTap(t, victim, "eth0")
-			if !eventually(5*time.Second, func() bool { advertise(attacker); return seen.Saw(string(falsePrefix.Addr().AsSlice())) }) {
+			if !eventually(kerneltest.Limit, func() bool { advertise(attacker); return seen.Saw(string(falsePrefix.Addr().AsSlice())) }) {
 				t.Fatal("the advertisement does not arrive")
 			}
 			// The kernel takes an address while it reads the packet, which it hands out first.
@@ -81,7 +81,7 @@ func TestFalseRouter(t *testing.T) {
 			}
 			// A link that listens to routers shows that the advertisement is one.
 			believe(t, victim)
-			if !eventually(5*time.Second, func() bool { advertise(attacker); return believes(t, victim) }) {
+			if !eventually(kerneltest.Limit, func() bool { advertise(attacker); return believes(t, victim) }) {
 				t.Error("a link that believes routers takes nothing from the advertisement: the test shows nothing")
 			}
 		})

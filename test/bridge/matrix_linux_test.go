@@ -207,7 +207,9 @@ func (st *stage) play(want []string) []string {
 		group.Wait()
 	}
 	try(500 * time.Millisecond)
-	if !slices.Equal(results, want) {
+	if len(results) == len(want) {
+		try(kerneltest.Limit)
+	} else { // a new table, for which all silent probes wait
 		try(4 * time.Second) // the first packet of TCP is repeated after 1 s and 3 s
 	}
 	return results

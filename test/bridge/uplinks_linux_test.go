@@ -49,7 +49,7 @@ func TestSegmentOutsideOfTheWindow(t *testing.T) {
 			}
 			for _, way := range [][2]net.Conn{{server, client}, {client, server}} {
 				fixture.Must[int](t)(io.WriteString(way[0], "more"))
-				fixture.OK(t, way[1].SetReadDeadline(time.Now().Add(10*time.Second)))
+				fixture.OK(t, way[1].SetReadDeadline(time.Now().Add(kerneltest.Limit)))
 				buffer := make([]byte, len(name))
 				if _, err := io.ReadAtLeast(way[1], buffer, len("more")); err != nil {
 					t.Errorf("%s: after a segment outside of the window: %v", name, err)
@@ -66,7 +66,7 @@ func connection(t *testing.T, server, client, listen, dial string) (accepted, di
 	var listener net.Listener
 	fixture.OK(t, kerneltest.Do(server, func() (err error) { listener, err = net.Listen("tcp", listen); return err }))
 	defer listener.Close() //nolint:errcheck // it has done its work
-	fixture.OK(t, kerneltest.Do(client, func() (err error) { dialled, err = net.DialTimeout("tcp", dial, 10*time.Second); return err }))
+	fixture.OK(t, kerneltest.Do(client, func() (err error) { dialled, err = net.DialTimeout("tcp", dial, kerneltest.Limit); return err }))
 	accepted = fixture.Must[net.Conn](t)(listener.Accept())
 	t.Cleanup(func() { _, _ = accepted.Close(), dialled.Close() })
 	return accepted, dialled
@@ -98,7 +98,7 @@ func TestPublishedPortAnswersByTheUplinkAsked(t *testing.T) {
 			from := net.TCPAddr{IP: net.ParseIP(address[0])}
 			var answer []byte
 			err := kerneltest.Do(second, func() error {
-				dialer := net.Dialer{LocalAddr: &from, Timeout: 10 * time.Second}
+				dialer := net.Dialer{LocalAddr: &from, Timeout: kerneltest.Limit}
 				conn, err := dialer.Dial("tcp", netip.AddrPortFrom(netip.MustParseAddr(address[1]), 8080).String())
 				if err != nil {
 					return err

@@ -42,7 +42,7 @@ func TestFloodOfPublishedPorts(t *testing.T) {
 		t.Helper()
 		for _, network := range []string{"tcp", "udp"} {
 			for _, host := range []string{kerneltest.HostIPv4, kerneltest.HostIPv6} {
-				answer, err := kerneltest.Ask(from, network, net.JoinHostPort(host, port), 10*time.Second)
+				answer, err := kerneltest.Ask(from, network, net.JoinHostPort(host, port), kerneltest.Limit)
 				if err != nil || !strings.HasPrefix(answer, name) {
 					t.Errorf("%s port %s of %s: %q, %v", network, port, host, answer, err)
 				}

@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
@@ -69,7 +68,7 @@ func TestRootlessPorts(t *testing.T) {
 	want("dnet run -p 7000:80/udp -- true", "already allocated")
 	want("dnet run -p 8090:80/sctp -- true", "only TCP and UDP")
 	want("dnet run --service web --publish-service 8091:80 -- true", "rootless")
-	if _, err := kerneltest.Ask(l.Host, "tcp", "127.0.0.1:7000", 20*time.Second); err != nil {
+	if _, err := kerneltest.Ask(l.Host, "tcp", "127.0.0.1:7000", kerneltest.Limit); err != nil {
 		t.Errorf("the server at the machine's loopback: %v", err)
 	}
 }

@@ -224,7 +224,7 @@ func (s *securityScene) floodNames(t *testing.T) string {
 	}
 	conn := ask(t, s.dnet("sandbox", "key", "two"), "udp", "one.")
 	defer conn.Close() //nolint:errcheck // read only
-	if err := conn.SetReadDeadline(time.Now().Add(2 * time.Second)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(kerneltest.Limit)); err != nil {
 		t.Fatal(err)
 	}
 	if answer, err := conn.ReadMsg(); err != nil || len(answer.Answer) != 1 {

@@ -93,7 +93,7 @@ func TestFilesHoldNothingUp(t *testing.T) {
 	fixture.Run(t, s.Host, "nft", "flush", "ruleset")
 	begin := time.Now()
 	for !strings.Contains(fixture.Run(t, s.Host, "nft", "list", "ruleset"), "br-"+n.ID()[:12]) {
-		if time.Since(begin) > 20*time.Second {
+		if time.Since(begin) > kerneltest.Limit {
 			t.Fatal("the packet filter does not come back")
 		}
 	}

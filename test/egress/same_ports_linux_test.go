@@ -57,7 +57,7 @@ func TestVIPConnectionWithThePortsOfADirectOne(t *testing.T) {
 	}
 	s.wantOpen("beside a connection to the VIP", append(used, later...))
 	for _, one := range idle {
-		fixture.OK(t, one.second.SetReadDeadline(time.Now().Add(time.Second)))
+		fixture.OK(t, one.second.SetReadDeadline(time.Now().Add(kerneltest.Limit)))
 		if _, err := one.second.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("%s: got %v, and no reset; if the limit is gone, delete it from docs/limits.md", one.name, err)
 		}

@@ -272,7 +272,7 @@ func (s *site) wantWeb(namespace, address, name string) {
 	s.t.Helper()
 	var got string
 	var err error
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(kerneltest.Limit); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if got, err = get(namespace, address); err == nil && got == name {
 			return
 		}

@@ -45,7 +45,7 @@ func idleConnectionsLive(l *lab, idle time.Duration, names ...string) {
 	}
 	time.Sleep(idle)
 	for _, p := range pairs {
-		if err := errors.Join(pass(p.server, p.client, 11, 5*time.Second), pass(p.client, p.server, 11, 5*time.Second)); err != nil {
+		if err := errors.Join(pass(p.server, p.client, 11, kerneltest.Limit), pass(p.client, p.server, 11, kerneltest.Limit)); err != nil {
 			l.Errorf("%s, after %v: %v", p.name, idle, err)
 		}
 	}

@@ -133,7 +133,7 @@ func TestSignalsTakeBack(t *testing.T) {
 		listener, err := net.Listen("unix", path)
 		ok(t, err)
 		asked, looked := make(chan struct{}, 1), make(chan struct{}, 1)
-		slow := &http.Server{ReadHeaderTimeout: time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		slow := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPost {
 				_, _ = io.Copy(io.Discard, r.Body) // only then is the client's end noticed
 				asked <- struct{}{}
@@ -146,7 +146,7 @@ func TestSignalsTakeBack(t *testing.T) {
 		var group sync.WaitGroup
 		group.Go(func() { _ = slow.Serve(listener) })
 		f := newFirst(t, "box", `{"dnet.network":"web"}`)
-		command := exec.Command(program(t, "dnet-hook"), "attach", "-H", "unix://"+path)
+		command := exec.Command(program(t, "dnet-hook"), "attach", "--timeout", (2 * kerneltest.Limit).String(), "-H", "unix://"+path)
 		command.Stdin = strings.NewReader(f.state)
 		var said bytes.Buffer
 		command.Stderr = &said
@@ -155,7 +155,7 @@ func TestSignalsTakeBack(t *testing.T) {
 		start := time.Now()
 		ok(t, command.Process.Signal(signal))
 		err = command.Wait()
-		if command.ProcessState.ExitCode() != httpapi.ExitCode(cnm.Timeout) || strings.Count(said.String(), "\n") != 1 || len(looked) != 1 || time.Since(start) > 5*time.Second {
+		if command.ProcessState.ExitCode() != httpapi.ExitCode(cnm.Timeout) || strings.Count(said.String(), "\n") != 1 || len(looked) != 1 || time.Since(start) > kerneltest.Limit {
 			t.Errorf("%v: after %v %v, looked %d times: %s", signal, time.Since(start), err, len(looked), &said)
 		}
 		ok(t, slow.Close())

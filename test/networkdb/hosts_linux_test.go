@@ -245,20 +245,16 @@ func (m *machine) enter() {
 }
 
 // agree waits until every node that runs shows what all made, and returns how long it took.
-func (h *hosts) agree(limit time.Duration) time.Duration {
+func (h *hosts) agree() time.Duration {
 	h.t.Helper()
-	begin := time.Now()
-	for {
-		what := h.difference()
-		took := time.Since(begin)
-		if what == "" {
+	var difference string
+	for took := range kerneltest.Poll(kerneltest.Limit) {
+		if difference = h.difference(); difference == "" {
 			return took
 		}
-		if took > limit {
-			h.t.Fatalf("after %s: %s", limit, what)
-		}
-		time.Sleep(20 * time.Millisecond)
 	}
+	h.t.Fatalf("after %s: %s", kerneltest.Limit, difference)
+	return 0
 }
 
 func (h *hosts) difference() string {

@@ -69,7 +69,7 @@ func beNode(text string, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Handler: diagnostic.Handler(db), ReadHeaderTimeout: 5 * time.Second}
+	server := &http.Server{Handler: diagnostic.Handler(db), ReadHeaderTimeout: time.Minute}
 	go server.Serve(listener) //nolint:errcheck // ends with the process
 	defer server.Close()      //nolint:errcheck // so does this
 	if _, err := fmt.Fprintln(out, "ready"); err != nil {

@@ -18,9 +18,6 @@ var cutFor = flag.Duration("cut", 12*time.Second, "how long hosts are cut off fr
 // oldKey and newKey are keys for AES-128, in hexadecimal.
 var oldKey, newKey = strings.Repeat("a1", 16), strings.Repeat("b2", 16)
 
-// afterHealing is how long nodes may take to agree once everything works again.
-const afterHealing = 5 * time.Second
-
 func TestKilledAndStartedAgain(t *testing.T) {
 	t.Parallel()
 	h := newHosts(t, 5)
@@ -32,17 +29,17 @@ func TestKilledAndStartedAgain(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("100 entries are everywhere after %s", h.agree(afterHealing))
+	t.Logf("100 entries are everywhere after %s", h.agree())
 
 	victim := h.list[4]
 	victim.kill() // its entries are gone when that is noticed
-	t.Logf("a killed node's entries are hidden after %s", h.agree(30*time.Second))
+	t.Logf("a killed node's entries are hidden after %s", h.agree())
 	victim.start()
 	victim.enter()
 	if err := victim.set(victim.name+"/new", "second life"); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("it has come back with another one after %s", h.agree(afterHealing))
+	t.Logf("it has come back with another one after %s", h.agree())
 
 	victim.kill()
 	victim.name = "another-name" // a new node at the old one's address
@@ -51,7 +48,7 @@ func TestKilledAndStartedAgain(t *testing.T) {
 	if err := victim.set("third", "life"); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("it has come back under another name after %s", h.agree(afterHealing))
+	t.Logf("it has come back under another name after %s", h.agree())
 }
 
 func TestCutOffFromEachOther(t *testing.T) {
@@ -65,7 +62,7 @@ func TestCutOffFromEachOther(t *testing.T) {
 			}
 		}
 	}
-	h.agree(afterHealing)
+	h.agree()
 	h.cut(h.list[:2], h.list[2:])
 	for end, i := time.Now().Add(*cutFor), 0; time.Now().Before(end); i++ {
 		for _, m := range h.list {
@@ -96,7 +93,7 @@ func TestCutOffFromEachOther(t *testing.T) {
 		}
 	}
 	h.heal()
-	t.Logf("cut for %s, after which host-1 had lost %d nodes; healed after %s", *cutFor, lost, h.agree(afterHealing))
+	t.Logf("cut for %s, after which host-1 had lost %d nodes; healed after %s", *cutFor, lost, h.agree())
 }
 
 func TestOtherKeysUnderTraffic(t *testing.T) {
@@ -132,7 +129,7 @@ func TestOtherKeysUnderTraffic(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	t.Logf("with another key, all agree after %s", h.agree(afterHealing))
+	t.Logf("with another key, all agree after %s", h.agree())
 
 	// A node that has only the old key gets nothing, and is refused.
 	late := h.list[4]

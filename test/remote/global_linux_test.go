@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 	"github.com/docker/libnetwork/test/storeserver"
 )
@@ -103,7 +104,7 @@ func TestStoreAway(t *testing.T) {
 			t.Errorf("%s while the store is away: %v", what, err)
 		}
 	}
-	if took := time.Since(start); took > 10*time.Second {
+	if took := time.Since(start); took > kerneltest.Limit {
 		t.Errorf("refused after %s", took)
 	}
 	sbThird, epThird := fixture.Place(t, b, there, "third")

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -163,7 +164,11 @@ func TestPluginFailures(t *testing.T) {
 			m := fixture.NewMaker(t, s)
 			fixture.Run(t, s.Host, "ip", "link", "add", "wan0", "type", "veth", "peer", "wan1")
 			fixture.Run(t, s.Host, "ip", "address", "add", "203.0.113.1/24", "dev", "wan0")
-			c := s.Open(t, m.Option())
+			timeout := kerneltest.Limit
+			if test.kind == cnm.Timeout {
+				timeout = 2 * time.Second
+			}
+			c := s.Open(t, m.OptionWithin(timeout))
 			n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("maker", "web", ""))
 			ep := fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("one"))
 			sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("one"))

@@ -211,7 +211,7 @@ func TestBounds(t *testing.T) {
 		all.Go(func() { ask(t, http.MethodGet, url+"/why?from=a&to=b&port=80") })
 	}
 	asked := func() int { return len(d.questions()) }
-	for end := time.Now().Add(10 * time.Second); asked() < atOnce && time.Now().Before(end); {
+	for end := time.Now().Add(30 * time.Second); asked() < atOnce && time.Now().Before(end); {
 		time.Sleep(time.Millisecond)
 	}
 	time.Sleep(50 * time.Millisecond) // for one too many to get there

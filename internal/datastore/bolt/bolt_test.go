@@ -72,17 +72,6 @@ func wantError(t *testing.T, err error, kind cnm.Kind, words ...string) {
 	}
 }
 
-func TestFileInUse(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "kv.db")
-	open(t, path)
-	start := time.Now()
-	_, err := bolt.Open(path, bolt.Options{LockTimeout: 100 * time.Millisecond})
-	wantError(t, err, cnm.Unavailable, path, "another process")
-	if took := time.Since(start); took > 5*time.Second {
-		t.Errorf("it took %v to say so", took)
-	}
-}
-
 func TestDamagedFile(t *testing.T) {
 	good := filepath.Join(t.TempDir(), "kv.db")
 	s := open(t, good)

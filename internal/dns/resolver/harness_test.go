@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/datagram"
 )
 
-const testTimeout = 10 * time.Second
+const testTimeout = 30 * time.Second
 
 // listen returns a socket and a listener on one free port of the loopback.
 func listen(t testing.TB) (net.PacketConn, net.Listener) {

@@ -28,7 +28,7 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 // shortLimit is for calls that never end; longLimit is for those that end, on a busy machine.
 const (
 	shortLimit = time.Second
-	longLimit  = 20 * time.Second
+	longLimit  = 30 * time.Second
 )
 
 // start runs a plugin that says yes to everything, and a driver for it.

@@ -25,7 +25,7 @@ import (
 // shortLimit is for calls that never end; longLimit is for those that end, on a busy machine.
 const (
 	shortLimit = time.Second
-	longLimit  = 20 * time.Second
+	longLimit  = 30 * time.Second
 )
 
 // start runs a plugin with one pool and one address, and an address manager for it.

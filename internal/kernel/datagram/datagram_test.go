@@ -73,7 +73,7 @@ func ask(t *testing.T, address string, client int) {
 		return
 	}
 	defer conn.Close() //nolint:errcheck // nothing was written
-	if err := conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
 		t.Error(err)
 	}
 	const questions = 20

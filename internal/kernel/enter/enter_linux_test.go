@@ -108,7 +108,7 @@ func TestSignalsAndHowTheyEnd(t *testing.T) {
 		if err != nil || code != want {
 			t.Errorf("%s: code %d, %v; want %d", script, code, err, want)
 		}
-		if time.Since(start) > 20*time.Second {
+		if time.Since(start) > kerneltest.Limit {
 			t.Errorf("%s: did not get the signal", script)
 		}
 	}

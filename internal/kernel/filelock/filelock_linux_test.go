@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 
 func acquire(t *testing.T, path string) *filelock.Lock {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	l, err := filelock.Acquire(ctx, path)
 	if err != nil {

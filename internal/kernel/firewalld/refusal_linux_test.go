@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/firewalld"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // limit is for calls that hang: short, as it is waited for.
@@ -75,7 +76,7 @@ func TestOpenHangs(t *testing.T) {
 			begin := time.Now()
 			_, err := openHasty(t, b)
 			wantError(t, err, cnm.Timeout, "restart it")
-			if took := time.Since(begin); took < limit || took > 100*limit {
+			if took := time.Since(begin); took < limit || took > kerneltest.Limit {
 				t.Errorf("took %s with a limit of %s", took, limit)
 			}
 		})

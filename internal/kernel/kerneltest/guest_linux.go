@@ -1,15 +1,8 @@
 package kerneltest
 
-import (
-	"os"
-	"slices"
-	"strings"
-	"testing"
-)
+import "testing"
 
 const (
-	// GuestMark is on the kernel command line of the virtual machines that test/guest starts.
-	GuestMark = "libnetwork.guest"
 	// NeedsGuest is the message that NeedGuest passes to t.Skip.
 	NeedsGuest = "changes the whole kernel: make long runs it in virtual machines"
 	// NeedsEveryKernel is the message that NeedEveryKernel passes to t.Skip.
@@ -34,9 +27,4 @@ func NeedEveryKernel(t testing.TB) {
 	if !inGuest() {
 		t.Skip(NeedsEveryKernel)
 	}
-}
-
-func inGuest() bool {
-	line, err := os.ReadFile("/proc/cmdline")
-	return err == nil && slices.Contains(strings.Fields(string(line)), GuestMark)
 }

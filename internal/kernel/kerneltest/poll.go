@@ -2,8 +2,28 @@ package kerneltest
 
 import (
 	"iter"
+	"os"
+	"slices"
+	"strings"
 	"time"
 )
+
+// GuestMark is on the kernel command line of the virtual machines that test/guest starts.
+const GuestMark = "libnetwork.guest"
+
+func inGuest() bool {
+	line, err := os.ReadFile("/proc/cmdline")
+	return err == nil && slices.Contains(strings.Fields(string(line)), GuestMark)
+}
+
+// Limit is the maximum time that a test waits for an expected event. Only a failing test waits that long, so the limit
+// can be generous enough for a busy machine. It is longer in the emulated guest VM, which is several times slower.
+var Limit = func() time.Duration {
+	if inGuest() {
+		return 150 * time.Second
+	}
+	return 30 * time.Second
+}()
 
 // Poll returns an iterator for retry loops, which yields the elapsed time until the limit has passed. The pauses
 // between iterations grow, because a tight loop that starts processes takes the CPU from the daemon that it is waiting

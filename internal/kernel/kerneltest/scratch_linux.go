@@ -76,15 +76,6 @@ func Snapshot(t testing.TB, host kernel.Host, namespaces ...string) string {
 	return Picture(parts)
 }
 
-// Limit is the maximum time that a test waits for an expected event. Only a failing test waits that long, so the limit
-// can be generous enough for a busy machine. It is longer in the emulated guest VM, which is several times slower.
-var Limit = func() time.Duration {
-	if inGuest() {
-		return 150 * time.Second
-	}
-	return 30 * time.Second
-}()
-
 // Ping pings the target from the namespace until it answers. It returns an error if there is no reply within [Limit].
 func Ping(namespace string, target netip.Addr) error { return PingWithin(namespace, target, Limit) }
 

@@ -63,7 +63,7 @@ func newFakeDaemonAt(t *testing.T, network string) *fakeDaemon {
 		t.Fatal(err)
 	}
 	d := &fakeDaemon{address: network + "://" + listener.Addr().String(), sandboxes: make(map[string]httpapi.Sandbox)}
-	server := &http.Server{Handler: d, ReadHeaderTimeout: time.Second}
+	server := &http.Server{Handler: d, ReadHeaderTimeout: time.Minute}
 	done := make(chan struct{})
 	go func() { defer close(done); _ = server.Serve(listener) }()
 	t.Cleanup(func() { _ = server.Close(); <-done })

@@ -165,7 +165,7 @@ func TestTwoNodes(t *testing.T) {
 	}
 	knows := func(a *gossip.Agent, want map[string]gossip.Endpoint) {
 		t.Helper()
-		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 			diff := cmp.Diff(want, a.Endpoints("web"), cmpopts.EquateComparable(netip.Addr{}), cmpopts.EquateEmpty())
 			if diff == "" {
 				return

@@ -12,7 +12,7 @@ import (
 )
 
 // soon is less than the time after which there is a notice without any change.
-const soon = 20 * time.Second
+const soon = 30 * time.Second
 
 func write(t *testing.T, path, content string) {
 	t.Helper()

@@ -45,7 +45,7 @@ func TestReadmePublishes(t *testing.T) {
 		t.Fatalf("%v: %s", err, complaints.String())
 	}
 	const page = "hello from the container"
-	server := &http.Server{ReadHeaderTimeout: time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(page))
 	})}
 	go func() { _ = server.Serve(listener) }()

@@ -120,7 +120,7 @@ func TestSweep(t *testing.T) {
 	}
 	s.restart()
 	ok(t, netns.Delete(dead))
-	for end := time.Now().Add(5 * time.Second); left(later) != "10.1.0.12"; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(kerneltest.Limit); left(later) != "10.1.0.12"; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("a new engine is left %s", left(later))
 		}

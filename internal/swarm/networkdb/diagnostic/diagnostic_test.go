@@ -114,7 +114,7 @@ func TestWatch(t *testing.T) {
 	if err := db.CreateEntry("t", "net", "before", []byte{0xff}); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, server.URL+"/watchtable?nid=net&tname=t", nil)
 	if err != nil {
