@@ -84,6 +84,9 @@ type ServiceMember struct {
 	Host string `json:"host,omitempty"`
 	// Addresses are the backend's own addresses.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
+	// NotListening is true for a Docker container without a health check that has not opened a port yet. It is failing while
+	// another backend listens, and otherwise ready.
+	NotListening bool `json:"not_listening,omitempty"`
 	Membership
 }
 

@@ -224,7 +224,7 @@ func named(v *View, networkID, id string, remote *RemoteEndpoints) *Named {
 	}
 	return &Named{
 		ID: id, Host: r.Node, Names: r.Names, Addresses: r.Addresses, Service: r.Service, ServiceOptions: r.ServiceOptions, Withheld: r.Withheld, Ended: r.Ended,
-		Down: !r.Service && remote.Down[r.Node], Lost: !r.Service && remote.Lost[r.Node], Listing: r.Listing,
+		Down: !r.Service && remote.Down[r.Node], Lost: !r.Service && remote.Lost[r.Node], Listing: r.Listing, NotListening: r.NotListening,
 	}
 }
 

@@ -211,7 +211,7 @@ func (r *Records) putHealth(c *Change, changes backendChanges) {
 		}
 	}
 	for _, p := range c.Sandboxes {
-		if p.Was != nil && p.Is != nil && (p.Was.Runtime.Health != p.Is.Runtime.Health || p.Was.Runtime.Stopping != p.Is.Runtime.Stopping) {
+		if p.Was != nil && p.Is != nil && !p.Was.Runtime.sameReadiness(&p.Is.Runtime) {
 			for id := range r.in[p.Is.ID] {
 				changes.endpoints[id] = true
 			}

@@ -22,6 +22,8 @@ const (
 	// BackendStopping is given only if no other reason applies. Hosts compare the text in each other's records; to
 	// those before release 0.6.0 it is a reason like any other.
 	BackendStopping = "it is stopping"
+	// BackendNotListening is given only in a service's status, and only while other backends get the connections.
+	BackendNotListening = "it does not listen yet"
 )
 
 // Named holds the data that DNS and load balancing need about a service, or about an endpoint in a sandbox, on any host.
@@ -38,6 +40,9 @@ type Named struct {
 	// Withheld holds, by service name, the reason why the endpoint is no ready backend of that service. These service names
 	// are omitted from Names.
 	Withheld map[string]string
+	// NotListening names the services without a health check for which the endpoint has no server socket yet. That only lowers
+	// its rank, so these names stay in Names.
+	NotListening []string
 	// Ended is true once the endpoint has finished draining. Service clients must then delete their conntrack entries
 	// for the endpoint.
 	Ended bool
@@ -54,7 +59,7 @@ type Named struct {
 func (n Named) Equal(o Named) bool {
 	return n.ID == o.ID && n.Host == o.Host && n.Service == o.Service && n.Ended == o.Ended && n.Down == o.Down && n.Bypassed == o.Bypassed && n.Lost == o.Lost &&
 		slices.Equal(n.Names, o.Names) && slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld) &&
-		n.Listing.Equal(o.Listing)
+		slices.Equal(n.NotListening, o.NotListening) && n.Listing.Equal(o.Listing)
 }
 
 // AllNames returns the names of a container or service, including those that are withheld from it. It may be nil.
@@ -91,6 +96,15 @@ type Backend struct {
 	Named
 	// Reason says why the backend is not ready. It is empty for a ready one.
 	Reason string
+	// Silent is true if the service is among the endpoint's NotListening.
+	Silent bool
+}
+
+// BackendOf is like n.ServedBy, and returns the member in its role as a backend.
+func BackendOf(n, member Named) (Backend, bool) {
+	is, reason := n.ServedBy(member)
+	silent := slices.ContainsFunc(n.Names, func(name string) bool { return slices.Contains(member.NotListening, name) })
+	return Backend{member, reason, silent}, is
 }
 
 // Names lists the connected endpoints and the services of one network.
@@ -114,8 +128,8 @@ func (all Names) Service(name string) Named {
 // Backends returns the backends of a service, ready or not, sorted by name.
 func (all Names) Backends(service Named) (out []Backend) {
 	for _, one := range all {
-		if is, reason := service.ServedBy(one); is {
-			out = append(out, Backend{one, reason})
+		if backend, is := BackendOf(service, one); is {
+			out = append(out, backend)
 		}
 	}
 	slices.SortFunc(out, func(a, b Backend) int { return compareNamed(a.Named, b.Named) })
@@ -159,6 +173,9 @@ func NamesOf(v *View, ep *Endpoint) (out Named, is bool) {
 		out.Names = append(out.Names, ep.Name)
 	}
 	for _, name := range ep.MemberOf() {
+		if sb.Runtime.NotListening && isUnchecked(v, ep, name) {
+			out.NotListening = append(out.NotListening, name)
+		}
 		reason := withheld(v, ep, sb, name)
 		if reason == "" {
 			out.Names = append(out.Names, name)
@@ -179,6 +196,12 @@ func NamesOf(v *View, ep *Endpoint) (out Named, is bool) {
 
 func serviceNames(service *Endpoint) []string {
 	return append([]string{service.Name}, service.MyAliases...)
+}
+
+// isUnchecked reports whether one of an endpoint's names is that of a service without a health check.
+func isUnchecked(v *View, ep *Endpoint, name string) bool {
+	check, exists := ServiceCheck(v, ep.NetworkID, name)
+	return check == "" && (exists || ep.Service == name)
 }
 
 // withheld returns the reason why the endpoint is no ready backend of the named service, or "" if it is one. It also returns

@@ -16,6 +16,10 @@ const (
 	Unranked Rank = iota
 	// RankHostDown is for a ready backend whose host answers no probes. The probes may be wrong.
 	RankHostDown
+	// RankSilentStopping and RankSilent are for backends that have not listened yet. Some never do, yet serve: they forward
+	// packets, or are only looked up by name.
+	RankSilentStopping
+	RankSilent
 	// RankStopping is for a healthy backend after its stop signal. It may serve until it is killed.
 	RankStopping
 	RankReady
@@ -25,12 +29,17 @@ const (
 
 // RankOf ranks a backend. preferLocal is the service's option, or false for DNS, which ignores it.
 func RankOf(b Backend, preferLocal bool) Rank {
+	stopping := b.Reason == BackendStopping && !b.Down
 	switch {
+	case b.Silent && b.Reason == "":
+		return RankSilent
+	case b.Silent && stopping:
+		return RankSilentStopping
 	case b.Reason == "" && preferLocal && b.Host == "":
 		return RankLocal
 	case b.Reason == "":
 		return RankReady
-	case b.Reason == BackendStopping && !b.Down:
+	case stopping:
 		return RankStopping
 	case b.Reason == BackendHostDown:
 		return RankHostDown
@@ -73,11 +82,11 @@ func TargetOf(b Backend, ipv4 bool) netip.Addr {
 
 // RankByName ranks a container for the DNS answers to one of its names, which may be a service's or a plain alias.
 func RankByName(container *Named, name string) Rank {
-	is, reason := Named{Names: []string{name}}.ServedBy(*container)
+	backend, is := BackendOf(Named{Names: []string{name}}, *container)
 	if !is {
 		return Unranked
 	}
-	return RankOf(Backend{*container, reason}, false)
+	return RankOf(backend, false)
 }
 
 // BestByName returns the highest [RankByName] of any container.

@@ -61,6 +61,8 @@ type RemoteEndpoint struct {
 	ServiceOptions
 	// Withheld holds, by service name, the reason why this endpoint is no ready backend of that service.
 	Withheld map[string]string `json:"withheld,omitempty"`
+	// NotListening is [Named.NotListening]. Hosts before 0.7.0 ignore it, and take the endpoint for ready.
+	NotListening []string `json:"notListening,omitempty"`
 	// Ended is true once a drain is over and the backend's open service connections must be closed.
 	Ended bool `json:"ended,omitempty"`
 	// Backend is true if the endpoint has aliases or belongs to a service. Other hosts must then detect quickly when
@@ -134,5 +136,5 @@ func (p *RemoteEndpoint) samePorts(o *RemoteEndpoint) bool {
 
 func (p *RemoteEndpoint) sameBackend(o *RemoteEndpoint) bool {
 	return p.Backend == o.Backend && p.MemberOf == o.MemberOf && maps.Equal(p.Withheld, o.Withheld) && p.Reached4 == o.Reached4 && p.Reached6 == o.Reached6 &&
-		p.OtherPolicies == o.OtherPolicies
+		p.OtherPolicies == o.OtherPolicies && slices.Equal(p.NotListening, o.NotListening)
 }

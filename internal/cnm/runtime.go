@@ -25,6 +25,8 @@ type Runtime struct {
 	Health string `json:"health,omitempty"`
 	// Stopping is true from the container's stop signal on.
 	Stopping bool `json:"stopping,omitempty"`
+	// NotListening is true for a new Docker backend without a health check, until it has a server socket.
+	NotListening bool `json:"notListening,omitempty"`
 	// Namespace is the path of the running container's network namespace. It is set for sandboxes whose interfaces the
 	// runtime moves and configures itself (kind Handover).
 	Namespace string `json:"namespace,omitempty"`
@@ -39,6 +41,10 @@ type Runtime struct {
 	Listing *Listing `json:"listing,omitempty"`
 	// Problem describes any failure to read or apply the runtime's data, with advice for the operator.
 	Problem string `json:"problem,omitempty"`
+}
+
+func (r *Runtime) sameReadiness(o *Runtime) bool {
+	return r.Health == o.Health && r.Stopping == o.Stopping && r.NotListening == o.NotListening
 }
 
 // Uplink is a container's interface on a bridge of its runtime.

@@ -253,7 +253,7 @@ func statusView(s engine.ServiceStatus) httpapi.ServiceStatus {
 	}
 	for _, m := range s.Members {
 		out.Members = append(out.Members, httpapi.ServiceMember{
-			Name: m.Names[0], ID: m.ID, Host: m.Host, Addresses: m.Addresses, Membership: membershipView(m),
+			Name: m.Names[0], ID: m.ID, Host: m.Host, Addresses: m.Addresses, NotListening: m.Silent, Membership: membershipView(m),
 		})
 	}
 	return out

@@ -69,6 +69,9 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 	keys, unread := f.fromImage(ctx, r, listed{ID: c.ID, ImageID: c.Image, Labels: c.Config.Labels})
 	d.Image = imageRecord(d.Labels, keys, unread == nil, f.DistrustImages)
 	f.readService(sb, c, &d, keys, unread)
+	if r == &f.docker {
+		f.checkListening(ctx, sb, c, &d)
+	}
 	if f.List {
 		d.list(f.Engine.View(), c, imageRecord(c.Config.Labels, keys, unread == nil, f.DistrustImages))
 	}
@@ -238,6 +241,9 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 		})
 		rename(members, sb.Runtime.Name, d.Name)
 		d.Stopping = sb.Runtime.Stopping // Docker still reports the container as running; see returnSurvivor
+		if sb.Runtime.ID != "" {
+			d.NotListening = sb.Runtime.NotListening // only pollListener clears it
+		}
 		d.Published = withLaterPorts(d.Published, before, sb.Runtime)
 		sb.Runtime = d.Runtime
 		for _, ep := range members {

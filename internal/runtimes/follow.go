@@ -105,6 +105,8 @@ type follower struct {
 	// awaitsUpgrade is the set of IDs of sandboxes that wait for a cluster upgrade. Their containers' labels use a
 	// feature that at least one host is too old to support.
 	awaitsUpgrade map[string]bool
+	// awaitsListener is the set of IDs of the sandboxes that pollListener runs for.
+	awaitsListener map[string]bool
 	// exitBy has the end of the stop timeout of each stopping container, by sandbox ID.
 	exitBy map[string]time.Time
 }
@@ -128,7 +130,7 @@ func Follow(ctx context.Context, o Options) {
 		podman:     runtime{api: api{dockerapi.OnDemand(o.Podman)}, name: "podman", advice: "run: systemctl enable --now podman.socket"},
 		containerd: runtime{api: api{dockerapi.OnDemand(o.Containerd.Socket)}, name: "containerd"},
 	}
-	f.dockerJoined = make(chan struct{}, 1)
+	f.dockerJoined, f.awaitsListener = make(chan struct{}, 1), make(map[string]bool)
 	defer f.docker.CloseIdle()
 	directory := filepath.Join(o.Engine.Inside().Config.DataDir, "image-labels")
 	f.docker.verdicts, f.podman.verdicts = verdicts(filepath.Join(directory, "docker")), verdicts(filepath.Join(directory, "podman"))
@@ -282,6 +284,9 @@ func (f *follower) update(ctx context.Context, r *runtime, sb *cnm.Sandbox, answ
 	err := f.describe(ctx, r, sb, answer)
 	if sb = f.Engine.View().Sandbox(sb.ID); sb != nil && sb.Runtime.Stopping {
 		f.awaitExit(ctx, sb, false) // the signal may have come before this process started
+	}
+	if sb != nil && sb.Runtime.NotListening {
+		f.awaitListener(ctx, sb.ID)
 	}
 	return err
 }

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/kernel/survey"
-	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
@@ -17,13 +15,9 @@ import (
 // Most servers close their port then, and exit when their requests are done. Docker has no state for that time, and reports
 // only the signal.
 
-const (
-	// survivorPause is the interval at which a container that has outlived its stop timeout is examined. It is also the
-	// time that Docker's SIGKILL gets to take effect.
-	survivorPause = time.Second
-	// firstEphemeralPort is the start of Linux's default ip_local_port_range.
-	firstEphemeralPort = 32768
-)
+// survivorPause is the interval at which a container that has outlived its stop timeout is examined. It is also the
+// time that Docker's SIGKILL gets to take effect.
+const survivorPause = time.Second
 
 // signalled handles a signal that Docker sent to a container at the given time. It does not block.
 func (f *follower) signalled(ctx context.Context, id string, signal int, at time.Time) {
@@ -77,7 +71,7 @@ func (f *follower) returnSurvivor(ctx context.Context, id string) {
 			}
 			continue
 		}
-		if !listens(ctx, sb) {
+		if anywhere, _ := listens(ctx, sb, nil); !anywhere {
 			continue
 		}
 		ask, cancel := context.WithTimeout(ctx, askTime)
@@ -114,13 +108,4 @@ func (f *follower) endStop(id string) (ended bool) {
 	}
 	delete(f.exitBy, id)
 	return true
-}
-
-// listens reports whether a container has a server socket that others can reach. It returns true if that cannot be
-// determined.
-func listens(ctx context.Context, sb *cnm.Sandbox) bool {
-	sockets, err := survey.Sockets(ctx, namespaceOf(sb))
-	return err != nil || slices.ContainsFunc(sockets, func(s survey.Port) bool {
-		return !s.Address.Addr().IsLoopback() && (s.Protocol == netstate.TCP || s.Address.Port() < firstEphemeralPort)
-	})
 }

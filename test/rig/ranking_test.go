@@ -21,8 +21,8 @@ import (
 
 // backendState is what a backend's runtime and its operator have said about it.
 type backendState struct {
-	health                               string
-	signalled, marked, disabled, drained bool
+	health                                       string
+	signalled, marked, disabled, drained, silent bool
 }
 
 func (s backendState) usable() bool   { return s.health == "" && !s.disabled && !s.drained }
@@ -60,7 +60,7 @@ func (l *rankLab) set(b *rig.Container, s backendState) {
 	ctx, h := l.T.Context(), b.Host
 	l.states[b] = s
 	must(l.Cluster, h.EditContainer(ctx, b.Sandbox, func(sb *engine.Sandbox, _ []*engine.Endpoint) {
-		sb.Runtime.Health, sb.Runtime.Stopping = s.health, s.signalled
+		sb.Runtime.Health, sb.Runtime.Stopping, sb.Runtime.NotListening = s.health, s.signalled, s.silent
 	}))
 	switch {
 	case s.drained:
@@ -87,7 +87,7 @@ func (l *rankLab) shuffle(random *rand.Rand) {
 		return nil
 	}))
 	unusable := []backendState{{health: "unhealthy"}, {health: "starting"}, {health: "paused"}, {disabled: true}, {drained: true}}
-	usable, stopping := random.Float64(), random.Float64()
+	usable, stopping, silent := random.Float64(), random.Float64(), random.Float64()
 	for _, b := range l.backends {
 		var s backendState
 		if random.Float64() > usable {
@@ -97,6 +97,7 @@ func (l *rankLab) shuffle(random *rand.Rand) {
 			s.signalled = random.IntN(2) == 0
 			s.marked = !s.signalled
 		}
+		s.silent = random.Float64() < silent
 		l.set(b, s)
 	}
 	l.Advance(2 * time.Second)
@@ -111,11 +112,14 @@ func (l *rankLab) shuffle(random *rand.Rand) {
 
 // expected returns the names of the backends that get a host's connections by the manual's rule, and the number of their tier.
 func (l *rankLab) expected(from *rig.Host, preferLocal, tryDown bool) (names []string, tier int) {
-	var tiers [4][]string
+	var tiers [6][]string
 	for _, b := range l.backends {
 		s, down := l.states[b], b.Host != from && (b.Host.Uplink.Cut() || from.Uplink.Cut())
 		ready := s.usable() && !s.stopping()
-		for i, is := range []bool{ready && preferLocal && b.Host == from, ready && !down, s.usable() && !down, ready && tryDown} {
+		listens := !s.silent && !down
+		for i, is := range []bool{
+			ready && listens && preferLocal && b.Host == from, ready && listens, s.usable() && listens, ready && !down, s.usable() && !down, ready && tryDown,
+		} {
 			if is {
 				tiers[i] = append(tiers[i], b.Endpoint.Name)
 			}
@@ -218,7 +222,7 @@ func TestAllFollowTheRanking(t *testing.T) {
 	random := rand.New(rand.NewPCG(kerneltest.Seed(t), 0))
 	rig.Run(t, 3, func(c *rig.Cluster) {
 		l, tiers := newRankLab(c), make(map[int]bool)
-		for round := 0; round < kerneltest.Count(15, 300) || len(tiers) < 5; round++ {
+		for round := 0; round < kerneltest.Count(15, 300) || len(tiers) < 7; round++ {
 			l.shuffle(random)
 			for _, client := range l.clients {
 				tiers[l.check(fmt.Sprint("in round ", round), client)] = true

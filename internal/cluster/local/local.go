@@ -122,7 +122,7 @@ func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote
 	if one, is := cnm.NamesOf(v, ep); is {
 		r.Backend, r.Rights = !one.Service && len(ep.MemberOf()) > 0, cnm.RightsOf(ep, sb)
 		r.Names, r.Addresses, r.Service, r.ServiceOptions, r.Withheld, r.Ended = one.Names, one.Addresses, one.Service, one.ServiceOptions, one.Withheld, one.Ended
-		r.Implied, r.Task, r.Listing = ep.Implied, ep.Task, one.Listing
+		r.Implied, r.Task, r.Listing, r.NotListening = ep.Implied, ep.Task, one.Listing, one.NotListening
 		if n.TunnelID != 0 && !one.Service {
 			r.MAC, r.Host, r.Bits = ep.MAC, v.Self().VTEP(n, h.Drivers.PlanOf(n).Encrypted), ep.IPv4.Bits()
 			r.Labels, r.Networks = cnm.LabelsOf(ep, sb), cnm.SharedNetworks(v, ep.SandboxID, n)

@@ -76,9 +76,11 @@ func AtVIP(v *cnm.View, networkID, service string, ipv4 bool) (what string, to n
 // chosenFor returns the words that follow "backends", to say why those of a rank get the connections.
 func chosenFor(rank cnm.Rank) string {
 	return map[cnm.Rank]string{
-		cnm.RankLocal:    " on this host, which it prefers",
-		cnm.RankStopping: " (stopping, but none is ready)",
-		cnm.RankHostDown: " (their hosts do not answer, but there are no others)",
+		cnm.RankLocal:          " on this host, which it prefers",
+		cnm.RankStopping:       " (stopping, but none is ready)",
+		cnm.RankSilent:         " (not listening yet, but no other is)",
+		cnm.RankSilentStopping: " (stopping and not listening, but there are no others)",
+		cnm.RankHostDown:       " (their hosts do not answer, but there are no others)",
 	}[rank]
 }
 

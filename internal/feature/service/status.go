@@ -23,6 +23,8 @@ type Member struct {
 	cnm.Named
 	// Reason says why the backend is not ready; empty if it is.
 	Reason string
+	// Silent is true if the backend does not listen yet. It still counts as ready while no other backend listens.
+	Silent bool
 	// Connections is the number of open connections to the backend. It is known only for backends on this host.
 	Connections int
 	// Until is the deadline of the backend's drain; zero if it is not draining.
@@ -108,8 +110,23 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 					m.Named, _ = cnm.NamesOf(v, ep)
 				}
 			}
-			_, m.Reason = s.ServedBy(m.Named)
-			m.Bypassed = m.Reason == cnm.BackendHostDown
+		}
+		s.setReasons()
+	}
+}
+
+// setReasons says of each backend why it is not ready.
+func (s Status) setReasons() {
+	best := cnm.Unranked
+	for i := range s.Members {
+		m := &s.Members[i]
+		backend, _ := cnm.BackendOf(s.Named, m.Named)
+		m.Reason, m.Silent, m.Bypassed = backend.Reason, backend.Silent, backend.Reason == cnm.BackendHostDown
+		best = max(best, cnm.RankOf(backend, false))
+	}
+	for i, m := range s.Members {
+		if m.Silent && m.Reason == "" && best > cnm.RankSilent {
+			s.Members[i].Reason = cnm.BackendNotListening
 		}
 	}
 }

@@ -66,6 +66,9 @@ func (c *Catalog) describe(k key) *container {
 		return nil
 	}
 	out := &container{key: k, listing: l, labels: make(map[string]string), state: stateRunning, health: healthOf(l, all), attachments: all}
+	if out.health == healthNone && c.awaited(all) {
+		out.health = healthStarting
+	}
 	if l.Health == statePaused {
 		out.state = statePaused
 	}

@@ -1,6 +1,10 @@
 package clusterapi
 
-import "github.com/docker/libnetwork/internal/cnm"
+import (
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
 
 // attachment is a container's endpoint on a cluster network.
 type attachment struct {
@@ -11,21 +15,23 @@ type attachment struct {
 // service is a service's name in a network.
 type service struct{ networkID, name string }
 
+type rankCounts [cnm.RankReady + 1]int
+
 // index groups the endpoints of all cluster networks by container, and ranks the backends among them.
 type index struct {
 	// directories holds the last version that was applied, by network ID.
 	directories map[string]cnm.Directory
 	// attached holds each container's endpoints, by endpoint ID.
 	attached map[key]map[string]attachment
-	// ready counts a service's ready backends. stopping holds the containers that take over from the last one, by endpoint ID.
-	ready    map[service]int
-	stopping map[service]map[string]key
+	// ranked counts a service's backends of each rank. lesser holds those that are not ready, but may take over, by endpoint ID.
+	ranked map[service]rankCounts
+	lesser map[service]map[string]key
 	// stale holds the containers that may look different since the last call of advance.
 	stale map[key]bool
 }
 
 func newIndex() index {
-	return index{attached: map[key]map[string]attachment{}, ready: map[service]int{}, stopping: map[service]map[string]key{}, stale: map[key]bool{}}
+	return index{attached: map[key]map[string]attachment{}, ranked: map[service]rankCounts{}, lesser: map[service]map[string]key{}, stale: map[key]bool{}}
 }
 
 // restart makes the next call of advance examine every endpoint.
@@ -84,20 +90,38 @@ func (x *index) rank(k key, a attachment, delta int) {
 	x.stale[k] = true
 	for _, name := range a.AllNames() {
 		s := service{a.network.ID, name}
-		switch rank := cnm.RankByName(a.Named, name); {
-		case rank == cnm.RankStopping && delta > 0:
-			put(x.stopping, s, a.ID, k)
-		case rank == cnm.RankStopping:
-			drop(x.stopping, s, a.ID)
-		case rank == cnm.RankReady:
-			if x.ready[s] += delta; x.ready[s] == 0 {
-				delete(x.ready, s)
-			}
-			for _, other := range x.stopping[s] {
+		rank, counts := cnm.RankByName(a.Named, name), x.ranked[s]
+		if rank == cnm.Unranked {
+			continue
+		}
+		counts[rank] += delta
+		if x.ranked[s] = counts; counts == (rankCounts{}) {
+			delete(x.ranked, s)
+		}
+		if rank < cnm.RankReady && delta > 0 {
+			put(x.lesser, s, a.ID, k)
+		} else {
+			drop(x.lesser, s, a.ID)
+		}
+		if counts[rank] == max(delta, 0) { // the first or the last of its rank
+			for _, other := range x.lesser[s] {
 				x.stale[other] = true
 			}
 		}
 	}
+}
+
+// chosen reports whether an endpoint has the best rank under one of its names.
+func (x *index) chosen(a attachment, name string) bool {
+	rank, counts := cnm.RankByName(a.Named, name), x.ranked[service{a.network.ID, name}]
+	return rank != cnm.Unranked && slices.Max(append(counts[rank+1:], 0)) == 0
+}
+
+// awaited reports whether a container does not listen yet, while another backend of one of its services does.
+func (x *index) awaited(all []attachment) bool {
+	return slices.ContainsFunc(all, func(a attachment) bool {
+		return slices.ContainsFunc(a.NotListening, func(name string) bool { return !x.chosen(a, name) })
+	})
 }
 
 // withdrawn reports whether a container is disabled, or is stopping and no longer has the best rank in any of its services.
@@ -109,7 +133,7 @@ func (x *index) withdrawn(all []attachment) bool {
 				return true
 			}
 			stopping = stopping || a.Listing.Stopping
-			needed = needed || (cnm.RankByName(a.Named, name) == cnm.RankStopping && x.ready[service{a.network.ID, name}] == 0)
+			needed = needed || x.chosen(a, name)
 		}
 	}
 	return stopping && !needed

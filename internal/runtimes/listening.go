@@ -1,0 +1,106 @@
+package runtimes
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+// This file follows a new Docker backend without a health check until it listens. Docker reports it as running from its
+// start, and its kernel refuses connections until the server has opened its port.
+
+const (
+	// firstEphemeralPort is the start of Linux's default ip_local_port_range.
+	firstEphemeralPort = 32768
+	// The kernel has no event for a new listener, so it is polled. The interval is a twentieth of the time waited so far, within
+	// these bounds: a server loses little time, and a worker that never listens costs little.
+	firstListenPause, maxListenPause = 20 * time.Millisecond, 10 * time.Second
+	// otherPortTime is how long a container that listens only on other ports, as for a debugger, gets to open a published one.
+	otherPortTime = 30 * time.Second
+)
+
+// listens reports whether a container has a server socket that others can reach, and whether one is at a target of the
+// given published ports. Without such ports any socket counts. Both results are true if they cannot be determined.
+func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (anywhere, published bool) {
+	sockets, err := survey.Sockets(ctx, namespaceOf(sb))
+	if err != nil || slices.ContainsFunc(ports, func(b cnm.PortBinding) bool { return netstate.Protocol(b.Protocol) == netstate.SCTP }) {
+		return true, true
+	}
+	for _, s := range sockets {
+		if s.Address.Addr().IsLoopback() {
+			continue
+		}
+		port := int(s.Address.Port())
+		isTarget := func(b cnm.PortBinding) bool {
+			return netstate.Protocol(b.Protocol) == s.Protocol && port >= int(b.Port) && port < int(b.Port)+b.Count()
+		}
+		if slices.ContainsFunc(ports, isTarget) {
+			return true, true
+		}
+		anywhere = anywhere || s.Protocol == netstate.TCP || port < firstEphemeralPort
+	}
+	return anywhere, anywhere && len(ports) == 0
+}
+
+// checkListening sets d.NotListening at the first description of a container.
+func (f *follower) checkListening(ctx context.Context, sb *cnm.Sandbox, c container, d *description) {
+	if sb.Runtime.ID != "" || c.State.Health.Status != "" {
+		return
+	}
+	isBackend := func(ep *cnm.Endpoint) bool {
+		named := cnm.Endpoint{NetworkID: ep.NetworkID, Service: ep.Service, MyAliases: slices.Concat(ep.MyAliases, d.attachments[ep.Name].Aliases)}
+		return f.Engine.View().IsBackend(&named)
+	}
+	if d.service.name != "" || slices.ContainsFunc(d.members, isBackend) {
+		_, published := listens(ctx, sb, d.service.ports)
+		d.NotListening = !published
+	}
+}
+
+// awaitListener clears a sandbox's Runtime.NotListening in the background, once its container listens.
+func (f *follower) awaitListener(ctx context.Context, id string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.awaitsListener[id] {
+		return
+	}
+	f.awaitsListener[id] = true
+	f.group.Go(func() {
+		f.pollListener(ctx, id)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		delete(f.awaitsListener, id)
+	})
+}
+
+func (f *follower) pollListener(ctx context.Context, id string) {
+	began, silent := time.Now(), time.Now() // silent is when it last had no server socket at all
+	for backoff.Sleep(ctx, min(max(time.Since(began)/20, firstListenPause), maxListenPause)) == nil {
+		v := f.Engine.View()
+		sb := v.Sandbox(id)
+		if sb == nil || !sb.Runtime.NotListening {
+			return
+		}
+		var ports []cnm.PortBinding
+		for _, ep := range v.Members(id) {
+			ports = append(ports, ep.IngressPorts...)
+		}
+		anywhere, published := listens(ctx, sb, ports)
+		if !anywhere {
+			silent = time.Now()
+		}
+		if (!published && time.Since(silent) < otherPortTime) || !hasNamespace(sb) { // one that has exited never listened
+			continue
+		}
+		err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.NotListening = false })
+		if err == nil || errors.Is(err, cnm.NotFound) {
+			return
+		}
+	}
+}
