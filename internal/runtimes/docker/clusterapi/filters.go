@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +24,8 @@ const (
 	filterLabel = "label"
 	// largestFilters bounds the work that one request can ask for, in bytes of its filters.
 	largestFilters = 4 << 10
+	// shortPattern is the compiled size that any regular expression may have: enough for a container's ID.
+	shortPattern = 128
 )
 
 // parseFilters reads a request's filters. As in Docker, each must hold for one of its values, but "label" for all.
@@ -92,9 +95,35 @@ func byWord[T any](word func(T) string, valid ...string) filter[T] {
 // byPattern is a filter whose values are regular expressions.
 func byPattern[T any](texts func(T) []string) filter[T] {
 	return func(value string) (func(T) bool, error) {
+		parsed, err := syntax.Parse(value, syntax.Perl)
+		if err != nil {
+			return nil, err
+		}
+		if compiledSize(parsed) > shortPattern+2*len(value) {
+			return nil, errors.New("the expression is too large once its repeats and character classes are written out")
+		}
 		pattern, err := regexp.Compile(value)
 		return func(one T) bool { return slices.ContainsFunc(texts(one), pattern.MatchString) }, err
 	}
+}
+
+// compiledSize estimates the size of an expression's program, in instructions and characters. A counted repeat is compiled
+// into copies, and the parser limits their number to 1,000.
+func compiledSize(re *syntax.Regexp) int {
+	size := max(1, len(re.Rune))
+	if re.Op == syntax.OpCharClass {
+		size = 1 + len(re.Rune)/16 // copies share the ranges, so only a Unicode class weighs much
+	}
+	if len(re.Sub) > 0 {
+		size = 0
+	}
+	for _, sub := range re.Sub {
+		size += compiledSize(sub)
+	}
+	if re.Op == syntax.OpRepeat {
+		size *= max(1, re.Min, re.Max)
+	}
+	return size + min(1, len(re.Sub))
 }
 
 // hasLabel matches KEY or KEY=VALUE.
