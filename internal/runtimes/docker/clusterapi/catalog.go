@@ -42,7 +42,8 @@ type Catalog struct {
 	// The rest belongs to update.
 	cluster *cnm.Cluster
 	// hosts holds the names of the hosts whose containers are shown, by ID. This host's ID is empty.
-	hosts map[string]string
+	hosts    map[string]string
+	replicas replicas
 	index
 }
 
@@ -60,7 +61,7 @@ type key struct{ host, id string }
 
 // New returns an empty catalog.
 func New(o Options) *Catalog {
-	c := &Catalog{options: o, changed: make(chan struct{}, 1), events: journal.New[event](remembered, noEvent+1), index: newIndex()}
+	c := &Catalog{options: o, changed: make(chan struct{}, 1), events: journal.New[event](remembered, noEvent+1), index: newIndex(), replicas: newReplicas()}
 	c.current.Store(&snapshot{lastEvent: noEvent})
 	return c
 }
@@ -100,8 +101,16 @@ func (c *Catalog) update(v *cnm.View, hostName string) {
 	}
 	next.hosts, next.networks = c.hosts, slices.DeleteFunc(v.Networks(), func(n *cnm.Network) bool { return n.Scope != cnm.Global })
 	var events []event
+	changed := make(map[key]*container)
 	for k := range c.advance(v, next.networks, c.admits) {
-		was, is := next.containers.Get(k), c.describe(k)
+		changed[k] = c.describe(k)
+	}
+	c.replicas.apply(changed)
+	for k, is := range changed {
+		was := next.containers.Get(k)
+		if was == is {
+			continue
+		}
 		events = append(events, eventsBetween(was, is)...)
 		next.containers = next.containers.Without(k)
 		if is != nil {

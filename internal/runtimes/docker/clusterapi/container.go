@@ -27,8 +27,10 @@ const (
 // container is one as the API shows it. It is immutable.
 type container struct {
 	key
-	listing       *cnm.Listing
-	labels        map[string]string
+	listing *cnm.Listing
+	labels  map[string]string
+	// routing holds those of the labels that Traefik reads.
+	routing       map[string]string
 	state, health string
 	// attachments has one endpoint for each network, sorted by the network's name.
 	attachments []attachment
@@ -78,7 +80,7 @@ func (c *Catalog) describe(k key) *container {
 			delete(out.labels, inherited)
 		}
 	}
-	out.labels[labelHost] = c.hosts[k.host]
+	out.labels[labelHost], out.routing = c.hosts[k.host], routingOf(out.labels)
 	return out
 }
 

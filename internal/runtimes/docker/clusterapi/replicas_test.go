@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"net/url"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -41,4 +42,29 @@ func TestReplicaStartsUntilItListens(t *testing.T) {
 	l.wantServing("beside one that is stopping", "[{old}]")
 	l.putBackend("new", false, false)
 	l.wantServing("once it listens", "[{new}]")
+}
+
+func TestReplicasAgreeOnTheirRouters(t *testing.T) {
+	l := newLab(t, Options{})
+	put := func(id string, created int64, rule, health string, more ...string) {
+		labels := map[string]string{"com.docker.compose.project": "shop", "com.docker.compose.service": "web", "traefik.http.routers.shop.rule": rule, "version": id}
+		if more != nil {
+			labels[more[0]] = more[1]
+		}
+		l.put("a", "front", cnm.Listing{ID: id, Name: id, Created: time.Unix(created, 0), Checked: true, Health: health, Labels: labels})
+	}
+	put("a", 1, "old", "")
+	put("b", 2, "old", "")
+	put("c", 3, "new", healthStarting)
+	l.wantServing("while the new replica starts", "[{b} {a}]")
+	put("c", 3, "new", "")
+	l.wantServing("once it is healthy", "[{c}]")
+	put("c", 3, "new", healthUnhealthy)
+	l.wantServing("after it has failed", "[{b} {a}]")
+	put("c", 3, "new", "")
+	put("c", 3, "new", stateStopped)
+	l.wantServing("after it has stopped", "[{b} {a}]")
+	put("d", 4, "new", "", "com.docker.compose.oneoff", "True")
+	put("e", 5, "new", "", "com.docker.compose.project", "staging")
+	l.wantServing("beside containers that are no replicas", "[{e} {d} {b} {a}]")
 }
