@@ -60,6 +60,9 @@ func (e *Endpoint) checkFloating() error {
 	if len(FloatingAddresses(e.PortBindings)) > 0 {
 		return invalid("floating: applies only to the published ports of a service")
 	}
+	if e.PublishLocal && (e.Balanced || len(FloatingAddresses(e.IngressPorts)) > 0) {
+		return invalid("publish-local: applies only to a backend's ports, and not to floating addresses")
+	}
 	for _, address := range FloatingAddresses(e.IngressPorts) {
 		if !address.IsGlobalUnicast() {
 			return invalid("floating: the port needs a unicast address on a host's segment, such as 192.0.2.100:443:443")

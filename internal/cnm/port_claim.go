@@ -34,6 +34,9 @@ func (c PortClaim) Covers(protocol uint8, floating netip.Addr, port uint16) bool
 // and give a port to the first service by name, so the ports that the service waits for are hidden from them. Ranges
 // and floating addresses are never hidden, because other checks depend on their form.
 func (p *RemoteEndpoint) SetPorts(ep *Endpoint) {
+	if ep.PublishLocal {
+		return
+	}
 	p.IngressPorts, p.PortClaims = ep.IngressPorts, ep.PortClaims
 	waits := func(b PortBinding) bool {
 		return slices.ContainsFunc(ep.PortClaims, func(c PortClaim) bool { return c.Waiting && c.Covers(b.Protocol, netip.Addr{}, b.HostPort) })

@@ -205,6 +205,8 @@ type Endpoint struct {
 	// IngressPorts are the ports that all hosts publish for a service. They may be set on the service itself, or on one
 	// of its backends.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
+	// PublishLocal makes a backend's IngressPorts open only on its own host, for the backends there. Other hosts are not told of them.
+	PublishLocal bool `json:"publishLocal,omitempty"`
 	// PortClaims decide which service gets a port that several publish. The engine sets them.
 	PortClaims []PortClaim `json:"portClaims,omitempty"`
 	// ServiceOptions is used only if the endpoint is a service. The embedded Membership is used only if the endpoint is

@@ -216,9 +216,21 @@ func (s *Server) balancedView(n *engine.Network, one engine.ServiceStatus) httpa
 	return httpapi.BalancedService{
 		EndpointSummary: httpapi.EndpointSummary{Name: one.Names[0], ID: one.ID, Network: n.Name}, NetworkID: n.ID, Host: one.Host,
 		Aliases: one.Names[1:], Addresses: one.Addresses, HealthCheck: one.HealthCheck, ServiceStatus: statusView(one),
-		IngressPorts: mappings(s.engine.IngressPorts(n.ID, one.Names[0])), IngressHosts: one.IngressHosts, Floating: s.floatingOf(n.ID, one.Names[0]),
+		IngressPorts: mappings(s.engine.IngressPorts(n.ID, one.Names[0])), IngressHosts: s.ingressHosts(one), Floating: s.floatingOf(n.ID, one.Names[0]),
 		Warnings: s.portWarnings(n, one.Names[0]),
 	}
+}
+
+// ingressHosts returns the names of the hosts that publish a service's ports, as far as this host knows the ports.
+func (s *Server) ingressHosts(service engine.ServiceStatus) []string {
+	isLocal := func(m engine.ServiceMember) bool {
+		ep := s.engine.View().Endpoint(m.ID)
+		return ep != nil && ep.PublishLocal
+	}
+	if own, err := os.Hostname(); err == nil && slices.ContainsFunc(service.Members, isLocal) {
+		return []string{own}
+	}
+	return service.IngressHosts
 }
 
 // portWarnings describes the published ports that a service waits for, and what does not hold at them. The network may be nil.

@@ -44,6 +44,7 @@ func TestParseService(t *testing.T) {
 		"want true or false":    {labels: map[string]string{labelService: "web", labelPublish: "192.0.2.100:80:80", labelFloating: "yes"}},
 		labelPreferLocal:        {labels: map[string]string{labelService: "web", labelPreferLocal: "always"}},
 		"want ClientIP or None": {labels: map[string]string{labelService: "web", labelAffinity: "cookie"}},
+		"moves between hosts":   {labels: map[string]string{labelService: "web", labelPublish: "192.0.2.100:80:80", labelFloating: "true", labelPublishLocal: "true"}},
 		"has an address":        {labels: map[string]string{labelService: "web", labelPublish: "80:80", labelFloating: "true"}},
 		"comes from the image":  {map[string]string{labelService: "web", labelPublish: "22"}, map[string]string{labelPublish: "22"}},
 	} {
@@ -58,8 +59,8 @@ func TestGatewayEndpointIsNoBackend(t *testing.T) {
 		{Is: &cnm.Network{ID: "1", Name: cnm.GatewayNetwork}}, {Is: &cnm.Network{ID: "2", Name: "shop"}},
 	}})
 	gateway, own := &cnm.Endpoint{Name: "gateway_1", NetworkID: "1", Order: 1, Anonymous: true}, &cnm.Endpoint{Name: "nginx", NetworkID: "2", Order: 2}
-	service{name: "web", ports: []cnm.PortBinding{{Port: 80}}}.apply(v, []*cnm.Endpoint{gateway, own})
-	if gateway.Service != "" || own.Service != "web" || len(own.IngressPorts) != 1 {
+	service{name: "web", ports: []cnm.PortBinding{{Port: 80}}, local: true}.apply(v, []*cnm.Endpoint{gateway, own})
+	if gateway.Service != "" || own.Service != "web" || !own.PublishLocal || len(own.IngressPorts) != 1 {
 		t.Errorf("the gateway endpoint is in service %q, and the other in %q with the ports %v", gateway.Service, own.Service, own.IngressPorts)
 	}
 }

@@ -22,6 +22,8 @@ func isOneOff(labels map[string]string) bool { return labels[labelOneOff] == "Tr
 type service struct {
 	name  string
 	ports []cnm.PortBinding
+	// local keeps the ports on the container's host.
+	local bool
 	// options holds the labels that set options of the whole service.
 	options map[string]string
 }
@@ -102,6 +104,7 @@ func (s service) apply(v *cnm.View, members []*cnm.Endpoint) {
 	name, backends := s.backends(v, members)
 	ports := s.ports
 	for _, ep := range backends {
+		ep.PublishLocal = s.local && len(ports) > 0
 		ep.Service, ep.IngressPorts, ports = name, ports, nil
 	}
 }

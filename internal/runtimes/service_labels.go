@@ -19,6 +19,8 @@ const (
 	labelService = "dnet.service"
 	// labelPublish lists the service's published ports, separated by commas, in the syntax of --publish-service.
 	labelPublish = labelService + ".publish"
+	// labelPublishLocal keeps the ports of labelPublish on the container's own host, if its value is "true".
+	labelPublishLocal = labelService + ".publish-local"
 	// labelFloating is the container label that enables floating addresses. If its value is "true", the host addresses
 	// listed in labelPublish can move between hosts.
 	labelFloating = labelService + ".floating"
@@ -50,6 +52,12 @@ func serviceLabels() []serviceLabel {
 			floating, err := parseBool(text)
 			if err == nil {
 				s.ports, err = cnm.Float(s.ports, floating)
+			}
+			return err
+		}},
+		{key: labelPublishLocal, backend: func(s *service, text string) (err error) {
+			if s.local, err = parseBool(text); s.local && len(cnm.FloatingAddresses(s.ports)) > 0 {
+				return errors.New("a floating address moves between hosts; omit this label or " + labelFloating)
 			}
 			return err
 		}},

@@ -127,7 +127,11 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 		w.step(diag.PlaceHost, c.String(), "", "")
 	}
 	total := diag.ReadyBackends(a)
-	what := fmt.Sprintf("port %d is published on all hosts for service %q of network %q", w.port, a.Service, a.Network.Name)
+	where := "all hosts"
+	if a.Local {
+		where = "this host"
+	}
+	what := fmt.Sprintf("port %d is published on %s for service %q of network %q", w.port, where, a.Service, a.Network.Name)
 	switch {
 	case a.Network.Ingress:
 		w.unknown, w.next = true, "check on a manager that its tasks are running: "+shellcmd.Line("docker service ps", a.Service)

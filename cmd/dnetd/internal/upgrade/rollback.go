@@ -51,6 +51,10 @@ func CheckRollback(h Host) []httpapi.Finding {
 				name = sb.Called()
 			}
 			r.service(n, name, ep.IngressPorts, ep.ServiceOptions)
+			if ep.PublishLocal {
+				r.add(httpapi.LevelError, "recreate it without the label; dnet compose sets it for start-first",
+					`container %q has the label "dnet.service.publish-local", with which %s publishes its ports on all hosts, or not at all`, name, previous)
+			}
 		}
 		for _, ep := range h.Engine.Elsewhere(n.ID) {
 			r.service(n, cmp.Or(ep.Container, ep.Name), ep.IngressPorts, ep.ServiceOptions)

@@ -32,7 +32,10 @@ const (
 var record = flag.String("record", "", "write "+knownFile+" from this checkout of the previous release")
 
 // reported has a part of the finding for each thing that the previous release lacks.
-var reported = map[string]string{}
+var reported = map[string]string{
+	"field record.publishLocal": `error container "near" has the label "dnet.service.publish-local"`,
+	"label labelPublishLocal":   `"dnet.service.publish-local"`,
+}
 
 // harmless says why the others are not reported.
 var harmless = map[string]string{
@@ -135,6 +138,7 @@ func TestCheckRollback(t *testing.T) {
 	want("ok no setting or record")
 
 	// Use each thing of the table "reported" here.
+	create(engine.Endpoint{Name: "near", Service: "api", IngressPorts: ports, PublishLocal: true})
 	want(slices.Collect(maps.Values(reported))...)
 
 	failure = errors.New("unreadable")

@@ -172,7 +172,7 @@ func (f *Feature) updateClaims(ctx context.Context, _ string) (err error) {
 		s := &outcome.all[i]
 		for _, ep := range s.records {
 			claims := outcome.claims(s, ep.IngressPorts, now)
-			if ep.Balanced {
+			if ep.Balanced && !s.local { // all hosts would keep the port
 				claims = append(claims, f.keep(outcome, s, ep, now, expiry)...)
 			}
 			if !slices.Equal(claims, ep.PortClaims) {

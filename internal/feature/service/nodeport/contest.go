@@ -34,8 +34,8 @@ const (
 	unclaimed
 )
 
-// shared reports whether other hosts know the service.
-func (s *service) shared() bool { return s.network.Scope == cnm.Global }
+// shared reports whether other hosts know the service's ports.
+func (s *service) shared() bool { return s.network.Scope == cnm.Global && !s.local }
 
 func (s *service) String() string { return s.name + "." + s.network.Name }
 

@@ -254,6 +254,8 @@ type Answer struct {
 	NoLoopback bool
 	// PreferLocal is true if new connections go only to the backends in Own, because the service prefers them.
 	PreferLocal bool
+	// Local is true if only this host publishes the port, because its backends ask for that.
+	Local bool
 	// InRange is true if the port is published as part of a range. Backends need not listen on every port of a range.
 	InRange bool
 	// Conflicts lists the other services that wait for the port.
@@ -287,7 +289,7 @@ func (f *Feature) at(key portKey, address netip.Addr) (Answer, bool) {
 		return Answer{}, false
 	}
 	out, family := Answer{Network: p.network, Service: p.name, Port: p.port, Ready: make(map[string]int), Closed: p.closed, Addresses: p.addresses}, four
-	out.Conflicts = conflicts
+	out.Conflicts, out.Local = conflicts, p.local
 	if address.Is6() {
 		family = six
 	}

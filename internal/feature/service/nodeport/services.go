@@ -18,6 +18,8 @@ type service struct {
 	// names are the name and aliases that select the backends.
 	names    []string
 	affinity bool
+	// local is true if only records with PublishLocal publish the ports.
+	local bool
 	// claims are those of all the service's records, on any host.
 	claims []cnm.PortClaim
 	// records are this host's records of the service, and of the backends that publish its ports.
@@ -66,31 +68,32 @@ func PublishedPorts(endpoints []*cnm.Endpoint, places cnm.Remotes) map[string][]
 // declared returns the services of a network that publish or keep ports, without their backends.
 func declared(n *cnm.Network, endpoints []*cnm.Endpoint, places cnm.Remotes) (out []service) {
 	byName, own := make(map[string]*service), make(map[string]bool)
-	add := func(name string, ports []cnm.PortBinding, claims []cnm.PortClaim) {
+	add := func(name string, ports []cnm.PortBinding, claims []cnm.PortClaim, local bool) {
 		if len(ports)+len(claims) == 0 {
 			return
 		}
 		if byName[name] == nil {
-			byName[name] = &service{network: n, name: name}
+			byName[name] = &service{network: n, name: name, local: true}
 		}
 		if len(claims) == 0 { // an earlier release wrote the record
 			claims = claimsOn(ports, 0)
 		}
 		s := byName[name]
 		s.ports, s.claims = append(s.ports, ports...), append(s.claims, claims...)
+		s.local = s.local && (local || len(ports) == 0)
 	}
 	endpoints = slices.DeleteFunc(slices.Clone(endpoints), func(ep *cnm.Endpoint) bool { return !ep.Balanced && !declares(ep) })
 	for _, ep := range endpoints {
 		own[ep.ID] = true
-		add(serviceOf(ep), ep.IngressPorts, ep.PortClaims)
+		add(serviceOf(ep), ep.IngressPorts, ep.PortClaims, ep.PublishLocal)
 	}
 	for id, p := range places.All() {
 		switch {
 		case own[id]: // a service that is moving to or from this host
 		case p.Service:
-			add(p.Name, p.Ports(), p.PortClaims)
+			add(p.Name, p.Ports(), p.PortClaims, false)
 		default:
-			add(p.MemberOf, p.Ports(), p.PortClaims)
+			add(p.MemberOf, p.Ports(), p.PortClaims, false)
 		}
 	}
 	for _, ep := range endpoints {
@@ -100,6 +103,7 @@ func declared(n *cnm.Network, endpoints []*cnm.Endpoint, places cnm.Remotes) (ou
 	}
 	for _, s := range byName {
 		s.ports, s.claims = distinct(s.ports), distinct(s.claims)
+		s.local = s.local && len(s.ports) > 0
 		slices.SortFunc(s.ports, func(a, b cnm.PortBinding) int {
 			return cmp.Or(cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port), a.HostIP.Compare(b.HostIP))
 		})
@@ -140,6 +144,9 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 		}
 		s.names, s.hosts, s.affinity = called.Names, called.IngressHosts, called.Affinity
 		for _, backend := range all.Backends(called) {
+			if s.local && backend.Host != "" { // its host does not know the ports
+				continue
+			}
 			m := f.member(v, backend.Named, places.Get(backend.ID))
 			m.rank = cnm.RankOf(backend, called.PreferLocal)
 			s.members = append(s.members, m)
