@@ -93,7 +93,9 @@ func TestPackage(t *testing.T) {
 			"dnet", "dnetd", "dnet-store", "dnet-cni", "dnet-netavark", "teardown", "README.md", "LICENSE", "THIRD-PARTY-LICENSES",
 			"completions/_dnet", "man/dnet.8.gz", "systemd/dnet.socket",
 		})
-		if unit := output(t, exec.Command("tar", "-xOf", tarball, top+"/systemd/dnet.service")); !strings.Contains(unit, "\nExecStart=/usr/local/bin/dnetd\n") {
+		const install = `cd "$1"; tar -xf "$0"; DESTDIR=$1/root ./dnet-*/install; cd root/usr/local
+			bin/dnet --version | grep -Fw "$(cat "$1"/dnet-*/VERSION)"; test -x bin/dnetd; cat lib/systemd/system/dnet.service`
+		if unit := output(t, exec.Command("sh", "-ec", install, tarball, t.TempDir())); !strings.Contains(unit, "\nExecStart=/usr/local/bin/dnetd\n") {
 			t.Errorf("the unit does not start /usr/local/bin/dnetd:\n%s", unit)
 		}
 	})
