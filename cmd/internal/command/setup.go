@@ -50,7 +50,9 @@ func (a *app) setupDockerCommand() *cobra.Command {
 	f.bindRestart(cmd, "restart the daemon, and Docker with its containers, if their settings have changed")
 	cmd.Flags().StringVar(&dns, "dns", "", "host `address` at which all containers use the daemon's DNS server (default: that of docker0 before Docker 28)")
 	cmd.Flags().BoolVar(&f.NoDNS, "no-dns", false, "only remove that DNS server from Docker's settings")
+	cmd.Flags().StringVar(&f.SocketGroup, "socket-group", "", "also set socketgroup, so that this `group` can use dnet without root")
 	cmd.MarkFlagsMutuallyExclusive("dns", "no-dns", "undo")
+	cmd.MarkFlagsMutuallyExclusive("socket-group", "no-dns", "undo")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if dns != "" {
 			if f.DNS, err = netip.ParseAddr(dns); err != nil || !f.DNS.IsPrivate() {
@@ -134,11 +136,10 @@ func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, fail
 	if len(plan.Changes) == 0 {
 		a.notef("nothing to change\n")
 	}
-	if f.dryRun {
-		return nil
-	}
-	if err := plan.Apply(); err != nil {
-		return err
+	if !f.dryRun {
+		if err := plan.Apply(); err != nil {
+			return err
+		}
 	}
 	for _, words := range plan.Activate {
 		line := strings.Join(words, " ")
@@ -147,7 +148,7 @@ func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, fail
 			if out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput(); err != nil {
 				return fmt.Errorf("%s: %w: %s", line, err, strings.TrimSpace(string(out)))
 			}
-		} else if len(plan.Changes) > 0 {
+		} else if len(plan.Changes) > 0 || (f.dryRun && plan.AlwaysDue) {
 			a.notef("to take effect: %s\n", line)
 		}
 	}

@@ -28,6 +28,8 @@ type Plan struct {
 	// Activate lists the commands to run after the files are changed, such as restarts of services. Each command is a
 	// program name followed by its arguments.
 	Activate [][]string
+	// AlwaysDue is true if the commands of Activate are needed even without Changes.
+	AlwaysDue bool
 	// ServesDNS is true if Docker's containers send their DNS queries to the daemon through the host's firewall.
 	ServesDNS bool
 }

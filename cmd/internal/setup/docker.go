@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
@@ -28,6 +30,8 @@ type Options struct {
 	DNS netip.Addr
 	// NoDNS removes dnetd's DNS server from Docker's settings. When it is set, setup makes no other change.
 	NoDNS bool
+	// SocketGroup, unless empty, is the value for that setting of dnetd.
+	SocketGroup string
 	// DockerSocket is the path of Docker's API socket.
 	DockerSocket string
 }
@@ -68,7 +72,7 @@ func Docker(ctx context.Context, o Options) (*Plan, error) {
 }
 
 func planDocker(o Options, d dockerd, h host) (*Plan, error) {
-	s, path := &dockerSetup{Plan: &Plan{}, Options: o, dockerd: d, host: h}, filepath.Join(o.Root, d.configFile())
+	s, path := &dockerSetup{Plan: &Plan{AlwaysDue: true}, Options: o, dockerd: d, host: h}, filepath.Join(o.Root, d.configFile())
 	// The edits to Docker's daemon.json and to dnetd's configuration file each depend on the other file's content. So
 	// read daemon.json first, then edit dnetd's file, and edit daemon.json last.
 	if err := s.edit(path, func(text string) (string, error) { return text, s.read(text) }); err != nil {
@@ -145,6 +149,9 @@ func (s *dockerSetup) editConfig(text string) (string, error) {
 	if err := table.add("plugin", "dnet"); err != nil {
 		return "", err
 	}
+	if err := s.addSocketGroup(table); err != nil {
+		return "", err
+	}
 	s.legacy = s.usesLegacy(table)
 	if s.former != "" || (s.address == "" && s.wantsDNS()) {
 		if err := s.addDNS(table); err != nil {
@@ -153,6 +160,21 @@ func (s *dockerSetup) editConfig(text string) (string, error) {
 	}
 	_, err = readTable(table.String())
 	return table.String(), err
+}
+
+func (s *dockerSetup) addSocketGroup(table *table) error {
+	if s.SocketGroup == "" {
+		return nil
+	}
+	if has := table.value("socketgroup"); has != "" && has != s.SocketGroup {
+		return fmt.Errorf("socketgroup is already %q; change it there, or omit --socket-group", has)
+	}
+	if _, err := strconv.ParseUint(s.SocketGroup, 10, 31); err != nil && s.live() {
+		if _, err := user.LookupGroup(s.SocketGroup); err != nil { // the daemon would not start
+			return fmt.Errorf("socketgroup: there is no group %q; create it with groupadd", s.SocketGroup)
+		}
+	}
+	return table.add("socketgroup", s.SocketGroup)
 }
 
 func (s *dockerSetup) addDNS(table *table) error {
