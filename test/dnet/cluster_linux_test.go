@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -163,6 +164,11 @@ func TestClusterInTwoCommands(t *testing.T) {
 	}
 	if err != nil || asked < 10 {
 		t.Fatalf("init: %v: %s; %d names were asked for meanwhile", err, begun, asked)
+	}
+	if du, err := exec.Command("du", "-sm", string(one.membership().Data())).Output(); err != nil {
+		t.Error(err)
+	} else if mib, err := strconv.Atoi(strings.Fields(string(du))[0]); err != nil || mib > 32 {
+		t.Errorf("a new etcd member takes these MiB, want 32 at most: %s", du)
 	}
 	line := joinLine(t, begun)
 	if out := two.dnet(line...); !strings.Contains(out, "joined the cluster of host") || !strings.Contains(out, "192.0.2.2") {

@@ -43,6 +43,10 @@ const (
 	maxBackoff       = time.Second
 )
 
+// window is the size of HTTP/2's flow control windows, in bytes. Without a fixed size, gRPC follows each answer with a
+// ping that measures the path.
+const window = 1 << 20
+
 // Options configure the connection to the servers.
 type Options = remotestore.Options
 
@@ -76,6 +80,8 @@ type Store struct {
 	doubted bool
 	// failed is when a request last found its member unavailable.
 	failed time.Time
+	// served is when the member in use last answered a read, which like the idle check needs quorum.
+	served time.Time
 	// answered is true once any member has been chosen for its answer.
 	answered bool
 	free     []*slot
@@ -129,7 +135,7 @@ func (s *Store) newClient(endpoint string) (*clientv3.Client, error) {
 	waits.BaseDelay, waits.MaxDelay = 50*time.Millisecond, maxBackoff
 	dial := []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{
 		Backoff: waits, MinConnectTimeout: min(s.options.Timeout, connectTimeout),
-	}), grpc.WithChainUnaryInterceptor(failFast)}
+	}), grpc.WithChainUnaryInterceptor(failFast), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window)}
 	if s.options.Servers != nil { // the built-in etcd's members are never behind a web proxy
 		dial = append(dial, grpc.WithNoProxy())
 	}

@@ -185,6 +185,14 @@ func (s *Store) impatient(ctx context.Context) (context.Context, context.CancelF
 
 // judge notes the result of a request. If the member in use was unavailable, the next request starts a race.
 func (s *Store) judge(client *clientv3.Client, err error) {
+	if err == nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.clients[s.member] == client {
+			s.served = time.Now()
+		}
+		return
+	}
 	if client == nil || !errors.Is(err, cnm.Unavailable) {
 		return
 	}
@@ -210,6 +218,14 @@ func (s *Store) loginAgain(client *clientv3.Client, err error) {
 	}
 }
 
+// untilIdle returns how long the last answered read still makes the idle check needless. A member that hangs is thus
+// noticed no later than with a check at every interval.
+func (s *Store) untilIdle() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Until(s.served.Add(s.idleCheck))
+}
+
 // checkWhileIdle leaves a member that hangs although no request has noticed it. It runs until the store is closed.
 func (s *Store) checkWhileIdle() {
 	ctx, leave, err := s.gate.Enter(context.Background(), s.name)
@@ -217,7 +233,11 @@ func (s *Store) checkWhileIdle() {
 		return
 	}
 	defer leave()
-	for backoff.Sleep(ctx, s.idleCheck) == nil {
+	for wait := s.idleCheck; backoff.Sleep(ctx, wait) == nil; {
+		if wait = s.untilIdle(); wait > 0 {
+			continue
+		}
+		wait = s.idleCheck
 		if len(s.endpoints()) == 1 {
 			continue
 		}

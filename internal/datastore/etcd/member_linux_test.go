@@ -147,6 +147,20 @@ func TestOnlyTheFirstTimeoutIsShort(t *testing.T) {
 	}
 }
 
+func TestReadReplacesIdleCheck(t *testing.T) {
+	t.Parallel()
+	s := open(t, storeserver.Etcd(t, nil).Address, etcd.Options{})
+	s.SetIdleCheck(time.Hour)
+	before := s.UntilIdle()
+	err := s.View(t.Context(), func(tx cnm.Tx) error {
+		_, err := tx.Get("missing")
+		return err
+	})
+	if after := s.UntilIdle(); before > 0 || after <= 0 || after > time.Hour {
+		t.Errorf("the check is due in %s before a read, and in %s after it (%v)", before, after, err)
+	}
+}
+
 func TestIdleWatchLeavesStalledMember(t *testing.T) {
 	t.Parallel()
 	first, second, s := sickCluster(t)

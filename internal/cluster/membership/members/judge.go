@@ -51,6 +51,7 @@ func readGeneration(ctx context.Context, method string, request, reply any, conn
 func dialOptions(access membership.Access) []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithContextDialer(access.Dial), grpc.WithPerRPCCredentials(remotestore.Metadata(access.Metadata)), grpc.WithChainUnaryInterceptor(readGeneration),
+		grpc.WithStaticStreamWindowSize(1 << 20), grpc.WithStaticConnWindowSize(1 << 20), // or gRPC follows each answer with a ping
 	}
 }
 
