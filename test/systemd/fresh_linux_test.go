@@ -108,24 +108,24 @@ func (h *host) state(t *testing.T) []string {
 	return strings.Split(network+services, "\n")
 }
 
-// pasteReadme pastes the installation and, without a pause, the first example. Then it runs the Go program beside the daemon.
+// pasteReadme pastes the installation from source and, without a pause, the README's first example. Then it runs the Go program beside the daemon.
 func (h *host) pasteReadme(t *testing.T) {
 	h.Run(t, "apt-get update; apt-get install -y --no-install-recommends curl python3")
-	page, err := os.ReadFile("../../README.md")
-	check(t, err)
-	block := func(pattern string) string {
+	block := func(name, pattern string) string {
+		page, err := os.ReadFile("../../" + name)
+		check(t, err)
 		match := regexp.MustCompile("(?s)```" + pattern + "```").FindSubmatch(page)
 		if match == nil {
-			t.Fatalf("the README has no block like %q", pattern)
+			t.Fatalf("%s has no block like %q", name, pattern)
 		}
 		return string(match[1])
 	}
 	example := pages.Read(t, "../../README.md")[0]
-	example.Text = inCheckout + block(`\n(make install.*?)`) + example.Text
+	example.Text = inCheckout + block("docs/install.md", `\n(make install.*?)`) + example.Text
 	typist := pages.Typist{Run: func(_, script string) (string, error) { return h.tryWithin(30*time.Minute, script) }}
 	typist.Type(t, h.name, example)
 
-	h.write(t, "main.go", []byte(block(`go\n(.*?)`)))
+	h.write(t, "main.go", []byte(block("README.md", `go\n(.*?)`)))
 	h.build(t, `CGO_ENABLED=0 go build -trimpath -o /root/example /root/main.go
 		dnet network create shop
 		dnet run -d --network shop -p 127.0.0.1:8080:80 -- python3 -m http.server -d "$(mktemp -d)" 80

@@ -19,12 +19,14 @@ import (
 func (a *app) clusterCommand() *cobra.Command {
 	return group(&cobra.Command{
 		Use: "cluster", Short: "Create, join and manage a cluster of hosts",
-		Long: `The hosts of a cluster share networks, services and policies. Run "init" on the first host, then run
-the join command that it prints on each other host.`,
-		Example: `  host1$ dnet cluster init
+		Long: `The hosts of a cluster share networks, services and policies. "add" sets up other hosts over SSH.
+Without SSH, run "init" on the first host, and the join command that it prints on each other host.`,
+		Example: `  host1$ dnet cluster add --package bin host2 host3
+
+  host1$ dnet cluster init
   host2$ dnet cluster join 192.0.2.1:2386 dnet-1-...
   host1$ dnet network create --driver overlay app`,
-	}, a.clusterInitCommand(), a.clusterJoinCommand(), a.clusterTokenCommand(), a.clusterListCommand(), a.clusterTopCommand(), a.clusterLeaveCommand(), a.clusterRemoveCommand(),
+	}, a.clusterAddCommand(), a.clusterInitCommand(), a.clusterJoinCommand(), a.clusterTokenCommand(), a.clusterListCommand(), a.clusterTopCommand(), a.clusterLeaveCommand(), a.clusterRemoveCommand(),
 		a.clusterWaitCommand(), a.clusterRotateCommand(), a.clusterBackupCommand(), a.clusterRestoreCommand(), a.clusterRecoverCommand())
 }
 

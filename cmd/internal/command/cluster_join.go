@@ -2,6 +2,8 @@ package command
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"net/netip"
 	"strings"
 	"time"
@@ -68,6 +70,9 @@ ports 2386-2388 and UDP ports 4786-4787. To relay for hosts behind NAT, also ope
 	return cmd
 }
 
+// maxToken bounds the bytes read for a join token.
+const maxToken = 4096
+
 func (a *app) clusterJoinCommand() *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
@@ -75,7 +80,8 @@ func (a *app) clusterJoinCommand() *cobra.Command {
 		Long: `Join this host to a cluster. "dnet cluster init" and "dnet cluster token" print the full command.
 A host behind NAT joins the same way, and needs no open port. The command ends by testing the data
 path to the other hosts. A host that cannot reach its cluster, or has lost its credentials, can join
-it again without leaving, and keeps its containers.`,
+it again without leaving, and keeps its containers. If TOKEN is "-", it is read from the standard
+input, which keeps it out of the process list and sudo's log.`,
 		Example: "  dnet cluster join 192.0.2.1:2386 dnet-1-...",
 		Args:    exactly("HOST[:PORT]", "TOKEN"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
@@ -85,7 +91,13 @@ it again without leaving, and keeps its containers.`,
 		if err != nil {
 			return err
 		}
-		joined, err := c.JoinCluster(ctx, httpapi.ClusterJoin{Host: args[0], Token: args[1], Address: own, AddressName: name})
+		token := args[1]
+		if token == "-" {
+			if _, err := fmt.Fscan(io.LimitReader(a.Stdin, maxToken), &token); err != nil {
+				return invalid("token", "-", "the standard input has none")
+			}
+		}
+		joined, err := c.JoinCluster(ctx, httpapi.ClusterJoin{Host: args[0], Token: token, Address: own, AddressName: name})
 		if err != nil {
 			a.adviseFirewall(ctx, c)
 			return err

@@ -1,0 +1,186 @@
+// Package addhosts implements "dnet cluster add", which installs dnet on other hosts over SSH and joins them to this
+// host's cluster.
+//
+// A survey reads each host's state, a pure plan derives the steps from it, and only then does anything change. It keeps
+// no state of its own, and needs nothing from the daemon that a user's commands do not.
+package addhosts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// Options is a command line of "dnet cluster add", and its surroundings.
+type Options struct {
+	// Hosts are SSH destinations. Addresses are ADDRESS for this host, or HOST=ADDRESS.
+	Hosts, Addresses []string
+	// Package is a file or a directory, or empty.
+	Package string
+	DryRun  bool
+	// Version is that of this program.
+	Version string
+	Shell   Shell
+	// Dial connects to a TCP port of another host, and closes the connection.
+	Dial func(ctx context.Context, to netip.AddrPort) error
+	// Patience is how long new tunnels may take to carry traffic.
+	Patience time.Duration
+	// Confirm asks the user whether to go on, and returns an error if not.
+	Confirm func() error
+	// Printf prints the plan and the result, and Notef the progress.
+	Printf, Notef func(format string, args ...any)
+}
+
+// Run adds the hosts.
+func Run(ctx context.Context, o Options) error {
+	f, err := newFleet(o.Hosts, o.Addresses)
+	if err != nil {
+		return cnm.E("", cnm.Invalid, err)
+	}
+	packages, err := findPackages(o.Package)
+	if err != nil {
+		return cnm.E("--package", cnm.Invalid, err)
+	}
+	f.survey(ctx, o.Shell)
+	p := makePlan(f, o.Version, packages)
+	if len(p.refusals) > 0 {
+		return cnm.E("", cnm.Invalid, errors.Join(append(p.refusals, errors.New("nothing was changed; correct that, and run this command again"))...))
+	}
+	o.show(f, p)
+	if o.DryRun {
+		return nil
+	}
+	if slices.ContainsFunc(p.steps, func(s step) bool { return s.asks }) {
+		if err := o.Confirm(); err != nil {
+			return err
+		}
+	}
+	for _, s := range p.steps {
+		if err := o.do(ctx, s, p.addresses[s.host]); err != nil {
+			return cnm.E("", cnm.Unavailable, fmt.Errorf("%s: %w\nthe earlier steps are done; run this command again to go on", s.host.name, err))
+		}
+	}
+	return o.verify(ctx, f, p)
+}
+
+func newFleet(hosts, addresses []string) (*fleet, error) {
+	name, _ := os.Hostname() // only for messages
+	f := &fleet{here: &host{name: cmp.Or(name, "this host")}}
+	byName := map[string]*host{"": f.here}
+	for i, text := range hosts {
+		target, err := sshlogin.Parse(text)
+		if err != nil {
+			return nil, fmt.Errorf("host %d: %w", i+1, err)
+		}
+		h := &host{name: target.String(), target: target}
+		switch {
+		case target.Port == "" && sshlogin.IsHere(target.Host): // with a port it may be a virtual machine
+			h, f.here.user = f.here, target.User
+		case byName[text] != nil:
+			return nil, fmt.Errorf("%s is named twice", h.name)
+		default:
+			f.named = append(f.named, h)
+		}
+		byName[text], byName[target.Host] = h, cmp.Or(byName[target.Host], h)
+	}
+	if len(f.named) == 0 {
+		return nil, errors.New("name a host other than this one")
+	}
+	for _, text := range addresses {
+		name, address, found := strings.Cut(text, "=")
+		if !found {
+			name, address = "", text
+		}
+		h := byName[name]
+		if h == nil || address == "" || h.chosen != "" {
+			return nil, fmt.Errorf("--address %q: want ADDRESS for this host or HOST=ADDRESS for a named one, once for each", text)
+		}
+		h.chosen = address
+	}
+	return f, nil
+}
+
+// show prints the plan, host by host.
+func (o Options) show(f *fleet, p plan) {
+	for _, h := range slices.Concat(f.all(), f.others) {
+		steps := slices.DeleteFunc(slices.Clone(p.steps), func(s step) bool { return s.host != h })
+		if len(steps) > 0 {
+			o.Printf("%s:\n", h.name)
+		} else if !slices.Contains(f.others, h) {
+			o.Printf("%s: nothing to change\n", h.name)
+		}
+		for _, s := range steps {
+			o.Printf("  %s\n", s.text)
+		}
+	}
+	for _, note := range p.notes {
+		o.Notef("note: %s\n", note)
+	}
+}
+
+// do carries out a step on a host with that address.
+func (o Options) do(ctx context.Context, s step, address netip.Addr) error {
+	o.Notef("%s: %s\n", s.host.name, s.text)
+	var input io.Reader
+	if s.upload != "" {
+		sum, err := checksum(s.upload)
+		if err != nil {
+			return err
+		}
+		file, err := os.Open(s.upload)
+		if err != nil {
+			return err
+		}
+		defer file.Close() //nolint:errcheck // read only
+		s.script, input = "checksum="+sum+"\n"+s.script, file
+	}
+	if s.joins {
+		if err := o.checkPorts(ctx, address); err != nil {
+			return err
+		}
+		variables, err := o.invite(ctx)
+		if err != nil {
+			return err
+		}
+		s.script = variables + s.script
+	}
+	_, said, err := run(ctx, o.Shell, s.host.target, s.script, input)
+	if err != nil {
+		// dnet's error comes last, after advice that would open the firewall to everyone.
+		if _, own, found := strings.Cut("\n"+said, "\ndnet: "); found {
+			err = errors.New(lastLines(own))
+		}
+		return err
+	}
+	for line := range strings.Lines(said) {
+		if warning, is := strings.CutPrefix(strings.TrimSpace(line), "warning: "); is {
+			o.Notef("warning: %s: %s\n", s.host.name, warning)
+		}
+	}
+	return nil
+}
+
+// invite creates a join token, and returns it as shell variables. The token is left to expire, because revoking it
+// would also revoke those that the operator has issued.
+func (o Options) invite(ctx context.Context) (string, error) {
+	line, _, err := run(ctx, o.Shell, sshlogin.Target{}, "dnet cluster token --ttl 5m", nil)
+	if err != nil {
+		return "", fmt.Errorf("create a token: %w", err)
+	}
+	words := strings.Fields(strings.TrimPrefix(line, "dnet cluster join "))
+	if len(words) != 2 {
+		return "", errors.New("create a token: the join command cannot be read")
+	}
+	return "server=" + shellcmd.Word(words[0]) + " token=" + shellcmd.Word(words[1]) + "\n", nil
+}

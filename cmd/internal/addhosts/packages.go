@@ -1,0 +1,123 @@
+package addhosts
+
+import (
+	"cmp"
+	"crypto/sha256"
+	_ "embed" // for the scripts
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+//go:embed install.sh
+var installScript string //nolint:gochecknoglobals // embed needs a variable
+
+// The formats of packages.
+const (
+	deb     = "deb"
+	rpm     = "rpm"
+	tarball = "tar"
+)
+
+// packageFile is a package of dnet. Its version and architecture are empty if the file has been renamed.
+type packageFile struct{ path, format, version, architecture string }
+
+// release returns the release that a version is, or leads to.
+func release(version string) string {
+	number, _, _ := strings.Cut(version, "~")
+	return number
+}
+
+// goArchitecture translates the names of uname and rpm.
+func goArchitecture(name string) string {
+	return cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[name], name)
+}
+
+// parsePackage reads the name that scripts/package gives a file. The format is empty if the file is no package.
+func parsePackage(path string) packageFile {
+	for _, kind := range []struct{ format, name, suffix string }{
+		{deb, `libnetwork-dnet_(.+)_(\w+)`, `\.deb`},
+		{rpm, `libnetwork-dnet-([^-]+)(?:-\d+)?\.(\w+)`, `\.rpm`},
+		{tarball, `dnet-(.+)-linux-(\w+)`, `\.(?:tar|tar\.gz|tgz)`},
+	} {
+		if match := regexp.MustCompile(`^(?:` + kind.name + `|.*)` + kind.suffix + `$`).FindStringSubmatch(filepath.Base(path)); match != nil {
+			return packageFile{path: path, format: kind.format, version: match[1], architecture: goArchitecture(match[2])}
+		}
+	}
+	return packageFile{path: path}
+}
+
+// findPackages returns the packages that --package names: one file, or dnet's in a directory.
+func findPackages(path string) ([]packageFile, error) {
+	if path == "" {
+		return nil, nil
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if !info.IsDir() {
+		file := parsePackage(path)
+		if file.format == "" || !info.Mode().IsRegular() {
+			return nil, fmt.Errorf("%s: want a .deb, .rpm or .tar.gz file, or a directory of them", path)
+		}
+		return []packageFile{file}, nil
+	}
+	entries, err := os.ReadDir(path)
+	var out []packageFile
+	for _, entry := range entries {
+		if file := parsePackage(filepath.Join(path, entry.Name())); file.version != "" && !entry.IsDir() {
+			out = append(out, file)
+		}
+	}
+	if err == nil && len(out) == 0 {
+		err = fmt.Errorf("%s has no package of dnet; build one with: make deb", path)
+	}
+	return out, err
+}
+
+// pickPackage chooses a host's package: one in the host's own format before a tarball, and of several builds of the
+// release the one with exactly this version.
+func pickPackage(files []packageFile, version string, f facts) (packageFile, error) {
+	architecture, formats := goArchitecture(f.get("machine")), []string{f.get("format"), tarball}
+	if f.has("unfinished") {
+		formats = formats[:1] // only its package manager can finish that
+	}
+	build := "make " + cmp.Or(f.get("format"), deb) + " ARCHITECTURE=" + architecture // "make deb" builds the tarball too
+	if len(files) == 0 {
+		return packageFile{}, errors.New("dnet is not installed; name its package with --package, or build that with: " + build)
+	}
+	for _, format := range formats {
+		fitting := slices.DeleteFunc(slices.Clone(files), func(p packageFile) bool {
+			other := p.architecture != architecture || release(p.version) != release(version)
+			return p.format != format || (p.version != "" && other)
+		})
+		if i := slices.IndexFunc(fitting, func(p packageFile) bool { return p.version == version }); i >= 0 {
+			return fitting[i], nil
+		}
+		if len(fitting) > 1 {
+			return packageFile{}, fmt.Errorf("both %s and %s would fit; name one with --package", fitting[0].path, fitting[1].path)
+		} else if len(fitting) == 1 {
+			return fitting[0], nil
+		}
+	}
+	return packageFile{}, fmt.Errorf("--package has no %s of dnet %s for %s; build one with: %s",
+		strings.TrimPrefix(strings.Join(formats, " or "), " or "), release(version), architecture, build)
+}
+
+// checksum returns the SHA-256 of a file, by which a host recognises a transfer that was cut off.
+func checksum(path string) (string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close() //nolint:errcheck // read only
+	hash := sha256.New()
+	_, err = io.Copy(hash, file)
+	return fmt.Sprintf("%x", hash.Sum(nil)), err
+}

@@ -1,0 +1,296 @@
+package addhosts
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
+)
+
+// lab is a Shell whose hosts are directories. It runs the real scripts, with testdata/program.sh as every program that
+// could change a machine. This machine is host1, and the others are called server2 and so on.
+type lab struct {
+	t         *testing.T
+	directory string
+	out       bytes.Buffer
+	mu        sync.Mutex
+	// left, if positive, counts the scripts that may still start, apart from surveys. The last one's connection is cut.
+	left int
+	cut  bool
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// newLab has dnet and ufw on host1, firewalld on host2, and nothing on host3.
+func newLab(t *testing.T) *lab {
+	l := &lab{t: t, directory: t.TempDir()}
+	program, err := filepath.Abs("testdata/program.sh")
+	check(t, err)
+	check(t, os.Mkdir(l.path("bin"), 0o755))
+	for name := range strings.FieldsSeq("flock uname id ip stat getent groupadd usermod docker dpkg dpkg-query dpkg-deb systemctl ufw firewall-cmd dnet") {
+		check(t, os.Symlink(program, l.path("bin", name)))
+	}
+	for name := range strings.FieldsSeq("sed grep sort cat rm mktemp sha256sum") {
+		path, err := exec.LookPath(name)
+		check(t, err)
+		check(t, os.Symlink(path, l.path("bin", name)))
+	}
+	for name := range strings.FieldsSeq("host1/ufw host1/running host1/enabled host2/runtime host2/permanent changes") {
+		l.write(name, "")
+	}
+	for _, name := range []string{"host1", "host2", "host3"} {
+		check(t, os.MkdirAll(l.path(name, "run/systemd/system"), 0o755))
+		check(t, os.MkdirAll(l.path(name, "var/tmp"), 0o755))
+	}
+	l.write("host1/version", version+"\n")
+	l.write("packages/libnetwork-dnet_"+version+"_amd64.deb", version+"\n")
+	l.setReach(nil)
+	return l
+}
+
+func (l *lab) path(names ...string) string {
+	return filepath.Join(append([]string{l.directory}, names...)...)
+}
+
+func (l *lab) write(name, text string) {
+	check(l.t, os.MkdirAll(filepath.Dir(l.path(name)), 0o755))
+	check(l.t, os.WriteFile(l.path(name), []byte(text), 0o644))
+}
+
+func (l *lab) read(name string) string {
+	text, err := os.ReadFile(l.path(name))
+	check(l.t, err)
+	return string(text)
+}
+
+func (l *lab) setReach(lost func(from, to string) bool) {
+	text, err := json.Marshal(measurement(lost))
+	check(l.t, err)
+	l.write("reach", string(text)+"\n")
+}
+
+func (l *lab) Run(ctx context.Context, on sshlogin.Target, script string, input io.Reader) (stdout, stderr string, err error) {
+	name, user := strings.Replace(on.Host, "server", "host", 1), on.User
+	if name == "" {
+		name = "host1"
+	}
+	if user == "" {
+		user = "root"
+	}
+	l.mu.Lock()
+	dead := l.cut
+	if l.left > 0 && !strings.HasSuffix(script, surveyScript) {
+		l.left--
+		l.cut = l.left == 0
+	}
+	cut := l.cut
+	l.mu.Unlock()
+	if _, err := os.Stat(l.path(name)); dead || err != nil {
+		return "", "ssh: No route to host", errors.New("exit status 255")
+	}
+	if cut && input != nil {
+		input = io.LimitReader(input, 3)
+	}
+	script = strings.NewReplacer(" /run/", ` "$HOST"/run/`, ">/run/", `>"$HOST"/run/`, " /var/", ` "$HOST"/var/`, " /etc/", ` "$HOST"/etc/`).Replace(script)
+	var out, complaints strings.Builder
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, "sh", user, "192.0.2.1 50000 192.0.2.9 22")
+	cmd.Env = []string{"PATH=" + l.path("bin"), "HOST=" + l.path(name)}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = input, &out, &complaints
+	err = cmd.Run()
+	if cut {
+		return "", "", errors.New("killed")
+	}
+	return "Welcome!\n" + out.String(), complaints.String(), err
+}
+
+func (l *lab) options(hosts ...string) Options {
+	printf := func(format string, args ...any) { fmt.Fprintf(&l.out, format, args...) }
+	return Options{
+		Hosts: hosts, Package: l.path("packages"), Version: version, Shell: l, Printf: printf, Notef: printf,
+		Dial:    func(context.Context, netip.AddrPort) error { return syscall.ECONNREFUSED },
+		Confirm: func() error { return nil },
+	}
+}
+
+// wantAdded checks that each change was made exactly once, and that nothing is left behind.
+func (l *lab) wantAdded() {
+	l.t.Helper()
+	want := []string{"192.0.2.1 setup", "192.0.2.2 install", "192.0.2.2 start", "192.0.2.2 setup",
+		"192.0.2.3 install", "192.0.2.3 start", "192.0.2.3 groups", "192.0.2.3 setup with a group"}
+	for _, peer := range []string{"192.0.2.2", "192.0.2.3"} {
+		for _, ports := range []string{"2386:2388 proto tcp", "4786:4787 proto udp"} {
+			want = append(want, "192.0.2.1 ufw allow from "+peer+" to any port "+ports)
+		}
+	}
+	want = append(want, "192.0.2.1 ufw allow in on wg-+ to any port 4788 proto udp")
+	for _, peer := range []string{"192.0.2.1", "192.0.2.3"} {
+		for _, ports := range []string{`"2386-2388" protocol="tcp"`, `"4786-4787" protocol="udp"`} {
+			rule := `rule family="ipv4" source address="` + peer + `" port port=` + ports + " accept"
+			want = append(want, "192.0.2.2 runtime "+rule, "192.0.2.2 permanent "+rule)
+		}
+	}
+	want = append(want, "192.0.2.1 init", "192.0.2.2 join", "192.0.2.3 join", "")
+	if diff := cmp.Diff(want, strings.Split(l.read("changes"), "\n")); diff != "" {
+		l.t.Errorf("the changes (-want +got):\n%s\n%s", diff, &l.out)
+	}
+	left, err := filepath.Glob(l.path("host*/var/tmp/*"))
+	if _, noNetwork := os.Stat(l.path("host1/network")); err != nil || len(left) > 0 || noNetwork == nil {
+		l.t.Errorf("the network of the check, or %q, is left behind", left)
+	}
+	if all := l.out.String() + l.read("host1/commands") + l.read("host2/commands") + l.read("host3/commands"); strings.Contains(all, "secret") {
+		l.t.Errorf("the token is in the output or on a command line:\n%s", all)
+	}
+}
+
+func TestAddAndRepeat(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	o := l.options("server2", "deploy@server3")
+	o.DryRun = true
+	check(t, Run(t.Context(), o))
+	refused := errors.New("no")
+	o.DryRun, o.Confirm = false, func() error { return refused }
+	if err := Run(t.Context(), o); !errors.Is(err, refused) || l.read("changes") != "" {
+		t.Fatalf("a dry run and a refused one: %v, and these changes:\n%s", err, l.read("changes"))
+	}
+	check(t, Run(t.Context(), l.options(o.Hosts...)))
+	l.wantAdded()
+	l.out.Reset()
+	check(t, Run(t.Context(), o)) // without a question
+	l.wantAdded()
+	if out := l.out.String(); strings.Count(out, "nothing to change") != 3 || !strings.Contains(out, "3 hosts, and its tunnels carry traffic") {
+		t.Errorf("the second run says:\n%s", out)
+	}
+}
+
+// TestInterrupted cuts each run off one script later than the one before, so each step is once the last.
+func TestInterrupted(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	runs := 0
+	for stalled := 0; ; runs++ {
+		before := l.read("changes")
+		l.left, l.cut = 1+stalled, false
+		err := Run(t.Context(), l.options("server2", "deploy@server3"))
+		if !l.cut {
+			check(t, err)
+			break
+		}
+		stalled++
+		if l.read("changes") != before {
+			stalled = 0
+		}
+	}
+	l.wantAdded()
+	if runs < 15 {
+		t.Errorf("only %d runs were interrupted", runs)
+	}
+}
+
+// TestFirewallsOfOtherHosts adds host3 to a cluster whose host2 is not named.
+func TestFirewallsOfOtherHosts(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.write("host1/member", "")
+	for name, text := range map[string]string{"member": "", "running": "", "version": "0.6.0\n"} {
+		l.write("host2/"+name, text)
+	}
+	check(t, Run(t.Context(), l.options("server3")))
+	changes := slices.DeleteFunc(strings.Split(l.read("changes"), "\n"), func(line string) bool { return !strings.HasPrefix(line, "192.0.2.2") })
+	if len(changes) != 4 || strings.Count(strings.Join(changes, ""), `address="192.0.2.3"`) != 4 {
+		t.Errorf("the changes on host2 are %q, want only rules for host3", changes)
+	}
+}
+
+func TestFailures(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		prepare func(*lab, *Options)
+		says    string
+		// without is a change that must not have been made.
+		without string
+	}{
+		"an unreachable host": {
+			func(_ *lab, o *Options) { o.Hosts = append(o.Hosts, "me@server4:2222") },
+			"me@server4:2222: ssh: No route to host; this must log in without a question: ssh -p 2222 me@server4", "192",
+		},
+		"a renamed package of another release": {
+			func(l *lab, o *Options) { l.write("x.deb", "0.6.0\n"); o.Package = l.path("x.deb") },
+			"server3: the package is dnet 0.6.0, not 0.7.0", "install",
+		},
+		"an unforeseen restart of Docker": {
+			func(l *lab, _ *Options) { l.write("host3/restarts-docker", "") }, "Docker needs a restart after all", "3 setup",
+		},
+		"a closed TCP port": {
+			func(_ *lab, o *Options) {
+				o.Dial = func(_ context.Context, to netip.AddrPort) error {
+					return map[bool]error{true: os.ErrDeadlineExceeded}[to.Port() == 2388]
+				}
+			},
+			"TCP port 2388 of 192.0.2.3 does not answer", "join",
+		},
+		"a closed UDP port": {
+			func(l *lab, _ *Options) { l.setReach(func(_, to string) bool { return to == "host3" }) },
+			"UDP port 4787 of host3 receives nothing from host1", "unexpected",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t)
+			o := l.options("server3")
+			test.prepare(l, &o)
+			if err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), test.says) {
+				t.Errorf("got %v, want %q", err, test.says)
+			}
+			if changes := l.read("changes"); strings.Contains(changes, test.without) {
+				t.Errorf("the changes are:\n%s", changes)
+			}
+		})
+	}
+}
+
+// TestSSH runs the real command line, with an ssh that only records its arguments and runs the last one.
+func TestSSH(t *testing.T) {
+	bin := t.TempDir()
+	for name, script := range map[string]string{
+		"ssh":  `echo "$@" >>"${0%/*}/arguments"; for last; do :; done; [ "$3" = -O ] || SSH_CONNECTION='a b' exec sh -c "$last"`,
+		"id":   `[ "$1" = -un ] && echo deploy || echo 1000`,
+		"sudo": `[ "$1" = -n ] && shift && echo sudo && exec env -u SSH_CONNECTION "$@"`,
+	} {
+		check(t, os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+script), 0o755))
+	}
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	shell, err := NewSSH()
+	check(t, err)
+	out, _, err := shell.Run(t.Context(), sshlogin.Target{Host: "server2"}, "echo 'secret' \"$1,$2\"\ncat", strings.NewReader("in\x00put"))
+	if want := "sudo\nsecret deploy,a b\nin\x00put"; err != nil || out != want {
+		t.Errorf("got %q, %v; want %q", out, err, want)
+	}
+	shell.Close()
+	arguments, err := os.ReadFile(filepath.Join(bin, "arguments"))
+	check(t, err)
+	for text, want := range map[string]bool{"secret": false, "BatchMode=yes": true, "StrictHostKeyChecking=yes": true, "-O exit": true} {
+		if bytes.Contains(arguments, []byte(text)) != want {
+			t.Errorf("%q is in the arguments: want %t\n%s", text, want, arguments)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package addhosts
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// asRoot is the only command line that a host sees. It reads a script from the first line of its input, and runs it as
+// root, so no token reaches the process list or sudo's log. The script gets the login's name and SSH's addresses as
+// arguments, because sudo clears the environment.
+const asRoot = `[ "$(id -u)" = 0 ] || set -- sudo -n; ` +
+	`exec "$@" sh -c 'PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin; read -r s; eval "$(echo "$s" | base64 -d)"' ` +
+	`sh "$(id -un)" "${SSH_CONNECTION:-}"`
+
+// begin precedes a script's output, which a login's startup files may add to.
+const begin = "dnet-cluster-add:begin\n"
+
+// prelude starts each script. A script outlives an interrupted command, so the lock makes the next run wait for it.
+const prelude = `set -eu
+export LC_ALL=C
+unset DNET_HOST DOCKER_HOST DOCKER_CONTEXT
+exec 9>/run/dnet-cluster-add.lock
+flock -w 600 9 || { echo 'another "dnet cluster add" is still at work there' >&2; exit 1; }
+echo ` + begin
+
+// Shell runs scripts as root on hosts.
+type Shell interface {
+	// Run runs a script with the host's sh. The zero target is this machine, and input may be nil.
+	Run(ctx context.Context, on sshlogin.Target, script string, input io.Reader) (stdout, stderr string, err error)
+}
+
+// SSH is the Shell of real hosts. It keeps one connection to each, because firewalls often limit their rate.
+type SSH struct {
+	directory string
+	mu        sync.Mutex
+	sockets   map[sshlogin.Target]string
+}
+
+// NewSSH returns a Shell that the caller must close.
+func NewSSH() (*SSH, error) {
+	directory, err := os.MkdirTemp("/tmp", "dnet-add") // not $TMPDIR, since the path of a socket must be short
+	return &SSH{directory: directory, sockets: make(map[sshlogin.Target]string)}, err
+}
+
+// Close ends the connections.
+func (s *SSH) Close() {
+	for target, socket := range s.sockets {
+		_ = exec.Command("ssh", append([]string{"-S", socket, "-O", "exit"}, target.Words()...)...).Run() // it may never have connected
+	}
+	_ = os.RemoveAll(s.directory) // nothing of value is left in it
+}
+
+func (s *SSH) command(ctx context.Context, on sshlogin.Target) *exec.Cmd {
+	if on == (sshlogin.Target{}) {
+		cmd := exec.CommandContext(ctx, "sh", "-c", asRoot)
+		if self, err := os.Executable(); err == nil { // dnet may have been started by its path
+			cmd.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":"+filepath.Dir(self))
+		}
+		return cmd
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sockets[on] = cmp.Or(s.sockets[on], filepath.Join(s.directory, strconv.Itoa(len(s.sockets))))
+	return on.Command(ctx, asRoot, "-o", "BatchMode=yes", "-o", "StrictHostKeyChecking=yes",
+		"-o", "ControlMaster=auto", "-o", "ControlPersist=60", "-S", s.sockets[on])
+}
+
+// Run implements Shell.
+func (s *SSH) Run(ctx context.Context, on sshlogin.Target, script string, input io.Reader) (stdout, stderr string, err error) {
+	var out, complaints bytes.Buffer
+	cmd := s.command(ctx, on)
+	cmd.Stdin = strings.NewReader(base64.StdEncoding.EncodeToString([]byte(script)) + "\n")
+	if input != nil {
+		cmd.Stdin = io.MultiReader(cmd.Stdin, input)
+	}
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &complaints, 2*time.Second
+	if err = cmd.Run(); errors.Is(err, exec.ErrWaitDelay) { // an old ssh's shared connection keeps the pipes open
+		err = nil
+	}
+	return out.String(), complaints.String(), err
+}
+
+// run runs a script on a host. Its error is what the host has said, with advice if the login has failed.
+func run(ctx context.Context, shell Shell, on sshlogin.Target, script string, input io.Reader) (stdout, stderr string, err error) {
+	stdout, stderr, err = shell.Run(ctx, on, prelude+script, input)
+	_, stdout, began := strings.Cut(stdout, begin)
+	if err == nil && began {
+		return stdout, stderr, nil
+	}
+	said := cmp.Or(lastLines(stderr), fmt.Sprint(cmp.Or(err, errors.New("the login runs no commands"))))
+	login := "ssh"
+	for _, word := range on.Words() {
+		login += " " + shellcmd.Word(word)
+	}
+	switch {
+	case began:
+	case strings.Contains(stderr, "Host key verification failed"):
+		said = "its host key is unknown or has changed; compare its fingerprint in: " + login
+	case strings.Contains(stderr, "sudo"):
+		said += "; log in as root, or as a user with passwordless sudo"
+	case on != (sshlogin.Target{}):
+		said += "; this must log in without a question: " + login
+	}
+	return "", stderr, errors.New(said)
+}
+
+// lastLines returns the end of a program's complaints on one line.
+func lastLines(text string) string {
+	const most = 6
+	lines := strings.Split(strings.TrimSpace(text), "\n")
+	return strings.Join(strings.Fields(strings.Join(lines[max(0, len(lines)-most):], " ")), " ")
+}

@@ -1,0 +1,81 @@
+#!/bin/sh
+# Stands in for each program that dnet cluster add runs, by the name of its link. $HOST is the directory of a fake host.
+# Each change and each command line is appended to a file there.
+cd "$HOST" || exit 1
+name=${0##*/}
+line="$name $*"
+echo "$line" >>commands
+change() { echo "$1" >>../changes; }
+show() { while IFS= read -r text; do echo "$1$text"; done; }
+address=192.0.2.${HOST##*host}
+[ "$name" != dnet ] || [ -e version ] || exit 127
+
+case $line in
+"flock "*) ;;
+"uname -m") echo x86_64 ;;
+"id -u root") echo 0 ;;
+"id -u "*) echo 1000 ;;
+"id -G"*) [ ! -e groups ] || show "" <groups ;;
+"ip -o address "*) echo "2: eth0    inet $address/24 scope global eth0" ;;
+"ip -o route get "*) echo "$4 dev eth0 src $address uid 0" ;;
+"ip -o route show default") echo "default via 192.0.2.254 dev eth0" ;;
+"stat -L "*) echo docker-group docker ;;
+"stat "*) if [ -e socketgroup ]; then echo socket-group dnet 999; elif [ -e running ]; then echo socket-group root 0; fi ;;
+"getent group dnet") [ -e group ] ;;
+"groupadd --system dnet") [ ! -e group ] && : >group ;;
+"usermod --append --groups dnet,docker -- deploy") [ -e group ] && echo dnet docker >groups && change "$address groups" ;;
+"docker version "*) echo 28.5.2 ;;
+"docker info "*) echo iptables ;;
+
+"dpkg-query -W dpkg") ;;
+"dpkg-query "*) [ ! -e status ] || show "" <status ;;
+"dpkg-deb --field "*) show "" <"$2" ;;
+"dpkg --install "*) show "" <"$2" >version && echo install ok installed >status && change "$address install" ;;
+"systemctl show "*) [ ! -e version ] || echo LoadState=loaded ;;
+"systemctl is-enabled "*) [ -e enabled ] ;;
+"systemctl is-active "*) [ -e running ] ;;
+"systemctl daemon-reload") ;;
+"systemctl --quiet enable "*) : >enabled ;;
+"systemctl start "*) [ -e version ] && : >running && change "$address start" ;;
+
+"ufw status") [ -e ufw ] && echo Status: active ;;
+"ufw show added") show "" <ufw ;;
+"ufw prepend "*) shift && echo "ufw $*" >>ufw && change "$address ufw $*" ;;
+"ufw allow "*) echo "$line" >>ufw && change "$address $line" ;;
+"firewall-cmd --state") [ -e runtime ] ;;
+"firewall-cmd --get-default-zone") echo public ;;
+"firewall-cmd --get-active-zones") printf 'docker\n  interfaces: docker0\nwork\n  interfaces: eth1 eth0\n  sources: 10.0.0.0/8\n' ;;
+"firewall-cmd --zone=work --list-rich-rules") show "" <runtime ;;
+"firewall-cmd --permanent --zone=work --list-rich-rules") show "" <permanent ;;
+"firewall-cmd "*--list-rich-rules) ;;
+"firewall-cmd --zone work --add-rich-rule "*--permanent) echo "$4" >>permanent && change "$address permanent $4" ;;
+"firewall-cmd --zone work --add-rich-rule "*) echo "$4" >>runtime && change "$address runtime $4" ;;
+
+"dnet --version") show "dnet version " <version ;;
+"dnet setup docker --dry-run")
+	if [ -e plugin ]; then echo nothing to change; else echo "to take effect: systemctl try-restart dnet.service"; fi
+	[ ! -e restarts-docker ] || echo "to take effect: systemctl try-restart docker.service"
+	;;
+"dnet setup docker --restart") : >plugin && change "$address setup" ;;
+"dnet setup docker --socket-group dnet --restart") [ -e group ] && : >plugin >socketgroup && change "$address setup with a group" ;;
+"dnet info "*) [ -e running ] && echo "id ${HOST##*/}" ;;
+"dnet cluster ls "*)
+	[ -e member ] || exit 10
+	for file in ../*/member; do
+		other=${file#../host} && other=${other%/*} && self=false
+		[ "192.0.2.$other" != "$address" ] || self=true
+		echo "host {\"id\":\"host$other\",\"name\":\"host$other\",\"address\":\"192.0.2.$other\",\"store\":true,\"self\":$self}"
+	done
+	;;
+"dnet cluster init --address $address") [ ! -e member ] && : >member && change "$address init" ;;
+"dnet cluster token --ttl 5m") [ -e member ] && echo "dnet cluster join $address:2386 dnet-1-secret" ;;
+"dnet cluster join --address $address 192.0.2.1:2386 -")
+	read -r token && [ "$token" = dnet-1-secret ] && [ -e running ] && [ ! -e member ] && : >member && change "$address join"
+	;;
+"dnet network inspect dnet-cluster-add") [ -e network ] ;;
+"dnet network create --driver overlay dnet-cluster-add") [ ! -e network ] && : >network ;;
+"dnet network rm dnet-cluster-add") rm network ;;
+"dnet cluster top "*) if [ -e network ]; then show "" <../reach; else echo {}; fi ;;
+"dnet doctor "*) echo [] ;;
+*) echo "unexpected: $line" >>../changes && exit 1 ;;
+esac

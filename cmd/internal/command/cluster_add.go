@@ -1,0 +1,60 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/internal/addhosts"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+func (a *app) clusterAddCommand() *cobra.Command {
+	// Simultaneous WireGuard handshakes fail, and are repeated after 5 s.
+	o := addhosts.Options{Version: a.Version, Dial: addhosts.Dial, Patience: 45 * time.Second, Printf: a.printf, Notef: a.notef}
+	var yes bool
+	cmd := &cobra.Command{
+		Use: "add [USER@]HOST[:PORT]...", Short: "Install dnet on other hosts over SSH, and join them",
+		Long: `Install dnet on other hosts over SSH, join them to this host's cluster, and set up Docker on them
+and here. If this host is in no cluster, create one. Each host needs Docker, a known host key, and
+a login as root or with passwordless sudo.
+
+The command checks all hosts first, and shows its plan. It asks before it opens the cluster ports
+in ufw or firewalld, adds a user to groups, or restarts Docker. It ends by testing the tunnels.
+After an interruption, run it again. It neither installs Docker nor upgrades dnet.`,
+		Example: "  dnet cluster add --package bin host2 deploy@host3\n  dnet cluster add --package bin --address eth1 host4",
+		Args:    atLeast("HOST"), ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&o.Package, "package", "", "`path` of a deb, an rpm or a tarball, or a directory of them, for hosts without dnet")
+	flags.StringArrayVar(&o.Addresses, "address", nil, "IP `address` or interface at which the others reach this host, or HOST=ADDRESS for another; repeatable")
+	flags.BoolVar(&o.DryRun, "dry-run", false, "check the hosts, and only show the plan")
+	flags.BoolVarP(&yes, "yes", "y", false, "answer yes to the question")
+	o.Confirm = func() error {
+		switch {
+		case yes:
+		case !a.interactive():
+			return cnm.E("", cnm.Invalid, errors.New("the plan changes a firewall or a user's groups, or restarts Docker; to agree without a terminal, add --yes"))
+		case !a.confirm("Make these changes?"):
+			a.notef("nothing was changed\n")
+			return exitCode(1)
+		}
+		return nil
+	}
+	cmd.RunE = func(cmd *cobra.Command, hosts []string) error {
+		if address := cmp.Or(a.host, a.Getenv("DNET_HOST")); address != "" && address != client.DefaultAddress {
+			return invalid("host", address, "this command sets up the machine that it runs on; run it there, without --host and $DNET_HOST")
+		}
+		shell, err := addhosts.NewSSH()
+		if err != nil {
+			return err
+		}
+		defer shell.Close()
+		o.Hosts, o.Shell = hosts, shell
+		return addhosts.Run(cmd.Context(), o)
+	}
+	return cmd
+}

@@ -1,0 +1,141 @@
+package systemd
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+// newServers boots three hosts that have only Docker, images and SSH keys. host1 has ufw, host2 firewalld, and host3 the
+// login "deploy" with sudo.
+func newServers(t *testing.T) *cluster {
+	t.Helper()
+	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker")
+	c.installSSH(t)
+	for i, script := range []string{
+		`apt-get install -y /srv/ufw/*.deb; sed -i 's/^IPT_SYSCTL=.*/IPT_SYSCTL=/' /etc/default/ufw; ufw allow 22/tcp; ufw --force enable`,
+		`apt-get install -y /srv/firewalld/*.deb; systemctl start firewalld; systemctl restart docker`,
+		`apt-get install -y /srv/sudo/*.deb; useradd --create-home --password '*' deploy; echo 'deploy ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/deploy`,
+	} {
+		c.hosts[i].Run(t, "rm libnetwork-dnet_test.deb; "+script)
+	}
+	return c
+}
+
+// readmeBlock returns the README's first code block that begins with some text.
+func readmeBlock(t *testing.T, start string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../README.md")
+	check(t, err)
+	match := regexp.MustCompile("(?s)```\n *(" + regexp.QuoteMeta(start) + ".*?) *```").FindSubmatch(page)
+	if match == nil {
+		t.Fatalf("the README has no block that begins with %q", start)
+	}
+	return string(match[1])
+}
+
+// processes returns the PIDs of the hosts' daemons.
+func (c *cluster) processes(t *testing.T) (pids string) {
+	t.Helper()
+	for _, h := range c.hosts {
+		pids += h.Run(t, "systemctl show --property MainPID dnet docker") + "\n"
+	}
+	return pids
+}
+
+// TestReadmeOnServers types the README on host1, from a checkout to a running project.
+func TestReadmeOnServers(t *testing.T) {
+	c := newServers(t)
+	first := c.hosts[0]
+	install, add, deploy := readmeBlock(t, "make deb"), readmeBlock(t, "dnet cluster add"), readmeBlock(t, "printf")
+	if all := install + add + deploy; 1+strings.Count(all, "\n")+strings.Count(all, "&&") > 6 {
+		t.Errorf("with the clone, these are more than six commands:\n%s", all)
+	}
+	// The hosts have no Go, so make stands in for the build that scripts/long has run.
+	copyFiles(t, os.Getenv("LIBNETWORK_DEB"), first.file("/srv"))
+	first.write(t, "/usr/bin/make", []byte("#!/bin/sh\ntest \"$*\" = deb && mkdir bin && cp /srv/*.deb bin\n"))
+	first.write(t, "compose.yaml", []byte(`{name: blog, services: {db: {image: redis}, web: {image: nginx, ports: ["8080:80"]}}}`))
+	first.Run(t, "chmod 755 /usr/bin/make\n"+install)
+	c.hosts[1].Run(t, "docker run -d --name old redis")
+	const started = "docker inspect --format '{{.State.StartedAt}} {{.State.Running}}' old"
+	old := c.hosts[1].Run(t, started)
+
+	stage(t, "refusals", func(t *testing.T) {
+		first.Run(t, "mv /etc/ssh/ssh_known_hosts .; echo StrictHostKeyChecking no >>/etc/ssh/ssh_config")
+		out, _ := first.try(add)
+		first.Run(t, "mv ssh_known_hosts /etc/ssh")
+		if strings.Count(out, "its host key is unknown") != 2 {
+			t.Errorf("without host keys:\n%s", out)
+		}
+		if out, err := first.try(add); err == nil || !strings.Contains(out, "add --yes") {
+			t.Errorf("without a terminal:\n%s", out)
+		}
+		c.hosts[1].Run(t, "test ! -e /usr/bin/dnet")
+	})
+	stage(t, "add", func(t *testing.T) {
+		first.write(t, "add", []byte(add))
+		out := first.Run(t, "echo y | script --quiet --return --command 'sh add' /dev/null")
+		t.Log(out)
+		if !strings.Contains(out, "3 hosts, and its tunnels carry traffic") || strings.Contains(out, "warning") {
+			t.Error("want working tunnels, and no warning")
+		}
+		if now := c.hosts[1].Run(t, started); now != old {
+			t.Errorf("a container from before was %q, and is %q", old, now)
+		}
+		c.hosts[2].Run(t, `journalctl >journal; grep -q 'deploy.*COMMAND=' journal; test "$(grep -c dnet-1- journal)" = 0`)
+	})
+	stage(t, "deploy", func(t *testing.T) {
+		t.Log(first.Run(t, deploy))
+		await(t, "the site", func() error { return blogServes(t, c.hosts, c.hosts) })
+		c.hosts[2].Await(t, `docker exec blog-web-1 sh -c 'printf "PING\r\nQUIT\r\n" | timeout 10 nc db 6379' | grep -e PONG -e DENIED`)
+		c.awaitMembers(t)
+	})
+	stage(t, "again", func(t *testing.T) {
+		before := c.processes(t)
+		if out := first.Run(t, add); strings.Count(out, "nothing to change") != 3 || c.processes(t) != before {
+			t.Errorf("a second run has changed something:\n%s", out)
+		}
+	})
+	stage(t, "a provider's firewall", func(t *testing.T) {
+		testhost.Run(t, "/proc/self/ns/net", "nft", `add table bridge provider; add chain bridge provider forward { type filter hook forward priority 0; };
+			add rule bridge provider forward ip daddr 192.0.2.3 udp dport 4786-4787 drop`)
+		if out, err := first.try(add); err == nil || !regexp.MustCompile(`UDP port 478[67] of host3 receives nothing`).MatchString(out) {
+			t.Errorf("the port is not named:\n%s", out)
+		}
+	})
+}
+
+// TestAddKilled installs the tarball on all hosts. Each run is killed when it has begun its second step.
+func TestAddKilled(t *testing.T) {
+	c := newServers(t)
+	first := c.hosts[0]
+	tarballs, err := filepath.Glob(filepath.Join(filepath.Dir(os.Getenv("LIBNETWORK_DEB")), "dnet-*.tar"))
+	if len(tarballs) != 1 {
+		t.Fatalf("beside the deb are the tarballs %q: %v", tarballs, err)
+	}
+	copyFiles(t, tarballs[0], first.file("/srv"))
+	first.Run(t, "tar -xf /srv/dnet-*.tar --strip-components=1 --wildcards '*/dnet'")
+	const add = "./dnet cluster add --yes --package /srv host2 deploy@host3"
+	const killed = `: >progress; %s 2>progress &
+		while kill -0 $! 2>/dev/null && [ "$(grep -c -e '^[a-z@]*host[1-3]: ' -e ^checking progress)" -lt 2 ]; do sleep 0.05; done
+		kill -KILL $! 2>/dev/null || wait $!
+		cat progress`
+	for run := 0; ; run++ {
+		out := first.Run(t, fmt.Sprintf(killed, add))
+		t.Log(out)
+		if strings.Contains(out, "checking the tunnels") {
+			break
+		} else if run == 20 {
+			t.Fatal("the runs make no progress")
+		}
+	}
+	if out := first.Run(t, add); !strings.Contains(out, "3 hosts, and its tunnels carry traffic") {
+		t.Errorf("the last run says:\n%s", out)
+	}
+	first.Run(t, "ssh deploy@host3 'docker ps && /usr/local/bin/dnet network ls' >networks; test $(grep -c dnet-cluster-add networks) = 0")
+}
