@@ -177,8 +177,10 @@ func (a *app) showFindings(findings []httpapi.Finding, all bool) {
 		}
 		pad := strings.Repeat(" ", max(0, len(httpapi.LevelWarning)-len(f.Level)))
 		a.printf("%s%s  %s: %s\n", a.colour(colours[f.Level], f.Level), pad, f.Check, f.Message)
-		if f.Fix != "" {
-			a.printf("         fix: %s\n", f.Fix)
+		label := "fix:"
+		for line := range strings.Lines(f.Fix) {
+			a.printf("         %4s %s\n", label, strings.TrimSuffix(line, "\n"))
+			label = ""
 		}
 	}
 	notes := ""

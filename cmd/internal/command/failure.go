@@ -47,7 +47,11 @@ func (a *app) end(ran *cobra.Command, err error) int {
 		return int(code)
 	}
 	for line := range strings.Lines(err.Error()) {
-		a.notef("dnet: %s\n", strings.TrimSpace(line))
+		if strings.HasPrefix(line, "  ") { // a step of advice
+			a.notef("%s\n", strings.TrimSuffix(line, "\n"))
+		} else {
+			a.notef("dnet: %s\n", strings.TrimSpace(line))
+		}
 	}
 	if advice := adviceFor(ran, err); advice != "" {
 		a.notef("  %s\n", advice)
@@ -56,7 +60,7 @@ func (a *app) end(ran *cobra.Command, err error) int {
 }
 
 // adviceFor returns the advice attached to an error, or else the default for its kind. It returns "" if the message already has advice
-// after a semicolon.
+// after a semicolon, or on indented lines.
 func adviceFor(ran *cobra.Command, err error) string {
 	var advice *advised
 	if errors.As(err, &advice) {
@@ -66,7 +70,7 @@ func adviceFor(ran *cobra.Command, err error) string {
 	if errors.As(err, &report) && report.Detail != "" {
 		return report.Detail
 	}
-	if strings.Contains(err.Error(), "; ") {
+	if strings.Contains(err.Error(), "; ") || strings.Contains(err.Error(), "\n  ") {
 		return ""
 	}
 	switch kind := cnm.KindOf(err); {

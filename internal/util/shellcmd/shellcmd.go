@@ -106,3 +106,7 @@ func escaped(text string) string {
 	}
 	return "$'" + out.String() + "'"
 }
+
+// Steps joins the lines of advice that has several steps. A line is either prose, which names the host to act on, or one
+// command, which the caller indents by two spaces.
+func Steps(lines ...string) string { return strings.Join(lines, "\n") }
