@@ -39,8 +39,8 @@ func (c *Client) InviteWorkers(ctx context.Context, life time.Duration) (httpapi
 	return out, err
 }
 
-// RecoverCluster makes the daemon's host the only etcd member of a cluster that has lost quorum, using its local copy
-// of the data.
+// RecoverCluster makes the daemon's host the only etcd member of a cluster that has lost quorum, using its etcd data
+// or its standby backup.
 func (c *Client) RecoverCluster(ctx context.Context) (httpapi.ClusterRecovered, error) {
 	return ask[httpapi.ClusterRecovered](ctx, c, post(nil, "cluster", "recover"))
 }
@@ -81,6 +81,17 @@ func (c *Client) BackupCluster(ctx context.Context, to io.Writer) error {
 // the host, for example because the host runs the only etcd member and other hosts remain.
 func (c *Client) LeaveCluster(ctx context.Context, force bool) (httpapi.ClusterLeft, error) {
 	return ask[httpapi.ClusterLeft](ctx, c, remove("cluster").forced(force))
+}
+
+// DisconnectAndLeaveCluster is like LeaveCluster without force, except that it disconnects the host's containers from the
+// cluster's networks instead of failing. Another host takes over its services.
+func (c *Client) DisconnectAndLeaveCluster(ctx context.Context) (httpapi.ClusterLeft, error) {
+	return ask[httpapi.ClusterLeft](ctx, c, remove("cluster").where("disconnect", "true"))
+}
+
+// InspectClusterBackup checks the backup at a path on the daemon's host, and describes it. It changes nothing.
+func (c *Client) InspectClusterBackup(ctx context.Context, path string) (httpapi.ClusterBackup, error) {
+	return ask[httpapi.ClusterBackup](ctx, c, post(httpapi.ClusterBackupInspect{Backup: path}, "cluster", "backup", "inspect"))
 }
 
 // ClusterReach asks all hosts to test their connectivity to each other. It can take several seconds.

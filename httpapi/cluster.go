@@ -21,6 +21,44 @@ type ClusterCreate struct {
 	Force bool `json:"force,omitempty"`
 }
 
+// ClusterBackupInspect is the body of POST /cluster/backup/inspect.
+type ClusterBackupInspect struct {
+	// Backup is a path on the daemon's host, as in ClusterCreate.Backup.
+	Backup string `json:"backup"`
+}
+
+// ClusterBackup is the response of POST /cluster/backup/inspect. It describes the data that a restore would put in force.
+type ClusterBackup struct {
+	// Cluster identifies the cluster by the beginning of its CA's fingerprint.
+	Cluster string `json:"cluster"`
+	// HostCluster identifies the cluster that the daemon's host is in, in the same way. It is empty outside a cluster.
+	HostCluster string `json:"host_cluster,omitempty"`
+	// Taken is when the backup was made. It is omitted for a file that a release before 0.7.0 wrote.
+	Taken time.Time `json:"taken,omitzero"`
+	// Hosts are the cluster's hosts, sorted by name.
+	Hosts []ClusterBackupHost `json:"hosts"`
+	// Networks are the cluster's networks, sorted by name.
+	Networks []ClusterBackupNetwork `json:"networks"`
+}
+
+// ClusterBackupHost is a host in a backup.
+type ClusterBackupHost struct {
+	// Name is the host name.
+	Name string `json:"name"`
+	// Address is the host's address in the cluster.
+	Address netip.Addr `json:"address,omitzero"`
+}
+
+// ClusterBackupNetwork is a network in a backup.
+type ClusterBackupNetwork struct {
+	// Name is the network's name.
+	Name string `json:"name"`
+	// Services is the number of the network's services, without those that only their backends imply.
+	Services int `json:"services"`
+	// Policies is the number of the network's policies.
+	Policies int `json:"policies"`
+}
+
 // ClusterInvite is the body of POST /cluster/tokens, which creates a join token.
 type ClusterInvite struct {
 	// Seconds is the token's lifetime; 0 means one hour.
@@ -42,7 +80,7 @@ const (
 type ClusterRecovered struct {
 	// Dropped are the addresses of the hosts that are no longer etcd members. They remain hosts of the cluster.
 	Dropped []netip.Addr `json:"dropped"`
-	// Written is when this host's etcd member last received a change. Later changes are not in force.
+	// Written is when this host's etcd member, or its standby backup, last received a change. Later changes are not in force.
 	Written time.Time `json:"written,omitzero"`
 	// Warning is set if the recovered cluster has lost an ability. For example, without the CA key it cannot admit
 	// hosts or renew certificates.

@@ -44,6 +44,8 @@ type Host struct {
 	Release string `json:"release,omitempty"`
 	// NAT is true if the host is behind NAT, so that other hosts cannot connect to it. It then has no Address.
 	NAT bool `json:"nat,omitempty"`
+	// Worker is true if the host has the worker role, and so never becomes an etcd member.
+	Worker bool `json:"worker,omitempty"`
 	// Path says how encrypted packets travel to this host from the host that served the request: PathDirect,
 	// PathRelayed or PathNone. It is empty in the serving host's own entry.
 	Path string `json:"path,omitempty"`

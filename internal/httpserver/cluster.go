@@ -24,6 +24,10 @@ type Membership interface {
 	// Revoke invalidates all join tokens.
 	Revoke() error
 	Leave(ctx context.Context, force bool) (httpapi.ClusterLeft, error)
+	// DisconnectAndLeave is Leave without force, except that it disconnects this host's containers instead of refusing.
+	DisconnectAndLeave(ctx context.Context) (httpapi.ClusterLeft, error)
+	// InspectBackup describes the backup at a path on this host.
+	InspectBackup(ctx context.Context, path string) (httpapi.ClusterBackup, error)
 	// Backup writes a backup from which the cluster can be restored.
 	Backup(ctx context.Context, to io.Writer) error
 	// Expel removes the host with the given address from the cluster. It removes that host's etcd member, if it has
@@ -43,8 +47,11 @@ func clusterRoutes() []route {
 		},
 		{
 			method: "DELETE", path: "/cluster", summary: "leave the cluster; with force also if this host is still needed there",
-			query: []parameter{param[bool]("force", "Leave even if the cluster still needs this host.")},
-			out:   httpapi.ClusterLeft{}, status: 200, handle: (*Server).leaveCluster,
+			query: []parameter{
+				param[bool]("force", "Leave even if the cluster still needs this host."),
+				param[bool]("disconnect", "Disconnect this host's containers from the cluster's networks, but fail if the cluster needs this host."),
+			},
+			out: httpapi.ClusterLeft{}, status: 200, handle: (*Server).leaveCluster,
 		},
 		{
 			method: "POST", path: "/cluster/join", summary: "join the cluster of another host",
@@ -69,6 +76,10 @@ func clusterRoutes() []route {
 		},
 		{method: "GET", path: "/cluster/reach", summary: "measure which hosts reach each other's containers", out: httpapi.ClusterReach{}, status: 200, handle: (*Server).clusterReach},
 		{method: "GET", path: "/cluster/backup", summary: "back up the cluster state, including its secrets", status: 200, stream: (*Server).backupCluster, content: "application/octet-stream"},
+		{
+			method: "POST", path: "/cluster/backup/inspect", summary: "check a backup on the daemon's host, and describe it; changes nothing",
+			in: body[httpapi.ClusterBackupInspect], out: httpapi.ClusterBackup{}, status: 200, handle: (*Server).inspectBackup,
+		},
 		{
 			method: "PUT", path: "/cluster/manager", summary: "take part in a managed cluster, such as a Docker Swarm, that the client has joined; idempotent",
 			in: body[httpapi.ClusterManager], status: 200, handle: (*Server).setManager,
@@ -161,6 +172,18 @@ func (s *Server) backupCluster(r *request) error {
 	return nil
 }
 
+func (s *Server) inspectBackup(r *request) (any, error) {
+	m, err := s.membership()
+	if err != nil {
+		return nil, err
+	}
+	path := r.body.(*httpapi.ClusterBackupInspect).Backup
+	if path == "" {
+		return nil, invalid("backup: want the path of a backup on the daemon's host")
+	}
+	return reply(m.InspectBackup(r.Context(), path))
+}
+
 // trackingWriter is a response writer that records whether anything has been written.
 type trackingWriter struct {
 	w   http.ResponseWriter
@@ -181,9 +204,16 @@ func (s *Server) leaveCluster(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	disconnect, err := r.flag("disconnect")
+	if err != nil {
+		return nil, err
+	}
 	m, err := s.membership()
 	if err != nil {
 		return nil, err
+	}
+	if disconnect && !force {
+		return reply(m.DisconnectAndLeave(r.Context()))
 	}
 	return reply(m.Leave(r.Context(), force))
 }

@@ -119,6 +119,14 @@ func (membership) Recover(context.Context) (httpapi.ClusterRecovered, error) {
 	return httpapi.ClusterRecovered{Dropped: []netip.Addr{netip.MustParseAddr("192.0.2.3")}}, nil
 }
 
+func (membership) DisconnectAndLeave(context.Context) (httpapi.ClusterLeft, error) {
+	return httpapi.ClusterLeft{Warning: "disconnected"}, nil
+}
+
+func (membership) InspectBackup(_ context.Context, path string) (httpapi.ClusterBackup, error) {
+	return httpapi.ClusterBackup{Cluster: path, Hosts: []httpapi.ClusterBackupHost{}, Networks: []httpapi.ClusterBackupNetwork{}}, nil
+}
+
 func (membership) Revoke() error { return nil }
 
 func (membership) Backup(_ context.Context, to io.Writer) error {

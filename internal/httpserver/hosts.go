@@ -124,7 +124,7 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 			ID: h.ID, Name: h.Name, Address: h.Address, Seen: h.Seen, Endpoints: h.Endpoints,
 			Rotation: h.Rotation, Keys: len(h.Keys), Waits: h.Waits,
 			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(), Format: formatOf(h), Release: releaseOf(h),
-			Status: states[h.ID].Status, Daemon: states[h.ID].Daemon, NAT: h.Reach != nil && h.Reach.NAT, MTU: h.MTU,
+			Status: states[h.ID].Status, Daemon: states[h.ID].Daemon, NAT: h.Reach != nil && h.Reach.NAT, MTU: h.MTU, Worker: h.Restricted,
 		}})
 	}
 	s.addPaths(out, hosts)

@@ -52,7 +52,8 @@ func requests() []request {
 		{"join", "tcp", membership.JoinPort, (*caller).join, hosts},
 		// A wrong clock must not lock a host out, so its key counts here and the date does not.
 		{"join: renew a certificate", "tcp", membership.JoinPort, (*caller).renew, append([]role{expired}, hosts...)},
-		{"join: get the CA key", "tcp", membership.JoinPort, posting("/key"), []role{ofMember}},
+		// The cluster has one member, so another administrator needs the key for its standby backup.
+		{"join: get the CA key", "tcp", membership.JoinPort, posting("/key"), administrators},
 		{"join: look for a clone", "tcp", membership.JoinPort, posting("/probe"), hosts},
 		{"join: tell the generation", "tcp", membership.JoinPort, posting("/standing"), everAdministrators},
 		{"join: tunnel to etcd", "tcp", membership.JoinPort, (*caller).tunnel, certified},
@@ -96,6 +97,12 @@ func TestListeners(t *testing.T) {
 	for _, r := range []role{noCredential, selfSigned, ofOtherCluster, expired, ofWorker, ofAdministrator, ofOperator} {
 		t.Run(string(r), func(t *testing.T) { l.wantTable(t, r) })
 	}
+	t.Run("standby backup", func(t *testing.T) {
+		l.administrator.awaitOutput("Hosts:", "cluster", "restore", "--dry-run", string(l.administrator.membership().Standby()))
+		if !l.worker.membership().Standby().Written().IsZero() {
+			t.Error("the worker has a standby backup")
+		}
+	})
 	t.Run("floating address", l.wantListenersHidden)
 	t.Run("open watch", l.wantWatchToEndAtRemoval)
 	t.Run(string(ofRemoved), func(t *testing.T) { l.wantTable(t, ofRemoved) })

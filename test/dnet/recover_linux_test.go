@@ -114,10 +114,40 @@ func TestSurvivorRestores(t *testing.T) {
 	one.refuse("dnet cluster recover", "cluster", "restore", backup)
 	wantAlarmCleared(t, one)
 	one.stop(syscall.SIGKILL)
-	two.refuse("this host has no etcd data", "cluster", "recover")
 	joinLine(t, two.dnet("cluster", "restore", backup))
 	two.connect("app", "late")
 	two.await("the container from before", func() error { return two.fetch("late", "web") }, two.daemon.log)
+}
+
+// Of two hosts, the only etcd member is lost without a backup. When it returns, it follows the host that has recovered.
+func TestSecondHostRecovers(t *testing.T) {
+	kerneltest.NeedLong(t)
+	beside(t, 2)
+	hosts := newCluster(t, 2)
+	one, two := hosts[0], hosts[1]
+	one.dnet("network", "create", "--driver", "overlay", "--encrypt=false", "app")
+	one.connect("app", "client")
+	two.connect("app", "web")
+	kerneltest.Serve(t, two.dnet("sandbox", "key", "web"), "web", 80)
+	one.dnet("service", "create", "front.app")
+	one.dnet("policy", "create", "kept.app", "--to", "name=none", "--from", "none")
+	two.awaitOutput("app (services: 1, policies: 1)", "cluster", "restore", "--dry-run", string(two.membership().Standby()))
+	two.stop(syscall.SIGTERM)
+	one.dnet("policy", "create", "missed.app", "--to", "name=none", "--from", "none")
+	one.stop(syscall.SIGTERM)
+	two.start()
+	two.refuse("still answers", "cluster", "recover")
+	run(t, one.host, "ip", "link", "set", "eth0", "down")
+	two.prints("host at 192.0.2.1 rejoins", "cluster", "recover")
+	two.hasPolicies("kept")
+	two.dnet("policy", "create", "later.app", "--to", "name=none", "--from", "none")
+
+	one.powerOn()
+	one.hasPolicies("kept", "later")
+	one.says("has changes that the cluster lacks: policy missed.app", "doctor")
+	one.await("the container on the other host", func() error { return one.fetch("client", "web") }, one.daemon.log)
+	one.awaitOutput("app (services: 1, policies: 2)", "cluster", "restore", "--dry-run", string(one.membership().Standby()))
+	one.dnet("cluster", "leave", "--force")
 }
 
 // wantAlarmCleared raises etcd's alarm NOSPACE on a member that has room.

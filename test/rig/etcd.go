@@ -73,9 +73,12 @@ func (e *etcd) find(id uint64) *pb.Member {
 }
 
 // start marks a host's member as running, and returns its ID; 0 if it was removed.
-func (e *etcd) start(host *membership.Host, alone bool) (id uint64) {
+func (e *etcd) start(host *membership.Host, alone, restores bool) (id uint64) {
 	peerURL := peerURLOf(host.Address)
 	e.edit(func() {
+		if restores {
+			e.members = slices.DeleteFunc(e.members, func(m *pb.Member) bool { return m.PeerURLs[0] != peerURL })
+		}
 		if len(e.members) == 0 {
 			e.add(peerURL, false)
 		}
@@ -158,7 +161,9 @@ func (h hostEtcd) Run(ctx context.Context, dir membership.Directory, flags []str
 	}
 	defer stopReports()
 	e := h.host.cluster.etcd
-	m := &memberServer{etcd: e, id: e.start(host, slices.Contains(flags, membership.RecoverFlag))}
+	succession, _ := dir.Succession() // nil after an error
+	restores := succession != nil && succession.Backup != nil && host.MemberID == 0
+	m := &memberServer{etcd: e, id: e.start(host, slices.Contains(flags, membership.RecoverFlag), restores)}
 	if m.id == 0 {
 		return fmt.Errorf("member %d was removed", host.MemberID)
 	}

@@ -5,9 +5,11 @@ import (
 	"crypto/tls"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
@@ -25,9 +27,15 @@ func (h hostEtcd) Dump(context.Context, membership.Data) (*lineage.Dump, error) 
 	return dump, nil
 }
 
-// Range finds nothing. The records are in the cluster's Store.
-func (s *memberServer) Range(context.Context, *pb.RangeRequest) (*pb.RangeResponse, error) {
-	return &pb.RangeResponse{Header: s.header()}, s.propose(func(*etcd) error { return nil })
+// Range finds the Store's records below a prefix, and no history.
+func (s *memberServer) Range(_ context.Context, in *pb.RangeRequest) (*pb.RangeResponse, error) {
+	out := &pb.RangeResponse{Header: s.header()}
+	if prefix, is := strings.CutPrefix(string(in.Key), members.Root); is && len(in.RangeEnd) > 0 {
+		for _, entry := range s.etcd.store.List(prefix) {
+			out.Kvs = append(out.Kvs, &mvccpb.KeyValue{Key: []byte(members.Root + entry.Key), Value: entry.Value})
+		}
+	}
+	return out, s.propose(func(*etcd) error { return nil })
 }
 
 // serveReports tells at a member's peer port whether its host has the CA key, until stop is called.

@@ -255,9 +255,48 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 			if err := checkNames("host", args); err != nil {
 				return err
 			}
-			return a.eachOf(args, func(name string) error { return c.RemoveHost(ctx, name, force) })
+			before := hostsForNote(ctx, c)
+			err := a.eachOf(args, func(name string) error { return c.RemoveHost(ctx, name, force) })
+			if countMembers(before) > 1 {
+				a.noteOneMember(before, hostsForNote(ctx, c))
+			}
+			return err
 		}),
 	}
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "remove a host even if it sent a heartbeat recently")
 	return cmd
+}
+
+// noteTime limits the requests that serve only a note, so that they do not hold up a command without quorum.
+const noteTime = 5 * time.Second
+
+// hostsForNote returns the cluster's hosts, or nil if the daemon does not list them in time.
+func hostsForNote(ctx context.Context, c *client.Client) []httpapi.Host {
+	ctx, cancel := context.WithTimeout(ctx, noteTime)
+	defer cancel()
+	hosts, _ := c.Hosts(ctx) // the command itself reports the fault
+	return hosts
+}
+
+func countMembers(hosts []httpapi.Host) (count int) {
+	for _, h := range hosts {
+		if h.Store {
+			count++
+		}
+	}
+	return count
+}
+
+// noteOneMember warns if the hosts that remain after a command are too few for the three etcd members that there were.
+func (a *app) noteOneMember(before, after []httpapi.Host) {
+	eligible := slices.DeleteFunc(slices.Clone(after), func(h httpapi.Host) bool { return h.Worker || h.NAT })
+	if countMembers(before) < 2 || len(eligible) == 0 || len(eligible) > 2 || len(after) == len(before) {
+		return
+	}
+	a.warn([]string{"fewer than three administrator hosts are left, so the cluster keeps only one etcd member"})
+	if len(eligible) == 1 {
+		a.notef("If that host is lost, you need a backup. On that host, run:\n  dnet cluster backup FILE\n")
+		return
+	}
+	a.notef("\"dnet cluster ls\" shows its host. If that host is lost, run on the other administrator host:\n  dnet cluster recover\n")
 }

@@ -3,8 +3,10 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,22 +31,25 @@ file secret.`,
 
 func (a *app) clusterRestoreCommand() *cobra.Command {
 	var address string
-	var force bool
+	var force, dryRun bool
 	cmd := &cobra.Command{
 		Use: "restore FILE", Short: "Restore the cluster on this host from a backup",
-		Long: `Restore the cluster from a backup after all etcd members are lost. If this host has the address of a
-former member, the other hosts reconnect automatically. Otherwise they must run the printed
-join command. A host of the cluster can restore without leaving it, and keeps its containers
-connected. If an etcd member survives, use "dnet cluster recover" there instead.
+		Long: `Restore the cluster from a backup after all etcd members are lost. It first prints the backup's
+cluster, date, hosts and networks. With --dry-run it prints only that, which also tests the backup.
 
-It refuses while other etcd members have quorum. Members that return later set their data aside:
-changes since the backup are then no longer in force. FILE may also be such a copy, which
-"dnet doctor" names.`,
-		Example: "  dnet cluster restore cluster.json",
+If this host has the address of a former member, the other hosts reconnect automatically. Otherwise
+they must run the printed join command. A host of the cluster can restore without leaving it, and
+keeps its containers connected. If an etcd member survives, or the other host of two, use
+"dnet cluster recover" on that host instead.
+
+It refuses while other etcd members have quorum. Changes since the backup are rolled back. A former
+member that returns keeps them in cluster-copies/. FILE may also be one of these copies.`,
+		Example: "  dnet cluster restore --dry-run cluster.json\n  dnet cluster restore cluster.json",
 		Args:    exactly("FILE"),
 	}
 	bindAddress(cmd, &address, "from the default route")
-	cmd.Flags().BoolVar(&force, "force", false, "restore although this host has etcd data, and set that aside")
+	cmd.Flags().BoolVar(&force, "force", false, "restore although this host has etcd data, and set that data aside")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check and describe the backup without restoring it")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		own, name, err := parseOwnAddress(address)
 		if err != nil {
@@ -54,30 +59,72 @@ changes since the backup are then no longer in force. FILE may also be such a co
 		if err != nil {
 			return cnm.E("find "+args[0], cnm.Invalid, err)
 		}
+		backup, err := c.InspectClusterBackup(ctx, path)
+		switch {
+		case dryRun && err == nil:
+			showBackup(a.printf, backup)
+			return nil
+		case dryRun:
+			return adviseBackupPath(err)
+		case err == nil: // after an error the restore reports the fault itself, or works if the daemon is only older
+			showBackup(a.notef, backup)
+			a.notef("\n")
+		}
 		invitation, err := c.CreateCluster(ctx, httpapi.ClusterCreate{Address: own, AddressName: name, Backup: path, Force: force})
-		if errors.Is(err, cnm.NotFound) {
-			return advise(err, "give the path of a file that dnet cluster backup wrote, on the daemon's host")
-		}
 		if err != nil {
-			return err
+			return adviseBackupPath(err)
 		}
+		a.notef("Restored the backup; this host is the cluster's only etcd member. Later changes are rolled back.\n")
+		a.notef("A former member that returns keeps them in cluster-copies/, and \"dnet doctor\" on that host lists them.\n\n")
 		a.invite(invitation)
-		a.notef("Changes since the backup are not in force. Former etcd members set their data aside, and \"dnet doctor\" there names its changes.\n")
 		return nil
 	})
 	return cmd
 }
 
+func adviseBackupPath(err error) error {
+	if errors.Is(err, cnm.NotFound) {
+		return advise(err, "give the path of a file that dnet cluster backup wrote, on the daemon's host")
+	}
+	return err
+}
+
+func showBackup(printf func(string, ...any), b httpapi.ClusterBackup) {
+	whose := "this host is in no cluster"
+	if b.HostCluster == b.Cluster {
+		whose = "this host's cluster"
+	} else if b.HostCluster != "" {
+		whose = "NOT this host's cluster, which is " + b.HostCluster
+	}
+	taken := "unknown, because a release before 0.7.0 wrote the file"
+	if !b.Taken.IsZero() {
+		taken = dated(b.Taken)
+	}
+	printf("Cluster:  %s (%s)\nDate:     %s\nHosts:    %d\n", b.Cluster, whose, taken, len(b.Hosts))
+	for _, h := range b.Hosts {
+		printf("  %s at %s\n", h.Name, h.Address)
+	}
+	printf("Networks: %d\n", len(b.Networks))
+	for _, n := range b.Networks {
+		printf("  %s (services: %d, policies: %d)\n", n.Name, n.Services, n.Policies)
+	}
+}
+
 func (a *app) clusterRecoverCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "recover", Short: "Rebuild a cluster without quorum from this etcd member",
-		Long: `Make this host the only etcd member of a cluster that has lost quorum, with the data that it has.
-Containers stay connected, and the other hosts reconnect automatically. Run it on one host only,
-and only if the other members are down: if they are just unreachable, their changes are no longer
-in force. They keep a copy, which "dnet doctor" reports there.
+		Use: "recover", Short: "Rebuild a cluster without quorum from this host's data",
+		Long: `Make this host the only etcd member of a cluster that has lost quorum. Containers stay connected.
+Run it on one host only, and only if the other members are down.
 
-If this host's address has changed, the cluster moves to the new one. The other hosts must then run
-the command that "dnet cluster token" prints.`,
+An etcd member recovers from its own data, and the other hosts reconnect automatically. In a cluster
+with one member, such as a cluster of two hosts, another administrator host recovers from the standby
+backup that it keeps. It refuses while the member's host still answers.
+
+Changes that this host never received are rolled back. A former member that returns keeps them in
+cluster-copies/, and "dnet doctor" on that host lists them.
+
+If this host's address has changed, the cluster moves to the new address. The other hosts must then
+run the join command that "dnet cluster token" prints.`,
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 			recovered, err := c.RecoverCluster(ctx)
@@ -86,16 +133,28 @@ the command that "dnet cluster token" prints.`,
 			}
 			a.printf("recovered the cluster; this host is its only etcd member\n")
 			if !recovered.Written.IsZero() {
-				a.notef("Its data is from %s, %s ago. Later changes are not in force: former members set theirs aside, and \"dnet doctor\" there names them.\n",
-					recovered.Written.Local().Format(time.DateTime), time.Since(recovered.Written).Round(time.Second))
+				a.notef("Its data is from %s. Later changes are rolled back.\n", dated(recovered.Written))
 			}
 			for _, address := range recovered.Dropped {
-				a.notef("The host at %s rejoins when it returns. If it is lost, remove it with \"dnet cluster rm\".\n", address)
+				a.notef("The host at %s rejoins when it returns, and \"dnet doctor\" on that host then lists the changes that were rolled back.\n", address)
 			}
-			if recovered.Warning != "" {
-				a.notef("%s\n", recovered.Warning)
+			if len(recovered.Dropped) > 0 {
+				a.notef("If a host is lost for good, remove it:\n  dnet cluster rm HOST\n")
 			}
+			a.noteLines(recovered.Warning)
 			return nil
 		}),
+	}
+}
+
+// dated returns a time in the past, and how long ago it was.
+func dated(at time.Time) string {
+	return fmt.Sprintf("%s, %s ago", at.Local().Format(time.DateTime), max(0, time.Since(at)).Round(time.Second))
+}
+
+// noteLines prints a message of the daemon that may have several lines.
+func (a *app) noteLines(text string) {
+	for line := range strings.Lines(text) {
+		a.notef("%s\n", strings.TrimSuffix(line, "\n"))
 	}
 }

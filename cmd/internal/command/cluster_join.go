@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -158,18 +159,20 @@ other hosts, and never becomes an etcd member.`,
 }
 
 func (a *app) clusterLeaveCommand() *cobra.Command {
-	var force bool
+	var force, disconnect bool
 	cmd := &cobra.Command{
 		Use: "leave", Short: "Remove this host from its cluster",
-		Long: `Remove this host from its cluster and release its names and addresses. Local networks are not
-affected. The cluster ends when its last etcd member leaves. If this host has etcd data that may be
-the newest, it keeps a copy, and says where.`,
+		Long: `Remove this host from its cluster and release its names and addresses. Another host takes over its
+services. Local networks are not affected. The cluster ends when its last etcd member leaves. If this
+host has etcd data that may be the newest, it keeps a copy, and says where.`,
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
-			left, err := c.LeaveCluster(ctx, force)
+			before := hostsForNote(ctx, c)
+			left, err := leaveCluster(ctx, c, force, disconnect)
 			if err != nil {
 				return err
 			}
+			a.noteOneMember(before, slices.DeleteFunc(slices.Clone(before), func(h httpapi.Host) bool { return h.Self }))
 			if left.Ended {
 				a.notef("This host was the last etcd member: the cluster no longer exists.\n")
 			}
@@ -180,5 +183,13 @@ the newest, it keeps a copy, and says where.`,
 		}),
 	}
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "leave even if that disconnects containers or other hosts depend on this one")
+	cmd.Flags().BoolVar(&disconnect, "disconnect", false, "disconnect this host's containers, but refuse if other hosts depend on this one")
 	return cmd
+}
+
+func leaveCluster(ctx context.Context, c *client.Client, force, disconnect bool) (httpapi.ClusterLeft, error) {
+	if disconnect && !force {
+		return c.DisconnectAndLeaveCluster(ctx)
+	}
+	return c.LeaveCluster(ctx, force)
 }

@@ -163,6 +163,15 @@ func (f *fake) answer(r *http.Request, body []byte) (answer any, status int) {
 			break
 		}
 		return httpapi.ClusterInvitation{Host: "192.0.2.1:2386", Token: "dnet-1-x", Expires: instant(0)}, http.StatusCreated
+	case "POST /cluster/backup/inspect":
+		if strings.Contains(string(body), `/missing"`) {
+			break
+		}
+		return httpapi.ClusterBackup{
+			Cluster: "0123456789ab", HostCluster: "ba9876543210", Taken: instant(0),
+			Hosts:    []httpapi.ClusterBackupHost{{Name: "rack1", Address: netip.MustParseAddr("192.0.2.1")}},
+			Networks: []httpapi.ClusterBackupNetwork{{Name: "shop", Services: 2, Policies: 1}},
+		}, 200
 	case "POST /cluster/recover":
 		return httpapi.ClusterRecovered{Dropped: []netip.Addr{netip.MustParseAddr("192.0.2.3")}}, 200
 	case "POST /cluster/wait":

@@ -28,7 +28,7 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 	a.following.Lock()
 	defer a.following.Unlock()
 	defer func() { a.left = err == nil }()
-	if err := a.transferServices(ctx); err != nil {
+	if err := a.TransferServices(ctx); err != nil {
 		return err
 	}
 	networks, endpoints := a.clusterNetworks()
@@ -57,6 +57,21 @@ func (a *Agent) MayLeave() error {
 	}
 	if len(left) > 0 {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("%d endpoints of this host are on cluster networks, such as %q; delete them first", len(left), left[0].Name))
+	}
+	return nil
+}
+
+// AwaitHeir waits until another host can take over this host's declared services. It returns at once if this host has no
+// such service, or is the cluster's only host.
+func (a *Agent) AwaitHeir(ctx context.Context) error {
+	_, endpoints := a.clusterNetworks()
+	i := slices.IndexFunc(endpoints, isDeclared)
+	if i < 0 {
+		return nil
+	}
+	ready := func() bool { return len(a.Table.Others()) == 0 || (a.Table.Synced() && a.heir() != "") }
+	if a.Table.Await(ctx, ready) != nil {
+		return cnm.E("", cnm.Unavailable, fmt.Errorf("this host manages service %q, and cannot hand it to another host without quorum", endpoints[i].Name))
 	}
 	return nil
 }

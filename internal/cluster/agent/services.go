@@ -147,9 +147,9 @@ func (a *Agent) heir() string {
 	return slices.MaxFunc(peers, func(p, q Peer) int { return cmp.Compare(p.Seen.UnixNano(), q.Seen.UnixNano()) }).ID
 }
 
-// transferServices transfers this host's services to one other host before this host leaves the cluster. Without quorum
+// TransferServices transfers this host's services to one other host before this host leaves the cluster. Without quorum
 // it does nothing, and the services are then deleted along with this host's container endpoints.
-func (a *Agent) transferServices(ctx context.Context) error {
+func (a *Agent) TransferServices(ctx context.Context) error {
 	heir := a.heir()
 	_, endpoints := a.clusterNetworks()
 	for _, ep := range endpoints {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
@@ -33,12 +34,14 @@ type Backup struct {
 	Records      []cnm.KeyValue `json:"records"`
 	// History is that of the store just before the records were read. Releases before 0.6.0 omit it.
 	History lineage.History `json:"history,omitzero"`
+	// Taken is when the records were read. Releases before 0.7.0 omit it.
+	Taken time.Time `json:"taken,omitzero"`
 }
 
 // Backup writes the CA's certificate and key, and all store records, as JSON.
 func (d *JoinServer) Backup(ctx context.Context, store cnm.Store, history lineage.History, to io.Writer) (err error) {
 	const op = "back up the cluster"
-	b := Backup{Version: backupVersion, History: history}
+	b := Backup{Version: backupVersion, History: history, Taken: time.Now().UTC()}
 	if b.Authority, b.AuthorityKey, err = d.authority.PEM(); err != nil {
 		return cnm.Wrap(op, err)
 	}
@@ -73,9 +76,9 @@ func ReadBackup(path string) (*Backup, error) {
 	return b, nil
 }
 
-// Backup makes a backup of a copy, whose data is in dump.
+// Backup makes a backup from a copy or a standby backup. The dump must hold that directory's records.
 func (d Data) Backup(dump *lineage.Dump) (*Backup, error) {
-	b := &Backup{Version: backupVersion, History: dump.History}
+	b := &Backup{Version: backupVersion, History: dump.History, Taken: d.Written()}
 	var errs [2]error
 	b.Authority, errs[0] = os.ReadFile(d.file(authorityFile))
 	b.AuthorityKey, errs[1] = os.ReadFile(d.file(authorityKeyFile))
@@ -88,7 +91,7 @@ func (d Data) Backup(dump *lineage.Dump) (*Backup, error) {
 	return b, nil
 }
 
-// Succession returns the one with which the backup is restored. Above is the highest generation that any host knows.
+// Succession returns the request that begins the restored cluster's generation. Above is the highest generation that any host knows.
 func (b *Backup) Succession(above uint64) lineage.Succession {
 	var dump lineage.Dump
 	for _, entry := range b.Records {
@@ -97,13 +100,21 @@ func (b *Backup) Succession(above uint64) lineage.Succession {
 	return lineage.Succession{Above: above, Backup: &b.History, Newest: dump.Content().Newest()}
 }
 
+// Hosts returns the admission records of the backup's hosts. Fields that this release cannot read are left empty.
+func (b *Backup) Hosts() (out []Admission) {
+	for _, entry := range b.Records {
+		if strings.HasPrefix(entry.Key, cluster.Admissions) {
+			a, _ := record.DecodeAdmission(entry.Value)
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
 // Administrators returns the addresses of the backup's administrator hosts. Its etcd members were among them.
 func (b *Backup) Administrators() (out []netip.Addr) {
-	for _, entry := range b.Records {
-		if !strings.HasPrefix(entry.Key, cluster.Admissions) {
-			continue
-		}
-		if a, _ := record.DecodeAdmission(entry.Value); !a.Worker && a.Address.IsValid() { // what can be read is enough
+	for _, a := range b.Hosts() {
+		if !a.Worker && a.Address.IsValid() {
 			out = append(out, a.Address)
 		}
 	}

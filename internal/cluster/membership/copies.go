@@ -25,7 +25,7 @@ const (
 	lastWriteFile = "last-write"
 )
 
-// Data is the path of an etcd member's directory, in use or set aside.
+// Data is the path of an etcd member's directory or of a standby backup, in use or set aside.
 type Data string
 
 // Data returns the directory of this host's etcd member.
@@ -57,7 +57,7 @@ func (d Data) Written() (at time.Time) {
 	}
 	paths := d.glob("member/wal/*.wal")
 	if len(paths) == 0 {
-		paths = []string{d.Database()}
+		paths = []string{d.Database(), d.file(dumpFile)}
 	}
 	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil && info.ModTime().After(at) {

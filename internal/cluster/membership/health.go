@@ -20,6 +20,8 @@ type Health struct {
 	// Wanted is the number of voting members that the cluster should have. It is zero unless this host is one of them,
 	// and has read the other hosts' records.
 	Wanted int
+	// Standby is not nil if this host should keep a standby backup, because the cluster depends on one other host.
+	Standby *Standby
 	// Damage lists the files of the membership that are damaged, or were since the daemon started.
 	Damage []Damage
 	// Failure is not nil while this host's etcd member keeps exiting.
@@ -28,6 +30,14 @@ type Health struct {
 	Moved *Moved
 	// FormerID is the ID under which the cluster admitted this host, if the host has another one now.
 	FormerID string
+}
+
+// Standby is the state of this host's standby backup.
+type Standby struct {
+	// Written is when the backup was last updated, or the zero time if there is no backup yet.
+	Written time.Time
+	// Err is why the last update has failed, or nil.
+	Err error
 }
 
 // MemberFailure says why this host's etcd member does not run.

@@ -22,6 +22,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -223,6 +224,9 @@ func TestMembersAreServed(t *testing.T) {
 		}
 	}
 
+	if err := enter("192.0.2.5").Client().SaveStandby(t.Context(), new(lineage.Dump)); err != nil {
+		t.Errorf("the key for a standby backup: %v", err)
+	}
 	host, err := f.folder.Load()
 	if err != nil {
 		t.Fatal(err)

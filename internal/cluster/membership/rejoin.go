@@ -51,6 +51,9 @@ func (f Directory) Rejoin(in *Joined) (Data, error) {
 		return "", err
 	}
 	if in.Host.Worker { // with the CA key, it would go on admitting hosts
+		if _, err := f.SetStandbyAside(); err != nil {
+			return kept, err
+		}
 		if err := f.dropCAKey(); err != nil {
 			return kept, cnm.E(op, cnm.Forbidden, err)
 		}

@@ -68,21 +68,17 @@ func (f Directory) checkRenewed(certificate []byte) error {
 	return nil
 }
 
-// TakeKey fetches the CA key from another host, so that this host can admit new hosts. Only etcd members get it.
+// TakeKey fetches the CA key from another host, so that this host can admit new hosts.
 func (c Client) TakeKey(ctx context.Context) error {
-	const op = "get the cluster CA key"
-	var answer credentialsReply
-	if err := c.ask(ctx, keyPath, requestTimeout, renewRequest{}, &answer); err != nil {
-		return cnm.Wrap(op, err)
-	}
-	certificate, err := os.ReadFile(c.AuthorityFile())
+	authority, err := c.fetchAuthority(ctx)
 	if err != nil {
-		return cnm.E(op, cnm.Forbidden, err)
+		return err
 	}
-	if _, err := ca.Load(certificate, answer.AuthorityKey); err != nil {
-		return cnm.Wrap(op, err)
+	_, key, err := authority.PEM()
+	if err != nil {
+		return err
 	}
-	return cnm.Wrap(op, c.write(authorityKeyFile, answer.AuthorityKey))
+	return cnm.Wrap("save the cluster CA key", c.write(authorityKeyFile, key))
 }
 
 // ask sends a request to each known join server in turn, until one succeeds. The limit parameter is the timeout per

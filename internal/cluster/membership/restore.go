@@ -69,7 +69,7 @@ func (f Directory) Owns(b *Backup) error {
 	}
 	own, err := f.trusted()
 	if err == nil && own != a.Fingerprint() {
-		err = cnm.E("", cnm.Invalid, errors.New("the backup is of another cluster; to restore it here, first run: dnet cluster leave"))
+		err = cnm.E("", cnm.Invalid, errors.New("the backup is of another cluster than the one that this host is in; check that it is the right file"))
 	}
 	return err
 }

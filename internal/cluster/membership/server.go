@@ -282,15 +282,16 @@ func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 	reply(w, out)
 }
 
-// shareCAKey returns the CA key if the requesting host is an etcd member or a learner, and a Forbidden error otherwise.
-// The key lets a member admit new hosts after this host is gone. Sharing it is safe because members already hold all cluster data.
+// shareCAKey returns the CA key to an etcd member or a learner, which needs it to admit hosts after this host is gone.
+// While this host is the only member, any administrator host gets the key, for its standby backup. A worker never does.
 func (d *JoinServer) shareCAKey(with ca.Host) ([]byte, error) {
 	host, err := d.client.Load()
 	if err != nil {
 		return nil, err
 	}
 	member := slices.Contains(host.Stores, netip.AddrPortFrom(with.Address, StorePort)) || slices.Contains(host.Learners, with.Address)
-	if with.Worker || !member {
+	standby := len(host.Stores) == 1 && len(host.Learners) == 0
+	if with.Worker || (!member && !standby) {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("only etcd members get the CA key"))
 	}
 	_, key, err := d.authority.PEM()

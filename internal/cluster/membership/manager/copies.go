@@ -60,6 +60,14 @@ func (m *Manager) clusterContent(ctx context.Context) (*lineage.Content, error) 
 	return dump.Content(), nil
 }
 
+// dumpData reads a standby backup, or the data of an etcd member that does not run.
+func (m *Manager) dumpData(ctx context.Context, data membership.Data) (*lineage.Dump, error) {
+	if dump, err := data.SavedDump(); dump != nil || err != nil {
+		return dump, err
+	}
+	return m.Etcd.Dump(ctx, data)
+}
+
 func (m *Manager) copyContent(ctx context.Context, kept membership.Data) (*lineage.Content, error) {
 	id := copyID{kept, kept.Written().UnixNano()}
 	m.copies.mu.Lock()
@@ -70,7 +78,7 @@ func (m *Manager) copyContent(ctx context.Context, kept membership.Data) (*linea
 	}
 	ctx, cancel := context.WithTimeout(ctx, dumpTimeout)
 	defer cancel()
-	dump, err := m.Etcd.Dump(ctx, kept)
+	dump, err := m.dumpData(ctx, kept)
 	if err != nil {
 		return nil, err
 	}

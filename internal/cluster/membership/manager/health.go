@@ -95,6 +95,7 @@ func (m *Manager) Health(ctx context.Context) *membership.Health {
 		var group sync.WaitGroup
 		group.Go(func() { out.Learners = m.learners(ctx, host, access) })
 		out.Members = members.Survey(ctx, host, access)
+		out.Standby = m.standbyHealth(host)
 		group.Wait()
 	} else if !isDamage(held) {
 		out.Held = held

@@ -16,9 +16,27 @@ import (
 )
 
 // Leave implements httpserver.Membership. It removes this host's etcd member, cluster networks and records, then
-// deletes its credentials. With force, it leaves even if the cluster is unreachable or needs this host. It keeps etcd
-// data that has anything which the cluster is not known to have.
-func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLeft, err error) {
+// deletes its credentials. With force, it leaves even if the cluster is unreachable or needs this host. It keeps a copy of
+// its etcd data, unless the cluster is known to have all changes in it.
+func (m *Manager) Leave(ctx context.Context, force bool) (httpapi.ClusterLeft, error) {
+	if force {
+		return m.leave(ctx, true, func() error { return nil })
+	}
+	return m.leave(ctx, false, func() error { return m.engine().Cluster().MayLeave() })
+}
+
+// DisconnectAndLeave implements httpserver.Membership. It is like Leave without force, except that it disconnects this
+// host's containers from the cluster's networks instead of refusing.
+func (m *Manager) DisconnectAndLeave(ctx context.Context) (httpapi.ClusterLeft, error) {
+	return m.leave(ctx, false, func() error {
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		return m.engine().Agent.AwaitHeir(ctx)
+	})
+}
+
+// leave changes nothing if the check function returns an error.
+func (m *Manager) leave(ctx context.Context, force bool, check func() error) (out httpapi.ClusterLeft, err error) {
 	const op = "leave the cluster"
 	if !m.changing.TryLock() {
 		return out, cnm.Wrap(op, errChanging)
@@ -28,12 +46,15 @@ func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLef
 	if host == nil {
 		return out, cnm.Wrap(op, errOutside)
 	}
-	if out.Ended, err = m.retire(ctx, force); err != nil && !force {
+	if err = check(); err == nil {
+		out.Ended, err = m.retire(ctx)
+	}
+	if err != nil && !force {
 		return out, cnm.Wrap(op, fmt.Errorf("%w; use --force to leave anyway", err))
 	}
-	var staying *lineage.Content // what the cluster keeps; nil if that is not known
+	var staying *lineage.Content // the data that stays in the cluster; nil if it is not known
 	clusterRemains := err == nil && !out.Ended
-	if clusterRemains && (m.dir.HasLog() || len(m.dir.Copies()) > 0 || host.Member) {
+	if clusterRemains && (host.Member || m.keepsData()) {
 		staying, _ = m.clusterContent(ctx)
 	}
 	if err := m.engine().Cluster().Leave(ctx); err != nil {
@@ -47,6 +68,9 @@ func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLef
 		if _, err := m.setAside(true); err != nil {
 			return errors.Join(err, m.resume())
 		}
+		if _, err := m.dir.SetStandbyAside(); err != nil {
+			return errors.Join(err, m.resume())
+		}
 		for _, kept := range m.discardSpareCopies(ctx, staying) {
 			out.Warning = joinWarnings(out.Warning, fmt.Sprintf("this host keeps etcd data that may be the newest, and the CA key; to discard them, run: %s",
 				shellcmd.Line("rm -r", string(kept))))
@@ -57,16 +81,15 @@ func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLef
 	return out, cnm.Wrap(op, err)
 }
 
+// keepsData reports whether this host has etcd data, a copy or a standby backup.
+func (m *Manager) keepsData() bool {
+	return m.dir.HasLog() || len(m.dir.Copies()) > 0 || !m.dir.Standby().Written().IsZero()
+}
+
 // retire removes this host's etcd member, if it has one, before the host leaves. It returns true if that member is the
-// only one, in which case leaving ends the cluster. If the cluster still needs this host and force is false, retire
-// returns an error and changes nothing.
-func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error) {
-	e := m.engine().Cluster()
-	if !force {
-		if err := e.MayLeave(); err != nil {
-			return false, err
-		}
-	}
+// only one, in which case leaving ends the cluster. If the cluster still needs the member, retire returns an
+// error.
+func (m *Manager) retire(ctx context.Context) (last bool, err error) {
 	if m.current.Held() != nil { // the listed member may belong to the host that this one is a clone of
 		return false, whyHeld(m.current)
 	}
@@ -85,9 +108,13 @@ func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error)
 	if !last {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
+		// The engine uses this host's own member, and loses the store for a moment when that member is removed.
+		if err := m.engine().Agent.TransferServices(ctx); err != nil {
+			return false, err
+		}
 		return false, client.Retire(ctx, host.Address)
 	}
-	hosts, err := e.Hosts(ctx)
+	hosts, err := m.engine().Cluster().Hosts(ctx)
 	if len(hosts) > 1 {
 		err = cnm.E("", cnm.Forbidden, fmt.Errorf("the cluster store runs on this host, and %d others use it: leaving would destroy the cluster; have them leave first", len(hosts)-1))
 	}

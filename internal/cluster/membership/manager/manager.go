@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +34,11 @@ var (
 	errOutside  = cnm.E("", cnm.NotFound, errors.New("this host is in no cluster; create one with: dnet cluster init"))
 	errWorker   = errors.New("this host is a worker; do this on an administrator host")
 )
+
+// refusal returns an error that gives a cause, and below it the lines of advice. See [shellcmd.Steps] for their form.
+func refusal(kind cnm.Kind, cause string, advice ...string) error {
+	return cnm.E("", kind, errors.New(strings.Join(append([]string{cause}, advice...), "\n  ")))
+}
 
 // Daemon is the process that runs the engine, and can close and reopen it.
 type Daemon interface {
@@ -84,6 +90,8 @@ type Manager struct {
 	// listed is the member list of the reconciler's last round. It is empty if that round got none.
 	listed atomic.Pointer[[]members.Member]
 	copies copyCache
+	// standbyErr is why the standby backup could not be updated, or nil.
+	standbyErr atomic.Pointer[error]
 
 	mu sync.Mutex // guards the fields below, and is held while Manager.current is updated
 	// server admits new hosts to the cluster. It is nil if this host does not have the CA key.
@@ -188,10 +196,14 @@ func (m *Manager) startServices(flags ...string) (*localMember, error) {
 	if host.Member {
 		m.member = m.startMember(flags...)
 	}
-	r := &reconciler{Manager: m, client: client, stopListening: func() {}}
+	r := &reconciler{Manager: m, client: client, stopListening: func() {}, recovered: make(chan netip.Addr)}
 	r.listen(context.Background(), server, host) // r.run closes the port when it ends
-	m.stops = append(m.stops, background(context.Background(), r.run))
 	m.current.SetHost(host)
+	m.stops = append(m.stops, background(context.Background(), r.run))
+	if !host.Worker && !host.NAT {
+		m.stops = append(m.stops, background(context.Background(), m.keepStandby),
+			background(context.Background(), func(ctx context.Context) { m.seekRecovery(ctx, r.recovered) }))
+	}
 	m.server, m.finder = server, finder
 	return m.member, nil
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/util/backoff"
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
@@ -48,6 +47,8 @@ type reconciler struct {
 	replaced time.Time
 	// claimed is true once claimAddress has succeeded.
 	claimed bool
+	// recovered receives the address of a host that has recovered the cluster without this host's etcd member.
+	recovered chan netip.Addr
 }
 
 func (r *reconciler) run(ctx context.Context) {
@@ -63,8 +64,14 @@ func (r *reconciler) run(ctx context.Context) {
 		if failed == failuresToWarn && ctx.Err() == nil {
 			r.Log.Warn("cannot maintain this host's cluster membership; retrying", "error", err)
 		}
-		if backoff.Sleep(ctx, r.wait) != nil {
+		select {
+		case <-ctx.Done():
 			return
+		case <-time.After(r.wait):
+		case at := <-r.recovered:
+			if err := r.followRecovery(at); err != nil {
+				r.Log.Warn("cannot follow the host that has recovered the cluster; retrying", "member", at, "error", err)
+			}
 		}
 	}
 }
@@ -112,7 +119,7 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 	if err := r.replaceFailingMember(ctx, all); err != nil {
 		return err
 	}
-	if !r.claimed && slices.Equal(host.Stores, []netip.AddrPort{storeEndpoint(host.Address)}) {
+	if !r.claimed && isOnlyVoter(host) {
 		err = r.claimAddress(ctx)
 		r.claimed = err == nil
 	}

@@ -7,16 +7,19 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // Recover implements httpserver.Membership. It restores quorum by restarting this host's etcd member as the only
-// member, at the address that the host has now. If that is its old one, the engine keeps running meanwhile, and treats the
-// restart as part of the store's outage.
+// member, at the address that the host has now. If the address is unchanged, the engine keeps running meanwhile, and treats the
+// restart as part of the store's outage. A host without usable etcd data recovers from its standby backup.
 func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, err error) {
 	const op = "recover the cluster"
 	if !m.changing.TryLock() {
@@ -26,6 +29,10 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 	host, _ := m.state()
 	if host == nil {
 		return out, cnm.Wrap(op, errOutside)
+	}
+	if failure := m.memberFailure(); (!m.hasData(host) || (failure != nil && failure.Data)) && !m.dir.Standby().Written().IsZero() {
+		out, err = m.recoverFromStandby(ctx, host)
+		return out, cnm.Wrap(op, err)
 	}
 	alone, succession, err := m.checkRecovery(ctx, host)
 	if err != nil {
@@ -65,14 +72,99 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 	if _, server := m.state(); server == nil {
 		out.Warning = "this host does not have the CA key: no host can join, and no certificate can be renewed"
 	} else if alone.Address != host.Address {
-		out.Warning = fmt.Sprintf(`the cluster has moved to %s, where the other hosts do not look for it: run on each the line that "dnet cluster token" prints here`, alone.Address)
+		out.Warning = shellcmd.Steps(fmt.Sprintf("The cluster has moved to %s, and the other hosts do not know that address. On this host, run:", alone.Address),
+			"  dnet cluster token", "Then run the printed join command on each other host.")
 	}
 	m.Log.Warn("recovered the cluster from this host's etcd data", "address", alone.Address, "last change", out.Written, "former members", out.Dropped)
 	return out, nil
 }
 
+// recoverFromStandby restores this host's standby backup, after the cluster's only etcd member was lost.
+func (m *Manager) recoverFromStandby(ctx context.Context, host *membership.Host) (out httpapi.ClusterRecovered, err error) {
+	if err := m.checkInPlace(host); err != nil {
+		return out, err
+	}
+	succession, err := m.mayRecover(ctx, host)
+	if err != nil {
+		return out, err
+	}
+	standby := m.dir.Standby()
+	out.Dropped = slices.DeleteFunc(m.Members(), func(a netip.Addr) bool { return a == host.Address })
+	out.Written = standby.Written()
+	if err := m.checkDown(ctx, out.Dropped); err != nil {
+		return httpapi.ClusterRecovered{}, err
+	}
+	backup, err := m.readBackup(ctx, string(standby))
+	if err == nil {
+		err = m.replaceStore(ctx, host, backup, backup.Succession(succession.Above))
+	}
+	if err != nil {
+		return httpapi.ClusterRecovered{}, err
+	}
+	m.awaitNetworks(ctx)
+	if others := len(backup.Hosts()) - 1 - len(out.Dropped); others > 0 {
+		out.Warning = shellcmd.Steps("The remaining hosts still look for the former etcd member. On this host, run:",
+			"  dnet cluster token --role worker",
+			"Then run the printed join command on each worker. For an administrator host, omit --role.")
+	}
+	m.Log.Warn("recovered the cluster from this host's standby backup", "written", out.Written, "former members", out.Dropped)
+	return out, nil
+}
+
+// checkDown returns an error if the host of one of the given etcd members answers. Its data is at least as new as the
+// standby backup, and may only be out of reach for a moment, as during an upgrade.
+func (m *Manager) checkDown(ctx context.Context, members []netip.Addr) error {
+	for _, peer := range m.engine().Shared.Others() {
+		if !slices.Contains(members, peer.Address) {
+			continue
+		}
+		if m.engine().Agent.Probe(ctx, peer.ID) || m.Answers(ctx, peer.ID, peer.Address) {
+			return refusal(cnm.Forbidden, fmt.Sprintf("host %q (%s) still answers, and its etcd data may be newer than this host's standby backup", peer.Name, peer.Address),
+				fmt.Sprintf("Start the daemon on %s. If it already runs, find the fault on that host with:", peer.Address),
+				"  dnet doctor",
+				"If that host's etcd data is lost, run on this host:",
+				"  "+shellcmd.Line("dnet cluster restore", string(m.dir.Standby())))
+		}
+	}
+	return nil
+}
+
+// noDataError says what to do on a host that has neither etcd data nor a standby backup.
+func (m *Manager) noDataError(host *membership.Host) error {
+	var steps []string
+	for _, member := range m.Members() {
+		if member != host.Address {
+			steps = append(steps, member.String())
+		}
+	}
+	if len(steps) > 0 {
+		steps = []string{fmt.Sprintf("On an etcd member that has survived (%s), run:", strings.Join(steps, ", ")), "  dnet cluster recover"}
+	}
+	if host.Worker {
+		return refusal(cnm.Forbidden, "this host has no etcd data, because it is a worker", "On an administrator host that has survived, run:", "  dnet cluster recover")
+	}
+	steps = append(steps, "If all etcd members are lost, restore a backup on this host:", "  dnet cluster restore FILE")
+	if kept := m.newestCopy(); kept != "" {
+		steps = append(steps, fmt.Sprintf("Without a newer backup, restore this host's copy of the etcd data from %s:", kept.Written().Local().Format(time.DateTime)),
+			"  "+shellcmd.Line("dnet cluster restore", string(kept)))
+	}
+	return refusal(cnm.Forbidden, "this host has no etcd data", steps...)
+}
+
+// newestCopy returns the copy of this cluster's data that was changed last, or "".
+func (m *Manager) newestCopy() (newest membership.Data) {
+	var at time.Time
+	for _, kept := range m.dir.Copies() {
+		if written := kept.Written(); m.dir.SameCluster(kept) && written.After(at) {
+			newest, at = kept, written
+		}
+	}
+	return newest
+}
+
 // checkRecovery checks that this host can recover the cluster, and returns its record with the addresses that it has now.
-// The command is the operator's word that no original is left, so it overrules the suspicion of a clone, but not proof.
+// A host that only might be a clone may recover, because the operator has said that no other member is left. A host that
+// is known to be a clone may not.
 func (m *Manager) checkRecovery(ctx context.Context, host *membership.Host) (is membership.Host, succession lineage.Succession, err error) {
 	m.mu.Lock()
 	superseded := m.successor.IsValid()
@@ -81,7 +173,7 @@ func (m *Manager) checkRecovery(ctx context.Context, host *membership.Host) (is 
 		return is, succession, whyHeld(m.current)
 	}
 	if !m.hasData(host) {
-		return is, succession, cnm.E("", cnm.Forbidden, fmt.Errorf("this host has no etcd data; run it on a surviving member (of %v), or use: dnet cluster restore", m.Members()))
+		return is, succession, m.noDataError(host)
 	}
 	if is, err = m.atPresentAddress(ctx, *host); err != nil {
 		return is, succession, err
@@ -90,7 +182,9 @@ func (m *Manager) checkRecovery(ctx context.Context, host *membership.Host) (is 
 		return is, succession, err
 	}
 	if failure := m.memberFailure(); failure != nil && failure.Data {
-		return is, succession, cnm.E("", cnm.Forbidden, fmt.Errorf("this host's etcd member cannot run with its data (%w); run it on another member, or use: dnet cluster restore", failure.Err))
+		return is, succession, refusal(cnm.Forbidden, fmt.Sprintf("this host's etcd member cannot run with its data: %v", failure.Err),
+			"On another etcd member, or on the other administrator host of two, run:", "  dnet cluster recover",
+			"If there is no such host, restore a backup on this host:", "  dnet cluster restore FILE")
 	}
 	return is, succession, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -20,7 +21,7 @@ func (m *Manager) readBackup(ctx context.Context, path string) (*membership.Back
 	if data.Written().IsZero() {
 		return nil, cnm.E(fmt.Sprintf("backup %q", path), cnm.Invalid, errors.New(`is a directory without etcd data; want a file written by "dnet cluster backup", or a copy that "dnet doctor" names`))
 	}
-	dump, err := m.Etcd.Dump(ctx, data)
+	dump, err := m.dumpData(ctx, data)
 	if err != nil {
 		return nil, err
 	}
@@ -44,17 +45,33 @@ func (m *Manager) restoreHere(ctx context.Context, host *membership.Host, asked 
 	case address.IsValid() && address != host.Address:
 		return cnm.E("", cnm.Invalid, fmt.Errorf("this host is in the cluster at %s, and keeps that address; omit --address", host.Address))
 	case m.hasData(host) && (failure == nil || !failure.Data) && !asked.Force:
-		return cnm.E("", cnm.Exists, errors.New("this host has etcd data, which is newer than a backup; if quorum is lost, use: dnet cluster recover. "+
-			"To go back to the backup on purpose, stop the daemons of the other etcd members, and add --force"))
-	case m.current.Held() != nil:
-		return whyHeld(m.current)
-	case !host.Local.IsValid() && !membership.IsLocal(m.Network, host.Address):
-		return cnm.E("", cnm.Invalid, fmt.Errorf("this host does not have its cluster address %s; give it that address back", host.Address))
+		return refusal(cnm.Exists, "this host has etcd data, which is newer than a backup",
+			"If the cluster has lost quorum, run on this host:", "  dnet cluster recover",
+			"To go back to the backup on purpose, stop the daemons of the other etcd members, and add --force.")
+	}
+	if err := m.checkInPlace(host); err != nil {
+		return err
 	}
 	succession, err := m.mayRestore(ctx, host, backup)
 	if err != nil {
 		return err
 	}
+	return m.replaceStore(ctx, host, backup, succession)
+}
+
+// checkInPlace returns an error unless this host can run the restored etcd member at its cluster address.
+func (m *Manager) checkInPlace(host *membership.Host) error {
+	if m.current.Held() != nil {
+		return whyHeld(m.current)
+	}
+	if !host.Local.IsValid() && !membership.IsLocal(m.Network, host.Address) {
+		return cnm.E("", cnm.Invalid, fmt.Errorf("this host does not have its cluster address %s; give it that address back", host.Address))
+	}
+	return nil
+}
+
+// replaceStore makes this host the only etcd member, with the records of a backup. It undoes that if it fails.
+func (m *Manager) replaceStore(ctx context.Context, host *membership.Host, backup *membership.Backup, succession lineage.Succession) error {
 	// Close the engine during the restore, or it would see the empty store and delete its networks.
 	return m.Daemon.Reopen(ctx, func(ctx context.Context) error {
 		m.Stop()

@@ -26,7 +26,7 @@ const quorumTimeout = 10 * time.Second
 func (m *Manager) mayRecover(ctx context.Context, host *membership.Host) (lineage.Succession, error) {
 	above, quorum, err := m.takeOver(ctx, host, host.Known, host.Stores, m.administrators())
 	if err == nil && quorum.IsValid() {
-		err = cnm.E("", cnm.Forbidden, errors.New("the cluster has quorum; remove hosts that are lost with: dnet cluster rm"))
+		err = refusal(cnm.Forbidden, "the cluster has quorum, so it needs no recovery", "To remove a host that is lost, run:", "  dnet cluster rm HOST")
 	}
 	return lineage.Succession{Above: above}, err
 }
@@ -40,9 +40,12 @@ func (m *Manager) mayRestore(ctx context.Context, host *membership.Host, backup 
 	}
 	above, quorum, err := m.takeOver(ctx, host, lineage.Known{}, stores, hosts, host.Address)
 	if quorum.IsValid() {
-		err = cnm.E("", cnm.Forbidden, fmt.Errorf("the cluster has quorum at %s, with data that is newer than a backup. "+
-			`If this host has lost its data, run there "dnet cluster rm" for its old entry, and here the line that "dnet cluster token" prints there. `+
-			"To go back to the backup on purpose, first stop the daemons of the other etcd members; see docs/operations/backup.md", quorum))
+		err = refusal(cnm.Forbidden, fmt.Sprintf("the cluster has quorum at %s, and its data is newer than a backup", quorum),
+			fmt.Sprintf("If this host was reinstalled, it only needs to join again. On %s, run:", quorum),
+			"  dnet cluster rm OLD-ENTRY-OF-THIS-HOST",
+			"  dnet cluster token",
+			"Then run the printed join command on this host.",
+			"To go back to the backup on purpose, first stop the daemons of the other etcd members; see docs/operations/backup.md.")
 	}
 	return backup.Succession(above), err
 }

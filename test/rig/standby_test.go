@@ -1,0 +1,129 @@
+package rig_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/test/rig"
+)
+
+// wantStandby checks the networks in a host's standby backup.
+func wantStandby(c *rig.Cluster, h *rig.Host, want ...httpapi.ClusterBackupNetwork) {
+	c.T.Helper()
+	backup, err := h.Membership().InspectBackup(c.T.Context(), string(directoryOf(h).Standby()))
+	if err != nil || !slices.Equal(backup.Networks, want) {
+		c.T.Fatalf("the standby backup of %s has %+v, want %+v: %v", h, backup.Networks, want, err)
+	}
+}
+
+func wantNoStandby(c *rig.Cluster, h *rig.Host) {
+	c.T.Helper()
+	if _, err := os.Stat(string(directoryOf(h).Standby())); !errors.Is(err, os.ErrNotExist) {
+		c.T.Errorf("%s has a standby backup: %v", h, err)
+	}
+}
+
+func TestStandbyBackupFollowsDeclarations(t *testing.T) {
+	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
+		hosts := form(c)
+		member, second := hosts[0], hosts[1]
+		c.Advance(time.Minute)
+		n := c.CreateNetwork("shop", true)
+		c.Advance(2 * time.Second)
+		wantStandby(c, second, httpapi.ClusterBackupNetwork{Name: "shop"})
+		c.Advance(time.Minute)
+		service := createService(c, member, n)
+		c.Advance(2 * time.Second)
+		wantStandby(c, second, httpapi.ClusterBackupNetwork{Name: "shop", Services: 1})
+		c.Advance(time.Minute)
+		must(c, member.DeleteEndpoint(c.T.Context(), service, false))
+		c.Advance(2 * time.Second)
+		wantStandby(c, second, httpapi.ClusterBackupNetwork{Name: "shop"})
+
+		c.Advance(time.Minute)
+		file := filepath.Join(string(directoryOf(second).Standby()), "dump.json")
+		before, err := os.Stat(file)
+		must(c, err)
+		c.Advance(2 * time.Minute)
+		if after, err := os.Stat(file); err != nil || !os.SameFile(before, after) || !after.ModTime().Equal(before.ModTime()) {
+			c.T.Errorf("the backup was written again at rest: %v", err)
+		}
+		wantNoStandby(c, member)
+		second.PowerOff()
+		wantWorking(c, "without-the-second", member)
+	})
+}
+
+func TestSecondHostRecovers(t *testing.T) {
+	for _, formerly := range []int{2, 3} {
+		rig.RunDaemons(t, formerly, func(c *rig.Cluster) {
+			hosts := form(c)
+			member, second := hosts[0], hosts[1]
+			n := c.CreateNetwork("shop", true)
+			populate(c, n)
+			if formerly == 3 {
+				_, err := hosts[2].Membership().Leave(c.T.Context(), true)
+				must(c, err)
+				awaitMembers(c, hosts[:2], member)
+			}
+			c.Advance(2 * time.Second)
+			_, err := second.Membership().Recover(c.T.Context())
+			wantRefusal(c, "the cluster has quorum", err)
+			member.Stop()
+			_, err = second.Membership().Recover(c.T.Context())
+			wantRefusal(c, "still answers", err)
+
+			member.PowerOff()
+			recovered, err := second.Membership().Recover(c.T.Context())
+			if err != nil || len(recovered.Dropped) != 1 || recovered.Dropped[0] != member.Address() {
+				c.T.Fatalf("recover returns %+v: %v", recovered, err)
+			}
+			wantWorking(c, "after", second)
+			if len(second.View().EndpointsOf(n.ID)) != 1 {
+				c.T.Error("the container has lost its endpoint")
+			}
+			c.Advance(5 * time.Second)
+			wantNoStandby(c, second)
+			must(c, c.AddHost().Join(c.T.Context(), second))
+		})
+	}
+}
+
+// Three members need no standby backup, and a host that is no member must not keep the CA key.
+func TestStandbyBackupEndsWithThreeMembers(t *testing.T) {
+	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
+		hosts := form(c)
+		c.Advance(2 * time.Second)
+		wantStandby(c, hosts[1])
+		must(c, c.AddHost().Join(c.T.Context(), hosts[0]))
+		awaitMembers(c, c.Hosts(), c.Hosts()...)
+		c.Advance(10 * time.Second)
+		wantNoStandby(c, hosts[1])
+		wantCopies(c, hosts[1], 0)
+	})
+}
+
+func TestForcedLeaveKeepsTheStandbyBackup(t *testing.T) {
+	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
+		hosts := form(c)
+		c.CreateNetwork("shop", true)
+		c.Advance(2 * time.Second)
+		hosts[0].PowerOff()
+		left, err := hosts[1].Membership().Leave(c.T.Context(), true)
+		must(c, err)
+		copies := directoryOf(hosts[1]).Copies()
+		if len(copies) != 1 {
+			c.T.Fatalf("the host keeps the copies %q, want one", copies)
+		}
+		kept := string(copies[0])
+		if backup, err := hosts[1].Membership().InspectBackup(c.T.Context(), kept); err != nil || len(backup.Networks) != 1 || !strings.Contains(left.Warning, kept) {
+			c.T.Errorf("leave says %q, and the copy has %+v: %v", left.Warning, backup, err)
+		}
+	})
+}
