@@ -114,7 +114,7 @@ type RepairOptions struct {
 // Repair reconciles the kernel state with the records. It restores whatever differs, deletes sandboxes whose namespace
 // is gone, and removes kernel objects that are marked as this engine's but have no record. It returns the differences
 // sorted by subject, even on error. Sysctls are rewritten without comparison and are not reported. It also
-// acknowledges the loss of records, which doctor then stops reporting.
+// acknowledges the loss of records and of restored networks, which doctor then stops reporting.
 func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Difference, err error) {
 	defer e.begin("repair")(&err)
 	if options.Controller != "" {
@@ -130,6 +130,9 @@ func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Differe
 	fullRepair := !options.DryRun && options.Sandbox == "" && !e.config.Transient
 	if fullRepair && e.core.Running() == nil && (e.shared == nil || e.shared.Synced()) {
 		err = errors.Join(err, e.core.ForgetLosses(ctx))
+		if e.shared != nil && !e.shared.Failing() {
+			_ = e.shared.ForgetReplacements(ctx) // a repair needs no quorum; after an error, doctor keeps reporting them
+		}
 	}
 	slices.SortStableFunc(r.Differences, func(a, b Difference) int { return strings.Compare(a.Subject, b.Subject) })
 	return r.Differences, named("repair", err)

@@ -18,7 +18,8 @@ func (a *app) repairCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "repair", Short: "Restore links, addresses, routes and firewall rules to the recorded state",
 		Long: `Compare the kernel's state with the daemon's records and fix the differences. The exit code is 1 if
-something cannot be repaired. A repair also ends the report of lost records by "dnet doctor".
+something cannot be repaired. A repair also ends the reports of lost records and of replaced
+networks by "dnet doctor".
 
 With --controller, delete what another controller left on this host after its records were lost.
 Its containers lose their networks.`,

@@ -102,6 +102,9 @@ func (a *Agent) missing(ctx context.Context, id string) error {
 		if unused = !a.core.View().InUse(id); unused {
 			return nil
 		}
+		if err := a.makeRoom(ctx, n); err != nil {
+			return fmt.Errorf("is in use on this host, but the cluster store has lost it: %w; remove the containers of one of the two networks", err)
+		}
 		return a.reclaim(ctx, n)
 	})
 	if unused {

@@ -38,6 +38,10 @@ func getDeleted(tx cnm.Tx) ([]string, error) {
 	return deleted.IDs, err
 }
 
+func putDeleted(tx cnm.Tx, ids []string) error {
+	return put(tx, keyDeleted, deletedServices{Schema: cluster.FirstVersion, IDs: ids[max(0, len(ids)-mostDeleted):]})
+}
+
 // readable returns the endpoint record at key, or nil if there is none or it cannot be decoded.
 func readable(tx cnm.Tx, key string) (*cluster.RemoteEndpoint, error) {
 	value, err := get(tx, key)
@@ -109,8 +113,7 @@ func (t *Table) PublishService(ctx context.Context, networkID, id string) error 
 		if err != nil || slices.Contains(ids, id) {
 			return err
 		}
-		ids = append(ids, id)
-		return put(tx, keyDeleted, deletedServices{Schema: cluster.FirstVersion, IDs: ids[max(0, len(ids)-mostDeleted):]})
+		return putDeleted(tx, append(ids, id))
 	})
 	if errors.Is(err, cnm.Forbidden) {
 		return nil // a worker may not write the list

@@ -266,6 +266,9 @@ func (m *IPAM) ReleasePool(ctx context.Context, poolID string) error {
 	return nil
 }
 
+// DropPool deletes a pool within the caller's transaction, which frees its addresses. SweepPools deletes their entries later.
+func DropPool(tx cnm.Tx, poolID string) error { return tx.Delete(poolKeys + poolID) }
+
 func getPool(tx cnm.Tx, poolID string) (poolRecord, error) {
 	value, err := tx.Get(poolKeys + poolID)
 	if errors.Is(err, cnm.NotFound) {
