@@ -103,8 +103,11 @@ func WithID(id string) func(agent.Peer) bool { return func(p agent.Peer) bool { 
 // maxText is the maximum length in bytes of a text from another host that is shown to the user.
 const maxText = 500
 
-// Plain removes control characters from text sent by another host, and truncates it to maxText bytes.
+// Plain puts text sent by another host on one line, removes its control characters, and truncates it to maxText bytes.
 func Plain(text string) string {
+	if strings.Contains(text, "\n") { // indented lines continue a sentence, and others begin the next of several errors
+		text = strings.NewReplacer("\n    ", " ", "\n  ", " ", "\n", "; ").Replace(strings.TrimRight(text, "\n"))
+	}
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r

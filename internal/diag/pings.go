@@ -81,7 +81,10 @@ func PingTests(e *engine.Engine) []PingTest {
 	}
 	var out []PingTest
 	for _, n := range v.Networks() {
-		members := slices.DeleteFunc(v.EndpointsOf(n.ID), func(ep *cnm.Endpoint) bool { return !inSandbox(v, ep) })
+		twice := HeldTwice(v, n) // a ping from or to such an address is lost, however good the path is
+		members := slices.DeleteFunc(v.EndpointsOf(n.ID), func(ep *cnm.Endpoint) bool {
+			return !inSandbox(v, ep) || slices.ContainsFunc(cnm.Addresses(ep), func(a netip.Addr) bool { return twice[a] })
+		})
 		if n.TunnelID == 0 || len(members) == 0 || n.Ingress { // swarm tasks do not answer pings on the ingress network
 			continue
 		}
@@ -103,7 +106,7 @@ func PingTests(e *engine.Engine) []PingTest {
 			j := slices.IndexFunc(p.Addresses, func(a netip.Addr) bool {
 				return slices.ContainsFunc(own, func(own netip.Addr) bool { return own.Is4() == a.Is4() })
 			})
-			if j < 0 || !p.Host.IsValid() || !Pingable(e, members[0], p, p.Addresses[j]) {
+			if j < 0 || twice[p.Addresses[j]] || !p.Host.IsValid() || !Pingable(e, members[0], p, p.Addresses[j]) {
 				continue
 			}
 			if len(out) == first || out[len(out)-1].Node != p.Node {
@@ -120,6 +123,26 @@ func PingTests(e *engine.Engine) []PingTest {
 		}
 	}
 	return out
+}
+
+// HeldTwice returns the set of a network's addresses that several endpoints hold, on this host or on others.
+func HeldTwice(v *cnm.View, n *cnm.Network) map[netip.Addr]bool {
+	seen, twice := make(map[netip.Addr]bool), make(map[netip.Addr]bool)
+	note := func(addresses []netip.Addr) {
+		for _, address := range addresses {
+			if seen[address] {
+				twice[address] = true
+			}
+			seen[address] = true
+		}
+	}
+	for _, ep := range v.EndpointsOf(n.ID) {
+		note(cnm.Addresses(ep))
+	}
+	for _, other := range cnm.RemotesOf(v, n.ID).All() {
+		note(other.Addresses)
+	}
+	return twice
 }
 
 // RunPings runs the ping tests concurrently, and stores the results in them. It measures the loss on the paths where a ping has

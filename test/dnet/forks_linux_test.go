@@ -180,8 +180,9 @@ func TestRevertedHostIsNotObeyed(t *testing.T) {
 	three.protect("later")
 	two.hasPolicies("later", "lockdown")
 	two.refuse("in a cluster already", line...) // the old line, as in a playbook
-	two.says(`run on 192.0.2.1 the line that "dnet cluster token" prints here`, "doctor")
-	one.says(`run here the line that "dnet cluster token" prints on 192.0.2.2`, "doctor")
+	two.says("run the printed join command on 192.0.2.1", "doctor")
+	one.says("On 192.0.2.2, run:", "doctor")
+	one.says("The join rolls back: policy forked.app", "doctor")
 
 	one.prints("is set aside", joinLine(t, two.dnet("cluster", "token"))...)
 	one.hasPolicies("later", "lockdown")

@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"os"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/util/durable"
@@ -21,8 +22,9 @@ const spareDir = "spare"
 
 // What to do about a damaged file that has no intact copy.
 const (
-	adviseRejoin = `run here the line that "dnet cluster token" prints on an etcd member, which keeps the containers connected; ` +
-		`if there is no other member, run "dnet cluster leave --force", and restore a backup`
+	adviseRejoin = `Join again, which keeps the containers connected. On another etcd member, run:
+  dnet cluster token
+Then run the printed join command on this host. If there is no other member, see docs/operations/backup.md.`
 	adviseCopy    = "copy the file from another host of the cluster, where it is the same"
 	adviseFetch   = `an etcd member fetches it again from another member; if there is none, write the field "authority_key" of a backup to the file, decoded from base64`
 	adviseWriting = "the daemon repairs it within seconds, if the disk can be written"
@@ -33,7 +35,7 @@ type Damage struct {
 	// File is the file's path, and Cause what is wrong with it.
 	File  string
 	Cause error
-	// Advice says how the file gets repaired.
+	// Advice says how the file gets repaired. It may have several lines.
 	Advice string
 	// Fatal is true if the file has no intact copy, and the host cannot take part in the cluster without it.
 	Fatal bool
@@ -43,7 +45,7 @@ type Damage struct {
 
 // Error implements error.
 func (d Damage) Error() string {
-	return fmt.Sprintf("file %q is damaged (%v); %s", d.File, d.Cause, d.Advice)
+	return fmt.Sprintf("file %q is damaged (%v); %s", d.File, d.Cause, strings.ReplaceAll(d.Advice, "\n", "\n  "))
 }
 
 // checksum returns the CRC of a host record, and the one that is stored in it, which earlier releases omit. It covers

@@ -65,12 +65,14 @@ type Learner struct {
 	Err error
 }
 
-// Forks is what this host finds of data that has parted from the cluster's.
+// Forks lists the etcd data that differs from the data of this host's cluster.
 type Forks struct {
 	Copies []Copy
 	Rivals []Rival
-	// Quorum is true if the etcd members that this host obeys have quorum, and HasData if it is a voting one with data.
-	Quorum, HasData bool
+	// Obeyed is the address of an etcd member that this host uses and that has quorum, or the zero Addr.
+	Obeyed netip.Addr
+	// HasData is true if this host is a voting member with data.
+	HasData bool
 }
 
 // Copy describes etcd data that this host has set aside.
@@ -88,8 +90,13 @@ type Copy struct {
 // Rival is an etcd member that has quorum, but not in the cluster that this host obeys.
 type Rival struct {
 	Address netip.Addr
-	// Newer is true if it is a successor of what this host knows, and Older if this host's cluster is a successor of it.
+	// Newer is true if the rival is a successor of the members that this host knows. Older is true if this host's cluster
+	// is a successor of the rival.
 	Newer, Older bool
+	// Compared is true if the data of both sides could be read. OnlyHere then names the changes that the rival lacks, and
+	// OnlyThere the changes that this host's cluster lacks.
+	Compared            bool
+	OnlyHere, OnlyThere []string
 }
 
 // Moved describes a host that has lost its cluster address.

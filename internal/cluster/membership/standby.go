@@ -24,6 +24,9 @@ const (
 	dumpVersion = 1
 )
 
+// ErrKeyRefused says that the etcd member does not share the CA key, as before release 0.7.0. Do not modify it.
+var ErrKeyRefused = errors.New("the etcd member does not share the CA key")
+
 // savedDump is the content of dumpFile.
 type savedDump struct {
 	Version int `json:"version"`
@@ -72,7 +75,9 @@ func (c Client) saveStandbyCA(ctx context.Context, standby Directory) error {
 	var certificate, key []byte
 	own, err := c.Authority() // a former member still has the key
 	if err != nil {
-		own, err = c.fetchAuthority(ctx)
+		if own, err = c.fetchAuthority(ctx); errors.Is(err, cnm.Forbidden) {
+			return errors.Join(ErrKeyRefused, err)
+		}
 	}
 	if err == nil {
 		certificate, key, err = own.PEM()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
@@ -17,10 +18,16 @@ import (
 // re-creating such a network stops containers on many hosts, so operators need time.
 const nearlyFull = 80
 
-// checkAddresses reports the networks that have no address left for another container, or soon will, and duplicate MAC addresses.
-func (*examination) checkAddresses(_ context.Context, e engine.Inside) (out []complaint) {
+// checkAddresses reports the networks that have no address left for another container, or soon will, and the IP and MAC
+// addresses that several containers have.
+func (*examination) checkAddresses(ctx context.Context, e engine.Inside) (out []complaint) {
+	ctx, cancel := context.WithTimeout(ctx, readTime)
+	defer cancel()
 	v := e.View()
 	for _, n := range v.Networks() {
+		for _, conflict := range e.Agent.AddressConflicts(ctx, n) {
+			out = append(out, addressHeldTwice(conflict, e.ID(), e.Shared.NameOf))
+		}
 		out = append(out, sharedMACs(v, n)...)
 		uses, err := e.AddressUse(n.ID)
 		if err != nil {
@@ -54,14 +61,15 @@ func sharedMACs(v *cnm.View, n *cnm.Network) (out []complaint) {
 	if n.TunnelID == 0 {
 		return nil
 	}
-	local := make(map[netstate.MAC]*cnm.Sandbox)
+	local, twice := make(map[netstate.MAC]*cnm.Sandbox), diag.HeldTwice(v, n)
 	for _, ep := range v.EndpointsOf(n.ID) {
 		if sb := v.Sandbox(ep.SandboxID); sb != nil && !ep.MAC.IsZero() {
 			local[ep.MAC] = sb
 		}
 	}
 	for _, other := range cnm.RemotesOf(v, n.ID).All() {
-		if sb := local[other.MAC]; sb != nil {
+		// A MAC address follows from the IP address, so a shared IP address is the cause, and has its own finding.
+		if sb := local[other.MAC]; sb != nil && !slices.ContainsFunc(other.Addresses, func(a netip.Addr) bool { return twice[a] }) {
 			out = append(out, wrong(diag.FixSharedMAC,
 				"container %q has the MAC address %s on network %q, and so has %q on another host: both lose traffic",
 				sb.Called(), other.MAC, n.Name, cmp.Or(cnm.RemoteName(other), other.Name)))

@@ -6,12 +6,13 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // checkStoredData reports damaged files of the cluster membership, lost local records, an etcd member of this host
 // that does not run, and data that has parted from the cluster's.
 func (x *examination) checkStoredData() []complaint {
-	out := slices.Concat(x.replaced, x.checkForks())
+	out := slices.Concat(x.replaced, x.checkForks(), x.restored)
 	if h := x.etcd; h != nil {
 		for _, d := range h.Damage {
 			out = append(out, damagedFile(d))
@@ -20,7 +21,8 @@ func (x *examination) checkStoredData() []complaint {
 			out = append(out, failingMember(h))
 		}
 		if h.FormerID != "" {
-			out = append(out, wrong(`run "dnet cluster leave --force" here, remove both entries with "dnet cluster rm" on another host, and join again`,
+			out = append(out, wrong(shellcmd.Steps("On this host, run:", "  dnet cluster leave --force",
+				"On an etcd member, remove both of this host's entries:", "  dnet cluster ls", "  dnet cluster rm HOST-ID", joinSteps("that member", thisHost)),
 				"this host has lost its identity: the cluster admitted it as %.12s, but its local database has the ID %s", h.FormerID, x.instance))
 		}
 	}
@@ -53,29 +55,31 @@ func failingMember(h *membership.Health) complaint {
 	switch {
 	case !h.Failure.Data:
 	case h.Tolerance() >= 0:
-		say, fix = warn, "wait: it sets its data aside, and gets that of the other members, which have quorum"
+		say, fix = warn, "wait: the other members have quorum, so this member moves its data to cluster-copies/ and gets theirs"
 	case len(h.Members) == 1 && h.Failure.Voter:
-		fix = `it is the only member, so restore a backup here with "dnet cluster restore"`
+		fix = shellcmd.Steps("This is the only etcd member. If the cluster has a second administrator host, restore its standby backup. On that host, run:",
+			"  dnet cluster restore /var/lib/libnetwork/cluster/standby",
+			"Otherwise restore a backup on this host:", "  dnet cluster restore FILE")
 	default:
-		fix = "start the other etcd members, and check the path to them: it gets their data once they have quorum; " +
-			"if they run and have none, recover on one that has no such error, or restore a backup: see docs/operations/backup.md"
+		fix = shellcmd.Steps("Start the other etcd members, and check the path to them. This member gets their data once they have quorum.",
+			"If they are running but have no quorum, recover on a healthy member, or restore a backup: see docs/operations/backup.md.")
 	}
 	return say(fix, "this host's etcd member is not running: %s", diag.Plain(h.Failure.Err.Error()))
 }
 
 // checkClusterAddress reports a host that has lost its cluster address, and finds no etcd member to tell. It cannot know
-// whether the others have moved too, so the advice starts with the look at them that decides it.
+// whether the others have moved too, so the advice begins with a look at the other hosts.
 func (x *examination) checkClusterAddress() []complaint {
 	if x.etcd == nil || x.etcd.Moved == nil {
 		return nil
 	}
 	moved := x.etcd.Moved
-	fix := `give it that address back, or run "dnet cluster ls" on the other hosts: if one has quorum, run here the line that "dnet cluster token" prints there`
+	fix := shellcmd.Steps("Give this host its old address back. Otherwise look for quorum on each other host:", "  dnet cluster ls", joinSteps("an etcd member that has quorum", thisHost))
 	switch {
 	case moved.OnlyMember:
-		fix = `give it that address back, or move the cluster to the new one with "dnet cluster recover": this host is its only etcd member`
+		fix = shellcmd.Steps("Give this host its old address back. It is the only etcd member, so it can also move the cluster to its new address:", "  dnet cluster recover")
 	case moved.Member:
-		fix += `; only if none has, as when all have new addresses, run "dnet cluster recover" on one etcd member`
+		fix = shellcmd.Steps(fix, "Only if no host has quorum, as when all have new addresses, run on one etcd member:", "  dnet cluster recover")
 	}
 	return []complaint{wrong(fix, "this host's address has changed: it no longer has its cluster address %s, and no etcd member answers at the addresses that it knows", moved.From)}
 }

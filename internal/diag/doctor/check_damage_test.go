@@ -22,11 +22,11 @@ func TestDamageIsNamedWithItsWayOut(t *testing.T) {
 		{membership.Health{Damage: []membership.Damage{{File: "/a.pem", Fatal: true, Advice: "copy it"}}}, "error: the file /a.pem is damaged", "copy it", false},
 		{membership.Health{Damage: []membership.Damage{{File: "/a.pem", Repaired: true}}}, "warning: the file /a.pem was damaged", "check the disk", false},
 		{membership.Health{Failure: data, Members: []membership.MemberHealth{up, up, down}}, "warning: this host's etcd member is not running: the cause", "wait", false},
-		{membership.Health{Failure: data, Members: []membership.MemberHealth{up, down, down}}, "error: this host's etcd member", "start the other", false},
+		{membership.Health{Failure: data, Members: []membership.MemberHealth{up, down, down}}, "error: this host's etcd member", "Start the other", false},
 		{membership.Health{Failure: data, Members: []membership.MemberHealth{down}}, "error: this host's etcd member", "dnet cluster restore", false},
 		{membership.Health{Failure: &membership.MemberFailure{Err: cause}}, "error: this host's etcd member", "remove that cause", false},
 		{membership.Health{Moved: &membership.Moved{From: from}}, "error: this host's address has changed", "dnet cluster token", false},
-		{membership.Health{Moved: &membership.Moved{From: from, Member: true}}, "error: this host's address has changed", "only if none has", true},
+		{membership.Health{Moved: &membership.Moved{From: from, Member: true}}, "error: this host's address has changed", "Only if no host has quorum", true},
 		{membership.Health{Moved: &membership.Moved{From: from, Member: true, OnlyMember: true}}, "error: this host's address has changed", "only etcd member", true},
 	} {
 		x := &examination{etcd: &c.health}

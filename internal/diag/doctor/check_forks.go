@@ -14,10 +14,26 @@ import (
 // maxLacking is how many of a copy's changes a finding names.
 const maxLacking = 20
 
+// thisHost is how advice names the host on which doctor runs.
+const thisHost = "this host"
+
+// joinSteps returns the advice that makes one host join through another.
+func joinSteps(member, joining string) string {
+	return shellcmd.Steps("On "+member+", run:", "  dnet cluster token", "Then run the printed join command on "+joining+".")
+}
+
 // checkForks reports a cluster that has split, and the etcd data that this host has set aside.
 func (x *examination) checkForks() (out []complaint) {
+	obeyed := x.forks.Obeyed.String()
+	if x.forks.Obeyed == x.underlay.address {
+		obeyed = thisHost
+	}
 	for _, rival := range x.forks.Rivals {
-		out = append(out, rivalMember(rival, x.forks, rival.Address == x.underlay.address))
+		if rival.Address == x.underlay.address {
+			out = append(out, ownMemberApart(rival, obeyed))
+		} else {
+			out = append(out, rivalMember(rival, x.forks, obeyed))
+		}
 	}
 	for _, kept := range x.forks.Copies {
 		out = append(out, keptCopy(kept))
@@ -25,52 +41,77 @@ func (x *examination) checkForks() (out []complaint) {
 	return out
 }
 
-// rivalMember returns the finding about a member that runs a cluster of its own. A join sets the joining host's data
-// aside, so no advice loses any.
-func rivalMember(rival membership.Rival, forks membership.Forks, here bool) complaint {
-	joinThere := fmt.Sprintf(`run here the line that "dnet cluster token" prints on %s`, rival.Address)
+// rivalMember returns the finding about another host's member that runs a cluster of its own. Obeyed names a member of this
+// host's cluster. A join sets the joining host's data aside, so no advice loses any.
+func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) complaint {
+	other := rival.Address.String()
+	joinOther := shellcmd.Steps(joinSteps(other, thisHost), rollsBack(rival, rival.OnlyHere, thisHost))
+	otherJoins := shellcmd.Steps(joinSteps(obeyed, other), rollsBack(rival, rival.OnlyThere, other))
 	switch {
 	case rival.Newer:
-		return wrong(joinThere+", which sets this host's etcd data aside; but if you have removed that host, make it leave instead",
-			"the cluster has split: the etcd member at %s has quorum, and a later recovery, restore or membership than the members that this host uses", rival.Address)
-	case rival.Older && !here:
-		return wrong(fmt.Sprintf(`run on %s the line that "dnet cluster token" prints here; its etcd data is set aside`, rival.Address),
-			"the etcd member at %s was reverted, or has missed a recovery or a restore: it runs a cluster of its own, which this host does not obey", rival.Address)
+		return wrong(shellcmd.Steps(joinOther,
+			fmt.Sprintf("If %s has only tried out a backup, or was removed from the cluster, run on that host instead:", other),
+			"  systemctl stop dnet.socket dnet.service"),
+			"split brain: the etcd member at %s has quorum, and was recovered, restored or given new members later than this host's members", other)
 	case rival.Older:
-		return wrong(`run here the line that "dnet cluster token" prints on another etcd member; this host's etcd data is set aside`,
-			"this host's etcd member was reverted to older data, and runs a cluster of its own")
-	case forks.Quorum:
-		return wrong("choose the data to keep, and let the other side's hosts join it, which sets their etcd data aside: to keep the other data, "+joinThere,
-			"the cluster has split: the etcd member at %s has quorum too, and neither side has all of the other's changes", rival.Address)
+		return wrong(otherJoins, "split brain: the etcd member at %s runs a cluster of its own, because it was reverted or has missed a recovery", other)
+	case forks.Obeyed.IsValid():
+		return wrong(shellcmd.Steps("Choose the side to keep, and join each host of the other side to it. To keep the data of "+other+":", joinOther,
+			"To keep this host's data instead:", otherJoins),
+			"split brain: the etcd member at %s has quorum too, and neither side has all of the other's changes", other)
 	}
-	fix := "start the etcd members that have the newer data; only if they are lost, "
+	fix := shellcmd.Steps("Start the etcd members that have the newer data. Only if they are lost, see docs/operations/backup.md, or accept the older data:", joinOther)
 	if forks.HasData {
-		fix += `run "dnet cluster recover" here, which keeps this host's data in force`
-	} else {
-		fix += "see docs/operations/backup.md, or accept the older data: " + joinThere
+		fix = shellcmd.Steps("Start the etcd members that have the newer data. Only if they are lost, put this host's data in force. On this host, run:", "  dnet cluster recover")
 	}
-	return wrong(fix, "the etcd member at %s was reverted to older data, so this host does not obey it, and has no quorum", rival.Address)
+	return wrong(fix, "the etcd member at %s was reverted to older data, so this host does not obey it, and has no quorum", other)
+}
+
+// ownMemberApart returns the finding about this host's own member, if it has quorum but the daemon does not use it.
+func ownMemberApart(own membership.Rival, obeyed string) complaint {
+	if own.Older {
+		return wrong(shellcmd.Steps(joinSteps(obeyed, thisHost), rollsBack(own, own.OnlyThere, thisHost)),
+			"this host's etcd member was reverted to older data, and runs a cluster of its own")
+	}
+	return warn("The daemon follows within seconds, once it can save the new member list. If this lasts, check that the disk has room, and read the daemon's log.",
+		"this host's etcd member has quorum, but the daemon still uses an earlier list of members")
+}
+
+// rollsBack says which changes of the joining host's side a join takes out of force.
+func rollsBack(rival membership.Rival, changes []string, joining string) string {
+	switch {
+	case !rival.Compared:
+		return fmt.Sprintf(`The join rolls back the changes that only %[1]s's side has. Its etcd data moves to cluster-copies/, and "dnet doctor" on %[1]s then lists them.`, joining)
+	case len(changes) == 0:
+		return "The join rolls back no network, service, policy or host."
+	}
+	return fmt.Sprintf("The join rolls back: %s. A member that joins keeps its etcd data in cluster-copies/.", listChanges(changes))
+}
+
+// listChanges returns the first maxLacking names, and the number of the others.
+func listChanges(changes []string) string {
+	var names []string
+	for _, name := range changes[:min(len(changes), maxLacking)] {
+		names = append(names, diag.Plain(name))
+	}
+	if more := len(changes) - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
 }
 
 func keptCopy(c membership.Copy) complaint {
 	copied := fmt.Sprintf("the copy %s of etcd data, last changed at %s,", c.Path, c.Written.Local().Format(time.DateTime))
-	discard := "to discard it, run: " + shellcmd.Line("rm -r", string(c.Path))
+	discard := shellcmd.Steps("To discard the copy, run:", "  "+shellcmd.Line("rm -r", string(c.Path)))
 	switch {
 	case len(c.Lacking) > 0:
-		var names []string
-		for _, name := range c.Lacking[:min(len(c.Lacking), maxLacking)] {
-			names = append(names, diag.Plain(name))
-		}
-		list := strings.Join(names, ", ")
-		if more := len(c.Lacking) - len(names); more > 0 {
-			list += fmt.Sprintf(", and %d more", more)
-		}
-		return warn("repeat these changes, or put the copy back in force as in docs/operations/backup.md; "+discard,
-			"%s has changes that the cluster lacks: %s", copied, list)
+		return warn(shellcmd.Steps("Repeat these changes, or put the copy back in force as in docs/operations/backup.md.", discard),
+			"%s has changes that the cluster lacks: %s", copied, listChanges(c.Lacking))
 	case c.Foreign:
-		return inform(`"dnet cluster restore" takes it like a backup; `+discard, "%s is of a cluster that this host is not in", copied)
+		return inform(shellcmd.Steps(`"dnet cluster restore" takes the copy like a backup.`, discard), "%s is of a cluster that this host is not in", copied)
 	case c.Err != nil:
-		return inform("keep it until the cluster is known to have all changes", "%s cannot be compared with the cluster's: %s", copied, diag.Plain(c.Err.Error()))
+		return inform(shellcmd.Steps("Keep it until the cluster is known to have all changes. To see what it holds, run:", "  "+shellcmd.Line("dnet cluster restore --dry-run", string(c.Path))),
+			"%s cannot be compared with the cluster's: %s", copied, diag.Plain(c.Err.Error()))
 	}
 	return inform(discard, "%s has no change that the cluster lacks", copied)
 }

@@ -16,29 +16,36 @@ import (
 func TestForksAreReported(t *testing.T) {
 	own, other := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
 	rival := func(r membership.Rival, quorum, hasData bool) membership.Forks {
-		return membership.Forks{Rivals: []membership.Rival{r}, Quorum: quorum, HasData: hasData}
+		forks := membership.Forks{Rivals: []membership.Rival{r}, HasData: hasData}
+		if quorum {
+			forks.Obeyed = netip.MustParseAddr("192.0.2.3")
+		}
+		return forks
 	}
 	kept := func(c membership.Copy) membership.Forks {
 		c.Path = "/my data/1"
 		return membership.Forks{Copies: []membership.Copy{c}}
 	}
 	many := strings.Fields(strings.Repeat("policy\x1b ", maxLacking+2))
-	const joinThere, discard = `run here the line that "dnet cluster token" prints on 192.0.2.2`, "rm -r '/my data/1'"
+	const joinThere, discard = "On 192.0.2.2, run:\n  dnet cluster token\nThen run the printed join command on this host.", "rm -r '/my data/1'"
 	for _, c := range []struct {
 		forks            membership.Forks
 		level, says, fix string
 	}{
-		{rival(membership.Rival{Address: other, Older: true}, true, true), "error", "192.0.2.2 was reverted", "run on 192.0.2.2 the line"},
-		{rival(membership.Rival{Address: own, Older: true}, true, true), "error", "this host's etcd member was reverted", "run here the line"},
-		{rival(membership.Rival{Address: other, Newer: true}, true, true), "error", "a later recovery", joinThere},
+		{rival(membership.Rival{Address: other, Older: true}, true, true), "error", "was reverted", "On 192.0.2.3, run:\n  dnet cluster token\nThen run the printed join command on 192.0.2.2."},
+		{rival(membership.Rival{Address: own, Older: true}, true, true), "error", "this host's etcd member was reverted", "On 192.0.2.3, run:"},
+		{rival(membership.Rival{Address: own, Newer: true}, true, true), "warning", "an earlier list of members", "disk"},
+		{rival(membership.Rival{Address: own}, false, true), "warning", "an earlier list of members", "disk"},
+		{rival(membership.Rival{Address: other, Newer: true}, true, true), "error", "split brain", joinThere},
+		{rival(membership.Rival{Address: other, Newer: true, Compared: true, OnlyHere: []string{"policy p.app"}}, true, true), "error", "split brain", "rolls back: policy p.app."},
 		{rival(membership.Rival{Address: other}, true, true), "error", "neither side", joinThere},
-		{rival(membership.Rival{Address: other}, false, true), "error", "was reverted", `only if they are lost, run "dnet cluster recover" here`},
+		{rival(membership.Rival{Address: other}, false, true), "error", "was reverted", "On this host, run:\n  dnet cluster recover"},
 		{rival(membership.Rival{Address: other}, false, false), "error", "was reverted", joinThere},
 		{kept(membership.Copy{Lacking: many}), "warning", "lacks: policy, policy,", discard},
 		{kept(membership.Copy{Lacking: many}), "warning", "policy, and 2 more", "back in force"},
 		{kept(membership.Copy{}), "info", "no change that the cluster lacks", discard},
 		{kept(membership.Copy{Foreign: true}), "info", "this host is not in", discard},
-		{kept(membership.Copy{Err: errors.New("no quorum")}), "info", "cannot be compared with the cluster's: no quorum", "keep it"},
+		{kept(membership.Copy{Err: errors.New("no quorum")}), "info", "cannot be compared with the cluster's: no quorum", "Keep it"},
 	} {
 		x := &examination{forks: c.forks, underlay: underlay{address: own}}
 		got := x.checkStoredData()

@@ -8,6 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 const (
@@ -55,6 +56,7 @@ func (x *examination) checkStore() (out []complaint) {
 	default:
 		out = append(out, inform("", "%d of %d etcd members are available; the fault tolerance is %d", up, len(h.Members), tolerance))
 	}
+	out = append(out, x.checkStandby()...)
 	for _, learner := range h.Learners {
 		out = append(out, waitingLearner(learner, h.Learners))
 	}
@@ -158,7 +160,7 @@ func (x *examination) checkIdentity() (out []complaint) {
 	case h.Expires.IsZero() && len(h.Damage) > 0: // checkStoredData advises a join, which keeps the containers connected
 		return append(out, unchecked("a file is damaged"))
 	case h.Expires.IsZero():
-		return append(out, wrong(`run "dnet cluster leave --force", and join again`, "the cluster certificate cannot be read"))
+		return append(out, wrong(shellcmd.Steps("On this host, run:", "  dnet cluster leave --force", joinSteps("an etcd member", thisHost)), "the cluster certificate cannot be read"))
 	case left > ca.HostLife+ca.ClockSkew:
 		return append(out, inform("check this host's clock", "the cluster certificate is valid until %s, for more than a year: this host's clock is behind, or its issuer's was ahead", day))
 	case left < renewalOverdue:

@@ -45,7 +45,7 @@ func (x *examination) checkTunnels() (out []complaint) {
 		}
 	}
 	for _, network := range x.unpinged {
-		out = append(out, unchecked("in network %q some hosts were not pinged, so a narrow path would go unnoticed: policies forbid pings, or there are over %d paths", network, diag.MaxPingTests))
+		out = append(out, unchecked("in network %q some hosts were not pinged, so a narrow path would go unnoticed: policies forbid pings, addresses are held twice, or there are over %d paths", network, diag.MaxPingTests))
 	}
 	return out
 }

@@ -52,7 +52,7 @@ func (x *examination) checks() []examine {
 		{name: "other-controllers", fine: "no other controller has links on this host", sources: from("namespace"), look: x.checkOtherControllers},
 		{name: "link-managers", fine: "no other program manages the links of networks", sources: from("namespace"), look: x.checkManagers},
 		{name: "subnets", fine: "no other link or route of the host overlaps a network", rank: rank{failure: 80}, sources: from("namespace"), look: x.checkSubnets},
-		{name: "addresses", fine: "every network has free addresses, and no two containers share a MAC address", measure: x.checkAddresses},
+		{name: "addresses", fine: "every network has free addresses, and no two containers share an IP or MAC address", measure: x.checkAddresses},
 		{name: "routing-rules", fine: "no routing rule diverts the encrypted tunnel, or packets for containers", rank: rank{failure: 90}, sources: from("namespace"), measure: x.checkRoutingRules},
 		{name: "docker-api", fine: "the read-only Docker API is off, or shows the containers of all hosts", measure: x.checkDockerAPI},
 		{name: "default-network", fine: "the default network exists, if one is configured", look: x.checkDefaultNetwork},

@@ -47,6 +47,8 @@ type examination struct {
 	// etcd is the health of the built-in etcd. It is nil unless this host is in a cluster that uses the built-in etcd.
 	etcd  *membership.Health
 	forks membership.Forks
+	// restored has the findings about networks that a restore has brought back, and that were deleted again.
+	restored []complaint
 	// replaced has the finding about a database that is no longer the file at its path.
 	replaced []complaint
 	// defaultNetwork is the name of the configured default network, or empty.
@@ -171,6 +173,7 @@ func (x *examination) sendProbes(ctx context.Context, o diag.Options) {
 	x.unpinged = unpingedNetworks(o.Engine, x.crossings)
 	var group sync.WaitGroup
 	group.Go(func() { x.etcd = o.Etcd(ctx) })
+	group.Go(func() { x.restored = replacedNetworks(ctx, e) })
 	if o.Forks != nil {
 		group.Go(func() { x.forks = o.Forks(ctx) })
 	}

@@ -62,6 +62,9 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 		return out, nil
 	}
 	out.Warning = joinWarnings(append(m.collisions(), m.testPath(ctx), m.displacedChanges(ctx, kept))...)
+	if was != nil {
+		out.Warning = joinWarnings(out.Warning, m.sharedAddresses(ctx))
+	}
 	return out, nil
 }
 
@@ -70,10 +73,30 @@ func (m *Manager) displacedChanges(ctx context.Context, kept membership.Data) st
 	if kept == "" || !slices.ContainsFunc(m.compareCopies(ctx, m.clusterContent), func(c membership.Copy) bool { return c.Path == kept && len(c.Lacking) > 0 }) {
 		return ""
 	}
-	return fmt.Sprintf(`this host's etcd data is set aside in %s, and has changes that the cluster lacks; "dnet doctor" names them`, kept)
+	return fmt.Sprintf(`this host's etcd data is set aside in %s, and has changes that the cluster lacks; "dnet doctor" lists them`, kept)
 }
 
-// joinWarnings makes one warning of those that are not empty.
+// sharedAddresses returns a warning if containers of this host have an address that the other side of a split has given out too.
+func (m *Manager) sharedAddresses(ctx context.Context) string {
+	e := m.engine()
+	_ = e.Shared.Sync(ctx) // after an error the list may be incomplete, and doctor has the rest
+	var names []string
+	for _, n := range e.View().Networks() {
+		for _, conflict := range e.Agent.AddressConflicts(ctx, n) {
+			for _, c := range conflict.Containers {
+				if c.Node == e.ID() && !slices.Contains(names, c.Name) {
+					names = append(names, c.Name)
+				}
+			}
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(`containers on other hosts have the same addresses as %s; "dnet doctor" says which to restart`, strings.Join(names, ", "))
+}
+
+// joinWarnings joins the warnings that are not empty.
 func joinWarnings(warnings ...string) string {
 	return strings.Join(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }), "; ")
 }

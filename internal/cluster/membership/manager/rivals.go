@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/lineage"
@@ -22,15 +23,16 @@ func (m *Manager) Forks(ctx context.Context) (out membership.Forks) {
 	group.Go(func() { out.Copies = m.compareCopies(ctx, m.clusterContent) })
 	if host, access := m.current.Credentials(); host != nil && !host.Worker && m.current.Held() == nil {
 		out.HasData = m.hasData(host)
-		out.Rivals, out.Quorum = m.rivals(ctx, host, access)
+		out.Rivals, out.Obeyed = m.rivals(ctx, host, access)
+		m.compareRivals(ctx, out.Rivals, out.Obeyed.IsValid())
 	}
 	group.Wait()
 	return out
 }
 
-// rivals returns the members that have quorum in another cluster than the one that this host obeys, and whether that
-// one has quorum.
-func (m *Manager) rivals(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.Rival, quorum bool) {
+// rivals returns the members that have quorum in another cluster than this host's. It also returns a member of this host's
+// cluster that has quorum, or the zero Addr.
+func (m *Manager) rivals(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.Rival, obeyed netip.Addr) {
 	question := lineage.Question{Known: host.Known, Confirm: true}
 	administrators := m.administrators()
 	suspects := slices.Concat(m.Members(), host.Peers, administrators[:min(len(administrators), maxSuspects)])
@@ -43,7 +45,6 @@ func (m *Manager) rivals(ctx context.Context, host *membership.Host, access memb
 	}
 	strangers = slices.DeleteFunc(strangers, func(at netip.Addr) bool { return slices.Contains(suspects, at) })
 	maps.Copy(reports, askMembers(ctx, strangers[:min(len(strangers), maxSuspects)], access, question))
-	var obeyed netip.Addr
 	for _, at := range m.Members() {
 		preferred := !obeyed.IsValid() || at == host.Address
 		if r := reports[at]; r != nil && r.Quorum && r.Successor && preferred {
@@ -65,10 +66,52 @@ func (m *Manager) rivals(ctx context.Context, host *membership.Host, access memb
 		}
 		out = append(out, rival)
 	}
-	return out, obeyed.IsValid()
+	return out, obeyed
 }
 
-// askMembers returns the reports of those hosts that run an etcd member, and answer in time.
+// compareRivals fills in the changes that only one side of a split has. Without quorum, this host's side is known only from its
+// standby backup. A rival that does not admit this host cannot be read.
+func (m *Manager) compareRivals(ctx context.Context, rivals []membership.Rival, quorum bool) {
+	if len(rivals) == 0 {
+		return
+	}
+	var own *lineage.Content
+	if quorum {
+		own, _ = m.clusterContent(ctx) // nil after an error
+	} else if dump, _ := m.dir.Standby().SavedDump(); dump != nil {
+		own = dump.Content()
+	}
+	if own == nil {
+		return
+	}
+	var group sync.WaitGroup
+	for i := range rivals {
+		group.Go(func() {
+			if theirs, err := m.contentAt(ctx, rivals[i].Address); err == nil {
+				rivals[i].Compared = true
+				rivals[i].OnlyHere, rivals[i].OnlyThere = theirs.Lacks(own, time.Now(), true), own.Lacks(theirs, time.Now(), true)
+			}
+		})
+	}
+	group.Wait()
+}
+
+// contentAt reads the declarations of one etcd member, whether or not it is a successor.
+func (m *Manager) contentAt(ctx context.Context, member netip.Addr) (*lineage.Content, error) {
+	_, access := m.current.Credentials()
+	client, err := members.Open(&membership.Host{Stores: storeEndpoints(member)}, access.Knowing(lineage.Known{}))
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	dump, err := client.Dump(ctx, lineage.DeclaredPrefixes()...)
+	if err != nil {
+		return nil, err
+	}
+	return dump.Content(), nil
+}
+
+// askMembers returns the reports of the given hosts that run an etcd member and answer in time.
 func askMembers(ctx context.Context, hosts []netip.Addr, access membership.Access, question lineage.Question) map[netip.Addr]*lineage.Report {
 	hosts = slices.Compact(slices.SortedFunc(slices.Values(hosts), netip.Addr.Compare))
 	reports := make([]*lineage.Report, len(hosts))
@@ -87,8 +130,8 @@ func askMembers(ctx context.Context, hosts []netip.Addr, access membership.Acces
 }
 
 // isRival reports whether a join server knows a recovery, a restore or a change of membership that this host's cluster
-// lacks, although that has quorum. A join then ends a split. A server that is only older gets no host of a cluster with
-// quorum, because an old join line may be run again by accident.
+// lacks, although this host's cluster has quorum. A join then ends a split. A host never leaves a healthy cluster for an
+// older one, because the join command may be an old one.
 func (m *Manager) isRival(ctx context.Context, server string) bool {
 	standing, err := m.dir.AskStanding(ctx, server)
 	if err != nil {

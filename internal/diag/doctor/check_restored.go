@@ -1,0 +1,96 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// This file has the findings about what a restore, a recovery or a split has left behind, and about the standby backup.
+
+// readTime is how long these checks wait for the cluster store.
+const readTime = 2 * time.Second
+
+// replacedNetworks reports the restored networks that have given way to a network which still exists.
+func replacedNetworks(ctx context.Context, e engine.Inside) (out []complaint) {
+	if e.Shared == nil || !e.Shared.Synced() || e.Shared.Failing() || e.Shared.Restricted(e.ID()) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTime)
+	defer cancel()
+	replacements, err := e.Shared.Replacements(ctx)
+	if err != nil {
+		return []complaint{unchecked("whether a restore has replaced networks: %s", diag.Plain(err.Error()))}
+	}
+	for _, r := range replacements {
+		if n := e.View().Network(r.NetworkID); n != nil {
+			out = append(out, replacedNetwork(r, n))
+		}
+	}
+	return out
+}
+
+func replacedNetwork(r store.Replacement, newer *cnm.Network) complaint {
+	message := fmt.Sprintf("the restored network %q was deleted, because the newer network %q has its subnet or VNI", diag.Plain(r.Deleted), newer.Name)
+	if r.Deleted == newer.Name {
+		message = fmt.Sprintf("the restored network %q was replaced by the newer network of that name", newer.Name)
+	}
+	if len(r.Lost)+len(r.Added) == 0 {
+		return inform(`"dnet repair" ends this report`, "%s", message)
+	}
+	if len(r.Lost) > 0 {
+		message += "; no longer in force: " + listChanges(r.Lost)
+	}
+	if len(r.Added) > 0 {
+		message += "; in force only in the newer network: " + listChanges(r.Added)
+	}
+	return warn(shellcmd.Steps("Check that the policies in force are the ones you want:", "  dnet policy ls", "Then end this report:", "  dnet repair"), "%s", message)
+}
+
+// addressHeldTwice returns the finding about an address that several containers hold. Self is this host's ID.
+func addressHeldTwice(c agent.AddressConflict, self string, hostName func(node string) string) complaint {
+	placed := func(p agent.PlacedContainer) string {
+		if p.Node == self {
+			return fmt.Sprintf("container %q on this host", diag.Plain(p.Name))
+		}
+		return fmt.Sprintf("container %q on host %q", diag.Plain(p.Name), diag.Plain(hostName(p.Node)))
+	}
+	holders := placed(c.Containers[0])
+	var steps []string
+	for _, other := range c.Containers[1:] {
+		holders += ", and by " + placed(other)
+		steps = append(steps, fmt.Sprintf("Restart %s, or disconnect it from the network and connect it again. It then gets another address.", placed(other)))
+	}
+	return wrong(shellcmd.Steps(steps...), "the address %s on network %q is held by %s, so traffic may reach the wrong one", c.Address, c.Network.Name, holders)
+}
+
+// checkStandby reports the standby backup of a host whose cluster has one etcd member on another host.
+func (x *examination) checkStandby() []complaint {
+	standby := x.etcd.Standby
+	if standby == nil {
+		return nil
+	}
+	kept := "this host has no standby backup"
+	if !standby.Written.IsZero() {
+		kept = "this host has a standby backup from " + standby.Written.Local().Format(time.DateTime)
+	}
+	switch {
+	case !x.cluster.Quorum() && !standby.Written.IsZero():
+		return []complaint{inform(shellcmd.Steps("Only if the etcd member's host is lost for good, run on this host:", "  dnet cluster recover"), "%s", kept)}
+	case !x.cluster.Quorum() || standby.Err == nil:
+		return []complaint{inform("", "%s", kept)}
+	case errors.Is(standby.Err, membership.ErrKeyRefused):
+		return []complaint{inform("upgrade the etcd member to 0.7.0 or later; until then, take backups with: dnet cluster backup", "%s, because the etcd member does not share the CA key", kept)}
+	}
+	return []complaint{warn("remove that cause; until then, a recovery on this host would roll back the later changes",
+		"%s, and cannot update it: %s", kept, diag.Plain(standby.Err.Error()))}
+}

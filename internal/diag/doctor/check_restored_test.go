@@ -1,0 +1,40 @@
+package doctor
+
+import (
+	"errors"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+func TestAftermathIsReported(t *testing.T) {
+	n := &cnm.Network{Name: "shop"}
+	conflict := agent.AddressConflict{Network: n, Address: netip.MustParseAddr("10.0.0.5"), Containers: []agent.PlacedContainer{{Name: "db", Node: "1"}, {Name: "web", Node: "2"}}}
+	standby := func(quorum bool, err error) complaint {
+		x := &examination{etcd: &membership.Health{Standby: &membership.Standby{Written: time.Now(), Err: err}}}
+		x.cluster.Live = quorum
+		return x.checkStandby()[0]
+	}
+	for _, c := range []struct {
+		got              complaint
+		level, says, fix string
+	}{
+		{addressHeldTwice(conflict, "1", func(node string) string { return "rack" + node }), "error", `10.0.0.5 on network "shop" is held by container "db" on this host`, `Restart container "web" on host "rack2"`},
+		{replacedNetwork(store.Replacement{Deleted: "shop", Lost: []string{"policy a.shop"}}, n), "warning", "no longer in force: policy a.shop", "dnet repair"},
+		{replacedNetwork(store.Replacement{Deleted: "shop", Added: []string{"policy b.shop"}}, n), "warning", "only in the newer network: policy b.shop", "dnet repair"},
+		{replacedNetwork(store.Replacement{Deleted: "old"}, n), "info", `"old" was deleted`, "dnet repair"},
+		{standby(false, nil), "info", "has a standby backup", "dnet cluster recover"},
+		{standby(true, errors.New("no space")), "warning", "cannot update it: no space", "remove that cause"},
+		{standby(true, membership.ErrKeyRefused), "info", "does not share", "upgrade"},
+	} {
+		if c.got.level != c.level || !strings.Contains(c.got.message, c.says) || !strings.Contains(c.got.fix, c.fix) {
+			t.Errorf("got %+v, want the %s %q with %q", c.got, c.level, c.says, c.fix)
+		}
+	}
+}
