@@ -7,6 +7,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnetd/internal/upgrade"
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 )
 
 // takeOver prepares the start after another release. The configuration is that of the engine that is about to open.
@@ -20,5 +21,6 @@ func (d *daemon) takeOver(ctx context.Context, c *engine.Config) {
 }
 
 func (d *daemon) checkRollback(e *engine.Engine) []httpapi.Finding {
-	return upgrade.CheckRollback(upgrade.Host{Engine: e.Inside(), Settings: d.options.load})
+	standby := membership.In(d.cluster.DataDir).Standby()
+	return upgrade.CheckRollback(upgrade.Host{Engine: e.Inside(), Settings: d.options.load, Standby: !standby.Written().IsZero()})
 }

@@ -23,6 +23,8 @@ type Host struct {
 	Engine engine.Inside
 	// Settings reads the configuration as the next daemon would, and returns the path of its file.
 	Settings func() (*configfile.File, string, error)
+	// Standby is true if the host keeps a standby backup of the cluster.
+	Standby bool
 }
 
 // report collects the findings, each once.
@@ -57,8 +59,12 @@ func CheckRollback(h Host) []httpapi.Finding {
 			}
 		}
 		for _, ep := range h.Engine.Elsewhere(n.ID) {
-			r.service(n, cmp.Or(ep.Container, ep.Name), ep.IngressPorts, ep.ServiceOptions)
+			r.service(n, cmp.Or(cnm.RemoteName(ep), ep.Container, ep.Name), ep.IngressPorts, ep.ServiceOptions)
 		}
+	}
+	if h.Standby {
+		r.add(httpapi.LevelWarning, "take backups on the etcd member instead: dnet cluster backup FILE",
+			"this host keeps a standby backup of the cluster, which %s neither updates nor recovers from", previous)
 	}
 	if len(r) == 0 {
 		r.add(httpapi.LevelOK, "", "no setting or record stands in the way of %s", previous)

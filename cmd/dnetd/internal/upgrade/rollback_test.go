@@ -137,6 +137,9 @@ func TestCheckRollback(t *testing.T) {
 	create(engine.Endpoint{Name: "db", Labels: map[string]string{cnm.LabelHolder: "db"}})
 	want("ok no setting or record")
 
+	h.Standby = true
+	want("warning this host keeps a standby backup")
+
 	// Use each thing of the table "reported" here.
 	create(engine.Endpoint{Name: "near", Service: "api", IngressPorts: ports, PublishLocal: true})
 	want(slices.Collect(maps.Values(reported))...)
