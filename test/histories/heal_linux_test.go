@@ -76,26 +76,25 @@ type advice struct {
 	host, by *host
 }
 
-const leave kind = "leave"
-
-var (
-	joinThere = regexp.MustCompile(`run on 192\.0\.2\.(\d) the line that "dnet cluster token" prints here`)
-	joinHere  = regexp.MustCompile(`run here the line that "dnet cluster token" prints on 192\.0\.2\.(\d)`)
-)
+// joinAdvice matches the first way to end a split that a finding names.
+var joinAdvice = regexp.MustCompile(`On (this host|192\.0\.2\.\d), run:\n  dnet cluster token\nThen run the printed join command on (this host|192\.0\.2\.\d)`)
 
 func (l *lab) adviceIn(all []status) (found []advice) {
 	for _, s := range all {
+		named := func(name string) *host {
+			if name == "this host" {
+				return s.host
+			}
+			return l.host(int(name[len(name)-1] - '0'))
+		}
 		for _, f := range s.findings {
-			there, here := joinThere.FindStringSubmatch(f.Fix), joinHere.FindStringSubmatch(f.Fix)
-			switch {
+			switch hosts := joinAdvice.FindStringSubmatch(f.Fix); {
 			case f.Level != httpapi.LevelError:
-			case there != nil:
-				found = append(found, advice{join, l.host(int(there[1][0] - '0')), s.host})
-			case here != nil:
-				found = append(found, advice{join, s.host, l.host(int(here[1][0] - '0'))})
-			case strings.Contains(f.Fix, `run "dnet cluster recover" here`):
+			case hosts != nil:
+				found = append(found, advice{join, named(hosts[2]), named(hosts[1])})
+			case strings.Contains(f.Fix, "On this host, run:\n  dnet cluster recover"):
 				found = append(found, advice{kind: recovery, host: s.host})
-			case strings.Contains(f.Message+f.Fix, `"dnet cluster leave --force"`):
+			case strings.Contains(f.Message+f.Fix, "dnet cluster leave --force"):
 				found = append(found, advice{kind: leave, host: s.host})
 			}
 		}
@@ -111,6 +110,7 @@ func (l *lab) follow(a advice) bool {
 	case leave:
 		_, err := a.host.dnet("cluster", "leave", "--force")
 		l.model.dismiss(a.host.number, nil)
+		a.host.hasContainer = false
 		return err == nil
 	}
 	hadQuorum := a.host.view().quorum
@@ -181,9 +181,13 @@ func (s status) unsound() bool {
 	})
 }
 
-// rebuild does what the manual says about lost quorum: recover on a surviving member, or else restore the latest backup, or a copy.
+// rebuild does what the manual says about lost quorum: recover on a surviving member or from a standby backup, or else
+// restore the latest backup, or a copy.
 func (l *lab) rebuild() bool {
 	if slices.ContainsFunc(l.hosts, func(h *host) bool { return inUseOn(h.disk()) != nil && l.takeOver(h, "recover") }) {
+		return true
+	}
+	if slices.ContainsFunc(l.hosts, func(h *host) bool { return standbyOn(h.disk()) != nil && l.takeOver(h, "recover") }) {
 		return true
 	}
 	return slices.ContainsFunc(l.hosts, func(h *host) bool {

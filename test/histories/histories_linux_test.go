@@ -49,6 +49,7 @@ func TestHistories(t *testing.T) {
 				}
 				if l.heal() {
 					l.judge()
+					l.judgeContainers()
 				} else {
 					t.Log("the history has destroyed all data")
 				}
@@ -95,7 +96,7 @@ type lab struct {
 }
 
 func newLab(t *testing.T, seed uint64, programs string, hosts int) *lab {
-	l := &lab{t: t, seed: seed, programs: programs, model: newModel(), backups: make(map[int]string), began: time.Now()}
+	l := &lab{t: t, seed: seed, programs: programs, model: newModel(hosts), backups: make(map[int]string), began: time.Now()}
 	var err error
 	l.dir, err = os.MkdirTemp("/run", "lab")
 	l.must(err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
@@ -24,8 +26,9 @@ import (
 const (
 	pidFile = "/run/libnetwork/pid"
 	// These are on a host's disk: its membership, and the etcd data that it has set aside.
-	hostFile  = "libnetwork/cluster/host.json"
-	copiesDir = "libnetwork/cluster-copies"
+	hostFile   = "libnetwork/cluster/host.json"
+	copiesDir  = "libnetwork/cluster-copies"
+	standbyDir = "libnetwork/cluster/standby"
 	// askTime bounds a request that only reads. Without quorum, it may get no answer.
 	askTime = 5 * time.Second
 )
@@ -39,6 +42,8 @@ type host struct {
 	daemon  *testhost.Process
 	api     *client.Client
 	cut     bool
+	// hasContainer is true from the start of the host's container until the history stops or disconnects it.
+	hasContainer bool
 	// images has what each snapshot holds, by its number.
 	images map[int]image
 }
@@ -95,6 +100,27 @@ func (h *host) restart() {
 	h.start()
 }
 
+// purge runs the package's teardown script, and reports whether that has deleted the host's data. The daemon runs again afterwards.
+func (h *host) purge() bool {
+	l := h.lab
+	script, err := filepath.Abs("../../packaging/teardown")
+	l.must(err)
+	// The hosts share /etc and /opt with the machine that runs the test, so the script must not undo "dnet setup".
+	programs := h.disk() + ".purge"
+	wrapper := fmt.Sprintf("#!/bin/sh\nprogram=${0##*/}\n[ \"$3\" = setup ] || exec %s/$program \"$@\"\n", l.programs)
+	l.must(errors.Join(os.MkdirAll(programs, 0o755), os.WriteFile(programs+"/dnet", []byte(wrapper), 0o755), os.WriteFile(programs+"/dnetd", []byte(wrapper), 0o755)))
+	l.must(h.daemon.Stop(syscall.SIGTERM))
+	out, _ := h.machine.Command(fmt.Sprintf("sh %s %s", script, programs)).CombinedOutput() // it cannot delete /run/libnetwork, a mount point
+	l.note("  %s: %.500s", h, brief(string(out)))
+	_, err = os.Stat(filepath.Join(h.disk(), "libnetwork"))
+	purged := errors.Is(err, fs.ErrNotExist)
+	if !purged && !strings.Contains(string(out), "DNET_PURGE_FORCE") {
+		l.t.Fatalf("the purge of %s has failed after it left the cluster: %s", h, out)
+	}
+	h.start()
+	return purged
+}
+
 // powerOff pulls the cable first, so that other hosts see no connection close.
 func (h *host) powerOff() error {
 	if h.machine == nil {
@@ -109,7 +135,7 @@ func (h *host) powerOff() error {
 		_ = h.daemon.Wait() // it was killed
 	}
 	h.api.Close()
-	h.machine, h.daemon = nil, nil
+	h.machine, h.daemon, h.hasContainer = nil, nil, false
 	return err
 }
 
@@ -138,18 +164,28 @@ func (h *host) replaceDisk(number int) {
 
 var markerPattern = regexp.MustCompile(`mark\d{3}`)
 
-// markersIn returns the markers in the etcd databases below a directory, or nil if there is no database.
+// markersIn returns the markers in the etcd databases and standby backups below a directory, or nil if there are none.
 func markersIn(dir string) (found set[string]) {
 	// A daemon may move files meanwhile. What is missed is only not demanded.
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
-		if filepath.Base(path) == "db" {
-			if found == nil {
-				found = make(set[string])
+		var data []byte
+		switch filepath.Base(path) {
+		case "db":
+			data, _ = os.ReadFile(path)
+		case "dump.json":
+			if dump, _ := membership.Data(filepath.Dir(path)).SavedDump(); dump != nil {
+				for _, entry := range dump.Entries {
+					data = append(data, entry.Value...)
+				}
 			}
-			data, _ := os.ReadFile(path)
-			for _, marker := range markerPattern.FindAll(data, -1) {
-				found[string(marker)] = true
-			}
+		default:
+			return nil
+		}
+		if found == nil {
+			found = make(set[string])
+		}
+		for _, marker := range markerPattern.FindAll(data, -1) {
+			found[string(marker)] = true
 		}
 		return nil
 	})
@@ -159,7 +195,16 @@ func markersIn(dir string) (found set[string]) {
 func inUseOn(disk string) set[string] {
 	return markersIn(filepath.Join(disk, "libnetwork/cluster/store"))
 }
-func asideOn(disk string) set[string] { return markersIn(filepath.Join(disk, copiesDir)) }
+
+func standbyOn(disk string) set[string] { return markersIn(filepath.Join(disk, standbyDir)) }
+
+// asideOn returns the markers in a host's copies and in its standby backup.
+func asideOn(disk string) set[string] {
+	found := make(set[string])
+	maps.Copy(found, markersIn(filepath.Join(disk, copiesDir)))
+	maps.Copy(found, standbyOn(disk))
+	return found
+}
 
 // votes reports whether the host knows that its etcd member votes. A learner has the data too, but makes no quorum.
 func (h *host) votes() bool {

@@ -51,10 +51,16 @@ type model struct {
 	founders map[int]bool
 	// quorum are the members that stored the last change, and have not been disturbed since.
 	quorum set[int]
+	// majority is the number of members that make a quorum.
+	majority int
 }
 
-func newModel() *model {
-	return &model{disks: make(map[int]set[string]), reverted: make(set[int]), founders: make(map[int]bool)}
+func newModel(hosts int) *model {
+	m := &model{disks: make(map[int]set[string]), reverted: make(set[int]), founders: make(map[int]bool), majority: 2}
+	if hosts < 3 {
+		m.majority = 1
+	}
+	return m
 }
 
 // observe notes the markers in a host's etcd data: that in use, and that set aside.
@@ -90,8 +96,8 @@ func (m *model) acknowledge(c *change, members set[int]) {
 // disturb notes that a host stops, or is cut off.
 func (m *model) disturb(host int) { delete(m.quorum, host) }
 
-// hasQuorum reports whether the cluster is certain to have quorum. It has at most three members.
-func (m *model) hasQuorum() bool { return len(m.quorum) >= 2 }
+// hasQuorum reports whether the cluster is certain to have quorum.
+func (m *model) hasQuorum() bool { return len(m.quorum) >= m.majority }
 
 // dismiss notes that the operator has taken a member's data out of use, except for some markers.
 func (m *model) dismiss(host int, except set[string]) {
@@ -186,7 +192,7 @@ func TestModel(t *testing.T) {
 		"an old backup":      {func(m *model) { m.takeOver(1, setOf("a")) }, true, ""},
 		"a current recovery": {func(m *model) { m.takeOver(1, setOf("a", "b")) }, true, "displaced"},
 	} {
-		m := newModel()
+		m := newModel(3)
 		m.changes = []*change{{object: object, value: "a", marker: "a"}, {object: object, marker: "b"}}
 		for _, c := range m.changes {
 			m.acknowledge(c, setOf(1, 2, 3))

@@ -39,6 +39,12 @@ func (l *lab) open(h history) {
 			l.must(testhost.Await(4*kerneltest.Limit, "the cluster to form", func() error { return united(l.hosts[:s.host]) }))
 		}
 	}
+	l.must(l.host(1).createProject())
+	_, err := l.host(1).dnet("cluster", "wait")
+	l.must(err)
+	for _, host := range l.hosts {
+		host.startContainer()
+	}
 	l.play(step{edit, 2, int(l.seed)})
 	if !l.model.hasQuorum() {
 		l.t.Fatal("the members of a new cluster have stored no change")
@@ -88,6 +94,21 @@ func (l *lab) play(s step) {
 		if l.join(h, l.host(s.with)) {
 			l.model.dismiss(h.number, nil)
 		}
+	case leave:
+		l.model.disturb(h.number) // a command that fails may have removed the member
+		if _, err := h.dnet("cluster", "leave", "--disconnect"); err == nil {
+			l.model.remove(h.number)
+			h.hasContainer = false
+		}
+	case purge:
+		l.model.disturb(h.number)
+		if h.purge() {
+			l.model.remove(h.number)
+			l.model.wipe(h.number)
+			h.hasContainer = false
+		}
+	case recreate:
+		l.recreate(h)
 	case cutOff, reconnect:
 		l.model.disturb(h.number)
 		h.setCut(s.kind == cutOff)
@@ -96,6 +117,7 @@ func (l *lab) play(s step) {
 		l.must(h.powerOff())
 	case boot:
 		h.boot()
+		h.startContainer() // as a restart policy does
 	case restart:
 		l.model.disturb(h.number)
 		h.restart()
@@ -123,6 +145,7 @@ func (l *lab) backUp(h *host, number int) {
 
 // takeOver runs recover or restore, and reports whether that succeeded.
 func (l *lab) takeOver(h *host, arguments ...string) bool {
+	fromStandby := inUseOn(h.disk()) == nil
 	if _, err := h.dnet(append([]string{"cluster"}, arguments...)...); err != nil {
 		return false
 	}
@@ -130,7 +153,7 @@ func (l *lab) takeOver(h *host, arguments ...string) bool {
 		l.t.Fatalf("displaced: %s succeeded on %s, although it can reach members %v, which have quorum", arguments[0], h, slices.Sorted(maps.Keys(l.model.quorum)))
 	}
 	l.model.takeOver(h.number, inUseOn(h.disk()))
-	l.restored = l.restored || arguments[0] == "restore"
+	l.restored = l.restored || fromStandby || arguments[0] == "restore"
 	return true
 }
 

@@ -18,6 +18,9 @@ const (
 	recovery  kind = "recover"
 	remove    kind = "remove"
 	join      kind = "join"
+	leave     kind = "leave"
+	purge     kind = "purge"    // what "apt purge" runs, and a new installation if that succeeds
+	recreate  kind = "recreate" // remove the containers and their network, and create both again
 	cutOff    kind = "cut off"
 	reconnect kind = "reconnect"
 	powerOff  kind = "power off"
@@ -61,10 +64,13 @@ type generator struct {
 	backups   int
 }
 
-// generate returns two episodes. An episode is a dangerous sequence, in which steps are left out and others inserted at random.
+// generate returns two episodes, on two hosts for every third seed. An episode is a dangerous sequence, in which steps are left out and others inserted at random.
 func generate(seed uint64) history {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), off: make(set[int]), cut: make(set[int]), snapshots: make(map[int]int)}
 	g.hosts = g.oneOf(3, 3, 4)
+	if seed%3 == 0 {
+		g.hosts = 2
+	}
 	early := g.oneOf(2, 2, 3) // the first host is the only member until the third joins
 	g.add(step{edit, 1, 0})
 	for host := 2; host <= g.hosts; host++ {
@@ -77,13 +83,21 @@ func generate(seed uint64) history {
 	g.steps = nil
 	episodes := []func(a, b, c int) []step{
 		g.twoReverted, g.earlySnapshot, g.staleRecovery, g.restoreBesideQuorum, g.goBack, g.loseDisks, g.replaceHost, g.anything,
+		g.retireHost, g.restoreRecreated, g.twoOfThree,
+	}
+	turn := seed
+	if g.hosts == 2 {
+		episodes, turn = []func(a, b, c int) []step{g.memberIsLost, g.memberIsAway, g.memberIsReverted, g.retireHost, g.restoreRecreated, g.anything}, seed/3
 	}
 	// Consecutive seeds begin with each episode in turn.
-	for _, episode := range []int{int(seed % uint64(len(episodes))), g.IntN(len(episodes))} {
+	for _, episode := range []int{int(turn % uint64(len(episodes))), g.IntN(len(episodes))} {
 		if len(g.steps) > 0 && g.IntN(3) > 0 {
 			g.add(step{kind: settle})
 		}
 		order := g.Perm(3)
+		if g.hosts == 2 {
+			order = append(g.Perm(2), g.IntN(2))
+		}
 		for _, s := range episodes[episode](order[0]+1, order[1]+1, order[2]+1) {
 			if g.IntN(10) == 0 {
 				g.add(g.randomStep())
@@ -144,7 +158,7 @@ func (g *generator) add(s step) {
 }
 
 func (g *generator) randomStep() step {
-	k := g.either(edit, edit, snapshot, snapshot, revert, revert, wipe, backUp, restore, force, recovery, remove, join,
+	k := g.either(edit, edit, snapshot, snapshot, revert, revert, wipe, backUp, restore, force, recovery, remove, join, leave, purge, recreate,
 		cutOff, reconnect, powerOff, boot, boot, restart, restart)
 	return step{k, 1 + g.IntN(g.hosts), 1 + g.IntN(g.hosts)}
 }
@@ -208,4 +222,38 @@ func (g *generator) replaceHost(a, b, c int) []step {
 		{snapshot, g.oneOf(a, c), 0}, {edit, c, 0}, {g.either(powerOff, cutOff, wipe), c, 0}, {remove, c, a}, {edit, b, 0},
 		{revert, g.oneOf(a, c), 0}, {boot, a, 0}, {boot, c, 0}, {reconnect, c, 0}, {join, c, b},
 	}
+}
+
+func (g *generator) retireHost(a, b, _ int) []step {
+	return []step{{edit, a, 0}, {edit, b, 0}, {g.either(leave, purge, purge), a, 0}, {edit, b, 0}, {join, a, b}}
+}
+
+func (g *generator) restoreRecreated(_, _, _ int) []step {
+	steps := []step{{backUp, 1, 0}, {recreate, 2, 0}, {edit, 2, 0}, {wipe, 1, 0}}
+	for host := 3; host <= g.hosts; host++ {
+		steps = append(steps, step{powerOff, host, 0})
+	}
+	return append(steps, step{boot, 1, 0}, step{restore, 1, 0}, step{kind: settle})
+}
+
+// twoOfThree removes a member, which leaves one if there were three hosts. The recovery is refused if that one is not the lost host.
+func (g *generator) twoOfThree(a, b, c int) []step {
+	return []step{{powerOff, c, 0}, {remove, c, a}, {kind: settle}, {edit, b, 0}, {g.either(powerOff, wipe), a, 0}, {recovery, b, 0}, {edit, b, 0}}
+}
+
+// The following episodes are for two hosts, of which the first is the etcd member at the start.
+
+func (g *generator) memberIsLost(a, _, _ int) []step {
+	return []step{{edit, a, 0}, {wipe, 1, 0}, {recovery, 2, 0}, {edit, 2, 0}, {boot, 1, 0}, {join, 1, 2}}
+}
+
+func (g *generator) memberIsAway(_, _, _ int) []step {
+	if g.IntN(2) == 0 {
+		return []step{{cutOff, 1, 0}, {edit, 1, 0}, {recovery, 2, 0}, {edit, 2, 0}, {g.either(recreate, edit), 2, 0}, {reconnect, 1, 0}}
+	}
+	return []step{{powerOff, 2, 0}, {edit, 1, 0}, {powerOff, 1, 0}, {boot, 2, 0}, {recovery, 2, 0}, {edit, 2, 0}, {boot, 1, 0}}
+}
+
+func (g *generator) memberIsReverted(a, b, _ int) []step {
+	return []step{{snapshot, 1, 0}, {edit, a, 0}, {recreate, b, 0}, {revert, 1, 0}, {g.either(recovery, restart), 2, 0}, {boot, 1, 0}, {edit, b, 0}}
 }
