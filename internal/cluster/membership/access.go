@@ -30,7 +30,7 @@ const maxTunnels = 1024
 // Access holds the TLS configuration and dialer with which a host connects to the etcd members.
 type Access struct {
 	TLS *tls.Config
-	// Known returns what the host has seen of the etcd membership. Clients send it with each request.
+	// Known returns the newest etcd membership that the host has seen. Clients send it with each request.
 	Known  func() lineage.Known
 	client Client
 	host   *Host

@@ -20,8 +20,8 @@ const MaxCopies = 3
 const (
 	// unorderedFile marks a copy that a member of release 0.5.0 or older has displaced.
 	unorderedFile = "unordered"
-	// lastWriteFile exists from a member's start until it has quorum. Its modification time is the one that the
-	// write-ahead log had, which etcd touches at each start.
+	// lastWriteFile exists from a member's start until it has quorum. It preserves the modification time of the
+	// write-ahead log, because etcd touches the log at each start.
 	lastWriteFile = "last-write"
 )
 
@@ -67,8 +67,8 @@ func (d Data) Written() (at time.Time) {
 	return at
 }
 
-// Starts keeps the answer of Written through the member's start, until [Data.HasQuorum]. If the disk takes no writes,
-// the data looks as new as that start.
+// Starts records the current result of Written, which then stays the same until [Data.HasQuorum]. Call it before the
+// member starts. If the disk is read-only or full, Written returns the time of that start instead.
 func (d Data) Starts() {
 	if at := d.Written(); !at.IsZero() && os.WriteFile(d.file(lastWriteFile), nil, 0o600) == nil {
 		_ = os.Chtimes(d.file(lastWriteFile), at, at) // see above
@@ -97,7 +97,7 @@ func (d Data) Discard() error {
 // copiesDir holds the copies. It lies beside the membership directory, because they outlast the membership.
 func (f Directory) copiesDir() string { return string(f) + "-copies" }
 
-// Copies returns the etcd data that this host has set aside, in that order.
+// Copies returns the etcd data that this host has set aside, beginning with the copy that was set aside first.
 func (f Directory) Copies() (out []Data) {
 	entries, _ := os.ReadDir(f.copiesDir()) // it is created with the first copy
 	for _, entry := range entries {

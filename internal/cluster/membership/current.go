@@ -53,8 +53,8 @@ func (c *Current) Credentials() (*Host, Access) {
 	return host, Access{}.Knowing(lineage.Known{})
 }
 
-// Follow replaces the settings for connecting to etcd, which were made for host, and returns them. Their clients follow
-// what the host learns of the membership, as they follow Endpoints. Call it before SetHost.
+// Follow stores the settings for connecting to etcd, and returns them. Clients that use the returned settings always
+// send the host's newest Known, even after it has changed. Call Follow before SetHost.
 func (c *Current) Follow(host *Host, access Access) Access {
 	c.known.Store(&host.Known)
 	access.Known = func() lineage.Known { return *c.known.Load() }

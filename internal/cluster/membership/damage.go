@@ -48,8 +48,8 @@ func (d Damage) Error() string {
 	return fmt.Sprintf("file %q is damaged (%v); %s", d.File, d.Cause, strings.ReplaceAll(d.Advice, "\n", "\n  "))
 }
 
-// checksum returns the CRC of a host record, and the one that is stored in it, which earlier releases omit. It covers
-// fields that this release does not know, and ignores white space.
+// checksum returns a host record's computed CRC and its stored CRC, which earlier releases omit. The CRC covers fields
+// that this release does not know, and ignores white space.
 func checksum(text []byte) (computed, stored string, err error) {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(text, &fields); err != nil {
@@ -231,7 +231,8 @@ func (f Directory) read(name string, check func([]byte) error) ([]byte, error) {
 	return text, check(text)
 }
 
-// Salvage returns the host record or, if that is lost, what the host's certificate says. It never returns nil.
+// Salvage returns the host record. If the record is lost, it returns one with the ID, address and role from the host's
+// certificate. It never returns nil.
 func (f Directory) Salvage() *Host {
 	for _, dir := range []Directory{f, f.spare()} {
 		if host, err := dir.Load(); err == nil {

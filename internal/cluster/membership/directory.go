@@ -103,7 +103,8 @@ type Host struct {
 	Peers []netip.Addr `json:"peers,omitempty"`
 	// Learners are the addresses of the etcd members that do not vote yet.
 	Learners []netip.Addr `json:"learners,omitempty"`
-	// Known is what this host has seen of the etcd membership. Only a successor of that serves it.
+	// Known is the newest etcd membership that this host has seen. A member that lacks any of it refuses this host's
+	// requests.
 	Known lineage.Known `json:"known,omitzero"`
 }
 

@@ -41,7 +41,7 @@ func (f Directory) Succeed(s lineage.Succession) error {
 	return f.write(successionFile, text)
 }
 
-// Succession returns what Succeed has asked for, or nil.
+// Succession returns the request that Succeed has stored, or nil.
 func (f Directory) Succession() (*lineage.Succession, error) {
 	text, err := os.ReadFile(f.file(successionFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,7 +53,7 @@ func (f Directory) Succession() (*lineage.Succession, error) {
 	return s, json.Unmarshal(text, s)
 }
 
-// EndSuccession withdraws what Succeed has asked for.
+// EndSuccession deletes the request that Succeed has stored.
 func (f Directory) EndSuccession() error {
 	if _, err := os.Lstat(f.file(successionFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil // on a read-only file system, removing it would fail
@@ -97,7 +97,8 @@ func (f Directory) BeginRestore(host Host, b *Backup) error {
 	return f.write(authorityKeyFile, b.AuthorityKey)
 }
 
-// Commit ends what BeginCluster or BeginRestore has begun, so that Tidy no longer rolls it back.
+// Commit completes the init or restore that BeginCluster or BeginRestore has started, so that Tidy no longer rolls it
+// back.
 func (f Directory) Commit() error {
 	for _, marker := range []string{beforeFile, incompleteFile} {
 		if err := durable.Remove(f.file(marker)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -16,7 +16,8 @@ import (
 // standingPath is the URL path at which every host's join port tells its Standing.
 const standingPath = "/standing"
 
-// Standing is what a host knows of the etcd members. It needs no store, so a recovery and a restore can ask for it.
+// Standing is a host's view of the etcd members and of their generation. A host can report it without quorum, so a
+// recovery and a restore ask for it.
 type Standing struct {
 	Known  lineage.Known    `json:"known"`
 	Stores []netip.AddrPort `json:"stores"`
@@ -56,7 +57,8 @@ func (f Directory) verify(state *tls.ConnectionState) (ca.Host, error) {
 	return ca.Owner(leaf)
 }
 
-// dialHost connects to the join port of a host, which must prove that it is one that the accept function takes.
+// dialHost connects to a host's join port. The host must present a certificate of this cluster, for which accept
+// returns true.
 func (c Client) dialHost(ctx context.Context, at string, accept func(ca.Host) bool) (*tls.Conn, error) {
 	own, err := c.TLS()
 	if err != nil {

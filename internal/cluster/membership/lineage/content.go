@@ -34,8 +34,8 @@ func DeclaredPrefixes() []string {
 	return []string{record.Networks, record.Endpoints, cluster.Admissions, RestoredKey}
 }
 
-// Content is what operators have declared in one copy of the data: networks, services, policies and hosts. Containers
-// are left out, because their hosts publish them again.
+// Content holds the declarations in one copy of the data: networks, services, policies and hosts. Containers are left
+// out, because their hosts publish them again.
 type Content struct {
 	history History
 	// items are keyed by kind and name, so that a change which was repeated by hand counts as present.
@@ -53,7 +53,7 @@ type item struct {
 	network string
 }
 
-// Content returns what is declared in d. It passes over records that this release cannot read.
+// Content returns the declarations in d. It skips records that this release cannot read.
 func (d Dump) Content() *Content {
 	c := &Content{history: d.History, items: make(map[string]item)}
 	networks := make(map[string]string)
@@ -125,9 +125,10 @@ func (c *Content) HasNetworks() bool {
 // may have recovered the cluster. Where the fork is not known, every difference that could be such a change is named.
 func (c *Content) Lacks(kept *Content, written time.Time, ordered bool) (out []string) {
 	ofKept, own, shared := part(kept.history, c.history)
-	// The copy's records have changed on its own branch after the revision since. Those of c that were created by the
-	// revision until, and by the time newest, existed before the fork. A policy has no revision of its own, and a restore
-	// gives all records the same.
+	// A record of the copy counts as a change if it was written after the revision "since". A record that only c has
+	// counts as a removal if it existed before the fork: it was created by the revision "until" and by the time
+	// "newest". The time is needed because a policy has no revision of its own, and a restore gives all records the
+	// same revision.
 	since, until, newest := int64(0), kept.history.Revision, written
 	if ordered && shared {
 		if ofKept.within(own) {

@@ -22,7 +22,8 @@ type Run struct {
 	After int64 `json:"after,omitempty"`
 	// Restored is true if the run began with a restore, which renumbers the revisions.
 	Restored bool `json:"restored,omitempty"`
-	// Newest is [Content.Newest] at the revision After. Whatever was created later is not older than this run.
+	// Newest is [Content.Newest] at the revision After. A record with a later creation time belongs to this run or a
+	// later one.
 	Newest time.Time `json:"newest,omitzero"`
 }
 
@@ -99,7 +100,8 @@ func Forked(a, b History) bool {
 type Succession struct {
 	// Above is the highest generation that any host has reported.
 	Above uint64 `json:"above"`
-	// Backup is the history of the backup, in a restore, and Newest is that of its content.
+	// Backup is the history of the backup, and Newest is [Content.Newest] of the backup. Both are set only in a
+	// restore.
 	Backup *History  `json:"backup,omitempty"`
 	Newest time.Time `json:"newest,omitzero"`
 }

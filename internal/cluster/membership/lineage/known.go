@@ -28,7 +28,7 @@ const (
 	Removed
 )
 
-// Known is what a host has seen of the etcd membership. The zero Known accepts every member. It is never modified.
+// Known is the newest etcd membership that a host has seen. The zero Known accepts every member. It is never modified.
 type Known struct {
 	Generation Generation `json:"generation,omitzero"`
 	// Members has the stage of each member, by ID. Members that were removed before the last one was added are left out:
@@ -53,8 +53,8 @@ func (k Known) Equal(o Known) bool {
 	return k.Generation == o.Generation && maps.Equal(k.Members, o.Members)
 }
 
-// SucceededBy reports whether a store is a successor of what k knows: it has a higher generation, or the same one and
-// every change of membership. The stage function returns the stage that a member has in that store.
+// SucceededBy reports whether a store is a successor of k: it has a higher generation, or the same generation and every
+// change of membership in k. The stage function returns the stage that a member has in that store.
 func (k Known) SucceededBy(generation Generation, stage func(id uint64) Stage) bool {
 	if generation != k.Generation {
 		return generation.Number > k.Generation.Number
@@ -67,7 +67,7 @@ func (k Known) SucceededBy(generation Generation, stage func(id uint64) Stage) b
 	return true
 }
 
-// Learn returns what is known after a successor with quorum has listed its members.
+// Learn returns k, updated with the member list of a successor that has quorum.
 func (k Known) Learn(generation Generation, listed map[uint64]Stage) Known {
 	out := Known{Generation: generation, Members: maps.Clone(listed)}
 	if generation != k.Generation {
@@ -85,7 +85,8 @@ func (k Known) Learn(generation Generation, listed map[uint64]Stage) Known {
 	return out
 }
 
-// Merge returns what k and o know together. Of two generations, the higher one counts, and k's if neither is higher.
+// Merge combines k and o. If their generations differ, it returns the one with the higher number, and k if the numbers
+// are equal.
 func (k Known) Merge(o Known) Known {
 	switch {
 	case o.Generation.Number > k.Generation.Number:

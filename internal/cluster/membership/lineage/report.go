@@ -8,7 +8,7 @@ type Position struct {
 	Index uint64 `json:"index"`
 }
 
-// Question is what a host asks an etcd member for a Report with.
+// Question is a host's request for an etcd member's Report.
 type Question struct {
 	Known Known `json:"known"`
 	// Confirm asks the member to find out first whether it has quorum.
@@ -17,7 +17,7 @@ type Question struct {
 	From *Report `json:"from,omitempty"`
 }
 
-// Report is what an etcd member says of itself. It needs no quorum.
+// Report is an etcd member's description of its own state. A member can give it without quorum.
 type Report struct {
 	// Starting is true while the member has not read its data. The other fields are then empty.
 	Starting bool `json:"starting,omitempty"`
@@ -61,7 +61,7 @@ func outvotes(a, b *Report) bool {
 	return a.lacks(b) && a.Logged.Term > max(b.Logged.Term, b.Committed.Term)
 }
 
-// lacks reports whether r's log is known to be shorter than what o has committed.
+// lacks reports whether r's log is known to end before the last entry that o has committed.
 func (r *Report) lacks(o *Report) bool {
 	return r.Logged.Index != 0 && r.Logged.Index < o.Committed.Index
 }
@@ -90,7 +90,8 @@ func Admits(own, peer *Report, others []*Report) bool {
 	if own.hasData() && !own.Led && peer.Led && peer.Members[peer.Member] == Voter && peer.Committed.Index < own.Committed.Index {
 		return false
 	}
-	// Two members that have both lost committed entries must not elect each other while a third still has those.
+	// Two members that have both lost committed entries must not elect each other while a third member still has the
+	// entries.
 	for _, third := range others {
 		if own.lacks(third) && peer.lacks(third) && own.Members[third.Member] == Voter && !conflicts(own, third) && !conflicts(peer, third) {
 			return false

@@ -109,7 +109,7 @@ func (m *Manager) compareCopies(ctx context.Context, cluster func(context.Contex
 	return out
 }
 
-// worth ranks a copy by what would be lost with it.
+// worth ranks a copy: 2 if it has changes that the cluster lacks, 1 if it may have some, and 0 if it has none.
 func worth(c membership.Copy) int {
 	switch {
 	case len(c.Lacking) > 0:
@@ -120,9 +120,9 @@ func worth(c membership.Copy) int {
 	return 0
 }
 
-// surplus returns the copies to discard, so that MaxCopies are left. First go those whose changes the cluster has, then
-// those that cannot be compared with it. Among equals, the oldest data goes. The newest data that the cluster may lack
-// never goes.
+// surplus returns the copies to discard, so that MaxCopies are left. It first picks copies whose changes the cluster
+// has, then copies that cannot be compared, and the oldest among equals. It never picks the newest copy that may have
+// changes which the cluster lacks.
 func surplus(copies []membership.Copy) []membership.Copy {
 	count := max(0, len(copies)-membership.MaxCopies)
 	slices.SortStableFunc(copies, func(a, b membership.Copy) int { return a.Written.Compare(b.Written) })
@@ -136,8 +136,8 @@ func surplus(copies []membership.Copy) []membership.Copy {
 	return copies[:count]
 }
 
-// pruneCopies discards the copies beyond MaxCopies. It waits for a round in which the cluster's data can be read, since
-// nothing else tells which of them matter.
+// pruneCopies discards the copies beyond MaxCopies. It does nothing without quorum, because only the cluster's data
+// shows which copies matter.
 func (m *Manager) pruneCopies(ctx context.Context) {
 	if len(m.dir.Copies()) <= membership.MaxCopies {
 		return
@@ -154,8 +154,9 @@ func (m *Manager) pruneCopies(ctx context.Context) {
 	}
 }
 
-// discardSpareCopies discards this cluster's copies that a leaving host need not keep, and returns the others. Staying
-// is what the cluster keeps. If it is nil, only a copy without any network is spare.
+// discardSpareCopies discards this cluster's copies that a leaving host need not keep, and returns the other copies.
+// The staying parameter is the data that remains in the cluster. If it is nil, only a copy without any network is
+// discarded.
 func (m *Manager) discardSpareCopies(ctx context.Context, staying *lineage.Content) (kept []membership.Data) {
 	for _, data := range m.dir.Copies() {
 		if !m.dir.SameCluster(data) {

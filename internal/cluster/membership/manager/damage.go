@@ -51,7 +51,7 @@ func indexOfFile(all []membership.Damage, file string) int {
 	return slices.IndexFunc(all, func(d membership.Damage) bool { return d.File == file })
 }
 
-// damagedFiles returns the files that are damaged now, and those that were since the daemon started.
+// damagedFiles returns the files that are damaged now, or have been damaged since the daemon started.
 func (m *Manager) damagedFiles() []membership.Damage {
 	out := m.dir.Inspect()
 	whole := membership.FatalDamage(out) == nil

@@ -118,7 +118,7 @@ func (m *Manager) Health(ctx context.Context) *membership.Health {
 	return out
 }
 
-// learners returns the etcd members that do not vote yet. It asks only those that are overdue why they are not ready.
+// learners returns the etcd members that do not vote yet. It asks each overdue learner why it is not ready.
 func (m *Manager) learners(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.Learner) {
 	for _, member := range *cmp.Or(m.listed.Load(), new([]members.Member)) {
 		if member.Learner {

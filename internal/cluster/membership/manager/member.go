@@ -142,8 +142,8 @@ func (m *Manager) runMember(ctx context.Context, flags []string, ready func()) *
 	return out
 }
 
-// checkRoom returns an error unless the disk takes what a member needs. On a full disk, etcd fails with messages that
-// name only its data, so this is measured.
+// checkRoom tries to allocate the disk space that an etcd member needs. On a full disk, etcd's own errors blame its
+// data, so they cannot tell the two faults apart.
 func (m *Manager) checkRoom() error {
 	probe, err := os.CreateTemp(string(m.dir.Directory), ".room")
 	if err == nil {
@@ -156,8 +156,9 @@ func (m *Manager) checkRoom() error {
 	return nil
 }
 
-// blamesMachine reports whether an etcd member has failed for a reason that new data would not remove. The ways in which
-// etcd fails on its data cannot be listed, so these are. Only the text of its errors leaves its process.
+// blamesMachine reports whether an etcd member has failed because of the machine, so that new data would not help. It
+// lists the machine's faults, because etcd can fail on its data in too many ways. It matches text, because the error
+// comes from another process.
 func blamesMachine(err error) bool {
 	for _, errno := range []syscall.Errno{
 		syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EACCES, syscall.EPERM, syscall.EMFILE, syscall.ENOMEM, syscall.EADDRINUSE, syscall.EADDRNOTAVAIL,

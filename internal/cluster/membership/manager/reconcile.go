@@ -126,8 +126,9 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 	return errors.Join(err, r.serveMember(ctx, host, all))
 }
 
-// findVoters adds the voting members that the known ones name. After a recovery or a restore elsewhere, all that this
-// host knows may be learners, which serve no client, and may wait for this very host before they are promoted.
+// findVoters asks the members that this host knows for the current voters, and adds them to its list. After a recovery
+// or a restore elsewhere, all members that this host knows may be learners. Learners serve no clients, and their
+// promotion may wait for this host.
 func (r *reconciler) findVoters(ctx context.Context) error {
 	standings := r.standings(ctx, r.Members())
 	r.mu.Lock()

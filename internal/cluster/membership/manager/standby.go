@@ -22,8 +22,8 @@ const (
 	// declarationDelay is how long the standby backup waits after a network, service, policy or host has changed. One
 	// command often makes several changes, which then share a write.
 	declarationDelay = 200 * time.Millisecond
-	// containerDelay is that wait after a container has changed. It can be longer, because hosts publish their containers
-	// again after a recovery.
+	// containerDelay is how long the backup waits after a container has changed. It can be longer, because hosts
+	// publish their containers again after a recovery.
 	containerDelay = 5 * time.Second
 	// maxStandbyRetry is the longest pause after a failure to update the standby backup.
 	maxStandbyRetry = 30 * time.Second

@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// claimAddress makes the cluster's records agree that the only etcd member's address is this host's. It writes this
-// host's admission if that is missing or has another address, as after a recovery at a new address. It removes the host
-// that had the address before, as after a restore on a new machine. It writes nothing if the records agree.
+// claimAddress corrects the records after the only etcd member has come to a new address or a new machine. It writes
+// this host's admission if that is missing or has another address. It also removes the host that had this address
+// before. It writes nothing if the records are correct.
 func (m *Manager) claimAddress(ctx context.Context) error {
 	m.claiming.Lock()
 	defer m.claiming.Unlock()

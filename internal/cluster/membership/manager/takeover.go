@@ -21,8 +21,8 @@ import (
 // quorumTimeout is how long all members must lack quorum before it counts as lost. It is longer than several elections.
 const quorumTimeout = 10 * time.Second
 
-// mayRecover checks that no member which this host obeys has quorum. A reverted one does not keep the last good data
-// from being recovered.
+// mayRecover checks that no member which this host obeys has quorum. A reverted member with quorum does not count, so
+// it cannot prevent the recovery of newer data.
 func (m *Manager) mayRecover(ctx context.Context, host *membership.Host) (lineage.Succession, error) {
 	above, quorum, err := m.takeOver(ctx, host, host.Known, host.Stores, m.administrators())
 	if err == nil && quorum.IsValid() {
@@ -58,9 +58,10 @@ func (m *Manager) administrators() []netip.Addr {
 	return nil
 }
 
-// takeOver returns the highest generation that the given hosts know. It also returns a successor of known that has
-// quorum, or the zero Addr if there is none for quorumTimeout. It looks among the given etcd members and those that the
-// hosts name, apart from the excepted ones. With that address comes a Forbidden error if it does not admit this host.
+// takeOver returns the highest generation that the given hosts know, and the address of an etcd member that has quorum
+// and is a successor of known. The address is zero if no member has quorum within quorumTimeout. It asks the given
+// members and the members that the hosts name, apart from the addresses in except. The error is Forbidden if the member
+// with quorum does not admit this host.
 func (m *Manager) takeOver(ctx context.Context, host *membership.Host, known lineage.Known, stores []netip.AddrPort, hosts []netip.Addr, except ...netip.Addr) (generation uint64, quorum netip.Addr, err error) {
 	switch {
 	case host.Worker:
@@ -97,7 +98,7 @@ func (m *Manager) takeOver(ctx context.Context, host *membership.Host, known lin
 	return generation, quorum, err
 }
 
-// standings returns the answers of those hosts that give one.
+// standings asks each host for its Standing. A host that does not answer has an empty one.
 func (m *Manager) standings(ctx context.Context, hosts []netip.Addr) []membership.Standing {
 	hosts = slices.Compact(slices.SortedFunc(slices.Values(hosts), netip.Addr.Compare))
 	out := make([]membership.Standing, len(hosts))

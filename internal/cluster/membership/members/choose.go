@@ -34,8 +34,8 @@ type choice struct {
 	inUse  netip.AddrPort
 }
 
-// among replaces the voting members, and reports whether the one in use has changed. Its successor is this host's own
-// member, or else a random one, so that the members share the load.
+// among replaces the voting members, and reports whether the member in use has changed. If that member is gone, it
+// picks this host's own member, or else a random one, so that the members share the load.
 func (c *choice) among(stores []netip.AddrPort) (changed bool) {
 	c.stores = stores
 	if len(stores) == 0 || slices.Contains(stores, c.inUse) {

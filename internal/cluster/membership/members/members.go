@@ -40,7 +40,8 @@ type Client struct {
 	// Store is the etcd cluster ID that the last call of List received. The ID changes when the etcd cluster is
 	// recreated.
 	Store uint64
-	// Generation is the one that the last call of List received. It is nil if the member runs release 0.5.0 or older.
+	// Generation is the cluster's generation in the last answer to List. It is nil if the member runs release 0.5.0 or
+	// older.
 	Generation *lineage.Generation
 	// Demoted is true if the last call of List has found a learner where it expected a voter.
 	Demoted bool
@@ -143,7 +144,7 @@ func (c *Client) List(ctx context.Context) ([]Member, error) {
 	return out, nil
 }
 
-// Learn returns what a host knows after the last call of List, which has returned these members.
+// Learn updates a host's Known with the members and the generation from the last call of List.
 func (c *Client) Learn(known lineage.Known, listed []Member) lineage.Known {
 	if c.Generation == nil { // an older release recovers and restores without raising the generation
 		return lineage.Known{}
