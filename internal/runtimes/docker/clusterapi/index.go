@@ -95,7 +95,8 @@ func (x *index) rank(k key, a attachment, delta int) {
 			continue
 		}
 		counts[rank] += delta
-		if x.ranked[s] = counts; counts == (rankCounts{}) {
+		x.ranked[s] = counts
+		if counts == (rankCounts{}) {
 			delete(x.ranked, s)
 		}
 		if rank < cnm.RankReady && delta > 0 {
