@@ -21,31 +21,34 @@ const (
 	proxyDialPoll = 2 * time.Millisecond
 )
 
-// AbortHandshakes ends the attempts to reach a container through ports that another program publishes in the given host
-// namespace. They may have begun before the ports were filtered, and would succeed once the container runs. Connections that
-// the container has accepted stay. Each binding is for one port, and has the container's address.
+// AbortHandshakes ends the attempts to reach a starting container through ports that another program publishes in the given
+// host namespace. They may have begun before the ports were filtered, and would succeed once the container runs.
+//
+// The container's address is unknown. But only packets to an unresolved neighbour can still be waiting, so it takes each
+// unresolved neighbour on a bridge for the container.
 func AbortHandshakes(ctx context.Context, namespace string, ports []cnm.PortBinding) error {
 	host, err := netns.Open(namespace)
 	if err != nil {
 		return err
 	}
-	p := proxiedPorts{listeners: make(map[uint16][]netip.Addr), targets: make(map[netip.AddrPort]bool)}
-	addresses := make(map[netip.Addr]bool)
+	p := proxiedPorts{listeners: make(map[uint16][]netip.Addr), targets: make(map[uint16]bool)}
 	for _, b := range ports {
-		addresses[b.IP] = true
-		if netstate.Protocol(b.Protocol) == netstate.TCP {
-			p.listeners[b.HostPort] = append(p.listeners[b.HostPort], b.HostIP)
-			p.targets[netip.AddrPortFrom(b.IP, b.Port)] = true
+		if netstate.Protocol(b.Protocol) != netstate.TCP {
+			continue
+		}
+		for i := range b.Count() {
+			one := b.Slice(i, 1)
+			p.listeners[one.HostPort], p.targets[one.Port] = append(p.listeners[one.HostPort], b.HostIP), true
 		}
 	}
-	err = host.Do(func() error { return errors.Join(p.abort(ctx), dropUnresolved(addresses)) })
+	err = host.Do(func() error { return errors.Join(p.abort(ctx), dropUnresolved()) })
 	return cnm.Wrap("abort early connections", errors.Join(err, host.Close()))
 }
 
 // proxiedPorts are the TCP ports on both sides of a container's proxies.
 type proxiedPorts struct {
 	listeners map[uint16][]netip.Addr
-	targets   map[netip.AddrPort]bool
+	targets   map[uint16]bool
 }
 
 func (p proxiedPorts) listensAt(local netip.AddrPort) bool {
@@ -71,10 +74,13 @@ func (p proxiedPorts) abort(ctx context.Context) error {
 	return err
 }
 
-// reset aborts the handshakes on both sides of the proxy. It returns the proxy's clients, unless the container already serves.
+// reset aborts the handshakes on both sides of the proxy. It returns the proxy's clients.
 func (p proxiedPorts) reset() (clients []netip.AddrPort, _ error) {
 	const states = 1<<netlink.TCP_ESTABLISHED | 1<<netlink.TCP_SYN_SENT | 1<<netlink.TCP_SYN_RECV | 1<<netlink.TCP_CLOSE_WAIT
-	serves := false
+	unresolved, err := unresolvedOnBridges()
+	if err != nil {
+		return nil, err
+	}
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		messages, err := socketDump(family, netstate.TCP, states).Execute(unix.NETLINK_SOCK_DIAG, 0)
 		if err != nil {
@@ -82,32 +88,41 @@ func (p proxiedPorts) reset() (clients []netip.AddrPort, _ error) {
 		}
 		for _, m := range slices.DeleteFunc(messages, func(m []byte) bool { return len(m) < diagMessageSize }) {
 			local, remote := socketEnd(m, diagAddress, diagPort), socketEnd(m, diagPeerAddress, diagPeerPort)
+			toContainer := p.targets[remote.Port()] && unresolved[remote.Addr()] != nil
 			switch state := m[diagState]; {
-			case p.targets[remote] && state == netlink.TCP_SYN_SENT, p.listensAt(local) && state == netlink.TCP_SYN_RECV:
+			case toContainer && state == netlink.TCP_SYN_SENT, p.listensAt(local) && state == netlink.TCP_SYN_RECV:
 				if err := resetSocket(local, remote); err != nil {
 					return nil, err
 				}
-			case p.targets[remote]:
-				serves = true
 			case p.listensAt(local):
 				clients = append(clients, remote)
 			}
 		}
 	}
-	if serves {
-		return nil, nil
-	}
 	return clients, nil
 }
 
-// dropUnresolved drops the packets that wait for these addresses to be resolved. They have passed the firewall.
-func dropUnresolved(addresses map[netip.Addr]bool) error {
+// unresolvedOnBridges returns the neighbours on bridges that have yet to answer, by address.
+func unresolvedOnBridges() (map[netip.Addr]*netlink.Neigh, error) {
 	neighbours, err := netlink.NeighList(0, netlink.FAMILY_ALL)
+	out := make(map[netip.Addr]*netlink.Neigh)
 	for _, n := range neighbours {
-		if address, _ := netip.AddrFromSlice(n.IP); n.State != netlink.NUD_INCOMPLETE || !addresses[address.Unmap()] {
+		if n.State != netlink.NUD_INCOMPLETE {
 			continue
 		}
-		if err := netlink.NeighDel(&n); err != nil && !errors.Is(err, unix.ENOENT) {
+		if link, err := netlink.LinkByIndex(n.LinkIndex); err == nil && link.Type() == "bridge" { // it may be gone
+			address, _ := netip.AddrFromSlice(n.IP)
+			out[address.Unmap()] = &n
+		}
+	}
+	return out, err
+}
+
+// dropUnresolved drops the packets that wait for those neighbours. They have passed the firewall.
+func dropUnresolved() error {
+	unresolved, err := unresolvedOnBridges()
+	for _, n := range unresolved {
+		if err := netlink.NeighDel(n); err != nil && !errors.Is(err, unix.ENOENT) {
 			return err
 		}
 	}

@@ -2,15 +2,12 @@ package runtimes
 
 import (
 	"context"
-	"encoding/json"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/internal/runtimes/docker/private"
 	"github.com/docker/libnetwork/internal/runtimes/docker/server"
-	"github.com/docker/libnetwork/internal/util/atomicfile"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
@@ -47,21 +44,16 @@ func (f *follower) reportCheckpoints() {
 
 // readCheckpoints skips the containers whose files cannot be read. The keys of ours are Docker's IDs of the plugin's endpoints.
 func readCheckpoints(dataRoot string, ours map[string]networkKind) cnm.DockerNetworks {
-	directory, found := filepath.Join(dataRoot, "containers"), make(map[string]placed)
-	entries, _ := os.ReadDir(directory) // the API will answer in the end
-	for _, entry := range entries {
-		found[entry.Name()] = readCheckpoint(filepath.Join(directory, entry.Name()), ours)
+	found := make(map[string]placed)
+	for id, c := range private.Checkpoints[container](dataRoot) {
+		found[id] = placeCheckpoint(c.Container, c.Restarts, ours)
 	}
 	report := dockerNetworks(found)
 	report.Provisional = true
 	return report
 }
 
-func readCheckpoint(directory string, ours map[string]networkKind) placed {
-	c := readJSON[struct {
-		container
-		HasBeenManuallyStopped bool
-	}](filepath.Join(directory, "config.v2.json"))
+func placeCheckpoint(c container, restarts bool, ours map[string]networkKind) placed {
 	kinds := make(map[string]networkKind)
 	for name, a := range c.NetworkSettings.Networks {
 		kind, known := ours[a.EndpointID]
@@ -70,14 +62,13 @@ func readCheckpoint(directory string, ours map[string]networkKind) placed {
 		}
 		kinds[name] = kind
 	}
-	p := place(c.container, kinds)
+	p := place(c, kinds)
 	if c.State.Running && p.namespace != "" {
 		if alive, _ := netns.Alive(p.namespace); alive { // after a power cut, the file still says that it runs
 			return p
 		}
 	}
-	policy := readJSON[struct{ RestartPolicy struct{ Name string } }](filepath.Join(directory, "hostconfig.json")).RestartPolicy.Name
-	if policy == "" || policy == "no" || (policy != "always" && c.HasBeenManuallyStopped) {
+	if !restarts {
 		return placed{}
 	}
 	// Docker is about to start it. Its names are reserved, so that its clients do not turn to a namesake on another network.
@@ -86,13 +77,4 @@ func readCheckpoint(directory string, ours map[string]networkKind) placed {
 		p.names[i].Addresses = nil
 	}
 	return p
-}
-
-// readJSON returns the zero value if the file is missing or malformed.
-func readJSON[T any](path string) (zero T) {
-	var out T
-	if text, err := atomicfile.ReadLinked(path, largestReply); err != nil || json.Unmarshal(text, &out) != nil {
-		return zero
-	}
-	return out
 }

@@ -131,13 +131,10 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 	// Fetch the container's labels while it is still starting if connections are being recorded, or if any network has
 	// policies. Any network counts, because the container may be about to join that network.
 	urgent := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies) > 0 })
-	if urgent && !absent(r) {
+	if urgent && !absent(r) && slices.ContainsFunc(members, joined) {
 		starting, started := context.WithCancel(ctx)
 		var group sync.WaitGroup
-		group.Go(func() { f.followPorts(starting, sb) })
-		if slices.ContainsFunc(members, joined) {
-			group.Go(func() { f.awaitGateway(starting, sb) })
-		}
+		group.Go(func() { f.awaitGateway(starting, sb) })
 		defer group.Wait()
 		defer started()
 	}

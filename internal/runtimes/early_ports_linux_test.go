@@ -2,52 +2,25 @@ package runtimes
 
 import (
 	"encoding/json"
-	"errors"
-	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
-
-	"go.etcd.io/bbolt"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// openNetworkStore keeps the file locked, as Docker does. bind stores a sandbox's host ports 8080 and 8081.
-func openNetworkStore(t *testing.T, dataRoot string) (bind func(sandbox string)) {
-	path := filepath.Join(dataRoot, networkStoreFile)
-	ok(t, os.MkdirAll(filepath.Dir(path), 0o700))
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
-	ok(t, err)
-	t.Cleanup(func() { ok(t, errors.Join(db.Close(), os.Remove(path))) })
-	return func(sandbox string) {
-		const port = `{"Proto": 6, "IP": "10.99.1.2", "Port": 80, "HostIP": "0.0.0.0", "HostPort": %d}`
-		ok(t, db.Update(func(tx *bbolt.Tx) error {
-			b, err := tx.CreateBucketIfNotExists([]byte(networkStoreBucket))
-			ok(t, err)
-			return errors.Join(
-				b.Put([]byte(endpointKeys+"own/e/"), fmt.Appendf(nil, `revision{"id": "e", "name": "rival", "sandbox": "%s0123"}`, sandbox)),
-				b.Put([]byte(bridgeEndpointKeys+"e/"), fmt.Appendf(nil, `revision{"PortMapping": [`+port+`,`+port+`]}`, 8080, 8081)))
-		}))
-	}
-}
-
 // bootingHost has a Docker whose API says nothing. A container on a bridge of Docker's gets port 8080 through a proxy, and
 // 8081 through DNAT.
 type bootingHost struct {
 	*dockerHost
 	container, client string
-	bind              func(sandbox string)
 }
 
 func newBootingHost(t *testing.T) bootingHost {
-	h := bootingHost{newDockerHost(t), kerneltest.NewNamespace(t), kerneltest.NewNamespace(t), openNetworkStore(t, "/var/lib/docker")}
+	h := bootingHost{newDockerHost(t), kerneltest.NewNamespace(t), kerneltest.NewNamespace(t)}
 	h.api.replies.Store("/networks/n", "silent")
 	ok(t, kerneltest.Do(h.HostNamespace(), exec.Command("sh", "-ec", `
 		plug() {
@@ -77,6 +50,13 @@ func (h bootingHost) join(name string, hostPorts ...uint16) {
 	h.call(protocol.Join, h.prepare(name, hostPorts...))
 }
 
+// report records that a container has run, with the given uplink. Its namespace does not exist, so it counts as dead.
+func (h bootingHost) report(name string, uplink cnm.Uplink) {
+	ok(h.t, h.EditContainer(h.t.Context(), h.View().Sandboxes()[0], func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+		sb.Runtime.ID, sb.Runtime.Uplink = name, uplink
+	}))
+}
+
 func (h bootingHost) sh(namespace, script string) error {
 	return kerneltest.Do(namespace, exec.Command("sh", "-ec", script).Run)
 }
@@ -91,7 +71,6 @@ func (h bootingHost) wantOpen(open bool) {
 // handOver has Docker take both ports from dnet. It returns the sandbox as it was before.
 func (h bootingHost) handOver(stopping bool) *cnm.Sandbox {
 	h.stop()
-	h.bind("other")
 	h.join("db")
 	ok(h.t, h.EditContainer(h.t.Context(), h.View().Sandboxes()[0], func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 		sb.Runtime.ID, sb.Runtime.Stopping = "db", stopping
@@ -128,35 +107,30 @@ func TestUnsettledPorts(t *testing.T) {
 func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 	db := protocol.EndpointRequest{NetworkID: "n", EndpointID: "db"}
 	for name, start := range map[string]func(bootingHost){
-		"bound before the join": func(h bootingHost) {
+		"requested": func(h bootingHost) {
 			h.stop()
-			h.bind("db")
-			h.join("db", 0)
+			h.join("db", 8080, 8081)
 		},
-		"bound after the join, and left by a dead container": func(h bootingHost) {
+		"requested beside a port that Docker chooses": func(h bootingHost) { h.join("db", 0, 8080, 8081) },
+		"left by a dead container": func(h bootingHost) {
 			h.stop()
-			h.bind("dead")
-			h.join("dead", 0)
-			h.join("db", 0)
-			h.bind("db")
-			h.call(protocol.EndpointInfo, db)
+			h.join("dead", 8080, 8081)
+			h.report("dead", cnm.Uplink{})
+			h.join("db", 8080, 8081)
 			h.call(protocol.Leave, protocol.EndpointRequest{NetworkID: "n", EndpointID: "dead"})
+		},
+		"at the address of a dead container": func(h bootingHost) {
+			h.stop()
+			h.join("dead", 9000)
+			h.report("dead", cnm.Uplink{IPv4: netip.MustParseAddr("10.99.1.2")})
+			h.join("db", 8080, 8081)
 		},
 		"moved to another address without a call": func(h bootingHost) {
 			h.stop()
-			h.bind("db")
-			h.join("db", 0)
+			h.join("db", 8080, 8081)
 			ok(h.t, h.sh(h.container, "ip address add 10.99.1.3/24 dev eth9"))
 			ok(h.t, h.sh(h.HostNamespace(), "nft insert rule docker ports tcp dport 8081 dnat to 10.99.1.3:80"))
 			h.wantReach(member{namespace: h.client}, member{address: "10.99.9.9:8081"}, true) // another program's VIP
-		},
-		"bound while it runs": func(h bootingHost) {
-			h.stop()
-			h.bind("other")
-			h.join("db", 0)
-			ok(h.t, h.EditContainer(h.t.Context(), h.View().Sandboxes()[0], func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.ID = "db" }))
-			h.bind("db")
-			h.call(protocol.EndpointInfo, db)
 		},
 		"handed over while it stops": func(h bootingHost) { h.handOver(true) },
 		"handed over before an older report": func(h bootingHost) {
@@ -164,31 +138,20 @@ func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 			f := follower{Options: Options{Engine: h.Engine}}
 			ok(h.t, f.record(h.t.Context(), asked, description{Runtime: asked.Runtime}))
 		},
-		"bound without another call": func(h bootingHost) {
-			h.bind("other")
-			h.join("db", 0)
-			h.bind("db")
-			await(h.t, "the ports", func() bool { return len(h.View().Sandboxes()[0].Runtime.Published) > 0 })
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newBootingHost(t)
 			start(h)
 			h.wantOpen(false)
 			h.call(protocol.Leave, db)
-			h.join("rival", 8080) // whose start fails, because the port is taken
 			h.wantOpen(true)
 		})
 	}
 }
 
-// Until the first bind, the store lacks its bucket, as one in another format would.
-func TestUnreadableStoreOpensNoPort(t *testing.T) {
+func TestFailedStartTakesNoPort(t *testing.T) {
 	h := newBootingHost(t)
 	h.stop()
-	if reply := h.try(protocol.Join, h.prepare("chosen", 8080, 0)).Body.String(); !strings.Contains(reply, "on a fixed host port") || len(h.View().Sandboxes()) > 0 {
-		t.Errorf("with a port that Docker chooses: %s, and %d sandboxes", reply, len(h.View().Sandboxes()))
-	}
 	h.join("unpublished")
 	h.wantOpen(true)
 	h.join("db", 8080, 8081)
@@ -201,7 +164,8 @@ func TestUnreadableStoreOpensNoPort(t *testing.T) {
 func TestEarlyClientOfTheProxyIsCut(t *testing.T) {
 	h := newBootingHost(t)
 	inHost := func(script string) error { return h.sh(h.HostNamespace(), script) }
-	ok(t, inHost("ip neighbour add 10.99.1.2 dev br-own lladdr 02:00:00:00:00:01"))
+	ok(t, h.sh(h.container, "ip link set eth9 arp off"))
+	ok(t, inHost("sysctl -q net.ipv4.neigh.br-own.mcast_solicit=1000"))
 	result := make(chan error, 1)
 	go func() {
 		result <- kerneltest.Do(h.HostNamespace(), func() error {
@@ -213,30 +177,24 @@ func TestEarlyClientOfTheProxyIsCut(t *testing.T) {
 		})
 	}()
 	await(t, "the handshake", func() bool { return inHost("ss -Ht state syn-sent | grep -q .") == nil })
-	h.bind("db")
-	h.join("db", 0)
-	ok(t, inHost("ip neighbour del 10.99.1.2 dev br-own"))
+	h.join("db", 8080)
+	ok(t, h.sh(h.container, "ip link set eth9 arp on"))
 	if <-result == nil {
 		t.Error("the proxy has reached the container")
 	}
 }
 
-func TestNetworkStoreFiles(t *testing.T) {
-	root := t.TempDir()
-	openNetworkStore(t, filepath.Join(root, "100000.100000"))("db")
-	if bound, err := readBoundPorts(networkStorePath(root), root, "db"); err != nil || len(bound.ports) != 2 {
-		t.Errorf("with userns-remap: %v, %v", bound, err)
+// The filter for Docker's proxy would keep out the host's own clients until Docker answers.
+func TestPortsThatDnetPublishesAreNotDockers(t *testing.T) {
+	h := newBootingHost(t)
+	h.stop()
+	join := h.prepare("db", 9000, 9001)
+	h.call(protocol.Join, join)
+	if len(h.View().Sandboxes()[0].Runtime.Published) == 0 {
+		t.Fatal("the requested ports are not covered")
 	}
-	whole, err := os.ReadFile(networkStorePath(root))
-	ok(t, err)
-	head := 2 * os.Getpagesize()
-	for name, text := range map[string][]byte{
-		"empty": nil, "zeros": make([]byte, len(whole)), "cut short": whole[:head], "lost pages": append(whole[:head:head], make([]byte, len(whole))...),
-	} {
-		path := filepath.Join(root, name)
-		ok(t, os.WriteFile(path, text, 0o600))
-		if bound, err := readBoundPorts(path, root, "db"); err == nil {
-			t.Errorf("%s: got %v", name, bound)
-		}
+	h.call(protocol.ProgramConnectivity, protocol.ConnectivityRequest{NetworkID: "n", EndpointID: "db", Options: join.Options})
+	if left := h.View().Sandboxes()[0].Runtime.Published; len(left) > 0 {
+		t.Errorf("these count as Docker's: %v", left)
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/moby/sys/signal"
 
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
-	"github.com/docker/libnetwork/internal/util/keylock"
 )
 
 // defaultStopSignal is the stop signal of a Docker container that names none.
@@ -44,9 +43,6 @@ func settingsOf(c container) settings {
 // Containers is what the daemon knows of Docker's containers, including those that do not run. [Follow] keeps it up to
 // date. It is safe for concurrent use.
 type Containers struct {
-	// covering has a lock for each sandbox ID, so that an older reading of its ports cannot replace a newer one.
-	covering keylock.Locks
-
 	api api
 	// followed is true while Docker's event stream is open. It is false while Docker starts: Docker serves its API only
 	// after it has started the containers that have a restart policy.

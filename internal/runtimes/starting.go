@@ -5,8 +5,9 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"github.com/docker/libnetwork/internal/runtimes/docker/private"
 )
 
 // This file finds out which container Docker requests an endpoint for. The plugin protocol does not say, and the answer
@@ -54,7 +55,7 @@ func (d *Containers) Starting(ctx context.Context, networkID string, exposed, na
 	// Many containers at once may be slow to answer without being locked, so ask again while that rules some out.
 	for slices.ContainsFunc(candidates, isNamed) {
 		asked := len(candidates)
-		if candidates = d.locked(ctx, candidates, limit); len(candidates) == 1 || len(candidates) == asked {
+		if candidates = private.Locked(ctx, candidates, limit, d.answers); len(candidates) == 1 || len(candidates) == asked {
 			break
 		}
 	}
@@ -64,25 +65,10 @@ func (d *Containers) Starting(ctx context.Context, networkID string, exposed, na
 	return candidates[0].name()
 }
 
-// locked returns the containers whose inspect request gets no answer within the limit.
-func (d *Containers) locked(ctx context.Context, all []listed, limit time.Duration) (out []listed) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	answered := make([]bool, len(all))
-	var group sync.WaitGroup
-	for i, c := range all {
-		group.Go(func() {
-			_, err := d.inspect(ctx, c.ID)
-			answered[i] = err == nil || errors.Is(err, errNotFound)
-		})
-	}
-	group.Wait()
-	for i, c := range all {
-		if !answered[i] {
-			out = append(out, c)
-		}
-	}
-	return out
+// answers reports whether Docker answers an inspect request for a container before ctx is done.
+func (d *Containers) answers(ctx context.Context, c listed) bool {
+	_, err := d.inspect(ctx, c.ID)
+	return err == nil || errors.Is(err, errNotFound)
 }
 
 // unconnected lists the containers without an endpoint in a network that may be requesting one: those that are configured for it,

@@ -197,7 +197,7 @@ func newDockerHost(t *testing.T) *dockerHost {
 	book, err := lease.Open(t.Context(), memory.New(), lease.Options{})
 	ok(t, err)
 	cover := func(ctx context.Context, id string, requested []cnm.PortBinding) error {
-		return CoverPorts(ctx, Options{Engine: h.Engine, Containers: h.containers, Log: slog.New(slog.DiscardHandler)}, id, requested)
+		return CoverPorts(ctx, Options{Engine: h.Engine, Log: slog.New(slog.DiscardHandler)}, id, requested)
 	}
 	h.plugin, err = server.New(server.Options{Name: "dnet", Controller: h.Engine, Leases: book, EngineSocket: h.socket, CoverPorts: cover})
 	ok(t, err)

@@ -136,18 +136,11 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 		if addressed && f.takeUplink(ctx, sb, uplink) != nil {
 			continue
 		}
-		moved := false
-		err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
-			switch covered := sb.Runtime.Uplink; {
-			case len(covered.Ports) > 0 && covered.IPv4 != uplink.IPv4: // coverPorts may have found a newer uplink
-				moved = true
-			case addressed:
-				sb.Runtime.Uplink = uplink
-			default:
-				sb.Runtime.Uplink = cnm.Uplink{Gateway: uplink.Gateway}
-			}
-		})
-		if (err == nil && !moved) || errors.Is(err, cnm.NotFound) {
+		if !addressed {
+			uplink = cnm.Uplink{Gateway: uplink.Gateway}
+		}
+		err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Uplink = uplink })
+		if err == nil || errors.Is(err, cnm.NotFound) {
 			return
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -16,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-const unsettledNote = `": if its networks change`
+const unsettledNote = `": when it starts or its networks change`
 
 // stallStart makes the next dockerd stall when it has started its containers, and before it serves its API.
 func (s *site) stallStart() (resume func()) {
@@ -48,7 +47,7 @@ func (s *site) knock(ctx context.Context, address string) {
 	}
 }
 
-// Docker chooses the host ports. IPv4 clients come through DNAT, and IPv6 clients through docker-proxy, whose address is allowed.
+// IPv4 clients come through DNAT, and IPv6 clients through docker-proxy, whose address is allowed.
 func TestPoliciesCoverPortsDuringBoot(t *testing.T) {
 	kerneltest.NeedLong(t)
 	s := newFirewallSite(t)
@@ -57,17 +56,13 @@ func TestPoliciesCoverPortsDuringBoot(t *testing.T) {
 	s.publish()
 	s.dockerDo("rm", "--force", "www")
 	s.dockerDo("network", "create", "own")
-	for name, port := range map[string]string{"alone": "80", "both": "9000-9001:80"} {
+	for name, port := range map[string]string{"alone": "9001:80", "both": "9000:80"} {
 		s.dockerDo("run", "--detach", "--name", name, "--stop-timeout", "0", "--restart", "always", "--network", "shop", "--publish", port,
 			"--volume", s.folder+"/up:/up", image, "sh", "-c", "echo $0 >/index.html; httpd -p 80 -h /; echo >/up/$0; exec sleep 600", name)
 	}
 	s.dockerDo("network", "connect", "own", "both")
-	s.run("free", "--restart", "always", "--network", "own", "--publish", "9002-9003:80")
-	portOf := func(name string) string {
-		_, port, _ := strings.Cut(strings.Fields(s.dockerDo("port", name, "80"))[0], ":")
-		return port
-	}
-	first := portOf("alone") // a new dockerd begins with the same
+	s.run("free", "--restart", "always", "--network", "own", "--publish", "9002:80")
+	s.run("chosen", "--network", "shop", "--publish", "80")
 	s.dnetDo("policy", "create", "bridges.shop", "--from", "172.16.0.0/12")
 	s.end(&s.engine, syscall.SIGTERM)
 	ok(t, os.RemoveAll(s.folder+"/up"))
@@ -80,27 +75,26 @@ func TestPoliciesCoverPortsDuringBoot(t *testing.T) {
 	defer cancel()
 	hosts := []string{kerneltest.HostIPv4, kerneltest.HostIPv6}
 	for _, host := range hosts {
-		for _, port := range []string{first, "9000", "9001"} {
+		for _, port := range []string{"9000", "9001"} {
 			group.Go(func() { s.knock(ctx, net.JoinHostPort(host, port)) })
 		}
 	}
 	s.engine = s.start("dockerd", s.daemon, s.engineFlags("unix://"+s.folder+"/d.sock")...)
 	s.await("the server", func() error { _, err := os.Stat(s.folder + "/up/both"); return err })
-	s.awaitWeb(s.Host, "127.0.0.1:"+first, "alone") // which counts as the bridge's address
+	s.awaitWeb(s.Host, "127.0.0.1:9001", "alone") // which counts as the bridge's address
 	for _, host := range hosts {
 		s.awaitWeb(s.Neighbor, net.JoinHostPort(host, "9002"), "free")
 	}
 	time.AfterFunc(2*time.Second, cancel)
 	group.Wait()
 	resume()
-	for _, name := range []string{"alone", "both"} {
-		s.await("doctor's note", func() error { return s.says(name+unsettledNote, "doctor") })
-	}
+	s.dockerDo("start", "chosen")
+	s.await("doctor's note", func() error { return s.says("chosen"+unsettledNote, "doctor") })
 
 	s.dnetDo("policy", "rm", "bridges.shop")
 	for _, host := range hosts {
-		s.awaitWeb(s.Neighbor, net.JoinHostPort(host, first), "alone")
-		s.awaitWeb(s.Neighbor, net.JoinHostPort(host, portOf("both")), "both")
+		s.awaitWeb(s.Neighbor, net.JoinHostPort(host, "9001"), "alone")
+		s.awaitWeb(s.Neighbor, net.JoinHostPort(host, "9000"), "both")
 	}
 }
 

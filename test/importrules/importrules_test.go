@@ -204,7 +204,7 @@ var linked = []struct {
 }{
 	{
 		program: "cmd/dnet", only: []string{
-			"std", "cmd/dnet/internal/handover", "internal/kernel/rootless", "cmd/internal/...", "client", "httpapi", "internal/util/apiconn", "internal/cnm", "internal/netstate", "internal/util/undo", "internal/util/fileowner", "internal/util/spelling", "internal/util/subnets", "internal/runtimes/setting", "internal/runtimes/docker/dockerapi", "internal/runtimes/docker/manage", "internal/plugin/protocol",
+			"std", "cmd/dnet/internal/handover", "internal/kernel/rootless", "cmd/internal/...", "client", "httpapi", "internal/util/apiconn", "internal/cnm", "internal/netstate", "internal/util/undo", "internal/util/fileowner", "internal/util/spelling", "internal/util/subnets", "internal/runtimes/setting", "internal/runtimes/docker/dockerapi", "internal/runtimes/docker/private", "internal/util/atomicfile", "internal/runtimes/docker/manage", "internal/plugin/protocol",
 			"internal/kernel/enter", "internal/kernel/errno", "internal/kernel/netns", "internal/kernel/plainfile", "internal/kernel/process", "golang.org/x/sys/unix", "golang.org/x/term",
 			"github.com/spf13/cobra", "github.com/spf13/pflag", "go.yaml.in/yaml/v3",
 			// These are for Windows.

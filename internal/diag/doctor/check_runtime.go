@@ -41,8 +41,8 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 			out = append(out, warn("correct the container's settings or the runtime's API socket, and re-create the container", "container %q: %s", name, problem))
 		}
 		if sb.Runtime.UnsettledPorts && len(cnm.RulesOf(v, members...)) > 0 {
-			out = append(out, inform("stop it before you change its networks, or give it fixed host addresses and ports, and a network that is not internal",
-				"container %q: if its networks change, Docker can open a new host port a moment before its policies apply there", name))
+			out = append(out, inform("give it fixed host addresses and ports, and a network that is not internal",
+				"container %q: when it starts or its networks change, Docker can open a new host port a moment before its policies apply there", name))
 		}
 		for _, ep := range members {
 			if n := v.Network(ep.NetworkID); n != nil && n.TunnelID != 0 && len(ep.LinkLocal) > 0 {

@@ -3,6 +3,7 @@ package nft
 import (
 	"bytes"
 	"maps"
+	"log/slog"
 	"slices"
 )
 
@@ -58,12 +59,19 @@ func (l layout) sync(s socket, known, want setElements) error {
 	case !there:
 		s.conn.FlushTable(s.conn.AddTable(l.table)) // another instance may be creating it too
 		l.add(s.conn, l.sets(), 0)
-	case s.rewrite(target{l, known, want}) == nil:
-		return nil
 	default:
+		if err = s.rewrite(target{l, known, want}); err == nil {
+			return nil
+		}
+		logReplacement(l.table.Name, err)
 		l.make(s.conn, l.sets())
 	}
 	return l.change(s, nil, want)
+}
+
+// logReplacement uses the default logger, which is the daemon's, because most tables are written without any Options.
+func logReplacement(table string, cause error) {
+	slog.Warn("cannot rewrite an nftables table in place; replacing it, which a packet may miss", "table", table, "error", cause)
 }
 
 // change commits the differences between two sets of elements, with whatever is queued. It reads nothing.

@@ -3,6 +3,7 @@ package nft_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 	"regexp"
@@ -151,5 +152,32 @@ func TestRewritesMissNoPacket(t *testing.T) {
 				t.Errorf("chains are left over:\n%s", rules)
 			}
 		})
+	}
+}
+
+func TestReplacedTableIsLogged(t *testing.T) {
+	s, log := newScratch(t, nft.Options{}), new(kerneltest.Log)
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(log, nil)))
+	write := func(round int) (logged bool) {
+		err := kerneltest.Do(s.namespace, func() error {
+			closeSocket, err := nft.SyncMovingDrop(round)
+			if err != nil {
+				return err
+			}
+			return closeSocket()
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Contains(log.String(), "table=moving")
+	}
+	if write(0) || write(1) {
+		t.Errorf("a table that was rewritten is logged: %s", log)
+	}
+	// The kernel refuses to delete the mark of another layout while a rule jumps to it.
+	s.run("nft", "table ip moving { chain layout-other {}; chain foreign { jump layout-other; }; }")
+	if !write(2) || strings.Contains(s.run("nft", "list", "chains"), "foreign") {
+		t.Errorf("want a replaced table and a warning; the log has: %s", log)
 	}
 }

@@ -24,8 +24,11 @@ func (f *Filter) upgrade() error {
 	if err != nil || len(entries) == 0 {
 		return err
 	}
-	if !there.reloaded && f.rewriteFor(entries) == nil {
-		return nil
+	if !there.reloaded {
+		if err = f.rewriteFor(entries); err == nil {
+			return nil
+		}
+		logReplacement(f.options.Table, err)
 	}
 	f.present, f.filled, f.remnant = make(map[entry]bool), nil, true
 	return f.keepingGrants(func() error { return f.commit(nil, entries) })

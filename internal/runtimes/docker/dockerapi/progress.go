@@ -8,16 +8,14 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/docker/libnetwork/internal/runtimes/docker/private"
 )
 
 const (
 	// systemdRuntime exists if systemd is the init system (sd_booted(3)).
 	systemdRuntime = "/run/systemd/system"
 	systemctlTime  = 2 * time.Second
-	// builderCache is a file that dockerd opens and writes in the last step of its start, and then keeps open.
-	builderCache = "/buildkit/cache.db"
-	// lastStepTime is how long dockerd may take from there until it serves the socket, or closes it after a stop signal.
-	lastStepTime = 2 * time.Second
 )
 
 // progress finds out whether a dockerd that has a service manager's socket accepts connections yet. One that gets SIGTERM
@@ -30,10 +28,7 @@ func progress(ctx context.Context, pid int, socket string) state {
 		return s
 	}
 	for d := range descriptors(pid) {
-		if !strings.HasSuffix(d.target, builderCache) {
-			continue
-		}
-		if info, err := os.Stat(d.link); err == nil && time.Since(info.ModTime()).Abs() > lastStepTime {
+		if private.StartHasEnded(d.link, d.target) {
 			return serving
 		}
 	}

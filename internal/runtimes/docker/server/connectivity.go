@@ -107,11 +107,20 @@ func (s *Server) handOver(sb *engine.Sandbox, ports []engine.PortBinding) {
 	}
 }
 
-// takeBack undoes handOver for the given ports. Those of the other IP family may still go to Docker.
+// takeBack undoes handOver, and Options.CoverPorts, for the given ports. Those of the other IP family may still go to Docker.
 func takeBack(sb *engine.Sandbox, ports []engine.PortBinding) {
 	taken := make(map[engine.PortBinding]bool, len(ports))
 	for _, b := range ports {
 		taken[b] = true
+		if sb.Runtime.ID == "" { // Docker has reported nothing yet, so the list is from the join's request
+			taken[engine.PortBinding{Protocol: b.Protocol, Port: b.Port, HostIP: b.HostIP, HostPort: b.HostPort}] = true
+		}
 	}
-	sb.Runtime.Published = slices.DeleteFunc(slices.Clone(sb.Runtime.Published), func(b engine.PortBinding) bool { return taken[b] })
+	sb.Runtime.Published = slices.DeleteFunc(slices.Clone(sb.Runtime.Published), func(b engine.PortBinding) bool {
+		all := true
+		for i := range b.Count() {
+			all = all && taken[b.Slice(i, 1)]
+		}
+		return all || taken[b]
+	})
 }

@@ -162,19 +162,12 @@ func (s *Server) endpointInfo(ctx context.Context, r *protocol.EndpointRequest) 
 		if ep.Published != nil {
 			out.Value[protocol.LabelPorts] = portsTo(ep.Published)
 		}
-		return s.coverPorts(ctx, ep, nil) // Docker asks when the container's networks have changed, and before its process starts
+		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
-}
-
-func (s *Server) coverPorts(ctx context.Context, ep *engine.Endpoint, requested []engine.PortBinding) error {
-	if s.CoverPorts == nil || ep.SandboxID == "" {
-		return nil
-	}
-	return s.CoverPorts(ctx, ep.SandboxID, requested)
 }
 
 // sandboxName returns a placeholder container ID for the sandbox that is created when an endpoint joins, since Docker
@@ -207,8 +200,8 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		if joined := s.controller.View().Endpoint(ep.ID); joined != nil {
 			ep = joined
 		}
-		if len(ports) > 0 { // Docker may have bound them on one of its own networks
-			if err := s.coverPorts(ctx, ep, ports); err != nil {
+		if len(ports) > 0 && s.CoverPorts != nil { // Docker may bind them on one of its own networks
+			if err := s.CoverPorts(ctx, sb.ID, ports); err != nil {
 				return errors.Join(err, s.leaveSandbox(context.WithoutCancel(ctx), ep))
 			}
 		}

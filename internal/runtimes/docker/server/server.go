@@ -62,7 +62,7 @@ type Options struct {
 	// Starting returns the name of the container that Docker is about to connect to a network, if it is one of the given
 	// names; see runtimes.Containers.Starting. If it is nil, a restarted container does not get its old addresses back.
 	Starting func(ctx context.Context, networkID string, exposed, names []string) string
-	// CoverPorts is called when Docker may have bound host ports for a sandbox; see runtimes.CoverPorts. It may be nil.
+	// CoverPorts is called with the ports that a join requests; see runtimes.CoverPorts. It may be nil.
 	CoverPorts func(ctx context.Context, sandboxID string, requested []engine.PortBinding) error
 	// Log receives problems that cannot be reported to Docker. If it is nil, they are discarded.
 	Log *slog.Logger
