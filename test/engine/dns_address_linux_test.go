@@ -74,4 +74,17 @@ func TestDNSAddressOnTheHost(t *testing.T) {
 
 	s.sh(s.Host, "ip address flush dev docker0; ip address add 10.201.0.1/24 dev docker0")
 	ok(t, s.says("the host does not have the daemon's DNS address "+address, "doctor"))
+
+	// With "bridge": "none", Docker deletes docker0. That differs from a boot only by Docker's other bridges and its chains.
+	const noBridge = "Docker has no docker0"
+	for script, reported := range map[string]bool{
+		"true": false,
+		"ip link add br-0123456789ab up type bridge; ip address add 172.18.0.1/16 dev br-0123456789ab": true,
+		"nft 'table ip docker { chain DOCKER {}; }'":                                                   true,
+	} {
+		s.sh(s.Host, "ip link del docker0 || true; ip link del br-0123456789ab || true; nft delete table ip docker || true; "+script)
+		if out, _ := s.tryDnet("doctor"); strings.Contains(out, noBridge) != reported {
+			t.Errorf("after %q, doctor says:\n%s", script, out)
+		}
+	}
 }

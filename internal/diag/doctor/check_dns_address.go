@@ -16,12 +16,15 @@ import (
 
 // checkDNSAddress reports the failure, if any, of the daemon's DNS server to listen on the host.
 func (x *examination) checkDNSAddress(failure error) []complaint {
-	bridge, _ := x.Machine.Host.Link(dockerBridge)
-	dockerStarted := slices.ContainsFunc(bridge.Addresses, func(p netip.Prefix) bool { return p.Addr().Is4() })
-	switch address := x.dnsAddress; {
-	case address.IsValid() && dockerStarted && !x.Machine.Host.Local(address.WithZone("")): // a bound socket outlasts its address, without an error
+	address := x.dnsAddress
+	missing := address.IsValid() && !x.Machine.Host.Local(address.WithZone("")) // a bound socket outlasts its address, without an error
+	switch {
+	case missing && x.hasDockerBridge(dockerBridge):
 		return []complaint{wrong("run dnet setup docker --restart, or correct the setting dns if you have written it yourself",
 			"the host does not have the daemon's DNS address %s, as after a move of docker0, so containers that use it resolve no names", address)}
+	case missing && x.dockerHasStarted():
+		return []complaint{wrong(`turn Docker's default bridge on again, or run dnet setup docker --restart --dns ADDRESS with a private address of this host`,
+			`the host does not have the daemon's DNS address %s, and Docker has no docker0, as with "bridge": "none"; containers that use the address resolve no names`, address)}
 	case errors.Is(failure, syscall.EADDRNOTAVAIL):
 		return []complaint{inform("", "the daemon waits for the host to get its DNS address %s", address)}
 	case failure != nil:
@@ -33,6 +36,22 @@ func (x *examination) checkDNSAddress(failure error) []complaint {
 
 // dockerBridge is the name of Docker's default bridge.
 const dockerBridge = "docker0"
+
+// hasDockerBridge reports whether a link that matches a pattern has an IPv4 address, and is not a bridge of dnet.
+func (x *examination) hasDockerBridge(pattern string) bool {
+	for _, l := range x.Machine.Host.Links {
+		matches, _ := path.Match(pattern, l.Name) // the patterns are constants
+		if matches && x.Bridges[l.Name] == nil && slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr().Is4() }) {
+			return true
+		}
+	}
+	return false
+}
+
+// dockerHasStarted reports whether the host has Docker's firewall chains, or a bridge of Docker's other than the default one.
+func (x *examination) dockerHasStarted() bool {
+	return slices.Contains(x.Machine.Hints, "docker") || x.hasDockerBridge(cnm.GatewayNetwork) || x.hasDockerBridge("br-????????????")
+}
 
 // checkDockerDNS reports firewall input chains that block queries from Docker's containers to the daemon's DNS server
 // on docker0.
