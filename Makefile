@@ -98,7 +98,7 @@ test: ## install what the tests need, then run their short form (as root; TIERS=
 race: ## run the unit and smoke tests of make test again, with the race detector (as root; TIERS=unit,smoke)
 	@./scripts/test --race $$(echo '$(TIERS)' | tr , ' ')
 
-long: ## run the long forms, which take hours (as root; ONLY=cross,wine,deadcode,bpf,mutants,goals,simulation,scenario,histories,faults,table,twins,full,race,guest,stress,soak,fuzz,engine,engine-suite,runtimes,systemd,fresh,release,site,bare)
+long: ## run the long forms, which take hours (as root; ONLY=quick,integration,seeds,release, or parts of them; SEEDTIME=2h)
 	@./scripts/long $(ONLY)
 
 engine: ## the same as make long ONLY=engine

@@ -41,15 +41,19 @@ jobs:
       # nfpm ships nothing, but runs while the signing key is loaded.
       - run: govulncheck -C packaging/nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm
 
-  site:
+  quick:
     runs-on: ubuntu-latest
-    container: golang:1.26-bookworm
+    timeout-minutes: 60
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
     steps:
       - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: make site
+      - run: make long ONLY=quick
       - uses: actions/upload-artifact@v4
         with:
           name: site

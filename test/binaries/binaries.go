@@ -68,7 +68,7 @@ func Path(t testing.TB, name string) string {
 	return filepath.Join(Dir(t, name), name)
 }
 
-// Previous returns the directory of the previous release's programs, which scripts/long builds from the git history.
+// Previous returns the directory of the previous release's programs, which scripts/long-part builds from the git history.
 func Previous(t testing.TB) string {
 	t.Helper()
 	return released(t, "LIBNETWORK_PREVIOUS_PROGRAMS")

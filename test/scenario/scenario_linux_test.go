@@ -15,7 +15,8 @@ import (
 )
 
 var (
-	seeds      = flag.Uint64("seeds", 0, "run the seeds from 1 to this instead of the fixed ones")
+	seeds      = flag.Uint64("seeds", 0, "run the seeds from -first to this instead of the fixed ones")
+	firstSeed  = flag.Uint64("first", 1, "the first seed of -seeds")
 	shrinkTime = flag.Duration("shrink", 3*time.Minute, "how long to shrink a failed scenario")
 	patience   = flag.Duration("patience", kerneltest.Limit, "how long a change may take to reach all hosts")
 	flowCache  = flag.Bool("flowcache", false, "give every host of the seeds the setting flowcache")
@@ -47,8 +48,8 @@ func TestGenerated(t *testing.T) {
 	o, all := newOptions(t), fixedSeeds[:kerneltest.Count(1, len(fixedSeeds))]
 	if *seeds > 0 {
 		all = nil
-		for seed := range *seeds {
-			all = append(all, seed+1)
+		for seed := *firstSeed; seed <= *seeds; seed++ {
+			all = append(all, seed)
 		}
 	}
 	subtests(t, all, func(seed uint64) string { return fmt.Sprint("seed=", seed) }, func(t *testing.T, seed uint64) {

@@ -59,6 +59,9 @@ type report struct {
 	// cpu is the CPU time of each package's latest run, with the processes that it started.
 	cpu    map[string]time.Duration
 	failed int // packages
+	// failures name the failed tests and their commands, and tier is the one that is running, if any.
+	failures []string
+	tier     tier
 }
 
 func newReport(out io.Writer, ended func([]skippedTest)) *report {
@@ -84,7 +87,7 @@ func (r *report) event(e testEvent) {
 		r.printf("%s", e.Output)
 	case "build-fail":
 		r.failed++
-	case "failed": // scripts/long adds this event if go test fails
+	case "failed": // scripts/long-part adds this event if go test fails
 		r.failed = max(r.failed, 1)
 	case "pass", "fail", "skip":
 		r.result(e)
@@ -127,6 +130,7 @@ func (r *report) result(e testEvent) {
 	switch e.Action {
 	case "fail":
 		r.failed++
+		r.noteFailure(e.Package)
 		r.printf("FAIL\t%s\t%.1fs%s\n", e.Package, e.Elapsed, cost)
 	case "pass":
 		r.printf("ok\t%s\t%.1fs%s\n", e.Package, e.Elapsed, cost)

@@ -121,3 +121,33 @@ func TestExcusedTestsExist(t *testing.T) {
 		}
 	}
 }
+
+func TestFailuresAreNamedWithTheirCommands(t *testing.T) {
+	for _, name := range []string{"LIBNETWORK_DOCKER", "RAPID_SEED", "RAPID_CHECKS"} {
+		t.Setenv(name, "")
+	}
+	file := filepath.Join(t.TempDir(), "failures")
+	t.Setenv("LIBNETWORK_LONG", "1")
+	t.Setenv(failuresVariable, file)
+	r := newReport(new(bytes.Buffer), func([]skippedTest) {})
+	r.tier.race = true
+	err := r.follow(strings.NewReader(results + `{"Action":"fail","Package":"p","Test":"TestBad/sub"}
+{"Action":"fail","Package":"p","Test":"TestBad"}
+{"Action":"fail","Package":"p"}
+{"Action":"output","Package":"hung","Test":"TestHangs/sub","Output":"panic: test timed out\n"}
+{"Action":"fail","Package":"hung"}
+{"Action":"fail","Package":"unbuilt"}
+`))
+	err = errors.Join(err, r.nameFailures())
+	got, readErr := os.ReadFile(file)
+	const want = `FAILED: p TestBad
+	sudo LIBNETWORK_LONG=1 go test -C p -count=1 -race -run '^TestBad$'
+FAILED: hung TestHangs
+	sudo LIBNETWORK_LONG=1 go test -C hung -count=1 -race -run '^TestHangs$'
+FAILED: unbuilt
+	sudo LIBNETWORK_LONG=1 go test -C unbuilt -count=1 -race
+`
+	if err != nil || readErr != nil || string(got) != want {
+		t.Errorf("got %v, %v:\n%s", err, readErr, got)
+	}
+}

@@ -42,7 +42,7 @@ func optionalPrograms() []optionalProgram {
 		{"LIBNETWORK_ENGINE_SUITE=", os.Getenv("LIBNETWORK_ENGINE_SUITE") == "", "Docker Engine's own tests (make long ONLY=engine-suite)"},
 		{"LIBNETWORK_SYSTEMD_ROOT=", os.Getenv("LIBNETWORK_SYSTEMD_ROOT") == "", "three hosts with systemd (make long ONLY=systemd)"},
 		{"LIBNETWORK_FRESH_ROOT=", os.Getenv("LIBNETWORK_FRESH_ROOT") == "", "a fresh Debian 12 with systemd (make long ONLY=fresh)"},
-		{"LIBNETWORK_RELEASE=", os.Getenv("LIBNETWORK_RELEASE") == "", "the release and its apt repository (make long ONLY=release)"},
+		{"LIBNETWORK_RELEASE=", os.Getenv("LIBNETWORK_RELEASE") == "", "the release and its apt repository (make long ONLY=packages)"},
 		{"LIBNETWORK_SITE=", os.Getenv("LIBNETWORK_SITE") == "", "the manual's site in a browser (make long ONLY=site)"},
 		{"needs Docker 28 or later", exec.Command("sh", "scripts/install-runtime", "--cached", "docker").Run() != nil, "Docker 28 or later could not be downloaded"},
 		{"there is no promtool", exec.Command("sh", "scripts/install-runtime", "--cached", "promtool").Run() != nil, "promtool could not be downloaded"},

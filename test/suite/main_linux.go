@@ -40,7 +40,7 @@ func command(ctx context.Context, arguments []string) error {
 	if arguments[0] == "check" {
 		skips := newSkips(ctx, allGuests)
 		r := newReport(os.Stdout, skips.add)
-		return errors.Join(r.follow(os.Stdin), r.err(), skips.finish(os.Stdout))
+		return errors.Join(r.follow(os.Stdin), r.err(), skips.finish(os.Stdout), r.nameFailures())
 	}
 	tree, err := readTree(".")
 	if err != nil {

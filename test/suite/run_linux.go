@@ -34,6 +34,7 @@ func (f form) run(ctx context.Context, tree testTree, out io.Writer) error {
 	)
 	for i, t := range f.tiers {
 		r.printf("-- %s\n", t.name)
+		r.tier = t
 		clear(r.cpu)
 		clear(r.results)
 		start, stopCompiling := time.Now(), func() {}
@@ -56,7 +57,7 @@ func (f form) run(ctx context.Context, tree testTree, out io.Writer) error {
 		r.printf("LEFT OUT: %d more tests (make long ONLY=full)\n", rest)
 	}
 	r.printf("%s%s", costs, results)
-	return errors.Join(errs...)
+	return errors.Join(append(errs, r.nameFailures())...)
 }
 
 // detector says where the tier has the race detector.

@@ -69,7 +69,7 @@ func (h *host) download(t testing.TB, variable string) {
 	t.Helper()
 	content, err := os.ReadFile(os.Getenv(variable))
 	if err != nil {
-		t.Fatalf("%s must name a deb; see scripts/long: %v", variable, err)
+		t.Fatalf("%s must name a deb; see scripts/long-part: %v", variable, err)
 	}
 	h.write(t, "libnetwork-dnet_test.deb", content)
 }

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// failuresVariable names a file whose content the calling script prints as its last lines.
+const failuresVariable = "LIBNETWORK_FAILURES"
+
+// noteFailure records the top-level tests for which a package has failed. If none has a result, it takes those that a crash or
+// a timeout cut off, or else the package.
+func (r *report) noteFailure(pkg string) {
+	failed, cutOff := make(map[string]bool), make(map[string]bool)
+	for id, result := range r.results {
+		if id.Package == pkg && result == "fail" {
+			failed[topLevelName(id.Test)] = true
+		}
+	}
+	for key := range r.written {
+		if test, is := strings.CutPrefix(key, pkg+" "); is && test != "" {
+			cutOff[topLevelName(test)] = true
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(failed)) {
+		r.failures = append(r.failures, fmt.Sprintf("FAILED: %s %s\n\t%s\n", pkg, name, r.rerun(pkg, name)))
+	}
+	if len(failed) == 0 {
+		names := slices.Sorted(maps.Keys(cutOff))
+		r.failures = append(r.failures, fmt.Sprintf("FAILED: %s\n\t%s\n", strings.Join(append([]string{pkg}, names...), " "), r.rerun(pkg, names...)))
+	}
+}
+
+// rerun returns the command that runs tests alone, with the settings of this run. Without names, it runs the whole package.
+func (r *report) rerun(pkg string, names ...string) string {
+	if r.tier.raceDaemon { // go test alone would build a dnetd without the detector
+		return "sudo make race TIERS=" + r.tier.name
+	}
+	command := "sudo"
+	for _, name := range []string{"LIBNETWORK_LONG", "LIBNETWORK_DOCKER", "RAPID_SEED", "RAPID_CHECKS"} {
+		if value := os.Getenv(name); value != "" {
+			command += " " + name + "=" + shellcmd.Word(value)
+		}
+	}
+	command += " go test -C " + pkg + " -count=1"
+	if r.tier.race {
+		command += " -race"
+	}
+	if len(names) > 0 {
+		command += " -run '" + runPattern(names) + "'"
+	}
+	return command
+}
+
+// nameFailures appends the failed tests to the file that failuresVariable names, or else prints them.
+func (r *report) nameFailures() error {
+	text, path := strings.Join(r.failures, ""), os.Getenv(failuresVariable)
+	if path == "" {
+		r.printf("%s", text)
+		return nil
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(text)
+	return errors.Join(err, file.Close())
+}
