@@ -25,7 +25,7 @@ const (
 // host namespace. They may have begun before the ports were filtered, and would succeed once the container runs.
 //
 // The container's address is unknown. But only packets to an unresolved neighbour can still be waiting, so it takes each
-// unresolved neighbour on a bridge for the container.
+// unresolved neighbour on another program's bridge for the container.
 func AbortHandshakes(ctx context.Context, namespace string, ports []cnm.PortBinding) error {
 	host, err := netns.Open(namespace)
 	if err != nil {
@@ -102,7 +102,8 @@ func (p proxiedPorts) reset() (clients []netip.AddrPort, _ error) {
 	return clients, nil
 }
 
-// unresolvedOnBridges returns the neighbours on bridges that have yet to answer, by address.
+// unresolvedOnBridges returns the neighbours that have yet to answer, by address. It looks only on other programs' bridges:
+// ours have an interface group.
 func unresolvedOnBridges() (map[netip.Addr]*netlink.Neigh, error) {
 	neighbours, err := netlink.NeighList(0, netlink.FAMILY_ALL)
 	out := make(map[netip.Addr]*netlink.Neigh)
@@ -110,7 +111,8 @@ func unresolvedOnBridges() (map[netip.Addr]*netlink.Neigh, error) {
 		if n.State != netlink.NUD_INCOMPLETE {
 			continue
 		}
-		if link, err := netlink.LinkByIndex(n.LinkIndex); err == nil && link.Type() == "bridge" { // it may be gone
+		link, err := netlink.LinkByIndex(n.LinkIndex) // it may be gone
+		if err == nil && link.Type() == "bridge" && link.Attrs().Group == 0 {
 			address, _ := netip.AddrFromSlice(n.IP)
 			out[address.Unmap()] = &n
 		}
