@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -51,6 +52,29 @@ func Acquire(ctx context.Context, path string) (*Lock, error) {
 	case <-ctx.Done():
 		return nil, cnm.E(op, cnm.Timeout, fmt.Errorf("held by another process: %w", ctx.Err()))
 	}
+}
+
+// TryName takes a lock that all users share, and returns a Conflict error if it is taken. It creates no file and needs no permission
+// but to read a directory: the lock is one byte of that directory, at an offset that is derived from the name.
+func TryName(directory, name string) (*Lock, error) {
+	op := fmt.Sprintf("lock %q", name)
+	file, err := os.Open(directory)
+	if err != nil {
+		return nil, errno.Wrap(op, err)
+	}
+	sum := fnv.New64a()
+	_, _ = sum.Write([]byte(name)) // it cannot fail
+	// A write lock needs a writable file. So each process takes a read lock, and then asks whether another has one too.
+	own := unix.Flock_t{Type: unix.F_RDLCK, Start: int64(sum.Sum64() >> 2), Len: 1}
+	other := own
+	other.Type = unix.F_WRLCK
+	if err := errors.Join(unix.FcntlFlock(file.Fd(), unix.F_OFD_SETLK, &own), unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, &other)); err != nil {
+		return nil, errno.Wrap(op, errors.Join(err, file.Close()))
+	}
+	if other.Type != unix.F_UNLCK {
+		return nil, cnm.E(op, cnm.Conflict, errors.Join(errors.New("held by another process"), file.Close()))
+	}
+	return &Lock{file}, nil
 }
 
 func flock(file *os.File, how int) error {

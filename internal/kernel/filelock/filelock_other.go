@@ -17,5 +17,8 @@ type Lock struct{}
 // Acquire returns Unsupported.
 func Acquire(context.Context, string) (*Lock, error) { return nil, errUnsupported }
 
+// TryName returns Unsupported.
+func TryName(_, _ string) (*Lock, error) { return nil, errUnsupported }
+
 // Release returns Unsupported.
 func (*Lock) Release() error { return errUnsupported }
