@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/internal/declaration"
@@ -41,6 +42,11 @@ type Project struct {
 	Separator string
 	// FindsOverride says that Docker Compose, without flags, would load Files and then a file called FoundName.
 	FindsOverride bool
+	// PlainName is the project that Docker Compose would choose in the directory without flags, and with only the variables of .env.
+	PlainName string
+
+	// strayExtensions are the included and extended files that have a top-level x-dnet, which the loader drops.
+	strayExtensions []string
 }
 
 // Load finds and loads a project as Docker Compose does with the flags --file and --project-directory.
@@ -60,12 +66,57 @@ func Load(ctx context.Context, files []string, directory string, options declara
 		return nil, err
 	}
 	if out.Project, err = s.load(ctx); err == nil {
+		err = checkLabelFiles(out.Project)
+	}
+	if err == nil {
 		out.Project, err = out.WithServicesLabelsResolved(false)
 	}
 	if err != nil {
 		return nil, s.loadError(err)
 	}
+	out.PlainName, out.strayExtensions = plainName(out), s.strayExtensions
 	return out, nil
+}
+
+// checkLabelFiles limits the size of files that the Compose loader reads by itself.
+func checkLabelFiles(p *types.Project) error {
+	for _, service := range p.Services {
+		for _, path := range service.LabelFiles {
+			if _, err := inputfile.Read(path, nil, inputfile.MaxSize); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// plainName computes Project.PlainName. If Compose would find no file beside the project's by itself, it reads the project's files.
+func plainName(p *Project) string {
+	directory := filepath.Dir(p.Files[0])
+	for _, try := range []struct {
+		from  string
+		files []string
+	}{{"", nil}, {directory, nil}, {directory, p.Files}} {
+		s := &sources{workingDir: try.from, environment: types.Mapping{}}
+		if found, err := s.find(try.files); err == nil && filepath.Dir(found.Files[0]) == directory {
+			return s.projectName(directory)
+		}
+	}
+	return ""
+}
+
+// projectName returns the name that the files and variables give a project in a directory.
+func (s *sources) projectName(directory string) string {
+	name := filepath.Base(directory)
+	for _, file := range s.Files {
+		nodes, _ := inputfile.Parse(file.Path, file.Text) // Compose would refuse a bad file, under any name
+		for _, node := range nodes {
+			if given := inputfile.Fields(node)["name"]; given != nil {
+				name = cmp.Or(s.expand(inputfile.Resolved(given).Value), name)
+			}
+		}
+	}
+	return cmp.Or(s.environment[consts.ComposeProjectName], loader.NormalizeProjectName(name))
 }
 
 // find reads the project's files and variables.

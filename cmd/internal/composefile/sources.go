@@ -29,6 +29,8 @@ import (
 // sources collects the files and environment variables of a Compose project. It checks the files against the input
 // limits, such as their size, before the Compose loader sees them.
 type sources struct {
+	// strayExtensions is Project.strayExtensions.
+	strayExtensions []string
 	declaration.ComposeRequest
 	environment types.Mapping
 	// envFiles lists the environment files that were read. A later one overrides an earlier one.
@@ -242,8 +244,12 @@ func (s *sources) follow(directory, reference string) error {
 	if errors.Is(err, cnm.NotFound) {
 		return nil
 	}
-	if err == nil {
-		_, err = s.inspect(declaration.File{Path: path, Text: text}, filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	nodes, err := s.inspect(declaration.File{Path: path, Text: text}, filepath.Dir(path))
+	if slices.ContainsFunc(nodes, func(node *yaml.Node) bool { return inputfile.Fields(node)[declaration.ExtensionKey] != nil }) {
+		s.strayExtensions = append(s.strayExtensions, path)
 	}
 	return err
 }

@@ -86,10 +86,7 @@ func (from Source) readCompose(ctx context.Context, f found) (Declared, error) {
 	}
 	p.Project, p.Source = true, sourcePath(p.Files[0])
 	for _, text := range p.Extensions {
-		d := document{File: File{Path: inputfile.Name(p.Files[0]) + ": " + ExtensionKey}}
-		d.nodes, d.err = inputfile.ParseJSON(text)
-		dropLines(d.nodes)
-		f.declarations = append(f.declarations, d)
+		f.declarations = append(f.declarations, extension(p.Files[0], text))
 	}
 	for _, d := range f.declarations {
 		more, err := readAll([]document{d})
@@ -110,6 +107,60 @@ func (from Source) readCompose(ctx context.Context, f found) (Declared, error) {
 	}
 	p.skip(f.others)
 	return p.Declared, nil
+}
+
+// extension parses an x-dnet section of a Compose file.
+func extension(file string, text json.RawMessage) document {
+	d := document{File: File{Path: inputfile.Name(file) + ": " + ExtensionKey}}
+	d.nodes, d.err = inputfile.ParseJSON(text)
+	dropLines(d.nodes)
+	return d
+}
+
+// ReadPolicies returns the policies in the x-dnet sections of a Compose file, by the name of their network and by their own. It
+// refuses all other keys. networkNames maps the keys of the file's networks to their names.
+func ReadPolicies(file string, sections []json.RawMessage, networkNames map[string]string) (map[string]map[string]httpapi.DeclaredPolicy, error) {
+	p := ComposeProject{NetworkNames: networkNames}
+	for _, text := range sections {
+		d := extension(file, text)
+		for _, node := range d.nodes {
+			if others := keysBesidePolicies(node); len(others) > 0 {
+				return nil, invalid("%s: dnet compose applies only the policies of networks; remove: %s", d.Path, strings.Join(others, ", "))
+			}
+		}
+		more, err := readAll([]document{d})
+		if err == nil {
+			err = p.merge(more)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	out := map[string]map[string]httpapi.DeclaredPolicy{}
+	for name, n := range p.Networks {
+		if len(n.Policies) > 0 {
+			out[name] = n.Policies
+		}
+	}
+	return out, nil
+}
+
+func keysBesidePolicies(node *yaml.Node) (out []string) {
+	for key, section := range inputfile.Fields(node) {
+		if key != "networks" {
+			out = append(out, key)
+			continue
+		}
+		for name, n := range inputfile.Fields(section) {
+			for field := range inputfile.Fields(n) {
+				if field != "policies" && field != "external" {
+					out = append(out, "networks."+name+"."+field)
+				}
+			}
+		}
+	}
+	slices.Sort(out)
+	return out
 }
 
 // dropLines clears the line numbers of nodes parsed from an x-dnet section. The section arrives as generated JSON, so
@@ -193,6 +244,12 @@ func (p *ComposeProject) mergeNetwork(name string, n httpapi.DeclaredNetwork, pl
 		for i, source := range policy.From {
 			if network, is := strings.CutPrefix(source, "network:"); is {
 				policy.From[i] = "network:" + p.networkName(network)
+			}
+		}
+		for i := 0; policy.Egress != nil && i < len(policy.Egress.Allow); i++ {
+			if rest, is := strings.CutPrefix(policy.Egress.Allow[i], "network:"); is {
+				end := strings.IndexAny(rest+",", ",:")
+				policy.Egress.Allow[i] = "network:" + p.networkName(rest[:end]) + rest[end:]
 			}
 		}
 		if !insert(&n.Policies, key, policy) {
