@@ -1,0 +1,127 @@
+// Package agent is the part of dnet compose that runs on each host. One SSH login starts it, and HTTP/2 on its standard streams
+// carries everything that a command needs from that host: any number of connections to Docker and to dnet, the project's lock, facts
+// and files. So sshd need allow neither forwarding nor a second session. The agent ends with the command, and the lock with it.
+package agent
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"net/netip"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/internal/kernel/filelock"
+)
+
+// Host is a host's agent: a Local, or a Client of one.
+type Host interface {
+	// Lock takes the lock of a project, or returns a Conflict error. An empty name releases it.
+	Lock(ctx context.Context, project string) error
+	Survey(ctx context.Context, paths []string) (Facts, error)
+	// Scan, Stage and Install are those of mounted.Store.
+	Scan(context.Context, mounted.Query) (mounted.Report, error)
+	Stage(ctx context.Context, batch mounted.Batch, contents io.Reader) error
+	Install(context.Context, Mounts) (replaced map[string]time.Time, _ error)
+}
+
+// Mounts names some sources of mounts, and the directory of their project.
+type Mounts struct {
+	Directory string
+	Roots     []string
+}
+
+// Facts is what Docker does not know about its host.
+type Facts struct {
+	// Paths says for each path whether it is "missing", a "directory" or a "file". It omits a path that the login may not see.
+	Paths  map[string]string
+	Routes []Route
+}
+
+// Route is a subnet that a host reaches.
+type Route struct {
+	Prefix netip.Prefix
+	Link   string
+	// Connected is true if the host has an address in the subnet.
+	Connected bool
+}
+
+// Local is the agent of the host on which this program runs.
+type Local struct {
+	mu    sync.Mutex
+	lock  *filelock.Lock
+	store *mounted.Store
+}
+
+// NewLocal returns an agent, which the caller must close.
+func NewLocal() *Local { return &Local{store: mounted.NewStore()} }
+
+// DockerSocket returns the socket of this host's Docker. That is not the user's current context, which may be another host.
+func DockerSocket() string {
+	if path, is := strings.CutPrefix(os.Getenv("DOCKER_HOST"), "unix://"); is {
+		return path
+	}
+	return "/var/run/docker.sock"
+}
+
+// Lock implements Host.
+func (l *Local) Lock(_ context.Context, project string) (err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.lock != nil {
+		l.store.Close() // the next holder stages its files in the same place
+		err, l.lock = l.lock.Release(), nil
+	}
+	if project == "" || err != nil {
+		return err
+	}
+	l.lock, err = filelock.TryName("/run", "project "+project)
+	return err
+}
+
+// Survey implements Host.
+func (l *Local) Survey(ctx context.Context, paths []string) (out Facts, err error) {
+	out.Paths = map[string]string{}
+	for _, path := range paths {
+		switch info, err := os.Stat(path); {
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
+			out.Paths[path] = "missing"
+		case err != nil:
+		case info.IsDir():
+			out.Paths[path] = "directory"
+		default:
+			out.Paths[path] = "file"
+		}
+	}
+	out.Routes, err = routes(ctx)
+	return out, err
+}
+
+// Scan implements Host.
+func (l *Local) Scan(_ context.Context, q mounted.Query) (mounted.Report, error) {
+	return l.store.Scan(q)
+}
+
+// Stage implements Host.
+func (l *Local) Stage(_ context.Context, batch mounted.Batch, contents io.Reader) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.store.Stage(batch, contents)
+}
+
+// Install implements Host.
+func (l *Local) Install(ctx context.Context, m Mounts) (map[string]time.Time, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.store.Install(ctx, m.Directory, m.Roots)
+}
+
+// Close releases the lock, and removes the files that have not been installed.
+func (l *Local) Close() {
+	_ = l.Lock(context.Background(), "") // the lock ends with the process in any case
+}

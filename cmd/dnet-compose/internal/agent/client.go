@@ -1,0 +1,137 @@
+package agent
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/gob"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/httpapi"
+)
+
+const (
+	// maxPreamble bounds what a login may print before the greeting, and maxAnswer an answer of the agent, in bytes.
+	maxPreamble = 1 << 20
+	maxAnswer   = 256 << 20
+)
+
+// ErrNoAgent means that a login has ended without starting an agent.
+var ErrNoAgent = errors.New("the login has ended")
+
+// Client is the agent of another host.
+type Client struct{ conn *http.ClientConn }
+
+// Connect waits for an agent's greeting on a connection. Closing the connection ends the client.
+func Connect(ctx context.Context, conn net.Conn) (*Client, error) {
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	input := bufio.NewReader(conn)
+	for size, line := 0, ""; !strings.HasSuffix(line, greeting); size += len(line) {
+		text, err := input.ReadSlice('\n')
+		if (err != nil && !errors.Is(err, bufio.ErrBufferFull)) || size > maxPreamble {
+			return nil, errors.Join(context.Cause(ctx), ErrNoAgent)
+		}
+		line = string(text)
+	}
+	transport := http.Transport{Protocols: unencryptedHTTP2(), DisableCompression: true, DialContext: func(context.Context, string, string) (net.Conn, error) {
+		return NewStream(input, conn, func() {}), nil
+	}}
+	client, err := transport.NewClientConn(context.WithoutCancel(ctx), "http", "agent:80")
+	return &Client{client}, err
+}
+
+func (c *Client) post(ctx context.Context, path string, body io.Reader) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://agent"+path, body)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := c.conn.RoundTrip(request)
+	if err != nil {
+		if ctx.Err() == nil && c.conn.Err() != nil {
+			err = errors.New("the SSH connection has ended")
+		}
+		return nil, err
+	}
+	if reply.StatusCode == http.StatusOK {
+		return reply.Body, nil
+	}
+	defer reply.Body.Close() //nolint:errcheck // read only
+	report := &httpapi.Error{Message: reply.Status}
+	_ = gob.NewDecoder(io.LimitReader(reply.Body, maxPreamble)).Decode(report) // without a message, the status must do
+	return nil, report
+}
+
+func call[Out, In any](ctx context.Context, c *Client, path string, in In, rest io.Reader) (out Out, _ error) {
+	var argument bytes.Buffer
+	if err := gob.NewEncoder(&argument).Encode(in); err != nil {
+		return out, err
+	}
+	var body io.Reader = &argument
+	if rest != nil {
+		body = io.MultiReader(body, rest)
+	}
+	reply, err := c.post(ctx, path, body)
+	if err != nil {
+		return out, err
+	}
+	defer reply.Close() //nolint:errcheck // read only
+	err = gob.NewDecoder(io.LimitReader(reply, maxAnswer)).Decode(&out)
+	return out, err
+}
+
+// Lock implements Host.
+func (c *Client) Lock(ctx context.Context, project string) error {
+	_, err := call[bool](ctx, c, "/lock", project, nil)
+	return err
+}
+
+// Survey implements Host.
+func (c *Client) Survey(ctx context.Context, paths []string) (Facts, error) {
+	return call[Facts](ctx, c, "/survey", paths, nil)
+}
+
+// Scan implements Host.
+func (c *Client) Scan(ctx context.Context, q mounted.Query) (mounted.Report, error) {
+	return call[mounted.Report](ctx, c, "/scan", q, nil)
+}
+
+// Stage implements Host.
+func (c *Client) Stage(ctx context.Context, batch mounted.Batch, contents io.Reader) error {
+	_, err := call[bool](ctx, c, "/stage", batch, contents)
+	return err
+}
+
+// Install implements Host.
+func (c *Client) Install(ctx context.Context, m Mounts) (map[string]time.Time, error) {
+	return call[map[string]time.Time](ctx, c, "/install", m, nil)
+}
+
+// DialDocker connects to a socket of Docker's on the host. An empty path means its usual one.
+func (c *Client) DialDocker(ctx context.Context, socket string) (net.Conn, error) {
+	return c.dial(ctx, "/docker?socket="+url.QueryEscape(socket))
+}
+
+// DialDaemon connects to dnet on the host.
+func (c *Client) DialDaemon(ctx context.Context) (net.Conn, error) { return c.dial(ctx, "/daemon") }
+
+func (c *Client) dial(ctx context.Context, path string) (net.Conn, error) {
+	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, cancel)()
+	body, requests := io.Pipe()
+	replies, err := c.post(life, path, body)
+	if err != nil {
+		cancel()
+		return nil, errors.Join(err, requests.Close())
+	}
+	return NewStream(replies, requests, func() {
+		cancel()
+		_ = replies.Close() // read only
+	}), nil
+}

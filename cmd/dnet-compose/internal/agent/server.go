@@ -1,0 +1,150 @@
+package agent
+
+import (
+	"bufio"
+	"context"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// greeting is the agent's first line, after anything that the login's shell prints. Hosts of different releases deploy together, so
+// routes and fields may be added, but none may change. Bodies are in gob, because JSON cannot hold every file name.
+const greeting = "dnet compose agent 1\n"
+
+// window is the flow control window, in bytes. With the default, a round trip of 50 ms would limit an image to 20 MB/s.
+const window = 3 << 20
+
+func unencryptedHTTP2() *http.Protocols {
+	var protocols http.Protocols
+	protocols.SetUnencryptedHTTP2(true)
+	return &protocols
+}
+
+// Serve answers a Client until its input ends, or until it has not answered pings for a minute. daemon is the socket of dnet.
+func Serve(ctx context.Context, in io.Reader, out io.WriteCloser, daemon string) error {
+	local := NewLocal()
+	defer local.Close()
+	routes := http.NewServeMux()
+	routes.HandleFunc("POST /docker", func(w http.ResponseWriter, r *http.Request) {
+		socket := r.URL.Query().Get("socket")
+		if socket == "" {
+			socket = DockerSocket()
+		}
+		relay(w, r, socket)
+	})
+	routes.HandleFunc("POST /daemon", func(w http.ResponseWriter, r *http.Request) { relay(w, r, daemon) })
+	routes.Handle("POST /lock", handle(func(ctx context.Context, project string, _ io.Reader) (bool, error) {
+		return true, local.Lock(ctx, project)
+	}))
+	routes.Handle("POST /survey", handle(func(ctx context.Context, paths []string, _ io.Reader) (Facts, error) { return local.Survey(ctx, paths) }))
+	routes.Handle("POST /scan", handle(func(ctx context.Context, q mounted.Query, _ io.Reader) (mounted.Report, error) {
+		return local.Scan(ctx, q)
+	}))
+	routes.Handle("POST /stage", handle(func(ctx context.Context, b mounted.Batch, rest io.Reader) (bool, error) {
+		return true, local.Stage(ctx, b, rest)
+	}))
+	routes.Handle("POST /install", handle(func(ctx context.Context, m Mounts, _ io.Reader) (map[string]time.Time, error) {
+		return local.Install(ctx, m)
+	}))
+
+	if _, err := io.WriteString(out, greeting); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	server := http.Server{Handler: routes, Protocols: unencryptedHTTP2(), ErrorLog: log.New(io.Discard, "", 0), HTTP2: &http.HTTP2Config{
+		MaxConcurrentStreams: 10_000, MaxReceiveBufferPerStream: window, MaxReceiveBufferPerConnection: window + window/4,
+		SendPingTimeout: 15 * time.Second, PingTimeout: 45 * time.Second,
+	}}
+	if err := server.Serve(&oneConnection{ctx: ctx, conn: NewStream(in, out, cancel)}); !errors.Is(err, net.ErrClosed) {
+		return err
+	}
+	return nil
+}
+
+// oneConnection is a listener that accepts one connection, and ends with a context.
+type oneConnection struct {
+	ctx      context.Context
+	conn     net.Conn
+	accepted bool
+}
+
+// Accept implements net.Listener.
+func (l *oneConnection) Accept() (net.Conn, error) {
+	if l.accepted {
+		<-l.ctx.Done()
+		return nil, net.ErrClosed
+	}
+	l.accepted = true
+	return l.conn, nil
+}
+
+// Close implements net.Listener.
+func (*oneConnection) Close() error { return nil }
+
+// Addr implements net.Listener.
+func (l *oneConnection) Addr() net.Addr { return l.conn.LocalAddr() }
+
+// handle serves a function. Its last parameter is the part of the request that follows the argument.
+func handle[In, Out any](do func(context.Context, In, io.Reader) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var in In
+		var out Out
+		body := bufio.NewReader(r.Body)
+		err := gob.NewDecoder(body).Decode(&in)
+		if err == nil {
+			out, err = do(r.Context(), in, body)
+		}
+		if err != nil {
+			fail(w, err)
+			return
+		}
+		_ = gob.NewEncoder(w).Encode(out) // the client notices an incomplete answer
+	}
+}
+
+func fail(w http.ResponseWriter, err error) {
+	w.WriteHeader(http.StatusInternalServerError)
+	_ = gob.NewEncoder(w).Encode(httpapi.Error{Kind: cnm.KindOf(err), Message: err.Error()}) // the status is enough
+}
+
+// relay connects the bodies of a request and of its response to a Unix socket.
+func relay(w http.ResponseWriter, r *http.Request, socket string) {
+	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Net: "unix", Name: socket})
+	if err != nil {
+		fail(w, fmt.Errorf("socket %s: %w", socket, errors.Unwrap(err)))
+		return
+	}
+	sent := make(chan struct{})
+	go func() {
+		defer close(sent)
+		_, _ = io.Copy(conn, r.Body) // either side reports a broken connection to its own user
+		_ = conn.CloseWrite()
+	}()
+	stop := context.AfterFunc(r.Context(), func() { _ = conn.Close() })
+	reply := flusher{w}
+	_, _ = reply.Write(nil)
+	_, _ = io.Copy(reply, conn)
+	stop()
+	_, _ = conn.Close(), r.Body.Close()
+	<-sent
+}
+
+// flusher sends each write at once.
+type flusher struct{ w http.ResponseWriter }
+
+// Write implements io.Writer.
+func (f flusher) Write(text []byte) (int, error) {
+	n, err := f.w.Write(text)
+	return n, errors.Join(err, http.NewResponseController(f.w).Flush())
+}
