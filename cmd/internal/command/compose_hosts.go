@@ -63,6 +63,10 @@ func composeVerbs() []composeVerb {
 		{use: "ps [SERVICE...]", short: "List the containers of all hosts", switches: "all,a no-trunc orphans quiet,q services", values: "filter format status"},
 		{use: "logs [SERVICE...]", short: "Show the logs of all hosts", switches: "follow,f no-color no-log-prefix timestamps,t", values: "index since tail,n until"},
 		{use: "pull [SERVICE...]", short: "Pull each host's images", switches: "ignore-buildable ignore-pull-failures include-deps quiet,q", values: "policy"},
+		{
+			use: "build [SERVICE...]", short: "Build images once, and send them to their services' hosts",
+			switches: "no-cache pull push quiet,q with-dependencies", values: "build-arg builder memory,m ssh",
+		},
 		{use: "stop [SERVICE...]", short: "Stop containers on all hosts", values: "timeout,t"},
 		{use: "start [SERVICE...]", short: "Start stopped containers, one host at a time"},
 		{use: "restart [SERVICE...]", short: "Restart containers, one host at a time", switches: "no-deps", values: "timeout,t"},
@@ -75,6 +79,11 @@ func composeVerbs() []composeVerb {
 			use: "exec SERVICE COMMAND...", short: "Run a command in a running container of a service", args: serviceAndCommand("SERVICE", "COMMAND"),
 			switches: "detach,d interactive,i no-TTY,T no-tty privileged tty,t", values: "env,e index user,u workdir,w",
 		},
+		{
+			use: "cp SOURCE DESTINATION", short: "Copy files into the containers of a service, or out of one", args: exactly("SOURCE", "DESTINATION"),
+			switches: "all archive,a follow-link,L", values: "index",
+		},
+		{use: "agent", short: "Serve another host's dnet compose on the standard streams", args: exactly()},
 		{use: "config HOST", short: "Print the override that Compose gets for a host", args: exactly("HOST")},
 	}
 }
@@ -107,7 +116,7 @@ A host that runs nothing needs no line. To retire one, leave its line without se
 	flags.StringVarP(&call.Project.ProjectName, "project-name", "p", "", "`name` of the project")
 	flags.StringArrayVar(&call.Project.EnvFiles, "env-file", nil, "`file` with variables, instead of .env; repeatable")
 	flags.StringArrayVar(&call.Project.Profiles, "profile", nil, "`profile` to enable; repeatable")
-	cmd.PersistentFlags().BoolVar(&call.DryRun, "dry-run", false, "check the hosts, and only show what Compose would do")
+	cmd.PersistentFlags().BoolVar(&call.DryRun, "dry-run", false, "check the hosts, and only show the plan and what Compose would do")
 	acceptComposeFlags(cmd, "compatibility", "ansi parallel progress")
 	for _, verb := range composeVerbs() {
 		cmd.AddCommand(a.composeVerbCommand(verb, call))
@@ -124,16 +133,26 @@ func (a *app) composeVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Com
 		flags.Uint32("wait-timeout", 0, "`seconds` to wait for each host; 0 leaves that to the health checks")
 	}
 	if name == "up" || name == "down" {
-		flags.BoolP("yes", "y", false, "answer yes to all questions")
+		flags.BoolP("yes", "y", false, "answer yes to dnet's questions; this never deletes a volume")
 	}
 	switch name {
 	case "up":
 		flags.StringArray("leave-data", nil, "let this `service` move away from its volumes, which are not copied; repeatable")
+		flags.StringArray("without", nil, "leave this `host` out, as when it is down; repeatable")
+		flags.Bool("local-images", false, "deploy this host's images, even where another host has a newer one under the same tag")
+	case "cp":
+		flags.String("on", "", "use only this `host` of compose.hosts")
+	case "agent":
+		cmd.Hidden = true
 	case "run", "exec":
+		flags.String("on", "", "`host` of compose.hosts to use (default this one if it has the service, or else the first)")
 		cmd.Annotations = map[string]string{program: "true"}
 		flags.SetInterspersed(false)
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
+		if a.host != "" && !c.Local() && flags.Lookup("on") != nil {
+			return invalid("--host", a.host, "that is the address of dnet's daemon; to choose a replica, use --on")
+		}
 		call.Verb, call.Args, call.Daemon = name, args, c
 		call.Global = givenFlags(cmd.Parent(), func(f *pflag.Flag) bool { return f.Hidden })
 		call.Flags = givenFlags(cmd, func(*pflag.Flag) bool { return true })

@@ -1,15 +1,19 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
 // exitStatus is that of the user's command, which has printed its own errors.
@@ -19,16 +23,16 @@ type exitStatus int
 func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)) }
 
 // begin selects the services of the command line, and finds their containers. Hosts that do not answer are left out.
-func (j *job) begin(ctx context.Context, dependencies bool) ([]string, error) {
+func (j *job) begin(ctx context.Context, dependencies bool, want scope) ([]string, error) {
 	services, err := j.plan.Select(j.Args, dependencies)
 	if err != nil {
 		return nil, err
 	}
-	return services, j.survey(ctx, false)
+	return services, j.survey(ctx, want)
 }
 
 func (j *job) pull(ctx context.Context) error {
-	services, err := j.begin(ctx, j.on("include-deps"))
+	services, err := j.begin(ctx, j.on("include-deps"), scope{})
 	if err != nil {
 		return err
 	}
@@ -37,129 +41,188 @@ func (j *job) pull(ctx context.Context) error {
 			err = errors.Join(err, j.compose(ctx, h, "pull", passOn(j.Flags, "include-deps"), share))
 		}
 	}
-	return errors.Join(err, j.silent)
+	return errors.Join(err, j.silent())
+}
+
+func (j *job) build(ctx context.Context) error {
+	services, err := j.plan.Select(j.Args, j.on("with-dependencies"))
+	if err == nil {
+		err = j.survey(ctx, scope{images: services})
+	}
+	if err != nil {
+		return err
+	}
+	report := j.plan.Build(j.found, j.request(services))
+	if err := j.consent(ctx, report); err != nil {
+		return err
+	}
+	return errors.Join(j.execute(ctx, report), j.silent())
 }
 
 func (j *job) stop(ctx context.Context) error {
-	services, err := j.begin(ctx, false)
+	services, err := j.begin(ctx, false, scope{lock: true})
 	if err != nil {
 		return err
 	}
 	for _, name := range j.plan.Backwards() {
-		if h := j.host(name); h != nil && len(j.present(h, services)) > 0 {
-			err = errors.Join(err, j.compose(ctx, h, "stop", passOn(j.Flags), j.present(h, services)))
+		if h := j.host(name); h != nil && len(j.plan.Present(&h.Facts, services)) > 0 {
+			err = errors.Join(err, j.compose(ctx, h, "stop", passOn(j.Flags), j.plan.Present(&h.Facts, services)))
 		}
 	}
-	return errors.Join(err, j.silent)
+	return errors.Join(err, j.silent())
 }
 
 // start implements start and restart.
 func (j *job) start(ctx context.Context) error {
-	services, err := j.begin(ctx, j.Verb == "start")
+	services, err := j.plan.Select(j.Args, j.Verb == "start")
 	if err != nil {
 		return err
 	}
-	flags := passOn(j.Flags, "no-deps")
-	if j.Verb == "restart" {
-		flags = append(flags, "--no-deps")
-		if !j.on("no-deps") {
-			services = j.plan.WithRestarted(services)
-		}
+	if j.Verb == "restart" && !j.on("no-deps") {
+		services = j.plan.WithRestarted(services)
 	}
-	steps, err := j.plan.Order(services)
-	if err != nil {
+	if err := j.survey(ctx, scope{lock: true, files: services}); err != nil {
 		return err
 	}
-	err = cnm.E("", cnm.NotFound, errors.New("these services have no containers on their hosts; create them: dnet compose up"))
-	for _, step := range steps {
-		h := j.host(step.Host)
-		if h == nil || len(j.present(h, step.Services)) == 0 {
-			continue
-		}
-		step.Services = j.present(h, step.Services)
-		if err = j.take(ctx, step, j.Verb, flags); err != nil {
-			return j.conclude(errors.Join(j.silent, err))
-		}
+	report := j.plan.Restart(j.found, j.request(services), j.Verb)
+	if err := j.consent(ctx, report); err != nil {
+		return errors.Join(j.silent(), err)
 	}
-	if err == nil {
-		err = j.conclude(nil)
-	}
-	return errors.Join(j.silent, err)
+	return errors.Join(j.silent(), j.conclude(j.execute(ctx, report)))
 }
 
-// choose returns this host if it is fit, or else the first that is, or nil.
-func (j *job) choose(fit func(*host) bool) (out *host) {
+// checkOn refuses a value of --on that names no line.
+func (j *job) checkOn() error {
+	if name := j.value("on"); name != "" {
+		return j.checkHostName(name)
+	}
+	return nil
+}
+
+func (j *job) checkHostName(name string) error {
+	var names []string
+	for _, h := range j.plan.Hosts {
+		names = append(names, h.Name)
+	}
+	if !slices.Contains(names, name) {
+		return cnm.E("", cnm.NotFound, fmt.Errorf("%s has no host %q; %s", placement.FileName, name, spelling.Hint(name, names)))
+	}
+	return nil
+}
+
+// candidates returns the hosts that are fit, or only that of --on. This host comes first.
+func (j *job) candidates(fit func(*host) bool) (out []*host) {
 	for _, h := range j.hosts {
-		if fit(h) && (out == nil || h.Name == j.here) {
-			out = h
+		switch {
+		case !fit(h) || cmp.Or(j.value("on"), h.Name) != h.Name:
+		case h.Here:
+			out = slices.Insert(out, 0, h)
+		default:
+			out = append(out, h)
 		}
 	}
 	return out
 }
 
-func (j *job) exec(ctx context.Context) error {
-	service := j.Args[0]
-	if err := j.plan.CheckNames(service); err != nil {
-		return err
+// withContainer returns the candidates that have a container of a service.
+func (j *job) withContainer(ctx context.Context, service string, running bool) ([]*host, error) {
+	if err := cmp.Or(j.plan.CheckNames(service), j.checkOn()); err != nil {
+		return nil, err
 	}
-	if err := j.survey(ctx, false); err != nil {
-		return err
+	if err := j.survey(ctx, scope{}); err != nil {
+		return nil, err
 	}
-	h := j.choose(func(h *host) bool {
-		return slices.ContainsFunc(h.Containers, func(c placement.Container) bool { return c.Service(j.project.Name) == service && c.State == "running" })
+	hosts := j.candidates(func(h *host) bool {
+		return slices.ContainsFunc(j.containers(h, []string{service}), func(c placement.Container) bool { return c.State == "running" || !running })
 	})
-	if h == nil {
-		return errors.Join(j.silent, cnm.E("", cnm.NotFound, fmt.Errorf("service %q has no running container; see: dnet compose ps --all", service)))
+	if len(hosts) == 0 {
+		problem := fmt.Errorf("service %q has no running container on %s; see: %s", service, cmp.Or(j.value("on"), "any host"), j.request(nil).Command("ps", "--all"))
+		return nil, errors.Join(j.silent(), cnm.E("", cnm.NotFound, problem))
 	}
-	return j.attach(ctx, h, passOn(j.Flags))
+	return hosts, nil
+}
+
+func (j *job) exec(ctx context.Context) error {
+	hosts, err := j.withContainer(ctx, j.Args[0], true)
+	if err != nil {
+		return err
+	}
+	return j.attach(ctx, hosts[0], passOn(j.Flags))
+}
+
+// cp copies into the containers of all hosts, or out of one container.
+func (j *job) cp(ctx context.Context) error {
+	serviceOf := func(word string) string {
+		service, _, found := strings.Cut(word, ":")
+		if !found || filepath.IsAbs(word) || strings.HasPrefix(word, ".") {
+			return ""
+		}
+		return service
+	}
+	from, to := serviceOf(j.Args[0]), serviceOf(j.Args[1])
+	if (from == "") == (to == "") {
+		return cnm.E("", cnm.Invalid, errors.New("exactly one of the two paths must be in a container, as in web:/etc/hosts"))
+	}
+	hosts, err := j.withContainer(ctx, from+to, false)
+	switch {
+	case err != nil:
+		return err
+	case from != "" || j.value("on") != "":
+		return j.attach(ctx, hosts[0], passOn(j.Flags))
+	case j.Args[0] == "-" && len(hosts) > 1:
+		return cnm.E("", cnm.Invalid, errors.New("the standard input can go to one host only; choose it with --on"))
+	}
+	for _, h := range hosts {
+		if err := j.attach(ctx, h, passOn(j.Flags)); err != nil {
+			return err
+		}
+	}
+	return j.silent()
 }
 
 // run starts a service's dependencies on their own hosts, and then a one-off container on one of its own.
 func (j *job) run(ctx context.Context) error {
 	service := j.Args[0]
 	services, err := j.plan.Select(j.Args[:1], !j.on("no-deps"))
-	if err != nil {
+	if err := cmp.Or(err, j.checkOn()); err != nil {
 		return err
 	}
-	dependencies := slices.DeleteFunc(slices.Clone(services), func(name string) bool { return name == service })
-	steps, err := j.plan.Order(dependencies)
-	if err == nil {
-		err = j.survey(ctx, true)
+	request := j.request(services)
+	if request.Policies, err = j.project.Policies(); err != nil {
+		return err
 	}
-	if err != nil {
+	if err := j.survey(ctx, scope{lock: true, cluster: true, images: services, files: services}); err != nil {
 		return err
 	}
 	// A silent host may have a dependency that has moved since.
-	h := j.choose(func(h *host) bool { return j.plan.Runs(h.Name, service) })
-	if h == nil || (j.silent != nil && len(steps) > 0) {
-		return fmt.Errorf("%w\nwith --no-deps, one host of the service is enough", j.silent)
+	hosts := j.candidates(func(h *host) bool { return j.plan.Runs(h.Name, service) })
+	switch {
+	case j.silent() != nil && (len(hosts) == 0 || len(services) > 1):
+		return fmt.Errorf("%w\nwith --no-deps, one host of the service is enough", j.silent())
+	case len(hosts) == 0:
+		return cnm.E("", cnm.Invalid, fmt.Errorf("%s does not put service %q on %s; choose one of its hosts", placement.FileName, service, j.value("on")))
 	}
-	report := j.plan.CheckStart(j.found, services, nil)
-	if err := report.Err(); err != nil {
+	report := j.plan.Run(j.found, request, hosts[0].Name, service)
+	if err := j.consent(ctx, report); err != nil {
 		return err
 	}
-	if len(report.Bridges) > 0 || slices.ContainsFunc(j.hosts, func(h *host) bool { return len(j.moved(h, dependencies)) > 0 }) {
-		return cnm.E("", cnm.Forbidden, errors.New("the project does not run as compose.hosts says; first run: dnet compose up"))
-	}
-	if err := j.prepare(ctx, report); err != nil {
+	if err := j.execute(ctx, report); err != nil {
 		return err
 	}
-	for _, step := range steps {
-		if err := j.take(ctx, step, "up", []string{"--detach", "--no-deps", "--no-recreate"}); err != nil {
-			return err
-		}
+	if err := j.lock(ctx, ""); err != nil { // the user's command may run for days
+		return err
 	}
-	return j.attach(ctx, h, append(passOn(j.Flags, "no-deps"), "--no-deps"))
+	return j.attach(ctx, hosts[0], append(passOn(j.Flags, "no-deps", "build", "pull", "quiet-build", "quiet-pull"), "--no-deps"))
 }
 
 // attach gives the user's command the standard streams, and returns its exit status.
 func (j *job) attach(ctx context.Context, h *host, flags []string) error {
-	cmd, err := j.command(ctx, h, j.Verb, flags, j.Args)
+	call, err := j.composeCall(h, j.Verb, flags, j.Args)
 	if err != nil {
 		return err
 	}
-	cmd.Stdin = j.Stdin
-	err = cmd.Run()
+	call.stdin = j.Stdin
+	err = j.programs.docker(ctx, h, call)
 	exit, is := errors.AsType[*exec.ExitError](err)
 	if !is {
 		return err

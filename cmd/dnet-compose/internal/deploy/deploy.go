@@ -1,5 +1,5 @@
-// Package deploy implements dnet compose. It asks the hosts for facts, has package placement judge them, and runs Docker Compose
-// for each host. It keeps no state.
+// Package deploy implements dnet compose. It surveys the hosts, has package placement turn the facts into a list of actions, and
+// carries those out, mostly by running Docker Compose for one host at a time.
 package deploy
 
 import (
@@ -12,17 +12,20 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 
 	"golang.org/x/term"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
 // Deployer implements command.Deployer.
@@ -31,53 +34,93 @@ type Deployer struct{}
 // job is one command.
 type job struct {
 	command.ComposeCall
-	project *composefile.Project
-	plan    *placement.Plan
+	project  *composefile.Project
+	plan     *placement.Plan
+	programs programs
+	// local is the agent of this host.
+	local agent.Host
 	// scratch is a private directory for the overrides.
 	scratch string
 
-	// survey sets these. hosts are those of compose.hosts that have answered, and silent has the errors of the others.
-	found  placement.Survey
-	hosts  []*host
-	silent error
-	// here is this host's name in compose.hosts, or empty.
-	here string
-	// apis are to be closed.
-	apis []*dockerAPI
+	// survey sets these. self describes this host's daemon, if that answers.
+	found placement.Survey
+	self  httpapi.Info
+	// hosts are those of compose.hosts that have answered. unlistedHere is this host if it has no line, and has Docker.
+	hosts        []*host
+	unlistedHere *host
+	// opened has all hosts that are to be closed.
+	opened []*host
 
-	// changed lists the hosts whose containers the command has changed so far.
-	changed []string
+	// formerServices has the label dnet.service of the project's containers, before the first action.
+	formerServices []string
+	// ahead has the actions that follow the current one.
+	ahead []placement.Action
+	// changed lists the hosts whose containers or files the command has changed so far.
+	changed    []string
+	leftBridge bool
+	// done has the containers that the command has started and found ready, and sick those that it has found sick and left alone.
+	done, sick []*watched
+	// unpullable has the images that a host could not pull by their digest.
+	unpullable []string
+	// laggards has the names of the hosts that do not confirm withdrawals, and warned the warnings so far. The gates use both.
+	laggards, warned sync.Map
 }
 
 // Deploy implements command.Deployer.
 func (Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode int, err error) {
-	j := &job{ComposeCall: call}
-	if err := j.load(ctx); err != nil {
-		return 0, err
-	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // so that "dnet compose logs | head" cleans up too
-	if j.scratch, err = os.MkdirTemp("", "dnet-compose-"); err != nil {
+	if call.Verb == "agent" {
+		return 0, agent.Serve(ctx, call.Stdin, call.Stdout, strings.TrimPrefix(call.Daemon.Address(), "unix://"))
+	}
+	local := agent.NewLocal()
+	defer local.Close()
+	j := &job{ComposeCall: call, local: local}
+	if err := j.load(ctx); err != nil {
 		return 0, err
 	}
-	defer j.close()
-	verbs := map[string]func(context.Context) error{
-		"up": j.up, "down": j.down, "ps": j.ps, "logs": j.logs, "pull": j.pull, "stop": j.stop, "start": j.start, "restart": j.start,
-		"run": j.run, "exec": j.exec, "config": j.config,
+	if j.scratch, err = makeScratch(); err != nil {
+		return 0, err
 	}
-	err = verbs[call.Verb](ctx)
+	defer os.RemoveAll(j.scratch) //nolint:errcheck // it is temporary
+	j.programs = system{j.scratch}
+	err = j.perform(ctx)
 	if status, is := errors.AsType[exitStatus](err); is {
 		return int(status), nil
 	}
 	return 0, err
 }
 
-func (j *job) close() {
-	for _, api := range j.apis {
-		api.close()
+// makeScratch creates a temporary directory whose path leaves room for the name of a Unix socket.
+func makeScratch() (string, error) {
+	const maxParent = 60
+	parent := os.TempDir()
+	if len(parent) > maxParent || !filepath.IsAbs(parent) {
+		parent = "/tmp"
 	}
-	_ = os.RemoveAll(j.scratch) // it is temporary
+	return os.MkdirTemp(parent, "dnet-compose-")
+}
+
+// perform runs the command's verb, and closes its connections.
+func (j *job) perform(ctx context.Context) error {
+	defer func() {
+		together(j.opened, func(_ int, h *host) error {
+			h.close()
+			return nil
+		})
+	}()
+	return map[string]func(context.Context) error{
+		"up": j.up, "down": j.down, "ps": j.ps, "logs": j.logs, "pull": j.pull, "build": j.build, "stop": j.stop, "start": j.start,
+		"restart": j.start, "run": j.run, "exec": j.exec, "cp": j.cp, "config": j.config,
+	}[j.Verb](ctx)
+}
+
+func (j *job) warnOnce(format string, args ...any) {
+	text := fmt.Sprintf(format, args...)
+	if _, known := j.warned.LoadOrStore(text, true); !known {
+		j.Notef("warning: %s\n", text)
+	}
 }
 
 func (j *job) load(ctx context.Context) (err error) {
@@ -90,10 +133,18 @@ func (j *job) load(ctx context.Context) (err error) {
 		_, _ = fmt.Fprint(j.Stdout, placement.Starter(j.project.Project, j.clusterNames(ctx)))
 		return fmt.Errorf("%w; create it from the lines above, and add each host's services", err)
 	}
-	if err == nil {
-		j.plan, err = placement.New(j.project.Project, string(text))
+	if err != nil {
+		return err
 	}
-	return err
+	if j.plan, err = placement.New(j.project.Project, string(text)); err != nil {
+		return err
+	}
+	j.plan.ComposeFiles = j.project.Files
+	compatible, _ := strconv.ParseBool(j.project.Environment["COMPOSE_COMPATIBILITY"]) // Compose reads it likewise
+	if compatible || slices.Contains(j.Global["compatibility"], "true") {
+		j.plan.Separator = "_"
+	}
+	return nil
 }
 
 // clusterNames returns the names of the cluster's hosts, this one first.
@@ -111,15 +162,11 @@ func (j *job) clusterNames(ctx context.Context) []string {
 }
 
 func (j *job) config(ctx context.Context) error {
-	var names []string
-	for _, h := range j.plan.Hosts {
-		names = append(names, h.Name)
-	}
-	if !slices.Contains(names, j.Args[0]) {
-		return cnm.E("", cnm.NotFound, fmt.Errorf("%s has no host %q; %s", placement.FileName, j.Args[0], spelling.Hint(j.Args[0], names)))
+	if err := j.checkHostName(j.Args[0]); err != nil {
+		return err
 	}
 	if j.plan.HasExternal() {
-		if err := errors.Join(j.survey(ctx, false), j.silent); err != nil {
+		if err := errors.Join(j.survey(ctx, scope{}), j.silent()); err != nil {
 			j.Notef("warning: cannot tell which external networks are dnet's: %v\n", err)
 		}
 	}
@@ -142,7 +189,7 @@ func (j *job) on(flag string) bool { return j.value(flag) == "true" }
 
 // passOn returns flags as Compose's arguments, except for dnet's own and the named ones.
 func passOn(flags command.ComposeFlags, except ...string) (out []string) {
-	except = append(except, "wait", "wait-timeout", "leave-data", "yes")
+	except = append(except, "wait", "wait-timeout", "leave-data", "without", "local-images", "on", "yes")
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
 		for _, value := range flags[name] {
 			switch {
@@ -162,8 +209,19 @@ func (j *job) consent(ctx context.Context, report *placement.Report) error {
 	for _, warning := range report.Warnings {
 		j.Notef("warning: %s\n", warning)
 	}
-	if err := report.Err(); err != nil || j.on("yes") {
+	if err := report.Err(); err != nil {
 		return err
+	}
+	if report.Trial != nil {
+		if _, err := j.Daemon.Apply(ctx, *report.Trial, true); err != nil {
+			return cnm.Wrap("the policies of x-dnet", err)
+		}
+	}
+	for _, note := range report.Notes {
+		j.Notef("%s\n", note)
+	}
+	if j.on("yes") {
+		return nil
 	}
 	input := bufio.NewReader(j.Stdin)
 	for _, question := range report.Questions {

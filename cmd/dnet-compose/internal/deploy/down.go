@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,16 +12,17 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 func (j *job) down(ctx context.Context) error {
 	if err := j.plan.CheckNames(j.Args...); err != nil {
 		return err
 	}
-	if err := j.surveyAll(ctx); err != nil {
+	if err := cmp.Or(j.survey(ctx, scope{lock: true, cluster: true}), j.silent()); err != nil {
 		return err
 	}
-	if err := j.consent(ctx, j.plan.CheckHosts(j.found)); err != nil {
+	if err := j.consent(ctx, j.plan.Down(j.found, j.request(j.Args))); err != nil {
 		return err
 	}
 	networks := j.plan.OwnNetworks()
@@ -28,7 +30,7 @@ func (j *job) down(ctx context.Context) error {
 	for _, name := range j.plan.Backwards() {
 		h := j.host(name)
 		for _, n := range h.Networks {
-			if j.ownsNetwork(n) { // the file may no longer have it
+			if j.plan.OwnsNetwork(n) { // the file may no longer have it
 				networks = append(networks, n.Creates())
 			}
 		}
@@ -47,13 +49,32 @@ func (j *job) down(ctx context.Context) error {
 		return err
 	}
 	if len(left) == 0 {
-		return errors.Join(j.removeNetworks(ctx, networks), j.removeOverride())
+		return errors.Join(j.removeNetworks(ctx, networks), j.removeOverride(), j.namePolicies(ctx))
 	}
 	if len(j.Args) == 0 {
 		j.Notef("warning: the networks stay, for the containers of %s; to remove all, run: dnet compose --profile '*' down --remove-orphans\n",
 			strings.Join(slices.Compact(slices.Sorted(slices.Values(left))), ", "))
 	}
 	return nil
+}
+
+// namePolicies names the project's policies on networks that stay. They stay too, since they may protect other containers.
+func (j *job) namePolicies(ctx context.Context) error {
+	declaration, err := j.Daemon.Declaration(ctx, j.plan.PolicyOwner())
+	for _, network := range slices.Sorted(maps.Keys(declaration.Networks)) {
+		for _, name := range slices.Sorted(maps.Keys(declaration.Networks[network].Policies)) {
+			j.Notef("note: policy %s stays with its network; to remove it, run: %s\n", name, shellcmd.Line("dnet policy rm", name+"."+network))
+		}
+	}
+	return err
+}
+
+// declared returns the dnet services that the labels of some of the project's services declare.
+func (j *job) declared(ctx context.Context, services []string) ([]httpapi.BalancedService, error) {
+	found, err := j.Daemon.BalancedServices(ctx, "")
+	return slices.DeleteFunc(found, func(s httpapi.BalancedService) bool {
+		return !slices.ContainsFunc(services, func(name string) bool { return j.plan.Declares(name, s.Name, s.Network) })
+	}), err
 }
 
 // removeServices removes those that have no backend. A service with an option would outlive them.
@@ -95,7 +116,7 @@ func (j *job) removeNetworks(ctx context.Context, names []string) error {
 // removeNetwork removes a dnet network with its services, and what Compose has left of it in Docker.
 func (j *job) removeNetwork(ctx context.Context, n httpapi.Network) error {
 	for _, h := range j.hosts {
-		if i := slices.IndexFunc(h.Networks, func(own placement.Network) bool { return j.ownsNetwork(own) && own.Creates() == n.Name }); i >= 0 {
+		if i := slices.IndexFunc(h.Networks, func(own placement.Network) bool { return j.plan.OwnsNetwork(own) && own.Creates() == n.Name }); i >= 0 {
 			if err := h.removeNetwork(ctx, h.Networks[i]); err != nil {
 				return err
 			}
@@ -115,7 +136,9 @@ func (j *job) removeNetwork(ctx context.Context, n httpapi.Network) error {
 		return err
 	}
 	for _, policy := range slices.Concat(ingress, egress) {
-		j.Notef("warning: policy %s was removed with network %s; create it again after the next up\n", policy.Name, n.Name)
+		if !j.plan.OwnsPolicy(policy) {
+			j.Notef("warning: policy %s was removed with network %s; create it again after the next up, or move it into x-dnet\n", policy.Name, n.Name)
+		}
 	}
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -17,9 +19,50 @@ import (
 )
 
 func (j *job) ps(ctx context.Context) error {
-	if _, err := j.begin(ctx, false); err != nil {
+	services, err := j.plan.Select(j.Args, false)
+	if err != nil {
 		return err
 	}
+	var want scope
+	if !j.on("quiet") && !j.on("services") {
+		want = scope{images: services, files: services}
+	}
+	if err := j.survey(ctx, want); err != nil {
+		return err
+	}
+	err = j.listContainers(ctx)
+	if len(want.images) > 0 {
+		for _, note := range j.plan.Status(j.found, j.request(services), j.readVersions(ctx, services)) {
+			j.Notef("note: %s\n", note)
+		}
+	}
+	return err
+}
+
+// readVersions reads the images of the services' containers. It returns Compose's checksum of each service's settings, as far as known.
+func (j *job) readVersions(ctx context.Context, services []string) map[string]string {
+	together(j.hosts, func(_ int, h *host) error { // without an image, there is only a note less
+		var ids []string
+		for _, c := range j.containers(h, services) {
+			ids = append(ids, c.ImageID)
+		}
+		return h.readImages(ctx, slices.Compact(slices.Sorted(slices.Values(ids)))...)
+	})
+	path := filepath.Join(j.scratch, "whole.yaml")
+	text, err := j.plan.WholeOverride()
+	if err != nil || os.WriteFile(path, text, 0o600) != nil {
+		return nil
+	}
+	out, _ := j.ask(ctx, nil, dockerCall{args: j.composeArguments(path, "config", []string{"--hash=*"}, nil)}) // ps has reported a bad file
+	hashes := map[string]string{}
+	for line := range strings.Lines(out) {
+		service, hash, _ := strings.Cut(strings.TrimSpace(line), " ")
+		hashes[service] = hash
+	}
+	return hashes
+}
+
+func (j *job) listContainers(ctx context.Context) error {
 	format, flags := cmp.Or(j.value("format"), "table"), passOn(j.Flags)
 	structured := (format == "table" || format == "json") && !j.on("quiet") && !j.on("services")
 	if structured {
@@ -27,10 +70,9 @@ func (j *job) ps(ctx context.Context) error {
 	}
 	answers := make([]string, len(j.hosts))
 	errs := together(j.hosts, func(i int, h *host) error {
-		cmd, err := j.command(ctx, h, "ps", flags, j.Args)
+		call, err := j.composeCall(h, "ps", flags, j.Args)
 		if err == nil {
-			cmd.Stdout = nil
-			answers[i], err = output(cmd)
+			answers[i], err = j.ask(ctx, h, call)
 		}
 		return cnm.Wrap(h.Name, err)
 	})
@@ -51,7 +93,7 @@ func (j *job) ps(ctx context.Context) error {
 			}
 		}
 	}
-	return errors.Join(j.print(structured && format == "table", rows, lines), errors.Join(errs...), j.silent)
+	return errors.Join(j.print(structured && format == "table", rows, lines), errors.Join(errs...), j.silent())
 }
 
 func (j *job) print(table bool, rows [][]string, lines []string) (err error) {
@@ -78,22 +120,22 @@ func (h *host) row(line string) ([]string, error) {
 }
 
 func (j *job) logs(ctx context.Context) error {
-	services, err := j.begin(ctx, false)
+	services, err := j.begin(ctx, false, scope{})
 	if err != nil {
 		return err
 	}
-	if j.silent != nil && j.on("follow") {
-		j.Notef("warning: %v\n", j.silent)
+	if j.silent() != nil && j.on("follow") {
+		j.Notef("warning: %v\n", j.silent())
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
 	errs := together(j.hosts, func(_ int, h *host) error {
-		present := j.present(h, services)
+		present := j.plan.Present(&h.Facts, services)
 		if len(present) == 0 {
 			return nil
 		}
-		cmd, err := j.command(ctx, h, "logs", passOn(j.Flags), present)
+		call, err := j.composeCall(h, "logs", passOn(j.Flags), present)
 		if err != nil {
 			return err
 		}
@@ -101,13 +143,13 @@ func (j *job) logs(ctx context.Context) error {
 		if !j.on("no-log-prefix") {
 			out.prefix = h.Name + " "
 		}
-		cmd.Stdout = out
-		return cnm.Wrap(h.Name+": docker compose logs", cmd.Run())
+		call.stdout = out
+		return cnm.Wrap(h.Name+": docker compose logs", j.programs.docker(ctx, h, call))
 	})
 	if ctx.Err() != nil { // the user has seen enough
 		return exitStatus(130)
 	}
-	return errors.Join(append(errs, j.silent)...)
+	return errors.Join(append(errs, j.silent())...)
 }
 
 // lineWriter writes whole lines with a prefix, so that those of several hosts do not mix. Compose ends every line.

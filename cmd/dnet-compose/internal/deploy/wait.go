@@ -3,148 +3,230 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
-	"net/url"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/backoff"
-	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 const (
 	// settleTime is how long a new container without a health check has to run. Most bad settings end a program sooner.
 	settleTime = 2 * time.Second
-	// stallTime is how long a container may keep restarting, or be no ready backend, unless --wait-timeout is given.
+	// proofTime replaces it for a container that has restarted. That must also run twice as long as it has before.
+	proofTime = 10 * time.Second
+	// stallTime is how long a container may keep restarting, be no ready backend, or not listen, unless --wait-timeout is given.
 	stallTime = time.Minute
-	// spreadTime bounds the wait for the other hosts to learn of a change.
-	spreadTime = 10 * time.Second
 )
 
-// states returns the states of the project's containers on a host, by ID.
-func (j *job) states(h *host) map[string]string {
-	out := make(map[string]string)
-	for _, c := range h.Containers {
-		if c.Service(j.project.Name) != "" {
-			out[c.ID] = c.State
+// watched is a container that the command waits for, or has waited for.
+type watched struct {
+	host      *host
+	container placement.Container
+	// touched is true if the command has started it, and strict if its failure fails the command.
+	touched, strict bool
+	// startedAt is its last start by its host's clock, and began by this host's. longest is its longest earlier run that was seen.
+	startedAt, began time.Time
+	longest          time.Duration
+	// troubled is when it was first seen restarting or not ready.
+	troubled time.Time
+	// problem completes a sentence about a container that was sick before the command.
+	problem string
+}
+
+// observe notes a container's state, and reports whether it has restarted since the last call.
+func (w *watched) observe(d details) (restarted bool) {
+	if !d.State.StartedAt.Equal(w.startedAt) {
+		if restarted = !w.began.IsZero(); restarted {
+			w.longest = max(w.longest, time.Since(w.began))
 		}
+		w.startedAt, w.began = d.State.StartedAt, time.Now().Add(-d.uptime)
 	}
-	return out
+	return restarted || d.State.Status == "restarting"
 }
 
-// take runs Compose for a step, and waits for its containers. Compose's own --wait fails on a job that succeeds.
-func (j *job) take(ctx context.Context, step placement.Step, verb string, flags []string) error {
-	h, services := j.host(step.Host), step.Services
-	before := j.states(h)
-	switch verb {
-	case "up":
-		builders, err := j.buildAhead(ctx, h, j.plan.Builders(step))
-		if err != nil {
-			return err
-		}
-		services = slices.Concat(services, builders)
-	case "restart":
-		clear(before)
-	}
-	err := j.compose(ctx, h, verb, flags, services)
-	unknown := cnm.Wrap(h.Name, h.refreshContainers(ctx))
-	changed := unknown != nil || !maps.Equal(before, j.states(h))
-	if changed {
-		j.markChanged(h)
-	}
-	if err := cmp.Or(err, unknown); err != nil || j.DryRun || j.on("no-start") || j.value("wait") == "false" {
-		return err
-	}
-	seconds, _ := strconv.Atoi(j.value("wait-timeout")) // a number, or not given
-	w := waiter{job: j, host: h, services: step.Services, before: before, limit: time.Duration(seconds) * time.Second, since: map[string]time.Time{}}
-	if err := w.wait(ctx); err != nil {
-		return cnm.Wrap(h.Name, err)
-	}
-	if changed {
-		j.spread(ctx)
-	}
-	return nil
-}
-
-// spread waits until all hosts know the backends, so that none of them has only the one that stops next.
-func (j *job) spread(ctx context.Context) {
-	if _, err := j.Daemon.WaitCluster(ctx, spreadTime); err != nil && ctx.Err() == nil {
-		j.Notef("warning: %v\n", err)
-	}
-}
-
-// waiter waits for the containers of a step.
+// waiter waits for some containers of one host.
 type waiter struct {
 	*job
-	host     *host
-	services []string
-	// before holds the containers' states before the step, by ID.
-	before map[string]string
+	host  *host
+	began time.Time
 	// limit is zero without --wait-timeout.
 	limit time.Duration
-	// since holds when something was first seen, by this host's clock.
-	since map[string]time.Time
 }
 
-// age returns the time since the first call with a key.
-func (w *waiter) age(key string) time.Duration {
-	if _, seen := w.since[key]; !seen {
-		w.since[key] = time.Now()
-	}
-	return time.Since(w.since[key])
-}
-
-func (w *waiter) wait(ctx context.Context) error {
-	began, printed := time.Now(), map[string]bool{}
-	for pause := (backoff.Backoff{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}); ; {
-		pending, err := w.look(ctx)
-		switch {
-		case err != nil || pending == "":
-			return err
-		case w.limit > 0 && time.Since(began) > max(w.limit, settleTime):
-			return cnm.E("", cnm.Timeout, fmt.Errorf("after %s, %s", w.limit, pending))
-		case time.Since(began) > 2*settleTime && !printed[pending]:
-			printed[pending] = true
-			w.Notef("%s: waiting: %s\n", w.host.Name, pending)
+// wait waits until the containers that a function selects are ready. It notes those in j.done that the command has touched, and in
+// j.sick those that it has not, and that are not well.
+func (j *job) wait(ctx context.Context, h *host, selects func(placement.Container) (awaited, touched bool)) error {
+	var containers []*watched
+	for _, c := range h.Containers {
+		if awaited, touched := selects(c); awaited {
+			containers = append(containers, &watched{host: h, container: c, touched: touched, strict: touched})
 		}
-		if err := cmp.Or(pause.Wait(ctx), w.host.refreshContainers(ctx)); err != nil {
+	}
+	return j.await(ctx, h, containers)
+}
+
+func (j *job) await(ctx context.Context, h *host, containers []*watched) error {
+	seconds, _ := strconv.Atoi(j.value("wait-timeout")) // a number, or not given
+	w := waiter{job: j, host: h, began: time.Now(), limit: time.Duration(seconds) * time.Second}
+	printed := map[string]bool{}
+	for pause := (backoff.Backoff{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}); ; {
+		pending, err := w.look(ctx, containers)
+		switch {
+		case err != nil:
+			return cnm.Wrap(h.Name, err)
+		case pending == "":
+			for _, c := range containers {
+				if c.problem != "" {
+					j.sick = append(j.sick, c)
+				} else if c.touched {
+					j.done = append(j.done, c)
+				}
+			}
+			return nil
+		case w.limit > 0 && time.Since(w.began) > max(w.limit, settleTime)+time.Second:
+			return cnm.E(h.Name, cnm.Timeout, fmt.Errorf("after %s, %s", w.limit, pending))
+		case time.Since(w.began) > 2*settleTime && !printed[pending]:
+			printed[pending] = true
+			j.Notef("%s: waiting: %s\n", h.Name, pending)
+		}
+		if err := pause.Wait(ctx); err != nil {
 			return err
 		}
 	}
 }
 
 // look describes a container that is not ready yet, or returns "" if all are.
-func (w *waiter) look(ctx context.Context) (pending string, _ error) {
+func (w *waiter) look(ctx context.Context, containers []*watched) (pending string, _ error) {
 	balanced, err := w.Daemon.BalancedServices(ctx, "")
-	if err != nil {
+	if err != nil && slices.ContainsFunc(containers, func(c *watched) bool { return c.container.Labels[placement.LabelService] != "" }) {
 		return "", err
 	}
-	for _, c := range w.host.Containers {
-		service := c.Service(w.project.Name)
-		if !slices.Contains(w.services, service) {
+	for _, c := range containers {
+		if c.problem != "" {
 			continue
 		}
-		details, err := get[struct {
-			State        placement.State
-			RestartCount int
-		}](ctx, &w.host.api, "/containers/"+url.PathEscape(c.ID)+"/json")
+		d, err := w.host.inspect(ctx, c.container.ID)
 		if err != nil {
 			return "", err
 		}
-		progress, text := w.plan.Progress(c, details.State, balanced)
-		untouched := w.before[c.ID] == "running" && details.RestartCount == 0
-		switch {
-		case progress == placement.Done:
-		case progress == placement.Running && (untouched || w.age(c.ID+details.State.StartedAt) >= settleTime):
-		case progress == placement.Failed, progress == placement.Stalled && w.limit == 0 && w.age(c.ID) > stallTime:
-			return "", fmt.Errorf("container %s %s; see: %s", c.Name(), text, shellcmd.Line("dnet compose logs", service))
-		default:
-			pending = "container " + c.Name() + " " + text
+		switch ready, failed, text := w.judge(c, d, balanced); {
+		case failed && c.strict:
+			return "", w.failure(c, text)
+		case failed:
+			c.problem = text
+		case !ready:
+			pending = "container " + c.container.Name() + " " + text
 		}
 	}
 	return pending, nil
+}
+
+func (j *job) failure(c *watched, text string) error {
+	return fmt.Errorf("container %s %s; see: %s", c.container.Name(), text, j.request(nil).Command("logs", c.container.Service(j.project.Name)))
+}
+
+// judge says whether a container is ready or has failed. The text completes a sentence about it.
+func (w *waiter) judge(c *watched, d details, balanced []httpapi.BalancedService) (ready, failed bool, text string) {
+	c.container.NetworkSettings.Networks = d.NetworkSettings.Networks
+	progress, text := w.plan.Progress(c.container, d.State, balanced)
+	restarted, uptime := c.observe(d), time.Since(c.began)
+	if (restarted || progress == placement.Stalled) && c.troubled.IsZero() {
+		c.troubled = time.Now()
+	}
+	overdue := w.limit == 0 && !c.troubled.IsZero() && time.Since(c.troubled) > stallTime
+	switch {
+	case progress == placement.Done:
+		return true, false, text
+	case progress == placement.Failed:
+		return false, true, text
+	case restarted && d.State.Status == "restarting":
+		return false, overdue || !c.strict, text
+	case restarted:
+		return false, overdue || !c.strict, "keeps restarting"
+	case progress == placement.Stalled:
+		return false, overdue || (!c.strict && uptime > stallTime), text
+	case progress == placement.Working:
+		return false, false, text
+	case d.RestartCount > 0 && uptime < max(proofTime, 2*c.longest):
+		return false, false, "has restarted"
+	case progress == placement.Deaf && uptime < cmp.Or(w.limit, stallTime):
+		return false, false, text
+	case progress == placement.Deaf && c.touched:
+		w.warnOnce("%s: container %s %s, and gets connections only while no other backend listens", w.host.Name, c.container.Name(), text)
+	}
+	return !c.touched || uptime >= settleTime, false, text
+}
+
+// recheck fails if a container that the command has started is no longer well, so that a late crash reaches no further host.
+func (j *job) recheck(ctx context.Context) error {
+	j.forgetStopped()
+	checks := make([]func() error, len(j.done))
+	for i, c := range j.done {
+		checks[i] = func() error {
+			d, err := c.host.inspect(ctx, c.container.ID)
+			switch progress, text := j.plan.Progress(c.container, d.State, nil); {
+			case errors.Is(err, cnm.NotFound): // Compose has removed a job that had completed
+			case err != nil:
+				return cnm.Wrap(c.host.Name, err)
+			case progress == placement.Failed:
+				return cnm.Wrap(c.host.Name, j.failure(c, text))
+			case d.State.Status == "restarting" && d.State.ExitCode == 0:
+			case d.State.Status == "restarting" || (d.RestartCount > 0 && !d.State.StartedAt.Equal(c.startedAt)):
+				return cnm.Wrap(c.host.Name, j.failure(c, "has restarted after it had seemed ready"))
+			}
+			return nil
+		}
+	}
+	for some := range slices.Chunk(checks, maxLogins) {
+		if err := all(some...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// judgeSick waits for those of the containers in j.sick that concern the command, or for all of them.
+func (j *job) judgeSick(ctx context.Context, every bool) error {
+	sick := j.sick
+	j.sick = nil
+	for _, c := range sick {
+		if !every && !j.concerns(c) {
+			j.sick = append(j.sick, c)
+			continue
+		}
+		c.strict, c.problem = true, ""
+		if err := j.await(ctx, c.host, []*watched{c}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// concerns reports whether a container that was sick before matters to the command. That is so if its service was named, if a new
+// container depends on it, or if it is the first of an update that has failed before, and that would now reach the other replicas.
+func (j *job) concerns(c *watched) bool {
+	service := c.container.Service(j.project.Name)
+	needed := slices.ContainsFunc(j.done, func(other *watched) bool { return j.plan.DependsOn(other.container.Service(j.project.Name), service) })
+	awaitsChange := slices.ContainsFunc(j.ahead, func(action placement.Action) bool {
+		switch a := action.(type) {
+		case placement.Remove:
+			return slices.Contains(a.Services, service)
+		case placement.InstallFiles:
+			return slices.Contains(a.Changed, service)
+		}
+		return false
+	})
+	isOutdated := slices.ContainsFunc(j.hosts, func(h *host) bool {
+		image := h.Images[j.plan.ImageOf(service)]
+		return j.Verb == "up" && slices.ContainsFunc(j.containers(h, []string{service}), func(other placement.Container) bool {
+			return other.Hash() != c.container.Hash() || (image != nil && image.ID != other.ImageID)
+		})
+	})
+	return needed || awaitsChange || isOutdated || slices.Contains(j.Args, service)
 }

@@ -2,13 +2,14 @@ package placement
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -20,6 +21,10 @@ const (
 	minDocker = "28"
 	// minCompose was current when Docker 28 appeared. The override needs the tag !override, and driver_opts for an endpoint.
 	minCompose = "2.33"
+	// minLocalPorts is the first dnet that can keep a service's ports to one host.
+	minLocalPorts = "0.7"
+	// minRoles is the first dnet that says which hosts are workers.
+	minRoles = "0.7"
 	// pluginSocket exists on a host after dnet setup docker.
 	pluginSocket = "/run/docker/plugins/" + driverPlugin + ".sock"
 )
@@ -35,103 +40,54 @@ func release(version string) (out []int) {
 	return out
 }
 
+func isBefore(version, other string) bool {
+	return slices.Compare(release(version), release(other)) < 0
+}
+
 // CheckCompose returns an error if a version of Docker Compose is too old.
 func CheckCompose(version string) error {
-	if slices.Compare(release(version), release(minCompose)) < 0 {
+	if isBefore(version, minCompose) {
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("this host has Docker Compose %q; install %s or later", version, minCompose))
 	}
 	return nil
 }
 
-// Survey is the state of the hosts before a command.
-type Survey struct {
-	Cluster Cluster
-	Hosts   []*Facts
-	// Here describes Plan.Paths on the host of the command.
-	Here map[string]PathKind
-}
-
-// Report is the result of the checks.
-type Report struct {
-	problems []error
-	Warnings []string
-	// Questions need the user's consent.
-	Questions []string
-	// Bridges holds, by host, the networks of Docker's that overlays are to replace.
-	Bridges map[string][]Network
-	// Directories holds, by host, the sources of bind mounts that exist nowhere yet, and that Docker would create.
-	Directories map[string][]string
-}
-
-// Err returns all reasons to change nothing, or nil.
-func (r *Report) Err() error {
-	if len(r.problems) == 0 {
-		return nil
-	}
-	return cnm.E("", cnm.Forbidden, errors.Join(r.problems...))
-}
-
-// checker fills a report.
-type checker struct {
-	*Plan
-	Survey
-	Report
-}
-
-func (c *checker) refuse(format string, args ...any) {
-	c.problems = append(c.problems, fmt.Errorf(format, args...))
-}
-
-func (c *checker) warn(format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !slices.Contains(c.Warnings, text) {
-		c.Warnings = append(c.Warnings, text)
-	}
-}
-
-// CheckHosts checks that the surveyed hosts are the cluster's, and that they have all of the project and no namesake of it.
-func (p *Plan) CheckHosts(s Survey) *Report {
-	c := &checker{Plan: p, Survey: s}
+// checkStart checks all that is needed to create the containers of the command's services.
+func (c *planner) checkStart() {
 	c.checkHosts()
-	return &c.Report
-}
-
-// CheckStart checks all that is needed to create the containers of some services. Those in leaveData may move away from their data.
-func (p *Plan) CheckStart(s Survey, services, leaveData []string) *Report {
-	c := &checker{Plan: p, Survey: s, Report: Report{Bridges: map[string][]Network{}, Directories: map[string][]string{}}}
-	c.checkHosts()
-	for _, h := range s.Hosts {
-		if !h.Unlisted {
-			c.checkVersions(h)
-			c.checkDockerAPI(h, services)
-			c.checkNetworks(h, p.Share(h.Name, services))
-			c.checkPaths(h, p.Share(h.Name, services))
-		}
-	}
-	for _, name := range p.All() {
+	c.checkStrays()
+	for _, name := range c.All() {
 		// A plain docker compose up would start the other active services where the new override says.
-		if _, active := p.project.Services[name]; (active || slices.Contains(services, name)) && !slices.Contains(leaveData, name) {
-			c.checkMove(p.services[name])
+		if _, active := c.project.Services[name]; (active || slices.Contains(c.Request.Services, name)) && !slices.Contains(c.LeaveData, name) {
+			c.checkMove(c.services[name])
 		}
 	}
-	for _, name := range services {
-		c.warnOfCopies(p.services[name])
+	for _, h := range c.listed() {
+		share := c.Share(h.Name, c.Request.Services)
+		c.checkVersions(h)
+		c.checkDockerAPI(h, c.Request.Services)
+		c.checkNetworks(h, share)
+		c.checkPaths(h, share)
+	}
+	for _, name := range c.Request.Services {
 		c.checkOlderHosts(name)
+		c.warnOfDockerSocket(c.services[name])
 	}
-	if len(c.Bridges) > 0 {
-		c.Questions = append(c.Questions, fmt.Sprintf("Project %s is on Docker's bridge on %s. Take it down to move it? Its volumes stay.", p.project.Name, list(sorted(c.Bridges))))
+	if len(c.bridges) > 0 {
+		c.ask("Project %s is on Docker's bridge on %s. Take it down to move it? Its volumes stay.", c.project.Name, list(sorted(c.bridges)))
+		c.planWayBack()
 	}
-	return &c.Report
 }
 
-func (c *checker) checkHosts() {
+func (c *planner) checkHosts() {
 	listed := map[string]string{} // by ID
-	for _, h := range c.Hosts {
+	for _, h := range c.Survey.Hosts {
 		switch services := h.Services(c.project.Name); {
 		case h.Unlisted && len(services) > 0:
 			c.refuseStrays(h.Name, services)
 		case h.Unlisted:
 		case !slices.ContainsFunc(c.Cluster.Hosts, func(member httpapi.Host) bool { return member.ID == h.ID }):
-			c.refuse("%s is not in this host's cluster; for the command that adds it, run: dnet cluster token", h.Name)
+			c.refuse("%s is not in this host's cluster; to add it, run: %s", h.Name, shellcmd.Line("dnet cluster add", c.destination(h.Name)))
 		case listed[h.ID] != "":
 			c.refuse("%s and %s are the same host; give it one line in %s", listed[h.ID], h.Name, FileName)
 		default:
@@ -139,44 +95,44 @@ func (c *checker) checkHosts() {
 		}
 		listed[h.ID] = h.Name
 	}
-	for _, line := range c.Plan.Hosts {
-		if !slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return h.Name == line.Name }) {
-			return // a host that has not answered could be any of the cluster's
+}
+
+// planWayBack lists the commands that undo a failed move from Docker's bridge. down would part containers from their anonymous volumes.
+func (c *planner) planWayBack() {
+	plain := slices.Concat([]string{"docker", "compose"}, c.Selectors, []string{"up", "--detach"})
+	c.WayBack = []string{c.Command("down"), line(plain...)}
+	for _, name := range sorted(c.bridges) {
+		h := c.host(name)
+		anonymous := slices.ContainsFunc(h.Containers, func(container Container) bool {
+			return container.Service(c.project.Name) != "" && slices.ContainsFunc(container.Mounts, func(m Mount) bool {
+				return m.Type == types.VolumeTypeVolume && !slices.ContainsFunc(slices.Collect(maps.Values(c.project.Volumes)), func(v types.VolumeConfig) bool { return v.Name == m.Name })
+			})
+		})
+		if !anonymous {
+			continue
 		}
-	}
-	strays := map[string][]string{}
-	for _, e := range c.Cluster.Endpoints {
-		if e.HostID != "" && listed[e.HostID] == "" && c.owns(e) {
-			strays[e.Host] = append(strays[e.Host], e.ContainerName)
+		remove := []string{"docker", "network", "rm", "--force"}
+		for _, n := range c.bridges[name] {
+			remove = append(remove, n.Name)
 		}
-	}
-	for _, host := range sorted(strays) {
-		c.refuseStrays(host, slices.Compact(slices.Sorted(slices.Values(strays[host]))))
+		// With --file, Compose ignores the generated override.
+		files := []string{"docker", "compose", "--project-name", c.project.Name}
+		for _, file := range c.ComposeFiles {
+			files = append(files, "--file", file)
+		}
+		c.WayBack = []string{c.Command("stop"), on(h, line(remove...)), on(h, line(slices.Concat(files, withoutFiles(c.Selectors), []string{"up", "--detach", "--force-recreate"})...))}
 	}
 }
 
-func (c *checker) refuseStrays(host string, names []string) {
-	c.refuse("project %s has containers on %s (%s), which %s does not name; list that host without services for one run, or if it is gone for good, run: %s\n"+
-		"if they belong to another project of that name, give this one another with --project-name",
-		c.project.Name, host, list(names), FileName, shellcmd.Line("dnet cluster rm", host))
-}
-
-// owns reports whether another host's endpoint is that of one of the project's containers. Their labels are not known here.
-func (p *Plan) owns(e httpapi.Endpoint) bool {
-	if !slices.Contains(slices.Collect(maps.Values(p.overlays)), e.Network) || e.ContainerName == "" {
-		return false
-	}
-	stem := strings.ReplaceAll(strings.TrimRight(e.ContainerName, "0123456789"), "_", "-") // --compatibility joins with "_"
-	for name, s := range p.services {
-		if e.ContainerName == s.ContainerName || stem == strings.ReplaceAll(p.project.Name+"-"+name+"-", "_", "-") {
-			return true
-		}
-	}
-	return false
+// withoutFiles removes the flags --file and --project-name from flags of the form --NAME=VALUE.
+func withoutFiles(flags []string) []string {
+	return slices.DeleteFunc(slices.Clone(flags), func(flag string) bool {
+		return strings.HasPrefix(flag, "--file=") || strings.HasPrefix(flag, "--project-name=")
+	})
 }
 
 // checkNamesake asks before it takes containers for the project's, if none on their host comes from its directory.
-func (c *checker) checkNamesake(h *Facts) {
+func (c *planner) checkNamesake(h *Facts) {
 	var other string
 	for _, container := range h.Containers {
 		if container.Service(c.project.Name) == "" {
@@ -187,17 +143,17 @@ func (c *checker) checkNamesake(h *Facts) {
 		}
 	}
 	if other != "" {
-		c.Questions = append(c.Questions, fmt.Sprintf("On %s, a project called %s was started from %q. Is that this project?", h.Name, c.project.Name, other))
+		c.ask("On %s, a project called %s was started from %q. Is that this project?", h.Name, c.project.Name, other)
 	}
 }
 
-func (c *checker) checkVersions(h *Facts) {
-	if slices.Compare(release(h.DockerVersion), release(minDocker)) < 0 {
+func (c *planner) checkVersions(h *Facts) {
+	if isBefore(h.DockerVersion, minDocker) {
 		c.refuse("%s has Docker %s; install %s or later", h.Name, h.DockerVersion, minDocker)
 	}
 	older := slices.ContainsFunc(c.Cluster.Hosts, func(member httpapi.Host) bool { return member.ID == h.ID && isOlder(member) })
-	if older || (h.Version != "" && !slices.Equal(release(h.Version), release(c.Cluster.Version))) {
-		c.refuse("%s runs release %s of dnet, and this command is of %s; install the same on all hosts", h.Name, cmp.Or(h.Version, "0.5.0 or earlier"), c.Cluster.Version)
+	if older {
+		c.refuse("%s runs release %s of dnet; upgrade it to 0.6.0 or later", h.Name, cmp.Or(h.Version, "0.5.0 or earlier"))
 	}
 	if h.Paths[pluginSocket] == Missing {
 		c.refuse("%s: Docker lacks the network driver; run there: dnet setup docker --restart", h.Name)
@@ -210,14 +166,20 @@ func isOlder(h httpapi.Host) bool {
 }
 
 // checkOlderHosts refuses a service whose labels the daemons would refuse, because every host of the cluster publishes its ports.
-func (c *checker) checkOlderHosts(service string) {
-	labels := c.present("", c.services[service]).Labels
+func (c *planner) checkOlderHosts(service string) {
+	labels := c.present(c.services[service]).Labels
+	for _, h := range c.homes(service) {
+		i := slices.IndexFunc(c.Cluster.Hosts, func(member httpapi.Host) bool { return member.ID == h.ID })
+		if i >= 0 && labels[labelLocal] != "" && isBefore(cmp.Or(h.Version, c.Cluster.Hosts[i].Release), minLocalPorts) {
+			c.refuse("service %q: %s needs dnet %s or later to start a new container first; upgrade that host", service, h.Name, minLocalPorts)
+		}
+	}
 	if i := slices.IndexFunc(c.Cluster.Hosts, isOlder); i >= 0 && strings.Contains(labels[LabelPublish], "[::]") {
 		c.refuse("service %q: host %q runs 0.5.0 or earlier, which cannot publish its ports for IPv6; upgrade that host", service, c.Cluster.Hosts[i].Name)
 	}
 }
 
-func (c *checker) checkNetworks(h *Facts, share []string) {
+func (c *planner) checkNetworks(h *Facts, share []string) {
 	for _, key := range sorted(c.project.Networks) {
 		want := c.project.Networks[key]
 		has, exists := h.network(want.Name)
@@ -240,17 +202,19 @@ func (c *checker) checkNetworks(h *Facts, share []string) {
 }
 
 // refuseChange keeps Compose from replacing a network. It would reconnect the containers without their aliases.
-func (c *checker) refuseChange(h *Facts, n Network) {
-	c.refuse("%s: network %s exists with other settings, which cannot change while it is in use; first run: dnet compose down", h.Name, n.Name)
+func (c *planner) refuseChange(h *Facts, n Network) {
+	c.refuse("%s: network %s exists with other settings, which cannot change while it is in use; first run: %s", h.Name, n.Name, c.Command("down"))
+}
+
+// foreign returns labels or options without those that have a prefix.
+func foreign(prefix string, m map[string]string) map[string]string {
+	m = maps.Clone(m)
+	maps.DeleteFunc(m, func(name, _ string) bool { return strings.HasPrefix(name, prefix) })
+	return m
 }
 
 // matches reports whether Docker's network is the one of the override.
 func (p *Plan) matches(key string, has Network) bool {
-	foreign := func(prefix string, m map[string]string) map[string]string {
-		m = maps.Clone(m)
-		maps.DeleteFunc(m, func(name, _ string) bool { return strings.HasPrefix(name, prefix) })
-		return m
-	}
 	want := p.project.Networks[key]
 	if has.Labels[LabelProject] != p.project.Name { // Compose uses such a network as it is
 		return has.overlay() == want.Name
@@ -259,7 +223,7 @@ func (p *Plan) matches(key string, has Network) bool {
 		maps.Equal(foreign("com.docker.network.", has.Options), p.pluginOptions(key)) && maps.Equal(foreign("com.docker.compose.", has.Labels), want.Labels)
 }
 
-func (c *checker) warnOfOptions(key string) {
+func (c *planner) warnOfOptions(key string) {
 	n := c.project.Networks[key]
 	ignored := slices.Concat(sorted(n.DriverOpts), sorted(n.Ipam.Options))
 	if cmp.Or(n.Ipam.Driver, "default") != "default" {
@@ -276,8 +240,8 @@ func (c *checker) warnOfOptions(key string) {
 }
 
 // checkBridge makes sure that a bridge can be removed once the project has stopped.
-func (c *checker) checkBridge(h *Facts, n Network) {
-	c.Bridges[h.Name] = append(c.Bridges[h.Name], n)
+func (c *planner) checkBridge(h *Facts, n Network) {
+	c.bridges[h.Name] = append(c.bridges[h.Name], n)
 	for _, container := range h.Containers {
 		_, attached := container.NetworkSettings.Networks[n.Name]
 		if _, ours := c.services[container.Service(c.project.Name)]; attached && !ours && container.Running() {
@@ -286,7 +250,7 @@ func (c *checker) checkBridge(h *Facts, n Network) {
 	}
 }
 
-func (c *checker) checkExternal(h *Facts, key string, share []string) {
+func (c *planner) checkExternal(h *Facts, key string, share []string) {
 	if !slices.ContainsFunc(share, func(name string) bool { return slices.Contains(sorted(c.services[name].Networks), key) }) {
 		return
 	}
@@ -295,7 +259,20 @@ func (c *checker) checkExternal(h *Facts, key string, share []string) {
 	if !c.asks(key, optLocal) {
 		create = create.Flag("-d", driverPlugin).Flag("--ipam-driver", "null").Flag("-o", "driver=overlay", "network="+cmp.Or(c.overlays[key], name))
 	}
-	switch has, exists := h.network(name); {
+	has, exists := h.network(name)
+	// The purpose of an external network is the containers of other projects, wherever they run.
+	for _, other := range c.Survey.Hosts {
+		inUse := slices.ContainsFunc(other.Containers, func(container Container) bool {
+			_, attached := container.NetworkSettings.Networks[name]
+			return attached && container.Running() && !slices.Contains(c.moved(other, c.All()), container.Service(c.project.Name))
+		})
+		if n, _ := other.network(name); other != h && n.Driver == driverBridge && inUse && !c.asks(key, optLocal) {
+			c.refuse("on %s, the external network %s is a bridge, so services on %s cannot reach its containers; replace it on each host by: %s\n"+
+				"if each host is to have a bridge of its own, add to %s: network %s: local", other.Name, name, h.Name, create, FileName, key)
+			return
+		}
+	}
+	switch {
 	case !exists:
 		c.refuse("%s lacks the external network %s; run there: %s", h.Name, name, create)
 	case has.Driver == driverBridge && len(c.hostsOn(key)) > 1 && !c.asks(key, optLocal):

@@ -3,20 +3,23 @@ package placement
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
 const checked = `
 services:
-  web: {image: x, ports: ["80:80"], volumes: ["./conf:/conf:ro", "/var/run/docker.sock:/sock"], secrets: [key]}
+  web: {image: x, ports: ["80:80"], volumes: ["./conf:/conf:ro"], secrets: [key]}
   db: {image: x, volumes: ["data:/data"]}
   files: {image: x, volumes: ["./files:/files"]}
   edge: {image: x, networks: [proxy], depends_on: {job: {condition: service_completed_successfully}}}
   job: {image: x, volumes: ["nfs:/nfs"]}
+  proxy: {image: x, profiles: [proxy], ports: ["81:80"], volumes: ["/var/run/docker.sock:/sock"]}
 secrets: {key: {file: ./key}}
 networks: {proxy: {external: true}}
 volumes: {data: , nfs: {driver_opts: {type: nfs}}}`
@@ -28,12 +31,13 @@ type site struct {
 }
 
 func newSite() *site {
-	s := &site{Survey: Survey{Cluster: Cluster{Version: "0.6.0~dev"}}}
+	s := &site{Survey: Survey{}}
 	for _, name := range []string{"a", "b", "c"} {
-		s.Cluster.Hosts = append(s.Cluster.Hosts, httpapi.Host{ID: name, Name: name, Format: cnm.OwnFormat})
+		s.Cluster.Hosts = append(s.Cluster.Hosts, httpapi.Host{ID: name, Name: name, Format: cnm.OwnFormat, Self: name == "a"})
 		s.Hosts = append(s.Hosts, &Facts{
 			Name: name, ID: name, SSH: []string{name}, Version: "0.6.0~git1", DockerVersion: "28.5.2+dfsg", Networks: []Network{{Name: "proxy", Driver: "bridge"}},
-			Paths: map[string]PathKind{"/srv/app/conf": Directory, "/srv/app/key": File, "/srv/app/files": Missing},
+			Paths:  map[string]PathKind{"/srv/app/conf": Directory, "/srv/app/key": File, "/srv/app/files": Missing},
+			Images: map[string]*Image{"x": {}}, Here: name == "a", Files: &mounted.Report{},
 		})
 	}
 	s.a, s.b, s.Hosts, s.Here = s.Hosts[0], s.Hosts[1], s.Hosts[:2], s.Hosts[0].Paths
@@ -48,9 +52,16 @@ func (h *Facts) start(service string, mounts ...Mount) Container {
 	return c
 }
 
+// visit starts a container of no project.
+func (h *Facts) visit(network string, ports ...Port) {
+	c := Container{Names: []string{"/guest"}, State: "running", Ports: ports}
+	c.NetworkSettings.Networks = map[string]Addresses{network: {}}
+	h.Containers = append(h.Containers, c)
+}
+
 func TestChecks(t *testing.T) {
 	project := load(t, checked)
-	data, volumes := Mount{Type: "volume", Name: "app_data", Destination: "/data", RW: true}, []Volume{{"app_data"}}
+	data, volumes := Mount{Type: "volume", Name: "app_data", Destination: "/data", RW: true}, []Volume{{Name: "app_data", Driver: "local", Mountpoint: "/v"}}
 	anonymous := Mount{Type: "volume", Name: "0123", Destination: "/var/x", RW: true}
 	bridge := func(s *site) { s.a.Networks = append(s.a.Networks, Network{Name: "app_default", Driver: "bridge"}) }
 	overlay := func(s *site) {
@@ -67,7 +78,7 @@ func TestChecks(t *testing.T) {
 			s.Cluster.Endpoints = []httpapi.Endpoint{{EndpointSummary: httpapi.EndpointSummary{Network: "app_default"}, Host: "c", HostID: "c", ContainerName: name}}
 		}
 	}
-	const fine, usual = "refuse <nil>, warn [], ask [], create map[]", "a web;b web"
+	const fine, usual = "refuse <nil>, warn [], ask []", "a web;b web"
 	for _, test := range []struct {
 		name, hosts string
 		change      func(*site)
@@ -77,13 +88,14 @@ func TestChecks(t *testing.T) {
 		{"another cluster", usual, func(s *site) { s.b.ID = "x" }, "refuse b is not in this host's cluster"},
 		{"one host twice", usual, func(s *site) { s.b.ID = "a" }, "refuse a and b are the same host"},
 		{"old Docker", usual, func(s *site) { s.b.DockerVersion = "27.5.1" }, "refuse b has Docker 27.5.1"},
-		{"other dnet", usual, func(s *site) { s.b.Version = "0.7.0" }, "refuse b runs release 0.7.0"},
+		{"other dnet", usual, func(s *site) { s.b.Version = "0.7.1" }, fine},
+		{"old dnet", usual, func(s *site) { s.b.Version, s.Cluster.Hosts[1].Format = "0.5.0", cnm.CanWait.Format() }, "refuse b runs release 0.5.0"},
 		{"old bystander", usual, func(s *site) { s.Cluster.Hosts[2].Format = cnm.CanWait.Format() }, `refuse service "web": host "c" runs 0.5.0`},
 		{"no plugin", usual, func(s *site) { s.b.Paths[pluginSocket] = Missing }, "refuse b: Docker lacks the network driver"},
 		{"files", usual, func(s *site) { s.b.Paths["/srv/app/conf"], s.b.Paths["/srv/app/key"] = Missing, Missing }, "-cPf - /srv/app/conf /srv/app/key | ssh b tar"},
 		{"secret nowhere", "a;b", func(s *site) { s.Here["/srv/app/key"] = Missing }, `refuse a lacks "/srv/app/key"`},
 		{"no shell", usual, func(s *site) { s.b.Paths = nil }, "refuse <nil>, warn [b is not reached over SSH"},
-		{"new directory", "a;b files", overlay, "refuse <nil>, warn [], ask [], create map[b:[/srv/app/files]]"},
+		{"new directory", "a;b files", overlay, fine},
 		{"two volumes", "a db;b db", overlay, `warn [service "db" writes to volume app_data, and each of a, b has its own]`},
 		{"NFS", "a job;b job", overlay, fine},
 		{"move", "a;b db", func(s *site) { s.a.start("db", data); s.b.Volumes = volumes }, `refuse service "db" would leave its data on a: volume app_data`},
@@ -98,7 +110,8 @@ func TestChecks(t *testing.T) {
 		{"one replica less", "a;b web", func(s *site) { s.a.start("web", anonymous); s.b.start("web", anonymous) }, fine},
 		{"move from a socket", "a;b web", func(s *site) { s.a.start("web", Mount{Type: "bind", Source: "/var/run/docker.sock", RW: true}) }, fine},
 		{"stray", usual, onC("app-web-12"), "refuse project app has containers on c (app-web-12)"},
-		{"visitor", usual, onC("my-app-web-1"), fine},
+		{"deleted service", usual, onC("app-mailer-1"), "refuse project app has containers on c (app-mailer-1)"},
+		{"visitor", usual, onC("my-app-web-1"), "refuse <nil>, warn [c has no line in compose.hosts, and has containers on the project's networks: my-app-web-1]"},
 		{"stray here", "b", func(s *site) { s.a.Unlisted = true; s.a.start("web") }, "refuse project app has containers on a"},
 		{"namesake", usual, func(s *site) { s.b.start("x").Labels[LabelProject+".working_dir"] = "/opt/app" }, `ask [On b, a project called app was started from "/opt/app"`},
 		{"bridge", usual, func(s *site) { bridge(s); s.a.start("web") }, "refuse <nil>, warn [], ask [Project app is on Docker's bridge on a."},
@@ -106,20 +119,26 @@ func TestChecks(t *testing.T) {
 		{"changed network", usual + ";network default: one_interface", overlay, "first run: dnet compose down"},
 		{"external bridge", "a edge;b edge", overlay, "refuse a: the external network proxy is a bridge"},
 		{"external bridges on purpose", "a edge;b edge;network proxy: local", overlay, fine},
-		{"Docker API off", usual + ";service web: dockerapi", func(s *site) { s.a.DockerAPI = dockerAPISocket }, "refuse b does not serve the read-only Docker API"},
-		{"Docker API off elsewhere", "a;b;service web: dockerapi", func(s *site) { s.a.DockerAPI = dockerAPISocket }, `<nil>, warn [service "web" will not see the containers of b`},
+		{"Docker API off", "a proxy;b proxy;service proxy: dockerapi", func(s *site) { s.a.DockerAPI = dockerAPISocket }, "refuse b does not serve the read-only Docker API"},
+		{"Docker API off elsewhere", "a;b;service proxy: dockerapi", func(s *site) { s.a.DockerAPI = dockerAPISocket }, `<nil>, warn [service "proxy" will not see the containers of b`},
+		{"external bridge elsewhere", "a;b edge", func(s *site) { s.b.Networks = nil; s.a.visit("proxy") }, "refuse on a, the external network proxy is a bridge"},
+		{"port of another project", "a web;b", func(s *site) { s.a.visit("bridge", Port{"0.0.0.0", "tcp", 80}) }, `a: service "web" needs port 80/tcp, which container guest has`},
+		{"changed volume", usual, func(s *site) {
+			s.a.Volumes = []Volume{{Name: "app_data", Driver: "local", Labels: map[string]string{"a": "b"}}}
+		}, "warn [a: volume app_data keeps its data"},
 		{"external missing", "a;b edge", func(s *site) { s.b.Networks = nil }, "docker network create proxy -d dnet --ipam-driver null -o driver=overlay -o network=proxy"},
 	} {
 		s, p := newSite(), place(t, project, test.hosts)
 		test.change(s)
-		r := p.CheckStart(s.Survey, p.All(), nil)
-		got := fmt.Sprintf("refuse %v, warn %v, ask %v, create %v", r.Err(), r.Warnings, r.Questions, r.Directories)
+		services := slices.DeleteFunc(p.All(), func(name string) bool { return name == "proxy" && !strings.Contains(test.hosts, "proxy: dockerapi") })
+		r := p.Up(s.Survey, Request{Services: services})
+		got := fmt.Sprintf("refuse %v, warn %v, ask %v", r.Err(), r.Warnings, r.Questions)
 		if !strings.Contains(got, test.want) {
 			t.Errorf("%s: got %s\nwant %s", test.name, got, test.want)
 		}
 		if strings.Contains(got, "--leave-data") {
-			prints(t, test.name+", refused for another service too,", p.CheckStart(s.Survey, []string{"job"}, nil).Err() != nil, "true")
-			prints(t, test.name+", with consent,", p.CheckStart(s.Survey, p.All(), p.All()).Err(), "<nil>")
+			prints(t, test.name+", refused for another service too,", p.Up(s.Survey, Request{Services: []string{"job"}}).Err() != nil, "true")
+			prints(t, test.name+", with consent,", p.Up(s.Survey, Request{Services: services, LeaveData: services}).Err(), "<nil>")
 		}
 	}
 }
@@ -154,7 +173,7 @@ func TestProgress(t *testing.T) {
 	} {
 		c, state := new(Facts).start(test.service), State{Status: test.status, ExitCode: test.code}
 		state.Health.Status = test.health
-		for key, value := range p.present("a", p.services[test.service]).Labels {
+		for key, value := range p.present(p.services[test.service]).Labels {
 			c.Labels[key] = value
 		}
 		service := httpapi.BalancedService{EndpointSummary: httpapi.EndpointSummary{Name: "web", Network: "app_default"}}

@@ -1,29 +1,22 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/docker/libnetwork/cmd/internal/composefile"
-	"github.com/docker/libnetwork/internal/util/shellcmd"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 )
-
-func below(path, directory string) bool {
-	return strings.HasPrefix(path+"/", strings.TrimSuffix(directory, "/")+"/")
-}
-
-// isSystemPath reports whether a path is part of a host itself, so that each host rightly has its own.
-func isSystemPath(path string) bool {
-	return path == "/" || slices.ContainsFunc([]string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules"}, func(d string) bool { return below(path, d) })
-}
 
 // holdsData reports whether a container can leave data in a mount.
 func holdsData(v types.ServiceVolumeConfig) bool {
-	return !v.ReadOnly && (v.Type == types.VolumeTypeVolume || (v.Type == types.VolumeTypeBind && !isSystemPath(v.Source)))
+	isDataPath := v.Type == types.VolumeTypeBind && !isSystemPath(v.Source) && !isDockerSocket(v)
+	return !v.ReadOnly && (v.Type == types.VolumeTypeVolume || isDataPath)
 }
 
 // isOnHost reports whether a mount holds data that stays on one host, unlike that of NFS or tmpfs.
@@ -33,75 +26,6 @@ func (p *Plan) isOnHost(v types.ServiceVolumeConfig) bool {
 	return holdsData(v) && !remote
 }
 
-// paths returns the host paths that a service mounts, and for each whether Docker may create it.
-func (p *Plan) paths(s types.ServiceConfig) map[string]bool {
-	out := map[string]bool{}
-	for _, v := range s.Volumes {
-		if v.Type == types.VolumeTypeBind {
-			out[v.Source] = createsPath(v)
-		} else if options := p.project.Volumes[v.Source].DriverOpts; strings.Contains(options["o"], "bind") {
-			out[options["device"]] = false
-		}
-	}
-	for _, secret := range s.Secrets {
-		out[p.project.Secrets[secret.Source].File] = false
-	}
-	for _, config := range s.Configs {
-		out[p.project.Configs[config.Source].File] = false
-	}
-	delete(out, "")
-	return out
-}
-
-// Paths returns the paths about which CheckStart needs to know on every host.
-func (p *Plan) Paths() []string {
-	out := []string{pluginSocket}
-	for _, s := range p.services {
-		out = append(out, sorted(p.paths(s))...)
-	}
-	return slices.Compact(slices.Sorted(slices.Values(out)))
-}
-
-func (c *checker) checkPaths(h *Facts, share []string) {
-	var toCopy []string
-	for _, name := range share {
-		paths := c.paths(c.services[name])
-		for _, path := range sorted(paths) {
-			switch {
-			case h.Paths == nil:
-				c.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
-			case h.Paths[path] != Missing:
-			case c.Here[path] == Missing && paths[path]:
-				if h.Name != c.Plan.Hosts[0].Name { // there Docker does it
-					c.Directories[h.Name] = append(c.Directories[h.Name], path)
-				}
-			case c.Here[path] == Missing || isSystemPath(path):
-				c.refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
-			case !slices.Contains(toCopy, path):
-				toCopy = append(toCopy, path)
-			}
-		}
-	}
-	if len(toCopy) > 0 {
-		c.refuse("%s lacks files that its services mount; copy them: %s", h.Name, c.copyCommand(h, toCopy))
-	}
-}
-
-// copyCommand returns a command that copies paths to the same place on a host, with their owners. No path reaches that host's shell.
-func (p *Plan) copyCommand(h *Facts, paths []string) string {
-	words := func(list ...string) (out string) {
-		for _, word := range list {
-			out += " " + shellcmd.Word(word)
-		}
-		return out
-	}
-	var exclude string
-	if slices.ContainsFunc(paths, func(path string) bool { return below(p.project.WorkingDir, filepath.Clean(path)) }) {
-		exclude = words("--exclude="+composefile.FoundName, "--exclude="+composefile.ListedName) // they would start this host's services there
-	}
-	return "tar --numeric-owner -cPf -" + exclude + words(paths...) + " | ssh" + words(h.SSH...) + " tar -xpPf -"
-}
-
 // mounts returns a function that reports whether a service mounts the same data.
 func mounts(v types.ServiceVolumeConfig) func(types.ServiceConfig) bool {
 	return func(s types.ServiceConfig) bool {
@@ -109,82 +33,218 @@ func mounts(v types.ServiceVolumeConfig) func(types.ServiceConfig) bool {
 	}
 }
 
-func (p *Plan) describe(v types.ServiceVolumeConfig) string {
-	if v.Type == types.VolumeTypeBind {
-		return fmt.Sprintf("directory %q", v.Source)
-	}
-	return "volume " + p.project.Volumes[v.Source].Name
+func (p *Plan) has(h *Facts, service string) bool {
+	return slices.ContainsFunc(h.Containers, func(c Container) bool { return c.Service(p.project.Name) == service })
 }
 
-func (c *checker) warnOfCopies(s types.ServiceConfig) {
-	for _, v := range s.Volumes {
-		if hosts := c.hostsOf(mounts(v)); v.Source != "" && c.isOnHost(v) && c.Here[v.Source] != File && len(hosts) > 1 {
-			c.warn("service %q writes to %s, and each of %s has its own", s.Name, c.describe(v), list(hosts))
+func (p *Plan) hasVolume(h *Facts, v types.ServiceVolumeConfig) bool {
+	return v.Type == types.VolumeTypeVolume && v.Source != "" && h.volume(p.project.Volumes[v.Source].Name) != nil
+}
+
+// datum is a place where a service has data on a host. One of its fields is set.
+type datum struct {
+	// path is the source of a bind mount, volume the name of a volume, and target the mount point of an anonymous one.
+	path, volume, target string
+}
+
+func (p *Plan) datumOf(v types.ServiceVolumeConfig) datum {
+	if v.Type == types.VolumeTypeBind {
+		return datum{path: filepath.Clean(v.Source)}
+	}
+	return datum{volume: p.project.Volumes[v.Source].Name}
+}
+
+func (d datum) describe(kinds map[string]PathKind) string {
+	switch {
+	case d.volume != "":
+		return "volume " + d.volume
+	case d.target != "":
+		return fmt.Sprintf("the volume at %q", d.target)
+	case kinds[d.path] == File:
+		return fmt.Sprintf("file %q", d.path)
+	}
+	return fmt.Sprintf("directory %q", d.path)
+}
+
+// checkVolumes finds the volumes that will not be what the user may expect.
+func (c *planner) checkVolumes() {
+	for _, name := range c.Request.Services {
+		for _, v := range c.services[name].Volumes {
+			if v.Source != "" {
+				c.checkCopies(name, v)
+				c.checkDefinition(name, v)
+			}
+		}
+	}
+}
+
+// checkCopies asks before a host gets an empty copy of data that is in use.
+func (c *planner) checkCopies(service string, v types.ServiceVolumeConfig) {
+	hosts := c.hostsOf(mounts(v))
+	if !c.isOnHost(v) || c.Here[v.Source] == File || len(hosts) < 2 {
+		return
+	}
+	d := c.datumOf(v)
+	uses := func(h *Facts) bool {
+		return slices.ContainsFunc(h.Containers, func(container Container) bool {
+			return container.Service(c.project.Name) != "" && slices.ContainsFunc(container.Mounts, func(m Mount) bool {
+				return (d.volume != "" && m.Name == d.volume) || (d.path != "" && m.Source == d.path)
+			})
+		})
+	}
+	isNew := func(h *Facts) bool { return !uses(h) }
+	if i := slices.IndexFunc(c.homes(service), isNew); i >= 0 && c.Terminal && slices.ContainsFunc(c.listed(), uses) {
+		c.ask("Service %q writes to %s, which is in use. Each of %s will have its own, and none sees what the others write. Go on?", service, d.describe(c.Here), list(hosts))
+	}
+	c.warn("service %q writes to %s, and each of %s has its own", service, d.describe(c.Here), list(hosts))
+}
+
+// checkDefinition names a volume that Compose could change only by deleting it.
+func (c *planner) checkDefinition(service string, v types.ServiceVolumeConfig) {
+	want := c.project.Volumes[v.Source]
+	for _, h := range c.homes(service) {
+		has := h.volume(want.Name)
+		if v.Type != types.VolumeTypeVolume || bool(want.External) || has == nil {
+			continue
+		}
+		if has.Driver != cmp.Or(want.Driver, "local") || !maps.Equal(has.Options, want.DriverOpts) || !maps.Equal(foreign("com.docker.compose.", has.Labels), want.Labels) {
+			c.warn("%s: volume %s keeps its data, so its new definition is not applied; to apply it, give the volume another name, and copy the data", h.Name, want.Name)
 		}
 	}
 }
 
 // checkMove refuses to run a service without data that it has on a host which is no longer one of its own.
-func (c *checker) checkMove(s types.ServiceConfig) {
-	stays := slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return c.Runs(h.Name, s.Name) && c.has(h, s.Name) })
-	for _, h := range c.Hosts {
-		var left []string
+func (c *planner) checkMove(s types.ServiceConfig) {
+	stays := slices.ContainsFunc(c.homes(s.Name), func(h *Facts) bool { return c.has(h, s.Name) })
+	for _, h := range c.Survey.Hosts {
+		var left []datum
 		switch {
-		case c.Runs(h.Name, s.Name):
+		case c.Runs(h.Name, s.Name) || len(c.homes(s.Name)) == 0:
 		case c.has(h, s.Name):
 			left = c.mountedData(h, s, stays)
 		case !stays:
 			left = c.restingData(h, s)
 		}
-		if len(left) > 0 {
-			c.refuse("service %q would leave its data on %s: %s; keep it on that host, or copy the data and run: %s",
-				s.Name, h.Name, list(slices.Compact(slices.Sorted(slices.Values(left)))), shellcmd.New("dnet compose up").Flag("--leave-data", s.Name))
+		var names []string
+		for _, d := range left {
+			addOnce(&names, "%s", d.describe(h.Paths))
+		}
+		switch slices.Sort(names); {
+		case len(left) == 0:
+		case c.isOldCopy(h, s.Name):
+			c.warn("service %q has moved, so its old copy on %s is removed; its data stays there: %s", s.Name, h.Name, list(names))
+		case stays:
+			c.refuse("service %q would leave its data on %s: %s; keep it on that host, or to leave the data there, run: %s",
+				s.Name, h.Name, list(names), c.Command("up", "--leave-data", s.Name))
+		default:
+			c.refuse("service %q would leave its data on %s: %s; keep it on that host, or stop it, copy the data and start it:\n%s",
+				s.Name, h.Name, list(names), c.moveAdvice(h, s, left))
 		}
 	}
 }
 
-func (p *Plan) has(h *Facts, service string) bool {
-	return slices.Contains(h.Services(p.project.Name), service)
+// isOldCopy reports whether a single-host service has been started afresh on its new host while another host was away.
+func (c *planner) isOldCopy(h *Facts, service string) bool {
+	homes := c.homes(service)
+	if c.Replicated(service) || !c.has(h, service) || !c.has(homes[0], service) {
+		return false
+	}
+	old, current := c.containersOf(h, service)[0], c.containersOf(homes[0], service)[0]
+	return old.Labels[LabelService] == "" && current.Labels[LabelService] == "" && old.Created < current.Created
 }
 
-// mountedData describes what a service's containers on a host write to. That includes the anonymous volumes of their image,
+// moveAdvice returns the commands that move a service with its data. A copy of a running service's data would miss the later writes.
+func (c *planner) moveAdvice(from *Facts, s types.ServiceConfig, data []datum) string {
+	var commands, remarks, paths, writers []string
+	for _, container := range from.Containers {
+		name := container.Service(c.project.Name)
+		shares := slices.ContainsFunc(container.Mounts, func(m Mount) bool {
+			return m.RW && slices.ContainsFunc(data, func(d datum) bool { return d == datum{volume: m.Name} || d == datum{path: m.Source} })
+		})
+		if _, known := c.services[name]; known && container.Running() && (shares || name == s.Name) {
+			addOnce(&writers, "%s", name)
+		}
+	}
+	if len(writers) > 0 {
+		commands = append(commands, c.Command(append([]string{"stop"}, writers...)...))
+	}
+	for _, to := range c.homes(s.Name) {
+		paths = nil
+		for _, d := range data {
+			if to.volume(d.volume) != nil || (d.path != "" && to.Paths[d.path] == Directory) {
+				addOnce(&remarks, "%s already has %s; unless it is empty, first rename or remove it there", to.Name, d.describe(to.Paths))
+			}
+			switch volume := from.volume(d.volume); {
+			case d.path != "":
+				addOnce(&paths, "%s", d.path)
+			case volume != nil && bindDevice(volume.Options) != "":
+				addOnce(&paths, "%s", bindDevice(volume.Options))
+			case volume != nil && volume.Driver == "local":
+				addOnce(&commands, "%s", volumeCopyCommand(from, to, volume))
+			default:
+				addOnce(&remarks, "no command can copy %s; use the service's own backup", d.describe(from.Paths))
+			}
+		}
+		if len(paths) > 0 {
+			commands, c.advised = append(commands, c.copyCommand(from, to, paths)), append(c.advised, paths...)
+		}
+	}
+	commands = append(commands, c.Command("up", "--leave-data", s.Name))
+	return strings.Join(append(remarks, Numbered(commands), "the copy needs root on both hosts"), "\n")
+}
+
+// volumeCopyCommand returns a command that creates a volume on another host, and copies its files. It needs no image.
+func volumeCopyCommand(from, to *Facts, v *Volume) string {
+	create := []string{"docker", "volume", "create"}
+	for _, key := range sorted(v.Labels) {
+		create = append(create, "--label", key+"="+v.Labels[key])
+	}
+	target := `"$(docker volume inspect --format {{.Mountpoint}} "$(` + line(append(create, v.Name)...) + `)")"`
+	return on(from, line("tar", "--numeric-owner", "-cf", "-", "-C", v.Mountpoint, ".")) + " | " + on(to, "tar --numeric-owner -xpf - -C "+target)
+}
+
+// mountedData returns what a service's containers on a host write to. That includes the anonymous volumes of their image,
 // unless the service only loses a replica.
-func (c *checker) mountedData(h *Facts, s types.ServiceConfig, stays bool) (out []string) {
-	for _, container := range h.Containers {
+func (c *planner) mountedData(h *Facts, s types.ServiceConfig, stays bool) (out []datum) {
+	for _, container := range c.containersOf(h, s.Name) {
 		for _, m := range container.Mounts {
 			i := slices.IndexFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool {
 				return filepath.Clean(v.Target) == m.Destination && v.Source != ""
 			})
+			isNamed := i >= 0 || (h.volume(m.Name) != nil && h.volume(m.Name).Labels[LabelProject] != "")
 			switch {
-			case container.Service(c.project.Name) != s.Name || !m.RW || (i >= 0 && !c.isOnHost(s.Volumes[i])):
-			case m.Type == types.VolumeTypeVolume && i >= 0:
-				out = append(out, "volume "+m.Name)
+			case !m.RW || (i >= 0 && !s.Volumes[i].ReadOnly && !c.isOnHost(s.Volumes[i])):
+			case m.Type == types.VolumeTypeVolume && isNamed:
+				out = append(out, datum{volume: m.Name})
 			case m.Type == types.VolumeTypeVolume && !stays:
-				out = append(out, fmt.Sprintf("the volume at %q", m.Destination))
-			case m.Type == types.VolumeTypeBind && !isSystemPath(m.Source) && h.Paths[m.Source] != File:
-				out = append(out, fmt.Sprintf("directory %q", m.Source))
+				out = append(out, datum{target: m.Destination})
+			case m.Type == types.VolumeTypeBind && !isSystemPath(m.Source):
+				out = append(out, datum{path: m.Source})
 			}
 		}
 	}
 	return out
 }
 
-// restingData describes the data on a host that a service without containers has probably used, as after down.
-func (c *checker) restingData(h *Facts, s types.ServiceConfig) (out []string) {
+// restingData returns the data on a host that a service without containers has probably used, as after down.
+func (c *planner) restingData(h *Facts, s types.ServiceConfig) (out []datum) {
 	for _, v := range s.Volumes {
+		d := c.datumOf(v)
 		exists := func(h *Facts) bool {
-			return h.Paths[v.Source] == Directory || slices.Contains(h.Volumes, Volume{c.project.Volumes[v.Source].Name})
+			return c.hasVolume(h, v) || h.Paths[d.path] == Directory || h.Paths[d.path] == File
 		}
 		if v.Source == "" || !c.isOnHost(v) || !exists(h) {
 			continue
 		}
-		atHome := slices.ContainsFunc(c.Hosts, func(home *Facts) bool { return c.Runs(home.Name, s.Name) && exists(home) })
-		// Another service of that host explains the data. So does being the original, here, of a directory that was copied.
+		// A directory here is the project's original: checkPaths has it copied if it is missing elsewhere. A host that has the
+		// same files has another checkout.
+		isOriginal := d.path != "" && h.Here && !slices.ContainsFunc(c.homes(s.Name), func(home *Facts) bool { return home.Paths == nil })
+		isCheckout := d.path != "" && h.Files != nil && c.Files != nil && mounted.Same(c.Files, h.Files, d.path)
+		// Another service of that host explains the data.
 		explained := slices.Contains(c.hostsOf(mounts(v)), h.Name)
 		inUse := explained && len(h.Services(c.project.Name)) > 0
-		original := v.Type == types.VolumeTypeBind && h.SSH == nil
-		if !inUse && (!atHome || (!explained && !original)) {
-			out = append(out, c.describe(v))
+		if !isOriginal && !isCheckout && !inUse && !(explained && slices.ContainsFunc(c.homes(s.Name), exists)) {
+			out = append(out, d)
 		}
 	}
 	return out

@@ -3,6 +3,7 @@ package placement
 import (
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -21,41 +22,57 @@ func isDockerSocket(v types.ServiceVolumeConfig) bool {
 	return v.Type == types.VolumeTypeBind && path.Base(v.Source) == "docker.sock"
 }
 
-// readsCluster reports whether a line gives a service the option.
-func (f *hostsFile) readsCluster(service string) bool {
-	return slices.ContainsFunc(f.serviceOptions, func(o lineOption) bool { return o.key == service })
-}
-
 // checkServiceOptions returns an error for each line that would have no effect.
 func (p *Plan) checkServiceOptions() (problems []error) {
 	for _, o := range p.serviceOptions {
 		if err := p.CheckNames(o.key); err != nil {
 			problems = append(problems, lineError(o.line, "%v", err))
-		} else if !slices.ContainsFunc(p.services[o.key].Volumes, isDockerSocket) {
+		} else if o.option == optDockerAPI && !slices.ContainsFunc(p.services[o.key].Volumes, isDockerSocket) {
 			problems = append(problems, lineError(o.line, "service %q mounts no docker.sock to replace; if it asks a socket proxy, name that service", o.key))
 		}
 	}
 	return problems
 }
 
-// withDockerAPI replaces Docker's socket. The mount is read-only, or the container could change the socket's mode for all.
-func withDockerAPI(volumes []types.ServiceVolumeConfig) (out []types.ServiceVolumeConfig) {
+// dockerAPIMounts returns the mounts that replace Docker's socket. Compose merges mounts by their targets, so the others stay as the
+// user wrote them. They are read-only, or the container could change the socket's mode for all.
+func dockerAPIMounts(volumes []types.ServiceVolumeConfig) (out []types.ServiceVolumeConfig) {
 	for _, v := range volumes {
 		if isDockerSocket(v) {
-			v = types.ServiceVolumeConfig{Type: v.Type, Source: dockerAPISocket, Target: v.Target, ReadOnly: true}
+			out = append(out, types.ServiceVolumeConfig{Type: v.Type, Source: dockerAPISocket, Target: v.Target, ReadOnly: true})
 		}
-		v.Extensions = nil
-		out = append(out, v)
 	}
 	return out
 }
 
+// warnOfDockerSocket says that Docker's socket shows only one host: always if a proxy will miss containers, otherwise at the first start.
+func (c *planner) warnOfDockerSocket(s types.ServiceConfig) {
+	if !slices.ContainsFunc(s.Volumes, isDockerSocket) || c.asksOf(s.Name, optDockerAPI) {
+		return
+	}
+	isElsewhere := func(name string) bool {
+		return slices.ContainsFunc(c.where[name], func(host string) bool { return !c.Runs(host, s.Name) || c.Replicated(s.Name) })
+	}
+	isProxy := strings.Contains(s.Image, "proxy") || strings.Contains(s.Image, "traefik") || strings.Contains(s.Image, "caddy") || len(s.Ports) > 0
+	others := slices.DeleteFunc(sorted(c.project.Services), func(name string) bool { return name == s.Name || !isElsewhere(name) })
+	labelled := slices.DeleteFunc(slices.Clone(others), func(name string) bool {
+		return !slices.ContainsFunc(sorted(c.services[name].Labels), func(key string) bool { return strings.HasPrefix(key, "traefik.") || strings.HasPrefix(key, "caddy") })
+	})
+	isNew := len(c.bridges) > 0 || !slices.ContainsFunc(c.homes(s.Name), func(h *Facts) bool { return c.has(h, s.Name) })
+	switch {
+	case len(labelled) > 0 && (isProxy || isNew):
+		c.warn("service %q mounts docker.sock, so it does not see the labels of %s on other hosts; if it is the proxy, add to %s: service %[1]s: dockerapi", s.Name, list(labelled), FileName)
+	case len(others) > 0 && isNew:
+		c.warn("service %q mounts docker.sock, and sees only the containers of its own host; if it only reads, add to %s: service %[1]s: dockerapi", s.Name, FileName)
+	}
+}
+
 // checkDockerAPI needs the socket where a service mounts it. Another host may keep its containers' labels to itself.
-func (c *checker) checkDockerAPI(h *Facts, services []string) {
+func (c *planner) checkDockerAPI(h *Facts, services []string) {
 	const cure = "set dockerapi = true in the table [dnet] of its configuration file, and restart dnet"
 	for _, name := range services {
 		switch mounts := c.Runs(h.Name, name); {
-		case !c.readsCluster(name) || h.DockerAPI == dockerAPISocket:
+		case !c.asksOf(name, optDockerAPI) || h.DockerAPI == dockerAPISocket:
 		case h.Version == "":
 			c.warn("%s is not reached over SSH, so its setting dockerapi is not checked", h.Name)
 		case mounts && h.DockerAPI != "":

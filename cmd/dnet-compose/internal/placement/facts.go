@@ -3,18 +3,35 @@ package placement
 import (
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/httpapi"
 )
 
 // LabelProject is the label in which Compose names the project of a container or network.
 const LabelProject = "com.docker.compose.project"
 
+// Survey is the state of the hosts before a command.
+type Survey struct {
+	Cluster Cluster
+	// Hosts are those that have answered, and Silent has the errors of the other lines that were asked.
+	Hosts  []*Facts
+	Silent map[string]error
+	// Here describes Plan.Paths on the host of the command. Files has the project's side of all hosts' queries, or is nil.
+	Here  map[string]PathKind
+	Files *mounted.Report
+	Now   time.Time
+}
+
 // Cluster is what the daemon of this host knows.
 type Cluster struct {
-	Version   string
 	Hosts     []httpapi.Host
 	Endpoints []httpapi.Endpoint
+	Networks  []httpapi.Network
+	// Policies has the ingress and the egress policies.
+	Policies []httpapi.Policy
 }
 
 // Facts is what a host has reported.
@@ -22,19 +39,59 @@ type Facts struct {
 	// Name is its name in compose.hosts. Unlisted is true for a host of the cluster that has no line there.
 	Name     string
 	Unlisted bool
+	// Here is true for the host of the command.
+	Here bool
 	// SSH holds the arguments with which ssh reaches it, if it does.
 	SSH []string
 	// ID and Version are those of its dnet. Version is empty on a host without a shell.
-	ID, Version   string
-	DockerVersion string
+	ID, Version                 string
+	DockerVersion, Architecture string
 	// DockerAPI is the socket of its read-only Docker API, or empty.
 	DockerAPI string
 	// Containers, Networks and Volumes are all that its Docker has.
 	Containers []Container
 	Networks   []Network
 	Volumes    []Volume
+	// Images has those of Plan.Images that exist, by name.
+	Images map[string]*Image
 	// Paths describes those of Plan.Paths. It is nil on a host without a shell.
-	Paths map[string]PathKind
+	Paths  map[string]PathKind
+	Routes []Route
+	// Files answers Plan.FileQuery. It is nil for the host of the command, and for one that cannot receive files.
+	Files *mounted.Report
+}
+
+// Route is a subnet that a host reaches.
+type Route = agent.Route
+
+// listed returns the hosts that have a line and have answered.
+func (s Survey) listed() []*Facts {
+	return slices.DeleteFunc(slices.Clone(s.Hosts), func(h *Facts) bool { return h.Unlisted })
+}
+
+// host returns the facts of a line, or nil.
+func (s Survey) host(name string) *Facts {
+	if i := slices.IndexFunc(s.Hosts, func(h *Facts) bool { return h.Name == name && !h.Unlisted }); i >= 0 {
+		return s.Hosts[i]
+	}
+	return nil
+}
+
+// here returns the facts of the command's host, or nil if its Docker has not answered.
+func (s Survey) here() *Facts {
+	if i := slices.IndexFunc(s.Hosts, func(h *Facts) bool { return h.Here }); i >= 0 {
+		return s.Hosts[i]
+	}
+	return nil
+}
+
+// homes returns the hosts of a service that have answered.
+func (c *planner) homes(service string) []*Facts {
+	return slices.DeleteFunc(c.listed(), func(h *Facts) bool { return !c.Runs(h.Name, service) })
+}
+
+func (p *Plan) containersOf(h *Facts, service string) []Container {
+	return slices.DeleteFunc(slices.Clone(h.Containers), func(c Container) bool { return c.Service(p.project.Name) != service })
 }
 
 // PathKind says what is at a path. It is empty if that is unknown.
@@ -48,14 +105,33 @@ const (
 )
 
 // Volume is an entry of Docker's list of volumes.
-type Volume struct{ Name string }
+type Volume struct {
+	Name, Driver, Mountpoint string
+	Options, Labels          map[string]string
+}
+
+func (h *Facts) volume(name string) *Volume {
+	if i := slices.IndexFunc(h.Volumes, func(v Volume) bool { return v.Name == name }); i >= 0 {
+		return &h.Volumes[i]
+	}
+	return nil
+}
 
 // Network is an entry of Docker's list of networks.
 type Network struct {
 	ID, Name, Driver     string
 	Internal, EnableIPv6 bool
 	Options, Labels      map[string]string
+	IPAM                 IPAM
 }
+
+// IPAM holds the subnets of a network.
+type IPAM struct{ Config []Pool }
+
+// Pool is one subnet of a network.
+type Pool struct{ Subnet string }
+
+func (n Network) is(other Network) bool { return n.Name == other.Name }
 
 // overlay returns dnet's name for the network, or "" if it does not span hosts.
 func (n Network) overlay() string {
@@ -75,7 +151,11 @@ func (n Network) Creates() string {
 
 // Container is an entry of Docker's list of containers.
 type Container struct {
-	ID, State       string
+	ID, ImageID   string
+	State, Status string
+	// Created is in seconds since 1970.
+	Created         int64
+	Ports           []Port
 	Names           []string
 	Labels          map[string]string
 	Mounts          []Mount
@@ -83,7 +163,13 @@ type Container struct {
 }
 
 // Addresses are those of a container on one network.
-type Addresses struct{ IPAddress, GlobalIPv6Address string }
+type Addresses struct{ EndpointID, IPAddress, GlobalIPv6Address string }
+
+// Port is a port that Docker publishes for a container.
+type Port struct {
+	IP, Type   string
+	PublicPort int
+}
 
 // Mount is a container's volume or bind mount.
 type Mount struct {
@@ -106,6 +192,9 @@ func (c Container) Service(project string) string {
 	}
 	return c.Labels["com.docker.compose.service"]
 }
+
+// Hash returns the checksum of the settings with which Compose has created the container.
+func (c Container) Hash() string { return c.Labels[labelHash] }
 
 // Running reports whether the container has a process, or is about to get another.
 func (c Container) Running() bool {

@@ -7,8 +7,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
@@ -22,7 +24,6 @@ const optLocal = "local"
 var (
 	// hostName matches an SSH destination or a Docker context. No part of it can be taken for a flag, or means anything to a shell.
 	hostName = regexp.MustCompile(`^(\w[\w.-]*@)?\w[\w.+-]*$`)
-	ipv6Host = regexp.MustCompile(`^[[:xdigit:]:.]+$`)
 	// optionLine matches "KIND NAME: OPTION...". No service's name has a colon.
 	optionLine = regexp.MustCompile(`^\s*(\S+)\s+([^\s:]+)\s*:(.*)$`)
 )
@@ -58,9 +59,9 @@ func parseHosts(text string) (out hostsFile, err error) {
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		if match := optionLine.FindStringSubmatch(line); match != nil {
-			err = out.addOptions(match[1], match[2], strings.Fields(match[3]), i+1)
+			err = out.addOptions(match[1], match[2], splitWords(match[3]), i+1)
 		} else if words := strings.Fields(line); len(words) > 0 {
-			err = out.addHost(words, i+1)
+			err = out.addHost(append([]string{strings.TrimSuffix(words[0], ",")}, splitWords(strings.Join(words[1:], " "))...), i+1)
 		}
 		if err != nil {
 			return out, lineError(i+1, "%v", err)
@@ -72,13 +73,17 @@ func parseHosts(text string) (out hostsFile, err error) {
 	return out, nil
 }
 
+func splitWords(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
 func (f *hostsFile) addOptions(kind, key string, words []string, line int) error {
 	if (kind != "network" && kind != "service") || len(words) == 0 {
 		return errors.New(`unknown kind of line; want "HOST SERVICE...", "HOST=ADDRESS SERVICE...", "network NAME: OPTION" or "service NAME: OPTION"`)
 	}
 	known, into := []string{cnm.OptOneInterface, optLocal}, &f.options
 	if kind == "service" {
-		known, into = []string{optDockerAPI}, &f.serviceOptions
+		known, into = []string{optDockerAPI, optStartFirst}, &f.serviceOptions
 	}
 	for _, word := range words {
 		if !slices.Contains(known, word) {
@@ -92,6 +97,12 @@ func (f *hostsFile) addOptions(kind, key string, words []string, line int) error
 func (f *hostsFile) addHost(words []string, line int) error {
 	if slices.Contains(words, cnm.OptOneInterface) {
 		return errors.New("one_interface is a network's option; give it a line such as: network default: one_interface")
+	}
+	if len(words) > 1 && words[1] == ":" {
+		words = slices.Delete(words, 1, 2)
+	}
+	if word, has := strings.CutSuffix(words[0], ":"); has && !strings.HasSuffix(word, ":") { // an IPv6 address may end with two
+		words[0] = word
 	}
 	h, err := parseHost(words[0])
 	if err != nil {
@@ -108,11 +119,11 @@ func (f *hostsFile) addHost(words []string, line int) error {
 // parseHost parses HOST, ADDRESS, HOST=ADDRESS or HOST=CONTEXT.
 func parseHost(word string) (Host, error) {
 	name, target, named := strings.Cut(word, "=")
-	h := Host{Name: name}
-	if !named {
-		target = word
+	if !named || strings.Contains(name, "://") {
+		name, target, named = word, word, false
 	}
-	switch {
+	h := Host{Name: name}
+	switch login, err := sshlogin.Parse(target); {
 	case strings.Contains(target, "://"):
 		address, err := ParseAddress(target)
 		if err != nil {
@@ -122,15 +133,36 @@ func parseHost(word string) (Host, error) {
 		if !named {
 			h.Name = address.Hostname()
 		}
-	case named && (!hostName.MatchString(target) || strings.Contains(target, "@")):
-		return h, fmt.Errorf("%q is neither a Docker context nor an address; write one such as ssh://root@192.0.2.2", target)
-	case named:
+	case !named && err != nil:
+		return h, fmt.Errorf("%q is not a host's name: %w; write HOST, USER@HOST, USER@HOST:PORT or HOST=ADDRESS", withoutPassword(word), err)
+	case !named:
+	case hostName.MatchString(target) && login.User == "":
 		h.Context = target
+	case err != nil:
+		return h, fmt.Errorf("%q is neither a Docker context nor an address; write one such as ssh://root@192.0.2.2", withoutPassword(target))
+	default:
+		h.Address = "ssh://" + target
+		if strings.Contains(login.Host, ":") && !strings.Contains(target, "[") {
+			h.Address = strings.Replace(h.Address, login.Host, "["+login.Host+"]", 1)
+		}
 	}
-	if !hostName.MatchString(h.Name) {
-		return h, fmt.Errorf("%q is not a host's name, which begins with a letter or digit; write HOST, USER@HOST or HOST=ADDRESS", word)
+	if _, err := sshlogin.Parse(h.Name); err != nil {
+		return h, fmt.Errorf("%q is not a host's name, which begins with a letter or digit; write HOST, USER@HOST or HOST=ADDRESS", withoutPassword(word))
 	}
 	return h, nil
+}
+
+// withoutPassword hides all between the colon after a user's name and the last "@", also in an address that cannot be parsed.
+func withoutPassword(text string) string {
+	start := 0
+	if i := strings.Index(text, "://"); i >= 0 {
+		start = i + len("://")
+	}
+	colon, at := strings.Index(text[start:], ":"), strings.LastIndex(text, "@")
+	if colon < 0 || start+colon > at {
+		return text
+	}
+	return text[:start+colon] + ":xxxxx" + text[at:]
 }
 
 // ParseAddress parses the address of a Docker daemon. Its user and host are safe as arguments of ssh.
@@ -140,12 +172,47 @@ func ParseAddress(text string) (*url.URL, error) {
 	case err != nil || u.RawQuery != "":
 	case u.Scheme == "unix" && u.Host == "" && u.Path != "":
 		return u, nil
-	case u.User != nil && !hostName.MatchString(u.User.String()):
-		text = u.Redacted()
-	case (u.Scheme == "ssh" || u.Scheme == "tcp") && (hostName.MatchString(u.Hostname()) || ipv6Host.MatchString(u.Hostname())):
-		return u, nil
+	case u.Scheme == "ssh" || u.Scheme == "tcp":
+		if _, err := LoginOf(u); err == nil {
+			return u, nil
+		}
 	}
-	return nil, fmt.Errorf("address %q is invalid; want ssh://[USER@]HOST[:PORT], tcp://HOST:PORT or unix:///PATH", text)
+	return nil, fmt.Errorf("address %q is invalid; want ssh://[USER@]HOST[:PORT], tcp://HOST:PORT or unix:///PATH", withoutPassword(text))
+}
+
+// LoginOf returns the user, host and port of an address.
+func LoginOf(u *url.URL) (sshlogin.Target, error) {
+	if u.User == nil {
+		return sshlogin.Parse(u.Host)
+	}
+	return sshlogin.Parse(u.User.String() + "@" + u.Host)
+}
+
+// login returns where ssh would reach the host. For a context, that is only a guess.
+func (h Host) login() sshlogin.Target {
+	out, _ := sshlogin.Parse(h.Name) // parseHost has checked it
+	if u, err := ParseAddress(h.Address); err == nil && u.Scheme != "unix" {
+		out, _ = LoginOf(u) // ParseAddress has checked it
+	}
+	return out
+}
+
+// machine returns the host's name or address without a user and a port.
+func (h Host) machine() string { return h.login().Host }
+
+// destination returns the argument with which dnet cluster add reaches the host of a line.
+func (f *hostsFile) destination(name string) string {
+	for _, h := range f.Hosts {
+		if h.Name == name && !strings.HasPrefix(h.Address, "tcp://") {
+			return h.login().String()
+		}
+	}
+	return name
+}
+
+// asksOf reports whether a line gives a service an option.
+func (f *hostsFile) asksOf(service, option string) bool {
+	return slices.ContainsFunc(f.serviceOptions, func(o lineOption) bool { return o.key == service && o.option == option })
 }
 
 // asks reports whether a line gives a network an option.

@@ -3,6 +3,7 @@ package placement
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -21,6 +22,7 @@ const (
 	driverOverlay = "overlay"
 	optNetwork    = "network"
 	optDriver     = "driver"
+	optSubnet     = "subnet"
 )
 
 func attachment(s types.ServiceConfig, key string) *types.ServiceNetworkConfig {
@@ -145,38 +147,46 @@ func (p *Plan) pluginOptions(key string) map[string]string {
 		}
 	}
 	if len(subnets) > 0 {
-		out["subnet"] = strings.Join(subnets, ",")
+		out[optSubnet] = strings.Join(subnets, ",")
 	}
 	return out
 }
 
-// FixedNetworks returns the converted networks that have subnets in the file. They are created before Compose runs, because Docker
-// passes a plugin no address range, and hosts would take fixed addresses for other containers.
-func (p *Plan) FixedNetworks() (out []httpapi.NetworkCreate) {
-	for _, key := range sorted(p.overlays) {
-		n := p.project.Networks[key]
-		create := httpapi.NetworkCreate{
-			Name: n.Name, NetworkType: driverOverlay, DriverOpts: p.overlayOptions(key), Internal: n.Internal, EnableIPv4: n.EnableIPv4, EnableIPv6: hasIPv6(n),
-		}
-		create.DriverOpts[cnm.OptEncrypted] = "true"
+// NetworkOf returns the network that Docker's plugin would create for a key, and whether the project creates one. A network with
+// subnets must exist before Compose runs: Docker passes a plugin no address range, and hosts would take fixed addresses for other containers.
+func (p *Plan) NetworkOf(key string) (create httpapi.NetworkCreate, own bool) {
+	n := p.project.Networks[key]
+	create = httpapi.NetworkCreate{
+		Name: p.overlays[key], NetworkType: driverOverlay, DriverOpts: map[string]string{cnm.OptEncrypted: "true"},
+		Internal: n.Internal, EnableIPv4: n.EnableIPv4, EnableIPv6: hasIPv6(n),
+	}
+	var configs []httpapi.IPAMConfig
+	if p.converts(key) {
+		maps.Copy(create.DriverOpts, p.overlayOptions(key))
 		for _, pool := range n.Ipam.Config {
 			config := httpapi.IPAMConfig{PreferredPool: pool.Subnet, SubPool: cmp.Or(pool.IPRange, p.freeRange(key, pool.Subnet)), AuxAddresses: pool.AuxiliaryAddresses}
 			if p.asks(key, cnm.OptOneInterface) {
 				config.Gateway = cmp.Or(pool.Gateway, firstAddress(cmp.Or(pool.IPRange, pool.Subnet)))
 			}
-			switch {
-			case !usable(n, pool.Subnet):
-			case isIPv6(pool.Subnet):
-				create.IPv6Conf = append(create.IPv6Conf, config)
-			default:
-				create.IPv4Conf = append(create.IPv4Conf, config)
+			if usable(n, pool.Subnet) {
+				configs = append(configs, config)
 			}
 		}
-		if p.converts(key) && len(create.IPv4Conf)+len(create.IPv6Conf) > 0 {
-			out = append(out, create)
+	} else { // the file names dnet's driver itself
+		maps.Copy(create.DriverOpts, n.DriverOpts)
+		maps.DeleteFunc(create.DriverOpts, func(name, _ string) bool { return name == optNetwork || name == optDriver || name == optSubnet })
+		for subnet := range strings.FieldsSeq(strings.ReplaceAll(n.DriverOpts[optSubnet], ",", " ")) {
+			configs, create.EnableIPv6 = append(configs, httpapi.IPAMConfig{PreferredPool: subnet}), create.EnableIPv6 || isIPv6(subnet)
 		}
 	}
-	return out
+	for _, config := range configs {
+		if isIPv6(config.PreferredPool) {
+			create.IPv6Conf = append(create.IPv6Conf, config)
+		} else {
+			create.IPv4Conf = append(create.IPv4Conf, config)
+		}
+	}
+	return create, p.converts(key) || (create.Name != "" && n.DriverOpts[optDriver] != "")
 }
 
 // firstAddress returns the gateway that Docker would choose in a range.

@@ -56,8 +56,9 @@ func (p *Plan) WithRestarted(services []string) []string {
 }
 
 // Order returns the steps that start some services. Hosts go in the file's order, unless depends_on needs another.
-// A host has several steps only if hosts depend on each other.
-func (p *Plan) Order(services []string) (steps []Step, _ error) {
+// A host has several steps only if hosts depend on each other. after lists, by service, further services that must have had their
+// steps on all hosts.
+func (p *Plan) Order(services []string, after map[string][]string) (steps []Step, _ error) {
 	pending := map[string][]string{}
 	for _, h := range p.Hosts {
 		if share := p.Share(h.Name, services); len(share) > 0 {
@@ -67,7 +68,7 @@ func (p *Plan) Order(services []string) (steps []Step, _ error) {
 	for len(pending) > 0 {
 		var next Step
 		for _, h := range p.Hosts {
-			ready := p.startable(h.Name, pending)
+			ready := p.startable(h.Name, pending, after)
 			if len(ready) > 0 && len(ready) == len(pending[h.Name]) {
 				next = Step{h.Name, ready}
 				break
@@ -89,17 +90,21 @@ func (p *Plan) Order(services []string) (steps []Step, _ error) {
 }
 
 // startable returns a host's pending services that wait for no other host. A dependency with a replica on the host needs only that.
-func (p *Plan) startable(host string, pending map[string][]string) (out []string) {
+func (p *Plan) startable(host string, pending, after map[string][]string) (out []string) {
+	isPending := func(name string) bool {
+		return slices.ContainsFunc(p.where[name], func(other string) bool { return slices.Contains(pending[other], name) })
+	}
 	blocks := func(name string) bool {
 		if p.Runs(host, name) {
 			return slices.Contains(pending[host], name) && !slices.Contains(out, name)
 		}
-		return slices.ContainsFunc(p.where[name], func(other string) bool { return slices.Contains(pending[other], name) })
+		return isPending(name)
 	}
 	for before := -1; before < len(out); {
 		before = len(out)
 		for _, name := range pending[host] {
-			if !slices.Contains(out, name) && !slices.ContainsFunc(sorted(p.services[name].DependsOn), blocks) {
+			waits := slices.ContainsFunc(sorted(p.services[name].DependsOn), blocks) || slices.ContainsFunc(after[name], isPending)
+			if !slices.Contains(out, name) && !waits {
 				out = append(out, name)
 			}
 		}
@@ -107,11 +112,11 @@ func (p *Plan) startable(host string, pending map[string][]string) (out []string
 	return out
 }
 
-// Split divides steps, so that each has only named services or none of them.
-func Split(steps []Step, named []string) (out []Step) {
+// Split divides steps, so that all services of each have the same key.
+func Split(steps []Step, key func(service string) string) (out []Step) {
 	for _, step := range steps {
 		for i, name := range step.Services {
-			if i == 0 || slices.Contains(named, name) != slices.Contains(named, step.Services[i-1]) {
+			if i == 0 || key(name) != key(step.Services[i-1]) {
 				out = append(out, Step{Host: step.Host})
 			}
 			out[len(out)-1].Services = append(out[len(out)-1].Services, name)
@@ -122,7 +127,7 @@ func Split(steps []Step, named []string) (out []Step) {
 
 // Backwards returns all hosts, in the order in which they stop.
 func (p *Plan) Backwards() (out []string) {
-	steps, _ := p.Order(p.All()) // with a cycle, the file's order will do
+	steps, _ := p.Order(p.All(), nil) // with a cycle, the file's order will do
 	for _, step := range slices.Backward(steps) {
 		if !slices.Contains(out, step.Host) {
 			out = append(out, step.Host)
@@ -136,19 +141,10 @@ func (p *Plan) Backwards() (out []string) {
 	return out
 }
 
-// Builders returns the services outside a step that build an image which it uses.
-func (p *Plan) Builders(step Step) (out []string) {
-	for _, name := range sorted(p.project.Services) {
-		image := p.services[name].Image
-		if image == "" {
-			image = p.project.Name + "-" + name
-		}
-		uses := func(user string) bool { return p.services[user].Build == nil && p.services[user].Image == image }
-		if p.services[name].Build != nil && !slices.Contains(step.Services, name) && slices.ContainsFunc(step.Services, uses) {
-			out = append(out, name)
-		}
-	}
-	return out
+// DependsOn reports whether a service needs another, directly or not.
+func (p *Plan) DependsOn(service, other string) bool {
+	needed, _ := p.Select([]string{service}, true) // the command has selected the service
+	return service != other && slices.Contains(needed, other)
 }
 
 // isJob reports whether another service waits for this one to exit.

@@ -11,12 +11,17 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/docker/libnetwork/httpapi"
 )
 
 const (
-	labelService = "dnet.service"
+	// LabelService is the container label that names the dnet service of which it is a backend.
+	LabelService = "dnet.service"
+	// labelLocal keeps a service's ports to the hosts of its backends.
+	labelLocal = LabelService + ".publish-local"
 	// LabelPublish is the container label that lists a service's published ports.
-	LabelPublish = labelService + ".publish"
+	LabelPublish = LabelService + ".publish"
 	// maxPorts is how many ports or ranges the daemon lets a service publish.
 	maxPorts = 64
 	// maxHolder is the longest value of the endpoint option "holder".
@@ -42,9 +47,15 @@ func (r replaced[T]) MarshalYAML() (any, error) {
 	return &node, err
 }
 
+// added is a value that Compose merges with the project's.
+type added[T any] struct{ value T }
+
+// MarshalYAML implements yaml.Marshaler.
+func (a added[T]) MarshalYAML() (any, error) { return a.value, nil }
+
 // override is a Compose file. It has no field for an environment, a command or the user's labels, so it holds no secret.
 type override struct {
-	Name     string                     `yaml:"name"`
+	Name     string                     `yaml:"name,omitempty"`
 	Services map[string]serviceOverride `yaml:"services"`
 	Networks map[string]networkOverride `yaml:"networks,omitempty"`
 }
@@ -56,17 +67,17 @@ type networkOverride struct {
 }
 
 type serviceOverride struct {
-	Scale       *int                                   `yaml:"scale,omitempty"`
-	Deploy      map[string]int                         `yaml:"deploy,omitempty"`
-	PullPolicy  string                                 `yaml:"pull_policy,omitempty"`
-	NetworkMode string                                 `yaml:"network_mode,omitempty"`
-	Pid         reset                                  `yaml:"pid,omitempty"`
-	Ipc         reset                                  `yaml:"ipc,omitempty"`
-	VolumesFrom reset                                  `yaml:"volumes_from,omitempty"`
-	Volumes     *replaced[[]types.ServiceVolumeConfig] `yaml:"volumes,omitempty"`
-	Labels      map[string]string                      `yaml:"labels,omitempty"`
-	Ports       *replaced[[]types.ServicePortConfig]   `yaml:"ports,omitempty"`
-	Networks    map[string]attachmentOverride          `yaml:"networks,omitempty"`
+	Scale       *int                                 `yaml:"scale,omitempty"`
+	Deploy      map[string]int                       `yaml:"deploy,omitempty"`
+	PullPolicy  string                               `yaml:"pull_policy,omitempty"`
+	NetworkMode string                               `yaml:"network_mode,omitempty"`
+	Pid         reset                                `yaml:"pid,omitempty"`
+	Ipc         reset                                `yaml:"ipc,omitempty"`
+	VolumesFrom reset                                `yaml:"volumes_from,omitempty"`
+	Volumes     yaml.Marshaler                       `yaml:"volumes,omitempty"`
+	Labels      map[string]string                    `yaml:"labels,omitempty"`
+	Ports       *replaced[[]types.ServicePortConfig] `yaml:"ports,omitempty"`
+	Networks    map[string]attachmentOverride        `yaml:"networks,omitempty"`
 }
 
 type attachmentOverride struct {
@@ -78,7 +89,19 @@ type attachmentOverride struct {
 
 // Override returns the Compose file that turns the project into a host's share of it. A host without a line gets no containers.
 func (p *Plan) Override(host string) ([]byte, error) {
-	out := override{Name: p.project.Name, Services: map[string]serviceOverride{}, Networks: map[string]networkOverride{}}
+	return p.override(p.project.Name, p.Share(host, p.All()))
+}
+
+// WholeOverride is Override for a host that would run all services.
+func (p *Plan) WholeOverride() ([]byte, error) { return p.override(p.project.Name, p.All()) }
+
+// NamelessOverride is Override for a file that Compose finds by itself, and that must not choose the project's name for it.
+func (p *Plan) NamelessOverride(host string) ([]byte, error) {
+	return p.override("", p.Share(host, p.All()))
+}
+
+func (p *Plan) override(name string, share []string) ([]byte, error) {
+	out := override{Name: name, Services: map[string]serviceOverride{}, Networks: map[string]networkOverride{}}
 	for key := range p.project.Networks {
 		if p.converts(key) {
 			n := networkOverride{Driver: driverPlugin}
@@ -87,8 +110,8 @@ func (p *Plan) Override(host string) ([]byte, error) {
 		}
 	}
 	for name, s := range p.services {
-		if p.Runs(host, name) {
-			out.Services[name] = p.present(host, s)
+		if slices.Contains(share, name) {
+			out.Services[name] = p.present(s)
 		} else {
 			out.Services[name] = absent(s)
 		}
@@ -118,43 +141,25 @@ func absent(s types.ServiceConfig) serviceOverride {
 	return out
 }
 
-func (p *Plan) present(host string, s types.ServiceConfig) serviceOverride {
+func (p *Plan) present(s types.ServiceConfig) serviceOverride {
 	out := serviceOverride{Labels: map[string]string{}, Networks: map[string]attachmentOverride{}}
 	for key := range s.Networks {
 		if p.overlays[key] != "" {
 			out.Networks[key] = p.attach(s, key)
 		}
 	}
-	if p.readsCluster(s.Name) {
-		s.Volumes = withDockerAPI(s.Volumes)
-		out.Volumes = &replaced[[]types.ServiceVolumeConfig]{s.Volumes}
-	}
-	if host != p.Hosts[0].Name && slices.ContainsFunc(s.Volumes, createsPath) {
-		out.Volumes = &replaced[[]types.ServiceVolumeConfig]{strictBinds(s.Volumes)}
+	if p.asksOf(s.Name, optDockerAPI) {
+		out.Volumes = &added[[]types.ServiceVolumeConfig]{dockerAPIMounts(s.Volumes)}
 	}
 	name, publishes := p.balancer(s)
-	if name != s.Labels[labelService] {
-		out.Labels[labelService] = name
+	if name != s.Labels[LabelService] {
+		out.Labels[LabelService] = name
 	}
 	if published, kept := splitPorts(s.Ports); publishes && len(published) > 0 {
 		out.Labels[LabelPublish], out.Ports = strings.Join(published, ","), &replaced[[]types.ServicePortConfig]{kept}
-	}
-	return out
-}
-
-func createsPath(v types.ServiceVolumeConfig) bool {
-	return v.Type == types.VolumeTypeBind && v.Bind != nil && bool(v.Bind.CreateHostPath)
-}
-
-// strictBinds keeps Docker from mounting an empty directory in the place of a file that nobody has copied to the host.
-func strictBinds(volumes []types.ServiceVolumeConfig) (out []types.ServiceVolumeConfig) {
-	for _, v := range volumes {
-		if createsPath(v) {
-			v.Bind = new(*v.Bind)
-			v.Bind.CreateHostPath = false
+		if !p.Replicated(s.Name) {
+			out.Labels[labelLocal] = "true"
 		}
-		v.Extensions = nil
-		out = append(out, v)
 	}
 	return out
 }
@@ -183,9 +188,9 @@ func (p *Plan) attach(s types.ServiceConfig, key string) attachmentOverride {
 
 // balancer returns the label dnet.service of a service's containers, or "", and whether that service takes over their ports.
 func (p *Plan) balancer(s types.ServiceConfig) (name string, publishes bool) {
-	name = s.Labels[labelService]
+	name = s.Labels[LabelService]
 	keys := slices.DeleteFunc(sorted(s.Networks), func(key string) bool { return p.overlays[key] == "" })
-	if !p.Replicated(s.Name) || len(keys) == 0 {
+	if (!p.Replicated(s.Name) && !p.startsFirst(s)) || len(keys) == 0 {
 		return name, false
 	}
 	var own string
@@ -215,6 +220,16 @@ func (p *Plan) Declares(service, name, network string) bool {
 	s := p.services[service]
 	label, _ := p.balancer(s)
 	return (label == name || label == name+"."+network) && slices.ContainsFunc(sorted(s.Networks), func(key string) bool { return p.overlays[key] == network })
+}
+
+// Conflicts returns the warnings about the published ports of the dnet services that the project declares.
+func (p *Plan) Conflicts(services []httpapi.BalancedService) (out []string) {
+	for _, s := range services {
+		if len(s.Warnings) > 0 && slices.ContainsFunc(p.All(), func(name string) bool { return p.Declares(name, s.Name, s.Network) }) {
+			out = append(out, s.Warnings...)
+		}
+	}
+	return out
 }
 
 // splitPorts returns the ports that every host can publish, in the label's syntax, and those that stay with each container.

@@ -46,15 +46,14 @@ volumes: {data: , cache: }`
 	front, back := second.Networks["front"], second.Networks["back"]
 	prints(t, "front", fmt.Sprint(front.Driver, front.DriverOpts, front.Labels), "dnetmap[driver:overlay multicast:true network:app_front one_interface:true] map[key:hunter2]")
 	prints(t, "back", fmt.Sprintf("%t %s %s %v", back.Internal, back.DriverOpts["subnet"], back.Ipam.Driver, back.Ipam.Config), "true 10.1.0.0/24,fd00::/64 null []")
-	fixed := p.FixedNetworks()
-	prints(t, "the ranges", fmt.Sprint(len(fixed), fixed[0].IPv4Conf, fixed[0].IPv6Conf, fixed[0].DriverOpts),
-		"1 [{10.1.0.0/24 10.1.0.128/25  map[]}] [{fd00::/64 fd00::1:0/112  map[]}] map[encrypted:true multicast:true]")
+	fixed, own := p.NetworkOf("back")
+	prints(t, "the ranges", fmt.Sprint(own, fixed.IPv4Conf, fixed.IPv6Conf, fixed.DriverOpts),
+		"true [{10.1.0.0/24 10.1.0.128/25  map[]}] [{fd00::/64 fd00::1:0/112  map[]}] map[encrypted:true multicast:true]")
 
 	web := second.Services["web"]
 	prints(t, "web's labels", web.Labels, "map[auth:hunter2 dnet.service:web dnet.service.publish:8080:80/tcp,[::]:8080:80/tcp,127.0.0.1:90-92:190-192/udp]")
 	prints(t, "web's own ports", fmt.Sprintf("%d %d %s", len(web.Ports), web.Ports[0].Target, web.Ports[1].Published), "2 81 7000-7010")
-	prints(t, "web's volumes", fmt.Sprint(web.Volumes, web.Volumes[0].Bind.CreateHostPath), "[/srv/app/a $b:/conf:ro,z cache:/cache:rw] false")
-	prints(t, "create_host_path on the first host", first.Services["web"].Volumes[0].Bind.CreateHostPath, "true")
+	prints(t, "web's volumes", fmt.Sprint(web.Volumes, web.Volumes[0].Bind.CreateHostPath), "[/srv/app/a $b:/conf:ro,z cache:/cache:rw] true")
 
 	db := first.Services["db"]
 	in := db.Networks["back"]
@@ -101,11 +100,14 @@ func TestOverrideReplacesDockersSocket(t *testing.T) {
 services:
   proxy: {image: x, volumes: ["/run/docker.sock:/tmp/docker.sock", "./conf:/conf"]}
   admin: {image: x, volumes: ["/var/run/docker.sock:/var/run/docker.sock"]}`
-	p := place(t, load(t, file), "h1 proxy admin;h2 proxy admin;service proxy: dockerapi")
+	p := place(t, load(t, file), "h1 proxy admin;h2 proxy admin;service proxy: dockerapi;service admin: start-first")
+	if text, _ := p.Override("h2"); strings.Contains(string(text), "/conf") {
+		t.Errorf("the override repeats a mount, which some releases of Compose would read differently:\n%s", text)
+	}
 	for _, host := range []string{"h1", "h2"} {
 		services := merged(t, file, p, host).Services
 		mounts := services["proxy"].Volumes
-		prints(t, "proxy on "+host, fmt.Sprint(mounts, createsPath(mounts[0])), "[/run/libnetwork/docker-api/docker.sock:/tmp/docker.sock:ro /srv/app/conf:/conf:rw] false")
+		prints(t, "proxy on "+host, fmt.Sprint(mounts, mounts[0].Bind), "[/run/libnetwork/docker-api/docker.sock:/tmp/docker.sock:ro /srv/app/conf:/conf:rw] <nil>")
 		prints(t, "admin on "+host, services["admin"].Volumes[0].Source, "/var/run/docker.sock")
 	}
 }

@@ -1,5 +1,5 @@
-// Package placement computes what dnet compose does with a project and its compose.hosts: each host's override, the order of the
-// hosts, and the reasons not to start. It reads no file and asks no host.
+// Package placement computes what dnet compose does with a project and its compose.hosts: each host's override, the reasons not
+// to start, and the list of actions. It reads no file and asks no host.
 package placement
 
 import (
@@ -25,6 +25,10 @@ type Plan struct {
 	where map[string][]string
 	// overlays maps the keys of the networks that span the hosts to dnet's names for them.
 	overlays map[string]string
+
+	// ComposeFiles are the project's Compose files. Separator joins the parts of a built image's name, and is "-" if empty.
+	ComposeFiles []string
+	Separator    string
 }
 
 func invalid(format string, args ...any) error {

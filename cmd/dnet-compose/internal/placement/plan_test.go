@@ -46,6 +46,30 @@ func TestHostLines(t *testing.T) {
 	prints(t, "the file", file, "{[{h1   [web db] 3} {me@h2   [] 4} {h3 ssh://me@h3:22  [web] 5} {far ssh://[2001:db8::1]  [] 6} {c  prod [] 7}] [{default one_interface 8}] []}")
 }
 
+func TestHostSpellings(t *testing.T) {
+	for text, want := range map[string]string{
+		"host1: web, db":                 "host1 [web db]",
+		"host1 : web,db,":                "host1 [web db]",
+		"host1, web":                     "host1 [web]",
+		"root@host2:2222 web":            "-p 2222 root@host2 [web]",
+		"root@host2:2222: web":           "-p 2222 root@host2 [web]",
+		"2001:db8::2 web":                "2001:db8::2 [web]",
+		"2001:db8::2: web":               "2001:db8::2 [web]",
+		"2001:db8:: web":                 "2001:db8:: [web]",
+		"me@[2001:db8::2]:22":            "-p 22 me@2001:db8::2 []",
+		"ssh://root@[2001:db8::2] web":   "root@2001:db8::2 [web]",
+		"far=root@2001:db8::2 web":       "root@2001:db8::2 [web]",
+		"far=ssh://root@192.0.2.2:2: db": "-p 2 root@192.0.2.2 [db]",
+	} {
+		file, err := parseHosts(text)
+		if err != nil {
+			t.Errorf("%s: %v", text, err)
+			continue
+		}
+		prints(t, text, fmt.Sprint(strings.Join(file.Hosts[0].login().Words(), " "), " ", file.Hosts[0].services), want)
+	}
+}
+
 func TestRefusedPlacements(t *testing.T) {
 	project := load(t, `
 services:
@@ -60,7 +84,10 @@ networks: {back: {internal: true}}`)
 		"-v web":                          `:1: "-v" is not a host's name`,
 		"me@-v":                           "is not a host's name",
 		"h$x":                             "is not a host's name",
-		"h1: web":                         "is not a host's name",
+		"u:hunter2@h web":                 `"u:xxxxx@h" is not a host's name`,
+		"h:99999":                         "a port is a number",
+		"ssh://u:a/b@h":                   `"ssh://u:xxxxx@h" is invalid`,
+		"ssh://u:hunter2@h?x":             `"ssh://u:xxxxx@h?x" is invalid`,
 		"h=ssh://-v":                      "is invalid",
 		"h=ssh://-v@h":                    "is invalid",
 		"h=ssh://me:hunter2@h":            `"ssh://me:xxxxx@h" is invalid`,
@@ -134,13 +161,14 @@ services:
 		p := place(t, project, test.hosts)
 		services, err := p.Select(strings.Fields(test.names), true)
 		prints(t, "the error", err, "<nil>")
-		steps, err := p.Order(services)
+		steps, err := p.Order(services, nil)
 		prints(t, test.hosts, fmt.Sprint(steps, err), test.want+" <nil>")
 	}
 	p := place(t, project, "a web;b web;c db migrate;d")
 	prints(t, "the way down", p.Backwards(), "[b a c d]")
-	prints(t, "c's builders", p.Builders(Step{"c", []string{"db", "migrate"}}), "[web]")
+	steps, _ := place(t, project, "a db;b tool;c tool").Order([]string{"db", "tool"}, map[string][]string{"db": {"web"}})
+	prints(t, "the steps beside a holder that does not start", steps, "[{a [db]} {b [tool]} {c [tool]}]")
 	prints(t, "a restart", p.WithRestarted([]string{"migrate"}), "[migrate web]")
-	prints(t, "a split step", Split([]Step{{"a", []string{"db", "migrate", "web"}}}, []string{"web"}), "[{a [db migrate]} {a [web]}]")
+	prints(t, "a split step", Split([]Step{{"a", []string{"db", "migrate", "web"}}}, func(name string) string { return fmt.Sprint(name == "web") }), "[{a [db migrate]} {a [web]}]")
 	prints(t, "the starter's hosts", len(place(t, project, Starter(project, []string{"a", "b", "c db\nd"})).Hosts), "2")
 }

@@ -5,15 +5,17 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/libnetwork/httpapi"
 )
 
 // State is a container's state, as in docker inspect.
 type State struct {
-	Status, StartedAt string
-	ExitCode          int
-	Health            struct{ Status string }
+	Status    string
+	StartedAt time.Time
+	ExitCode  int
+	Health    struct{ Status string }
 }
 
 // Progress says how far a started container has come.
@@ -27,6 +29,8 @@ const (
 	Working
 	// Stalled is a container that restarts, or is not a ready backend. Nothing but a time limit may end that.
 	Stalled
+	// Deaf is a backend without a health check that should listen on a port, and does not yet.
+	Deaf
 	// Running is a container without a health check, which may yet exit at once.
 	Running
 	// Done is a healthy container, or a job that has succeeded.
@@ -52,8 +56,8 @@ func (p *Plan) Progress(c Container, state State, services []httpapi.BalancedSer
 	case state.Health.Status == "starting":
 		return Working, "has not passed its health check"
 	}
-	if problem := p.backendProblem(c, services); problem != "" {
-		return Stalled, problem
+	if progress, problem := p.backendProblem(c, services); problem != "" {
+		return progress, problem
 	}
 	if state.Health.Status == "healthy" {
 		return Done, "is healthy"
@@ -62,8 +66,8 @@ func (p *Plan) Progress(c Container, state State, services []httpapi.BalancedSer
 }
 
 // backendProblem says why a container gets no connections from the service of its label, or returns "".
-func (p *Plan) backendProblem(c Container, services []httpapi.BalancedService) string {
-	label, spans, found := c.Labels[labelService], false, false
+func (p *Plan) backendProblem(c Container, services []httpapi.BalancedService) (Progress, string) {
+	label, spans, found := c.Labels[LabelService], false, false
 	for key, network := range p.overlays {
 		own, attached := c.NetworkSettings.Networks[p.project.Networks[key].Name]
 		spans = spans || attached
@@ -73,14 +77,19 @@ func (p *Plan) backendProblem(c Container, services []httpapi.BalancedService) s
 			if i < 0 || s.Network != network || (!strings.EqualFold(label, s.Name) && !strings.EqualFold(label, s.Name+"."+network)) {
 				continue
 			}
-			if m := s.Members[i]; m.State != httpapi.MemberReady {
-				return strings.TrimSuffix(fmt.Sprintf("is a %s backend of %s.%s: %s", m.State, s.Name, network, m.Reason), ": ")
+			// A worker never listens. A server shows by its file, or by other backends that do listen.
+			m, service := s.Members[i], p.services[c.Service(p.project.Name)]
+			if m.NotListening && (m.State != httpapi.MemberReady || len(service.Ports)+len(service.Expose) > 0) {
+				return Deaf, "does not listen on any port"
+			}
+			if m.State != httpapi.MemberReady {
+				return Stalled, strings.TrimSuffix(fmt.Sprintf("is a %s backend of %s.%s: %s", m.State, s.Name, network, m.Reason), ": ")
 			}
 			found = true
 		}
 	}
 	if label != "" && spans && !found {
-		return "is no backend of service " + label + " (dnet doctor on its host says why)"
+		return Stalled, "is no backend of service " + label + " (dnet doctor on its host says why)"
 	}
-	return ""
+	return Done, ""
 }

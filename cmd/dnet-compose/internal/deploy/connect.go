@@ -1,0 +1,234 @@
+package deploy
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// The scripts that run on other hosts.
+const (
+	agentScript = "exec dnet compose agent"
+	// describeScript prints the kind of each path in its input. Below a directory that the user may not search, that is unknown.
+	describeScript = `while IFS= read -r p; do if [ -d "$p" ]; then echo directory; elif [ -e "$p" ]; then echo file; else ` +
+		`until [ -e "$p" ]; do p=$(dirname -- "$p"); done; if [ -x "$p" ]; then echo missing; else echo unknown; fi; fi; done`
+	// unlistedScript keeps a stopped Docker from being started through its socket unit.
+	unlistedScript = "grep -qsx dockerd /proc/[0-9]*/comm || exit; "
+	// loggedIn is the line that precedes Docker's answers.
+	loggedIn = "dnet compose has logged in"
+)
+
+const (
+	// The exit codes of a shell that lacks a program, and of ssh for its own errors.
+	exitNotFound, exitSSH = 127, 255
+	// maxLogins bounds the logins in progress at a host without an agent. sshd begins to refuse at ten.
+	maxLogins = 4
+	// exitTime is how long a program gets to exit after its input has ended.
+	exitTime = 2 * time.Second
+)
+
+// dialer opens a connection.
+type dialer func(context.Context) (net.Conn, error)
+
+// transport returns an HTTP transport that keeps its connections, since each may cost a login.
+func (d dialer) transport(h *host) *http.Transport {
+	out := &http.Transport{
+		MaxIdleConnsPerHost: 64, DisableCompression: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return d(ctx) },
+	}
+	h.onClose(out.CloseIdleConnections)
+	return out
+}
+
+func (system) connect(ctx context.Context, h *host, line placement.Host) (err error) {
+	address, flag := line.Address, "--host="+line.Address
+	switch {
+	case line.Context != "":
+		flag = "--context=" + line.Context
+		if address, err = output(exec.CommandContext(ctx, "docker", "context", "inspect", "--format={{.Endpoints.docker.Host}}", line.Context)); err != nil {
+			return err
+		}
+	case address == "" && sshlogin.IsHere(line.Name) && (!h.Unlisted || h.Here):
+		address, h.Here = "unix://"+agent.DockerSocket(), true
+	case address == "":
+		login, err := sshlogin.Parse(line.Name)
+		if err != nil {
+			return err
+		}
+		return h.logIn(ctx, login, "")
+	}
+	u, err := placement.ParseAddress(address)
+	if err != nil {
+		return err
+	}
+	switch u.Scheme {
+	case "ssh":
+		login, _ := placement.LoginOf(u) // ParseAddress has checked it
+		return h.logIn(ctx, login, strings.TrimSuffix(u.Path, "/"))
+	case "unix":
+		h.socket = u.Path
+		h.link.docker = dialer(func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", u.Path) }).transport(h)
+	default: // Docker's client knows the certificates
+		h.link.docker = dialer(func(context.Context) (net.Conn, error) {
+			p, err := start(exec.Command("docker", flag, "system", "dial-stdio"))
+			if err != nil {
+				return nil, err
+			}
+			return p.stream(p), nil
+		}).transport(h)
+	}
+	return nil
+}
+
+// logIn starts the host's agent. socket is the path of Docker's socket there, or empty.
+func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) error {
+	h.SSH = login.Words()
+	if h.Unlisted { // nobody has said that it may ask for a password, or use the user's keys
+		h.logInForEach(login, socket, unlistedScript, "-a", "-o", "BatchMode=yes")
+		return nil
+	}
+	p, err := start(login.Command(context.Background(), agentScript))
+	if err != nil {
+		return err
+	}
+	conn := p.stream(p.stdout)
+	remote, err := agent.Connect(ctx, conn)
+	if err != nil {
+		_ = conn.Close() // it cannot fail
+		switch code := p.cmd.ProcessState.ExitCode(); {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case code == exitSSH || code < 0:
+			return fmt.Errorf("%w; check that this logs in without a password: %s", explain(err, p.stderr.String()), "ssh "+strings.Join(h.SSH, " "))
+		case code == exitNotFound:
+			h.link.describe = func(context.Context, []string) error {
+				return errors.New("dnet is not installed there; to install it and add the host, run: " + shellcmd.New("dnet cluster add", login.String()).Flag("--package", "PACKAGE").String())
+			}
+		default:
+			h.link.describe = func(ctx context.Context, paths []string) error { return h.describe(ctx, login, paths) }
+		}
+		h.logInForEach(login, socket, "")
+		return nil
+	}
+	h.onClose(func() { _ = conn.Close() })
+	h.link.agent = remote
+	h.link.docker = dialer(func(ctx context.Context) (net.Conn, error) { return remote.DialDocker(ctx, socket) }).transport(h)
+	h.link.daemon, err = client.New("", client.WithTransport(func(http.RoundTripper) http.RoundTripper { return dialer(remote.DialDaemon).transport(h) }))
+	return err
+}
+
+// logInForEach reaches Docker on a host without an agent as Docker's client does, with a login for each connection.
+func (h *host) logInForEach(login sshlogin.Target, socket, prefix string, options ...string) {
+	script := prefix + "echo " + loggedIn + "; exec docker system dial-stdio"
+	if socket != "" {
+		script = prefix + "echo " + loggedIn + "; exec docker --host " + shellcmd.Word("unix://"+socket) + " system dial-stdio"
+	}
+	turns := make(chan struct{}, maxLogins)
+	h.link.docker = dialer(func(ctx context.Context) (net.Conn, error) {
+		turns <- struct{}{}
+		defer func() { <-turns }()
+		p, err := start(login.Command(context.Background(), script, options...))
+		if err != nil {
+			return nil, err
+		}
+		input := bufio.NewReader(p)
+		conn := p.stream(input)
+		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+		for line := []byte(nil); !bytes.HasSuffix(line, []byte(loggedIn+"\n")); {
+			if line, err = input.ReadSlice('\n'); err != nil {
+				return nil, errors.Join(err, conn.Close())
+			}
+		}
+		return conn, nil
+	}).transport(h)
+}
+
+// describe asks the shell of a host whose dnet has no agent about paths, and about that dnet.
+func (h *host) describe(ctx context.Context, login sshlogin.Target, paths []string) error {
+	if i := slices.IndexFunc(paths, func(path string) bool { return strings.ContainsAny(path, "\n\x00") }); i >= 0 {
+		return fmt.Errorf("path %q has a line break or a NUL; rename it", paths[i])
+	}
+	cmd := login.Command(ctx, describeScript+"; dnet info --format json")
+	cmd.Stdin = strings.NewReader(strings.Join(paths, "\n") + "\n")
+	out, err := output(cmd)
+	if err != nil {
+		return err
+	}
+	h.Paths = make(map[string]placement.PathKind)
+	for _, path := range paths {
+		var kind string
+		if kind, out, _ = strings.Cut(out, "\n"); kind != "unknown" {
+			h.Paths[path] = placement.PathKind(kind)
+		}
+	}
+	var info httpapi.Info
+	if err := json.Unmarshal([]byte(out), &info); err != nil {
+		return fmt.Errorf("unexpected output of its shell: %w", err)
+	}
+	h.setInfo(info)
+	return nil
+}
+
+// process is a program whose standard streams are a connection.
+type process struct {
+	cmd    *exec.Cmd
+	stdin  io.WriteCloser
+	stdout io.Reader
+	// stderr may be read once wait has returned.
+	stderr   strings.Builder
+	wait     func() error
+	answered bool
+}
+
+// start starts a program that ignores Ctrl-C, because the command still needs its connections to clean up.
+func start(cmd *exec.Cmd) (p *process, err error) {
+	if cmd.Err != nil {
+		return nil, cmd.Err
+	}
+	p = &process{cmd: exec.Command("sh", slices.Concat([]string{"-c", `trap "" INT; exec "$@"`, "sh"}, cmd.Args)...)}
+	p.cmd.Stderr, p.cmd.WaitDelay = &p.stderr, 100*time.Millisecond // the master of a shared SSH connection keeps the pipe
+	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
+		return nil, err
+	}
+	if p.stdout, err = p.cmd.StdoutPipe(); err != nil {
+		return nil, err
+	}
+	p.wait = sync.OnceValue(func() error {
+		defer time.AfterFunc(exitTime, func() { _ = p.cmd.Process.Kill() }).Stop()
+		return p.cmd.Wait()
+	})
+	return p, p.cmd.Start()
+}
+
+func (p *process) stream(input io.Reader) net.Conn {
+	return agent.NewStream(input, p.stdin, func() { _ = p.wait() })
+}
+
+// Read returns the program's output. If it exits without having answered as Docker, the error says why.
+func (p *process) Read(text []byte) (int, error) {
+	n, err := p.stdout.Read(text)
+	p.answered = p.answered || bytes.Contains(text[:n], []byte("HTTP/"))
+	if err != nil && !p.answered {
+		_ = p.wait() // its message says more than its status
+		err = explain(err, p.stderr.String())
+	}
+	return n, err
+}

@@ -1,0 +1,268 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/test/deploy/story"
+)
+
+// fakeCompose is one run of Docker Compose. Like the real one, it stops and removes containers through the host's gate.
+type fakeCompose struct {
+	site     *fakeSite
+	way      *host
+	host     *fakeHost
+	flags    []string
+	override struct {
+		Services map[string]struct {
+			Scale  *int
+			Labels map[string]string
+		}
+	}
+}
+
+func (s *fakeSite) docker(ctx context.Context, h *host, call dockerCall) error {
+	if h == nil && !slices.Contains(call.args, "version") {
+		return nil
+	}
+	if h == nil {
+		_, err := fmt.Fprintln(call.stdout, "2.40.3")
+		return err
+	}
+	c := fakeCompose{site: s, way: h, host: s.hostOf(h)}
+	switch call.args[0] {
+	case "logs":
+		return nil
+	case "pull":
+		digest := call.args[len(call.args)-1]
+		name, _, _ := strings.Cut(digest, "@")
+		return c.pull(ctx, name, digest)
+	}
+	end := slices.Index(call.args, "--")
+	at := slices.IndexFunc(call.args[1:], func(word string) bool { return word[0] != '-' }) + 1
+	verb, services := call.args[at], call.args[end+1:]
+	c.flags = call.args[1:end]
+	text, err := os.ReadFile(h.override)
+	if err := cmp.Or(err, yaml.Unmarshal(text, &c.override)); err != nil || c.has("--dry-run=true") {
+		return err
+	}
+	if call.stdin != nil {
+		c.flags = append(c.flags, "-y") // it may be "yes |"
+	}
+	if verb == "down" || (verb == "up" && c.has("--remove-orphans=true")) {
+		if err := c.removeOrphans(ctx, verb == "down"); err != nil {
+			return err
+		}
+	}
+	for _, name := range services {
+		if err := c.do(ctx, verb, s.project.AllServices()[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *fakeCompose) has(flags ...string) bool {
+	return slices.ContainsFunc(flags, func(flag string) bool { return slices.Contains(c.flags, flag) })
+}
+
+func (c *fakeCompose) containers(selects func(*fakeContainer) bool) []*fakeContainer {
+	c.site.mu.Lock()
+	defer c.site.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(c.host.containers), func(one *fakeContainer) bool { return !selects(one) })
+}
+
+func (c *fakeCompose) of(s types.ServiceConfig) []*fakeContainer {
+	return c.containers(func(one *fakeContainer) bool { return one.service() == s.Name })
+}
+
+func (c *fakeCompose) call(ctx context.Context, one *fakeContainer, verbs ...string) error {
+	for _, verb := range verbs {
+		method, path := http.MethodPost, containerPath(one.ID)+"/"+verb
+		if verb == "rm" {
+			method, path = http.MethodDelete, containerPath(one.ID)
+		}
+		if err := c.way.do(ctx, method, path, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *fakeCompose) removeOrphans(ctx context.Context, everything bool) error {
+	for _, one := range c.containers(func(one *fakeContainer) bool { return everything || c.site.project.Services[one.service()].Name == "" }) {
+		if err := c.call(ctx, one, "stop", "rm"); err != nil {
+			return err
+		}
+	}
+	return c.site.step(ctx, everything, func() error {
+		if everything {
+			c.host.networks = nil
+		}
+		return nil
+	})
+}
+
+func (c *fakeCompose) pull(ctx context.Context, name, as string) error {
+	return c.site.step(ctx, true, func() error {
+		if c.site.registry[name] == "" {
+			return errors.New("no such image")
+		}
+		image := newImage(c.site.registry[name], c.host.architecture, c.site.published)
+		image.RepoDigests = []string{name + "@" + c.site.registry[name]}
+		c.host.images[as] = image
+		c.site.note("%s pulls %s", c.host.name, as)
+		return nil
+	})
+}
+
+func (c *fakeCompose) do(ctx context.Context, verb string, s types.ServiceConfig) (err error) {
+	image := cmp.Or(s.Image, story.Name+"-"+s.Name)
+	switch verb {
+	case "pull":
+		err = c.pull(ctx, image, image)
+		if c.has("--ignore-pull-failures") {
+			return nil
+		}
+		return err
+	case "build":
+		return c.site.step(ctx, true, func() error {
+			c.host.images[image] = newImage(fmt.Sprint("built", c.site.next()), c.host.architecture, time.Now())
+			c.site.note("%s builds %s", c.host.name, image)
+			return nil
+		})
+	case "up":
+		err = c.converge(ctx, s, image)
+	}
+	for _, one := range c.of(s) {
+		switch {
+		case err != nil:
+		case verb == "up" || verb == "start":
+			err = c.site.step(ctx, one.started.IsZero(), func() error {
+				if one.started.IsZero() {
+					c.site.note("%s starts %s", c.host.name, s.Name)
+				}
+				c.host.start(one)
+				return nil
+			})
+		default:
+			err = c.call(ctx, one, verb)
+		}
+	}
+	return err
+}
+
+// converge creates, recreates and removes containers in the order of the real Compose.
+func (c *fakeCompose) converge(ctx context.Context, s types.ServiceConfig, name string) error {
+	image, own := c.host.images[name], c.override.Services[s.Name]
+	if image == nil {
+		return errors.New("no such image: " + name)
+	}
+	scale := *cmp.Or(own.Scale, new(s.GetScale()))
+	version := *cmp.Or(s.Environment["VERSION"], new(""))
+	hash := fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, name, version, own.Labels, s.Volumes, s.Ports)))
+	isOutdated := func(one *fakeContainer) bool {
+		return !c.has("--no-recreate") && (one.Hash() != hash || one.ImageID != image.ID || c.has("--force-recreate", "--force-recreate=true"))
+	}
+	existing := c.of(s)
+	slices.SortStableFunc(existing, func(a, b *fakeContainer) int { // the outdated ones are the first to go
+		return cmp.Or(strings.Compare(fmt.Sprint(isOutdated(a)), fmt.Sprint(isOutdated(b))), strings.Compare(a.Labels[labelNumber], b.Labels[labelNumber]))
+	})
+	create := func(number, temporary string) (created *fakeContainer, _ error) {
+		err := c.site.step(ctx, true, func() error {
+			created = c.create(s, temporary+story.Name+"-"+s.Name+"-"+number)
+			created.ImageID, created.image, created.version = image.ID, image.RootFS.Layers[0], version
+			c.site.everyImage[image.ID] = image
+			maps.Copy(created.Labels, own.Labels)
+			created.Labels["com.docker.compose.config-hash"], created.Labels[labelNumber] = hash, number
+			return nil
+		})
+		return created, err
+	}
+	highest := 0
+	for i, old := range existing {
+		number := old.Labels[labelNumber]
+		value, _ := strconv.Atoi(number)
+		highest = max(highest, value)
+		var err error
+		switch {
+		case i >= scale:
+			err = c.call(ctx, old, "stop", "rm")
+		case isOutdated(old):
+			var created *fakeContainer
+			if created, err = create(number, old.ID+"_"); err == nil {
+				err = c.call(ctx, old, "stop", "rm")
+			}
+			if err == nil {
+				err = c.way.rename(ctx, created.ID, story.Name+"-"+s.Name+"-"+number)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for i := len(existing); i < scale; i++ {
+		highest++
+		if _, err := create(strconv.Itoa(highest), ""); err != nil {
+			return err
+		}
+	}
+	return c.site.step(ctx, false, func() error {
+		c.recreateVolumes(s)
+		return nil
+	})
+}
+
+// recreateVolumes deletes the volumes whose definition has changed, if Compose has got a yes.
+func (c *fakeCompose) recreateVolumes(s types.ServiceConfig) {
+	for _, v := range s.Volumes {
+		want := c.site.project.Volumes[v.Source]
+		if has := c.host.volumes[want.Name]; has != nil && has.Labels["edition"] != want.Labels["edition"] && c.has("-y", "--yes=true") {
+			has.id, has.Labels["edition"] = fmt.Sprint("new", c.site.next()), want.Labels["edition"]
+		}
+	}
+}
+
+func (c *fakeCompose) create(s types.ServiceConfig, name string) *fakeContainer {
+	const network = story.Name + "_default"
+	serial := c.site.next()
+	out := &fakeContainer{hasCheck: s.HealthCheck != nil, Container: placement.Container{
+		ID: fmt.Sprint("c", serial), Names: []string{"/" + name}, State: "created", Created: time.Now().Unix(),
+		Labels: map[string]string{placement.LabelProject: story.Name, placement.LabelProject + ".working_dir": fakeDirectory, "com.docker.compose.service": s.Name},
+	}}
+	out.NetworkSettings.Networks = map[string]placement.Addresses{network: {EndpointID: out.ID, IPAddress: fmt.Sprintf("10.0.%d.%d", serial/256, serial%256)}}
+	for _, v := range s.Volumes {
+		m := placement.Mount{Type: v.Type, Source: v.Source, Destination: v.Target, RW: !v.ReadOnly}
+		want := c.site.project.Volumes[v.Source]
+		if v.Type == types.VolumeTypeVolume {
+			m.Name, m.Source = want.Name, "/var/lib/docker/volumes/"+want.Name
+			labels := map[string]string{placement.LabelProject: story.Name}
+			maps.Copy(labels, want.Labels)
+			c.host.volumes[m.Name] = cmp.Or(c.host.volumes[m.Name], &fakeVolume{Volume: placement.Volume{Name: m.Name, Driver: "local", Mountpoint: m.Source, Labels: labels}})
+		}
+		out.Mounts = append(out.Mounts, m)
+	}
+	if len(c.host.networks) == 0 {
+		c.host.networks = []placement.Network{{
+			ID: "n", Name: network, Driver: "dnet", Labels: map[string]string{placement.LabelProject: story.Name},
+			Options: map[string]string{"network": network, "driver": "overlay", "multicast": "true"},
+		}}
+		c.site.networks[network] = true
+	}
+	c.host.containers = append(c.host.containers, out)
+	return out
+}

@@ -1,0 +1,144 @@
+package deploy
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/test/deploy/story"
+)
+
+func (s *fakeSite) daemon(h *fakeHost) *client.Client {
+	serve := func(r *http.Request, body []byte) (int, any) { return s.serveDaemon(h, r, body) }
+	c, err := client.New("", client.WithTransport(func(http.RoundTripper) http.RoundTripper { return transport{s, serve} }))
+	s.must(err)
+	return c
+}
+
+// isReady reports whether a container is a backend that gets connections.
+func (s *fakeSite) isReady(c *fakeContainer) bool {
+	state, _ := c.state()
+	isWell := state.Health.Status == "healthy" || (!c.hasCheck && c.listens())
+	return state.Status == "running" && isWell && c.Labels[placement.LabelService] != "" && !time.Now().Before(c.markEnd)
+}
+
+func (s *fakeSite) hasOtherReady(c *fakeContainer) bool {
+	return slices.ContainsFunc(s.hosts, func(h *fakeHost) bool {
+		return !h.off && slices.ContainsFunc(h.containers, func(other *fakeContainer) bool {
+			return other != c && other.Labels[placement.LabelService] == c.Labels[placement.LabelService] && s.isReady(other)
+		})
+	})
+}
+
+func (s *fakeSite) balanced() []httpapi.BalancedService {
+	byName := map[string]httpapi.BalancedService{}
+	for _, h := range s.hosts {
+		for _, c := range h.containers {
+			name := c.Labels[placement.LabelService]
+			if name == "" || c.started.IsZero() || h.off {
+				continue
+			}
+			member := httpapi.ServiceMember{NotListening: !c.hasCheck && !c.listens(), Membership: httpapi.Membership{State: httpapi.MemberReady}}
+			member.Addresses = []netip.Addr{netip.MustParseAddr(c.NetworkSettings.Networks[story.Name+"_default"].IPAddress)}
+			if !s.isReady(c) && (!member.NotListening || s.hasOtherReady(c)) {
+				member.State = "failing"
+			}
+			service := byName[name]
+			service.Name, service.Network, service.Members = name, story.Name+"_default", append(service.Members, member)
+			byName[name] = service
+		}
+	}
+	return slices.Collect(maps.Values(byName))
+}
+
+func (s *fakeSite) members(self *fakeHost) (hosts []httpapi.Host, endpoints []httpapi.Endpoint) {
+	for _, h := range s.hosts {
+		hosts = append(hosts, httpapi.Host{ID: h.name, Name: h.name, Self: h == self, Format: cnm.OwnFormat, Release: "0.7.0", Worker: h.worker})
+		for _, c := range h.containers {
+			if h != self && !c.started.IsZero() {
+				endpoints = append(endpoints, httpapi.Endpoint{EndpointSummary: httpapi.EndpointSummary{Network: story.Name + "_default"}, Host: h.name, HostID: h.name, ContainerName: c.Name()})
+			}
+		}
+	}
+	return hosts, endpoints
+}
+
+// serveDaemon answers a request to a host's dnet.
+func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (status int, reply any) {
+	path := r.URL.Path
+	switch r.Method + " " + path {
+	case "GET /info":
+		return 200, httpapi.Info{ControllerID: h.name, Version: "0.7.0"}
+	case "GET /hosts":
+		hosts, _ := s.members(h)
+		return 200, hosts
+	case "GET /services":
+		_, endpoints := s.members(h)
+		return 200, endpoints
+	case "GET /networks":
+		var networks []httpapi.Network
+		for name := range s.networks {
+			networks = append(networks, httpapi.Network{Name: name})
+		}
+		return 200, networks
+	case "POST /networks":
+		var create httpapi.NetworkCreate
+		s.must(json.Unmarshal(body, &create))
+		s.networks[create.Name] = true
+		return 201, "id"
+	case "GET /policies":
+		return 200, slices.Collect(maps.Values(s.policies))
+	case "GET /egress-policies":
+		return 200, []httpapi.Policy{}
+	case "GET /balanced-services":
+		return 200, s.balanced()
+	case "POST /cluster/wait":
+		return 200, httpapi.ClusterWaited{}
+	case "POST /apply":
+		var declaration httpapi.Apply
+		s.must(json.Unmarshal(body, &declaration))
+		if r.URL.Query().Get("dry-run") == "" {
+			s.apply(declaration)
+		}
+		return 200, httpapi.ApplyReport{}
+	}
+	c := h.container(strings.TrimSuffix(strings.TrimPrefix(path, "/endpoints/"), "/stopping"))
+	if c == nil {
+		s.must(fmt.Errorf("unexpected request %s %s", r.Method, r.URL))
+		return 404, nil
+	}
+	if r.Method == http.MethodDelete {
+		c.marked, c.markEnd = time.Time{}, time.Time{}
+		return 200, nil
+	}
+	var mark httpapi.MemberStopping
+	s.must(json.Unmarshal(body, &mark))
+	c.marked, c.markEnd = time.Now(), time.Now().Add(time.Duration(mark.Seconds)*time.Second)
+	return 200, httpapi.StoppingReport{Replaced: s.hasOtherReady(c), Unconfirmed: slices.Clone(s.unconfirmed), Until: c.markEnd}
+}
+
+func (s *fakeSite) apply(declaration httpapi.Apply) {
+	if !declaration.Add {
+		maps.DeleteFunc(s.policies, func(_ string, p httpapi.Policy) bool { return p.Labels[httpapi.LabelOwner] == declaration.Owner })
+	}
+	for network, n := range declaration.Networks {
+		for name, policy := range n.Policies {
+			policy.Labels[httpapi.LabelOwner] = declaration.Owner
+			s.policies[name] = httpapi.Policy{Name: name, Network: network, PolicyRule: httpapi.PolicyRule(policy)}
+		}
+	}
+	var sources []string
+	for _, p := range s.policies {
+		sources = append(sources, p.From...)
+	}
+	s.note("policies allow %v", slices.Sorted(slices.Values(sources)))
+}

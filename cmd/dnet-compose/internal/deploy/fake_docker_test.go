@@ -1,0 +1,243 @@
+package deploy
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/test/deploy/story"
+)
+
+// The contents of images whose containers behave in other ways than becoming healthy after a second.
+const (
+	// crashesLate exits 3 s after each start.
+	crashesLate = "crashes late"
+	// retries exits 1 s after each of its first three starts, as a program does until its database is up.
+	retries = "retries"
+	// completes exits with 0 after a second.
+	completes = "completes"
+	// slow listens after 10 s, and deaf never does.
+	slow, deaf = "slow", "deaf"
+)
+
+// fakeHost is a host with Docker. The site's lock guards it.
+type fakeHost struct {
+	name, architecture string
+	off, worker        bool
+	// root is the directory that stands for its "/".
+	root       string
+	containers []*fakeContainer
+	networks   []placement.Network
+	volumes    map[string]*fakeVolume
+	images     map[string]*placement.Image
+	events     []story.Event
+	lockedBy   *fakeAgent
+}
+
+type fakeVolume struct {
+	placement.Volume
+	id string
+}
+
+type fakeContainer struct {
+	placement.Container
+	image           string
+	version, secret string
+	hasCheck        bool
+	// started is zero unless it is running. sick is set by tests.
+	started time.Time
+	sick    bool
+	// marked is when it was withdrawn, and markEnd when that lapses.
+	marked, markEnd time.Time
+}
+
+// state computes the container's state from the time since its start.
+func (c *fakeContainer) state() (state placement.State, restarts int) {
+	age := time.Since(c.started)
+	state = placement.State{Status: "running", StartedAt: c.started}
+	switch {
+	case c.started.IsZero():
+		return placement.State{Status: c.State}, 0
+	case c.image == completes && age > time.Second:
+		state.Status = "exited"
+	case c.image == crashesLate:
+		restarts = int(age / (3 * time.Second))
+		state.StartedAt = c.started.Add(time.Duration(restarts) * 3 * time.Second)
+	case c.image == retries:
+		restarts = min(int(age/time.Second), 3)
+		state.StartedAt = c.started.Add(time.Duration(restarts) * time.Second)
+	case !c.hasCheck:
+	case age < time.Second:
+		state.Health.Status = "starting"
+	case c.image == story.Bad || c.sick:
+		state.Health.Status = "unhealthy"
+	default:
+		state.Health.Status = "healthy"
+	}
+	return state, restarts
+}
+
+func (c *fakeContainer) listens() bool {
+	return c.image != deaf && (c.image != slow || time.Since(c.started) > 10*time.Second)
+}
+
+func (c *fakeContainer) service() string { return c.Service(story.Name) }
+
+func (h *fakeHost) container(id string) *fakeContainer {
+	if i := slices.IndexFunc(h.containers, func(c *fakeContainer) bool { return c.ID == id }); i >= 0 {
+		return h.containers[i]
+	}
+	return nil
+}
+
+func (h *fakeHost) start(c *fakeContainer) {
+	if state, _ := c.state(); state.Status == "running" {
+		return
+	}
+	c.started, c.State, c.marked, c.markEnd, c.secret = time.Now(), "running", time.Time{}, time.Time{}, ""
+	for _, m := range c.Mounts {
+		if v := h.volumes[m.Name]; v != nil && v.id == "" {
+			v.id = c.ID
+		}
+		if m.Destination == "/secret" { // a container keeps the file that it has started with
+			text, _ := os.ReadFile(filepath.Join(h.root, m.Source))
+			c.secret = string(text)
+		}
+	}
+	h.events = append(h.events, story.Event{Time: time.Now(), ID: c.ID, Service: c.service(), Start: true})
+}
+
+func (h *fakeHost) stop(c *fakeContainer) {
+	if !c.started.IsZero() {
+		c.started, c.State = time.Time{}, "exited"
+		h.events = append(h.events, story.Event{Time: time.Now(), ID: c.ID, Service: c.service()})
+	}
+}
+
+// serveDocker answers a request to Docker's API.
+func (s *fakeSite) serveDocker(h *fakeHost, r *http.Request, body []byte) (status int, reply any) {
+	kind, rest, _ := strings.Cut(r.URL.Path[1:], "/")
+	switch r.Method + " " + r.URL.Path {
+	case "GET /version":
+		return 200, map[string]string{"Version": "28.5.2", "Arch": h.architecture}
+	case "GET /networks":
+		return 200, h.networks
+	case "GET /volumes":
+		var list struct{ Volumes []placement.Volume }
+		for _, v := range h.volumes {
+			list.Volumes = append(list.Volumes, v.Volume)
+		}
+		return 200, list
+	case "GET /containers/json":
+		list := []placement.Container{}
+		for _, c := range h.containers {
+			state, _ := c.state()
+			list = append(list, c.Container)
+			list[len(list)-1].State = state.Status
+		}
+		return 200, list
+	case "GET /images/get":
+		name := strings.TrimSuffix(r.URL.Query().Get("names"), ":latest")
+		s.note("%s saves %s", h.name, name)
+		return 200, map[string]*placement.Image{name: h.images[name]}
+	case "POST /images/load":
+		var images map[string]*placement.Image
+		s.must(json.Unmarshal(body, &images))
+		for name, image := range images {
+			image.ID, image.RepoDigests = h.name+image.RootFS.Layers[0], nil // as between Docker's two stores
+			h.images[name] = image
+			s.note("%s loads %s", h.name, name)
+		}
+		return 200, struct{}{}
+	}
+	switch name := strings.TrimSuffix(rest, "/json"); {
+	case kind == "containers":
+		return s.serveContainer(h, r, rest)
+	case kind == "networks" && r.Method == http.MethodDelete:
+		h.networks = slices.DeleteFunc(h.networks, func(n placement.Network) bool { return n.ID == rest })
+		return 204, nil
+	case kind == "images" && r.Method == http.MethodPost:
+		h.images[r.URL.Query().Get("repo")] = h.images[strings.TrimSuffix(rest, "/tag")]
+		return 201, nil
+	case kind == "images" && h.images[name] != nil:
+		return 200, h.images[name]
+	case kind == "images" && slices.ContainsFunc(h.containers, func(c *fakeContainer) bool { return c.ImageID == name }):
+		return 200, s.everyImage[name]
+	}
+	return 404, nil
+}
+
+func (s *fakeSite) serveContainer(h *fakeHost, r *http.Request, path string) (status int, reply any) {
+	id, verb, _ := strings.Cut(path, "/")
+	c := h.container(id)
+	if c == nil {
+		return 404, nil
+	}
+	state, restarts := c.state()
+	switch r.Method + " " + verb {
+	case "GET json":
+		d := details{Name: c.Names[0], State: state, RestartCount: restarts}
+		d.Config.Labels, d.NetworkSettings.Networks = c.Labels, c.NetworkSettings.Networks
+		return 200, d
+	case "POST stop", "POST restart":
+		if s.hasOtherReady(c) && (s.isReady(c) || time.Since(c.marked) < pauseTime) {
+			s.cutOff = append(s.cutOff, h.name+" "+c.Name())
+		}
+		if state.Status == "running" {
+			s.note("%s stops %s", h.name, c.service())
+		}
+		h.stop(c)
+		if verb == "restart" {
+			h.start(c)
+		}
+	case "POST rename":
+		name := "/" + r.URL.Query().Get("name")
+		if slices.ContainsFunc(h.containers, func(other *fakeContainer) bool { return other.Names[0] == name }) {
+			return 409, map[string]string{"message": "the name is in use"}
+		}
+		c.Names = []string{name}
+	case "DELETE ":
+		if state.Status == "running" {
+			return 409, map[string]string{"message": "the container is running"}
+		}
+		h.containers = slices.DeleteFunc(h.containers, func(other *fakeContainer) bool { return other == c })
+	default:
+		s.must(fmt.Errorf("unexpected request %s %s", r.Method, r.URL))
+	}
+	return 204, nil
+}
+
+// transport answers HTTP requests by a function, under the site's lock.
+type transport struct {
+	site  *fakeSite
+	serve func(*http.Request, []byte) (status int, reply any)
+}
+
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	var body, text []byte
+	var status int
+	var err error
+	if r.Body != nil {
+		if body, err = io.ReadAll(r.Body); err != nil {
+			return nil, err
+		}
+	}
+	err = t.site.step(r.Context(), r.Method != http.MethodGet, func() (err error) {
+		var reply any
+		status, reply = t.serve(r, body)
+		text, err = json.Marshal(reply)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	header := http.Header{"Content-Type": {"application/json"}, "Date": {time.Now().UTC().Format(http.TimeFormat)}}
+	return &http.Response{StatusCode: status, Header: header, Body: io.NopCloser(strings.NewReader(string(text))), Request: r}, nil
+}

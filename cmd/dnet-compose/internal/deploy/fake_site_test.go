@@ -1,0 +1,383 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/internal/command"
+	"github.com/docker/libnetwork/cmd/internal/composefile"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/faketime"
+	"github.com/docker/libnetwork/test/deploy/story"
+)
+
+// fakeDirectory is the project's directory on every fake host.
+const fakeDirectory = "/srv/app"
+
+// fakeSite is three simulated hosts, in virtual time. Only their files are real. It implements programs and story.Site.
+type fakeSite struct {
+	t       *testing.T
+	scratch string
+	project *types.Project
+	lines   string
+
+	mu       sync.Mutex
+	hosts    []*fakeHost
+	networks map[string]bool
+	policies map[string]httpapi.Policy
+	// registry has the contents of the images that hosts can pull, and published their time.
+	registry  map[string]string
+	published time.Time
+	// everyImage has the images of containers, by ID.
+	everyImage map[string]*placement.Image
+	// unconfirmed names the hosts that confirm no withdrawal.
+	unconfirmed []string
+	serial      int
+	// log has what the last command has done, and cutOff the backends that it has stopped while they could get connections.
+	log, cutOff []string
+	// fault strikes at the change number faultAt of a command. changes counts them.
+	fault            story.FaultKind
+	faultAt, changes int
+	interrupt        func()
+}
+
+// withSite runs a test on a new site.
+func withSite(t *testing.T, test func(*fakeSite)) {
+	parent := "/dev/shm" // the copies of files are synced, which takes long on a disk
+	if _, err := os.Stat(parent); err != nil {
+		parent = ""
+	}
+	scratch, err := os.MkdirTemp(parent, "deploy-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(scratch) //nolint:errcheck // it is temporary
+	faketime.Test(t, func(t *testing.T) {
+		s := &fakeSite{
+			t: t, scratch: scratch, networks: map[string]bool{}, policies: map[string]httpapi.Policy{},
+			registry: map[string]string{}, published: time.Now(), everyImage: map[string]*placement.Image{},
+		}
+		for _, name := range story.Hosts() {
+			s.hosts = append(s.hosts, &fakeHost{
+				name: name, architecture: "amd64", root: filepath.Join(scratch, name), volumes: map[string]*fakeVolume{}, images: map[string]*placement.Image{},
+			})
+		}
+		test(s)
+	})
+}
+
+func (s *fakeSite) must(err error) {
+	if err != nil {
+		s.t.Helper()
+		s.t.Error(err)
+	}
+}
+
+func (s *fakeSite) next() int {
+	s.serial++
+	return s.serial
+}
+
+func (s *fakeSite) note(format string, args ...any) {
+	s.log = append(s.log, fmt.Sprintf(format, args...))
+}
+
+func (s *fakeSite) host(name string) *fakeHost {
+	if i := slices.IndexFunc(s.hosts, func(h *fakeHost) bool { return h.name == name }); i >= 0 {
+		return s.hosts[i]
+	}
+	return nil
+}
+
+func (s *fakeSite) hostOf(h *host) *fakeHost {
+	if h.Here {
+		return s.hosts[0]
+	}
+	return s.host(h.Name)
+}
+
+// step runs one request under the lock. One that changes something takes time, and may meet the fault.
+func (s *fakeSite) step(ctx context.Context, changes bool, do func() error) error {
+	if changes {
+		time.Sleep(10 * time.Millisecond)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if changes {
+		s.changes++
+	}
+	switch struck := changes && s.changes == s.faultAt; {
+	case s.fault == story.Kill && s.changes >= s.faultAt:
+		s.interrupt()
+		return errors.New("killed")
+	case s.fault == story.Interrupt && struck:
+		defer s.interrupt()
+	case s.fault == story.Fail && struck:
+		return errors.New("the request has failed")
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return do()
+}
+
+func (s *fakeSite) connect(_ context.Context, h *host, _ placement.Host) error {
+	h.Here = h.Here || h.Name == s.hosts[0].name
+	there := s.hostOf(h)
+	if there == nil || there.off {
+		return errors.New("no route to host")
+	}
+	h.link.docker = transport{s, func(r *http.Request, body []byte) (int, any) { return s.serveDocker(there, r, body) }}
+	if !h.Here {
+		remote := s.newAgent(there)
+		h.SSH, h.link.agent, h.link.daemon = []string{there.name}, remote, s.daemon(there)
+		h.onClose(remote.close)
+	}
+	return nil
+}
+
+// fakeAgent is an agent whose paths are below the root of its host.
+type fakeAgent struct {
+	site  *fakeSite
+	host  *fakeHost
+	store *mounted.Store
+}
+
+func (s *fakeSite) newAgent(h *fakeHost) *fakeAgent {
+	return &fakeAgent{s, h, &mounted.Store{State: filepath.Join(h.root, "state")}}
+}
+
+func (a *fakeAgent) close() {
+	a.site.mu.Lock()
+	defer a.site.mu.Unlock()
+	if a.host.lockedBy == a {
+		a.host.lockedBy = nil
+	}
+	a.store.Close()
+}
+
+func (a *fakeAgent) paths(paths []string) (out []string) {
+	for _, path := range paths {
+		out = append(out, a.host.root+path)
+	}
+	return out
+}
+
+func (a *fakeAgent) Lock(ctx context.Context, project string) error {
+	return a.site.step(ctx, false, func() error {
+		if a.host.lockedBy != nil && a.host.lockedBy != a {
+			return cnm.Conflict
+		}
+		a.host.lockedBy = a
+		if project == "" {
+			a.host.lockedBy = nil
+		}
+		return nil
+	})
+}
+
+func (a *fakeAgent) Survey(_ context.Context, paths []string) (agent.Facts, error) {
+	out := agent.Facts{Paths: map[string]string{}}
+	for _, path := range paths {
+		switch info, err := os.Stat(a.host.root + path); {
+		case strings.HasPrefix(path, "/run/"), err == nil && !info.IsDir():
+			out.Paths[path] = "file"
+		case err == nil:
+			out.Paths[path] = "directory"
+		default:
+			out.Paths[path] = "missing"
+		}
+	}
+	return out, nil
+}
+
+func (a *fakeAgent) Scan(_ context.Context, q mounted.Query) (mounted.Report, error) {
+	report, err := a.store.Scan(mounted.Query{
+		Directory: a.host.root + q.Directory, Copied: a.paths(q.Copied), Compared: a.paths(q.Compared), Data: a.paths(q.Data), Writable: a.paths(q.Writable),
+	})
+	report.Trees = withoutPrefix(report.Trees, a.host.root)
+	return report, err
+}
+
+func withoutPrefix[V any](m map[string]V, prefix string) map[string]V {
+	out := map[string]V{}
+	for key, value := range m {
+		out[strings.TrimPrefix(key, prefix)] = value
+	}
+	return out
+}
+
+func (a *fakeAgent) Stage(ctx context.Context, batch mounted.Batch, contents io.Reader) error {
+	return a.site.step(ctx, true, func() error {
+		a.site.note("%s stages files", a.host.name)
+		return a.store.Stage(batch, contents)
+	})
+}
+
+func (a *fakeAgent) Install(ctx context.Context, m agent.Mounts) (replaced map[string]time.Time, _ error) {
+	err := a.site.step(ctx, true, func() (err error) {
+		replaced, err = a.store.Install(ctx, a.host.root+m.Directory, a.paths(m.Roots))
+		return err
+	})
+	return withoutPrefix(replaced, a.host.root), err
+}
+
+// Write implements story.Site.
+func (s *fakeSite) Write(host, name, content string) {
+	path := filepath.Join(s.host(host).root, fakeDirectory, name)
+	s.must(os.MkdirAll(filepath.Dir(path), 0o755))
+	var err error
+	switch {
+	case name == "compose.hosts":
+		s.lines = content
+	case name == "compose.yaml":
+		details := types.ConfigDetails{WorkingDir: fakeDirectory, ConfigFiles: []types.ConfigFile{{Filename: name, Content: []byte(content)}}}
+		s.project, err = loader.LoadWithContext(s.t.Context(), details, func(o *loader.Options) {
+			o.SetProjectName(story.Name, true)
+			o.SkipValidation, o.SkipInterpolation = true, true
+		})
+	case content == "":
+		err = os.RemoveAll(path)
+	default:
+		err = errors.Join(os.RemoveAll(path), os.WriteFile(path, []byte(content), 0o644))
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func newImage(content, architecture string, created time.Time) *placement.Image {
+	image := &placement.Image{ID: "id" + content, Architecture: architecture, Created: created.Format(time.RFC3339Nano)}
+	image.RootFS.Layers = []string{content}
+	return image
+}
+
+// Image implements story.Site.
+func (s *fakeSite) Image(host, tag, content string) {
+	time.Sleep(time.Second)
+	s.host(host).images[tag] = newImage(content, s.host(host).architecture, time.Now())
+}
+
+// Power implements story.Site.
+func (s *fakeSite) Power(host string, on bool) {
+	h := s.host(host)
+	h.off = !on
+	for _, c := range h.containers {
+		if on && !c.started.IsZero() {
+			h.stop(c)
+			h.start(c)
+		}
+	}
+	time.Sleep(time.Minute)
+}
+
+// Observe implements story.Site.
+func (s *fakeSite) Observe(host string) story.Host {
+	h := s.host(host)
+	out := story.Host{Volumes: map[string]string{}, Files: map[string]string{}, Events: h.events}
+	h.events = nil
+	for _, c := range h.containers {
+		seen := story.Container{ID: c.ID, Service: c.service(), Version: c.version, Image: c.image, Secret: c.secret}
+		if !c.started.IsZero() {
+			seen.Started = c.started.String()
+		}
+		out.Containers = append(out.Containers, seen)
+	}
+	for name, v := range h.volumes {
+		out.Volumes[name] = v.id
+	}
+	directory := filepath.Join(h.root, fakeDirectory)
+	_ = filepath.WalkDir(directory, func(path string, d fs.DirEntry, err error) error { // a host need not have the directory
+		if err == nil && !d.IsDir() {
+			text, _ := os.ReadFile(path)
+			out.Files[strings.TrimPrefix(path, directory+"/")] = string(text)
+		}
+		return nil
+	})
+	return out
+}
+
+// Up implements story.Site.
+func (s *fakeSite) Up(fault story.Fault, flags ...string) (output string, ok bool) {
+	const usualChanges = 24
+	s.fault, s.faultAt = fault.Kind, 1+int(fault.After*fault.After*usualChanges)
+	output, err := s.run("up", flags...)
+	if len(s.cutOff) > 0 && fault.Kind != story.Fail {
+		s.t.Fatalf("%v have been stopped without a withdrawal and a pause:\n%s", s.cutOff, output)
+	}
+	if fault.Kind == story.Kill {
+		time.Sleep(markTime)
+	}
+	for _, h := range s.hosts {
+		for _, c := range h.containers {
+			if !c.started.IsZero() && time.Now().Before(c.markEnd) && fault.Kind != story.Fail {
+				s.t.Fatalf("%s: %s runs, and stays withdrawn after %v:\n%s", h.name, c.Name(), fault, output)
+			}
+		}
+	}
+	s.fault = ""
+	time.Sleep(markTime)
+	return output, err == nil
+}
+
+// run runs a verb of dnet compose on the first host. A flag's value follows it after "=", or as the next word for some.
+func (s *fakeSite) run(verb string, words ...string) (output string, _ error) {
+	var mu sync.Mutex
+	local := s.newAgent(s.hosts[0])
+	defer local.close()
+	j := &job{programs: s, local: local, scratch: s.scratch, ComposeCall: command.ComposeCall{Verb: verb, Flags: command.ComposeFlags{}, Daemon: s.daemon(s.hosts[0])}}
+	j.Notef = func(format string, args ...any) {
+		mu.Lock()
+		defer mu.Unlock()
+		output += fmt.Sprintf(format, args...)
+	}
+	j.Table = func([]string, [][]string, bool) {}
+	for i := 0; i < len(words); i++ {
+		name, isFlag := strings.CutPrefix(words[i], "--")
+		name, value, hasValue := strings.Cut(name, "=")
+		switch {
+		case !isFlag:
+			j.Args = append(j.Args, name)
+			continue
+		case name == "dry-run":
+			j.DryRun = true
+			continue
+		case name == "without" || name == "leave-data":
+			i++
+			value = words[i]
+		case !hasValue:
+			value = "true"
+		}
+		j.Flags[name] = append(j.Flags[name], value)
+	}
+	j.project = &composefile.Project{Project: s.project, Files: []string{filepath.Join(s.scratch, "compose.yaml")}, FindsOverride: true, PlainName: story.Name}
+	ctx, cancel := context.WithCancel(s.t.Context())
+	defer cancel()
+	s.log, s.cutOff, s.changes, s.interrupt = nil, nil, 0, cancel
+	var err error
+	if j.plan, err = placement.New(s.project, s.lines); err == nil {
+		err = j.perform(ctx)
+	}
+	if err != nil {
+		output += err.Error() + "\n"
+	}
+	return output, err
+}

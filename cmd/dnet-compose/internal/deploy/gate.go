@@ -1,0 +1,97 @@
+package deploy
+
+import (
+	"context"
+	"net/http"
+	"regexp"
+	"slices"
+	"sync"
+)
+
+// containerCall matches the path of a request that stops, restarts or removes a container.
+var containerCall = regexp.MustCompile(`^(?:/v[\d.]+)?/containers/([\w.-]+)(/stop|/restart)?$`)
+
+// gate is in front of a host's Docker. It sees which containers Compose stops, at the moment when it does, so nothing has to predict that.
+type gate struct {
+	host *host
+	// withdraw moves the clients of a container to other backends. Its result takes that back.
+	withdraw func(ctx context.Context, h *host, id string) (undo func())
+
+	mu sync.Mutex
+	// stopped has the IDs of the containers that were stopped or restarted since the last call of takeStopped.
+	stopped []string
+	// spared has the IDs of the containers that keep running although Compose stops and removes them. Its values say whether it has.
+	spared map[string]bool
+}
+
+// RoundTrip implements http.RoundTripper.
+func (g *gate) RoundTrip(r *http.Request) (*http.Response, error) {
+	match := containerCall.FindStringSubmatch(r.URL.Path)
+	stops := match != nil && match[2] != "" && r.Method == http.MethodPost
+	removes := match != nil && match[2] == "" && r.Method == http.MethodDelete
+	if !stops && !removes {
+		return g.host.link.docker.RoundTrip(r)
+	}
+	id := match[1]
+	if g.holdsBack(id, removes) {
+		var err error
+		if removes { // the new container needs its name
+			err = g.host.setAside(r.Context(), id)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return &http.Response{StatusCode: http.StatusNoContent, ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Body: http.NoBody, Request: r}, nil
+	}
+	if removes {
+		return g.host.link.docker.RoundTrip(r)
+	}
+	undo := g.withdraw(r.Context(), g.host, id)
+	if err := r.Context().Err(); err != nil {
+		undo()
+		return nil, err
+	}
+	g.mu.Lock()
+	g.stopped = append(g.stopped, id)
+	g.mu.Unlock()
+	// If no answer arrives, Docker may be stopping the container. If it is not, the withdrawal lapses.
+	reply, err := g.host.link.docker.RoundTrip(r)
+	if err == nil && reply.StatusCode >= http.StatusBadRequest {
+		undo()
+	}
+	return reply, err
+}
+
+func (g *gate) holdsBack(id string, removes bool) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	_, spared := g.spared[id]
+	if spared && removes {
+		g.spared[id] = true
+	}
+	return spared
+}
+
+// spare keeps some containers running until the next call. It returns those of the last call that Compose believes to have removed.
+func (g *gate) spare(ids ...string) (removed []string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for id, isRemoved := range g.spared {
+		if isRemoved {
+			removed = append(removed, id)
+		}
+	}
+	g.spared = map[string]bool{}
+	for _, id := range ids {
+		g.spared[id] = false
+	}
+	slices.Sort(removed)
+	return removed
+}
+
+func (g *gate) takeStopped() (ids []string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	ids, g.stopped = g.stopped, nil
+	return ids
+}

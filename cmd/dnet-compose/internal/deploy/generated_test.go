@@ -1,0 +1,31 @@
+package deploy
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/util/faketime"
+	"github.com/docker/libnetwork/test/deploy/story"
+)
+
+// TestGeneratedDeployments runs stories on simulated hosts. To repeat one, name its subtest.
+func TestGeneratedDeployments(t *testing.T) {
+	const edits = 8
+	first, seeds := kerneltest.Seed(t)%1e6, kerneltest.Count(100, 3000)
+	if faketime.RaceDetector {
+		seeds /= 10
+	}
+	tally := story.Tally{}
+	for seed := first; seed < first+uint64(seeds); seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			withSite(t, func(s *fakeSite) { story.Run(s.t, s, seed, edits, tally) })
+		})
+	}
+	t.Log(tally)
+	for _, what := range []string{"ended by kill", "ended by interrupt", "ended by fail", "refused moves", "bad image", "power"} {
+		if tally[what] == 0 && tally["ups"] > 2000 {
+			t.Errorf("no story has %s", what)
+		}
+	}
+}

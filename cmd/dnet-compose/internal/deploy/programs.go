@@ -1,0 +1,130 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
+)
+
+// programs is all that a command does by starting other programs. Tests replace it by simulated hosts.
+type programs interface {
+	// connect finds the way to the host of a line, and fills in h.link.
+	connect(ctx context.Context, h *host, line placement.Host) error
+	// docker runs Docker's client for a host, or for none if h is nil.
+	docker(ctx context.Context, h *host, call dockerCall) error
+}
+
+// dockerCall is a command line of Docker's client, with its standard streams.
+type dockerCall struct {
+	args           []string
+	stdin          io.Reader
+	stdout, stderr io.Writer
+	// builds is true for a build. Docker remembers the user's choice of a builder by the daemon's address.
+	builds bool
+}
+
+// system implements programs with ssh and docker.
+type system struct {
+	// scratch is a private directory for the sockets.
+	scratch string
+}
+
+func (s system) docker(ctx context.Context, h *host, call dockerCall) error {
+	args := call.args
+	if h != nil {
+		socket, err := h.socket, error(nil)
+		if !call.builds || socket == "" {
+			socket, err = s.serve(h)
+		}
+		if err != nil {
+			return err
+		}
+		args = append([]string{"--host=unix://" + socket}, args...)
+	}
+	cmd := exec.CommandContext(ctx, "docker", args...)
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "DOCKER_TLS") })
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = call.stdin, call.stdout, call.stderr
+	return cmd.Run()
+}
+
+// serve returns the local socket at which Docker's client reaches a host through its gate.
+func (s system) serve(h *host) (string, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.served != "" {
+		return h.served, nil
+	}
+	path := filepath.Join(s.scratch, fmt.Sprint(h.index, ".sock"))
+	listener, err := net.Listen("unix", path)
+	if err != nil {
+		return "", err
+	}
+	quiet := log.New(io.Discard, "", 0)
+	proxy := &httputil.ReverseProxy{
+		Transport: h.gate, FlushInterval: -1, ErrorLog: quiet,
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL = &url.URL{Scheme: "http", Host: "docker", Path: r.In.URL.Path, RawPath: r.In.URL.RawPath, RawQuery: r.In.URL.RawQuery}
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			http.Error(w, h.Name+": "+err.Error(), http.StatusBadGateway)
+		},
+	}
+	server := &http.Server{ErrorLog: quiet, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).EnableFullDuplex() // a build reports while it receives; HTTP/1 supports that
+		proxy.ServeHTTP(w, r)
+	})}
+	ended := make(chan error)
+	go func() { ended <- server.Serve(listener) }()
+	h.served = path
+	h.onClose(func() {
+		// The gate may still be taking back the withdrawal of a backend.
+		ctx, cancel := context.WithTimeout(context.Background(), undoTime)
+		defer cancel()
+		_, _, _ = server.Shutdown(ctx), server.Close(), <-ended // its clients have exited
+	})
+	return path, nil
+}
+
+// explain replaces an error by what the failed program has printed, if anything.
+func explain(err error, printed string) error {
+	if words := strings.Fields(printed); err != nil && len(words) > 0 {
+		return errors.New(inputfile.Shorten(strings.Join(words, " ")))
+	}
+	return err
+}
+
+// output runs a program, and returns what it prints.
+func output(cmd *exec.Cmd) (string, error) {
+	var stderr strings.Builder
+	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second
+	out, err := cmd.Output()
+	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return "", explain(fmt.Errorf("%s: %w", cmd.Args[0], err), stderr.String())
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// ask runs Docker's client, and returns what it prints.
+func (j *job) ask(ctx context.Context, h *host, call dockerCall) (string, error) {
+	var stdout, stderr strings.Builder
+	call.stdout, call.stderr = &stdout, &stderr
+	err := j.programs.docker(ctx, h, call)
+	return strings.TrimSpace(stdout.String()), explain(err, stderr.String())
+}

@@ -1,0 +1,123 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// To start a new container first, the gate lets Compose believe that it has stopped and removed the old one, and only renames that.
+// So Compose still decides which containers are outdated. The old container goes when the new one is ready.
+
+const (
+	// asideSuffix ends the name of an old container that waits for its successor.
+	asideSuffix = "-replaced"
+	// labelNumber is the same for a container and its successor.
+	labelNumber = "com.docker.compose.container-number"
+)
+
+func (h *host) rename(ctx context.Context, id, name string) error {
+	return h.do(ctx, http.MethodPost, containerPath(id)+"/rename?name="+url.QueryEscape(name), nil)
+}
+
+func (h *host) setAside(ctx context.Context, id string) error {
+	container, err := h.inspect(ctx, id)
+	if err != nil || strings.HasSuffix(container.Name, asideSuffix) {
+		return err
+	}
+	return h.rename(ctx, id, strings.TrimPrefix(container.Name, "/")+asideSuffix)
+}
+
+// removeContainers stops and removes containers at once. Their volumes stay.
+func (j *job) removeContainers(ctx context.Context, h *host, ids []string) error {
+	query := ""
+	if timeout := j.value("timeout"); timeout != "" {
+		query = "?t=" + url.QueryEscape(timeout)
+	}
+	var removals []func() error
+	for _, id := range ids {
+		removals = append(removals, func() error {
+			err := h.do(ctx, http.MethodPost, containerPath(id)+"/stop"+query, nil)
+			if err == nil {
+				err = h.do(ctx, http.MethodDelete, containerPath(id), nil)
+			}
+			return err
+		})
+	}
+	return cnm.Wrap(h.Name, errors.Join(all(removals...), h.refreshContainers(ctx)))
+}
+
+// restoreOld undoes an unfinished replacement: of two containers with one number, the old one stays if it still runs.
+func (j *job) restoreOld(ctx context.Context, h *host, service string) error {
+	byNumber := map[string][]placement.Container{}
+	for _, c := range j.containers(h, []string{service}) {
+		byNumber[c.Labels[labelNumber]] = append(byNumber[c.Labels[labelNumber]], c)
+	}
+	for _, group := range byNumber {
+		keep := slices.IndexFunc(group, func(c placement.Container) bool { return c.Running() && strings.HasSuffix(c.Name(), asideSuffix) })
+		if keep < 0 {
+			keep = slices.IndexFunc(group, placement.Container.Running)
+		}
+		if keep < 0 {
+			continue
+		}
+		var others []string
+		for _, c := range slices.Delete(slices.Clone(group), keep, keep+1) {
+			others = append(others, c.ID)
+		}
+		if len(others) > 0 {
+			if err := j.removeContainers(ctx, h, others); err != nil {
+				return err
+			}
+		}
+		if name, isAside := strings.CutSuffix(group[keep].Name(), asideSuffix); isAside {
+			if err := errors.Join(h.rename(ctx, group[keep].ID, name), h.refreshContainers(ctx)); err != nil {
+				return cnm.Wrap(h.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// spareOld has the gate keep a service's running containers.
+func (j *job) spareOld(ctx context.Context, h *host, service string) error {
+	if err := j.restoreOld(ctx, h, service); err != nil {
+		return err
+	}
+	var running []string
+	for _, c := range j.containers(h, []string{service}) {
+		if c.State == "running" {
+			running = append(running, c.ID)
+		}
+	}
+	h.gate.spare(running...)
+	return nil
+}
+
+// settleOld removes the old containers if the step has succeeded, and otherwise the new ones.
+func (j *job) settleOld(ctx context.Context, h *host, service string, old []string, failure error) error {
+	if failure == nil {
+		return j.removeContainers(ctx, h, old)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
+	defer cancel()
+	if err := h.refreshContainers(ctx); err != nil {
+		return failure
+	}
+	for _, c := range j.containers(h, []string{service}) {
+		if !slices.Contains(old, c.ID) && c.State != "created" {
+			j.Notef("%s: the last output of the new container %s:\n", h.Name, c.Name())
+			_ = j.programs.docker(ctx, h, dockerCall{args: []string{"logs", "--tail=20", c.ID}, stdout: j.Stderr, stderr: j.Stderr}) // it is only a hint
+		}
+	}
+	if err := j.restoreOld(ctx, h, service); err != nil {
+		return errors.Join(failure, err)
+	}
+	return errors.Join(failure, errors.New(h.Name+": the new container is removed, and the old one still serves"))
+}

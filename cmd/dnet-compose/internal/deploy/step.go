@@ -1,0 +1,140 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// spreadTime bounds the wait for the other hosts to learn of a change.
+const spreadTime = 10 * time.Second
+
+// containers returns the containers of some services on a host.
+func (j *job) containers(h *host, services []string) []placement.Container {
+	return slices.DeleteFunc(slices.Clone(h.Containers), func(c placement.Container) bool { return !slices.Contains(services, c.Service(j.project.Name)) })
+}
+
+// running returns for each of the project's containers on a host whether it is running, by ID.
+func (j *job) running(h *host) map[string]bool {
+	out := make(map[string]bool)
+	for _, c := range h.Containers {
+		if c.Service(j.project.Name) != "" {
+			out[c.ID] = c.Running()
+		}
+	}
+	return out
+}
+
+func (j *job) stepFlags(a placement.Start) []string {
+	switch a.Verb {
+	case "up":
+		return j.upFlags(a.Step)
+	case "restart":
+		return append(passOn(j.Flags, "no-deps"), "--no-deps")
+	}
+	return passOn(j.Flags)
+}
+
+// take runs Compose for a step, and waits for its containers. Compose's own --wait fails on a job that succeeds.
+func (j *job) take(ctx context.Context, h *host, a placement.Start) error {
+	if err := j.recheck(ctx); err != nil {
+		return err
+	}
+	flags := j.stepFlags(a)
+	if a.KeepOld {
+		if err := j.spareOld(ctx, h, a.Services[0]); err != nil {
+			return err
+		}
+		if stale, err := j.withOldFiles(ctx, h, a.Services); err != nil {
+			return err
+		} else if len(stale) > 0 && !slices.Contains(flags, "--no-recreate") && !j.on("no-recreate") {
+			flags = append(flags, "--force-recreate")
+		}
+	}
+	before := j.running(h)
+	j.forgetStopped()
+	err := j.compose(ctx, h, a.Verb, flags, a.Services)
+	old := h.gate.spare()
+	unknown := cnm.Wrap(h.Name, h.refreshContainers(ctx))
+	if err = cmp.Or(err, unknown); err == nil && len(old) == 0 && !j.on("no-start") {
+		err = j.renewFiles(ctx, h, a.Services)
+	}
+	stopped := j.forgetStopped()
+	changed := unknown != nil || len(stopped) > 0 || !maps.Equal(before, j.running(h))
+	if changed {
+		j.markChanged(h)
+	}
+	if err == nil && changed && j.Verb == "up" {
+		_, err = j.releasePorts(ctx)
+	}
+	if err == nil && !j.on("no-start") && j.value("wait") != "false" {
+		err = j.wait(ctx, h, func(c placement.Container) (awaited, touched bool) {
+			awaited = slices.Contains(a.Services, c.Service(j.project.Name)) && !slices.Contains(old, c.ID)
+			return awaited, !before[c.ID] || slices.Contains(stopped, c.ID)
+		})
+		if err == nil {
+			err = j.judgeSick(ctx, false)
+		}
+		if err == nil && changed {
+			j.spread(ctx)
+		}
+	}
+	if len(old) > 0 {
+		return j.settleOld(ctx, h, a.Services[0], old, err)
+	}
+	return err
+}
+
+// forgetStopped returns the containers that the command has stopped since the last call. Their restart is no failure.
+func (j *job) forgetStopped() (ids []string) {
+	for _, h := range j.hosts {
+		ids = append(ids, h.gate.takeStopped()...)
+	}
+	j.done = slices.DeleteFunc(j.done, func(w *watched) bool { return slices.Contains(ids, w.container.ID) })
+	return ids
+}
+
+// withOldFiles returns the services with a container that has started before the source of one of its mounts was replaced.
+func (j *job) withOldFiles(ctx context.Context, h *host, services []string) (out []string, _ error) {
+	for _, c := range j.containers(h, services) {
+		var replaced time.Time
+		for _, m := range c.Mounts {
+			if h.replaced[m.Source].After(replaced) {
+				replaced = h.replaced[m.Source]
+			}
+		}
+		if replaced.IsZero() || !c.Running() {
+			continue
+		}
+		container, err := h.inspect(ctx, c.ID)
+		if err != nil {
+			return nil, cnm.Wrap(h.Name, err)
+		}
+		if name := c.Service(j.project.Name); container.State.StartedAt.Before(replaced) && !slices.Contains(out, name) {
+			out = append(out, name)
+		}
+	}
+	return out, nil
+}
+
+// renewFiles restarts the containers that Compose has left running with a file that has been replaced.
+func (j *job) renewFiles(ctx context.Context, h *host, services []string) error {
+	stale, err := j.withOldFiles(ctx, h, services)
+	if err != nil || len(stale) == 0 {
+		return err
+	}
+	j.Notef("%s: a mounted file has been replaced\n", h.Name)
+	return cmp.Or(j.compose(ctx, h, "restart", append(j.timeout(), "--no-deps"), stale), cnm.Wrap(h.Name, h.refreshContainers(ctx)))
+}
+
+// spread waits until all hosts know the backends, so that none of them has only the one that stops next.
+func (j *job) spread(ctx context.Context) {
+	if _, err := j.Daemon.WaitCluster(ctx, spreadTime); err != nil && ctx.Err() == nil {
+		j.warnOnce("%v", err)
+	}
+}

@@ -1,0 +1,349 @@
+package placement
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/internal/composefile"
+)
+
+// maxNamed is how many files a message names.
+const maxNamed = 20
+
+// isSystemPath reports whether a path is part of a host itself, so that each host rightly has its own.
+func isSystemPath(path string) bool {
+	return path == "/" || belowAny(path, []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules"})
+}
+
+// isHostsOwn is isSystemPath, and also true for the files that programs mount to learn about their host.
+func isHostsOwn(path string) bool {
+	return isSystemPath(path) || path == "/etc" || belowAny(path, []string{
+		"/usr", "/lib", "/var/log", "/var/lib/docker", "/etc/group", "/etc/hostname", "/etc/hosts", "/etc/localtime", "/etc/machine-id",
+		"/etc/os-release", "/etc/passwd", "/etc/resolv.conf", "/etc/timezone",
+	})
+}
+
+func belowAny(path string, directories []string) bool {
+	return slices.ContainsFunc(directories, func(directory string) bool { return mounted.Below(path, directory) })
+}
+
+// hostPath is a path of the host that a service mounts.
+type hostPath struct {
+	// writable is true if the container may write to it, and created if Docker creates it when it is missing.
+	writable, created bool
+}
+
+// paths returns the host paths that a service mounts.
+func (p *Plan) paths(s types.ServiceConfig) map[string]hostPath {
+	out := map[string]hostPath{}
+	add := func(path string, writable, created bool) {
+		if path != "" {
+			path = filepath.Clean(path)
+			out[path] = hostPath{out[path].writable || writable, created}
+		}
+	}
+	for _, v := range s.Volumes {
+		add(p.sourcePath(v), !v.ReadOnly, v.Type == types.VolumeTypeBind && v.Bind != nil && bool(v.Bind.CreateHostPath))
+	}
+	for _, secret := range s.Secrets {
+		add(p.project.Secrets[secret.Source].File, false, false)
+	}
+	for _, config := range s.Configs {
+		add(p.project.Configs[config.Source].File, false, false)
+	}
+	return out
+}
+
+// sourcePath returns the path behind a bind mount, or behind a volume that is one. It returns "" for other mounts.
+func (p *Plan) sourcePath(v types.ServiceVolumeConfig) string {
+	if v.Type == types.VolumeTypeBind {
+		return filepath.Clean(v.Source)
+	}
+	return bindDevice(p.project.Volumes[v.Source].DriverOpts)
+}
+
+// Paths returns the paths about which a plan needs to know on every host.
+func (p *Plan) Paths() []string {
+	out := []string{pluginSocket}
+	for _, s := range p.services {
+		out = append(out, sorted(p.paths(s))...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(out)))
+}
+
+// writablePaths returns the paths that the services of all profiles may write to.
+func (p *Plan) writablePaths() (out []string) {
+	for _, s := range p.services {
+		for path, use := range p.paths(s) {
+			if use.writable {
+				out = append(out, path)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(out)))
+}
+
+// followed returns the read-only mounts of some services that are in the project's directory.
+func (p *Plan) followed(services []string) (out []string) {
+	writable := p.writablePaths()
+	for _, name := range services {
+		for path := range p.paths(p.services[name]) {
+			if mounted.Below(path, p.project.WorkingDir) && !slices.Contains(writable, path) {
+				out = append(out, path)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(out)))
+}
+
+// compared returns the other mounts of a host that a plan compares with the project's: those of replicas, and those that may be
+// the data of a service without containers.
+func (p *Plan) compared(s Survey, h *Facts, services []string) (out []string) {
+	followed := p.followed(services)
+	for _, name := range services {
+		exists := slices.ContainsFunc(s.Hosts, func(other *Facts) bool { return p.has(other, name) })
+		for path, use := range p.paths(p.services[name]) {
+			isReplica := p.Replicated(name) && p.Runs(h.Name, name) && !slices.Contains(followed, path)
+			isResting := use.writable && !exists && !p.Runs(h.Name, name)
+			if (isReplica || isResting) && (mounted.Below(path, p.project.WorkingDir) || !isHostsOwn(path)) {
+				out = append(out, path)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(out)))
+}
+
+// FileQuery returns what a plan for some services needs to know about another host's files.
+func (p *Plan) FileQuery(s Survey, h *Facts, services []string) mounted.Query {
+	q := mounted.Query{Directory: p.project.WorkingDir, Copied: p.followed(p.Share(h.Name, services)), Compared: p.compared(s, h, services), Data: p.writablePaths()}
+	q.Writable = slices.Clone(q.Data)
+	for _, c := range h.Containers {
+		for _, m := range c.Mounts {
+			source := m.Source
+			if i := slices.IndexFunc(h.Volumes, func(v Volume) bool { return v.Name == m.Name }); i >= 0 && bindDevice(h.Volumes[i].Options) != "" {
+				source = bindDevice(h.Volumes[i].Options)
+			}
+			if m.RW && filepath.IsAbs(source) {
+				addOnce(&q.Writable, "%s", filepath.Clean(source))
+			}
+		}
+	}
+	return q
+}
+
+// bindDevice returns the path that a volume of the local driver binds, or "".
+func bindDevice(options map[string]string) string {
+	if !strings.Contains(options["o"], "bind") || options["device"] == "" {
+		return ""
+	}
+	return filepath.Clean(options["device"])
+}
+
+// copies reports whether the plan keeps a host's path equal to the project's.
+func (c *planner) copies(h *Facts, path string) bool {
+	return h.Files != nil && c.Files != nil && slices.Contains(c.followed(c.All()), path) && mounted.Copies(c.Files, h.Files, path)
+}
+
+// checkPaths refuses to let Docker mount an empty directory in the place of files that the plan does not copy.
+func (c *planner) checkPaths(h *Facts, share []string) {
+	var toCopy []string
+	for _, name := range share {
+		paths := c.paths(c.services[name])
+		for _, path := range sorted(paths) {
+			switch {
+			case h.Paths == nil:
+				c.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
+			case h.Paths[path] != Missing, c.Here[path] == Missing && paths[path].created, c.copies(h, path):
+			case c.Here[path] == Missing || (isSystemPath(path) && !mounted.Below(path, c.project.WorkingDir)):
+				c.refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
+			case !slices.Contains(c.advised, path):
+				addOnce(&toCopy, "%s", path)
+			}
+		}
+	}
+	if len(toCopy) == 0 {
+		return
+	}
+	if writers := c.writers(toCopy); len(writers) > 0 {
+		c.refuse("%s lacks files that its services mount, and that a running container may write to; a copy would miss later writes, so use this order:\n%s",
+			h.Name, Numbered([]string{c.Command(append([]string{"stop"}, writers...)...), c.copyCommand(nil, h, toCopy), c.Command("up")}))
+		return
+	}
+	c.refuse("%s lacks files that its services mount; copy them: %s", h.Name, c.copyCommand(nil, h, toCopy))
+}
+
+// writers returns the services whose running containers on this host may write to any of some paths.
+func (c *planner) writers(paths []string) (out []string) {
+	if c.here() == nil {
+		return nil
+	}
+	for _, container := range c.here().Containers {
+		name := container.Service(c.project.Name)
+		writes := slices.ContainsFunc(container.Mounts, func(m Mount) bool {
+			return m.RW && slices.ContainsFunc(paths, func(path string) bool { return mounted.Below(path, m.Source) || mounted.Below(m.Source, path) })
+		})
+		if _, known := c.services[name]; known && writes && container.Running() {
+			addOnce(&out, "%s", name)
+		}
+	}
+	return out
+}
+
+// Numbered returns commands as a list, one on each line.
+func Numbered(commands []string) string {
+	lines := make([]string, len(commands))
+	for i, command := range commands {
+		lines[i] = fmt.Sprintf("%d. %s", i+1, command)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// ssh returns the words that run a command on a host. A nil host is this one.
+func (h *Facts) ssh() []string {
+	switch {
+	case h == nil || h.Here:
+		return nil
+	case h.SSH == nil:
+		return []string{"ssh", h.Name}
+	}
+	return append([]string{"ssh"}, h.SSH...)
+}
+
+// on returns a command line that runs a script on a host.
+func on(h *Facts, script string) string {
+	if h.ssh() == nil {
+		return script
+	}
+	return line(append(h.ssh(), script)...)
+}
+
+// copyCommand returns a command that copies paths to the same place on another host, with their owners.
+func (p *Plan) copyCommand(from, to *Facts, paths []string) string {
+	pack := []string{"tar", "--numeric-owner", "-cPf", "-"}
+	if slices.ContainsFunc(paths, func(path string) bool { return mounted.Below(p.project.WorkingDir, path) }) {
+		pack = append(pack, "--exclude="+composefile.FoundName, "--exclude="+composefile.ListedName) // they would start this host's services there
+	}
+	return on(from, line(append(pack, paths...)...)) + " | " + line(append(to.ssh(), "tar", "-xpPf", "-")...)
+}
+
+// someOf lists paths for a message.
+func someOf(paths []string) string {
+	if len(paths) > maxNamed {
+		return fmt.Sprintf("%s and %d more", line(paths[:maxNamed]...), len(paths)-maxNamed)
+	}
+	return line(paths...)
+}
+
+// planFiles stages the read-only mounts of some services on the other hosts, and warns of the files that stay different.
+func (c *planner) planFiles(services []string) {
+	for _, h := range c.listed() {
+		share := c.Share(h.Name, services)
+		roots := c.followed(share)
+		switch {
+		case h.Here:
+		case h.Files == nil && len(roots) > 0 && h.SSH == nil:
+			c.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
+		case h.Files == nil && len(roots) > 0:
+			c.warn("%s runs a release of dnet that cannot receive files; upgrade it, or copy them after each change: %s", h.Name, c.copyCommand(nil, h, roots))
+		case h.Files != nil && c.Files != nil:
+			c.planCopies(h, roots)
+			c.warnOfDifferences(h, share)
+		}
+	}
+}
+
+func (c *planner) planCopies(h *Facts, roots []string) {
+	batch, seen := mounted.Batch{Project: c.project.Name, Directory: h.Files.Directory}, map[string]bool{}
+	for _, root := range roots {
+		if !mounted.Copies(c.Files, h.Files, root) {
+			c.warnOfUncopied(h, root)
+			continue
+		}
+		d := mounted.Compare(c.Files, h.Files, root)
+		switch {
+		case d.TooLarge:
+			c.refuse("%q has more than %d files or %d GiB, and differs on %s; copy it yourself: %s",
+				root, mounted.MaxFiles, mounted.MaxBytes>>30, h.Name, c.copyCommand(nil, h, []string{root}))
+		case c.Files.Trees[root].TooLarge || h.Files.Trees[root].TooLarge:
+			c.warn("%q has more than %d files or %d GiB, so it is not compared with the copy on %s", root, mounted.MaxFiles, mounted.MaxBytes>>30, h.Name)
+		case len(d.Forbidden) > 0:
+			c.refuse("%s needs files that the login cannot read here, or cannot write there with their owner: %s; log in as root, or give the files the login's user and group",
+				h.Name, someOf(d.Forbidden))
+		}
+		if len(d.Kept) > 0 {
+			c.warn("%s keeps files that differ from the project's, because they are its own, were edited there, or are writable: %s; to replace them, run: %s",
+				h.Name, someOf(d.Kept), c.copyCommand(nil, h, []string{root}))
+		}
+		batch.Parents = append(batch.Parents, d.Parents...)
+		for _, change := range d.Changes {
+			if !seen[change.Path] { // mounts may overlap
+				seen[change.Path], batch.Changes = true, append(batch.Changes, change)
+			}
+		}
+	}
+	if len(batch.Changes) > 0 {
+		c.installs[h.Name] = batch.Changes
+		c.do(StageFiles{h.Name, batch})
+	}
+}
+
+// warnOfUncopied warns of a read-only mount in the project's directory that differs on a host, and is not copied.
+func (c *planner) warnOfUncopied(h *Facts, root string) {
+	if len(c.Files.Trees[root].Entries) == 0 && h.Files.Trees[root].Entries["."].Unchanged {
+		c.warn("%q is missing here, and stays on %s", root, h.Name)
+	}
+	if differing := mounted.Differing(c.Files, h.Files, root); len(differing) > 0 {
+		c.warn("%s keeps files that differ from the project's, because a container may write to them or a link leads out of the project: %s; to replace them, run: %s",
+			h.Name, someOf(differing), c.copyCommand(nil, h, []string{root}))
+	}
+}
+
+func (c *planner) warnOfDifferences(h *Facts, share []string) {
+	followed := c.followed(share)
+	for _, name := range share {
+		for _, root := range sorted(c.paths(c.services[name])) {
+			if differing := mounted.Differing(c.Files, h.Files, root); len(differing) > 0 && !slices.Contains(followed, root) {
+				c.warn("%s has other files for service %q than this host: %s; only read-only mounts in the project's directory are copied. "+
+					"If they are configuration and no data, run: %s", h.Name, name, someOf(differing), c.copyCommand(nil, h, []string{root}))
+			}
+		}
+	}
+}
+
+// changesOf returns the staged changes below the mounts of some services on a host, without those that only record a checksum.
+func (c *planner) changesOf(h *Facts, services ...string) []mounted.Change {
+	if len(c.installs[h.Name]) == 0 {
+		return nil
+	}
+	var roots []string
+	for _, root := range c.followed(services) {
+		roots = append(roots, h.Files.Trees[root].Real)
+	}
+	return slices.DeleteFunc(slices.Clone(c.installs[h.Name]), func(change mounted.Change) bool {
+		return change.Operation == mounted.Record || !belowAny(change.Path, roots)
+	})
+}
+
+func (c *planner) planInstall(step Step) {
+	h := c.host(step.Host)
+	install := InstallFiles{Step: step, Roots: c.followed(step.Services)}
+	if len(install.Roots) == 0 || (h.Files == nil && !h.Here) {
+		return
+	}
+	for _, name := range step.Services {
+		if len(c.changesOf(h, name)) > 0 {
+			install.Changed = append(install.Changed, name)
+		}
+	}
+	for _, change := range c.changesOf(h, step.Services...) {
+		if key := h.Name + " " + change.Path; !c.installed[key] { // an earlier step may have had the same mount
+			install.Changes, c.installed[key] = append(install.Changes, change), true
+		}
+	}
+	c.do(install)
+}

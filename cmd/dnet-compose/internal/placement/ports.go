@@ -1,0 +1,126 @@
+package placement
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/docker/libnetwork/httpapi"
+)
+
+// This file handles the host ports that pass from one service to another. Docker cannot publish a port while a dnet service has it,
+// which it does on all hosts until its last backend has gone.
+
+// hostPort is a fixed port of a host. An empty address stands for all.
+type hostPort struct {
+	address, protocol string
+	port              int
+}
+
+func (p hostPort) overlaps(other hostPort) bool {
+	isAny := func(address string) bool {
+		parsed, err := netip.ParseAddr(address)
+		return err != nil || parsed.IsUnspecified()
+	}
+	sameAddress := isAny(p.address) || isAny(other.address) || p.address == other.address
+	return p.port == other.port && p.protocol == other.protocol && sameAddress
+}
+
+// fixedPorts returns the host ports in a service's key ports.
+func (p *Plan) fixedPorts(service string) (out []hostPort) {
+	for _, port := range p.services[service].Ports {
+		if number, err := strconv.Atoi(port.Published); err == nil && number > 0 {
+			out = append(out, hostPort{strings.Trim(port.HostIP, "[]"), cmp.Or(port.Protocol, "tcp"), number})
+		}
+	}
+	return out
+}
+
+// dockerPorts returns those of a service's fixed ports that Docker publishes itself.
+func (p *Plan) dockerPorts(service string) []hostPort {
+	if _, publishes := p.balancer(p.services[service]); publishes {
+		return nil
+	}
+	return p.fixedPorts(service)
+}
+
+// holds reports whether a running container has a port, through Docker or through its dnet service.
+func (c Container) holds(port hostPort) (byDocker, byService bool) {
+	if !c.Running() {
+		return false, false
+	}
+	byDocker = slices.ContainsFunc(c.Ports, func(p Port) bool { return port.overlaps(hostPort{p.IP, p.Type, p.PublicPort}) })
+	for text := range strings.SplitSeq(c.Labels[LabelPublish], ",") {
+		m, err := httpapi.ParsePortMapping(text)
+		if err != nil {
+			continue
+		}
+		last := max(int(m.HostPortEnd), int(m.HostPort)+max(int(m.ContainerPortEnd)-int(m.ContainerPort), 0))
+		held := hostPort{m.HostIP.String(), cmp.Or(m.Protocol, "tcp"), min(max(port.port, int(m.HostPort)), last)}
+		byService = byService || port.overlaps(held)
+	}
+	return byDocker, byService
+}
+
+// holdersOf returns the project's containers whose dnet service has a port that Docker is to publish for another service.
+func (c *planner) holdersOf(h *Facts, service string) (out []Container) {
+	ports := c.dockerPorts(service)
+	for _, container := range h.Containers {
+		name := container.Service(c.project.Name)
+		blocks := slices.ContainsFunc(ports, func(port hostPort) bool {
+			_, byService := container.holds(port)
+			return byService
+		})
+		if name != "" && name != service && blocks {
+			out = append(out, container)
+		}
+	}
+	return out
+}
+
+// blocksPort reports whether another service waits for a port of this one.
+func (c *planner) blocksPort(service string) bool {
+	for _, holders := range c.holders {
+		if slices.Contains(holders, service) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkPorts refuses a port that Docker or dnet would refuse only after the old container has stopped.
+func (c *planner) checkPorts() {
+	for _, name := range c.Request.Services {
+		for _, port := range c.dockerPorts(name) {
+			for _, h := range c.homes(name) {
+				for _, container := range h.Containers {
+					if byDocker, _ := container.holds(port); byDocker && container.Labels[LabelProject] != c.project.Name {
+						c.refuse("%s: service %q needs port %d/%s, which container %s has; stop that, or choose another port", h.Name, name, port.port, port.protocol, container.Name())
+					}
+				}
+			}
+		}
+		for _, h := range c.listed() {
+			for _, holder := range c.holdersOf(h, name) {
+				c.holders[name] = append(c.holders[name], holder.Service(c.project.Name))
+				if c.isOrphan(holder) && !c.RemoveOrphans {
+					c.refuse("service %q needs a port of service %q, which the project no longer has; add --remove-orphans", name, holder.Service(c.project.Name))
+				}
+			}
+		}
+	}
+}
+
+// planOrphansWithPorts removes early the orphans whose ports Docker needs. Compose would remove them only in each host's step.
+func (c *planner) planOrphansWithPorts() {
+	for _, h := range c.listed() {
+		orphans := slices.DeleteFunc(slices.Clone(h.Containers), func(container Container) bool {
+			return !c.isOrphan(container) || !c.blocksPort(container.Service(c.project.Name))
+		})
+		if len(orphans) > 0 {
+			c.do(RemoveOrphans{h.Name, orphans})
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package placement
+
+import (
+	"slices"
+	"strings"
+)
+
+// Status returns notes on the ways in which the hosts differ from the files. hashes holds the checksum that Compose computes for
+// each service's settings, as far as it is known.
+func (p *Plan) Status(s Survey, r Request, hashes map[string]string) []string {
+	c := p.planner(s, r)
+	r.NoBuild, r.Pull = true, "never"
+	next := p.planner(s, r)
+	next.planImages(r.Services)
+	next.planFiles(r.Services)
+	for _, name := range r.Services {
+		for _, h := range c.listed() {
+			containers := c.containersOf(h, name)
+			isRunning := slices.ContainsFunc(containers, func(container Container) bool {
+				return container.State == "running" || (c.isJob(name) && strings.HasPrefix(container.Status, "Exited (0)"))
+			})
+			service := c.services[name]
+			switch {
+			case !c.Runs(h.Name, name) && len(containers) > 0:
+				c.note("%s still has a container of service %q, which %s puts elsewhere", h.Name, name, FileName)
+			case !c.Runs(h.Name, name):
+			case !isRunning && service.GetScale() > 0 && service.Provider == nil:
+				c.note("service %q has no running container on %s", name, h.Name)
+			case isRunning:
+				if reasons := next.outdated(h, name, hashes[name]); len(reasons) > 0 {
+					c.note("%s runs an older or different version of service %q, with other %s; to update it, run: %s", h.Name, name, strings.Join(reasons, " and "), c.Command("up"))
+				}
+			}
+		}
+		c.noteImages(name)
+	}
+	return c.Notes
+}
+
+// outdated lists what the next up would change in a service on a host. The planner has planned images and files.
+func (c *planner) outdated(h *Facts, service, hash string) (reasons []string) {
+	image := c.ImageOf(service)
+	for _, container := range c.containersOf(h, service) {
+		// Compose replaces the names of partners by container IDs before it computes the label.
+		if hash != "" && container.Labels[labelHash] != hash && len(partners(c.services[service])) == 0 {
+			addOnce(&reasons, "settings")
+		}
+		isSent := slices.ContainsFunc(c.Actions, func(a Action) bool {
+			send, is := a.(SendImage)
+			return is && send.To == h.Name && send.Image == image
+		})
+		if isSent || (h.Images[image] != nil && h.Images[image].ID != container.ImageID) {
+			addOnce(&reasons, "image contents")
+		}
+	}
+	if h.Files != nil && len(c.changesOf(h, service)) > 0 {
+		addOnce(&reasons, "files")
+	}
+	return reasons
+}
+
+// noteImages names the replicas of a service that run different images. Facts.Images has the containers' images under their IDs.
+func (c *planner) noteImages(service string) {
+	type version struct {
+		image *Image
+		hosts []string
+	}
+	byArchitecture := map[string][]*version{}
+	for _, h := range c.homes(service) {
+		for _, container := range c.containersOf(h, service) {
+			image := h.Images[container.ImageID]
+			if image == nil || !container.Running() {
+				continue
+			}
+			versions := byArchitecture[image.Architecture]
+			i := slices.IndexFunc(versions, func(v *version) bool { return v.image.Same(image) })
+			if i < 0 {
+				i, versions = len(versions), append(versions, &version{image: image})
+			}
+			addOnce(&versions[i].hosts, "%s", h.Name)
+			byArchitecture[image.Architecture] = versions
+		}
+	}
+	for _, architecture := range sorted(byArchitecture) {
+		var parts []string
+		for _, v := range byArchitecture[architecture] {
+			parts = append(parts, "one created "+v.image.date()+" on "+list(v.hosts))
+		}
+		if len(parts) > 1 {
+			c.note("the replicas of service %q run different images: %s", service, strings.Join(parts, "; "))
+		}
+	}
+}

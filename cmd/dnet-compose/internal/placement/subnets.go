@@ -1,0 +1,148 @@
+package placement
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// subnets returns the valid subnets of a network that is to be created. The daemon reports the others.
+func subnets(n httpapi.NetworkCreate) (out []netip.Prefix) {
+	for _, config := range slices.Concat(n.IPv4Conf, n.IPv6Conf) {
+		if prefix, err := netip.ParsePrefix(config.PreferredPool); err == nil {
+			out = append(out, prefix.Masked())
+		}
+	}
+	return out
+}
+
+// link returns the name of a bridge network's interface.
+func (n Network) link() string {
+	return cmp.Or(n.Options["com.docker.network.bridge.name"], "br-"+n.ID[:min(len(n.ID), 12)])
+}
+
+// routes returns what a host reaches. Docker's bridges are known without a shell too.
+func (h *Facts) routes() (out []Route) {
+	for _, n := range h.Networks {
+		for _, config := range n.IPAM.Config {
+			if prefix, err := netip.ParsePrefix(config.Subnet); err == nil && n.Driver == driverBridge {
+				out = append(out, Route{Prefix: prefix, Link: n.link(), Connected: true})
+			}
+		}
+	}
+	return append(out, h.Routes...)
+}
+
+func (c *planner) clusterNetwork(name string) *httpapi.Network {
+	if i := slices.IndexFunc(c.Cluster.Networks, func(n httpapi.Network) bool { return n.Name == name }); i >= 0 {
+		return &c.Cluster.Networks[i]
+	}
+	return nil
+}
+
+// planNetworksAndPolicies checks the subnets on all hosts, creates the networks that Compose cannot create in time, adds the new
+// policies, and leaves Docker's bridges. Only a network that needs the subnet of such a bridge waits for that.
+func (c *planner) planNetworksAndPolicies() {
+	var all, late []httpapi.NetworkCreate
+	var fixed []netip.Prefix
+	withPolicies := c.policyNetworks()
+	for _, key := range sorted(c.overlays) {
+		create, own := c.NetworkOf(key)
+		if !own {
+			continue
+		}
+		fixed = append(fixed, subnets(create)...)
+		needsBridge := c.checkSubnets(key, create)
+		if c.clusterNetwork(create.Name) != nil || (len(subnets(create)) == 0 && !slices.Contains(withPolicies, create.Name) && len(c.bridges) == 0) {
+			continue
+		}
+		all = append(all, create)
+		if needsBridge {
+			late = append(late, create)
+		} else {
+			c.do(CreateNetwork{create})
+		}
+	}
+	if len(all) > 0 && slices.ContainsFunc(c.Cluster.Hosts, func(h httpapi.Host) bool { return h.Self && h.Status == httpapi.HostNoQuorum }) {
+		c.refuse("network %s cannot be created, because the cluster has no quorum; see: dnet doctor", all[0].Name)
+	}
+	c.planGateways(fixed)
+	if len(late) == 0 {
+		c.planNewPolicies(all)
+	}
+	for _, h := range c.listed() {
+		if bridges := c.bridges[h.Name]; len(bridges) > 0 {
+			c.do(LeaveBridges{h.Name, c.Present(h, c.All()), bridges})
+		}
+	}
+	for _, create := range late {
+		c.do(CreateNetwork{create})
+	}
+	if len(late) > 0 {
+		c.planNewPolicies(all)
+	}
+}
+
+// checkSubnets refuses a subnet that is taken on a host of the network. It reports whether one of the project's bridges has it.
+func (c *planner) checkSubnets(key string, create httpapi.NetworkCreate) (needsBridge bool) {
+	existing := cmp.Or(c.clusterNetwork(create.Name), &httpapi.Network{})
+	for _, subnet := range subnets(create) {
+		for _, other := range c.Cluster.Networks {
+			taken := slices.ContainsFunc(other.Subnets, func(s httpapi.Subnet) bool { return s.Pool.Overlaps(subnet) })
+			if taken && existing.Name == "" {
+				c.refuse("network %q: subnet %s overlaps that of dnet's network %s; choose another subnet", key, subnet, other.Name)
+			}
+		}
+		for _, h := range c.listed() {
+			if has, _ := h.network(create.Name); has.Driver == driverPlugin {
+				continue
+			}
+			for _, route := range h.routes() {
+				// A wider route, such as a VPN's, keeps working for the other addresses.
+				isWider := route.Prefix.Bits() < subnet.Bits() && !route.Connected && !c.asks(key, cnm.OptOneInterface)
+				switch {
+				case !route.Prefix.Overlaps(subnet) || isWider || slices.Contains(existing.HostLinks, route.Link):
+				case slices.ContainsFunc(c.bridges[h.Name], func(n Network) bool { return n.link() == route.Link }):
+					needsBridge = true
+				case slices.Contains(c.hostsOn(key), h.Name):
+					c.refuse("network %q: %s already reaches %s by its link %s%s; give the network another subnet than %s",
+						key, h.Name, route.Prefix, route.Link, h.networkOfLink(route.Link), subnet)
+				}
+			}
+		}
+	}
+	return needsBridge
+}
+
+func (h *Facts) networkOfLink(link string) string {
+	if i := slices.IndexFunc(h.Networks, func(n Network) bool { return n.Driver == driverBridge && n.link() == link && n.Name != link }); i >= 0 {
+		return " (Docker's network " + h.Networks[i].Name + ")"
+	}
+	return ""
+}
+
+// planGateways has docker_gwbridge exist before the project's containers start. Docker does not know the subnets of overlays.
+func (c *planner) planGateways(fixed []netip.Prefix) {
+	if !slices.ContainsFunc(fixed, func(subnet netip.Prefix) bool { return subnet.Addr().Is4() }) {
+		return
+	}
+	for _, h := range c.listed() {
+		if _, exists := h.network(cnm.GatewayNetwork); exists || len(c.Share(h.Name, c.All())) == 0 {
+			continue
+		}
+		taken := slices.Clone(fixed)
+		for _, route := range h.routes() {
+			taken = append(taken, route.Prefix)
+		}
+		create := CreateGateway{Host: h.Name, Avoid: fixed}
+		for second := byte(31); second >= 17 && !create.Spare.IsValid(); second-- { // Docker's pool, from the end that people choose least
+			if subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte{172, second}), 16); !slices.ContainsFunc(taken, subnet.Overlaps) {
+				create.Spare = subnet
+			}
+		}
+		c.do(create)
+	}
+}

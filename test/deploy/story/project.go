@@ -1,0 +1,106 @@
+// Package story generates the life of a Compose project on three hosts: edits, each followed by dnet compose up, which may be
+// interrupted or fail. It checks the outcome against rules that hold for every deployment. Simulated and real hosts run the same stories.
+package story
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Hosts are the names of the hosts. The command runs on the first.
+func Hosts() []string { return []string{"host1", "host2", "host3"} }
+
+// The names that a Site must know.
+const (
+	// Name is the project's.
+	Name = "app"
+	// Bad is the content of an image whose containers fail their health check.
+	Bad = "bad"
+	// Secret is a file that is mounted alone, and Conf a mounted directory. State is a directory in it that a profile mounts writable.
+	Secret, Conf, State = "secret", "conf", "conf/state"
+)
+
+// service is a service of the project.
+type service struct {
+	name  string
+	hosts []string
+	// image is a tag, and version the value of a variable.
+	image          string
+	version, scale int
+	// volume is the key of its volume, or empty. label is a label of that volume.
+	volume string
+	label  int
+	port   int
+
+	mountsFiles, startsFirst bool
+}
+
+// project is what the user has in the project's directory.
+type project struct {
+	services []service
+	// files maps paths in the directory to their contents.
+	files map[string]string
+}
+
+func (p project) clone() project {
+	return project{slices.Clone(p.services), maps.Clone(p.files)}
+}
+
+func (p project) service(name string) *service {
+	if i := slices.IndexFunc(p.services, func(s service) bool { return s.name == name }); i >= 0 {
+		return &p.services[i]
+	}
+	return nil
+}
+
+// command gives a volume an identity at its first use, and serves the version.
+const command = `[sh, -c, 'test ! -d /data || test -s /data/id || cat /proc/sys/kernel/random/uuid >/data/id; exec httpd -f -p 80']`
+
+// compose returns the Compose file.
+func (p project) compose() string {
+	var out, volumes strings.Builder
+	fmt.Fprintf(&out, "name: %s\nservices:\n  tool: {image: one, profiles: [tools], volumes: [./%s:/state]}\n", Name, State)
+	for _, s := range p.services {
+		fmt.Fprintf(&out, "  %s:\n    image: %s\n    command: %s\n    restart: always\n    stop_signal: SIGKILL\n    scale: %d\n", s.name, s.image, command, s.scale)
+		fmt.Fprintf(&out, "    environment: {VERSION: '%d'}\n", s.version)
+		fmt.Fprintf(&out, "    healthcheck: {test: 'grep -qv %s /version', interval: 1s, retries: 3}\n", Bad)
+		var mounts []string
+		if s.volume != "" {
+			mounts = append(mounts, s.volume+":/data")
+			fmt.Fprintf(&volumes, "  %s: {labels: {edition: '%d'}}\n", s.volume, s.label)
+		}
+		if s.mountsFiles {
+			mounts = append(mounts, "./"+Conf+":/conf:ro", "./"+Secret+":/secret:ro")
+		}
+		fmt.Fprintf(&out, "    volumes: [%s]\n", strings.Join(mounts, ", "))
+		if s.port != 0 {
+			fmt.Fprintf(&out, "    ports: ['%d:80']\n", s.port)
+		}
+	}
+	if volumes.Len() > 0 {
+		out.WriteString("volumes:\n" + volumes.String())
+	}
+	return out.String()
+}
+
+// hosts returns compose.hosts.
+func (p project) hosts() string {
+	var out strings.Builder
+	for _, host := range Hosts() {
+		out.WriteString(host)
+		for _, s := range p.services {
+			if slices.Contains(s.hosts, host) {
+				out.WriteString(" " + s.name)
+			}
+		}
+		out.WriteString("\n")
+	}
+	for _, s := range p.services {
+		if s.startsFirst {
+			fmt.Fprintf(&out, "service %s: start-first\n", s.name)
+		}
+	}
+	return out.String()
+}
