@@ -57,7 +57,7 @@ var allowedShortWaits = map[string]int{
 // outsideMakeTest are the packages that wait in virtual time, or whose waits only a long form runs.
 var outsideMakeTest = []string{
 	"test/rig/...", "test/simulation", "test/bench", "test/faults", "test/gossip", "test/guest/...", "test/histories", "test/parity",
-	"test/systemd", "test/twin", "test/compose", "test/plugins/...", "packaging/...", "internal/datastore/consul", "internal/datastore/zookeeper",
+	"test/systemd", "test/compose", "test/plugins/...", "packaging/...", "internal/datastore/consul", "internal/datastore/zookeeper",
 }
 
 // constants has the values of the constants that a function declares, and of those of its package.

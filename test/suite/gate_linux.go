@@ -47,7 +47,8 @@ func optionalPrograms() []optionalProgram {
 		{"needs Docker 28 or later", exec.Command("sh", "scripts/install-runtime", "--cached", "docker").Run() != nil, "Docker 28 or later could not be downloaded"},
 		{"there is no promtool", exec.Command("sh", "scripts/install-runtime", "--cached", "promtool").Run() != nil, "promtool could not be downloaded"},
 		{"LIBNETWORK_WINE=", os.Getenv("LIBNETWORK_WINE") == "", "the Windows build under Wine (make long ONLY=wine)"},
-		{"LIBNETWORK_DOCKER=", os.Getenv("LIBNETWORK_DOCKER") == "", "dnet compose on three hosts (make long ONLY=runtimes)"},
+		{"LIBNETWORK_DOCKER=", os.Getenv("LIBNETWORK_DOCKER") == "", "the twin test (make long ONLY=runtimes)"},
+		{"LIBNETWORK_COMPOSE=", exec.Command("sh", "scripts/install-runtime", "--cached", "compose").Run() != nil, "Docker Compose could not be downloaded"},
 		{"LIBNETWORK_TWIN_IMAGE=", os.Getenv("LIBNETWORK_TWIN_IMAGE") == "", "the twin test (make long ONLY=runtimes)"},
 	}
 	for _, name := range []string{"podman", "consul", "compose"} {

@@ -13,6 +13,7 @@ import (
 func systemTests() []selection {
 	return []selection{
 		{dir: "test/scenario"},
+		{dir: "test/deploy", only: []string{"TestLifeOfAProject"}},
 		{dir: "test/dnet", only: append(smokeTests()[0].only,
 			"TestReadme", "TestReadmeExposesNothing", "TestRunPage", "TestClusterInTwoCommands", "TestWorker", "TestPublishedService", "TestPolicyCluster",
 			"TestHostStartsWithoutQuorum", "TestClusterWait", "TestEgressCommands", "TestApply", "TestPluginCreatesOverlay",
@@ -92,14 +93,14 @@ func rigTests() (small, large []selection) {
 // fullOnly are the packages that `make test` leaves out. `make lint` also runs the last two.
 func fullOnly() []string {
 	return []string{
-		"internal/datastore/consul", "internal/datastore/zookeeper", "packaging", "test/bench", "test/systemd", "test/twin",
+		"internal/datastore/consul", "internal/datastore/zookeeper", "packaging", "test/bench", "test/systemd", "test/compose",
 		"test/programs", "test/importrules",
 	}
 }
 
 // inOtherParts are the packages that the full form leaves to another part of `make long`.
 func inOtherParts() []string {
-	return []string{"test/gossip", "test/histories", "test/faults", "test/parity", "test/guest/vm"} // the parts "engine", "histories", "faults", "table", "twins" and "guest"
+	return []string{"test/deploy", "test/gossip", "test/histories", "test/faults", "test/parity", "test/guest/vm"} // the parts "deploy", "engine", "histories", "faults", "table", "twins" and "guest"
 }
 
 // runsUnderWine reports whether a test file is built only by the part "wine".

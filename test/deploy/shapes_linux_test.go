@@ -1,145 +1,19 @@
-package twin
+package deploy
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/test/binaries"
 	"github.com/docker/libnetwork/test/fixture/testhost"
-	"github.com/docker/libnetwork/test/stats"
 )
 
-// fleet is a cluster of three hosts with sshd and the image "box". Only the first has the projects.
-type fleet []*host
-
-// boxScript makes an image that serves $VERSION and its host name at port 80.
-const boxScript = `mkdir -p /run/box/bin /run/box/tmp; cd /run/box; cp "$(command -v busybox)" bin; chroot . /bin/busybox --install -s /bin
-	echo 'trap exit TERM; echo "started $VERSION"; echo "$VERSION/$(hostname)" >/tmp/index.html; httpd -f -p 0.0.0.0:80 -h /tmp & wait' >serve
-	tar -c . | docker import --change 'ENV PATH=/bin' --change 'CMD ["sh", "/serve"]' - box; docker tag box box:1`
-
-func newFleet(t testing.TB) (f fleet) {
-	if !testhost.UseDocker(t) {
-		t.Skip("needs LIBNETWORK_DOCKER=$(scripts/install-runtime docker), which make long ONLY=runtimes sets")
-	}
-	testhost.Reserve(t, 3)
-	programs := binaries.Dir(t, "dnet", "dnetd", "dnet-compose", "dnet-store", "dnet-wireguard")
-	testhost.NewLAN(t)
-	for i := range 3 {
-		f = append(f, newHost(t, i+1, programs))
-	}
-	installSSH(t, f, filepath.Join(kerneltest.Conda(t, "compose"), "bin", "docker-compose"))
-	check(t, os.CopyFS(filepath.Join(f[0].Dir, "my projects"), os.DirFS("testdata/shapes")))
-	for _, h := range f {
-		check(t, h.PowerOn())
-	}
-	check(t, testhost.Together(f, (*host).SetUpDocker))
-	check(t, testhost.FormCluster(f...))
-	for _, h := range f {
-		h.Run(t, boxScript)
-	}
-	return f
-}
-
-// project is a shell in a project's directory on the first host.
-type project struct {
-	fleet
-	t    testing.TB
-	name string
-}
-
-func (p project) try(script string) (string, error) {
-	return p.fleet[0].Try("cd '/var/lib/my projects/" + p.name + "'; export DOCKER_BUILDKIT=0; exec 2>&1; " + script)
-}
-
-func (p project) wants(script, out string, texts []string) string {
-	p.t.Helper()
-	for _, text := range texts {
-		if !strings.Contains(out, text) {
-			p.t.Errorf("%s does not print %q:\n%s", script, text, out)
-		}
-	}
-	return out
-}
-
-// run runs a script that must succeed, and print these texts.
-func (p project) run(script string, texts ...string) string {
-	p.t.Helper()
-	out, err := p.try(script)
-	check(p.t, err)
-	return p.wants(script, out, texts)
-}
-
-// fails is run for a script that must fail.
-func (p project) fails(script string, texts ...string) string {
-	p.t.Helper()
-	out, err := p.try(script)
-	if err == nil {
-		p.t.Fatalf("%s succeeds:\n%s", script, out)
-	}
-	return p.wants(script, out, texts)
-}
-
-func (p project) place(lines ...string) {
-	check(p.t, p.fleet[0].Write("my projects/"+p.name+"/compose.hosts", strings.Join(lines, "\n")))
-}
-
-// each compares the sorted words that a script prints on each host. "|" separates the hosts.
-func (p project) each(script, want string) {
-	p.t.Helper()
-	var got []string
-	for _, h := range p.fleet {
-		got = append(got, strings.Join(slices.Sorted(strings.FieldsSeq(h.Run(p.t, script))), " "))
-	}
-	if text := strings.Join(got, "|"); text != want {
-		p.t.Errorf("%s prints %q, want %q", script, text, want)
-	}
-}
-
-// runs compares the services of the running containers.
-func (p project) runs(want string) {
-	p.t.Helper()
-	p.each(`docker ps --filter label=com.docker.compose.project=`+p.name+` --format '{{.Label "com.docker.compose.service"}}'`, want)
-}
-
-// serves compares the versions of the containers that answer at a port. No request may fail.
-func (p project) serves(address string, port int, want string) {
-	p.t.Helper()
-	var pages []string
-	for range 60 {
-		page, err := testhost.Get(address, port)
-		check(p.t, err)
-		pages = append(pages, page)
-	}
-	pages = slices.Compact(slices.Sorted(slices.Values(pages)))
-	for i := range pages {
-		pages[i], _, _ = strings.Cut(pages[i], "/")
-	}
-	if got := strings.Join(pages, " "); got != want {
-		p.t.Errorf("port %d of %s serves %q, want %q", port, address, got, want)
-	}
-}
-
-// down must leave nothing but the user's files, as they were.
-func (p project) down() {
-	p.t.Helper()
-	p.run("dnet compose --profile '*' down; test ! -e compose.dnet.yaml; ! grep -s Generated compose.override.yaml")
-	p.each("{ docker ps --all; docker network ls; dnet network ls; dnet service ls --balanced; } | grep "+p.name+" || true", "||")
-	original, err := os.ReadFile("testdata/shapes/" + p.name + "/compose.yaml")
-	check(p.t, err)
-	if now := p.run("cat compose.yaml"); now+"\n" != string(original) {
-		p.t.Errorf("the file has become:\n%s", now)
-	}
-}
-
-// TestDeploy runs dnet compose on the projects in testdata/shapes.
+// TestDeploy runs dnet compose on projects of several shapes.
 func TestDeploy(t *testing.T) {
-	f := newFleet(t)
+	kerneltest.NeedLong(t)
+	f := newFleet(t, 3)
+	image(t, f[0], "box", "one")
+	f[0].Run(t, "docker tag box box:1")
 	t.Run("store", func(t *testing.T) {
 		p := project{f, t, "store"}
 		p.leaveBridge()
@@ -157,11 +31,6 @@ func (p project) leaveBridge() {
 	p.run("docker compose up -d --wait; docker compose exec db sh -c 'echo named >/data/x; echo anonymous >/scratch/x'")
 	p.fails("dnet compose up", "host1\nhost2\nhost3\n")
 	p.place("host1 web", "host2 web", "host3 web")
-	for line := range strings.Lines(p.fails("dnet compose up --yes", "host2 lacks files", "host3 lacks files")) {
-		if _, command, found := strings.Cut(line, "copy them: "); found {
-			p.run(command)
-		}
-	}
 	p.fails("dnet compose up </dev/null", "Take it down", "nothing has changed")
 	p.run("dnet compose up --dry-run; test ! -e compose.override.yaml", "host3: would start web")
 	p.runs("db web||")
@@ -276,45 +145,12 @@ func (p project) guest() {
 	p.run("dnet network inspect proxy; dnet compose up")
 
 	check(p.t, p.fleet[1].PowerOff())
-	p.fails("dnet compose up", "host2 does not answer")
+	p.fails("dnet compose up", "host2 does not answer", "--without host2")
+	p.run("dnet compose up --without host2", "left out: host2")
 	p.fails("dnet compose ps", "host2 does not answer", "guest-web-1")
 	p.run("dnet compose exec web wget -qO- other", "other/")
 	p.place("host3 web")
 	p.fails("dnet compose up", "dnet cluster rm host2")
 	p.run("dnet cluster rm --force host2; dnet compose up")
 	p.serves("192.0.2.3", 8083, "guest")
-}
-
-// BenchmarkGoalComposeUp compares dnet compose up, with nothing to change, to Compose's own commands for the same hosts.
-func BenchmarkGoalComposeUp(b *testing.B) {
-	const goal = 1.5
-	p := project{newFleet(b), b, "store"}
-	p.place("host1 web", "host2 web", "host3 web")
-	for _, h := range p.fleet[1:] {
-		check(b, os.CopyFS(filepath.Join(h.Dir, "my projects"), os.DirFS("testdata/shapes")))
-	}
-	p.run("dnet compose up; for h in 1 2 3; do dnet compose config host$h >$h.yaml; done")
-	var plain string
-	for i, flag := range []string{"", "-H ssh://host2", "-H ssh://host3"} {
-		plain += fmt.Sprintf("docker %s compose -f compose.yaml -f %d.yaml up -d --wait\n", flag, i+1)
-	}
-	seconds := func(script, text string) float64 {
-		began := time.Now()
-		p.run(script, text)
-		return time.Since(began).Seconds()
-	}
-	var ours, theirs []float64
-	for b.Loop() {
-		for range 7 {
-			ours, theirs = append(ours, seconds("dnet compose up", "changed: none;")), append(theirs, seconds(plain, "Running"))
-		}
-	}
-	ratio := stats.Median(ours) / stats.Median(theirs)
-	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(stats.Median(ours), "s")
-	b.ReportMetric(stats.Median(theirs), "plain-s")
-	b.ReportMetric(ratio, "ratio")
-	if ratio > goal {
-		b.Errorf("takes %.2f times as long as the plain commands; the goal is %.1f", ratio, goal)
-	}
 }

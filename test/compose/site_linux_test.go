@@ -1,4 +1,4 @@
-package twin
+package compose
 
 import (
 	"fmt"
@@ -78,7 +78,7 @@ func newSite(t *testing.T, hosts int, programs, compose, image string, unchanged
 		s.copyProjects(t, h)
 	}
 	if unchanged {
-		installSSH(t, s.hosts, compose)
+		testhost.InstallSSH(t, s.hosts, compose)
 	}
 	for _, h := range s.hosts {
 		check(t, h.PowerOn())

@@ -1,32 +1,11 @@
-package twin
+package compose
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/docker/libnetwork/test/fixture/testhost"
 )
-
-// installSSH gives hosts that are off an sshd, a key for each other, and Compose as a plugin of Docker's client.
-func installSSH(t testing.TB, hosts []*host, compose string) {
-	sshd, err := exec.LookPath("sshd")
-	check(t, err)
-	files := testhost.SSHFiles(t, testhost.ProgramsDir+":"+os.Getenv("PATH"))
-	for _, h := range hosts {
-		for name, text := range files {
-			check(t, h.Write("etc/ssh/"+name, text))
-		}
-		// With a home of its own, root has none of this machine's settings and keys.
-		check(t, h.Write("etc/passwd", "root:*:0:0::/var/lib:/bin/sh\nsshd:*:100:65534::/run/sshd:/bin/false\n"))
-		check(t, os.MkdirAll(filepath.Join(h.Dir, "client/cli-plugins"), 0o755))
-		check(t, os.Symlink(compose, filepath.Join(h.Dir, "client/cli-plugins/docker-compose")))
-		h.BootScript = "chmod 600 /etc/ssh/key; mkdir /run/sshd; " + sshd
-	}
-}
 
 // deployCommand returns the command line of dnet compose for a project.
 func (s *site) deployCommand(project, arguments string) string {

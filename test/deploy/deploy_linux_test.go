@@ -1,0 +1,132 @@
+package deploy
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+// hardened lets sshd allow one session for each login, and no forwarding.
+func hardened(t testing.TB) func(*host) {
+	return func(h *host) {
+		settings, err := os.ReadFile(filepath.Join(h.Dir, "etc/ssh/sshd_config"))
+		check(t, err)
+		check(t, h.Write("etc/ssh/sshd_config", string(settings)+"DisableForwarding yes\nMaxSessions 1\n"))
+	}
+}
+
+// TestLifeOfAProject moves a project from Docker's bridge to two hosts, updates it under load, and removes it.
+func TestLifeOfAProject(t *testing.T) {
+	p := project{newFleet(t, 2, hardened(t)), t, "site"}
+	first, second := p.fleet[0], p.fleet[1]
+	image(t, first, "box", "one")
+	p.run("chmod 640 key; chown 7:8 key; docker compose up --detach; docker exec site-db-1 sh -c 'echo row >/data/rows'")
+	p.place("host1: web, db", "root@host2:22 web")
+
+	p.run("dnet compose up --yes", "add policy db.site_default", "get image box from host1", "changed: host1, root@host2:22;")
+	if logins := p.logins(second); logins != 1 {
+		t.Errorf("up has logged in %d times", logins)
+	}
+	p.runs("db web|web")
+	p.serves(second.Address(), 8080, "1 1")
+	p.each("docker exec site-web-1 sh -ec 'cat /version /conf/motd; stat -c %a:%u:%g /run/secrets/key; wget -qO- db | cut -d / -f 1'", "640:7:8 db old one|640:7:8 db old one")
+	p.each("docker inspect --format '{{range .Mounts}}{{.Mode}} {{end}}' site-web-1 | grep -o ro,z", "ro,z|ro,z")
+	if out, err := second.Try("docker run --rm --network site_default box timeout 1 wget -qO- db"); err == nil || strings.Contains(err.Error(), "bad address") {
+		t.Errorf("a container that the policy does not name gets %q, %v", out, err)
+	}
+
+	image(t, first, "box", "two")
+	p.run("echo new >conf/motd; echo new >key.new; mv key.new key; echo VERSION=2 >.env")
+	p.underLoad(8080, p.fleet, "yes | dnet compose up --yes web", "copy '/var/lib/my projects/site/key'", "changed: host1, root@host2:22;")
+	p.serves(first.Address(), 8080, "2 2")
+	p.each("docker exec site-web-1 cat /version /conf/motd /run/secrets/key", "new new two|new new two")
+	p.run("dnet compose ps", `host1 runs an older or different version of service "db"`)
+
+	// The first command holds the lock while it waits for the new database.
+	p.run(`yes | dnet compose up --yes >log 2>&1 & until grep -q 'host1: up' log; do kill -0 $!; sleep 0.05; done
+		! dnet compose stop; wait $!; cat log`, "another command is changing project site", "volume site_data keeps its data")
+	p.run("echo input | dnet compose exec -T db cat /data/rows -", "row\ninput")
+	if out := p.run("dnet compose up; dnet compose ps", "changed: none;"); strings.Contains(out, "note:") {
+		t.Errorf("the project is up to date, and has notes:\n%s", out)
+	}
+	p.down()
+}
+
+// TestNoRequestIsLost changes servers in all the ways that dnet compose has.
+func TestNoRequestIsLost(t *testing.T) {
+	kerneltest.NeedLong(t)
+	p := project{newFleet(t, 3), t, "lossless"}
+	image(t, p.fleet[0], "box", "one")
+	p.place("host1 web", "host2 web single", "host3 web")
+	p.run("dnet compose up")
+	p.underLoad(8080, p.fleet, "echo VERSION=2 >.env; dnet compose up")
+	p.serves("192.0.2.1", 8080, "2 2 2")
+	p.underLoad(8080, p.fleet, "dnet compose restart web")
+	p.underLoad(8080, p.fleet, "dnet compose up --scale web=2; dnet compose up --scale web=1")
+	p.place("host1 web", "host2 single", "host3 web")
+	p.underLoad(8080, p.fleet, "dnet compose up")
+	p.place("host1", "host2 web single", "host3 web")
+	p.underLoad(8080, p.fleet, "dnet compose up")
+	p.runs("|single web|web")
+
+	p.underLoad(8081, p.fleet[1:2], "echo SINGLE=2 >>.env; dnet compose up")
+	p.underLoad(8081, p.fleet[1:2], "! SINGLE=bad dnet compose up", "is unhealthy", "started bad", "the old one still serves")
+	p.serves("192.0.2.2", 8081, "2")
+	p.each("docker ps --all --format '{{.Names}}' | grep single || true", "|lossless-single-1|")
+	if page, err := testhost.Get("192.0.2.3", 8081); err == nil {
+		t.Errorf("another host serves the port of a single-host service: %s", page)
+	}
+
+	// A proxy takes the port of the replicas: first as a service of two hosts, and then as Docker's port of one.
+	p.place("host1 proxy", "host2 web single", "host3 web proxy")
+	p.run("PORT=8090 dnet compose --profile proxy up")
+	p.serves("192.0.2.2", 8080, "proxy proxy")
+	p.run("dnet compose down proxy; dnet compose up")
+	p.serves("192.0.2.1", 8080, "2 2")
+	p.place("host1 proxy", "host2 web single", "host3 web")
+	p.run("PORT=8090 dnet compose --profile proxy up")
+	p.serves("192.0.2.1", 8080, "proxy")
+	p.down()
+}
+
+// TestBothImageStores sends images from Docker's classic store to containerd's, and back.
+func TestBothImageStores(t *testing.T) {
+	kerneltest.NeedLong(t)
+	p := project{newFleet(t, 2, func(h *host) {
+		if h.Number == 2 {
+			h.DockerFlags = "--feature containerd-snapshotter=true"
+		}
+	}), t, "images"}
+	first, second := p.fleet[0], p.fleet[1]
+	image(t, first, "box", "one")
+	image(t, first, "localhost/plain", "one")
+	p.place("host1 app plain", "host2 app plain")
+	unchanged := func() {
+		t.Helper()
+		if out := p.run("dnet compose up; dnet compose ps", "changed: none;"); strings.Contains(out, "image") || strings.Contains(out, "note:") {
+			t.Errorf("with nothing to change:\n%s", out)
+		}
+	}
+	p.run("dnet compose up", "host1: build app", "host2: get image images-app from host1")
+	p.serves(second.Address(), 8080, "built built")
+	unchanged()
+
+	image(t, second, "localhost/plain", "two")
+	p.run("dnet compose build --build-arg VERSION=rebuilt; docker tag localhost/plain before; dnet compose up", "using the newest, that of host2")
+	p.serves(first.Address(), 8080, "rebuilt rebuilt")
+	p.each("docker exec images-plain-1 cat /version", "two|two")
+	unchanged()
+
+	p.run("docker tag before localhost/plain; dnet compose up --local-images")
+	p.each("docker exec images-plain-1 cat /version", "one|one")
+	unchanged()
+
+	p.run("echo copied >file; dnet compose cp file plain:/file; dnet compose cp --on host2 plain:/file back; cat back", "copied")
+	p.each("docker exec images-plain-1 cat /file", "copied|copied")
+	p.run("dnet compose exec --on host2 plain hostname", second.Run(t, "docker exec images-plain-1 hostname"))
+	p.down()
+}

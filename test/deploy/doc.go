@@ -1,0 +1,2 @@
+// Package deploy tests dnet compose with real Docker, Compose and sshd. It has tests only.
+package deploy

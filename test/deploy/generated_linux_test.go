@@ -1,0 +1,128 @@
+package deploy
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/deploy/story"
+)
+
+// site implements story.Site with real hosts.
+type site struct {
+	project
+	// observed has the time of each host's last observation.
+	observed map[string]time.Time
+}
+
+func (s *site) host(name string) *host { return s.fleet[name[len(name)-1]-'1'] }
+
+func (s *site) directory(host string) string {
+	return filepath.Join(s.host(host).Dir, "my projects", story.Name)
+}
+
+func (s *site) Write(host, name, content string) {
+	check(s.t, os.RemoveAll(filepath.Join(s.directory(host), name)))
+	if content != "" {
+		check(s.t, s.host(host).Write(filepath.Join("my projects", story.Name, name), content))
+	}
+}
+
+func (s *site) Image(host, tag, content string) { image(s.t, s.host(host), tag, content) }
+
+func (s *site) Power(host string, on bool) {
+	h := s.host(host)
+	if !on {
+		check(s.t, h.PowerOff())
+		s.fleet[0].Await(s.t, "dnet cluster wait") // the others may have to elect a leader
+		return
+	}
+	check(s.t, errors.Join(h.PowerOn(), h.AwaitDocker()))
+	h.Await(s.t, `dnet cluster wait && test -z "$(docker ps --quiet --filter health=starting --filter status=running)"`)
+}
+
+// Up makes a request fail by ending the SSH connections.
+func (s *site) Up(fault story.Fault, flags ...string) (string, bool) {
+	const usualSeconds = 8
+	up := "dnet compose up " + strings.Join(flags, " ")
+	delay := fmt.Sprintf("%.2f", 0.3+fault.After*usualSeconds)
+	script := map[story.FaultKind]string{
+		"":              up,
+		story.Interrupt: "timeout --preserve-status --signal INT " + delay + " " + up,
+		story.Kill:      "timeout --signal KILL " + delay + " " + up,
+		story.Fail:      up + " & timeout " + delay + " tail --pid $! -f /dev/null || pkill --parent $! --exact ssh || true; wait $!",
+	}[fault.Kind]
+	out, err := s.try(script)
+	if fault.Kind != "" { // Docker finishes the requests that it has got
+		for _, h := range s.fleet {
+			if h.Machine != nil {
+				h.Await(s.t, `! pgrep -f '[d]net compose|[c]ompose agent' >/dev/null && a=$(docker ps --all --format '{{.ID}} {{.State}}') && sleep 0.5 && test "$a" = "$(docker ps --all --format '{{.ID}} {{.State}}')"`)
+			}
+		}
+	}
+	return out, err == nil
+}
+
+// observeScript prints a line for each container and event. Files are read through /proc, which needs no further process.
+const observeScript = `
+for id in $(docker ps --all --quiet --no-trunc | sort); do
+	docker inspect --format '{{.State.Pid}} {{index .Config.Labels "com.docker.compose.service"}} {{.State.StartedAt}}' $id | {
+		read -r pid service started
+		echo container $id $service $(test $pid = 0 || echo $started $(tr '\0' '\n' </proc/$pid/environ | sed -n s/^VERSION=//p) $(cat /proc/$pid/root/version) $(cat /proc/$pid/root/secret 2>/dev/null))
+	}
+done
+docker events --since %s --until %s --filter event=start --filter event=die --format 'event {{.Actor.ID}} {{index .Actor.Attributes "com.docker.compose.service"}} {{.TimeNano}} {{.Action}}'`
+
+func (s *site) Observe(name string) story.Host {
+	h, now := s.host(name), time.Now()
+	out := story.Host{Volumes: map[string]string{}, Files: map[string]string{}}
+	for line := range strings.Lines(h.Run(s.t, fmt.Sprintf(observeScript, s.observed[name].Format(time.RFC3339Nano), now.Format(time.RFC3339Nano)))) {
+		f := append(strings.Fields(line), "", "", "", "")
+		if f[0] == "container" {
+			out.Containers = append(out.Containers, story.Container{ID: f[1], Service: f[2], Started: f[3], Version: f[4], Image: f[5], Secret: f[6]})
+			continue
+		}
+		nanoseconds, err := strconv.ParseInt(f[3], 10, 64)
+		check(s.t, err)
+		out.Events = append(out.Events, story.Event{ID: f[1], Service: f[2], Time: time.Unix(0, nanoseconds), Start: f[4] == "start"})
+	}
+	s.observed[name] = now
+	volumes, _ := filepath.Glob(filepath.Join(h.Dir, "docker/volumes/*/_data")) // the pattern is valid
+	for _, volume := range volumes {
+		id, _ := os.ReadFile(filepath.Join(volume, "id")) // no container may have started yet
+		out.Volumes[filepath.Base(filepath.Dir(volume))] = string(id)
+	}
+	_ = fs.WalkDir(os.DirFS(s.directory(name)), ".", func(path string, d fs.DirEntry, err error) error { // a host need not have the directory
+		if err == nil && !d.IsDir() && !strings.HasPrefix(path, "compose.") {
+			text, _ := os.ReadFile(filepath.Join(s.directory(name), path))
+			out.Files[path] = string(text)
+		}
+		return nil
+	})
+	return out
+}
+
+// TestGeneratedDeployments runs stories on real hosts. To repeat one, name its subtest.
+func TestGeneratedDeployments(t *testing.T) {
+	kerneltest.NeedLong(t)
+	const seeds, edits = 10, 6
+	tally := story.Tally{}
+	for seed := uint64(1); seed <= seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			s := &site{project{newFleet(t, 3), t, story.Name}, map[string]time.Time{}}
+			for _, h := range s.fleet {
+				s.observed[h.Name] = time.Now()
+			}
+			s.fleet[0].Await(t, `test "$(dnet cluster ls --format json | grep -c '"etcd": *"running"')" = 3`)
+			story.Run(t, s, seed, edits, tally)
+		})
+	}
+	t.Log(tally)
+}

@@ -1,0 +1,54 @@
+package main
+
+// deploymentMutants make dnet compose lose data or requests, or call a failure a success.
+func deploymentMutants() []mutant {
+	const deploy, placement, mounted = "cmd/dnet-compose/internal/deploy", "cmd/dnet-compose/internal/placement", "cmd/dnet-compose/internal/mounted"
+	generated := testID{deploy, "TestGeneratedDeployments"}
+	return []mutant{
+		{
+			name: "compose: --yes reaches Compose",
+			file: deploy + "/deploy.go", from: `"on", "yes")`, to: `"on")`,
+			test: generated, says: "has become",
+		},
+		{
+			name: "compose: a single-host service starts before it has left its old host",
+			file: placement + "/deployment.go", from: "return (c.Replicated(name) || c.keepsOld(name)) && !c.blocksPort(name)", to: "return true",
+			test: generated, says: "while it runs on",
+		},
+		{
+			name: "compose: a service moves away from its volume",
+			file: placement + "/data.go", from: "left = c.mountedData(h, s, stays)", to: "left = nil",
+			test: generated, says: "starts afresh",
+		},
+		{
+			name: "compose: a backend is stopped without a pause",
+			file: deploy + "/withdraw.go", from: "if replaced.Load() {", to: "if false {",
+			test: generated, says: "without a withdrawal and a pause",
+		},
+		{
+			name: "compose: a container keeps a replaced file",
+			file: deploy + "/step.go", from: "container.State.StartedAt.Before(replaced)", to: "container.State.StartedAt.IsZero()",
+			test: generated, says: "has the secret",
+		},
+		{
+			name: "compose: a host's own file is replaced",
+			file: mounted + "/compare.go", from: `, was.Kind != "" && !was.Unchanged:`, to: ":",
+			test: testID{mounted, "TestHostKeepsItsOwnFiles"}, says: "keeps",
+		},
+		{
+			name: "compose: a late crash is not noticed",
+			file: deploy + "/wait.go", from: "j.done = append(j.done, c)", to: "j.done = nil",
+			test: testID{deploy, "TestLateCrashReachesNoFurtherHost"}, says: "up ends with <nil>",
+		},
+		{
+			name: "compose: policies narrow while a host is left out",
+			file: placement + "/policies.go", from: "case leftOut || partial", to: "case leftOut && partial",
+			test: testID{deploy, "TestPoliciesNarrowLast"}, says: "old policies stay in effect",
+		},
+		{
+			name: "compose: a worker's image goes to other hosts",
+			file: placement + "/images.go", from: " && !m.Worker", to: "",
+			test: testID{deploy, "TestChoiceOfImages"}, says: "host2 saves app",
+		},
+	}
+}

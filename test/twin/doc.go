@@ -1,3 +1,0 @@
-// Package twin runs one set of Compose projects twice, on Docker's own bridge on one host and on dnet across three hosts, with the
-// same assertions. Only the projects' networks: blocks differ. It has tests only, which `make long ONLY=runtimes` runs.
-package twin
