@@ -125,7 +125,7 @@ func TestSecondHostRecovers(t *testing.T) {
 	beside(t, 2)
 	hosts := newCluster(t, 2)
 	one, two := hosts[0], hosts[1]
-	one.dnet("network", "create", "--driver", "overlay", "--encrypt=false", "app")
+	one.dnet("network", "create", "--driver", "overlay", "--encrypt=false", "--subnet", "10.9.0.0/24", "app")
 	one.connect("app", "client")
 	two.connect("app", "web")
 	kerneltest.Serve(t, two.dnet("sandbox", "key", "web"), "web", 80)
@@ -134,18 +134,27 @@ func TestSecondHostRecovers(t *testing.T) {
 	two.awaitOutput("app (services: 1, policies: 1)", "cluster", "restore", "--dry-run", string(two.membership().Standby()))
 	two.stop(syscall.SIGTERM)
 	one.dnet("policy", "create", "missed.app", "--to", "name=none", "--from", "none")
+	one.connect("app", "early", "--ip", "10.9.0.200")
 	one.stop(syscall.SIGTERM)
 	two.start()
 	two.refuse("still answers", "cluster", "recover")
 	run(t, one.host, "ip", "link", "set", "eth0", "down")
 	two.prints("host at 192.0.2.1 rejoins", "cluster", "recover")
 	two.hasPolicies("kept")
+	two.connect("app", "late", "--ip", "10.9.0.200")
 	two.dnet("policy", "create", "later.app", "--to", "name=none", "--from", "none")
 
 	one.powerOn()
 	one.hasPolicies("kept", "later")
 	one.says("has changes that the cluster lacks: policy missed.app", "doctor")
 	one.await("the container on the other host", func() error { return one.fetch("client", "web") }, one.daemon.log)
+	one.says(`Restart container "early" on this host`, "doctor")
+	two.says(`Restart container "early" on host "rack1"`, "doctor")
+	for _, m := range hosts {
+		if out, _ := m.try("doctor"); strings.Contains(out, "MAC address") || strings.Contains(out, "packet loss") {
+			t.Errorf("doctor blames a symptom of the address that is held twice:\n%s", out)
+		}
+	}
 	one.awaitOutput("app (services: 1, policies: 2)", "cluster", "restore", "--dry-run", string(one.membership().Standby()))
 	one.dnet("cluster", "leave", "--force")
 }

@@ -205,6 +205,9 @@ func (l *lab) edit(h *host, random *rand.Rand) {
 	for _, c := range done {
 		l.model.acknowledge(c, members)
 	}
+	if h.cut { // the only member has quorum alone, but no other host can know that
+		l.model.disturb(h.number)
+	}
 }
 
 func (l *lab) chooseChanges(h *host, random *rand.Rand) (changes []*change) {
