@@ -54,6 +54,9 @@ func TestStandbyBackupFollowsDeclarations(t *testing.T) {
 		if after, err := os.Stat(file); err != nil || !os.SameFile(before, after) || !after.ModTime().Equal(before.ModTime()) {
 			c.T.Errorf("the backup was written again at rest: %v", err)
 		}
+		must(c, directoryOf(second).Standby().Discard())
+		c.Advance(10 * time.Second)
+		wantStandby(c, second, httpapi.ClusterBackupNetwork{Name: "shop"})
 		wantNoStandby(c, member)
 		second.PowerOff()
 		wantWorking(c, "without-the-second", member)

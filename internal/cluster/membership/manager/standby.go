@@ -128,6 +128,9 @@ func (k *standbyKeeper) follow(ctx context.Context) error {
 			if !k.needsStandby(k.current.Host()) {
 				return nil
 			}
+			if write == nil && k.dir.Standby().Written().IsZero() { // someone has deleted it
+				due, write = time.Now(), time.After(0)
+			}
 		case delay := <-delays:
 			if at := time.Now().Add(delay); write == nil || at.Before(due) {
 				due, write = at, time.After(delay)
