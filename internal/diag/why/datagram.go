@@ -15,7 +15,7 @@ import (
 // noteLongDatagrams adds a step if the path of a UDP packet loses long datagrams. A question has no length, so the outcome stays
 // that of a short one.
 func (w *walk) noteLongDatagrams(e engine.Inside) {
-	if w.protocol != netstate.UDP || !w.arrived {
+	if w.protocol != netstate.UDP || !w.outcome.passes() {
 		return
 	}
 	var mtu int
@@ -23,7 +23,7 @@ func (w *walk) noteLongDatagrams(e engine.Inside) {
 	switch {
 	case w.mesh != nil && diag.ReadyBackends(w.mesh.service) > len(w.mesh.service.Own):
 		mtu, fate = w.longToService(e)
-	case w.leaves:
+	case w.outcome.end == left:
 		mtu, fate = w.longToOutside(e)
 	}
 	if headers := map[bool]int{false: 28, true: 48}[w.destination.Is6()]; mtu > headers {

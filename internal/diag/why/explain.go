@@ -97,9 +97,9 @@ func explain(ctx context.Context, o diag.Options, q question) (httpapi.Explanati
 	if w.endsHidden() {
 		return httpapi.Explanation{}, errLocalOnly
 	}
-	out.Allowed, out.Steps, out.Outcome, out.Next = w.arrived, w.steps, w.outcome(), w.next
-	out.Leaves = w.leaves && out.Outcome == httpapi.OutcomeArrives
-	if w.arrived && w.source.IsValid() {
+	out.Allowed, out.Steps, out.Outcome, out.Next = w.outcome.passes(), w.steps, w.outcome.String(), w.next
+	out.Leaves = w.outcome.end == left && out.Outcome == httpapi.OutcomeArrives
+	if w.outcome.passes() && w.source.IsValid() {
 		out.Source = w.source.String()
 	}
 	return out, nil
@@ -114,25 +114,25 @@ func (w *walk) trace(ctx context.Context, o diag.Options) {
 		w.start()
 	}
 	last := len(w.steps) - 1
-	if w.arrived && !w.followsRoutes(ctx, e) {
-		w.steps, w.reached, w.arrived = slices.Delete(w.steps, last, last+1), nil, false // that step was the arrival
+	if w.outcome.passes() && !w.followsRoutes(ctx, e) {
+		w.steps, w.reached, w.outcome.end = slices.Delete(w.steps, last, last+1), nil, stopped // that step was the arrival
 	}
-	if w.arrived && w.unrouted {
+	if w.outcome.passes() && w.unrouted {
 		w.doubt(w.place(), fmt.Sprintf("its main routing table has no route to %s, although its networks give it one", w.destination), "restore its interfaces and routes: dnet repair")
 	}
 	if w.reached != nil && !w.entersReceiver(ctx) {
-		w.reached, w.arrived = nil, false
+		w.reached, w.outcome.end = nil, stopped
 	}
 	w.doubtSourceRule(entrance.Addr())
 	w.listening(ctx)
 	if w.remote != nil {
 		w.follow(ctx, o)
 	}
-	if w.mesh != nil && w.arrived {
+	if w.mesh != nil && w.outcome.passes() {
 		w.followMesh(ctx, o)
 	}
 	toPublishedPort := w.mesh != nil || w.reached != nil
-	if toPublishedPort && w.from == diag.PlaceOutside && w.outcome() == httpapi.OutcomeArrives && !w.SharedOnly {
+	if toPublishedPort && w.from == diag.PlaceOutside && w.outcome.String() == httpapi.OutcomeArrives && !w.SharedOnly {
 		w.connectFromOutside(ctx, e, client, entrance)
 	}
 	w.confirmOutbound(ctx, o)
@@ -152,7 +152,7 @@ func (w *walk) doubtSourceRule(entrance netip.Addr) {
 		entrance = w.mesh.Address
 	}
 	fromHost, toPublishedPort := w.from == diag.PlaceHost || relayed, w.mesh != nil || w.reached != nil
-	if !fromHost || !w.arrived || !toPublishedPort || !w.Machine.Host.Local(entrance) {
+	if !fromHost || !w.outcome.passes() || !toPublishedPort || !w.Machine.Host.Local(entrance) {
 		return
 	}
 	if slices.ContainsFunc(w.Machine.Host.RoutedSources, func(p netip.Prefix) bool { return p.Contains(entrance) }) {
@@ -179,18 +179,6 @@ func targetText(to string, port uint16, protocol netstate.Protocol) string {
 		text += "/" + protocol.String()
 	}
 	return text
-}
-
-func (w *walk) outcome() string {
-	switch {
-	case w.unknown, w.undecided && w.arrived:
-		return httpapi.OutcomeUnknown
-	case w.noListener:
-		return httpapi.OutcomeUnheard
-	case w.arrived:
-		return httpapi.OutcomeArrives
-	}
-	return httpapi.OutcomeDropped
 }
 
 func checkQuestion(port int, protocol string) (name string, number netstate.Protocol, err error) {

@@ -23,7 +23,7 @@ type overBridge struct {
 
 // whichPath adds a step that says whether the flow's later packets take the eBPF fast path on this host.
 func (w *walk) whichPath(ctx context.Context, o diag.Options) {
-	if w.overBridge == nil || !w.arrived || (w.protocol != netstate.TCP && w.protocol != netstate.UDP) {
+	if w.overBridge == nil || !w.outcome.passes() || (w.protocol != netstate.TCP && w.protocol != netstate.UDP) {
 		return
 	}
 	what := "after the handshake, the connection takes the fast path on this host, past the bridge and the firewall"
@@ -49,7 +49,7 @@ func (w *walk) whichRoutedPath(ctx context.Context, e engine.Inside) {
 	var uplink string
 	container := w.destination
 	switch {
-	case !w.arrived:
+	case !w.outcome.passes():
 		return
 	case w.from == diag.PlaceOutside && (w.reached != nil || w.mesh != nil):
 		uplink = w.packet(w.in, "").In

@@ -49,7 +49,7 @@ func (w *walk) toFloating() bool {
 	case published && diag.ReadyBackends(answer) == 0:
 		w.dropWithoutBackend(place, fmt.Sprintf("%s for service %q", holder, answer.Service), answer)
 	default:
-		w.unknown, w.next = true, fmt.Sprintf("follow it on host %q, with outside as the source", diag.Plain(a.Host))
+		w.outcome.certainty, w.next = untraceable, fmt.Sprintf("follow it on host %q, with outside as the source", diag.Plain(a.Host))
 		w.step(place, holder+", whose firewall this command does not check", "", "")
 	}
 	return false

@@ -37,7 +37,7 @@ func (w *walk) followMesh(ctx context.Context, o diag.Options) {
 	}
 	p := w.packet(m.in, m.Ingress) // rebuild the packet as it was before DNAT to a local backend
 	p.Source, p.Destination, p.Port, p.Translated, p.Service = m.Source, m.Address, m.Port, false, false
-	if w.arrived = m.in == "" || (w.forwards(m.in, m.Ingress) && w.passesLate(w.hostFilter(), p)); !w.arrived {
+	if !w.outcome.stopUnless(m.in == "" || (w.forwards(m.in, m.Ingress) && w.passesLate(w.hostFilter(), p))) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, diag.AnswerTime)
@@ -56,7 +56,6 @@ func (w *walk) followMesh(ctx context.Context, o diag.Options) {
 	for _, id := range ids {
 		w.atBackendHost(ctx, o.Engine.Inside(), id, called(hosts, id), answers[id].Packet)
 	}
-	w.noListener = w.noListener && w.arrived
 }
 
 // atBackendHost adds what happens to a packet for a published service on its way to another host, and there. The report is nil if
@@ -64,19 +63,19 @@ func (w *walk) followMesh(ctx context.Context, o diag.Options) {
 func (w *walk) atBackendHost(ctx context.Context, e engine.Inside, id, name string, there *diag.Arrival) {
 	if there != nil && there.Refused {
 		w.tell(name, there.Steps[:min(len(there.Steps), maxSteps)], drop)
-		w.arrived, w.next = false, relayedAdvice(there.Next)
+		w.outcome.end, w.next = stopped, relayedAdvice(there.Next)
 		return
 	}
-	if !w.arrived { // one host that loses the packet settles the outcome, and each further probe could take a second
+	if !w.outcome.passes() { // one host that loses the packet settles the outcome, and each further probe could take a second
 		return
 	}
-	switch w.arrived = w.crossesTunnel(ctx, e, w.mesh.service.Network, id); {
-	case !w.arrived:
+	switch {
+	case !w.outcome.stopUnless(w.crossesTunnel(ctx, e, w.mesh.service.Network, id)):
 	case there == nil:
 		w.doubt(fmt.Sprintf("host %q", name), "its daemon did not report whether its firewall and policies allow the packet", "")
 	case there.Unsure || there.Unheard:
 		w.tell(name, there.Steps[:min(len(there.Steps), maxSteps)], "")
-		w.undecided, w.noListener = w.undecided || there.Unsure, w.noListener || there.Unheard
+		w.adopt(there)
 		w.next = diag.DoctorThere
 	}
 }
@@ -108,7 +107,7 @@ func (w *walk) connectFromOutside(ctx context.Context, e engine.Inside, client n
 	switch {
 	case a.Lost == a.Tried && i >= 0:
 		w.drop(diag.PlaceOutside, what, "", next)
-		w.arrived = false
+		w.outcome.end = stopped
 	case a.Lost > 0:
 		w.doubt(diag.PlaceOutside, what, next)
 	case a.Refused > 0:
@@ -154,7 +153,7 @@ func receiveForwarded(ctx context.Context, o diag.Options, p diag.RemotePacket) 
 		w.routed = append(w.routed, w.destination)
 		passes = w.onItsBridge(w.behindUplink()) && w.forwards(p.Ingress, way.Link) && w.followsRoutes(ctx, o.Engine.Inside()) && w.foreign(p.Ingress, way.Link) && w.entersBackend(ctx, entry)
 	}
-	return diag.Arrival{Steps: w.steps, Refused: !passes && !w.unknown, Unsure: w.unknown || w.undecided, Unheard: w.noListener, Next: diag.DoctorThere}
+	return diag.Arrival{Steps: w.steps, Refused: !passes && w.outcome.certainty != untraceable, Unsure: w.outcome.certainty != certain, Unheard: w.outcome.noListener(), Next: diag.DoctorThere}
 }
 
 // entersBackend evaluates the firewall and the sockets of the backend that has the packet's destination address, and reports whether

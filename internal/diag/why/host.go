@@ -62,7 +62,7 @@ func (w *walk) deliver() {
 		return
 	}
 	if !slices.ContainsFunc(w.Machine.Sockets, w.takes) {
-		w.noListener = true
+		w.outcome.end = closedHostPort
 		if w.publishedOtherwise() {
 			return
 		}
@@ -342,8 +342,7 @@ func (w *walk) leave(out string) {
 		} else if _, hidden := w.inSubnet(w.source); hidden {
 			what += ", and needs a return route through this host"
 		}
-		w.leaves = true
-		w.arrive(diag.PlaceHost, what)
+		w.exitHost(diag.PlaceHost, what)
 		return
 	}
 	w.reach(ep, from)
@@ -381,7 +380,7 @@ func (w *walk) listening(ctx context.Context) {
 		return
 	}
 	what := noProcess + netip.AddrPortFrom(w.destination, w.port).String()
-	w.noListener, w.next = true, "list its listening sockets: "+shellcmd.New("dnet exec", w.reached.Called()).Program("ss", w.listenerFlags()).String()
+	w.outcome.end, w.next = unheard, "list its listening sockets: "+shellcmd.New("dnet exec", w.reached.Called()).Program("ss", w.listenerFlags()).String()
 	if other, found := w.boundElsewhere(sockets); found {
 		what, w.next = fmt.Sprintf("%s; one listens only on %s", what, other), diag.FixLoopback
 	} else if _, ports := diag.TCPListeners(sockets); len(ports) > 0 {

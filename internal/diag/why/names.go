@@ -195,7 +195,7 @@ func (w *walk) askOutside(ctx context.Context, name string, own []netip.Addr, ha
 		w.drop(w.place(), fmt.Sprintf("no container on its networks is named %q, and it has no upstream name server: the name does not resolve", name), "",
 			"list the container names: dnet ps; for external names, set a name server: dnet run --dns ADDRESS")
 	case w.mayResolve(name) && w.mayAskUpstream(name) && w.reachesUpstream(ctx, own):
-		w.unknown = true
+		w.outcome.certainty = untraceable
 		w.step(w.place(), fmt.Sprintf("no container on its networks is named %q, and this command does not look up outside names", name), "", "")
 		w.next = "retry with an address of that name; to look it up: " + shellcmd.New("dnet exec", w.container.Called()).Program("getent", "ahosts", name).String()
 	}

@@ -22,7 +22,7 @@ func TestProxyExceptions(t *testing.T) {
 	for list, exempt := range map[string]bool{"": false, "*": true, "a, WEB.shop,": true, ".shop": true, "web.shop:80": true, "hop": false, "web": false} {
 		w := &walk{protocol: netstate.TCP, port: 80}
 		w.noteProxy(survey.Client{Proxy: "http_proxy", NoProxy: list}, "web.shop")
-		if w.undecided == exempt {
+		if (w.outcome.certainty == doubtful) == exempt {
 			t.Errorf("no_proxy=%s: %v", list, w.steps)
 		}
 	}

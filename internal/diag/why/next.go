@@ -25,13 +25,14 @@ func (w *walk) drop(where, what, rule, next string) {
 // later step certainly drops the packet.
 func (w *walk) doubt(where, what, next string) {
 	w.step(where, "cannot tell: "+what, "", "")
-	w.undecided, w.next = true, cmp.Or(next, w.next)
+	w.outcome.weaken(doubtful)
+	w.next = cmp.Or(next, w.next)
 }
 
 // loseSight records a step after which the packet's path is not modelled. The outcome is unknown.
 func (w *walk) loseSight(where, what, next string) {
 	w.doubt(where, what, next)
-	w.unknown = true
+	w.outcome.certainty = untraceable
 }
 
 // asContainer returns advice to use one of a network's containers as the source.

@@ -62,12 +62,12 @@ func (w *walk) explainGatewayAddress() {
 		return
 	}
 	name, verdict := w.NetworkName(w.Members[w.container.ID][i].NetworkID), ""
-	if w.arrived && w.reached == nil { // on Docker's bridge, at an address of no container that is known here
-		w.arrived, verdict = false, drop
+	if w.outcome.passes() && w.reached == nil { // on Docker's bridge, at an address of no container that is known here
+		w.outcome.end, verdict = stopped, drop
 	}
 	w.step(fmt.Sprintf("network %q", name), fmt.Sprintf("%s is on this host's gateway network, which only leads outside: each host gives out the same addresses there, "+
 		"and peers cannot use them; a program that announces the address of its default route needs the option %s", w.destination, cnm.OptOneInterface), "", verdict)
-	if !w.arrived && w.publishedAs() == "" {
+	if !w.outcome.passes() && w.publishedAs() == "" {
 		w.next = "connect by name; or re-create the network with one interface: " +
 			shellcmd.Line("dnet network create --driver overlay --opt one_interface=true", name)
 	}

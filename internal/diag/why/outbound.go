@@ -13,8 +13,8 @@ import (
 )
 
 // whereItStops reads from the kernel how far a container's unanswered query got, when no rule explains the loss. The cause is
-// certain if it applies to other destinations too.
-func (w *walk) whereItStops(ctx context.Context, e engine.Inside, q diag.Query) (_ diag.Obstacle, certain bool) {
+// general if it applies to other destinations too.
+func (w *walk) whereItStops(ctx context.Context, e engine.Inside, q diag.Query) (_ diag.Obstacle, general bool) {
 	const restart = "restart the container, or run: dnet repair"
 	if !q.From.IsValid() {
 		return diag.Obstacle{What: "the container has no route to it", Fix: restart}, true
@@ -68,10 +68,10 @@ func (w *walk) findsGateway(e engine.Inside) bool {
 // confirmOutbound looks for evidence that a packet which no rule stops does leave the host, and that replies come back.
 func (w *walk) confirmOutbound(ctx context.Context, o diag.Options) {
 	e := o.Engine.Inside()
-	if !w.leaves || !w.arrived || w.SharedOnly {
+	if w.outcome.end != left || w.SharedOnly {
 		return
 	}
-	if w.arrived = w.findsGateway(e); !w.arrived || w.from != placeContainer {
+	if !w.outcome.stopUnless(w.findsGateway(e)) || w.from != placeContainer {
 		return
 	}
 	traces := make(map[netip.Addr]*walk)
@@ -81,7 +81,7 @@ func (w *walk) confirmOutbound(ctx context.Context, o diag.Options) {
 		if w.fits(server) && t.exit(e.View()) != "" && t.leavesSender(ctx) {
 			t.start()
 		}
-		return !t.leaves || t.in != w.in || t.wayTaken.Link != w.wayTaken.Link
+		return t.outcome.end != left || t.in != w.in || t.wayTaken.Link != w.wayTaken.Link
 	})
 	server := diag.FirstAnswering(ctx, e, servers)
 	if !server.IsValid() {
@@ -92,10 +92,10 @@ func (w *walk) confirmOutbound(ctx context.Context, o diag.Options) {
 		w.step(w.place(), fmt.Sprintf("the host's name server %s answers it by the same route", server), "", pass)
 		return
 	}
-	cause, certain := traces[server].whereItStops(ctx, e, q)
+	cause, general := traces[server].whereItStops(ctx, e, q)
 	what := fmt.Sprintf("the name server %s answers the host, but not this container: %s", server, cause.What)
-	w.arrived = !certain
-	if certain {
+	if general {
+		w.outcome.end = stopped
 		w.drop(w.place(), what, "", cause.Fix)
 	} else {
 		w.doubt(w.place(), what, cause.Fix)

@@ -87,8 +87,7 @@ func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 	case n != nil && n.Internal:
 		w.drop(network, fmt.Sprintf("it is internal, and no known container has the address %s", next), "", whoHas)
 	default:
-		w.leaves = true
-		w.arrive(diag.PlaceOutside, fmt.Sprintf("it leaves the host through link %q for %s, bypassing the host's firewall; the destination sees %s%s",
+		w.exitHost(diag.PlaceOutside, fmt.Sprintf("it leaves the host through link %q for %s, bypassing the host's firewall; the destination sees %s%s",
 			link.Parent, next, w.seen(), routed(link)))
 	}
 }

@@ -21,7 +21,7 @@ func BlockedServers(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, servers []ne
 			w.start()
 		}
 		found := w.stoppedBy()
-		if found.What == "" || w.noListener { // this trace does not know published services
+		if found.What == "" || w.outcome.noListener() { // this trace does not know published services
 			return diag.Obstacle{}
 		}
 		first = cmp.Or(first, diag.Obstacle{What: fmt.Sprintf("its queries do not reach its name server %s: %s", server, found.What), Fix: found.Fix})
@@ -78,7 +78,7 @@ func ExitOf(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, to netip.Addr) strin
 func SilentGateway(s *diag.Scene, o diag.Options) diag.Obstacle {
 	w := queryWalk(s, o, nil, diag.Anywhere())
 	w.fromHost()
-	if w.leaves && !w.findsGateway(o.Engine.Inside()) {
+	if w.outcome.end == left && !w.findsGateway(o.Engine.Inside()) {
 		return w.stoppedBy()
 	}
 	return diag.Obstacle{}
@@ -88,10 +88,10 @@ func SilentGateway(s *diag.Scene, o diag.Options) diag.Obstacle {
 func BlockedOnHost(s *diag.Scene, o diag.Options, server netip.Addr) diag.Obstacle {
 	w := queryWalk(s, o, nil, server)
 	w.fromHost()
-	if w.leaves {
+	if w.outcome.end == left {
 		w.findsGateway(o.Engine.Inside())
 	}
-	if w.noListener {
+	if w.outcome.noListener() {
 		return diag.Obstacle{}
 	}
 	return w.stoppedBy()
@@ -108,7 +108,7 @@ func BrokenBridge(s *diag.Scene, sb *cnm.Sandbox, to netip.Addr) diag.Obstacle {
 // may be on another segment than the host, as on a macvlan network.
 func LostQuery(ctx context.Context, s *diag.Scene, o diag.Options, sb *cnm.Sandbox, server netip.Addr) (cause diag.Obstacle, harmless bool) {
 	w, e := queryWalk(s, o, sb, server), o.Engine.Inside()
-	if !w.leavesSender(ctx) || w.undecided { // the container's own firewall or VPN is intended
+	if !w.leavesSender(ctx) || w.outcome.certainty != certain { // the container's own firewall or VPN is intended
 		return diag.Obstacle{}, false
 	}
 	q := diag.QueryServers(ctx, sb.NamespacePath(), server)[0]
@@ -116,12 +116,12 @@ func LostQuery(ctx context.Context, s *diag.Scene, o diag.Options, sb *cnm.Sandb
 		return diag.Obstacle{}, false
 	}
 	w.start()
-	if w.arrived {
+	if w.outcome.passes() {
 		w.followsRoutes(ctx, e)
 	}
 	if cause = w.stoppedBy(); cause.What != "" {
 		return cause, false
 	}
-	cause, certain := w.whereItStops(ctx, e, q)
-	return cause, !certain && w.in == ""
+	cause, general := w.whereItStops(ctx, e, q)
+	return cause, !general && w.in == ""
 }

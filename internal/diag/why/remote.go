@@ -52,10 +52,10 @@ func Receive(ctx context.Context, o diag.Options, p diag.RemotePacket) diag.Arri
 	}
 	if w.entersReceiver(ctx) {
 		w.listening(ctx)
-	} else if !w.unknown {
+	} else if w.outcome.certainty != untraceable {
 		return diag.Arrival{Steps: w.steps, Refused: true, Next: w.next}
 	}
-	out := diag.Arrival{Steps: w.steps, Unheard: w.noListener, Unsure: forwarded.Unsure || w.undecided}
+	out := diag.Arrival{Steps: w.steps, Unheard: w.outcome.noListener(), Unsure: forwarded.Unsure || w.outcome.certainty != certain}
 	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains
 	out.Filters = slices.Concat(droppingChains(where, inside, p.Address), droppingChains(diag.PlaceHost, host, p.Address))
 	return out
@@ -106,14 +106,14 @@ func (w *walk) follow(ctx context.Context, o diag.Options) {
 	ping := <-pings
 	name := called(r.Hosts, p.Host)
 	w.pinged(network, ping)
-	if ping.Trip != 0 && !w.arrived { // the path is too narrow
+	if ping.Trip != 0 && !w.outcome.passes() { // the path is too narrow
 		if there != nil {
 			w.conclude(name, there)
 		}
 		return
 	}
 	explained := there != nil && (there.Gone || there.Refused)
-	if !w.arrived && !explained && disconnected(r) {
+	if !w.outcome.passes() && !explained && disconnected(r) {
 		w.blameTunnel(r)
 		if there != nil {
 			w.tell(name, there.Filters, "")
@@ -124,12 +124,14 @@ func (w *walk) follow(ctx context.Context, o diag.Options) {
 		w.unexplained(name, err)
 		return
 	}
-	if !w.arrived && !there.Gone && !there.Refused {
+	if !w.outcome.passes() && !there.Gone && !there.Refused {
 		w.step(network, "the container answers no pings", "", "")
-		w.arrived = w.crossesTunnel(ctx, o.Engine.Inside(), w.Networks[p.Network], p.Host) // it may ignore pings and still accept the traced packet
+		if w.crossesTunnel(ctx, o.Engine.Inside(), w.Networks[p.Network], p.Host) { // a container may ignore pings and still accept the traced packet
+			w.outcome.end = arrived
+		}
 		if len(there.Filters) > 0 {
 			w.tell(name, there.Filters, drop)
-			w.arrived, w.next = false, diag.DoctorThere
+			w.outcome.end, w.next = stopped, diag.DoctorThere
 		}
 	}
 	w.conclude(name, there)
@@ -137,8 +139,8 @@ func (w *walk) follow(ctx context.Context, o diag.Options) {
 
 // pinged adds the result of pinging the destination to the trace.
 func (w *walk) pinged(network string, ping diag.PingTest) {
-	switch w.arrived = ping.Trip != 0; {
-	case !w.arrived:
+	switch {
+	case !w.outcome.stopUnless(ping.Trip != 0):
 	case ping.Loss() != "":
 		w.step(network, "pings are answered, but with "+ping.Loss(), "", "")
 		w.next = diag.FixLoss
@@ -148,7 +150,7 @@ func (w *walk) pinged(network string, ping diag.PingTest) {
 		w.doubt(network, "a small ping is answered, but a full-size one could not be sent: "+ping.Err.Error(), askAgain)
 	default:
 		w.drop(network, fmt.Sprintf("a small ping is answered, but one of %d bytes is not: connections will stall", ping.Size), "", diag.FixNarrow)
-		w.arrived = false
+		w.outcome.end = stopped
 	}
 }
 
@@ -164,7 +166,7 @@ func (w *walk) followUnpinged(ctx context.Context, o diag.Options, p diag.Remote
 		w.blameTunnel(r)
 		return
 	case !w.crossesTunnel(ctx, o.Engine.Inside(), w.Networks[p.Network], p.Host):
-		w.arrived = false
+		w.outcome.end = stopped
 		return
 	case there == nil:
 		w.unexplained(name, err)
@@ -179,12 +181,12 @@ func (w *walk) followUnpinged(ctx context.Context, o diag.Options, p diag.Remote
 func (w *walk) blameNarrow(r httpapi.ClusterReach, size int) {
 	if i := slices.IndexFunc(r.Pairs, func(p httpapi.ReachPair) bool { return p.Microseconds != 0 && !p.Whole && p.Size <= size }); i >= 0 {
 		w.drop(betweenHosts, fmt.Sprintf("between other containers, a small ping is answered, but one of %d bytes is not: connections will stall", r.Pairs[i].Size), "", diag.FixNarrow)
-		w.arrived = false
+		w.outcome.end = stopped
 	}
 }
 
 func (w *walk) blameTunnel(r httpapi.ClusterReach) {
-	w.arrived, w.silent = false, tunnel{w.remote.Host, w.Networks[w.remote.Network]}
+	w.outcome.end, w.silent = stopped, tunnel{w.remote.Host, w.Networks[w.remote.Network]}
 	for _, problem := range r.Problems {
 		w.drop(betweenHosts, problem.Message, "", problem.Fix)
 	}
@@ -225,14 +227,24 @@ func (w *walk) crossesTunnel(ctx context.Context, e engine.Inside, n *cnm.Networ
 	return true
 }
 
+// adopt adds the destination host's doubts, and a missing listener there, to the outcome.
+func (w *walk) adopt(there *diag.Arrival) {
+	if there.Unsure {
+		w.outcome.weaken(doubtful)
+	}
+	if there.Unheard && w.outcome.passes() {
+		w.outcome.end = unheard
+	}
+}
+
 // conclude finishes the trace with the destination host's answer.
 func (w *walk) conclude(name string, there *diag.Arrival) {
-	w.noListener, w.undecided = w.arrived && there.Unheard, w.undecided || there.Unsure
+	w.adopt(there)
 	verdict := ""
 	if there.Gone {
-		verdict, w.arrived, w.next = drop, false, askAgain
+		verdict, w.outcome.end, w.next = drop, stopped, askAgain
 	} else if there.Refused {
-		verdict, w.arrived, w.next = drop, false, relayedAdvice(there.Next)
+		verdict, w.outcome.end, w.next = drop, stopped, relayedAdvice(there.Next)
 	}
 	w.tell(name, there.Steps, verdict)
 }
@@ -240,13 +252,13 @@ func (w *walk) conclude(name string, there *diag.Arrival) {
 // unexplained finishes the trace when the destination host did not answer. err is the reason, if known.
 func (w *walk) unexplained(host string, err error) {
 	what := "its daemon did not report whether a process listens"
-	if n := w.Networks[w.remote.Network]; w.arrived && (len(n.Policies) > 0 || n.PolicyRevision > 0) {
-		w.unknown, what = true, what+", nor which policies it enforces"
+	if n := w.Networks[w.remote.Network]; w.outcome.passes() && (len(n.Policies) > 0 || n.PolicyRevision > 0) {
+		w.outcome.certainty, what = untraceable, what+", nor which policies it enforces"
 	}
 	if err != nil {
 		what += ": " + err.Error()
 	}
-	if !w.arrived {
+	if !w.outcome.passes() {
 		w.silent = tunnel{w.remote.Host, w.Networks[w.remote.Network]}
 		w.drop(betweenHosts, "no answer: the other host is down, or its tunnel's UDP port is blocked for this host", "", "check that it is running: dnet cluster ls")
 	}

@@ -134,7 +134,7 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 	what := fmt.Sprintf("port %d is published on %s for service %q of network %q", w.port, where, a.Service, a.Network.Name)
 	switch {
 	case a.Network.Ingress:
-		w.unknown, w.next = true, "check on a manager that its tasks are running: "+shellcmd.Line("docker service ps", a.Service)
+		w.outcome.certainty, w.next = untraceable, "check on a manager that its tasks are running: "+shellcmd.Line("docker service ps", a.Service)
 		w.step(diag.PlaceHost, what+": this host's load balancer sends each connection to one of the swarm's tasks, which this command does not check", "", translate)
 	case total == 0:
 		w.dropWithoutBackend(diag.PlaceHost, what, a)

@@ -42,7 +42,7 @@ func (w *walk) noteProxy(c survey.Client, name string) {
 func (w *walk) traceOthers(ctx context.Context, q question) {
 	const most = 4
 	for _, address := range w.others[:min(len(w.others), most)] {
-		if w.outcome() != httpapi.OutcomeArrives {
+		if w.outcome.String() != httpapi.OutcomeArrives {
 			return
 		}
 		q.to = address.String()
@@ -75,7 +75,7 @@ func (w *walk) publishedOtherwise() bool {
 }
 
 func (w *walk) noteIdleTimeout() {
-	if w.arrived && w.protocol == netstate.TCP {
+	if w.outcome.passes() && w.protocol == netstate.TCP {
 		for _, c := range diag.ShortTimeouts(w.options.Engine, w.container) {
 			w.step(w.place(), c.Message, "", "")
 		}

@@ -86,19 +86,13 @@ type walk struct {
 	proxied *sender
 
 	steps   []httpapi.Step
-	arrived bool
-	// leaves is true if the trace ends where the packet leaves the host. wayTaken is the host's route, if it has routed the packet.
-	leaves   bool
+	outcome outcome
+	// wayTaken is the host's route, if the host has routed the packet.
 	wayTaken survey.Route
 	// dockerPort is true if Docker's NAT or proxy takes the packet to a container.
 	dockerPort bool
 	// silent is a tunnel that has not answered.
 	silent tunnel
-	// noListener is true if no process listens at the destination. unknown is true if the packet cannot be traced to
-	// its end.
-	noListener, unknown bool
-	// undecided is true if another program's firewall chain may drop the packet.
-	undecided bool
 	// mesh describes the traced packet if it is addressed to a published port of a service. Otherwise it is nil.
 	mesh *meshPacket
 	// next is the advice shown to the user.
@@ -127,7 +121,13 @@ func (w *walk) place() string {
 
 func (w *walk) arrive(where, what string) {
 	w.step(where, what, "", pass)
-	w.arrived = true
+	w.outcome.end = arrived
+}
+
+// exitHost ends the trace where the packet leaves the host.
+func (w *walk) exitHost(where, what string) {
+	w.step(where, what, "", pass)
+	w.outcome.end = left
 }
 
 func (w *walk) bridge(ep *cnm.Endpoint) string {
@@ -210,8 +210,7 @@ func (w *walk) fromContainer() {
 	}
 	w.step(w.place(), fmt.Sprintf("sends from %s through its interface %q on network %q to the gateway %s", w.source, w.interfaceOf(ep), w.NetworkName(ep.NetworkID), hop), "", "")
 	if !w.Machine.Host.Local(hop) {
-		w.leaves = true
-		w.arrive(w.place(), fmt.Sprintf("the gateway %s is not this host: the rest of the path depends on it", hop))
+		w.exitHost(w.place(), fmt.Sprintf("the gateway %s is not this host: the rest of the path depends on it", hop))
 		return
 	}
 	w.in = w.bridge(ep)

@@ -1,0 +1,65 @@
+package why
+
+import "github.com/docker/libnetwork/httpapi"
+
+// outcome is the result of a trace so far: how the packet ends, and how certain that is.
+type outcome struct {
+	end       end
+	certainty certainty
+}
+
+// end is the place where a traced packet ends. The order of the constants matters to outcome.passes.
+type end int
+
+const (
+	// stopped means that the packet is dropped, or that the trace has not reached a destination yet.
+	stopped end = iota
+	// closedHostPort means that the packet is for a host port that is neither published nor open.
+	closedHostPort
+	// unheard means that the packet reaches a container in which no process listens on the port.
+	unheard
+	// left means that the packet leaves the host, and is not followed further.
+	left
+	// arrived means that the packet reaches its destination.
+	arrived
+)
+
+// certainty says whether the evidence supports a trace's end. It only falls during a trace, unless a test connection fails.
+type certainty int
+
+const (
+	certain certainty = iota
+	// doubtful means that one step may drop the packet. A certain drop at another step makes that irrelevant.
+	doubtful
+	// untraceable means that the packet may take a path that the trace does not model.
+	untraceable
+)
+
+// passes reports whether no step has stopped the packet.
+func (o outcome) passes() bool { return o.end >= unheard }
+
+// noListener reports whether the packet ends at a port on which no process listens.
+func (o outcome) noListener() bool { return o.end == unheard || o.end == closedHostPort }
+
+// stopUnless stops the packet if it does not pass a step. It returns its argument.
+func (o *outcome) stopUnless(passes bool) bool {
+	if !passes {
+		o.end = stopped
+	}
+	return passes
+}
+
+func (o *outcome) weaken(to certainty) { o.certainty = max(o.certainty, to) }
+
+// String returns the value for httpapi.Explanation.Outcome.
+func (o outcome) String() string {
+	switch {
+	case o.certainty == untraceable, o.certainty == doubtful && o.passes():
+		return httpapi.OutcomeUnknown
+	case o.noListener():
+		return httpapi.OutcomeUnheard
+	case o.passes():
+		return httpapi.OutcomeArrives
+	}
+	return httpapi.OutcomeDropped
+}
