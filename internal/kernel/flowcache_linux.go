@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/conntrack"
 	"github.com/docker/libnetwork/internal/kernel/fastpath"
 	"github.com/docker/libnetwork/internal/kernel/nftevents"
+	"github.com/docker/libnetwork/internal/kernel/nftrules"
 	"github.com/docker/libnetwork/internal/kernel/perpacket"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -47,7 +48,7 @@ type flowCache struct {
 	tracking tracking
 	// perPacket is the error that names another program's rule which may need every packet, or nil.
 	perPacket error
-	// legacy is the last result of perpacket.LegacyStamp.
+	// legacy is the last result of nftrules.LegacyStamp.
 	legacy string
 }
 
@@ -173,7 +174,7 @@ func (c *flowCache) await(ctx context.Context, s *openNamespace, sweep, poll <-c
 // cached need the sysctls even while the cache is suspended.
 func (c *flowCache) poll(s *openNamespace) {
 	before := c.legacy
-	err := s.namespace.Do(func() (err error) { c.legacy, err = perpacket.LegacyStamp(); return err })
+	err := s.namespace.Do(func() (err error) { c.legacy, err = nftrules.LegacyStamp(); return err })
 	if err != nil || c.legacy != before {
 		c.rulesChanged.Store(true)
 	}

@@ -63,14 +63,16 @@ func conntrackMatch(revision uint32, info []byte) []step {
 	return steps
 }
 
-// target classifies a target extension of iptables.
+// target classifies a target of iptables.
 func target(name string) step {
 	switch name {
 	case "LOG", "NFLOG", "TRACE":
 		return step{effect: observes}
 	case "CHECKSUM", "CLASSIFY", "CONNMARK", "CT", "DSCP", "HL", "MARK", "NOTRACK", "SET", "TCPMSS", "TOS", "TTL":
 		return step{effect: acts}
-	case "DNAT", "MASQUERADE", "NETMAP", "REDIRECT", "REJECT", "SNAT", "TPROXY":
+	case "RETURN":
+		return step{effect: returns}
+	case "ACCEPT", "DROP", "DNAT", "MASQUERADE", "NETMAP", "REDIRECT", "REJECT", "SNAT", "TPROXY":
 		return step{effect: decides}
 	case "NFQUEUE":
 		return step{name: "queue"}

@@ -174,6 +174,35 @@ func TestChains(t *testing.T) {
 	}
 }
 
+// Both kinds of iptables give a rule the same meaning, although the kernel stores it in two forms.
+func TestIPTablesRules(t *testing.T) {
+	const drops, passes, unsure = survey.Dropped, survey.Accepted, survey.Undecided
+	for _, family := range []struct{ program, prefix, source, other string }{
+		{"iptables", "192.0.2.0/25", "192.0.2.9", "198.51.100.1"}, {"ip6tables", "2001:db8::/33", "2001:db8::9", "2001:db8:8000::1"},
+	} {
+		source := netip.MustParseAddr(family.source)
+		packet := survey.Packet{In: "eth0", Out: "br-1", IPv6: source.Is6(), Protocol: netstate.TCP, Port: 80, Source: source, Destination: netip.MustParseAddr(family.other)}
+		rules := map[string]survey.Verdict{
+			"-i eth0": drops, "-i eth": passes, "-i eth+": drops, "! -i eth0": passes, "-o br-+": drops, "-o eth0": passes, "! -o br-2": drops,
+			"-s " + family.prefix: drops, "! -s " + family.prefix: passes, "-d " + family.prefix: passes, "! -d " + family.prefix: drops,
+			"-p tcp": drops, "! -p tcp": passes, "-p udp": passes, "-p tcp --dport 79:81": drops, "-p tcp ! --dport 80": passes,
+			"-p tcp -m multiport --dports 22,70:90": drops, "-p tcp -m multiport --dports 22,81": passes, "-m comment --comment x": drops,
+			"-m conntrack --ctstate NEW": drops, "-m state --state ESTABLISHED": passes, "-m addrtype --dst-type LOCAL": passes, "-m mark --mark 1/1": unsure,
+		}
+		for _, kind := range []string{"-nft", "-legacy"} {
+			host, program := kerneltest.NewNamespace(t), family.program+kind
+			for rule, want := range rules {
+				sh(t, host, fmt.Sprintf("printf '%%s\\n' '*filter' ':sub - [0:0]' '-A FORWARD -g sub' '-A FORWARD -j DROP' '-A sub %s -j DROP' COMMIT | %s-restore", rule, program))
+				chains := take(t, survey.Options{HostNamespace: host, PathOnly: true}).Chains
+				i := slices.IndexFunc(chains, func(c survey.Chain) bool { return c.Name == "FORWARD" })
+				if got, _ := chains[i].Trace(packet); got != want {
+					t.Errorf("%s %s: verdict %d, want %d", program, rule, got, want)
+				}
+			}
+		}
+	}
+}
+
 func TestSocketsAndFree(t *testing.T) {
 	host := kerneltest.NewNamespace(t)
 	stop, err := kerneltest.StartServer(host, "x", "127.0.0.1:7000")

@@ -1,118 +1,102 @@
 package survey
 
 import (
-	"cmp"
+	"bytes"
+	"context"
 	"net/netip"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/google/nftables/expr"
+	"github.com/google/nftables/xt"
 	"golang.org/x/sys/unix"
 
-	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/kernel/nftrules"
 )
 
-// parseRules translates the rules in the output of iptables-save.
-func parseRules(text string) ruleset {
-	out, word := make(ruleset), regexp.MustCompile(`"(\\.|[^"\\])*"|\S+`)
-	for line := range strings.Lines(text) {
-		if name, _, _ := strings.Cut(line, " "); strings.HasPrefix(name, ":") {
-			out[name[1:]] = nil // chains are declared before all rules
-		}
-		if words := word.FindAllString(line, -1); len(words) > 1 && words[0] == "-A" {
-			out[words[1]] = append(out[words[1]], parseRule(words[2:]))
-		}
+// legacy adds the base chains of iptables-legacy to the report.
+func (t *surveyor) legacy(context.Context) error {
+	var tables []nftrules.LegacyTable
+	err := t.host.Do(func() (err error) {
+		tables, err = nftrules.ReadLegacy(func(string) bool { return false })
+		return err
+	})
+	for _, table := range tables {
+		t.addLegacy(table)
 	}
-	return out
+	return errno.Wrap("tables of iptables-legacy", err)
 }
 
-func parseRule(words []string) (r rule) {
-	for i := 0; i+1 < len(words); i++ {
-		option, value := words[i], words[i+1]
-		switch {
-		case option == "-g":
-			r.jump, r.verdict = value, returned
-			return r
-		case option == "-j":
-			r.verdict = targetVerdict(value)
-			if r.verdict == 0 {
-				r.jump = value // a target such as LOG acts like an empty chain
+func (t *surveyor) addLegacy(table nftrules.LegacyTable) {
+	priority := map[string]int{"raw": -300, "mangle": -150}[table.Name] // NF_IP_PRI_ in netfilter_ipv4.h
+	family := map[string]xt.TableFamily{"ip": unix.NFPROTO_IPV4, "ip6": unix.NFPROTO_IPV6}[table.Family]
+	isOwn := func(m nftrules.Extension) bool {
+		return m.Name == "comment" && bytes.HasPrefix(m.Info, []byte(ownComment))
+	}
+	rules := make(ruleset)
+	for _, in := range table.Chains {
+		t.hint(in.Name)
+		rules[in.Name] = nil
+		for _, r := range in.Rules {
+			rules[in.Name] = append(rules[in.Name], legacyRule(family, r))
+			if in.Name == userChain && !unconditional(r, "RETURN") && !slices.ContainsFunc(r.Matches, isOwn) {
+				t.report.UserRules++
 			}
-			return r
-		case option == "--comment":
-			i++
-		case option == "-m" && slices.Contains([]string{"comment", "conntrack", "state", "tcp", "udp", "multiport", "addrtype", "mark"}, value):
-			// Skip the match module's name; its options are parsed next.
-		case strings.HasPrefix(option, "-"):
-			r.when(parseCondition(option, value, i > 0 && words[i-1] == "!"))
 		}
+		if in.Policy == "" {
+			continue
+		}
+		c := Chain{Family: table.Family, Table: table.Name + " (legacy)", Name: in.Name, Hook: strings.ToLower(in.Name), Priority: priority, NAT: table.Name == "nat"}
+		c.setRules(rules, in.Policy == "DROP") // the later chains are added to the same map
+		if in.Policy == "DROP" {
+			c.Drops, c.Why = true, "its policy is drop"
+		} else if slices.ContainsFunc(in.Rules, func(r nftrules.LegacyRule) bool { return unconditional(r, "DROP") }) {
+			c.Drops, c.Why = true, "it has a rule to drop everything"
+		}
+		t.report.Chains = append(t.report.Chains, c)
+	}
+}
+
+// unconditional reports whether a rule gives every packet to a target.
+func unconditional(r nftrules.LegacyRule, target string) bool {
+	tests := r.TestsHeader() || r.Protocol != nil || len(r.Matches) > 0
+	return r.Target == target && r.Jump == "" && !tests
+}
+
+func legacyRule(family xt.TableFamily, in nftrules.LegacyRule) rule {
+	r := rule{jump: in.Jump, verdict: targetVerdict(in.Target)}
+	if in.In != nil {
+		r.when(func(p Packet) match { return matchIf(in.In(p.In)) })
+	}
+	if in.Out != nil {
+		r.when(func(p Packet) match { return matchIf(in.Out(p.Out)) })
+	}
+	if in.Source != nil {
+		r.when(func(p Packet) match { return matchAddress(in.Source, p.Source) })
+	}
+	if in.Destination != nil {
+		r.when(func(p Packet) match { return matchAddress(in.Destination, p.Destination) })
+	}
+	if in.Protocol != nil {
+		r.when(func(p Packet) match { return matchIf(in.Protocol(uint16(p.Protocol))) })
+	}
+	if in.Rare {
+		r.when(unknown)
+	}
+	for _, m := range in.Matches {
+		condition := unknown
+		if info, err := xt.Unmarshal(m.Name, family, uint32(m.Revision), m.Info); err == nil {
+			condition = matchExtension(&expr.Match{Name: m.Name, Rev: uint32(m.Revision), Info: info})
+		}
+		r.when(condition)
 	}
 	return r
 }
 
-// parsePorts reads a list such as "22,80:90".
-func parsePorts(list string) (out []netstate.PortRange) {
-	for one := range strings.SplitSeq(list, ",") {
-		first, last, _ := strings.Cut(one, ":")
-		from, _ := strconv.ParseUint(first, 10, 16) // iptables-save prints numbers
-		to, _ := strconv.ParseUint(cmp.Or(last, first), 10, 16)
-		out = append(out, netstate.PortRange{First: uint16(from), Last: uint16(to)})
+func matchAddress(test func(netip.Addr) bool, address netip.Addr) match {
+	if !address.IsValid() {
+		return perhaps
 	}
-	return out
-}
-
-// parseCondition converts one match option of an iptables rule, such as "-i eth0", into a function that tests a packet.
-func parseCondition(option, value string, negated bool) func(Packet) match {
-	holds := func(test func(Packet) bool) func(Packet) match {
-		return func(p Packet) match { return matchIf(test(p) != negated) }
-	}
-	prefix, wildcard := strings.CutSuffix(value, "+")
-	is := func(link string) bool { return link == value || (wildcard && strings.HasPrefix(link, prefix)) }
-	list := strings.Split(value, ",")
-	switch option {
-	case "-i":
-		return holds(func(p Packet) bool { return is(p.In) })
-	case "-o":
-		return holds(func(p Packet) bool { return is(p.Out) })
-	case "-s":
-		return inPrefix(negated, value, func(p Packet) netip.Addr { return p.Source })
-	case "-d":
-		return inPrefix(negated, value, func(p Packet) netip.Addr { return p.Destination })
-	case "-p":
-		if protocol, known := map[string]netstate.Protocol{
-			"tcp": netstate.TCP, "udp": netstate.UDP, "sctp": netstate.SCTP, "icmp": unix.IPPROTO_ICMP, "ipv6-icmp": unix.IPPROTO_ICMPV6,
-		}[value]; known {
-			return holds(func(p Packet) bool { return p.Protocol == protocol })
-		}
-	case "--dport", "--dports":
-		return toPorts(negated, parsePorts(value)...)
-	case "--dst-type":
-		return toTypes(slices.Contains(list, "LOCAL") != negated, slices.Contains(list, "UNICAST") != negated)
-	case "--ctstate", "--state":
-		var mask uint32
-		for _, name := range list {
-			mask |= map[string]uint32{"NEW": stateNew, "ESTABLISHED": stateEstablished, "SNAT": stateSNAT, "DNAT": stateDNAT}[name]
-		}
-		return inStates(negated, mask)
-	case "--mark":
-		if value == netstate.ServiceMarkText {
-			return hasMark(negated, netstate.ServiceMark, netstate.ServiceMark)
-		}
-	case "--rt-type":
-		return impossible
-	}
-	return unknown
-}
-
-// inPrefix returns a function that tests whether a packet's address lies in the CIDR prefix given in text. The address
-// callback selects the packet's source or destination.
-func inPrefix(negated bool, text string, address func(Packet) netip.Addr) func(Packet) match {
-	prefix, err := netip.ParsePrefix(text)
-	return func(p Packet) match {
-		if err != nil || !address(p).IsValid() {
-			return perhaps
-		}
-		return matchIf(prefix.Contains(address(p)) != negated)
-	}
+	return matchIf(test(address))
 }

@@ -17,6 +17,11 @@ func (t *tableReader) extension(e nftrules.Expression) func(Packet) match {
 	if !t.decode(e, m) {
 		return unknown
 	}
+	return matchExtension(m)
+}
+
+// matchExtension returns the condition for a match extension, which iptables-nft and iptables-legacy encode alike.
+func matchExtension(m *expr.Match) func(Packet) match {
 	switch m.Name {
 	case "comment":
 		return func(Packet) match { return always }
