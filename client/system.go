@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -95,8 +96,21 @@ func (c *Client) Explain(ctx context.Context, from, to string, port uint16, prot
 // daemon's own. A request for another host is relayed through the cluster store. In that case the packet's source must
 // be "host", "outside", or a container of that host on a cluster network.
 func (c *Client) ExplainOn(ctx context.Context, host, from, to string, port uint16, protocol string) (httpapi.Explanation, error) {
-	return ask[httpapi.Explanation](ctx, c, get("why").where(
-		"host", host, "from", from, "to", to, "port", strconv.Itoa(int(port)), "protocol", protocol))
+	return c.Why(ctx, httpapi.Question{Host: host, From: from, To: to, Port: int(port), Protocol: protocol})
+}
+
+// Why is like ExplainOn, and can also test the path with real connections. A daemon before 0.7.0 refuses a question in which Connect is
+// set, with an Unsupported error.
+func (c *Client) Why(ctx context.Context, q httpapi.Question) (httpapi.Explanation, error) {
+	r := get("why").where("host", q.Host, "from", q.From, "to", q.To, "port", strconv.Itoa(q.Port), "protocol", q.Protocol)
+	if q.Connect != nil {
+		r = r.where("connect", strconv.FormatBool(*q.Connect))
+	}
+	out, err := ask[httpapi.Explanation](ctx, c, r)
+	if cnm.KindOf(err) == cnm.Invalid && strings.Contains(err.Error(), `query "connect": not supported`) {
+		err = &httpapi.Error{Kind: cnm.Unsupported, Message: "the daemon is of an earlier release, which cannot choose test connections; upgrade or restart it"}
+	}
+	return out, err
 }
 
 // State returns the daemon's records and statistics as JSON, for debugging. The format may change at any time.

@@ -133,6 +133,9 @@ func (e Inside) Received(ctx context.Context) map[cluster.PublicKey]int64 {
 	return e.agent.Rotation.Received(ctx)
 }
 
+// Departures returns the containers of all hosts that have last left a network, the latest first.
+func (e Inside) Departures() []cnm.Departure { return e.events.Departures() }
+
 // Discard sends an empty UDP datagram from the host's namespace to the discard port (RFC 863) of each address.
 func (e Inside) Discard(ctx context.Context, addresses []netip.Addr) error {
 	for _, address := range addresses {

@@ -139,6 +139,25 @@ const (
 	LevelError   = "error"
 )
 
+// Question holds the query parameters of GET /why.
+type Question struct {
+	// Host is the name or ID of the cluster host that traces the packet. By default that is the daemon's own host, or the host of the
+	// container that From names.
+	Host string
+	// From is the source: a container, a Compose service, an address, "host" or "outside".
+	From string
+	// To is the destination: a name as the source resolves it, an address, or "host".
+	To string
+	// Port is the destination port, and zero for "icmp".
+	Port int
+	// Protocol is "tcp", "udp", "sctp" or "icmp". Empty means "tcp".
+	Protocol string
+	// Connect selects the test connections for TCP, which carry no data. If it is true, the source connects to each address or backend of
+	// the destination. If it is nil or true, another host connects to a published port in the place of an outside client. If it is false,
+	// no test connection is made.
+	Connect *bool
+}
+
 // Explanation is the response of GET /why?from=A&to=B&port=N&protocol=tcp. It traces a packet's path and the rules that
 // decide its fate. With host=NAME, that host of the cluster answers.
 type Explanation struct {
@@ -163,6 +182,10 @@ type Explanation struct {
 	// Source is the source address that the receiver sees. It is empty if the packet keeps the sender's own address and
 	// the daemon does not know that address.
 	Source string `json:"source,omitempty"`
+	// Tried counts the test connections from the source.
+	Tried int `json:"tried,omitempty"`
+	// Failed counts the test connections that were refused or not established.
+	Failed int `json:"failed,omitempty"`
 	// Steps is the packet's path, in order. The last step with a verdict explains the outcome.
 	Steps []Step `json:"steps"`
 }

@@ -70,11 +70,24 @@ func New(o Options) *Server {
 	if err != nil || o.Controller == nil {
 		return &Server{Options: o}
 	}
-	return &Server{Options: o, server: httpserver.New(httpserver.Options{
+	options := httpserver.Options{
 		Engine: e, Labels: func() []string { return o.Controller.Config().Daemon.Labels },
 		Version: o.Version, Kernel: o.Kernel, Started: o.Started, DefaultNetwork: o.DefaultNetwork, Lifetimes: o.Lifetimes,
-		Doctor: o.Doctor, Explain: o.Explain, Dump: o.Dump, State: o.State, Metrics: o.Metrics, Health: o.Health, Log: o.Log,
-	})}
+		Doctor: o.Doctor, Dump: o.Dump, State: o.State, Metrics: o.Metrics, Health: o.Health, Log: o.Log,
+	}
+	if o.Explain != nil {
+		options.Explain = o.explain
+	}
+	return &Server{Options: o, server: httpserver.New(options)}
+}
+
+// explain calls o.Explain, which can neither connect nor ask another host.
+func (o Options) explain(ctx context.Context, q httpapi.Question, _ func(context.Context, httpapi.Question) (httpapi.Explanation, error)) (httpapi.Explanation, error) {
+	out, err := o.Explain(ctx, q.From, q.To, q.Port, q.Protocol)
+	if q.Connect != nil && *q.Connect && out.Protocol == "tcp" {
+		out.Steps = append(out.Steps, httpapi.Step{Where: "host", What: "this server makes no test connections"})
+	}
+	return out, err
 }
 
 // ServeHTTP implements http.Handler.

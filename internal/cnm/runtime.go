@@ -190,5 +190,17 @@ func ShortenID(name string) string {
 	return name[:start+short]
 }
 
+// ShortenIDs cuts each container ID of the form "docker-" and 64 digits in a message to 12 digits. Commands accept the short form.
+func ShortenIDs(text string) string {
+	const prefix, short, long = "docker-", 12, 64
+	parts := strings.Split(text, prefix)
+	for i, part := range parts[1:] {
+		if len(part)-len(strings.TrimLeft(part, "0123456789abcdef")) == long {
+			parts[i+1] = part[:short] + part[long:]
+		}
+	}
+	return strings.Join(parts, prefix)
+}
+
 // Called returns the container's name for messages: its runtime name if known, otherwise its ID.
 func (s *Sandbox) Called() string { return cmp.Or(s.Runtime.Name, s.ContainerID) }

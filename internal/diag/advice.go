@@ -64,7 +64,7 @@ func (s *Scene) LacksGateway6(ep *cnm.Endpoint) bool {
 	return sb != nil && ep.SeeksGateway && ep.IPv6.IsValid() && sb.Runtime.Uplink.IPv4.IsValid() && !sb.Runtime.Uplink.IPv6.IsValid()
 }
 
-// GatewayWithoutIPv6 names that bridge, and says what to do.
+// GatewayWithoutIPv6 returns the cause and the advice for a container whose Docker bridge has no IPv6.
 func (s *Scene) GatewayWithoutIPv6(sb *cnm.Sandbox) (cause, cure string) {
 	if sb.Runtime.Uplink.Gateway != "" {
 		return "Docker's gateway " + cnm.GatewayNetwork + " has no IPv6", gatewayIPv6Cures

@@ -38,6 +38,8 @@ type HostQuestion struct {
 	Port uint16 `json:"port,omitempty"`
 	// Faults asks for a faultReport instead of a measurement.
 	Faults bool `json:"faults,omitempty"`
+	// Departed is the ID of an endpoint whose container has left its network. It asks what became of that container.
+	Departed string `json:"departed,omitempty"`
 }
 
 // Measurement is a host's answer to a HostQuestion: the results of its connectivity tests. In each element of Pairs,
@@ -50,6 +52,8 @@ type Measurement struct {
 	Packet *Arrival `json:"packet,omitempty"`
 	// Connections are the results of the test connections requested by HostQuestion.Connect.
 	Connections []Connections `json:"connections,omitempty"`
+	// Fate answers HostQuestion.Departed. It is empty if the fate is not known.
+	Fate string `json:"fate,omitempty"`
 }
 
 // tried is the result of testing the path to another host.
@@ -93,6 +97,7 @@ func AnswerTests(o Options, receive func(context.Context, Options, RemotePacket)
 	store.Handle(shared.Requests, "connect", func(ctx context.Context, from string, ports []uint16) Measurement {
 		return m.connectToServices(ctx, from, ports[:min(len(ports), MaxConnections)])
 	})
+	store.Handle(shared.Requests, "departed", o.tellFate)
 	store.Handle(shared.Requests, "port", m.connectToPort)
 	store.Handle(shared.Requests, "packet", func(ctx context.Context, _ string, p RemotePacket) (out Measurement) {
 		if p.Ingress == "" {
@@ -259,4 +264,6 @@ type Arrival struct {
 	Gone bool `json:"gone"`
 	// Unheard is true if no process in the container listens on the port.
 	Unheard bool `json:"unheard"`
+	// Full is true if the accept queue of the server is full. Unsure is then true too.
+	Full bool `json:"full,omitempty"`
 }

@@ -1,4 +1,4 @@
-// Package diag holds what the diagnostic tools share: their [Options], a [Scene] with the engine's records and the host's state,
+// Package diag holds the code that the diagnostic tools share: their [Options], a [Scene] with the engine's records and the host's state,
 // and the measurements that more than one of them makes. The tools are the packages below it:
 //
 //   - metrics exports Prometheus metrics.
@@ -19,6 +19,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -58,6 +59,8 @@ type Options struct {
 	Answers func(ctx context.Context, hostID string, at netip.Addr) bool
 	// Strays returns the names of the containers that have service labels, but no network of the engine. It may be nil.
 	Strays func(context.Context) ([]string, error)
+	// Fate asks the runtime what became of a container that has left a network of this host. It may be nil.
+	Fate func(context.Context, cnm.Departure) string
 	// Unlisted describes the containers that the read-only Docker API leaves out. It is nil if that API is off.
 	Unlisted func() []string
 	// Disk is shared by all diagnoses of one daemon. If it is nil, each uses its own.

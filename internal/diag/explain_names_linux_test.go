@@ -112,7 +112,7 @@ func TestExplainOutcomes(t *testing.T) {
 		{"outside", "host", 22, "tcp", httpapi.OutcomeUnheard, "dnet run --publish 22:PORT"},
 		{"outside", "web", portWeb, "tcp", httpapi.OutcomeDropped, "dnet why outside host:8080"},
 		{"asker", "example.com", 443, "tcp", httpapi.OutcomeUnknown, "dnet exec asker -- getent ahosts example.com"},
-		{"lone", "example.com", 443, "tcp", httpapi.OutcomeDropped, "dnet run --dns ADDRESS"},
+		{"lone", "example.com", 443, "tcp", httpapi.OutcomeDropped, "dnet network connect NETWORK lone"},
 		{"lone", "192.0.2.2", 443, "tcp", httpapi.OutcomeDropped, "dnet network connect NETWORK lone"},
 		{"dbcontainer", "172.17.99.99", 443, "tcp", httpapi.OutcomeDropped, "dnet ps"},
 		{"outside", "dbcontainer", 5432, "tcp", httpapi.OutcomeDropped, "dnet run --publish 5432"},

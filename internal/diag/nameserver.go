@@ -113,7 +113,7 @@ func (s *Scene) ChosenServers(e engine.Inside, sb *cnm.Sandbox) (out []netip.Add
 // EmbeddedServer returns the address of the DNS server that dnet or Docker runs in a container.
 func EmbeddedServer() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, 11}) }
 
-// OutsideServers returns those of the host's name servers that are on other machines, IPv4 first.
+// OutsideServers returns the host's name servers that run on other machines, IPv4 first.
 func (s *Scene) OutsideServers(o Options) []netip.Addr {
 	servers, _ := o.NameServers() // the check resolv-conf reports the error
 	slices.SortStableFunc(servers, func(a, b netip.Addr) int { return cmp.Compare(a.BitLen(), b.BitLen()) })

@@ -39,7 +39,7 @@ func (d detour) String() string {
 	return fmt.Sprintf("a routing rule or route, such as a VPN's, sends packets for %s by link %q instead of bridge %q", d.address, d.link, d.bridge)
 }
 
-// Detours asks the kernel for the routes to those of the addresses that are in the subnet of a bridge, and returns the ones
+// Detours asks the kernel for the route to each address that is in a bridge's subnet, and returns the routes
 // that lead elsewhere. It leaves out a bridge that has lost its route: other checks report that.
 func (s *Scene) Detours(ctx context.Context, e engine.Inside, addresses ...netip.Addr) (out []detour, _ error) {
 	links, err := survey.OutputLinks(ctx, e.HostNamespace(), addresses)

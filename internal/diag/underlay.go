@@ -17,10 +17,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Obstacle is what stops a packet, and the advice. The zero value means that none was found.
+// Obstacle describes the cause of a lost packet, with advice. The zero value means that none was found.
 type Obstacle struct{ What, Fix string }
 
-// localObstacle returns what on this host stops the tunnel to another: its routes, or else its firewall.
+// localObstacle returns the route or firewall rule of this host that blocks the tunnel to another host.
 func (s *Scene) localObstacle(e engine.Inside, p agent.Peer, encrypted bool) Obstacle {
 	way, err := survey.RouteOf(e.HostNamespace(), "", netip.Addr{}, p.Address)
 	if err != nil {

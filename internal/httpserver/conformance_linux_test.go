@@ -220,6 +220,8 @@ func systemStory() []step {
 		{"GET", "/doctor?only=x", "", 400, "want firewall", ""},
 		{"GET", "/why?from=c1&to=mortal&port=80", "", 200, `"protocol":"tcp"`, ""},
 		{"GET", "/why?from=c1&to=mortal&port=80&host=rack2", "", 501, `has no cluster store`, ""},
+		{"GET", "/why?from=c1&to=mortal&port=80&connect=true", "", 200, `"tried":1`, ""},
+		{"GET", "/why?from=c1&to=mortal&port=80&connect=maybe", "", 400, `want true or false`, ""},
 		{"GET", "/why?from=c1", "", 400, `want from=A and to=B`, ""},
 		{"GET", "/why?from=c1&to=x&port=70000", "", 400, `want a number`, ""},
 		{"POST", "/repair?dry-run=true", "", 200, `"dry_run":true,"differences":\[\]`, ""},

@@ -203,8 +203,8 @@ func (s *Server) AnswerHosts() {
 	store.Handle(requests, "flows", func(ctx context.Context, _ string, asked flowRequest) hostReply {
 		return hostReply{Flows: new(s.serveFlows(ctx, asked, true))}
 	})
-	store.Handle(requests, "why", func(ctx context.Context, _ string, asked whyRequest) hostReply {
-		return hostReply{Why: s.explainForHost(ctx, asked)}
+	store.Handle(requests, "why", func(ctx context.Context, from string, asked whyRequest) hostReply {
+		return hostReply{Why: s.explainForHost(ctx, from, asked)}
 	})
 	store.Handle(requests, "service", func(ctx context.Context, _ string, asked serviceRequest) hostReply {
 		reply, err := s.serveHost(ctx, &asked)

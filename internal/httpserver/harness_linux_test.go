@@ -86,8 +86,8 @@ func newMember(t testing.TB, shared engine.Store) *daemon {
 		Doctor: func(context.Context) ([]httpapi.Finding, error) {
 			return []httpapi.Finding{{Check: "one", Level: httpapi.LevelOK, Message: "fine"}}, nil
 		},
-		Explain: func(_ context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {
-			return httpapi.Explanation{From: from, To: to, Port: port, Protocol: protocol, Steps: []httpapi.Step{}}, nil
+		Explain: func(_ context.Context, q httpapi.Question, _ func(context.Context, httpapi.Question) (httpapi.Explanation, error)) (httpapi.Explanation, error) {
+			return httpapi.Explanation{From: q.From, To: q.To, Port: q.Port, Protocol: q.Protocol, Tried: map[bool]int{true: 1}[q.Connect != nil && *q.Connect], Steps: []httpapi.Step{}}, nil
 		},
 		Dump:    func(_ context.Context, to io.Writer) error { _, err := to.Write([]byte("bundle")); return err },
 		State:   func() any { return map[string]any{"records": true} },

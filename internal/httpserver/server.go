@@ -40,9 +40,10 @@ type Options struct {
 	// Membership manages the host's cluster membership. It is nil if the program has no built-in etcd.
 	Membership                           Membership
 	Doctor, CheckFirewall, CheckRollback func(context.Context) ([]httpapi.Finding, error)
-	Explain                              func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
+	// Explain traces a packet on this host. It calls forward if the source is a container on another host.
+	Explain func(_ context.Context, _ httpapi.Question, forward func(context.Context, httpapi.Question) (httpapi.Explanation, error)) (httpapi.Explanation, error)
 	// ExplainShared is Explain for another host's request. It reveals no container that is on single-host networks only.
-	ExplainShared func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
+	ExplainShared func(context.Context, httpapi.Question) (httpapi.Explanation, error)
 	// Reach measures the connectivity between the given cluster hosts, and returns the hosts with the results.
 	Reach func(context.Context, []httpapi.ReachHost) (httpapi.ClusterReach, error)
 	// Dump writes a support bundle.

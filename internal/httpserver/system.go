@@ -82,10 +82,18 @@ func (s *Server) why(r *request) (any, error) {
 	if protocol == "" {
 		protocol = "tcp"
 	}
-	if host := r.query.Get("host"); host != "" {
-		return s.explainOn(r.Context(), host, whyRequest{From: from, To: to, Port: int(port), Protocol: protocol})
+	q := httpapi.Question{Host: r.query.Get("host"), From: from, To: to, Port: int(port), Protocol: protocol}
+	if r.query.Get("connect") != "" {
+		connect, err := r.flag("connect")
+		if err != nil {
+			return nil, err
+		}
+		q.Connect = &connect
 	}
-	return s.Explain(r.Context(), from, to, int(port), protocol)
+	if q.Host != "" {
+		return s.explainOn(r.Context(), q)
+	}
+	return s.Explain(r.Context(), q, s.explainOn)
 }
 
 func (s *Server) repairOptions(r *request) (options engine.RepairOptions, err error) {

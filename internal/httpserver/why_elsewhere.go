@@ -33,27 +33,31 @@ type whyRequest struct {
 	To       string `json:"to"`
 	Port     int    `json:"port"`
 	Protocol string `json:"protocol"`
+	// Connect asks for test connections. Releases before 0.7.0 ignore it.
+	Connect bool `json:"connect,omitempty"`
 }
 
 type whyReply struct {
 	Error       *httpapi.Error      `json:"error,omitempty"`
 	Explanation httpapi.Explanation `json:"explanation,omitzero"`
+	// Connects is true if the host has granted whyRequest.Connect.
+	Connects bool `json:"connects,omitempty"`
 }
 
-// explainOn asks a cluster host to trace a packet that originates on that host. The key parameter is the host's name or
-// ID.
-func (s *Server) explainOn(ctx context.Context, key string, asked whyRequest) (out httpapi.Explanation, err error) {
+// explainOn asks the cluster host q.Host to trace a packet that originates on that host.
+func (s *Server) explainOn(ctx context.Context, q httpapi.Question) (out httpapi.Explanation, err error) {
 	hosts, _, err := s.readHosts(ctx, true)
 	if err != nil {
 		return out, err
 	}
-	h, err := find("host", key, hosts, func(h engine.ClusterHost) string { return h.ID }, func(h engine.ClusterHost) []string { return []string{h.Name} })
+	h, err := find("host", q.Host, hosts, func(h engine.ClusterHost) string { return h.ID }, func(h engine.ClusterHost) []string { return []string{h.Name} })
 	if err != nil {
 		return out, err
 	}
 	if h.ID == s.engine.ID() {
-		return s.Explain(ctx, asked.From, asked.To, asked.Port, asked.Protocol)
+		return s.Explain(ctx, q, nil)
 	}
+	asked := whyRequest{From: q.From, To: q.To, Port: q.Port, Protocol: q.Protocol, Connect: q.Connect != nil && *q.Connect}
 	name := s.hostName(h.ID)
 	ctx, cancel := context.WithTimeout(ctx, whyTime)
 	defer cancel()
@@ -71,7 +75,11 @@ func (s *Server) explainOn(ctx context.Context, key string, asked whyRequest) (o
 	if reply.Why.Error != nil {
 		return out, errorOfHost(name, *reply.Why.Error)
 	}
-	return printableExplanation(reply.Why.Explanation), nil
+	out = printableExplanation(reply.Why.Explanation)
+	if asked.Connect && !reply.Why.Connects && out.Protocol == "tcp" {
+		out.Steps = append(out.Steps, httpapi.Step{Where: quote("host", name), What: "it made no test connection: it runs an earlier release"})
+	}
+	return out, nil
 }
 
 func printableExplanation(e httpapi.Explanation) httpapi.Explanation {
@@ -88,20 +96,26 @@ func printableExplanation(e httpapi.Explanation) httpapi.Explanation {
 }
 
 // explainForHost answers another host's request to trace a packet. It refuses requests about containers that are on no
-// cluster network, because the requester could be a worker host, which is less trusted.
-func (s *Server) explainForHost(ctx context.Context, asked whyRequest) *whyReply {
+// cluster network, because the requester could be a worker host, which is less trusted. A worker gets no test connections, and may ask
+// only about names that it knows anyway.
+func (s *Server) explainForHost(ctx context.Context, asker string, asked whyRequest) *whyReply {
 	ctx, cancel := context.WithTimeout(ctx, whyTime)
 	defer cancel()
 	var out httpapi.Explanation
 	from, err := s.sharedSender(asked.From)
+	trusted := !s.engine.Shared.Restricted(asker)
+	connect := asked.Connect && trusted
+	_, notAddress := netip.ParseAddr(strings.Trim(asked.To, "[]"))
+	anyName := trusted && notAddress != nil && from != whyHost && from != whyOutside // such as the name of a container that has died
 	switch {
 	case s.ExplainShared == nil:
 		err = missing("why")
 	case err != nil:
-	case !s.sharedTarget(asked.To):
+	case !anyName && !s.sharedTarget(asked.To):
 		err = notShared(asked.To)
 	default:
-		if out, err = s.ExplainShared(ctx, from, asked.To, asked.Port, asked.Protocol); errors.Is(err, cnm.NotFound) {
+		q := httpapi.Question{From: from, To: asked.To, Port: asked.Port, Protocol: asked.Protocol, Connect: &connect}
+		if out, err = s.ExplainShared(ctx, q); errors.Is(err, cnm.NotFound) {
 			// Replace the NotFound error. Its list of similar names is of no use to the other host.
 			err = cnm.E(quote("container", asked.To), cnm.NotFound, errors.New("not on this host; give its address"))
 		}
@@ -110,7 +124,7 @@ func (s *Server) explainForHost(ctx context.Context, asked whyRequest) *whyReply
 		return &whyReply{Error: &httpapi.Error{Message: err.Error(), Kind: cnm.KindOf(err)}}
 	}
 	out.From = asked.From
-	return &whyReply{Explanation: out}
+	return &whyReply{Explanation: out, Connects: connect}
 }
 
 func notShared(name string) error {

@@ -152,6 +152,9 @@ func (p ports) InUse(ctx context.Context, protocol netstate.Protocol, ports nets
 	used := make([]netstate.PortUse, len(sockets))
 	for i, s := range sockets {
 		used[i].Address = s.local
+		if protocol == netstate.TCP {
+			used[i].Waiting, used[i].Full = int(s.waiting), s.waiting > s.backlog // as in sk_acceptq_is_full
+		}
 		if ports.First == ports.Last {
 			used[i].Holder = holder(s.inode)
 		}

@@ -20,6 +20,8 @@ import (
 type boundSocket struct {
 	local netip.AddrPort
 	inode uint32
+	// waiting and backlog are the length and the limit of the accept queue, if the socket is a TCP listener.
+	waiting, backlog uint32
 }
 
 // Constants and offsets from sock_diag(7) and include/uapi/linux/inet_diag.h.
@@ -37,6 +39,7 @@ const (
 	diagAddress      = 8      // offset of the local address
 	diagPeerPort     = 6      // offset of the peer's port
 	diagPeerAddress  = 24
+	diagQueue        = 56 // offset of the accept queue's length, which its limit follows
 	diagInode        = 68 // offset of the socket's inode
 	lengthOfBytecode = 16
 )
@@ -99,15 +102,19 @@ func parseSocket(message []byte) []boundSocket {
 	if len(message) < diagMessageSize {
 		return nil
 	}
-	local, inode := socketEnd(message, diagAddress, diagPort), binary.NativeEndian.Uint32(message[diagInode:])
-	out := []boundSocket{{local, inode}}
-	if local.Addr() != netip.IPv6Unspecified() {
+	s := boundSocket{
+		local: socketEnd(message, diagAddress, diagPort), inode: binary.NativeEndian.Uint32(message[diagInode:]),
+		waiting: binary.NativeEndian.Uint32(message[diagQueue:]), backlog: binary.NativeEndian.Uint32(message[diagQueue+4:]),
+	}
+	out := []boundSocket{s}
+	if s.local.Addr() != netip.IPv6Unspecified() {
 		return out
 	}
 	attributes, err := nl.ParseRouteAttr(message[diagMessageSize:])
 	for _, a := range attributes {
 		if err == nil && a.Attr.Type == diagIPv6Only && len(a.Value) > 0 && a.Value[0] == 0 {
-			out = append(out, boundSocket{netip.AddrPortFrom(netip.IPv4Unspecified(), local.Port()), inode})
+			s.local = netip.AddrPortFrom(netip.IPv4Unspecified(), s.local.Port())
+			out = append(out, s)
 		}
 	}
 	return out

@@ -240,6 +240,9 @@ type PortUse struct {
 	Address netip.AddrPort
 	// Holder describes the owning process, as in `process "nginx" (pid 7)`. It is empty if it was not looked up.
 	Holder string
+	// Waiting counts the connections in the accept queue of a TCP listener. Full is true if the kernel drops further ones.
+	Waiting int
+	Full    bool
 }
 
 func (Intent) object() {}

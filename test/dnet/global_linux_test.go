@@ -31,9 +31,9 @@ func TestNetworkOfTwoHosts(t *testing.T) {
 func (m *machine) wantExplained(t *testing.T, encrypted bool) {
 	t.Helper()
 	// 60 bytes less than without encryption, and 20 for the address of IPv6 inside.
-	way, mtu, encryption := "192.0.2.1,", " mtu 1450 ", "not encrypted, not authenticated"
+	mtu, encryption := " mtu 1450 ", "not encrypted, not authenticated"
 	if encrypted {
-		way, mtu, encryption = "fd48:abaf:7437:", " mtu 1370 ", "encrypted"
+		mtu, encryption = " mtu 1370 ", "encrypted"
 	}
 	if out := m.dnet("why", "second", "first:80"); encrypted != strings.Contains(out, `encrypted by the link "wg-`) {
 		t.Errorf("why second first:80 says\n%s", out)
@@ -42,7 +42,7 @@ func (m *machine) wantExplained(t *testing.T, encrypted bool) {
 		t.Errorf("the doctor says %v\n%s", err, findings)
 	}
 	for _, c := range []struct{ from, to, says string }{
-		{"second", "first:80", "the address belongs to a container on another host: the frame is tunnelled to " + way},
+		{"second", "first:80", "the address belongs to a container on another host: the frame is tunnelled to host \""},
 		{"host", "10.64.0.1:80", "which only its own containers can reach"},
 		{"second", "10.64.0.99:80", "no known container has the address"},
 	} {

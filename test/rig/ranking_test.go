@@ -195,8 +195,8 @@ func (l *rankLab) check(when string, client *rig.Container) (tier int) {
 	}
 	want, tier := l.expected(h, l.preferLocal, true)
 	same("the VIP's rules", l.holding(client.Backends(l.service.IPv4.Addr())), want)
-	said, to := why.AtVIP(h.View(), l.shop.ID, "web", true)
-	same("why, for the VIP", l.called(func(b *rig.Container) bool { return to.IsValid() && strings.Contains(said, b.Endpoint.Name) }), want)
+	said, to := why.AtVIP(h.View(), l.shop.ID, "web", true, func(string) string { return "" })
+	same("why, for the VIP", l.called(func(b *rig.Container) bool { return len(to) > 0 && strings.Contains(said, b.Endpoint.Name) }), want)
 
 	want, _ = l.expected(h, false, true)
 	same("DNS", l.holding(h.Naming.Resolve(client.Sandbox.ID, "tasks.web").Addresses), want)

@@ -2,6 +2,8 @@ package command
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -9,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // answer is the result of resolving a DNS name in one container, including where the answer comes from.
@@ -78,18 +81,23 @@ func (a *app) showAnswers(form *formatter, answers []answer, cells containerCell
 }
 
 func (a *app) whyCommand() *cobra.Command {
+	var noConnect bool
 	var form formatter
 	cmd := &cobra.Command{
 		Use: "why FROM TO:PORT[/PROTOCOL]", Short: "Explain whether a packet arrives, and which rule decides",
-		Long: `Explain whether a packet arrives, and which rule decides, based on the daemon's records. If TO is on
-another host, it also receives pings, and that host reports whether a process is listening. If TO is
-outside, it receives nothing: the route is tested with a query to the host's name server.
+		Long: `Explain whether a packet arrives, and which rule decides. If TO is on another host, it receives
+pings, and that host reports whether a process is listening. If TO is outside, it receives nothing:
+the route is tested with a query to the host's name server.
 
-FROM is a container, an address, "host", or "outside" for an external client. TO is a container, a
-name as FROM resolves it, an address, or "host" for a published port.`,
+For TCP, FROM then connects to each address or backend of TO, and closes the connection without
+sending data. A failed connection overrules the rules. The server may log it; --no-connect avoids that.
+
+FROM is a container on any host, a Compose service, an address, "host", or "outside" for an external
+client. TO is a container, a name as FROM resolves it, an address, or "host" for a published port.`,
 		Example: "  dnet why c1 db:5432\n  dnet why outside host:8080\n  dnet why c1 '[fd00::2]:53/udp'",
 		Args:    exactly("FROM", "TO:PORT[/PROTOCOL]"), ValidArgsFunction: inOrder(a.names(containerNames)),
 	}
+	cmd.Flags().BoolVar(&noConnect, "no-connect", false, "make no test connection")
 	addFormat[httpapi.Explanation](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := checkName("source", args[0]); err != nil {
@@ -99,7 +107,17 @@ name as FROM resolves it, an address, or "host" for a published port.`,
 		if err != nil {
 			return err
 		}
-		explanation, err := c.Explain(ctx, args[0], to.host, to.port, to.protocol)
+		q := httpapi.Question{From: args[0], To: to.host, Port: int(to.port), Protocol: to.protocol}
+		if to.protocol == "tcp" {
+			q.Connect = new(!noConnect)
+		}
+		explanation, err := c.Why(ctx, q)
+		if errors.Is(err, cnm.Unsupported) && q.Connect != nil && *q.Connect { // the daemon may be of an earlier release
+			q.Connect = nil
+			if explanation, err = c.Why(ctx, q); err == nil {
+				a.warn([]string{"the daemon is of an earlier release, and made no test connection from the source"})
+			}
+		}
 		if err != nil {
 			return err
 		}
@@ -124,6 +142,9 @@ func (a *app) showExplanation(e httpapi.Explanation) {
 		result = a.colour(yellow, "arrives, but nothing listens")
 	case httpapi.OutcomeUnknown:
 		result = a.colour(yellow, "not known")
+	}
+	if e.Failed > 0 && e.Failed < e.Tried {
+		result = a.colour(red, fmt.Sprintf("%d of %d connections fail", e.Failed, e.Tried))
 	}
 	address := ""
 	if e.Address != "" && e.Address != e.To {

@@ -47,7 +47,7 @@ func (w *walk) mtuOf(link string) int {
 	return l.MTU
 }
 
-// longToService returns the MTU on the way to a published service's backends on other hosts, and what becomes of longer datagrams.
+// longToService returns the MTU on the way to a published service's backends on other hosts, and the fate of longer datagrams.
 func (w *walk) longToService(e engine.Inside) (mtu int, fate string) {
 	m := w.mesh
 	gatewayMTU := overlay.GatewayMTU(e.View(), m.service.Network)

@@ -34,9 +34,12 @@ func (w *walk) needsHairpin(bridge string) bool {
 
 // behindUplink returns the container that has the packet's destination address on a container runtime's own bridge,
 // such as docker0. It returns nil if there is no such container.
-func (w *walk) behindUplink() *cnm.Sandbox {
+func (w *walk) behindUplink() *cnm.Sandbox { return w.uplinkOwner(w.destination) }
+
+// uplinkOwner is behindUplink for any address.
+func (w *walk) uplinkOwner(address netip.Addr) *cnm.Sandbox {
 	for _, sb := range w.Records.Sandboxes {
-		if slices.Contains(sb.Runtime.Uplink.Addresses(), w.destination) && len(w.Members[sb.ID]) > 0 {
+		if slices.Contains(sb.Runtime.Uplink.Addresses(), address) && len(w.Members[sb.ID]) > 0 {
 			return sb
 		}
 	}

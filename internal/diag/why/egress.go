@@ -58,7 +58,7 @@ func (w *walk) mayResolve(name string) bool {
 	switch {
 	case !v.Selected():
 	case !resolves:
-		return w.refuse(v, fmt.Sprintf("no container on its networks is named %q, and no egress policy allows that name: it does not resolve", name), func(cnm.EgressPolicy) (string, bool) { return name, true })
+		return w.refuse(v, fmt.Sprintf("no container on its networks is named %q, and no egress policy allows that name: it does not resolve%s", name, w.suggestion(name)), func(cnm.EgressPolicy) (string, bool) { return name, true })
 	case v.Allowed:
 		w.step(w.place(), fmt.Sprintf("its egress policies allow %s at the public addresses of %q", w.portText(), name), fmt.Sprintf("policy %q", v.By), pass)
 	default:

@@ -2,6 +2,7 @@
 package why
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,6 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
 // Verdicts that a step of a packet trace can have.
@@ -26,79 +26,122 @@ const (
 	drop      = "drop"
 )
 
-// Explain traces a packet and reports whether it arrives, and why.
+// Forward has the cluster host whose ID is in q.Host answer a question.
+type Forward = func(ctx context.Context, q httpapi.Question) (httpapi.Explanation, error)
+
+// Answer traces a packet and reports whether it arrives, and why. It ignores q.Host.
 //
-// The from parameter is the source: a container (by ID, ID prefix or endpoint name), an address, "host" or "outside".
-// "outside" stands for a machine that routes packets for containers to this host, over a link that no network trusts.
-// The to parameter is the destination: "host", an address, or a name, which is resolved as the sender would resolve it.
-// The protocol is "tcp" (the default), "udp", "sctp", or "icmp" for a ping, which has no port.
+// The source is a container (by name, alias, Compose service, ID or ID prefix), an address, "host" or "outside". "outside" stands
+// for a machine that routes packets for containers to this host, over a link that no network trusts. If the source is a container on
+// another host, Answer passes the question to forward, which may be nil.
 //
-// If the destination is a container on another host, Explain pings it and asks that host's daemon. If the
-// ping is forbidden or unanswered, it probes the tunnel. For a published TCP port, it has another host connect from
-// outside. For an external name, it tests the sender's own firewall with an empty datagram, and queries its name servers. If Docker's DNS server gets a
-// container's queries first, it looks up a container's name there, and likewise at a server that its own resolv.conf names. For a packet that
-// leaves the host, it asks the gateway by ARP, and queries the host's name server. Behind a silent tunnel, it connects to the
-// other host's join port. It sends nothing else.
+// Besides the test connections that q.Connect selects, Answer sends only these packets:
+//   - For a container on another host: pings, or else a probe through the tunnel, and a request to that host's daemon. If the tunnel
+//     is silent, a connection to that host's join port.
+//   - For a name that dnet does not have: an empty datagram that tests the sender's own firewall, and queries to its name servers.
+//   - For a container's name: a query to Docker's DNS server, or to a server in the sender's own resolv.conf, if the sender asks that first.
+//   - For a packet that leaves the host: an ARP request for the gateway, and a query to the host's name server.
 //
-// An unknown sender is a NotFound error, and an ambiguous name is Invalid. An unknown destination is reported in the
-// explanation, not as an error.
-func Explain(ctx context.Context, o diag.Options, from, to string, port int, protocol string) (httpapi.Explanation, error) {
-	return explain(ctx, o, question{from: from, to: to, port: port, protocol: protocol})
+// An unknown source is a NotFound error, and an ambiguous name is Invalid. An unknown destination is reported in the explanation.
+func Answer(ctx context.Context, o diag.Options, q httpapi.Question, forward Forward) (httpapi.Explanation, error) {
+	return explain(ctx, o, question{Question: q, forward: forward})
 }
 
-// question holds the parameters of Explain. SharedOnly is true for ExplainShared.
+// Explain is Answer for a source on this host, with the default for test connections.
+func Explain(ctx context.Context, o diag.Options, from, to string, port int, protocol string) (httpapi.Explanation, error) {
+	return Answer(ctx, o, httpapi.Question{From: from, To: to, Port: port, Protocol: protocol}, nil)
+}
+
+// question holds the parameters of Answer. sharedOnly is true for AnswerShared.
 type question struct {
-	from, to, protocol string
-	port               int
-	sharedOnly         bool
+	httpapi.Question
+	forward    Forward
+	sharedOnly bool
+}
+
+func newWalk(ctx context.Context, o diag.Options, q question, protocol netstate.Protocol) (*walk, error) {
+	e := o.Engine.Inside()
+	records := e.Records()
+	machine, err := o.SurveyPath(ctx)
+	if err != nil {
+		return nil, err
+	}
+	w := &walk{
+		Scene: diag.NewScene(records, machine, o.Engine.Statistics().Firewall), protocol: protocol, port: uint16(q.Port),
+		resolve: o.Engine.Resolve, byDocker: e.Naming.AnsweredByDocker, names: e.View().Names, egress: e.Egress, elsewhere: e.Elsewhere,
+		detention: func(id string) resolver.Detention { return e.Naming.Detention(ctx, id) },
+		options:   o, refused: diag.RefusedNetworks(e), asked: targetText(q.To, uint16(q.Port), protocol),
+		askOutsider: !q.sharedOnly && (q.Connect == nil || *q.Connect),
+	}
+	w.askDocker = func(name string, ipv6 bool) ([]netip.Addr, error) {
+		return e.Naming.AskDocker(ctx, w.container, name, ipv6)
+	}
+	w.SharedOnly = q.sharedOnly
+	return w, nil
 }
 
 func explain(ctx context.Context, o diag.Options, q question) (httpapi.Explanation, error) {
-	op := fmt.Sprintf("explain the path from %q to %q", q.from, q.to)
-	p, number, err := checkQuestion(q.port, q.protocol)
+	out, err := answer(ctx, o, q)
+	if errors.Is(err, errLocalOnly) {
+		return out, err
+	}
+	for i := range out.Steps {
+		step := &out.Steps[i]
+		step.Where, step.What = cnm.ShortenIDs(step.Where), cnm.ShortenIDs(step.What)
+	}
+	out.Next = cnm.ShortenIDs(out.Next)
+	return out, cnm.Wrap(fmt.Sprintf("explain the path from %q to %q", q.From, q.To), err)
+}
+
+func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanation, error) {
+	protocol, number, err := checkQuestion(q.Port, q.Protocol)
 	if err != nil {
-		return httpapi.Explanation{}, cnm.Wrap(op, err)
+		return httpapi.Explanation{}, err
 	}
-	records := o.Engine.Inside().Records()
-	machine, err := o.SurveyPath(ctx)
+	w, err := newWalk(ctx, o, q, number)
 	if err != nil {
-		return httpapi.Explanation{}, cnm.Wrap(op, err)
+		return httpapi.Explanation{}, err
 	}
-	w := &walk{
-		Scene: diag.NewScene(records, machine, o.Engine.Statistics().Firewall), protocol: number, port: uint16(q.port),
-		resolve: o.Engine.Resolve, byDocker: o.Engine.Inside().Naming.AnsweredByDocker,
-		names: o.Engine.Inside().View().Names, egress: o.Engine.Inside().Egress, elsewhere: o.Engine.Inside().Elsewhere,
-		detention: func(id string) resolver.Detention { return o.Engine.Inside().Naming.Detention(ctx, id) },
-	}
-	w.askDocker = func(name string, ipv6 bool) ([]netip.Addr, error) {
-		return o.Engine.Inside().Naming.AskDocker(ctx, w.container, name, ipv6)
-	}
-	w.options, w.refused = o, diag.RefusedNetworks(o.Engine.Inside())
-	w.SharedOnly, w.asked = q.sharedOnly, targetText(q.to, w.port, number)
-	if err := w.sender(q.from); err != nil {
-		return httpapi.Explanation{}, cnm.Wrap(op, err)
+	switch source, err := w.sender(q.From); {
+	case err != nil:
+		return httpapi.Explanation{}, err
+	case source.host != "":
+		return w.traceThere(ctx, q, source)
 	}
 	if w.from == placeContainer {
 		w.connectionUse = diag.ConnectionUseOf(ctx, o.Engine.Inside())
 	}
+	from := w.clientOf()
 	w.doubtUnread()
-	w.byHostAccess(q.to)
-	known, err := w.target(ctx, q.to)
+	w.byHostAccess(q.To)
+	known, err := w.target(ctx, q.To)
 	if err != nil {
-		return httpapi.Explanation{}, cnm.Wrap(op, err)
+		return httpapi.Explanation{}, err
 	}
-	out := httpapi.Explanation{From: q.from, To: q.to, Port: q.port, Protocol: p}
+	out := httpapi.Explanation{From: q.From, To: q.To, Port: q.Port, Protocol: protocol}
+	entrance := netip.AddrPortFrom(w.destination, w.port)
 	if known {
 		out.Address = w.destination.String()
 		w.trace(ctx, o)
-		w.traceOthers(ctx, q)
 	}
 	w.explainGatewayAddress()
 	if w.endsHidden() {
 		return httpapi.Explanation{}, errLocalOnly
 	}
+	w.explainGone(ctx)
+	if known {
+		var attempts []attempt
+		if q.Connect != nil && *q.Connect {
+			attempts = w.connect(ctx, from, entrance)
+		}
+		out.Tried, out.Failed = len(attempts), len(failures(attempts))
+		w.traceOthers(ctx, q, failures(attempts))
+		w.judge(from, attempts)
+		w.noteProjects(q.To, cmp.Or(w.firstBackend, entrance.Addr()))
+		w.noteStaleAddress(q.To)
+	}
 	out.Allowed, out.Steps, out.Outcome, out.Next = w.outcome.passes(), w.steps, w.outcome.String(), w.next
-	out.Leaves = w.outcome.end == left && out.Outcome == httpapi.OutcomeArrives
+	out.Leaves = w.outcome == outcome{left, certain}
 	if w.outcome.passes() && w.source.IsValid() {
 		out.Source = w.source.String()
 	}
@@ -132,7 +175,7 @@ func (w *walk) trace(ctx context.Context, o diag.Options) {
 		w.followMesh(ctx, o)
 	}
 	toPublishedPort := w.mesh != nil || w.reached != nil
-	if toPublishedPort && w.from == diag.PlaceOutside && w.outcome.String() == httpapi.OutcomeArrives && !w.SharedOnly {
+	if toPublishedPort && w.from == diag.PlaceOutside && w.outcome.String() == httpapi.OutcomeArrives && w.askOutsider {
 		w.connectFromOutside(ctx, e, client, entrance)
 	}
 	w.confirmOutbound(ctx, o)
@@ -204,55 +247,41 @@ func checkQuestion(port int, protocol string) (name string, number netstate.Prot
 	return name, number, nil
 }
 
-// sender resolves the source given by the user, and sets the packet's origin.
-func (w *walk) sender(from string) error {
+// sender resolves the source given by the user, and sets the packet's origin. If the source is a container on another host, it only
+// returns that container.
+func (w *walk) sender(from string) (source container, err error) {
 	if from == diag.PlaceHost || from == diag.PlaceOutside {
 		w.from = from
-		return nil
+		return source, nil
 	}
-	if address, err := netip.ParseAddr(from); err == nil {
-		w.source = address.Unmap().WithZone("")
-		switch ep := w.Holder(w.source); {
-		case ep != nil:
-			w.from, w.container = placeContainer, w.Sandboxes[ep.SandboxID]
-		case w.Machine.Host.Local(w.source):
-			w.from = diag.PlaceHost
-		default:
-			w.from = diag.PlaceOutside
-		}
-		return nil
+	if address, notAddress := netip.ParseAddr(from); notAddress == nil {
+		return w.senderAt(address.Unmap().WithZone("")), nil
 	}
-	sb, err := w.one(from)
-	if err != nil {
-		return err
+	if source, err = w.one(from); err != nil || source.host != "" {
+		return source, err
 	}
-	w.from, w.container = placeContainer, sb
-	if sb.Namespace.Kind == cnm.HostNamespace {
+	w.from, w.container = placeContainer, source.sandbox
+	if w.container.Namespace.Kind == cnm.HostNamespace {
 		w.from = diag.PlaceHost
 	}
-	return nil
+	return source, nil
 }
 
-// one returns the only container that matches name, or an error.
-func (w *walk) one(name string) (*cnm.Sandbox, error) {
-	found := w.containers(name, !w.namesOther(name))
-	switch len(found) {
-	case 0:
-		known := []string{diag.PlaceHost, diag.PlaceOutside}
-		for _, sb := range w.Records.Sandboxes {
-			if !w.hidden(sb.ID) {
-				known = append(known, sb.ContainerID)
-			}
+// senderAt is sender for a source address.
+func (w *walk) senderAt(address netip.Addr) (source container) {
+	w.source = address
+	switch ep := w.Holder(address); {
+	case ep != nil:
+		w.from, w.container = placeContainer, w.Sandboxes[ep.SandboxID]
+	case w.Machine.Host.Local(address):
+		w.from = diag.PlaceHost
+	default:
+		w.from = diag.PlaceOutside
+		if n, found := w.inSubnet(address); found && n.TunnelID != 0 && !n.Dynamic { // no outside machine has an overlay's address
+			source, _ = w.containerAt(address)
 		}
-		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("container %q: not found, and not an IP address; %s", name, spelling.Advice(name, known)))
-	case 1:
-		return found[0], nil
 	}
-	var ids []string
-	for _, sb := range found {
-		ids = append(ids, sb.ContainerID)
-	}
-	return nil, cnm.E("", cnm.Invalid, fmt.Errorf("container %q: matches %s; use a longer ID prefix", name, strings.Join(ids, ", ")))
+	return source
 }
 
 // namesOther reports whether a service or another host's container has the name. Such a name is never taken for the ID
@@ -284,10 +313,14 @@ func (w *walk) target(ctx context.Context, to string) (known bool, err error) {
 	if w.from == placeContainer {
 		return w.ask(ctx, to)
 	}
-	sb, err := w.one(to)
+	c, err := w.one(to)
 	if err != nil {
 		return false, err
 	}
+	if c.host != "" {
+		return false, cnm.E("", cnm.NotFound, fmt.Errorf("container %s: not on this host; run dnet why there, or give its address", w.describe(c)))
+	}
+	sb := c.sandbox
 	if sb.Namespace.Kind == cnm.HostNamespace {
 		return w.targetHost(), nil
 	}
@@ -300,7 +333,7 @@ func (w *walk) target(ctx context.Context, to string) (known bool, err error) {
 			}
 		}
 	}
-	w.drop(w.place(), fmt.Sprintf("container %q has no usable address", sb.ContainerID), "", "connect it to a network: "+connectCommand("NETWORK", sb.ContainerID))
+	w.drop(w.place(), fmt.Sprintf("container %q has no usable address", sb.Called()), "", "connect it to a network: "+connectCommand("NETWORK", sb.Called()))
 	return false, nil
 }
 

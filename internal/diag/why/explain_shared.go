@@ -13,11 +13,11 @@ import (
 // errLocalOnly is the refusal of a trace that would describe a container that is on no cluster network.
 var errLocalOnly = cnm.E("", cnm.Forbidden, errors.New("the destination is not on a cluster network here; run dnet why on that host"))
 
-// ExplainShared is Explain for a request from another host, which could be a worker. It looks up container names on
+// AnswerShared is Answer for a request from another host, which could be a worker. It looks up container names on
 // cluster networks only. It returns a Forbidden error if the packet is for a container that is on no cluster network,
 // directly or through a published port.
-func ExplainShared(ctx context.Context, o diag.Options, from, to string, port int, protocol string) (httpapi.Explanation, error) {
-	return explain(ctx, o, question{from: from, to: to, port: port, protocol: protocol, sharedOnly: true})
+func AnswerShared(ctx context.Context, o diag.Options, q httpapi.Question) (httpapi.Explanation, error) {
+	return explain(ctx, o, question{Question: q, sharedOnly: true})
 }
 
 // onClusterNetwork reports whether the endpoint belongs to a cluster network.

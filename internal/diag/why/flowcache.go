@@ -26,7 +26,7 @@ func notCaching(cache kernel.FlowCache, link string) error {
 	return cmp.Or(cache.Unavailable, cache.Suspended, fmt.Errorf("link %q is no uplink of this host", link))
 }
 
-// tunnelCache returns what the flow cache adds to the fast path of a frame to another host.
+// tunnelCache returns a message suffix that says whether the flow cache encapsulates the frames to another host.
 func (w *walk) tunnelCache(e engine.Inside, c overBridge) string {
 	host := w.tunnelTo(c.from.NetworkID, c.destination).Addr()
 	if !host.IsValid() || w.Holder(c.destination) != nil || (!e.Config.FlowCache && !netstate.EncryptedHosts().Contains(host)) {

@@ -58,7 +58,7 @@ func (w *walk) followMesh(ctx context.Context, o diag.Options) {
 	}
 }
 
-// atBackendHost adds what happens to a packet for a published service on its way to another host, and there. The report is nil if
+// atBackendHost traces a published service's packet through the tunnel to a backend's host, and adds that host's report. The report is nil if
 // that host did not answer.
 func (w *walk) atBackendHost(ctx context.Context, e engine.Inside, id, name string, there *diag.Arrival) {
 	if there != nil && there.Refused {
@@ -75,8 +75,8 @@ func (w *walk) atBackendHost(ctx context.Context, e engine.Inside, id, name stri
 		w.doubt(fmt.Sprintf("host %q", name), "its daemon did not report whether its firewall and policies allow the packet", "")
 	case there.Unsure || there.Unheard:
 		w.tell(name, there.Steps[:min(len(there.Steps), maxSteps)], "")
-		w.adopt(there)
 		w.next = diag.DoctorThere
+		w.adopt(there)
 	}
 }
 
@@ -153,7 +153,7 @@ func receiveForwarded(ctx context.Context, o diag.Options, p diag.RemotePacket) 
 		w.routed = append(w.routed, w.destination)
 		passes = w.onItsBridge(w.behindUplink()) && w.forwards(p.Ingress, way.Link) && w.followsRoutes(ctx, o.Engine.Inside()) && w.foreign(p.Ingress, way.Link) && w.entersBackend(ctx, entry)
 	}
-	return diag.Arrival{Steps: w.steps, Refused: !passes && w.outcome.certainty != untraceable, Unsure: w.outcome.certainty != certain, Unheard: w.outcome.noListener(), Next: diag.DoctorThere}
+	return diag.Arrival{Steps: w.steps, Refused: !passes && w.outcome.certainty != untraceable, Unsure: w.outcome.certainty != certain, Unheard: w.outcome.noListener(), Full: w.next == fixFullQueue, Next: diag.DoctorThere}
 }
 
 // entersBackend evaluates the firewall and the sockets of the backend that has the packet's destination address, and reports whether

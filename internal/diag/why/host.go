@@ -2,7 +2,6 @@ package why
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
-	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
@@ -61,7 +59,7 @@ func (w *walk) deliver() {
 			"list the addresses on which it is published: "+shellcmd.Line("dnet port", w.Sandboxes[ep.SandboxID].Called()))
 		return
 	}
-	if !slices.ContainsFunc(w.Machine.Sockets, w.takes) {
+	if !slices.ContainsFunc(w.Machine.Sockets, w.takes(at)) {
 		w.outcome.end = closedHostPort
 		if w.publishedOtherwise() {
 			return
@@ -71,7 +69,7 @@ func (w *walk) deliver() {
 			return
 		}
 		what := fmt.Sprintf("%s is a host address, but the port is not published and no process listens on it", at)
-		if other, found := w.boundElsewhere(w.Machine.Sockets); found {
+		if other, found := w.boundElsewhere(w.Machine.Sockets, w.port); found {
 			what += fmt.Sprintf("; the port is bound only on %s", other)
 		}
 		w.drop(diag.PlaceHost, what, "",
@@ -284,14 +282,6 @@ func (w *walk) accessAdvice(policy netstate.Policy) string {
 		shellcmd.New("dnet run").Flag("--publish", port), shellcmd.New("dnet network connect").Flag("--publish", port))
 }
 
-// listenerFlags returns the ss(8) flags that list the listening sockets of the packet's protocol, with their processes.
-func (w *walk) listenerFlags() string {
-	if w.protocol == netstate.UDP {
-		return "-lnup"
-	}
-	return "-lntp"
-}
-
 // opened returns the firewall rule that allows traffic to the traced packet's destination address and port. The boolean
 // result is false if there is no such rule.
 func (w *walk) opened() (netstate.Intent, bool) {
@@ -326,7 +316,7 @@ func (w *walk) leave(out string) {
 	}
 	if ep == nil {
 		if n := w.Bridges[out]; n != nil {
-			w.drop(fmt.Sprintf("network %q", n.Name), fmt.Sprintf("no known container has the address %s", w.destination), "", whoHas)
+			w.dropUnowned(n.ID)
 			return
 		}
 		if sb := w.behindUplink(); sb != nil {
@@ -360,50 +350,6 @@ func (w *walk) reach(ep *cnm.Endpoint, from sender) {
 		at = netip.AddrPortFrom(w.destination, w.port).String()
 	}
 	w.arrive(fmt.Sprintf("container %q", w.reached.Called()), fmt.Sprintf("it is reached at %s, and sees %s", at, w.seen()))
-}
-
-const noProcess = "no process in it listens on "
-
-// listening adds a note to the trace if no process in the destination container listens on the port. The packet still
-// counts as delivered, because a listener may start later.
-func (w *walk) listening(ctx context.Context) {
-	if w.reached == nil || (w.protocol != netstate.TCP && w.protocol != netstate.UDP) {
-		return
-	}
-	where := fmt.Sprintf("container %q", w.reached.Called())
-	sockets, err := diag.SocketsOf(ctx, w.reached)
-	if err != nil {
-		w.doubt(where, "its sockets cannot be read: "+err.Error(), "")
-		return
-	}
-	if slices.ContainsFunc(sockets, w.takes) {
-		return
-	}
-	what := noProcess + netip.AddrPortFrom(w.destination, w.port).String()
-	w.outcome.end, w.next = unheard, "list its listening sockets: "+shellcmd.New("dnet exec", w.reached.Called()).Program("ss", w.listenerFlags()).String()
-	if other, found := w.boundElsewhere(sockets); found {
-		what, w.next = fmt.Sprintf("%s; one listens only on %s", what, other), diag.FixLoopback
-	} else if _, ports := diag.TCPListeners(sockets); len(ports) > 0 {
-		what += "; it listens on TCP port " + diag.PortList(ports)
-	}
-	w.step(where, what, "", "")
-}
-
-// boundElsewhere returns a socket that has the packet's port, for a message that says why none receives the packet.
-func (w *walk) boundElsewhere(sockets []survey.Port) (netip.AddrPort, bool) {
-	for _, s := range sockets {
-		if s.Protocol == w.protocol && s.Address.Port() == w.port {
-			return s.Address, true
-		}
-	}
-	return netip.AddrPort{}, false
-}
-
-// takes reports whether socket s would receive the packet.
-func (w *walk) takes(s survey.Port) bool {
-	address := s.Address.Addr()
-	same := address == w.destination || (address.IsUnspecified() && address.Is4() == w.destination.Is4())
-	return same && s.Protocol == w.protocol && s.Address.Port() == w.port
 }
 
 func (w *walk) inSubnet(address netip.Addr) (*cnm.Network, bool) {

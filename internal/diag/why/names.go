@@ -51,7 +51,7 @@ func (w *walk) ask(ctx context.Context, name string) (known bool, err error) {
 	case w.leftToDocker(name, answer.Addresses):
 		return false, nil
 	case !answer.Known:
-		w.askOutside(ctx, name, own, len(answer.Servers)+len(own) > 0)
+		w.askOutside(ctx, name, client.ResolvConf, len(answer.Servers)+len(own) > 0)
 		return false, nil
 	}
 	if known = w.takeAnswer(ctx, name, answer, client.ResolvConf); known {
@@ -137,15 +137,21 @@ func (w *walk) lookUp(ctx context.Context, server netip.Addr, name string) ([]ne
 	return resolver.Query(ctx, conn, name, w.destination.Is6())
 }
 
+// search is lookUp for the name itself, and then for the name in each search domain.
+func (w *walk) search(ctx context.Context, server netip.Addr, name string, domains []string) ([]netip.Addr, error) {
+	const maxSearch = 6 // the C library's traditional limit
+	addresses, err := w.lookUp(ctx, server, name)
+	for i := 0; err == nil && len(addresses) == 0 && i < min(len(domains), maxSearch); i++ {
+		addresses, err = w.lookUp(ctx, server, name+"."+domains[i])
+	}
+	return addresses, err
+}
+
 // confirmWithOwnServers looks up a name of dnet's as the sender's own resolv.conf says, and reports whether the trace continues.
 func (w *walk) confirmWithOwnServers(ctx context.Context, resolvConf []byte, name string) bool {
-	const maxSearch = 6 // the C library's traditional limit
 	servers, search := ownServers(resolvConf), resolvconf.Parse(resolvConf).Search
 	for _, server := range servers {
-		addresses, err := w.lookUp(ctx, server, name)
-		for i := 0; err == nil && len(addresses) == 0 && i < min(len(search), maxSearch); i++ {
-			addresses, err = w.lookUp(ctx, server, name+"."+search[i])
-		}
+		addresses, err := w.search(ctx, server, name, search)
 		if len(addresses) > 0 {
 			if !slices.Contains(addresses, w.destination) {
 				w.destination = addresses[0]
@@ -165,8 +171,7 @@ func (w *walk) confirmWithOwnServers(ctx context.Context, resolvConf []byte, nam
 // onOtherNetwork ends the trace if a name exists only on a network that the sender is not on.
 func (w *walk) onOtherNetwork(name string) bool {
 	for _, n := range w.Records.Networks {
-		joined := slices.ContainsFunc(w.Members[w.container.ID], func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.ID })
-		short := strings.TrimSuffix(strings.ToLower(strings.TrimSuffix(name, ".")), "."+strings.ToLower(n.Name))
+		joined, short := w.isOn(n.ID), withoutNetwork(name, n)
 		hidden := n.IsGateway() || (w.SharedOnly && n.Scope != cnm.Global)
 		if joined || hidden || strings.Contains(short, ".") { // a dotted alias may be a public name too
 			continue
@@ -188,13 +193,14 @@ func (w *walk) onOtherNetwork(name string) bool {
 }
 
 // askOutside ends the trace for a name that the sender's networks do not have.
-func (w *walk) askOutside(ctx context.Context, name string, own []netip.Addr, hasServers bool) {
-	switch {
-	case w.onOtherNetwork(name):
+func (w *walk) askOutside(ctx context.Context, name string, resolvConf []byte, hasServers bool) {
+	switch own := ownServers(resolvConf); {
+	case w.nameIsWithheld(name) || w.nameIsGone(name) || w.onOtherNetwork(name):
+	case strings.Contains(name, ".") && w.onlyInternal(name, own):
 	case !hasServers:
-		w.drop(w.place(), fmt.Sprintf("no container on its networks is named %q, and it has no upstream name server: the name does not resolve", name), "",
+		w.drop(w.place(), fmt.Sprintf("no container on its networks is named %q, and it has no upstream name server: the name does not resolve%s", name, w.suggestion(name)), "",
 			"list the container names: dnet ps; for external names, set a name server: dnet run --dns ADDRESS")
-	case w.mayResolve(name) && w.mayAskUpstream(name) && w.reachesUpstream(ctx, own):
+	case w.mayResolve(name) && w.mayAskUpstream(name) && !w.unknownBareName(ctx, name, resolvConf) && w.reachesUpstream(ctx, own):
 		w.outcome.certainty = untraceable
 		w.step(w.place(), fmt.Sprintf("no container on its networks is named %q, and this command does not look up outside names", name), "", "")
 		w.next = "retry with an address of that name; to look it up: " + shellcmd.New("dnet exec", w.container.Called()).Program("getent", "ahosts", name).String()

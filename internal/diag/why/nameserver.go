@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// reachesUpstream queries the servers that resolve outside names for the sender: the given ones of its resolv.conf, those set for it,
+// reachesUpstream queries the servers that resolve outside names for the sender: the servers in its own resolv.conf, the servers set with --dns,
 // or else the host's. It returns false if they are silent, and the host is found to drop the queries.
 func (w *walk) reachesUpstream(ctx context.Context, servers []netip.Addr) bool {
 	e, from := w.options.Engine.Inside(), w.container.NamespacePath()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
@@ -15,6 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/echo"
 	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // maxSteps is how many trace steps are taken from another host's answer.
@@ -55,7 +57,7 @@ func Receive(ctx context.Context, o diag.Options, p diag.RemotePacket) diag.Arri
 	} else if w.outcome.certainty != untraceable {
 		return diag.Arrival{Steps: w.steps, Refused: true, Next: w.next}
 	}
-	out := diag.Arrival{Steps: w.steps, Unheard: w.outcome.noListener(), Unsure: forwarded.Unsure || w.outcome.certainty != certain}
+	out := diag.Arrival{Steps: w.steps, Unheard: w.outcome.noListener(), Full: w.next == fixFullQueue, Unsure: forwarded.Unsure || w.outcome.certainty != certain}
 	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains
 	out.Filters = slices.Concat(droppingChains(where, inside, p.Address), droppingChains(diag.PlaceHost, host, p.Address))
 	return out
@@ -86,7 +88,7 @@ func (w *walk) follow(ctx context.Context, o diag.Options) {
 	p, network, size := *w.remote, fmt.Sprintf("network %q", w.NetworkName(w.remote.Network)), diag.PathMTU(o.Engine, w.by)
 	place := diag.PlaceOf(o.Engine, p.Network, p.Address)
 	if place == nil {
-		w.doubt(network, "the container has just been removed", askAgain)
+		w.dropUnowned(p.Network)
 		return
 	}
 	p.Host, w.remote.Host = place.Node, place.Node
@@ -232,6 +234,9 @@ func (w *walk) adopt(there *diag.Arrival) {
 	if there.Unsure {
 		w.outcome.weaken(doubtful)
 	}
+	if there.Full {
+		w.next = fixFullQueue
+	}
 	if there.Unheard && w.outcome.passes() {
 		w.outcome.end = unheard
 	}
@@ -309,4 +314,40 @@ func (w *walk) explainSilence(ctx context.Context, o diag.Options) {
 		at := slices.IndexFunc(w.steps, func(s httpapi.Step) bool { return s.Where == betweenHosts && s.Verdict != pass })
 		w.steps, w.next = slices.Insert(w.steps, max(at, 0), httpapi.Step{Where: diag.PlaceHost, What: found.What}), cmp.Or(found.Fix, w.next)
 	}
+}
+
+// tunnelTo looks up which remote host has a container address in an overlay network. It returns the IP address and UDP
+// port of that host's end of the tunnel. The result is invalid if no remote host has the container address.
+func (w *walk) tunnelTo(networkID string, address netip.Addr) (host netip.AddrPort) {
+	n := w.Networks[networkID]
+	if n == nil {
+		return host
+	}
+	var port uint16
+	hosts, macs := make(map[netstate.MAC]netip.Addr), make(map[netip.Addr]netstate.MAC)
+	for _, p := range w.Records.Parts(n.Owner()) {
+		for _, link := range p.Links {
+			port = max(port, link.Tunnel.Port)
+		}
+		for _, forward := range p.Forwards {
+			hosts[forward.MAC] = forward.Host
+		}
+		for _, neighbor := range p.Neighbors {
+			macs[neighbor.IP] = neighbor.MAC
+		}
+	}
+	return netip.AddrPortFrom(hosts[macs[address]], port)
+}
+
+// describeTunnel says how a frame gets to the destination container, whose host has the given end of the tunnel.
+func (w *walk) describeTunnel(end netip.AddrPort) string {
+	host, port, way := end.Addr().String(), strconv.Itoa(int(end.Port())), ""
+	if c, known := w.containerAt(w.destination); known && w.hostName(c.host) != "" {
+		host = fmt.Sprintf("host %q", w.hostName(c.host))
+	}
+	if netstate.EncryptedHosts().Contains(end.Addr()) {
+		route, _ := w.Machine.Host.Way(end.Addr())
+		port, way = fmt.Sprintf("%d or %d", cluster.OtherPort, cluster.EncryptedPort), fmt.Sprintf(" encrypted by the link %q,", route.Link)
+	}
+	return fmt.Sprintf("the address belongs to a container on another host: the frame is tunnelled to %s,%s over UDP port %s, which firewalls on the path must allow", host, way, port)
 }

@@ -35,8 +35,9 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 			asContainer(w.NetworkName(networkID))+"; or publish the service's port: "+shellcmd.New("dnet run").Flag("--service", service).Flag("--publish-service", "PORT").String())
 		return false
 	}
-	what, to := AtVIP(e.View(), networkID, service, w.destination.Is4())
-	if !to.IsValid() {
+	what, backends := AtVIP(e.View(), networkID, service, w.destination.Is4(), w.onHost)
+	if len(backends) == 0 {
+		w.noteGoneBackend(networkID, service)
 		next := "list its backends: " + shellcmd.Line("dnet service inspect", service)
 		if what == noBackends {
 			next = diag.AddBackend(w.NetworkName(networkID), service)
@@ -44,36 +45,35 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 		w.drop(place, what, "", next)
 		return false
 	}
-	w.destination = to
+	w.destination, w.firstBackend, w.others = backends[0], backends[0], backends[1:]
 	w.step(place, what, "", translate)
 	return true
 }
 
 const noBackends = "it has no backends"
 
-// AtVIP says what happens to a connection to a service's VIP in one IP family. It returns the address of the first backend that
-// may get it, or the zero Addr if there is none.
-func AtVIP(v *cnm.View, networkID, service string, ipv4 bool) (what string, to netip.Addr) {
+// AtVIP says what happens to a connection to a service's VIP in one IP family, and returns the addresses of the backends that may get
+// it. The onHost function returns the words that name a backend's host.
+func AtVIP(v *cnm.View, networkID, service string, ipv4 bool, onHost func(id string) string) (what string, to []netip.Addr) {
 	directory := cnm.DirectoryOf(v, networkID)
 	chosen, rank := directory.BehindVIP(directory.Service(service), ipv4)
 	var names []string
 	for _, b := range chosen {
-		names = append(names, fmt.Sprintf("%q", b.Names[0]))
+		names, to = append(names, fmt.Sprintf("%q%s", b.Names[0], onHost(b.Host))), append(to, cnm.TargetOf(b, ipv4))
 	}
 	if chosen != nil {
-		return fmt.Sprintf("each connection goes to one of its backends%s, %s; the path to the first follows", chosenFor(rank), strings.Join(names, ", ")),
-			cnm.TargetOf(chosen[0], ipv4)
+		return fmt.Sprintf("each connection goes to one of its backends%s, %s; the path to the first follows", chosenFor(rank), strings.Join(names, ", ")), to
 	}
 	for _, b := range directory.Backends(directory.Service(service)) {
-		names = append(names, fmt.Sprintf("%q: %s", b.Names[0], cmp.Or(b.Reason, "it has no address in that IP family")))
+		names = append(names, fmt.Sprintf("%q%s: %s", b.Names[0], onHost(b.Host), cmp.Or(b.Reason, "it has no address in that IP family")))
 	}
 	if names == nil {
-		return noBackends, to
+		return noBackends, nil
 	}
-	return "none of its backends accepts new connections: " + strings.Join(names, "; "), to
+	return "none of its backends accepts new connections: " + strings.Join(names, "; "), nil
 }
 
-// chosenFor returns the words that follow "backends", to say why those of a rank get the connections.
+// chosenFor returns the words that follow "backends", to say why the backends of a rank get the connections.
 func chosenFor(rank cnm.Rank) string {
 	return map[cnm.Rank]string{
 		cnm.RankLocal:          " on this host, which it prefers",
@@ -87,6 +87,7 @@ func chosenFor(rank cnm.Rank) string {
 // dropWithoutBackend ends the trace at a published service that has no ready backend in the packet's IP family.
 func (w *walk) dropWithoutBackend(place, what string, a engine.PublishedService) {
 	what, next := what+", which has no ready backend", diag.AddBackend(a.Network.Name, a.Service)
+	w.noteGoneBackend(a.Network.ID, a.Service)
 	four, _ := w.service(w.protocol, w.port, netip.IPv4Unspecified())
 	if w.destination.Is6() && (!a.Network.EnableIPv6 || diag.ReadyBackends(four) > 0) {
 		what, next = what+" with IPv6", "connect by IPv4, or "+diag.GiveIPv6(a.Network)

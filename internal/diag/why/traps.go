@@ -37,20 +37,37 @@ func (w *walk) noteProxy(c survey.Client, name string) {
 	}
 }
 
-// traceOthers follows the packet to some further addresses of the name, since a client may pick any. It adds a step for each at
-// which nothing listens, or the packet is dropped.
-func (w *walk) traceOthers(ctx context.Context, q question) {
+// traceOthers follows the packet to a few further addresses of the name, or backends of the VIP, since a client may get any. It adds a
+// step for the fault at each. If test connections have failed, it follows only their addresses.
+func (w *walk) traceOthers(ctx context.Context, q question, failed []attempt) {
 	const most = 4
-	for _, address := range w.others[:min(len(w.others), most)] {
-		if w.outcome.String() != httpapi.OutcomeArrives {
+	addresses := slices.DeleteFunc(slices.Clone(w.others), func(address netip.Addr) bool {
+		return len(failed) > 0 && !slices.ContainsFunc(failed, func(a attempt) bool { return a.to.Addr() == address })
+	})
+	isFault := func(s httpapi.Step) bool {
+		return s.Verdict == drop || strings.HasPrefix(s.What, noProcess) || strings.HasPrefix(s.What, fullQueue)
+	}
+	q.Connect = new(false)
+	for _, address := range addresses[:min(len(addresses), most)] {
+		if len(failed) == 0 && w.outcome.String() != httpapi.OutcomeArrives {
 			return
 		}
-		q.to = address.String()
+		q.To = address.String()
 		other, err := explain(ctx, w.options, q)
-		i := slices.IndexFunc(other.Steps, func(s httpapi.Step) bool { return s.Verdict == drop || strings.HasPrefix(s.What, noProcess) })
-		if err == nil && i >= 0 {
-			w.doubt(other.Steps[i].Where, fmt.Sprintf("the name also has the address %s, which fails: %s", address, other.Steps[i].What), cmp.Or(other.Next, whoHas))
+		i := slices.IndexFunc(other.Steps, isFault)
+		if err != nil || i < 0 {
+			continue
 		}
+		what := fmt.Sprintf("the name also has the address %s, which fails: %s", address, other.Steps[i].What)
+		if w.firstBackend.IsValid() {
+			what = fmt.Sprintf("the backend at %s fails: %s", address, other.Steps[i].What)
+		}
+		if len(failed) == 0 {
+			what = "cannot tell: " + what
+		}
+		w.step(other.Steps[i].Where, what, "", "")
+		w.outcome.weaken(doubtful)
+		w.next = cmp.Or(other.Next, whoHas)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
@@ -42,8 +41,16 @@ type walk struct {
 
 	// options are not set in the trace of a packet that another host sends here.
 	options diag.Options
-	// others are the further addresses of the destination's name.
+	// others are the further addresses of the destination's name, or the further backends of its VIP.
 	others []netip.Addr
+	// firstBackend is the address of the backend that the trace follows, if the destination is a VIP.
+	firstBackend netip.Addr
+	// everyone caches the result of allContainers.
+	everyone []container
+	// gone is the container that last had the name or address at which the trace has ended, if one is known.
+	gone *cnm.Departure
+	// askOutsider is true if another host may be asked to connect to a published port, as an outside client.
+	askOutsider bool
 	// refused names the cluster networks that this host cannot use.
 	refused []string
 
@@ -278,20 +285,14 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 	if bridge != "" {
 		w.overBridge = &overBridge{ep, w.source, w.destination, len(w.steps)}
 	}
-	if host := w.tunnelTo(ep.NetworkID, w.destination); to == nil && host.IsValid() {
-		port, way := strconv.Itoa(int(host.Port())), ""
-		if netstate.EncryptedHosts().Contains(host.Addr()) {
-			route, _ := w.Machine.Host.Way(host.Addr())
-			port, way = fmt.Sprintf("%d or %d", cluster.OtherPort, cluster.EncryptedPort), fmt.Sprintf(" encrypted by the link %q,", route.Link)
-		}
-		w.arrive(network, fmt.Sprintf("the address belongs to a container on another host: the frame is tunnelled to %s,%s over UDP port %s, which firewalls on the path must allow",
-			host.Addr(), way, port))
+	if host := w.tunnelTo(ep.NetworkID, w.destination); to == nil && host.IsValid() && diag.PlaceOf(w.options.Engine, ep.NetworkID, w.destination) != nil {
+		w.arrive(network, w.describeTunnel(host))
 		w.remote = &diag.RemotePacket{Network: ep.NetworkID, Address: w.destination, Source: w.source, Port: w.port, Protocol: w.protocol}
 		w.by = ep
 		return
 	}
 	if to == nil || to.NetworkID != ep.NetworkID {
-		w.drop(network, fmt.Sprintf("no known container has the address %s", w.destination), "", whoHas)
+		w.dropUnowned(ep.NetworkID)
 		return
 	}
 	if isolate, is := w.LinkIntent(netstate.Isolate, w.PortOf(to).Name, false); is {
@@ -311,29 +312,6 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 		w.step(network, "its containers can reach each other over the bridge, on all ports", rule, pass)
 	}
 	w.reach(to, sender{w.source, true})
-}
-
-// tunnelTo looks up which remote host has a container address in an overlay network. It returns the IP address and UDP
-// port of that host's end of the tunnel. The result is invalid if no remote host has the container address.
-func (w *walk) tunnelTo(networkID string, address netip.Addr) (host netip.AddrPort) {
-	n := w.Networks[networkID]
-	if n == nil {
-		return host
-	}
-	var port uint16
-	hosts, macs := make(map[netstate.MAC]netip.Addr), make(map[netip.Addr]netstate.MAC)
-	for _, p := range w.Records.Parts(n.Owner()) {
-		for _, link := range p.Links {
-			port = max(port, link.Tunnel.Port)
-		}
-		for _, forward := range p.Forwards {
-			hosts[forward.MAC] = forward.Host
-		}
-		for _, neighbor := range p.Neighbors {
-			macs[neighbor.IP] = neighbor.MAC
-		}
-	}
-	return netip.AddrPortFrom(hosts[macs[address]], port)
 }
 
 func (w *walk) fromHost() {

@@ -69,11 +69,14 @@ const (
 const remembered = 4096
 
 // Feature emits an event for each committed change, and buffers events for readers. It implements [cnm.Feature].
-type Feature struct{ events *journal.Log[Event] }
+type Feature struct {
+	events   *journal.Log[Event]
+	departed departures
+}
 
 // New returns a Feature with an empty event buffer.
 func New() *Feature {
-	return &Feature{journal.New[Event](remembered, uint64(time.Now().UnixMicro()))}
+	return &Feature{events: journal.New[Event](remembered, uint64(time.Now().UnixMicro()))}
 }
 
 // Read streams the events that follow the given sequence number. The stream ends when ctx is done or Close is called.
@@ -100,8 +103,9 @@ func (*Feature) Reserve(context.Context, *undo.Stack, *cnm.View, *cnm.Change) er
 // Parts returns nothing: events need no kernel state.
 func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow emits events for the networks, endpoints, sandboxes and keys in a committed change.
+// Follow emits events for the networks, endpoints, sandboxes and keys in a committed change, and notes the departures.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	f.departed.follow(v, c)
 	if was, is := c.Self.Was, c.Self.Is; was != nil && is != nil && len(was.WireGuard) == 2 && len(is.WireGuard) == 1 { // the old key is gone
 		f.Add(Event{Type: Controller, Action: Rotate, Detail: "a new key for encrypted networks"})
 	}

@@ -64,8 +64,23 @@ func inUse(ctx context.Context, host kernel.Host) ([]Port, error) {
 			return nil, err
 		}
 		for _, u := range used {
-			out = append(out, Port{protocol, u.Address})
+			out = append(out, Port{protocol, u.Address, u.Waiting, u.Full})
 		}
 	}
 	return out, nil
+}
+
+// Connect opens a TCP connection from the namespace at path, and closes it without sending data. The source address may be zero.
+func Connect(ctx context.Context, path string, source netip.Addr, to netip.AddrPort) error {
+	var dialer net.Dialer
+	if source.IsValid() {
+		dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(source, 0))
+	}
+	return inNamespace(path, func() error {
+		conn, err := dialer.DialContext(ctx, "tcp", to.String()) // with a literal address, this goroutine creates the socket
+		if err == nil {
+			_ = conn.Close() // nothing was written
+		}
+		return err
+	})
 }

@@ -37,6 +37,9 @@ type Options struct {
 type Port struct {
 	Protocol netstate.Protocol
 	Address  netip.AddrPort
+	// Waiting counts the connections in the accept queue of a TCP listener. Full is true if the kernel drops further ones.
+	Waiting int  `json:",omitempty"`
+	Full    bool `json:",omitempty"`
 }
 
 // Report is the result of Take. Anything that could not be read is omitted, and listed in Errors.

@@ -72,3 +72,6 @@ func ClientIn(string) Client { return Client{} }
 
 // IdleTimeout returns zero.
 func IdleTimeout(string) time.Duration { return 0 }
+
+// Connect returns Unsupported.
+func Connect(context.Context, string, netip.Addr, netip.AddrPort) error { return errUnsupported }

@@ -26,6 +26,7 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 	o.Program, o.Started = d.program, s.started
 	containers := runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Containers: d.docker, Podman: cnm.PodmanSocket}
 	o.Strays = func(ctx context.Context) ([]string, error) { return runtimes.Strays(ctx, containers) }
+	o.Fate = func(ctx context.Context, gone cnm.Departure) string { return runtimes.Fate(ctx, containers, gone) }
 	if catalog := d.dockerAPI.catalog; catalog != nil {
 		o.Unlisted = func() []string { return catalog.Omitted(s.engine.View()) }
 	}
@@ -36,11 +37,11 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		CheckRollback: func(context.Context) ([]httpapi.Finding, error) { return d.checkRollback(containers.Engine), nil },
 		Doctor:        func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.Doctor(ctx, o) },
 		CheckFirewall: func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.CheckFirewall(ctx, o) },
-		Explain: func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {
-			return why.Explain(ctx, o, from, to, port, protocol)
+		Explain: func(ctx context.Context, q httpapi.Question, forward why.Forward) (httpapi.Explanation, error) {
+			return why.Answer(ctx, o, q, forward)
 		},
-		ExplainShared: func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {
-			return why.ExplainShared(ctx, o, from, to, port, protocol)
+		ExplainShared: func(ctx context.Context, q httpapi.Question) (httpapi.Explanation, error) {
+			return why.AnswerShared(ctx, o, q)
 		},
 		Reach: func(ctx context.Context, hosts []httpapi.ReachHost) (httpapi.ClusterReach, error) {
 			return diag.Reach(ctx, o, hosts)

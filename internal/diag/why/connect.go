@@ -1,0 +1,161 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// This file tests a traced path with real TCP connections, which find the faults that no rule shows, such as a server that hangs.
+
+const (
+	// maxTargets is how many addresses or backends get a test connection.
+	maxTargets = 32
+	// maxToPort is how many test connections go to a service's published port. Each reaches one backend.
+	maxToPort = 8
+	// maxFailuresShown is how many failed test connections get a step of their own.
+	maxFailuresShown = 5
+)
+
+// client is the place from which the user's source really connects.
+type client struct {
+	namespace string
+	// address is the source address that the user has given, or zero.
+	address netip.Addr
+	// where names the source in steps. It is empty if this host cannot connect in the source's place.
+	where string
+}
+
+// attempt is one test connection and its result.
+type attempt struct {
+	to  netip.AddrPort
+	err error
+}
+
+// clientOf returns the client for the source that w.sender has found.
+func (w *walk) clientOf() client {
+	switch {
+	case w.from == diag.PlaceHost:
+		return client{w.options.Engine.HostNamespace(), w.source, w.place()}
+	case w.from == placeContainer && w.container.Access.Kind == "" && w.container.NamespacePath() != "":
+		return client{w.container.NamespacePath(), w.source, w.place()}
+	}
+	return client{}
+}
+
+// targets returns where to connect after a trace that began at the given address and port. A connection goes only where the rules allow
+// one, and only to the cluster's containers, VIPs and published ports: never to a process of the host, or to an outside address.
+func (w *walk) targets(entrance netip.AddrPort) (out []netip.AddrPort) {
+	ours := w.reached != nil || w.remote != nil || w.mesh != nil
+	if w.protocol != netstate.TCP || !ours || !w.outcome.passes() {
+		return nil
+	}
+	if w.mesh != nil {
+		return slices.Repeat([]netip.AddrPort{entrance}, max(1, min(2*diag.ReadyBackends(w.mesh.service)-1, maxToPort)))
+	}
+	out = append(out, netip.AddrPortFrom(cmp.Or(w.firstBackend, entrance.Addr()), entrance.Port()))
+	for _, address := range w.others {
+		if _, known := w.containerAt(address); known && len(out) < maxTargets {
+			out = append(out, netip.AddrPortFrom(address, entrance.Port()))
+		}
+	}
+	return out
+}
+
+// connect opens a connection to each target at once, and closes it without sending data. For a VIP, it connects to the backends, and if
+// they all accept, to the VIP itself.
+func (w *walk) connect(ctx context.Context, from client, entrance netip.AddrPort) []attempt {
+	if from.where == "" {
+		return nil
+	}
+	try := func(targets ...netip.AddrPort) []attempt {
+		ctx, cancel := context.WithTimeout(ctx, diag.ConnectTime)
+		defer cancel()
+		out := make([]attempt, len(targets))
+		var group sync.WaitGroup
+		for i, to := range targets {
+			group.Go(func() { out[i] = attempt{to, survey.Connect(ctx, from.namespace, from.address, to)} })
+		}
+		group.Wait()
+		return out
+	}
+	all := try(w.targets(entrance)...)
+	if w.firstBackend.IsValid() && len(all) > 0 && len(failures(all)) == 0 {
+		all = append(all, try(entrance)...)
+	}
+	return all
+}
+
+func failures(all []attempt) []attempt {
+	return slices.DeleteFunc(slices.Clone(all), func(a attempt) bool { return a.err == nil })
+}
+
+// judge adds the results of the test connections. A failure overrules the trace. A success changes nothing, because a handshake does not
+// show that full-size packets pass, or that a client's proxy settings are harmless.
+func (w *walk) judge(from client, all []attempt) {
+	failed := failures(all)
+	switch {
+	case len(all) == 0:
+		return
+	case len(all) == 1 && len(failed) == 0:
+		w.step(from.where, fmt.Sprintf("a test connection to %s succeeds", w.describeTarget(all[0].to)), "", pass)
+	case len(all) > len(failed):
+		w.step(from.where, fmt.Sprintf("%d of %d test connections succeed", len(all)-len(failed), len(all)), "", pass)
+	}
+	if untried := len(w.others) + 1 - maxTargets; untried > 0 {
+		w.step(from.where, fmt.Sprintf("%d further addresses got no test connection", untried), "", "")
+	}
+	if len(failed) == 0 {
+		return
+	}
+	advice, end := "", unheard
+	shown := make(map[string]bool)
+	for _, a := range failed {
+		what, next := w.failure(a.err)
+		if !errors.Is(a.err, syscall.ECONNREFUSED) {
+			end = stopped
+		}
+		if what = fmt.Sprintf("a test connection to %s %s", w.describeTarget(a.to), what); !shown[what] && len(shown) < maxFailuresShown {
+			shown[what], advice = true, cmp.Or(advice, next)
+			w.step(from.where, what, "", drop)
+		}
+	}
+	if w.outcome.end != unheard && w.outcome.certainty == certain { // the trace has found no cause, so its advice is for something else
+		w.next = ""
+	}
+	w.outcome, w.next = outcome{end, certain}, cmp.Or(w.next, advice)
+}
+
+// failure describes why a test connection has failed, and returns the advice for that.
+func (w *walk) failure(err error) (what, next string) {
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return "is refused", "check that the server listens on that port, on all its addresses, and that no firewall rejects the connection"
+	case errors.Is(err, syscall.EADDRNOTAVAIL), errors.Is(err, syscall.EADDRINUSE):
+		return "fails: the source has no free source port for that destination",
+			"have the client reuse its connections, or widen net.ipv4.ip_local_port_range in its network namespace"
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, syscall.ETIMEDOUT):
+		return fmt.Sprintf("times out after %s", diag.ConnectTime), "look for a server that hangs, and run on both hosts: dnet doctor"
+	}
+	if cause, is := errors.AsType[syscall.Errno](err); is { // the rest of the error repeats the addresses
+		err = cause
+	}
+	return "fails: " + err.Error(), "find the cause: dnet doctor"
+}
+
+func (w *walk) describeTarget(to netip.AddrPort) string {
+	if c, known := w.containerAt(to.Addr()); known {
+		return fmt.Sprintf("%s (%s)", w.describe(c), to)
+	}
+	return to.String()
+}
