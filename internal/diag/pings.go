@@ -36,8 +36,8 @@ const (
 	askedOfHost = 3
 	// MaxPingTests limits how many paths to other hosts are tested at once.
 	MaxPingTests = 64
-	// shortPacket is a packet size that fits any MTU, in bytes.
-	shortPacket = 64
+	// ShortPacket is a packet size that fits any MTU, in bytes.
+	ShortPacket = 64
 	// seriesLength is how many pings of each size measure the loss on a path.
 	seriesLength = 20
 	// FixLoss is the advice for a path that loses packets of any size.
@@ -185,7 +185,7 @@ func pingOnce(ctx context.Context, from string, ways []*PingTest) {
 	var requests []echo.Request
 	for _, c := range ways {
 		for _, to := range c.Asked {
-			requests = append(requests, echo.Request{To: to, Size: shortPacket})
+			requests = append(requests, echo.Request{To: to, Size: ShortPacket})
 		}
 		requests = append(requests, echo.Request{To: c.Asked[0], Size: c.Size})
 	}
@@ -211,7 +211,7 @@ func narrow(lostShort, lostLong int) bool {
 func pingSeries(ctx context.Context, from string, ways []*PingTest) {
 	var requests []echo.Request
 	for _, c := range ways {
-		requests = append(requests, echo.Request{To: c.Asked[0], Size: shortPacket}, echo.Request{To: c.Asked[0], Size: c.Size})
+		requests = append(requests, echo.Request{To: c.Asked[0], Size: ShortPacket}, echo.Request{To: c.Asked[0], Size: c.Size})
 	}
 	trips, err := echo.Series(ctx, from, requests, seriesLength)
 	for i, c := range ways {

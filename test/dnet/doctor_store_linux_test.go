@@ -26,7 +26,7 @@ func TestDoctorRightAfterQuorumIsLost(t *testing.T) {
 	for _, m := range hosts[1:] {
 		m.powerOff()
 	}
-	if out, _ := hosts[0].try("doctor"); !strings.Contains(out, "no quorum here") || strings.Contains(out, "disk hangs") {
+	if out, _ := hosts[0].try("doctor"); !strings.Contains(out, "this host has no quorum") || strings.Contains(out, "a firewall drops") || strings.Contains(out, "disk hangs") {
 		t.Errorf("the other members are gone, and doctor says:\n%s", out)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/liveness"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -24,7 +25,7 @@ type clusterHealth struct {
 	lagging []lag
 	// laggingErr is the reason why lagging may be incomplete.
 	laggingErr error
-	// inquiries has what doctor has learned about each peer, by host ID.
+	// inquiries has the results of asking each peer, by host ID.
 	inquiries map[string]inquiry
 }
 
@@ -54,28 +55,12 @@ func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
 	}
 }
 
-func (x *examination) checkQuorum() []complaint {
-	const fix = "start the etcd members and check the path to them; until then, this host works from its last view"
-	switch h := x.cluster; {
-	case h.Outage != nil:
-		found := wrong(fix, "the cluster store is unreachable or has no quorum (for %s): networks, services and policies cannot change: %s",
-			time.Since(h.Outage.Since).Round(time.Second), diag.Plain(h.Outage.Err.Error()))
-		if i := slices.IndexFunc(h.Peers, func(p agent.Peer) bool { return h.StateOf(p).Daemon == httpapi.DaemonRunning }); i >= 0 {
-			found.message += fmt.Sprintf("; host %q reaches the store, so the others have quorum", diag.Plain(h.Peers[i].Name))
-			found.fix = "restore this host's path to the etcd members; until then, it works from its last view"
-		}
-		return []complaint{found}
-	case h.Member && !h.Live:
-		return []complaint{warn(fix, "the cluster store has not answered since the daemon started")}
-	case h.Trouble != nil:
-		return []complaint{warn("", "some endpoints of this host are not visible to other hosts: %s", diag.Plain(h.Trouble.Error()))}
-	}
-	return nil
-}
-
 func (x *examination) checkPeers() (out []complaint) {
 	for _, p := range x.cluster.Peers {
 		if found := x.absence(p); found != nil {
+			if x.isOff(p) {
+				*found = x.symptom(*found)
+			}
 			out = append(out, x.explained(*found, diag.WithID(p.ID)))
 		}
 		for _, network := range p.Fenced {
@@ -90,7 +75,8 @@ func (x *examination) checkPeers() (out []complaint) {
 	if err := x.cluster.laggingErr; err != nil && len(x.cluster.Peers) > 0 {
 		out = append(out, unchecked("whether other hosts are behind: %s", diag.Plain(err.Error())))
 	}
-	out = append(out, pathComplaints(x.cluster.Paths, x.cluster.Peers)...)
+	listed := func(p agent.Peer) bool { return x.quorumLost() && x.isOff(p) } // by the finding about the quorum
+	out = append(out, pathComplaints(x.cluster.Paths, slices.DeleteFunc(slices.Clone(x.cluster.Peers), listed))...)
 	if len(x.cluster.Legacy) > 0 {
 		out = append(out, inform("upgrade them to 0.3.0 or later",
 			"hosts %s run an earlier release: their liveness is based on heartbeats, and no host keeps spare addresses",
@@ -167,7 +153,11 @@ func (x *examination) checkQueue() (out []complaint) {
 		if n := x.Networks[f.ID]; n != nil {
 			subject += fmt.Sprintf(" in network %q", n.Name)
 		}
-		out = append(out, warn("", "%s cannot be applied (failing for %s): %s", subject, time.Since(f.Since).Round(time.Second), diag.Plain(f.Err.Error())))
+		found := warn("", "%s cannot be applied (failing for %s): %s", subject, time.Since(f.Since).Round(time.Second), diag.Plain(f.Err.Error()))
+		if errors.Is(f.Err, cnm.Unavailable) || errors.Is(f.Err, cnm.Timeout) {
+			found = x.symptom(found)
+		}
+		out = append(out, found)
 	}
 	return out
 }

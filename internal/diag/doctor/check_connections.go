@@ -102,13 +102,19 @@ func unservedServices(e engine.Inside) (out []complaint) {
 // checkServiceConnections reports each published port at which test connections failed, and lists the ports that were
 // not tested from another host.
 func (x *examination) checkServiceConnections() (out []complaint) {
-	out = slices.Clone(x.unserved)
+	say := func(c complaint) complaint { return c }
+	if slices.ContainsFunc(x.cluster.Peers, x.isOff) { // backends are lost with their hosts
+		say = x.symptom
+	}
+	for _, c := range x.unserved {
+		out = append(out, say(c))
+	}
 	failed, tried, fromOutside := make(map[netip.AddrPort]bool), make(map[uint16]bool), make(map[uint16]bool)
 	for _, a := range x.attempts {
 		tried[a.Port] = tried[a.Port] || a.Tried > 0
 		fromOutside[a.Port] = fromOutside[a.Port] || (a.Tried > 0 && a.Client != nil)
 		if at := netip.AddrPortFrom(a.To, a.Port); a.Refused+a.Lost > 0 && !failed[at] {
-			failed[at], out = true, append(out, failedAttempt(a))
+			failed[at], out = true, append(out, say(failedAttempt(a)))
 		}
 	}
 	var guarded, local []uint16

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// checkDockerAPI reports what a proxy that reads the read-only Docker API does not see.
+// checkDockerAPI reports the containers that the read-only Docker API leaves out, and the containers that mount a stale socket of it.
 func (x *examination) checkDockerAPI(_ context.Context, e engine.Inside) (out []complaint) {
 	if x.options.Unlisted == nil {
 		return nil

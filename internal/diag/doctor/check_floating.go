@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 )
 
-// checkFloating reports which host has each floating address, or why none has, and what keeps it from being served.
+// checkFloating reports the holder of each floating address, or why it has none, and any fault that keeps clients from reaching it.
 func (x *examination) checkFloating() (out []complaint) {
 	for _, a := range x.floating {
 		unheld := "choose an address that no other machine has, and start a host on its segment"

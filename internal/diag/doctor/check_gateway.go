@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
-// checkMTU reports the bridges that are wider than an uplink: our own, and those of Docker's by which our containers leave.
+// checkMTU reports the bridges whose MTU exceeds the uplink's. It checks our bridges, and the Docker bridges that our containers use.
 func (x *examination) checkMTU() (out []complaint) {
 	add := func(subject, bridge string, ipv6, builtIn bool) {
 		link, found := x.Machine.Host.Link(bridge)
@@ -40,7 +40,7 @@ func (x *examination) checkMTU() (out []complaint) {
 	return out
 }
 
-// tooWide returns the finding for such a bridge. builtIn is true for a network that the user did not create, and for an overlay's
+// tooWide returns the finding for one such bridge. builtIn is true for a network that the user did not create, and for an overlay's
 // gateway, whose MTU has no option of its own.
 func (x *examination) tooWide(subject string, bridge, uplink survey.Link, builtIn bool) complaint {
 	const datagrams = "%s; TCP's MSS is lowered to fit, but longer UDP datagrams may be lost"

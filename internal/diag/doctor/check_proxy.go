@@ -44,7 +44,7 @@ func (x *examination) hasGlobalIPv6() bool {
 	return slices.ContainsFunc(x.Machine.Host.Links, func(l survey.Link) bool { return x.Bridges[l.Name] == nil && slices.ContainsFunc(l.Addresses, global) })
 }
 
-// withoutIPv6Backend reports what keeps the userland proxy from serving the IPv6 clients of a port.
+// withoutIPv6Backend reports why the userland proxy does not serve the IPv6 clients of a port.
 func (x *examination) withoutIPv6Backend(a engine.PublishedService, b cnm.PortBinding) (out []complaint) {
 	protocol, uplink := netstate.Protocol(b.Protocol), x.DefaultLink(true)
 	what := fmt.Sprintf("service %q serves no IPv6 clients at port %d/%s: no backend has IPv6", a.Service+"."+a.Network.Name, b.HostPort, protocol)

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/agent"
@@ -44,13 +45,11 @@ func (x *examination) checkStore() (out []complaint) {
 			largest = m
 		}
 	}
-	// If members report their size but none completes a request, the daemon has yet to notice the loss of quorum.
-	stalled := up == 0 && largest.Size > 0
 	switch tolerance := h.Tolerance(); {
-	case tolerance < 0 && x.cluster.Quorum() && !stalled:
+	case tolerance < 0 && !x.quorumLost():
 		out = append(out, warn(fixMember, "%d of %d etcd members are available to this host, although the cluster has quorum", up, len(h.Members)))
 	case tolerance < 0:
-		out = append(out, warn(fixNoQuorum, "%d of %d etcd members are available to this host: no quorum here", up, len(h.Members)))
+		out = append(out, inform("", "%d of %d etcd members are available to this host: no quorum here", up, len(h.Members)))
 	case len(h.Members) == 1:
 		out = append(out, inform("for high availability, use three administrator hosts that are not behind NAT", "the only etcd member is at %s; the fault tolerance is 0", h.Members[0].Address))
 	default:
@@ -77,12 +76,10 @@ func (x *examination) checkStore() (out []complaint) {
 	return out
 }
 
-// Advice about etcd members. None of it names the command that forces a new quorum: members that this host cannot reach may have
-// quorum among themselves, and the cluster would split. Only the operator can know that they are gone.
+// Advice about etcd members.
 const (
-	fixMember   = "start that host and its daemon; if they run, run there: dnet doctor"
-	fixClocks   = "check the clocks of this host and of that one: a certificate is out of date"
-	fixNoQuorum = "start the members, or restore the path to them: they may have quorum without this host; only if they are gone for good, see docs/operations/backup.md"
+	fixMember = "start that host and its daemon; if they run, run there: dnet doctor"
+	fixClocks = "check the clocks of this host and of that one: a certificate is out of date"
 )
 
 // waitingLearner returns the finding about a member that does not vote yet. Learners are promoted together, so one that
@@ -106,6 +103,9 @@ func (x *examination) unavailable(m membership.MemberHealth) complaint {
 		found.fix = fixClocks
 	case m.Address == x.underlay.address:
 		found.fix = "it runs on this host: fix the problems above, or read the daemon's log"
+	}
+	if !m.CertificateExpired && !strings.Contains(m.Err.Error(), "x509") { // a rejected certificate is a cause of its own
+		found = x.symptom(found)
 	}
 	return x.explained(found, func(p agent.Peer) bool { return p.Address == m.Address })
 }

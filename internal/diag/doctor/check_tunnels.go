@@ -6,8 +6,10 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // unpingedNetworks returns the names of the overlay networks with containers on this host and on another that the tests do not cover.
@@ -29,19 +31,23 @@ func unpingedNetworks(e *engine.Engine, tests []diag.PingTest) (out []string) {
 
 func (x *examination) checkTunnels() (out []complaint) {
 	for _, c := range x.crossings {
+		host := x.pingedHost(c)
 		switch {
 		case c.Err != nil:
-			out = append(out, unchecked("in network %q no ping could be sent to the host at %s: %v", c.Network.Name, c.Host, c.Err))
+			out = append(out, unchecked("in network %q no ping could be sent to %s: %v", c.Network.Name, host, c.Err))
 		case c.Trip == 0:
-			found := wrong(x.silenceAdvice(c), "in network %q no container of the host at %s answers (%d pinged, such as %s)", c.Network.Name, c.Host, len(c.Asked), c.Asked[0])
+			found := wrong(x.silenceAdvice(c), "in network %q no container of %s answers (%d pinged, such as %s)", c.Network.Name, host, len(c.Asked), c.Asked[0])
+			if slices.ContainsFunc(x.cluster.Peers, func(p agent.Peer) bool { return p.ID == c.Node && x.isOff(p) }) {
+				found = x.symptom(found)
+			}
 			out = append(out, x.explained(found, diag.WithID(c.Node)))
 		case c.Loss() != "":
-			out = append(out, warn(diag.FixLoss, "in network %q the round trip to the host at %s has %s", c.Network.Name, c.Host, c.Loss()))
+			out = append(out, warn(diag.FixLoss, "in network %q the round trip to %s has %s", c.Network.Name, host, c.Loss()))
 		case !c.Whole:
 			out = append(out, wrong(diag.FixNarrow,
-				"in network %q small packets reach the host at %s, but %d-byte packets do not: connections will stall", c.Network.Name, c.Host, c.Size))
+				"in network %q small packets reach %s, but %d-byte packets do not: connections will stall", c.Network.Name, host, c.Size))
 		case c.Size == 0:
-			out = append(out, unchecked("in network %q the MTU is not known, so only small packets were sent to the host at %s", c.Network.Name, c.Host))
+			out = append(out, unchecked("in network %q the MTU is not known, so only small packets were sent to %s", c.Network.Name, host))
 		}
 	}
 	for _, network := range x.unpinged {
@@ -58,4 +64,13 @@ func (x *examination) silenceAdvice(c diag.PingTest) string {
 		}
 	}
 	return x.tunnelAdvice(fmt.Sprintf("allow UDP port %d on both hosts and between them; check that the other host's daemon is running: dnet cluster ls", c.Port))
+}
+
+// pingedHost names the target host of a ping test. It uses the host's address unless that is one of a tunnel or a relay.
+func (x *examination) pingedHost(c diag.PingTest) string {
+	known := c.Host.IsGlobalUnicast() && !netstate.EncryptedHosts().Contains(c.Host)
+	if i := slices.IndexFunc(x.cluster.Peers, diag.WithID(c.Node)); i >= 0 && !known {
+		return fmt.Sprintf("host %q", diag.Plain(x.cluster.Peers[i].Name))
+	}
+	return "the host at " + c.Host.String()
 }

@@ -27,7 +27,7 @@ type examine struct {
 }
 
 // rank places a check's errors and its warnings before the findings that they can explain, the lowest first: this machine, then
-// its firewall, other hosts, the store, and last the containers. Zero is for findings that explain no others.
+// its firewall, the faults of other hosts, a lost quorum, absent hosts, the store, and last the containers. Zero is for findings that explain no others.
 type rank struct{ failure, warning int }
 
 // checks returns all of Doctor's checks.
@@ -65,7 +65,7 @@ func (x *examination) checks() []examine {
 		{name: "bridge-ports", fine: "the bridges have free ports", sources: from("namespace"), look: x.checkBridgePorts},
 		{name: "mtu", fine: "no network's MTU exceeds that of the uplink", sources: from("namespace"), look: x.checkMTU},
 		{name: "other-hosts", fine: "containers on other hosts answer pings, including full-size ones, without loss", rank: rank{failure: 240, warning: 155}, look: x.checkTunnels},
-		{name: "quorum", fine: "the cluster store, if any, is reachable", rank: rank{failure: 210, warning: 220}, look: x.checkQuorum},
+		{name: "quorum", fine: "the cluster store, if any, is reachable", rank: rank{failure: 165, warning: 220}, look: x.checkQuorum},
 		{name: "peers", fine: "no other host is down or behind", rank: rank{failure: 170, warning: 180}, look: x.checkPeers},
 		{name: "peer-faults", fine: "other hosts report no faults, and the ports of etcd members answer", rank: rank{warning: 160}, look: x.checkPeerFaults},
 		{name: "shared-records", fine: "the records of other hosts are readable and valid", look: x.checkSharedRecords},

@@ -165,7 +165,7 @@ func (x *examination) readEngine(ctx context.Context, e engine.Inside) {
 	x.dnsAddress, x.losses, x.storePath = e.Config.DNS.Unmap(), e.Losses(), e.Config.StorePath
 }
 
-// sendProbes collects what takes packets to find out. The probes run side by side, because a dead host lets each time out.
+// sendProbes runs the measurements that send packets. They run concurrently, because each one times out if a host is dead.
 func (x *examination) sendProbes(ctx context.Context, o diag.Options) {
 	e := o.Engine.Inside()
 	x.crossings = diag.PingTests(o.Engine)
@@ -217,7 +217,7 @@ func (x *examination) findings(of []examine) []httpapi.Finding {
 	var out []httpapi.Finding
 	for _, c := range of {
 		for _, f := range x.result(c) {
-			finding := httpapi.Finding{Check: c.name, Level: f.level, Message: f.message, Fix: f.fix}
+			finding := httpapi.Finding{Check: c.name, Level: f.level, Message: cnm.ShortenIDs(f.message), Fix: cnm.ShortenIDs(f.fix)}
 			if f.runs {
 				finding.RunIn = x.namespace
 			}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"os"
 	"slices"
@@ -78,7 +79,7 @@ func TestCauseComesFirst(t *testing.T) {
 			for i := range x.cluster.Peers {
 				x.cluster.Peers[i].Encrypted, x.cluster.Peers[i].Seen = liveness.Down, time.Now().Add(-time.Minute)
 			}
-		}, `peers: host "rack2" answers no probes`, "warning cluster-store: 0 of 3"},
+		}, `error quorum: this host has no quorum (for 1m0s): 2 of 3 etcd members are unavailable: host "rack2" (192.0.2.2) is down`, "info cluster-store: 0 of 3"},
 		"another host's clock": {func(x *examination) {
 			x.cluster.inquiries["rack2"] = inquiry{faultReport: faultReport{Checked: true, Now: time.Now().Add(time.Hour)}}
 		}, `peer-faults: the clock of host "rack2" is 1h0m0s ahead of`, "NTP"},
@@ -99,6 +100,44 @@ func TestCauseComesFirst(t *testing.T) {
 		}
 		if strings.Contains(all, "recover") || strings.Contains(all, "leave --force") || (!x.cluster.Quorum() && strings.Contains(all, "cluster rm")) {
 			t.Errorf("%s: the advice could split the cluster:\n%s", name, all)
+		}
+	}
+}
+
+func TestLostQuorumIsOneFinding(t *testing.T) {
+	off := inquiry{lost: []uint16{2386, 2387, 2388}}
+	for words, others := range map[string]inquiry{
+		`host "rack3" (192.0.2.3) is down`: off,
+		"systemctl start dnet":             {alive: true},
+		"tunnel, but not at that address":  {alive: true, elsewhere: true, lost: off.lost},
+	} {
+		for _, noticed := range []bool{false, true} {
+			x := healthyMember()
+			loseQuorum(x)
+			x.etcd.Members[0].Size, x.cluster.inquiries = 1, map[string]inquiry{"rack2": others, "rack3": others}
+			for i := range x.cluster.Peers {
+				if noticed {
+					p := &x.cluster.Peers[i]
+					p.Seen = time.Now().Add(-time.Minute)
+					p.Encrypted = map[bool]liveness.State{false: liveness.Down, true: liveness.Up}[others.alive]
+				}
+			}
+			if !noticed {
+				x.cluster.Outage = nil
+			}
+			if !others.alive {
+				x.crossings = []diag.PingTest{{Network: &cnm.Network{Name: "app"}, Node: "rack2", Asked: []netip.Addr{{}}}}
+			}
+			problems := slices.DeleteFunc(x.all(), func(f httpapi.Finding) bool { return f.Level == httpapi.LevelOK || f.Level == httpapi.LevelInfo })
+			text := fmt.Sprint(problems)
+			if len(problems) != 1 || problems[0].Check != "quorum" || strings.Contains(text, "firewall") || strings.Contains(text, "disk") {
+				t.Errorf("%s, noticed %t: want only a finding about the quorum: %s", words, noticed, text)
+			}
+			for _, want := range []string{words, "2 of 3 etcd members", "keep working", "dnet cluster wait"} {
+				if !strings.Contains(text, want) {
+					t.Errorf("noticed %t: want %q in %s", noticed, want, text)
+				}
+			}
 		}
 	}
 }

@@ -21,10 +21,11 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/diag/why"
+	"github.com/docker/libnetwork/internal/kernel/echo"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
-// This file has what doctor learns from other hosts. Only a host itself can see that its disk fails, and only another host can see
+// This file asks other hosts for their faults. Only a host itself can see that its disk fails, and only another host can see
 // that a firewall in front of it drops a port.
 
 const (
@@ -51,7 +52,7 @@ type faultReport struct {
 	Now time.Time `json:"now,omitzero"`
 }
 
-// inquiry is what doctor has learned about another host.
+// inquiry holds another host's fault report, and the results of connecting to that host.
 type inquiry struct {
 	faultReport
 	asked, answered bool
@@ -59,6 +60,8 @@ type inquiry struct {
 	lost []uint16
 	// alive is true if the host has answered a connection or a probe, so that lost ports are not explained by its being off.
 	alive bool
+	// elsewhere is true if the host answers through the tunnel, but nothing answers at its address. It may have got another.
+	elsewhere bool
 }
 
 // AnswerHosts registers the handlers for diagnostic requests from other hosts: connectivity measurements, packet traces,
@@ -149,7 +152,7 @@ func (h *clusterHealth) inquire(ctx context.Context, o diag.Options) map[string]
 		one := ports[i]
 		one.asked = slices.Contains(asked, p.ID)
 		if text, answered := answers[p.ID]; answered && json.Unmarshal(text, &one.faultReport) == nil {
-			one.answered, one.alive = true, true
+			one.answered, one.alive, one.elsewhere = true, true, false
 			one.Faults = one.Faults[:min(len(one.Faults), maxFaults)]
 			e.Shared.Heard(p.ID)
 		}
@@ -188,7 +191,7 @@ func (h *clusterHealth) askForFaults(ctx context.Context, e engine.Inside, membe
 
 // tryMemberPorts connects to the TCP ports that this host needs on an etcd member's host. Only another member needs the peer port.
 func tryMemberPorts(ctx context.Context, e engine.Inside, p agent.Peer, asMember bool) (out inquiry) {
-	ctx, cancel := context.WithTimeout(ctx, diag.ConnectTime)
+	limited, cancel := context.WithTimeout(ctx, diag.ConnectTime)
 	defer cancel()
 	ports := []uint16{membership.JoinPort, membership.StorePort}
 	if asMember {
@@ -197,11 +200,11 @@ func tryMemberPorts(ctx context.Context, e engine.Inside, p agent.Peer, asMember
 	errs := make([]error, len(ports))
 	var group sync.WaitGroup
 	for i, port := range ports {
-		group.Go(func() { errs[i] = connectDespiteLoss(ctx, e, netip.AddrPortFrom(p.Address, port)) })
+		group.Go(func() { errs[i] = connectDespiteLoss(limited, e, netip.AddrPortFrom(p.Address, port)) })
 	}
 	for _, tunnel := range e.View().Self().IngressTunnels {
 		if !out.alive {
-			out.alive, _ = e.Probe(ctx, p.ID, tunnel.Encrypted) // an error is no sign of life
+			out.alive, _ = e.Probe(limited, p.ID, tunnel.Encrypted) // an error is no sign of life
 		}
 	}
 	group.Wait()
@@ -211,6 +214,10 @@ func tryMemberPorts(ctx context.Context, e engine.Inside, p agent.Peer, asMember
 		} else {
 			out.lost = append(out.lost, ports[i])
 		}
+	}
+	if out.alive && len(out.lost) == len(ports) {
+		trips, err := echo.Ask(ctx, e.HostNamespace(), []echo.Request{{To: p.Address, Size: diag.ShortPacket}})
+		out.elsewhere = err == nil && trips[0] == 0
 	}
 	return out
 }
@@ -262,7 +269,11 @@ func (x *examination) faultsOf(p agent.Peer) (out []complaint) {
 		out = append(out, warn(fixClocks, "the clock of host %q or of this host is wrong: one finds the other's certificate out of date", name))
 	}
 	detour := member.Err == nil && slices.Contains(found.lost, membership.StorePort) // through another host's join server
-	if found.alive && len(found.lost) > 0 && !detour && x.obstacles[p.ID] == (diag.Obstacle{}) {
+	switch {
+	case !found.alive || len(found.lost) == 0 || detour || x.obstacles[p.ID] != (diag.Obstacle{}):
+	case found.elsewhere:
+		out = append(out, x.symptom(warn(fixMoved, "host %q answers through the tunnel, but neither connections nor pings at its address %s", name, p.Address)))
+	default:
 		ports := diag.PortList(found.lost)
 		out = append(out, warn(fmt.Sprintf("allow TCP ports %d-%d between the hosts, also in a provider's firewall or security group", membership.JoinPort, membership.PeerPort),
 			"a firewall drops connections to TCP port %s of host %q, which runs an etcd member and answers otherwise", ports, name))
@@ -270,7 +281,7 @@ func (x *examination) faultsOf(p agent.Peer) (out []complaint) {
 	return out
 }
 
-// checkPeerFaults reports what other hosts find wrong with themselves, and what keeps this host from their etcd members.
+// checkPeerFaults reports the faults that other hosts find in themselves, and the ports of their etcd members that do not answer.
 func (x *examination) checkPeerFaults() (out []complaint) {
 	var unknown []string
 	for _, p := range x.cluster.Peers {

@@ -1,0 +1,136 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/diag"
+)
+
+// A lost quorum has many symptoms, and one finding reports it. Only the causes for which there is evidence come before that finding.
+
+// withoutQuorum says what works without quorum.
+const withoutQuorum = "running containers, names, published ports and policies keep working, but networks, services and policies cannot change"
+
+// quorumLost reports whether this host reaches no store with quorum. The etcd members show that before the daemon notices an outage.
+func (x *examination) quorumLost() bool {
+	if x.cluster.Outage != nil || x.etcd == nil || len(x.etcd.Members) == 0 {
+		return x.cluster.Outage != nil
+	}
+	serves := func(m membership.MemberHealth) bool { return m.Err == nil }
+	runs := func(m membership.MemberHealth) bool { return m.Size > 0 }
+	stalled := !slices.ContainsFunc(x.etcd.Members, serves) && slices.ContainsFunc(x.etcd.Members, runs)
+	return x.etcd.Tolerance() < 0 && (!x.cluster.Quorum() || stalled)
+}
+
+// symptom turns a finding into a note while there is no quorum. The caller knows that the finding about the quorum explains it.
+func (x *examination) symptom(c complaint) complaint {
+	if x.quorumLost() {
+		c.level = httpapi.LevelInfo
+	}
+	return c
+}
+
+// isOff reports whether nothing is heard of a host, and nothing on this host explains that.
+func (x *examination) isOff(p agent.Peer) bool {
+	found := x.cluster.inquiries[p.ID]
+	silent := p.Down() || len(found.lost) > 0
+	return silent && !found.alive && !x.onlyTunnelIsDown(p) && x.obstacles[p.ID].What == ""
+}
+
+func (x *examination) checkQuorum() []complaint {
+	switch h := x.cluster; {
+	case x.quorumLost():
+		return []complaint{x.lostQuorum()}
+	case h.Member && !h.Live:
+		return []complaint{warn("start the etcd members and check the path to them; until then, this host works from its last view",
+			"the cluster store has not answered since the daemon started")}
+	case h.Trouble != nil:
+		return []complaint{warn("", "some endpoints of this host are not visible to other hosts: %s", diag.Plain(h.Trouble.Error()))}
+	}
+	return nil
+}
+
+// lostQuorum returns the one finding about a lost quorum. Its advice does not name the command that forces a new quorum: members that this
+// host cannot reach may have quorum among themselves, and the cluster would split. Only the operator can know that they are gone.
+func (x *examination) lostQuorum() complaint {
+	h, what := x.cluster, "this host has no quorum"
+	if h.Outage != nil {
+		what += fmt.Sprintf(" (for %s)", time.Since(h.Outage.Since).Round(time.Second))
+	}
+	if i := slices.IndexFunc(h.Peers, func(p agent.Peer) bool { return h.Outage != nil && h.StateOf(p).Daemon == httpapi.DaemonRunning }); i >= 0 {
+		return wrong("restore this host's path to the etcd members, at TCP ports 2386 to 2388; then run: dnet cluster wait",
+			"%s, but host %q reaches the store, so the others have quorum; on this host, %s", what, diag.Plain(h.Peers[i].Name), withoutQuorum)
+	}
+	if x.etcd == nil || len(x.etcd.Members) == 0 {
+		cause, _, _ := strings.Cut(diag.Plain(h.Outage.Err.Error()), "; ") // the rest is advice
+		return wrong("start the servers of the cluster store, or restore the path to them; then run: dnet cluster wait", "%s: %s; %s", what, cause, withoutQuorum)
+	}
+	var states, steps []string
+	for _, m := range x.etcd.Members {
+		if state, step := x.memberFault(m); state != "" {
+			states = append(states, state)
+			if !slices.Contains(steps, step) {
+				steps = append(steps, step)
+			}
+		}
+	}
+	if len(states) == 0 {
+		return wrong("check that the etcd members reach each other at TCP port 2388, and read their logs; then run: dnet cluster wait",
+			"%s: all %d etcd members run, but none serves requests; %s", what, len(x.etcd.Members), withoutQuorum)
+	}
+	steps = append(steps, `then run "dnet cluster wait"`, "only if the members are gone for good, see docs/operations/backup.md")
+	return wrong(strings.Join(steps, "; "),
+		"%s: %d of %d etcd members are unavailable: %s%s; %s", what, len(states), len(x.etcd.Members), strings.Join(states, ", "), x.otherHostsDown(), withoutQuorum)
+}
+
+// memberFault says why an etcd member is unavailable, and what to do. It returns "" for a member that runs.
+func (x *examination) memberFault(m membership.MemberHealth) (state, step string) {
+	if m.Err == nil || m.Size > 0 {
+		return "", ""
+	}
+	if m.Address == x.underlay.address {
+		if x.etcd.Failure == nil {
+			return "", ""
+		}
+		return "this host's member is not running", "read this host's log"
+	}
+	name, found := "the host at "+m.Address.String(), inquiry{}
+	if i := slices.IndexFunc(x.cluster.Peers, func(p agent.Peer) bool { return p.Address == m.Address }); i >= 0 {
+		name, found = fmt.Sprintf("host %q (%s)", diag.Plain(x.cluster.Peers[i].Name), m.Address), x.cluster.inquiries[x.cluster.Peers[i].ID]
+	}
+	switch {
+	case found.elsewhere:
+		return name + " answers through the tunnel, but not at that address", fixMoved
+	case found.alive && len(found.lost) > 0:
+		return name + " is up, but its etcd ports do not answer", "restore the path to TCP ports 2386 to 2388"
+	case found.alive:
+		return name + " is up, but its member serves no requests", `on each host that is up, run "systemctl start dnet"`
+	}
+	return name + " is down or cut off", "start the hosts that are down, or restore the path to them"
+}
+
+const fixMoved = `run "dnet doctor" on the host that answers only through the tunnel: its address may have changed`
+
+// otherHostsDown returns a message suffix with the hosts that are off and run no etcd member, or "".
+func (x *examination) otherHostsDown() string {
+	const most = 5
+	var names []string
+	for _, p := range x.cluster.Peers {
+		if x.isOff(p) && x.memberOn(p) == nil {
+			names = append(names, fmt.Sprintf("%q", diag.Plain(p.Name)))
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	if len(names) > most {
+		names = append(names[:most], fmt.Sprintf("and %d more", len(names)-most))
+	}
+	return "; also down: " + strings.Join(names, ", ")
+}
