@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
@@ -153,32 +154,50 @@ func (l *lab) explainer(r route) (h *host, from string) {
 	return l.host(number), from
 }
 
-// checkWhy accepts "unknown" during an outage only: the receiver's host may be out of reach.
+// checkWhy wants the verdict of why to agree with the model and, for TCP, with a real connection. It accepts "unknown" during an outage
+// only: the receiver's host may be out of reach.
 func (l *lab) checkWhy(p model.Probe) error {
-	r := l.route(p)
-	h, from := l.explainer(r)
+	r, must := l.route(p), l.expected[p].Must
 	if err := l.checkOutsideName(r); err != nil {
 		return err
 	}
+	return l.converge(p, why, func(timeout time.Duration) error {
+		// The userland proxy accepts a connection before it knows whether a container does.
+		if compare := !p.UDP && (must || p.Host == 0); compare {
+			if connects := l.realOutcome(r, map[bool]time.Duration{false: silence, true: timeout}[must]); (connects == httpapi.OutcomeArrives) != must {
+				return fmt.Errorf("a real connection has the outcome %q", connects)
+			}
+		}
+		return l.askWhy(p, func(outcome string) bool {
+			if outcome == httpapi.OutcomeUnknown {
+				return l.world.Outage.Host != 0
+			}
+			return (outcome == httpapi.OutcomeArrives) == must
+		})
+	})
+}
+
+// askWhy asks about a probe as the command does, and returns an error with the trace unless the outcome agrees.
+func (l *lab) askWhy(p model.Probe, agrees func(outcome string) bool) error {
+	r := l.route(p)
+	h, from := l.explainer(r)
 	if p.Host != 0 && !p.Loopback {
 		r.to = netip.AddrPortFrom(h.local(p.IPv6), r.to.Port())
 	}
-	to := cmp.Or(l.bareName(p), r.to.Addr().String())
-	return l.converge(p, why, func(time.Duration) error {
-		e, err := h.api.Explain(l.ctx, from, to, r.to.Port(), p.Protocol())
-		agrees := (e.Outcome == httpapi.OutcomeArrives) == l.expected[p].Must
-		if e.Outcome == httpapi.OutcomeUnknown {
-			agrees = l.world.Outage.Host != 0
-		}
-		if err != nil || agrees {
-			return err
-		}
-		var steps []string
-		for _, s := range e.Steps {
-			steps = append(steps, s.Where+": "+s.What)
-		}
-		return fmt.Errorf("%s$ dnet why %s %s/%s says %q:\n\t%s", h, from, net.JoinHostPort(to, fmt.Sprint(r.to.Port())), p.Protocol(), e.Outcome, strings.Join(steps, "\n\t"))
-	})
+	q := httpapi.Question{From: from, To: cmp.Or(l.bareName(p), r.to.Addr().String()), Port: int(r.to.Port()), Protocol: p.Protocol(), Connect: new(true)}
+	e, err := h.api.Why(l.ctx, q)
+	if errors.Is(err, cnm.Unsupported) { // the host runs the previous release
+		q.Connect = nil
+		e, err = h.api.Why(l.ctx, q)
+	}
+	if err != nil || agrees(e.Outcome) {
+		return err
+	}
+	var steps []string
+	for _, s := range e.Steps {
+		steps = append(steps, s.Where+": "+s.What)
+	}
+	return fmt.Errorf("%s$ dnet why %s %s/%s says %q:\n\t%s", h, from, net.JoinHostPort(q.To, fmt.Sprint(q.Port)), p.Protocol(), e.Outcome, strings.Join(steps, "\n\t"))
 }
 
 // checkHealth wants no drift and no error from doctor on a host whose packets agree with the model.

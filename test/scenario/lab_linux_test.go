@@ -35,9 +35,11 @@ func outsideAddress(name string, ipv6 bool) netip.Addr {
 // lab is hosts on a LAN. Its router has the addresses of the clients outside, and no uplink.
 type lab struct {
 	options
-	ctx    context.Context
-	dir    string
-	router *testhost.Machine
+	// faultsPlayed counts towards options.serverFaults.
+	faultsPlayed int
+	ctx          context.Context
+	dir          string
+	router       *testhost.Machine
 	// upstream is the router's DNS server; nil if the hosts have none.
 	upstream io.Closer
 	// moreSettings ends each host's configuration file.

@@ -33,6 +33,8 @@ type options struct {
 	probes int
 	// spread is how many sockets probe a service with several backends.
 	spread int
+	// serverFaults is how many times why is asked about a server that hangs, is dead or refuses.
+	serverFaults int
 	// resets says which steps have their effect on open connections to services checked.
 	resets resetChecks
 	// only, if set, selects the probes that are sent and explained in place of a sample.
@@ -126,6 +128,9 @@ func (l *lab) step(index int, step model.Step) error {
 		if err == nil {
 			err = l.checkWhy(p)
 		}
+	}
+	if err == nil {
+		err = l.checkWhyWithFault(probes)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

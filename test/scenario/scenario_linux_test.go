@@ -54,6 +54,7 @@ func TestGenerated(t *testing.T) {
 	}
 	subtests(t, all, func(seed uint64) string { return fmt.Sprint("seed=", seed) }, func(t *testing.T, seed uint64) {
 		s, o := model.Generate(seed), o
+		o.serverFaults = kerneltest.Count(3, 12)
 		for i := range s.Hosts {
 			if *flowCache {
 				s.Hosts[i].FullPath, s.Hosts[i].FlowCache = false, true

@@ -34,9 +34,6 @@ const ticketSize = 4
 func (l *lab) serve(at model.Source, name, namespace string) error {
 	s := &server{namespace: namespace, lab: l, name: name}
 	err := kerneltest.Do(namespace, func() (err error) {
-		if s.tcp, err = net.Listen("tcp", ":80"); err != nil {
-			return err
-		}
 		s.udp, err = net.ListenUDP("udp", &net.UDPAddr{Port: 80})
 		return err
 	})
@@ -49,9 +46,20 @@ func (l *lab) serve(at model.Source, name, namespace string) error {
 		return err
 	}
 	controlErr := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1) })
-	s.group.Go(s.streams)
 	s.group.Go(s.datagrams)
-	return errors.Join(controlErr, err)
+	return errors.Join(controlErr, err, s.listen())
+}
+
+// listen starts the TCP server, which runs until s.tcp is closed.
+func (s *server) listen() error {
+	return kerneltest.Do(s.namespace, func() error {
+		listener, err := net.Listen("tcp", ":80")
+		if err == nil {
+			s.tcp = listener
+			s.group.Go(func() { s.streams(listener) })
+		}
+		return err
+	})
 }
 
 // serveContainer starts a container's server, and notes where its files are. The paths are those on its host.
@@ -70,11 +78,11 @@ func (l *lab) serveContainer(c model.Container, namespace, hosts, resolvConf str
 	return nil
 }
 
-func (s *server) streams() {
+func (s *server) streams(listener net.Listener) {
 	open := new(sync.Map)
 	defer open.Range(func(conn, _ any) bool { _ = conn.(net.Conn).Close(); return true })
 	for {
-		conn, err := s.tcp.Accept()
+		conn, err := listener.Accept()
 		if err != nil {
 			s.ended(err)
 			return
