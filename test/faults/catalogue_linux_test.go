@@ -22,6 +22,7 @@ func catalogue() []chapter {
 		{layout{name: "docker", hosts: 2, docker: true}, append(containerFaults(), dockerPathFaults()...)},
 		{layout{name: "outside", hosts: 2, docker: true}, append(wayOutFaults(), nameAndPortFaults()...)},
 		{layout{name: "usage", hosts: 2, docker: true}, append(clientFaults(), serverFaults()...)},
+		{layout{name: "application", hosts: 2, docker: true}, applicationFaults()},
 	}
 }
 
@@ -183,7 +184,7 @@ func outageFaults() []fault {
 		first: []finding{{1, "peers", `the daemon of host "host3"`}},
 	}, {
 		name: "two-members", cause: "Two of three etcd members are off", do: powerOff(2, 3), undo: powerOn(2, 3),
-		first: []finding{{1, "peers", `host "host2" answers no probes`}}, lost: []route{toDB(), toCache(), toService()},
+		first: []finding{{1, "quorum", `2 of 3 etcd members are unavailable: host "host`}}, alone: true, lost: []route{toDB(), toCache(), toService()},
 	}, {
 		name: "lost-member", cause: "A host is off or lost", do: powerOff(3),
 		first: []finding{{1, "peers", `host "host3" answers no probes`}}, lost: []route{toCache()}, command: `dnet cluster rm .*`,

@@ -27,6 +27,8 @@ type fault struct {
 	do, undo    action
 	// first has doctor's first finding on each host that is asked. The page and the advice go by the first of these.
 	first []finding
+	// alone is true if doctor must report no other problem on those hosts.
+	alone bool
 	// notes are findings of the level info, for what may be intended. A fault without any finding is one that only why names.
 	notes []finding
 	// lost has the routes that the fault breaks.
@@ -156,7 +158,7 @@ func (f fault) awaitFinding(h *host, want finding) (found []httpapi.Finding, _ e
 		if text := describe(found); strings.Contains(text, "cluster recover") || (strings.Contains(text, "leave --force") && !f.identityLost) {
 			harmful = fmt.Errorf("harmful advice on host%d:\n%s", want.host, text)
 		}
-		if !isProblem(found[0]) || found[0].Check != want.check || !strings.Contains(found[0].Message, want.words) {
+		if !isProblem(found[0]) || found[0].Check != want.check || !strings.Contains(found[0].Message, want.words) || (f.alone && len(problems(found)) > 1) {
 			return errors.New("\n" + describe(problems(found)))
 		}
 		return nil

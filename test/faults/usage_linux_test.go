@@ -87,6 +87,7 @@ func serverFaults() []fault {
 		name: "internal", cause: "A container is only on an internal network",
 		do: inOrder(on(1, "dnet network create --driver overlay --internal vault; docker network create -d dnet --internal --ipam-driver null -o network=vault vault"),
 			extra("--network vault -p 8081:80")),
-		undo: inOrder(noExtra(), on(1, "docker network rm vault")), lost: append(toExtra(""), route{"extra", toOutside().to, "internal networks only"}),
+		undo: inOrder(noExtra(), on(1, "docker network rm vault")), lost: append(toExtra(""), route{"extra", toOutside().to, "internal networks only"},
+			route{"extra", "www.example.org:80", `internal networks only ("vault")`}),
 	}}
 }

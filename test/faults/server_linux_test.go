@@ -1,0 +1,67 @@
+package faults
+
+import (
+	"syscall"
+	"testing"
+)
+
+// remote starts a further container on host 2, and noRemote removes containers there.
+func remote(name, flags, program string) action {
+	return on(2, "docker run -d --name "+name+" --network shop "+flags+" box "+program+"; dnet cluster wait")
+}
+
+func noRemote(names string) action { return on(2, "docker rm --force "+names+"; dnet cluster wait") }
+
+const httpd = "busybox httpd -f -h /www"
+
+// applicationFaults are in a server or its client, where no rule shows them.
+func applicationFaults() []fault {
+	const ports = "dnet exec client -- sysctl -q net.ipv4.ip_local_port_range="
+	project := func(name string) string {
+		return "--network-alias pg --label com.docker.compose.service=pg --label com.docker.compose.project=" + name
+	}
+	return []fault{{
+		name: "hung-server", cause: "A server hangs, or is out of file descriptors", undo: noRemote("hung"),
+		do: inOrder(remote("hung", "--sysctl net.core.somaxconn=1", httpd), whySays(1, "client hung:80", ": arrives\n"), on(2, "docker kill --signal STOP hung"),
+			on(1, "for i in 1 2 3; do docker exec client busybox timeout 1 busybox nc hung 80 || true; done")),
+		lost: []route{{"client", "hung:80", "its accept queue is full"}},
+	}, {
+		name: "source-ports", cause: "A client is out of source ports", undo: on(1, ports+"'32768 60999'"),
+		do:   on(1, ports+"'20000 20000'; dnet exec client -- timeout 50 socat -u TCP-LISTEN:20000 /dev/null >/dev/null 2>&1 &"),
+		told: []route{{"client", address("cache") + ":80", "no free source port"}},
+	}, {
+		name: "bad-replica", cause: "One backend of a service refuses connections", undo: noRemote("www2 www3"),
+		do:   inOrder(remote("www2", "--label dnet.service=web", httpd), remote("www3", "--label dnet.service=web", "busybox sleep 600")),
+		told: []route{{"client", "web:80", "1 of 3 connections fail"}, {"client", "web:80", `to "www3" on host "host2"`}},
+	}, {
+		name: "crash-loop", cause: "A server crashes and restarts in a loop", undo: noRemote("crashing"),
+		do:   remote("crashing", "--restart always", "busybox sh -c 'busybox sleep 1; exit 3'"),
+		told: []route{{"client", "crashing:80", "it exited with code 3 (restarts so far"}},
+	}, {
+		name: "killed", cause: "A server was killed, as for lack of memory", undo: noRemote("victim"),
+		do:   inOrder(remote("victim", "", httpd), whySays(1, "client victim:80", ": arrives\n"), on(2, "docker kill victim; dnet cluster wait")),
+		lost: []route{{"client", "victim:80", `container "victim" left network "shop" on host "host2"`}},
+		told: []route{{"client", "victim:80", "it exited with code 137"}},
+	}, {
+		name: "misspelt-name", cause: "A container's name is misspelt", do: inOrder(), undo: inOrder(),
+		lost: []route{{"client", "cahce:80", `did you mean "cache"?`}},
+	}, {
+		name: "two-projects", cause: "Two Compose projects have the same service on a shared network", undo: noRemote("a-pg-1 b-pg-1"),
+		do:   inOrder(remote("a-pg-1", project("a"), httpd), remote("b-pg-1", project("b"), httpd)),
+		told: []route{{"client", "pg:80", `"pg" belongs to several projects`}, {"a-pg-1", "cache:80", `it runs on host "host2"`}},
+	}, {
+		name: "stale-address", cause: "A proxy has a moved container's old address", undo: noExtra(),
+		do: inOrder(remote("extra", "", httpd), whySays(1, "client extra:80", ": arrives\n"), on(1, "echo "+address("extra")+" >/run/old"),
+			noRemote("extra"), extra("--network shop")),
+		told: []route{{"client", "$(cat /run/old):80", "that name now has the address"}, {"client", "extra:80", "it has also used"}},
+	}, {
+		name: "docker-stopped", cause: "Docker is stopped on the server's host",
+		do:   func(t *testing.T, s *site) { check(t, s.hosts[2].StopDocker(syscall.SIGTERM)) },
+		told: []route{{"client", "cache:80", "Docker is not running on its host"}},
+	}}
+}
+
+// address returns a shell word for the address that the client gets for a name.
+func address(name string) string {
+	return "$(dnet why --no-connect --format '{{.Address}}' client " + name + ":80)"
+}
