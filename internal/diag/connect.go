@@ -21,9 +21,10 @@ import (
 const (
 	// ConnectTime is the timeout for test connections. It allows for one lost SYN.
 	ConnectTime = 2500 * time.Millisecond
-	// maxPerPort and MaxConnections limit the test connections of one check, per port and in total. Each port gets at
-	// least one.
-	maxPerPort, MaxConnections = 8, 512
+	// maxPerPort limits the test connections of one check to one port.
+	maxPerPort = 8
+	// MaxConnections limits the test connections of one check in total. Each port gets at least one.
+	MaxConnections = 512
 )
 
 // Connections counts the results of test connections to one published port. Tried is zero if the port was not tested

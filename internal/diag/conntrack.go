@@ -87,6 +87,7 @@ func (s *Scene) Counted(sb *cnm.Sandbox, bridge string) bool {
 	return found
 }
 
+// DroppedWithin reports whether the limit has dropped a connection of the container in the given period before now.
 func (c ContainerUse) DroppedWithin(period time.Duration) bool {
 	return c.Packets > 0 && c.Ago < period
 }
