@@ -12,24 +12,17 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Groups of commands in the help.
-const (
-	things = "things"
-	watch  = "watch"
-	care   = "care"
-	fleet  = "cluster"
-)
-
-// root returns the tree of commands.
+// root returns the tree of commands. The help lists the groups in this order, and the commands of a group alphabetically.
 func (a *app) root() *cobra.Command {
 	root := a.trunk()
-	root.AddGroup(&cobra.Group{ID: things, Title: "Resources:"},
-		&cobra.Group{ID: watch, Title: "Containers and monitoring:"}, &cobra.Group{ID: fleet, Title: "Cluster:"}, &cobra.Group{ID: care, Title: "Daemon:"})
-	add(root, things, a.networkCommand(), a.endpointCommand(), a.sandboxCommand(), a.serviceCommand(), a.policyCommand(), a.peerCommand(), a.containerCommand(), a.applyCommand(), a.diffCommand(), a.getCommand(), a.importCommand())
-	add(root, watch, a.runCommand(), a.execCommand(), a.stopCommand(), a.killCommand(), a.removeCommand(), a.psCommand(), a.portCommand(), a.inspectCommand(), a.topCommand(), a.webCommand(), a.eventsCommand(), a.flowsCommand(), a.dnsCommand(), a.whyCommand())
-	add(root, fleet, a.clusterCommand(), a.composeCommand())
-	add(root, care, a.daemonCommand(), a.pluginCommand(), a.setupCommand(), a.configCommand(), a.repairCommand(), a.doctorCommand(), a.dumpCommand(),
+	add(root, "Run a project:", a.composeCommand())
+	add(root, "Manage the cluster, and find faults:", a.clusterCommand(), a.doctorCommand(), a.whyCommand())
+	add(root, "Monitoring:", a.psCommand(), a.portCommand(), a.inspectCommand(), a.topCommand(), a.webCommand(), a.eventsCommand(), a.flowsCommand(), a.dnsCommand())
+	add(root, "Resources:", a.networkCommand(), a.serviceCommand(), a.policyCommand(), a.peerCommand(), a.applyCommand(), a.diffCommand(), a.getCommand(), a.importCommand())
+	add(root, "Daemon:", a.daemonCommand(), a.pluginCommand(), a.setupCommand(), a.configCommand(), a.repairCommand(), a.dumpCommand(),
 		a.infoCommand(), a.versionCommand())
+	add(root, "Containers without a runtime:", a.runCommand(), a.execCommand(), a.stopCommand(), a.killCommand(), a.removeCommand())
+	add(root, "Low-level and legacy commands:", a.containerCommand(), a.endpointCommand(), a.sandboxCommand())
 	root.AddCommand(a.pageCommand())
 	return group(root)
 }
@@ -56,14 +49,14 @@ func (a *app) trunk() *cobra.Command {
 		Version: a.Version,
 		Short:   "Container networking for one host or many",
 		Long: `dnet manages container networks on one host or many, with DNS, published ports, load balancing and
-network policies.
+network policies. "dnet compose" runs an unchanged Docker Compose project on several hosts.
 
 Commands talk to the daemon, which "dnet daemon" starts. Refer to a resource by name, ID or ID
 prefix, and to a sandbox also by its container ID.`,
-		Example: `  dnet network create web
-  dnet run --network web --publish 8080:80 --name www -- python3 -m http.server -d /srv/www 80
-  dnet ps
-  dnet why outside www:80`,
+		Example: `  dnet cluster add --package bin host2 host3
+  dnet compose up
+  dnet doctor
+  dnet why outside blog-db-1:6379`,
 		SilenceErrors:    true,
 		SilenceUsage:     true,
 		TraverseChildren: true,
@@ -87,9 +80,11 @@ prefix, and to a sandbox also by its container ID.`,
 	return root
 }
 
-func add(root *cobra.Command, group string, commands ...*cobra.Command) {
+// add adds commands under a heading of the help.
+func add(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
 	for _, c := range commands {
-		c.GroupID = group
+		c.GroupID = title
 	}
 	root.AddCommand(commands...)
 }
