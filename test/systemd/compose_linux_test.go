@@ -47,7 +47,7 @@ func TestMoveCompose(t *testing.T) {
 	for _, h := range c.hosts {
 		h.Run(t, "systemd-run -p StandardOutput=append:/root/databases docker events --filter event=create --filter label=com.docker.compose.service=db")
 	}
-	follow(t, "The application today", "Move it")
+	follow(t, "If you already have a cluster", "The application today", "Move it")
 	var ways []way
 	for _, h := range c.hosts {
 		ways = append(ways, way{address: h.address + ":8080"})

@@ -40,7 +40,7 @@ func lessons() []lesson {
 		{"docs/guides/migration.md", nil},
 		{"docs/guides/clusters.md", []string{"Create a cluster", "Remove a host"}},
 		{"docs/guides/join-script.md", nil},
-		{"docs/guides/move-compose.md", nil},
+		{startPage, []string{"If you already have a cluster", "The application today", "Move it", "Rolling updates", "Go back"}},
 		{"docs/guides/clusters.md", []string{"Dissolve a cluster"}},
 		{compose, []string{"Connect Docker", "Create the cluster", "Start the application", "Check it", "Restrict access", "Update nginx"}},
 		{"docs/guides/access.md", nil},
@@ -62,6 +62,9 @@ func TestLessons(t *testing.T) {
 	for _, l := range append(lessons(), lesson{httpsGuide, []string{"Traefik", "Caddy"}}, lesson{upgradePage, nil}) {
 		l.steps(t)
 	}
+	for _, page := range []string{startPage, updatePage, failurePage, statefulPage, hostsPage} { // TestComposePath
+		lesson{page, nil}.steps(t)
+	}
 }
 
 // TestManual types the README and the tutorials on one set of hosts, and compares the output that they show.
@@ -79,7 +82,7 @@ func TestManualOnStockDebian(t *testing.T) {
 	}
 	c := bootCluster(t, base, "LIBNETWORK_DEB", "docker", "docker", "docker")
 	t.Log(c.hosts[0].Run(t, "dockerd --version; docker compose version; podman --version"))
-	c.study(t, slices.DeleteFunc(lessons(), func(l lesson) bool { return l.page == "docs/guides/move-compose.md" }))
+	c.study(t, slices.DeleteFunc(lessons(), func(l lesson) bool { return l.page == startPage }))
 }
 
 func (c *cluster) study(t *testing.T, all []lesson) {

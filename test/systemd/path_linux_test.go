@@ -1,0 +1,84 @@
+package systemd
+
+import (
+	"os"
+	"regexp"
+	"testing"
+)
+
+// The pages that lead a Compose user from three servers to the daily work.
+const (
+	startPage    = "docs/guides/move-compose.md"
+	updatePage   = "docs/guides/update.md"
+	failurePage  = "docs/guides/up-fails.md"
+	statefulPage = "docs/guides/stateful.md"
+	hostsPage    = "docs/guides/hosts.md"
+)
+
+// TestComposePath types these pages on four servers that have only Docker and SSH.
+func TestComposePath(t *testing.T) {
+	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker", "docker")
+	c.installSSH(t)
+	first := c.hosts[0]
+	first.Run(t, "mkdir bin /images/redis/data; echo 192.0.2.4 host4 >>/etc/hosts")
+	copyFiles(t, os.Getenv("LIBNETWORK_DEB"), first.file("bin"))
+	first.pull(t, "redis", `CMD ["redis-server", "--protected-mode", "no", "--dir", "/data"]`, "SIGTERM")
+	r := reader{cluster: c, home: t.TempDir()}
+	c.typist.Run = r.run
+	follow := func(t *testing.T, page string, sections ...string) {
+		t.Helper()
+		for _, step := range (lesson{page, sections}).steps(t) {
+			r.do(t, step)
+		}
+	}
+	follow(t, startPage, "Create the cluster", "The application today", "Move it")
+
+	stage(t, "update", func(t *testing.T) {
+		const version = "docker exec blog-web-1 cat /version"
+		old := c.hosts[2].Run(t, version)
+		first.Run(t, "docker tag nginx nginx:kept")
+		first.pullNginx(t)
+		first.Run(t, "docker tag nginx nginx:1.29; docker tag nginx:kept nginx")
+		expect := func(wantOld bool) {
+			t.Helper()
+			if got := c.hosts[2].Run(t, version); (got == old) != wantOld {
+				t.Errorf("host3 runs version %s; at first it ran %s", got, old)
+			}
+		}
+		follow(t, updatePage, "Update")
+		expect(false)
+		follow(t, updatePage, "Roll back", "Update an image under the same tag")
+		expect(true)
+		first.Run(t, "docker tag nginx:1.29 nginx; dnet compose up") // stands in for --pull always
+		expect(false)
+		follow(t, updatePage, "Roll back an image under the same tag")
+		expect(true)
+	})
+	stage(t, "up-fails", func(t *testing.T) { follow(t, failurePage) })
+	stage(t, "stateful", func(t *testing.T) {
+		var printed string
+		for _, step := range (lesson{statefulPage, nil}).steps(t) {
+			printed += c.typist.Type(t, first.name, step)
+			if step.Text != "dnet compose stop db\n" {
+				continue
+			}
+			// The reader pastes this command from the refusal.
+			copyVolume := regexp.MustCompile(`(?m)^dnet: 2\. (.*)$`).FindStringSubmatch(printed)
+			if copyVolume == nil {
+				t.Fatal("up has printed no command that copies the volume")
+			}
+			first.Run(t, copyVolume[1])
+		}
+		first.Run(t, "grep -q greeting backup.rdb")
+		c.hosts[1].Run(t, "docker exec blog-db-1 redis-cli get greeting | grep hello")
+	})
+	stage(t, "hosts", func(t *testing.T) {
+		c.awaitMembers(t)
+		follow(t, hostsPage, "Add a host")
+		await(t, "the site on four hosts", func() error { return blogServes(t, c.hosts, c.hosts) })
+		follow(t, hostsPage, "Retire a host", "Deploy while a host is down")
+		c.awaitMembers(t)
+		follow(t, hostsPage, "Remove a host that is lost")
+		await(t, "the site on two hosts", func() error { return blogServes(t, c.hosts[:2], c.hosts[:2]) })
+	})
+}
