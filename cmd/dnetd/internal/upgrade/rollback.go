@@ -18,6 +18,11 @@ const (
 	previousFormat = 7
 )
 
+// fixPublishLocal is the advice for a container with the label that dnet compose sets for start-first.
+const fixPublishLocal = `If dnet compose has started it, remove its service's "start-first" from compose.hosts and compose.yaml. Then run in the project's directory:
+  dnet compose up
+Otherwise recreate the container without the label.`
+
 // Host is what CheckRollback examines.
 type Host struct {
 	Engine engine.Inside
@@ -54,7 +59,7 @@ func CheckRollback(h Host) []httpapi.Finding {
 			}
 			r.service(n, name, ep.IngressPorts, ep.ServiceOptions)
 			if ep.PublishLocal {
-				r.add(httpapi.LevelError, "recreate it without the label; dnet compose sets it for start-first",
+				r.add(httpapi.LevelError, fixPublishLocal,
 					`container %q has the label "dnet.service.publish-local", with which %s publishes its ports on all hosts, or not at all`, name, previous)
 			}
 		}
