@@ -81,7 +81,7 @@ func PingTests(e *engine.Engine) []PingTest {
 	}
 	var out []PingTest
 	for _, n := range v.Networks() {
-		twice := HeldTwice(v, n) // a ping from or to such an address is lost, however good the path is
+		twice := HeldTwice(v, n.ID) // a ping from or to such an address is lost, however good the path is
 		members := slices.DeleteFunc(v.EndpointsOf(n.ID), func(ep *cnm.Endpoint) bool {
 			return !inSandbox(v, ep) || slices.ContainsFunc(cnm.Addresses(ep), func(a netip.Addr) bool { return twice[a] })
 		})
@@ -126,7 +126,7 @@ func PingTests(e *engine.Engine) []PingTest {
 }
 
 // HeldTwice returns the set of a network's addresses that several endpoints hold, on this host or on others.
-func HeldTwice(v *cnm.View, n *cnm.Network) map[netip.Addr]bool {
+func HeldTwice(v *cnm.View, networkID string) map[netip.Addr]bool {
 	seen, twice := make(map[netip.Addr]bool), make(map[netip.Addr]bool)
 	note := func(addresses []netip.Addr) {
 		for _, address := range addresses {
@@ -136,10 +136,10 @@ func HeldTwice(v *cnm.View, n *cnm.Network) map[netip.Addr]bool {
 			seen[address] = true
 		}
 	}
-	for _, ep := range v.EndpointsOf(n.ID) {
+	for _, ep := range v.EndpointsOf(networkID) {
 		note(cnm.Addresses(ep))
 	}
-	for _, other := range cnm.RemotesOf(v, n.ID).All() {
+	for _, other := range cnm.RemotesOf(v, networkID).All() {
 		note(other.Addresses)
 	}
 	return twice

@@ -61,7 +61,7 @@ func sharedMACs(v *cnm.View, n *cnm.Network) (out []complaint) {
 	if n.TunnelID == 0 {
 		return nil
 	}
-	local, twice := make(map[netstate.MAC]*cnm.Sandbox), diag.HeldTwice(v, n)
+	local, twice := make(map[netstate.MAC]*cnm.Sandbox), diag.HeldTwice(v, n.ID)
 	for _, ep := range v.EndpointsOf(n.ID) {
 		if sb := v.Sandbox(ep.SandboxID); sb != nil && !ep.MAC.IsZero() {
 			local[ep.MAC] = sb

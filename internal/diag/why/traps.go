@@ -106,8 +106,12 @@ func (w *walk) doubtSharedMAC(v *cnm.View) {
 	}
 	id := w.overBridge.from.NetworkID
 	names, ends := make(map[netstate.MAC][]string), []netstate.MAC{w.overBridge.from.MAC}
+	twice, shared := diag.HeldTwice(v, id), make(map[netstate.MAC]netip.Addr)
 	add := func(mac netstate.MAC, name string, addresses []netip.Addr) {
 		names[mac] = append(names[mac], diag.Plain(name))
+		if i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return twice[a] }); i >= 0 {
+			shared[mac] = addresses[i]
+		}
 		if slices.Contains(addresses, w.overBridge.destination) {
 			ends = append(ends, mac)
 		}
@@ -121,7 +125,12 @@ func (w *walk) doubtSharedMAC(v *cnm.View) {
 		add(other.MAC, cmp.Or(cnm.RemoteName(other), other.Name), other.Addresses)
 	}
 	for _, mac := range slices.Compact(ends) {
-		if both := names[mac]; len(both) > 1 && !mac.IsZero() {
+		switch both := names[mac]; {
+		case len(both) < 2 || mac.IsZero():
+		case shared[mac].IsValid(): // the MAC address follows from it
+			w.doubt(fmt.Sprintf("network %q", w.NetworkName(id)), fmt.Sprintf("%q and %q both have the address %s, so either may get the other's packets", both[0], both[1], shared[mac]),
+				"this says which one to restart: dnet doctor")
+		default:
 			w.doubt(fmt.Sprintf("network %q", w.NetworkName(id)), fmt.Sprintf("%q and %q share the MAC address %s, so either may get the other's frames", both[0], both[1], mac), diag.FixSharedMAC)
 		}
 	}
