@@ -46,7 +46,7 @@ func (x *examination) isOff(p agent.Peer) bool {
 func (x *examination) checkQuorum() []complaint {
 	switch h := x.cluster; {
 	case x.quorumLost():
-		return []complaint{x.lostQuorum()}
+		return append([]complaint{x.lostQuorum()}, x.checkStandby()...)
 	case h.Member && !h.Live:
 		return []complaint{warn("start the etcd members and check the path to them; until then, this host works from its last view",
 			"the cluster store has not answered since the daemon started")}

@@ -75,18 +75,17 @@ func addressHeldTwice(c agent.AddressConflict, self string, hostName func(node s
 
 // checkStandby reports the standby backup of a host whose cluster has one etcd member on another host.
 func (x *examination) checkStandby() []complaint {
-	standby := x.etcd.Standby
-	if standby == nil {
+	if x.etcd == nil || x.etcd.Standby == nil {
 		return nil
 	}
-	kept := "this host has no standby backup"
+	standby, kept := x.etcd.Standby, "this host has no standby backup"
 	if !standby.Written.IsZero() {
 		kept = "this host has a standby backup from " + standby.Written.Local().Format(time.DateTime)
 	}
 	switch {
-	case !x.cluster.Quorum() && !standby.Written.IsZero():
+	case x.quorumLost() && !standby.Written.IsZero():
 		return []complaint{inform(shellcmd.Steps("Only if the etcd member's host is lost for good, run on this host:", "  dnet cluster recover"), "%s", kept)}
-	case !x.cluster.Quorum() || standby.Err == nil:
+	case x.quorumLost() || standby.Err == nil:
 		return []complaint{inform("", "%s", kept)}
 	case errors.Is(standby.Err, membership.ErrKeyRefused):
 		return []complaint{inform("upgrade the etcd member to 0.7.0 or later; until then, take backups with: dnet cluster backup", "%s, because the etcd member does not share the CA key", kept)}

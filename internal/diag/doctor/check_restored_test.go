@@ -19,7 +19,11 @@ func TestAftermathIsReported(t *testing.T) {
 	standby := func(quorum bool, err error) complaint {
 		x := &examination{etcd: &membership.Health{Standby: &membership.Standby{Written: time.Now(), Err: err}}}
 		x.cluster.Live = quorum
-		return x.checkStandby()[0]
+		if quorum {
+			return x.checkStandby()[0]
+		}
+		x.cluster.Outage = &store.Outage{Err: errors.New("no answer")}
+		return x.checkQuorum()[1] // a terminal shows the notes of a check that has a problem
 	}
 	for _, c := range []struct {
 		got              complaint

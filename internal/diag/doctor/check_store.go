@@ -55,7 +55,9 @@ func (x *examination) checkStore() (out []complaint) {
 	default:
 		out = append(out, inform("", "%d of %d etcd members are available; the fault tolerance is %d", up, len(h.Members), tolerance))
 	}
-	out = append(out, x.checkStandby()...)
+	if !x.quorumLost() { // otherwise it follows the finding about the quorum
+		out = append(out, x.checkStandby()...)
+	}
 	for _, learner := range h.Learners {
 		out = append(out, waitingLearner(learner, h.Learners))
 	}
