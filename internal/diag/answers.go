@@ -38,7 +38,7 @@ type HostQuestion struct {
 	Port uint16 `json:"port,omitempty"`
 	// Faults asks for a faultReport instead of a measurement.
 	Faults bool `json:"faults,omitempty"`
-	// Departed is the ID of an endpoint whose container has left its network. It asks what became of that container.
+	// Departed is the ID of an endpoint whose container has left its network. It asks how that container ended.
 	Departed string `json:"departed,omitempty"`
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// FateOf returns what the runtime on a departed container's host knows of its end, such as "it exited with code 1". It returns "" if
+// FateOf asks the runtime on a departed container's host how it ended, and returns a clause such as "it exited with code 1". It returns "" if
 // that host or its runtime cannot tell.
 func (o Options) FateOf(ctx context.Context, d cnm.Departure) string {
 	if d.Host == "" {

@@ -43,7 +43,7 @@ type Options struct {
 	Bus string
 	// ResolvConf is the path of the host's resolv.conf; empty means /etc/resolv.conf.
 	ResolvConf string
-	// PerContainer exports traffic metrics for each container, in addition to those for each network. Prometheus then
+	// PerContainer exports traffic metrics for each container, in addition to each network's. Prometheus then
 	// stores a series for every container that ever existed.
 	PerContainer bool
 	// Cluster returns the state of the built-in etcd, or nil if the host is not in a cluster that uses it. The field
@@ -59,7 +59,7 @@ type Options struct {
 	Answers func(ctx context.Context, hostID string, at netip.Addr) bool
 	// Strays returns the names of the containers that have service labels, but no network of the engine. It may be nil.
 	Strays func(context.Context) ([]string, error)
-	// Fate asks the runtime what became of a container that has left a network of this host. It may be nil.
+	// Fate asks the runtime why a container has left a network of this host. It may be nil.
 	Fate func(context.Context, cnm.Departure) string
 	// Unlisted describes the containers that the read-only Docker API leaves out. It is nil if that API is off.
 	Unlisted func() []string

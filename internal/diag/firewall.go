@@ -174,7 +174,7 @@ func ChainName(c survey.Chain) string {
 	return fmt.Sprintf("another program's chain %q of table \"%s %s\"", c.Name, c.Family, c.Table)
 }
 
-// WhyDropped says what in a chain drops a packet.
+// WhyDropped names the part of a chain that drops a packet.
 func WhyDropped(c survey.Chain) string { return cmp.Or(c.Why, "it has a matching rule") }
 
 // ListCommand returns a shell command that prints the named chain in c's table.

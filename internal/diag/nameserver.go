@@ -82,7 +82,7 @@ func ServersIn(resolvConf []byte) (out []netip.Addr) {
 	return out[:min(len(out), maxServers)]
 }
 
-// NameServers returns the host's name servers, followed by those of systemd-resolved if the host uses that.
+// NameServers returns the host's name servers, followed by systemd-resolved's upstream servers if the host uses it.
 func (o Options) NameServers() ([]netip.Addr, error) {
 	text, err := os.ReadFile(o.ResolvConfPath())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

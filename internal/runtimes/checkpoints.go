@@ -29,7 +29,8 @@ func (s *session) reportCheckpoints(ctx context.Context) {
 	}
 }
 
-// reportCheckpoints passes what Docker has on disk to the DNS server. If that is nothing, the last report stays.
+// reportCheckpoints passes the container state that Docker has saved on disk to the DNS server. If there is none, the
+// last report stays in effect.
 func (f *follower) reportCheckpoints() {
 	v, ours := f.Engine.View(), make(map[string]networkKind)
 	for _, ep := range v.Endpoints() {

@@ -120,7 +120,7 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 
 // inspect asks the runtime for the details of a sandbox's container. Docker blocks that request while the container
 // starts. So inspect first gets the container's name through requests that do not block, and stores it. If policies or
-// connection recordings need the container's labels, it gets and stores those early too.
+// connection recordings need the container's labels, it gets and stores them early too.
 func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, members []*cnm.Endpoint, answer *container) (container, error) {
 	if answer != nil && answer.covers(members) {
 		return *answer, nil
@@ -211,7 +211,7 @@ func selectable(all map[string]string) (out map[string]string, _ error) {
 	return out, nil
 }
 
-// description holds what a runtime reported about a container, before it is stored in the sandbox and its endpoints.
+// description holds a runtime's report on a container, before it is stored in the sandbox and its endpoints.
 type description struct {
 	cnm.Runtime
 	members []*cnm.Endpoint

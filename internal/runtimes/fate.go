@@ -14,7 +14,7 @@ import (
 // fateTime is the timeout for inspecting a container that has left. A runtime blocks the request while the container starts.
 const fateTime = 2 * time.Second
 
-// Fate asks the runtime what became of a container that has left a network of this host, and returns a clause such as "it exited with
+// Fate asks the runtime why a container has left a network of this host, and returns a clause such as "it exited with
 // code 1". It returns "" if the runtime does not know. It uses o.Plugin, o.Podman and o.Containers.
 func Fate(ctx context.Context, o Options, d cnm.Departure) string {
 	if d.RuntimeKey == "" || (d.Docker && o.Plugin == "") {

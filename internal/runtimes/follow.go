@@ -1,4 +1,4 @@
-// Package runtimes asks Docker, podman and containerd for what their plugin protocols omit: a container's name,
+// Package runtimes asks Docker, podman and containerd for the facts that their plugin protocols omit: a container's name,
 // aliases, labels and health. It keeps the answers in the records of the container's sandbox and endpoints.
 //
 // Docker and podman hold a container's lock while they call a plugin, so they are asked afterwards, in the background.
@@ -198,8 +198,8 @@ func (f *follower) wakeAll(ctx context.Context, which func(*cnm.Sandbox) bool) {
 // wake schedules a fresh inspection of a sandbox's container, which starts after this call. It does not block.
 func (f *follower) wake(ctx context.Context, id string) { f.schedule(ctx, id, nil) }
 
-// inspected passes an inspection of a Docker container to its sandboxes. c is nil after a failure. A sandbox then asks for
-// itself, as it does before it takes its container for stopped: the answer may be about an earlier run.
+// inspected passes an inspection of a Docker container to its sandboxes. c is nil if the inspection failed. If it failed or
+// says "stopped", each sandbox inspects again, because the answer may be about an earlier run of the container.
 func (f *follower) inspected(ctx context.Context, id string, c *container) {
 	for _, sb := range f.Engine.View().Sandboxes() {
 		inside := c != nil && c.NetworkSettings.SandboxKey == namespaceOf(sb)

@@ -70,7 +70,7 @@ func (a attachment) links() map[string]string {
 	return out
 }
 
-// placed is what the DNS server needs to know about one container.
+// placed holds the facts about one container that the DNS server needs.
 type placed struct {
 	namespace string
 	order     []cnm.DockerEndpoint

@@ -74,8 +74,8 @@ func hostHasIPv6() bool {
 	return err != nil || slices.ContainsFunc(addresses, func(a net.Addr) bool { return a.String() == "::1/128" })
 }
 
-// withLaterPorts adds to the ports in Docker's report those that the plugin has covered since the report was requested, for
-// a change of networks. That change brings another report.
+// withLaterPorts completes the ports in Docker's report. If the container's networks have changed since the report was
+// requested, the plugin may have covered further ports. They are kept until that change brings another report.
 func withLaterPorts(reported []cnm.PortBinding, asked, now cnm.Runtime) []cnm.PortBinding {
 	if asked.ID == "" || slices.Equal(asked.Published, now.Published) {
 		return reported

@@ -142,7 +142,7 @@ func parseService(labels map[string]string, fromImage []string) (service, error)
 	return out, nil
 }
 
-// over returns a service's options with those of the labels.
+// over returns o, with each option that a label sets replaced by the label's value.
 func (s service) over(o cnm.ServiceOptions) cnm.ServiceOptions {
 	for _, l := range serviceLabels() {
 		if text, given := s.options[l.key]; given {

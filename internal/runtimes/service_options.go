@@ -16,7 +16,7 @@ import (
 // become backends, so that a new backend gets no connections until it has been checked.
 //
 // A container that is already a backend does not set them again. If several containers declare different options,
-// the service ends up with those of the container that started last.
+// the service ends up with the options of the container that started last.
 func (f *follower) declareOptions(ctx context.Context, s service, members []*cnm.Endpoint) error {
 	v := f.Engine.View()
 	name, backends := s.backends(v, members)

@@ -52,7 +52,7 @@ type inspection struct {
 	done  chan struct{}
 }
 
-// dockerEvents is api.events for Docker. It also returns when Docker shuts down. What it has reported stays in effect.
+// dockerEvents is api.events for Docker. It also returns when Docker shuts down. Its earlier reports stay in effect.
 func (f *follower) dockerEvents(following context.Context, common listener) error {
 	s := &session{
 		f: f, running: make(map[string]placed), inspecting: make(map[string]*inspection),

@@ -40,7 +40,7 @@ func settingsOf(c container) settings {
 	return out
 }
 
-// Containers is what the daemon knows of Docker's containers, including those that do not run. [Follow] keeps it up to
+// Containers is the daemon's view of Docker's containers, including stopped ones. [Follow] keeps it up to
 // date. It is safe for concurrent use.
 type Containers struct {
 	api api

@@ -13,8 +13,8 @@ import (
 // This file finds out which container Docker requests an endpoint for. The plugin protocol does not say, and the answer
 // decides whether the endpoint gets an address that is held for a container's name.
 //
-// Docker locks a container while it starts or connects it. So the requester is among those that do not answer
-// an inspect request. A lock shows only who is busy, so there is a result only if all other containers are ruled out.
+// Docker locks a container while it starts or connects it. So the requester is among the containers that do not answer
+// an inspect request. A lock shows only that a container is busy, so there is a result only if all other containers are ruled out.
 
 const (
 	// identifyTime is the timeout for all requests of one call of Starting.
@@ -71,8 +71,8 @@ func (d *Containers) answers(ctx context.Context, c listed) bool {
 	return err == nil || errors.Is(err, errNotFound)
 }
 
-// unconnected lists the containers without an endpoint in a network that may be requesting one: those that are configured for it,
-// and all that run, since "docker network connect" can add any of them.
+// unconnected lists the containers that have no endpoint in a network, but may be requesting one. These are the containers that are
+// configured for the network, and all running containers, since "docker network connect" can add any of them.
 func (a api) unconnected(ctx context.Context, networkID string) ([]listed, error) {
 	n, err := a.network(ctx, networkID)
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 const strayTime = 5 * time.Second
 
 // Strays returns the sorted names of the running containers that have service labels, but no network of the engine. [Follow]
-// never hears of them. After an error, it still returns those of the other runtime. It uses o.Engine, o.Plugin, o.Podman and o.Containers.
+// never hears of them. If one runtime fails, it still returns the other runtime's containers.
+// It uses o.Engine, o.Plugin, o.Podman and o.Containers.
 func Strays(ctx context.Context, o Options) (names []string, err error) {
 	running, err := listEverywhere(ctx, o)
 	known := knownIDs(o.Engine.View())

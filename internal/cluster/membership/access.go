@@ -38,7 +38,7 @@ type Access struct {
 
 // Access returns the TLS configuration and dialer with which a host connects to etcd. A host behind 1:1 NAT dials its
 // own etcd member on loopback, because it may be unable to reach its own public address. Two kinds of host fall back to
-// a tunnel through a join server: those that accept no inbound connections, and those that could not reach any member
+// a tunnel through a join server: hosts that accept no inbound connections, and hosts that could not reach any member
 // directly when they joined.
 func (c Client) Access(host *Host) (Access, error) {
 	configuration, err := c.TLS()

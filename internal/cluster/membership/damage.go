@@ -20,7 +20,7 @@ import (
 // cluster could get them from nowhere else.
 const spareDir = "spare"
 
-// What to do about a damaged file that has no intact copy.
+// Advice for a damaged file that has no intact copy.
 const (
 	adviseRejoin = `Join again, which keeps the containers connected. On another etcd member, run:
   dnet cluster token
@@ -32,7 +32,7 @@ Then run the printed join command on this host. If there is no other member, see
 
 // Damage describes a file of the membership directory that cannot be used.
 type Damage struct {
-	// File is the file's path, and Cause what is wrong with it.
+	// File is the file's path, and Cause describes the damage.
 	File  string
 	Cause error
 	// Advice says how the file gets repaired. It may have several lines.
@@ -185,7 +185,7 @@ func (i *inspection) checkAuthorityKey(host *Host, authority []byte) {
 	}
 }
 
-// check verifies a file, and falls back to its copy. It returns what is wrong with the file if both are unusable.
+// check verifies a file, and falls back to its copy. If both are unusable, it returns the file's fault.
 func (i *inspection) check(name string, check func([]byte) error) (cause error) {
 	spare := i.dir.spare()
 	text, cause := i.dir.read(name, check)

@@ -42,7 +42,7 @@ func (c Client) FindOriginalBy(ctx context.Context, server string) (original net
 	return original, err
 }
 
-// Rejoin replaces the host record and credentials with those of a new join. It sets the etcd member's data aside, and
+// Rejoin replaces the host record and credentials with the result of a new join. It sets the etcd member's data aside, and
 // returns that copy, if any. The cluster has just admitted this host without that member, and may have another past.
 func (f Directory) Rejoin(in *Joined) (Data, error) {
 	const op = "save the membership"

@@ -15,7 +15,7 @@ func State(e *engine.Engine) any {
 	}{e.Inside().Records(), e.Statistics()}
 }
 
-// concealSettings converts settings to generic JSON values, hiding those whose names suggest a secret.
+// concealSettings converts settings to generic JSON values, and hides each setting whose name suggests a secret.
 func concealSettings(settings any) (out any, err error) {
 	text, err := json.Marshal(settings)
 	if err == nil {

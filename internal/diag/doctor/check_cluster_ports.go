@@ -51,8 +51,8 @@ func (x *examination) clusterLink() string {
 	return cmp.Or(diag.LinkWith(x.Machine.Host, x.underlay.address), diag.OtherLink)
 }
 
-// closedClusterPorts reports firewall input chains that are certain to drop cluster traffic from other hosts, and notes those that
-// may. Outside a cluster, the finding is only informational.
+// closedClusterPorts reports firewall input chains that are certain to drop cluster traffic from other hosts. A chain that only
+// might drop it gets a note. Outside a cluster, the finding is only informational.
 func (x *examination) closedClusterPorts() (out []complaint) {
 	const message = "chain %q of table \"%s %s\" %s: %s"
 	link := x.clusterLink()

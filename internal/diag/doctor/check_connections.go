@@ -75,7 +75,7 @@ func (x *examination) entrance(service engine.PublishedService, outside netip.Ad
 }
 
 // unservedServices reports the published services that have no backend of any rank, and so refuse every connection. It also
-// reports those whose session affinity does not hold.
+// reports the services whose session affinity does not hold.
 func unservedServices(e engine.Inside) (out []complaint) {
 	v := e.View()
 	for _, n := range v.Networks() {

@@ -23,7 +23,7 @@ func (x *examination) checkRecords() []complaint {
 	var out []complaint
 	for _, d := range x.differences {
 		// Leave out differences in the sysctls that networks need, since checkSettings and checkForwarding report
-		// those.
+		// them.
 		changes := slices.DeleteFunc(slices.Clone(d.Changes), func(line string) bool {
 			return strings.HasPrefix(d.Subject, "network ") && strings.Contains(line, ": "+string(netstate.Write)+" sysctl ")
 		})

@@ -14,7 +14,7 @@ import (
 
 // A lost quorum has many symptoms, and one finding reports it. Only the causes for which there is evidence come before that finding.
 
-// withoutQuorum says what works without quorum.
+// withoutQuorum tells the operator which functions still work without quorum.
 const withoutQuorum = "running containers, names, published ports and policies keep working, but networks, services and policies cannot change"
 
 // quorumLost reports whether this host reaches no store with quorum. The etcd members show that before the daemon notices an outage.

@@ -38,7 +38,7 @@ func (x *examination) checkRelease(context.Context, engine.Inside) (out []compla
 	return out
 }
 
-// hidingPackage returns the files in /usr/local that the shell, dnet or systemd finds before those of the deb or rpm.
+// hidingPackage returns the files in /usr/local that the shell, dnet or systemd finds before the deb's or rpm's own files.
 func hidingPackage(root string) (paths []string) {
 	if _, err := os.Stat(filepath.Join(root, "/usr/libexec/dnet/dnetd")); err != nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// This file has the findings about what a restore, a recovery or a split has left behind, and about the standby backup.
+// This file has the findings about the data that a restore, a recovery or a split has left behind, and about the standby backup.
 
 // readTime is how long these checks wait for the cluster store.
 const readTime = 2 * time.Second

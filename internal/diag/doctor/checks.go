@@ -131,7 +131,8 @@ func (x *examination) result(c examine) []complaint {
 	return []complaint{{level: httpapi.LevelOK, message: c.fine}}
 }
 
-// causesFirst sorts findings: those with a rank, the other errors, the other warnings, and then the rest. It keeps the order within each.
+// causesFirst sorts findings into four groups: ranked findings, other errors, other warnings, and the rest. It keeps the
+// order within each group.
 func (x *examination) causesFirst(findings []httpapi.Finding) []httpapi.Finding {
 	const otherErrors, otherWarnings, rest = 1000, 1001, 1002
 	ranks := make(map[string]rank)

@@ -48,9 +48,9 @@ func (w *walk) uplinkOwner(address netip.Addr) *cnm.Sandbox {
 
 // permittedAtUplink reports whether policies allow the packet to enter a container through a container runtime's own
 // bridge, such as docker0. Two sets of policies can apply:
-//   - Those of all the container's networks, if the bridge only provides external access, as Docker's gateway bridge
+//   - The policies of all the container's networks, if the bridge only provides external access, as Docker's gateway bridge
 //     does, or if Docker has translated a published port.
-//   - Those of the service's network, if the packet is for a published service.
+//   - The policies of the service's network, if the packet is for a published service.
 func (w *walk) permittedAtUplink(from sender) bool {
 	sb := w.behindUplink()
 	if sb == nil {

@@ -205,7 +205,7 @@ func (w *walk) doubtSourceRule(entrance netip.Addr) {
 	}
 }
 
-// doubtUnread adds a step for each part of the host that could not be read. Whatever it holds may drop the packet.
+// doubtUnread adds a step for each part of the host that could not be read. An unread rule might drop the packet.
 func (w *walk) doubtUnread() {
 	for _, err := range w.Machine.Errors {
 		w.doubt(diag.PlaceHost, err.Error(), "find the cause: dnet doctor")

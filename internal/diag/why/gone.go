@@ -19,7 +19,7 @@ import (
 
 const listStopped = "list the stopped containers too: dnet compose ps --all, or docker ps --all on each host"
 
-// departed returns the latest departure that matches, among those that the asker may see.
+// departed returns the latest matching departure that the asker may see.
 func (w *walk) departed(matches func(cnm.Departure) bool) (cnm.Departure, bool) {
 	if w.options.Engine == nil {
 		return cnm.Departure{}, false

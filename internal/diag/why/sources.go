@@ -28,7 +28,7 @@ type container struct {
 	sandbox *cnm.Sandbox
 	// project and service are the container's Compose project and service, or empty.
 	project, service string
-	// aliases and addresses are set for a container on another host, and are those of one of its networks.
+	// aliases and addresses are set only for a container on another host. They come from one of its networks.
 	aliases   []string
 	addresses []netip.Addr
 }
@@ -37,7 +37,7 @@ func localContainer(sb *cnm.Sandbox) container {
 	return container{id: sb.ContainerID, name: sb.Called(), sandbox: sb, project: sb.Runtime.Labels[labelProject], service: sb.Runtime.Labels[labelService]}
 }
 
-// allContainers returns the connected containers that the asker may see, those of this host first. A container on another host occurs
+// allContainers returns the connected containers that the asker may see, with this host's first. A container on another host occurs
 // once for each of its networks.
 func (w *walk) allContainers() []container {
 	if w.everyone != nil {
@@ -123,7 +123,7 @@ func projectsOf(all []container) (projects []string) {
 	return projects
 }
 
-// called returns the containers that a name may mean, those of this host first. A local container's own name hides all others.
+// called returns the containers that a name may mean, with this host's first. A local container's own name hides all others.
 func (w *walk) called(name string) (out []container) {
 	for _, sb := range w.containers(name, !w.namesOther(name)) {
 		out = append(out, localContainer(sb))

@@ -44,7 +44,7 @@ func (c *configuration) follow(o *object, key string, value json.RawMessage, v s
 	}
 }
 
-// decodeReference reads the reference plugins' keys, except those about addresses and routes.
+// decodeReference reads the reference plugins' keys, except the keys for addresses and routes.
 func (c *configuration) decodeReference(o *object) {
 	driver := c.network.Driver
 	var mtu json.Number

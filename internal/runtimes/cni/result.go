@@ -71,7 +71,7 @@ func ipNet(p netip.Prefix) net.IPNet {
 }
 
 // addDNS fills in the empty DNS fields of a CNI result. It uses the container's own DNS settings if there are any, and
-// otherwise those in the CNI configuration. If the plugin uses a dnet daemon, the name server is the daemon's embedded
+// otherwise the ones in the CNI configuration. If the plugin uses a dnet daemon, the name server is the daemon's embedded
 // resolver instead, which forwards to the configured servers.
 func (c *configuration) addDNS(out *types.DNS) {
 	wanted := c.nameResolution()
@@ -93,7 +93,7 @@ func (c *configuration) addDNS(out *types.DNS) {
 	}
 }
 
-// nameResolution returns the DNS settings requested for the container, or else those of the configuration.
+// nameResolution returns the DNS settings requested for the container, or else the configuration's settings.
 func (c *configuration) nameResolution() types.DNS {
 	out := c.dns
 	if asked := c.attachment.dns; !asked.IsEmpty() {

@@ -14,7 +14,7 @@ import (
 
 // static holds an "ipam" block in the format of the CNI static plugin.
 type static struct {
-	// addresses are those that the container gets unless the runtime asks for others.
+	// addresses are the container's addresses, unless the runtime asks for others.
 	addresses []netip.Prefix
 	dns       types.DNS
 }

@@ -45,7 +45,7 @@ func (b *backend) status(ctx context.Context) error {
 	return exhausted(n)
 }
 
-// checkKernel returns an error if the kernel lacks what the network needs.
+// checkKernel returns an error if the kernel lacks a feature that the network needs.
 func (p Process) checkKernel(ctx context.Context, c *configuration) error {
 	var err error
 	if p.HandOver != nil {

@@ -182,7 +182,7 @@ func (c *configuration) setRange(s *subnet, pool netip.Prefix, start, end string
 }
 
 // decodeRoutes reads the "routes" key, and gives the subnets the gateways that it implies. It adds no routes, and so
-// accepts only those that a container's default route covers.
+// accepts only routes that a container's default route covers.
 func (c *configuration) decodeRoutes(o *object, subnets []subnet) []setting.Route {
 	var texts []json.RawMessage
 	o.take("routes", &texts)

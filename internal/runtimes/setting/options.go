@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Network is what the verdict on a driver option depends on.
+// Network holds the facts about a network that decide the verdict on a driver option.
 type Network struct {
 	Driver   string
 	Internal bool
@@ -15,7 +15,7 @@ type Network struct {
 }
 
 // Podman returns the verdict on one of the network's options, and whether the option is podman's. The verdict on any
-// other option passes it on to the driver, which refuses what it does not know.
+// other option passes it on to the driver, which refuses unknown options.
 func (n Network) Podman(key string) (_ Verdict, known bool) {
 	value := n.Options[key]
 	switch key {

@@ -27,7 +27,7 @@ const (
 	optSourceCheck = "com.docker.network.bridge.source_check"
 )
 
-// Verdict says what becomes of a setting. In the zero Verdict, dnet already does what the setting asks for.
+// Verdict says how dnet treats a setting. The zero Verdict means that dnet already behaves as the setting asks.
 type Verdict struct {
 	// Option and Value are the driver option that has the setting's effect. Option is empty if there is none.
 	Option, Value string

@@ -56,8 +56,8 @@ func dialOptions(access membership.Access) []grpc.DialOption {
 }
 
 // judge is the one test of whether a voting member works: it lists the members by a linearizable request. For that, the
-// member needs quorum and a working disk, and must be a successor of what this host knows. etcd's Status would also be
-// answered from memory. A worker may call only ListMethod.
+// member needs quorum and a working disk, and its data must be a successor of the data that this host knows. etcd's Status call
+// would prove less, because a member answers it from memory. A worker may call only ListMethod.
 func judge(ctx context.Context, conn *grpc.ClientConn, asWorker bool) (*listing, error) {
 	method := pb.Cluster_MemberList_FullMethodName
 	if asWorker {

@@ -39,7 +39,7 @@ type Digest struct {
 	CompactRevision, Revision int64
 }
 
-// Outvoted compares the digest of this host's etcd member with those of the other members. It returns true if two of
+// Outvoted compares the digest of this host's etcd member with the other members' digests. It returns true if two of
 // them agree with each other and not with this one. Known is false if the answers do not settle the question.
 func Outvoted(ctx context.Context, host *membership.Host, access membership.Access, own Digest) (outvoted, known bool) {
 	others := slices.DeleteFunc(slices.Clone(host.Stores), func(at netip.AddrPort) bool { return at.Addr() == host.Address })

@@ -281,7 +281,7 @@ func (c *commit) perNetwork(rest string, _ remotestore.Write) error {
 }
 
 // receipt checks a write to an acknowledgement, the record in which one host confirms that it has seen another host's
-// endpoints. A worker may write its own acknowledgements, and delete those that are addressed to it.
+// endpoints. A worker may write its own acknowledgements, and delete the ones addressed to it.
 func (c *commit) receipt(rest string, w remotestore.Write) error {
 	_, hosts, _ := strings.Cut(rest, "/")
 	if strings.Count(hosts, "/") > 1 {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// remembered is how many events are kept for slow clients, and for those that ask for past ones.
+	// remembered is how many events are kept for slow clients, and for clients that ask for past events.
 	remembered = 4096
 	// noEvent precedes the first event's number. To a journal, zero would mean its oldest entry.
 	noEvent = 1
@@ -28,7 +28,7 @@ type Options struct {
 	Version string
 	// Workers shows the containers of other hosts that are workers.
 	Workers bool
-	// DistrustImages hides the labels that containers have from their images, also those of hosts without that setting.
+	// DistrustImages hides the labels that containers have from their images, even for containers on hosts without that setting.
 	DistrustImages bool
 }
 
@@ -47,7 +47,7 @@ type Catalog struct {
 	index
 }
 
-// snapshot is what one request sees.
+// snapshot is the state that one request sees.
 type snapshot struct {
 	containers immutable.Map[key, *container]
 	networks   []*cnm.Network
@@ -90,7 +90,7 @@ func (c *Catalog) Follow(v *cnm.View, hostName string) (stop func()) {
 	}
 }
 
-// update publishes a new snapshot, and then its events. It costs in proportion to what has changed.
+// update publishes a new snapshot, and then its events. Its cost is proportional to the size of the change.
 func (c *Catalog) update(v *cnm.View, hostName string) {
 	next := *c.current.Load()
 	if cluster := v.Cluster(); cluster != c.cluster || c.hosts == nil {

@@ -29,7 +29,7 @@ type container struct {
 	key
 	listing *cnm.Listing
 	labels  map[string]string
-	// routing holds those of the labels that Traefik reads.
+	// routing holds the labels that Traefik reads.
 	routing       map[string]string
 	state, health string
 	// attachments has one endpoint for each network, sorted by the network's name.
@@ -84,7 +84,7 @@ func (c *Catalog) describe(k key) *container {
 	return out
 }
 
-// healthOf combines the runtime's health check with those of the container's services. A proxy passes over an unhealthy
+// healthOf combines the runtime's health check with the checks of the container's services. A proxy passes over an unhealthy
 // container, and a monitor still scrapes it.
 func healthOf(l *cnm.Listing, all []attachment) string {
 	out := healthNone

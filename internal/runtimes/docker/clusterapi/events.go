@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// event is a change of a container. The zero event stands for those that a slow client has missed.
+// event is a change of a container. The zero event stands for the events that a slow client has missed.
 type event struct {
 	number uint64
 	at     time.Time

@@ -23,7 +23,7 @@ type index struct {
 	directories map[string]cnm.Directory
 	// attached holds each container's endpoints, by endpoint ID.
 	attached map[key]map[string]attachment
-	// ranked counts a service's backends of each rank. lesser holds those that are not ready, but may take over, by endpoint ID.
+	// ranked counts a service's backends of each rank. lesser holds the backends that are not ready, but may take over, by endpoint ID.
 	ranked map[service]rankCounts
 	lesser map[service]map[string]key
 	// stale holds the containers that may look different since the last call of advance.

@@ -46,7 +46,7 @@ func (s *snapshot) allNetworks() []network {
 	return slices.SortedFunc(maps.Values(all), func(a, b network) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.ID, b.ID)) })
 }
 
-// findNetworks returns those with a name, or else those whose ID begins with it.
+// findNetworks returns the networks with the given name. If there are none, it treats the name as a prefix of their IDs.
 func (s *snapshot) findNetworks(name string) []network {
 	all := s.allNetworks()
 	if called := slices.DeleteFunc(slices.Clone(all), func(n network) bool { return n.name != name }); len(called) > 0 {

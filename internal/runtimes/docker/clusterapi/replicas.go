@@ -30,8 +30,8 @@ func newReplicas() replicas {
 	return replicas{make(map[composeService]map[key]*container), make(map[key]composeService)}
 }
 
-// apply takes changed containers, of which a removed one is nil. It adds the other replicas of their services to the map, and
-// replaces those to hide with nil.
+// apply takes a map of changed containers, in which nil means removed. It adds the other replicas of their services to the map,
+// and sets each replica that must be hidden to nil.
 func (r replicas) apply(changed map[key]*container) {
 	affected := make(map[composeService]bool)
 	for k, c := range changed {

@@ -17,7 +17,7 @@ const searchPause = 250 * time.Millisecond
 // unitSocket is where docker.socket listens.
 const unitSocket = "/run/docker.sock"
 
-// state says what would become of a connection to Docker's socket.
+// state predicts the outcome of a connection to Docker's socket.
 type state int
 
 const (

@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// The functions here read /proc. Processes and descriptors come and go meanwhile, so what cannot be read counts as absent.
+// The functions here read /proc. Processes and descriptors come and go meanwhile, so an unreadable entry counts as absent.
 
 // descriptor is an open file of a process.
 type descriptor struct {
 	pid int
-	// link is its path below /proc, and target what that points to, such as "socket:[4711]".
+	// link is its path below /proc, and target is the link's target, such as "socket:[4711]".
 	link, target string
 }
 

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// Settings are those of dockerd that its API does not report, or that are needed while it does not answer.
+// Settings holds the settings of dockerd that its API does not report, or that are needed while it does not answer.
 type Settings struct {
 	DataRoot string
 	// StopTimeout applies to containers that have none of their own. It can be set since Docker 29.7.
 	StopTimeout time.Duration
 }
 
-// Settings reads dockerd's command line and configuration file. What cannot be read has Docker's default. The client
+// Settings reads dockerd's command line and configuration file. An unreadable setting has Docker's default. The client
 // must come from [New].
 func (c *Client) Settings() Settings {
 	process := filepath.Join("/proc", strconv.Itoa(c.guard.pid()))

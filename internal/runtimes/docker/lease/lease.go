@@ -64,7 +64,7 @@ type Pool struct {
 	// Serial is set if addresses are allocated in sequence, so that recently used ones are avoided.
 	Serial  bool
 	Granted time.Time // when the pool was allocated
-	// Addresses are those allocated from the pool.
+	// Addresses lists the addresses allocated from the pool.
 	Addresses map[netip.Addr]Address
 }
 

@@ -1,4 +1,4 @@
-// Package manage lets operators list what the Docker plugin holds, and remove what Docker has forgotten. It adds
+// Package manage lets operators list the Docker plugin's resources, and remove the ones that Docker has forgotten. It adds
 // methods to Docker's plugin protocol, on the same socket. It has almost no imports, so that a CLI need not link the
 // networking code.
 package manage
@@ -67,7 +67,7 @@ type ListedAddress struct {
 	Granted time.Time // when the address was allocated
 }
 
-// PruneRequest lists what Docker still has. Prune removes everything else.
+// PruneRequest lists the resources that Docker still has. Prune removes everything else.
 type PruneRequest struct {
 	// Networks lists all of Docker's networks, including those of other drivers, which may use this IPAM driver.
 	Networks []KeptNetwork

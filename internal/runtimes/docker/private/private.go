@@ -31,14 +31,15 @@ const (
 	lastStepTime = 2 * time.Second
 )
 
-// Checkpoint is what dockerd has on disk about a container. T has fields of the API's inspection, which the file shares.
+// Checkpoint is the state of a container that dockerd has saved on disk. The file shares fields with the API's inspect
+// response, and T selects some of them.
 type Checkpoint[T any] struct {
 	Container T
 	// Restarts is true if the restart policy makes dockerd start the container when it starts itself.
 	Restarts bool
 }
 
-// Checkpoints returns the checkpoints below Docker's data root, by container ID. It leaves out those that it cannot read.
+// Checkpoints returns the checkpoints below Docker's data root, by container ID. It leaves out unreadable files.
 func Checkpoints[T any](dataRoot string) map[string]Checkpoint[T] {
 	directory, out := filepath.Join(dataRoot, "containers"), make(map[string]Checkpoint[T])
 	entries, _ := os.ReadDir(directory) // the API will answer in the end
@@ -62,8 +63,8 @@ func Checkpoints[T any](dataRoot string) map[string]Checkpoint[T] {
 	return out
 }
 
-// Locked returns the containers that dockerd has locked, as it does while it starts or connects one. Those get no answer to an
-// inspect request within the limit. inspect sends the request, and reports whether Docker has answered.
+// Locked returns the containers that dockerd has locked, as it does while it starts or connects one. A container counts as locked if an
+// inspect request for it gets no answer within the limit. inspect sends the request, and reports whether Docker has answered.
 func Locked[T any](ctx context.Context, containers []T, limit time.Duration, inspect func(context.Context, T) bool) (out []T) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -76,8 +76,8 @@ func setFixedAddresses(draft *engine.Endpoint, value any) error {
 
 func hasAddress(draft *engine.Endpoint) bool { return draft.IPv4.IsValid() || draft.IPv6.IsValid() }
 
-// identify labels the draft of an endpoint on a cluster network with its holder, and waits for what keeps it from that
-// holder's addresses.
+// identify labels the draft of an endpoint on a cluster network with its holder, the name for which its addresses are kept.
+// For a fixed address it waits for quorum after a boot, and it removes the stale endpoint of a predecessor.
 func (s *Server) identify(ctx context.Context, n *engine.Network, r *protocol.CreateEndpointRequest, draft *engine.Endpoint) {
 	table := s.controller.Agent.Table
 	if n.Scope != cnm.Global || table == nil {

@@ -107,7 +107,7 @@ func (s *Server) handOver(sb *engine.Sandbox, ports []engine.PortBinding) {
 	}
 }
 
-// takeBack undoes handOver, and Options.CoverPorts, for the given ports. Those of the other IP family may still go to Docker.
+// takeBack undoes handOver, and Options.CoverPorts, for the given ports. The ports of the other IP family may still go to Docker.
 func takeBack(sb *engine.Sandbox, ports []engine.PortBinding) {
 	taken := make(map[engine.PortBinding]bool, len(ports))
 	for _, b := range ports {

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Limits on reading requests and on idle connections. They are well above what Docker needs. The time for the response
+// Limits on reading requests and on idle connections. They are far higher than Docker needs. The time for the response
 // is limited separately, by requestTime.
 const (
 	headTime = 5 * time.Second
