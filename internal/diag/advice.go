@@ -58,7 +58,7 @@ const gatewayIPv6Cures = "re-create the network with the option " + cnm.OptOneIn
 	"docker network rm docker_gwbridge && docker network create --ipv6 -o com.docker.network.bridge.name=docker_gwbridge " +
 	"-o com.docker.network.bridge.enable_icc=false docker_gwbridge"
 
-// LacksGateway6 reports whether an endpoint's network has IPv6, but the bridge by which Docker leads its container out has not.
+// LacksGateway6 reports whether an endpoint's network has IPv6, while the Docker bridge with its container's default route has none.
 func (s *Scene) LacksGateway6(ep *cnm.Endpoint) bool {
 	sb := s.Sandboxes[ep.SandboxID]
 	return sb != nil && ep.SeeksGateway && ep.IPv6.IsValid() && sb.Runtime.Uplink.IPv4.IsValid() && !sb.Runtime.Uplink.IPv6.IsValid()

@@ -75,7 +75,7 @@ type attachment struct {
 // reportedAddress is an address that a runtime may not have. podman then says "<nil>", and Docker "".
 type reportedAddress struct{ netip.Addr }
 
-// UnmarshalText implements encoding.TextUnmarshaler. It never fails, because that would cost the container its labels and health.
+// UnmarshalText implements encoding.TextUnmarshaler. It never fails, because an error would discard the whole reply, with the container's labels and health.
 func (a *reportedAddress) UnmarshalText(text []byte) error {
 	parsed, _ := netip.ParseAddr(string(text)) // zero if it is no address
 	a.Addr = parsed.Unmap()

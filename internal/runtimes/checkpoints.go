@@ -72,7 +72,7 @@ func placeCheckpoint(c container, restarts bool, ours map[string]networkKind) pl
 	if !restarts {
 		return placed{}
 	}
-	// Docker is about to start it. Its names are reserved, so that its clients do not turn to a namesake on another network.
+	// Docker is about to start it. Its names are reserved, so that its clients do not resolve a container of the same name on another network.
 	p.namespace = ""
 	for i := range p.names {
 		p.names[i].Addresses = nil

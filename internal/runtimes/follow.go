@@ -213,7 +213,7 @@ func (f *follower) inspected(ctx context.Context, id string, c *container) {
 	}
 }
 
-// schedule has a sandbox's record updated in the background. For answer, see task.
+// schedule requests a background update of a sandbox's record. For answer, see task.
 func (f *follower) schedule(ctx context.Context, id string, answer *container) {
 	r := f.runtimeOf(f.Engine.View().Sandbox(id))
 	if r == nil {

@@ -55,7 +55,7 @@ func (*examination) checkAddresses(ctx context.Context, e engine.Inside) (out []
 	return out
 }
 
-// sharedMACs reports the local containers of an overlay network whose MAC address one on another host has too. Hosts that start
+// sharedMACs reports the local containers of an overlay network that share their MAC address with a container on another host. Hosts that start
 // them at the same moment, or without quorum, cannot know of each other.
 func sharedMACs(v *cnm.View, n *cnm.Network) (out []complaint) {
 	if n.TunnelID == 0 {

@@ -10,7 +10,7 @@ import (
 )
 
 // checkStoredData reports damaged files of the cluster membership, lost local records, an etcd member of this host
-// that does not run, and data that has parted from the cluster's.
+// that does not run, and data that has diverged from the cluster's.
 func (x *examination) checkStoredData() []complaint {
 	out := slices.Concat(x.replaced, x.checkForks(), x.restored)
 	if h := x.etcd; h != nil {

@@ -77,7 +77,7 @@ func ownMemberApart(own membership.Rival, obeyed string) complaint {
 		"this host's etcd member has quorum, but the daemon still uses an earlier list of members")
 }
 
-// rollsBack says which changes of the joining host's side a join takes out of force.
+// rollsBack says which changes of the joining host's side a join rolls back.
 func rollsBack(rival membership.Rival, changes []string, joining string) string {
 	switch {
 	case !rival.Compared:

@@ -61,7 +61,7 @@ func (x *examination) tooWide(subject string, bridge, uplink survey.Link, builtI
 	return warn(fix, datagrams, what)
 }
 
-// checkGatewayIPv6 reports the networks with IPv6 whose Docker containers have none to the outside. That is only a note on a
+// checkGatewayIPv6 reports the networks with IPv6 whose Docker containers have no outbound IPv6. That is only a note on a
 // host without an IPv6 default route.
 func (x *examination) checkGatewayIPv6() (out []complaint) {
 	report := warn

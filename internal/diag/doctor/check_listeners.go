@@ -43,7 +43,7 @@ func (x *examination) checkListeners(ctx context.Context, e engine.Inside) (out 
 }
 
 // unheardPorts reports a container's published TCP ports that have no listener. A port may be published ahead of its use, so that is
-// a warning only if the container listens on other ports instead of them all.
+// a warning only if the container listens on none of its published ports, but on others.
 func (x *examination) unheardPorts(sb *cnm.Sandbox, sockets []survey.Port) []complaint {
 	local, reachable := diag.TCPListeners(sockets)
 	published := tcpPorts(slices.DeleteFunc(x.PublishedBy(sb), func(b cnm.PortBinding) bool { return b.Count() > 1 }))

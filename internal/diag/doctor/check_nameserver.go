@@ -94,7 +94,7 @@ func (x *examination) whySilent(e engine.Inside, q diag.Query) diag.Obstacle {
 	return diag.Obstacle{What: q.Err.Error(), Fix: fix}
 }
 
-// checkChosenServers reports the first container that the host keeps from the name servers that were set for it.
+// checkChosenServers reports the first container whose queries to its configured name servers the host blocks.
 func (x *examination) checkChosenServers(e engine.Inside) []complaint {
 	for _, sb := range x.Records.Sandboxes {
 		if found := why.BlockedServers(x.Scene, x.options, sb, x.ChosenServers(e, sb)); found.What != "" {

@@ -20,7 +20,7 @@ import (
 // readTime is how long these checks wait for the cluster store.
 const readTime = 2 * time.Second
 
-// replacedNetworks reports the restored networks that have given way to a network which still exists.
+// replacedNetworks reports the restored networks that were deleted in favour of a newer network which still exists.
 func replacedNetworks(ctx context.Context, e engine.Inside) (out []complaint) {
 	if e.Shared == nil || !e.Shared.Synced() || e.Shared.Failing() || e.Shared.Restricted(e.ID()) {
 		return nil

@@ -84,7 +84,7 @@ func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services m
 	return out
 }
 
-// bypassedHostDNS reports a container of a Docker before 28 whose own DNS server takes the place of the daemon's.
+// bypassedHostDNS reports a container of a Docker before 28 that uses its own DNS server instead of the daemon's.
 func bypassedHostDNS(e *engine.Engine, sb *cnm.Sandbox, name string) []complaint {
 	v, ours := e.View(), e.Inside().Config.DNS
 	if !ours.IsValid() || e.Inside().Naming.Resolve(sb.ID, "").Serving {

@@ -256,7 +256,7 @@ func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
 }
 
 // noteOmitted notes the settings that an existing network keeps although podman's request lacks them. That is expected of
-// a request that only refers to another's network, and so names no driver.
+// a request that only refers to an existing network, and so names no driver.
 func (c *configuration) noteOmitted(is httpapi.Network) {
 	want := &c.network
 	kept := setting.Omitted(is.Type, want.Options, is.DriverOpts)

@@ -88,7 +88,7 @@ func passedAddresses(o *object, r *request) (out []setting.StaticAddress) {
 	return out
 }
 
-// applyStatic gives the container the static addresses and DNS settings for which nothing else has been asked.
+// applyStatic gives the container the static addresses and DNS settings, unless the runtime has requested others.
 func (c *configuration) applyStatic() {
 	if c.static == nil {
 		return

@@ -39,7 +39,7 @@ type Catalog struct {
 	current atomic.Pointer[snapshot]
 	events  *journal.Log[event]
 
-	// The rest belongs to update.
+	// Only update uses the following fields.
 	cluster *cnm.Cluster
 	// hosts holds the names of the hosts whose containers are shown, by ID. This host's ID is empty.
 	hosts    map[string]string
@@ -127,7 +127,7 @@ func (c *Catalog) update(v *cnm.View, hostName string) {
 	}
 }
 
-// shownHosts takes a host whose role is not known for a worker.
+// shownHosts returns the hosts whose containers are shown. A host with an unknown role counts as a worker.
 func (c *Catalog) shownHosts(cluster *cnm.Cluster, hostName string) map[string]string {
 	out := map[string]string{"": hostName}
 	if cluster == nil {

@@ -24,7 +24,7 @@ const (
 	healthUnhealthy = "unhealthy"
 )
 
-// container is one as the API shows it. It is immutable.
+// container is a container as the API shows it. It is immutable.
 type container struct {
 	key
 	listing *cnm.Listing
@@ -108,7 +108,7 @@ func healthOf(l *cnm.Listing, all []attachment) string {
 	return out
 }
 
-// sameTarget reports whether a proxy would configure the same for both versions of a container.
+// sameTarget reports whether a proxy would have the same configuration for both versions of a container.
 func (c *container) sameTarget(o *container) bool {
 	sameAddresses := slices.EqualFunc(c.attachments, o.attachments, func(a, b attachment) bool {
 		return a.networkName() == b.networkName() && slices.Equal(a.Addresses, b.Addresses)

@@ -80,7 +80,7 @@ func (c *Catalog) streamEvents(w http.ResponseWriter, r *http.Request) error {
 		after = 0
 	}
 	reply, encoder := http.NewResponseController(w), json.NewEncoder(w)
-	// send passes on the events up to a number, and reports whether it has got there.
+	// send passes on the events up to a number, and reports whether it has sent all of them.
 	send := func(ctx context.Context, after, last uint64) bool {
 		for e := range c.events.Read(ctx, after, func(uint64) event { return event{} }) {
 			if e.of == nil || (!until.IsZero() && e.at.After(until)) {

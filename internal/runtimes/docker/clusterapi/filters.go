@@ -28,7 +28,7 @@ const (
 	shortPattern = 128
 )
 
-// parseFilters reads a request's filters. As in Docker, each must hold for one of its values, but "label" for all.
+// parseFilters reads a request's filters. As in Docker, a filter matches if any of its values does, except that "label" needs all.
 func parseFilters[T any](r *http.Request, known map[string]filter[T]) (selected func(T) bool, _ error) {
 	given, err := decodeFilters(cmp.Or(r.URL.Query().Get("filters"), "{}"))
 	if err != nil {

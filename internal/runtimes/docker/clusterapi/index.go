@@ -85,7 +85,7 @@ func (x *index) remove(one *cnm.Named) {
 	}
 }
 
-// rank counts an endpoint in, or out of, the services that it is a backend of.
+// rank adds an endpoint to the backend counts of its services, or subtracts it.
 func (x *index) rank(k key, a attachment, delta int) {
 	x.stale[k] = true
 	for _, name := range a.AllNames() {

@@ -31,7 +31,7 @@ func (n network) id() string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(n.ID+"/"+n.name)))
 }
 
-// allNetworks returns them sorted by name.
+// allNetworks returns all networks, sorted by name.
 func (s *snapshot) allNetworks() []network {
 	type named struct{ id, name string }
 	all := make(map[named]network)

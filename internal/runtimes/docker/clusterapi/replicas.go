@@ -12,7 +12,7 @@ import (
 // composeService identifies the replicas of one service. The zero value stands for a container that is no replica.
 type composeService struct{ project, name string }
 
-// serviceOf accepts nil.
+// serviceOf returns the Compose service of a container, which may be nil.
 func serviceOf(c *container) composeService {
 	if c == nil || c.labels["com.docker.compose.oneoff"] == "True" || c.labels["com.docker.compose.service"] == "" {
 		return composeService{}

@@ -150,7 +150,7 @@ func (s *snapshot) matching(selected func(*container) bool) (out []*container) {
 	return out
 }
 
-// find returns a container by its ID, its name, or a prefix of its ID. Of several with one name, this host's is meant.
+// find returns a container by its ID, its name, or a prefix of its ID. If several have the name, it returns this host's.
 func (s *snapshot) find(name string) (*container, error) {
 	var found []*container
 	for host := range s.hosts { // Traefik asks for every container after every event

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// searchPause is how long Docker is taken to be stopped or starting before the processes are searched again.
+// searchPause is how long Docker is assumed to be stopped or starting before the processes are searched again.
 const searchPause = 250 * time.Millisecond
 
 // unitSocket is where docker.socket listens.

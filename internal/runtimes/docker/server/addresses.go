@@ -19,7 +19,8 @@ import (
 // This file decides which addresses an endpoint asks for, on a network whose addresses Docker leaves to dnet.
 
 const (
-	// optHolder is the endpoint option that says whose held addresses the endpoint gets, and under which name its own are held.
+	// optHolder is the endpoint option that names the holder, such as "blog-db". The endpoint gets the addresses that are kept for
+	// that name, and its own addresses are kept under that name when it is deleted.
 	optHolder = "holder"
 	// optIP is the endpoint option that lists fixed addresses, at most one of each family. It is needed because Docker's
 	// null IPAM driver refuses --ip.
