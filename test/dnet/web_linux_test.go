@@ -59,9 +59,9 @@ func TestWeb(t *testing.T) {
 	// From the second container to the last one.
 	b.value(`document.querySelector("[data-id=host]").focus()`)
 	b.press("Tab", "End", "Enter", "ArrowLeft", "Enter")
-	b.until("the answer", `document.getElementById("outcome").innerText == "www to db (172.18.0.2) port 5432/tcp: arrives, but nothing listens"`)
+	b.until("the answer", `document.getElementById("outcome").innerText == "www to db (172.17.0.2) port 5432/tcp: arrives, but nothing listens"`)
 	spoken := b.spoken()
-	for _, want := range []string{"button from www 172.18.0.3", "button to db 172.18.0.2", "region network shop", "searchbox Find"} {
+	for _, want := range []string{"button from www 172.17.0.3", "button to db 172.17.0.2", "region network shop", "searchbox Find"} {
 		if !strings.Contains(spoken, want+"\n") && !strings.Contains(spoken, want+" ") {
 			t.Errorf("a screen reader is not told %q:\n%s", want, spoken)
 		}

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/configfile"
+	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
@@ -61,44 +64,73 @@ func (d *daemon) compareBridge(n *engine.Network) {
 }
 
 // defaultSubnet returns the subnet for the default network. If the network's bridge already has an IP address, it
-// returns that address's subnet. Otherwise it returns the configured subnet. If none is configured, the result is empty
-// and the IPAM driver chooses.
+// returns that address's subnet. Otherwise it returns the configured subnet, or else that of freeSubnet. If the result is
+// empty, the IPAM driver chooses.
 func (d *daemon) defaultSubnet(ctx context.Context) (none engine.PoolConfig, err error) {
-	address, err := d.bridgeAddress(ctx)
-	if err != nil {
-		return none, err
-	}
 	subnet := d.config.Dnet.DefaultSubnet
-	if !address.IsValid() {
+	report, err := survey.Take(ctx, survey.Options{HostNamespace: d.config.Daemon.HostNamespace})
+	if errors.Is(err, cnm.Unsupported) {
 		return cnm.ParsePoolConfig(subnet, "", "", nil)
 	}
-	if subnet != "" && subnet != address.Masked().String() {
+	if err != nil {
+		return none, cnm.Wrap("look for bridge "+d.config.Dnet.DefaultBridge, err)
+	}
+	address := bridgeAddress(report.Host, d.config.Dnet.DefaultBridge)
+	switch {
+	case !address.IsValid() && subnet == "":
+		return d.freeSubnet(report.Host)
+	case !address.IsValid():
+		return cnm.ParsePoolConfig(subnet, "", "", nil)
+	case subnet != "" && subnet != address.Masked().String():
 		return none, cnm.E("default network", cnm.Invalid, fmt.Errorf(
 			"bridge %q has the address %s, which is not in the configured subnet %q; configure the bridge's subnet, or another bridge", d.config.Dnet.DefaultBridge, address, subnet))
 	}
 	return engine.PoolConfig{Pool: address.Masked(), Gateway: address.Addr()}, nil
 }
 
-// bridgeAddress returns the first IPv4 address of the default bridge, if it exists.
-func (d *daemon) bridgeAddress(ctx context.Context) (netip.Prefix, error) {
-	report, err := survey.Take(ctx, survey.Options{HostNamespace: d.config.Daemon.HostNamespace})
-	if errors.Is(err, cnm.Unsupported) {
-		return netip.Prefix{}, nil
+// freeSubnet returns an unused subnet outside Docker's pools. Compose files name subnets from those, and Docker accepts one
+// that our bridge has. The result is empty if the operator has chosen the pools, or the daemon is rootless and shares no routes
+// with Docker.
+func (d *daemon) freeSubnet(host survey.Space) (none engine.PoolConfig, _ error) {
+	pools, taken, err := configfile.ParsePools(d.config.Daemon.DefaultAddressPools, d.config.Daemon.NeverUse)
+	if err != nil || len(pools) > 0 || rootless.Active() {
+		return none, err
 	}
-	if err != nil {
-		return netip.Prefix{}, cnm.Wrap("look for bridge "+d.config.Dnet.DefaultBridge, err)
+	for _, route := range host.Routes {
+		taken = append(taken, route.Destination)
 	}
-	for _, link := range report.Host.Links {
-		if link.Name != d.config.Dnet.DefaultBridge {
-			continue
+	for _, link := range host.Links {
+		taken = append(taken, link.Addresses...)
+	}
+	for _, n := range d.engine().View().Networks() {
+		for _, subnet := range n.Subnets4 {
+			taken = append(taken, subnet.Pool.Prefix)
 		}
-		for _, prefix := range link.Addresses {
-			if prefix.Addr().Is4() {
-				return prefix, nil
-			}
+	}
+	return engine.PoolConfig{Pool: besideDocker(taken)}, nil
+}
+
+// besideDocker returns the first /16 of 10.56.0.0/14 that overlaps none of the given prefixes, or the zero Prefix. That range lies
+// above those of Weave and k3s (10.32 to 10.47), and below the subnets of cluster networks (10.64.0.0/12).
+func besideDocker(taken []netip.Prefix) netip.Prefix {
+	for second := byte(56); second < 60; second++ {
+		subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, second}), 16)
+		// A default route, or the two halves by which a VPN overrides it, claims no subnet.
+		if !slices.ContainsFunc(taken, func(p netip.Prefix) bool { return p.Bits() > 1 && p.Overlaps(subnet) }) {
+			return subnet
 		}
 	}
-	return netip.Prefix{}, nil
+	return netip.Prefix{}
+}
+
+// bridgeAddress returns the first IPv4 address of a bridge, if it exists.
+func bridgeAddress(host survey.Space, name string) netip.Prefix {
+	for _, link := range host.Links {
+		if i := slices.IndexFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr().Is4() }); link.Name == name && i >= 0 {
+			return link.Addresses[i]
+		}
+	}
+	return netip.Prefix{}
 }
 
 // clean deletes all sandboxes and networks, and logs its progress.
