@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// resetDeparted resets TCP connections to published services if their backend has been removed. It compares the old
+// resetDeparted resets TCP connections to published services if their backend has been removed, and has the unanswered
+// ones balanced again if their backend's host is down. It compares the old
 // service table (before, nil if unknown) with the new one (after). The caller holds f.ingress.mu, so that connections
 // to the backends of an even newer table are not reset by mistake.
 func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingress) {
@@ -22,7 +23,10 @@ func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingres
 	}
 	err := f.h.resetConnections(f.h.ctx, "", []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}, func(t *conntrack.Tracked) bool {
 		host := nft.HandedTo(t.Mark, mask)
-		if t.Mark&mask == 0 || (host == 0 && !t.Backend.IsValid()) || !departed(after, t.To, host, t.Backend) {
+		if t.Mark&mask == 0 || (host == 0 && !t.Backend.IsValid()) {
+			return false
+		}
+		if stranded := t.Unanswered && isDown(tcpPort(after, t.To), host); !stranded && !departed(after, t.To, host, t.Backend) {
 			return false
 		}
 		if host != 0 { // remote backend: clear the mark; only local backends need it, to route the RST back through a tunnel
@@ -66,13 +70,21 @@ func departed(table netstate.Ingress, at netip.AddrPort, host int, backend netip
 	})
 }
 
+// isDown reports whether a port has backends on another host that is down. The port may be nil.
+func isDown(p *netstate.IngressPort, host int) bool {
+	return p != nil && slices.Contains(p.Backends, netstate.IngressBackend{Host: host, Down: true})
+}
+
 func losesTCPBackend(before, after netstate.Ingress) bool {
 	return slices.ContainsFunc(before.Ports, func(p netstate.IngressPort) bool {
 		at := netip.AddrPortFrom(p.Floating, p.Port)
-		if now := tcpPort(after, at); p.Protocol != netstate.TCP || (now != nil && slices.Equal(p.Backends, now.Backends)) {
+		now := tcpPort(after, at)
+		if p.Protocol != netstate.TCP || (now != nil && slices.Equal(p.Backends, now.Backends)) {
 			return false
 		}
-		return slices.ContainsFunc(p.Backends, func(b netstate.IngressBackend) bool { return departed(after, at, b.Host, b.Target.Addr()) })
+		return slices.ContainsFunc(p.Backends, func(b netstate.IngressBackend) bool {
+			return departed(after, at, b.Host, b.Target.Addr()) || (!b.Down && isDown(now, b.Host))
+		})
 	})
 }
 

@@ -81,7 +81,7 @@ func (c container) Forget(ctx context.Context, namespace string, d Departed) err
 		err = c.h.resetConnections(ctx, namespace, d.Reset, func(t *conntrack.Tracked) bool { return reset[t.Backend] })
 	}
 	return errors.Join(err, c.within("delete conntrack entries", namespace, func() error {
-		return errors.Join(forgetFlows(ctx, d.Released), forgetDatagrams(ctx, d.Unreachable))
+		return errors.Join(forgetFlows(ctx, d.Released), forgetStranded(ctx, d.Unreachable))
 	}))
 }
 
@@ -137,9 +137,9 @@ func steadyAddresses(addrs []rtnl.Addr, ipv6 bool) []netip.Addr {
 	return inSubnet
 }
 
-// forgetDatagrams deletes the conntrack entries of UDP flows that were DNATed to the addresses, in the calling thread's
-// namespace.
-func forgetDatagrams(ctx context.Context, to []netip.Addr) error {
+// forgetStranded deletes the conntrack entries of UDP flows and unanswered connections that were DNATed to the addresses,
+// in the calling thread's namespace.
+func forgetStranded(ctx context.Context, to []netip.Addr) error {
 	if len(to) == 0 {
 		return nil
 	}

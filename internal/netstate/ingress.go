@@ -96,6 +96,9 @@ type IngressBackend struct {
 	IPv6   bool
 	Host   int
 	Target netip.AddrPort
+	// Down is true, for a TCP port, if the other host answers no probes. Its established connections stay, and the unanswered ones
+	// are balanced again.
+	Down bool
 }
 
 // IngressSlot is the destination of the connections that hash to one slot.

@@ -91,7 +91,8 @@ func (c *Conn) Unserved(ctx context.Context, addresses []netip.Addr, markMask ui
 	return deleted, cnm.Wrap("conntrack: forget connections from before addresses were added", err)
 }
 
-// Stranded deletes the conntrack entries of UDP flows that were DNATed to one of the addresses.
+// Stranded deletes the conntrack entries of UDP flows and of unanswered connections that were DNATed to one of the addresses.
+// No server has seen a byte of such a connection, and its next SYN is translated anew.
 func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted int, err error) {
 	const udp = 17 // IANA protocol number
 	all, err := byFamily(addresses, normalAddress)
@@ -100,11 +101,11 @@ func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted in
 			to := releasedMatcher(addresses)
 			return job{
 				rough: filter{ipv6: addresses[0].Is6()},
-				match: func(e *entry) bool { return e.translated && e.original.protocol == udp && to(e) },
+				match: func(e *entry) bool { return e.translated && (e.original.protocol == udp || !e.replied) && to(e) },
 			}
 		})
 	}
-	return deleted, cnm.Wrap("conntrack: forget UDP flows to unreachable backends", err)
+	return deleted, cnm.Wrap("conntrack: forget flows to unreachable backends", err)
 }
 
 // The cost of a dump per conntrack entry, relative to the cost of a filtered deletion. narrowDump applies if the kernel

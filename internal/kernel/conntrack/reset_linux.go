@@ -28,6 +28,8 @@ type Tracked struct {
 	// Backend is the destination after DNAT; the zero Addr without DNAT.
 	Backend netip.Addr
 	Mark    uint32
+	// Unanswered is true until the server has sent a segment.
+	Unanswered bool
 }
 
 // Selector reports whether a connection should be reset. It may also change the connection's Mark field. [Conn.Reset]
@@ -80,7 +82,7 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 		}
 		key := string(e.name.original) + string(e.name.zone)
 		if _, known := marks[key]; !known {
-			t := Tracked{To: e.original.destination, Mark: e.mark}
+			t := Tracked{To: e.original.destination, Mark: e.mark, Unanswered: !e.replied}
 			if e.translated {
 				t.Backend = e.reply.source.Addr()
 			}

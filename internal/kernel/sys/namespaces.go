@@ -114,7 +114,7 @@ type Departed struct {
 	// Reset lists service backends whose DNATed TCP connections get an RST in reply to their next segment.
 	Reset []netip.Addr
 	// Released lists addresses for which all conntrack entries are deleted. Unreachable lists addresses for which only
-	// the UDP entries are deleted, so that TCP connections survive a short outage.
+	// the entries of UDP flows and unanswered connections are deleted, so that established ones survive a short outage.
 	Released, Unreachable []netip.Addr
 }
 

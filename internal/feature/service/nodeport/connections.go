@@ -16,7 +16,7 @@ func (p publication) tcpBackends(v *cnm.View, number func(host string) int) (out
 			continue
 		}
 		if m.host != "" {
-			out = append(out, netstate.IngressBackend{Host: number(m.host)})
+			out = append(out, netstate.IngressBackend{Host: number(m.host), Down: m.down})
 		}
 		for _, address := range m.addresses(v) {
 			out = append(out, netstate.IngressBackend{IPv6: address.Is6(), Target: netip.AddrPortFrom(address, p.port)})
