@@ -41,7 +41,7 @@ dnet-swarm: ## build the program dnet-swarm, static, into bin/, which brings a h
 	@mkdir -p bin
 	$(GO_BUILD) -C swarm -ldflags '-s -w' -o ../bin/dnet-swarm .
 
-UNITS = dnet.service dnet.socket dnet-plugin.service
+UNITS = dnet.service dnet.socket dnet-shutdown.service dnet-plugin.service
 
 install: dnet dnet-cni ## install the programs, CNI plugins, units, man pages and completions (PREFIX=/usr/local, DESTDIR=)
 	install -d '$(DESTDIR)$(PREFIX)/bin'

@@ -76,6 +76,7 @@ func TestPackage(t *testing.T) {
 		kerneltest.RequireRoot(t)
 		wantFiles(t, output(t, exec.Command("rpm", "--dbpath", t.TempDir(), "--query", "--list", "--verbose", "--package", rpm)), " ", append(common(t),
 			"/usr/lib/systemd/system/dnet.service", "/usr/lib/systemd/system/dnet.socket", "/usr/lib/systemd/system/dnet-plugin.service",
+			"/usr/lib/systemd/system/dnet-shutdown.service",
 			"/usr/lib/systemd/network/10-libnetwork-dnet.network", "/usr/share/zsh/site-functions/_dnet"))
 		for tag, file := range map[string]string{"POSTIN": "postinstall", "PREUN": "rpm/preun", "POSTUN": "rpm/postun"} {
 			got := output(t, exec.Command("rpm", "--dbpath", t.TempDir(), "--query", "--queryformat", "%{"+tag+"}", "--package", rpm))
@@ -91,7 +92,7 @@ func TestPackage(t *testing.T) {
 	t.Run("tar", func(t *testing.T) {
 		wantFiles(t, output(t, exec.Command("tar", "-tvf", tarball)), " "+top+"/", []string{
 			"dnet", "dnetd", "dnet-store", "dnet-cni", "dnet-netavark", "teardown", "README.md", "LICENSE", "THIRD-PARTY-LICENSES",
-			"completions/_dnet", "man/dnet.8.gz", "systemd/dnet.socket",
+			"completions/_dnet", "man/dnet.8.gz", "systemd/dnet.socket", "systemd/dnet-shutdown.service",
 		})
 		const install = `cd "$1"; tar -xf "$0"; DESTDIR=$1/root ./dnet-*/install; cd root/usr/local
 			bin/dnet --version | grep -Fw "$(cat "$1"/dnet-*/VERSION)"; test -x bin/dnetd; cat lib/systemd/system/dnet.service`

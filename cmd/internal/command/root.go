@@ -32,7 +32,7 @@ func (a *app) daemonRoot() *cobra.Command {
 	root := a.trunk()
 	root.Short, root.Example = "The dnet daemon", ""
 	root.Long = `dnetd implements "dnet daemon", "dnet config" and "dnet plugin serve", and takes the same flags.`
-	group(root, a.daemonCommand(), a.pluginCommand(), a.configCommand())
+	group(root, a.daemonCommand(), a.pluginCommand(), a.configCommand(), a.withdrawCommand())
 	// Hide the global flags, because their help texts are written for the client, dnet, and not for dnetd.
 	hide := func(f *pflag.Flag) { f.Hidden = true }
 	root.Flags().VisitAll(hide)
