@@ -60,6 +60,10 @@ type Uplink struct {
 	// Host is the bridge's own address, from which the host's processes reach the container. It is set only if the Gateway
 	// field is not.
 	Host netip.Addr `json:"host,omitzero"`
+	// Bridge names the runtime's bridge, and BridgePort the veth pair's host end. Subnets are the bridge's. Hairpin NAT needs them.
+	Bridge     string         `json:"bridge,omitempty"`
+	BridgePort string         `json:"bridgePort,omitempty"`
+	Subnets    []netip.Prefix `json:"subnets,omitempty"`
 	// Ports lists the ports that the runtime publishes on this interface.
 	Ports []PortBinding `json:"ports,omitempty"`
 }

@@ -58,6 +58,9 @@ func (f *firewall) setIngress(table netstate.Ingress, whole bool) error {
 	if err == nil {
 		f.resetDeparted(before, table)
 	}
+	if err := f.setHairpins(before, table); err != nil {
+		f.h.log.Warn("a backend may not reach itself at its published port", "error", err)
+	}
 	return err
 }
 

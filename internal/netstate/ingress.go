@@ -37,6 +37,10 @@ type Ingress struct {
 	// Filters are the FilterClients and AllowClients rules, which restrict the clients that may reach this host's
 	// backends.
 	Filters []Intent
+	// Hairpins are the subnets of other programs' bridges that have local backends, and HairpinPorts those backends' ports.
+	// Containers on such a bridge reach its backends, or themselves, through hairpin NAT.
+	Hairpins     []IngressHairpin
+	HairpinPorts []string
 	// MTU is the size in bytes of the largest packet that fits into a tunnel. The TCP MSS of forwarded connections is
 	// clamped to it.
 	MTU int
@@ -48,6 +52,12 @@ type Ingress struct {
 	Mask uint32
 	// IPv4Only says that no tunnel carries IPv6, and no port has IPv6 slots.
 	IPv4Only bool
+}
+
+// IngressHairpin is a subnet of a bridge.
+type IngressHairpin struct {
+	Bridge string
+	Subnet netip.Prefix
 }
 
 // IngressHost is another host that packets are forwarded to or received from.

@@ -103,6 +103,7 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 	if out.Gateway == "" {
 		out.Host = links[i].Host
 	}
+	out.Bridge, out.BridgePort, out.Subnets = links[i].Bridge, links[i].Port, links[i].Subnets
 	for _, address := range slices.Backward(links[i].Addresses) {
 		switch {
 		case slices.Contains(own, address):

@@ -104,7 +104,36 @@ func (s *firewallSite) checkWhy() {
 	for _, from := range []string{"outside", "host"} {
 		ok(s.t, s.says("arrives", "why", "--format", "{{.Outcome}}", from, "host:8082"))
 	}
+	s.checkHairpin("www", "proxy")
 	s.dockerDo("rm", "--force", "proxy")
+}
+
+// checkHairpin has the backend and another container call the service at their host's published port, with and without br_netfilter.
+func (s *firewallSite) checkHairpin(clients ...string) {
+	s.t.Helper()
+	const key = "/proc/sys/net/bridge/bridge-nf-call-iptables"
+	for _, bridged := range []string{"0", "1"} {
+		before := s.sh(s.Host, "[ ! -e "+key+" ] || { cat "+key+"; echo "+bridged+" >"+key+"; }")
+		for _, client := range clients {
+			if got, err := s.tryDocker("exec", client, "busybox", "timeout", "20", "wget", "-qO-", "http://"+servicePort+"/"); err != nil || got != "www" {
+				s.t.Errorf("bridge-nf-call-iptables=%s: %s gets %q from its host's port: %v", bridged, client, got, err)
+			}
+			ok(s.t, s.says("arrives", "why", "--format", "{{.Outcome}}", client, servicePort))
+		}
+		s.sh(s.Host, "[ ! -e "+key+" ] || echo "+strings.TrimSpace(before)+" >"+key)
+	}
+}
+
+// checkSilentReplica starts a second backend that does not listen, and wants it to get no connections.
+func (s *firewallSite) checkSilentReplica() {
+	s.t.Helper()
+	s.dockerDo("run", "--detach", "--name", "slow", "--network", "shop", "--label", "dnet.service=web", image, "sleep", "1000")
+	s.await("the second backend", func() error { return s.says("it does not listen yet", "service", "inspect", "web.shop") })
+	s.dnetDo("cluster", "wait")
+	for range 20 {
+		s.wantWeb(s.Neighbor, servicePort, "www")
+	}
+	s.dockerDo("rm", "--force", "slow")
 }
 
 func TestPublishedServiceBesideDocker(t *testing.T) {
@@ -114,12 +143,14 @@ func TestPublishedServiceBesideDocker(t *testing.T) {
 	join := s.publish()
 	s.awaitWeb(s.Neighbor, servicePort, "www")
 	s.checkWhy()
+	s.checkSilentReplica()
 
 	// The second network takes over the default route, so the service leads to that bridge.
 	s.dockerDo("network", "create", "-o", "com.docker.network.bridge.name=second0", "second")
 	s.dockerDo("network", "connect", "second", "www")
 	s.await("the service to follow", func() error { return s.says("second0", "why", "outside", "host:8080") })
 	s.awaitWeb(s.Neighbor, servicePort, "www")
+	s.checkHairpin("www")
 	s.wantPrivate("www", "second")
 
 	s.end(&s.dnetd, syscall.SIGTERM)

@@ -97,12 +97,19 @@ func TestWrittenPaths(t *testing.T) {
 		model.Start{Container: model.Container{Name: "b", Host: 1}, Endpoints: []model.Endpoint{{Container: "b", Network: "base", App: "b"}}},
 		office, model.Policy{Name: "private", Network: "shop", Host: 1, From: []string{model.Private}},
 	}
+	replica, neighbour := backend("www", 1), backend("cron", 1)
+	neighbour.Endpoints[0].Service = ""
+	replica.Runtime, neighbour.Runtime = model.Docker, model.Docker
+	dockerHairpin := append([]model.Step{clearNet, web, replica, neighbour}, hairpin[len(hairpin)-2:]...)
+	toOwnHost := func(p model.Probe) bool { return p.From.Container != "" && p.Path == model.Ingress }
 	onGateway := func(p model.Probe) bool { return p.From.Container != "" && (p.Host != 0 || p.Network == model.Gateway) }
 	atFirst := func(p model.Probe) bool { return p.Path == model.Ingress && p.Host == 1 }
 	common := newOptions(t)
 	subtests(t, []written{
 		{"hairpin NAT on the gateway network", []model.Host{{IPTables: true}}, hairpin, onGateway},
 		{"hairpin NAT with br_netfilter", []model.Host{{BridgeNetfilter: true}}, hairpin, onGateway},
+		{"hairpin NAT on Docker's bridge", []model.Host{{Runtime: model.Docker}}, dockerHairpin, toOwnHost},
+		{"hairpin NAT on Docker's bridge with br_netfilter", []model.Host{{Runtime: model.Docker, BridgeNetfilter: true}}, dockerHairpin, toOwnHost},
 		{"ingress leads back to the host of the client", []model.Host{{}, {StrictRPFilter: true, BridgeNetfilter: true}},
 			[]model.Step{dual, web, backend("a", 2), office}, func(p model.Probe) bool { return atFirst(p) && p.From.Host == 2 }},
 		{"a proxied UDP flow outlasts a policy that allows it", []model.Host{{}}, []model.Step{

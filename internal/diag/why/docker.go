@@ -21,15 +21,9 @@ func (w *walk) passesDocker() bool {
 	return !drops
 }
 
-// needsHairpin reports whether the packet needs hairpin NAT. That is the case if a Docker container sent it and it is
-// routed back to the same bridge, because replies would then bypass the host's reverse NAT. With br_netfilter enabled,
-// hairpin NAT is needed only if the container connects to itself.
+// needsHairpin reports whether a packet for a published service is routed back to the runtime's bridge that it came from.
 func (w *walk) needsHairpin(bridge string) bool {
-	if w.container == nil || w.in != bridge || w.container.Runtime.Uplink.Gateway == "" {
-		return false
-	}
-	key := map[bool]string{false: diag.KeyBridged4, true: diag.KeyBridged6}[w.destination.Is6()]
-	return w.Machine.Sysctls[key] != "1" || slices.Contains(w.container.Runtime.Uplink.Addresses(), w.destination)
+	return w.mesh != nil && w.translated && w.in == bridge && w.behindUplink() != nil
 }
 
 // behindUplink returns the container that has the packet's destination address on a container runtime's own bridge,
@@ -68,7 +62,12 @@ func (w *walk) permittedAtUplink(from sender) bool {
 		}
 	}
 	ep, from := w.Members[sb.ID][0], sender{address: cmp.Or(w.proxied, &from).address}
-	return w.allowedBy(atGateway, ep, from) && (slices.Equal(atGateway, ofService) || w.allowedBy(ofService, ep, from))
+	client := from
+	if w.needsHairpin(sb.Runtime.Uplink.Bridge) { // the service's own filter comes before the masquerade
+		client.address = w.mesh.Source
+	}
+	judged := slices.Equal(atGateway, ofService) && client.address == from.address
+	return w.allowedBy(atGateway, ep, from) && (judged || w.allowedBy(ofService, ep, client))
 }
 
 // publisher returns a message suffix that names the container for which Docker publishes the packet's host port, or ""

@@ -115,11 +115,6 @@ func (w *walk) route() {
 		return
 	}
 	ep := w.Holder(w.destination)
-	if ep == nil && w.mesh != nil && w.needsHairpin(way.Link) {
-		w.drop(diag.PlaceHost, fmt.Sprintf("the backend is on the sender's own bridge %q, on which Docker provides no hairpin NAT", w.in), "",
-			"use the service's name instead of its published port")
-		return
-	}
 	if ep != nil && w.macvlanLink(ep).Name != "" {
 		if why := w.blocked(ep, way.Link); why != "" {
 			w.drop(diag.PlaceHost, why, "", asContainer(w.NetworkName(ep.NetworkID)))
@@ -377,6 +372,12 @@ func (w *walk) masquerade(out string) {
 	ipv6 := w.source.Is6()
 	if i, ok := w.LinkIntent(netstate.Loopback, out, false); ok && w.source.Is4() && w.source.IsLoopback() {
 		change(w.HostAddress(out, ipv6), "it comes from the host's loopback", i)
+		return
+	}
+	if w.needsHairpin(out) {
+		to := w.HostAddress(out, ipv6)
+		w.step(diag.PlaceHost, fmt.Sprintf("it returns to its runtime's bridge (hairpin NAT): the source becomes %s instead of %s", to, w.source), "", translate)
+		w.source = to
 		return
 	}
 	own, isOwn := w.Intent(func(i netstate.Intent) bool {

@@ -36,6 +36,8 @@ type ingressVariant struct {
 	backendMTU    int
 	// slottings holds the ways in which the ports hash connections to slots.
 	slottings []slotting
+	// hairpins holds those of the table's IP family.
+	hairpins []netstate.IngressHairpin
 	// zones is true if the kernel has conntrack zones.
 	zones bool
 	// floating and filtered are true if a port is published at a floating address, or admits only some clients.
@@ -91,6 +93,9 @@ func newIngressLayout(f family, v ingressVariant) ingressLayout {
 	if v.zones {
 		l.chains = append(l.chains, l.returning(), base("returning", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
 			static("choose the conntrack zone of packets from tunnels", l.over(expr.MetaKeyIIFNAME), goTo(chainReturning))))
+	}
+	if len(v.hairpins) > 0 {
+		l.chains = append(l.chains, l.hairpin())
 	}
 	if v.floating {
 		l.addFloating()

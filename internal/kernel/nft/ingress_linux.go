@@ -110,6 +110,11 @@ func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 		floating: slices.ContainsFunc(want.Ports, func(p netstate.IngressPort) bool { return p.Floating.IsValid() && p.Floating.Is6() == is6 }),
 		filtered: slices.ContainsFunc(want.Filters, func(filter netstate.Intent) bool { return filter.Is6() == is6 }),
 	}
+	for _, h := range want.Hairpins {
+		if h.Subnet.Addr().Is6() == is6 {
+			v.hairpins = append(v.hairpins, h)
+		}
+	}
 	l := &i.layouts[0]
 	if is6 {
 		l = &i.layouts[1]

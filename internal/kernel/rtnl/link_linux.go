@@ -204,20 +204,30 @@ func ClearAlias(name string) Request {
 
 // SetBridgePort returns a request that sets the flags of the named bridge port. The link must already be in its bridge.
 func SetBridgePort(name string, port BridgePort) Request {
+	return changePort(name, func(data *nl.RtAttr) {
+		data.AddRtAttr(bridgePortMode, flag(port.Hairpin))
+		data.AddRtAttr(bridgePortIsolated, flag(port.Isolated))
+		var forwarded uint16
+		if port.Checked {
+			forwarded = allLinkLocal
+		}
+		data.AddRtAttr(unix.IFLA_BRPORT_GROUP_FWD_MASK, nl.Uint16Attr(forwarded))
+		addOptions(data, portOptions(port.Static))
+	})
+}
+
+// SetHairpin returns a request that turns on hairpin mode for the named bridge port, and leaves its other flags alone.
+func SetHairpin(name string) Request {
+	return changePort(name, func(data *nl.RtAttr) { data.AddRtAttr(bridgePortMode, flag(true)) })
+}
+
+func changePort(name string, add func(data *nl.RtAttr)) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_NEWLINK, 0)
 	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
 	r.AddData(nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(name)))
 	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
 	info.AddRtAttr(infoSlaveKind, nl.NonZeroTerminated("bridge"))
-	data := info.AddRtAttr(infoSlaveData, nil)
-	data.AddRtAttr(bridgePortMode, flag(port.Hairpin))
-	data.AddRtAttr(bridgePortIsolated, flag(port.Isolated))
-	var forwarded uint16
-	if port.Checked {
-		forwarded = allLinkLocal
-	}
-	data.AddRtAttr(unix.IFLA_BRPORT_GROUP_FWD_MASK, nl.Uint16Attr(forwarded))
-	addOptions(data, portOptions(port.Static))
+	add(info.AddRtAttr(infoSlaveData, nil))
 	r.AddData(info)
 	return Request{message: r}
 }

@@ -258,6 +258,8 @@ type BridgedLink struct {
 	MAC netstate.MAC
 	// Addresses are the container's addresses in the bridge's subnets.
 	Addresses []netip.Addr
+	// Subnets are those of the bridge, except link-local ones.
+	Subnets []netip.Prefix
 	// Host is the bridge's first address that is not link-local. The kernel lists IPv4 first.
 	Host netip.Addr
 	// Default is true if one of the container's default routes goes through this interface.

@@ -50,6 +50,7 @@ func Bridged(ctx context.Context, host, container string) (out []BridgedLink, er
 			copy(mac[:], link.MAC)
 			out = append(out, BridgedLink{
 				Port: port.Name, Bridge: bridge.Name, MAC: mac, Addresses: within(addresses, link.Index, subnets, bridge.Index), Host: firstAddress(subnets, bridge.Index),
+				Subnets: subnetsOf(subnets, bridge.Index),
 				Default: slices.ContainsFunc(routes, func(r rtnl.Route) bool { return r.Link == link.Index && r.Destination.Bits() == 0 }),
 			})
 		}
@@ -65,6 +66,15 @@ func firstAddress(addresses []rtnl.Addr, link int) netip.Addr {
 		}
 	}
 	return netip.Addr{}
+}
+
+func subnetsOf(addresses []rtnl.Addr, link int) (out []netip.Prefix) {
+	for _, a := range addresses {
+		if a.Link == link && !a.Prefix.Addr().IsLinkLocalUnicast() {
+			out = append(out, a.Prefix.Masked())
+		}
+	}
+	return out
 }
 
 // within returns those addresses of a link that lie in one of a bridge's subnets. The link and bridge parameters are

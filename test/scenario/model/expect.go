@@ -284,12 +284,6 @@ func (w *World) ingress(p Probe) Expectation {
 		if entry != p.Network {
 			others = append(others, w.selecting(backend, p.Network))
 		}
-		out := w.enter(p, backend, entry, others)
-		onDockerBridge := func(name string) bool {
-			c := w.Container(name)
-			return c.Runtime == Docker && c.Host == p.Host && w.DefaultRoute(name, p.IPv6) == Gateway
-		}
-		out.Must = out.Must && (!onDockerBridge(backend) || !onDockerBridge(p.From.Container)) // it has no hairpin NAT
-		return out, entry != ""
+		return w.enter(p, backend, entry, others), entry != ""
 	})
 }

@@ -40,6 +40,9 @@ var reported = map[string]string{
 // harmless says why the others are not reported.
 var harmless = map[string]string{
 	"field remote.notListening":   "the backend is then ready from its start",
+	"field runtime.bridge":        "the runtime reports it again",
+	"field runtime.bridgePort":    "as runtime.bridge",
+	"field runtime.subnets":       "as runtime.bridge",
 	"field runtime.notListening":  "as remote.notListening",
 	"field service.stoppingUntil": "the mark then lasts until the container has stopped",
 }
