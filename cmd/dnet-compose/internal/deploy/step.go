@@ -47,17 +47,18 @@ func (j *job) take(ctx context.Context, h *host, a placement.Start) error {
 	}
 	flags := j.stepFlags(a)
 	if a.KeepOld {
-		if err := j.spareOld(ctx, h, a.Services[0]); err != nil {
+		stale, err := j.withOldFiles(ctx, h, a.Services)
+		if err == nil {
+			err = j.spareOld(ctx, h, a.Services[0])
+		}
+		if err != nil {
 			return err
 		}
-		if stale, err := j.withOldFiles(ctx, h, a.Services); err != nil {
-			return err
-		} else if len(stale) > 0 && !slices.Contains(flags, "--no-recreate") && !j.on("no-recreate") {
+		if len(stale) > 0 && j.Verb == "up" && !j.on("no-recreate") { // a restart would stop it first
 			flags = append(flags, "--force-recreate")
 		}
 	}
 	before := j.running(h)
-	j.forgetStopped()
 	err := j.compose(ctx, h, a.Verb, flags, a.Services)
 	old := h.gate.spare()
 	unknown := cnm.Wrap(h.Name, h.refreshContainers(ctx))
@@ -69,25 +70,40 @@ func (j *job) take(ctx context.Context, h *host, a placement.Start) error {
 	if changed {
 		j.markChanged(h)
 	}
-	if err == nil && changed && j.Verb == "up" {
-		_, err = j.releasePorts(ctx)
-	}
-	if err == nil && !j.on("no-start") && j.value("wait") != "false" {
-		err = j.wait(ctx, h, func(c placement.Container) (awaited, touched bool) {
-			awaited = slices.Contains(a.Services, c.Service(j.project.Name)) && !slices.Contains(old, c.ID)
-			return awaited, !before[c.ID] || slices.Contains(stopped, c.ID)
-		})
-		if err == nil {
-			err = j.judgeSick(ctx, false)
+	if err == nil {
+		var containers []*watched
+		for _, c := range j.containers(h, a.Services) {
+			touched := !before[c.ID] || slices.Contains(stopped, c.ID)
+			if !slices.Contains(old, c.ID) {
+				containers = append(containers, &watched{host: h, container: c, touched: touched, strict: touched || len(old) > 0})
+			}
 		}
-		if err == nil && changed {
-			j.spread(ctx)
-		}
+		err = j.finish(ctx, h, containers, changed)
 	}
 	if len(old) > 0 {
 		return j.settleOld(ctx, h, a.Services[0], old, err)
 	}
 	return err
+}
+
+// finish waits until the containers of a step are ready, and until all hosts know that.
+func (j *job) finish(ctx context.Context, h *host, containers []*watched, changed bool) error {
+	if changed && j.Verb == "up" {
+		if _, err := j.releasePorts(ctx); err != nil {
+			return err
+		}
+	}
+	if j.on("no-start") || j.value("wait") == "false" {
+		return nil
+	}
+	if err := j.await(ctx, h, containers); err != nil {
+		return err
+	}
+	if err := j.judgeSick(ctx, false); err != nil || !changed {
+		return err
+	}
+	j.spread(ctx)
+	return nil
 }
 
 // forgetStopped returns the containers that the command has stopped since the last call. Their restart is no failure.

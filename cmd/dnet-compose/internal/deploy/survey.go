@@ -17,8 +17,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// unlistedTime bounds the questions to hosts without a line, which need not answer.
-const unlistedTime = 10 * time.Second
+// optionalTime bounds the questions that need no answer: those to hosts without a line, and to daemons that a command can do without.
+const optionalTime = 10 * time.Second
 
 // scope says what a survey reads besides containers and networks.
 type scope struct {
@@ -93,9 +93,17 @@ func (j *job) connect(ctx context.Context, want scope) error {
 	if want.cluster && !j.Daemon.Local() {
 		return cnm.E("", cnm.Invalid, errors.New("the daemon must be this host's; run the command on a host of the cluster, without --host and DNET_HOST"))
 	}
+	askDaemon := func(daemon *client.Client) (httpapi.Info, error) {
+		if want.cluster {
+			return daemon.Info(ctx)
+		}
+		ctx, cancel := context.WithTimeout(ctx, optionalTime)
+		defer cancel()
+		return daemon.Info(ctx)
+	}
 	var err error
 	if j.Daemon.Local() {
-		j.self, err = j.Daemon.Info(ctx)
+		j.self, err = askDaemon(j.Daemon)
 	}
 	if err != nil && want.cluster {
 		return fmt.Errorf("%w\ndnet compose runs on a host of the cluster; from another machine, use: ssh HOST 'cd DIRECTORY && dnet compose up'", err)
@@ -111,7 +119,7 @@ func (j *job) connect(ctx context.Context, want scope) error {
 			return err
 		}
 		if h.link.daemon != nil {
-			info, err := h.link.daemon.Info(ctx)
+			info, err := askDaemon(h.link.daemon)
 			if err != nil && want.cluster {
 				return fmt.Errorf("%w; check that dnet runs there, and that a login other than root is in the group of its setting socketgroup", err)
 			}
@@ -183,7 +191,7 @@ func (j *job) readCluster(ctx context.Context, want scope) error {
 	defer cancel()
 	cluster := &j.found.Cluster
 	if !want.cluster {
-		if len(want.images) > 0 {
+		if len(want.images) > 0 && j.self.ControllerID != "" {
 			cluster.Hosts, _ = j.Daemon.Hosts(ctx) // without their roles, no host passes an image on
 		}
 		return nil
@@ -203,7 +211,7 @@ func (j *job) readCluster(ctx context.Context, want scope) error {
 	)
 	cluster.Policies, j.found.Here = append(cluster.Policies, egress...), here.Paths
 	if err == nil && !slices.ContainsFunc(cluster.Hosts, func(h httpapi.Host) bool { return h.Self }) {
-		return cnm.E("", cnm.Forbidden, errors.New("this host is in no cluster; to create one with your other hosts, run: dnet cluster add HOST..."))
+		return cnm.E("", cnm.Forbidden, errors.New("this host is in no cluster; to create one with your other hosts, run: dnet cluster add HOST"))
 	}
 	return err
 }
@@ -259,7 +267,7 @@ func (j *job) surveyHere(ctx context.Context, want scope) {
 // surveyOthers adds the cluster's hosts without a line that may matter, if ssh logs in under their names without a password.
 // The cluster knows only their running containers. They may also have stopped ones, a database's volume, or a bridge.
 func (j *job) surveyOthers(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, unlistedTime)
+	ctx, cancel := context.WithTimeout(ctx, optionalTime)
 	defer cancel()
 	var others []*host
 	for _, member := range j.plan.Suspects(j.found, j.Flags["without"]) {

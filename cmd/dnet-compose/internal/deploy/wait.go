@@ -50,6 +50,15 @@ func (w *watched) observe(d details) (restarted bool) {
 	return restarted || d.State.Status == "restarting"
 }
 
+// troubledFor returns the time since the first call with true.
+func (w *watched) troubledFor(now bool) time.Duration {
+	if w.troubled.IsZero() && !now {
+		return 0
+	}
+	w.troubled = cmp.Or(w.troubled, time.Now())
+	return time.Since(w.troubled)
+}
+
 // waiter waits for some containers of one host.
 type waiter struct {
 	*job
@@ -59,18 +68,8 @@ type waiter struct {
 	limit time.Duration
 }
 
-// wait waits until the containers that a function selects are ready. It notes those in j.done that the command has touched, and in
-// j.sick those that it has not, and that are not well.
-func (j *job) wait(ctx context.Context, h *host, selects func(placement.Container) (awaited, touched bool)) error {
-	var containers []*watched
-	for _, c := range h.Containers {
-		if awaited, touched := selects(c); awaited {
-			containers = append(containers, &watched{host: h, container: c, touched: touched, strict: touched})
-		}
-	}
-	return j.await(ctx, h, containers)
-}
-
+// await waits until some containers of a host are ready. It notes in j.done the ones that the command has touched, and in j.sick the
+// ones that it has not, and that are not well.
 func (j *job) await(ctx context.Context, h *host, containers []*watched) error {
 	seconds, _ := strconv.Atoi(j.value("wait-timeout")) // a number, or not given
 	w := waiter{job: j, host: h, began: time.Now(), limit: time.Duration(seconds) * time.Second}
@@ -136,16 +135,11 @@ func (w *waiter) judge(c *watched, d details, balanced []httpapi.BalancedService
 	c.container.NetworkSettings.Networks = d.NetworkSettings.Networks
 	progress, text := w.plan.Progress(c.container, d.State, balanced)
 	restarted, uptime := c.observe(d), time.Since(c.began)
-	if (restarted || progress == placement.Stalled) && c.troubled.IsZero() {
-		c.troubled = time.Now()
-	}
-	overdue := w.limit == 0 && !c.troubled.IsZero() && time.Since(c.troubled) > stallTime
+	overdue := c.troubledFor(restarted || progress == placement.Stalled) > stallTime && w.limit == 0
 	switch {
-	case progress == placement.Done:
-		return true, false, text
-	case progress == placement.Failed:
-		return false, true, text
-	case restarted && d.State.Status == "restarting":
+	case progress == placement.Done, progress == placement.Failed:
+		return progress == placement.Done, progress == placement.Failed, text
+	case d.State.Status == "restarting":
 		return false, overdue || !c.strict, text
 	case restarted:
 		return false, overdue || !c.strict, "keeps restarting"

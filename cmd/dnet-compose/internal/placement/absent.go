@@ -26,6 +26,8 @@ type absentee struct {
 	name string
 	// listed is true if it has a line, and excused if --without names it.
 	listed, excused bool
+	// alive is true if it still answers the cluster's probes.
+	alive bool
 	// services are the project's that run there by the records, and visitors the other containers on the project's networks.
 	services, containers, visitors []string
 }
@@ -98,7 +100,7 @@ func (c *planner) absentees() (out []*absentee) {
 	var unmatched []*absentee
 	byID := map[string][]*absentee{}
 	members := slices.DeleteFunc(slices.Clone(c.Cluster.Hosts), func(m httpapi.Host) bool {
-		return m.Self || slices.ContainsFunc(c.Survey.Hosts, func(h *Facts) bool { return h.ID == m.ID })
+		return m.Self || slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return h.ID == m.ID })
 	})
 	for _, l := range c.Plan.Hosts {
 		if c.host(l.Name) != nil {
@@ -124,6 +126,17 @@ func (c *planner) absentees() (out []*absentee) {
 			out = append(out, byID[m.ID]...)
 		}
 	}
+	for _, m := range members {
+		if len(byID[m.ID]) == 1 {
+			byID[m.ID][0].alive = m.Status == httpapi.HostUp
+		}
+	}
+	c.addRecords(byID)
+	return out
+}
+
+// addRecords notes which containers the absent hosts have, by the IDs of those hosts.
+func (c *planner) addRecords(byID map[string][]*absentee) {
 	for _, e := range c.Cluster.Endpoints {
 		for _, a := range byID[e.HostID] {
 			if service := c.serviceOf(e); service != "" {
@@ -134,12 +147,11 @@ func (c *planner) absentees() (out []*absentee) {
 			}
 		}
 	}
-	return out
 }
 
 // concerns reports whether the command acts on a service. Without names on its line, it also answers for deleted services.
 func (c *planner) concerns(service string) bool {
-	return len(c.Named) == 0 || slices.Contains(c.Request.Services, service)
+	return len(c.Named) == 0 || slices.Contains(c.Services, service)
 }
 
 // checkStrays refuses to ignore the containers of a host that has no line.
@@ -186,7 +198,7 @@ func (c *planner) checkAbsent() {
 	c.checkWithout()
 	absentees := slices.DeleteFunc(c.absentees(), func(a *absentee) bool { return !a.listed && !a.excused })
 	for _, a := range absentees {
-		share := c.Share(a.name, c.Request.Services)
+		share := c.Share(a.name, c.Services)
 		_, isService := c.services[a.name]
 		switch {
 		case a.excused:
@@ -204,7 +216,7 @@ func (c *planner) checkAbsent() {
 	if c.Err() != nil {
 		return
 	}
-	for _, name := range c.Request.Services {
+	for _, name := range c.Services {
 		for _, a := range absentees {
 			c.checkMoveFromAbsent(a, c.services[name])
 		}
@@ -223,6 +235,9 @@ func (c *planner) warnOfAbsent(a *absentee, share []string) {
 	for _, name := range a.services {
 		if c.concerns(name) && !c.Runs(a.name, name) {
 			c.warn("if %s returns, its old copy of %q runs again until the next up; keep a line for that host in %s until then", a.name, name, FileName)
+			if a.alive {
+				c.warn("%s still answers the cluster's probes, so its copy of %q is probably running now; stop it there", a.name, name)
+			}
 		}
 	}
 }
@@ -231,14 +246,14 @@ func (c *planner) warnOfAbsent(a *absentee, share []string) {
 // records, so without any record of the project, it may have had any service.
 func (c *planner) checkMoveFromAbsent(a *absentee, s types.ServiceConfig) {
 	homes := c.homes(s.Name)
-	exists := slices.ContainsFunc(c.Survey.Hosts, func(h *Facts) bool { return c.has(h, s.Name) })
+	exists := slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return c.has(h, s.Name) })
 	recorded := slices.Contains(a.services, s.Name)
 	mayHaveRun := recorded || len(a.services) == 0
 	if exists || len(homes) == 0 || c.Runs(a.name, s.Name) || !mayHaveRun {
 		return
 	}
 	writes := slices.ContainsFunc(s.Volumes, c.isOnHost)
-	isNew := !slices.ContainsFunc(c.Survey.Hosts, func(h *Facts) bool { return len(h.Services(c.project.Name)) > 0 })
+	isNew := !slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return len(h.Services(c.project.Name)) > 0 })
 	atHome := slices.ContainsFunc(homes, func(h *Facts) bool {
 		return slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return c.hasVolume(h, v) })
 	})

@@ -58,18 +58,18 @@ func (c *planner) checkStart() {
 	c.checkStrays()
 	for _, name := range c.All() {
 		// A plain docker compose up would start the other active services where the new override says.
-		if _, active := c.project.Services[name]; (active || slices.Contains(c.Request.Services, name)) && !slices.Contains(c.LeaveData, name) {
+		if _, active := c.project.Services[name]; (active || slices.Contains(c.Services, name)) && !slices.Contains(c.LeaveData, name) {
 			c.checkMove(c.services[name])
 		}
 	}
 	for _, h := range c.listed() {
-		share := c.Share(h.Name, c.Request.Services)
+		share := c.Share(h.Name, c.Services)
 		c.checkVersions(h)
-		c.checkDockerAPI(h, c.Request.Services)
+		c.checkDockerAPI(h, c.Services)
 		c.checkNetworks(h, share)
 		c.checkPaths(h, share)
 	}
-	for _, name := range c.Request.Services {
+	for _, name := range c.Services {
 		c.checkOlderHosts(name)
 		c.warnOfDockerSocket(c.services[name])
 	}
@@ -81,7 +81,7 @@ func (c *planner) checkStart() {
 
 func (c *planner) checkHosts() {
 	listed := map[string]string{} // by ID
-	for _, h := range c.Survey.Hosts {
+	for _, h := range c.Hosts {
 		switch services := h.Services(c.project.Name); {
 		case h.Unlisted && len(services) > 0:
 			c.refuseStrays(h.Name, services)
@@ -261,7 +261,7 @@ func (c *planner) checkExternal(h *Facts, key string, share []string) {
 	}
 	has, exists := h.network(name)
 	// The purpose of an external network is the containers of other projects, wherever they run.
-	for _, other := range c.Survey.Hosts {
+	for _, other := range c.Hosts {
 		inUse := slices.ContainsFunc(other.Containers, func(container Container) bool {
 			_, attached := container.NetworkSettings.Networks[name]
 			return attached && container.Running() && !slices.Contains(c.moved(other, c.All()), container.Service(c.project.Name))

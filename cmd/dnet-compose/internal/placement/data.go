@@ -68,7 +68,7 @@ func (d datum) describe(kinds map[string]PathKind) string {
 
 // checkVolumes finds the volumes that will not be what the user may expect.
 func (c *planner) checkVolumes() {
-	for _, name := range c.Request.Services {
+	for _, name := range c.Services {
 		for _, v := range c.services[name].Volumes {
 			if v.Source != "" {
 				c.checkCopies(name, v)
@@ -116,7 +116,7 @@ func (c *planner) checkDefinition(service string, v types.ServiceVolumeConfig) {
 // checkMove refuses to run a service without data that it has on a host which is no longer one of its own.
 func (c *planner) checkMove(s types.ServiceConfig) {
 	stays := slices.ContainsFunc(c.homes(s.Name), func(h *Facts) bool { return c.has(h, s.Name) })
-	for _, h := range c.Survey.Hosts {
+	for _, h := range c.Hosts {
 		var left []datum
 		switch {
 		case c.Runs(h.Name, s.Name) || len(c.homes(s.Name)) == 0:
@@ -155,21 +155,12 @@ func (c *planner) isOldCopy(h *Facts, service string) bool {
 
 // moveAdvice returns the commands that move a service with its data. A copy of a running service's data would miss the later writes.
 func (c *planner) moveAdvice(from *Facts, s types.ServiceConfig, data []datum) string {
-	var commands, remarks, paths, writers []string
-	for _, container := range from.Containers {
-		name := container.Service(c.project.Name)
-		shares := slices.ContainsFunc(container.Mounts, func(m Mount) bool {
-			return m.RW && slices.ContainsFunc(data, func(d datum) bool { return d == datum{volume: m.Name} || d == datum{path: m.Source} })
-		})
-		if _, known := c.services[name]; known && container.Running() && (shares || name == s.Name) {
-			addOnce(&writers, "%s", name)
-		}
-	}
-	if len(writers) > 0 {
+	var commands, remarks []string
+	if writers := c.writersOf(from, s.Name, data); len(writers) > 0 {
 		commands = append(commands, c.Command(append([]string{"stop"}, writers...)...))
 	}
 	for _, to := range c.homes(s.Name) {
-		paths = nil
+		var paths []string
 		for _, d := range data {
 			if to.volume(d.volume) != nil || (d.path != "" && to.Paths[d.path] == Directory) {
 				addOnce(&remarks, "%s already has %s; unless it is empty, first rename or remove it there", to.Name, d.describe(to.Paths))
@@ -191,6 +182,20 @@ func (c *planner) moveAdvice(from *Facts, s types.ServiceConfig, data []datum) s
 	}
 	commands = append(commands, c.Command("up", "--leave-data", s.Name))
 	return strings.Join(append(remarks, Numbered(commands), "the copy needs root on both hosts"), "\n")
+}
+
+// writersOf returns the running services that must stop before a service's data is copied from a host.
+func (c *planner) writersOf(from *Facts, service string, data []datum) (writers []string) {
+	for _, container := range from.Containers {
+		name := container.Service(c.project.Name)
+		shares := slices.ContainsFunc(container.Mounts, func(m Mount) bool {
+			return m.RW && slices.ContainsFunc(data, func(d datum) bool { return d == datum{volume: m.Name} || d == datum{path: m.Source} })
+		})
+		if _, known := c.services[name]; known && container.Running() && (shares || name == service) {
+			addOnce(&writers, "%s", name)
+		}
+	}
+	return writers
 }
 
 // volumeCopyCommand returns a command that creates a volume on another host, and copies its files. It needs no image.
@@ -243,7 +248,8 @@ func (c *planner) restingData(h *Facts, s types.ServiceConfig) (out []datum) {
 		// Another service of that host explains the data.
 		explained := slices.Contains(c.hostsOf(mounts(v)), h.Name)
 		inUse := explained && len(h.Services(c.project.Name)) > 0
-		if !isOriginal && !isCheckout && !inUse && !(explained && slices.ContainsFunc(c.homes(s.Name), exists)) {
+		isCopied := explained && slices.ContainsFunc(c.homes(s.Name), exists)
+		if !isOriginal && !isCheckout && !inUse && !isCopied {
 			out = append(out, d)
 		}
 	}

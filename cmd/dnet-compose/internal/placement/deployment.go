@@ -218,9 +218,9 @@ func (p *Plan) Build(s Survey, r Request) *Report {
 
 // steps returns the steps of the hosts that have answered.
 func (c *planner) steps() ([]Step, error) {
-	steps, err := c.Order(c.Request.Services, c.holders)
+	steps, err := c.Order(c.Services, c.holders)
 	if err != nil { // depends_on wins over a port
-		steps, err = c.Order(c.Request.Services, nil)
+		steps, err = c.Order(c.Services, nil)
 	}
 	steps = slices.DeleteFunc(steps, func(step Step) bool { return c.host(step.Host) == nil })
 	return Split(steps, func(name string) string {
@@ -261,12 +261,12 @@ func (c *planner) planRemovals(services []string) {
 // planIdleHosts clears the hosts that have no service, since no step goes there. Their lines can then be deleted.
 func (c *planner) planIdleHosts() {
 	for _, h := range c.listed() {
-		moved := c.moved(h, c.Request.Services)
+		moved := c.moved(h, c.Services)
 		left := slices.DeleteFunc(h.Services(c.project.Name), func(name string) bool { return slices.Contains(moved, name) })
 		hasNetworks := slices.ContainsFunc(h.Networks, func(n Network) bool { return c.OwnsNetwork(n) && !slices.ContainsFunc(c.bridges[h.Name], n.is) })
 		orphans := slices.DeleteFunc(slices.Clone(h.Containers), func(container Container) bool { return !c.isOrphan(container) })
 		switch {
-		case len(c.Share(h.Name, c.Request.Services)) > 0 || len(c.Named) > 0 || (len(left) == 0 && !hasNetworks):
+		case len(c.Share(h.Name, c.Services)) > 0 || len(c.Named) > 0 || (len(left) == 0 && !hasNetworks):
 		case len(c.Share(h.Name, c.All())) > 0: // it has only services of inactive profiles
 			if c.RemoveOrphans && len(orphans) > 0 {
 				c.do(RemoveOrphans{h.Name, orphans})

@@ -331,7 +331,9 @@ func (c *planner) changesOf(h *Facts, services ...string) []mounted.Change {
 
 func (c *planner) planInstall(step Step) {
 	h := c.host(step.Host)
-	install := InstallFiles{Step: step, Roots: c.followed(step.Services)}
+	// A file that containers write to changes without being replaced.
+	writable := c.writablePaths()
+	install := InstallFiles{Step: step, Roots: slices.DeleteFunc(c.followed(step.Services), func(root string) bool { return belowAny(root, writable) })}
 	if len(install.Roots) == 0 || (h.Files == nil && !h.Here) {
 		return
 	}

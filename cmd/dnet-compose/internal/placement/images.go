@@ -85,6 +85,12 @@ func (g *imageGroup) on(h *Facts) *Image {
 	return nil
 }
 
+// mayPull reports whether a registry may have the image. None has one that is named after its service.
+func (g *imageGroup) mayPull(policy string) bool {
+	isNamed := g.builder == nil || g.builder.Image != ""
+	return isNamed && policy != types.PullPolicyNever && policy != types.PullPolicyBuild
+}
+
 func (c *planner) imageGroups(services []string) (out []*imageGroup) {
 	for _, name := range services {
 		s, image := c.services[name], c.ImageOf(name)
@@ -163,8 +169,7 @@ func (p *imagePlan) policy(g *imageGroup, source *Facts) string {
 func (p *imagePlan) plan(g *imageGroup) {
 	here, maker, newest := p.here(), p.maker(g), p.newest(g, g.hosts, true)
 	policy := p.policy(g, cmp.Or(newest, g.hosts[0]))
-	mayBuild := g.builder != nil && !p.NoBuild
-	mayPull := policy != types.PullPolicyNever && policy != types.PullPolicyBuild && (g.builder == nil || g.builder.Image != "")
+	mayPull, mayBuild := g.mayPull(policy), g.builder != nil && !p.NoBuild
 	switch {
 	case mayBuild && (p.Request.Build || policy == types.PullPolicyBuild):
 		p.make(g, maker, false, true)

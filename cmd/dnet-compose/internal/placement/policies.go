@@ -48,7 +48,7 @@ func (c *planner) existingPolicy(network, name string) *httpapi.Policy {
 
 // policyNetworks returns the networks that the policies protect or name.
 func (c *planner) policyNetworks() (out []string) {
-	for network, policies := range c.Request.Policies {
+	for network, policies := range c.Policies {
 		out = append(out, network)
 		for _, policy := range policies {
 			peers := policy.From
@@ -81,7 +81,7 @@ func declare(a *httpapi.Apply, network, name string, policy httpapi.DeclaredPoli
 // wantedPolicies returns the policies of the file.
 func (c *planner) wantedPolicies() httpapi.Apply {
 	out := httpapi.Apply{Owner: c.PolicyOwner()}
-	for network, policies := range c.Request.Policies {
+	for network, policies := range c.Policies {
 		for name, policy := range policies {
 			declare(&out, network, name, withHash(policy))
 		}
@@ -144,8 +144,8 @@ func (c *planner) planFinalPolicies() {
 	if interims && len(final.Changes) == 0 {
 		final.Changes = []string{"remove the policies that an unfinished update has added"}
 	}
-	leftOut := slices.ContainsFunc(c.absentees(), func(a *absentee) bool { return len(a.services)+len(c.Share(a.name, c.Request.Services)) > 0 })
-	partial := slices.ContainsFunc(sorted(c.project.Services), func(name string) bool { return !slices.Contains(c.Request.Services, name) })
+	leftOut := slices.ContainsFunc(c.absentees(), func(a *absentee) bool { return len(a.services)+len(c.Share(a.name, c.Services)) > 0 })
+	partial := slices.ContainsFunc(sorted(c.project.Services), func(name string) bool { return !slices.Contains(c.Services, name) })
 	switch {
 	case len(final.Changes) == 0:
 	case leftOut || partial || c.NoStart:

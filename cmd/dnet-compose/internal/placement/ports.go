@@ -92,7 +92,7 @@ func (c *planner) blocksPort(service string) bool {
 
 // checkPorts refuses a port that Docker or dnet would refuse only after the old container has stopped.
 func (c *planner) checkPorts() {
-	for _, name := range c.Request.Services {
+	for _, name := range c.Services {
 		for _, port := range c.dockerPorts(name) {
 			for _, h := range c.homes(name) {
 				for _, container := range h.Containers {

@@ -73,7 +73,7 @@ func (c *planner) canKeepOld(h *Facts, service string) bool {
 
 // warnOfKeys names the keys of the Compose file that have no effect.
 func (c *planner) warnOfKeys() {
-	for _, name := range c.Request.Services {
+	for _, name := range c.Services {
 		s := c.services[name]
 		switch {
 		case !c.asksStartFirst(s):
