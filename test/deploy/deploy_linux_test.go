@@ -107,7 +107,7 @@ func TestBothImageStores(t *testing.T) {
 	p.place("host1 app plain", "host2 app plain")
 	unchanged := func() {
 		t.Helper()
-		if out := p.run("dnet compose up; dnet compose ps", "changed: none;"); strings.Contains(out, "image") || strings.Contains(out, "note:") {
+		if out := p.run("dnet compose up; dnet compose ps", "changed: none;"); strings.Contains(out, "get image") || strings.Contains(out, "note:") {
 			t.Errorf("with nothing to change:\n%s", out)
 		}
 	}

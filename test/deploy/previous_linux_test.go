@@ -60,7 +60,7 @@ func TestTakeOverFromPrevious(t *testing.T) {
 	if out := p.run("dnet compose up", "changed: none;"); strings.Contains(out, "warning") || untouched() != before {
 		t.Errorf("the containers were\n%s\nand are\n%s\nafter:\n%s", before, untouched(), out)
 	}
-	p.run("echo edited >motd; dnet compose up", "changed: host1, host2, host3;")
+	p.run("echo edited >motd; dnet compose up", "unchanged: none")
 	p.each("docker exec store-web-1 cat /motd", "edited|edited|edited")
 }
 

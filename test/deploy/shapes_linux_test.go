@@ -77,7 +77,7 @@ func (p project) operate() {
 
 func (p project) move() {
 	p.place("host1 web", "host2 web")
-	p.fails("dnet compose up", "has containers on host3 (store-web-1)")
+	p.fails("dnet compose up", "has containers on host3 (web)")
 	p.place("host1 web", "host2 db", "host3")
 	p.fails("dnet compose up", `service "db" would leave its data on host1`, "volume store_data")
 	p.runs("db web|web|web")
@@ -114,7 +114,7 @@ func (p project) fixed() {
 
 func (p project) jobs() {
 	p.place("host1 app", "host2 migrate", "host3 seed tool")
-	p.fails("CODE=3 dnet compose up", "exit 3", "dnet: host2: ")
+	p.fails("CODE=3 dnet compose up", "dnet: host2: container jobs-migrate-1 has exited with code 3")
 	p.runs("db||")
 	line := p.run("dnet compose up >log 2>&1 || { cat log; false; }; grep ^COMPOSE_FILE= log", "compose.yaml:compose.override.yaml:compose.dnet.yaml")
 	p.runs("app db||")

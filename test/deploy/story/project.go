@@ -18,8 +18,12 @@ const (
 	Name = "app"
 	// Bad is the content of an image whose containers fail their health check.
 	Bad = "bad"
-	// Secret is a file that is mounted alone, and Conf a mounted directory. State is a directory in it that a profile mounts writable.
-	Secret, Conf, State = "secret", "conf", "conf/state"
+	// Secret is a file that is mounted alone.
+	Secret = "secret"
+	// Conf is a mounted directory.
+	Conf = "conf"
+	// State is a directory in Conf that a profile mounts writable.
+	State = Conf + "/state"
 )
 
 // service is a service of the project.
