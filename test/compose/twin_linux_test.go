@@ -97,12 +97,14 @@ func (s *site) differences(t *testing.T) {
 	})
 }
 
-// checkLimit fails unless the limits page has the text that explains a difference.
+// checkLimit fails unless the limits page, or the overlay driver's, has the text that explains a difference.
 func checkLimit(t *testing.T, text string, difference error) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/limits.md")
 	check(t, err)
-	if !strings.Contains(string(page), text) {
+	overlay, err := os.ReadFile("../../docs/reference/drivers/overlay.md")
+	check(t, err)
+	if !strings.Contains(string(page)+string(overlay), text) {
 		t.Errorf("the limits page does not say %q: %v", text, difference)
 	}
 	t.Logf("known difference: %v", difference)

@@ -34,7 +34,7 @@ func (s *site) connectFrom(port int, client, server string, to netip.Addr) strea
 	return one
 }
 
-// TestVIPConnectionWithThePortsOfADirectOne shows a limit that docs/limits.md states, and how far it goes. A client's first VIP starts
+// TestVIPConnectionWithThePortsOfADirectOne shows a limit that docs/reference/services.md states, and how far it goes. A client's first VIP starts
 // conntrack in it. NAT avoids the ports of a direct connection only if conntrack has seen a segment of it since.
 func TestVIPConnectionWithThePortsOfADirectOne(t *testing.T) {
 	t.Parallel()
@@ -59,7 +59,7 @@ func TestVIPConnectionWithThePortsOfADirectOne(t *testing.T) {
 	for _, one := range idle {
 		fixture.OK(t, one.second.SetReadDeadline(time.Now().Add(kerneltest.Limit)))
 		if _, err := one.second.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
-			t.Errorf("%s: got %v, and no reset; if the limit is gone, delete it from docs/limits.md", one.name, err)
+			t.Errorf("%s: got %v, and no reset; if the limit is gone, delete it from docs/reference/services.md", one.name, err)
 		}
 	}
 }
