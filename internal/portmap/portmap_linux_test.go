@@ -118,7 +118,7 @@ func TestPortsAreHeld(t *testing.T) {
 	if err := f.listen(t, "udp4", "0.0.0.0:8080"); err != nil {
 		t.Errorf("the port is not reserved for UDP, but: %v", err)
 	}
-	if answer, err := kerneltest.Ask(f.path, "tcp", "127.0.0.1:8080", time.Second); !errors.Is(err, syscall.ECONNREFUSED) {
+	if answer, err := kerneltest.Ask(f.path, "tcp", "127.0.0.1:8080", kerneltest.Limit); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("answer %q, error %v, want a refusal", answer, err)
 	}
 	r.Release()

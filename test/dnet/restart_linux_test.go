@@ -1,11 +1,13 @@
 package dnet
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -49,6 +51,15 @@ func TestTrafficGoesOn(t *testing.T) {
 	}
 	kerneltest.Serve(t, keys[0], "c1", 80)
 
+	// The kernel's counters show a lost packet. A short timeout would also take a starved test for one.
+	lostPackets := func() int {
+		return netCounter(t, keys[1], "OutEchos") - netCounter(t, keys[1], "InEchoReps") + netCounter(t, lan.Neighbor, "TCPSynRetrans")
+	}
+	if err := kerneltest.Ping(keys[1], addresses[0]); err != nil { // the first may be lost while the links come up
+		t.Fatal(err)
+	}
+	before := lostPackets()
+
 	var group sync.WaitGroup
 	var pings, asks, lost atomic.Int64
 	stop := make(chan struct{})
@@ -70,9 +81,9 @@ func TestTrafficGoesOn(t *testing.T) {
 			}
 		})
 	}
-	repeat(&pings, func() error { return kerneltest.PingWithin(keys[1], addresses[0], time.Second) })
+	repeat(&pings, func() error { return kerneltest.Ping(keys[1], addresses[0]) })
 	repeat(&asks, func() error {
-		_, err := kerneltest.Ask(lan.Neighbor, "tcp", kerneltest.HostIPv4+":8080", time.Second)
+		_, err := kerneltest.Ask(lan.Neighbor, "tcp", kerneltest.HostIPv4+":8080", kerneltest.Limit)
 		return err
 	})
 	awaitProbes := func() {
@@ -84,19 +95,45 @@ func TestTrafficGoesOn(t *testing.T) {
 			}
 		}
 	}
+	awaitProbes()
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGTERM, syscall.SIGKILL} {
-		awaitProbes()
 		m.stop(signal)
 		awaitProbes()
 		m.start()
+		awaitProbes()
 	}
-	awaitProbes()
 	close(stop)
 	group.Wait()
+	if count := lostPackets() - before; count > 0 {
+		t.Errorf("%d pings or SYNs were lost", count)
+	}
 	t.Logf("%d pings and %d connections, %d lost", pings.Load(), asks.Load(), lost.Load())
 	if pings.Load() < 100 || asks.Load() < 50 {
 		t.Errorf("too few to say anything")
 	}
+}
+
+// netCounter returns one of a namespace's counters for IPv4. The files have pairs of lines, with names and values.
+func netCounter(t *testing.T, namespace, name string) int {
+	t.Helper()
+	var text []byte
+	err := kerneltest.Do(namespace, func() error {
+		snmp, snmpErr := os.ReadFile("/proc/thread-self/net/snmp")
+		netstat, netstatErr := os.ReadFile("/proc/thread-self/net/netstat")
+		text = slices.Concat(snmp, netstat)
+		return errors.Join(snmpErr, netstatErr)
+	})
+	lines := strings.Split(string(text), "\n")
+	for i := 0; i+1 < len(lines) && err == nil; i += 2 {
+		if column := slices.Index(strings.Fields(lines[i]), name); column >= 0 {
+			var value int
+			if value, err = strconv.Atoi(strings.Fields(lines[i+1])[column]); err == nil {
+				return value
+			}
+		}
+	}
+	t.Fatalf("no counter %s: %v", name, err)
+	return 0
 }
 
 // TestSandboxGoesWithItsProcess: dnet run is killed, with the daemon there and without.
