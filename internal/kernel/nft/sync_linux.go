@@ -2,8 +2,8 @@ package nft
 
 import (
 	"bytes"
-	"maps"
 	"log/slog"
+	"maps"
 	"slices"
 )
 
