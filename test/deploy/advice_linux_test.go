@@ -55,11 +55,11 @@ func TestManyFilesAndContainers(t *testing.T) {
 	kerneltest.NeedLong(t)
 	p := project{newFleet(t, 2, hardened(t)), t, "site"}
 	image(t, p.fleet[0], "box", "one")
-	p.place("host1", "host2 web")
+	p.place("host1", "host2 web", "service web: start-first") // so that its containers share the port
 	for _, size := range []struct{ files, containers int }{{10, 1}, {10_000, 16}} {
 		before := p.logins(p.fleet[1])
-		p.run(fmt.Sprintf("(cd conf; seq %d | split --lines 1 --suffix-length 4); dnet compose up --scale web=%d >log || { tail log; false; }", size.files, size.containers))
-		p.run("timeout 3 dnet compose logs --follow web | grep -c started", strconv.Itoa(size.containers))
+		p.run(fmt.Sprintf("(cd conf; seq %d | split --lines 1 --suffix-length 4); dnet compose up --scale web=%d >log 2>&1 || { tail log; false; }", size.files, size.containers))
+		p.run(fmt.Sprintf("dnet compose logs --follow web >lines & until test $(grep -sc started lines) = %d; do kill -0 $!; sleep 0.1; done 2>/dev/null; kill $!", size.containers))
 		if logins := p.logins(p.fleet[1]) - before; logins != 2 {
 			t.Errorf("two commands for %+v have logged in %d times", size, logins)
 		}
