@@ -136,12 +136,13 @@ bench-path-guest: ## measure the path that the kernel's WireGuard encrypts, by i
 fuzz: ## run each fuzz target for a while (FUZZTIME=20s)
 	@./scripts/fuzz
 
-demo: ## show a cluster of three hosts in namespaces: encryption, a service, a policy and a power cut (as root; KEEP=1 keeps the hosts)
+demo: ## show a cluster of three hosts in namespaces: encryption, a service, a policy, a power cut, and a Compose project that is updated under load (as root; KEEP=1 keeps the hosts)
 	@[ "$$(id -u)" -eq 0 ] || { echo "make demo makes network namespaces, which needs root: sudo make demo" >&2; exit 1; }
 	@./scripts/install-deps certificates
 	@echo "building the programs, which takes some minutes the first time"
-	@$(MAKE) --no-print-directory --silent -j 2 demo-tools dnet OUT=bin/demo BUILT='dnet dnetd dnet-store dnet-wireguard dnet-relay'
+	@$(MAKE) --no-print-directory --silent -j 2 demo-tools dnet OUT=bin/demo BUILT='dnet dnetd dnet-compose dnet-store dnet-wireguard dnet-relay'
 	@./scripts/demo bin/demo
 
 demo-tools:
 	@./scripts/install-deps demo
+	@./scripts/install-deps demo-docker || true # the demo says what it leaves out

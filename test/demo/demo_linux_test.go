@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -33,6 +34,24 @@ type demo struct {
 	ended    chan error
 }
 
+// runtimes returns the variables that name Docker and Compose. One that has not been downloaded is left out.
+func runtimes() (env []string) {
+	for _, name := range []string{"docker", "compose"} {
+		if dir, err := exec.Command("../../scripts/install-runtime", "--cached", name).Output(); err == nil {
+			env = append(env, "LIBNETWORK_"+strings.ToUpper(name)+"="+strings.TrimSpace(string(dir)))
+		}
+	}
+	return env
+}
+
+// needRuntimes skips, which make test allows only on a machine that could not download them.
+func needRuntimes(t *testing.T) {
+	t.Helper()
+	if len(runtimes()) != 2 {
+		t.Skip("needs Docker 28 or later, and LIBNETWORK_COMPOSE=$(scripts/install-runtime compose)")
+	}
+}
+
 // start starts the demo, and checks at the end of the test that it has left nothing behind.
 func start(t *testing.T, programs string, env ...string) *demo {
 	t.Helper()
@@ -40,7 +59,7 @@ func start(t *testing.T, programs string, env ...string) *demo {
 	temporary := t.TempDir()
 	before := traces(t, temporary)
 	d := &demo{Cmd: exec.Command("../../scripts/demo", programs), ended: make(chan error, 1)}
-	d.Env = append([]string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + temporary}, env...)
+	d.Env = slices.Concat([]string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + temporary, "HOME=" + t.TempDir()}, runtimes(), env)
 	d.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	d.Stdout, d.Stderr = &d.log, &d.log
 	var err error
@@ -57,6 +76,9 @@ func start(t *testing.T, programs string, env ...string) *demo {
 		if after := traces(t, temporary); after != before {
 			t.Errorf("the machine has\n%s\nand had before\n%s", after, before)
 		}
+		if left := d.cgroups(t); len(left) > 0 {
+			t.Errorf("the cgroups %s are left", left)
+		}
 		if t.Failed() {
 			t.Log(d.log.String())
 		}
@@ -70,6 +92,17 @@ func traces(t *testing.T, temporary string) string {
 	out, err := exec.Command("sh", "-ec", `ip address; nft list ruleset; cat /proc/mounts /proc/sys/kernel/hostname; find /run /var/lib "$0"`, temporary).CombinedOutput()
 	check(t, err)
 	return string(out)
+}
+
+// cgroups lists the parents of the cgroups of the demo's containers, which no namespace hides.
+func (d *demo) cgroups(t *testing.T) (all []string) {
+	t.Helper()
+	for _, hierarchy := range []string{"", "*/"} {
+		found, err := filepath.Glob(fmt.Sprint("/sys/fs/cgroup/", hierarchy, "libnetwork-demo-", d.Process.Pid))
+		check(t, err)
+		all = append(all, found...)
+	}
+	return all
 }
 
 // await waits until the demo has printed a text.
@@ -128,8 +161,16 @@ func (d *demo) end(t *testing.T, status int, action func() error) {
 
 func TestDemoKeepsItsHosts(t *testing.T) {
 	d := start(t, binaries.Dir(t), "KEEP=1")
-	d.await(t, "Every check has passed")
 	d.await(t, "host3: sudo ")
+	t.Run("Compose", func(t *testing.T) {
+		needRuntimes(t)
+		if !regexp.MustCompile(`\n# 0 of [1-9]\d+ requests have failed\n+# Every check has passed`).MatchString(d.log.String()) {
+			t.Error("the demo does not end with an update that loses no request")
+		}
+		if len(d.cgroups(t)) == 0 {
+			t.Error("the containers' cgroups are not where this test looks for them")
+		}
+	})
 	shells := regexp.MustCompile(`(?m)^(host\d): sudo (.*)$`).FindAllStringSubmatch(d.log.String(), -1)
 	if len(shells) != 3 {
 		t.Fatalf("the shells are %q", shells)
@@ -153,6 +194,27 @@ func TestInterruptedDemo(t *testing.T) {
 	d := start(t, binaries.Dir(t))
 	d.await(t, "$ dnet cluster join")
 	d.end(t, 130, func() error { return syscall.Kill(-d.Process.Pid, syscall.SIGINT) })
+}
+
+func TestInterruptedUpdate(t *testing.T) {
+	kerneltest.NeedLong(t)
+	needRuntimes(t)
+	d := start(t, binaries.Dir(t))
+	d.await(t, "host1 gets version 2")
+	d.end(t, 130, func() error { return syscall.Kill(-d.Process.Pid, syscall.SIGINT) })
+}
+
+// TestDemoWithoutDocker gives the demo a dockerd that does not start.
+func TestDemoWithoutDocker(t *testing.T) {
+	kerneltest.NeedLong(t)
+	docker := t.TempDir()
+	dockerd := "#!/bin/sh\n[ \"$1\" = --version ] || { echo no cgroups here; exit 1; }\necho Docker version 28.0.0, build test\n"
+	check(t, os.WriteFile(filepath.Join(docker, "dockerd"), []byte(dockerd), 0o755))
+	d := start(t, binaries.Dir(t), "LIBNETWORK_DOCKER="+docker, "LIBNETWORK_COMPOSE="+docker)
+	check(t, <-d.ended)
+	if !regexp.MustCompile(`# LEFT OUT: .*\nno cgroups here\n+# Every other check has passed`).MatchString(d.log.String()) {
+		t.Error("the demo does not say why it leaves Docker out")
+	}
 }
 
 // TestDemoNoticesPlainText gives the demo a dnet that creates the network without encryption.
