@@ -87,6 +87,9 @@ func (e *etcd) start(host *membership.Host, alone, restores bool) (id uint64) {
 			return
 		}
 		own := e.members[i]
+		if restores {
+			own.IsLearner = false
+		}
 		if alone {
 			e.members = []*pb.Member{own}
 		}

@@ -2,6 +2,7 @@ package rig_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -82,6 +83,53 @@ func TestVoterHasTheCAKey(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+// The only voter is lost before the other hosts have heard of their promotion. Their members have quorum.
+func TestPromotedLearnersAreFound(t *testing.T) {
+	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
+		hosts := c.Hosts()
+		release := hosts[2].Occupy(membership.StorePort)
+		defer release()
+		joinAll(c)
+		c.Advance(10 * time.Second)
+		release()
+		for end := time.Now().Add(time.Minute); !hosts[1].Votes() || !hosts[2].Votes(); c.Advance(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				c.T.Fatal("the learners are not promoted")
+			}
+		}
+		hosts[0].PowerOff()
+		for _, h := range hosts[1:] {
+			awaitVoter(c, h, h)
+		}
+	})
+}
+
+func TestRestoreOnLearnerIsFollowed(t *testing.T) {
+	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
+		hosts := c.Hosts()
+		defer hosts[1].Occupy(membership.StorePort)() // so that neither learner is promoted
+		joinAll(c)
+		c.Advance(10 * time.Second)
+		backup := backUp(c, hosts[0])
+		backup.Force = true
+		hosts[0].PowerOff()
+		_, err := hosts[2].Membership().Create(c.T.Context(), backup)
+		must(c, err)
+		awaitVoter(c, hosts[1], hosts[2])
+	})
+}
+
+// awaitVoter waits until a host lists the given one among the voting etcd members.
+func awaitVoter(c *rig.Cluster, h, voter *rig.Host) {
+	c.T.Helper()
+	c.Eventually(time.Minute, func() error {
+		if voters := h.Membership().Members(); !slices.Contains(voters, voter.Address()) {
+			return fmt.Errorf("%s lists the voters %v, without %s", h, voters, voter)
+		}
+		return nil
 	})
 }
 

@@ -32,6 +32,20 @@ type choice struct {
 	own    netip.Addr
 	stores []netip.AddrPort
 	inUse  netip.AddrPort
+	// learners are the members that did not vote when they were last listed. They may have been promoted since, or have
+	// recovered or restored the cluster, so they are asked too if the member in use is silent.
+	learners []netip.Addr
+}
+
+// others returns the members to ask if the member in use does not answer.
+func (c *choice) others() []netip.AddrPort {
+	out := slices.Clone(c.stores)
+	for _, learner := range c.learners {
+		if at := netip.AddrPortFrom(learner, membership.StorePort); !slices.Contains(out, at) {
+			out = append(out, at)
+		}
+	}
+	return slices.DeleteFunc(out, func(at netip.AddrPort) bool { return at == c.inUse })
 }
 
 // among replaces the voting members, and reports whether the member in use has changed. If that member is gone, it
@@ -69,7 +83,7 @@ func isLearner(err error) bool {
 func (c *Client) list(ctx context.Context) (*listing, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	others := slices.DeleteFunc(slices.Clone(c.choice.stores), func(at netip.AddrPort) bool { return at == c.choice.inUse })
+	others := c.choice.others()
 	var answers []answer[*listing]
 	var group sync.WaitGroup
 	group.Go(func() {
@@ -90,7 +104,7 @@ func (c *Client) list(ctx context.Context) (*listing, error) {
 	group.Wait()
 	c.Demoted = isLearner(err)
 	for _, a := range answers {
-		c.Demoted = c.Demoted || isLearner(a.err)
+		c.Demoted = c.Demoted || (isLearner(a.err) && slices.Contains(c.choice.stores, a.at))
 		if !isAnswer(err) && isAnswer(a.err) {
 			out, err, c.choice.inUse = a.value, a.err, a.at
 			c.client.SetEndpoints(c.choice.endpoints()...)

@@ -52,7 +52,7 @@ type Client struct {
 
 // Open returns a client for the etcd members listed in host.Stores. It does not connect yet.
 func Open(host *membership.Host, access membership.Access) (*Client, error) {
-	chosen := choice{access: access, own: host.Address}
+	chosen := choice{access: access, own: host.Address, learners: host.Learners}
 	chosen.among(host.Stores)
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: chosen.endpoints(), TLS: access.TLS.Clone(), DialTimeout: connectTime,
@@ -125,6 +125,7 @@ func (c *Client) List(ctx context.Context) ([]Member, error) {
 	}
 	c.Store, c.Generation = answer.Header.ClusterId, answer.generation
 	learners := make(map[uint64]time.Time)
+	c.choice.learners = nil
 	var out []Member
 	for _, m := range answer.Members {
 		at, err := url.Parse(append(m.PeerURLs, "")[0])
@@ -137,6 +138,7 @@ func (c *Client) List(ctx context.Context) ([]Member, error) {
 		}
 		if m.IsLearner {
 			learners[m.ID] = cmp.Or(c.learners[m.ID], time.Now())
+			c.choice.learners = append(c.choice.learners, address)
 		}
 		out = append(out, Member{ID: m.ID, Address: address, Learner: m.IsLearner, Started: m.Name != "", Since: learners[m.ID]})
 	}
