@@ -74,6 +74,7 @@ func TestComposePath(t *testing.T) {
 	})
 	stage(t, "hosts", func(t *testing.T) {
 		c.awaitMembers(t)
+		c.hosts[3].Run(t, "docker rmi nginx") // it is the newest, so up would give it to all hosts
 		follow(t, hostsPage, "Add a host")
 		await(t, "the site on four hosts", func() error { return blogServes(t, c.hosts, c.hosts) })
 		follow(t, hostsPage, "Retire a host", "Deploy while a host is down")
