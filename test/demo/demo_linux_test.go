@@ -208,7 +208,8 @@ func TestInterruptedUpdate(t *testing.T) {
 func TestDemoWithoutDocker(t *testing.T) {
 	kerneltest.NeedLong(t)
 	docker := t.TempDir()
-	dockerd := "#!/bin/sh\n[ \"$1\" = --version ] || { echo no cgroups here; exit 1; }\necho Docker version 28.0.0, build test\n"
+	// dnet setup knows Docker 28 by this flag in its help.
+	const dockerd = "#!/bin/sh\ncase $1 in --version | --help) echo --ip-forward-no-drop ;; *) echo no cgroups here; exit 1 ;; esac\n"
 	check(t, os.WriteFile(filepath.Join(docker, "dockerd"), []byte(dockerd), 0o755))
 	d := start(t, binaries.Dir(t), "LIBNETWORK_DOCKER="+docker, "LIBNETWORK_COMPOSE="+docker)
 	check(t, <-d.ended)
