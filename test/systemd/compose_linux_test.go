@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
@@ -63,7 +64,7 @@ func TestMoveCompose(t *testing.T) {
 				t.Error("not all hosts were updated")
 			}
 		}
-		l.judge(t)
+		l.judgeLossless(t)
 		check(t, blogServes(t, c.hosts, c.hosts))
 	})
 	stage(t, "broken image", func(t *testing.T) {
@@ -79,7 +80,7 @@ func TestMoveCompose(t *testing.T) {
 			h.pullNginx(t)
 		}
 		follow(t, "Rolling updates")
-		l.judge(t)
+		l.judgeLossless(t)
 	})
 	stage(t, "one database", func(t *testing.T) {
 		first.Run(t, "docker compose up -d --wait")
@@ -100,7 +101,17 @@ func TestMoveCompose(t *testing.T) {
 	follow(t, "Go back")
 }
 
-// judge stops the load, and fails if a reply was cut. A few connections are refused between a stop signal and Docker's report of it.
+// judgeLossless is judge for dnet compose, which withdraws a backend before Docker stops it.
+func (l *load) judgeLossless(t *testing.T) {
+	t.Helper()
+	l.judge(t)
+	if len(l.refused) > 0 {
+		t.Errorf("want no refusal; the first was at %s", l.refused[0].to.Format(time.StampMilli))
+	}
+}
+
+// judge stops the load, and fails if a reply was cut. With Docker's own commands, a few connections are refused between a stop
+// signal and Docker's report of it.
 func (l *load) judge(t *testing.T) {
 	t.Helper()
 	l.stop()

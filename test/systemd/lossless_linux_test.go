@@ -1,0 +1,263 @@
+package systemd
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+var updates = flag.Int("updates", 10, "how many updates TestPlannedChanges makes")
+
+// server is a service of testdata/lossless.yaml.
+type server struct {
+	name string
+	// entry is the host whose published port the clients use.
+	entry           *host
+	port, proxyPort int
+}
+
+// route is one way to a server, with the results of its requests.
+type route struct {
+	server, through string
+	// find returns the way for a new connection.
+	find func(context.Context) (way, error)
+
+	mu sync.Mutex
+	// answered has the backends that have answered.
+	answered map[string]bool
+	// connections counts the requests that opened a connection, and reused the others.
+	connections, reused int
+	// lost and cut are the failures among them.
+	lost, cut []error
+}
+
+// routes returns the three ways to a server. Its name is looked up for each connection, in a container's network namespace.
+func (s server) routes(proxy *host, namespace string) []*route {
+	at := func(h *host, port int) func(context.Context) (way, error) {
+		return func(context.Context) (way, error) { return way{address: fmt.Sprint(h.address, ":", port)}, nil }
+	}
+	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (conn net.Conn, err error) {
+		err = kerneltest.Do(namespace, func() (err error) {
+			conn, err = new(net.Dialer).DialContext(ctx, network, "127.0.0.11:53")
+			return err
+		})
+		return conn, err
+	}}
+	byName := func(ctx context.Context) (way, error) {
+		addresses, err := resolver.LookupNetIP(ctx, "ip4", s.name+".")
+		if err != nil {
+			return way{}, err
+		}
+		return way{namespace, addresses[0].Unmap().String() + ":80"}, nil
+	}
+	return []*route{
+		{server: s.name, through: "the published port", find: at(s.entry, s.port), answered: make(map[string]bool)},
+		{server: s.name, through: "its name", find: byName, answered: make(map[string]bool)},
+		{server: s.name, through: "Traefik", find: at(proxy, s.proxyPort), answered: make(map[string]bool)},
+	}
+}
+
+func (r *route) request(ctx context.Context, c *client) {
+	began, isNew := time.Now(), c.conn == nil
+	var w way
+	var body []byte
+	var err error
+	if isNew {
+		w, err = r.find(ctx)
+	}
+	if err == nil {
+		body, err = c.get(w)
+	}
+	if err != nil || !c.keepAlive {
+		c.hangUp()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	count, failures := &r.reused, &r.cut
+	if isNew {
+		count, failures = &r.connections, &r.lost
+	}
+	*count++
+	if err != nil {
+		*failures = append(*failures, fmt.Errorf("%s: %w", began.Format(time.StampMilli), err))
+		return
+	}
+	r.answered[strings.TrimSpace(string(body))] = true
+}
+
+// plannedChanges is the project of testdata/lossless.yaml, with Traefik on the first host.
+type plannedChanges struct {
+	site
+	// namespace is the network namespace of Traefik's container.
+	namespace string
+}
+
+// up deploys the project, with the replicas on some hosts.
+func (p plannedChanges) up(t *testing.T, flags string, replicas ...*host) {
+	t.Helper()
+	lines := "service traefik: dockerapi\n"
+	for i, others := range []string{"traefik", "single-nginx single-abrupt", ""} {
+		if slices.Contains(replicas, p.hosts[i]) {
+			others += " nginx abrupt"
+		}
+		lines += p.hosts[i].name + " " + others + "\n"
+	}
+	p.hosts[0].write(t, "compose.hosts", []byte(lines))
+	began := time.Now()
+	out := p.hosts[0].Run(t, "dnet compose up "+flags)
+	t.Logf("up %s: from %s to %s: %s", flags, began.Format(time.StampMilli), time.Now().Format(time.StampMilli), out[strings.LastIndex(out, "\n")+1:])
+}
+
+// containers returns the short IDs of a server's containers, which they answer with.
+func (p plannedChanges) containers(t *testing.T, server string) (all []string) {
+	t.Helper()
+	for _, h := range p.hosts {
+		all = append(all, strings.Fields(h.Run(t, "docker ps -q -f label=com.docker.compose.service="+server))...)
+	}
+	return all
+}
+
+// startClients sends requests on each route: by new connections, and by one that is kept alive.
+func (p plannedChanges) startClients(t *testing.T, servers []server) (routes []*route, stop func()) {
+	var clients sync.WaitGroup
+	var stopped atomic.Bool
+	for _, s := range servers {
+		routes = append(routes, s.routes(p.hosts[0], p.namespace)...)
+	}
+	for _, r := range routes {
+		for _, c := range []client{{path: "/"}, {path: "/", keepAlive: true}} {
+			clients.Go(func() {
+				defer c.hangUp()
+				for !stopped.Load() && backoff.Sleep(t.Context(), 2*requestPause) == nil {
+					r.request(t.Context(), &c)
+				}
+			})
+		}
+	}
+	return routes, func() {
+		stopped.Store(true)
+		clients.Wait()
+	}
+}
+
+// awaitAnswers waits until each route has led to all containers of its server again, and checks their number.
+func (p plannedChanges) awaitAnswers(t *testing.T, routes []*route, replicas int) {
+	t.Helper()
+	containers := make(map[string][]string)
+	for _, r := range routes {
+		r.mu.Lock()
+		clear(r.answered)
+		r.mu.Unlock()
+		if containers[r.server] == nil {
+			containers[r.server] = p.containers(t, r.server)
+		}
+	}
+	for _, r := range routes {
+		want := containers[r.server]
+		if len(want) != replicas {
+			t.Fatalf("%s has the containers %s, want %d", r.server, want, replicas)
+		}
+		await(t, r.server+" through "+r.through, func() error {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			if slices.ContainsFunc(want, func(id string) bool { return !r.answered[id] }) {
+				return fmt.Errorf("%v have answered, want %s; %w", r.answered, want, errors.Join(r.lost[max(0, len(r.lost)-3):]...))
+			}
+			return nil
+		})
+	}
+}
+
+// underLoad runs a subtest with a change, after which each server has a number of replicas. No new connection may fail.
+// A request on a connection that is kept alive may cross the server's close, so those failures are only counted.
+func (p plannedChanges) underLoad(t *testing.T, name string, servers []server, replicas int, change func(*testing.T)) {
+	t.Run(name, func(t *testing.T) {
+		routes, stop := p.startClients(t, servers)
+		defer stop()
+		change(t)
+		p.awaitAnswers(t, routes, replicas)
+		stop()
+		for _, r := range routes {
+			t.Logf("%s through %s: %d of %d new connections and %d of %d keep-alive requests have failed", r.server, r.through, len(r.lost), r.connections, len(r.cut), r.reused)
+			if len(r.lost) > 0 {
+				t.Errorf("%s through %s loses new connections:\n%v", r.server, r.through, errors.Join(r.lost[:min(len(r.lost), 5)]...))
+			}
+		}
+	})
+}
+
+func newPlannedChanges(t *testing.T) plannedChanges {
+	p := plannedChanges{site: newSite(t, "192.0.2.1")}
+	first := p.hosts[0]
+	p.ca.pullTool(t, first, "traefik", `ENTRYPOINT ["traefik"]`)
+	for _, h := range p.hosts {
+		h.Run(t, `sed -i '/^\[dnet\]/a dockerapi = true' /etc/default/libnetwork.toml; systemctl restart dnet`)
+	}
+	p.awaitMembers(t)
+	copyFiles(t, "testdata/lossless.yaml", first.file("compose.yaml"))
+	first.Run(t, "docker tag nginx single")
+	p.up(t, "", p.hosts...)
+	key := first.Run(t, "realpath $(docker inspect --format '{{.NetworkSettings.SandboxKey}}' shop-traefik-1)")
+	p.namespace = filepath.Join("/proc", first.init, "root", key)
+	return p
+}
+
+// TestPlannedChanges changes two kinds of server in each way that can be planned. None may lose a new connection.
+func TestPlannedChanges(t *testing.T) {
+	p := newPlannedChanges(t)
+	first, second, third := p.hosts[0], p.hosts[1], p.hosts[2]
+	replicated := []server{{"nginx", first, 8080, 9080}, {"abrupt", first, 8081, 9081}}
+	single := []server{{"single-nginx", second, 8082, 9082}, {"single-abrupt", second, 8083, 9083}}
+	for replicas, servers := range map[int][]server{3: replicated, 1: single} { // Traefik needs a moment to find them
+		routes, stop := p.startClients(t, servers)
+		t.Cleanup(stop)
+		p.awaitAnswers(t, routes, replicas)
+		stop()
+	}
+	replace := func(t *testing.T, servers []server) {
+		old := slices.Concat(p.containers(t, servers[0].name), p.containers(t, servers[1].name))
+		p.up(t, "", p.hosts...)
+		for _, id := range slices.Concat(p.containers(t, servers[0].name), p.containers(t, servers[1].name)) {
+			if slices.Contains(old, id) {
+				t.Errorf("the container %s has not been replaced", id)
+			}
+		}
+	}
+
+	p.underLoad(t, "updates", replicated, 3, func(t *testing.T) {
+		for range *updates {
+			first.pullNginx(t)
+			replace(t, replicated)
+		}
+	})
+	p.underLoad(t, "start first", single, 1, func(t *testing.T) {
+		first.Run(t, "docker tag nginx single")
+		replace(t, single)
+	})
+	p.underLoad(t, "restart", replicated, 3, func(t *testing.T) { first.Run(t, "dnet compose restart nginx abrupt") })
+	p.underLoad(t, "scale up", replicated, 4, func(t *testing.T) { p.up(t, "--scale nginx=2 --scale abrupt=2", first, second) })
+	p.underLoad(t, "scale down", replicated, 2, func(t *testing.T) { p.up(t, "--scale nginx=1 --scale abrupt=1", first, second) })
+	p.underLoad(t, "move", replicated, 2, func(t *testing.T) {
+		p.up(t, "", second, third)
+		first.Run(t, `test "$(docker ps --format '{{.Names}}')" = shop-traefik-1`)
+	})
+	p.underLoad(t, "reboot", replicated, 2, func(t *testing.T) {
+		t.Log("the shutdown begins at", time.Now().Format(time.StampMilli))
+		third.shutDown(t)
+		t.Log("the boot begins at", time.Now().Format(time.StampMilli))
+		third.powerOn(t)
+		third.Await(t, `test "$(docker ps -q | wc -l)" = 2`)
+	})
+}
