@@ -46,9 +46,9 @@ func TestLifeOfAProject(t *testing.T) {
 	p.each("docker exec site-web-1 cat /version /conf/motd /run/secrets/key", "new new two|new new two")
 	p.run("dnet compose ps", `host1 runs an older or different version of service "db"`)
 
-	// The first command holds the lock while it waits for the new database.
+	// The first command is suspended while it holds the lock.
 	p.run(`yes | dnet compose up --yes >log 2>&1 & until grep -q 'host1: up' log; do kill -0 $!; sleep 0.05; done
-		! dnet compose stop; wait $!; cat log`, "another command is changing project site", "volume site_data keeps its data")
+		kill -STOP $!; ! dnet compose stop; kill -CONT $!; wait $!; cat log`, "another command is changing project site", "volume site_data keeps its data")
 	p.run("echo input | dnet compose exec -T db cat /data/rows -", "row\ninput")
 	if out := p.run("dnet compose up; dnet compose ps", "changed: none;"); strings.Contains(out, "note:") {
 		t.Errorf("the project is up to date, and has notes:\n%s", out)
