@@ -37,8 +37,8 @@ func (a *app) clusterRestoreCommand() *cobra.Command {
 		Long: `Restore the cluster from a backup after all etcd members are lost. It first prints the backup's
 cluster, date, hosts and networks. With --dry-run it prints only that, which also tests the backup.
 
-If this host has the address of a former member, the other hosts reconnect automatically. Otherwise
-they must run the printed join command. A host of the cluster can restore without leaving it, and
+Hosts that last knew an etcd member or learner at this host's address reconnect automatically. Others
+must run the printed join command. A host of the cluster can restore without leaving it, and
 keeps its containers connected. If an etcd member survives, or the other host of two, use
 "dnet cluster recover" on that host instead.
 
