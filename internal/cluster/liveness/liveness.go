@@ -49,7 +49,7 @@ type path struct {
 	mac          netstate.MAC
 	// sources are the host's VTEP addresses.
 	sources []netip.Addr
-	// backends is true if this host may use service backends on the other. quick is true if the path is probed at each tick.
+	// backends is true if this host may use service backends on the other. quick is true if the path is probed at the full rate.
 	backends, quick bool
 	// neighbour is true if this host tells the others when the path is down. suspect asks for a probe at the next tick.
 	// The monitor's lock guards both.
@@ -60,7 +60,7 @@ type path struct {
 	// sent is the number of the tick in which the last probe was sent.
 	sent int
 	// age is the number of ticks since the path was added. idle is the number of ticks since the last reply. misses is
-	// the number of probes sent since the last reply.
+	// the number of ticks since the last reply in which a probe was sent or skipped.
 	age, idle, misses int
 }
 
@@ -266,9 +266,11 @@ func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*
 	}
 	for _, p := range m.schedule(tunnel, socket, paths) {
 		m.noteLost(p, out)
-		if socket.Send(p.mac, synced) != nil {
-			m.close(tunnel.Encrypted) // the link was deleted; if it is recreated, its interface index may differ
-			return
+		for range p.copies() {
+			if socket.Send(p.mac, synced) != nil {
+				m.close(tunnel.Encrypted) // the link was deleted; if it is recreated, its interface index may differ
+				return
+			}
 		}
 	}
 }

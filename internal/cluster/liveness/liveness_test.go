@@ -74,7 +74,7 @@ func (w *wire) want(t *testing.T, ticks int, state State, changes int) {
 func TestHostGoesDownAndComesUp(t *testing.T) {
 	w := newWire(map[string]bool{far.Node: true})
 	w.want(t, 1, Unknown, 0)
-	w.want(t, 10, Up, 0)
+	w.want(t, 10, Up, 0) // the last tick has sent a probe
 	w.lose = func(int) bool { return true }
 	w.want(t, intervals.Get().Misses, Up, 0)
 	w.want(t, 1, Down, 1)
@@ -91,6 +91,18 @@ func TestHostGoesDownAndComesUp(t *testing.T) {
 	w.want(t, 2, Up, 3)
 	if w.Lost(far) {
 		t.Error("it answers, and is still lost")
+	}
+}
+
+func TestHostThatAnswersGetsHalfTheProbes(t *testing.T) {
+	for _, ticks := range []int{100, 101} { // the host fails after a skipped probe, and after an answered one
+		w := newWire(map[string]bool{far.Node: true})
+		w.want(t, ticks, Up, 0)
+		if w.sent > ticks/2 {
+			t.Errorf("%d probes in %d ticks", w.sent, ticks)
+		}
+		w.lose = func(int) bool { return true }
+		w.want(t, intervals.Get().Misses+1, Down, 1)
 	}
 }
 

@@ -13,20 +13,23 @@ import (
 
 // This file decides which paths get a probe in a tick.
 //
-// In a small cluster, a host probes at each tick all hosts whose backends it may use. In a large one (cnm.IngressTunnel.Large)
-// that would grow with the square of the hosts. There it probes at each tick only those of them that it has lately sent to,
+// In a small cluster, a host probes at the full rate all hosts whose backends it may use. In a large one (cnm.IngressTunnel.Large)
+// that would grow with the square of the hosts. There the full rate is only for the hosts that it has lately sent to,
 // and its neighbours: the next hosts in the order of their IDs. The others take turns. A host publishes which of its neighbours
 // are down, and the others then probe those at once, so each still judges for itself.
+//
+// To save traffic, every second tick skips the paths whose last probe was answered. If the next probe gets no answer, the
+// skipped one counts as a miss too, so a failed host goes down no later than it would with a probe at each tick.
 
 // These durations are in ticks.
 const (
-	// idleTicks is the shortest time between probes to a host that is up and is not probed at each tick.
+	// idleTicks is the shortest time between probes to a host that is up and is not probed at the full rate.
 	idleTicks = 12
 	// roundTicks is the longest such time. Probes also show that their sender's daemon runs, so it stays well below the time
 	// after which a daemon counts as silent.
 	roundTicks = 64
 	// These constants delay the first probe to a remote host, so that container traffic, not a probe, starts the
-	// WireGuard handshake. firstTicks applies to a host that is probed at each tick, and firstIdleTicks otherwise. This host adds
+	// WireGuard handshake. firstTicks applies to a host that is probed at the full rate, and firstIdleTicks otherwise. This host adds
 	// staggerTicks if its ID is the higher of the two, because simultaneous handshakes both fail and are retried only after 5 s.
 	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
 	// usageTicks is the time between two reads of the hosts in use.
@@ -76,7 +79,8 @@ func (m *Monitor) readUsage(socket sys.ProbeSocket) {
 // be sorted by host ID.
 func (m *Monitor) schedule(tunnel cnm.IngressTunnel, socket sys.ProbeSocket, paths []*path) (due []*path) {
 	self, large := m.view.Self().ID, tunnel.Large()
-	thrifty := large && len(m.view.Self().Routed) == 0 // a standby must see at once whether only the holder is down
+	standby := len(m.view.Self().Routed) > 0 // it must see at once whether only the holder of its address is down
+	thrifty, skips := large && !standby, m.ticks%2 == 0 && !standby
 	if thrifty {
 		m.readUsage(socket)
 	}
@@ -93,7 +97,10 @@ func (m *Monitor) schedule(tunnel cnm.IngressTunnel, socket sys.ProbeSocket, pat
 		p.quick = inUse || (p.neighbour && p.State != Down)
 		_, inherited := m.inherited[p.Path]
 		switch {
-		case p.misses > 0 && p.misses <= lostMisses(), p.suspect && p.State != Unknown, inherited && p.State == Unknown, p.quick && p.mayProbe(self):
+		case p.misses > 0 && p.misses <= lostMisses(), p.suspect && p.State != Unknown, inherited && p.State == Unknown:
+			due = append(due, p)
+		case p.quick && p.State == Up && skips:
+		case p.quick && p.mayProbe(self):
 			due = append(due, p)
 		case p.mayProbe(self):
 			waiting = append(waiting, p)
@@ -106,9 +113,21 @@ func (m *Monitor) schedule(tunnel cnm.IngressTunnel, socket sys.ProbeSocket, pat
 	}
 	due = append(due, waiting...)
 	for _, p := range due {
+		if skipped := p.quick && p.State == Up && p.misses == 0 && p.idle > 0; skipped {
+			p.misses++
+		}
 		p.misses, p.sent = p.misses+1, m.ticks
 	}
 	return due
+}
+
+// copies returns how many copies of a probe are sent. A path that has stopped answering gets two, which makes up for the skipped
+// probe: random packet loss must not take a host down.
+func (p *path) copies() int {
+	if p.quick && p.State == Up && p.misses > 2 {
+		return 2
+	}
+	return 1
 }
 
 // mayProbe reports whether enough time has passed since the path was added, or since its last reply.
