@@ -22,6 +22,7 @@ func (a *Agent) probe(ctx context.Context) {
 		}
 		if len(result.Changed) > 0 {
 			a.Local.HostsChanged() // the resulting refresh also repairs a tunnel that is missing the other host's key
+			a.Table.Recheck()      // that host may have run an etcd member
 		}
 		if result.NeighbourChanged {
 			a.Table.PublishHost()

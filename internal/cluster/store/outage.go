@@ -119,6 +119,9 @@ func (t *Table) connected() {
 	t.Wake()
 }
 
+// Recheck tests now whether the store answers, without waiting for the next periodic read.
+func (t *Table) Recheck() { notify(t.recheck) }
+
 // recheckTime is the pause between two reads during an outage.
 const recheckTime = 500 * time.Millisecond
 

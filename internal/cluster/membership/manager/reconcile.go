@@ -41,6 +41,8 @@ type reconciler struct {
 	refused netip.Addr
 	// wait is the pause before the next round.
 	wait time.Duration
+	// succeeded is when the last round ended, or the zero time if that round has failed.
+	succeeded time.Time
 	// clusterID is the etcd cluster ID of the store that the engine uses; 0 until it is known.
 	clusterID uint64
 	// replaced is when this host last had its failing etcd member replaced.
@@ -54,12 +56,16 @@ type reconciler struct {
 func (r *reconciler) run(ctx context.Context) {
 	defer func() { r.client.Close(); r.stopListening() }()
 	for failed := 0; ; {
-		r.wait = intervals.Get().Members
-		err := r.reconcile(ctx)
+		var err error
+		if r.wait = intervals.Get().Members; !r.maySkip(ctx) {
+			err = r.reconcile(ctx)
+			r.succeeded = time.Now()
+		}
 		_ = r.repairFiles() // it logs what it finds; open connections may still work
-		failed++
 		if err == nil {
 			failed = 0
+		} else {
+			failed, r.succeeded = failed+1, time.Time{}
 		}
 		if failed == failuresToWarn && ctx.Err() == nil {
 			r.Log.Warn("cannot maintain this host's cluster membership; retrying", "error", err)
@@ -69,11 +75,23 @@ func (r *reconciler) run(ctx context.Context) {
 			return
 		case <-time.After(r.wait):
 		case at := <-r.recovered:
+			r.succeeded = time.Time{}
 			if err := r.followRecovery(at); err != nil {
 				r.Log.Warn("cannot follow the host that has recovered the cluster; retrying", "member", at, "error", err)
 			}
 		}
 	}
+}
+
+// maySkip reports whether a round can be left out, because three members work and this host has seen no sign of a change.
+// Each round reads the member list, which costs all members an extra exchange of Raft heartbeats.
+func (r *reconciler) maySkip(ctx context.Context) bool {
+	all := r.listed.Load()
+	if time.Since(r.succeeded) >= intervals.Get().MembersSettled || all == nil || len(*all) < members.Enough {
+		return false
+	}
+	table, err := r.table()
+	return err == nil && !table.Failing() && r.settled(*all, r.current.Host().Address) && r.memberFailure() == nil && r.sourceAddress(ctx) == r.address
 }
 
 // reconcile runs one round: it updates this host's certificate, address, etcd member and join server to match the
