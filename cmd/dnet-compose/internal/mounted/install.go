@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/docker/libnetwork/internal/util/durable"
@@ -87,8 +88,10 @@ func (s *Store) Stage(b Batch, contents io.Reader) error {
 
 func (st *staging) receive(contents io.Reader) error {
 	for _, parent := range st.Parents {
-		if err := st.makeDirectory(parent); err != nil {
-			return err
+		if describe(parent.Path).Kind != Directory { // two mounts may share it
+			if err := st.root.Mkdir(st.name(parent.Path), 0o700); err != nil {
+				return err
+			}
 		}
 		if err := st.setAttributes(st.name(parent.Path), parent.Is); err != nil {
 			return err
@@ -105,22 +108,27 @@ func (st *staging) receive(contents io.Reader) error {
 	}
 	var files []string
 	for i, change := range st.Changes {
-		var err error
-		switch name := st.stagedName(i); {
-		case change.Operation != Write:
-		case change.Is.Kind == Link:
-			err = errors.Join(st.root.Symlink(change.Is.Sum, name), st.root.Lchown(name, change.Is.UID, change.Is.GID))
-		case change.Is.Kind == File:
-			err, files = st.receiveFile(name, change, contents), append(files, name)
+		if change.Operation != Write || change.Is.Kind == Directory {
+			continue
 		}
-		if err != nil {
+		if err := st.create(st.stagedName(i), change, contents); err != nil {
 			return fmt.Errorf("copy %q: %w", change.Path, err)
+		}
+		if change.Is.Kind == File {
+			files = append(files, st.stagedName(i))
 		}
 	}
 	return st.syncAll(files)
 }
 
-func (st *staging) receiveFile(name string, change Change, contents io.Reader) error {
+// create creates the project's file, link or directory under a temporary name. Only a file reads from contents.
+func (st *staging) create(name string, change Change, contents io.Reader) error {
+	switch change.Is.Kind {
+	case Link:
+		return errors.Join(st.root.Symlink(change.Is.Sum, name), st.root.Lchown(name, change.Is.UID, change.Is.GID))
+	case Directory:
+		return errors.Join(st.root.Mkdir(name, 0o700), st.setAttributes(name, change.Is.whileFilled()))
+	}
 	file, err := st.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -169,12 +177,10 @@ func (st *staging) setAttributes(name string, is Entry) error {
 	return st.root.Chmod(name, is.Mode)
 }
 
-// makeDirectory creates a directory, unless it exists as the parent of another mount.
-func (st *staging) makeDirectory(change Change) error {
-	if describe(change.Path).Kind == Directory {
-		return nil
-	}
-	return st.root.Mkdir(st.name(change.Path), change.Is.Mode.Perm()|0o700)
+// whileFilled returns a new directory as it is until its files are in place: its owner may write to it, whatever its final mode.
+func (e Entry) whileFilled() Entry {
+	e.Mode |= 0o700
+	return e
 }
 
 // Close removes the files that have not been installed.
@@ -241,6 +247,9 @@ func (l *list) announce(c Change) {
 	r := record{Host: []string{c.Was.fingerprint()}, Source: c.Was.Source}
 	if c.Operation == Write {
 		r.Host = append(r.Host, c.Is.fingerprint())
+	}
+	if c.Operation == Write && c.Is.Kind == Directory {
+		r.Host = append(r.Host, c.Is.whileFilled().fingerprint())
 	}
 	if c.Operation == Record {
 		r.Source = c.Is.fingerprint()
@@ -339,8 +348,45 @@ func (st *staging) put(i int) error {
 		return nil
 	case resolve(parent) != parent:
 		return errChanged(parent)
+	case c.Is.Kind == Directory && describe(c.Path).Kind == Directory:
+		return nil
 	case c.Is.Kind == Directory:
-		return st.makeDirectory(c)
+		return st.putFromBeside(i)
 	}
-	return st.root.Rename(st.stagedName(i), st.name(c.Path))
+	err := st.root.Rename(st.stagedName(i), st.name(c.Path))
+	if errors.Is(err, syscall.EXDEV) { // the mount is on another file system than the project's directory
+		return st.putFromBeside(i)
+	}
+	return err
+}
+
+// putFromBeside creates a file in its own directory, and renames it into place. So it never has its name without its content,
+// owner and mode.
+func (st *staging) putFromBeside(i int) error {
+	c := st.Changes[i]
+	name := filepath.Join(filepath.Dir(st.name(c.Path)), TemporaryPrefix+"new")
+	if err := st.root.RemoveAll(name); err != nil { // a killed command has left it
+		return err
+	}
+	var contents io.Reader
+	var toSync []string
+	if c.Is.Kind == File {
+		staged, err := st.root.Open(st.stagedName(i))
+		if err != nil {
+			return err
+		}
+		defer staged.Close() //nolint:errcheck // read only
+		contents, toSync = staged, []string{name}
+	}
+	err := st.create(name, c, contents)
+	if err == nil {
+		err = st.syncAll(toSync)
+	}
+	if err == nil {
+		err = st.root.Rename(name, st.name(c.Path))
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("copy %q: %w", c.Path, err), st.root.RemoveAll(name))
+	}
+	return nil
 }

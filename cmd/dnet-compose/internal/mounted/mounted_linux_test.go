@@ -12,7 +12,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
+
+func TestMain(m *testing.M) { kerneltest.Main(m) }
 
 // pair is a project's directory, and its copy on a host. A file "outside" is beside each.
 type pair struct {
@@ -185,6 +189,46 @@ func TestOldFileStaysWhole(t *testing.T) {
 	if second := p.copy("file", ""); !second.After(first) || !p.copy("file", "").Equal(second) {
 		t.Errorf("the file counts as replaced at %s, and then at %s", first, second)
 	}
+}
+
+// mountSmallDisk gives a directory of the host a file system of its own.
+func (p *pair) mountSmallDisk(name string) {
+	kerneltest.RequireRoot(p.t)
+	p.sh(p.host, "mkdir -p "+name+"; mount -t tmpfs -o size=64k,mode=755 tmpfs "+name)
+	p.t.Cleanup(func() { p.sh(p.host, "umount "+name) })
+}
+
+func TestMountOnAnotherFileSystem(t *testing.T) {
+	p := newPair(t)
+	p.mountSmallDisk("conf")
+	const list = `find conf -printf '%p:%y:%m:%U:%l\n' | LC_ALL=C sort; cat conf/sub/file`
+	p.sh(p.project, "mkdir -p conf/sub; echo old >conf/sub/file; chown 7 conf/sub/file; ln -s sub conf/link")
+	p.copy("conf", "")
+	before := p.sh(p.project, list)
+	p.has(list, before)
+
+	p.sh(p.project, "head -c 100000 /dev/zero >conf/sub/file")
+	b, _ := p.compare("conf")
+	p.stage(b)
+	if _, err := p.install("conf"); err == nil {
+		t.Error("a full disk gives no error")
+	}
+	p.has(list, before)
+}
+
+// A directory that an interrupted copy has created must not count as the host's own.
+func TestInterruptedCopyIsFinished(t *testing.T) {
+	p := newPair(t)
+	p.mountSmallDisk("conf")
+	p.sh(p.project, "mkdir -p conf/sub; head -c 100000 /dev/zero >conf/sub/file; chown 7:7 conf/sub; chmod 550 conf/sub")
+	b, _ := p.compare("conf")
+	p.stage(b)
+	if _, err := p.install("conf"); err == nil {
+		t.Error("a full disk gives no error")
+	}
+	p.sh(p.project, "echo small >conf/sub/file")
+	p.copy("conf", "")
+	p.has("stat -c %a:%u:%g conf/sub; cat conf/sub/file", "550:7:7 small")
 }
 
 func TestNewDirectoryCountsAsReplaced(t *testing.T) {
