@@ -126,7 +126,7 @@ func TestWarningsAboutKeys(t *testing.T) {
 		first + "container_name: www":                              "because it has a container_name",
 		first + "ports: [{target: 80, published: 80, mode: host}]": "mode: host",
 		first + "networks: {default: {ipv4_address: 10.0.0.5}}":    "because it has a fixed address",
-		"deploy: {mode: global, update_config: {delay: 5s}}":       "only Swarm obeys these keys of deploy: mode, update_config.delay",
+		"deploy: {mode: global, update_config: {delay: 5s}}":       "these keys of deploy have no effect outside Swarm: mode, update_config.delay",
 	} {
 		s, p := newSite(), place(t, load(t, "services: {web: {image: x, "+keys+"}}"), "a;b")
 		s.a.Version = "0.7.0"

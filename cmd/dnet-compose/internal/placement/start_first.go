@@ -83,7 +83,7 @@ func (c *planner) warnOfKeys() {
 			c.warn("service %q stops before its new container starts, because of --wait=false", name)
 		}
 		if keys := swarmKeys(s.Deploy); len(keys) > 0 {
-			c.warn("service %q: only Swarm obeys these keys of deploy: %s", name, list(keys))
+			c.warn("service %q: these keys of deploy have no effect outside Swarm: %s", name, list(keys))
 		}
 	}
 }
