@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -54,8 +55,15 @@ func (s *fakeSite) balanced() []httpapi.BalancedService {
 			}
 			service := byName[name]
 			service.Name, service.Network, service.Members = name, story.Name+"_default", append(service.Members, member)
+			if s.kept != nil && s.kept.Waiter == name+"."+service.Network {
+				service.Warnings = []string{s.kept.String()}
+			}
 			byName[name] = service
 		}
+	}
+	if s.kept != nil {
+		name, network, _ := strings.Cut(s.kept.Holder, ".")
+		byName[name] = httpapi.BalancedService{EndpointSummary: httpapi.EndpointSummary{ID: "kept", Name: name, Network: network}}
 	}
 	return slices.Collect(maps.Values(byName))
 }
@@ -77,7 +85,7 @@ func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (statu
 	path := r.URL.Path
 	switch r.Method + " " + path {
 	case "GET /info":
-		return 200, httpapi.Info{ControllerID: h.name, Version: "0.7.0"}
+		return 200, httpapi.Info{ControllerID: h.name, Version: cmp.Or(h.release, "0.7.0")}
 	case "GET /hosts":
 		hosts, _ := s.members(h)
 		return 200, hosts
@@ -101,6 +109,10 @@ func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (statu
 		return 200, []httpapi.Policy{}
 	case "GET /balanced-services":
 		return 200, s.balanced()
+	case "DELETE /balanced-services/kept":
+		s.note("%s is removed", s.kept.Holder)
+		s.kept = nil
+		return 200, nil
 	case "POST /cluster/wait":
 		return 200, httpapi.ClusterWaited{}
 	case "POST /apply":

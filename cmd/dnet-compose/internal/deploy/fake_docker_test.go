@@ -31,6 +31,8 @@ const (
 type fakeHost struct {
 	name, architecture string
 	off, worker        bool
+	// release is that of its dnet, if that is not the current one.
+	release string
 	// root is the directory that stands for its "/".
 	root       string
 	containers []*fakeContainer

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -176,6 +177,33 @@ func TestPauseOnlyWhereItHelps(t *testing.T) {
 		began := time.Now()
 		s.succeeds("restart web", "host3 did not confirm")
 		s.took(began, confirmTime+2*pauseTime, confirmTime+2*(pauseTime+settleTime)+3*time.Second)
+	})
+}
+
+// A daemon of 0.6.0 would keep the backend withdrawn if the command were interrupted.
+func TestOldDaemonWithdrawsNothing(t *testing.T) {
+	withSite(t, func(s *fakeSite) {
+		s.Image("host1", "app", "1")
+		s.place("services: {web: {image: app}}", replicas)
+		s.succeeds("up")
+		s.hosts[0].release = "0.6.0"
+		output, err := s.run("restart")
+		if want := "host1: a backend cannot be withdrawn before it stops"; err != nil || !strings.Contains(output, want) || len(s.cutOff) != 1 {
+			t.Errorf("restart ends with %v, and stops %v without a withdrawal:\n%s", err, s.cutOff, output)
+		}
+	})
+}
+
+// The command recognizes a kept port by the daemon's own warning, which is the same in 0.6.0.
+func TestKeptPortPassesOnlyWithinTheProject(t *testing.T) {
+	withSite(t, func(s *fakeSite) {
+		s.Image("host1", "app", "1")
+		s.place(`services: {web: {image: app, ports: ["80:80"]}}`, replicas)
+		s.kept = &nodeport.Conflict{Kept: true, Holder: "site.other_default", Waiter: "web.app_default"}
+		s.fails("up", `service "site.other_default"`)
+		s.kept.Holder = "site.app_default"
+		s.succeeds("up")
+		s.did("site.app_default is removed")
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -36,6 +37,15 @@ func (j *job) withdraw(ctx context.Context, h *host, id string) (undo func()) {
 	if err != nil || container.State.Status != "running" { // Docker reports a missing container itself
 		return func() {}
 	}
+	warn := func(reason error) {
+		if ctx.Err() == nil && container.Config.Labels[placement.LabelService] != "" {
+			j.warnOnce("%s: a backend cannot be withdrawn before it stops, so some requests may fail: %v", h.Name, reason)
+		}
+	}
+	if h.CannotWithdraw() { // an interrupted command would leave the backend withdrawn for ever
+		warn(fmt.Errorf("its daemon has release %s; upgrade it", h.Version))
+		return func() {}
+	}
 	daemon := cmp.Or(h.link.daemon, j.Daemon)
 	var marks, undos []func() error
 	var replaced atomic.Bool
@@ -52,8 +62,8 @@ func (j *job) withdraw(ctx context.Context, h *host, id string) (undo func()) {
 			return daemon.ClearStopping(ctx, endpoint)
 		})
 	}
-	if err := all(marks...); err != nil && ctx.Err() == nil && container.Config.Labels[placement.LabelService] != "" {
-		j.warnOnce("%s: a backend cannot be withdrawn before it stops, so some requests may fail: %v", h.Name, err)
+	if err := all(marks...); err != nil {
+		warn(err)
 	}
 	if replaced.Load() {
 		_ = backoff.Sleep(ctx, pauseTime) // the gate looks at the context itself

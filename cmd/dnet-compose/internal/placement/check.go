@@ -23,6 +23,8 @@ const (
 	minCompose = "2.33"
 	// minLocalPorts is the first dnet that can keep a service's ports to one host.
 	minLocalPorts = "0.7"
+	// minWithdrawal is the first dnet in which the withdrawal of a backend ends by itself.
+	minWithdrawal = "0.7"
 	// minRoles is the first dnet that says which hosts are workers.
 	minRoles = "0.7"
 	// pluginSocket exists on a host after dnet setup docker.
@@ -159,6 +161,9 @@ func (c *planner) checkVersions(h *Facts) {
 		c.refuse("%s: Docker lacks the network driver; run there: dnet setup docker --restart", h.Name)
 	}
 }
+
+// CannotWithdraw reports whether the host's dnet is known to be too old to withdraw a backend for a limited time.
+func (h *Facts) CannotWithdraw() bool { return h.Version != "" && isBefore(h.Version, minWithdrawal) }
 
 // isOlder reports whether a host's release is too old for what overrides ask for.
 func isOlder(h httpapi.Host) bool {
