@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// TestBuildSettings shows scripts/go-settings machines with two processors, in a mount namespace of its own.
+// TestBuildSettings runs scripts/go-settings on simulated machines with two processors. It fakes them in a private mount
+// namespace.
 func TestBuildSettings(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	const script = `mount -t tmpfs tmpfs /proc; mount -t tmpfs tmpfs /sys; mkdir -p /proc/self /sys/fs/cgroup/a/b /sys/fs/cgroup/memory/c

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// rendered returns a page as it is in Chromium once its scripts have run. None of them may throw.
+// rendered loads a page in Chromium, and returns its HTML after its scripts have run. It fails the test if a script throws.
 func rendered(t *testing.T, url string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -90,7 +90,8 @@ func checkSearch(t *testing.T, base string) {
 	}
 }
 
-// checkCopy adds two blocks to the home page, and presses their buttons. A button selects its text in a textarea, and calls execCommand.
+// checkCopy adds two code blocks to the home page, and checks what their copy buttons copy. A button works by selecting its
+// text in a textarea, and calling execCommand.
 func checkCopy(t *testing.T, site fs.FS) {
 	t.Helper()
 	const blocks = `<pre><code class="language-console">$ one \

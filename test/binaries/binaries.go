@@ -74,7 +74,7 @@ func Previous(t testing.TB) string {
 	return released(t, "LIBNETWORK_PREVIOUS_PROGRAMS")
 }
 
-// Older is like Previous, for the release before that one.
+// Older is like Previous, but returns the programs of the release before the previous one.
 func Older(t testing.TB) string {
 	t.Helper()
 	return released(t, "LIBNETWORK_OLDER_PROGRAMS")
@@ -109,11 +109,11 @@ type Options struct {
 	Race bool
 	// RealIntervals keeps the polling intervals of a release.
 	RealIntervals bool
-	// Log, if not nil, gets what the go command prints. Otherwise that is part of the error.
+	// Log, if not nil, receives the output of the go command. Otherwise that output is included in the error.
 	Log io.Writer
 }
 
-// batch is the programs of one go command, which compiles and links them side by side.
+// batch is a group of programs that one go command compiles and links in parallel.
 type batch struct {
 	module, output string
 	race           bool

@@ -13,7 +13,8 @@ import (
 	"github.com/docker/libnetwork/test/fixture"
 )
 
-// The uplink becomes narrow under a running container, and its far end drops longer packets without an ICMP error.
+// TCP must keep working if the uplink's MTU shrinks while a container runs, even though the far end drops longer packets
+// without an ICMP error.
 func TestMSSFollowsTheUplink(t *testing.T) {
 	for _, backend := range []string{config.FirewallNFTables, config.FirewallIPTables} {
 		l := fixture.NewLAN(t)
@@ -38,7 +39,7 @@ func TestMSSFollowsTheUplink(t *testing.T) {
 	}
 }
 
-// sendSegments sends a few full segments, which fit into the socket's buffer.
+// sendSegments sends a few full-size segments. They fit into the socket's buffer, so the write does not block.
 func sendSegments(from, to net.Conn) error {
 	data := make([]byte, 6000)
 	_, err := from.Write(data)

@@ -27,7 +27,8 @@ func TestSegmentOutsideOfTheWindow(t *testing.T) {
 		fixture.OK(t, fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("c")).Join(sb))
 		outside := kerneltest.NewTap(t, l.Neighbor, "eth0")
 		host := kerneltest.NewTap(t, l.Host, kerneltest.LanLink).MAC
-		// No port is used twice: a closed listener lives on in a child that another test has just forked.
+		// Use a new port for each case. A closed listener can stay open for a moment in a child process that another test
+		// has just forked.
 		for _, try := range []struct{ name, server, client, listen, dial string }{
 			{"to the LAN, IPv4", l.Neighbor, sb.Key(), "0.0.0.0:99", kerneltest.NeighborIPv4 + ":99"},
 			{"to the LAN, IPv6", l.Neighbor, sb.Key(), "[::]:98", "[" + kerneltest.NeighborIPv6 + "]:98"},

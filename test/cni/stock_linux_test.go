@@ -110,7 +110,7 @@ func TestNetavarkPortsOnLAN(t *testing.T) {
 	d.must("network", "rm", "lan", "web", "yard")
 }
 
-// Each list with static IPAM gives its container one address on the LAN.
+// Each CNI configuration list with static IPAM must give its container the configured address on the LAN.
 func TestStaticLists(t *testing.T) {
 	kerneltest.NeedFeature(t, "macvlan")
 	m := newMachine(t)

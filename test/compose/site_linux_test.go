@@ -64,7 +64,7 @@ type site struct {
 	// hostDNS says that dnet runs beside a Docker before 28, with the limits that docs/runtimes/docker.md lists: names on internal
 	// networks and those of several replicas resolve only on their own host, and other names resolve on all networks.
 	hostDNS bool
-	// unchanged says that the projects are as on the bridge, and that dnet compose runs them.
+	// unchanged is true if the projects' files are the same as for Docker's bridge, and are deployed with dnet compose.
 	unchanged bool
 }
 
@@ -96,8 +96,9 @@ func newSite(t *testing.T, hosts int, programs, compose, image string, unchanged
 	return s
 }
 
-// copyProjects gives a host the projects. Where they are edited for dnet, a project's dnet.yaml replaces the networks: block, which
-// ends each file. A project without one has only an external network and Docker's default.
+// copyProjects copies the projects to a host. If they must be edited for dnet, each project's dnet.yaml replaces the
+// networks: block at the end of its Compose file. A project without dnet.yaml uses only an external network and Docker's
+// default network.
 func (s *site) copyProjects(t *testing.T, h *host) {
 	check(t, os.CopyFS(filepath.Join(h.Dir, "projects"), os.DirFS("testdata")))
 	if h.Programs == "" || s.unchanged {

@@ -97,7 +97,8 @@ func (s *site) differences(t *testing.T) {
 	})
 }
 
-// checkLimit fails unless the limits page, or the overlay driver's, has the text that explains a difference.
+// checkLimit fails the test unless the limits page or the overlay driver's page contains the text that documents a known
+// difference.
 func checkLimit(t *testing.T, text string, difference error) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/limits.md")

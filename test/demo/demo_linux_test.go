@@ -34,7 +34,8 @@ type demo struct {
 	ended    chan error
 }
 
-// runtimes returns the variables that name Docker and Compose. One that has not been downloaded is left out.
+// runtimes returns the environment variables that give the paths of Docker and Compose. It omits a program that has not been
+// downloaded.
 func runtimes() (env []string) {
 	for _, name := range []string{"docker", "compose"} {
 		if dir, err := exec.Command("../../scripts/install-runtime", "--cached", name).Output(); err == nil {
@@ -44,7 +45,7 @@ func runtimes() (env []string) {
 	return env
 }
 
-// needRuntimes skips, which make test allows only on a machine that could not download them.
+// needRuntimes skips the test if Docker or Compose is missing. make test allows that only if they could not be downloaded.
 func needRuntimes(t *testing.T) {
 	t.Helper()
 	if len(runtimes()) != 2 {
@@ -86,7 +87,7 @@ func start(t *testing.T, programs string, env ...string) *demo {
 	return d
 }
 
-// traces lists what the demo could leave on its machine, which is this test's namespaces.
+// traces lists the state that the demo could leave behind on its machine, which here is the test's namespaces.
 func traces(t *testing.T, temporary string) string {
 	t.Helper()
 	out, err := exec.Command("sh", "-ec", `ip address; nft list ruleset; cat /proc/mounts /proc/sys/kernel/hostname; find /run /var/lib "$0"`, temporary).CombinedOutput()
@@ -94,7 +95,8 @@ func traces(t *testing.T, temporary string) string {
 	return string(out)
 }
 
-// cgroups lists the parents of the cgroups of the demo's containers, which no namespace hides.
+// cgroups lists the parent cgroups of the demo's containers. No namespace isolates them, so they could be left behind on the
+// real machine.
 func (d *demo) cgroups(t *testing.T) (all []string) {
 	t.Helper()
 	for _, hierarchy := range []string{"", "*/"} {
@@ -119,7 +121,7 @@ func (d *demo) await(t *testing.T, text string) {
 	t.Fatalf("the demo has not printed %q", text)
 }
 
-// processes returns the directories in /proc of all that descends from the demo.
+// processes returns the /proc directories of all the demo's descendant processes.
 func (d *demo) processes(t *testing.T) (dirs []string) {
 	t.Helper()
 	files, err := filepath.Glob("/proc/[0-9]*/status")
@@ -140,7 +142,7 @@ func (d *demo) processes(t *testing.T) (dirs []string) {
 	return dirs
 }
 
-// end ends the demo by an action, and checks its exit status and that its processes are gone.
+// end stops the demo with the given action, and checks its exit status and that its processes are gone.
 func (d *demo) end(t *testing.T, status int, action func() error) {
 	t.Helper()
 	processes := d.processes(t)
@@ -208,7 +210,7 @@ func TestInterruptedUpdate(t *testing.T) {
 func TestDemoWithoutDocker(t *testing.T) {
 	kerneltest.NeedLong(t)
 	docker := t.TempDir()
-	// dnet setup knows Docker 28 by this flag in its help.
+	// dnet setup recognises Docker 28 by this flag in dockerd's help.
 	const dockerd = "#!/bin/sh\ncase $1 in --version | --help) echo --ip-forward-no-drop ;; *) echo no cgroups here; exit 1 ;; esac\n"
 	check(t, os.WriteFile(filepath.Join(docker, "dockerd"), []byte(dockerd), 0o755))
 	d := start(t, binaries.Dir(t), "LIBNETWORK_DOCKER="+docker, "LIBNETWORK_COMPOSE="+docker)
@@ -218,7 +220,8 @@ func TestDemoWithoutDocker(t *testing.T) {
 	}
 }
 
-// TestDemoNoticesPlainText gives the demo a dnet that creates the network without encryption.
+// TestDemoNoticesPlainText checks that the demo fails if its network is not encrypted. It uses a dnet that turns encryption
+// off.
 func TestDemoNoticesPlainText(t *testing.T) {
 	kerneltest.NeedLong(t)
 	programs := t.TempDir()

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// follow runs the numbered commands in the output of another.
+// follow runs the numbered commands that dnet compose has printed in output.
 func (p project) follow(output string, count int) {
 	p.t.Helper()
 	commands := regexp.MustCompile(`(?m)^dnet: \d+\. (.*)$`).FindAllStringSubmatch(output, -1)
@@ -21,7 +21,7 @@ func (p project) follow(output string, count int) {
 	}
 }
 
-// TestAdvice types the commands that up prints: the way back to Docker's bridge, and the move of a service's data.
+// TestAdvice runs the commands that up suggests, for returning to Docker's bridge and for moving a service's data.
 func TestAdvice(t *testing.T) {
 	kerneltest.NeedLong(t)
 	p := project{newFleet(t, 2), t, "advice"}
@@ -50,7 +50,7 @@ func TestAdvice(t *testing.T) {
 	p.run(fmt.Sprintf(reaches, "one"))
 }
 
-// TestManyFilesAndContainers needs one login for any number of them.
+// TestManyFilesAndContainers checks that a deployment needs only one SSH login, however many files and containers it has.
 func TestManyFilesAndContainers(t *testing.T) {
 	kerneltest.NeedLong(t)
 	p := project{newFleet(t, 2, hardened(t)), t, "site"}

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// hardened lets sshd allow one session for each login, and no forwarding.
+// hardened configures a host's sshd to allow only one session for each login, and no forwarding.
 func hardened(t testing.TB) func(*host) {
 	return func(h *host) {
 		settings, err := os.ReadFile(filepath.Join(h.Dir, "etc/ssh/sshd_config"))
@@ -56,7 +56,7 @@ func TestLifeOfAProject(t *testing.T) {
 	p.down()
 }
 
-// TestNoRequestIsLost changes servers in all the ways that dnet compose has.
+// TestNoRequestIsLost changes running servers in every way that dnet compose supports, and checks that no request fails.
 func TestNoRequestIsLost(t *testing.T) {
 	kerneltest.NeedLong(t)
 	p := project{newFleet(t, 3), t, "lossless"}
@@ -81,7 +81,8 @@ func TestNoRequestIsLost(t *testing.T) {
 		t.Errorf("another host serves the port of a single-host service: %s", page)
 	}
 
-	// A proxy takes the port of the replicas: first as a service of two hosts, and then as Docker's port of one.
+	// Move the replicas' port to a proxy. First the proxy runs on two hosts, so dnet publishes the port. Then it runs on
+	// one, so Docker does.
 	p.place("host1 proxy", "host2 web single", "host3 web proxy")
 	p.run("PORT=8090 dnet compose --profile proxy up")
 	p.serves("192.0.2.2", 8080, "proxy proxy")

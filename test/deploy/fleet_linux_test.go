@@ -27,11 +27,11 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// fleet is a cluster of hosts with sshd. Only the first has the projects.
+// fleet is a cluster of hosts that run sshd. Only the first host has the projects' files.
 type fleet []*host
 
-// imageScript defines "image TAG TEXT", which creates an image with a text in /version. It serves $VERSION and its host name at
-// port 80, and exits at once at its stop signal.
+// imageScript defines the shell function "image TAG TEXT", which creates an image with TEXT in /version. Its containers
+// serve $VERSION and their host name at port 80, and exit immediately on the stop signal.
 const imageScript = `image() {
 	test -d /run/box || {
 		mkdir -p /run/box/bin /run/box/tmp; cp "$(command -v busybox)" /run/box/bin; chroot /run/box /bin/busybox --install -s /bin
@@ -79,7 +79,7 @@ func image(t testing.TB, h *host, tag, text string) {
 	h.Run(t, imageScript+"image "+tag+" "+text)
 }
 
-// project is a shell in a project's directory on the first host.
+// project runs shell scripts in a project's directory on the first host.
 type project struct {
 	fleet
 	t    testing.TB
@@ -97,7 +97,8 @@ func (p project) logins(h *host) int {
 	return strings.Count(string(log), "Accepted publickey")
 }
 
-// underLoad runs a script while clients keep opening connections to a port of some hosts. None may fail.
+// underLoad runs a script while clients keep opening connections to a port of the given hosts. It fails the test if any
+// connection fails.
 func (p project) underLoad(port int, entries []*host, script string, texts ...string) {
 	p.t.Helper()
 	ended := make(chan struct{})
@@ -137,7 +138,7 @@ func (p project) wants(script, out string, texts []string) string {
 	return out
 }
 
-// run runs a script that must succeed, and print these texts.
+// run runs a script, and fails the test unless the script succeeds and prints all the given texts.
 func (p project) run(script string, texts ...string) string {
 	p.t.Helper()
 	out, err := p.try(script)
@@ -145,7 +146,7 @@ func (p project) run(script string, texts ...string) string {
 	return p.wants(script, out, texts)
 }
 
-// fails is run for a script that must fail.
+// fails is like run, but the script must fail.
 func (p project) fails(script string, texts ...string) string {
 	p.t.Helper()
 	out, err := p.try(script)
@@ -159,7 +160,8 @@ func (p project) place(lines ...string) {
 	check(p.t, p.fleet[0].Write("my projects/"+p.name+"/compose.hosts", strings.Join(lines, "\n")))
 }
 
-// each compares the sorted words that a script prints on each host. "|" separates the hosts.
+// each runs a script on every host, and compares the sorted words that it prints with want, in which "|" separates the
+// hosts.
 func (p project) each(script, want string) {
 	p.t.Helper()
 	var got []string
@@ -171,13 +173,13 @@ func (p project) each(script, want string) {
 	}
 }
 
-// runs compares the services of the running containers.
+// runs checks which services have running containers on each host. want has the same format as for each.
 func (p project) runs(want string) {
 	p.t.Helper()
 	p.each(`docker ps --filter label=com.docker.compose.project=`+p.name+` --format '{{.Label "com.docker.compose.service"}}'`, want)
 }
 
-// serves compares the versions of the containers that answer at a port. No request may fail.
+// serves checks the versions of the containers that answer at a port. It fails the test if any request fails.
 func (p project) serves(address string, port int, want string) {
 	p.t.Helper()
 	var pages []string
@@ -195,7 +197,7 @@ func (p project) serves(address string, port int, want string) {
 	}
 }
 
-// down must leave nothing but the user's files, as they were.
+// down runs dnet compose down, and checks that nothing is left except the user's files, unchanged.
 func (p project) down() {
 	p.t.Helper()
 	p.run("dnet compose --profile '*' down; test ! -e compose.dnet.yaml; ! grep -s Generated compose.override.yaml")

@@ -48,7 +48,7 @@ func (s *site) Power(host string, on bool) {
 	h.Await(s.t, `dnet cluster wait && test -z "$(docker ps --quiet --filter health=starting --filter status=running)"`)
 }
 
-// Up makes a request fail by ending the SSH connections.
+// Up implements story.Site. To simulate a failed request, it cuts the SSH connections.
 func (s *site) Up(fault story.Fault, flags ...string) (string, bool) {
 	const usualSeconds = 8
 	up := "dnet compose up " + strings.Join(flags, " ")
@@ -70,7 +70,8 @@ func (s *site) Up(fault story.Fault, flags ...string) (string, bool) {
 	return out, err == nil
 }
 
-// observeScript prints a line for each container and event. Files are read through /proc, which needs no further process.
+// observeScript prints a line for each container and event. It reads containers' files through /proc, which is cheaper than
+// docker exec.
 const observeScript = `
 for id in $(docker ps --all --quiet --no-trunc | sort); do
 	docker inspect --format '{{.State.Pid}} {{index .Config.Labels "com.docker.compose.service"}} {{.State.StartedAt}}' $id | {
@@ -109,7 +110,7 @@ func (s *site) Observe(name string) story.Host {
 	return out
 }
 
-// TestGeneratedDeployments runs stories on real hosts. To repeat one, name its subtest.
+// TestGeneratedDeployments runs generated stories on real hosts. To repeat one story, pass its subtest's name to -run.
 func TestGeneratedDeployments(t *testing.T) {
 	kerneltest.NeedLong(t)
 	const seeds, edits = 10, 6

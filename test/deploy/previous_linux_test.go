@@ -34,7 +34,8 @@ func upgrade(t testing.TB, hosts ...*host) {
 	}
 }
 
-// deployedByPrevious returns the project "store" on three hosts of the previous release, which copies neither images nor files.
+// deployedByPrevious returns the project "store", deployed on three hosts by the previous release, which copies neither
+// images nor files.
 func deployedByPrevious(t testing.TB) project {
 	previous := binaries.Previous(t)
 	p := project{newFleet(t, 3, func(h *host) { install(t, h, previous) }), t, "store"}
@@ -45,7 +46,8 @@ func deployedByPrevious(t testing.TB) project {
 	return p
 }
 
-// TestTakeOverFromPrevious deploys during an upgrade, and after it. That release has changed the bind mounts of all hosts but the first.
+// TestTakeOverFromPrevious deploys a project during an upgrade from the previous release, and again after it. That release
+// dropped the options of bind mounts on all hosts but the first.
 func TestTakeOverFromPrevious(t *testing.T) {
 	p := deployedByPrevious(t)
 	const containers = "docker inspect --format '{{.Id}} {{.State.StartedAt}}' $(docker ps --quiet --filter name=%s)"

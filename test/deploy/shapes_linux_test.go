@@ -129,7 +129,8 @@ func (p project) jobs() {
 	p.down()
 }
 
-// guest has no line for the host of the command, and ends with the loss of a host.
+// guest tests a project whose compose.hosts does not list the host on which the command runs. The test ends with the loss of
+// a host.
 func (p project) guest() {
 	p.place("host2 web", "host3 web")
 	_, create, _ := strings.Cut(p.fails("dnet compose up", "host2 lacks the external network proxy"), "run there: ")

@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// The firewall advice of doctor and the guide keeps the default network, overlays and the mesh working.
+// The firewall rules that doctor and the guide recommend must keep the default network, overlays and published services
+// working.
 func TestFirewallAdvice(t *testing.T) {
 	beside(t, 2)
 	hosts := newHosts(t, 2)

@@ -17,7 +17,8 @@ const dockerAPISetting = "[dnet]\ndockerapi = true\n"
 
 func (m *machine) dockerAPI() string { return filepath.Join(m.folder, "run", cnm.DockerAPISocket) }
 
-// onDockerAPI returns a request to the read-only Docker API. No credential counts there but a user's own: only the operator is root.
+// onDockerAPI returns a request to the read-only Docker API. That socket ignores cluster credentials, and is protected only
+// by file permissions, so only the operator, who is root, can use it.
 func onDockerAPI(method, path string) func(*caller) error {
 	return func(c *caller) error {
 		curl := exec.CommandContext(c.ctx, "curl", "-fs", "-X", method, "--unix-socket", c.address, "http://docker"+path)

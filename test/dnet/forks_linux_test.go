@@ -22,7 +22,8 @@ import (
 
 func (m *machine) membership() membership.Directory { return membership.In(m.folder + "/data") }
 
-// snapshot copies a host's data while its daemon is stopped. The returned function puts it back, on a host that is off.
+// snapshot copies a host's data while its daemon is stopped. The returned function restores that copy; the host must be off
+// then.
 func (m *machine) snapshot() (revert func()) {
 	m.t.Helper()
 	m.stop(syscall.SIGTERM)
@@ -58,7 +59,7 @@ func (m *machine) hasPolicies(want ...string) {
 	}, m.daemon.log)
 }
 
-// awaitMembers waits until each host finds three members that work.
+// awaitMembers waits until each host sees three working etcd members.
 func awaitMembers(hosts ...*machine) {
 	for _, m := range hosts {
 		m.t.Helper()
@@ -86,7 +87,7 @@ func threeMembers(t *testing.T, setUp ...func(*machine)) (hosts []*machine, one,
 	return hosts, hosts[0], hosts[1], hosts[2]
 }
 
-// goingBack returns the manual's command that puts a copy back in force.
+// goingBack returns the command from the manual that restores a copy of etcd data.
 func goingBack(t *testing.T, kept membership.Data) []string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/operations/backup.md")
@@ -97,7 +98,8 @@ func goingBack(t *testing.T, kept membership.Data) []string {
 	return append(strings.Fields(string(line[1])), string(kept))
 }
 
-// A recovery on a member that had been off displaces newer data. The others keep it, and it is put back in force.
+// Recovering on a member that had been off replaces newer data. The other members must keep that data as a copy, from which
+// it can be restored.
 func TestDisplacedDataIsPutBack(t *testing.T) {
 	kerneltest.NeedLong(t)
 	hosts, one, two, three := threeMembers(t)
@@ -134,7 +136,7 @@ func TestDisplacedDataIsPutBack(t *testing.T) {
 	}
 }
 
-// A survivor has an acknowledged change in its log before it learns of the commit.
+// A recovery must keep an acknowledged change that the surviving member has in its log, but does not know to be committed.
 func TestRecoveryKeepsTheLastChange(t *testing.T) {
 	kerneltest.NeedLong(t)
 	_, one, two, three := threeMembers(t)
@@ -149,7 +151,8 @@ func TestRecoveryKeepsTheLastChange(t *testing.T) {
 	three.hasPolicies("later", "lockdown")
 }
 
-// The first host returns to a snapshot in which it is the only host, and so has a quorum of its own.
+// The first host is reverted to a snapshot in which it was the only host, so it has quorum by itself. The other hosts must
+// ignore it.
 func TestRevertedHostIsNotObeyed(t *testing.T) {
 	beside(t, 3)
 	hosts := newHosts(t, 3)
@@ -190,7 +193,8 @@ func TestRevertedHostIsNotObeyed(t *testing.T) {
 	awaitMembers(hosts...)
 }
 
-// revertTwo returns three members that have had the policy lockdown. Two are off, and reverted to before it.
+// revertTwo returns three members on which the policy "lockdown" was created. Two of them are off, and have been reverted to
+// a snapshot from before that policy.
 func revertTwo(t *testing.T) (hosts []*machine) {
 	t.Helper()
 	kerneltest.NeedLong(t)
@@ -230,7 +234,7 @@ func TestLoneMemberYieldsToARevertedQuorum(t *testing.T) {
 	wantNoExit(one, two)
 }
 
-// While the third runs, the reverted two do not elect each other, so nothing is displaced.
+// While the third member runs, the two reverted members must not elect a leader between them, so no data is rolled back.
 func TestRevertedMembersFollowTheThird(t *testing.T) {
 	hosts := revertTwo(t)
 	for _, m := range hosts[:2] {
@@ -247,7 +251,8 @@ func TestRevertedMembersFollowTheThird(t *testing.T) {
 	wantNoExit(hosts[2])
 }
 
-// Members of release 0.5.0 cannot say whether they are successors. They are believed, and the data is kept.
+// Members of release 0.5.0 cannot say whether their data is newer. Other hosts must assume that it is, but keep a copy of
+// their own data.
 func TestRecoveryByAnOlderRelease(t *testing.T) {
 	kerneltest.NeedLong(t)
 	older, count := filepath.Join(binaries.Older(t), "dnet"), 0
@@ -274,7 +279,7 @@ func TestRecoveryByAnOlderRelease(t *testing.T) {
 	one.says("has changes that the cluster lacks: policy lockdown.app", "doctor")
 }
 
-// tearLog ends a member's log with a part of a record, as a write to a full disk does.
+// tearLog appends a partial record to a member's write-ahead log, as a write to a full disk would.
 func tearLog(t *testing.T, data membership.Data) {
 	t.Helper()
 	files, _ := filepath.Glob(data.Log() + "/*.wal") // the pattern is valid
@@ -319,7 +324,8 @@ func TestFullDiskIsNoBadData(t *testing.T) {
 	}
 }
 
-// The third host knows only the first as a member. That has become a learner, and waits for a third member.
+// The third host knows only the first host as a member. That member has since become a learner, which is waiting for a third
+// member. The third host must still find the voting member through it.
 func TestHostFindsVotersThroughALearner(t *testing.T) {
 	kerneltest.NeedLong(t)
 	beside(t, 3)

@@ -31,8 +31,9 @@ func (m *machine) awaitGenerationAbove(earlier uint64) (number uint64) {
 	return number
 }
 
-// The restoring host has missed a recovery that another host knows. The restored cluster must succeed that one too, or the
-// other host would not obey it. Since the recovery, the other host knows the restoring one only as a learner.
+// The host that restores a backup has missed a recovery that another host has seen. The restored cluster must get a higher
+// generation than that recovery too, or the other host would ignore it. Since the recovery, the other host knows the
+// restoring host only as a learner.
 func TestRestoreBesideHostsOfDifferentGenerations(t *testing.T) {
 	kerneltest.NeedLong(t)
 	hosts, one, two, three := threeMembers(t)

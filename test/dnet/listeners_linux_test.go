@@ -25,7 +25,7 @@ import (
 // The ports that the test chooses for the optional listeners.
 const apiPort, tokenPort, webPort = 2385, 2384, 2390
 
-// noPort stands for the socket of the read-only Docker API.
+// noPort is the port number that this test uses for the Unix socket of the read-only Docker API.
 const noPort = 0
 
 // request is a row of the table: something to ask of a listener, and who gets it. All other credentials are refused.
@@ -41,7 +41,8 @@ func requests() []request {
 	hosts := []role{ofWorker, ofAdministrator, ofMember}
 	// Certificates are not revoked. What a removed host reaches with its own then asks whether the host is still in the cluster.
 	certified := []role{ofRemoved, ofWorker, ofAdministrator, ofMember}
-	// A reverted member has no admission for the hosts that have joined since, so these answers cannot depend on one.
+	// A reverted member does not know the hosts that have joined since its snapshot. So these requests must be answered for
+	// any host that has ever been an administrator.
 	everAdministrators := []role{ofRemoved, ofAdministrator, ofMember}
 	return []request{
 		{"API with TLS", "tcp", apiPort, (*caller).askAPI, []role{ofOperator}},

@@ -75,7 +75,8 @@ func TestReadme(t *testing.T) {
 	onBothSides(t, "README.md", "shop", 3)
 }
 
-// TestReadmeExposesNothing pastes the first example up to its clean-up, in a directory that holds a secret.
+// TestReadmeExposesNothing runs the README's first example, without its clean-up, in a directory that holds a secret file.
+// That file must not be served.
 func TestReadmeExposesNothing(t *testing.T) {
 	beside(t, 2)
 	example, _, found := strings.Cut(pages.Read(t, "../../README.md")[0].Text, "dnet rm ")

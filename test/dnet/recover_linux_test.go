@@ -119,7 +119,8 @@ func TestSurvivorRestores(t *testing.T) {
 	two.await("the container from before", func() error { return two.fetch("late", "web") }, two.daemon.log)
 }
 
-// Of two hosts, the only etcd member is lost without a backup. When it returns, it follows the host that has recovered.
+// In a cluster of two hosts, the only etcd member is lost, and there is no manual backup. The other host must be able to
+// recover, and the lost host must rejoin it when it returns.
 func TestSecondHostRecovers(t *testing.T) {
 	kerneltest.NeedLong(t)
 	beside(t, 2)

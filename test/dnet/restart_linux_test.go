@@ -51,7 +51,7 @@ func TestTrafficGoesOn(t *testing.T) {
 	}
 	kerneltest.Serve(t, keys[0], "c1", 80)
 
-	// The kernel's counters show a lost packet. A short timeout would also take a starved test for one.
+	// Detect lost packets by the kernel's counters. A short timeout would also fire when the test is merely starved of CPU.
 	lostPackets := func() int {
 		return netCounter(t, keys[1], "OutEchos") - netCounter(t, keys[1], "InEchoReps") + netCounter(t, lan.Neighbor, "TCPSynRetrans")
 	}
@@ -113,7 +113,8 @@ func TestTrafficGoesOn(t *testing.T) {
 	}
 }
 
-// netCounter returns one of a namespace's counters for IPv4. The files have pairs of lines, with names and values.
+// netCounter returns one of a namespace's IPv4 counters. In the files that it reads, a line of names is followed by a line
+// of values.
 func netCounter(t *testing.T, namespace, name string) int {
 	t.Helper()
 	var text []byte

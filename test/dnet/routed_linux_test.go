@@ -133,8 +133,8 @@ func (s *routedSite) wantServed(without int) {
 	}
 }
 
-// A routed address follows its holder. A command that fails or hangs is retried and reported, a host that is cut off starts none,
-// and a holder without a default route is relieved.
+// A routed address must follow its holder. A command that fails or hangs is retried and reported, a host that is cut off
+// does not start its command, and a holder without a default route is replaced.
 func TestRoutedAddress(t *testing.T) {
 	kerneltest.NeedLong(t)
 	beside(t, 3)
@@ -194,7 +194,7 @@ func TestRoutedAddress(t *testing.T) {
 		t.Errorf("%s was cut off, and the attempts since are by %v", name, later)
 	}
 
-	// The holder loses its default route. It stays while no other host has one, and says so.
+	// The holder loses its default route. While no other host has one, it must stay the holder, and report the problem.
 	s.behave(name, "")
 	s.defaultRoutes("delete", append(s.except(second), s.hosts[second])...)
 	s.hosts[second].says("cannot answer outside clients: it has no default route", "why", "outside", routed4+":443")

@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// leavingLab has a backend on each of two hosts. It returns the ways to their service that need only the first host.
+// leavingLab sets up a service with a backend on each of two hosts. It also returns the ways to connect to the service that
+// work with only the first host.
 func leavingLab(t *testing.T) (front, back *machine, ways map[string]string) {
 	beside(t, 2)
 	hosts := newCluster(t, 2)
@@ -30,7 +31,8 @@ func leavingLab(t *testing.T) (front, back *machine, ways map[string]string) {
 	return front, back, ways
 }
 
-// wantAllFrom opens connections at the same time by each way, and wants one backend to answer them all.
+// wantAllFrom opens concurrent connections through each of the given ways, and checks that the same backend answers all of
+// them.
 func wantAllFrom(t *testing.T, ways map[string]string, want string) {
 	t.Helper()
 	const each = 16
@@ -56,7 +58,8 @@ func wantAllFrom(t *testing.T, ways map[string]string, want string) {
 	}
 }
 
-// The connections are opened before the host is taken for down, and must not wait until it is given up as lost.
+// Connections that are opened after a backend's host has failed, but before that is detected, must move to another backend.
+// They must not hang until the host counts as lost.
 func TestUnansweredConnectionsGetAnotherBackend(t *testing.T) {
 	front, back, ways := leavingLab(t)
 	run(t, back.segment, "ip", "link", "set", "port2", "nomaster")

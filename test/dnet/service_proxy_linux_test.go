@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// wantServed fails unless both a packet and why say that a client is served, or that it is not.
+// wantServed checks with both a real connection and dnet why that a client is served, or, if want is false, that it is not.
 func (m *machine) wantServed(want bool, namespace, client, protocol, address string) {
 	m.t.Helper()
 	limit := 300 * time.Millisecond
@@ -58,7 +58,8 @@ func TestServiceProxyServesIPv6Clients(t *testing.T) {
 	entry.wantServed(false, client, client4, "tcp", "192.0.2.1:8180")
 	entry.wantServed(false, client, client6, "tcp", "[2001:db8::1]:8082")
 
-	// The proxy's own address opens nothing. On another host, it must be allowed too.
+	// Allowing the proxy's own address must not admit its clients. If the backend is on another host, that address must be
+	// allowed in addition to the client.
 	entry.dnet("policy", "create", "four.app", "--to", "name=one", "--from", "0.0.0.0/0")
 	served(false, false)
 	entry.dnet("policy", "create", "six.app", "--to", "name=one", "--from", client6)
@@ -68,7 +69,8 @@ func TestServiceProxyServesIPv6Clients(t *testing.T) {
 	back.wantServed(false, back.host, "host", "tcp", "[::1]:8080")
 	entry.dnet("policy", "rm", "six.app")
 
-	// At the gateway, a second overlay network's policies apply too, and add to the first one's.
+	// On the gateway network, a second overlay network's policies apply too, and allow clients in addition to the first
+	// one's.
 	back.dnet("network", "create", "--driver", "overlay", "data")
 	back.dnet("network", "connect", "data", "one")
 	back.dnet("policy", "create", "four.data", "--to", "name=one", "--from", "0.0.0.0/0")

@@ -7,7 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// A backend that serves on after the signal of dnet stop gets connections exactly while no other one is ready.
+// A backend that keeps serving after the signal from dnet stop must get connections if, and only if, no other backend is
+// ready.
 func TestStoppingBackendIsTheLastChoice(t *testing.T) {
 	beside(t, 2)
 	hosts := newCluster(t, 2)
@@ -55,7 +56,8 @@ func TestStoppingBackendIsTheLastChoice(t *testing.T) {
 	}
 }
 
-// A UDP flow has no end that a drain could wait for, so it moves when the drain is over, by whichever host it enters.
+// A UDP flow never closes, so a drain cannot wait for it. It must move to another backend when the drain ends, whichever
+// host it enters through.
 func TestUDPFlowsFollowADrain(t *testing.T) {
 	beside(t, 2)
 	hosts := newCluster(t, 2)

@@ -34,8 +34,9 @@ func (s *site) connectFrom(port int, client, server string, to netip.Addr) strea
 	return one
 }
 
-// TestVIPConnectionWithThePortsOfADirectOne shows a limit that docs/reference/services.md states, and how far it goes. A client's first VIP starts
-// conntrack in it. NAT avoids the ports of a direct connection only if conntrack has seen a segment of it since.
+// TestVIPConnectionWithThePortsOfADirectOne tests the extent of a limit that docs/reference/services.md describes. A
+// client's namespace has no conntrack until its network gets a first VIP. So NAT can give a VIP connection the same ports as
+// an older direct connection, unless conntrack has seen a segment of that connection since.
 func TestVIPConnectionWithThePortsOfADirectOne(t *testing.T) {
 	t.Parallel()
 	const idlePort, usedPort, laterPort = 20001, 20002, 20003

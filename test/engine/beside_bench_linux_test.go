@@ -31,8 +31,8 @@ func (s *site) cpuOf(fn func(), programs ...string) time.Duration {
 	return used() - before
 }
 
-// BenchmarkGoalOutsideName compares the CPU time that both daemons spend on a repeated query of a Docker container, on an
-// overlay network and on Docker's bridge.
+// BenchmarkGoalOutsideName measures the CPU time that dnetd and dockerd together spend on a Docker container's repeated
+// query for an outside name. It compares an overlay network with Docker's bridge.
 func BenchmarkGoalOutsideName(b *testing.B) {
 	const turns, queries = 10, 200
 	s := newDNSSite(b)
@@ -65,8 +65,8 @@ func BenchmarkGoalOutsideName(b *testing.B) {
 	}
 }
 
-// BenchmarkGoalForeignContainer measures the CPU time that the daemon spends while a container of Docker's own bridge is
-// started and removed. What it uses at rest in the same time, as a member of a cluster, is reported apart.
+// BenchmarkGoalForeignContainer measures the CPU time that the daemon spends while a container on Docker's own bridge is
+// started and removed. It separately reports the CPU time that an idle cluster member uses in the same period.
 func BenchmarkGoalForeignContainer(b *testing.B) {
 	const containers, goal = 20, 15 * time.Millisecond
 	for _, firewall := range []string{"nftables", "iptables"} {

@@ -75,7 +75,8 @@ func TestDNSAddressOnTheHost(t *testing.T) {
 	s.sh(s.Host, "ip address flush dev docker0; ip address add 10.201.0.1/24 dev docker0")
 	ok(t, s.says("the host does not have the daemon's DNS address "+address, "doctor"))
 
-	// With "bridge": "none", Docker deletes docker0. That differs from a boot only by Docker's other bridges and its chains.
+	// With "bridge": "none", Docker deletes docker0. doctor can tell that from a boot only because Docker's other bridges
+	// and its chains exist.
 	const noBridge = "Docker has no docker0"
 	for script, reported := range map[string]bool{
 		"true": false,

@@ -17,7 +17,7 @@ import (
 
 const unsettledNote = `": when it starts or its networks change`
 
-// stallStart makes the next dockerd stall when it has started its containers, and before it serves its API.
+// stallStart makes the next dockerd hang after it has started its containers, but before it serves its API.
 func (s *site) stallStart() (resume func()) {
 	file, err := os.Open(s.folder + "/data/buildkit/containerdmeta.db")
 	ok(s.t, err)
@@ -47,7 +47,8 @@ func (s *site) knock(ctx context.Context, address string) {
 	}
 }
 
-// IPv4 clients come through DNAT, and IPv6 clients through docker-proxy, whose address is allowed.
+// Policies must filter both ways to a port during a boot: DNAT, for IPv4 clients, and docker-proxy, for IPv6 clients. The
+// policy allows the proxy's own address.
 func TestPoliciesCoverPortsDuringBoot(t *testing.T) {
 	kerneltest.NeedLong(t)
 	s := newFirewallSite(t)
@@ -98,7 +99,8 @@ func TestPoliciesCoverPortsDuringBoot(t *testing.T) {
 	}
 }
 
-// Docker moves a container's ports to the network that has its default route, and tells no plugin before.
+// Docker moves a container's ports to the network that has its default route, without telling any plugin first. Policies
+// must still apply during the move.
 func TestPoliciesCoverPortsThatMove(t *testing.T) {
 	kerneltest.NeedLong(t)
 	s := newFirewallSite(t)

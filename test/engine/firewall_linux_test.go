@@ -82,7 +82,8 @@ func (s *firewallSite) wantPrivate(container, network string) {
 	s.sh(s.Host, "nft delete table ip other")
 }
 
-// checkWhy compares why with connections through Docker's rules, also at a port that Docker publishes.
+// checkWhy checks that dnet why agrees with real connections that pass Docker's rules, including one to a port that Docker
+// publishes.
 func (s *firewallSite) checkWhy() {
 	s.t.Helper()
 	ok(s.t, s.says("arrives", "why", "--format", "{{.Outcome}}", "outside", "host:8080"))
@@ -124,7 +125,7 @@ func (s *firewallSite) checkHairpin(clients ...string) {
 	}
 }
 
-// checkSilentReplica starts a second backend that does not listen, and wants it to get no connections.
+// checkSilentReplica starts a second backend that does not listen, and checks that it gets no connections.
 func (s *firewallSite) checkSilentReplica() {
 	s.t.Helper()
 	s.dockerDo("run", "--detach", "--name", "slow", "--network", "shop", "--label", "dnet.service=web", image, "sleep", "1000")

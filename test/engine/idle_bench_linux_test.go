@@ -66,7 +66,7 @@ func idleCosts(b *testing.B, groups ...[]*testhost.Host) (costs []idleCost) {
 	return costs
 }
 
-// reportFootprint prints the memory and the files of a mean host.
+// reportFootprint prints the memory and disk usage of the hosts, averaged over them.
 func reportFootprint(b *testing.B, hosts ...*testhost.Host) {
 	var resident, anonymous, files int
 	for _, h := range hosts {

@@ -20,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// httpRoutes matches what wrk measures.
+// httpRoutes matches the names of the paths that we also measure with wrk.
 const httpRoutes = `^((hand|dnet|dnet-cached|docker|netavark)/(port|overlay)/.*|(hand|dnet|dnet-cached|docker|netavark)/bridge/http|` +
 	`(hand|busy|busy-cached)/mesh/http)$`
 
@@ -75,8 +75,9 @@ func (r *rack) startNginx(namespace string) *testhost.Process {
 	return h.Start(r.b, "nginx", exec.Command("taskset", "--cpu-list", "0", "nginx", "-e", "stderr", "-c", h.Dir+"/conf"))
 }
 
-// wrk is a client with 32 connections, which is stopped between its turns. Turns of a second would follow the machine's
-// changing speed more than the path. It shares one CPU with its server, so that no time goes into waking another.
+// wrk is an HTTP client with 32 connections. It runs in short turns, and is suspended between them, because turns as long as
+// a second would mostly measure changes in the machine's speed. It shares one CPU with its server, so that no time is spent
+// waking another CPU.
 type wrk struct {
 	b              *testing.B
 	client, server *testhost.Process
@@ -94,7 +95,8 @@ func (r *rack) startWrk(way route, load string, server *testhost.Process) wrk {
 	return w
 }
 
-// progress returns the CPU nanoseconds of both programs, and the number of requests, each of which is one write.
+// progress returns the CPU nanoseconds that wrk and its server have used, and the number of requests, counted as wrk's
+// writes.
 func (w wrk) progress() (cpu, requests int64) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", w.client.Process.Pid))
 	ok(w.b, err)
@@ -124,7 +126,7 @@ func (w wrk) turn() float64 {
 	return float64(cpu-firstCPU) / float64(requests-firstRequests)
 }
 
-// finish ends the client, and fails if a request did.
+// finish stops the client, and fails the benchmark if any request has failed.
 func (w wrk) finish(name string) {
 	pid := w.client.Process.Pid
 	ok(w.b, unix.Tgkill(pid, pid, unix.SIGINT)) // the main thread must wake up

@@ -44,7 +44,7 @@ type probe struct {
 	client, server int
 	// peer is where the server's datagrams go; nil for TCP.
 	peer unix.Sockaddr
-	// Further connections go from the namespace to the target, and arrive at the listener.
+	// New connections are made from namespace to target, and are accepted by the listener.
 	namespace string
 	target    unix.Sockaddr
 	listener  int
@@ -84,7 +84,8 @@ func patientSocket(b *testing.B, family, kind int) int {
 	return fd
 }
 
-// tune sets the options of all measured sockets. A UDP socket refuses those of TCP.
+// tune sets the socket options that all measured sockets use. It ignores errors, because a UDP socket refuses the TCP
+// options.
 func tune(fd int) {
 	limit := unix.NsecToTimeval(int64(2 * time.Second))
 	_ = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &limit)
@@ -182,7 +183,7 @@ func (p *probe) trips(count int) error {
 	return nil
 }
 
-// connections notes the median time to open an IPv4 connection, send a byte there and back, and close it.
+// connections records the median time to open an IPv4 connection, make a one-byte round trip, and close it.
 func (p *probe) connections(count int) error {
 	took := make([]float64, count)
 	err := kerneltest.Do(p.namespace, func() error {
@@ -274,10 +275,10 @@ func machineTime(b *testing.B) (sum int64) {
 	return sum
 }
 
-// processClock is clock_getcpuclockid(3).
+// processClock returns the ID of a process's CPU-time clock, like clock_getcpuclockid(3).
 func processClock(pid int) int32 { return int32(^pid<<3 | 2) }
 
-// cpuClocks returns the clock of this process, and those of all dnet-wireguard processes.
+// cpuClocks returns the CPU-time clocks of this process and of all dnet-wireguard processes.
 func cpuClocks() []int32 {
 	clocks := []int32{unix.CLOCK_PROCESS_CPUTIME_ID}
 	names, _ := filepath.Glob("/proc/[0-9]*/comm")

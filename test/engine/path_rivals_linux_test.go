@@ -48,9 +48,11 @@ func (r *rack) docker() string {
 	return alone.dockerDo("version", "--format", "{{.Server.Version}}")
 }
 
-// besideDocker has Docker and dnet on one host, with an overlay network and a published service. The cluster has that many
-// other hosts. dnet starts first, as at a boot. It rebuilds its iptables rules when DOCKER-USER appears, and so puts them first.
-// If the chain is already there, as when Docker is restarted, Docker's rules stay first.
+// besideDocker sets up a host with both Docker and dnet, an overlay network and a published service, in a cluster with the
+// given number of other hosts.
+//
+// dnet starts first, as at a boot. When Docker creates DOCKER-USER, dnet rebuilds its iptables rules, which puts them before
+// Docker's. If that chain already exists, as when Docker is restarted, Docker's rules stay first.
 func (r *rack) besideDocker(scene string, others int, restarted bool) {
 	s := r.newSite()
 	if restarted {

@@ -256,7 +256,8 @@ func (r *rack) overlay(hosts []racked, scene, network string) string {
 	return client
 }
 
-// plain has a single host, as Docker's and netavark's scenes do, and a cluster for the overlay networks.
+// plain sets up dnet's basic paths: a single host, as in Docker's and netavark's scenes, and a separate cluster for the
+// overlay networks.
 func (r *rack) plain(scene, settings string) {
 	r.daemons(1, settings)[0].single(scene)
 	hosts := r.daemons(2, settings)

@@ -32,7 +32,7 @@ func tableHead(cells ...string) string {
 	return tableRow(cells...) + strings.Repeat("|---", len(cells)) + "|\n"
 }
 
-// compared returns a path's figures: dnet's without and with the setting flowcache, Docker's and netavark's.
+// compared returns four figures for a path: dnet, dnet with the setting flowcache, Docker, and netavark.
 func (m measured) compared(row pathRow, load string) (cells []string) {
 	for _, name := range []string{row.name, row.cached(), row.rival("docker"), row.rival("netavark")} {
 		cells = append(cells, figure(m.cost(row, name, load)))
@@ -40,7 +40,7 @@ func (m measured) compared(row pathRow, load string) (cells []string) {
 	return cells
 }
 
-// overDocker returns a path's CPU time for a TCP round trip, against a path of Docker alone.
+// overDocker returns a path's CPU time for a TCP round trip, divided by that of the baseline path with Docker alone.
 func (m measured) overDocker(name, baseline string) float64 {
 	return m[name+"/"+loadTCP].against(m["docker/"+baseline+"/"+loadTCP])
 }
@@ -72,7 +72,7 @@ func summaryTables(m measured, versions map[string]string) string {
 	return out
 }
 
-// detailTables returns dnet's figures for all paths and loads, and those of new connections.
+// detailTables returns the tables with dnet's figures for all paths and loads, and for new connections.
 func detailTables(m measured) string {
 	trips := tableHead("Path", "By hand, µs", "TCP; with `flowcache`", "IPv6; with it", "UDP; with it", "Stream; with it")
 	connections := tableHead("A connection with one round trip", "dnet", "Docker", "netavark")

@@ -100,7 +100,8 @@ func TestContainersKeepOverlayAddresses(t *testing.T) {
 	})
 }
 
-// With an endpoint option, containers also keep their addresses where the daemon could not tell them apart.
+// With the endpoint options holder and ip, containers must keep their addresses even when the daemon cannot tell which one
+// is starting.
 func TestHoldersAndFixedAddresses(t *testing.T) {
 	kerneltest.NeedLong(t)
 	s := newDNSSite(t)

@@ -90,13 +90,13 @@ func (s *firewallSite) options() {
 	}
 }
 
-// differences checks that doctor names what Docker was told, and a container does not have.
+// differences checks that doctor reports settings that were given to Docker, but did not take effect in the container.
 func (s *firewallSite) differences() {
 	s.dnetDo("network", "create", "--driver", "overlay", "--internal", "back")
 	s.dockerDo("network", "create", "-d", "cluster", "--ipam-driver", "null", "-o", "network=back", "-o", "driver=overlay", "back")
 	s.run("left", "--network", "back")
 	s.awaitSays(`"back": in Docker, omitting --internal has no effect`, "doctor")
-	// A Docker that applies the name refuses, because it is taken.
+	// Docker versions that apply the interface name refuse this command, because the name is taken.
 	if _, err := s.tryDocker("network", "connect", "--driver-opt", "com.docker.network.endpoint.ifname=eth0", "shop", "left"); err == nil {
 		s.awaitSays(`has no interface "eth0" on the network that asks for it, but "eth1"`, "doctor")
 	}

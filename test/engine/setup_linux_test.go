@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// TestSetupLeavesDockerStopped counts the requests at a socket that plays docker.socket. Scripts play the programs.
+// TestSetupLeavesDockerStopped checks that setup does not connect to a stopped Docker. It counts the requests at a fake
+// docker.socket, and replaces the programs with scripts.
 func TestSetupLeavesDockerStopped(t *testing.T) {
 	s := newFirewallSite(t)
 	socket, programs := "/run/docker.sock", t.TempDir() // the test binary has a /run of its own

@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// The test holds Docker's socket, as docker.socket does. A connection that waits there would start Docker.
+// The daemon must not connect to a stopped Docker, because that would start it again. The test keeps Docker's socket open,
+// as docker.socket does, and watches for waiting connections.
 func TestDockerStaysStopped(t *testing.T) {
 	kerneltest.NeedLong(t)
 	const path = "/run/docker.sock" // in the private /run of kerneltest.Main

@@ -27,13 +27,14 @@ type fault struct {
 	do, undo    action
 	// first has doctor's first finding on each host that is asked. The page and the advice go by the first of these.
 	first []finding
-	// alone is true if doctor must report no other problem on those hosts.
+	// alone is true if doctor must report no other problem on the hosts that have the expected findings.
 	alone bool
-	// notes are findings of the level info, for what may be intended. A fault without any finding is one that only why names.
+	// notes are the expected findings of level info, for states that may be intended. If a fault has no findings at all,
+	// only why detects it.
 	notes []finding
 	// lost has the routes that the fault breaks.
 	lost []route
-	// told has routes that a download does not show to be broken. Their words must be in the answer of why.
+	// told lists broken routes whose fault a download does not reveal. The output of why must contain each route's words.
 	told []route
 	// command, if set, matches the command in doctor's advice, which must cure the fault.
 	command string

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// setUp is unusual, but no fault.
+// setUp is a configuration that is unusual, but not faulty.
 type setUp struct {
 	name     string
 	do, undo action
@@ -59,7 +59,7 @@ func healthySetUps() []setUp {
 	}
 }
 
-// TestHealthySetUps wants no warning from the first doctor that runs on each.
+// TestHealthySetUps checks that doctor reports no warning for any of these configurations, even on its first run.
 func TestHealthySetUps(t *testing.T) {
 	kerneltest.NeedLong(t)
 	testhost.UseDocker(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// whySays wants words in the answer of dnet why on a host.
+// whySays checks that the output of dnet why on a host contains the given words.
 func whySays(number int, question string, words ...string) action {
 	return func(t *testing.T, s *site) {
 		for _, want := range words {
@@ -37,7 +37,7 @@ func useNameServer(address string) action {
 	return on(1, "echo nameserver "+address+" >/etc/resolv.conf")
 }
 
-// wayOutFaults keep the containers of host 1 from the outside.
+// wayOutFaults returns faults that keep the containers of host 1 from reaching the outside.
 func wayOutFaults() []fault {
 	const defaultRoute = "ip route replace default via " + testhost.Router
 	return []fault{{
@@ -94,7 +94,8 @@ func nameAndPortFaults() []fault {
 	}}
 }
 
-// underlayFaults look like a closed port or a narrow path between the hosts, and are neither.
+// underlayFaults returns faults whose symptoms resemble a closed port or a small MTU between the hosts, but have another
+// cause.
 func underlayFaults() []fault {
 	const stranger = `ip link add stranger up master lan type veth peer name other0 address 02:00:00:00:00:99
 		unshare --net sh -ec 'touch $0; until ip link set other0 up; do sleep 0.1; done; ip address add 192.0.2.2/24 dev other0; exec sleep 600' $READY >/dev/null 2>&1 &

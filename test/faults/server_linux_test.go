@@ -14,7 +14,7 @@ func noRemote(names string) action { return on(2, "docker rm --force "+names+"; 
 
 const httpd = "busybox httpd -f -h /www"
 
-// applicationFaults are in a server or its client, where no rule shows them.
+// applicationFaults returns faults inside a server or its client, which no firewall rule reveals.
 func applicationFaults() []fault {
 	const ports = "dnet exec client -- sysctl -q net.ipv4.ip_local_port_range="
 	project := func(name string) string {

@@ -117,7 +117,8 @@ func (s *site) report(t *testing.T) {
 	}
 }
 
-// install adds a host. Its page is longer than a packet, so that it needs a path of the full width.
+// install adds a host. The page that it serves is longer than one packet, so a download fails if the path's MTU is too
+// small.
 func (s *site) install(t testing.TB, config testhost.ServerConfig) *host {
 	server, err := testhost.Install(config)
 	check(t, err)

@@ -11,7 +11,7 @@ func extra(flags string) action {
 
 func noExtra() action { return on(1, "docker rm --force extra") }
 
-// toExtra is the way to its published port.
+// toExtra returns the route to the published port of the server that extra starts.
 func toExtra(words string) []route { return []route{{"", "192.0.2.1:8081", words}} }
 
 // clientFaults are common mistakes on the client's side, from public reports.

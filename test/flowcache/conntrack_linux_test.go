@@ -72,7 +72,7 @@ func (l *lab) wantRenewed(p pair) {
 	fixture.Eventually(l.T, "the long timeout for "+p.name, func() bool { _, seconds := l.tracked(p); return seconds > 300 })
 }
 
-// The machine outside vanishes, and the containers give up without a RST.
+// Conntrack must forget connections whose outside peer has vanished, although the containers give up without sending a RST.
 func TestVanishedPeersAreForgotten(t *testing.T) {
 	kerneltest.NeedLong(t)
 	t.Parallel()

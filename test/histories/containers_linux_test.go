@@ -15,19 +15,20 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// Each host has one container on the network of a project, which a history may remove and create again. The model's
-// policies and services are on another network.
+// project is the name of a network on which each host has one container. A history may remove this network and create it
+// again. The model's policies and services are on a different network.
 const project = "shop"
 
 func (h *host) container() string { return fmt.Sprint("c", h.number) }
 
-// shell runs a dnet command on the machine, which those that start or enter a container need.
+// shell runs a dnet command inside the host's machine. Commands that start or enter a container must run there.
 func (h *host) shell(arguments string) (string, error) {
 	out, err := h.machine.Command(fmt.Sprintf("timeout %.0f %s/dnet %s", 2*kerneltest.Limit.Seconds(), h.lab.programs, arguments)).CombinedOutput()
 	return string(out), err
 }
 
-// startContainer starts the host's container unless it runs. The host may lack the network, or quorum.
+// startContainer starts the host's container if it is not running. That may fail, because the host may lack the network or
+// quorum.
 func (h *host) startContainer() {
 	if h.hasContainer || h.machine == nil {
 		return
@@ -50,7 +51,8 @@ func (h *host) createProject() error {
 	return err
 }
 
-// recreate does what "dnet compose down" and "up" do, on the hosts that the given one reaches.
+// recreate removes and recreates the project's network and containers, as "dnet compose down" and "up" would. It acts only
+// on the hosts that the given host can reach.
 func (l *lab) recreate(by *host) {
 	if !by.awaitQuorum() {
 		l.note("  no quorum")
@@ -98,7 +100,8 @@ func (h *host) containerAddress() (netip.Addr, error) {
 	return netip.Addr{}, errors.Join(fmt.Errorf("%s has no container on %s", h, project), err)
 }
 
-// reachByName returns an error unless the containers have different addresses, and each one's name leads to it from the next host.
+// reachByName returns an error unless all containers have different addresses, and each one can be reached by name from the
+// next host.
 func (l *lab) reachByName() error {
 	var addresses []netip.Addr
 	for i, h := range l.hosts {
@@ -119,7 +122,8 @@ func (l *lab) reachByName() error {
 	return nil
 }
 
-// judgeContainers starts the containers that the history has stopped. It restarts another one only if doctor says so.
+// judgeContainers starts the containers that the history has stopped, and checks them all. It restarts a running container
+// only if doctor advises that.
 func (l *lab) judgeContainers() {
 	if _, err := l.host(1).dnet("network", "inspect", "--format", "{{.ID}}", project); err != nil {
 		_ = l.host(1).createProject() // it fails if another host has just claimed the network again

@@ -18,13 +18,14 @@ import (
 )
 
 const (
-	// doctorInterval is the pause between two rounds of doctor. Advice is followed once two rounds have given it.
+	// doctorInterval is the pause between two rounds of doctor. The simulated operator follows advice once two rounds have
+	// given it.
 	doctorInterval = 3 * time.Second
-	// lostTime is how long hosts must lack quorum before the operator turns to the manual.
+	// lostTime is how long the hosts must lack quorum before the simulated operator follows the manual's recovery steps.
 	lostTime = 20 * time.Second
-	// healTime is how long the hosts may stay apart after the operator's last command.
+	// healTime is how long the hosts may take to form one cluster after the operator's last command.
 	healTime = 100 * time.Second
-	// mostCommands ends advice that goes round in circles.
+	// mostCommands limits the operator's commands, so that advice that goes round in circles fails the test.
 	mostCommands = 12
 )
 
@@ -70,13 +71,13 @@ func describe(all []status) string {
 	return out.String()
 }
 
-// advice is a command that doctor names for a host: to recover, to leave, or to join by another host.
+// advice is a command that doctor tells the operator to run on a host: recover, leave, or join through another host.
 type advice struct {
 	kind     kind
 	host, by *host
 }
 
-// joinAdvice matches the first way to end a split that a finding names.
+// joinAdvice matches the first way of ending a split that a finding suggests.
 var joinAdvice = regexp.MustCompile(`On (this host|192\.0\.2\.\d), run:\n  dnet cluster token\nThen run the printed join command on (this host|192\.0\.2\.\d)`)
 
 func (l *lab) adviceIn(all []status) (found []advice) {
@@ -102,7 +103,7 @@ func (l *lab) adviceIn(all []status) (found []advice) {
 	return found
 }
 
-// follow reports whether the advised command succeeded.
+// follow runs the advised command, and reports whether it succeeded.
 func (l *lab) follow(a advice) bool {
 	switch a.kind {
 	case recovery:
@@ -121,8 +122,8 @@ func (l *lab) follow(a advice) bool {
 	return joined
 }
 
-// heal starts and connects all hosts, and follows advice until they are one cluster. It returns false if nothing is left to
-// make a cluster from.
+// heal starts and connects all hosts, and follows doctor's advice until they form one cluster. It returns false if no data
+// is left from which to rebuild a cluster.
 func (l *lab) heal() bool {
 	for _, h := range l.hosts {
 		if h.cut {
@@ -181,8 +182,8 @@ func (s status) unsound() bool {
 	})
 }
 
-// rebuild does what the manual says about lost quorum: recover on a surviving member or from a standby backup, or else
-// restore the latest backup, or a copy.
+// rebuild follows the manual's steps for lost quorum. It recovers on a surviving member or from a standby backup. Failing
+// that, it restores the latest backup, or a copy of etcd data.
 func (l *lab) rebuild() bool {
 	if slices.ContainsFunc(l.hosts, func(h *host) bool { return inUseOn(h.disk()) != nil && l.takeOver(h, "recover") }) {
 		return true
@@ -202,13 +203,14 @@ func (l *lab) rebuild() bool {
 	})
 }
 
-// destroyed reports whether the history has left neither a backup nor a disk with an acknowledged change.
+// destroyed reports whether the history has destroyed all data: there is no backup, and no disk holds an acknowledged
+// change.
 func (l *lab) destroyed() bool {
 	return len(l.backups) == 0 && !slices.ContainsFunc(l.model.changes, func(c *change) bool { return len(l.model.holders(c)) > 0 })
 }
 
-// bringIn joins one host that is in no cluster. After a restore, the manual says the same for a host that does not find the
-// cluster. Until it is late, the operator waits for the other hosts to agree.
+// bringIn joins one host that is in no cluster. After a restore, it also rejoins a host that cannot find the cluster, as the
+// manual says. Unless late is true, it first waits for the other hosts to agree with each other.
 func (l *lab) bringIn(all []status, late bool) bool {
 	inside := slices.DeleteFunc(slices.Clone(all), func(s status) bool { return s.outside })
 	if !late && slices.ContainsFunc(inside, func(s status) bool { return !s.quorum || !slices.Equal(s.ids, inside[0].ids) }) {
@@ -224,7 +226,7 @@ func (l *lab) bringIn(all []status, late bool) bool {
 	return false
 }
 
-// removeLost removes an entry that is left of a reinstalled host, as doctor advises for a host that is lost.
+// removeLost removes the old entry of a reinstalled host from the cluster, as doctor advises for a lost host.
 func removeLost(all []status) bool {
 	if slices.ContainsFunc(all, func(s status) bool { return !s.quorum || !slices.Equal(s.ids, all[0].ids) }) {
 		return false
@@ -239,7 +241,7 @@ func removeLost(all []status) bool {
 	return false
 }
 
-// agree makes a change, and waits until all hosts list it, and the same policies and services.
+// agree makes a change, and waits until all hosts list that change, and have the same policies and services.
 func (l *lab) agree() error {
 	l.markers++
 	name := fmt.Sprintf("mark%03d", l.markers)
@@ -276,7 +278,8 @@ func (l *lab) judge() {
 	l.must(err)
 }
 
-// reported returns the changes that doctor finds in copies. A list that is cut short may have any that the host has set aside.
+// reported returns the changes that doctor reports as existing only in copies. If doctor has truncated a list, every change
+// in that host's copies counts as reported.
 func (l *lab) reported(all []status) set[string] {
 	reported := make(set[string])
 	for _, s := range all {

@@ -35,7 +35,8 @@ func TestHistories(t *testing.T) {
 		t.Fatal(err)
 	}
 	programs := binaries.Dir(t)
-	// All start at once, and wait for their hosts. That limit replaces the one of t.Parallel.
+	// Start all histories at once. Each waits for its share of the limit on hosts, which takes the place of t.Parallel's
+	// limit.
 	var group sync.WaitGroup
 	for _, seed := range all {
 		group.Go(func() {
@@ -78,7 +79,7 @@ func parseSeeds(list string) (all []uint64, err error) {
 	return all, nil
 }
 
-// lab is the hosts of one history, on a LAN of their own. Only the test's goroutine changes it.
+// lab holds the hosts of one history, which have their own LAN. Only the test's goroutine changes it.
 type lab struct {
 	t             *testing.T
 	seed          uint64
@@ -86,7 +87,7 @@ type lab struct {
 	router        *testhost.Machine
 	hosts         []*host
 	model         *model
-	// markers counts those that have been given out.
+	// markers is the number of markers that have been given out.
 	markers int
 	// backups has the file of each backup that succeeded, by its number.
 	backups  map[int]string
@@ -127,7 +128,7 @@ func (l *lab) must(err error) {
 	}
 }
 
-// note adds a line to the journal, with the time as in the hosts' logs.
+// note adds a line to the journal, with a timestamp in the same format as the hosts' logs.
 func (l *lab) note(format string, arguments ...any) {
 	fmt.Fprintf(&l.journal, "%s %s\n", time.Now().Format("15:04:05.0"), fmt.Sprintf(format, arguments...))
 }

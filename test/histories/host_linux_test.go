@@ -25,15 +25,15 @@ import (
 
 const (
 	pidFile = "/run/libnetwork/pid"
-	// These are on a host's disk: its membership, and the etcd data that it has set aside.
+	// Paths on a host's disk: its membership file, and the directory with its copies of etcd data.
 	hostFile   = "libnetwork/cluster/host.json"
 	copiesDir  = "libnetwork/cluster-copies"
 	standbyDir = "libnetwork/cluster/standby"
-	// askTime bounds a request that only reads. Without quorum, it may get no answer.
+	// askTime is the timeout for a read-only request, which may never be answered without quorum.
 	askTime = 5 * time.Second
 )
 
-// host is a machine whose disk is its /var/lib.
+// host is a simulated machine. Its "disk" is the directory that it sees as /var/lib.
 type host struct {
 	lab    *lab
 	number int
@@ -44,7 +44,7 @@ type host struct {
 	cut     bool
 	// hasContainer is true from the start of the host's container until the history stops or disconnects it.
 	hasContainer bool
-	// images has what each snapshot holds, by its number.
+	// images records the contents of each snapshot, by its number.
 	images map[int]image
 }
 
@@ -72,7 +72,7 @@ func (h *host) boot() {
 	h.start()
 }
 
-// setCut takes the host's port out of the LAN or puts it back. The host keeps its carrier.
+// setCut disconnects the host from the LAN, or reconnects it. Its link keeps its carrier, as in a network partition.
 func (h *host) setCut(cut bool) {
 	h.cut = cut
 	master := "master lan"
@@ -84,7 +84,8 @@ func (h *host) setCut(cut bool) {
 	}
 }
 
-// start runs the daemon below a shell, because nsenter would stop itself when a snapshot stops its child.
+// start runs the daemon as the child of a shell. If it were nsenter's direct child, nsenter would suspend itself when a
+// snapshot suspends the daemon.
 func (h *host) start() {
 	var err error
 	h.daemon, err = h.machine.StartDaemon(pidFile, fmt.Sprintf(`sh -c '%s/dnetd >>%s 2>&1 & echo $! >%s; wait $!'`, h.lab.programs, h.log(), pidFile))
@@ -121,7 +122,7 @@ func (h *host) purge() bool {
 	return purged
 }
 
-// powerOff pulls the cable first, so that other hosts see no connection close.
+// powerOff disconnects the host before it kills it, so that other hosts do not see connections being closed.
 func (h *host) powerOff() error {
 	if h.machine == nil {
 		return nil
@@ -139,7 +140,7 @@ func (h *host) powerOff() error {
 	return err
 }
 
-// snapshot copies the disk at one moment: the daemon and its children are stopped meanwhile.
+// snapshot copies the host's disk. It suspends the daemon and its children meanwhile, so that the copy is consistent.
 func (h *host) snapshot(number int) {
 	script := fmt.Sprintf("cp -a --sparse=always %s %s", h.disk(), h.snapshotDir(number))
 	if h.machine == nil {
@@ -166,7 +167,7 @@ var markerPattern = regexp.MustCompile(`mark\d{3}`)
 
 // markersIn returns the markers in the etcd databases and standby backups below a directory, or nil if there are none.
 func markersIn(dir string) (found set[string]) {
-	// A daemon may move files meanwhile. What is missed is only not demanded.
+	// Ignore errors, because a daemon may move files during the walk. Missing a marker only makes the test's check weaker.
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
 		var data []byte
 		switch filepath.Base(path) {
@@ -206,14 +207,15 @@ func asideOn(disk string) set[string] {
 	return found
 }
 
-// votes reports whether the host knows that its etcd member votes. A learner has the data too, but makes no quorum.
+// votes reports whether the host knows that its etcd member is a voting member. A learner has the data too, but does not
+// count towards quorum.
 func (h *host) votes() bool {
 	var own struct{ Stores []string }
 	text, _ := os.ReadFile(filepath.Join(h.disk(), hostFile)) // a host outside the cluster has none
 	return json.Unmarshal(text, &own) == nil && slices.Contains(own.Stores, h.address()+":2387")
 }
 
-// dnet runs a command, and notes it and its output.
+// dnet runs a dnet command, and writes the command and its output to the journal.
 func (h *host) dnet(arguments ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(h.lab.t.Context(), 4*kerneltest.Limit)
 	defer cancel()
@@ -231,7 +233,7 @@ func (h *host) dnet(arguments ...string) (string, error) {
 
 var tokenPattern = regexp.MustCompile(`dnet-1-\S+`)
 
-// brief puts a text on one line, without its tokens.
+// brief formats a text as one line, and removes any join tokens from it.
 func brief(text string) string {
 	return tokenPattern.ReplaceAllString(strings.Join(strings.Fields(text), " "), "TOKEN")
 }
@@ -246,7 +248,7 @@ func ask[T any](h *host, request func(context.Context) (T, error)) (T, error) {
 type view struct {
 	// outside is true for a host that is in no cluster.
 	outside, quorum bool
-	// self is the host's own entry of ids, which are NAME=ID, and sorted.
+	// ids is the sorted list of the cluster's hosts, each as NAME=ID. self is this host's own entry in that list.
 	self string
 	ids  []string
 	// members counts the etcd members, whether they run or not.

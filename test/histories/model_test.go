@@ -19,16 +19,19 @@ func setOf[T comparable](items ...T) set[T] {
 	return s
 }
 
-// change is a command on a policy or a service. One that was not acknowledged may have taken effect, but need not last.
+// change is a command that changes a policy or a service. If it was not acknowledged, it may have taken effect, but is
+// allowed to be lost.
 type change struct {
 	// object is the name that doctor uses, such as "policy mark001.app".
 	object string
 	// value is the marker that the object has after the change; empty for a removal.
 	value string
-	// marker is the text by which a database is known to have the change. A removal has that of the change after it.
+	// marker is a unique text whose presence in a database shows that it has the change. A removal leaves no text, so it
+	// uses the marker of the next change.
 	marker       string
 	acknowledged bool
-	// keepers are the members that keep the change in force. It is nil once the history has allowed their displacement.
+	// keepers are the members whose data must keep the change in effect. It is nil once a step of the history has allowed
+	// their data to be replaced.
 	keepers set[int]
 }
 
@@ -40,14 +43,16 @@ func (c *change) String() string {
 	return c.object
 }
 
-// model knows which disks hold which changes. Only the history's own steps take a change from a disk.
+// model tracks which disks must hold which changes. Only a step of the history, such as a wipe, may remove a change from a
+// disk.
 type model struct {
 	changes []*change
 	// disks has the markers that each host has stored, whether in use or set aside.
 	disks map[int]set[string]
 	// reverted are the hosts that have gone back to a snapshot.
 	reverted set[int]
-	// founders are the hosts that have recovered or restored the cluster. The value is false once a host has lost that data.
+	// founders has an entry for each host that has recovered or restored the cluster. The value is false once that host has
+	// lost the resulting data.
 	founders map[int]bool
 	// quorum are the members that stored the last change, and have not been disturbed since.
 	quorum set[int]
@@ -63,7 +68,7 @@ func newModel(hosts int) *model {
 	return m
 }
 
-// observe notes the markers in a host's etcd data: that in use, and that set aside.
+// observe records the markers in a host's etcd data, both in its live data and in its copies.
 func (m *model) observe(host int, votes bool, inUse, aside set[string]) {
 	if m.disks[host] == nil {
 		m.disks[host] = make(set[string])
@@ -77,8 +82,8 @@ func (m *model) observe(host int, votes bool, inUse, aside set[string]) {
 	}
 }
 
-// acknowledge notes that members have stored a change. They may be displaced if all are reverted, or if a recovery or a
-// restore has made a cluster that they are not part of.
+// acknowledge records that the given members have stored a change. The change may still be rolled back if all of them are
+// reverted, or if a recovery or a restore creates a cluster without them.
 func (m *model) acknowledge(c *change, members set[int]) {
 	c.acknowledged = true
 	sound := false
@@ -99,7 +104,7 @@ func (m *model) disturb(host int) { delete(m.quorum, host) }
 // hasQuorum reports whether the cluster is certain to have quorum.
 func (m *model) hasQuorum() bool { return len(m.quorum) >= m.majority }
 
-// dismiss notes that the operator has taken a member's data out of use, except for some markers.
+// dismiss records that the operator has deliberately taken a member's data out of use, except for the given markers.
 func (m *model) dismiss(host int, except set[string]) {
 	m.disturb(host)
 	if m.founders[host] {
@@ -115,7 +120,7 @@ func (m *model) dismiss(host int, except set[string]) {
 	}
 }
 
-// remove notes that a host is removed. The others may then keep only one member.
+// remove records that a host was removed from the cluster. The remaining hosts may then have only one etcd member.
 func (m *model) remove(host int) {
 	m.dismiss(host, nil)
 	m.quorum = nil
@@ -127,7 +132,7 @@ func (m *model) wipe(host int) {
 	delete(m.reverted, host)
 }
 
-// image is what a snapshot holds.
+// image holds the markers in a snapshot: all of them, and the ones in its live etcd data.
 type image struct{ all, inUse set[string] }
 
 func (m *model) revert(host int, to image) {
@@ -135,7 +140,8 @@ func (m *model) revert(host int, to image) {
 	m.disks[host], m.reverted[host] = maps.Clone(to.all), true
 }
 
-// takeOver notes a recovery or a restore, which are the commands that warn. The host now has these markers in use.
+// takeOver records a recovery or a restore, which may roll changes back because these commands warn about that. inUse holds
+// the markers in the host's live data afterwards.
 func (m *model) takeOver(host int, inUse set[string]) {
 	m.founders[host], m.quorum = true, nil
 	for _, c := range m.changes {
@@ -153,8 +159,8 @@ func (m *model) holders(c *change) []int {
 	return slices.DeleteFunc(hosts, func(host int) bool { return !c.acknowledged || !m.disks[host][c.marker] })
 }
 
-// judge returns the violations, given the value of each object in force and the changes that doctor reports in copies.
-// A later change of the same object stands in for an earlier one.
+// judge returns the violations of the rules. Its arguments are the current value of each object, and the changes that doctor
+// reports in copies. A change does not count as lost if a later change of the same object has replaced it.
 func (m *model) judge(inForce map[string]string, reported set[string]) (violations []string) {
 	for i, c := range m.changes {
 		applied, listed := false, false

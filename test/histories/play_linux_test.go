@@ -16,9 +16,9 @@ import (
 
 const (
 	network = "app"
-	// electionTime is how long a step waits for quorum before it goes on without.
+	// electionTime is how long a step waits for quorum before it continues without it.
 	electionTime = 6 * time.Second
-	// commitTime is how long a change may take to reach the database of a member that is in step.
+	// commitTime is how long a change may take to reach the database of a member that is up to date.
 	commitTime = 2 * time.Second
 	// settleTime is the longest pause between two episodes.
 	settleTime = 15 * time.Second
@@ -124,7 +124,7 @@ func (l *lab) play(s step) {
 	}
 }
 
-// awaitQuorum reports whether the host has quorum, or soon gets it.
+// awaitQuorum waits briefly for the host to have quorum, and reports whether it has.
 func (h *host) awaitQuorum() bool {
 	for range kerneltest.Poll(electionTime) {
 		if v := h.view(); v.quorum || v.outside {
@@ -162,7 +162,8 @@ var (
 	removeLine = regexp.MustCompile(`remove it there with: dnet cluster rm (\w+)`)
 )
 
-// join runs on a host the line that another prints. If the error says to remove the host's old entry, it does that first.
+// join joins host h to the cluster, with the join command that the host "by" prints. If the error says to remove h's old
+// entry, join does that and tries again.
 func (l *lab) join(h, by *host) bool {
 	out, _ := by.dnet("cluster", "token")
 	line := joinLine.FindStringSubmatch(out)
@@ -179,8 +180,8 @@ func (l *lab) join(h, by *host) bool {
 	return err == nil
 }
 
-// edit makes a few changes on a host, up to the first that fails. The last one creates a policy, whose marker also stands for
-// the removals before it.
+// edit makes a few changes on a host, and stops at the first that fails. The last change always creates a policy, because
+// its marker is needed to detect the removals before it.
 func (l *lab) edit(h *host, random *rand.Rand) {
 	if !h.awaitQuorum() {
 		l.note("  no quorum")
@@ -250,7 +251,8 @@ func (c *change) command() []string {
 	return []string{kind, "update", name, "--alias", c.value}
 }
 
-// awaitStored returns the voting members whose databases get a marker. Some disk must get it.
+// awaitStored waits for a marker to reach the voting members' databases, and returns the members that have it. It fails the
+// test if no disk gets the marker.
 func (l *lab) awaitStored(marker string) set[int] {
 	members := make(set[int])
 	for waited := range kerneltest.Poll(kerneltest.Limit) {

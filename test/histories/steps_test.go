@@ -32,7 +32,8 @@ const (
 type step struct {
 	kind kind
 	host int
-	// with is the number of the snapshot or backup, from 1; the host that removes or invites this one; or the seed of an edit.
+	// with is the step's argument. Depending on the kind of step, it is the number of a snapshot or backup (from 1), the
+	// host that removes or invites this host, or the seed of an edit.
 	with int
 }
 
@@ -48,13 +49,14 @@ func (s step) String() string {
 	return fmt.Sprintf("%s h%d", s.kind, s.host)
 }
 
-// history begins when the first host has created a cluster. Its opening brings in the others, and must succeed.
+// history is a sequence of steps that begins after the first host has created a cluster. Its opening steps join the other
+// hosts, and must succeed.
 type history struct {
 	hosts          int
 	opening, steps []step
 }
 
-// generator knows just enough of the hosts to leave out the steps that are impossible.
+// generator generates histories. It tracks just enough of the hosts' state to avoid impossible steps.
 type generator struct {
 	*rand.Rand
 	hosts     int
@@ -64,7 +66,8 @@ type generator struct {
 	backups   int
 }
 
-// generate returns two episodes, on two hosts for every third seed. An episode is a dangerous sequence, in which steps are left out and others inserted at random.
+// generate returns a history of two episodes. Every third seed uses only two hosts. An episode is a known dangerous sequence
+// of steps, from which some are dropped and into which others are inserted at random.
 func generate(seed uint64) history {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), off: make(set[int]), cut: make(set[int]), snapshots: make(map[int]int)}
 	g.hosts = g.oneOf(3, 3, 4)
@@ -89,7 +92,7 @@ func generate(seed uint64) history {
 	if g.hosts == 2 {
 		episodes, turn = []func(a, b, c int) []step{g.memberIsLost, g.memberIsAway, g.memberIsReverted, g.retireHost, g.restoreRecreated, g.anything}, seed/3
 	}
-	// Consecutive seeds begin with each episode in turn.
+	// Choose the first episode by rotation, so that consecutive seeds cover all episodes.
 	for _, episode := range []int{int(turn % uint64(len(episodes))), g.IntN(len(episodes))} {
 		if len(g.steps) > 0 && g.IntN(3) > 0 {
 			g.add(step{kind: settle})
@@ -114,7 +117,7 @@ func generate(seed uint64) history {
 func (g *generator) oneOf(numbers ...int) int  { return numbers[g.IntN(len(numbers))] }
 func (g *generator) either(kinds ...kind) kind { return kinds[g.IntN(len(kinds))] }
 
-// add appends a step if it is possible. Without a number, it takes the latest snapshot or backup.
+// add appends a step, unless it is impossible. A step that needs a snapshot or backup, and names none, gets the latest one.
 func (g *generator) add(s step) {
 	possible := !g.off[s.host]
 	switch s.kind {
@@ -236,7 +239,8 @@ func (g *generator) restoreRecreated(_, _, _ int) []step {
 	return append(steps, step{boot, 1, 0}, step{restore, 1, 0}, step{kind: settle})
 }
 
-// twoOfThree removes a member, which leaves one if there were three hosts. The recovery is refused if that one is not the lost host.
+// twoOfThree removes one of three hosts, which leaves a single etcd member, and then loses a host. The recovery must be
+// refused if the lost host was not that member.
 func (g *generator) twoOfThree(a, b, c int) []step {
 	return []step{{powerOff, c, 0}, {remove, c, a}, {kind: settle}, {edit, b, 0}, {g.either(powerOff, wipe), a, 0}, {recovery, b, 0}, {edit, b, 0}}
 }

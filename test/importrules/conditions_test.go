@@ -52,7 +52,7 @@ func TestParenthesesBite(t *testing.T) {
 	}
 }
 
-// mostParts is the limit for a condition that mixes && and ||, outside tests.
+// mostParts is the maximum number of operands in a condition that mixes && and ||, outside tests.
 const mostParts = 4
 
 // operators counts the && and || that join the parts of a condition. A negation or a call is one part.

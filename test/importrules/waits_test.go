@@ -15,33 +15,34 @@ import (
 const (
 	// generousLimit is kerneltest.Limit outside the guest. A test may wait that long, or longer, for something that must happen.
 	generousLimit = 30 * time.Second
-	// longestSilence is the longest that a test waits for something that must not happen, or for one attempt of a polling
-	// loop. A longer wait that is still below generousLimit is taken for an impatient one.
+	// longestSilence is the longest that a test may wait for something that must not happen, or for one attempt of a polling
+	// loop. A wait between this and generousLimit is reported as too short, because it would fail on a busy machine.
 	longestSilence = 1500 * time.Millisecond
 )
 
-// allowedShortWaits counts, by file, the durations that look like an impatient wait but are none.
+// allowedShortWaits lists the exceptions: for each file, the number of durations that look like a too short wait, but are
+// not.
 var allowedShortWaits = map[string]int{
-	// Values, and virtual time.
+	// These durations are test data, or pass in virtual time.
 	"client/example_test.go":                     1,
 	"config/option_test.go":                      2,
 	"internal/swarm/networkdb/partition_test.go": 3,
 	"internal/swarm/networkdb/scale_test.go":     2,
 	"internal/swarm/networkdb/state_test.go":     1,
-	// The timeout of a call that hangs.
+	// These are timeouts for a call that is meant to hang.
 	"internal/drivers/remote/remote_test.go": 1,
 	"internal/ipams/remote/remote_test.go":   1,
-	// One attempt of several.
+	// These limit one attempt of several.
 	"internal/kernel/firewalld/real_linux_test.go": 1,
 	"test/bridge/matrix_linux_test.go":             1,
 	"test/cni/matrix_cluster_linux_test.go":        1,
 	"test/dnet/ingress_linux_test.go":              1,
 	"test/overlay/one_interface_linux_test.go":     1,
-	// How long a fault lasts, or nothing may happen.
+	// These say how long a fault lasts, or how long nothing may happen.
 	"test/cni/matrix_services_linux_test.go": 2,
 	"test/flowcache/conntrack_linux_test.go": 1,
 	"test/networkdb/scenario_linux_test.go":  2,
-	// The timer of another program, or of the kernel, would hide the fault after a longer wait.
+	// These must be short, because a timer of another program or of the kernel would hide the fault after a longer wait.
 	"test/fixture/dns_linux.go":                  1,
 	"test/overlay/overlay_attacks_linux_test.go": 1,
 	// Tests that test/suite leaves to the long form.
@@ -60,7 +61,7 @@ var outsideMakeTest = []string{
 	"test/systemd", "test/compose", "test/plugins/...", "packaging/...", "internal/datastore/consul", "internal/datastore/zookeeper",
 }
 
-// constants has the values of the constants that a function declares, and of those of its package.
+// constants holds the constants that are in scope in a function: its own, and its package's.
 type constants struct{ local, ofPackage map[string]ast.Expr }
 
 func (c constants) named(name string) ast.Expr { return cmp.Or(c.local[name], c.ofPackage[name]) }
@@ -104,7 +105,7 @@ func (c constants) value(e ast.Expr) time.Duration {
 	return 0
 }
 
-// hasUnit tells a duration from a plain number, such as a size.
+// hasUnit reports whether an expression includes a unit of package time, and so is a duration rather than a plain number.
 func (c constants) hasUnit(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.Ident:
@@ -144,7 +145,7 @@ func failsTest(body []ast.Stmt) bool {
 	})
 }
 
-// impatient returns the durations with which a node limits something that must happen.
+// impatient returns the durations in a node that are too short as a timeout for something that must happen.
 func (c constants) impatient(n ast.Node) (out []ast.Expr) {
 	add := func(least time.Duration, candidates ...ast.Expr) {
 		out = append(out, slices.DeleteFunc(slices.Clone(candidates), func(e ast.Expr) bool { return !c.between(least, e) })...)

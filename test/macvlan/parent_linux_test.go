@@ -20,7 +20,8 @@ func awaitFar(t *testing.T, sb libnetwork.Sandbox, after string) {
 	t.Fatalf("after %s, container %s does not reach the far machine", after, sb.ContainerID())
 }
 
-// parentReturns deletes a network's parent and creates it again, also with a restart in between.
+// parentReturns deletes a network's parent link and creates it again, once with a restart of the engine in between. The
+// containers must get their interfaces back.
 func parentReturns(t *testing.T, driver string) {
 	w := fixture.NewWire(t)
 	c := w.Open(t)

@@ -1,6 +1,6 @@
 package main
 
-// deploymentMutants make dnet compose lose data or requests, or call a failure a success.
+// deploymentMutants returns code changes that make dnet compose lose data or requests, or report a failure as a success.
 func deploymentMutants() []mutant {
 	const deploy, placement, mounted = "cmd/dnet-compose/internal/deploy", "cmd/dnet-compose/internal/placement", "cmd/dnet-compose/internal/mounted"
 	generated := testID{deploy, "TestGeneratedDeployments"}

@@ -115,7 +115,7 @@ func dataMutants() []mutant {
 	}
 }
 
-// lineageMutants let a command or a repair destroy or displace the newest etcd data.
+// lineageMutants returns code changes that let a command or a repair destroy or replace the newest etcd data.
 func lineageMutants() []mutant {
 	const dir = "internal/cluster/membership/"
 	return []mutant{

@@ -15,7 +15,8 @@ import (
 // fullDatagram returns the size of the data in a UDP packet of 1,500 bytes.
 func fullDatagram(family int) int { return 1472 - 20*family }
 
-// wantEveryEcho allows no loss, so path MTU discovery cannot help. The later datagrams of a flow take the fast path.
+// wantEveryEcho checks that every datagram is echoed, including the first, so the test cannot pass thanks to path MTU
+// discovery. It sends several, because the later datagrams of a flow take the fast path.
 func wantEveryEcho(t *testing.T, from, to string, sizes ...int) {
 	t.Helper()
 	address := fixture.Must[*net.UDPAddr](t)(net.ResolveUDPAddr("udp", to))
@@ -33,7 +34,8 @@ func wantEveryEcho(t *testing.T, from, to string, sizes ...int) {
 	}
 }
 
-// wantLongDatagrams sends datagrams that fit the LAN but not the overlay, or neither, on every path to the first container.
+// wantLongDatagrams sends long datagrams on every path to the first container. Some fit the LAN's MTU but not the overlay's,
+// and some fit neither.
 func (s *twoHosts) wantLongDatagrams(pair [2]*engine.Container) {
 	echo(s.T, pair[0].Namespace(), 81)
 	echo(s.T, s.outside, 81)

@@ -26,7 +26,7 @@ type node struct {
 	Items, AdditionalProperties                *node
 }
 
-// UnmarshalJSON also takes the schemas true and false, which have no keys.
+// UnmarshalJSON decodes a schema. It also accepts the schemas true and false, which have no keys.
 func (n *node) UnmarshalJSON(text []byte) error {
 	if string(text) == "true" || string(text) == "false" {
 		return nil
@@ -35,7 +35,8 @@ func (n *node) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*plain)(n))
 }
 
-// keys returns the path of each key below the node. Names that the user chooses are left out: services.networks.aliases.
+// keys returns the path of each key below the node. Paths omit the names that the user chooses, as in
+// services.networks.aliases.
 func (n *node) keys(root *node, prefix string) (out []string) {
 	if n == nil {
 		return nil
@@ -58,7 +59,7 @@ const (
 	commandLine = `(?m)^  ([a-z][\w-]*)\*?  +\S`
 )
 
-// help returns the flags or subcommands in the help of a command, each after the command's name.
+// help returns the flags or subcommands that a command's help lists, each prefixed with the command's name.
 func help(t *testing.T, pattern, name string, cmd *exec.Cmd) (out []string) {
 	cmd.Args = append(cmd.Args, "--help")
 	cmd.Env = append(os.Environ(), "DOCKER_HOST=unix:///run/none", "DOCKER_CONFIG="+t.TempDir()) // a daemon would hide what it lacks
@@ -109,7 +110,7 @@ func allEntries() (out []string) {
 	return out
 }
 
-// unrelated returns the entries that are marked as not about networks.
+// unrelated returns the Compose keys and Docker flags that are marked as having nothing to do with networks.
 func unrelated(t *testing.T) (out []string) {
 	text, err := os.ReadFile("testdata/unrelated.txt")
 	check(t, err)
@@ -121,8 +122,8 @@ func unrelated(t *testing.T) (out []string) {
 	return out
 }
 
-// wantCovered fails unless each entry either has a row at or below it, or a mark at or above it. The sample shows that the entries
-// were read.
+// wantCovered checks that the table covers each entry. An entry is covered if it or one of its children has a row, or if it
+// or one of its parents is marked as unrelated. The entries must include sample, which proves that they were read correctly.
 func wantCovered(t *testing.T, entries []string, sample string) {
 	if !slices.Contains(entries, sample) {
 		t.Fatalf("%s is not among %q", sample, entries)

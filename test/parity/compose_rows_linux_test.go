@@ -6,19 +6,22 @@ import (
 	"strings"
 )
 
-// project writes the Compose file. It has the standing networks, beside the given ones.
+// project returns the steps that write a Compose file with the given services and networks, plus the networks that all
+// trials share.
 func project(services, networks string) []step {
 	return []step{{both, fmt.Sprintf("echo '{services: {%s}, networks: {net: {external: true}, other: {external: true}, %s}}' >compose.yaml", services, networks)}}
 }
 
-// driver returns the keys that make a network of a Compose file an overlay. Both sites get the driver options, and the keys of ipam.
+// driver returns the Compose keys that make a network an overlay on the dnet site. The driver options and the ipam keys
+// apply to both sites.
 func driver(name, options, ipam string) string {
 	return fmt.Sprintf(`driver: <<bridge|dnet>>, driver_opts: {<<|network: %s, driver: overlay, >>%s}, ipam: {<<|driver: "null", >>%s}`, name, options, ipam)
 }
 
 const up = "compose up --detach >&2 "
 
-// service starts the service app, whose container has that name too. Unless the keys say otherwise, it is on the network net.
+// service returns the steps that start the service "app", in a container of the same name. It is on the network "net",
+// unless keys says otherwise.
 func service(keys string, then ...string) []step {
 	if !strings.Contains(keys, "network") {
 		keys = "networks: [net], " + keys
@@ -26,18 +29,18 @@ func service(keys string, then ...string) []step {
 	return slices.Concat(project("app: {image: box, container_name: app, "+keys+"}", ""), here(up), here(then...))
 }
 
-// attachment is service with the keys of its entry for the network net.
+// attachment is like service, but puts keys into the service's entry for the network "net".
 func attachment(keys string, then ...string) []step {
 	return service("networks: {net: {"+keys+"}}", then...)
 }
 
-// network starts a service on each host, on the project's network own.
+// network returns the steps that start a service on each host, on the project's network "own", which has the given keys.
 func network(keys string, then ...string) []step {
 	const services = `app: {image: box, container_name: app, networks: [own], ports: ["8080:80"]}, peer: {image: box, networks: [own]}`
 	return slices.Concat(project(services, "own: {"+keys+"}"), []step{{first, up + "app"}, {second, up + "peer"}}, here(then...))
 }
 
-// pair starts app, with the keys, and db on the network net.
+// pair returns the steps that start the services "app", with the given keys, and "db", both on the network "net".
 func pair(keys string, db place) []step {
 	return append(project("db: {image: box, networks: [net]}, app: {image: box, "+keys+"}", ""), step{db, up + "db"}, step{first, up + "--no-deps app"})
 }

@@ -1,6 +1,6 @@
-// Package parity does the same on Docker's own bridge on one host and on an overlay network across two, and compares what
-// containers and outside clients then see. It has tests only.
+// Package parity runs the same commands on Docker's own bridge on one host and on an overlay network across two hosts, and
+// compares what containers and outside clients then see. It has tests only.
 //
-// TestTable has a row for everything that Docker and Compose can say about a network, and TestSequences plays seeded sequences of
-// commands and outages. They are the parts "table" and "twins" of `make long`.
+// TestTable has a row for every network setting of Docker and Compose. TestSequences runs random sequences of commands and
+// outages. They are the parts "table" and "twins" of `make long`.
 package parity

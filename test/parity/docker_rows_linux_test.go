@@ -2,13 +2,14 @@ package parity
 
 import "strings"
 
-// connected is the fact that a trial's container works on the network net, and onOwn the same for a network that it has created.
+// connected is the fact which shows that a trial's container works on the network "net". onOwn shows the same for the
+// network "own", which the trial creates.
 const (
 	connected = `far reaches \S*app\S*@net by tcp`
 	onOwn     = `(far|p-peer-1) reaches \S*app\S*@\S*own by tcp`
 )
 
-// Docker's own refusals, for networks with the null IPAM driver.
+// Errors with which Docker itself refuses a setting on a network that has the null IPAM driver.
 const (
 	noPool     = "null ipam driver does not handle specific address"
 	noAddress  = "user.specified IP address is supported only|no configured subnet"
@@ -30,13 +31,14 @@ const (
 // ipv6Exit matches the differences that noIPv6Exit explains.
 const ipv6Exit = `^-\S+ goes out by IPv6|outside reaches port 8080/tcp by IPv6`
 
-// ipv4Exit matches those of onlyIPv4Exit.
+// ipv4Exit matches the differences that onlyIPv4Exit explains.
 const ipv4Exit = ipv6Exit + `|^\+.*(goes out by IPv4|8080)`
 
 // Differences with a Docker before 28.
 const (
 	remoteNames = `^-(app resolves .*(far|p-peer-1)|(far|p-peer-1) resolves .*app)[@.]\S+$`
-	// On the bridge, a container gets no reply from a UDP port of its own host. Containers of another host do.
+	// On Docker's bridge, a container gets no reply from a UDP port that its own host publishes. On the overlay, containers
+	// on another host do get one.
 	udpHairpin = `^\+(far|stranger) reaches port \w+/udp`
 )
 
@@ -44,27 +46,27 @@ func ignoredIP(r *trial) {
 	r.refused, r.differs, r.doctor = "", "^.prints inet|"+ipv6Exit, "use the endpoint option ip="
 }
 
-// unlistedPorts is for internal networks, where neither twin publishes a port.
+// unlistedPorts sets the expected difference for internal networks, on which neither site publishes a port.
 func unlistedPorts(r *trial) { r.differs = "^-app lists 80/tcp$" }
 
 func here(lines ...string) []step { return []step{{first, strings.Join(lines, "\n")}} }
 
-// run starts the container app on the network net.
+// run returns the steps that start the container "app" on the network "net".
 func run(flags string, then ...string) []step {
 	return append(here("start app --network net "+flags), here(then...)...)
 }
 
-// connect starts app on the network other, and connects it to net.
+// connect returns the steps that start the container "app" on the network "other", and then connect it to "net".
 func connect(flags string, then ...string) []step {
 	return append(here("start app --network other", "docker network connect "+flags+" net app"), here(then...)...)
 }
 
-// create makes the network own, with far and app on it.
+// create returns the steps that create the network "own", and put the containers "far" and "app" on it.
 func create(flags string, then ...string) []step {
 	return append([]step{{both, "create own " + flags}, {second, "docker network connect own far"}, {first, "start app --network own -p 8080:80"}}, here(then...)...)
 }
 
-// Scripts that look into app.
+// Scripts that inspect the container "app" from inside.
 const (
 	showDevice  = `docker exec app ip route get 10.81.0.250 | grep -o 'dev [^ ]*'`
 	showLink    = `docker exec app ip address show $(` + showDevice + `)`
@@ -76,7 +78,7 @@ const (
 	showOwn     = `docker exec app ip -o address | grep -o ' 10\.82\.0\.'`
 )
 
-// linkLocal has a container of the second host connect to a link-local address of app.
+// linkLocal adds steps in which a container on the second host connects to a link-local address of the container "app".
 func linkLocal(steps []step) []step {
 	return append(steps, step{second, `start peer --network net --link-local-ip 169.254.7.8
 		docker exec peer nc -w 3 169.254.7.7 80 | cut -d ' ' -f 2`})
@@ -161,7 +163,8 @@ func createTrials() []trial {
 	}
 }
 
-// optionTrials have the options of Docker's bridge driver, and those of dnet that stand in for a flag.
+// optionTrials returns the trials for the options of Docker's bridge driver, and for the dnet options that replace a Docker
+// flag.
 func optionTrials() []trial {
 	const row, prefix = "docker network create --opt", "-o com.docker.network."
 	all := []trial{
@@ -189,7 +192,7 @@ func optionTrials() []trial {
 	return all
 }
 
-// networkTrials have the other commands of docker network.
+// networkTrials returns the trials for the remaining "docker network" commands.
 func networkTrials() []trial {
 	return []trial{
 		{rows: "docker network connect --alias", steps: connect("--alias api"), shows: "far resolves api to app@net"},

@@ -40,7 +40,7 @@ The command fails with an error. The names of driver options begin with ` + "`co
 |---|---|
 %s`
 
-// lines returns a line of the page for each note of the trials with a verdict.
+// lines returns the manual's lines for the trials that have the given verdict, one line for each distinct note.
 func lines(verdict string) (out string) {
 	var notes []string
 	settings := make(map[string][]string)
@@ -68,7 +68,7 @@ func lines(verdict string) (out string) {
 	return out
 }
 
-// The page has the verdicts that TestTable asserts.
+// The manual's page must list the same differences that TestTable asserts.
 func TestPage(t *testing.T) {
 	for _, r := range table() {
 		if (r.note != "") != (r.refused != "" || r.differs != "") {

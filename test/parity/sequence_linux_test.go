@@ -36,7 +36,7 @@ func parseSeeds(t *testing.T) (out []uint64) {
 	return out
 }
 
-// TestSequences plays the seeds on the same hosts, and boots new ones after a failure.
+// TestSequences runs a random sequence for each seed. It reuses the hosts, and boots new ones only after a failure.
 func TestSequences(t *testing.T) {
 	kerneltest.NeedLong(t)
 	testhost.Reserve(t, 3)
@@ -58,14 +58,16 @@ func TestSequences(t *testing.T) {
 	}
 }
 
-// sequence draws each move from those that the state of the bridge's containers allows.
+// sequence generates random commands. It picks each from the commands that are valid for the current containers on Docker's
+// bridge.
 type sequence struct {
 	*twins
 	t      *testing.T
 	random *rand.Rand
-	// known matches the differences that the table has for the project's settings.
+	// known matches the differences that the table already declares for the project's settings.
 	known string
-	// names are all that containers have had, so that one which lingers is found.
+	// names lists every name that a container has had so far, so that we notice a name that still resolves after it should
+	// be gone.
 	names []string
 }
 
@@ -95,7 +97,7 @@ func (q *sequence) play() {
 
 func upAll() []step { return []step{{first, up + "proxy web"}, {second, up + "worker db"}} }
 
-// project has two services on each host. The alias api is on both hosts and both networks.
+// project returns the steps that start two services on each host. The alias "api" exists on both hosts and both networks.
 func (q *sequence) project() []step {
 	holders, options := pick(q, false, true), pick(q, "", "", "<<|one_interface: \"true\">>")
 	if options != "" {
@@ -168,7 +170,7 @@ func (q *sequence) commands(steps ...step) {
 	})
 }
 
-// do changes both sites, and compares them.
+// do applies a change to both sites, and then compares them.
 func (q *sequence) do(change func(*site) error) {
 	check(q.t, q.each(change))
 	all, err := q.bridge.containers()
@@ -224,15 +226,16 @@ func (q *sequence) restartDnet(where place, signal syscall.Signal) {
 	})
 }
 
-// reboot compares only afterwards: a bridge has nothing like a host that is away.
+// reboot reboots hosts, and compares the sites only once they are back. A single host with a bridge has no equivalent of a
+// host being down.
 func (q *sequence) reboot(where place, off func(*testhost.Server) error) {
 	stop, start := q.interrupt(where, off, powerOn)
 	check(q.t, q.each(stop))
 	q.do(start)
 }
 
-// interrupt returns the changes that begin and end an outage. If it is one host's, the bridge stops that host's containers instead,
-// and starts those with a restart policy again.
+// interrupt returns the changes that begin and end an outage. If the outage affects only one of the overlay's hosts, the
+// bridge site simulates it by stopping the same containers, and later starting the ones that have a restart policy.
 func (q *sequence) interrupt(where place, off, on func(*testhost.Server) error) (stop, start func(*site) error) {
 	all, err := q.bridge.containers()
 	check(q.t, err)

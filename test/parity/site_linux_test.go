@@ -30,7 +30,7 @@ const (
 	outsideName = "www.example.test"
 )
 
-// place says on which hosts of the overlay a script runs. The bridge's only host stands for all.
+// place says on which of the overlay site's hosts a script runs. On the bridge site, it always runs on the only host.
 type place int
 
 const (
@@ -41,7 +41,8 @@ const (
 
 func (p place) String() string { return [...]string{"both", "host1", "host2"}[p] }
 
-// site is one of the twins, on a LAN of its own: a host without dnet, or a cluster of two.
+// site is one of the two setups that we compare, on its own LAN: either a single host without dnet, or a cluster of two
+// hosts.
 type site struct {
 	overlay bool
 	router  *testhost.Machine
@@ -156,7 +157,7 @@ func (s *site) start(responder string) error {
 
 func ipv6Of(h *testhost.Server) string { return fmt.Sprint("2001:db8::", h.Number) }
 
-// powerOn also gives the host IPv6, and waits for Docker.
+// powerOn powers a host on, gives it IPv6, and waits for Docker.
 func powerOn(h *testhost.Server) error {
 	if err := h.PowerOn(); err != nil {
 		return err
@@ -173,7 +174,7 @@ func (s *site) at(where place) []*testhost.Server {
 
 var alternatives = regexp.MustCompile(`<<(.*?)\|(.*?)>>`)
 
-// choose replaces each <<BRIDGE|OVERLAY>> in a text by the site's part.
+// choose replaces each <<BRIDGE|OVERLAY>> in a text with the alternative for this site.
 func (s *site) choose(text string) string {
 	if s.overlay {
 		return alternatives.ReplaceAllString(text, "$2")
@@ -181,7 +182,7 @@ func (s *site) choose(text string) string {
 	return alternatives.ReplaceAllString(text, "$1")
 }
 
-// prelude has the functions that scripts can use. The classic builder needs no buildx.
+// prelude defines the shell functions that scripts can use. It selects Docker's classic builder, which needs no buildx.
 const prelude = `cd /var/lib/p; export DOCKER_BUILDKIT=0 COMPOSE_PROGRESS=quiet
 create() { n=$1; shift; docker network create <<|-d dnet --ipam-driver null -o network=$n -o driver=overlay>> "$@" $n >/dev/null; }
 start() { n=$1; shift; docker run --detach --name $n "$@" box >/dev/null; }
@@ -192,7 +193,7 @@ await() { for i in $(seq 200); do ! eval "$1" || return 0; sleep 0.3; done; retu
 // run runs a script in the directory of the Compose project "p", on one host after the other. It returns the last one's output.
 func (s *site) run(where place, script string) (out string, err error) {
 	for _, h := range s.at(where) {
-		// From a file, so that an error has only what the commands have said.
+		// Run the script from a file, so that an error contains only the commands' output, and not the script.
 		if err := h.Write("script", "COMPOSE="+s.compose+"\n"+s.choose(prelude+script)); err != nil {
 			return "", err
 		}
@@ -213,8 +214,8 @@ func askDocker[T any](h *testhost.Server, path string, reply *T) error {
 
 func isStanding(network string) bool { return network == "net" || network == "other" }
 
-// clear removes all containers but the witnesses, and all networks but the standing ones. dnet refuses to remove a network in
-// which an endpoint has leaked.
+// clear removes all containers and networks, except the ones that all trials share. It also detects leaked endpoints,
+// because dnet refuses to remove a network that has one.
 func (s *site) clear() error {
 	all, err := s.containers()
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 // patience is how long a probe waits for its answer.
 const patience = 600 * time.Millisecond
 
-// container is a part of what Docker's API says of one.
+// container holds the fields that we need from Docker's description of a container.
 type container struct {
 	ID, Name string
 	State    struct {
@@ -54,10 +54,10 @@ func (c *container) file(path string) string {
 
 func (c *container) namespace() string { return c.file("ns/net") }
 
-// isWitness reports whether the container stays for all rows of the table.
+// isWitness reports whether c is one of the permanent containers that observe all trials.
 func (c *container) isWitness() bool { return c.Config.Labels["witness"] != "" }
 
-// containers returns those of the hosts on which Docker runs, by name.
+// containers returns the containers on all hosts whose Docker is running, sorted by name.
 func (s *site) containers() (all []*container, _ error) {
 	for _, h := range s.hosts {
 		if h.Dockerd == nil {
@@ -80,14 +80,14 @@ func (s *site) containers() (all []*container, _ error) {
 	return all, nil
 }
 
-// survey collects facts, such as "far resolves app to app@net". They name no ID, host or allocated address, so that those of the
-// twins can be compared. What does not resolve or answer gives no fact.
+// survey collects facts, such as "far resolves app to app@net". Facts contain no IDs, host names or allocated addresses, so
+// that the two sites' facts can be compared. A lookup or a connection that fails produces no fact.
 type survey struct {
 	*site
 	running []*container
-	// labels has the words for addresses and namespaces.
+	// labels maps addresses and namespaces to the names that facts use for them.
 	labels map[string]string
-	// questions are A, and AAAA if a container has IPv6.
+	// questions lists the DNS query types to send: A, and also AAAA if any container has IPv6.
 	questions []uint16
 
 	probes sync.WaitGroup
@@ -96,7 +96,8 @@ type survey struct {
 	err    error
 }
 
-// survey probes from each container, each host and the outside. It asks for the names that Docker lists, and for the given ones.
+// survey probes from each container, each host and the outside. It looks up the names that Docker lists, and the given
+// names.
 func (s *site) survey(names []string) ([]string, error) {
 	all, err := s.containers()
 	if err != nil {
@@ -122,7 +123,8 @@ func (v *survey) note(format string, arguments ...any) {
 	v.facts[fmt.Sprintf(format, arguments...)] = true
 }
 
-// label fills in labels. It fails if a container does not listen yet, which would make both twins equally silent.
+// label fills in v.labels. It fails if a container is not listening yet, because probes would then fail on both sites, and
+// hide a difference.
 func (v *survey) label() error {
 	v.labels = map[string]string{"outside": "outside", testhost.Router: "outside", routerIPv6: "outside"}
 	for _, h := range v.hosts {
@@ -149,7 +151,7 @@ func (v *survey) label() error {
 	return nil
 }
 
-// connect notes who answers at an address, and if asked to, as whom it sees the client.
+// connect records which container answers at an address and, optionally, which client address that container sees.
 func (v *survey) connect(fact, namespace, protocol, address, port string, withClient bool) {
 	v.probes.Go(func() {
 		answer, err := kerneltest.Ask(namespace, protocol, net.JoinHostPort(address, port), patience)
@@ -230,7 +232,8 @@ func (v *survey) resolve(c *container, names map[string]string, addresses []stri
 	return nil
 }
 
-// query returns the data of a DNS server's answers. Silence is an answer too, since it stalls programs.
+// query returns the data in a DNS server's answer. If the server does not answer, it returns that as a result too, because a
+// timeout stalls programs.
 func query(namespace, server, name string, kind uint16) (answers []string) {
 	var conn *dns.Conn
 	client := dns.Client{Timeout: 4 * patience}
@@ -252,7 +255,8 @@ func query(namespace, server, name string, kind uint16) (answers []string) {
 	return answers
 }
 
-// probePorts tries the ports that containers ask for or have got. From outside it always tries two, to find those left open.
+// probePorts connects to the host ports that containers have requested or been given. From the outside, it always tries two
+// fixed ports too, to find ports that were left open.
 func (v *survey) probePorts() {
 	for _, h := range v.hosts {
 		v.connect("outside reaches port 8080/tcp", v.router.Namespace(), "tcp", h.Address(), "8080", true)
@@ -282,7 +286,8 @@ func (v *survey) probePorts() {
 	}
 }
 
-// portWords hides the number of a port that Docker has chosen.
+// portWords returns a port's name for a fact. It omits the number of a port that Docker has chosen, which differs between
+// the sites.
 func portWords(port string) string {
 	if len(port) > len("9999") {
 		return "ephemeral"
@@ -314,7 +319,8 @@ func (w *twins) survey(names []string) (bridge, overlay []string, _ error) {
 	return bridge, overlay, err
 }
 
-// differences returns the facts that the overlay lacks, after a "-", and those that only it has, after a "+".
+// differences returns the facts that only the bridge has, prefixed with "-", and the facts that only the overlay has,
+// prefixed with "+".
 func differences(bridge, overlay []string) (out []string) {
 	for _, fact := range bridge {
 		if !slices.Contains(overlay, fact) {
@@ -329,7 +335,7 @@ func differences(bridge, overlay []string) (out []string) {
 	return out
 }
 
-// without returns the lines that a regular expression does not match. An empty one matches nothing.
+// without returns the lines that do not match a regular expression. An empty pattern removes nothing.
 func without(lines []string, pattern string) []string {
 	if pattern == "" {
 		return lines

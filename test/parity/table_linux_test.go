@@ -17,32 +17,36 @@ import (
 
 var settle = flag.Duration("settle", 15*time.Second, "how long the twins may differ after a change")
 
-// trial tests one row of the table, or several that only work together. It runs beside three witnesses: near and far on the
-// network net, on the first and the second host, and stranger on the network other, on the second.
+// trial tests one row of the table, or several rows that only work together. Three permanent containers, the witnesses,
+// observe it: "near" on the first host and "far" on the second, both on the network "net", and "stranger" on the second
+// host, on the network "other".
 type trial struct {
-	// rows is an entry of a schema or a help text, followed by ", " and the last words of further ones.
+	// rows names the Compose key or Docker flag that the trial tests. Further ones may follow after ", ", given by their
+	// last word.
 	rows string
-	// with names the value, if the entry has several trials.
+	// with names the value that the trial tests, if the key or flag has several trials.
 	with  string
 	steps []step
-	// names are looked up in each container, beside those that Docker lists.
+	// names are looked up in each container, in addition to the names that Docker lists.
 	names string
-	// shows matches a fact of the bridge that proves the trial's effect. Scripts add the facts "prints LINE" and "fails".
+	// shows matches a fact on the bridge site that proves that the setting took effect. Scripts add the facts "prints LINE"
+	// and "fails".
 	shows string
-	// since is the first version of Docker in which the bridge can do this.
+	// since is the first Docker version whose bridge supports the setting.
 	since int
 
-	// mended says that release 0.5.0 differed.
+	// mended is true if release 0.5.0 differed from the bridge in this trial.
 	mended bool
 	// refused matches the error with which the overlay fails.
 	refused string
-	// differs matches all differences, and doctor is a part of what dnet doctor then says on the first host.
+	// differs matches all expected differences. doctor is a text that dnet doctor must then print on the first host.
 	differs, doctor string
-	// onlyIn, if set, is the only version of Docker with that difference.
+	// onlyIn, if set, is the only Docker version in which the difference occurs.
 	onlyIn int
-	// note explains a refusal or a difference in the manual.
+	// note is the manual's explanation of the refusal or the difference.
 	note string
-	// before28 matches further differences with a Docker before 28, and doctorBefore28 is like doctor.
+	// before28 matches further differences with a Docker before 28. doctorBefore28 is the text that doctor must print for
+	// them.
 	before28, doctorBefore28 string
 	// from29, if set, changes what is expected of Docker 29 and later.
 	from29 func(*trial)
@@ -198,5 +202,5 @@ func (r trial) judge(w *twins, bridge, overlay []string) error {
 	return wantNone(unexpected)
 }
 
-// hostWideDNS matches what differs in all rows with a Docker before 28: containers resolve the names of all networks.
+// hostWideDNS matches a difference that all rows have with a Docker before 28: containers resolve the names of all networks.
 const hostWideDNS = `^\+\S+ resolves .* to \S+(@\S+|\.)$`

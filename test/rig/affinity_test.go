@@ -20,7 +20,8 @@ func hashesAddress(h *rig.Host, port uint16) bool {
 	})
 }
 
-// All hosts hash alike, so a cluster service's ports do without affinity, and say so, while one host is too old for it.
+// All hosts must hash connections in the same way. So while one host is too old for session affinity, no host may use it at
+// a cluster service's ports, and the service must report a warning.
 func TestPortAffinityBesideAnOlderHost(t *testing.T) {
 	runPorts(t, func(l portLab, one, two *rig.Host) {
 		c, ctx := l.Cluster, l.T.Context()

@@ -27,7 +27,7 @@ type series struct {
 	Values string `json:"values"`
 }
 
-// scrape returns the metrics of the running hosts, as if they stayed as they are now for an hour.
+// scrape returns the current metrics of the running hosts, as time series that keep these values for an hour.
 func scrape(c *rig.Cluster, daemons bool) (out []series) {
 	c.T.Helper()
 	sample := regexp.MustCompile(`(?m)^(libnetwork_\w+)(?:\{(.*)\})? (\S+)$`)
@@ -52,7 +52,7 @@ func scrape(c *rig.Cluster, daemons bool) (out []series) {
 	return out
 }
 
-// situation is a scrape, and the alerts that it must fire.
+// situation is a set of scraped metrics, and the alerts that they must fire.
 type situation struct {
 	name, alerts string
 	metrics      []series

@@ -50,8 +50,8 @@ func (l declaredLab) remove(h *rig.Host, ep *engine.Endpoint) {
 	must(l.Cluster, h.DeleteEndpoint(l.T.Context(), ep, false))
 }
 
-// want checks that the store and each running host come to have exactly the services "NAME:PORT", that one host manages each
-// with a VIP of its own, and that the cluster is then at rest.
+// want waits until the store and each running host have exactly the given services, each written as "NAME:PORT". It also
+// checks that each service has one managing host and its own VIP, and that the cluster then stops changing.
 func (l declaredLab) want(services ...string) {
 	l.T.Helper()
 	l.Advance(3 * time.Minute)
@@ -151,7 +151,8 @@ func TestRevertedHostDoesNotBringANetworkBack(t *testing.T) {
 	})
 }
 
-// What the backup has is in force again, and hosts publish what it lacks.
+// After a restore, the backup's version of each service must apply again, and hosts must publish the services that the
+// backup lacks.
 func TestServicesAfterARestore(t *testing.T) {
 	runDeclared(t, func(l declaredLab) {
 		updated, removed, taken := l.create(l.shop, "updated", 80), l.create(l.shop, "removed", 81), l.create(l.shop, "taken", 82)
@@ -185,7 +186,8 @@ func TestRestoredServiceGivesWayIfItsVIPWasReused(t *testing.T) {
 	}
 }
 
-// A host of 0.5.0 deletes a service that a restore gives back to it, so the host that has taken it over keeps it.
+// A host of 0.5.0 would delete a service that a restore assigns back to it. So the host that had taken the service over must
+// keep it.
 func TestServiceIsNotGivenBackToAnOlderHost(t *testing.T) {
 	runDeclared(t, func(l declaredLab) {
 		web := l.create(l.shop, "web", 80)
@@ -230,7 +232,8 @@ func TestServiceRemovedWithoutQuorumStaysRemoved(t *testing.T) {
 	})
 }
 
-// The daemon is killed at each round trip of a file that creates, changes and removes a service. All of it takes effect, or none.
+// Applying a file that creates, changes and removes a service must be atomic. The test kills the daemon at each round trip
+// to the store in turn.
 func TestServiceChangesOutliveACrash(t *testing.T) {
 	const roundTrip = 10 * time.Millisecond
 	file := func(services string) string {

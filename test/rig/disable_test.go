@@ -128,7 +128,7 @@ func TestBackendOfAnotherHost(t *testing.T) {
 	})
 }
 
-// disable disables a backend through a host's REST API, and returns the hosts that the answer names.
+// disable disables a backend through a host's REST API, and returns the hosts that the response reports as unconfirmed.
 func disable(c *rig.Cluster, on *rig.Host, backend *rig.Container) (named []*rig.Host) {
 	c.T.Helper()
 	status, answer := call(on, "POST", "/endpoints/"+backend.Endpoint.ID+"/disable", "")

@@ -28,7 +28,7 @@ type dockerAPI struct {
 	stop func()
 }
 
-// serveDockerAPI restarts a host with the setting.
+// serveDockerAPI restarts a host with the setting dockerapi turned on.
 func serveDockerAPI(c *rig.Cluster, h *rig.Host, o clusterapi.Options) dockerAPI {
 	api, earlier := dockerAPI{Catalog: clusterapi.New(o), c: c}, h.Configure
 	h.Configure = func(config *engine.Config) {
@@ -56,14 +56,15 @@ func (api dockerAPI) routed() (names []string) {
 	return names
 }
 
-// giveListing does what the follower of a runtime does.
+// giveListing sets a container's listing, as the daemon does when it reads the container from its runtime.
 func giveListing(c *rig.Cluster, one *rig.Container) {
 	must(c, one.Host.EditContainer(c.T.Context(), one.Sandbox, func(sb *engine.Sandbox, _ []*engine.Endpoint) {
 		sb.Runtime.Listing = &cnm.Listing{ID: sb.ID, Name: one.Endpoint.Name, Labels: map[string]string{"entrypoints": "web,websecure"}}
 	}))
 }
 
-// For any mix of backend states and unreachable hosts, a proxy gets the backends of the ranking, but none on a host that is down.
+// For any mix of backend states and unreachable hosts, the API must show a proxy the best-ranked backends, but none on a
+// host that is down.
 func TestDockerAPIFollowsTheRanking(t *testing.T) {
 	random := rand.New(rand.NewPCG(kerneltest.Seed(t), 0))
 	rig.Run(t, 3, func(c *rig.Cluster) {
@@ -90,7 +91,8 @@ func TestDockerAPIFollowsTheRanking(t *testing.T) {
 	})
 }
 
-// A host that starts without quorum still knows the workers. It notices a dead host although it has no container in the network.
+// A host that starts without quorum must still know which hosts are workers. It must also notice a dead host, even though it
+// has no container on that host's network.
 func TestDockerAPIHidesWorkers(t *testing.T) {
 	runSite(t, func(s *site) {
 		giveListing(s.c, s.other.MustAttach(s.network, engine.Endpoint{Name: "trusted", MyAliases: []string{"a"}}))

@@ -102,7 +102,7 @@ func peerURLOf(host netip.Addr) string {
 	return "https://" + netip.AddrPortFrom(host, membership.PeerPort).String()
 }
 
-// HangMember makes the host's etcd member complete no more requests, while its connections stay open.
+// HangMember makes the host's etcd member stop completing requests, while its connections stay open.
 func (h *Host) HangMember() {
 	e := h.cluster.etcd
 	e.edit(func() { e.hanging[peerURLOf(h.Address())] = true })
@@ -116,8 +116,8 @@ func (c *Cluster) RaiseAlarm(alarm string) {
 // HungRequests returns how many requests the host's etcd member has left unanswered.
 func (h *Host) HungRequests() int64 { return h.hungRequests.Load() }
 
-// hang is a grpc.UnaryServerInterceptor that holds the requests of a member that hangs. Like etcd, that still tells its
-// status, from memory.
+// hang is a grpc.UnaryServerInterceptor that blocks the requests to a hanging member. Status requests still succeed, because
+// real etcd answers them from memory.
 func (h hostEtcd) hang(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	e := h.host.cluster.etcd
 	e.mu.Lock()

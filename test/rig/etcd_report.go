@@ -27,7 +27,7 @@ func (h hostEtcd) Dump(context.Context, membership.Data) (*lineage.Dump, error) 
 	return dump, nil
 }
 
-// Range finds the Store's records below a prefix, and no history.
+// Range returns the Store's records below a prefix. It never returns a history.
 func (s *memberServer) Range(_ context.Context, in *pb.RangeRequest) (*pb.RangeResponse, error) {
 	out := &pb.RangeResponse{Header: s.header()}
 	if prefix, is := strings.CutPrefix(string(in.Key), members.Root); is && len(in.RangeEnd) > 0 {
@@ -38,7 +38,8 @@ func (s *memberServer) Range(_ context.Context, in *pb.RangeRequest) (*pb.RangeR
 	return out, s.propose(func(*etcd) error { return nil })
 }
 
-// serveReports tells at a member's peer port whether its host has the CA key, until stop is called.
+// serveReports answers report requests at a member's peer port until stop is called. A report says whether the host has the
+// CA key.
 func (h hostEtcd) serveReports(dir membership.Directory, at netip.Addr, configuration *tls.Config) (stop func(), err error) {
 	l, err := stack(h).Listen("tcp", netip.AddrPortFrom(at, membership.PeerPort).String())
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 )
 
-// plugin returns a function that calls the Docker plugin of the first host, whose network "n" is the site's.
+// plugin returns a function that calls the first host's Docker plugin. The plugin's network "n" is connected to the site's
+// network.
 func (s *holdSite) plugin() func(method string, request any) (reply []byte) {
 	book, err := lease.Open(s.T.Context(), memory.New(), lease.Options{})
 	must(s.Cluster, err)
@@ -35,7 +36,8 @@ func (s *holdSite) plugin() func(method string, request any) (reply []byte) {
 	return call
 }
 
-// The fixed address is released last, so the holder's next replica would be offered it first.
+// A replica must not get its holder's fixed address. The test releases that address last, so that it would otherwise be
+// offered first.
 func TestReplicaDoesNotTakeTheFixedAddressOfItsHolder(t *testing.T) {
 	runHolding(t, func(s *holdSite) {
 		call := s.plugin()

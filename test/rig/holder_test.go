@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/test/rig"
 )
 
-// replica returns the draft of a container that has only its holder in common with others.
+// replica returns the draft of a container that shares nothing with the other replicas except its holder.
 func (s *holdSite) replica(holder string) engine.Endpoint {
 	s.started++
 	name := fmt.Sprint("id", s.started)
@@ -101,7 +101,8 @@ func TestFailedStartKeepsTheHold(t *testing.T) {
 	})
 }
 
-// Clients may still have the address that a container did not get back.
+// If a container does not get its old address back, that must be logged. The address must stay reserved, because clients may
+// still use it.
 func TestLostAddressIsLoggedAndStaysHeld(t *testing.T) {
 	runHolding(t, func(s *holdSite) {
 		first := s.create(s.here, "api")

@@ -23,7 +23,8 @@ func TestRequestedMACIsUniqueAcrossHosts(t *testing.T) {
 	})
 }
 
-// A recreated container has its predecessor's MAC address, and the IP address that it was derived from goes to a third.
+// A recreated container keeps its predecessor's MAC address. When a third container gets the IP address from which that MAC
+// address was derived, it must get a different MAC address.
 func TestDerivedMACGivesWay(t *testing.T) {
 	for host := range 2 {
 		runHolding(t, func(s *holdSite) {

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/test/rig"
 )
 
-// A health check may call its own service by name: until it passes, the name leads to the backend itself.
+// A health check may call its own service by name. So until the check passes, that name must resolve to the backend itself.
 func TestUnhealthyBackendResolvesItsServiceToItself(t *testing.T) {
 	rig.Run(t, 2, func(c *rig.Cluster) {
 		ctx, shop, h := c.T.Context(), c.CreateNetwork("shop", false), c.Hosts()[0]

@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/test/rig"
 )
 
-// A purge begins with DisconnectAndLeave.
+// DisconnectAndLeave, which is the first step of a purge, must hand the host's services to another host.
 func TestDisconnectAndLeaveHandsServicesOver(t *testing.T) {
 	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
 		hosts := form(c)

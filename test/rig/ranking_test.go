@@ -19,7 +19,7 @@ import (
 	"github.com/docker/libnetwork/test/rig"
 )
 
-// backendState is what a backend's runtime and its operator have said about it.
+// backendState is a backend's state, as set by its runtime and by the operator.
 type backendState struct {
 	health                                       string
 	signalled, marked, disabled, drained, silent bool
@@ -75,7 +75,8 @@ func (l *rankLab) set(b *rig.Container, s backendState) {
 	}
 }
 
-// shuffle gives the backends new states, and cuts off some hosts. The lower ranks need rounds in which few backends are ready.
+// shuffle gives the backends random states, and cuts off some hosts. In some rounds few backends are ready, so that the
+// lower ranks get tested too.
 func (l *rankLab) shuffle(random *rand.Rand) {
 	for _, h := range l.Hosts() {
 		h.Uplink.SetCut(false)
@@ -110,7 +111,8 @@ func (l *rankLab) shuffle(random *rand.Rand) {
 	}
 }
 
-// expected returns the names of the backends that get a host's connections by the manual's rule, and the number of their tier.
+// expected returns the names of the backends that should get a host's connections according to the manual, and the number of
+// their rank.
 func (l *rankLab) expected(from *rig.Host, preferLocal, tryDown bool) (names []string, tier int) {
 	var tiers [6][]string
 	for _, b := range l.backends {
@@ -157,8 +159,8 @@ func slotsOf(h *rig.Host) []netstate.IngressSlot {
 	return nil
 }
 
-// behindPort follows each slot of a host's published port through the kernel of the host that it forwards to. It also returns
-// the number of slots that end nowhere.
+// behindPort finds the backends of a host's published port, by following each slot through the kernel of the host to which
+// it forwards. It also returns the number of slots that lead to no backend.
 func (l *rankLab) behindPort(entry *rig.Host) (names []string, dropped int) {
 	hosts, tables := map[int]*rig.Host{0: entry}, make(map[*rig.Host][]netstate.IngressSlot)
 	for _, h := range l.Hosts() {
@@ -183,7 +185,8 @@ func (l *rankLab) behindPort(entry *rig.Host) (names []string, dropped int) {
 	}), dropped
 }
 
-// check compares all that a client's host does and says with the manual's rule. It returns the tier that gets the VIP's connections.
+// check compares the VIP rules, published port, DNS answers and "why" output of a client's host with the manual's ranking.
+// It returns the rank that gets the VIP's connections.
 func (l *rankLab) check(when string, client *rig.Container) (tier int) {
 	l.T.Helper()
 	h := client.Host
@@ -216,8 +219,8 @@ func (l *rankLab) check(when string, client *rig.Container) (tier int) {
 	return tier
 }
 
-// For any mix of backend states and unreachable hosts, the VIP's rules, the published port's slots, DNS and why follow one
-// ranking, also from the first moment of a restarted daemon.
+// For any mix of backend states and unreachable hosts, the VIP's rules, the published port's slots, DNS and why must follow
+// the same ranking. That must also be true immediately after a daemon restarts.
 func TestAllFollowTheRanking(t *testing.T) {
 	random := rand.New(rand.NewPCG(kerneltest.Seed(t), 0))
 	rig.Run(t, 3, func(c *rig.Cluster) {
@@ -241,7 +244,8 @@ func TestAllFollowTheRanking(t *testing.T) {
 	})
 }
 
-// What a daemon has saved about other hosts is old when it starts. One answer overrules it, and a reboot discards it.
+// A daemon's saved list of unreachable hosts may be out of date when it restarts. One answered probe must override it, and a
+// reboot must discard it.
 func TestRestartBesideAHostThatIsBack(t *testing.T) {
 	rig.Run(t, 3, func(c *rig.Cluster) {
 		l, h, other := newRankLab(c), c.Hosts()[0], c.Hosts()[2]

@@ -46,7 +46,8 @@ func TestStuckLearnerMakesRoom(t *testing.T) {
 	})
 }
 
-// Without another host to try, the learner stays, and the member list does not change while the fault lasts.
+// If a learner cannot become ready and there is no other host to try, it must stay, and the member list must not keep
+// changing.
 func TestOnlyLearnerIsReportedAndKept(t *testing.T) {
 	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
 		hosts := c.Hosts()
@@ -65,7 +66,8 @@ func TestOnlyLearnerIsReportedAndKept(t *testing.T) {
 	})
 }
 
-// The last survivor needs the CA key to recover the cluster at a new address.
+// Every voting member's host must have the CA key, because the last survivor needs it to recover the cluster at a new
+// address.
 func TestVoterHasTheCAKey(t *testing.T) {
 	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
 		hosts := c.Hosts()
@@ -86,7 +88,8 @@ func TestVoterHasTheCAKey(t *testing.T) {
 	})
 }
 
-// The only voter is lost before the other hosts have heard of their promotion. Their members have quorum.
+// The only voting member is lost just after it has promoted two learners, before their hosts have heard of that. The hosts
+// must still find these two members, which have quorum.
 func TestPromotedLearnersAreFound(t *testing.T) {
 	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
 		hosts := c.Hosts()
@@ -176,7 +179,8 @@ func TestForcedLeaveKeepsTheData(t *testing.T) {
 	})
 }
 
-// The daemon starts as a new host. A join from there would be advised to remove the real one.
+// If the data directory is mounted late, the daemon starts as a new host. It must refuse to join, because the join would
+// tell the operator to remove the real host.
 func TestMembershipThatIsMountedLateIsNotReplaced(t *testing.T) {
 	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
 		hosts := form(c)

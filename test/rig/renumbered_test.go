@@ -86,7 +86,7 @@ func TestRestoreOnRebuiltHostsLeavesNoGhost(t *testing.T) {
 		}
 		line, err := rebuilt[0].Membership().Create(c.T.Context(), backup)
 		must(c, err)
-		// As after a join that has timed out while it removed the old host.
+		// Simulate a join that timed out while it was removing the old host.
 		must(c, rebuilt[0].Config.Shared.Update(c.T.Context(), func(tx cnm.Tx) error { return tx.Delete("global/admission/" + interrupted) }))
 		for _, h := range rebuilt[1:] {
 			must(c, commands{h, c}.join(line.Host, line.Token))

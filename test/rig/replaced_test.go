@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/test/rig"
 )
 
-// wantNetworks waits until each host has exactly these networks, and no work that fails.
+// wantNetworks waits until each host has exactly these networks, and none of its background work is failing.
 func wantNetworks(c *rig.Cluster, want ...*engine.Network) {
 	c.T.Helper()
 	c.Eventually(time.Minute, func() error {
@@ -32,7 +32,8 @@ func wantNetworks(c *rig.Cluster, want ...*engine.Network) {
 	})
 }
 
-// backUpAndRemove takes a backup of the network shop, with containers, a service and a policy. It then removes all that.
+// backUpAndRemove creates the network "shop" with containers, a service and a policy. It takes a backup, and then removes
+// all of them.
 func backUpAndRemove(c *rig.Cluster) (old *engine.Network, restore func()) {
 	c.T.Helper()
 	ctx, first := c.T.Context(), c.Hosts()[0]
@@ -123,7 +124,8 @@ func TestRestoredNetworkStaysWhileItIsUsed(t *testing.T) {
 	})
 }
 
-// A host that has missed the removal of a network still has containers on it.
+// A host that missed the removal of a network still has containers on it. Its outdated network must not replace the newer
+// one.
 func TestOlderNetworkReplacesNone(t *testing.T) {
 	rig.Run(t, 2, func(c *rig.Cluster) {
 		first, second := c.Hosts()[0], c.Hosts()[1]
@@ -143,7 +145,7 @@ func TestOlderNetworkReplacesNone(t *testing.T) {
 	})
 }
 
-// The store forgets who has an address, and gives it to a second container.
+// The test makes the store forget who has an address, so that a second container gets it too.
 func TestAddressThatIsHeldTwice(t *testing.T) {
 	rig.Run(t, 3, func(c *rig.Cluster) {
 		ctx, hosts := c.T.Context(), c.Hosts()

@@ -21,7 +21,8 @@ func (l floatingLab) failOn(hosts ...*rig.Host) {
 	})
 }
 
-// wantRouted checks the fault of the address, and its unfit standbys, on all running hosts. Each text is a part of the one reported.
+// wantRouted checks that all running hosts report the given fault of the address, and the given unfit standbys. Each
+// expected text must be a substring of the reported one.
 func (l floatingLab) wantRouted(fault string, unfit ...string) {
 	l.T.Helper()
 	for _, h := range l.Hosts() {
@@ -35,7 +36,7 @@ func (l floatingLab) wantRouted(fault string, unfit ...string) {
 	}
 }
 
-// wantRest checks that nobody writes to the store for a time.
+// wantRest checks that no host writes to the store for the duration d.
 func (l floatingLab) wantRest(d time.Duration) {
 	l.T.Helper()
 	before := l.Store.Commits()
@@ -71,7 +72,7 @@ func TestRoutedAddressLeavesHolderWithoutUplink(t *testing.T) {
 	}
 }
 
-// The holder stays while no other host would do better, and goes as soon as one would.
+// A holder with a problem must keep the address while no other host would do better, and lose it as soon as one would.
 func TestRoutedAddressStaysWithoutFitStandby(t *testing.T) {
 	for name, test := range map[string]struct {
 		spoil, mend func(l floatingLab, standby *rig.Host)
@@ -113,7 +114,8 @@ func TestRoutedAddressLeavesAilingHolderOnlyWithQuorum(t *testing.T) {
 	})
 }
 
-// A standby without an uplink lets the other go first, but is better than no holder: its clients may be on a network of its own.
+// A standby without an uplink must let the other standby go first. But it must take over if nobody else does, because it may
+// have clients on a local network.
 func TestRoutedAddressPrefersFitStandby(t *testing.T) {
 	for i := range 2 {
 		runRouted(t, 3, func(l floatingLab, first *rig.Host) {
@@ -151,8 +153,8 @@ func TestRoutedAddressLeavesFailingCommand(t *testing.T) {
 	})
 }
 
-// While the provider is down, the hosts do not take turns at its API. When it is back, a host whose own command is wrong does not keep the
-// address for good.
+// While the provider's API is down, the hosts must not keep taking the address from each other. When the API is back, a host
+// whose own command is broken must not keep the address forever.
 func TestRoutedAddressOutlastsProvider(t *testing.T) {
 	runRouted(t, 2, func(l floatingLab, first *rig.Host) {
 		l.failOn(l.Hosts()...)

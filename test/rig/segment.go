@@ -71,7 +71,8 @@ func (p ports) Segments(_ context.Context, containing netip.Addr) (out []netstat
 	return out, nil
 }
 
-// SetPublicDown takes the carrier from the link of the host's default route, or gives it back. The cluster does not use that link.
+// SetPublicDown removes or restores the carrier of the link that has the host's default route. The cluster's traffic does
+// not use that link.
 func (u *Uplink) SetPublicDown(down bool) {
 	u.publicDown.Store(down)
 	u.linkChanged()

@@ -98,7 +98,8 @@ func TestSecondHostRecovers(t *testing.T) {
 	}
 }
 
-// Three members need no standby backup, and a host that is no member must not keep the CA key.
+// A cluster with three members needs no standby backup. A host that is not a member must then delete it, along with the CA
+// key.
 func TestStandbyBackupEndsWithThreeMembers(t *testing.T) {
 	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
 		hosts := form(c)

@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/httpserver"
 )
 
-// A host connects at an administrator host's request. The etcd members refuse the same request from a worker.
+// A host must make test connections when an administrator host asks, but the etcd members must refuse the same request from
+// a worker.
 func TestWhyConnectsForNoWorker(t *testing.T) {
 	runSite(t, func(s *site) {
 		httpserver.New(httpserver.Options{

@@ -108,7 +108,8 @@ func joinsService(s *site) {
 	})
 }
 
-// Only the worker's own daemon refuses a MAC address that is in use. One that has not seen the victim stands for one that does not check.
+// Only the worker's own daemon checks that a MAC address is unused. To simulate a compromised daemon that skips the check,
+// we use one that has not seen the victim's endpoint.
 func choosesMAC(s *site) {
 	s.worker.Uplink.SetStoreCut(true)
 	victim := s.attach(s.other, engine.Endpoint{Name: "victim"})

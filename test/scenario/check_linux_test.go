@@ -154,8 +154,8 @@ func (l *lab) explainer(r route) (h *host, from string) {
 	return l.host(number), from
 }
 
-// checkWhy wants the verdict of why to agree with the model and, for TCP, with a real connection. It accepts "unknown" during an outage
-// only: the receiver's host may be out of reach.
+// checkWhy checks that the verdict of why agrees with the model and, for TCP, with a real connection. It accepts "unknown"
+// only during an outage, when the receiver's host may be unreachable.
 func (l *lab) checkWhy(p model.Probe) error {
 	r, must := l.route(p), l.expected[p].Must
 	if err := l.checkOutsideName(r); err != nil {
@@ -177,7 +177,8 @@ func (l *lab) checkWhy(p model.Probe) error {
 	})
 }
 
-// askWhy asks about a probe as the command does, and returns an error with the trace unless the outcome agrees.
+// askWhy traces a probe as the command dnet why does. If agrees rejects the outcome, it returns an error that includes the
+// trace.
 func (l *lab) askWhy(p model.Probe, agrees func(outcome string) bool) error {
 	r := l.route(p)
 	h, from := l.explainer(r)

@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
-// checkDockerAPI wants each host with a runtime to list the runtimes' containers on the overlay networks of all hosts that it reaches.
+// checkDockerAPI checks the read-only Docker API of each host that has a runtime. It must list the runtimes' overlay
+// containers on all hosts that this host can reach.
 func (l *lab) checkDockerAPI() error {
 	return together(l.hosts, func(h *host) error {
 		if h.Runtime == model.NoRuntime || h.server.Machine == nil || h.server.Dnet == nil {

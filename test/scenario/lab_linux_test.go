@@ -35,7 +35,7 @@ func outsideAddress(name string, ipv6 bool) netip.Addr {
 // lab is hosts on a LAN. Its router has the addresses of the clients outside, and no uplink.
 type lab struct {
 	options
-	// faultsPlayed counts towards options.serverFaults.
+	// faultsPlayed is the number of server faults so far. Its limit is options.serverFaults.
 	faultsPlayed int
 	ctx          context.Context
 	dir          string

@@ -37,8 +37,9 @@ func newerOptions() []newerOption {
 	}
 }
 
-// The previous release has the options of record format 5. So its host takes floating addresses and services of more than 64 ports
-// from commands and files, and serves those from another host's labels. All of them outlast its upgrade.
+// The previous release supports the options of record format 5. So a host of that release must accept floating addresses and
+// services with more than 64 ports, from commands, from files, and from another host's labels. All of them must survive its
+// upgrade.
 func TestOptionsBesidePreviousRelease(t *testing.T) {
 	l, must := mixedLab(t, []model.Host{{Runtime: model.Docker}, {IPTables: true}, {}}, 3)
 	docker, old, network := l.host(1), l.host(3), secretNet

@@ -8,8 +8,9 @@ import (
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
-// A Docker container's label makes each host use its own backend: after the upgrade of the last host, after a crash, and
-// without quorum. From the container's stop signal on, its host uses the other backend, while that is ready.
+// The label prefer-local on a Docker container must make each host use its own backend: after the last host's upgrade, after
+// a crash, and without quorum. Once the container gets its stop signal, its host must use the other backend, if that one is
+// ready.
 func TestWrittenPreferLocal(t *testing.T) {
 	l, must := mixedLab(t, []model.Host{{Runtime: model.Docker}, {IPTables: true}}, 2)
 	docker, other := l.host(1), l.host(2)

@@ -48,7 +48,8 @@ func mixedLab(t *testing.T, hosts []model.Host, outdated ...int) (l *lab, must f
 	return l, must
 }
 
-// checkReleases waits for the cluster on each host. Exactly the outdated hosts must then be listed with another release.
+// checkReleases waits until each host sees the cluster. It then checks that exactly the hosts that have not been upgraded
+// are listed with an older release.
 func (l *lab) checkReleases() error {
 	return together(l.hosts, func(h *host) error {
 		if _, err := h.api.WaitCluster(l.ctx, 2*kerneltest.Limit); err != nil {

@@ -37,7 +37,7 @@ func serverFaults() []serverFault {
 	}
 }
 
-// realOutcome connects over a route, and returns the outcome that why must have for the result.
+// realOutcome makes a real connection over a route, and returns the outcome that dnet why should report for it.
 func (l *lab) realOutcome(r route, limit time.Duration) string {
 	conn, err := l.dial(r, limit)
 	switch {
@@ -50,8 +50,8 @@ func (l *lab) realOutcome(r route, limit time.Duration) string {
 	return httpapi.OutcomeDropped
 }
 
-// checkWhyWithFault gives the next fault to one server behind one of the probes. Why must then agree with a real connection to that
-// server, also if the probe is for a VIP with other backends.
+// checkWhyWithFault injects the next fault into the server behind one of the probes. dnet why must then agree with a real
+// connection to that server, even if the probe is for a VIP that has other backends.
 func (l *lab) checkWhyWithFault(probes []model.Probe) error {
 	i := slices.IndexFunc(probes, func(p model.Probe) bool {
 		want := l.expected[p]

@@ -63,8 +63,8 @@ func testCommand(arguments []string) (*exec.Cmd, error) {
 			cmd.Args = append(cmd.Args, flag)
 		}
 	}
-	// Tests that call the compiler do so without cgo, and thus share the build cache of the programs.
-	// The compiler's settings for the garbage collector would let each daemon grow too large.
+	// Turn cgo off, so that tests which call the compiler share the build cache of the programs. Also drop the garbage
+	// collector settings that we use for the compiler, because they would let each daemon grow too large.
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOGC=400", "GOMEMLIMIT=off")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

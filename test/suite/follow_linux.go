@@ -59,7 +59,7 @@ type report struct {
 	// cpu is the CPU time of each package's latest run, with the processes that it started.
 	cpu    map[string]time.Duration
 	failed int // packages
-	// failures name the failed tests and their commands, and tier is the one that is running, if any.
+	// failures lists the failed tests, with the commands that repeat them. tier is the tier that is running, if any.
 	failures []string
 	tier     tier
 }

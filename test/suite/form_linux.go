@@ -14,7 +14,7 @@ import (
 type form struct {
 	tiers []tier
 	guest guestUse
-	// reportRest makes a run say how many tests only the full form has.
+	// reportRest makes a run print how many tests it has left to the full form.
 	reportRest bool
 }
 
@@ -29,7 +29,7 @@ type tier struct {
 	cached bool
 	// keep leaves the test binaries in bin/test, where the go command does not link an unchanged one again.
 	keep bool
-	// waits says that the tests leave the CPU idle for long, so the next tier is compiled meanwhile.
+	// waits is true if the tier's tests spend much time waiting, so we compile the next tier meanwhile.
 	waits bool
 	// jobs is the number of packages that run at once on two cores.
 	jobs int

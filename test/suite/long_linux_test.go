@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// longTree is a copy of scripts/long whose parts only note their calls. Each call takes 100 s on a clock of its own.
+// longTree is a copy of scripts/long with fake parts that only record that they were called. Each call takes 100 s on a fake
+// clock.
 type longTree struct {
 	t   *testing.T
 	dir string
@@ -42,7 +43,7 @@ func newLongTree(t *testing.T) longTree {
 	return l
 }
 
-// run returns the output with single spaces, and the calls of the parts.
+// run runs the script, and returns its output, with runs of spaces collapsed, and the parts that it called.
 func (l longTree) run(only string, status int, env ...string) (output string, calls []string) {
 	l.t.Helper()
 	cmd := exec.Command("sh", filepath.Join(l.dir, "scripts/long"), only)

@@ -32,7 +32,7 @@ func systemTests() []selection {
 	}
 }
 
-// smokeTests are among the system tests, and `make race` runs them against a daemon with the race detector.
+// smokeTests returns the system tests that `make race` also runs, against a daemon that is built with the race detector.
 func smokeTests() []selection {
 	return []selection{{dir: "test/dnet", only: []string{"TestTrafficGoesOn", "TestService", "TestNetworkOfTwoHosts"}}}
 }
@@ -133,13 +133,14 @@ func listedInPlan() []selection {
 
 // The budgets are about 15 % above what the tiers take on two cores of a 2 GHz Xeon.
 
-// unlistedInShortForm returns the packages that this file does not name for `make test`. They run as a whole: in the kernel
-// tier if they have a TestMain, otherwise in the unit tier.
+// unlistedInShortForm returns the packages that this file does not list for `make test`. All their tests run: in the kernel
+// tier if the package has a TestMain, and otherwise in the unit tier.
 func unlistedInShortForm(tree testTree) (unit, kernel []selection) {
 	return splitByMain(tree, unlisted(tree, slices.Concat(systemTests(), kernelTests(), sourceTests(), whole("test/rig"), whole(fullOnly()...))))
 }
 
-// shortForm is `make test`. It has the build settings of the programs throughout, so that no package is compiled twice.
+// shortForm returns the tiers of `make test`. They all use the same build settings as the programs, so that no package is
+// compiled twice.
 func shortForm(tree testTree) form {
 	unit, kernel := unlistedInShortForm(tree)
 	return form{guest: noGuest, reportRest: true, tiers: []tier{
@@ -149,7 +150,7 @@ func shortForm(tree testTree) form {
 	}}
 }
 
-// shortRaceForm is `make race`.
+// shortRaceForm returns the tiers of `make race`.
 func shortRaceForm(tree testTree) form {
 	smallRig, _ := rigTests()
 	unit, _ := unlistedInShortForm(tree)

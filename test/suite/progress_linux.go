@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// quietLimit is how long a tier prints nothing at most. `go test` is silent while it compiles and links.
+// quietLimit is the longest that a tier may print nothing before we print a progress line. `go test` is silent while it
+// compiles and links.
 const quietLimit = 15 * time.Second
 
-// heartbeat passes output on, and fills pauses with a line that says how far a tier is.
+// heartbeat passes output through, and prints a tier's progress whenever there has been no output for a while.
 type heartbeat struct {
 	out      io.Writer
 	interval time.Duration
@@ -31,7 +32,7 @@ func (h *heartbeat) Write(text []byte) (int, error) {
 	return h.out.Write(text)
 }
 
-// begin starts the lines for a tier, and end stops them.
+// begin starts printing progress lines for a tier, until end is called.
 func (h *heartbeat) begin(t tier) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

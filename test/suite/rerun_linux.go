@@ -14,8 +14,8 @@ import (
 // failuresVariable names a file whose content the calling script prints as its last lines.
 const failuresVariable = "LIBNETWORK_FAILURES"
 
-// noteFailure records the top-level tests for which a package has failed. If none has a result, it takes those that a crash or
-// a timeout cut off, or else the package.
+// noteFailure records the top-level tests that made a package fail. If no test has reported a failure, it records the tests
+// that a crash or a timeout interrupted, or else the package itself.
 func (r *report) noteFailure(pkg string) {
 	failed, cutOff := make(map[string]bool), make(map[string]bool)
 	for id, result := range r.results {
@@ -37,7 +37,8 @@ func (r *report) noteFailure(pkg string) {
 	}
 }
 
-// rerun returns the command that runs tests alone, with the settings of this run. Without names, it runs the whole package.
+// rerun returns the command that repeats only the named tests, with the settings of this run. Without names, the command
+// runs the whole package.
 func (r *report) rerun(pkg string, names ...string) string {
 	if r.tier.raceDaemon { // go test alone would build a dnetd without the detector
 		return "sudo make race TIERS=" + r.tier.name

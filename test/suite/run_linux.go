@@ -60,7 +60,7 @@ func (f form) run(ctx context.Context, tree testTree, out io.Writer) error {
 	return errors.Join(append(errs, r.nameFailures())...)
 }
 
-// detector says where the tier has the race detector.
+// detector describes which of the tier's binaries are built with the race detector.
 func (t tier) detector() string {
 	switch {
 	case t.race:
@@ -71,8 +71,8 @@ func (t tier) detector() string {
 	return "without the race detector"
 }
 
-// compileAhead fills the build cache for a tier without the race detector, with CPU time that no other process wants.
-// Errors are left to the tier's own run, which also compiles the rest.
+// compileAhead fills the build cache for a tier that does not use the race detector. It runs at idle priority. It ignores
+// errors, because the tier's own run reports them, and compiles whatever is still missing.
 func (t tier) compileAhead(ctx context.Context, tree testTree) (stop func()) {
 	arguments := []string{"-n", "19", "go", "list", "-export", "-test", "-deps"}
 	for _, s := range t.packages {
@@ -80,7 +80,7 @@ func (t tier) compileAhead(ctx context.Context, tree testTree) (stop func()) {
 			arguments = append(arguments, "./"+s.dir)
 		}
 	}
-	// An interrupted go list neither ends its compilers nor removes its files.
+	// Use our own temporary directory, because an interrupted "go list" neither stops its compilers nor removes its files.
 	temporary, err := os.MkdirTemp("", "ahead")
 	if err != nil {
 		return func() {}

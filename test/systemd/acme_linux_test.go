@@ -19,18 +19,21 @@ import (
 
 const (
 	siteName = "shop.example.com"
-	// caName is where the proxies look for a CA by default. The LAN's DNS server leads it to Pebble, so the guide is typed as it is.
+	// caName is the host name of the proxies' default CA. The LAN's DNS server points it at Pebble, so that the guide's
+	// commands work unchanged.
 	caName = "acme-v02.api.letsencrypt.org"
 	// Pebble listens on the loopback interface of the test's own namespace.
 	pebbleAPI, pebbleManagement = "127.0.0.1:14000", "127.0.0.1:15000"
 )
 
-// authority is the internet of the HTTPS guide: DNS, and Pebble as its CA. Pebble validates each challenge at the site's address.
+// authority simulates the internet for the HTTPS guide: a DNS server, and Pebble as the CA. Pebble validates each challenge
+// at the site's address.
 type authority struct {
-	// home is the client's directory. It has ca.crt, the certificate of the CA's own server, and root.crt, under which it issues.
+	// home is the client's home directory. It holds ca.crt, the TLS certificate of the CA's own server, and root.crt, the
+	// root of the certificates that the CA issues.
 	home string
 	site atomic.Pointer[string]
-	// issued counts the certificates.
+	// issued counts the certificates that the CA has issued.
 	issued atomic.Int32
 }
 
@@ -73,13 +76,13 @@ func newAuthority(t *testing.T, client reader) *authority {
 
 func (a *authority) file(name string) string { return filepath.Join(a.home, name) }
 
-// point gives the site's name an address, for the CA and for the client.
+// point makes the site's name resolve to an address, for both the CA and the client.
 func (a *authority) point(t *testing.T, address string) {
 	a.site.Store(&address)
 	check(t, os.WriteFile(a.file(".curlrc"), fmt.Appendf(nil, "cacert = root.crt\nresolve = %s:443:%s\n", siteName, address), 0o600))
 }
 
-// serve passes the CA's requests on to Pebble, whose directory has another path.
+// serve proxies requests for the CA to Pebble, which serves its ACME directory at a different path.
 func (a *authority) serve(t *testing.T) {
 	testhost.IP(t, "address", "add", outsideAnswer+"/32", "dev", "lan")
 	listener, err := net.Listen("tcp", outsideAnswer+":443")
@@ -97,7 +100,7 @@ func (a *authority) serve(t *testing.T) {
 	go server.ServeTLS(listener, a.file("ca.crt"), a.file("ca.key")) //nolint:errcheck // it ends with Close
 }
 
-// pullTool makes an image of a program from conda-forge, which trusts the CA's server.
+// pullTool builds a container image from a conda-forge program. The image trusts the certificate of the CA's server.
 func (a *authority) pullTool(t *testing.T, h *host, name, command string) {
 	cache, err := os.UserCacheDir()
 	check(t, err)

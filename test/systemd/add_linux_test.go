@@ -56,7 +56,7 @@ func TestReadmeOnServers(t *testing.T) {
 	if all := install + add + deploy; 1+strings.Count(all, "\n")+strings.Count(all, "&&") > 6 {
 		t.Errorf("with the clone, these are more than six commands:\n%s", all)
 	}
-	// The hosts have no Go, so make stands in for the build that scripts/long has run.
+	// The hosts have no Go, so replace make with a stub, and use the package that scripts/long has built.
 	copyFiles(t, os.Getenv("LIBNETWORK_DEB"), first.file("/srv"))
 	first.write(t, "/usr/bin/make", []byte("#!/bin/sh\ntest \"$*\" = deb && mkdir bin && cp /srv/*.deb bin\n"))
 	first.write(t, "compose.yaml", []byte(`{name: blog, services: {db: {image: redis}, web: {image: nginx, ports: ["8080:80"]}}}`))
@@ -110,7 +110,8 @@ func TestReadmeOnServers(t *testing.T) {
 	})
 }
 
-// TestAddKilled installs the tarball on all hosts. Each run is killed when it has begun its second step.
+// TestAddKilled installs the tarball on all hosts with dnet cluster add. It kills each run as it begins its second step, and
+// repeats the command until it succeeds.
 func TestAddKilled(t *testing.T) {
 	c := newServers(t)
 	first := c.hosts[0]

@@ -2,7 +2,8 @@ package systemd
 
 import "testing"
 
-// Docker starts its containers at a boot before its API answers, and often before the cluster store does.
+// Containers must keep their addresses across a boot, although Docker starts them before its API answers, and often before
+// the cluster store does.
 func TestAddressesSurviveBoots(t *testing.T) {
 	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "podman")
 	for _, heading := range []string{"Install", "Connect Docker", "Create the cluster"} {

@@ -8,11 +8,11 @@ import (
 	"github.com/docker/libnetwork/test/stats"
 )
 
-// Limits for the median of the ratios of two times.
+// Upper limits for the median ratio of two measured times.
 const (
-	// slowest is for this tree against the previous release.
+	// slowest limits the time of this tree, relative to the previous release.
 	slowest = 1.10
-	// slowestHeld is for a recreated container that names its holder, against a new one.
+	// slowestHeld limits the start time of a recreated container with the option holder, relative to a new container.
 	slowestHeld = 1.03
 )
 
@@ -58,7 +58,8 @@ func BenchmarkGoalStart(b *testing.B) {
 	}
 }
 
-// BenchmarkGoalHolder compares, on one host, the start of a container that gets its holder's address with that of a new one.
+// BenchmarkGoalHolder compares two start times on one host: a container that gets its old address through the option holder,
+// and a new container.
 func BenchmarkGoalHolder(b *testing.B) {
 	const run = "docker run -d --name $name --network name=shop,driver-opt=holder=$name nginx sleep 100"
 	h := twoReleases(b).hosts[1]
@@ -78,12 +79,14 @@ func (c *cluster) compare(b *testing.B, pairs int, limit float64, before, timed,
 	compareTurns(b, pairs, limit, "previous", func(side int) string { return c.hosts[side].Run(b, timing(before, timed, after)) })
 }
 
-// timing returns a script that prints a command's microseconds. Its pause lets the kernel finish deleting the last turn's links.
+// timing returns a script that prints how many microseconds a command takes. The script pauses first, so that the kernel can
+// finish deleting the previous turn's links.
 func timing(before, timed, after string) string {
 	return fmt.Sprintf("%s; sleep 0.1; from=${EPOCHREALTIME/.}; %s >/dev/null; echo $((${EPOCHREALTIME/.} - from)); { %s; } >/dev/null", before, timed, after)
 }
 
-// compareTurns measures side 1 against side 0, which is called base. The function returns the output of a timing script.
+// compareTurns measures sides 0 and 1 in turns, and compares side 1 with side 0, whose name is base. The callback runs one
+// side, and returns the output of a timing script.
 func compareTurns(b *testing.B, pairs int, limit float64, base string, measure func(side int) string) {
 	var previous, current, ratios []float64
 	for b.Loop() {

@@ -128,7 +128,8 @@ func (c *cluster) startLookups(t *testing.T) (stop func() error) {
 	return stop
 }
 
-// lookUp is as patient as glibc, which sends a query again if it has no reply after 5 s (resolv.conf(5)).
+// lookUp resolves a name with the same timeouts as glibc, which repeats a query if it has no reply after 5 s
+// (resolv.conf(5)).
 func lookUp(server, name, want string) error {
 	client, query := dns.Client{Timeout: 5 * time.Second}, new(dns.Msg).SetQuestion(name, dns.TypeA)
 	reply, _, err := client.Exchange(query, server+":53")

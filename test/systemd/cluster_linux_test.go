@@ -39,7 +39,7 @@ func newCluster(t testing.TB, variable string, runtimes ...string) *cluster {
 	return bootCluster(t, newLAN(t), variable, runtimes...)
 }
 
-// bootCluster is newCluster on an existing LAN, from any base root.
+// bootCluster is like newCluster, but uses an existing LAN and the given base root file system.
 func bootCluster(t testing.TB, base, variable string, runtimes ...string) *cluster {
 	t.Helper()
 	c := &cluster{}
@@ -181,7 +181,7 @@ func (c *cluster) checkPolicy(t testing.TB) {
 	}
 }
 
-// awaitMembers waits until the cluster can lose a host.
+// awaitMembers waits until there are enough etcd members for the cluster to survive the loss of a host.
 func (c *cluster) awaitMembers(t testing.TB) {
 	t.Helper()
 	c.hosts[0].Await(t, `dnet doctor | tee /run/doctor; grep -q '3 of 3 etcd members' /run/doctor`)

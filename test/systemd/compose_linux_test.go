@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// installSSH lets root log in from each host to the others. The programs are this machine's, with all their libraries but glibc.
+// installSSH lets root log in from each host to the others. It copies this machine's SSH programs, with all their libraries
+// except glibc.
 func (c *cluster) installSSH(t *testing.T) {
 	const copyPrograms = `programs="$(command -v ssh) $(command -v sshd)"
 		cp $programs $(ldd $programs | grep -o '=> /[^ ]*' | cut -c 4- | grep -vE '/lib(c|m|resolv|pthread|dl)\.so' | sort -u) "$0"`
@@ -101,7 +102,8 @@ func TestMoveCompose(t *testing.T) {
 	follow(t, "Go back")
 }
 
-// judgeLossless is judge for dnet compose, which withdraws a backend before Docker stops it.
+// judgeLossless is like judge, but allows no refused connection, because dnet compose withdraws a backend before Docker
+// stops it.
 func (l *load) judgeLossless(t *testing.T) {
 	t.Helper()
 	l.judge(t)
@@ -110,8 +112,8 @@ func (l *load) judgeLossless(t *testing.T) {
 	}
 }
 
-// judge stops the load, and fails if a reply was cut. With Docker's own commands, a few connections are refused between a stop
-// signal and Docker's report of it.
+// judge stops the load, and fails the test if any reply was cut off. It tolerates a few refused connections, which happen
+// with Docker's own commands between a stop signal and Docker's report of it.
 func (l *load) judge(t *testing.T) {
 	t.Helper()
 	l.stop()
@@ -123,7 +125,8 @@ func (l *load) judge(t *testing.T) {
 	}
 }
 
-// blogServes returns an error unless the port of each entry balances over the web containers of some hosts, with no failure.
+// blogServes returns an error unless the published port on each entry host balances requests over the web containers on the
+// given hosts, without any failure.
 func blogServes(t *testing.T, entries, hosts []*host) error {
 	var want []string
 	for _, h := range hosts {

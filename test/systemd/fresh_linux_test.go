@@ -17,7 +17,8 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
-// inCheckout begins a script that runs in the host's copy of the tree. Its temporary directory is on overlayfs, as in a container.
+// inCheckout is the start of a script that runs in the host's copy of the tree. It puts the temporary directory on
+// overlayfs, as in a container.
 const inCheckout = "cd libnetwork; export PATH=/usr/local/bin:$PATH:/shared/GOROOT/bin\n" +
 	"export GOMODCACHE=/shared/GOMODCACHE GOCACHE=/shared/GOCACHE GOPROXY=off TMPDIR=/var/tmp\n"
 
@@ -57,7 +58,7 @@ func newFreshHost(t *testing.T) *host {
 	kerneltest.RequireRoot(t)
 	testhost.NewLAN(t)
 	h := newHost(t, base, 1, "docker") // another runtime would mask Docker's units
-	// Not in h.dir, which is deleted with all that is in it.
+	// Do not put this in h.dir, because that directory is deleted with everything in it.
 	shared, err := os.MkdirTemp("/run", "shared")
 	check(t, err)
 	check(t, os.Chmod(shared, 0o755))
@@ -83,7 +84,7 @@ func (h *host) boot(t *testing.T) {
 	h.Await(t, "networkctl status host0 | grep routable")
 }
 
-// build runs a script in the host's copy of the tree, with time to compile.
+// build runs a script in the host's copy of the tree, with a timeout that is long enough to compile.
 func (h *host) build(t *testing.T, script string) {
 	t.Helper()
 	out, err := h.tryWithin(30*time.Minute, inCheckout+script)
@@ -91,7 +92,8 @@ func (h *host) build(t *testing.T, script string) {
 	t.Log(out)
 }
 
-// state lists the host's network, and its running and enabled services. The host lacks the tools for the former.
+// state describes the host's network configuration, and its running and enabled services. It reads the network from outside,
+// because the host lacks the tools for that.
 func (h *host) state(t *testing.T) []string {
 	t.Helper()
 	network := testhost.Run(t, filepath.Join("/proc", h.init, "ns/net"), "sh", "-ec", `

@@ -62,7 +62,8 @@ func (s site) browser(t *testing.T) func() (string, error) {
 	check(t, err)
 	config := &tls.Config{ServerName: siteName, RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM(root)
-	// One connection, as a browser has. A handshake for each waiting request would keep a busy proxy from catching up.
+	// Use one connection, as a browser does. A new TLS handshake for each waiting request would keep a busy proxy from
+	// catching up.
 	c := &http.Client{Timeout: requestLimit, Transport: &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true, MaxConnsPerHost: 1}}
 	t.Cleanup(c.CloseIdleConnections)
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+*s.ca.site.Load(), nil)
@@ -104,7 +105,7 @@ func (s site) awaitRouted(t *testing.T, hosts ...*host) {
 	})
 }
 
-// failuresDuring requests the site at a steady pace while something happens.
+// failuresDuring requests the site at a steady rate while an action runs, and counts the failed requests.
 func (s site) failuresDuring(t *testing.T, what string, happen func()) int64 {
 	var failures, requests atomic.Int64
 	var done atomic.Bool
@@ -127,8 +128,8 @@ func (s site) failuresDuring(t *testing.T, what string, happen func()) int64 {
 	return failures.Load()
 }
 
-// startPrometheus runs it as nobody, like its official image. Its targets have a Docker and a podman container on a network with
-// one interface, where Docker itself reports no exposed ports.
+// startPrometheus runs Prometheus as the user nobody, like its official image. Its targets include a Docker and a podman
+// container on a one_interface network, for which Docker itself reports no exposed ports.
 func (s site) startPrometheus(t *testing.T) {
 	first, second, third := s.hosts[0], s.hosts[1], s.hosts[2]
 	s.ca.pullTool(t, first, "prometheus", `ENTRYPOINT ["prometheus", "--storage.tsdb.path=/tmp/data", "--config.file=/prometheus.yml"]`)
@@ -155,7 +156,8 @@ func (s site) awaitScraped(t *testing.T, places ...string) {
 		strings.Join(places, " "), len(places)))
 }
 
-// TestTraefik types the first recipe of the HTTPS guide, and has Traefik, Prometheus and Docker's CLI follow the cluster.
+// TestTraefik runs the first recipe of the HTTPS guide, and checks that Traefik, Prometheus and Docker's CLI see changes in
+// the cluster.
 func TestTraefik(t *testing.T) {
 	const onSecond, onThird = "host2;flat;9100", "host3;metrics;9100"
 	s := newSite(t, "192.0.2.1")

@@ -31,19 +31,20 @@ type server struct {
 // route is one way to a server, with the results of its requests.
 type route struct {
 	server, through string
-	// find returns the way for a new connection.
+	// find returns the address and namespace to use for a new connection.
 	find func(context.Context) (way, error)
 
 	mu sync.Mutex
 	// answered has the backends that have answered.
 	answered map[string]bool
-	// connections counts the requests that opened a connection, and reused the others.
+	// connections counts the requests that opened a new connection. reused counts the requests on a kept-alive connection.
 	connections, reused int
-	// lost and cut are the failures among them.
+	// lost holds the errors of requests on new connections, and cut the errors of requests on reused ones.
 	lost, cut []error
 }
 
-// routes returns the three ways to a server. Its name is looked up for each connection, in a container's network namespace.
+// routes returns the three routes to a server: its published port, its name, and Traefik. The name is looked up for each
+// connection, in a container's network namespace.
 func (s server) routes(proxy *host, namespace string) []*route {
 	at := func(h *host, port int) func(context.Context) (way, error) {
 		return func(context.Context) (way, error) { return way{address: fmt.Sprint(h.address, ":", port)}, nil }
@@ -120,7 +121,7 @@ func (p plannedChanges) up(t *testing.T, flags string, replicas ...*host) {
 	t.Logf("up %s: from %s to %s: %s", flags, began.Format(time.StampMilli), time.Now().Format(time.StampMilli), out[strings.LastIndex(out, "\n")+1:])
 }
 
-// containers returns the short IDs of a server's containers, which they answer with.
+// containers returns the short IDs of a server's containers. Each container answers requests with its ID.
 func (p plannedChanges) containers(t *testing.T, server string) (all []string) {
 	t.Helper()
 	for _, h := range p.hosts {
@@ -129,7 +130,8 @@ func (p plannedChanges) containers(t *testing.T, server string) (all []string) {
 	return all
 }
 
-// startClients sends requests on each route: by new connections, and by one that is kept alive.
+// startClients starts two clients on each route. One opens a new connection for each request, and the other keeps its
+// connection alive.
 func (p plannedChanges) startClients(t *testing.T, servers []server) (routes []*route, stop func()) {
 	var clients sync.WaitGroup
 	var stopped atomic.Bool
@@ -152,7 +154,7 @@ func (p plannedChanges) startClients(t *testing.T, servers []server) (routes []*
 	}
 }
 
-// awaitAnswers waits until each route has led to all containers of its server again, and checks their number.
+// awaitAnswers waits until all of a server's containers have answered on each route again, and checks how many there are.
 func (p plannedChanges) awaitAnswers(t *testing.T, routes []*route, replicas int) {
 	t.Helper()
 	containers := make(map[string][]string)
@@ -180,8 +182,9 @@ func (p plannedChanges) awaitAnswers(t *testing.T, routes []*route, replicas int
 	}
 }
 
-// underLoad runs a subtest with a change, after which each server has a number of replicas. No new connection may fail.
-// A request on a connection that is kept alive may cross the server's close, so those failures are only counted.
+// underLoad runs a subtest that applies a change under load, after which each server must have the given number of replicas.
+// No new connection may fail. A request on a kept-alive connection can be sent just as the server closes it, so such
+// failures are only counted.
 func (p plannedChanges) underLoad(t *testing.T, name string, servers []server, replicas int, change func(*testing.T)) {
 	t.Run(name, func(t *testing.T) {
 		routes, stop := p.startClients(t, servers)
@@ -214,7 +217,7 @@ func newPlannedChanges(t *testing.T) plannedChanges {
 	return p
 }
 
-// TestPlannedChanges changes two kinds of server in each way that can be planned. None may lose a new connection.
+// TestPlannedChanges applies every kind of planned change to two kinds of server, and checks that no new connection is lost.
 func TestPlannedChanges(t *testing.T) {
 	p := newPlannedChanges(t)
 	first, second, third := p.hosts[0], p.hosts[1], p.hosts[2]

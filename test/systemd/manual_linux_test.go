@@ -72,8 +72,8 @@ func TestManual(t *testing.T) {
 	newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker").study(t, lessons())
 }
 
-// TestManualOnStockDebian does the same with Debian 13's own Docker and podman. It is a second set of hosts, because
-// dnet compose needs Docker 28 on all.
+// TestManualOnStockDebian runs the manual's pages with Debian 13's own Docker and podman. It needs a separate set of hosts,
+// because dnet compose needs Docker 28 on all of its hosts.
 func TestManualOnStockDebian(t *testing.T) {
 	newLAN(t)
 	base := os.Getenv("LIBNETWORK_STOCK_ROOT")
@@ -103,7 +103,8 @@ func (c *cluster) study(t *testing.T, all []lesson) {
 	}
 }
 
-// equip gives the hosts what the pages take for granted: images, SSH, Python, and an internet. The third gets podman beside Docker.
+// equip gives the hosts the things that the pages assume: images, SSH, Python, and a simulated internet. The third host gets
+// podman as well as Docker.
 func (c *cluster) equip(t *testing.T) {
 	serveDNS(t)
 	c.installSSH(t)
@@ -152,7 +153,7 @@ func (r reader) run(name, script string) (string, error) {
 	return string(out), err
 }
 
-// do types a step. It stands in for the power switch: a host is turned on when the page needs it.
+// do runs one step of a page. If the step needs a host that is powered off, it first powers that host on, as a reader would.
 func (r reader) do(t *testing.T, step pages.Step) {
 	t.Helper()
 	for _, name := range step.Hosts {

@@ -62,7 +62,7 @@ func TestComposePath(t *testing.T) {
 			if step.Text != "dnet compose stop db\n" {
 				continue
 			}
-			// The reader pastes this command from the refusal.
+			// Take the copy command from the error message of up, as the page tells the reader to.
 			copyVolume := regexp.MustCompile(`(?m)^dnet: 2\. (.*)$`).FindStringSubmatch(printed)
 			if copyVolume == nil {
 				t.Fatal("up has printed no command that copies the volume")

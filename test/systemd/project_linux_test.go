@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// builtProject has all that must reach the other hosts without a registry: an image, a directory and a secret.
+// builtProject is a script that creates a project with everything that must reach the other hosts without a registry: a
+// built image, a mounted directory and a secret.
 const builtProject = `mkdir -p blog/conf; cd blog
 printf 'FROM nginx\nCOPY version /version\n' >Dockerfile
 printf 'host%s web\n' 1 2 3 >compose.hosts
@@ -31,14 +32,14 @@ func (h *host) addDeployer(t *testing.T) {
 		dnet setup docker --socket-group dnet --restart`)
 }
 
-// deployer is a shell of that login, in the project's directory on the first host.
+// deployer runs scripts as the user "deploy", in the project's directory on the first host.
 type deployer struct{ *cluster }
 
 func (d deployer) try(script string) (string, error) {
 	return d.hosts[0].try("runuser -u deploy -- bash -e <<'SCRIPT'\ncd; [ ! -d blog ] || cd blog\n" + script + "\nSCRIPT")
 }
 
-// run runs a script that must succeed, and print these texts.
+// run runs a script, and fails the test unless the script succeeds and prints all the given texts.
 func (d deployer) run(t *testing.T, script string, texts ...string) string {
 	t.Helper()
 	out, err := d.try(script)
@@ -60,7 +61,7 @@ func (d deployer) edit(t *testing.T, version int) {
 	check(t, err)
 }
 
-// wantVersion checks what the containers of some hosts see of an edit.
+// wantVersion checks that the containers on the given hosts see the given version of the edited files.
 func wantVersion(t *testing.T, version int, hosts ...*host) {
 	t.Helper()
 	for _, h := range hosts {

@@ -2,7 +2,8 @@ package systemd
 
 import "testing"
 
-// A restart of dnet withdraws no backend, and a host's shutdown refuses no connection that enters by another host.
+// Restarting dnet must not withdraw any backend. Shutting a host down must not refuse any connection that enters through
+// another host.
 func TestShutdownLosesNoConnection(t *testing.T) {
 	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker")
 	c.install(t)

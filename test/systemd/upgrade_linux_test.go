@@ -17,13 +17,13 @@ import (
 
 const (
 	upgradePage = "docs/operations/upgrade.md"
-	// previousRelease is that of LIBNETWORK_PREVIOUS_DEB.
+	// previousRelease is the version of the package in LIBNETWORK_PREVIOUS_DEB.
 	previousRelease = "0.6.0"
 	recordCopy      = "/var/lib/libnetwork/record-copies/" + previousRelease + ".db"
 )
 
-// TestUpgrade runs the guide's application on the release before the previous one. Under load, it types the upgrade page
-// up to this release, back, and up again. One set of connections must last through all of that.
+// TestUpgrade starts the guide's application on the release before the previous one. Under load, it then follows the upgrade
+// page: up to this release, back to the previous one, and up again. The same connections must stay open throughout.
 func TestUpgrade(t *testing.T) {
 	c := &upgrades{cluster: newCluster(t, "LIBNETWORK_OLDER_DEB", "docker", "docker", "podman")}
 	publish := serveRepository(t)
@@ -54,7 +54,8 @@ func TestUpgrade(t *testing.T) {
 
 const repository = "http://" + testhost.Router + ":8000"
 
-// serveRepository serves an apt repository. The function that it returns adds the package that a variable names.
+// serveRepository serves an apt repository. The returned function adds a package, whose path it reads from the named
+// environment variable.
 func serveRepository(t *testing.T) (publish func(variable string)) {
 	dir := t.TempDir()
 	t.Setenv("GNUPGHOME", t.TempDir())
@@ -79,7 +80,7 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 	return strings.TrimSpace(string(out))
 }
 
-// upgrades is a cluster with clients.
+// upgrades is a cluster with running clients, for testing upgrades.
 type upgrades struct {
 	*cluster
 	connections []*connection
@@ -97,7 +98,8 @@ func (c *upgrades) connectAll(t *testing.T) {
 	c.awaitApplication(t)
 }
 
-// change types a section of the page on one host after the other, which must leave them with the package that a variable names.
+// change runs a section of the upgrade page on one host after the other. Each host must then run the package that the named
+// environment variable points to.
 func (c *upgrades) change(t *testing.T, heading, variable string) {
 	version := output(t, exec.Command("dpkg-deb", "--field", os.Getenv(variable), "Version"))
 	l, stopLookups := startLoad(t, c.toNginx), c.startLookups(t)
@@ -128,7 +130,8 @@ func (c *upgrades) change(t *testing.T, heading, variable string) {
 	c.awaitApplication(t)
 }
 
-// upgrade goes to this release. The copy of the records must then have a network that the previous one has just created.
+// upgrade upgrades the hosts to this release. It checks that the copy of the records includes a network that the previous
+// release has just created.
 func (c *upgrades) upgrade(t *testing.T, network string) {
 	h := c.hosts[0]
 	h.Run(t, "dnet network create "+network)
@@ -155,7 +158,8 @@ func (c *upgrades) layouts(t *testing.T) (out []string) {
 	return out
 }
 
-// rollBack goes to the previous release, which must take over or delete all that this one has put into the kernel.
+// rollBack downgrades the hosts to the previous release, which must adopt or delete everything that this release has put
+// into the kernel.
 func (c *upgrades) rollBack(t *testing.T, layouts []string) {
 	c.change(t, "Roll back", "LIBNETWORK_PREVIOUS_DEB")
 	c.checkPolicy(t)

@@ -11,13 +11,15 @@ import (
 
 func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// oracle remembers what the rules need.
+// oracle holds the state that is needed to check the deployment rules.
 type oracle struct {
-	// state is the last observation of the hosts that are on.
+	// state is the last observed state of each host that is powered on.
 	state map[string]Host
-	// volumes and own have the contents that must never change, by "host:name". own has the files that were written on their hosts.
+	// volumes and own hold contents that must never change, keyed by "host:name". own is for files that were written
+	// directly on a host, rather than copied there.
 	volumes, own map[string]string
-	// home has the host on which each volume was last in use. mayLeave has the services that --leave-data names.
+	// home records the host on which each volume was last in use. mayLeave is the set of services that were named with
+	// --leave-data.
 	home     map[string]string
 	mayLeave map[string]bool
 }
@@ -26,7 +28,8 @@ func newOracle() oracle {
 	return oracle{volumes: map[string]string{}, own: map[string]string{}, home: map[string]string{}, mayLeave: map[string]bool{}}
 }
 
-// observe reads all hosts, and checks that no data is lost. After a command, it also checks the containers that this has started.
+// observe reads the state of all hosts, and checks that no data was lost. After a command, it also checks the containers
+// that the command has started.
 func (s *story) observe(afterCommand bool) {
 	before := s.state
 	s.state = map[string]Host{}
@@ -51,7 +54,8 @@ func (s *story) observe(afterCommand bool) {
 	}
 }
 
-// checkStarts replays the events of a command. A single-host service must never run twice, nor away from its data without consent.
+// checkStarts replays the container events of a command. A single-host service must never run twice, and must not start away
+// from its data unless the user has agreed.
 func (s *story) checkStarts(before map[string]Host) {
 	type place struct{ host, service string }
 	type event struct {
@@ -104,7 +108,8 @@ func (s *story) checkUnchanged(before map[string]Host, what string) {
 	}
 }
 
-// checkBroken checks a deployment with a bad or missing image. It must fail, also when it is repeated, and reach only one host.
+// checkBroken checks a deployment with a bad or missing image. It must fail, even when it is repeated, and must change at
+// most one host.
 func (s *story) checkBroken(v *service, ok bool, flags []string) {
 	if slices.Equal(v.hosts, []string{s.off}) {
 		return
@@ -123,7 +128,7 @@ func (s *story) checkBroken(v *service, ok bool, flags []string) {
 	}
 }
 
-// checkMatch checks that the hosts match the files, after a command that has succeeded with some output.
+// checkMatch checks that the hosts match the project's files after a successful command. output is that command's output.
 func (s *story) checkMatch(output string) {
 	images := map[string]string{} // by service
 	for _, name := range s.on() {
@@ -160,7 +165,8 @@ func (s *story) checkMatch(output string) {
 	}
 }
 
-// checkFiles checks that a host has the project's read-only files, unless it has its own and a warning names them.
+// checkFiles checks that a host has the project's read-only files. A file that was edited on the host may differ, if the
+// command's output warns about it.
 func (s *story) checkFiles(host, output string) {
 	has := s.state[host].Files
 	for _, path := range slices.Concat(sorted(has), sorted(s.project.files)) {

@@ -12,13 +12,13 @@ import (
 // Hosts are the names of the hosts. The command runs on the first.
 func Hosts() []string { return []string{"host1", "host2", "host3"} }
 
-// The names that a Site must know.
+// Names that every implementation of Site must use.
 const (
-	// Name is the project's.
+	// Name is the name of the project.
 	Name = "app"
 	// Bad is the content of an image whose containers fail their health check.
 	Bad = "bad"
-	// Secret is a file that is mounted alone.
+	// Secret is a file that is mounted by itself, rather than as part of a directory.
 	Secret = "secret"
 	// Conf is a mounted directory.
 	Conf = "conf"
@@ -30,7 +30,7 @@ const (
 type service struct {
 	name  string
 	hosts []string
-	// image is a tag, and version the value of a variable.
+	// image is the service's image tag. version is the value of an environment variable.
 	image          string
 	version, scale int
 	// volume is the key of its volume, or empty. label is a label of that volume.
@@ -59,7 +59,7 @@ func (p project) service(name string) *service {
 	return nil
 }
 
-// command gives a volume an identity at its first use, and serves the version.
+// command writes a unique ID into a volume when it is first used, and then serves the version.
 const command = `[sh, -c, 'test ! -d /data || test -s /data/id || cat /proc/sys/kernel/random/uuid >/data/id; exec httpd -f -p 80']`
 
 // compose returns the Compose file.

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Site is three hosts of one cluster, without the project and its images.
+// Site is a cluster of three hosts on which a story runs. At first, it has neither the project nor its images.
 type Site interface {
 	// Write writes a file in the project's directory on a host, or deletes it if the content is empty.
 	Write(host, path, content string)
@@ -26,7 +26,7 @@ type Site interface {
 // Fault ends a command early. Its zero value lets the command finish.
 type Fault struct {
 	Kind FaultKind
-	// After is how far the command gets, between 0 and 1.
+	// After is the fraction of the command, between 0 and 1, that runs before the fault happens.
 	After float64
 }
 
@@ -43,7 +43,8 @@ const (
 // Host is the state of a host.
 type Host struct {
 	Containers []Container
-	// Volumes holds the content of each volume's file "id", and Files those of the project's directory without the Compose files.
+	// Volumes holds the content of each volume's file "id". Files holds the files in the project's directory, except for the
+	// Compose files.
 	Volumes, Files map[string]string
 	// Events are the starts and exits since the last observation.
 	Events []Event
@@ -52,9 +53,9 @@ type Host struct {
 // Container is a container of the project.
 type Container struct {
 	ID, Service string
-	// Started is empty unless it is running.
+	// Started is empty unless the container is running.
 	Started string
-	// Version is its variable, Image its file /version, and Secret its file /secret.
+	// Version is the container's version variable. Image and Secret are the contents of its files /version and /secret.
 	Version, Image, Secret string
 }
 
@@ -65,10 +66,10 @@ type Event struct {
 	Start       bool
 }
 
-// Tally counts what stories have covered.
+// Tally counts how often the stories have covered each kind of situation.
 type Tally map[string]int
 
-// story is one run.
+// story is the state of one generated sequence of edits and deployments.
 type story struct {
 	t      testing.TB
 	site   Site
@@ -81,12 +82,12 @@ type story struct {
 	serial int
 	// off is the host that is off, or empty.
 	off string
-	// images has the serial of the first host's image under each tag.
+	// images records, for each tag, the serial number of the image that the first host has under that tag.
 	images map[string]int
 	oracle
 }
 
-// Run tells the story of a seed, with some edits. It fails the test at the first broken rule.
+// Run generates and runs the story for a seed, with the given number of edits. It fails the test at the first broken rule.
 func Run(t testing.TB, site Site, seed uint64, edits int, tally Tally) {
 	s := &story{t: t, site: site, random: rand.New(rand.NewPCG(seed, 1)), tally: tally, images: map[string]int{}, oracle: newOracle()}
 	s.notef("seed %d", seed)
@@ -151,7 +152,7 @@ func (s *story) rebuild(tag string) {
 	s.site.Image(Hosts()[0], tag, fmt.Sprint(s.serial))
 }
 
-// edit makes one change.
+// edit makes one random change to the project or its hosts.
 func (s *story) edit() {
 	one, other := &s.project.services[s.random.IntN(len(s.project.services))], pick(s, Hosts()[1:]...)
 	path := pick(s, Secret, Conf+"/a", Conf+"/sub/b", Conf+"/sub/c")
@@ -215,7 +216,8 @@ func (s *story) write() {
 	s.written = s.project.clone()
 }
 
-// deploy deploys an edit. If it cannot succeed, or if the user declines, it goes back to the last project.
+// deploy deploys an edit. If the deployment cannot succeed, or the simulated user declines it, deploy returns to the last
+// project.
 func (s *story) deploy(last project) {
 	s.write()
 	flags := []string{"--yes", "--remove-orphans"}

@@ -23,7 +23,7 @@ func main() {
 		return fmt.Appendln(nil, namespace, address)
 	}
 	for _, port := range []string{":81", ":80"} {
-		// In a shared namespace, another container has the ports.
+		// Only log errors. In a shared network namespace, another container already has the ports.
 		go func() { log.Print(serveUDP(port, answer)) }()
 		go func() { log.Print(serveTCP(port, answer)) }()
 	}
