@@ -57,13 +57,13 @@ func (c *Client) DisableMember(ctx context.Context, endpoint string) error {
 	return c.execute(ctx, post(nil, "endpoints", endpoint, "disable"))
 }
 
-// DisableMemberReport is DisableMember, and also returns the warnings about hosts that have not confirmed. A daemon before
-// 0.6.0 gives none.
+// DisableMemberReport is like DisableMember, but also returns a warning for each host that has not confirmed the change. A
+// daemon before 0.6.0 returns no warnings.
 func (c *Client) DisableMemberReport(ctx context.Context, endpoint string) (httpapi.DisableReport, error) {
 	return askReport[httpapi.DisableReport](ctx, c, post(nil, "endpoints", endpoint, "disable"))
 }
 
-// askReport is like ask, for a route that an earlier daemon answers without a body.
+// askReport is like ask, but accepts an empty response body, which older daemons send for some routes.
 func askReport[T any](ctx context.Context, c *Client, r request) (report T, _ error) {
 	answer, err := c.send(ctx, r)
 	if err != nil {
@@ -76,14 +76,15 @@ func askReport[T any](ctx context.Context, c *Client, r request) (report T, _ er
 	return report, nil
 }
 
-// MarkStopping marks an endpoint that is about to get its stop signal. It then gets new service connections only if no
-// backend is ready. ClearStopping and EnableMember reverse it.
+// MarkStopping marks an endpoint that is about to get its stop signal. The endpoint then gets new service connections only
+// if no other backend is ready. ClearStopping and EnableMember undo this.
 func (c *Client) MarkStopping(ctx context.Context, endpoint string) error {
 	return c.execute(ctx, post(nil, "endpoints", endpoint, "stopping"))
 }
 
-// MarkStoppingFor is MarkStopping with a mark that expires after the given lifetime, unless that is zero. It also reports the
-// hosts that have not confirmed. A daemon of 0.6.0 marks only its own endpoints, sets no lifetime, and returns the zero report.
+// MarkStoppingFor is like MarkStopping, but the mark expires after the given lifetime, unless that is zero. It also reports
+// the hosts that have not confirmed the mark. A daemon of 0.6.0 can mark only its own endpoints, ignores the lifetime, and
+// returns an empty report.
 func (c *Client) MarkStoppingFor(ctx context.Context, endpoint string, lifetime time.Duration) (httpapi.StoppingReport, error) {
 	return askReport[httpapi.StoppingReport](ctx, c, post(httpapi.MemberStopping{Seconds: lifetime.Seconds()}, "endpoints", endpoint, "stopping"))
 }

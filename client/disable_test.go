@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/client"
 )
 
-// A daemon before 0.6.0 answers without a body.
+// The call must also work with a daemon before 0.6.0, which answers without a body.
 func TestDisableMemberReport(t *testing.T) {
 	for body, want := range map[string]string{"": "", "{}": "", `{"warnings": ["late"]}`: "late"} {
 		daemon := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))

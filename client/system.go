@@ -75,8 +75,8 @@ func (c *Client) CheckFirewall(ctx context.Context) ([]httpapi.Finding, error) {
 	return ask[[]httpapi.Finding](ctx, c, get("doctor").where("only", "firewall"))
 }
 
-// CheckRollback lists what stands in the way of installing the previous release on the daemon's host. A daemon before
-// 0.6.0 gives an Unsupported error.
+// CheckRollback lists the problems that would prevent downgrading the daemon's host to the previous release. With a daemon
+// before 0.6.0, it returns an Unsupported error.
 func (c *Client) CheckRollback(ctx context.Context) ([]httpapi.Finding, error) {
 	const check = "rollback"
 	findings, err := ask[[]httpapi.Finding](ctx, c, get("doctor").where("only", check))

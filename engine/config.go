@@ -120,8 +120,8 @@ type Config struct {
 	Proxies *portmap.Standby
 	// Earlier is what is known of this host from outside its store, in case that is lost. Only the daemon sets it.
 	Earlier core.Earlier
-	// Observer gets a value after each change of the view, if it has room. The engine then watches the hosts of all networks
-	// for failures. Only the daemon sets it.
+	// Observer, if not nil, is sent a value after each change of the view, unless the channel is full. Setting it also makes
+	// the engine watch the hosts of all networks for failures. Only the daemon sets it.
 	Observer chan<- struct{}
 	// Log is the engine's logger. Nil means slog.Default.
 	Log *slog.Logger

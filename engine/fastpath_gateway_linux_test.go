@@ -59,7 +59,8 @@ func (l *gatewayLab) outbound() (tcp, udp []net.Conn) {
 	return l.connectBetween(l.all["web"].Namespace(), neighbor, l.Neighbor, neighbor, l.last)
 }
 
-// counters returns the frames that the bridge got from ports and from the host, and the packets that passed conntrack.
+// counters returns three counts: the frames that the bridge received from its ports, the frames that it received from the
+// host, and the packets that passed conntrack.
 func (l *gatewayLab) counters() (out [3]int) {
 	text := l.run(l.Host, "nft", "list table bridge gateway") + l.run(l.Host, "nft", "list table inet gateway")
 	for i, found := range regexp.MustCompile(`packets (\d+)`).FindAllStringSubmatch(text, -1) {
@@ -117,7 +118,8 @@ func TestGatewayPathSwitchesWithoutLoss(t *testing.T) {
 	}
 }
 
-// The gateway network of overlay containers is such a network.
+// The fast path must also work on a network whose ports are isolated from each other, as on the gateway network of overlay
+// containers.
 func TestGatewayPathOfIsolatedPorts(t *testing.T) {
 	l := newGatewayLab(t, engine.WithOption("com.docker.network.bridge.enable_icc", "false"))
 	l.wantAllFast("without ICC")
@@ -136,7 +138,7 @@ func TestGatewayPathOfIsolatedPorts(t *testing.T) {
 	}
 }
 
-// With br_netfilter, the first packet of such a connection is bridged, and the others are routed.
+// With br_netfilter, the first packet of a hairpin connection is bridged, and its later packets are routed.
 func TestGatewayPathWithHairpinNAT(t *testing.T) {
 	l := newGatewayLab(t)
 	for _, filtered := range []int{1, 0} {

@@ -77,7 +77,8 @@ func (l *fastLab) connect(port uint16) (tcp, udp []net.Conn) {
 	return l.connectBetween(l.all["a"].Namespace(), b.Addresses(), b.Namespace(), b.Addresses(), port)
 }
 
-// connectBetween is connect for any two namespaces. The client reaches the server's own addresses by the targets.
+// connectBetween is like connect, but for any two namespaces. The client dials the targets, which must lead to the server's
+// own addresses.
 func (l *fastLab) connectBetween(client string, targets []netip.Addr, server string, own []netip.Addr, port uint16) (tcp, udp []net.Conn) {
 	for i, address := range own {
 		at, target := netip.AddrPortFrom(address, port), netip.AddrPortFrom(targets[i], port)

@@ -18,8 +18,8 @@ func (l *gatewayLab) checksLinks() bool {
 	return slices.Contains(kerneltest.BaseChains(l.T, l.Host), "inet guard raw")
 }
 
-// wantGuards sends the host what it must not receive from a bridge port that has the given addresses. Each packet is of a
-// kind that the fast path takes: a segment without SYN, or the reply to a datagram of the host's.
+// wantGuards sends forbidden packets to the host from a bridge port with the given addresses, and checks that none arrives.
+// Each packet is of a kind that the fast path would take: a TCP segment without SYN, or a reply to a datagram from the host.
 func (l *gatewayLab) wantGuards(when, namespace string, addresses []netip.Addr, sourceCheck bool) {
 	l.Helper()
 	_, bridge := l.port("b")
@@ -67,7 +67,7 @@ func (l *gatewayLab) wantGuards(when, namespace string, addresses []netip.Addr, 
 	}
 }
 
-// sendFromHost sends a datagram that holds its source.
+// sendFromHost sends a datagram from the host. Its payload is its source address.
 func (l *gatewayLab) sendFromHost(from, to netip.AddrPort) {
 	ok(l.T, kerneltest.Do(l.Host, func() error {
 		conn, err := net.DialUDP("udp", net.UDPAddrFromAddrPort(from), net.UDPAddrFromAddrPort(to))
@@ -80,7 +80,8 @@ func (l *gatewayLab) sendFromHost(from, to netip.AddrPort) {
 	}))
 }
 
-// wantGuardsBySourceCheck shows that the guards need neither the check of input links nor the eBPF programs.
+// wantGuardsBySourceCheck checks that the source check alone protects the host, without the check of input links or the eBPF
+// programs.
 func (l *gatewayLab) wantGuardsBySourceCheck() {
 	l.Helper()
 	a := l.all["a"]

@@ -133,7 +133,7 @@ func (e Inside) Received(ctx context.Context) map[cluster.PublicKey]int64 {
 	return e.agent.Rotation.Received(ctx)
 }
 
-// Departures returns the containers of all hosts that have last left a network, the latest first.
+// Departures returns the containers that have recently left a network, on any host, most recent first.
 func (e Inside) Departures() []cnm.Departure { return e.events.Departures() }
 
 // Discard sends an empty UDP datagram from the host's namespace to the discard port (RFC 863) of each address.

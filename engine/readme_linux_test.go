@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// TestReadme builds the first program of the README as it stands, and runs it twice: the second run follows one that was
-// killed. Another engine has the default directories open meanwhile, as an installed daemon does.
+// TestReadme builds the README's first program unchanged, and runs it twice. The first run is killed, so the second must
+// cope with its leftovers. Meanwhile another engine has the default directories open, as an installed daemon would.
 func TestReadme(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	l := kerneltest.NewLan(t)

@@ -84,15 +84,16 @@ func (e *Engine) DrainMember(ctx context.Context, ep *Endpoint, limit time.Durat
 	return e.setMember(ctx, "drain", ep, cnm.Membership{Disabled: true, DrainUntil: core.Now().Add(limit)})
 }
 
-// MarkStopping marks a backend that is about to get its stop signal. It then gets new connections only if no backend is ready.
-// Like DisableMember, it waits for the other hosts, and EnableMember reverses it.
+// MarkStopping marks a backend that is about to get its stop signal. The backend then gets new connections only if no other
+// backend is ready. Like DisableMember, it waits for the other hosts. EnableMember undoes it.
 func (e Inside) MarkStopping(ctx context.Context, ep *Endpoint) error {
 	_, err := e.SetStopping(ctx, ep, true, time.Time{})
 	return err
 }
 
-// SetStopping sets or clears the mark of MarkStopping, and leaves a disabled backend disabled. The mark expires at the given
-// time, unless that is zero. It returns the IDs of the hosts that have not confirmed a new mark.
+// SetStopping sets or clears the mark that MarkStopping sets. Unlike EnableMember, it leaves a disabled backend disabled.
+// The mark expires at the given time, unless that is zero. It returns the IDs of the hosts that have not confirmed a new
+// mark.
 func (e Inside) SetStopping(ctx context.Context, ep *Endpoint, stopping bool, until time.Time) (unconfirmed []string, err error) {
 	defer e.begin("stop member")(&err)
 	err = e.service.Edit(ctx, ep, func(draft *cnm.Endpoint) { draft.Stopping, draft.StoppingUntil = stopping, until })
@@ -116,8 +117,9 @@ func (e *Engine) warnUnconfirmed(ep *Endpoint, hosts []string) {
 	}
 }
 
-// SetMember changes a backend's membership; the verb names the operation. The caller may stop a backend as soon as it is
-// disabled, so SetMember then waits for the other hosts, and returns the IDs of those that have not confirmed.
+// SetMember changes a backend's membership state; verb names the operation in errors. The caller may stop a backend as soon
+// as it is disabled, so after disabling one, SetMember waits for the other hosts. It returns the IDs of the hosts that have
+// not confirmed the change.
 func (e Inside) SetMember(ctx context.Context, verb string, ep *Endpoint, m cnm.Membership) (unconfirmed []string, err error) {
 	defer e.begin(verb + " member")(&err)
 	if err := e.service.Edit(ctx, ep, func(draft *cnm.Endpoint) { draft.Membership = m }); err != nil {
@@ -126,7 +128,8 @@ func (e Inside) SetMember(ctx context.Context, verb string, ep *Endpoint, m cnm.
 	return e.agent.ConfirmDisabled(ctx, ep.ID), nil
 }
 
-// awaitBalancers waits until this host's VIPs and published ports follow its records of a network's backends.
+// awaitBalancers waits until this host's VIPs and published ports have been updated to match its records of a network's
+// backends.
 func (e *Engine) awaitBalancers(ctx context.Context, networkID string) error {
 	err := e.service.AwaitClients(ctx, networkID)
 	if e.core.Queue.Busy(nodeport.Kind, "") {

@@ -81,7 +81,7 @@ func New(o Options) *Server {
 	return &Server{Options: o, server: httpserver.New(options)}
 }
 
-// explain calls o.Explain, which can neither connect nor ask another host.
+// explain answers a "why" request with o.Explain. That function cannot open test connections or ask another host.
 func (o Options) explain(ctx context.Context, q httpapi.Question, _ func(context.Context, httpapi.Question) (httpapi.Explanation, error)) (httpapi.Explanation, error) {
 	out, err := o.Explain(ctx, q.From, q.To, q.Port, q.Protocol)
 	if q.Connect != nil && *q.Connect && out.Protocol == "tcp" {

@@ -23,21 +23,24 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 )
 
-// gate authorizes etcd requests. It rejects hosts that have been removed from the cluster but whose certificates are
-// still valid, and lets hosts with the worker role write only their own records. It checks every request and stream
-// message, because a host can keep a connection open indefinitely. It serves only clients to which this member is a
-// successor, so a reverted member can neither give them old data nor tell them that they were removed.
+// gate authorizes etcd requests. It rejects hosts that have been removed from the cluster but whose certificates are still
+// valid, and lets hosts with the worker role write only their own records. It checks every request and stream message,
+// because a host can keep a connection open indefinitely.
+//
+// It also rejects a client that has seen newer cluster data than this member has. So a member that was reverted to a
+// snapshot can neither give clients old data nor tell them that they were removed.
 type gate struct {
 	// own is this host's certificate. A client with the same public key is accepted even if the list of admitted hosts
 	// does not include it. Otherwise this host could not write the first such list in a new cluster.
 	own *x509.Certificate
 	// member is the local etcd server; nil until it has started.
 	member atomic.Pointer[etcdserver.EtcdServer]
-	// generation is the one that the local data had when its history was last written.
+	// generation caches the generation of the local data, as of the last write to its history.
 	generation atomic.Pointer[storedGeneration]
 }
 
-// storedGeneration is a generation, its form in gRPC metadata, and the revision at which it was read from the history.
+// storedGeneration holds a generation, its encoding for gRPC metadata, and the revision of the history from which it was
+// read.
 type storedGeneration struct {
 	lineage.Generation
 	header  metadata.MD
@@ -84,8 +87,8 @@ func (g *gate) options() []grpc.ServerOption {
 	}
 }
 
-// checkSuccessor returns the member's generation, or an error unless the member is a successor of what the client knows.
-// Clients of release 0.5.0 and older do not say that.
+// checkSuccessor returns the member's generation. It returns an error if the client has seen cluster data that this member
+// is not a successor of. Clients of release 0.5.0 and older do not send what they have seen.
 func (g *gate) checkSuccessor(ctx context.Context) (*storedGeneration, error) {
 	member := g.member.Load()
 	if member == nil {

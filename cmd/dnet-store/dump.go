@@ -25,8 +25,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
 )
 
-// dump prints the data of a member that does not run, and leaves its directory as it is. The database lags behind the
-// log, so a scratch copy of it gets the missing entries first. If the log is damaged, the database alone counts.
+// dump prints the data of a stopped member, without changing its directory. The database lags behind the write-ahead log, so
+// dump first applies the missing log entries to a scratch copy of it. If the log is damaged, it prints only the database.
 func dump(data membership.Data, output io.Writer) error {
 	scratch, err := os.MkdirTemp("", "dnet-store")
 	if err != nil {
@@ -60,7 +60,8 @@ func dump(data membership.Data, output io.Writer) error {
 	return json.NewEncoder(output).Encode(lineage.Dump{History: members.HistoryIn(history), Entries: members.EntriesIn(records)})
 }
 
-// replay applies an entry's writes. A request that fails here has failed on the member too, and changes nothing.
+// replay applies the writes of one log entry. It ignores errors, because a request that fails here also failed on the
+// member, and changed nothing there.
 func replay(store mvcc.KV, e *raftpb.Entry) {
 	var request pb.InternalRaftRequest
 	if e.GetType() != raftpb.EntryNormal || proto.Unmarshal(e.Data, &request) != nil {

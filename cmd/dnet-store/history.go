@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// runIDLength is the length of a run's ID, in characters of five random bits.
+	// runIDLength is the number of characters in a run's ID. Each character has five random bits.
 	runIDLength = 13
 	// markTime is the timeout for one attempt to write the history.
 	markTime = 2 * time.Second
@@ -40,7 +40,7 @@ func readHistory(ctx context.Context, member *etcdserver.EtcdServer) (h lineage.
 	return lineage.DecodeHistory(found.KVs[0].Value, written, found.Rev), written, nil
 }
 
-// stageIn returns the function that tells a member's stage in the local data.
+// stageIn returns a function that looks up a member's stage in the local data.
 func stageIn(member *etcdserver.EtcdServer) func(uint64) lineage.Stage {
 	return func(id uint64) lineage.Stage {
 		switch listed := member.Cluster().Member(types.ID(id)); {
@@ -55,8 +55,9 @@ func stageIn(member *etcdserver.EtcdServer) func(uint64) lineage.Stage {
 	}
 }
 
-// beginRun adds this start of the member to the history, with the new generation after a recovery or a restore, and then
-// calls open. A full database takes no write until clients delete something, so it is opened meanwhile.
+// beginRun records this start of the member in the history, and then calls open to admit clients. After a recovery or a
+// restore, it also records the new generation. If the database is full, it calls open first, because the history cannot be
+// written until clients have deleted something.
 func beginRun(ctx context.Context, folder membership.Directory, member *etcdserver.EtcdServer, open func()) error {
 	succession, err := folder.Succession()
 	if err != nil {
@@ -98,7 +99,7 @@ func newestDeclared(ctx context.Context, member *etcdserver.EtcdServer) (time.Ti
 	return dump.Content().Newest(), nil
 }
 
-// tryRun writes the history with one more run, unless another member has changed it meanwhile.
+// tryRun appends a run to the history. The write fails if another member has changed the history in the meantime.
 func tryRun(ctx context.Context, member *etcdserver.EtcdServer, id string, succession *lineage.Succession) (done bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, markTime)
 	defer cancel()

@@ -18,21 +18,22 @@ import (
 )
 
 const (
-	// reuseReport is how long a peer's report serves for its further connections. A peer that is refused dials again ten
-	// times a second, so nothing polls.
+	// reuseReport is how long we reuse a peer's report for its later connections. A refused peer dials again ten times a
+	// second, which refreshes the report without any polling.
 	reuseReport = 500 * time.Millisecond
-	// recentReport is how long a peer's report counts in the judgement of another peer. It covers several elections.
+	// recentReport is how long one peer's report is taken into account when we judge another peer. It is long enough for
+	// several elections.
 	recentReport = 10 * time.Second
 	// maxStrangers is the maximum length of lineage.Report.Strangers.
 	maxStrangers = 16
 )
 
-// peering exchanges reports with the other members. It decides whose Raft traffic may pass, and whether a successor has
-// dismissed this member.
+// peering exchanges state reports with the other etcd members. From these reports, it decides whose Raft traffic to allow,
+// and whether a cluster with newer data has gone on without this member.
 type peering struct {
 	*reporter
 	access membership.Access
-	// suspects receives the members that seem to run without this one.
+	// suspects receives the addresses of members that seem to have formed a cluster without this one.
 	suspects chan netip.Addr
 
 	mu        sync.Mutex // guards what follows, and the peers' reports
@@ -42,14 +43,15 @@ type peering struct {
 
 // peerState is what is known of the member at one address.
 type peerState struct {
-	// asking is held while the peer is asked. It guards asked and err, the time and the result of that.
+	// asking is held while we ask the peer for its report. It guards asked and err, which are the time and the result of the
+	// last request.
 	asking sync.Mutex
 	asked  time.Time
 	err    error
 
 	report *lineage.Report
 	heard  time.Time
-	// refused is true while its Raft traffic must not pass.
+	// refused is true while the peer's Raft traffic must be blocked.
 	refused atomic.Bool
 }
 
@@ -66,7 +68,7 @@ func (p *peering) peer(at netip.Addr) *peerState {
 	return p.peers[at]
 }
 
-// listed returns the addresses of the other members in the local list. The member must have started.
+// listed returns the addresses of the other members in the local member list. The local member must have started.
 func (p *peering) listed() (out []netip.Addr) {
 	for _, m := range p.member.Cluster().Members() {
 		for _, text := range m.PeerURLs {
@@ -80,7 +82,7 @@ func (p *peering) listed() (out []netip.Addr) {
 	return out
 }
 
-// answer returns this member's report, and takes note of the asker's.
+// answer returns this member's report to a peer that asks for it, and records the report that the peer has sent along.
 func (p *peering) answer(from netip.Addr, question lineage.Question) *lineage.Report {
 	own := p.report(question)
 	if question.From != nil && own.Member != 0 {
@@ -92,8 +94,8 @@ func (p *peering) answer(from netip.Addr, question lineage.Question) *lineage.Re
 	return own
 }
 
-// meet exchanges reports with a host that has opened a Raft connection. The error is why the host has given none. One
-// that refuses the connection, or is of an older release, cannot be judged, and its traffic passes.
+// meet exchanges reports with a host that has opened a Raft connection. It returns an error if the host gave no report. If
+// the host refuses our connection, or runs an older release, we cannot judge it, and allow its traffic.
 func (p *peering) meet(at netip.Addr) (*peerState, error) {
 	peer := p.peer(at)
 	peer.asking.Lock()
@@ -115,13 +117,13 @@ func (p *peering) meet(at netip.Addr) (*peerState, error) {
 	return peer, err
 }
 
-// givesNoReport reports whether the result of members.Ask shows a host that would not answer a second attempt either.
-// A member of an older release opens its peer port only after it has contacted the others.
+// givesNoReport reports whether an error from members.Ask means that asking the host again would not help. For example, a
+// member of an older release opens its peer port only after it has contacted the other members.
 func givesNoReport(err error) bool {
 	return errors.Is(err, members.ErrOlder) || errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// note judges a peer by its report.
+// note records a peer's report, and decides whether to refuse its Raft traffic.
 func (p *peering) note(at netip.Addr, own, report *lineage.Report) {
 	peer, listed := p.peer(at), p.listed()
 	if slices.Contains(listed, at) && report.Led && lineage.Apart(own, report) {
@@ -139,7 +141,7 @@ func (p *peering) note(at netip.Addr, own, report *lineage.Report) {
 	recent := maps.Clone(p.peers)
 	maps.DeleteFunc(recent, func(_ netip.Addr, s *peerState) bool { return time.Since(s.heard) > recentReport })
 	for _, judged := range recent {
-		// Until the first election, the report of one peer can also end the traffic with another.
+		// Before the first election, one peer's report can also be a reason to refuse a different peer.
 		if judged != peer && own.Logged.Index == 0 {
 			continue
 		}
@@ -149,12 +151,13 @@ func (p *peering) note(at netip.Addr, own, report *lineage.Report) {
 				others = append(others, other.report)
 			}
 		}
-		// etcd would answer a removed member with 410 Gone, which stops it, whether or not this member is its successor.
+		// Block a removed member here. etcd would answer it with 410 Gone, which stops it even if its data is newer than
+		// ours.
 		judged.refused.Store(p.member.IsIDRemoved(judged.report.Member) || !lineage.Admits(own, judged.report, others))
 	}
 }
 
-// dismissedBy reports whether any of the given members is a successor that has quorum without this one.
+// dismissedBy reports whether any of the given members has newer data (is a successor), and has quorum without this member.
 func (p *peering) dismissedBy(ctx context.Context, peers ...netip.Addr) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*members.ReportTime)
 	defer cancel()
@@ -174,7 +177,8 @@ func (p *peering) dismissedBy(ctx context.Context, peers ...netip.Addr) bool {
 	return dismissed.Load()
 }
 
-// awaitDismissal returns membership.ErrDismissed once a successor has dismissed this member, or nil when ctx is done.
+// awaitDismissal blocks until a successor has gone on without this member, and then returns membership.ErrDismissed. It
+// returns nil when ctx is done.
 func (p *peering) awaitDismissal(ctx context.Context) error {
 	for {
 		select {

@@ -35,8 +35,8 @@ const (
 	peerBuffer = 32 << 10
 )
 
-// peerDoor is a proxy in front of etcd's peer port. etcd would accept any host with a cluster certificate; the proxy admits only etcd
-// members whose logs fit this one's, and cuts a host off when it stops being one.
+// peerDoor is a proxy in front of etcd's peer port. etcd would accept any host with a cluster certificate. The proxy admits
+// only etcd members whose Raft logs are compatible with ours, and disconnects a host when it stops being a member.
 type peerDoor struct {
 	*peering
 	tls *tls.Config
@@ -120,9 +120,9 @@ func (d *peerDoor) serve(raw net.Conn) {
 	<-done
 }
 
-// refuse answers a request that does not pass. The status 410 Gone makes the sender's etcd member stop, so it needs proof
-// that the sender is out of date: the local list may be the stale one. It is only for a sender that gives no report. The
-// others find out for themselves whether this member is their successor.
+// refuse answers a request from a peer that we do not admit. The status 410 Gone makes the sender's etcd member stop, so we
+// send it only with proof that the sender is out of date; our own member list might be the stale one. It is needed only for
+// senders that give no report, because the others work out for themselves whether our data is newer.
 func (d *peerDoor) refuse(conn net.Conn, mayStop bool) {
 	request, err := http.ReadRequest(bufio.NewReader(io.LimitReader(conn, peerBuffer)))
 	if err != nil {

@@ -13,15 +13,16 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
 )
 
-// replayCheck is how often a starting member is asked whether it has applied its log. etcd has no notification for it.
+// replayCheck is how often we poll whether a starting member has applied its log. etcd has no notification for that.
 const replayCheck = 5 * time.Millisecond
 
-// reporter describes the local member, from before etcd starts.
+// reporter produces the local member's state reports for its peers. It works even before etcd has started.
 type reporter struct {
 	folder membership.Directory
-	// fresh is true for a member that starts without data. It must reach its peers before etcd has started.
+	// fresh is true for a member that starts without data. Such a member must reach its peers before etcd can finish
+	// starting.
 	fresh bool
-	// id is the member's ID in the cluster, or 0 if it begins one.
+	// id is the member's ID in the cluster, or 0 if it is creating a new cluster.
 	id uint64
 	// started is closed once the member has applied its log. The fields below are valid from then on.
 	started chan struct{}
@@ -32,13 +33,14 @@ type reporter struct {
 	hadLeader     atomic.Bool
 }
 
-// newReporter reads the ends of the log, which etcd does not tell. It leaves errors in the log to etcd.
+// newReporter reads the last entries of the write-ahead log from disk, because etcd's API does not expose them. It ignores a
+// damaged log, which etcd will report itself.
 func newReporter(folder membership.Directory, id uint64) *reporter {
 	log, _ := readLog(folder.Data()) // empty after an error
 	return &reporter{folder: folder, fresh: !folder.HasLog(), id: id, started: make(chan struct{}), ends: log.ends()}
 }
 
-// start waits until a member that has just started has applied what it knows to be committed, or has stopped.
+// start waits until a member that has just started has applied all entries that it knows to be committed, or has stopped.
 func (r *reporter) start(member *etcdserver.EtcdServer) {
 	defer close(r.started)
 	r.member, r.leaderChanged = member, member.LeaderChangedNotify()
@@ -55,7 +57,7 @@ func (r *reporter) start(member *etcdserver.EtcdServer) {
 	}
 }
 
-// await reports whether the member has started, and waits for that until ctx is done.
+// await waits until the member has started or ctx is done, and reports whether it has started.
 func (r *reporter) await(ctx context.Context) bool {
 	select {
 	case <-r.started:
@@ -74,7 +76,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// report answers a question, within members.ReportTime.
+// report answers a peer's question about this member's state. It takes at most members.ReportTime.
 func (r *reporter) report(question lineage.Question) *lineage.Report {
 	ctx, cancel := context.WithTimeout(context.Background(), members.ReportTime)
 	defer cancel()
@@ -111,7 +113,8 @@ func (r *reporter) report(question lineage.Question) *lineage.Report {
 	return out
 }
 
-// committed returns the last entry that the member has applied. etcd sets its index and its term one after the other.
+// committed returns the position of the last entry that the member has applied. etcd does not update the index and the
+// term atomically, so it reads them again if the term has changed meanwhile.
 func (r *reporter) committed() lineage.Position {
 	for {
 		at := lineage.Position{Term: r.member.Term(), Index: r.member.AppliedIndex()}

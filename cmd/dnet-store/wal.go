@@ -19,7 +19,8 @@ type raftLog struct {
 	entries  []*raftpb.Entry
 }
 
-// openLog reads the log of a member that does not run, with wal.Open or wal.OpenForRead. The caller closes it.
+// openLog opens and reads the write-ahead log of a stopped member. open is wal.Open or wal.OpenForRead. The caller must
+// close the log.
 func openLog(data membership.Data, open func(*zap.Logger, string, *walpb.Snapshot) (*wal.WAL, error)) (*wal.WAL, raftLog, error) {
 	var l raftLog
 	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), data.Log())
@@ -50,7 +51,7 @@ func readLog(data membership.Data) (raftLog, error) {
 	return l, err
 }
 
-// logEnds are the last entry of a log, and the last that it marks as committed.
+// logEnds holds the positions of a log's last entry, and of the last entry that the log marks as committed.
 type logEnds struct{ last, committed lineage.Position }
 
 func (l raftLog) ends() logEnds {
@@ -65,9 +66,9 @@ func (l raftLog) ends() logEnds {
 	return out
 }
 
-// commitTail marks the writes at the end of the log as committed, before a recovery drops all that are not. A follower
-// learns of a commit only after the client has, so these may be acknowledged changes. It stops at a change of
-// membership, which could remove this very member.
+// commitTail marks the writes at the end of the log as committed, because a recovery drops all uncommitted entries. A
+// follower learns of a commit only after the client does, so these writes may already have been acknowledged. commitTail
+// stops at a change of membership, because that could remove this very member.
 func commitTail(data membership.Data) error {
 	w, l, err := openLog(data, wal.Open)
 	if err != nil {

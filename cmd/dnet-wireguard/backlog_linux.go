@@ -15,18 +15,19 @@ import (
 	"golang.zx2c4.com/wireguard/tun"
 )
 
-// gcPercent replaces Go's 100. The heap consists of buffers without pointers, so a collection is cheap.
+// gcPercent replaces Go's default GOGC of 100. Frequent collections are cheap here, because the heap is mostly buffers
+// without pointers.
 const gcPercent = 10
 
-// maxBacklog returns the number of packets in one direction above which no more are read. The CPUs encrypt in parallel,
-// so more of them need more packets.
+// maxBacklog returns the number of queued packets in one direction at which we stop reading. The CPUs encrypt in parallel,
+// so more CPUs need a longer queue to stay busy.
 func maxBacklog() uint32 {
 	const perCPU = 128
 	return perCPU * uint32(min(max(runtime.GOMAXPROCS(0), 2), 4))
 }
 
-// newDevice returns a device that leaves packets in the kernel's queues while it has enough to do. By itself,
-// wireguard-go queues up to 131,072 for each peer and direction, each in a buffer of 64 KiB.
+// newDevice returns a WireGuard device that stops reading packets while it has a backlog, so that they wait in the kernel.
+// Without that, wireguard-go queues up to 131,072 packets for each peer and direction, each in a 64 KiB buffer.
 func newDevice(link tun.Device, bind conn.Bind) (*device.Device, error) {
 	reading, ready := make(chan struct{}), make(chan struct{})
 	out := &pacedLink{Device: link, begin: sync.OnceFunc(func() { close(reading); <-ready })}
@@ -43,8 +44,8 @@ func newDevice(link tun.Device, bind conn.Bind) (*device.Device, error) {
 	return d, nil
 }
 
-// private points to an unexported field of the device. wireguard-go has no API for its queues, and they cannot be
-// counted from outside, because it drops packets silently.
+// private sets *to to the address of an unexported field of the device. We need that because wireguard-go has no API for its
+// queue lengths, and we cannot count packets from outside, since it drops some silently.
 func private[T any](to **T, d *device.Device, path string) error {
 	v := reflect.ValueOf(d)
 	for name := range strings.SplitSeq(path, ".") {
@@ -59,27 +60,29 @@ func private[T any](to **T, d *device.Device, path string) error {
 	return nil
 }
 
-// backlog is the packets that the device holds in one direction, as counted by one of its pools.
+// backlog tracks the packets that the device has queued in one direction. It reads the usage count of one of the device's
+// pools.
 type backlog struct {
-	// turn admits one waiter, because the pool wakes only one.
+	// turn lets only one goroutine wait at a time, because the pool wakes only one.
 	turn sync.Mutex
-	// returned is signalled for each packet that is done. Its lock guards the fields below.
+	// returned is signalled whenever the device has finished with a packet. Its lock guards the fields below.
 	returned *sync.Cond
 	count    *uint32
-	// held is the part of count that is no backlog, and limit is for the rest.
+	// held is the part of count that is permanently in use, and so is not backlog. limit is the maximum for the rest.
 	held, limit uint32
-	// lost is the part of count that wait has given up on.
+	// lost is the part of count that wait assumes will never be returned to the pool.
 	lost uint32
 }
 
-// follow makes a pool count. held is the number of elements that have been taken from it for good.
+// follow turns on a pool's usage count, and makes b track it. held is the number of elements that are permanently in use.
 func (b *backlog) follow(d *device.Device, pool string, held uint32) error {
 	var capacity *uint32
 	pool = "pool." + pool
 	if err := errors.Join(private(&b.returned, d, pool+".cond"), private(&b.count, d, pool+".count"), private(&capacity, d, pool+".max")); err != nil {
 		return err
 	}
-	// A pool counts only if it has a capacity. A real one would block timers too, and with them handshakes.
+	// A pool counts its usage only if it has a capacity, so set one that is never reached. A real limit would also block the
+	// device's timers, and with them handshakes.
 	*capacity, *b.count, b.held, b.limit = math.MaxUint32, held, held, maxBacklog()
 	return nil
 }
@@ -90,15 +93,15 @@ func (b *backlog) full() bool {
 	return b.exceeded()
 }
 
-// exceeded is full for a caller that has the lock.
+// exceeded is like full, but the caller must hold the lock.
 func (b *backlog) exceeded() bool {
 	packets := *b.count - b.held
 	b.lost = min(b.lost, packets) // some were only late
 	return packets-b.lost > b.limit
 }
 
-// wait returns when there is room. If a second passes without a packet being done, it makes room: a peer that is
-// removed may take some with it, and those must not stop the device.
+// wait blocks until the backlog is below the limit. If no packet finishes for a second, wait writes the queued packets off
+// as lost. A removed peer may never return its packets, and that must not stop the device.
 func (b *backlog) wait() {
 	b.turn.Lock()
 	defer b.turn.Unlock()
@@ -120,10 +123,10 @@ func (b *backlog) wait() {
 	}
 }
 
-// pacedLink bounds the packets on their way to peers.
+// pacedLink is a TUN device that limits the backlog of outgoing packets.
 type pacedLink struct {
 	tun.Device
-	// begin returns once the fields below are set.
+	// begin blocks until the fields below are set.
 	begin     func()
 	backlog   backlog
 	peersLock *sync.RWMutex
@@ -145,7 +148,7 @@ func (l *pacedLink) Read(packets [][]byte, sizes []int, offset int) (int, error)
 	return l.Device.Read(packets, sizes, offset)
 }
 
-// pacedBind bounds the packets on their way from peers.
+// pacedBind is a UDP socket that limits the backlog of incoming packets.
 type pacedBind struct {
 	conn.Bind
 	// ready is closed once backlog is set.

@@ -59,7 +59,7 @@ func (l lossless) Write(packets [][]byte, offset int) (int, error) {
 	return n, err
 }
 
-// startHost runs host 1 or 2: VXLAN in WireGuard over the link.
+// startHost starts test host 1 or 2, which runs VXLAN inside WireGuard over the given link.
 func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, offloads uintptr, rejected bool) (d *device.Device) {
 	t.Helper()
 	check(t, kerneltest.Do(namespace, func() error {

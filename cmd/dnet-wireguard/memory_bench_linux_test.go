@@ -22,10 +22,11 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// carrierVariable makes the test binary run one device, whose memory is then that of a process.
+// carrierVariable is an environment variable that makes the test binary run a single device, a "carrier". That lets us
+// measure the device's memory as the memory of a process.
 const carrierVariable = "TEST_CARRIER"
 
-// runCarrier closes its output when it is ready, and runs until it is killed.
+// runCarrier runs one device until the process is killed. It closes its standard output to signal that it is ready.
 func runCarrier(arguments string) error {
 	var bounded bool
 	var offloads uintptr
@@ -62,7 +63,7 @@ func runCarrier(arguments string) error {
 	return err
 }
 
-// tunnel is two carriers, and a TCP connection through them.
+// tunnel is a pair of carrier processes, with a TCP connection through them.
 type tunnel struct {
 	pids []int
 	ends [2]net.Conn
@@ -95,7 +96,7 @@ func newTunnel(b *testing.B, bounded bool, offloads uintptr) (t tunnel) {
 	return t
 }
 
-// send returns the seconds that 16 MiB take.
+// send sends 16 MiB through the tunnel, and returns the time that took, in seconds.
 func (t tunnel) send(b *testing.B) float64 {
 	const blocks = 64
 	start, in, out := time.Now(), make([]byte, 1<<18), make([]byte, 1<<18)
@@ -112,7 +113,7 @@ func (t tunnel) send(b *testing.B) float64 {
 	return time.Since(start).Seconds()
 }
 
-// peakMiB returns the most resident memory that either carrier has had.
+// peakMiB returns the larger of the two carriers' peak resident memory.
 func (t tunnel) peakMiB(b *testing.B) (peak float64) {
 	for _, pid := range t.pids {
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -126,7 +127,7 @@ func (t tunnel) peakMiB(b *testing.B) (peak float64) {
 	return peak
 }
 
-// occupyCPUs spins on every CPU until the result is called.
+// occupyCPUs keeps every CPU busy until stop is called.
 func occupyCPUs() (stop func()) {
 	var spinners sync.WaitGroup
 	var stopped atomic.Bool
@@ -145,7 +146,8 @@ func occupyCPUs() (stop func()) {
 	}
 }
 
-// BenchmarkGoalTunnelMemory sends a stream through devices with and without the bound, in turns, on idle and then on busy CPUs.
+// BenchmarkGoalTunnelMemory compares devices with and without the backlog limit. It sends a stream through each in turn,
+// first on idle and then on busy CPUs.
 func BenchmarkGoalTunnelMemory(b *testing.B) {
 	const maxMiB, minThroughput, turns = 64, 0.9, 15 // the ratio's noise is about 0.1
 	for name, offloads := range map[string]uintptr{"offloads": tunnelOffloads, "plain": unknownOffload} {

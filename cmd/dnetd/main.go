@@ -29,7 +29,8 @@ func main() {
 	}))
 }
 
-// stayResponsive prepares a server for a host whose memory fills up. Under systemd, the OOM score is the unit's choice.
+// stayResponsive keeps the daemon responsive when the host runs out of memory. Under systemd, it leaves the OOM score to the
+// unit.
 func stayResponsive() {
 	lowmem.Lock()
 	if os.Getenv("SYSTEMD_EXEC_PID") != strconv.Itoa(os.Getpid()) {

@@ -1,51 +1,54 @@
 package cnm
 
-// Ability is something that a host of a cluster can do from a certain release on. Each host announces a format number,
-// which says what it can do; ask with cluster.Host.Can, or with [HostsWithout]. An Ability's value is never stored.
+// Ability is a feature that cluster hosts support from a certain release on. Each host announces a format number, from which
+// its abilities follow. To test for one, use cluster.Host.Can or [HostsWithout]. An Ability's value is never stored.
 type Ability int
 
 // Abilities. Each has a row in [Ability.Format].
 const (
-	// CanProbe is answering liveness probes.
+	// CanProbe means that the host answers liveness probes.
 	CanProbe Ability = iota
-	// CanAcknowledge is acknowledging address releases and policy changes.
+	// CanAcknowledge means that the host acknowledges address releases and policy changes.
 	CanAcknowledge
-	// CanYield is giving up a name or a service that another host has taken over.
+	// CanYield means that the host gives up a name or a service that another host has taken over.
 	CanYield
-	// CanAlignMTU is using the same MTU as all other hosts.
+	// CanAlignMTU means that the host uses the same MTU as all other hosts.
 	CanAlignMTU
-	// CanEgress is enforcing egress policies.
+	// CanEgress means that the host enforces egress policies.
 	CanEgress
-	// CanRoles is having the worker role, and enforcing it.
+	// CanRoles means that the host can be a worker, and enforces the limits on workers.
 	CanRoles
-	// CanReceipts is reading receipts, and letting workers write them. A host announces it in a field of its own.
+	// CanReceipts means that the host reads receipts, and lets workers write them. A host announces this in a separate
+	// field.
 	CanReceipts
 
-	// CanEgressOptions is enforcing Egress.KeepOpen, Destination.Lookup and Destination.Network.
+	// CanEgressOptions means that the host enforces Egress.KeepOpen, Destination.Lookup and Destination.Network.
 	CanEgressOptions
-	// CanServiceRanges is publishing a service's port ranges (PortBinding.PortEnd).
+	// CanServiceRanges means that the host publishes a service's port ranges (PortBinding.PortEnd).
 	CanServiceRanges
-	// CanFloat is holding floating addresses.
+	// CanFloat means that the host can hold floating addresses.
 	CanFloat
 
-	// CanRoute is holding routed floating addresses.
+	// CanRoute means that the host can hold routed floating addresses.
 	CanRoute
-	// CanPreferLocal is applying ServiceOptions.PreferLocal.
+	// CanPreferLocal means that the host applies ServiceOptions.PreferLocal.
 	CanPreferLocal
-	// CanManyPolicies is enforcing more than FewPolicies ingress or egress policies on a container.
+	// CanManyPolicies means that the host enforces more than FewPolicies ingress or egress policies on a container.
 	CanManyPolicies
-	// CanOneInterface is applying OptOneInterface.
+	// CanOneInterface means that the host applies OptOneInterface.
 	CanOneInterface
-	// CanWait is telling another host when it has applied what the cluster store holds.
+	// CanWait means that the host tells another host, on request, when it has applied all changes in the cluster store.
 	CanWait
 
-	// CanAdoptServices is taking its declared services from the cluster store, instead of deleting those that it lacks.
+	// CanAdoptServices means that the host adopts declared services from the cluster store. Older hosts delete a service
+	// that they have no record of.
 	CanAdoptServices
-	// CanPortAffinity is applying ServiceOptions.Affinity at published ports.
+	// CanPortAffinity means that the host applies ServiceOptions.Affinity at published ports.
 	CanPortAffinity
-	// CanProxyIPv6 is publishing a service at [::], and reporting RemoteEndpoint.OtherPolicies.
+	// CanProxyIPv6 means that the host can publish a service at [::], and reports RemoteEndpoint.OtherPolicies.
 	CanProxyIPv6
-	// CanWideGateway is taking packets from the outside that exceed the overlay's MTU, with OptOneInterface.
+	// CanWideGateway means that, with OptOneInterface, the host accepts packets from the outside that exceed the overlay's
+	// MTU.
 	CanWideGateway
 
 	abilities // their number
@@ -62,7 +65,7 @@ const (
 	OwnFormat = format060
 )
 
-// Format returns the lowest format of a host that has the ability.
+// Format returns the lowest format number that a host must announce to have the ability.
 func (a Ability) Format() int {
 	return [abilities]int{
 		CanProbe:       format030,
@@ -97,7 +100,8 @@ func releaseOf(format int) string {
 	return map[int]string{format030: "0.3.0", format040: "0.4.0", format050: "0.5.0", format060: "0.6.0"}[format]
 }
 
-// For returns the Requirement of an option that every host needs the ability for. Messages name it by the given text.
+// For returns the Requirement for an option that works only if every host has the ability. The argument is the option's name
+// in error messages.
 func (a Ability) For(option string) Requirement {
 	return Requirement{Format: a.Format(), Option: option}
 }

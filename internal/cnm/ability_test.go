@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// An ability without a row would count as one that every host has.
+// Every ability needs a row in Format. Without one, every host would appear to have that ability.
 func TestEveryAbilityHasARelease(t *testing.T) {
 	for a := range abilities {
 		if a.Release() == "" || a.Format() > OwnFormat {
@@ -15,7 +15,7 @@ func TestEveryAbilityHasARelease(t *testing.T) {
 	}
 }
 
-// Hosts of these releases exist, so their numbers never change.
+// The expected numbers must never change, because these releases are already published.
 func TestOlderHostsAreNamed(t *testing.T) {
 	records := NewRecords()
 	records.Put(&Change{Cluster: &Cluster{Legacy: []string{"2"}, Formats: map[string]int{"3": 4, "4": 5, "5": 6, "6": 7}}})

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// HostsWithoutAffinity returns the hosts that keep session affinity from holding at the published ports of a network's
-// services. All hosts must hash a connection alike, so the others do without it too.
+// HostsWithoutAffinity returns the hosts that are too old to apply session affinity at the published ports of a network's
+// services. While there is such a host, no host applies it, because all hosts must hash a connection in the same way.
 func HostsWithoutAffinity(v *View, n *Network) []string {
 	if n.Scope != Global {
 		return nil
@@ -14,7 +14,8 @@ func HostsWithoutAffinity(v *View, n *Network) []string {
 	return HostsWithout(v, CanPortAffinity)
 }
 
-// AffinityWarning returns a warning if a service has session affinity that would not hold at a published port, or else "".
+// AffinityWarning returns a warning if a service has session affinity that older hosts prevent at its published ports.
+// Otherwise it returns "".
 func AffinityWarning(v *View, n *Network, service string) string {
 	hosts := HostsWithoutAffinity(v, n)
 	if len(hosts) == 0 || !DirectoryOf(v, n.ID).Service(service).Affinity {

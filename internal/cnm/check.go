@@ -182,7 +182,8 @@ func mergePorts(bindings []PortBinding) []PortBinding {
 		ascending[i] = i
 	}
 	slices.SortFunc(ascending, func(i, j int) int { return cmp.Or(cmp.Compare(out[i].Port, out[j].Port), cmp.Compare(i, j)) })
-	// Bindings can merge only if they differ in nothing but their ports, and shift those by the same amount.
+	// Bindings can be merged only if they differ in nothing but their ports, and have the same offset from host port to
+	// container port.
 	latest := make(map[PortBinding]int)
 	for _, i := range ascending {
 		b, kind := out[i], out[i]
@@ -197,9 +198,9 @@ func mergePorts(bindings []PortBinding) []PortBinding {
 	return slices.Clone(slices.DeleteFunc(out, func(b PortBinding) bool { return b == PortBinding{} }))
 }
 
-// KeepPorts returns a sandbox's recorded bindings if the checked ones only merge them, and otherwise the checked ones.
-// Host ports are reserved as recorded, so a new range would conflict with its own ports. Releases before 0.6.0 recorded
-// ranges unmerged.
+// KeepPorts chooses between a sandbox's recorded port bindings and the newly checked ones. It returns the recorded bindings
+// if the checked ones are the same ports merged into ranges, and otherwise the checked ones. Releases before 0.6.0 recorded
+// ranges port by port. These ports are reserved as recorded, so reserving the merged range would conflict with them.
 func KeepPorts(recorded, checked []PortBinding) []PortBinding {
 	if slices.Equal(mergePorts(recorded), checked) {
 		return recorded

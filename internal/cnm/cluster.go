@@ -28,7 +28,8 @@ type Cluster struct {
 	Formats map[string]int
 	// Worker is true if this host has the worker role in the cluster, as opposed to the administrator role.
 	Worker bool
-	// RolesKnown is false until the roles have been read, from the store or from disk. No Node is a worker until then.
+	// RolesKnown is false until the hosts' roles have been read from the store or from disk. Until then, no Node is marked
+	// as a worker.
 	RolesKnown bool
 	// Outage is the kind of error with which requests to the cluster store fail, or empty while it answers.
 	Outage Kind

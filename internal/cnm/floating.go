@@ -24,8 +24,8 @@ type Candidacy struct {
 	Routed bool `json:"routed,omitempty"`
 	// Term is the holder's RouteHolder.Term. It tells the holder from an earlier one whose record is out of date.
 	Term uint64 `json:"term,omitempty"`
-	// Pending is true until the holder's command has succeeded. CommandError is the error of the host's last attempt, if
-	// any. A former holder keeps it.
+	// Pending is true until the holder's command has succeeded. CommandError is the error from the host's last run of its
+	// command, if that failed. It stays set after the host has stopped being the holder.
 	Pending      bool   `json:"pending,omitempty"`
 	CommandError string `json:"commandError,omitempty"`
 }

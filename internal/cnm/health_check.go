@@ -6,8 +6,8 @@ import (
 	"unicode"
 )
 
-// Types of health check. A host keeps its backends unready under a type that it does not know, so a new one needs a
-// [Requirement] in ServiceRequirements.
+// Types of health check. An older host never marks its backends as ready under a type that it does not know, so a new type
+// needs a [Requirement] in ServiceRequirements.
 const (
 	// CheckTCP passes if the port accepts a connection.
 	CheckTCP = "tcp"
@@ -24,7 +24,7 @@ const CheckByProgram = CheckExec + ":"
 const (
 	syntaxTCP, syntaxHTTP = CheckTCP + ":PORT", CheckHTTP + ":PORT/PATH"
 
-	// NetworkCheckSyntax lists the types that run no command, and HealthCheckSyntax all.
+	// NetworkCheckSyntax lists the types of check that run no command. HealthCheckSyntax lists all types.
 	NetworkCheckSyntax = syntaxTCP + " or " + syntaxHTTP
 	HealthCheckSyntax  = syntaxTCP + ", " + syntaxHTTP + ` or "` + CheckByProgram + `/PATH ARGUMENTS"`
 )

@@ -18,7 +18,8 @@ type IngressTunnel struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Idle is true if no published service uses the tunnel, so that it carries only probes.
 	Idle bool `json:"idle,omitempty"`
-	// Wide is true if no backend is behind a gateway with an overlay's MTU, so that the tunnel needs no netstate.NarrowRoute.
+	// Wide is true if the tunnel needs no netstate.NarrowRoute, because no backend is behind a gateway that has an overlay's
+	// smaller MTU.
 	Wide bool `json:"wide,omitempty"`
 	// IPv6 is true if at least one backend can be reached from outside over IPv6.
 	IPv6  bool          `json:"ipv6,omitempty"`

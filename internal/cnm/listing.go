@@ -13,14 +13,15 @@ import (
 const (
 	// DockerAPISocket is the socket of the read-only Docker API, relative to the directory of run-time files.
 	DockerAPISocket = "docker-api/docker.sock"
-	// LargestListing bounds the text of a listing in bytes, which is mostly its labels. Every host of a cluster stores it.
+	// LargestListing is the maximum size of a listing's text in bytes, most of which is labels. It is limited because every
+	// host of the cluster stores each listing.
 	LargestListing = 16 << 10
-	// MostExposed is how many exposed ports a listing holds.
+	// MostExposed is the maximum number of exposed ports in a listing.
 	MostExposed = 128
 )
 
-// Listing is what the read-only Docker API shows of a container. Only a host that serves that API has listings, and gives
-// them to the others. There is no field for an environment, a command or a mount.
+// Listing is the data that the read-only Docker API shows for a container. Only a host that serves that API creates listings
+// and shares them with other hosts. A listing deliberately omits the container's environment, command and mounts.
 type Listing struct {
 	// ID, Name and Image are as in the container's runtime.
 	ID      string    `json:"id"`
@@ -28,7 +29,7 @@ type Listing struct {
 	Image   string    `json:"image,omitempty"`
 	Created time.Time `json:"created,omitzero"`
 	Started time.Time `json:"started,omitzero"`
-	// Labels are all of the container's, unlike [Runtime.Labels]. FromImage says which of them it has inherited.
+	// Labels holds all of the container's labels, unlike [Runtime.Labels]. FromImage says which of them come from its image.
 	Labels    map[string]string `json:"labels,omitempty"`
 	FromImage ImageLabels       `json:"fromImage,omitzero"`
 	Exposed   []Port            `json:"exposed,omitempty"`
@@ -36,7 +37,8 @@ type Listing struct {
 	Networks map[string]string `json:"networks,omitempty"`
 	// Checked is true if the runtime has a health check for the container.
 	Checked bool `json:"checked,omitempty"`
-	// Health and Stopping are those of [Runtime]. They are empty in the sandbox's own record.
+	// Health and Stopping are copies of the fields of [Runtime]. They are empty in the listing that the sandbox's own record
+	// holds.
 	Health   string `json:"health,omitempty"`
 	Stopping bool   `json:"stopping,omitempty"`
 }
@@ -51,7 +53,7 @@ func listingOf(ep *Endpoint, sb *Sandbox) *Listing {
 	return &out
 }
 
-// Check validates a listing, on its own host and again on those that read it.
+// Check validates a listing. It is called on the container's host, and again on each host that receives the listing.
 func (l *Listing) Check() error {
 	names := slices.AppendSeq([]string{l.ID, l.Name, l.Image}, maps.Values(l.Networks))
 	text := strings.Join(names, "")

@@ -27,7 +27,8 @@ type Message struct {
 	// Claim names an operation on Network that may have been interrupted, leaving the cluster store and this host's
 	// records inconsistent. Claim is set only in messages to the cluster store.
 	Claim Claim `json:"claim,omitempty"`
-	// Nonce tells apart the ClaimService messages about one service, so that delivering one does not delete a later one.
+	// Nonce distinguishes ClaimService messages for the same service, so that delivering one message does not delete a later
+	// one.
 	Nonce string `json:"nonce,omitempty"`
 	// NotBefore is the earliest time at which an unfinished move of an endpoint to another host (ClaimMove) is rolled
 	// back.

@@ -19,10 +19,10 @@ const (
 	BackendDrained   = "drained"
 	BackendHostDown  = "its host does not answer"
 	BackendUnchecked = "it is not checked yet"
-	// BackendStopping is given only if no other reason applies. Hosts compare the text in each other's records; to
-	// those before release 0.6.0 it is a reason like any other.
+	// BackendStopping is used only if no other reason applies. Do not change the text: hosts compare it in each other's
+	// records. Hosts before 0.6.0 treat it like any other reason.
 	BackendStopping = "it is stopping"
-	// BackendNotListening is given only in a service's status, and only while other backends get the connections.
+	// BackendNotListening appears only in a service's status, and only while other backends get the connections.
 	BackendNotListening = "it does not listen yet"
 )
 
@@ -37,17 +37,17 @@ type Named struct {
 	Addresses []netip.Addr
 	Service   bool
 	ServiceOptions
-	// Withheld holds, by service name, the reason why the endpoint is no ready backend of that service. These service names
-	// are omitted from Names.
+	// Withheld holds, by service name, the reason why the endpoint is not a ready backend of that service. These service
+	// names are omitted from Names.
 	Withheld map[string]string
-	// NotListening names the services without a health check for which the endpoint has no server socket yet. That only lowers
-	// its rank, so these names stay in Names.
+	// NotListening lists the endpoint's services that have no health check, while the endpoint is not listening on any port
+	// yet. That only lowers its rank as a backend, so these service names stay in Names.
 	NotListening []string
 	// Ended is true once the endpoint has finished draining. Service clients must then delete their conntrack entries
 	// for the endpoint.
 	Ended bool
-	// Down is true if the endpoint's host is unreachable. Bypassed is true if a backend is ready but for
-	// that; it is set only in a service's status.
+	// Down is true if the endpoint's host is unreachable. Bypassed is true for a backend that would be ready if its host
+	// were reachable; it is set only in a service's status.
 	Down, Bypassed bool
 	// Lost is true if the endpoint's host has been down for so long that TCP connections to the endpoint are reset.
 	Lost bool
@@ -96,11 +96,11 @@ type Backend struct {
 	Named
 	// Reason says why the backend is not ready. It is empty for a ready one.
 	Reason string
-	// Silent is true if the service is among the endpoint's NotListening.
+	// Silent is true if the backend is not listening yet, that is, if the endpoint's NotListening lists the service.
 	Silent bool
 }
 
-// BackendOf is like n.ServedBy, and returns the member in its role as a backend.
+// BackendOf returns member as a Backend of the service n. The second result is false if it is not a backend of n.
 func BackendOf(n, member Named) (Backend, bool) {
 	is, reason := n.ServedBy(member)
 	silent := slices.ContainsFunc(n.Names, func(name string) bool { return slices.Contains(member.NotListening, name) })
@@ -204,8 +204,8 @@ func isUnchecked(v *View, ep *Endpoint, name string) bool {
 	return check == "" && (exists || ep.Service == name)
 }
 
-// withheld returns the reason why the endpoint is no ready backend of the named service, or "" if it is one. It also returns
-// "" if the name is a plain alias rather than a service.
+// withheld returns the reason why the endpoint is not a ready backend of the named service, or "" if it is ready. It also
+// returns "" if the name is a plain alias rather than a service.
 func withheld(v *View, ep *Endpoint, sb *Sandbox, service string) string {
 	isService := func() bool {
 		_, exists := ServiceCheck(v, ep.NetworkID, service)

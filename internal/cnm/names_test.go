@@ -89,7 +89,7 @@ func TestAliasIsWithheldOnlyAsService(t *testing.T) {
 	s.step("no service", &Change{Endpoints: []Pair[Endpoint]{{Was: service}}}, "one two", "one= two=")
 }
 
-// Only a backend that would otherwise be ready counts as stopping, and so as a last resort.
+// A stopping backend gets connections as a last resort, so only a backend that is otherwise ready may count as stopping.
 func TestStoppingComesAfterOtherReasons(t *testing.T) {
 	s := newSite(t)
 	s.Put(remoteWeb("tcp:80", nil))

@@ -5,25 +5,25 @@ import (
 	"slices"
 )
 
-// This file decides which backends get a service's new connections. VIPs, published ports, DNS and dnet why all ask here.
+// This file decides which backends get a service's new connections. VIPs, published ports, DNS and dnet why all use it.
 
-// Rank is a backend's claim to new connections. The highest rank that has backends gets them all.
+// Rank is a backend's priority for new connections. They all go to the backends of the highest rank that has any.
 type Rank int
 
 // The ranks, in ascending order.
 const (
 	// Unranked backends get no connections, even if there are no others.
 	Unranked Rank = iota
-	// RankHostDown is for a ready backend whose host answers no probes. The probes may be wrong.
+	// RankHostDown is for a ready backend whose host answers no probes. It is a last resort, in case the host is in fact up.
 	RankHostDown
-	// RankSilentStopping and RankSilent are for backends that have not listened yet. Some never do, yet serve: they forward
-	// packets, or are only looked up by name.
+	// RankSilentStopping and RankSilent are for backends that are not listening on a port yet. They are not excluded,
+	// because some containers work without ever listening, such as a router.
 	RankSilentStopping
 	RankSilent
-	// RankStopping is for a healthy backend after its stop signal. It may serve until it is killed.
+	// RankStopping is for a healthy backend that has received its stop signal. It may keep serving until it is killed.
 	RankStopping
 	RankReady
-	// RankLocal is for a ready backend on this host, if its service prefers those.
+	// RankLocal is for a ready backend on this host, if its service has the option PreferLocal.
 	RankLocal
 )
 
@@ -47,8 +47,8 @@ func RankOf(b Backend, preferLocal bool) Rank {
 	return Unranked
 }
 
-// Best returns the candidates of the highest rank, in their order, and that rank. The callback returns [RankOf] a
-// candidate, or Unranked if the connection has no way to it, as in another IP family.
+// Best returns the candidates that have the highest rank, in their original order, and that rank. The callback returns a
+// candidate's [RankOf], or Unranked if the connection cannot reach it, for example because it lacks the IP family.
 func Best[T any](candidates []T, rank func(T) Rank) (out []T, best Rank) {
 	for _, one := range candidates {
 		switch its := rank(one); {
@@ -80,7 +80,7 @@ func TargetOf(b Backend, ipv4 bool) netip.Addr {
 	return b.Addresses[i]
 }
 
-// RankByName ranks a container for the DNS answers to one of its names, which may be a service's or a plain alias.
+// RankByName returns a container's rank in DNS answers for one of its names, which may be a service name or a plain alias.
 func RankByName(container *Named, name string) Rank {
 	backend, is := BackendOf(Named{Names: []string{name}}, *container)
 	if !is {
@@ -99,7 +99,8 @@ func (d Directory) BestByName(name string) (best Rank) {
 	return best
 }
 
-// Outranked reports whether other backends get the new connections of at least one service that an endpoint is a backend of.
+// Outranked reports whether, in at least one of the endpoint's services, other backends get the new connections instead of
+// it.
 func (d Directory) Outranked(id string) bool {
 	one := d.Get(id)
 	return slices.ContainsFunc(one.AllNames(), func(name string) bool {

@@ -205,7 +205,8 @@ type Endpoint struct {
 	// IngressPorts are the ports that all hosts publish for a service. They may be set on the service itself, or on one
 	// of its backends.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
-	// PublishLocal makes a backend's IngressPorts open only on its own host, for the backends there. Other hosts are not told of them.
+	// PublishLocal opens a backend's IngressPorts only on its own host, and balances them only over that host's backends.
+	// Other hosts do not learn of these ports.
 	PublishLocal bool `json:"publishLocal,omitempty"`
 	// PortClaims decide which service gets a port that several publish. The engine sets them.
 	PortClaims []PortClaim `json:"portClaims,omitempty"`
@@ -300,7 +301,7 @@ func (b PortBinding) Count() int {
 	return int(b.PortEnd) - int(b.Port) + 1
 }
 
-// HasFixedHostPort reports whether a requested binding leaves no choice of its host port.
+// HasFixedHostPort reports whether a requested binding names exactly one host port, rather than a range or any free port.
 func HasFixedHostPort(b PortBinding) bool { return b.HostPort != 0 && b.HostPortEnd <= b.HostPort }
 
 // HostPorts returns the host ports of a binding whose HostPort is set.

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Relay is what the userland proxy does with an IPv6 client of a published service.
+// Relay is the userland proxy's decision about an IPv6 client of a published service: where to relay it, or why to refuse
+// it.
 type Relay struct {
 	// Refusal is zero if the client is relayed.
 	Refusal RelayRefusal
@@ -30,13 +31,15 @@ const (
 )
 
 // OthersRestrict reports whether the policies of a local backend's other networks may refuse a client of its published
-// service that the service's own network allows. Connections enter the container at target. In doubt it returns true.
+// service, even though the service's own network allows that client. target is the container's address at which the
+// connections arrive. When in doubt, it returns true.
 func OthersRestrict(v *View, backend *Endpoint, target netip.Addr) bool {
 	sb, members := v.Sandbox(backend.SandboxID), v.Members(backend.SandboxID)
 	if sb == nil || !slices.ContainsFunc(members, func(ep *Endpoint) bool { return ep.ID != backend.ID && len(RulesOf(v, ep)) > 0 }) {
 		return false
 	}
-	// The policies of overlay networks are evaluated together. If the backend's own has some, the others only allow more.
+	// The policies of a container's overlay networks form one allow list. So if the backend's own network has policies for
+	// it, the other overlay networks' policies can only allow more clients.
 	unselected := len(RulesOf(v, backend)) == 0
 	entry := slices.IndexFunc(members, func(ep *Endpoint) bool { return slices.Contains(Addresses(ep), target) })
 	switch {

@@ -53,15 +53,15 @@ type RemoteEndpoint struct {
 	Reached4 bool `json:"reached4,omitempty"`
 	Reached6 bool `json:"reached6,omitempty"`
 	// OtherPolicies is true for a backend whose published ports are also restricted by the policies of its other networks.
-	// Other hosts may not know those.
+	// Other hosts may not know these policies.
 	OtherPolicies bool `json:"otherPolicies,omitempty"`
 	// Implied is true for a service that was created with its first backend and is deleted with its last.
 	Implied bool `json:"implied,omitempty"`
 	// ServiceOptions is set if the endpoint is a service.
 	ServiceOptions
-	// Withheld holds, by service name, the reason why this endpoint is no ready backend of that service.
+	// Withheld holds, by service name, the reason why this endpoint is not a ready backend of that service.
 	Withheld map[string]string `json:"withheld,omitempty"`
-	// NotListening is [Named.NotListening]. Hosts before 0.7.0 ignore it, and take the endpoint for ready.
+	// NotListening is [Named.NotListening]. Hosts before 0.7.0 ignore it, and treat the endpoint as ready.
 	NotListening []string `json:"notListening,omitempty"`
 	// Ended is true once a drain is over and the backend's open service connections must be closed.
 	Ended bool `json:"ended,omitempty"`

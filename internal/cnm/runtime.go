@@ -57,8 +57,8 @@ type Uplink struct {
 	// IPv4 and IPv6 are the container's addresses on the bridge; zero for a family without one.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
 	IPv6 netip.Addr `json:"ipv6,omitzero"`
-	// Host is the bridge's own address, from which the host's processes reach the container. It is set only if the Gateway
-	// field is not.
+	// Host is the bridge's own address, from which the host's processes reach the container. It is set only if Gateway is
+	// unset.
 	Host netip.Addr `json:"host,omitzero"`
 	// Bridge names the runtime's bridge, and BridgePort the veth pair's host end. Subnets are the bridge's. Hairpin NAT needs them.
 	Bridge     string         `json:"bridge,omitempty"`
@@ -150,12 +150,13 @@ func RuntimeName(sb *Sandbox, members []*Endpoint) string {
 // out before the endpoint's addresses were allocated.
 const LabelExpectedName = "dnet.plugin.expected"
 
-// LabelHolder is a label on a Docker container's endpoint. It is the holder that the endpoint's options name.
+// LabelHolder is a label on a Docker container's endpoint. It stores the value of the endpoint option "holder".
 const LabelHolder = "dnet.plugin.holder"
 
-// HolderOf returns the name under which an endpoint's addresses are held after its deletion, or "" if they are not. By
-// default it is the container's name in its runtime, which a recreated container keeps. An implicit service, which is deleted
-// while its only backend is recreated, has a name that no container can have. The sandbox may be nil.
+// HolderOf returns the name under which an endpoint's addresses stay reserved after its deletion, or "" if they are not
+// reserved. By default, that is the container's name in its runtime, which a recreated container keeps. For an implicit
+// service, which is deleted while its only backend is recreated, it is a name that no container can have. The sandbox may be
+// nil.
 func HolderOf(ep *Endpoint, sb *Sandbox) string {
 	if ep.Implied {
 		return "service " + ep.Name
@@ -194,7 +195,8 @@ func ShortenID(name string) string {
 	return name[:start+short]
 }
 
-// ShortenIDs cuts each container ID of the form "docker-" and 64 digits in a message to 12 digits. Commands accept the short form.
+// ShortenIDs shortens the container IDs in a message, which are "docker-" followed by 64 hex digits, to 12 digits. Commands
+// accept the short form.
 func ShortenIDs(text string) string {
 	const prefix, short, long = "docker-", 12, 64
 	parts := strings.Split(text, prefix)

@@ -48,7 +48,7 @@ type Membership struct {
 	DrainUntil time.Time `json:"drainUntil,omitzero"`
 	// Stopping is like [Runtime.Stopping], for a backend that is about to get its stop signal.
 	Stopping bool `json:"stopping,omitempty"`
-	// StoppingUntil is when Stopping is cleared, in case its caller never stops the container. Zero means never.
+	// StoppingUntil is when Stopping expires, in case the client that set it never stops the container. Zero means never.
 	StoppingUntil time.Time `json:"stoppingUntil,omitzero"`
 }
 

@@ -47,7 +47,7 @@ func TestServicePortRanges(t *testing.T) {
 	}
 }
 
-// A host of 0.5.0 would set the whole record aside.
+// A port at [::] is refused while a host runs 0.5.0, because that host would ignore the service's whole record.
 func TestIPv6WildcardWaitsForTheLastHost(t *testing.T) {
 	ports := []PortBinding{{Protocol: 6, Port: 80, HostPort: 8080, HostIP: netip.IPv6Unspecified()}}
 	for format, refused := range map[int]bool{format050: true, format060: false} {

@@ -67,7 +67,8 @@ type Dnet struct {
 	Floating []RoutedAddress
 	// DistrustImageLabels prevents labels that a container inherits from its image from granting it access in policies.
 	DistrustImageLabels bool
-	// DockerAPI serves a read-only Docker API with the containers of all hosts, and shares the labels of this host's.
+	// DockerAPI makes the daemon serve a read-only Docker API that lists the containers of all hosts. The daemon then also
+	// shares all labels of this host's containers with the cluster.
 	DockerAPI DockerAPI
 	// DefaultBindingIP is the host address for containers' published ports when neither the
 	// port nor its network names one. Empty means all addresses.

@@ -11,8 +11,8 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// checkTypes reports each value that does not fit its setting, with the right form. The decoder's own errors name Go
-// types. It returns nil if the text is not valid TOML.
+// checkTypes returns an error for each value that has the wrong type for its setting, and shows how to write it. We do not
+// use the decoder's own errors, because they name Go types. checkTypes returns nil if the text is not valid TOML.
 func checkTypes(text string) error {
 	var file toml.Primitive
 	var found []keyError
@@ -22,7 +22,7 @@ func checkTypes(text string) error {
 	return withLines(text, found)
 }
 
-// misfits returns the innermost keys at which the decoder refuses a value for type t.
+// misfits returns the most deeply nested keys whose values cannot be decoded into type t.
 func misfits(meta *toml.MetaData, value toml.Primitive, t reflect.Type, key toml.Key) (found []keyError) {
 	if meta.PrimitiveDecode(value, reflect.New(t).Interface()) == nil {
 		return nil
@@ -47,7 +47,7 @@ func misfits(meta *toml.MetaData, value toml.Primitive, t reflect.Type, key toml
 	return []keyError{{key.String(), fmt.Sprintf("key %q: want %s", key, form(t, key))}}
 }
 
-// misfitsIn is like misfits for the keys of a table, whose type t is a struct.
+// misfitsIn is like misfits, for the keys of a TOML table that is decoded into the struct type t.
 func misfitsIn(meta *toml.MetaData, table toml.Primitive, t reflect.Type, key toml.Key) (found []keyError) {
 	var values map[string]toml.Primitive
 	if meta.PrimitiveDecode(table, &values) != nil {

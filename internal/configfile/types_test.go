@@ -25,7 +25,7 @@ func TestWrongTypeShowsTheForm(t *testing.T) {
 	}
 }
 
-// TestNoGoTerms gives every setting a value of every TOML type.
+// TestNoGoTerms gives every setting a value of every TOML type, and checks that no error message mentions a Go type.
 func TestNoGoTerms(t *testing.T) {
 	terms := regexp.MustCompile(`toml:|\btypes?\b|slice|struct|int64|float64|interface ?\{|map\[|configfile\.|time\.[A-Z]|%!`)
 	for _, key := range knownKeys(reflect.TypeFor[File](), "") {

@@ -348,8 +348,8 @@ func (c *Core) EditEndpoint(ctx context.Context, id string, edit func(*cnm.Endpo
 	return err
 }
 
-// CopyService stores the record of a service that the cluster store assigns to this host. It does nothing unless this host's
-// record is still the given one, which is nil if there was none.
+// CopyService stores the record of a service that the cluster store assigns to this host. The caller passes the local record
+// that it expects, or nil if it expects none. If the local record has changed since, CopyService does nothing.
 func (c *Core) CopyService(ctx context.Context, was, draft *cnm.Endpoint) error {
 	_, err := c.Do(ctx, Operation{Locks: lock(OfEndpoint(draft)), Edit: func(v *cnm.View) (*cnm.Change, error) {
 		if v.Endpoint(draft.ID) != was {

@@ -89,8 +89,8 @@ func (c *Core) ResizeInterfaces() {
 	}
 }
 
-// WidenInterfaces queues that update for one container, if it is on a network with one_interface. Call it once Docker has
-// configured the interface, which has the overlay's MTU until then.
+// WidenInterfaces queues an update of one container's interface MTU and routes, if it is on a network with one_interface.
+// Call it once Docker has configured the interface, which has the overlay's smaller MTU until then.
 func (c *Core) WidenInterfaces(sandboxID string) {
 	v := c.View()
 	if slices.ContainsFunc(v.Members(sandboxID), func(ep *cnm.Endpoint) bool { return v.Network(ep.NetworkID).OneInterface() }) {
@@ -145,8 +145,8 @@ func (c *Core) resize(ctx context.Context, sb *cnm.Sandbox) error {
 	return c.host.Apply(ctx, changes)
 }
 
-// resized returns the changes to one endpoint's interface. An interface is handed over with the overlay's MTU. If its bridge
-// port is wider, that MTU moves to the routes to its subnets, and the interface gets the port's.
+// resized returns the MTU changes for one endpoint's interface. The runtime gets the interface with the overlay's MTU. If
+// the bridge port has a larger MTU, the interface gets that MTU too, and only the routes to its subnets keep the overlay's.
 func resized(ep *cnm.Endpoint, wanted []netstate.Link, found []netstate.Part) (changes netstate.Changes) {
 	links := linksOf(found)
 	moved := slices.IndexFunc(links, func(l netstate.Link) bool { return l.MAC == ep.MAC && l.Kind == netstate.Veth })
@@ -174,7 +174,7 @@ func resized(ep *cnm.Endpoint, wanted []netstate.Link, found []netstate.Part) (c
 	return changes
 }
 
-// subnetRoutes returns the routes for those of an endpoint's addresses that are in use on its interface.
+// subnetRoutes returns the subnet routes for each of an endpoint's addresses that is configured on its interface.
 func subnetRoutes(ep *cnm.Endpoint, link netstate.Link, mtu int, found []netstate.Part) (routes []netstate.Route) {
 	for _, address := range []netip.Prefix{ep.IPv4, ep.IPv6} {
 		has := func(p netstate.Part) bool {

@@ -66,8 +66,8 @@ func (c *Core) Watch(ctx context.Context, run func(func(context.Context))) {
 	}
 }
 
-// restoreChildren queues a repair of the networks on a parent link, or on a VLAN of it, and so of their containers. It
-// runs for every new link of the host, and therefore reads only the networks' options.
+// restoreChildren queues a repair of the networks whose parent is the given link or a VLAN on it. That also repairs their
+// containers. It runs for every new link on the host, so to stay cheap, it reads only the networks' options.
 func (c *Core) restoreChildren(link string) {
 	for _, n := range c.View().Networks() {
 		for key, parent := range n.Options {
@@ -92,7 +92,7 @@ func (c *Core) restoreFirewall(ctx context.Context, _ string) error {
 }
 
 // restoreLinks restores the lost links, addresses and routes of the networks and endpoints with the given owner tags. A
-// failure is not retried, because a parent link may be gone for good. Its return queues another repair.
+// failure is not retried, because a parent link may be gone for good. If the parent comes back, that queues another repair.
 func (c *Core) restoreLinks(ctx context.Context, owners []string, pauses map[string]*pause, conflicts map[string]*retry) {
 	select {
 	case <-ctx.Done():

@@ -233,7 +233,8 @@ func (s *Server) ingressHosts(service engine.ServiceStatus) []string {
 	return service.IngressHosts
 }
 
-// portWarnings describes the published ports that a service waits for, and what does not hold at them. The network may be nil.
+// portWarnings returns warnings about a service's published ports: ports that another service holds, and options that do not
+// work at published ports yet. The network may be nil.
 func (s *Server) portWarnings(n *engine.Network, service string) (out []string) {
 	if n == nil {
 		return nil

@@ -172,8 +172,8 @@ func formatOf(h engine.ClusterHost) int {
 
 var releaseNumber = regexp.MustCompile(`^\d{1,4}\.\d{1,4}\.\d{1,4}$`)
 
-// releaseOf returns the release that a host announces, if that is a plain number. Each release that announces none has a
-// format of its own.
+// releaseOf returns the release that a host announces, provided that it is a plain version number. Older releases announce
+// none, but each of them can be identified by its format number.
 func releaseOf(h engine.ClusterHost) string {
 	switch {
 	case releaseNumber.MatchString(h.Release):

@@ -40,7 +40,7 @@ type whyRequest struct {
 type whyReply struct {
 	Error       *httpapi.Error      `json:"error,omitempty"`
 	Explanation httpapi.Explanation `json:"explanation,omitzero"`
-	// Connects is true if the host has granted whyRequest.Connect.
+	// Connects is true if the answering host has made the test connections that whyRequest.Connect asked for.
 	Connects bool `json:"connects,omitempty"`
 }
 
@@ -96,8 +96,8 @@ func printableExplanation(e httpapi.Explanation) httpapi.Explanation {
 }
 
 // explainForHost answers another host's request to trace a packet. It refuses requests about containers that are on no
-// cluster network, because the requester could be a worker host, which is less trusted. A worker gets no test connections, and may ask
-// only about names that it knows anyway.
+// cluster network, because the requester could be a worker host, which is less trusted. A worker also gets no test
+// connections, and may ask only about names that it can already see.
 func (s *Server) explainForHost(ctx context.Context, asker string, asked whyRequest) *whyReply {
 	ctx, cancel := context.WithTimeout(ctx, whyTime)
 	defer cancel()

@@ -8,10 +8,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A chain that every packet passes guards the host against bridge ports. It is left out only while a watch shows that
-// all ports have the source check (netstate.Link.Checked), which drops the same packets.
+// A firewall chain protects the host against spoofed packets from bridge ports, but every packet of the host must pass it.
+// So we omit that chain while our link watch shows that every port has the source check (netstate.Link.Checked), which drops
+// the same packets.
 
-// guardBefore installs that chain ahead of changes that make a port without the source check.
+// guardBefore installs the chain that guards the host, if the changes are about to create a port without the source check.
 func (h *host) guardBefore(changes netstate.Changes) error {
 	makesUnchecked := func(c netstate.Change) bool {
 		link, is := c.Object.(netstate.Link)
@@ -23,7 +24,7 @@ func (h *host) guardBefore(changes netstate.Changes) error {
 	return nil
 }
 
-// notePorts tells the firewall what the watch knows of the bridge ports, and logs a failure.
+// notePorts tells the firewall whether all bridge ports have the source check. It logs any error.
 func (h *host) notePorts(ports nft.Ports) {
 	if guard := h.firewall.openGuard(); guard != nil {
 		if err := guard.SetPorts(ports); err != nil {
@@ -32,7 +33,8 @@ func (h *host) notePorts(ports nft.Ports) {
 	}
 }
 
-// isUnchecked reports whether a link has become a way past the source check. Ours are configured before they come up.
+// isUnchecked reports whether a link has changed in a way that lets packets bypass the source check. Our own links are fully
+// configured before they come up.
 func (h *host) isUnchecked(was, is rtnl.Link) bool {
 	if _, ours := h.owner(is); !ours {
 		return is.Bridged

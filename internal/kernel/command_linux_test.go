@@ -22,7 +22,8 @@ func openForCommands(t *testing.T) kernel.Ports {
 	return host.Ports()
 }
 
-// TestCommandsAreNotProtected shows the fault only with CAP_SYS_RESOURCE, without which no score can be lowered.
+// TestCommandsAreNotProtected can detect a fault only with CAP_SYS_RESOURCE, because without that capability a process
+// cannot lower its OOM score in the first place.
 func TestCommandsAreNotProtected(t *testing.T) {
 	namespace := kerneltest.NewNamespace(t)
 	host := kerneltest.NewHost(t)

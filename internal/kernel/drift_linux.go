@@ -49,7 +49,8 @@ func (a *applier) undoDrift(c netstate.Change, existing rtnl.Link, want netstate
 type linkTracker struct {
 	h     *host
 	links map[int]rtnl.Link // by index
-	// parents holds the links of other programs that are up, by index. Any of them may be a network's parent.
+	// parents holds other programs' links that are up, by index. Any of them may be the parent of a macvlan or ipvlan
+	// network.
 	parents map[int]parentState
 	// lost collects the owners (networks and endpoints) whose links were changed or deleted, and so need a repair.
 	lost map[string]bool
@@ -89,9 +90,9 @@ type parentState struct {
 	mtu, master int
 }
 
-// followParent reports another program's link that may have become usable as a parent. The kernel deletes macvlan and
-// ipvlan links with their parent, without an event in the host's namespace. A link counts only once it is up, because a
-// repair would bring it up while its owner is still renaming or configuring it.
+// followParent reports when another program's link may have become usable as a macvlan or ipvlan parent. We need to know,
+// because the kernel deletes such links along with their parent, and sends no event for them in the host's namespace. A
+// parent counts only once it is up, or our repair would bring it up while its owner is still renaming or configuring it.
 func (t *linkTracker) followParent(e rtnl.LinkEvent) {
 	if e.Deleted || (e.Link != nil && !e.Link.Up) {
 		delete(t.parents, e.Index)
@@ -155,7 +156,7 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 	}
 }
 
-// damages reports whether an event needs a repair of one of our links, whatever its attributes are now.
+// damages reports whether an event means that one of our links needs a repair, even if the link's attributes look right.
 func damages(e rtnl.LinkEvent, was rtnl.Link) bool {
 	// A new qdisc needs a repair in two cases. The first is that it replaces our bandwidth limit. The second is that
 	// the link is a bridge or its port, because the eBPF fast path must then stop bypassing the qdisc.

@@ -205,7 +205,8 @@ func (a *applier) applyFastPath(c netstate.Change, want netstate.FastPath) error
 	return f.put(entries)
 }
 
-// maySkipQueue reports whether frames may bypass a link's transmit queue. That of an adopted bridge is not ours to skip.
+// maySkipQueue reports whether frames may bypass a link's transmit queue. They may not on an adopted bridge, because its
+// queue belongs to the operator.
 func (a *applier) maySkipQueue(link rtnl.Link) bool {
 	if link.Kind == string(netstate.Bridge) {
 		return !hasQueue(link) && !a.isForeign(link)

@@ -172,7 +172,8 @@ func TestRoutedFloatingAddress(t *testing.T) {
 	}
 }
 
-// Uplink follows the routes, rules and carrier that a reply from the address meets, and each change of them is an event.
+// Uplink must take into account the routes, routing rules and carrier state that apply to a reply from the address. A change
+// to any of them must trigger an event.
 func TestUplink(t *testing.T) {
 	for text, prefixes := range map[string][2]string{"203.0.113.10": {"192.0.2.1/24", "192.0.2.2/24"}, "2001:db8:7::10": {"2001:db8::1/64", "2001:db8::2/64"}} {
 		address := netip.MustParseAddr(text)

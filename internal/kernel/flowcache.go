@@ -12,8 +12,8 @@ type FlowCacheOptions struct {
 	Uplinks bool
 	// File records the conntrack sysctls as they were before Uplinks changed them. It must last until the next boot.
 	File string
-	// Subnets and MarkMask select the connections that an earlier process may have translated: those with an address in
-	// one of the subnets, or with one of the bits in their conntrack mark.
+	// Subnets and MarkMask select the connections that the previous daemon may have cached. A connection matches if one of
+	// its addresses is in Subnets, or if its conntrack mark has a bit of MarkMask.
 	Subnets  []netip.Prefix
 	MarkMask uint32
 }

@@ -24,7 +24,7 @@ import (
 // flowCacheSettle is how long the cache collects events before it looks at the host's links again.
 const flowCacheSettle = 50 * time.Millisecond
 
-// flowCachePoll is how often the cache looks at what sends no events: sysctls and iptables-legacy.
+// flowCachePoll is how often the cache polls the sysctls and iptables-legacy, which send no events when they change.
 const flowCachePoll = 2 * time.Second
 
 // flowCache keeps the eBPF flow cache on the links that should have it. The cache holds no desired state: it follows
@@ -46,7 +46,8 @@ type flowCache struct {
 
 	// The fields below belong to the goroutine.
 	tracking tracking
-	// perPacket is the error that names another program's rule which may need every packet, or nil.
+	// perPacket is non-nil if another program has a firewall rule that may need to see every packet. The error names the
+	// rule.
 	perPacket error
 	// legacy is the last result of nftrules.LegacyStamp.
 	legacy string
@@ -150,7 +151,7 @@ func (c *flowCache) run(ctx context.Context, s *openNamespace) {
 	}
 }
 
-// await returns when an update is due or ctx has ended, and reports whether a sweep is due too.
+// await blocks until the cache needs an update or ctx is done. It reports whether a conntrack sweep is also due.
 func (c *flowCache) await(ctx context.Context, s *openNamespace, sweep, poll <-chan time.Time) bool {
 	for {
 		select {
@@ -170,8 +171,9 @@ func (c *flowCache) await(ctx context.Context, s *openNamespace, sweep, poll <-c
 	}
 }
 
-// poll restores the sysctls, and asks for an update if that fails or the rules must be read. Connections that were
-// cached need the sysctls even while the cache is suspended.
+// poll sets the conntrack sysctls again if another program has changed them. It requests an update if that fails, or if the
+// firewall rules must be read again. It runs even while the cache is suspended, because connections that were cached earlier
+// still need the sysctls.
 func (c *flowCache) poll(s *openNamespace) {
 	before := c.legacy
 	err := s.namespace.Do(func() (err error) { c.legacy, err = nftrules.LegacyStamp(); return err })
@@ -284,8 +286,8 @@ func (c *flowCache) checkRules(s *openNamespace) error {
 	return c.perPacket
 }
 
-// sweep gives conntrack's timeout back to the connections that have been idle for the given time. It cannot be
-// cancelled, because it also runs when the host closes.
+// sweep restores the normal conntrack timeout of cached connections that have been idle for the given time. It takes no
+// context, because it must also run while the host is closing.
 func (c *flowCache) sweep(idle time.Duration) (swept bool) {
 	loaded := c.loaded.Load()
 	if loaded == nil {

@@ -48,8 +48,8 @@ type trackingNote struct {
 	Running bool `json:"running"`
 }
 
-// resume takes over from an earlier process that translated. If that was killed, its entries are lost, so all our connections
-// are kept as if they had been cached. Unless the cache stays on, resume also restores the sysctls.
+// resume takes over the connections that the previous daemon had cached. If that daemon was killed, its cache entries are
+// lost, so resume treats all our connections as cached. If the cache is now turned off, resume also restores the sysctls.
 func (t *tracking) resume(ctx context.Context, options FlowCacheOptions, stays bool) error {
 	text, err := os.ReadFile(t.file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -145,7 +145,8 @@ func (t *tracking) interval() time.Duration {
 	return time.Duration(max(min(t.seconds(keyUnacknowledged, usualUnacknowledged), usualUnacknowledged), 1)) * time.Second / sweepsInTimeout
 }
 
-// keep gives resting connections the timeout of established ones, and stalled ones at most that of unacknowledged data.
+// keep corrects conntrack timeouts. An idle connection whose data was acknowledged gets the timeout for established
+// connections. A stalled connection gets at most the shorter timeout for unacknowledged data.
 func (t *tracking) keep(ctx context.Context, activityOf func(conntrack.Candidate) fastpath.Activity) error {
 	const fiveDays = 5 * 24 * 60 * 60
 	var tracker *conntrack.Conn

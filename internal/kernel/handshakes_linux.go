@@ -16,16 +16,17 @@ import (
 )
 
 const (
-	// proxyDialTime is how long a proxy gets to connect to the container for a client that it already has.
+	// proxyDialTime is how long we expect a proxy to take between accepting a client and connecting to the container.
 	proxyDialTime = time.Second
 	proxyDialPoll = 2 * time.Millisecond
 )
 
-// AbortHandshakes ends the attempts to reach a starting container through ports that another program publishes in the given
-// host namespace. They may have begun before the ports were filtered, and would succeed once the container runs.
+// AbortHandshakes aborts connection attempts to a starting container through ports that another program, such as Docker,
+// publishes in the given host namespace. These attempts may have begun before we filtered the ports, and would succeed once
+// the container runs.
 //
-// The container's address is unknown. But only packets to an unresolved neighbour can still be waiting, so it takes each
-// unresolved neighbour on another program's bridge for the container.
+// We do not know the container's address. However, only packets to a neighbour that has not answered ARP can still be
+// waiting, so every unresolved neighbour on another program's bridge is treated as the container.
 func AbortHandshakes(ctx context.Context, namespace string, ports []cnm.PortBinding) error {
 	host, err := netns.Open(namespace)
 	if err != nil {
@@ -45,7 +46,7 @@ func AbortHandshakes(ctx context.Context, namespace string, ports []cnm.PortBind
 	return cnm.Wrap("abort early connections", errors.Join(err, host.Close()))
 }
 
-// proxiedPorts are the TCP ports on both sides of a container's proxies.
+// proxiedPorts lists the host ports on which a container's proxies listen, and the container ports to which they connect.
 type proxiedPorts struct {
 	listeners map[uint16][]netip.Addr
 	targets   map[uint16]bool
@@ -57,8 +58,8 @@ func (p proxiedPorts) listensAt(local netip.AddrPort) bool {
 	})
 }
 
-// abort resets handshakes until the proxy has given up the clients that it had at first. To reset those clients would not
-// do, because the proxy could still read what they have sent.
+// abort keeps resetting the proxy's connection attempts until it has dropped the clients that it had when abort began.
+// Resetting only those clients is not enough, because the proxy could still read and relay the data that they have sent.
 func (p proxiedPorts) abort(ctx context.Context) error {
 	early, err := p.reset()
 	for end := time.Now().Add(proxyDialTime); err == nil && len(early) > 0 && time.Now().Before(end); {
@@ -102,8 +103,8 @@ func (p proxiedPorts) reset() (clients []netip.AddrPort, _ error) {
 	return clients, nil
 }
 
-// unresolvedOnBridges returns the neighbours that have yet to answer, by address. It looks only on other programs' bridges:
-// ours have an interface group.
+// unresolvedOnBridges returns the neighbour entries that are still unresolved, by address. It skips our own bridges, which
+// it recognises by their interface group.
 func unresolvedOnBridges() (map[netip.Addr]*netlink.Neigh, error) {
 	neighbours, err := netlink.NeighList(0, netlink.FAMILY_ALL)
 	out := make(map[netip.Addr]*netlink.Neigh)
@@ -120,7 +121,8 @@ func unresolvedOnBridges() (map[netip.Addr]*netlink.Neigh, error) {
 	return out, err
 }
 
-// dropUnresolved drops the packets that wait for those neighbours. They have passed the firewall.
+// dropUnresolved drops the packets that are queued for unresolved neighbours on other programs' bridges. These packets have
+// already passed the firewall, so new rules would not stop them.
 func dropUnresolved() error {
 	unresolved, err := unresolvedOnBridges()
 	for _, n := range unresolved {

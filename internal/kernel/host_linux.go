@@ -48,7 +48,7 @@ type host struct {
 	removals removals
 	// precedence is the lock that serialises comparing and changing policy routing rules.
 	precedence sync.Mutex
-	// backends has the addresses that published services are translated to. precedence guards it.
+	// backends holds the addresses of the backends of published services. It is guarded by precedence.
 	backends map[netip.Addr]bool
 
 	mu     sync.Mutex // guards the fields below

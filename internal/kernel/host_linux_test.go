@@ -134,8 +134,8 @@ func TestSends(t *testing.T) {
 	if got := count(nil, endpointParts(1, namespace)); got > 3 {
 		t.Errorf("an attachment takes %d sends, want 3", got)
 	}
-	// A look whether the link is ours. The request to delete it goes through a socket of its own. Waiting for that is left
-	// out, because the number of polls depends on the scheduler.
+	// The counted request checks whether the link is ours. The request that deletes the link uses a separate socket. We do
+	// not count the polls that wait for the deletion, because their number depends on the scheduler.
 	changes, before := netstate.Diff(endpointParts(1, namespace), nil), kernel.Sends(host)
 	for i := range changes {
 		changes[i].NoWait = changes[i].Verb == netstate.Delete

@@ -70,7 +70,7 @@ func departed(table netstate.Ingress, at netip.AddrPort, host int, backend netip
 	})
 }
 
-// isDown reports whether a port has backends on another host that is down. The port may be nil.
+// isDown reports whether the port has backends on the given host, and that host is down. The port may be nil.
 func isDown(p *netstate.IngressPort, host int) bool {
 	return p != nil && slices.Contains(p.Backends, netstate.IngressBackend{Host: host, Down: true})
 }

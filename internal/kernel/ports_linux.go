@@ -81,9 +81,10 @@ func bind(open socketCall, protocol netstate.Protocol, address netip.AddrPort, a
 	return os.NewFile(uintptr(fd), fmt.Sprintf("%s port %s", protocol, address)), nil
 }
 
-// bindOverTimeWait reserves a port that only the connections of an earlier listener still have, such as docker-proxy's.
-// SO_REUSEADDR would let others bind it too, even after it is cleared: the kernel remembers it for the port until a socket
-// listens there. So this one listens for a moment. It stays bound after the shutdown.
+// bindOverTimeWait reserves a port that is in use only by leftover connections of an earlier listener, such as docker-proxy.
+// That needs SO_REUSEADDR, which would let other programs bind the port too. Clearing the option is not enough, because the
+// kernel remembers it for the port until a socket listens there. So the socket listens for a moment, and is then shut down,
+// which leaves it bound.
 func bindOverTimeWait(fd int, to unix.Sockaddr) error {
 	if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err != nil {
 		return err

@@ -30,7 +30,8 @@ func (h *host) keepPrecedence(ctx context.Context) {
 	}
 }
 
-// followBackends keeps the precedence of the routes to a table's local backends, which may be on other programs' bridges.
+// followBackends updates the routing rules that keep a VPN from diverting packets to the table's local backends. These
+// backends may be on other programs' bridges.
 func (h *host) followBackends(ctx context.Context, table netstate.Ingress) {
 	backends := make(map[netip.Addr]bool)
 	for _, p := range table.Ports {
@@ -65,7 +66,8 @@ func (h *host) updateRules(ctx context.Context) error {
 	}
 	backends := slices.Collect(maps.Keys(h.backends))
 	subnets, err := s.ownSubnets(ctx, func(subnet netip.Prefix) bool {
-		// An existing rule stays, because it may be for another instance's backend, or for an earlier process's.
+		// Keep an existing rule, because another dnet instance or the previous daemon may have added it for one of its
+		// backends.
 		return slices.ContainsFunc(backends, subnet.Contains) || slices.ContainsFunc(rules, func(r rtnl.Rule) bool { return r.Ours && r.Destination == subnet })
 	})
 	if err != nil {
@@ -153,8 +155,8 @@ func changesSubnets(c netstate.Change) bool {
 	return false
 }
 
-// concernsRules reports whether a datagram of notifications may call for other routing rules. A new subnet does, because
-// Docker creates its gateway bridge only when a container needs it.
+// concernsRules reports whether a datagram of netlink notifications may require a change to our routing rules. That includes
+// a new subnet, because Docker creates its gateway bridge only when a container first needs it.
 func concernsRules(datagram []byte) bool {
 	return rtnl.ChangesRules(datagram) || rtnl.AddsSubnet(datagram)
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A port whose last server has left connections in TIME_WAIT can be reserved, and is then as exclusive and closed as any other.
+// We can reserve a port even if its previous server has left connections in TIME_WAIT. As with any reserved port, no other
+// socket can then bind it, and connections to it are refused.
 func TestBindOverTimeWait(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	const address = "127.0.0.1:8080"

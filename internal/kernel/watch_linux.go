@@ -137,8 +137,8 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 	}
 }
 
-// needsRepair reports whether a deletion may have taken something of ours. The veth of any other runtime's container
-// loses its IPv6 link-local address when that container stops, which must not cost a repair of the whole host.
+// needsRepair reports whether a deleted address or route may have been ours. It filters out a common case: whenever another
+// runtime's container stops, its veth loses its IPv6 link-local address, which must not trigger a repair of the whole host.
 func (t *linkTracker) needsRepair(d rtnl.Deletion) bool {
 	if address := d.Address.Prefix.Addr(); address.Is6() && address.IsLinkLocalUnicast() {
 		_, ours := t.links[d.Address.Link]

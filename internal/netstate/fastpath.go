@@ -215,7 +215,7 @@ func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
 	return []FastPath{own}
 }
 
-// keepsFastPath reports whether the link already has the wanted FastPath, apart from what an Update sets.
+// keepsFastPath reports whether the link already has the wanted FastPath, ignoring the fields that an Update can change.
 func (d *differ) keepsFastPath(link string) bool {
 	from, there := d.from.fastPaths.get(link)
 	to, wanted := d.to.fastPaths.get(link)

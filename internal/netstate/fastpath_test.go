@@ -72,7 +72,8 @@ func TestFastPathOrder(t *testing.T) {
 	}
 }
 
-// The bridges of release 0.5.0 have no gateway. Their ports stay on the fast path while it is added.
+// Release 0.5.0 did not put a bridge's gateway on the fast path. When an upgrade adds it, the bridge's ports must stay on
+// the fast path.
 func TestFastPathGainsGateway(t *testing.T) {
 	bridge := func(mac netstate.MAC) []netstate.Part {
 		return []netstate.Part{{Owner: "o", FastPaths: []netstate.FastPath{{Link: "b", MAC: mac, Addresses: []netip.Addr{netip.IPv4Unspecified()}}}}}

@@ -40,7 +40,7 @@ type Segment struct {
 
 // Uplink describes the link by which the host answers clients outside its own networks.
 type Uplink struct {
-	// Link is empty if the host has no route to them.
+	// Link is the link's name. It is empty if the host has no route to outside clients.
 	Link string
 	// Carrier is true if the link is up and connected.
 	Carrier bool

@@ -37,15 +37,16 @@ type Ingress struct {
 	// Filters are the FilterClients and AllowClients rules, which restrict the clients that may reach this host's
 	// backends.
 	Filters []Intent
-	// Hairpins are the subnets of other programs' bridges that have local backends, and HairpinPorts those backends' ports.
-	// Containers on such a bridge reach its backends, or themselves, through hairpin NAT.
+	// Hairpins lists the subnets of other programs' bridges that have local backends. HairpinPorts lists the bridge ports of
+	// these backends. A container on such a bridge needs hairpin NAT to reach a backend on the same bridge, including
+	// itself.
 	Hairpins     []IngressHairpin
 	HairpinPorts []string
 	// MTU is the size in bytes of the largest packet that fits into a tunnel. The TCP MSS of forwarded connections is
 	// clamped to it.
 	MTU int
-	// BackendMTU is the lowest MTU of the overlay networks through which published ports can enter a backend, in bytes. It
-	// is zero if there is no such network, or if all of them take whatever fits a tunnel's link.
+	// BackendMTU is the lowest MTU, in bytes, of the overlay networks through which published ports can enter a backend. It
+	// is zero if there is no such network, or if all of them accept any packet that fits through an ingress tunnel.
 	BackendMTU int
 	// Mask selects the bits of the connection mark that identify the other host of a forwarded connection. The mask
 	// must have at least two bits, and they must be contiguous.
@@ -54,7 +55,7 @@ type Ingress struct {
 	IPv4Only bool
 }
 
-// IngressHairpin is a subnet of a bridge.
+// IngressHairpin is a subnet on another program's bridge that needs hairpin NAT.
 type IngressHairpin struct {
 	Bridge string
 	Subnet netip.Prefix
@@ -106,8 +107,8 @@ type IngressBackend struct {
 	IPv6   bool
 	Host   int
 	Target netip.AddrPort
-	// Down is true, for a TCP port, if the other host answers no probes. Its established connections stay, and the unanswered ones
-	// are balanced again.
+	// Down is true, for a TCP port, if the other host answers no probes. Established connections to it are kept, and
+	// unanswered connections are balanced again.
 	Down bool
 }
 

@@ -155,12 +155,13 @@ const (
 	FilterClients IntentKind = "filter"
 	// AllowClients exempts sources in Prefix from the FilterClients rule that has the same Protocol, ports and Target.
 	AllowClients IntentKind = "clients"
-	// FilterProxy and AllowProxy are FilterClients and AllowClients for the connections that a runtime's proxy accepts on
-	// the host. Intent.Target is the address that it listens on, which may be unspecified.
+	// FilterProxy and AllowProxy are like FilterClients and AllowClients, but filter the connections that a runtime's proxy
+	// accepts on the host. Intent.Target is the address that the proxy listens on, which may be unspecified.
 	FilterProxy IntentKind = "proxy"
 	AllowProxy  IntentKind = "proxied"
-	// Covered says that other rules filter the connections that a runtime DNATs to Intent.Target. If it DNATs a port of
-	// FilterProxy to any other address, the port has moved, and only the clients of AllowProxy pass.
+	// Covered says that other rules already filter the connections that a runtime DNATs to Intent.Target. If the runtime
+	// DNATs a FilterProxy port to an address that is not covered, it has moved the port to another network, and only the
+	// clients that AllowProxy lists may pass.
 	Covered IntentKind = "covered"
 )
 

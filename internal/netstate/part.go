@@ -130,8 +130,9 @@ type Link struct {
 	// Hairpin lets the bridge send frames back out of the port that they arrived on. With br_netfilter, a container
 	// needs that to reach its own published port.
 	Hairpin bool `json:"hairpin,omitempty"`
-	// Checked is set on a bridge port whose Bound rule admits only addresses that IPAM gave its container. The bridge
-	// then passes 802.1Q link-local frames to that rule, instead of handing them back to the port and so to the host.
+	// Checked is set on a bridge port that has the source check: a Bound rule that admits only the addresses that IPAM gave
+	// its container. The bridge then passes 802.1Q link-local frames through that rule too, instead of delivering them
+	// straight to the host.
 	Checked bool `json:"checked,omitempty"`
 	// NoIPv6 stops the kernel from giving the link an IPv6 address, so the kernel sends no IPv6 packets of its own on
 	// the link. A large bridge would flood each such packet to all ports. NoIPv6 is ignored for links of kind Existing.

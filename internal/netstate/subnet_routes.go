@@ -2,9 +2,9 @@ package netstate
 
 import "net/netip"
 
-// SubnetRoutes returns the routes that give the subnet of a link's address an MTU of its own. There is one for each half of
-// the subnet, so they override the kernel's connected route, which is still there when they are removed. The result is nil for
-// the zero address.
+// SubnetRoutes returns routes that set a separate MTU for the subnet of a link's address. There is one route for each half
+// of the subnet, so that they override the kernel's connected route without replacing it. The result is nil for the zero
+// address.
 func SubnetRoutes(link string, address netip.Prefix, mtu int) []Route {
 	if !address.IsValid() || address.IsSingleIP() {
 		return nil

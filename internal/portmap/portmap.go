@@ -85,7 +85,8 @@ func (m *Mapper) Proxies() proxy.BudgetStatistics { return m.budget.Statistics()
 type Reservation struct {
 	// Check, if set before Serve, decides which clients the proxies serve.
 	Check ClientCheck
-	// Balancer, if set before Serve, returns what chooses the targets for a host port whose binding has no container address.
+	// Balancer, if set before Serve, returns the function that chooses a target for each client of a host port. It is used
+	// for bindings that have no container address.
 	Balancer func(hostPort uint16) proxy.Balancer
 
 	mapper   *Mapper

@@ -138,7 +138,7 @@ func (a *app) examine(ctx context.Context, c *client.Client, fix, rollback bool)
 	if err != nil || daemon == a.Version {
 		return findings, err
 	}
-	// The command compares them, because an old daemon would not.
+	// Compare the releases here in the client, because an old daemon does not have this check.
 	differ := httpapi.Finding{
 		Check: "release", Level: httpapi.LevelWarning, Message: fmt.Sprintf("this command has the version %q, and the daemon %q", a.Version, daemon),
 		Fix: "install one release, and restart the daemon; programs in /usr/local hide those of the package until you run: make uninstall",

@@ -267,7 +267,8 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 	return cmd
 }
 
-// noteTime limits the requests that serve only a note, so that they do not hold up a command without quorum.
+// noteTime is the timeout for requests that are needed only to print a note. It keeps them from delaying a command when
+// there is no quorum.
 const noteTime = 5 * time.Second
 
 // hostsForNote returns the cluster's hosts, or nil if the daemon does not list them in time.
@@ -287,7 +288,7 @@ func countMembers(hosts []httpapi.Host) (count int) {
 	return count
 }
 
-// noteOneMember warns if the hosts that remain after a command are too few for the three etcd members that there were.
+// noteOneMember warns if the cluster had three etcd members before a command, and too few hosts remain for that.
 func (a *app) noteOneMember(before, after []httpapi.Host) {
 	eligible := slices.DeleteFunc(slices.Clone(after), func(h httpapi.Host) bool { return h.Worker || h.NAT })
 	if countMembers(before) < 2 || len(eligible) == 0 || len(eligible) > 2 || len(after) == len(before) {

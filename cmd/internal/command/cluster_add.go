@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) clusterAddCommand() *cobra.Command {
-	// Simultaneous WireGuard handshakes fail, and are repeated after 5 s.
+	// Allow for a retry: WireGuard handshakes fail if both sides start at once, and are repeated after 5 s.
 	o := addhosts.Options{Version: a.Version, Dial: addhosts.Dial, Patience: 45 * time.Second, Printf: a.printf, Notef: a.notef}
 	var yes bool
 	cmd := &cobra.Command{

@@ -147,7 +147,7 @@ run the join command that "dnet cluster token" prints.`,
 	}
 }
 
-// dated returns a time in the past, and how long ago it was.
+// dated formats a time in the past, together with how long ago it was.
 func dated(at time.Time) string {
 	return fmt.Sprintf("%s, %s ago", at.Local().Format(time.DateTime), max(0, time.Since(at)).Round(time.Second))
 }

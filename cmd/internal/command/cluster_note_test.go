@@ -12,7 +12,7 @@ import (
 func TestNoteOneMember(t *testing.T) {
 	member, administrator, worker := httpapi.Host{Store: true}, httpapi.Host{}, httpapi.Host{Worker: true}
 	for name, test := range map[string]struct {
-		// before are the hosts, of which the first is removed.
+		// before lists the cluster's hosts before the command, which removes the first of them.
 		before []httpapi.Host
 		want   string
 	}{

@@ -12,12 +12,12 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 )
 
-// DeployFlag is a first argument of dnet-compose, which says that the others are dnet's.
+// DeployFlag is passed as the first argument of dnet-compose, and means that the other arguments are a dnet command line.
 const DeployFlag = "--dnet"
 
 // Deployer implements `dnet compose`. An implementation may exec another program, and then returns only on failure.
 type Deployer interface {
-	// Deploy returns an exit code other than 0 only for the user's command in run and exec.
+	// Deploy runs the call. The exit code is nonzero only to pass on the exit code of the user's command in run and exec.
 	Deploy(context.Context, ComposeCall) (exitCode int, err error)
 }
 
@@ -41,14 +41,16 @@ type ComposeCall struct {
 	Table func(heading []string, rows [][]string, whole bool)
 }
 
-// ComposeFlags holds the values of the flags that were given, by their long names. Those of a switch are "true" or "false".
+// ComposeFlags holds the values of the flags that the user gave, by their long names. A boolean flag's value is "true" or
+// "false".
 type ComposeFlags map[string][]string
 
 // composeVerb describes a subcommand of dnet compose.
 type composeVerb struct {
 	use, short string
 	args       cobra.PositionalArgs
-	// switches and values list Compose's own flags without and with a value, each as NAME or NAME,LETTER.
+	// switches lists the Compose flags that take no value, and values the flags that take one. Each entry is NAME or
+	// NAME,LETTER.
 	switches, values string
 }
 
@@ -88,7 +90,7 @@ func composeVerbs() []composeVerb {
 	}
 }
 
-// serviceAndCommand is like atLeast, but lets a command have empty arguments.
+// serviceAndCommand is like atLeast, but allows the arguments of the user's command to be empty strings.
 func serviceAndCommand(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		return count(args[:min(len(args), len(names))], -1, names)
@@ -185,7 +187,7 @@ func acceptComposeFlags(cmd *cobra.Command, switches, values string) {
 	}
 }
 
-// givenFlags returns some of the flags that the user gave a command, without the inherited ones.
+// givenFlags returns the flags that the user gave a command and for which wanted returns true. It omits inherited flags.
 func givenFlags(cmd *cobra.Command, wanted func(*pflag.Flag) bool) ComposeFlags {
 	out := ComposeFlags{}
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
@@ -200,7 +202,7 @@ func givenFlags(cmd *cobra.Command, wanted func(*pflag.Flag) bool) ComposeFlags 
 	return out
 }
 
-// composeHabits returns the advice for flags that a verb of dnet compose lacks.
+// composeHabits returns the hints to print when a user gives a Docker Compose flag that dnet compose does not support.
 func composeHabits() map[string]string {
 	out := map[string]string{}
 	for why, flags := range map[string]string{

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// With all their flags, "service create" and "service update" fill every field of their requests.
+// Every field of the requests of "service create" and "service update" must be settable with a flag.
 func TestServiceFlagsFillTheirRequests(t *testing.T) {
 	const both = " --alias www --check tcp:80 --session-affinity ClientIP --prefer-local --port http=80 --publish 192.0.2.100:80:80 --floating --publish-on rack1 shop.web"
 	for line, request := range map[string]any{

@@ -17,13 +17,16 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// The times of a withdrawal. The first two stay within TimeoutStopSec of dnet-shutdown.service.
+// Timeouts for taking backends out of load balancing at shutdown. confirmTime and inFlightTime must fit within
+// TimeoutStopSec of dnet-shutdown.service.
 const (
 	// confirmTime is the longest wait for the other hosts, and confirmRetry the pause before they are asked again.
 	confirmTime, confirmRetry = 6 * time.Second, 200 * time.Millisecond
-	// inFlightTime is the pause for requests in flight, and for Traefik, which applies one change in two seconds.
+	// inFlightTime is the pause that lets open requests finish. It also covers Traefik, which applies at most one change in
+	// two seconds.
 	inFlightTime = 3 * time.Second
-	// shutdownMark is the lifetime of the marks: long enough for the runtimes to stop their containers.
+	// shutdownMark is how long the backends stay marked as stopping. It is long enough for the runtimes to stop their
+	// containers.
 	shutdownMark = time.Minute
 )
 
@@ -31,7 +34,8 @@ const (
 func (a *app) withdrawCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "withdraw", Short: "Mark this host's service backends as stopping, if the system shuts down", Hidden: true, Args: cobra.NoArgs}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
-		// systemctl fails in any state but "running". The unit also stops with dnet.service, while the containers go on.
+		// Do nothing unless the system is shutting down: the unit also stops with dnet.service, while the containers keep
+		// running. Ignore the error, because systemctl fails in every state except "running".
 		if state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output(); strings.TrimSpace(string(state)) != "stopping" {
 			return nil
 		}
@@ -44,7 +48,8 @@ func (a *app) withdrawCommand() *cobra.Command {
 	return cmd
 }
 
-// withdrawAll marks all backends of the daemon's host as stopping, and reports whether others may have taken over from any.
+// withdrawAll marks all backends on the daemon's host as stopping. It reports whether other backends may have taken over the
+// connections of any of them.
 func withdrawAll(ctx context.Context, c *client.Client) (replaced bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTime)
 	defer cancel()

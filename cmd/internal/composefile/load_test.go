@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 )
 
-// directoryWith returns a directory "shop" with a compose.yaml, and with further or other files.
+// directoryWith creates a directory "shop" with a default compose.yaml and the given files, which may replace it.
 func directoryWith(t *testing.T, files map[string]string) string {
 	root := filepath.Join(t.TempDir(), "shop")
 	all := map[string]string{"compose.yaml": `services: {web: {image: "${IMAGE:-base}"}}`}

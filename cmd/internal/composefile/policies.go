@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Policies returns the policies under the key x-dnet, by the name of their network and by their own. It refuses everything else
-// under that key, which dnet compose would not apply.
+// Policies returns the policies under the key x-dnet, keyed by network name and then by policy name. It returns an error for
+// anything else under x-dnet, because dnet compose would not apply it.
 func (p *Project) Policies() (map[string]map[string]httpapi.DeclaredPolicy, error) {
 	c := converter{Project: p.Project}
 	misplaced := func(place string, extensions types.Extensions) {

@@ -40,7 +40,7 @@ func Read(ctx context.Context, request declaration.ComposeRequest) (out declarat
 	return out, err
 }
 
-// loadError gives an error of the Compose loader its kind, and the names of the files.
+// loadError wraps an error from the Compose loader with an error kind and the names of the files.
 func (s *sources) loadError(err error) error {
 	var names []string
 	for _, file := range s.Files {

@@ -29,7 +29,7 @@ import (
 // sources collects the files and environment variables of a Compose project. It checks the files against the input
 // limits, such as their size, before the Compose loader sees them.
 type sources struct {
-	// strayExtensions is Project.strayExtensions.
+	// strayExtensions collects the value for Project.strayExtensions.
 	strayExtensions []string
 	declaration.ComposeRequest
 	environment types.Mapping
@@ -108,7 +108,7 @@ func (s *sources) useFiles(list string) error {
 	return s.readEnvironment(s.projectDirectory())
 }
 
-// separator returns what separates the paths in $COMPOSE_FILE.
+// separator returns the string that separates the paths in $COMPOSE_FILE.
 func (s *sources) separator() string {
 	return cmp.Or(s.environment[consts.ComposePathSeparator], string(os.PathListSeparator))
 }

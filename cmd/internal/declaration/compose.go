@@ -117,8 +117,8 @@ func extension(file string, text json.RawMessage) document {
 	return d
 }
 
-// ReadPolicies returns the policies in the x-dnet sections of a Compose file, by the name of their network and by their own. It
-// refuses all other keys. networkNames maps the keys of the file's networks to their names.
+// ReadPolicies returns the policies in the x-dnet sections of a Compose file, keyed by network name and then by policy name.
+// It returns an error for any other key in these sections. networkNames maps the keys of the file's networks to their names.
 func ReadPolicies(file string, sections []json.RawMessage, networkNames map[string]string) (map[string]map[string]httpapi.DeclaredPolicy, error) {
 	p := ComposeProject{NetworkNames: networkNames}
 	for _, text := range sections {

@@ -29,7 +29,7 @@ type plugin struct {
 		Type   string          `json:"type"`
 		Ranges [][]hostLocal   `json:"ranges"`
 		Routes []setting.Route `json:"routes"`
-		// Addresses and DNS are keys of the type "static".
+		// Addresses and DNS are used only with the IPAM type "static".
 		Addresses []setting.StaticAddress `json:"addresses"`
 		DNS       struct {
 			Nameservers []string `json:"nameservers"`

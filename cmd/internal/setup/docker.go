@@ -30,7 +30,7 @@ type Options struct {
 	DNS netip.Addr
 	// NoDNS removes dnetd's DNS server from Docker's settings. When it is set, setup makes no other change.
 	NoDNS bool
-	// SocketGroup, unless empty, is the value for that setting of dnetd.
+	// SocketGroup, unless empty, is written to dnetd's setting socketgroup.
 	SocketGroup string
 	// DockerSocket is the path of Docker's API socket.
 	DockerSocket string
@@ -58,7 +58,7 @@ type dockerSetup struct {
 	servers []string
 	// address is the IP address of dnetd's DNS server, or empty if none is configured.
 	address string
-	// former is the address that this plan replaces, or empty.
+	// former is the DNS address that this plan replaces, or empty.
 	former string
 	// theirs is true if the user, and not setup, configured Docker to use the dnet daemon's DNS server.
 	theirs bool
@@ -105,7 +105,8 @@ func planDocker(o Options, d dockerd, h host) (*Plan, error) {
 	return s.Plan, nil
 }
 
-// needsSettings reports whether an earlier run of the same command may have changed daemon.json.
+// needsSettings reports whether this host needs dnet's settings in daemon.json. If so, an earlier setup may have changed
+// that file.
 func (s *dockerSetup) needsSettings() bool {
 	if s.NoDNS {
 		return s.address != "" && len(s.servers) == 0
@@ -197,8 +198,8 @@ func (s *dockerSetup) addDNS(table *table) error {
 	return nil
 }
 
-// bridgeAddress returns the IPv4 address that docker0 will have after Docker's next start, or zero if that is unknown. Of
-// several, it prefers a private one.
+// bridgeAddress returns the IPv4 address that docker0 will have after Docker's next start, or zero if that is unknown. If
+// docker0 has several addresses, it prefers a private one.
 func (s *dockerSetup) bridgeAddress() netip.Addr {
 	text, _ := setting[string](s.settings, "bip") // Docker itself reports a bad value
 	if bip, err := netip.ParsePrefix(text); err == nil {
@@ -210,8 +211,8 @@ func (s *dockerSetup) bridgeAddress() netip.Addr {
 	return cmp.Or(s.host.bridge...)
 }
 
-// moved reports whether the configured DNS address must be replaced: the host has lost it, or will when Docker restarts
-// with a new "bip", and another is known.
+// moved reports whether the configured DNS address must be replaced, and a replacement is known. An address must be replaced
+// if the host no longer has it, or will lose it when Docker restarts with a new "bip".
 func (s *dockerSetup) moved() bool {
 	was, err := netip.ParseAddr(s.address)
 	if is := cmp.Or(s.DNS, s.bridgeAddress()); err != nil || !was.Is4() || !is.IsValid() || is == was || len(s.host.addresses) == 0 {
@@ -221,7 +222,8 @@ func (s *dockerSetup) moved() bool {
 	return leaves || !slices.Contains(s.host.addresses, was)
 }
 
-// renewDNS replaces the former address in Docker's settings, unless the user has put it there.
+// renewDNS replaces the old DNS address in Docker's settings. It leaves the address alone if the user wrote it, rather than
+// setup.
 func (s *dockerSetup) renewDNS() (changed bool) {
 	i := slices.Index(s.servers, s.former)
 	switch {

@@ -15,11 +15,11 @@ import (
 	"time"
 )
 
-// host describes the running system. If setup works below another root, only bridge is set.
+// host describes the running system. If setup works on a root directory other than "/", only the field bridge is set.
 type host struct {
 	// daemonStarted is when the running dnetd started, or zero if none runs.
 	daemonStarted time.Time
-	// addresses are the IPv4 addresses of all links, and bridge those of docker0.
+	// addresses lists the IPv4 addresses of all links. bridge lists the IPv4 addresses of docker0.
 	addresses, bridge []netip.Addr
 	// legacy is true if the host's iptables is iptables-legacy.
 	legacy bool
@@ -36,7 +36,7 @@ func findHost(o Options) (h host) {
 	}
 	h.addresses = ipv4Addresses(net.InterfaceAddrs)
 	for _, process := range processes(o, "dnetd") {
-		// The standalone plugin is another service.
+		// Look only for dnetd. The standalone plugin is a separate service, which setup does not restart.
 		if started := startOf(process, "dnetd"); started.After(h.daemonStarted) && !slices.Contains(argumentsOf(process), "plugin") {
 			h.daemonStarted = started
 		}
@@ -61,7 +61,7 @@ func ipv4Addresses(list func() ([]net.Addr, error)) (out []netip.Addr) {
 	return out
 }
 
-// output returns what a program prints for a flag, or nil if it is missing or fails.
+// output runs a program with one flag and returns its output, or nil if the program is missing or fails.
 func output(program, flag string) []byte {
 	for _, directory := range []string{"", "/usr/sbin", "/sbin"} {
 		if text, err := exec.Command(filepath.Join(directory, program), flag).Output(); err == nil {
@@ -74,7 +74,7 @@ func output(program, flag string) []byte {
 // startOf returns when the process with the given /proc directory started. It returns zero if the process has ended or
 // runs another program, as it may if its ID is from an old pid file.
 func startOf(process, program string) time.Time {
-	// See proc_pid_stat(5). The index counts from the state, which follows the name.
+	// See proc_pid_stat(5). The field index counts from the process state, which is the first field after the name.
 	const startField, tick = 19, 10 * time.Millisecond
 	stat, _ := os.ReadFile(process + "/stat") // an unreadable file has no fields
 	_, rest, _ := strings.Cut(string(stat), " ("+program+") ")
@@ -91,13 +91,13 @@ func startOf(process, program string) time.Time {
 	return time.Now().Add(time.Duration(ticks+1)*tick - time.Duration(uptime*float64(time.Second)))
 }
 
-// changedSince reports whether a file was written after a running program had started. For a missing file, which setup
-// may have deleted, its directory counts.
+// changedSince reports whether a file was modified after a running program started. If the file is missing, as when setup
+// has deleted it, the modification time of its directory is used.
 func changedSince(path string, started time.Time) bool {
 	info, err := os.Stat(path)
 	if err != nil {
 		info, err = os.Stat(filepath.Dir(path))
 	}
-	// A time in the future is from a wrong clock, and would cause a restart at every run.
+	// Ignore a modification time in the future. It comes from a wrong clock, and would cause a restart on every run.
 	return err == nil && !started.IsZero() && info.ModTime().After(started) && !info.ModTime().After(time.Now())
 }

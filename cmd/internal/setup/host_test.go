@@ -29,7 +29,7 @@ func TestRepeatedSetupRestartsNothing(t *testing.T) {
 	}
 }
 
-// withAddresses returns a host with an address on docker0, and others elsewhere.
+// withAddresses returns a host that has the address bridge on docker0, and the other addresses on other links.
 func withAddresses(bridge string, others ...string) (h host) {
 	for _, text := range append([]string{bridge}, others...) {
 		h.addresses = append(h.addresses, netip.MustParseAddr(text))

@@ -18,8 +18,9 @@ func (s *dockerSetup) usesLegacy(config *table) bool {
 	return backend == "iptables-legacy" || (s.host.legacy && (backend == "" || backend == "iptables"))
 }
 
-// loadModules plans to load the kernel modules of iptables-legacy, now and at each boot, and reports whether any is
-// missing now. The kernel does not load them on demand, and within the daemon's unit iptables may not.
+// loadModules adds steps to the plan that load the kernel modules of iptables-legacy, now and at each boot. It reports
+// whether any module is currently missing. The kernel does not load these modules on demand, and the daemon's unit does not
+// allow iptables to load them.
 func (s *dockerSetup) loadModules() (missing bool, _ error) {
 	if s.NoDNS || (!s.legacy && !s.Undo) {
 		return false, nil

@@ -48,7 +48,8 @@ func Podman(o Options) (*Plan, error) {
 	return p, err
 }
 
-// notePodman adds a note if podman, by the output of its --version, is too old for drop-ins that apply to all Quadlet units.
+// notePodman adds a note if podman is too old to support drop-in files that apply to all Quadlet units. version is the
+// output of "podman --version".
 func (p *Plan) notePodman(version string) {
 	var major, minor int
 	if _, err := fmt.Sscanf(version, "podman version %d.%d", &major, &minor); err == nil && (major < 5 || (major == 5 && minor < 2)) {

@@ -1,4 +1,5 @@
-// Package sshlogin names other hosts as users do, and runs commands there with the user's own ssh program and its configuration.
+// Package sshlogin parses SSH destinations such as user@host:port, and runs commands there. It uses the user's own ssh
+// program and configuration.
 package sshlogin
 
 import (
@@ -17,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// word matches a user or a host name. It cannot be taken for a flag, and means nothing to a shell.
+// word matches a user or a host name. A match cannot be mistaken for a flag, and has no shell metacharacters.
 var word = regexp.MustCompile(`^\w[\w.+-]*$`)
 
 // Target is a destination of ssh.
@@ -70,8 +71,9 @@ func (t Target) Words() []string {
 	return []string{t.destination()}
 }
 
-// Command returns an ssh that runs a script with the target's sh. The options are further arguments of ssh.
-// Keep the script constant and on one line, and pass data on the standard input, because the login shell may be any shell.
+// Command returns an ssh command that runs a script with sh on the target. The options are extra arguments for ssh. Keep the
+// script constant and on one line, and pass data on standard input, because it passes through the user's login shell, whose
+// quoting rules we do not know.
 func (t Target) Command(ctx context.Context, script string, options ...string) *exec.Cmd {
 	always := []string{"-T", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10"}
 	cmd := exec.CommandContext(ctx, "ssh", slices.Concat(options, always, t.Words(), []string{"sh -c " + shellcmd.Word(script)})...)

@@ -7,16 +7,17 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// This file tells which release has written a file last. Releases before 0.6.0 leave no mark, also after a rollback. So each
-// commit stamps the bucket with its transaction ID, and a stamp that lags shows a commit of theirs. The stamp is the
-// bucket's sequence number, which is on a page that every change rewrites anyway.
+// This file finds out which release last wrote a database file. Releases before 0.6.0 do not record their version, and may
+// run again after a rollback. So each of our commits stamps a bucket with its transaction ID. If the stamp is lower than the
+// file's transaction ID, an older release has committed since. The stamp is stored as the bucket's sequence number, which is
+// on a page that every commit rewrites anyway.
 
-// writerKey names the bucket, and the key in it, that SetWriter writes.
+// writerKey is the name of both the bucket and the key that SetWriter writes.
 const writerKey = "writer"
 
 func stamp(t *bbolt.Tx) error { return t.Bucket(bucket).SetSequence(uint64(t.ID())) }
 
-// stamped reports whether the last commit has left its stamp.
+// stamped reports whether the file's last commit wrote a stamp, that is, whether it came from release 0.6.0 or later.
 func stamped(t *bbolt.Tx) bool {
 	last := t.ID()
 	if t.Writable() {
@@ -52,7 +53,7 @@ func (s *Store) SetWriter(name string) error {
 	})
 }
 
-// Copy writes a consistent copy of the file, without its spare space.
+// Copy writes a consistent copy of the file, without its unused space.
 func (s *Store) Copy(to io.Writer) error {
 	return s.direct("copy store", (*bbolt.DB).View, func(t *bbolt.Tx) error {
 		_, err := t.WriteTo(to)
@@ -60,7 +61,7 @@ func (s *Store) Copy(to io.Writer) error {
 	})
 }
 
-// direct runs a transaction that concerns the file rather than its entries.
+// direct runs a bbolt transaction that works on the file itself, rather than on the store's entries.
 func (s *Store) direct(op string, transaction func(*bbolt.DB, func(*bbolt.Tx) error) error, fn func(*bbolt.Tx) error) (err error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -80,7 +80,8 @@ type Store struct {
 	doubted bool
 	// failed is when a request last found its member unavailable.
 	failed time.Time
-	// served is when the member in use last answered a read, which like the idle check needs quorum.
+	// served is when the current member last answered a read. A read needs quorum, so it proves as much as the idle check
+	// does.
 	served time.Time
 	// answered is true once any member has been chosen for its answer.
 	answered bool

@@ -218,8 +218,8 @@ func (s *Store) loginAgain(client *clientv3.Client, err error) {
 	}
 }
 
-// untilIdle returns how long the last answered read still makes the idle check needless. A member that hangs is thus
-// noticed no later than with a check at every interval.
+// untilIdle returns the time until the next idle check is due. An answered read counts as a check, so we notice a hanging
+// member no later than if we checked at every interval.
 func (s *Store) untilIdle() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -53,7 +53,7 @@ type Options struct {
 	silent *atomic.Bool
 }
 
-// Metadata makes gRPC's credentials.PerRPCCredentials of a function like Options.Metadata.
+// Metadata adapts a function like Options.Metadata to gRPC's credentials.PerRPCCredentials interface.
 type Metadata func() map[string]string
 
 // GetRequestMetadata returns the metadata for one request.
@@ -61,7 +61,7 @@ func (m Metadata) GetRequestMetadata(context.Context, ...string) (map[string]str
 	return m(), nil
 }
 
-// RequireTransportSecurity returns false, because the metadata is no secret.
+// RequireTransportSecurity returns false, because the metadata is not secret.
 func (Metadata) RequireTransportSecurity() bool { return false }
 
 // Complete checks the options and fills in the defaults.

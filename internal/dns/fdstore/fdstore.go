@@ -146,8 +146,9 @@ func (s *Store) store(name string, conn syscall.Conn) error {
 	return errors.Join(controlErr, err)
 }
 
-// listenerName is the stored name of one of the daemon's own listeners. It must have the prefix of the DNS sockets: after a
-// downgrade, an earlier release closes such a socket, and would serve its whole REST API on any other.
+// listenerName returns the name under which systemd stores one of the daemon's own listeners. It must have the same prefix
+// as the DNS sockets. After a downgrade, an older daemon closes unknown sockets with that prefix, but would serve its whole
+// REST API on any other socket.
 func listenerName(name string) string { return nameOf("+" + name) }
 
 // TakeListener returns the listener that an earlier process gave to KeepListener, or nil.
@@ -159,7 +160,7 @@ func (s *Store) TakeListener(name string) net.Listener {
 	return kept.streams
 }
 
-// KeepListener has systemd hold a listener open across restarts, in the place of an earlier one of that name.
+// KeepListener asks systemd to keep a listener open across restarts. It replaces any earlier listener with that name.
 func (s *Store) KeepListener(name string, listener syscall.Conn) error {
 	return errors.Join(s.remove(listenerName(name)), s.store(listenerName(name), listener))
 }

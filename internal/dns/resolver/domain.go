@@ -2,11 +2,12 @@ package resolver
 
 import "bytes"
 
-// domain is a second name for the domain of a network's records. All fields are in wire format, and the keys in lower case.
+// domain is an alternative domain name under which a network's records also resolve. All fields are in DNS wire format, and
+// the two keys are in lower case.
 type domain struct{ ownKey, shownKey, shown []byte }
 
-// WithDomain returns a variant of n in which each NAME.own also resolves as NAME.shown, and PTR queries return that form.
-// It shares n's records, and follows their changes.
+// WithDomain returns a view of n in which each name NAME.own also resolves as NAME.shown. PTR queries return the second
+// form. The view shares n's records, so it reflects later changes to them.
 func WithDomain(n *Names, own, shown string) *Names {
 	if n == nil || own == shown || shown == "" {
 		return n
@@ -45,7 +46,8 @@ func (n *Names) node(key []byte) *node {
 	return n.table.node(append(append(buffer[:0], key[:at]...), n.domain.ownKey...))
 }
 
-// show returns a PTR name in the shown domain, if it fits. A nil domain changes nothing.
+// show rewrites the name in a PTR answer to use the shown domain, unless the result would be too long. If d is nil, it
+// returns name unchanged.
 func (d *domain) show(name []byte) []byte {
 	if d == nil {
 		return name

@@ -73,7 +73,7 @@ func policyOf(upstreams []Upstream) CachePolicy {
 	return upstreams[0].Cache
 }
 
-// keep caches an answer that no client has seen yet, as far as the policy, which may be nil, allows.
+// keep caches a new answer, before any client has seen it. The policy, which may be nil, can shorten or forbid the caching.
 func (f *Forwarder) keep(key string, a *answer, policy CachePolicy) {
 	if policy != nil {
 		if epoch := binary.BigEndian.Uint64([]byte(key)); epoch == 0 {

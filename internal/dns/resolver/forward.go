@@ -63,10 +63,10 @@ type Upstream struct {
 // CachePolicy restricts the caching of an upstream whose TTLs cannot all be trusted. Its methods are called concurrently
 // and must not block.
 type CachePolicy interface {
-	// Epoch returns 0 if answers for a name must not be cached. Otherwise, an answer is used for as long as the result
-	// stays the same. The name is in lower case, without a final dot.
+	// Epoch returns 0 if answers for a name must not be cached. Otherwise, a cached answer stays valid as long as Epoch
+	// returns the same value. The name is in lower case, without a final dot.
 	Epoch(name string) uint64
-	// Life returns how long to cache an answer, given the time that its records allow.
+	// Life returns how long to cache an answer. Its argument is the lifetime that the answer's TTLs allow.
 	Life(life time.Duration, negative bool) time.Duration
 }
 

@@ -241,7 +241,7 @@ func (v *View) Lookup(name string) (addrs []netip.Addr, known bool) {
 	return addrs, known
 }
 
-// Delegates reports whether a name is among those that the view leaves to the upstream server; see [Names.Final].
+// Delegates reports whether the view leaves queries for a name to the upstream server; see [Names.Final].
 func Delegates(v *View, name string) bool {
 	var buffer [maxName]byte
 	key, ok := appendName(buffer[:0], name)

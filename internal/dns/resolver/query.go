@@ -37,9 +37,9 @@ func Query(ctx context.Context, conn net.Conn, name string, ipv6 bool) (out []ne
 	return out, nil
 }
 
-// Ping tests the DNS server at the other end of a UDP socket. It returns an error if no reply comes within the limit, and
-// otherwise whether the server resolves the root zone. A forwarder without internet may be silent about that, so later tries
-// also ask what servers answer by themselves.
+// Ping tests the DNS server at the other end of a UDP socket. It returns an error if no reply comes within the limit.
+// Otherwise it reports whether the server can resolve the root zone. A forwarder without internet access may not answer that
+// query at all, so the retries also ask for names that a server answers locally.
 func Ping(ctx context.Context, conn net.Conn, limit time.Duration) (resolves bool, err error) {
 	const interval = 250 * time.Millisecond
 	questions := []dns.Question{

@@ -177,7 +177,8 @@ func ParseBits(text string) (uint64, error) {
 	return n * factor, nil
 }
 
-// Passing returns b with a burst that holds a packet of the given MTU. The shaper drops longer packets.
+// Passing returns b with a burst size of at least one packet of the given MTU, because the shaper drops packets that exceed
+// the burst.
 func (b Bandwidth) Passing(mtu int) Bandwidth {
 	b.Burst = max(b.Burst, uint32(mtu+headerLength))
 	return b

@@ -9,7 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// refuseBridgeOptions explains the options that a Compose file brings along from a bridge network, which are no typing errors.
+// refuseBridgeOptions returns a helpful error for options of Docker's bridge driver. A Compose file often still has them, so
+// they should not be reported as unknown options.
 func refuseBridgeOptions(options map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(options)) {
 		var reason string

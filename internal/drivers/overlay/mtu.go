@@ -5,7 +5,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// automaticMTU returns the overlay's MTU for a network without the option.
+// automaticMTU returns the overlay's MTU for a network that has no MTU option.
 func (c host) automaticMTU(encrypted, ipv6 bool) (mtu int) {
 	switch {
 	case encrypted:
@@ -21,8 +21,8 @@ func (c host) automaticMTU(encrypted, ipv6 bool) (mtu int) {
 	return mtu
 }
 
-// linkMTU returns the MTU of a network's bridge and veths. A wide network takes every packet that an ingress tunnel can bring,
-// and its containers have the overlay's MTU on their routes to the subnet.
+// linkMTU returns the MTU of a network's bridge and veths. On a wide network (see [Wide]), that is large enough for any
+// packet from an ingress tunnel, and only the containers' routes to the subnet have the overlay's MTU.
 func (c host) linkMTU(o options) int {
 	if o.wide {
 		return c.ingressLinkMTU()
@@ -30,7 +30,8 @@ func (c host) linkMTU(o options) int {
 	return o.mtu
 }
 
-// sizeVeth returns the MTUs of an endpoint's bridge port and of its own interface, and the routes that a wide interface needs.
+// sizeVeth returns the MTU of an endpoint's bridge port, the MTU of its interface in the container, and the routes that the
+// interface needs on a wide network.
 func (c host) sizeVeth(o options, ep *cnm.Endpoint, sandbox *cnm.Sandbox) (port, own int, routes []netstate.Route) {
 	switch wide := c.linkMTU(o); {
 	case !o.wide || sandbox.Access.Kind != "":
@@ -51,8 +52,8 @@ func Wide(n *cnm.Network) bool {
 	return err == nil && o.wide
 }
 
-// GatewayMTU returns the lowest MTU of those given networks whose gateway has only the overlay's MTU on some host, or zero
-// if there are none.
+// GatewayMTU returns the lowest MTU among the given networks whose gateway is limited to the overlay's MTU on at least one
+// host. It returns zero if there is no such network.
 func GatewayMTU(v *cnm.View, networks ...*cnm.Network) (mtu int) {
 	for _, n := range networks {
 		if !n.OneInterface() {

@@ -59,7 +59,7 @@ type host struct{ *cnm.Self }
 
 // options holds an overlay network's parsed options.
 type options struct {
-	// mtu is the overlay's MTU: that of packets between containers.
+	// mtu is the overlay's MTU, which applies to packets between containers.
 	mtu int
 	// wide is true if traffic to and from the outside may exceed mtu.
 	wide bool
@@ -93,7 +93,8 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 		o.mtu = c.automaticMTU(o.encrypted, n.EnableIPv6)
 	}
 	o.multicast, o.oneInterface = decoder.Bool(optMulticast, false), parseOneInterface(decoder, n)
-	// A route's MTU does not bind all broadcasts and multicast, so a network that tunnels those needs it on the interface.
+	// Some broadcast and multicast packets ignore a route's MTU, so a network with multicast must keep the overlay's MTU on
+	// the interface.
 	o.wide = o.oneInterface && automaticMTU && !o.multicast
 	if !n.Dynamic {
 		o.tunnelID = decoder.Int(optTunnelID, 1, cnm.LastNetworkTunnelID, 0)

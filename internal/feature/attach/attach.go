@@ -240,8 +240,9 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 	return nil
 }
 
-// complete lets the driver validate and fill in a new endpoint. A MAC address that it derives from the IP address can be
-// in use, since tools that recreate a container ask for its predecessor's. The endpoint then gets a random one.
+// complete lets the driver validate and fill in a new endpoint. The driver derives a MAC address from the IP address, but
+// that MAC address may be in use, because some tools give a recreated container its predecessor's. In that case, the
+// endpoint gets a random MAC address.
 func complete(v *cnm.View, driver cnm.Driver, n *cnm.Network, ep *cnm.Endpoint) error {
 	given := !ep.MAC.IsZero()
 	if err := driver.Endpoint(v.Self(), n, ep); err != nil {

@@ -8,22 +8,22 @@ import (
 )
 
 const (
-	// dockerTTL is the TTL that Docker's DNS server gives its own names, however soon they change.
+	// dockerTTL is the TTL that Docker's DNS server gives to container names, even though they can change at any time.
 	dockerTTL = 10 * time.Minute
-	// doubtfulLife is how long an answer is cached that may be about a name of Docker's which it does not report, such as
-	// one on another node of a swarm. It is the TTL of our own names.
+	// doubtfulLife is how long we cache an answer that might be for a container that Docker does not report to us, such as
+	// one on another node of a swarm. It equals the TTL of our own names.
 	doubtfulLife = time.Second
 )
 
-// dockerCache caches what Docker's DNS server answers for outside names, but not for its own. It implements
-// [resolver.CachePolicy] for one container.
+// dockerCache is the [resolver.CachePolicy] of one Docker container. It caches the answers of Docker's DNS server for
+// outside names, but not for Docker's container names.
 type dockerCache struct {
 	box       *sandboxDNS
 	namespace string
 }
 
-// Epoch changes with each report, since any name may have become a container's, or ceased to be one. A report comes
-// just after the change, so names without a dot, which nearly always are containers', are never cached.
+// Epoch returns a new value after each report from Docker, because any name may have started or stopped being a container's
+// name. Reports arrive slightly late, so names without a dot, which are nearly always container names, are never cached.
 func (c dockerCache) Epoch(name string) uint64 {
 	report := c.box.f.docker.Load()
 	if !report.covers(c.namespace) || !strings.Contains(name, ".") || resolver.Delegates(c.box.look(), name) {
@@ -32,7 +32,7 @@ func (c dockerCache) Epoch(name string) uint64 {
 	return report.number
 }
 
-// Life shortens the life of the answers that may be about Docker's names.
+// Life shortens the cache lifetime of answers that may be for one of Docker's container names.
 func (dockerCache) Life(life time.Duration, negative bool) time.Duration {
 	if negative || life == dockerTTL {
 		return min(life, doubtfulLife)

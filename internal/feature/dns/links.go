@@ -9,10 +9,11 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// Docker looks a name up among a container's link aliases, on all its networks, before any other name. A link stands for
-// its target's name on the link's network. It hides the other owners of the alias there, also while the target is stopped.
+// This file resolves the aliases of Docker links (--link). Docker checks a container's link aliases, on all its networks,
+// before any other name. An alias resolves to its target's name on the link's network. It hides other containers that have
+// the same name on that network, even while the target is stopped.
 
-// reported returns what Docker has reported about the container's endpoint on a layer's network; zero if nothing.
+// reported returns Docker's report on the container's endpoint on a layer's network, or the zero value if there is none.
 func (s *dnsScope) reported(report *dockerReport, l layer) cnm.DockerEndpoint {
 	own := slices.Index(s.networks, l.ours)
 	for _, ep := range report.order[s.namespace] {
@@ -23,7 +24,8 @@ func (s *dnsScope) reported(report *dockerReport, l layer) cnm.DockerEndpoint {
 	return cnm.DockerEndpoint{}
 }
 
-// link returns the name that a name stands for on a layer's network, and whether it is the alias of a link.
+// link returns the name to look up for a query on a layer's network: a link's target if the name is a link alias, and
+// otherwise the name itself. The second result is true for a link alias.
 func (s *dnsScope) link(report *dockerReport, l layer, name string) (target string, linked bool) {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	for _, a := range s.aliases {
@@ -61,7 +63,8 @@ func (f *Feature) having(s *dnsScope, report *dockerReport, name string) []match
 	return append(links, others...)
 }
 
-// dockerLinks returns the tables that decide a Docker container's link aliases. For delegate, see [Feature.namesIn].
+// dockerLinks returns the name tables that answer queries for a Docker container's link aliases. For delegate, see
+// [Feature.namesIn].
 func (f *Feature) dockerLinks(s *dnsScope, report *dockerReport, delegate bool) []*resolver.Names {
 	var answered, forwarded []resolver.Record
 	for _, ep := range report.order[s.namespace] {

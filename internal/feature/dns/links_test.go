@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/immutable"
 )
 
-// linkedBox has the container "box" on the overlay network "app", and then on Docker's network "own".
+// linkedBox sets up the container "box" on two networks: first the overlay network "app", and then Docker's network "own".
 func linkedBox(mode netstate.RedirectMode, onApp, onOwn map[string]string) (*Feature, cnm.DockerNetworks) {
 	address := func(text string) []netip.Addr { return []netip.Addr{netip.MustParseAddr(text)} }
 	log := slog.New(slog.DiscardHandler)
@@ -36,7 +36,7 @@ func TestDockerLinks(t *testing.T) {
 	for name, c := range map[string]struct {
 		onApp, onOwn map[string]string
 		query, want  string
-		// byDocker is true if our server passes the query on.
+		// byDocker is true if our server passes the query on to Docker's.
 		byDocker bool
 	}{
 		"before a name":               {onApp: map[string]string{"db": "primary"}, query: "DB.", want: "[10.0.0.2]"},

@@ -96,7 +96,7 @@ func (f *Feature) update(n *networkNames) {
 	n.tables.Store(t)
 }
 
-// ranking is a version of a directory. It remembers the best rank under each name that it was asked for.
+// ranking wraps one version of a directory, and caches the best backend rank for each name that has been looked up.
 type ranking struct {
 	cnm.Directory
 	known map[string]cnm.Rank
@@ -113,7 +113,8 @@ func (r ranking) best(name string) cnm.Rank {
 	return best
 }
 
-// answers reports whether a container is among the best that have a name.
+// answers reports whether a container belongs in the DNS answer for a name, which is so if no other container with that name
+// ranks higher.
 func (r ranking) answers(one *cnm.Named, name string) bool {
 	rank := cnm.RankByName(one, name)
 	return rank != cnm.Unranked && rank == r.best(name)
@@ -200,8 +201,8 @@ func (h horizon) zone(ids []string) (out resolver.Zone) {
 }
 
 // names returns the names that resolve to a container's or service's addresses. If a service has a VIP that the client can
-// reach, its name resolves to the VIP, and only "tasks.NAME" resolves to its backends. A name that containers share
-// resolves to those of the best rank.
+// reach, its name resolves to the VIP, and only "tasks.NAME" resolves to its backends. A name that several containers share
+// resolves only to the containers with the best rank.
 func (h horizon) names(one *cnm.Named) (out []string) {
 	if one.Service {
 		if h.outside {

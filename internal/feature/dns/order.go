@@ -13,9 +13,9 @@ import (
 // A Docker container's networks have one order, whether Docker or our server resolves their names. If one of Docker's
 // networks is the first to have a name, our server leaves the query to Docker's.
 
-// orderWait is the longest time for which a container's first queries wait for the order of its networks. Docker
-// reports it once the container has started, but after a boot only once all have; a provisional report then
-// takes its place. Clients wait for 5 s.
+// orderWait is how long a container's first queries wait for Docker to report the order of its networks. Docker does that
+// once the container has started. After a boot, it waits until all containers have started, so we use a provisional report
+// instead. The value is below the 5 s after which clients give up.
 const orderWait = 3 * time.Second
 
 // dockerReport is one version of what Docker has reported about its networks.

@@ -7,9 +7,9 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// ownServices returns the records by which a backend that is not healthy resolves its own services to itself, or nil. A
-// health check that calls such a name could otherwise never pass while no backend is ready, and would test another
-// backend while one is.
+// ownServices returns DNS records that resolve an unhealthy backend's own service names to the backend itself, or nil. They
+// are for health checks that call the service by name. Without them, such a check could never pass while no backend is
+// ready, and would test a different backend while one is.
 func (f *Feature) ownServices(s *dnsScope, n *networkNames) *resolver.Names {
 	i := slices.IndexFunc(s.endpoints, func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.id && len(ep.MemberOf()) > 0 })
 	if i < 0 {
@@ -21,7 +21,8 @@ func (f *Feature) ownServices(s *dnsScope, n *networkNames) *resolver.Names {
 	if own == nil || network == nil || sb == nil {
 		return nil
 	}
-	// A backend that is only stopping or disabled is draining, and needs the other backends.
+	// A backend that is only stopping or disabled does not count. It is still finishing requests, and may need to call the
+	// other backends.
 	unhealthy := sb.Runtime.Health == "starting" || sb.Runtime.Health == "unhealthy"
 	var names []string
 	for name := range own.Withheld {

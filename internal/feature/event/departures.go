@@ -10,10 +10,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// maxDepartures is how many departures are remembered, in about 200 KB.
+// maxDepartures is the number of departures that we remember. They take about 200 KB.
 const maxDepartures = 512
 
-// departures remembers the containers that have last left a network, so that diagnosis can say what became of a name.
+// departures remembers the containers that have most recently left a network, so that "dnet why" can explain why a name no
+// longer resolves.
 type departures struct {
 	mu   sync.Mutex // guards list
 	list []cnm.Departure
@@ -28,7 +29,8 @@ func (f *Feature) Departures() []cnm.Departure {
 	return out
 }
 
-// add replaces an earlier departure of the same container and addresses, so that a crash loop does not displace all others.
+// add records a departure. It replaces an earlier one with the same container and addresses, so that a container in a crash
+// loop does not push out all other departures.
 func (d *departures) add(one cnm.Departure) {
 	one.Time = time.Now()
 	d.mu.Lock()

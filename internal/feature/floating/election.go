@@ -40,13 +40,13 @@ const (
 type role int
 
 const (
-	// claiming is a standby that has no answer from a holder, and asks the whole segment.
+	// claiming means that the host is a standby that has heard from no holder, and is broadcasting claims on the segment.
 	claiming role = iota
-	// following is a standby whose holder has answered.
+	// following means that the host is a standby, and the holder has answered it.
 	following
-	// probing is a standby that awaits its holder's answer to an ElectionWatch.
+	// probing means that the host is a standby that is waiting for the holder to answer an ElectionWatch.
 	probing
-	// holding is the host that has the address.
+	// holding means that the host has the address.
 	holding
 )
 

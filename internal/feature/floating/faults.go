@@ -16,15 +16,15 @@ const (
 	maxMoves, moveTime = 4, time.Minute
 )
 
-// rivalry is what the other hosts' records tell a holder.
+// rivalry says whether, according to the other hosts' records, a second host also holds the address.
 type rivalry int
 
 const (
 	// unrivalled means that no other live host reports holding the address, or that this host does not hold it.
 	unrivalled rivalry = iota
-	// rivalled means that one does, and that its record may just be out of date.
+	// rivalled means that another live host reports holding the address too, but its record may just be out of date.
 	rivalled
-	// doubled means that it has done so for doubleTime.
+	// doubled means that another host has reported holding the address for doubleTime, so there really are two holders.
 	doubled
 )
 
@@ -34,7 +34,7 @@ type faults struct {
 	// double and doubleName are the MAC address and the name of the host that reports holding the address too.
 	double     netstate.MAC
 	doubleName string
-	// rivalledAt is when the state rivalled began, and doubledAt when the state was last found to be doubled.
+	// rivalledAt is when the state became rivalled. doubledAt is when the state was last found to be doubled.
 	rivalledAt, doubledAt time.Time
 	// moves has the times at which this host has lately taken or lost the address.
 	moves []time.Time
@@ -67,8 +67,8 @@ func (f *faults) fault() string {
 	return ""
 }
 
-// secondHolder finds a live host whose record says that it holds the address, while this host does. Without quorum it
-// finds none, because the records may be out of date.
+// secondHolder returns another live host whose record says that it holds the address that this host holds. Without quorum it
+// returns none, because the records may be out of date.
 func (e *elector) secondHolder() (name string, mac netstate.MAC, found bool) {
 	v := e.feature.Core.View()
 	if !e.held() || withoutQuorum(v) {

@@ -9,31 +9,33 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file lets a standby take a routed address from a holder that is up, but cannot serve it. The holder only reports its
-// trouble, and never resigns for it. So it keeps the address unless a better host's daemon runs and has quorum.
+// This file lets a standby take over a routed address from a holder that is up but cannot serve it. The holder only reports
+// its problem, and never gives the address up by itself. So it keeps the address unless a better host has a running daemon
+// and quorum.
 
 const (
-	// offlineTime is how long a holder may be without its uplink. It covers a link that renegotiates, and the time until a
-	// standby sees that its own uplink has gone too.
+	// offlineTime is how long a holder may be without its uplink before a standby takes over. It is long enough for a link
+	// to renegotiate, and for a standby to notice that its own uplink is down too.
 	offlineTime = 2 * time.Second
-	// failingTime is how long a holder's command may keep failing. It allows for four attempts.
+	// failingTime is how long a holder's command may keep failing before a standby takes over. It allows for four attempts.
 	failingTime = 10 * time.Second
-	// retrialTime replaces failingTime for a standby whose own command failed last. The cause may be one that all hosts
-	// share, or it may have passed.
+	// retrialTime replaces failingTime for a standby whose own command failed the last time it ran. It is long, because all
+	// hosts may be failing for the same reason, but finite, because that reason may have gone.
 	retrialTime = 5 * time.Minute
-	// deference is how much longer a standby with a handicap waits in every case, if there is one without.
+	// deference is the extra time that a standby waits before any takeover if it has a problem itself and another standby
+	// does not.
 	deference = 3 * time.Second
 )
 
-// ailment is why a standby is about to relieve a holder that is present.
+// ailment is a problem of a running holder that makes a standby take over.
 type ailment int
 
 const (
-	// sound means that the holder has no trouble, or that this host would do no better.
+	// sound means that the holder has no problem, or that this host would do no better.
 	sound ailment = iota
-	// failing is a holder whose command has failed at its last attempt.
+	// failing means that the holder's command failed the last time it ran.
 	failing
-	// offline is a holder that cannot answer outside clients.
+	// offline means that the holder cannot answer outside clients.
 	offline
 )
 
@@ -76,7 +78,7 @@ func (r *router) diagnose() ailment {
 	return sound
 }
 
-// reliefAt returns when this host is to relieve the holder, or the zero time.
+// reliefAt returns when this host should take over from the holder, or the zero time if it should not.
 func (r *router) reliefAt() time.Time {
 	var wait time.Duration
 	switch {
@@ -97,7 +99,8 @@ func (r *router) relieves() bool {
 	return !at.IsZero() && !time.Now().Before(at)
 }
 
-// deferral returns how long this host lets another standby go first. It is bounded, because that one's daemon may be stopped.
+// deferral returns how long this host waits to let a better standby take over first. It does not wait forever, because that
+// standby's daemon may be stopped.
 func (r *router) deferral() time.Duration {
 	better := func(node cnm.Node) bool {
 		c, _ := candidacy(node, r.address)

@@ -38,32 +38,33 @@ type router struct {
 
 	// problem says why the host cannot answer at the address, and unconfirmed why the store's record could not be read.
 	problem, unconfirmed string
-	// uplinkFault says why the host cannot answer outside clients. formerError is the error with which the command ended
-	// this host's last term, unless that fault explains it.
+	// uplinkFault says why the host cannot answer outside clients. formerError is the command's error at the end of this
+	// host's last term as holder. It is empty if an uplink fault caused that error.
 	uplinkFault, formerError string
 	reread                   backoff.Backoff
 	duty
 }
 
-// stage is how far this host has come with routing the address to itself.
+// stage is this host's progress in routing the address to itself.
 type stage int
 
 const (
-	// standby is any host but the holder.
+	// standby means that the host is not the holder.
 	standby stage = iota
-	// pending is a holder whose command has not succeeded in this term.
+	// pending means that the host is the holder, but its command has not succeeded yet in this term.
 	pending
-	// repeating is a holder whose command has succeeded while an earlier holder's could still undo that.
+	// repeating means that the holder's command has succeeded, but must run again, because an earlier holder's command could
+	// still undo it.
 	repeating
-	// settled is a holder with nothing left to do.
+	// settled means that the host is the holder, and has nothing left to do.
 	settled
 )
 
 // duty is what is left to do for the holder of one term.
 type duty struct {
 	stage stage
-	// attemptAt is when the command is due, in the stages pending and repeating. repeatAt is when no earlier holder's
-	// command can be running any longer.
+	// attemptAt is when the command must next run, in the stages pending and repeating. repeatAt is the time after which no
+	// earlier holder's command can still be running.
 	attemptAt, repeatAt time.Time
 	retry               backoff.Backoff
 	commandError        string
@@ -139,7 +140,7 @@ func (r *router) self() string  { return r.feature.Core.View().Self().ID }
 func (r *router) holds() bool   { return r.stage != standby }
 func (r *router) resigns() bool { return r.holds() && r.problem != "" }
 
-// suspects reports whether this host is a standby that could take over, and the holder in h is not present.
+// suspects reports whether this host is a standby that could take over, and its verdict on the holder in h is not "present".
 func (r *router) suspects(h cnm.RouteHolder) bool {
 	return h.Host != r.self() && r.problem == "" && !r.feature.isFit(r.address, h.Host)
 }
@@ -166,7 +167,7 @@ func (r *router) answer(ctx context.Context) error {
 	return err
 }
 
-// checkUplink sets r.uplinkFault. After an error it stays as it was.
+// checkUplink updates r.uplinkFault. If the check itself fails, the field keeps its value.
 func (r *router) checkUplink(ctx context.Context) error {
 	if r.feature.linkOf(r.address) == "" { // the kernel routes only from its own addresses
 		r.uplinkFault = ""

@@ -29,7 +29,7 @@ type Status struct {
 	// Pending is true until the holder's command has succeeded. CommandError is the error of its last attempt, if any.
 	Pending      bool
 	CommandError string
-	// Unfit says, for each standby of a routed address that would probably not serve it, why not.
+	// Unfit has one message for each standby of a routed address that probably could not serve it, giving the reason.
 	Unfit []string
 }
 
@@ -173,7 +173,8 @@ func (s *Status) findRoutedHolder(v *cnm.View, name string, own *status) {
 	s.Fault = cmp.Or(s.Fault, reported(v, s.Address, name, own, func(c cnm.Candidacy) string { return c.Problem }))
 }
 
-// noteHandicap adds what keeps a live candidate for a routed address from serving it to s.Fault or s.Unfit.
+// noteHandicap records why a live candidate cannot serve a routed address: in s.Fault for the holder, and in s.Unfit for a
+// standby.
 func (s *Status) noteHandicap(id, name string, c cnm.Candidacy) {
 	switch holds := id == s.HostID; {
 	case holds && c.Fault != "":

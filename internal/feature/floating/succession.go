@@ -77,21 +77,21 @@ func (s *succession) note(h cnm.RouteHolder, unfit bool) {
 	}
 }
 
-// verdict is what a standby makes of the holder in the store's record.
+// verdict is a standby's assessment of the host that the store's record names as the holder.
 type verdict int
 
 const (
 	// vacant means that the record names no holder.
 	vacant verdict = iota
-	// present is a holder that is up, and a candidate.
+	// present means that the holder is up, and is still a candidate.
 	present
-	// withdrawn is a holder that is no candidate any more, but is not known to be down.
+	// withdrawn means that the holder is no longer a candidate, but is not known to be down.
 	withdrawn
-	// fallen is a holder that this host has seen answer during its term, and that has just gone down.
+	// fallen means that the holder answered this host's probes during its term, and has just gone down.
 	fallen
-	// unreachable is any other holder that is down, while its daemon has lately reached the store.
+	// unreachable means that the holder is down but not fallen, and that its daemon has recently written to the store.
 	unreachable
-	// silent is an unreachable holder whose heartbeats have stopped too.
+	// silent means that the holder is unreachable, and its heartbeats have stopped too.
 	silent
 )
 
@@ -117,7 +117,8 @@ func (s *succession) judge(f *Feature, address netip.Addr, h cnm.RouteHolder) ve
 	return silent
 }
 
-// delay returns how long a standby suspects a holder before it takes its place. The second result is false if it never does.
+// delay returns how long a verdict must last before a standby takes over. The second result is false if this verdict never
+// leads to a takeover.
 func (d verdict) delay(v *cnm.View) (_ time.Duration, replaces bool) {
 	switch {
 	case d == present, d == unreachable:

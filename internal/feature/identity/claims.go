@@ -18,7 +18,7 @@ import (
 type Claims struct {
 	mu   sync.Mutex
 	held map[string]int // number of users of each key; -1 (alone) if the key is held exclusively
-	// leaving counts the users of each key whose records are deleted, but who have not dropped it yet.
+	// leaving counts, for each key, the users whose records have been deleted but that have not released the key yet.
 	leaving map[string]int
 	// left is closed and replaced whenever a count in leaving falls.
 	left chan struct{}
@@ -92,7 +92,7 @@ func (c *Claims) Leave(u *undo.Stack, key string) {
 	u.Push("keep "+key, func(context.Context) error { c.endLeaving(key); return nil })
 }
 
-// Release is Drop for a user that has called Leave.
+// Release is like Drop, for a user that has called Leave.
 func (c *Claims) Release(key string) {
 	c.Drop(key)
 	c.endLeaving(key)
@@ -108,7 +108,8 @@ func (c *Claims) endLeaving(key string) {
 	c.left = make(chan struct{})
 }
 
-// Await waits while a key has only leaving users, apart from the given number of the caller's own.
+// Await blocks while all users of a key are leaving, so that the key is about to become free. It ignores the given number of
+// the caller's own uses.
 func (c *Claims) Await(ctx context.Context, key string, own int) error {
 	for {
 		c.mu.Lock()
@@ -125,7 +126,7 @@ func (c *Claims) Await(ctx context.Context, key string, own int) error {
 	}
 }
 
-// Under returns the rest of each claimed key that has a prefix, sorted.
+// Under returns the claimed keys that begin with prefix, sorted, and with the prefix removed.
 func (c *Claims) Under(prefix string) (out []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -35,9 +35,9 @@ func ofEndpoint(ep *cnm.Endpoint) string { return "endpoint/" + ep.NetworkID + "
 
 func (f *Feature) single(n *cnm.Network) bool { return f.drivers.PlanOf(n).Single }
 
-// Reserve claims the names and IDs of new or renamed records. It rejects duplicates, and the deletion of a network that
-// is in use. It waits for the claims of an endpoint that is no longer listed: its addresses are released first, which a
-// plugin can delay.
+// Reserve claims the names and IDs of new or renamed records. It rejects duplicates, and the deletion of a network that is
+// in use. If a deleted endpoint still holds a claim, Reserve waits for it. That can take a while, because the endpoint's
+// addresses are released first, possibly by a slow plugin.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Networks {
 		if err := f.network(ctx, u, v, c, p); err != nil {

@@ -24,7 +24,8 @@ func SameMAC(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) string {
 	}
 	own := func(address netip.Addr) bool { return address == ep.IPv4.Addr() || address == ep.IPv6.Addr() }
 	for _, other := range cnm.RemotesOf(v, n.ID).All() {
-		// IPAM keeps IP addresses unique, so a record with the same one is a predecessor's, whose deletion has yet to arrive.
+		// Skip a record with the same IP address. IPAM keeps these unique, so it must be a predecessor whose deletion has
+		// not reached us yet.
 		if other.MAC == ep.MAC && !slices.ContainsFunc(other.Addresses, own) {
 			return fmt.Sprintf("%q on host %q", cmp.Or(cnm.RemoteName(other), other.Name), hostName(v, other.Node))
 		}

@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A proxy connects to a container from an address of the host, which policies may allow. So its clients are checked before
-// they are relayed.
+// This file applies policies to the clients of userland proxies. A proxy connects to a container from an address of the
+// host, which a policy may allow, so each client must be checked before it is relayed.
 
 // Proxied reports whether ingress policies allow a client to connect through the userland proxy. The firewall cannot
 // enforce the policies here, because the proxy hides the client's address. The binding b must be for a single port. The
@@ -66,7 +66,8 @@ func ProxiedToBackend(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, p c
 }
 
 // atRuntimeProxy returns the firewall rules that enforce a container's policies on the clients of its runtime's proxy, such
-// as docker-proxy. They depend only on the host ports, and so also hold while the runtime moves those to another network.
+// as docker-proxy. The rules depend only on the host ports, so they keep working while the runtime moves these ports to
+// another network.
 func atRuntimeProxy(v *cnm.View, sb *cnm.Sandbox) (out []netstate.Intent) {
 	all, uplink := layersOf(v, v.Members(sb.ID)), sb.Runtime.Uplink
 	if len(all) == 0 {

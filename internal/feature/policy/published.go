@@ -68,7 +68,7 @@ func filter(v *cnm.View, l layers, first hostPort, last uint16) []netstate.Inten
 	return allowing(i, netstate.AllowClients, l.prefixes(v))
 }
 
-// allowing returns a filter, followed by a rule of the given kind for each prefix of its IP family.
+// allowing returns the filter rule i, followed by one allow rule of the given kind for each prefix in i's IP family.
 func allowing(i netstate.Intent, kind netstate.IntentKind, prefixes []netip.Prefix) []netstate.Intent {
 	out := []netstate.Intent{i}
 	for _, prefix := range prefixes {
@@ -215,7 +215,8 @@ func filterPorts(v *cnm.View, l layers, published []cnm.PortBinding) (out []nets
 	return out
 }
 
-// eachRange divides a sandbox's published ports into ranges that the same policies cover, and visits each with those.
+// eachRange splits a sandbox's published ports into ranges to which the same policies apply, and calls the callback with
+// each range and its policies.
 func (l layers) eachRange(published []cnm.PortBinding, visit func(covering layers, first hostPort, last uint16)) {
 	open := make(map[hostPort]layers)
 	for _, b := range published {

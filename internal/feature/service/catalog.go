@@ -31,8 +31,8 @@ type update struct {
 	names map[string]bool
 	// vips is the set of previous VIPs of the changed or deleted services.
 	vips map[netip.Addr]bool
-	// left lists the previous IP addresses of the changed or deleted container endpoints. bypassed lists the IP
-	// addresses of the backends that have left a VIP while their hosts are down.
+	// left lists the previous IP addresses of the changed or deleted container endpoints. bypassed lists the IP addresses of
+	// the backends that were removed from a VIP because their hosts are down.
 	left, bypassed []netip.Addr
 	// ended holds the previous state of the endpoints that can no longer serve their open connections.
 	ended []*cnm.Named
@@ -131,7 +131,7 @@ func (c *catalog) serves(address netip.Addr) bool {
 	return false
 }
 
-// noteBypassed adds to u.bypassed those of a VIP's previous backends that are on a host that is down, and are replaced.
+// noteBypassed adds a VIP's previous backends to u.bypassed if their host is down and other backends have replaced them.
 func (u *update) noteBypassed(was, is backendSet) {
 	for _, address := range was.members {
 		if _, stays := slices.BinarySearchFunc(is.members, address, netip.Addr.Compare); stays {

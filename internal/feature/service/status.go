@@ -115,7 +115,7 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 	}
 }
 
-// setReasons says of each backend why it is not ready.
+// setReasons fills in the Reason of each backend that is not ready.
 func (s Status) setReasons() {
 	best := cnm.Unranked
 	for i := range s.Members {

@@ -9,11 +9,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// lapseRetry is the pause before another attempt to clear an expired stopping mark, as on a full disk.
+// lapseRetry is the pause before we try again to clear an expired stopping mark. Clearing it can fail, for example on a full
+// disk.
 const lapseRetry = time.Second
 
-// followStopping starts a goroutine that clears a backend's stopping mark, if its record has a new expiry time. Before
-// Start it does nothing; Start calls it for the existing records.
+// followStopping starts a goroutine that clears a backend's stopping mark when it expires, if the record has a new expiry
+// time. It does nothing before Start, which calls it for the existing records.
 func (f *Feature) followStopping(was, is *cnm.Endpoint) {
 	if is == nil || is.StoppingUntil.IsZero() || (was != nil && was.StoppingUntil.Equal(is.StoppingUntil)) {
 		return

@@ -26,8 +26,8 @@ type pool struct {
 	replica cnm.IPAM
 	// earlier holds the addresses that this node claimed before its last restart and has not requested again.
 	earlier map[netip.Addr]bool
-	// touched has the addresses that this node had at the load, or may have claimed or freed since. It stops growing
-	// beyond mostTouched.
+	// touched holds the addresses that this node had when the pool was loaded, or may have claimed or freed since. It stops
+	// growing once it has more than mostTouched entries.
 	touched map[netip.Addr]bool
 	// heat is the pool's collision score. It rises when this host tries to claim an address that another host has just
 	// taken, up to maxHeat.

@@ -59,11 +59,11 @@ func (m *IPAM) Claims(ctx context.Context, poolID string) (out []Claim, err erro
 	return out, cnm.Wrap(fmt.Sprintf("read pool %q", poolID), err)
 }
 
-// mostTouched is the number of addresses up to which TouchedClaims reads them one by one.
+// mostTouched is the largest number of addresses that TouchedClaims reads one by one. Above it, it reads all claims.
 const mostTouched = 64
 
-// TouchedClaims is Claims, but may leave out the addresses that this process cannot have held. Unless it has held
-// many, its cost then does not grow with the cluster.
+// TouchedClaims is like Claims, but may omit addresses that this process has never held. Its cost therefore does not grow
+// with the cluster, unless the process has held many addresses.
 func (m *IPAM) TouchedClaims(ctx context.Context, poolID string) (out []Claim, err error) {
 	p := m.cached(poolID)
 	if p == nil {

@@ -91,8 +91,9 @@ func (c *Conn) Unserved(ctx context.Context, addresses []netip.Addr, markMask ui
 	return deleted, cnm.Wrap("conntrack: forget connections from before addresses were added", err)
 }
 
-// Stranded deletes the conntrack entries of UDP flows and of unanswered connections that were DNATed to one of the addresses.
-// No server has seen a byte of such a connection, and its next SYN is translated anew.
+// Stranded deletes the conntrack entries of UDP flows and unanswered connections that were DNATed to one of the addresses.
+// That is safe for an unanswered connection, because no server has seen any of its data. Its retransmitted SYN is then
+// load-balanced again.
 func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted int, err error) {
 	const udp = 17 // IANA protocol number
 	all, err := byFamily(addresses, normalAddress)

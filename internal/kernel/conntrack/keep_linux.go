@@ -20,7 +20,7 @@ const (
 // closingSeconds is the kernel's longest default timeout for a TCP connection that has begun to close.
 const closingSeconds = 120
 
-// Candidate is an open TCP connection that [Conn.Keep] may mend.
+// Candidate is an open TCP connection whose conntrack entry [Conn.Keep] may update.
 type Candidate struct {
 	Original, Reply Connection
 	Mark            uint32
@@ -28,9 +28,9 @@ type Candidate struct {
 	Seconds uint32
 }
 
-// Keep mends the entries of open TCP connections of which conntrack has missed segments: it turns off their window
-// checks. Conntrack cannot know whether an established one's data was acknowledged, so that also gets the timeout that
-// the callback returns. Zero leaves an entry as it is.
+// Keep updates the conntrack entries of open TCP connections whose segments have bypassed conntrack. It turns off their
+// window checks. For an established connection, it also sets the timeout that the callback returns, because conntrack cannot
+// know whether the data was acknowledged. If the callback returns zero, the entry is left unchanged.
 func (c *Conn) Keep(ctx context.Context, timeout func(Candidate) (seconds uint32)) error {
 	const op = "conntrack: keep idle connections"
 	kept := make(map[string]bool) // by tuple and ID

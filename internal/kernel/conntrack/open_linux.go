@@ -64,8 +64,8 @@ func (e *entry) open() bool {
 	return false
 }
 
-// ReplyTo returns the address to which the replies of a connection go, which differs from its source after SNAT, and whether one
-// was seen. The address is zero if the connection is not tracked.
+// ReplyTo returns the address to which a connection's replies are sent, and whether conntrack has seen a reply. After SNAT,
+// that address differs from the connection's source. It is zero if the connection is not tracked.
 func (c *Conn) ReplyTo(ctx context.Context, of Connection) (to netip.Addr, replied bool, _ error) {
 	f := filter{ipv6: of.From.Addr().Is6()}
 	if !f.ipv6 {

@@ -27,7 +27,8 @@ const (
 	// steps is the number of short timeouts into which the wait for a ping reply is split. A stall of this process then
 	// uses up only one of them, so replies that arrived during the stall are still read.
 	steps = 5
-	// pace is the time between two rounds of a series. One burst could overflow a queue, and cause the loss that it measures.
+	// pace is the time between two rounds of a series of pings. Sending them all at once could overflow a queue, and so
+	// cause the packet loss that the series is meant to measure.
 	pace = 5 * time.Millisecond
 	// The combined size of the IP and ICMP headers in bytes, for IPv4 and IPv6.
 	headers4, headers6 = 28, 48
@@ -93,7 +94,7 @@ type asking struct {
 	whole    bool
 	id       int
 	conn     *net.IPConn
-	// round is the number of requests in each round of a series, or zero if this is none.
+	// round is the number of requests in each round of a series, or zero if the requests are not part of a series.
 	round int
 
 	mu sync.Mutex // guards the fields below

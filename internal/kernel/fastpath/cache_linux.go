@@ -59,7 +59,7 @@ type Cache struct {
 	// attached holds the programs on each link, by index.
 	attached map[int]attachment
 	tunnels  map[Tunnel]bool
-	// swept holds the idle translations as they were when conntrack was last mended.
+	// swept holds the state of each idle flow at the last sweep that updated conntrack.
 	swept map[cacheFlow]cacheProgress
 
 	mu      sync.Mutex // guards control, and is held while it is written to the kernel
@@ -192,8 +192,8 @@ func (t Tunnel) name() cacheTunnelName {
 // Invalidate ends all leases, so that the next packet of each flow takes the full path.
 func (c *Cache) Invalidate() { c.update(func() { c.control.Epoch++ }) }
 
-// AllowTranslation lets the cache learn translations for a time. It must be renewed with each [Cache.Sweep], so that
-// the cache stops when its connections are no longer looked after.
+// AllowTranslation lets the cache learn NAT translations for the duration d. The caller must call it again with each
+// [Cache.Sweep], so that caching stops if the sweeps stop.
 func (c *Cache) AllowTranslation(d time.Duration) {
 	c.update(func() { c.control.TranslateUntil = uint64(monotonic() + d) })
 }

@@ -16,13 +16,13 @@ type Direction struct{ From, To netip.AddrPort }
 // Activity says what a connection has done since the last sweep.
 type Activity int
 
-// The activities.
+// Values of Activity.
 const (
-	// Unchanged is busy, was idle at the last sweep too, or is unknown to the cache.
+	// Unchanged means that the connection is busy, was already idle at the last sweep, or is not in the cache.
 	Unchanged Activity = iota
-	// Resting has become idle, with its data acknowledged.
+	// Resting means that the connection has become idle, and all its data was acknowledged.
 	Resting
-	// Stalled has become idle while one end retransmits, or faces a closed window.
+	// Stalled means that the connection has become idle while one end is retransmitting, or is blocked by a zero window.
 	Stalled
 )
 
@@ -34,11 +34,12 @@ type sweptFlow struct {
 	progress    cacheProgress
 }
 
-// Sweep has conntrack mended, if a connection has become idle: it has had no probe for the given time. The callback must
-// ask for the activity of both directions of every open connection, because Sweep forgets the other idle ones.
+// Sweep calls mend to correct conntrack's entries if any cached connection has become idle, which means that it has had no
+// probe packet for the given time. mend must ask for the activity of both directions of every open connection, because Sweep
+// deletes the idle flows that mend did not ask about.
 //
-// Idle connections stay while the table has room. Conntrack never catches up with their sequence numbers, so it would
-// not notice if they stalled later.
+// Idle connections that are still open stay in the table while it has room. Conntrack never catches up with their sequence
+// numbers, so only the cache can notice if they stall later.
 func (c *Cache) Sweep(idle time.Duration, mend func(activityOf func(Direction) Activity) error) error {
 	table, before := c.loaded.Maps[cacheMapDnetNat], monotonic()-idle
 	flows, err := readFlows(table)
@@ -108,7 +109,7 @@ func readFlows(table *ebpf.Map) (out []sweptFlow, err error) {
 	return out, nil
 }
 
-// activity judges an idle connection by its two directions.
+// activity classifies an idle connection, given the progress of both its directions.
 func (p cacheProgress) activity(other cacheProgress) Activity {
 	if p.waitsFor(other) || other.waitsFor(p) {
 		return Stalled
@@ -116,8 +117,9 @@ func (p cacheProgress) activity(other cacheProgress) Activity {
 	return Resting
 }
 
-// waitsFor reports whether the sender last retransmitted the first byte that the receiver has not acknowledged, or has
-// filled its window. Data beyond the last ACK is not enough, because later ones may have taken a link without programs.
+// waitsFor reports whether the sender is stuck: either its last segment retransmitted the first unacknowledged byte, or it
+// has filled the receiver's window. Unacknowledged data alone does not prove that, because later ACKs may have used a link
+// that has none of our programs.
 func (p cacheProgress) waitsFor(receiver cacheProgress) bool {
 	acknowledged := receiver.Acknowledged - p.First // bytes of the last data
 	switch {

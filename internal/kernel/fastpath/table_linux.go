@@ -138,7 +138,8 @@ func (t *Table) load(into *program, name string) error {
 // Maps returns the table's maps, which stay open until Close.
 func (t *Table) Maps() Maps { return maps.Clone(t.maps) }
 
-// Learner returns the program for the tc egress of bridges and their ports. It records UDP flows, and forwards for the gateway.
+// Learner returns the program for the tc egress hook of bridges and their ports. It records the UDP flows that the bridge
+// delivers, and forwards the host's frames directly to the containers' ports.
 func (t *Table) Learner() Program { return Program{t.learner.FD(), uint32(t.learner.id)} }
 
 // Forwarder returns the eBPF program that redirects frames, to be attached to the tc ingress of bridge ports. The

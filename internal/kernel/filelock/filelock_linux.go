@@ -54,8 +54,9 @@ func Acquire(ctx context.Context, path string) (*Lock, error) {
 	}
 }
 
-// TryName takes a lock that all users share, and returns a Conflict error if it is taken. It creates no file and needs no permission
-// but to read a directory: the lock is one byte of that directory, at an offset that is derived from the name.
+// TryName takes a named lock that is shared by all users of the machine, and returns a Conflict error if it is already held.
+// It locks one byte of the directory, at an offset derived from the name, so it creates no file and needs only permission to
+// read the directory.
 func TryName(directory, name string) (*Lock, error) {
 	op := fmt.Sprintf("lock %q", name)
 	file, err := os.Open(directory)
@@ -64,7 +65,8 @@ func TryName(directory, name string) (*Lock, error) {
 	}
 	sum := fnv.New64a()
 	_, _ = sum.Write([]byte(name)) // it cannot fail
-	// A write lock needs a writable file. So each process takes a read lock, and then asks whether another has one too.
+	// A directory cannot be opened for writing, which a write lock requires. So each process takes a read lock, and then
+	// checks whether another process also holds one.
 	own := unix.Flock_t{Type: unix.F_RDLCK, Start: int64(sum.Sum64() >> 2), Len: 1}
 	other := own
 	other.Type = unix.F_WRLCK

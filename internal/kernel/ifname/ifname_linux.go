@@ -16,8 +16,8 @@ func Of(ctx context.Context, path, owner string) (name string, _ error) {
 	return name, err
 }
 
-// Set renames an owner's interface, if it is there and up, which needs Linux 6.2. The previous name stays as an
-// alternative name, because Docker goes on using it.
+// Set renames the owner's interface if it exists and is up. Renaming a link that is up needs Linux 6.2. The previous name is
+// kept as an alternative name, because Docker continues to use it.
 func Set(ctx context.Context, path, owner, name string) error {
 	return withLink(ctx, path, owner, func(conn *rtnl.Conn, link rtnl.Link) error {
 		if link.Name == name || !link.Up {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The operator may add a rule between our reading of the chain and our writing.
+// Our rule must be appended, because the operator may add a rule after we have read the chain and before we write to it.
 func TestServiceRuleIsAppended(t *testing.T) {
 	for rules, want := range map[string]string{
 		"": "-A DOCKER-USER -m",

@@ -16,8 +16,8 @@ import (
 // Docker's chains. Since version 28, DOCKER-BRIDGE holds the jumps to DOCKER.
 const chainDocker, chainDockerBridge = "DOCKER", "DOCKER-BRIDGE"
 
-// chainLead holds the jumps for each of Docker's bridges, so that established connections pass one rule however many bridges
-// there are. It exists only while it is needed, and is not part of the layout.
+// chainLead holds one jump for each of Docker's bridges. With the jumps in their own chain, established connections pass
+// only one rule, however many bridges there are. The chain exists only while it is needed, and is not part of the layout.
 const chainLead = "LEAD"
 
 // leadComment returns the iptables comment for the jumps that we insert above Docker's rules in FORWARD. The comments on
@@ -82,7 +82,8 @@ func (o Options) lead(f family, saved string) string {
 	return s.String()
 }
 
-// lead fills the empty chainLead and jumps to it, or deletes it if there are no bridges. operators says that DOCKER-USER exists.
+// lead fills chainLead, which must be empty, and adds the jump to it. If there are no bridges, it deletes the chain instead.
+// operators is true if the chain DOCKER-USER exists.
 func (s *script) lead(bridges []string, operators bool) {
 	if len(bridges) == 0 {
 		s.add(tableFilter, "-X", s.prefix+chainLead)

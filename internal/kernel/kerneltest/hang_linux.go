@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Hang plays a TCP server that has stopped accepting: it listens on a port of a namespace, with an accept queue that is full. New
-// connections time out until stop is called.
+// Hang simulates a TCP server that has stopped accepting connections. It listens on a port in the namespace, and fills the
+// accept queue, so that new connections time out until stop is called.
 func Hang(namespace string, port uint16) (stop func() error, _ error) {
 	var listener *net.TCPListener
 	var waiting net.Conn

@@ -11,15 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// In a container, the temporary directory is on overlayfs, where the runtimes cannot keep their own overlays. Tests then get a
-// tmpfs. It cannot cover the directory itself, which holds the test binary and the programs, so it goes on a new one inside.
+// When the tests run in a container, the temporary directory is on overlayfs, on which container runtimes cannot mount their
+// own overlays. In that case, the tests get a tmpfs. We mount it on a new subdirectory, because the temporary directory
+// itself holds the test binary and the programs.
 
 func tempDirIsOverlay() bool {
 	var stat unix.Statfs_t
 	return unix.Statfs(os.TempDir(), &stat) == nil && stat.Type == unix.OVERLAYFS_SUPER_MAGIC
 }
 
-// reserveTempDir runs outside the new namespaces. If a tmpfs is needed, it creates the mount point and puts it into TMPDIR.
+// reserveTempDir creates the mount point and sets TMPDIR to it, if a tmpfs is needed. It runs before the test enters its new
+// namespaces.
 func reserveTempDir() (remove func(), err error) {
 	if !tempDirIsOverlay() {
 		return func() {}, nil
@@ -35,7 +37,7 @@ func reserveTempDir() (remove func(), err error) {
 	}
 }
 
-// mountTempDir runs inside them.
+// mountTempDir mounts the tmpfs that reserveTempDir has prepared. It runs inside the test's new namespaces.
 func mountTempDir() error {
 	if !tempDirIsOverlay() {
 		return nil

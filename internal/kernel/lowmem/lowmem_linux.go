@@ -19,8 +19,8 @@ const (
 	shell     = "/bin/sh"
 )
 
-// Lock keeps the pages of the running program's file in memory once they have been used. It locks neither the heap nor
-// other files. Where the limit on locked memory forbids that, the program goes on without it.
+// Lock keeps each page of the running program's binary in memory once it has been used. It does not lock the heap or other
+// files. If the limit on locked memory is too low, the program continues without the lock.
 func Lock() {
 	program, err := os.Executable()
 	if err != nil {
@@ -35,8 +35,8 @@ func Lock() {
 	}
 }
 
-// Protect makes the OOM killer choose containers before this process and its children. It keeps a score other than 0,
-// which somebody has chosen. Without CAP_SYS_RESOURCE it does nothing.
+// Protect lowers the OOM score, so that the OOM killer chooses containers before this process and its children. If the score
+// is not 0, the operator has set it, and Protect leaves it alone. Without CAP_SYS_RESOURCE it does nothing.
 func Protect() {
 	if score() == 0 {
 		_ = os.WriteFile(scoreFile, []byte(strconv.Itoa(protected)), 0)
@@ -46,8 +46,8 @@ func Protect() {
 // Unprotect keeps a user's command, which has not started yet, from inheriting this process's low OOM score.
 func Unprotect(cmd *exec.Cmd) { raise(cmd, 0) }
 
-// raise gives a command at least that score. A shell sets it and then becomes the command, because the command could
-// fork before this process had written to its file.
+// raise makes a command run with an OOM score adjustment of at least the given value. It wraps the command in a shell that
+// sets the score and then executes it. If we set the score after the start, the command might already have forked.
 func raise(cmd *exec.Cmd, least int) {
 	if score() >= least {
 		return

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestRaise raises the score above this process's, because lowering that one needs a capability.
+// TestRaise gives the command a higher score than the test's own, because lowering the test's score would need a capability.
 func TestRaise(t *testing.T) {
 	own := score()
 	raised := min(own+100, 1000)

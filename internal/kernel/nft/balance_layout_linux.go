@@ -17,7 +17,7 @@ const (
 	chainBalanceForwarded = "forwarded"
 )
 
-// The maps of a [Balance] table. The argument is the suffix of an IP family.
+// Names of the maps of a [Balance] table. Each takes the suffix of an IP family as its format argument.
 const (
 	setSingle   = "slots%s-a"  // maps a VIP to its only backend; all releases read session affinity from this name
 	setCounts   = "counts%s"   // maps any other VIP to the chain for its number of backends
@@ -42,8 +42,9 @@ func (b Balance) maps() layout {
 	return l
 }
 
-// layout returns the table's layout. The modulus of a hash is a constant of its rule, so all VIPs with the same number of
-// backends lead to one chain, which has that modulus. Those chains come and go with elements, so the mark omits them.
+// layout returns the table's layout. A rule that hashes connections over n backends has n as a constant, so there is one
+// chain for each number of backends, shared by all VIPs with that number. These chains change whenever backends do, so they
+// are not included in the layout's mark.
 func (b Balance) layout() layout {
 	l := b.maps()
 	l.chains = balanceBases()
@@ -79,7 +80,8 @@ func balanceBases() []chain {
 	var rules []rule
 	for _, f := range families() {
 		vip := all(f.is(), f.address(f.destination, register1))
-		// A commit between two lookups can move the VIP to a map or chain that the packet has passed.
+		// Look up the VIP twice. A commit that happens during the first pass can move the VIP to a map or chain that the
+		// packet has already passed.
 		for _, when := range []string{"", ", if the backends have just changed"} {
 			rules = append(rules,
 				static("DNAT to the VIP's only backend"+when, vip, inMap(f.named(setSingle)), f.translate()),

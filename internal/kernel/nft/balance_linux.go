@@ -66,7 +66,8 @@ func (b Balance) change(s socket) error {
 			l.queueChains(s, []chain{among(count)})
 		}
 	}
-	// To a packet that meets the commit of a new chain, that chain is empty. No element may lead there yet.
+	// Commit the new chains before any element jumps to them. A packet that arrives during the commit of a chain sees it
+	// empty.
 	if err := s.conn.Flush(); err != nil {
 		return err
 	}
@@ -92,8 +93,8 @@ func backendCounts(targets map[netip.Addr][]netip.Addr) map[int]bool {
 	return out
 }
 
-// sync makes the kernel's table match b.Targets, and returns the VIPs that it served, without their backends. A container
-// can change the table, so sync trusts nothing in it.
+// sync makes the kernel's table match b.Targets. It returns the VIPs that were in the table before, without their backends.
+// A container can change the table, so sync does not trust its contents.
 func (b Balance) sync(s socket) (had map[netip.Addr][]netip.Addr, err error) {
 	serving, err := b.serving(s)
 	if err != nil || (!serving && len(b.Targets) == 0) {
@@ -119,7 +120,7 @@ func (b Balance) sync(s socket) (had map[netip.Addr][]netip.Addr, err error) {
 	return had, l.sync(s, known, want)
 }
 
-// serving reports whether a table of any release translates the namespace's own connections.
+// serving reports whether the namespace already has a table, written by any release, that translates its own connections.
 func (b Balance) serving(s socket) (bool, error) {
 	rules, err := s.listRules(b.maps().table, chainBalance)
 	return len(rules) > 0, err

@@ -41,7 +41,7 @@ type Options struct {
 	// KeepPackets omits the rules that write directly into packets, as opposed to using NAT. Newer kernels refuse such
 	// rules in an unprivileged user namespace.
 	KeepPackets bool
-	// Group is the interface group of our links. If it is set, the MSS of the connections that they route is clamped.
+	// Group is the interface group of our links. If it is set, we clamp the MSS of connections that are routed through them.
 	Group uint32
 	// IPsec is set if the kernel supports IPsec and nftables can match on it. Rules with netstate.Intent.Channeled are
 	// allowed only if IPsec is set.

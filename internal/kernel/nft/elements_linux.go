@@ -83,7 +83,8 @@ func (s socket) readElements(set *nftables.Set) (elements, error) {
 	return out, err
 }
 
-// sameValue reports whether element a can stay in place of b. A comment counts only if it names an intent.
+// sameValue reports whether the existing element a is equivalent to the wanted element b. Comments are compared only if they
+// name an intent.
 func sameValue(a, b nftables.SetElement) bool {
 	if a.Comment != b.Comment {
 		if _, named := parseComment(b.Comment); named {

@@ -24,8 +24,8 @@ func (f *Filter) LimitWithoutKernelSupport(limit int) {
 	})
 }
 
-// SyncMovingDrop writes a table that drops all forwarded IPv4 packets. From one round to the next, the rule moves to a base
-// chain that is new, leaves one that goes, or stays in one that changes its hook or type.
+// SyncMovingDrop writes a table that drops all forwarded IPv4 packets. Each round changes where the drop rule is: it moves
+// to a new base chain, moves out of a chain that is deleted, or stays in a chain whose hook or type changes.
 func SyncMovingDrop(round int) (closeSocket func() error, err error) {
 	early, late, priority := nftables.ChainHookPrerouting, nftables.ChainHookPostrouting, nftables.ChainPriorityFilter
 	filter, nat, r := nftables.ChainTypeFilter, nftables.ChainTypeNAT, static("drop", drop())
@@ -41,8 +41,9 @@ func SyncMovingDrop(round int) (closeSocket func() error, err error) {
 	return update("move the drop", func(s socket) error { return l.sync(s, nil, nil) })
 }
 
-// ActAsRelease gives all tables another layout that treats packets alike. Release 0 is this one. The others have a chain
-// and a set of their own, and each third one, from release 2 on, has another type for the numbers of policies.
+// ActAsRelease simulates another release: it gives all tables a different layout that treats packets in the same way.
+// Release 0 is the real layout. Every other release adds its own chain and set, and releases 2, 5, 8 and so on also use a
+// different type for policy numbers.
 func (f *Filter) ActAsRelease(release int) {
 	if release == 0 {
 		return
@@ -61,7 +62,7 @@ func (f *Filter) ActAsRelease(release int) {
 	}
 }
 
-// mortal is a socket that fails after some transactions.
+// mortal is a socket that fails after a given number of transactions, as if its process had been killed.
 type mortal struct {
 	passthrough
 	batches int
@@ -76,7 +77,7 @@ func (m *mortal) SendMessages(messages []netlink.Message) error {
 	return m.passthrough.SendMessages(messages)
 }
 
-// UpgradeWithin upgrades the tables as a process that is killed after some transactions.
+// UpgradeWithin upgrades the tables, but stops after the given number of transactions, as if the process had been killed.
 func (f *Filter) UpgradeWithin(batches int) (err error) {
 	if f.conn, err = f.over(&mortal{passthrough{to: f.raw}, batches}); err != nil {
 		return err

@@ -172,20 +172,21 @@ func (f *Filter) SetSourceRouting(bySource bool) error {
 	return errno.Wrap("nftables: route replies", f.adapt())
 }
 
-// Ports says what is known of the host's bridge ports.
+// Ports says whether all of the host's bridge ports are known to have the source check.
 type Ports int
 
 // Values of Ports.
 const (
-	// PortsUnknown means that nothing watches for new ports.
+	// PortsUnknown means that we cannot tell, because nothing is watching for new ports.
 	PortsUnknown Ports = iota
-	// PortsChecked means that all have the source check. The host's packets then need no check of their input link.
+	// PortsChecked means that every port has the source check, so packets to the host need no check of their input link.
 	PortsChecked
-	// PortsUnchecked means that one has lacked it. That is final, so that ports which come and go change no chain.
+	// PortsUnchecked means that a port has been seen without the source check. The state never changes back, so that ports
+	// which come and go do not keep changing the chains.
 	PortsUnchecked
 )
 
-// SetPorts installs or removes the check of input links.
+// SetPorts records the state of the bridge ports, and installs or removes the check of input links accordingly.
 func (f *Filter) SetPorts(ports Ports) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -204,7 +205,7 @@ func (f *Filter) SetPorts(ports Ports) error {
 	return errno.Wrap("nftables: guard the host against bridge ports", err)
 }
 
-// adapt calls followHost, and reads the tables if it must.
+// adapt calls followHost, after reading the kernel's tables if they are not known yet.
 func (f *Filter) adapt() error {
 	if f.present != nil {
 		if err := f.followHost(); !retryable(err) {

@@ -244,7 +244,8 @@ func TestIngressWithoutIPv6(t *testing.T) {
 	}
 }
 
-// If SetPorts returns nil, its caller creates a port without the source check.
+// SetPorts must keep failing until the link check is installed, because once it returns nil, its caller creates a port
+// without the source check.
 func TestMissingLinkCheckStaysAnError(t *testing.T) {
 	s := newPlainHost(t)
 	if err := errors.Join(s.filter.SetPorts(nft.PortsChecked), s.filter.Close()); err != nil {

@@ -7,9 +7,9 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// hairpin returns the chain that masquerades connections which return to the bridge of a runtime that they came from. Without
-// it, replies would bypass the host's reverse NAT, and a backend would drop packets from its own address. It runs just before the
-// runtime's own chain, and sees only connections to published services.
+// hairpin returns the chain that masquerades a connection to a published service if its client and its backend are on the
+// same bridge of a runtime such as Docker. Without it, replies would bypass the host's reverse NAT, and a backend that calls
+// itself would drop packets from its own address. The chain runs just before the runtime's own NAT chain.
 func (l ingressLayout) hairpin() chain {
 	var rules []rule
 	for _, h := range l.variant.hairpins {

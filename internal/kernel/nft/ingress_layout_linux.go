@@ -34,9 +34,9 @@ type ingressVariant struct {
 	mask          uint32
 	mtu, lastHost int
 	backendMTU    int
-	// slottings holds the ways in which the ports hash connections to slots.
+	// slottings lists the ways in which the table's ports hash connections to backend slots.
 	slottings []slotting
-	// hairpins holds those of the table's IP family.
+	// hairpins lists the bridge subnets that need hairpin NAT in the table's IP family.
 	hairpins []netstate.IngressHairpin
 	// zones is true if the kernel has conntrack zones.
 	zones bool
@@ -108,7 +108,8 @@ func newIngressLayout(f family, v ingressVariant) ingressLayout {
 	return l
 }
 
-// omits reports whether a chain is a base chain without work. It would cost every packet of the host.
+// omits reports whether c is a base chain that this variant does not need. We leave such a chain out, because every packet
+// of the host would have to pass it.
 func (v ingressVariant) omits(c chain) bool {
 	switch {
 	case c.hook == nil:

@@ -209,7 +209,8 @@ func TestIngress(t *testing.T) {
 	}
 }
 
-// With affinity, a client address has one backend through every host, at each kind of port. Ports without it are not affected.
+// With session affinity, a client address must reach the same backend through every host, for each kind of port. Ports
+// without affinity must not be affected.
 func TestIngressAffinity(t *testing.T) {
 	m := newMesh(t, 3)
 	for i, s := range m.hosts {

@@ -127,7 +127,7 @@ func TestIngressRewrittenEqualsFresh(t *testing.T) {
 	}
 }
 
-// A host without peers has no base chains for its tunnels. They come and go without harm to its clients.
+// A host that is alone has no base chains for tunnel traffic. Adding and removing these chains must not disturb its clients.
 func TestIngressOfAHostAlone(t *testing.T) {
 	m, table := newMesh(t, 2), &nft.Ingress{Table: "libnetwork-test-ingress"}
 	host, joined, alone := m.hosts[1], m.ingress(1), m.ingress(1)

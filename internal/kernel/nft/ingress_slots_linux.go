@@ -16,12 +16,12 @@ const slotSeed = 1
 // slotting says how a connection is hashed to one of a port's slots. Each slotting needs its own rules.
 type slotting struct {
 	size int
-	// affinity leaves the client's port out of the hash.
+	// affinity is true if the hash omits the client's port, so that a client always gets the same slot.
 	affinity bool
 }
 
-// first returns the number of a port's first slot. The slottings share their maps, and have disjoint numbers, so that only
-// the rule for a port's own slotting finds its elements.
+// first returns the number of the first slot. All slottings share the same maps, but each uses its own range of slot
+// numbers, so that only the rule for a port's own slotting finds that port's elements.
 func (s slotting) first() uint32 {
 	const firstWithAffinity = 1 << 16 // above the slots of all netstate.IngressSizes
 	if s.affinity {
@@ -35,8 +35,8 @@ func slotKey(p netstate.IngressPort, slots []netstate.IngressSlot, index int) []
 	return native(slotting{len(slots), p.Affinity}.first() + uint32(index))
 }
 
-// slottings returns those that the ports use, and the usual one. The smallest size counts as used even without backends,
-// so that the first backend changes no rules.
+// slottings returns the slottings that the ports use, and always the default one. Including the default, which has the
+// smallest size, means that adding a first backend does not change any rules.
 func slottings(ports []netstate.IngressPort) (out []slotting) {
 	for _, affinity := range []bool{false, true} {
 		for _, size := range netstate.IngressSizes() {

@@ -214,7 +214,8 @@ func (l layout) listChains(conn *nftables.Conn) (map[string]*nftables.Chain, err
 	return out, err
 }
 
-// consistsOf reports whether the kernel's rules are the chain's. A rule's comment identifies it.
+// consistsOf reports whether the rules that were read from the kernel are exactly the rules of c. It compares their
+// comments.
 func (c chain) consistsOf(rules []nftrules.Rule) bool {
 	return slices.EqualFunc(rules, c.rules, func(got nftrules.Rule, want rule) bool { return bytes.Equal(got.UserData, want.userData()) })
 }

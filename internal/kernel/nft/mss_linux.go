@@ -12,9 +12,9 @@ import (
 
 const chainMSS = "mss"
 
-// addClamp adds the rules that lower the MSS of containers' routed connections to what the routes in both directions carry. An
-// uplink may be narrower than a bridge, and drop longer packets without an ICMP error. It uses the table's forward chain, or
-// adds one. A nat chain would not see the SYN-ACK.
+// addClamp adds the rules that clamp the MSS of containers' routed connections to the route's MTU, in both directions. An
+// uplink may have a smaller MTU than a bridge, and drop longer packets without an ICMP error. The rules go into the table's
+// forward chain, which is added if necessary. A nat chain would not work, because it does not see the SYN-ACK.
 func (l *layout) addClamp(group uint32) {
 	clamp := match{
 		&expr.Rt{Key: expr.RtTCPMSS, Register: register1},
@@ -41,8 +41,8 @@ func (l *layout) addClamp(group uint32) {
 	l.chains = append(l.chains, base("forward", nftables.ChainHookForward, priorityOffset(nftables.ChainPriorityMangle, 1), nftables.ChainTypeFilter, syn))
 }
 
-// pastHandshake returns rules that spare most packets of the main table's forward chain the test for a SYN. They accept
-// only what its rules for established connections would.
+// pastHandshake returns rules that accept established traffic early, so that most packets in the main table's forward chain
+// skip the MSS clamp's test for a SYN. They accept only packets that the chain's later rules would accept anyway.
 func pastHandshake() []rule {
 	const statusAssured = 1 << 2 // IPS_ASSURED
 	assured := all(bits(expr.CtKeySTATUS, statusAssured), accept())

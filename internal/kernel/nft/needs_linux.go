@@ -39,10 +39,11 @@ const (
 	// needReplyRouting is set if the host has routes or routing rules that select by source address. The nftables rules
 	// that it enables only rewrite replies, and drop nothing.
 	needReplyRouting
-	// needLinkCheck is set unless the source check covers all links that the host must be guarded against; see [Ports].
+	// needLinkCheck is set if the firewall must check the input link of packets to the host, because some bridge port may
+	// lack the source check; see [Ports].
 	needLinkCheck
 
-	// needsOfHost are the conditions that depend on more than firewall rules.
+	// needsOfHost are the conditions that depend on the host's routing and bridge ports, and not just on our firewall rules.
 	needsOfHost = needReplyRouting | needLinkCheck
 )
 

@@ -22,12 +22,14 @@ const (
 	chainMoved       = "moved"
 )
 
-// unlistedPriority tags a client that is not on a port's allow list, from before DNAT until after it. Only before can a rule
-// tell that the client asked for an address of the host. A service at a floating address replaces the tag with its own.
+// unlistedPriority is the packet priority that tags a client which is not on a port's allow list. The tag is set before
+// DNAT, while a rule can still see that the client connected to a host address, and is read after DNAT. A service at a
+// floating address replaces the tag with its own.
 const unlistedPriority = 0xfff7 << 16
 
-// addProxyFilter adds the sets and chains for netstate.FilterProxy and netstate.Covered. Only the input hook sees exactly what
-// a socket gets, including broadcasts and redirected connections. A nat chain there would miss the loopback.
+// addProxyFilter adds the sets and chains for netstate.FilterProxy and netstate.Covered. They use the input hook, because
+// only that hook sees exactly the packets that reach a socket, including broadcasts and redirected connections. The chain is
+// a filter chain, because a nat chain would miss loopback traffic.
 func (l *layout) addProxyFilter() {
 	moved := chain{name: chainMoved}
 	for _, f := range families() {
@@ -56,8 +58,8 @@ func (l *layout) addProxyFilter() {
 		})
 }
 
-// checkHostPorts returns the named chain, and one that it needs. They apply a rule to the clients of netstate.FilterProxy's
-// ports that are not on the allow list.
+// checkHostPorts returns the chain with the given name, and a helper chain. Together they apply the rule "unlisted" to each
+// client of a netstate.FilterProxy port that is not on the port's allow list.
 func checkHostPorts(name string, unlisted rule) []chain {
 	ports, clients := chain{name: name}, chain{name: name + "-clients"}
 	for _, f := range families() {

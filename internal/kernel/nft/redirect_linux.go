@@ -52,12 +52,13 @@ func (r Redirect) layout(chains ...chain) layout {
 // chain returns the chain's name, which contains the server's ports.
 func (r Redirect) chain() string { return fmt.Sprintf("udp-%d-tcp-%d", r.UDP, r.TCP) }
 
-// Present reports whether the namespace of the calling thread has the redirect. Unless deep is true, it may be another release's.
+// Present reports whether the calling thread's namespace has the redirect. If deep is false, a redirect that another release
+// has installed counts too.
 func (r Redirect) Present(deep bool) (bool, error) {
 	return r.layouts().present(deep)
 }
 
-// alternatives lists layouts of one table, of which the first that the kernel accepts is used.
+// alternatives lists possible layouts of one table. We use the first one that the kernel accepts.
 type alternatives []layout
 
 // present reports whether the calling thread's namespace has one of the layouts.

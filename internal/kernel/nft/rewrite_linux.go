@@ -17,22 +17,24 @@ import (
 const (
 	// interimSuffix ends the temporary name of a chain or set that changes its type.
 	interimSuffix = "-interim"
-	// interimMark marks a table during a rewrite. It is no layout's mark, so any release takes such a table over.
+	// interimMark is the name of a table's marker chain during a rewrite. It matches no real layout, so if the rewrite is
+	// interrupted, the next daemon rewrites the table, whatever its release.
 	interimMark = markPrefix + "interim"
 )
 
-// target is what a table is to become. known holds the sets that the caller has just read.
+// target is the wanted state of a table. Its field known holds the elements of sets that the caller has just read.
 type target struct {
 	layout
 	known, want setElements
 }
 
-// difference says how the chains and sets of a kernel's table differ from a layout.
+// difference describes how the chains and sets of a table in the kernel differ from a layout.
 type difference struct {
 	missing, outdated []chain
-	// retyped and retypedSets name the chains that exist with another hook, priority or type, and the sets with another type.
+	// retyped names the chains that exist with a different hook, priority or type. retypedSets names the sets that exist
+	// with a different type.
 	retyped, retypedSets []string
-	// marks and surplus name the marks of other layouts, and the other chains that the layout lacks.
+	// marks names the marker chains of other layouts. surplus names any other chains that are not in the layout.
 	marks, surplus []string
 	missingSets    map[string]*nftables.Set
 	surplusSets    []*nftables.Set
@@ -98,7 +100,7 @@ func sameType(found, wanted *nftables.Set) bool {
 	return same(found.KeyType, wanted.KeyType) && same(found.DataType, wanted.DataType)
 }
 
-// plan is the work of a rewrite for one table.
+// plan lists the changes that a rewrite must make to one table.
 type plan struct {
 	target
 	difference
@@ -129,9 +131,10 @@ func (s socket) plans(targets []target) ([]plan, error) {
 	return plans, err
 }
 
-// rewrite changes existing tables in three steps: it adds chains and sets, changes those that stay, and deletes the
-// rest. One transaction would not do, because a packet can meet one chain before the commit, and the next one after it.
-// A packet may thus pass both the old and the new rules. All tables take each step together.
+// rewrite changes existing tables in three steps: it adds the new chains and sets, updates the ones that remain, and deletes
+// the obsolete ones. A single transaction would not be safe, because a packet can pass one chain before the commit and the
+// next chain after it. With three steps, a packet may pass both the old and the new rules, but never misses both. All tables
+// take each step together.
 func (s socket) rewrite(targets ...target) error {
 	plans, err := s.plans(targets)
 	if err != nil {
@@ -244,7 +247,7 @@ func withInterimSets(expressions match, sets []string) match {
 	return out
 }
 
-// queueChains queues the chains with exactly their rules, whether or not they exist.
+// queueChains queues the requests that give each chain exactly its rules. It creates the chains that do not exist.
 func (l layout) queueChains(s socket, chains []chain) {
 	for _, c := range chains {
 		made := c.add(s.conn, l.table)
@@ -271,8 +274,8 @@ func (l layout) queueDeletion(s socket, chains []string, sets []*nftables.Set) {
 	}
 }
 
-// awaitPackets returns when the packets that the kernel is processing have passed their hooks. That is an RCU grace period,
-// for which membarrier(2) waits. Kernels with nohz_full refuse the call.
+// awaitPackets waits until the packets that the kernel is currently processing have passed their hooks. It does so by
+// waiting for an RCU grace period with membarrier(2). Kernels with nohz_full refuse that call.
 func awaitPackets() {
 	const global, usualGracePeriod = 1, 30 * time.Millisecond // MEMBARRIER_CMD_GLOBAL
 	if _, _, refused := unix.Syscall(unix.SYS_MEMBARRIER, global, 0, 0); refused != 0 {

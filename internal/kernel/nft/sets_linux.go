@@ -37,7 +37,8 @@ type setShape struct {
 	untimed bool
 }
 
-// unsized, as setShape.learned, leaves the maximum to the kernel, which then allocates nothing in advance.
+// unsized is a value of setShape.learned that gives the set no explicit size, so that the kernel allocates nothing in
+// advance.
 const unsized = 1<<32 - 1
 
 // shapes returns the filter table's sets for both IP families.

@@ -39,8 +39,8 @@ func dial(options Options) (s socket, err error) {
 	return s, errno.Wrap("nftables socket", err)
 }
 
-// over returns a connection of the nftables library that uses the given socket. The library cannot be given one. So let it
-// create a dummy, and overwrite that in the socket options callback, before its first use.
+// over returns an nftables.Conn that uses the given socket. The library has no option for that, so we let it create a dummy
+// socket, and replace the dummy from the socket options callback before it is first used.
 func (s socket) over(transport netlink.Socket) (*nftables.Conn, error) { //nolint:staticcheck // netlink.NewConn takes nothing else
 	return nftables.New(nftables.AsLasting(),
 		nftables.WithTestDial(func([]netlink.Message) ([]netlink.Message, error) { return nil, errors.ErrUnsupported }),
@@ -64,8 +64,8 @@ func (s *socket) prepare() error {
 	return errors.Join(controlErr, err, s.raw.SetReadBuffer(socketBuffer), s.raw.SetWriteBuffer(socketBuffer))
 }
 
-// update runs do with a socket in the calling thread's namespace. Closing a socket after a change may take 10 ms, so it
-// leaves that to the caller, unless there is an error.
+// update calls do with a netlink socket in the calling thread's namespace. Closing the socket after a change may take 10 ms,
+// so update returns a function that closes it. If there is an error, update closes the socket itself.
 func update(op string, do func(socket) error) (closeSocket func() error, err error) {
 	s, err := dial(Options{})
 	if err != nil {
@@ -92,7 +92,8 @@ func (s socket) listRules(table *nftables.Table, chain string) ([]nftrules.Rule,
 	return nftrules.List(s.raw, byte(table.Family), table.Name, chain)
 }
 
-// dumpRules is listRules for the calling thread's namespace, with fewer system calls and without decoding.
+// dumpRules is a faster listRules for the calling thread's namespace. It needs fewer system calls, and does not decode the
+// rules.
 func dumpRules(table *nftables.Table, chain string) ([][]byte, error) {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP)
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: byte(table.Family), Version: unix.NFNETLINK_V0})
@@ -106,7 +107,8 @@ func (s socket) hasChain(table *nftables.Table, name string) (bool, error) {
 	return s.has(unix.NFT_MSG_GETCHAIN, table, unix.NFTA_CHAIN_NAME, name)
 }
 
-// has reports whether a table has a chain or set. The requests for both name the table in the same attribute.
+// has reports whether a table has a given chain or set. One function serves both, because both requests carry the table's
+// name in the same attribute.
 func (s socket) has(request netlink.HeaderType, table *nftables.Table, attribute uint16, name string) (bool, error) {
 	attributes, err := netlink.MarshalAttributes([]netlink.Attribute{
 		{Type: unix.NFTA_CHAIN_TABLE, Data: []byte(table.Name + "\x00")}, {Type: attribute, Data: []byte(name + "\x00")},

@@ -101,7 +101,8 @@ func TestLargeChangesAreSplit(t *testing.T) {
 	}
 }
 
-// Tables with a rule that the nft program has loaded are replaced. Only the datagram that meets the commit can miss both.
+// A table that the nft program has loaded is replaced instead of rewritten. Only a datagram that arrives during the commit
+// itself may miss both the old and the new table.
 func TestLargeReplacementStaysClosedBetweenItsSteps(t *testing.T) {
 	b := newBridged(t, 2)
 	b.apply(netstate.Diff(nil, largePolicy(t, 1, 11, 2500)))
@@ -115,7 +116,7 @@ func TestLargeReplacementStaysClosedBetweenItsSteps(t *testing.T) {
 	}
 }
 
-// A datagram that the policies forbid before and after a change does not pass during it.
+// A datagram that the policies forbid both before and after a change must not get through during the change.
 func TestPolicyChangesMissNoPacket(t *testing.T) {
 	for name, policy := range map[string][]string{
 		"egress":  {"egress veth1 place PLACE", "enforce", "reach 10.0.0.0/24 udp:80"},

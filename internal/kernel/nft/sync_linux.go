@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// This file writes and compares all tables that are not a Filter's.
+// This file writes and compares every table except the tables of a Filter.
 
 // setElements holds a table's elements, by set name.
 type setElements map[string]elements
@@ -22,8 +22,8 @@ func (l layout) holds(s socket, want setElements, deep bool) (bool, error) {
 	return err == nil && !slices.ContainsFunc(l.shapes, differs), err
 }
 
-// hasRules is a cheaper holds, for polling each container's tables from a thread in its namespace. It compares only the rules'
-// comments, and so does not notice the layout of another release.
+// hasRules is a cheaper version of holds, for polling each container's tables from a thread in its namespace. It compares
+// only the rules' comments, so it does not notice if the table has another release's layout.
 func (l layout) hasRules() (bool, error) {
 	for _, c := range l.chains {
 		found, err := dumpRules(l.table, c.name)
@@ -34,7 +34,7 @@ func (l layout) hasRules() (bool, error) {
 	return true, nil
 }
 
-// read returns the elements of the layout's sets, except those that rules fill. It does not read the sets in known.
+// read returns the elements of the layout's sets. It skips the sets that rules fill dynamically, and the sets in known.
 func (l layout) read(s socket, known setElements) (out setElements, err error) {
 	out = make(setElements)
 	for name, set := range l.sets() {
@@ -47,11 +47,11 @@ func (l layout) read(s socket, known setElements) (out setElements, err error) {
 	return out, nil
 }
 
-// sync gives the kernel's table the layout and the wanted elements, whatever it has now. known holds the sets that the
-// caller has just read.
+// sync makes the kernel's table match the layout and the wanted elements, whatever its current state. known holds the
+// elements of sets that the caller has just read.
 //
-// A packet can miss both tables if one replaces the other, so that is the last resort, for a table that the kernel refuses
-// to rewrite.
+// sync replaces the table only as a last resort, if the kernel refuses to rewrite it, because a packet can miss both the old
+// table and its replacement.
 func (l layout) sync(s socket, known, want setElements) error {
 	switch there, err := s.hasTable(l.table); {
 	case err != nil:
@@ -69,12 +69,14 @@ func (l layout) sync(s socket, known, want setElements) error {
 	return l.change(s, nil, want)
 }
 
-// logReplacement uses the default logger, which is the daemon's, because most tables are written without any Options.
+// logReplacement logs that a table had to be replaced. It uses the default logger, which is the daemon's, because most
+// tables are written without any Options.
 func logReplacement(table string, cause error) {
 	slog.Warn("cannot rewrite an nftables table in place; replacing it, which a packet may miss", "table", table, "error", cause)
 }
 
-// change commits the differences between two sets of elements, with whatever is queued. It reads nothing.
+// change commits the difference between two sets of elements, along with any requests that are already queued. It does not
+// read from the kernel.
 func (l layout) change(s socket, before, after setElements) error {
 	if err := l.queueElements(s, before, after); err != nil {
 		return err
@@ -82,8 +84,9 @@ func (l layout) change(s socket, before, after setElements) error {
 	return s.conn.Flush()
 }
 
-// queueElements goes through the sets in reverse order, which matters if they take several transactions. Allow lists come
-// last in a layout, and must be in place no later than the DNAT entries that they protect.
+// queueElements queues the element changes, starting with the layout's last set. That order matters if the changes need
+// several transactions: allow lists come last in a layout, and must be in place no later than the DNAT entries that they
+// protect.
 func (l layout) queueElements(s socket, before, after setElements) error {
 	sets := l.sets()
 	for _, shape := range slices.Backward(l.shapes) {
@@ -94,7 +97,7 @@ func (l layout) queueElements(s socket, before, after setElements) error {
 	return nil
 }
 
-// remove deletes the table. It looks first, because a deletion blocks other changes for about 15 ms.
+// remove deletes the table. It first checks that the table exists, because a deletion blocks other changes for about 15 ms.
 func (l layout) remove(s socket) error {
 	if there, err := s.hasTable(l.table); !there {
 		return err

@@ -18,9 +18,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// rewritten is a table that differs from round to round, but always treats a datagram alike.
+// rewritten is a test table whose rules differ in each round, but always have the same effect on a datagram.
 type rewritten struct {
-	// to is the datagram's destination. It comes from a neighbour, unless that is a loopback address.
+	// to is the datagram's destination. A neighbouring namespace sends the datagram, unless the destination is a loopback
+	// address.
 	to string
 	// becomes matches the translated datagram. It is empty if the table drops it.
 	becomes string
@@ -92,7 +93,7 @@ func sendDuring(t testing.TB, namespace string, to netip.AddrPort, change func()
 	change()
 }
 
-// No datagram misses both the old and the new rules of a table.
+// While a table is rewritten, every datagram must pass the old rules, the new rules, or both.
 func TestRewritesMissNoPacket(t *testing.T) {
 	for name, c := range rewrittenTables() {
 		t.Run(name, func(t *testing.T) {
@@ -108,7 +109,8 @@ func TestRewritesMissNoPacket(t *testing.T) {
 			if name == "base chains" { // so that most commits find a datagram between two hooks
 				slow = strings.Repeat("fib daddr type local drop;", 300)
 			}
-			// Every datagram is dropped in the end. It leaves no conntrack entry, so that NAT chains see the next one too.
+			// Drop every datagram after counting it. It then leaves no conntrack entry, so the NAT chains also see the next
+			// datagram.
 			s.run("nft", fmt.Sprintf(`table ip watch { counter sent {}; counter passed {}
 				chain first { udp dport 53 counter name sent; }
 				chain last { ip protocol udp %s counter name passed; ct state new drop; }
@@ -175,7 +177,7 @@ func TestReplacedTableIsLogged(t *testing.T) {
 	if write(0) || write(1) {
 		t.Errorf("a table that was rewritten is logged: %s", log)
 	}
-	// The kernel refuses to delete the mark of another layout while a rule jumps to it.
+	// Make the rewrite fail: the kernel refuses to delete another layout's marker chain while a rule jumps to it.
 	s.run("nft", "table ip moving { chain layout-other {}; chain foreign { jump layout-other; }; }")
 	if !write(2) || strings.Contains(s.run("nft", "list", "chains"), "foreign") {
 		t.Errorf("want a replaced table and a warning; the log has: %s", log)

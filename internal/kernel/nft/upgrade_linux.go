@@ -95,10 +95,10 @@ func (f *Filter) rewriteFor(entries []entry) error {
 	return err
 }
 
-// inherited describes those of a Filter's tables that exist in the kernel.
+// inherited describes the tables of a Filter that already exist in the kernel.
 type inherited struct {
 	tables []*nftables.Table
-	// outdated is true if one has another layout, and reloaded if one was loaded from a saved ruleset.
+	// outdated is true if a table has a different layout. reloaded is true if a table was loaded from a saved ruleset.
 	outdated, reloaded bool
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// upgradeTo has another process take the tables over; see [nft.Filter.ActAsRelease].
+// upgradeTo simulates a daemon of another release that takes over the tables; see [nft.Filter.ActAsRelease].
 func (s *scratch) upgradeTo(release int, options nft.Options) {
 	s.t.Helper()
 	before := s.observed()
@@ -28,7 +28,7 @@ func (s *scratch) upgradeTo(release int, options nft.Options) {
 	}
 }
 
-// tables lists the tables with their handles. A table that is replaced gets a new one.
+// tables lists the tables with their handles. The handle changes when a table is replaced.
 func (s *scratch) tables() string { return s.run("nft", "--json", "list", "tables") }
 
 // passedDuring sends one datagram after another from the first container to a port of the second while change runs, and
@@ -83,7 +83,7 @@ func TestUpgradeMissesNoPacket(t *testing.T) {
 	}
 }
 
-// Whatever another release has left in the tables, an upgrade leaves what this one would have made.
+// After an upgrade, the tables must equal freshly created ones, whatever the other release had left in them.
 func TestUpgradedEqualsFresh(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	_, noIPsec := os.Stat("/proc/sys/net/core/xfrm_acq_expires")
@@ -111,7 +111,8 @@ func TestUpgradedEqualsFresh(t *testing.T) {
 	}
 }
 
-// Another release may count an element as part of another intent. Adding it again would not change its comment.
+// Another release may have stored a different intent in an element's comment. The upgrade must correct that, which simply
+// adding the element again would not do.
 func TestUpgradeCorrectsComments(t *testing.T) {
 	s := newScratch(t, nft.Options{})
 	s.apply(changes(netstate.Add, "network/1", all(t)...))
@@ -146,7 +147,7 @@ func TestInterruptedUpgradeKeepsEveryIntent(t *testing.T) {
 	}
 }
 
-// A connection counter keeps the limit with which it was made.
+// An upgrade must apply a new connection limit, although the kernel's counters keep the limit with which they were created.
 func TestUpgradeAppliesAnotherConnectionLimit(t *testing.T) {
 	b := newScratch(t, nft.Options{ConnectionLimit: limitOf(100)}).bridge(1)
 	b.count(0, 1)

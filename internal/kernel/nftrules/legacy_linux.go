@@ -15,14 +15,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The socket options and structures of include/uapi/linux/netfilter_ipv4/ip_tables.h, whose IPv6 twins differ only in
-// what a legacyFamily says.
+// Socket options and structure sizes from include/uapi/linux/netfilter_ipv4/ip_tables.h. The IPv6 versions are the same,
+// except for the fields of legacyFamily.
 const (
 	getInfo, getEntries = 64, 65
 	nameSize            = 32
-	// struct ipt_getinfo
+	// Field offsets and size of struct ipt_getinfo.
 	hooksAt, startsAt, sizeAt, infoSize = 32, 36, 80, 84
-	// struct xt_entry_match and xt_entry_target: the size, the name and the revision
+	// The size of the header of struct xt_entry_match and xt_entry_target, which holds a size, a name and a revision.
 	extensionHeader = 32
 )
 
@@ -41,7 +41,7 @@ type LegacyChain struct {
 	Rules  []LegacyRule
 }
 
-// LegacyRule is a rule of iptables-legacy. Each test is nil if the rule lacks it.
+// LegacyRule is a rule of iptables-legacy. A field that tests a property of the packet is nil if the rule has no such test.
 type LegacyRule struct {
 	Source, Destination func(netip.Addr) bool
 	In, Out             func(link string) bool
@@ -67,12 +67,13 @@ func (r LegacyRule) TestsHeader() bool {
 	return r.Source != nil || r.Destination != nil || r.In != nil || r.Out != nil || r.Rare
 }
 
-// legacyFamily has the layout of a struct ipt_entry or ip6t_entry.
+// legacyFamily describes the layout of struct ipt_entry (IPv4) or ip6t_entry (IPv6).
 type legacyFamily struct {
 	prefix                                   string
 	domain, level, addressSize               int
 	protocolAt, flagsAt, targetAt, entrySize int
-	// isGoto and isRare are flags. The second marks a test for fragments in IPv4, and of the traffic class in IPv6.
+	// isGoto and isRare are bits of the entry's flags. isRare marks a match on fragments in IPv4, or on the traffic class in
+	// IPv6.
 	isGoto, isRare byte
 }
 
@@ -84,7 +85,8 @@ type legacyTable struct {
 	info   []byte
 }
 
-// eachLegacy visits only the tables that exist, because a query would create the others.
+// eachLegacy calls visit for each iptables-legacy table that exists. It must not query other tables, because a query creates
+// the table.
 func eachLegacy(visit func(legacyTable) error) error {
 	for _, family := range []legacyFamily{
 		{prefix: "ip", domain: unix.AF_INET, level: unix.SOL_IP, addressSize: 4, protocolAt: 80, flagsAt: 82, targetAt: 88, entrySize: 112, isGoto: 2, isRare: 1},
@@ -120,8 +122,8 @@ func (t legacyTable) get(option uintptr, buffer []byte) error {
 	return nil
 }
 
-// LegacyStamp returns a value that changes with the sizes of the iptables-legacy tables in the calling thread's
-// namespace. They send no events.
+// LegacyStamp returns a value that changes whenever the size of an iptables-legacy table in the calling thread's namespace
+// does. Callers poll it, because iptables-legacy sends no events.
 func LegacyStamp() (stamp string, err error) {
 	err = eachLegacy(func(t legacyTable) error { stamp += string(t.info); return nil })
 	return stamp, err
@@ -156,7 +158,7 @@ func ReadLegacy(skip func(table string) bool) (out []LegacyTable, err error) {
 // legacyEntry is a rule, or the name of the chain that follows.
 type legacyEntry struct {
 	offset, end int
-	// header has the tests of addresses, links and the protocol.
+	// header holds the rule's matches on addresses, interfaces and the protocol.
 	header  []byte
 	matches []Extension
 	target  Extension
@@ -224,7 +226,8 @@ func (t legacyTable) assemble(entries []legacyEntry) LegacyTable {
 	return out
 }
 
-// tests decodes a struct ipt_ip or ip6t_ip6. It has two addresses, their masks, two link names and their masks.
+// tests decodes a rule's struct ipt_ip or ip6t_ip6. That structure holds two addresses and their masks, followed by two
+// interface names and their masks.
 func (t legacyTable) tests(e legacyEntry) LegacyRule {
 	const invertIn, invertOut, invertSource, invertDestination, invertProtocol = 0x01, 0x02, 0x08, 0x10, 0x40
 	size, inverted := t.addressSize, e.header[t.flagsAt+1]

@@ -34,7 +34,7 @@ func (t *nftTable) steps(r nftrules.Rule) (out []step) {
 	return out
 }
 
-// statement classifies an expression that has nothing to do with a [field].
+// statement classifies an expression that neither loads nor tests a [field].
 func (t *nftTable) statement(e nftrules.Expression, a attributes) []step {
 	s := step{name: e.Name}
 	switch e.Name {
@@ -174,7 +174,8 @@ func payload(a attributes) (effect, field) {
 	return unknown, field{}
 }
 
-// ipHeader classifies a load from an IPv4 or IPv6 header. Their fields differ enough in place and size to be told apart.
+// ipHeader classifies a load from an IPv4 or IPv6 header. It does not need to know the IP version, because the fields'
+// offsets and sizes identify them.
 func ipHeader(offset, end uint32) (effect, field) {
 	const classEnd, nextHeaderAt, protocolAt, checksumAt, ipv6End = 2, 6, 9, 10, 40
 	switch {

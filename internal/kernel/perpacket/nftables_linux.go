@@ -37,7 +37,7 @@ func (a attributes) number(kind uint16) uint32 {
 	return binary.BigEndian.Uint32(a[kind])
 }
 
-// operand returns a constant of the size of a [field]: one byte, or four in the host's order.
+// operand decodes a constant that is compared with a [field]. The constant has one byte, or four bytes in host byte order.
 func (a attributes) operand(kind uint16) (value uint32, ok bool) {
 	switch data := parse(a[kind])[unix.NFTA_DATA_VALUE]; len(data) {
 	case 1:
@@ -48,7 +48,8 @@ func (a attributes) operand(kind uint16) (value uint32, ok bool) {
 	return 0, false
 }
 
-// meters reports whether the elements of a set have expressions that may tell packets apart, such as a limit.
+// meters reports whether a set's elements carry expressions that may treat a flow's packets differently, such as a rate
+// limit.
 func (a attributes) meters(one, several uint16) bool {
 	name := parse(a[one]).text(unix.NFTA_EXPR_NAME)
 	return a.has(several) || (name != "" && name != "counter" && name != "connlimit")

@@ -12,7 +12,7 @@ import (
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
 
-// want runs a script, after which the description must contain the text, or be empty like it.
+// want runs a script, and then checks that the result of Find contains text. If text is empty, the result must be empty too.
 func want(t *testing.T, namespace, script, text string) {
 	t.Helper()
 	var got string
@@ -104,7 +104,7 @@ func TestIptables(t *testing.T) {
 func TestUfwIsHarmless(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	kerneltest.NeedLong(t)
-	// ufw gets a copy of its configuration, and must load no modules and set no sysctls.
+	// Run ufw with a private copy of its configuration, changed so that it loads no modules and sets no sysctls.
 	want(t, kerneltest.NewNamespace(t), "cd "+t.TempDir()+`; cp -a /etc/ufw /etc/default .
 		sed -Ei 's/^(IPT_MODULES|IPT_SYSCTL)=.*/\1=/' default/ufw
 		unshare --mount sh -ec 'mount --bind ufw /etc/ufw; mount --bind default /etc/default; ufw limit 22/tcp; ufw allow log 80; ufw --force enable'

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Find describes the first such rule in the calling thread's namespace, or returns "" if there is none. It reads
-// iptables-legacy and nftables, except for the nftables tables that skip selects.
+// Find describes the first rule in the calling thread's namespace that may need to see every packet, or returns "" if there
+// is none. It reads iptables-legacy and nftables, except for the nftables tables for which skip returns true.
 func Find(skip func(table string) bool) (string, error) {
 	tables, err := readNftables(skip)
 	if err != nil {
@@ -26,7 +26,7 @@ func Find(skip func(table string) bool) (string, error) {
 	return "", nil
 }
 
-// traffic is a set of the kinds of packet that skip the firewall.
+// traffic is a bit set of the kinds of packet that the flow cache takes past the firewall.
 type traffic uint8
 
 const (
@@ -38,7 +38,8 @@ const (
 	allTraffic = segments | tunnelPackets
 )
 
-// field holds the value that each kind of traffic has in some field, in the order of the constants.
+// field is a packet field that rules can test. It holds the field's value for each kind of traffic, in the order of their
+// constants.
 type field struct {
 	known  bool
 	values [3]uint32
@@ -60,7 +61,7 @@ const stateEstablished, stateUntracked = 1 << 1, 1 << 6
 
 func states() field { return fieldOf(stateEstablished, stateEstablished, stateUntracked) }
 
-// where returns the step for a test of the field.
+// where returns the step for a rule that tests the field with the given predicate.
 func (f field) where(holds func(value uint32) bool) step {
 	s := step{effect: selects}
 	for i, value := range f.values {
@@ -105,7 +106,8 @@ type chain struct {
 	name string
 	// hooked is set for a base chain.
 	hooked bool
-	// sees is the traffic that may enter. A NAT chain sees none, because it gets only the first packet of a connection.
+	// sees is the traffic that may enter the chain. For a NAT chain it is empty, because that gets only a connection's first
+	// packet.
 	sees  traffic
 	rules []rule
 }
@@ -114,7 +116,7 @@ type table struct {
 	family, name string
 	chains       []*chain
 	byName       map[string]*chain
-	// pending holds the chains that have not been walked with all that they see.
+	// pending holds the chains that must be walked again, because more traffic has been found to enter them.
 	pending []*chain
 }
 
@@ -140,8 +142,8 @@ func (t *table) find() string {
 	return ""
 }
 
-// walk leads traffic through a rule. It returns the name of the expression that may need every packet, if there is one,
-// and the traffic that never reaches the next rule.
+// walk evaluates a rule for the given traffic. It returns the name of an expression that may need to see every packet, if
+// there is one, and the traffic that never continues to the next rule.
 func (t *table) walk(r rule, in traffic) (suspect string, taken traffic) {
 	varying, certain := "", true
 	for _, s := range r.steps {
@@ -168,7 +170,8 @@ func (t *table) walk(r rule, in traffic) (suspect string, taken traffic) {
 	return "", taken
 }
 
-// enter notes a jump. A verdict map may come to lead to any chain without a change of rules.
+// enter records that traffic jumps to the named chain. A verdict map counts as a jump to every chain, because its elements
+// can change without any change to the rules.
 func (t *table) enter(name string, in traffic) {
 	targets := t.chains
 	if c := t.byName[name]; c != nil {
@@ -182,7 +185,7 @@ func (t *table) enter(name string, in traffic) {
 	}
 }
 
-// onlyLogs reports whether there is a chain, and a jump to it leaves a packet's fate as it was.
+// onlyLogs reports whether the chain exists and does nothing but log, so that a jump to it does not affect the packet.
 func (c *chain) onlyLogs() bool {
 	changes := func(s step) bool { return s.effect == acts || s.effect == decides || s.effect == jumps }
 	return c != nil && !slices.ContainsFunc(c.rules, func(r rule) bool { return slices.ContainsFunc(r.steps, changes) })

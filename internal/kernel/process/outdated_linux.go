@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// FindOutdated returns the processes that run one of the named programs, but not in the version that a directory has. It looks
-// only at those of this user and of this thread's network namespace. The caller must close each.
+// FindOutdated returns the processes that run one of the named programs, but from a binary that differs from the one in dir.
+// It considers only processes of this user in this thread's network namespace. The caller must close each result.
 func FindOutdated(dir string, names ...string) (out []Outdated) {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
 		return nil // the numbers in this /proc are those of another PID namespace
@@ -52,7 +52,8 @@ func isOurs(pid int) bool {
 	return err == nil && its == own && unix.Stat(fmt.Sprint("/proc/", pid), &owner) == nil && int(owner.Uid) == os.Geteuid()
 }
 
-// RunsOther reports whether a process's program differs from a file in content. It is false if either cannot be read.
+// RunsOther reports whether the binary that a process runs differs in content from the file at path. It returns false if
+// either cannot be read.
 func RunsOther(pid int, path string) bool {
 	running, err := os.Open(fmt.Sprintf("/proc/%d/exe", pid))
 	if err != nil {

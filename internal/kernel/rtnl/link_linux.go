@@ -63,7 +63,8 @@ type BridgePort struct {
 	Isolated bool
 	// Hairpin lets frames leave by the port that they arrived on.
 	Hairpin bool
-	// Checked makes the bridge treat frames for 01:80:c2:00:00:0X like any multicast, so that its hooks see them.
+	// Checked makes the bridge treat frames for 01:80:c2:00:00:0X like any other multicast, so that they pass its firewall
+	// hooks.
 	Checked bool
 	// Static turns off MAC learning on the port. It also makes the bridge answer ARP and NDP requests itself, from the
 	// bridge's permanent neighbour entries.
@@ -178,7 +179,8 @@ const (
 	bridgePortIsolated = 33
 )
 
-// allLinkLocal is the group_fwd_mask of a checked port. It lacks the bit for pause frames, which a bridge always drops.
+// allLinkLocal is the group_fwd_mask of a port with the source check. It omits the bit for pause frames, which a bridge
+// always drops.
 const allLinkLocal = 0xfffd
 
 // MoveLink returns a request that renames the link with the given index, and moves it into the namespace of the given

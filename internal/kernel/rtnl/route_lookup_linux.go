@@ -20,9 +20,11 @@ func GetOutputLink(to netip.AddrPort, out *int) Request {
 	return outputLink(r, out)
 }
 
-// GetDefaultLink is GetOutputLink for packets from a local address to a destination that only a default route covers.
+// GetDefaultLink returns a request that finds the output link of the default route for packets from a local address. It
+// looks up a destination that no other route should cover.
 func GetDefaultLink(from netip.Addr, out *int) Request {
-	// No network uses these: the first prefix was withdrawn by RFC 7526, and the second is for documentation (RFC 9637).
+	// No real network uses these addresses: RFC 7526 withdrew the IPv4 prefix, and the IPv6 prefix is for documentation (RFC
+	// 9637).
 	to := netip.MustParseAddr("192.88.99.254")
 	if from.Is6() {
 		to = netip.MustParseAddr("3fff::1")

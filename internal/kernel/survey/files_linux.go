@@ -12,11 +12,12 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/plainfile"
 )
 
-// maxNameFile is how many bytes are read of a container's file.
+// maxNameFile is the maximum number of bytes that we read from a file in a container.
 const maxNameFile = 1 << 20
 
-// ClientIn returns the files and the proxy settings of the first process in a network namespace. It passes over processes
-// that have only entered the namespace, and see our own files. The result is empty if there is no other.
+// ClientIn returns the DNS files and the proxy settings of the first process in a network namespace. It skips processes that
+// have entered only the network namespace, and so still see the host's files. If there is no other process, the result is
+// empty.
 func ClientIn(namespace string) Client {
 	entries, _ := os.ReadDir("/proc") // no processes are known then
 	var inside []int
@@ -61,8 +62,9 @@ func sameFile(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(first, second)
 }
 
-// readBelow returns the start of a regular file, or nil. A container chooses the file, so its symbolic links stay below root, and
-// no more is read than its size: a read of /proc/kmsg, whose size is 0, would block.
+// readBelow returns the start of a regular file below root, or nil. The container controls the file, so symbolic links may
+// not lead outside root, and we never read more than the file's size. Otherwise a link to /proc/kmsg, whose size is 0, would
+// block us.
 func readBelow(root, path string) []byte {
 	dir, err := unix.Open(root, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {

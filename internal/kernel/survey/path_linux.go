@@ -29,8 +29,9 @@ func inNamespace(path string, do func() error) error {
 	return namespace.Do(do)
 }
 
-// RouteOf asks the kernel for the link and gateway of a packet, taking routing rules into account. The packet arrives on the link
-// "in", or is the namespace's own if that is empty; its source may then be zero. The route has no link if the kernel discards the packet.
+// RouteOf asks the kernel which link and gateway a packet would use, taking routing rules into account. The argument "in"
+// names the link on which the packet arrives. If it is empty, the namespace itself sends the packet, and source may be zero.
+// If the kernel would discard the packet, the returned route has no link.
 func RouteOf(namespace, in string, source, destination netip.Addr) (out Route, _ error) {
 	err := inNamespace(namespace, func() error {
 		routes, err := netlink.RouteGetWithOptions(destination.AsSlice(), &netlink.RouteGetOptions{Iif: in, SrcAddr: source.AsSlice()})
@@ -50,8 +51,8 @@ func RouteOf(namespace, in string, source, destination netip.Addr) (out Route, _
 	return out, err
 }
 
-// ReplyTo looks up a UDP flow in a namespace's conntrack table. It returns the address to which its replies go, or zero if the flow
-// is not tracked, and whether one was seen.
+// ReplyTo looks up a UDP flow in a namespace's conntrack table. It returns the address to which replies are sent, or zero if
+// the flow is not tracked, and whether conntrack has seen a reply.
 func ReplyTo(ctx context.Context, namespace string, from, to netip.AddrPort) (address netip.Addr, replied bool, _ error) {
 	err := inNamespace(namespace, func() error {
 		conn, err := conntrack.Dial()
@@ -64,9 +65,10 @@ func ReplyTo(ctx context.Context, namespace string, from, to netip.AddrPort) (ad
 	return address, replied, err
 }
 
-// Claimant sends ARP requests for an IPv4 address, until wait has passed or a machine answers whose MAC address is not among the
-// ignored. It returns that MAC address, or zero. The sender 0.0.0.0 changes no ARP cache (RFC 5227 section 2.1.1). The error is
-// errors.ErrUnsupported on a link without ARP.
+// Claimant finds the machine that uses an IPv4 address. It sends ARP requests until a machine answers whose MAC address is
+// not in the ignored list, and returns that MAC address. It returns zero if none has answered after wait. With the sender
+// 0.0.0.0, the requests change no ARP cache (RFC 5227 section 2.1.1). On a link without ARP, the error is
+// errors.ErrUnsupported.
 func Claimant(namespace, link string, sender, address netip.Addr, ignored []string, wait time.Duration) (netstate.MAC, error) {
 	const requests, length, operation, reply, senderMAC, senderIP = 4, 28, 7, 2, 8, 14 // RFC 826
 	var own net.HardwareAddr

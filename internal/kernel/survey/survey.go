@@ -130,7 +130,8 @@ type Link struct {
 	MAC    netstate.MAC
 	Up     bool
 	Loop   bool
-	// Clamped is true if our firewall, where there is one, lowers the MSS of the connections that the link routes.
+	// Clamped is true if our firewall, when it is enabled, clamps the MSS of the connections that are routed through the
+	// link.
 	Clamped bool
 	// NoForwarding is true if the link has an address, and IPv4 packets that arrive on it are not forwarded.
 	NoForwarding bool
@@ -258,7 +259,7 @@ type BridgedLink struct {
 	MAC netstate.MAC
 	// Addresses are the container's addresses in the bridge's subnets.
 	Addresses []netip.Addr
-	// Subnets are those of the bridge, except link-local ones.
+	// Subnets are the bridge's subnets, except for link-local ones.
 	Subnets []netip.Prefix
 	// Host is the bridge's first address that is not link-local. The kernel lists IPv4 first.
 	Host netip.Addr
@@ -266,12 +267,13 @@ type BridgedLink struct {
 	Default bool
 }
 
-// Client has what decides where a container's programs connect to.
+// Client holds the settings inside a container that determine where its programs connect to.
 type Client struct {
-	// ResolvConf and Hosts are the contents of its files in /etc.
+	// ResolvConf and Hosts are the contents of the container's /etc/resolv.conf and /etc/hosts.
 	ResolvConf, Hosts []byte
-	// Proxy is the name of an environment variable that sets an HTTP proxy, or empty. Its value may have a password.
+	// Proxy is the name of an environment variable that sets an HTTP proxy, or empty. We do not keep its value, which may
+	// contain a password.
 	Proxy string
-	// NoProxy lists the exceptions, with commas.
+	// NoProxy is the comma-separated list of destinations that bypass the proxy.
 	NoProxy string
 }

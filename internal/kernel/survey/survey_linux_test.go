@@ -174,7 +174,8 @@ func TestChains(t *testing.T) {
 	}
 }
 
-// Both kinds of iptables give a rule the same meaning, although the kernel stores it in two forms.
+// A rule must be read in the same way from iptables-nft and iptables-legacy, although the kernel stores it in two different
+// forms.
 func TestIPTablesRules(t *testing.T) {
 	const drops, passes, unsure = survey.Dropped, survey.Accepted, survey.Undecided
 	for _, family := range []struct{ program, prefix, source, other string }{

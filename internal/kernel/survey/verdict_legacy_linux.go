@@ -58,7 +58,7 @@ func (t *surveyor) addLegacy(table nftrules.LegacyTable) {
 	}
 }
 
-// unconditional reports whether a rule gives every packet to a target.
+// unconditional reports whether a rule has no matches, and so sends every packet to the given target.
 func unconditional(r nftrules.LegacyRule, target string) bool {
 	tests := r.TestsHeader() || r.Protocol != nil || len(r.Matches) > 0
 	return r.Target == target && r.Jump == "" && !tests

@@ -46,7 +46,8 @@ func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
 	s.retireSameAddress(n, now)
 }
 
-// isFormerSelf reports whether n is this node under its name from before a restart, which others still think is alive.
+// isFormerSelf reports whether n is this node's own entry from before a restart, under its old name. Other nodes may still
+// think that it is alive.
 func (s *state) isFormerSelf(n *node) bool {
 	own := s.nodes[s.self]
 	return own != nil && n != own && sameAddress(&n.member, &own.member)
@@ -72,9 +73,9 @@ func (s *state) retireSameAddress(n *node, now time.Time) {
 	}
 }
 
-// settleAddress corrects which node has n's address. At first that is the one that memberlist has reported last, but those
-// reports can be out of order. A replaced node gets the address back if it is alive while its successor is not, or if its
-// join event is the later one.
+// settleAddress decides which of the nodes that share n's address is the current one. We first assume that it is the node
+// that memberlist reported last, but its reports can arrive out of order. So a replaced node becomes current again if it is
+// alive while its successor is not, or if it joined later.
 func (s *state) settleAddress(n *node, now time.Time) {
 	if s.isFormerSelf(n) {
 		return
@@ -112,9 +113,8 @@ func (s *state) nodeDead(name string, now time.Time) {
 	}
 }
 
-// change calls edit, which sets the fields that decide a node's condition. It then updates the table entries
-// that the node owns. They are visible while the node is active, hidden while it has failed, and dropped once it has
-// left.
+// change calls edit, which sets the fields that determine a node's condition. It then updates the table entries that the
+// node owns. They are visible while the node is active, hidden while it has failed, and dropped once it has left.
 func (s *state) change(n *node, now time.Time, edit func()) {
 	before := n.condition()
 	edit()

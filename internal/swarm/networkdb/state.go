@@ -49,8 +49,8 @@ type node struct {
 	// The alive field is true if memberlist reports the node as reachable. The gone field is true if the node has left
 	// the cluster.
 	alive, gone bool
-	// replaced is true if another node has this node's address. The node then counts as having left, whatever it has
-	// announced, since its events may arrive late.
+	// replaced is true if another node has taken over this node's address. The node then counts as having left, regardless
+	// of its own events, which may arrive late.
 	replaced bool
 	// time is the Lamport time of the node's last join or leave event.
 	time uint64

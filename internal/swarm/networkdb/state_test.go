@@ -160,7 +160,7 @@ func TestAnotherNameAtTheSameAddress(t *testing.T) {
 	}
 }
 
-// orders returns every order of the words.
+// orders returns all permutations of the words.
 func orders(words ...string) (out [][]string) {
 	if len(words) == 0 {
 		return [][]string{nil}
@@ -173,7 +173,8 @@ func orders(words ...string) (out [][]string) {
 	return out
 }
 
-// A node has restarted under a new name. memberlist's reports and the join events arrive in any order.
+// When a node restarts under a new name, the result must be the same for every order of memberlist's reports and the join
+// events.
 func TestNewNameInEveryOrder(t *testing.T) {
 	for _, order := range orders("meet old", "join old", "meet new", "join new", "dead old") {
 		before := func(a, b string) bool { return slices.Index(order, a) < slices.Index(order, b) }

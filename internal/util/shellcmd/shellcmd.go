@@ -107,6 +107,6 @@ func escaped(text string) string {
 	return "$'" + out.String() + "'"
 }
 
-// Steps joins the lines of advice that has several steps. A line is either prose, which names the host to act on, or one
-// command, which the caller indents by two spaces.
+// Steps joins the lines of an instruction that has several steps. Each line is either prose, which should name the host to
+// act on, or a single command, which the caller indents by two spaces.
 func Steps(lines ...string) string { return strings.Join(lines, "\n") }

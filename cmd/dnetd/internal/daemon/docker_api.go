@@ -19,23 +19,27 @@ import (
 )
 
 const (
-	// The directory keeps the host's users out. The socket is open to all, so that a container which mounts it need not run as root.
+	// The directory's mode keeps the host's other users out. The socket itself is world-writable, so that a container that
+	// mounts it does not have to run as root.
 	dockerAPIDirectoryMode, dockerAPIMode = 0o750, 0o666
-	// dockerAPIClients bounds its connections. They are counted apart from the REST API's, because containers hold them.
+	// dockerAPIClients is the maximum number of connections to the Docker API. It is separate from the REST API's limit, so
+	// that containers cannot use up the REST API's connections.
 	dockerAPIClients = 128
 	// dockerAPIName names the socket in systemd's file descriptor store.
 	dockerAPIName = "docker"
 )
 
-// dockerAPI is the read-only Docker API. It outlives the engines. The zero value is one that is off.
+// dockerAPI is the server of the read-only Docker API. It keeps running when the daemon reopens its engine. The zero value
+// means that the API is turned off.
 type dockerAPI struct {
 	path     string
 	listener net.Listener
 	catalog  *clusterapi.Catalog
 }
 
-// openDockerAPI takes over the previous daemon's socket if systemd has kept it, because a container that mounts the file
-// would never see a new one. For the same reason the file stays when the daemon ends.
+// openDockerAPI opens the Docker API's socket. It reuses the previous daemon's socket if systemd has kept it, because a
+// container that has mounted the socket file would never see a new one. For the same reason, the daemon does not delete the
+// file when it exits.
 func (d *daemon) openDockerAPI() error {
 	setting, path := d.config.Dnet.DockerAPI, filepath.Join(d.config.Daemon.ExecRoot, cnm.DockerAPISocket)
 	if !setting.On() {
@@ -64,7 +68,8 @@ func (d *daemon) openDockerAPI() error {
 	return nil
 }
 
-// prepareDockerAPI creates the socket's directory. Docker has made directories of both if a container came first.
+// prepareDockerAPI creates the socket's directory. If a container that mounts the socket started before the daemon, Docker
+// has already created that directory, and another directory in place of the socket.
 func (d *daemon) prepareDockerAPI(path string) error {
 	directory := filepath.Dir(path)
 	group, err := groupID(d.config.Dnet.SocketGroup)
@@ -83,7 +88,8 @@ func (a dockerAPI) close() {
 	}
 }
 
-// serveDockerAPI answers requests until stop is called. Clients read again after a restart, so stop waits for none of them.
+// serveDockerAPI answers requests until stop is called. stop does not wait for open requests, because clients reconnect and
+// read the state again after a restart.
 func (d *daemon) serveDockerAPI() (stop func()) {
 	a := d.dockerAPI
 	if a.catalog == nil {
@@ -106,8 +112,9 @@ func (d *daemon) serveDockerAPI() (stop func()) {
 	}
 }
 
-// containerOf gives the processes of one mount namespace one address, so that a container cannot take the others' share of
-// the connections. Those that have already ended share one too.
+// containerOf identifies the container at the other end of a connection, for the per-client connection limit. It returns one
+// made-up address for each mount namespace, so that a container cannot use up the others' share. All peers that have already
+// exited share one address.
 func containerOf(conn net.Conn) netip.Addr {
 	var namespace string
 	if local, is := conn.(*net.UnixConn); is {

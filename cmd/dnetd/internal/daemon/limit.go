@@ -34,7 +34,7 @@ type limitedListener struct {
 	level *connlimit.Level
 	most  int
 	plain bool
-	// client, if not nil, tells the clients of a Unix socket apart.
+	// client, if not nil, returns an address that identifies the client of a Unix socket connection.
 	client func(net.Conn) netip.Addr
 }
 

@@ -63,8 +63,8 @@ func (d *daemon) compareBridge(n *engine.Network) {
 	}
 }
 
-// defaultSubnet returns the subnet for the default network. If the network's bridge already has an IP address, it
-// returns that address's subnet. Otherwise it returns the configured subnet, or else that of freeSubnet. If the result is
+// defaultSubnet returns the subnet for the default network. If the network's bridge already has an IP address, it returns
+// that address's subnet. Otherwise it returns the configured subnet, or else the result of freeSubnet. If the result is
 // empty, the IPAM driver chooses.
 func (d *daemon) defaultSubnet(ctx context.Context) (none engine.PoolConfig, err error) {
 	subnet := d.config.Dnet.DefaultSubnet
@@ -88,9 +88,9 @@ func (d *daemon) defaultSubnet(ctx context.Context) (none engine.PoolConfig, err
 	return engine.PoolConfig{Pool: address.Masked(), Gateway: address.Addr()}, nil
 }
 
-// freeSubnet returns an unused subnet outside Docker's pools. Compose files name subnets from those, and Docker accepts one
-// that our bridge has. The result is empty if the operator has chosen the pools, or the daemon is rootless and shares no routes
-// with Docker.
+// freeSubnet returns an unused subnet outside Docker's default address pools. We avoid these pools because Compose files
+// often name subnets in them, and Docker would accept one that overlaps our bridge. The result is empty if the operator has
+// configured our pools, or if the daemon is rootless, and so shares no routes with Docker.
 func (d *daemon) freeSubnet(host survey.Space) (none engine.PoolConfig, _ error) {
 	pools, taken, err := configfile.ParsePools(d.config.Daemon.DefaultAddressPools, d.config.Daemon.NeverUse)
 	if err != nil || len(pools) > 0 || rootless.Active() {
@@ -110,12 +110,12 @@ func (d *daemon) freeSubnet(host survey.Space) (none engine.PoolConfig, _ error)
 	return engine.PoolConfig{Pool: besideDocker(taken)}, nil
 }
 
-// besideDocker returns the first /16 of 10.56.0.0/14 that overlaps none of the given prefixes, or the zero Prefix. That range lies
-// above those of Weave and k3s (10.32 to 10.47), and below the subnets of cluster networks (10.64.0.0/12).
+// besideDocker returns the first /16 of 10.56.0.0/14 that overlaps none of the given prefixes, or the zero Prefix. That
+// range lies above the ranges of Weave and k3s (10.32 to 10.47), and below the subnets of cluster networks (10.64.0.0/12).
 func besideDocker(taken []netip.Prefix) netip.Prefix {
 	for second := byte(56); second < 60; second++ {
 		subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, second}), 16)
-		// A default route, or the two halves by which a VPN overrides it, claims no subnet.
+		// Ignore default routes, including the two /1 routes with which a VPN overrides the default.
 		if !slices.ContainsFunc(taken, func(p netip.Prefix) bool { return p.Bits() > 1 && p.Overlaps(subnet) }) {
 			return subnet
 		}

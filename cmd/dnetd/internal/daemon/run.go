@@ -44,7 +44,7 @@ type daemon struct {
 	token atomic.Pointer[string]
 	// labels are reported by GET /info. A reload replaces them.
 	labels atomic.Pointer[[]string]
-	// docker is the only client of Docker's API.
+	// docker is the daemon's only client of Docker's API.
 	docker    *runtimes.Containers
 	dockerAPI dockerAPI
 	// sockets keeps the containers' DNS sockets open while the daemon restarts.

@@ -13,9 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// grantSuffix names the file beside a passed socket that holds the group that systemd gave it, and the group that the
-// daemon gave it. The socket outlives the daemon, so without that file a group would keep its access after the setting
-// is removed.
+// grantSuffix is the suffix of a file that we keep beside a socket from systemd. The file records the socket's original
+// group, and the group that the daemon gave it. The socket outlives the daemon, so without this record, a group would keep
+// its access after the setting socketgroup was removed.
 const grantSuffix = ".group"
 
 // applySocketGroup applies socketgroup to the Unix sockets that systemd has passed. Without the setting, a socket has

@@ -23,7 +23,7 @@ func TestGroupOfPassedSocket(t *testing.T) {
 	defer socket.Close() //nolint:errcheck // nothing to lose
 	for _, step := range []struct {
 		name, setting string
-		// unit, unless 0, is the group that the socket's unit gives it first.
+		// unit, unless 0, is the group that the systemd socket unit sets before the daemon starts.
 		unit, want int
 	}{
 		{"no setting", "", 0, 0},

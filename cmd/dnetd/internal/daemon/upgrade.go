@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership"
 )
 
-// takeOver prepares the start after another release. The configuration is that of the engine that is about to open.
+// takeOver does the work that is needed if another release ran before this daemon, such as copying the records. Its argument
+// is the configuration of the engine that is about to be opened.
 func (d *daemon) takeOver(ctx context.Context, c *engine.Config) {
 	if c.Store == nil && upgrade.KeepRecords(c.StorePath, c.DataDir, d.options.Version, d.log) != nil {
 		return // the engine reports it, and could start no new helpers

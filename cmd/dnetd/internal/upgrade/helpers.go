@@ -8,14 +8,14 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// exitTime bounds the wait for the killed helpers, whose links and ports their successors need.
+// exitTime is how long we wait for the killed helpers to exit. Their replacements need the same links and ports.
 const exitTime = 10 * time.Second
 
-// EndOldHelpers ends each dnet-wireguard and dnet-relay that differs from the program in dir. They outlive the daemon, and
-// the engine starts those that are missing, so call it just before the engine opens.
+// EndOldHelpers kills each running dnet-wireguard and dnet-relay whose binary differs from the one in dir. These helpers
+// outlive the daemon. The engine starts any that are missing, so call this just before opening the engine.
 //
-// The cluster's ports admit one clustered daemon to a network namespace. Any other leaves the helpers of an intact
-// installation elsewhere alone: they are not its own.
+// A network namespace can have only one daemon that is in a cluster, because of the cluster's ports. A daemon that is not in
+// a cluster therefore leaves the helpers of another intact installation alone: they cannot be its own.
 func EndOldHelpers(ctx context.Context, dir string, clustered bool, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, exitTime)
 	defer cancel()

@@ -1,5 +1,6 @@
-// Package upgrade does the daemon's part of a change of release, however it was installed: it keeps a copy of the records,
-// ends the helper programs of the former release, and lists what stands in the way of a rollback.
+// Package upgrade does the work that the daemon needs when its release changes, however the new release was installed. It
+// keeps a copy of the records, stops the previous release's helper programs, and lists the problems that would prevent a
+// rollback.
 package upgrade
 
 import (
@@ -23,20 +24,21 @@ const (
 	copiesDir = "record-copies"
 	// mostCopies is how many copies are kept.
 	mostCopies = 3
-	// unnamed stands for the releases that do not put their name into the store.
+	// unnamed is the name that we use for releases that do not record their version in the store.
 	unnamed = "0.5.0-or-earlier"
 )
 
 var (
 	releaseNumber = regexp.MustCompile(`^\d{1,4}\.\d{1,4}\.\d{1,4}`)
-	// copyName also matches the temporary file of an interrupted copy, which begins with a dot.
+	// copyName matches the file names of copies. It also matches the temporary file of an interrupted copy, which begins
+	// with a dot.
 	copyName = regexp.MustCompile(`^\.?\d+\.\d+\.\d+(-or-earlier)?\.db(-\d+)?$`)
 )
 
-// KeepRecords copies the store file at path into the data directory if another release has written it last. The builds
-// that lead to one release count as that release. Call it before anything else opens the file.
+// KeepRecords copies the store file at path into the data directory, if a different release was the last to write it. A
+// pre-release build counts as the release that it leads to. Call KeepRecords before anything else opens the file.
 //
-// It returns an error only if the store cannot be opened. A copy that fails is logged, because a host whose disk is full
+// It returns an error only if the store cannot be opened. A failed copy is only logged, because a host whose disk is full
 // still needs its daemon.
 func KeepRecords(path, dataDir, ownVersion string, log *slog.Logger) error {
 	store, err := bolt.Open(path, bolt.Options{})
@@ -58,8 +60,8 @@ func KeepRecords(path, dataDir, ownVersion string, log *slog.Logger) error {
 			log.Info("kept a copy of the former release's records", "copy", file)
 		}
 	}
-	// After a crash before this commit, the next start copies the same records again. After a failed copy it must not try
-	// again, because the records are no longer those of the former release then.
+	// Record our release even if the copy failed. A later start must not retry the copy, because we will have changed the
+	// records by then. If we crash before this commit, the next start just copies the same records again.
 	if err := store.SetWriter(own); err != nil {
 		log.Warn("cannot note this release in the records", "error", err)
 	}
@@ -76,7 +78,8 @@ func writeCopy(store *bolt.Store, file string) error {
 	return prune(filepath.Split(file))
 }
 
-// prune deletes interrupted copies and the oldest ones. The newest is given by name, since the clock may be wrong.
+// prune deletes interrupted copies, and the oldest copies beyond the limit. The caller names the newest copy, because file
+// times are unreliable if the clock is wrong.
 func prune(dir, newest string) error {
 	entries, err := os.ReadDir(dir)
 	var others []fs.FileInfo

@@ -22,7 +22,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// dataDir has a store with one record.
+// dataDir is a test data directory whose store has one record.
 type dataDir struct {
 	*testing.T
 	dir string
@@ -49,13 +49,13 @@ func (d dataDir) write(value string) {
 	check(d.T, store.Close())
 }
 
-// run starts a daemon of a version, which writes the record.
+// run simulates a daemon of the given version that starts and writes the record.
 func (d dataDir) run(version, value string) {
 	check(d.T, KeepRecords(d.path(), d.dir, version, slog.New(slog.DiscardHandler)))
 	d.write(value)
 }
 
-// wantCopies compares each copy's name and record, and makes it an hour older.
+// wantCopies checks the name and the record of each copy. It then makes the copies an hour older.
 func (d dataDir) wantCopies(want ...string) {
 	d.Helper()
 	var got []string

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/configfile"
 )
 
-// The release that a rollback leads to, and the format that its hosts announce.
+// The release to which a rollback returns, and the format number that its hosts announce.
 const (
 	previous       = "0.6.0"
 	previousFormat = 7
@@ -32,15 +32,16 @@ type Host struct {
 	Standby bool
 }
 
-// report collects the findings, each once.
+// report is a set of findings, so that duplicates are reported only once.
 type report map[httpapi.Finding]bool
 
 func (r report) add(level, fix, format string, values ...any) {
 	r[httpapi.Finding{Check: "rollback", Level: level, Message: fmt.Sprintf(format, values...), Fix: fix}] = true
 }
 
-// CheckRollback lists what stands in the way of installing the previous release on this host. An error is something that
-// that release refuses, or that could not be checked. A warning is something that it does without.
+// CheckRollback lists the problems with downgrading this host to the previous release. It reports an error for something
+// that the previous release would refuse, or that could not be checked. It reports a warning for a feature that would be
+// lost.
 func CheckRollback(h Host) []httpapi.Finding {
 	r := make(report)
 	if _, _, err := h.Settings(); err != nil {
@@ -89,7 +90,7 @@ func (r report) require(subject string, all []cnm.Requirement) {
 	}
 }
 
-// service examines a service, or a backend that publishes the ports of one.
+// service checks a service, or a backend that publishes a service's ports.
 func (r report) service(n *cnm.Network, name string, ports []cnm.PortBinding, options cnm.ServiceOptions) {
 	subject := fmt.Sprintf("%q on network %q", name, n.Name)
 	r.require(subject, append(cnm.PortRequirements(ports), cnm.ServiceRequirements(options)...))

@@ -31,13 +31,13 @@ const (
 
 var record = flag.String("record", "", "write "+knownFile+" from this checkout of the previous release")
 
-// reported has a part of the finding for each thing that the previous release lacks.
+// reported lists the new features that CheckRollback must report, each with a part of the expected finding.
 var reported = map[string]string{
 	"field record.publishLocal": `error container "near" has the label "dnet.service.publish-local"`,
 	"label labelPublishLocal":   `"dnet.service.publish-local"`,
 }
 
-// harmless says why the others are not reported.
+// harmless lists the new features that CheckRollback need not report, each with the reason.
 var harmless = map[string]string{
 	"field remote.notListening":   "the backend is then ready from its start",
 	"field runtime.bridge":        "the runtime reports it again",
@@ -143,7 +143,7 @@ func TestCheckRollback(t *testing.T) {
 	h.Standby = true
 	want("warning this host keeps a standby backup")
 
-	// Use each thing of the table "reported" here.
+	// When you add a feature to the table "reported", use it here.
 	create(engine.Endpoint{Name: "near", Service: "api", IngressPorts: ports, PublishLocal: true})
 	want(slices.Collect(maps.Values(reported))...)
 

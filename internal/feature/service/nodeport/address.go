@@ -28,7 +28,7 @@ func (s service) addressesOf(b cnm.PortBinding) (out []netip.Addr) {
 	return out
 }
 
-// includes reports whether p forwards b's first port as b does, at whatever host address.
+// includes reports whether p forwards b's first port to the same target as b does, ignoring the host address.
 func includes(p, b cnm.PortBinding) bool {
 	return p.Protocol == b.Protocol && p.HostPorts().Contains(b.HostPort) && p.Port-p.HostPort == b.Port-b.HostPort && floatingAddress(p) == floatingAddress(b)
 }

@@ -220,8 +220,8 @@ func (f *Feature) keep(outcome *contest, s *service, record *cnm.Endpoint, now i
 	return out
 }
 
-// hasMoved reports whether a service's backends are still there, and a service of the same name on another network asks for
-// the port. That is how containers on both networks look once their labels publish on the other one.
+// hasMoved reports whether a service's port has moved to a service of the same name on another network, while its backends
+// still exist. This happens when containers that are on both networks switch to publishing through the other network.
 func (f *Feature) hasMoved(outcome *contest, s *service, key portKey) bool {
 	namesake := func(o service) bool {
 		return o.name == s.name && publishesPort(o.ports, key) && o.network.ID != s.network.ID

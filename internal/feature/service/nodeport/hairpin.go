@@ -8,8 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// hairpins returns, sorted, the subnets and bridge ports of the local backends that are reached through a bridge of their runtime.
-// The runtime provides no hairpin NAT there for ports that it does not publish itself.
+// hairpins returns the sorted subnets and bridge ports of the local backends that are on a bridge of their runtime, such as
+// docker_gwbridge. We must set up hairpin NAT for them, because the runtime does that only for ports that it publishes
+// itself.
 func hairpins(v *cnm.View, wanted map[portKey]publication) (subnets []netstate.IngressHairpin, ports []string) {
 	for _, p := range wanted {
 		for _, m := range p.members {

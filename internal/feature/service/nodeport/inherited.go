@@ -9,9 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A process that has just started may know less than the forwarding table that its predecessor left in the kernel. Its
-// view of the cluster may be missing or older. This file keeps that table in place until the process knows as much, or has
-// news of its own.
+// A daemon that has just started may have no view of the cluster yet, or an older one than the forwarding table that the
+// previous daemon left in the kernel. The code in this file leaves that table in place until the new daemon has caught up,
+// or has learned of a newer change.
 
 // storeTime is how long to wait for the cluster store. Without quorum, the saved view then has to do.
 const storeTime = 15 * time.Second

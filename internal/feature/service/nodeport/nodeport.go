@@ -241,9 +241,9 @@ type Answer struct {
 	Port uint16
 	// Ready counts the backends that get new connections, by their host's engine ID. The key for this host is "".
 	Ready map[string]int
-	// Rank is the rank of those backends.
+	// Rank is the rank of the backends that get new connections.
 	Rank cnm.Rank
-	// Own lists the addresses and ports of those that are on this host.
+	// Own lists the addresses and ports of this host's backends that get new connections.
 	Own []netip.AddrPort
 	// Closed is true if this host does not accept clients on the port: another program has already bound it, or the
 	// service is published only on other hosts.
@@ -254,13 +254,13 @@ type Answer struct {
 	NoLoopback bool
 	// PreferLocal is true if new connections go only to the backends in Own, because the service prefers them.
 	PreferLocal bool
-	// Local is true if only this host publishes the port, because its backends ask for that.
+	// Local is true if only this host publishes the port, because its backends have the label publish-local.
 	Local bool
 	// InRange is true if the port is published as part of a range. Backends need not listen on every port of a range.
 	InRange bool
 	// Conflicts lists the other services that wait for the port.
 	Conflicts []Conflict
-	// Relay is set if the userland proxy gets the connections to an IPv6 address. It returns what the proxy does with a client.
+	// Relay is set if the userland proxy handles the port's IPv6 connections. It returns the proxy's decision for a client.
 	Relay func(client netip.Addr) cnm.Relay
 
 	relayed bool

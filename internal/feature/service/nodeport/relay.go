@@ -15,15 +15,16 @@ import (
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
-// The userland proxy listens at the ports that a service publishes at [::]. It gets the IPv6 clients for which the firewall
-// has no backend, and relays them over IPv4.
+// This file runs the userland proxy for ports that a service publishes at [::]. The proxy accepts the IPv6 clients for which
+// the firewall has no IPv6 backend, and relays them over IPv4.
 
 // relays reports whether the userland proxy listens for IPv6 clients at b's ports.
 func (s service) relays(b cnm.PortBinding) bool {
 	return slices.ContainsFunc(s.ports, func(p cnm.PortBinding) bool { return p.HostIP.IsUnspecified() && canProxy(p) && includes(p, b) })
 }
 
-// entrances returns netstate.IngressPort.Addresses, which must admit the proxy's own connections.
+// entrances returns the value for netstate.IngressPort.Addresses. It must include the address to which the proxy itself
+// connects.
 func (p publication) entrances() []netip.Addr {
 	if p.relayed && len(p.addresses) > 0 {
 		return append(slices.Clone(p.addresses), loopback4())
@@ -44,9 +45,9 @@ func (f *Feature) balancer(key portKey) proxy.Balancer {
 	}
 }
 
-// relay decides where a client goes. Normally that is the published port, whose rules balance over all hosts. The backend's
-// policies then see this host's address, and must allow it too. So under policies, a local backend comes first: it can be
-// told that the client was checked.
+// relay decides where to relay a client. Normally that is the published IPv4 port, whose rules balance over all hosts. But
+// the backend's policies then see this host's address, and must allow it too. So if there are policies, relay prefers a
+// local backend, for which the proxy can mark the connection as already checked.
 func (f *Feature) relay(key portKey, client netip.Addr) cnm.Relay {
 	f.mu.Lock()
 	p, is := find(f.published, key)
@@ -84,7 +85,7 @@ func pick(targets []netip.Addr, client netip.Addr, steady bool) netip.Addr {
 	return slices.MaxFunc(targets, func(a, b netip.Addr) int { return cmp.Compare(weight(a), weight(b)) })
 }
 
-// admission is the verdict of a service's backends on one client.
+// admission is the result of checking one client against the policies of a service's backends.
 type admission struct {
 	// local has the addresses of this host's backends that allow the client.
 	local []netip.Addr
@@ -118,7 +119,8 @@ func (f *Feature) admit(p publication, chosen []member, packet cnm.Packet) (a ad
 	return a
 }
 
-// addRemote adds all backends of the given hosts, ready or not, because each host chooses among its own.
+// addRemote checks the client against all backends on the given hosts. That includes unready ones, because each host chooses
+// among its own backends.
 func (a *admission) addRemote(v *cnm.View, p publication, hosts map[string]bool, packet cnm.Packet) {
 	n, remotes := cmp.Or(v.Network(p.network.ID), p.network), cnm.RemotesOf(v, p.network.ID)
 	for _, m := range p.members {
@@ -142,8 +144,8 @@ type ownAddress struct {
 	found   time.Time
 }
 
-// ownIPv4 returns an IPv4 address of this host at which the proxy can connect to published ports, or the zero Addr. It looks
-// again after a second, because the address can come late or change.
+// ownIPv4 returns an IPv4 address of this host at which the proxy can connect to published ports, or the zero Addr. The
+// result is cached for only a second, because the address can appear late or change.
 func (f *Feature) ownIPv4() netip.Addr {
 	if last := f.entrance.Load(); last != nil && time.Since(last.found) < time.Second {
 		return last.address

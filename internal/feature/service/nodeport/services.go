@@ -18,7 +18,7 @@ type service struct {
 	// names are the name and aliases that select the backends.
 	names    []string
 	affinity bool
-	// local is true if only records with PublishLocal publish the ports.
+	// local is true if every record that publishes the service's ports has PublishLocal set.
 	local bool
 	// claims are those of all the service's records, on any host.
 	claims []cnm.PortClaim
@@ -46,8 +46,8 @@ type member struct {
 	// endpoint is the record of a local backend; nil for a remote one.
 	endpoint *cnm.Endpoint
 	rank     cnm.Rank
-	// down is true if the backend's host is unreachable: its UDP flows move, but its TCP connections stay. lost is true if that
-	// has lasted so long that they are reset. drained is true once a drain is over.
+	// down is true if the backend's host is unreachable. Its UDP flows then move, but its TCP connections stay open. lost is
+	// true if the host has been unreachable for so long that these are reset. drained is true once a drain has finished.
 	down, lost, drained bool
 }
 

@@ -23,10 +23,11 @@ const (
 	fewBackends = 3
 )
 
-// chosen returns the backends that get new connections in an address family, and their rank. The callback returns zero for
-// a host to which there is no tunnel.
+// chosen returns the backends that get new connections in an address family, and their rank. The callback returns zero for a
+// host to which there is no tunnel.
 //
-// A lost backend is no last resort, as it is for a VIP: connections would take the very tunnel in which the probes fail.
+// Unlike a VIP, a published port does not use a lost backend as a last resort, because its connections would go through the
+// same tunnel in which the probes are failing.
 func (s *service) chosen(family int, number func(host string) int) ([]member, cnm.Rank) {
 	return cnm.Best(s.members, func(m member) cnm.Rank {
 		if !m.reached[family] || m.lost || (m.host != "" && number(m.host) == 0) {
@@ -36,9 +37,10 @@ func (s *service) chosen(family int, number func(host string) int) ([]member, cn
 	})
 }
 
-// spares returns the local backends for the connections that other hosts forward here, although this host has chosen none
-// of its own. Those hosts may rank differently, or not know yet that the last backend here is no longer ready. Dropped, the
-// connections would hang, because a host never moves a connection.
+// spares returns the local backends for connections that other hosts forward here, when this host itself would choose none
+// of its backends. That happens if the other hosts rank backends differently, or do not know yet that our last backend is no
+// longer ready. Dropping such connections would make them hang, because the forwarding host never picks another host for a
+// connection.
 func (s *service) spares(family int) []member {
 	own := slices.DeleteFunc(slices.Clone(s.members), func(m member) bool { return m.host != "" || !m.reached[family] })
 	if ranked, _ := cnm.Best(own, func(m member) cnm.Rank { return m.rank }); ranked != nil {
