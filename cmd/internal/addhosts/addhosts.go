@@ -77,22 +77,27 @@ func Run(ctx context.Context, o Options) error {
 func newFleet(hosts, addresses []string) (*fleet, error) {
 	name, _ := os.Hostname() // only for messages
 	f := &fleet{here: &host{name: cmp.Or(name, "this host")}}
-	byName := map[string]*host{"": f.here}
+	// byName has the hosts that each HOST of --address can mean, and machines has the hosts and ports named so far.
+	byName, machines := map[string][]*host{"": {f.here}}, make(map[sshlogin.Target]bool)
 	for i, text := range hosts {
 		target, err := sshlogin.Parse(text)
 		if err != nil {
 			return nil, fmt.Errorf("host %d: %w", i+1, err)
 		}
 		h := &host{name: target.String(), target: target}
-		switch {
-		case target.Port == "" && sshlogin.IsHere(target.Host): // with a port it may be a virtual machine
-			h, f.here.user = f.here, target.User
-		case byName[text] != nil:
-			return nil, fmt.Errorf("%s is named twice", h.name)
-		default:
+		machine := sshlogin.Target{Host: strings.ToLower(target.Host), Port: target.Port}
+		if target.Port == "" && sshlogin.IsHere(target.Host) { // with a port it may be a virtual machine
+			h, machine, f.here.user = f.here, sshlogin.Target{}, target.User
+		} else {
 			f.named = append(f.named, h)
 		}
-		byName[text], byName[target.Host] = h, cmp.Or(byName[target.Host], h)
+		if machines[machine] {
+			return nil, fmt.Errorf("%s is named twice; give each host one login", target.Host)
+		}
+		machines[machine] = true
+		for _, name := range slices.Compact([]string{text, target.String(), target.Host}) {
+			byName[name] = append(byName[name], h)
+		}
 	}
 	if len(f.named) == 0 {
 		return nil, errors.New("name a host other than this one")
@@ -102,11 +107,14 @@ func newFleet(hosts, addresses []string) (*fleet, error) {
 		if !found {
 			name, address = "", text
 		}
-		h := byName[name]
-		if h == nil || address == "" || h.chosen != "" {
+		meant := byName[name]
+		if len(meant) > 1 {
+			return nil, fmt.Errorf("--address %q: both %s and %s match; give the user or the port too", text, meant[0].name, meant[1].name)
+		}
+		if len(meant) == 0 || address == "" || meant[0].chosen != "" {
 			return nil, fmt.Errorf("--address %q: want ADDRESS for this host or HOST=ADDRESS for a named one, once for each", text)
 		}
-		h.chosen = address
+		meant[0].chosen = address
 	}
 	return f, nil
 }

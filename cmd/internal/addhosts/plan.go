@@ -277,7 +277,7 @@ func (p *planner) addressOf(h *host) (netip.Addr, error) {
 	}
 	if source.IsPrivate() && !first.IsPrivate() {
 		return netip.Addr{}, fmt.Errorf(`it reaches %s from the private address %s; give the address at which the others reach it with --address %s=ADDRESS. `+
-			`If it has none, use "dnet cluster join" there`, first, source, h.target.Host)
+			`If it has none, use "dnet cluster join" there`, first, source, h.name)
 	}
 	return source, nil
 }

@@ -191,6 +191,12 @@ func TestCommandLine(t *testing.T) {
 	for line, want := range map[string]string{
 		"localhost":                               "other than this one",
 		"server2 server2":                         "named twice",
+		"server2 deploy@Server2":                  "named twice",
+		"me@localhost you@localhost server2":      "named twice",
+		"server2:2222 server2":                    "<nil>",
+		"vm:2222 vm:2223 | vm=10.0.0.2":           "both vm:2222 and vm:2223 match",
+		"vm:2222 vm:2223 | vm:2223=10.0.0.3":      "<nil>",
+		"a@[2001:db8::2]:22 | 2001:db8::2=eth1":   "<nil>",
 		"-oProxyCommand=x":                        "host 1: a host is",
 		"server2 | server3=10.0.0.3":              `"server3=10.0.0.3": want`,
 		"server2 | eth0 eth1":                     `"eth1": want`,

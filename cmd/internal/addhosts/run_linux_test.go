@@ -3,6 +3,7 @@ package addhosts
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -109,7 +110,7 @@ func (l *lab) Run(ctx context.Context, on sshlogin.Target, script string, input 
 		return "", "ssh: No route to host", errors.New("exit status 255")
 	}
 	if cut && input != nil {
-		input = io.LimitReader(input, 3)
+		input = io.LimitReader(input, int64(len(version))) // as in a real package, the version comes before the end
 	}
 	script = strings.NewReplacer(" /run/", ` "$HOST"/run/`, ">/run/", `>"$HOST"/run/`, " /var/", ` "$HOST"/var/`, " /etc/", ` "$HOST"/etc/`).Replace(script)
 	var out, complaints strings.Builder
@@ -176,7 +177,7 @@ func TestAddAndRepeat(t *testing.T) {
 	check(t, Run(t.Context(), l.options(o.Hosts...)))
 	l.wantAdded()
 	l.out.Reset()
-	check(t, Run(t.Context(), o)) // without a question
+	check(t, Run(t.Context(), o)) // it must not ask
 	l.wantAdded()
 	if out := l.out.String(); strings.Count(out, "nothing to change") != 3 || !strings.Contains(out, "3 hosts, and its tunnels carry traffic") {
 		t.Errorf("the second run says:\n%s", out)
@@ -190,6 +191,9 @@ func TestInterrupted(t *testing.T) {
 	runs := 0
 	for stalled := 0; ; runs++ {
 		before := l.read("changes")
+		if runs == 50 || strings.Count(before, "install") > 2 {
+			t.Fatalf("%d runs have not finished, and made these changes:\n%s", runs, before)
+		}
 		l.left, l.cut = 1+stalled, false
 		err := Run(t.Context(), l.options("server2", "deploy@server3"))
 		if !l.cut {
@@ -232,7 +236,10 @@ func TestFailures(t *testing.T) {
 	}{
 		"an unreachable host": {
 			func(_ *lab, o *Options) { o.Hosts = append(o.Hosts, "me@server4:2222") },
-			"me@server4:2222: ssh: No route to host; this must log in without a question: ssh -p 2222 me@server4", "192",
+			"me@server4:2222: ssh: No route to host; set up passwordless SSH, and test it with: ssh -p 2222 me@server4", "192",
+		},
+		"another run that has the lock": {
+			func(l *lab, _ *Options) { l.write("host3/locked", "") }, "is still at work there\nnothing was changed", "192",
 		},
 		"a renamed package of another release": {
 			func(l *lab, o *Options) { l.write("x.deb", "0.6.0\n"); o.Package = l.path("x.deb") },
@@ -265,6 +272,20 @@ func TestFailures(t *testing.T) {
 				t.Errorf("the changes are:\n%s", changes)
 			}
 		})
+	}
+}
+
+// The connection may end while the script is sent, and half a command can mean something else.
+func TestPartOfAScriptDoesNotRun(t *testing.T) {
+	bin := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(bin, "id"), []byte("#!/bin/sh\necho 0"), 0o755))
+	line := base64.StdEncoding.EncodeToString([]byte("echo allow from peer to port 2386")) + "\n"
+	for input, want := range map[string]string{line: "allow from peer to port 2386\n", line[:28]: ""} {
+		cmd := exec.Command("sh", "-c", asRoot)
+		cmd.Env, cmd.Stdin = []string{"PATH=" + bin + ":" + os.Getenv("PATH")}, strings.NewReader(input)
+		if out, err := cmd.Output(); string(out) != want {
+			t.Errorf("%q: got %q, %v; want %q", input, out, err, want)
+		}
 	}
 }
 

@@ -22,9 +22,10 @@ import (
 
 // asRoot is the only command line that a host sees. It reads a script from the first line of its input, and runs it as
 // root, so no token reaches the process list or sudo's log. The script gets the login's name and SSH's addresses as
-// arguments, because sudo clears the environment.
+// arguments, because sudo clears the environment. A line that was cut off is not run: "ufw allow from A to any port 2386"
+// would lose its port.
 const asRoot = `[ "$(id -u)" = 0 ] || set -- sudo -n; ` +
-	`exec "$@" sh -c 'PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin; read -r s; eval "$(echo "$s" | base64 -d)"' ` +
+	`exec "$@" sh -c 'PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin; read -r s && eval "$(echo "$s" | base64 -d)"' ` +
 	`sh "$(id -un)" "${SSH_CONNECTION:-}"`
 
 // begin precedes a script's output, which a login's startup files may add to.
@@ -32,11 +33,11 @@ const begin = "dnet-cluster-add:begin\n"
 
 // prelude starts each script. A script outlives an interrupted command, so the lock makes the next run wait for it.
 const prelude = `set -eu
-export LC_ALL=C
+echo ` + begin + `export LC_ALL=C
 unset DNET_HOST DOCKER_HOST DOCKER_CONTEXT
 exec 9>/run/dnet-cluster-add.lock
 flock -w 600 9 || { echo 'another "dnet cluster add" is still at work there' >&2; exit 1; }
-echo ` + begin
+`
 
 // Shell runs scripts as root on hosts.
 type Shell interface {
@@ -114,7 +115,7 @@ func run(ctx context.Context, shell Shell, on sshlogin.Target, script string, in
 	case strings.Contains(stderr, "sudo"):
 		said += "; log in as root, or as a user with passwordless sudo"
 	case on != (sshlogin.Target{}):
-		said += "; this must log in without a question: " + login
+		said += "; set up passwordless SSH, and test it with: " + login
 	}
 	return "", stderr, errors.New(said)
 }

@@ -11,7 +11,7 @@ address=192.0.2.${HOST##*host}
 [ "$name" != dnet ] || [ -e version ] || exit 127
 
 case $line in
-"flock "*) ;;
+"flock "*) [ ! -e locked ] ;;
 "uname -m") echo x86_64 ;;
 "id -u root") echo 0 ;;
 "id -u "*) echo 1000 ;;
@@ -29,7 +29,7 @@ case $line in
 
 "dpkg-query -W dpkg") ;;
 "dpkg-query "*) [ ! -e status ] || show "" <status ;;
-"dpkg-deb --field "*) show "" <"$2" ;;
+"dpkg-deb --field "*) cat "$2" ;;
 "dpkg --install "*) show "" <"$2" >version && echo install ok installed >status && change "$address install" ;;
 "systemctl show "*) [ ! -e version ] || echo LoadState=loaded ;;
 "systemctl is-enabled "*) [ -e enabled ] ;;
