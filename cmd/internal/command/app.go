@@ -80,9 +80,13 @@ func (a *app) printf(format string, args ...any) {
 	_, _ = fmt.Fprintf(a.out, format, escapeArguments(args)...)
 }
 
-// notef prints a message for the user to stderr.
+// notef prints a message for the user to stderr. On a terminal it shortens container IDs.
 func (a *app) notef(format string, args ...any) {
-	_, _ = fmt.Fprintf(a.Stderr, format, escapeArguments(args)...)
+	text := fmt.Sprintf(format, escapeArguments(args)...)
+	if a.errorTerminal {
+		text = cnm.ShortenIDs(text)
+	}
+	_, _ = io.WriteString(a.Stderr, text)
 }
 
 func (a *app) interactive() bool { return a.Stdin != nil && term.IsTerminal(int(a.Stdin.Fd())) }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -38,6 +39,24 @@ func TestDoctorNotesOnTerminal(t *testing.T) {
 			if strings.Contains(string(out), text) != want {
 				t.Errorf("%+v: want %q: %t, got\n%s", c, text, want, out)
 			}
+		}
+	}
+}
+
+func TestMessagesOnTerminalHaveShortIDs(t *testing.T) {
+	id := "docker-" + strings.Repeat("a", 64)
+	for terminal, want := range map[bool]string{false: id, true: "docker-aaaaaaaaaaaa"} {
+		file, err := os.Create(filepath.Join(t.TempDir(), "out"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := newApp(Options{Stderr: file, Getenv: func(string) string { return "" }})
+		a.errorTerminal = terminal
+		a.warn([]string{id + " is slow"})
+		a.end(a.trunk(), errors.New(id+" is gone"))
+		out, err := os.ReadFile(file.Name())
+		if err := errors.Join(err, file.Close()); err != nil || string(out) != "warning: "+want+" is slow\ndnet: "+want+" is gone\n" {
+			t.Errorf("terminal %t: got %q, %v", terminal, out, err)
 		}
 	}
 }

@@ -47,9 +47,6 @@ func (a *app) end(ran *cobra.Command, err error) int {
 		return int(code)
 	}
 	for line := range strings.Lines(err.Error()) {
-		if a.outTerminal {
-			line = cnm.ShortenIDs(line)
-		}
 		if strings.HasPrefix(line, "  ") { // a step of advice
 			a.notef("%s\n", strings.TrimSuffix(line, "\n"))
 		} else {
