@@ -68,6 +68,22 @@ func TestWhyNamesExhaustedSourcePorts(t *testing.T) {
 	check(t, conn.Close())
 }
 
+// Source ports run out for one destination, so the backend still accepts a connection at its own address.
+func TestWhyBlamesNoBackendForTheVIP(t *testing.T) {
+	p := town(t)
+	service := must[*engine.Endpoint](t)(p.engine.CreateEndpoint(t.Context(), engine.Endpoint{Name: "shop", NetworkID: p.network.ID, Balanced: true}))
+	backend, _ := p.join(t, engine.Sandbox{ContainerID: "a"}, engine.Endpoint{Name: "a", NetworkID: p.network.ID, Service: "shop"})
+	listenIn(t, backend.Namespace.Path, ":80")
+	client, _ := p.attach(t, p.network, "client")
+	sh(t, client.Namespace.Path, "echo 20000 20000 >/proc/sys/net/ipv4/ip_local_port_range")
+	var conn net.Conn
+	check(t, kerneltest.Do(client.Namespace.Path, func() (err error) { conn, err = net.Dial("tcp", service.IPv4.Addr().String()+":80"); return err }))
+	if said := p.tried(t, "client", "shop", portWeb, httpapi.OutcomeDropped, "no free source port"); said.Failed != said.Tried {
+		t.Errorf("%d of %d connections are said to fail, but all to the VIP do:\n%s", said.Failed, said.Tried, lines(said))
+	}
+	check(t, conn.Close())
+}
+
 // A test connection carries no data, is made only on request, and goes only to containers.
 func TestWhyConnectsNoFurther(t *testing.T) {
 	const port = 7000

@@ -73,7 +73,7 @@ func (w *walk) targets(entrance netip.AddrPort) (out []netip.AddrPort) {
 }
 
 // connect opens a connection to each target at once, and closes it without sending data. For a VIP, it connects to the backends, and if
-// they all accept, to the VIP itself.
+// they all accept, to the VIP itself. If only that connection fails, it alone is returned, because every real one goes to the VIP.
 func (w *walk) connect(ctx context.Context, from client, entrance netip.AddrPort) []attempt {
 	if from.where == "" {
 		return nil
@@ -90,10 +90,15 @@ func (w *walk) connect(ctx context.Context, from client, entrance netip.AddrPort
 		return out
 	}
 	all := try(w.targets(entrance)...)
-	if w.firstBackend.IsValid() && len(all) > 0 && len(failures(all)) == 0 {
-		all = append(all, try(entrance)...)
+	if !w.firstBackend.IsValid() || len(all) == 0 || len(failures(all)) > 0 {
+		return all
 	}
-	return all
+	toVIP := try(entrance)
+	if len(failures(toVIP)) == 0 {
+		return append(all, toVIP...)
+	}
+	w.step(from.where, "test connections to the backends' own addresses succeed", "", pass)
+	return toVIP
 }
 
 func failures(all []attempt) []attempt {
