@@ -9,9 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/kernel/lowmem"
 )
 
 func openForCommands(t *testing.T) kernel.Ports {
@@ -22,17 +23,25 @@ func openForCommands(t *testing.T) kernel.Ports {
 	return host.Ports()
 }
 
-// TestCommandsAreNotProtected can detect a fault only with CAP_SYS_RESOURCE, because without that capability a process
-// cannot lower its OOM score in the first place.
+// Lowering the OOM score below 0 needs CAP_SYS_RESOURCE, which containers lack. So the test raises its real score, and mounts
+// a file with the daemon's score over the one that this process reads. A command must inherit neither.
 func TestCommandsAreNotProtected(t *testing.T) {
 	namespace := kerneltest.NewNamespace(t)
 	host := kerneltest.NewHost(t)
 	const file = "/proc/self/oom_score_adj"
 	own, err := os.ReadFile(file)
 	check(t, err)
-	lowmem.Protect()
 	defer func() { check(t, os.WriteFile(file, own, 0)) }()
-	command := []string{"/bin/sh", "-c", "test $(cat " + file + ") -ge 0"}
+	want := "0"
+	if os.WriteFile(file, []byte(want), 0) != nil { // the container's runtime has set a higher minimum
+		want = "1000"
+	}
+	check(t, os.WriteFile(file, []byte("1000"), 0))
+	protected := filepath.Join(t.TempDir(), "score")
+	check(t, os.WriteFile(protected, []byte("-500"), 0o644))
+	check(t, unix.Mount(protected, file, "", unix.MS_BIND, ""))
+	defer func() { check(t, unix.Unmount(file, 0)) }()
+	command := []string{"/bin/sh", "-c", "test $(cat " + file + ") = " + want}
 	check(t, host.Ports().RunCommand(t.Context(), command, nil))
 	check(t, host.Container().Run(t.Context(), namespace, command))
 }
