@@ -108,6 +108,7 @@ func TestQueries(t *testing.T) {
 		`{"network":["shop_default"]}`: both, `{"network":["back"]}`: first, `{"network":["other"]}`: none, `{"ancestor":["nginx"]}`: first,
 		`{"expose":["70-90/tcp"]}`: first, `{"expose":["80/udp"]}`: none, `{"before":["aa1"]}`: second, `{"since":["aa2"]}`: first,
 		`{"name":["^[a-z0-9_-]{1,64}$"]}`: both, `{"name":["(web-server){1000}"]}`: "400", `{"name":["((ab){30}c){30}"]}`: "400",
+		`{"name":["(?i)^WEB$"]}`: both, `{"name":["wéb"]}`: none, `{"name":["(?i)[B-é]"]}`: "400", `{"name":["(?si:[B-\\x{1e942}])"]}`: "400",
 		`{"volume":["data"]}`: "400", `{"name":["("]}`: "400", `{"status":["up"]}`: "400", `{"since":["b"]}`: "400", `{"expose":["x"]}`: "400", `[`: "400",
 	} {
 		if got := l.ids("/v1.24/containers/json?filters=" + url.QueryEscape(filters)); !strings.HasPrefix(got, want) {

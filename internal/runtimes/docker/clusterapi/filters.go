@@ -92,9 +92,16 @@ func byWord[T any](word func(T) string, valid ...string) filter[T] {
 	}
 }
 
+// foldsUnicode matches a regular expression that ignores case and has characters beyond ASCII. The parser visits every
+// character of such a range, so a few kilobytes like "(?i)[B-\x{1e942}]" would take seconds.
+var foldsUnicode = regexp.MustCompile(`(?s)\(\?[msU-]*i.*([^[:ascii:]]|\\[pP]|\\x\{)`)
+
 // byPattern is a filter whose values are regular expressions.
 func byPattern[T any](texts func(T) []string) filter[T] {
 	return func(value string) (func(T) bool, error) {
+		if foldsUnicode.MatchString(value) {
+			return nil, errors.New("an expression that ignores case may have only ASCII characters")
+		}
 		parsed, err := syntax.Parse(value, syntax.Perl)
 		if err != nil {
 			return nil, err
