@@ -14,6 +14,9 @@ import (
 // fateTime is the timeout for inspecting a container that has left. A runtime blocks the request while the container starts.
 const fateTime = 2 * time.Second
 
+// killedCode is the exit code of a container whose main process has got SIGKILL.
+const killedCode = 128 + int(syscall.SIGKILL)
+
 // Fate asks the runtime why a container has left a network of this host, and returns a clause such as "it exited with
 // code 1". It returns "" if the runtime does not know. It uses o.Plugin, o.Podman and o.Containers.
 func Fate(ctx context.Context, o Options, d cnm.Departure) string {
@@ -47,8 +50,10 @@ func (c container) fate() string {
 		return "it is running"
 	case c.State.Running && !c.State.Restarting:
 		what = "it is starting again"
-	case c.State.OOMKilled:
-		what = fmt.Sprintf("it ran out of memory and was killed (OOM, exit code %d)", c.State.ExitCode)
+	case c.State.OOMKilled && c.State.ExitCode == killedCode:
+		what = fmt.Sprintf("it ran out of memory and was killed (OOM, exit code %d)", killedCode)
+	case c.State.OOMKilled: // the runtime sets this for any process of the container, and keeps it until the next start
+		what += "; before that, one of its processes was killed for lack of memory (OOM)"
 	}
 	if c.RestartCount > 0 {
 		what += fmt.Sprintf(" (restarts so far: %d)", c.RestartCount)
