@@ -16,7 +16,7 @@ import (
 // api holds this package's requests to the Docker Engine API, which podman serves too.
 type api struct{ *dockerapi.Client }
 
-// largestReply also limits the files that hold parts of a response.
+// largestReply is the maximum size of an API response, in bytes. It also limits the files that cache parts of a response.
 const largestReply = dockerapi.LargestReply
 
 // container holds the fields that this package uses from the response to GET /containers/ID/json.

@@ -43,7 +43,8 @@ func (f *follower) reportCheckpoints() {
 	}
 }
 
-// readCheckpoints skips the containers whose files cannot be read. The keys of ours are Docker's IDs of the plugin's endpoints.
+// readCheckpoints reads each container's networks from the files below Docker's data root, and skips unreadable files. The
+// map "ours" has the plugin's endpoints, keyed by Docker's endpoint ID.
 func readCheckpoints(dataRoot string, ours map[string]networkKind) cnm.DockerNetworks {
 	found := make(map[string]placed)
 	for id, c := range private.Checkpoints[container](dataRoot) {

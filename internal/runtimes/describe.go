@@ -39,7 +39,8 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 	if err != nil {
 		return err
 	}
-	// Docker answers once it has connected all the container's networks. Ports must not go to the one that happened to be first.
+	// Wait for Docker's answer, which comes when all the container's networks are connected. Otherwise the service's ports would
+	// go to whichever network Docker connected first.
 	if _, publishes := c.Config.Labels[labelPublish]; publishes && len(f.Engine.View().Members(sb.ID)) > len(members) {
 		if sb = f.Engine.View().Sandbox(sb.ID); sb == nil {
 			return nil
@@ -274,7 +275,7 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 // aliasesOf returns the names that Docker gives a container on a network. Before Docker 25, the short ID and the host
 // name are among the aliases; later versions list them only in DNSNames.
 //
-// Docker accepts any text as a host name or alias. One that no client can look up is reported and left out, so that it
+// Docker accepts any text as a host name or alias. A name that is not valid in DNS is reported and left out, so that it
 // cannot invalidate the endpoint's record.
 func (d *description) aliasesOf(n attachment) (out []string) {
 	for _, name := range slices.Concat(n.Aliases, n.DNSNames) {

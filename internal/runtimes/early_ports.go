@@ -12,8 +12,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/netns"
 )
 
-// Docker's API reports a container's host ports only when it runs, and at a boot only when all containers do. Policies need
-// them before that, so the fixed ones are taken from the join's request. See docs/internals/decisions/0113-early-ports.md.
+// Docker's API reports a container's host ports only once the container runs, and after a boot only once all containers run.
+// Policies need the ports earlier, so fixed host ports, as in "-p 8080:80", are taken from Docker's join request. See
+// docs/internals/decisions/0113-early-ports.md.
 
 // CoverPorts applies policies to the fixed host ports that a container requests. The plugin calls it during a join. It returns
 // an error if those ports would be unprotected. It uses o.Engine and o.Log.
@@ -42,8 +43,8 @@ func CoverPorts(ctx context.Context, o Options, sandboxID string, requested []cn
 	return nil
 }
 
-// needsEarlyPorts reports whether a policy may select a container that Docker has reported, or will, and none of its host
-// ports is known. sb may be nil.
+// needsEarlyPorts reports whether a container's host ports must be taken from the join request. That is the case if none of
+// them is known yet, if Docker has reported the container or is expected to, and if a policy may select it. sb may be nil.
 func needsEarlyPorts(v *cnm.View, sb *cnm.Sandbox) bool {
 	if sb == nil || len(sb.Runtime.Published) > 0 {
 		return false
@@ -70,8 +71,9 @@ func fixedHostPorts(requested []cnm.PortBinding) (out []cnm.PortBinding) {
 	return out
 }
 
-// withoutTaken leaves out the ports that another container has, since Docker cannot bind them either. It also clears the ports
-// and the uplink of each dead container: Docker reuses the address, and the dead container's rules would then decide.
+// withoutTaken removes the host ports that a running container already has, since Docker will fail to bind them. It also
+// clears the ports and the uplink of each dead container. Docker reuses a dead container's address, whose policies would
+// then apply to the new container.
 func (o Options) withoutTaken(ctx context.Context, ports []cnm.PortBinding) ([]cnm.PortBinding, error) {
 	for _, other := range o.Engine.View().Sandboxes() {
 		if len(ports) == 0 || len(other.Runtime.Published) == 0 {

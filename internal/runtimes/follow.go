@@ -234,7 +234,8 @@ func (f *follower) schedule(ctx context.Context, id string, answer *container) {
 	}
 }
 
-// take returns a sandbox's next task. If none is due and the last has not failed, its worker must return.
+// take returns a sandbox's next task. A failed attempt makes the task due again. If the task is not due, the sandbox's
+// worker must exit.
 func (f *follower) take(id string, failed bool) task {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -18,15 +18,18 @@ import (
 const (
 	// firstEphemeralPort is the start of Linux's default ip_local_port_range.
 	firstEphemeralPort = 32768
-	// The kernel has no event for a new listener, so it is polled. The interval is a twentieth of the time waited so far, within
-	// these bounds: a server loses little time, and a worker that never listens costs little.
+	// The kernel has no event for a new listener, so the container's sockets are polled. The interval is a twentieth of the time
+	// waited so far, within these bounds. A server that starts quickly is then noticed quickly, and polling a container that
+	// never listens costs little.
 	firstListenPause, maxListenPause = 20 * time.Millisecond, 10 * time.Second
-	// otherPortTime is how long a container that listens only on other ports, as for a debugger, gets to open a published one.
+	// otherPortTime is how long to wait for a published port if the container already listens on another port, such as a
+	// debugger's. After that time, the container counts as listening.
 	otherPortTime = 30 * time.Second
 )
 
-// listens reports whether a container has a server socket that others can reach, and whether one is at a target of the
-// given published ports. Without such ports any socket counts. Both results are true if they cannot be determined.
+// listens examines a container's server sockets, except the sockets on its loopback. "anywhere" is true if there is one.
+// "published" is true if one is at the container port of a given binding; without bindings, it equals "anywhere". Both
+// results are true if they cannot be determined.
 func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (anywhere, published bool) {
 	sockets, err := survey.Sockets(ctx, namespaceOf(sb))
 	if err != nil || slices.ContainsFunc(ports, func(b cnm.PortBinding) bool { return netstate.Protocol(b.Protocol) == netstate.SCTP }) {

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// list gives a container on a cluster network its listing for the read-only Docker API. It gets all its labels or no listing,
-// because a proxy would otherwise serve its site without, say, the label that asks for a password.
+// list builds the listing of a container on a cluster network, for the read-only Docker API. A container whose labels cannot
+// all be listed gets no listing. Otherwise a proxy might serve its site without, say, the label that requires a password.
 func (d *description) list(v *cnm.View, c container, fromImage cnm.ImageLabels) {
 	l := &cnm.Listing{
 		ID: c.ID, Name: d.Name, Image: c.Config.Image, Created: reportedTime(c.Created), Started: reportedTime(c.State.StartedAt),
@@ -53,7 +53,8 @@ func (c container) networkOf(ep *cnm.Endpoint) string {
 	return ""
 }
 
-// exposed returns a container's lowest exposed ports. A port that its service publishes counts, as one that Docker publishes does.
+// exposed returns a container's lowest exposed ports. As in Docker, a published port counts as exposed, also if the
+// container's service publishes it.
 func exposed(c container, published []cnm.PortBinding) (out []cnm.Port) {
 	bindings := slices.Clone(published)
 	for _, text := range slices.AppendSeq(slices.Collect(maps.Keys(c.Config.ExposedPorts)), maps.Keys(c.NetworkSettings.Ports)) {
@@ -72,8 +73,8 @@ func exposed(c container, published []cnm.PortBinding) (out []cnm.Port) {
 	return out[:min(len(out), cnm.MostExposed)]
 }
 
-// applyListing withdraws the listings that earlier settings have left, without waiting for the runtimes. Where the API is
-// still on, their answers bring new ones.
+// applyListing removes the listings that were made under earlier settings, without waiting for the runtimes. If the
+// read-only Docker API is still on, the next inspection of each container creates a new listing.
 func (f *follower) applyListing(ctx context.Context) {
 	for _, sb := range f.Engine.View().Sandboxes() {
 		l := sb.Runtime.Listing

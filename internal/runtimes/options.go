@@ -41,8 +41,9 @@ func (f *follower) checkInterfaces(ctx context.Context, sb *cnm.Sandbox, d *desc
 	}
 }
 
-// checkGatewayPriority records a problem if an overlay network outranks all that have a gateway. Docker gives it the default
-// route, through docker_gwbridge, only if there is no such network.
+// checkGatewayPriority records a problem if an overlay network has a higher gw-priority than every network with a gateway.
+// The overlay network still does not get the default route: Docker routes through docker_gwbridge only if none of the
+// container's networks has a gateway.
 func (d *description) checkGatewayPriority() {
 	var rivals []int
 	for _, a := range d.attachments {

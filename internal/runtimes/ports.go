@@ -47,8 +47,8 @@ func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding
 	return out, nil
 }
 
-// unsettledPorts returns cnm.Runtime.UnsettledPorts, given the ports that Docker and dnet have opened. A container has none
-// while all its networks are internal, and may have them in only one IP family.
+// unsettledPorts returns cnm.Runtime.UnsettledPorts, given the host ports that Docker and dnet have opened. Docker opens no
+// host ports while all the container's networks are internal, and may open them in only one IP family.
 func (c container) unsettledPorts(open []cnm.PortBinding, hostHasIPv6 func() bool) bool {
 	everywhere := false
 	for _, bindings := range c.HostConfig.PortBindings {

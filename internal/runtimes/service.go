@@ -85,8 +85,9 @@ func (s service) backends(v *cnm.View, members []*cnm.Endpoint) (name string, ou
 	return name, out
 }
 
-// comparePublishers orders a container's networks by their fitness to publish its service: internal ones last, cluster
-// networks before local ones, and then by name. Docker connects them in any order, and all replicas must choose the same.
+// comparePublishers orders a container's networks, so that the first one publishes the service's ports: internal networks
+// come last, cluster networks precede local networks, and the name breaks ties. Docker connects networks in any order, but
+// all replicas must choose the same network.
 func comparePublishers(a, b *cnm.Network) int {
 	last := func(is bool) int { return map[bool]int{true: 1}[is] }
 	return cmp.Or(

@@ -106,8 +106,8 @@ func (s *session) readInfo(ctx context.Context) {
 	s.f.Containers.listsExposed.Store(17 <= number && number < 29)
 }
 
-// awaitSignals returns when a Docker that shuts down has no more stop signals of backends to report. Docker has to wait
-// for those containers anyway.
+// awaitSignals waits, while Docker shuts down, until Docker has reported the stop signal of every backend. That does not
+// delay the shutdown, because Docker waits for the same containers to exit.
 func (s *session) awaitSignals(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, signalTime)
 	defer cancel()
@@ -154,7 +154,7 @@ func (s *session) survey(ctx context.Context) {
 }
 
 // refresh inspects a container until the result is up to date. Docker does not answer while that container starts. If
-// another call is doing so, refresh makes that one inspect again, and waits for it.
+// another goroutine is already inspecting the container, refresh makes it inspect once more, and waits for its result.
 func (s *session) refresh(ctx context.Context, id string) {
 	s.mu.Lock()
 	if other := s.inspecting[id]; other != nil {
@@ -176,7 +176,7 @@ func (s *session) refresh(ctx context.Context, id string) {
 	}
 }
 
-// read inspects a container and its networks. The result is zero for one that does not run, or no longer exists.
+// read inspects a container and its networks. The result is zero if the container is not running, or no longer exists.
 func (s *session) read(following context.Context, id string) (placed, error) {
 	ctx, cancel := context.WithTimeout(following, askTime)
 	defer cancel()

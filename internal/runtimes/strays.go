@@ -53,8 +53,8 @@ func listEverywhere(ctx context.Context, o Options) (out []listed, err error) {
 	return out, err
 }
 
-// knownIDs returns the IDs by which runtimes know the engine's containers. Until a container of Docker has been inspected,
-// only its endpoints' IDs are known, which are their names here.
+// knownIDs returns the IDs by which runtimes know the engine's containers. For a Docker container that has not been
+// inspected yet, only Docker's endpoint IDs are known. The engine keeps them as the endpoints' names.
 func knownIDs(v *cnm.View) map[string]bool {
 	known := make(map[string]bool)
 	for _, sb := range v.Sandboxes() {

@@ -166,8 +166,8 @@ func (o Options) takeUplink(ctx context.Context, sb *cnm.Sandbox, uplink cnm.Upl
 	return nil
 }
 
-// takePorts is takeUplink for the host ports that Docker publishes. Otherwise a dead container's policies would filter the
-// clients of the port's next holder.
+// takePorts clears the given host ports from the records of other sandboxes, as takeUplink does for addresses. Otherwise a
+// dead container's policies would filter the clients of the next container that publishes the port.
 func (o Options) takePorts(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) error {
 	taken := overlapping(ports)
 	for _, other := range o.Engine.View().Sandboxes() {

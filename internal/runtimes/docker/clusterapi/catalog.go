@@ -141,7 +141,7 @@ func (c *Catalog) shownHosts(cluster *cnm.Cluster, hostName string) map[string]s
 	return out
 }
 
-// admits reports whether an endpoint may be shown, whatever its services say.
+// admits reports whether an endpoint may be shown at all. The state of its services may still hide it.
 func (c *Catalog) admits(one *cnm.Named) bool {
 	_, shown := c.hosts[one.Host]
 	l := one.Listing

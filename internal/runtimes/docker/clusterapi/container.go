@@ -84,8 +84,8 @@ func (c *Catalog) describe(k key) *container {
 	return out
 }
 
-// healthOf combines the runtime's health check with the checks of the container's services. A proxy passes over an unhealthy
-// container, and a monitor still scrapes it.
+// healthOf combines the runtime's health check with the checks of the container's services. A failing container is shown as
+// unhealthy, and not hidden: Traefik then skips it, but Prometheus still scrapes it.
 func healthOf(l *cnm.Listing, all []attachment) string {
 	out := healthNone
 	switch {

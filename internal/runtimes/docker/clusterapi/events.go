@@ -66,7 +66,8 @@ func (e event) message() eventMessage {
 	return out
 }
 
-// streamEvents answers GET /events. It ends the stream of a client that has missed some, which makes that client list again.
+// streamEvents answers GET /events. If a slow client has missed events, its stream is closed, which makes the client list
+// the containers again.
 func (c *Catalog) streamEvents(w http.ResponseWriter, r *http.Request) error {
 	selected, err := parseFilters(r, eventFilters())
 	since, sinceErr := parseTime(r, "since")

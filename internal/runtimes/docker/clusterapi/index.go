@@ -73,7 +73,7 @@ func (x *index) add(a attachment) {
 	x.rank(k, a, +1)
 }
 
-// remove does nothing for an endpoint that was not added, or nil.
+// remove takes an endpoint out of the index. It does nothing if the endpoint is nil, or is not in the index.
 func (x *index) remove(one *cnm.Named) {
 	if one == nil || one.Listing == nil {
 		return

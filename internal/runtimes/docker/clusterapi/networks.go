@@ -17,13 +17,13 @@ import (
 
 const networkScope = "global"
 
-// network is a cluster network under one of its names: its own, or one that a runtime has for it.
+// network is a cluster network under one of its names: dnet's name, such as "shop", or a runtime's, such as "shop_default".
 type network struct {
 	*cnm.Network
 	name string
 }
 
-// id differs between a network's names, because clients find a container's network by it.
+// id returns a different ID for each name of a network, because clients look up a container's network by its ID.
 func (n network) id() string {
 	if n.name == n.Name {
 		return n.ID

@@ -61,7 +61,8 @@ func (r replicas) apply(changed map[key]*container) {
 	}
 }
 
-// newestHealthy returns the replica that was created last among those that a proxy would use, or nil.
+// newestHealthy returns the most recently created replica that is running and passes its health check, if it has one. It
+// returns nil if there is none.
 func newestHealthy(all map[key]*container) (newest *container) {
 	for _, c := range all {
 		if c.state != stateRunning || (c.health != healthNone && c.health != healthHealthy) {

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file has the replies about containers. They have only the fields of Docker's that the cluster knows.
+// This file has the replies about containers. They omit the fields of Docker's replies that the cluster does not know.
 
 // summary is an entry of GET /containers/json.
 type summary struct {
@@ -47,7 +47,7 @@ type details struct {
 	}
 	HostConfig      struct{ NetworkMode string }
 	NetworkSettings struct {
-		// Ports has no bindings: another host's would mislead a client on this one.
+		// Ports lists no host ports, because a client on this host would be misled by another host's ports.
 		Ports    map[string][]struct{}
 		Networks map[string]endpoint
 	}

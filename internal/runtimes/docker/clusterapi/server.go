@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	// The replies have the fields of Docker's API from 1.24, which Traefik asked for until 3.6, to this version. Clients that insist
-	// on a later one get the same.
+	// The replies have the fields of Docker's API from version 1.24, which Traefik requested until 3.6, up to this version. A
+	// client that requests a later version gets the same replies.
 	apiVersion  = "1.51"
 	oldestMinor = 24
 	// writeTime is how long a client may take to read a reply or an event.
 	writeTime = 30 * time.Second
 )
 
-// route matches all that is served, after an optional API version.
+// route matches every path that is served, with or without an API version such as "/v1.44".
 var route = regexp.MustCompile(`^(?:/v1\.(\d{1,3}))?/(?:(_ping|version|events|networks/?|containers/json)|containers/(/?[^/]+)/json|networks/([^/]+))$`)
 
 // refusalError is an error with its HTTP status, in the form of Docker's.
@@ -50,8 +50,9 @@ func WithConnection(ctx context.Context, _ net.Conn) context.Context {
 	return context.WithValue(ctx, listedKey{}, new(atomic.Uint64))
 }
 
-// listedAt holds the last event before the last list on a request's connection. Events on that connection go on from there:
-// Traefik lists first and subscribes afterwards, and would never learn of a change in between.
+// listedAt holds the number of the last event before a connection's latest list of containers. An event stream on the same
+// connection continues from that event. Traefik lists first and subscribes afterwards, and would otherwise miss a change in
+// between.
 func listedAt(r *http.Request) *atomic.Uint64 {
 	if number, is := r.Context().Value(listedKey{}).(*atomic.Uint64); is {
 		return number
@@ -124,7 +125,7 @@ func (s *snapshot) listContainers(w http.ResponseWriter, r *http.Request) error 
 		all = all[:min(limit, len(all))]
 	}
 	listedAt(r).Store(s.lastEvent)
-	// One at a time, so that a client which does not read holds no copy of all labels.
+	// Encode one container at a time, so that a client that stops reading does not hold a copy of all labels in memory.
 	_, err = io.WriteString(w, "[")
 	encoder, separator := json.NewEncoder(w), ""
 	for i := 0; i < len(all) && err == nil; i++ {

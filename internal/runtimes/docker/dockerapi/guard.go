@@ -32,7 +32,7 @@ const (
 type guard struct {
 	socket string
 	last   atomic.Pointer[finding]
-	// server is the listening socket in the process that last had it in order to serve it.
+	// server is the descriptor of the listening socket in the process that last served it.
 	server atomic.Pointer[descriptor]
 }
 
@@ -79,8 +79,8 @@ func (g *guard) state(ctx context.Context) state {
 	}
 }
 
-// search finds the process that has the listening socket. For a dockerd that got it from a service manager, it returns
-// starting, and [progress] knows more.
+// search finds the process that has the listening socket. If dockerd got the socket from a service manager, search returns
+// starting, and the caller must ask [progress] whether the start has ended.
 func (g *guard) search() (descriptor, state) {
 	sockets := socketsAt(g.socket, listening)
 	if len(sockets) == 0 { // a connection is refused, unless the socket is in another network namespace
@@ -103,7 +103,8 @@ func (g *guard) search() (descriptor, state) {
 	return holder, serving
 }
 
-// activates reports whether a process other than dockerd has the socket in order to start Docker, and is not a proxy.
+// activates reports whether a process holds the socket in order to start Docker on demand, as systemd does. That is false
+// for dockerd itself, and for a proxy.
 func (g *guard) activates(pid int) bool {
 	path, _ := filepath.EvalSymlinks(g.socket) // empty if the socket has just been removed
 	return path == unitSocket || process.Name(pid) == "systemd"

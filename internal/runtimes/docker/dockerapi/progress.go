@@ -18,8 +18,8 @@ const (
 	systemctlTime  = 2 * time.Second
 )
 
-// progress finds out whether a dockerd that has a service manager's socket accepts connections yet. One that gets SIGTERM
-// before then completes its start, and exits without accepting any.
+// progress finds out whether a dockerd that got its socket from a service manager accepts connections yet. If dockerd gets
+// SIGTERM before that point, it completes its start, and then exits without accepting any connection.
 func progress(ctx context.Context, pid int, socket string) state {
 	if _, accepted := findDescriptor([]int{pid}, socketsAt(socket, connected)); accepted {
 		return serving

@@ -1,5 +1,6 @@
-// Package private has all that dnet reads of dockerd's private state. Docker promises none of it, so each source has a
-// fallback, and none decides which traffic a policy allows. Do not add a source that lacks these two properties.
+// Package private contains all the code that reads dockerd's private state. Docker may change that state in any release. So
+// each source has a fallback, and no source decides which traffic a policy allows. Do not add a source that lacks these two
+// properties.
 //
 //	Function       Source                           Tested with    Without it
 //	Checkpoints    config.v2.json, hostconfig.json  20.10, 28, 29  After a boot, DNS knows the order of a container's
