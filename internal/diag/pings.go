@@ -63,7 +63,7 @@ type PingTest struct {
 	Size int
 	// Trip is the round-trip time of a short ping, or zero if none was answered.
 	Trip time.Duration
-	// Whole is true if pings as large as the network's MTU fare like short ones.
+	// Whole is true if pings as large as the network's MTU are answered as reliably as short pings.
 	Whole bool
 	// lostShort and lostLong count the unanswered pings of a series, if one was sent.
 	lostShort, lostLong int
@@ -180,7 +180,8 @@ func bySender(ctx context.Context, ways []*PingTest, ping func(context.Context, 
 	group.Wait()
 }
 
-// pingOnce sends a short ping to each container of the tests, and a full-size one to the first. It moves one that answers to the front.
+// pingOnce sends a short ping to each container of a test, and a full-size ping to the first container. It moves a container
+// that answers to the front of the test's list.
 func pingOnce(ctx context.Context, from string, ways []*PingTest) {
 	var requests []echo.Request
 	for _, c := range ways {
@@ -241,8 +242,9 @@ func tunnelPort(e *engine.Engine, n *cnm.Network) (port uint16) {
 	return port
 }
 
-// PathMTU returns the MTU from an endpoint to the others of its network, or zero if unknown. That is the lowest MTU of its links and
-// routes. An interface that Docker has moved counts with the MTU that it was handed over with.
+// PathMTU returns the MTU from an endpoint to the other endpoints of its network, or zero if unknown. That is the lowest MTU
+// of its links and routes. For an interface that Docker has moved into a container, it uses the MTU that dnet had set before
+// the move.
 func PathMTU(e *engine.Engine, ep *cnm.Endpoint) (mtu int) {
 	lower := func(to int) {
 		if to != 0 && (mtu == 0 || to < mtu) {

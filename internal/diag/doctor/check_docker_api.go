@@ -25,8 +25,8 @@ func (x *examination) checkDockerAPI(_ context.Context, e engine.Inside) (out []
 	return out
 }
 
-// staleMounts names the containers that have mounted a socket which has been replaced since. One that is on no network of
-// dnet is named by a process.
+// staleMounts names the containers that have mounted a socket which has been replaced since. A container that is on no
+// network of dnet is identified by one of its processes.
 func staleMounts(v *cnm.View) (names []string) {
 	processes, _ := os.ReadDir("/proc") // other systems have no bind mounts
 	seen := make(map[string]bool)

@@ -40,8 +40,8 @@ func (x *examination) checkMTU() (out []complaint) {
 	return out
 }
 
-// tooWide returns the finding for one such bridge. builtIn is true for a network that the user did not create, and for an overlay's
-// gateway, whose MTU has no option of its own.
+// tooWide returns the finding for a bridge whose MTU exceeds the uplink's. builtIn is true for a network that the user did
+// not create, and for an overlay's gateway, whose MTU has no option of its own.
 func (x *examination) tooWide(subject string, bridge, uplink survey.Link, builtIn bool) complaint {
 	const datagrams = "%s; TCP's MSS is lowered to fit, but longer UDP datagrams may be lost"
 	what := fmt.Sprintf("%s has an MTU of %d, but uplink %q has only %d", subject, bridge.MTU, uplink.Name, uplink.MTU)

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// unservedIPv6 reports the published services that serve IPv4 clients but no IPv6 clients, each for one such port.
+// unservedIPv6 reports the published services that serve IPv4 clients but no IPv6 clients. It names one affected port of
+// each service.
 func (x *examination) unservedIPv6(e engine.Inside) (out []complaint) {
 	for _, n := range x.Records.Networks {
 		published := e.DeclaredPorts(n.ID)

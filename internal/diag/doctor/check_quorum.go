@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 )
 
-// A lost quorum has many symptoms, and one finding reports it. Only the causes for which there is evidence come before that finding.
+// A lost quorum has many symptoms, but doctor reports it in one finding. A possible cause, such as a full disk, is listed
+// before that finding only if there is evidence for it.
 
 // withoutQuorum tells the operator which functions still work without quorum.
 const withoutQuorum = "running containers, names, published ports and policies keep working, but networks, services and policies cannot change"
@@ -28,7 +29,8 @@ func (x *examination) quorumLost() bool {
 	return x.etcd.Tolerance() < 0 && (!x.cluster.Quorum() || stalled)
 }
 
-// symptom turns a finding into a note while there is no quorum. The caller knows that the finding about the quorum explains it.
+// symptom lowers a finding to a note while there is no quorum. Use it for findings that the lost quorum explains, such as a
+// host that is down.
 func (x *examination) symptom(c complaint) complaint {
 	if x.quorumLost() {
 		c.level = httpapi.LevelInfo
@@ -36,7 +38,8 @@ func (x *examination) symptom(c complaint) complaint {
 	return c
 }
 
-// isOff reports whether nothing is heard of a host, and nothing on this host explains that.
+// isOff reports whether another host seems to be switched off: it answers nothing, and no firewall rule or route of this
+// host is the cause.
 func (x *examination) isOff(p agent.Peer) bool {
 	found := x.cluster.inquiries[p.ID]
 	silent := p.Down() || len(found.lost) > 0

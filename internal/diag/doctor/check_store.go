@@ -84,8 +84,8 @@ const (
 	fixClocks = "check the clocks of this host and of that one: a certificate is out of date"
 )
 
-// waitingLearner returns the finding about a member that does not vote yet. Learners are promoted together, so one that
-// works may wait for another.
+// waitingLearner returns the finding about an etcd member that does not vote yet. Learners are promoted together, so a
+// healthy learner may be waiting for a faulty one.
 func waitingLearner(l membership.Learner, all []membership.Learner) complaint {
 	const fix = "open TCP ports 2386 to 2388 on that host, and run there: dnet doctor; or join another administrator host, which takes its place"
 	switch {

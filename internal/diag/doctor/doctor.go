@@ -97,8 +97,8 @@ func (c complaint) runnable() complaint {
 	return c
 }
 
-// Doctor checks the host for current and upcoming problems. Each check yields at least one finding. One that passes yields
-// the level ok, and one that could not run never does. Problems come first, and causes before their symptoms.
+// Doctor checks the host for current and upcoming problems. Each check yields at least one finding. A check that passes
+// yields the level ok, and a check that could not run never does. Problems come first, and causes before their symptoms.
 //
 // Doctor changes nothing, but it writes a temporary file, pings between containers on different hosts, connects to published
 // TCP services and to etcd members without sending data, asks the other hosts for their faults, queries the host's name servers

@@ -27,7 +27,8 @@ const (
 	maxFailuresShown = 5
 )
 
-// client is the place from which the user's source really connects.
+// client is the network namespace and address from which test connections are made, on behalf of the source that the user
+// gave.
 type client struct {
 	namespace string
 	// address is the source address that the user has given, or zero.

@@ -19,7 +19,7 @@ import (
 
 const listStopped = "list the stopped containers too: dnet compose ps --all, or docker ps --all on each host"
 
-// departed returns the latest matching departure that the asker may see.
+// departed returns the latest matching departure. For another host's request, it considers only cluster networks.
 func (w *walk) departed(matches func(cnm.Departure) bool) (cnm.Departure, bool) {
 	if w.options.Engine == nil {
 		return cnm.Departure{}, false
@@ -97,7 +97,8 @@ func (w *walk) dropUnowned(networkID string) {
 
 const fixStaleAddress = "if the client keeps an address that it has resolved once, as nginx does, reload it"
 
-// noteStaleAddress adds a step if the sender has been in touch with an address that a name no longer has.
+// noteStaleAddress adds a step if the sender's neighbour table has an address that the name used to have. A proxy such as
+// nginx may still be using that address.
 func (w *walk) noteStaleAddress(name string) {
 	if w.from != placeContainer {
 		return

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// The beginnings of the steps that name a server's fault, by which traceOthers finds them.
+// The steps that report a server's fault begin with these words. traceOthers finds the steps by them.
 const (
 	noProcess = "no process in it listens on "
 	fullQueue = "its accept queue is full"

@@ -29,7 +29,7 @@ type certainty int
 
 const (
 	certain certainty = iota
-	// doubtful means that one step may drop the packet. A certain drop at another step makes that irrelevant.
+	// doubtful means that one step may drop the packet. If another step certainly drops it, the outcome is still "dropped".
 	doubtful
 	// untraceable means that the packet may take a path that the trace does not model.
 	untraceable

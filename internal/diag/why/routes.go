@@ -17,8 +17,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// hostRoute returns the host's route for the packet. For one that leaves the host it asks the kernel, which also knows the routing
-// rules, the other tables and the blackholes. followsRoutes does that for packets to containers.
+// hostRoute returns the host's route for the packet. If the packet leaves the host, hostRoute asks the kernel, which also
+// knows the routing rules, the other tables and the blackholes. followsRoutes does the same for packets to containers.
 func (w *walk) hostRoute() (survey.Route, bool) {
 	way, found := w.Machine.Host.Way(w.destination)
 	_, managed := w.inSubnet(w.destination)

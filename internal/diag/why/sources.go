@@ -123,7 +123,8 @@ func projectsOf(all []container) (projects []string) {
 	return projects
 }
 
-// called returns the containers that a name may mean, with this host's first. A local container's own name hides all others.
+// called returns the containers that a name may mean, with this host's first. If a local container has exactly that name or
+// ID, it is the only result.
 func (w *walk) called(name string) (out []container) {
 	for _, sb := range w.containers(name, !w.namesOther(name)) {
 		out = append(out, localContainer(sb))
