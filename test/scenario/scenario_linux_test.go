@@ -69,6 +69,12 @@ func TestGenerated(t *testing.T) {
 			if shorter := shrink(t.Context(), s, o, f, *shrinkTime); shorter != f {
 				t.Logf("fewer steps that fail:\n%s", shorter.summary())
 			}
+		} else if seed == fixedSeeds[0] { // another seed may have no server that a client can reach
+			for _, fault := range serverFaults() {
+				if o.totals.count(fault.aspect) == 0 {
+					t.Errorf("nothing has checked %s", fault.aspect)
+				}
+			}
 		}
 	})
 	t.Log(o.totals)
@@ -88,6 +94,12 @@ func (s *totals) checked(a aspect) {
 		s.checks = make(map[aspect]int)
 	}
 	s.checks[a]++
+}
+
+func (s *totals) count(a aspect) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.checks[a]
 }
 
 func (s *totals) exposed(d time.Duration) {
