@@ -29,7 +29,8 @@ func wantContainers(ctx context.Context, c *client.Client, project declaration.D
 	}
 	names := slices.Sorted(maps.Keys(missing))
 	return advise(cnm.E("", cnm.NotFound, fmt.Errorf("project %q: containers not found: %s", project.Owner, strings.Join(names, ", "))),
-		"start each with: "+shellcmd.New("dnet run -d --network none").Flag("--name", names[0]).String()+" PROGRAM")
+		"with Docker, use dnet compose up instead, which also applies the policies; otherwise start each with: "+
+			shellcmd.New("dnet run -d --network none").Flag("--name", names[0]).String()+" PROGRAM")
 }
 
 // placePorts moves a Compose project's ports off the networks that cannot publish them. A Compose file does not describe
