@@ -6,11 +6,13 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,7 +20,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-var updates = flag.Int("updates", 10, "how many updates TestPlannedChanges makes")
+var (
+	updates  = flag.Int("updates", 10, "how many updates TestPlannedChanges makes")
+	spinners = flag.Int("spinners", 0, "how many busy loops run beside the changes of TestPlannedChanges")
+)
 
 // server is a service of testdata/lossless.yaml.
 type server struct {
@@ -228,6 +233,12 @@ func TestPlannedChanges(t *testing.T) {
 		t.Cleanup(stop)
 		p.awaitAnswers(t, routes, replicas)
 		stop()
+	}
+	for range *spinners {
+		spinner := exec.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
+		spinner.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+		check(t, kerneltest.StartChild(spinner))
+		t.Cleanup(func() { _ = spinner.Wait() }) // it is killed
 	}
 	replace := func(t *testing.T, servers []server) {
 		old := slices.Concat(p.containers(t, servers[0].name), p.containers(t, servers[1].name))

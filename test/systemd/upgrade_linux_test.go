@@ -26,12 +26,7 @@ const (
 // page: up to this release, back to the previous one, and up again. The same connections must stay open throughout.
 func TestUpgrade(t *testing.T) {
 	c := &upgrades{cluster: newCluster(t, "LIBNETWORK_OLDER_DEB", "docker", "docker", "podman")}
-	publish := serveRepository(t)
-	publish("LIBNETWORK_PREVIOUS_DEB")
-	for _, h := range c.hosts {
-		h.Run(t, `curl -fsS -o /etc/apt/keyrings/dnet.asc `+repository+`/dnet.asc
-			echo "deb [signed-by=/etc/apt/keyrings/dnet.asc] `+repository+` stable main" >/etc/apt/sources.list.d/dnet.list`)
-	}
+	publish := c.useRepository(t, "LIBNETWORK_PREVIOUS_DEB")
 	before := c.traces(t)
 	c.install(t)
 	stage(t, "under load", func(t *testing.T) {
@@ -71,6 +66,37 @@ func serveRepository(t *testing.T) (publish func(variable string)) {
 	}
 }
 
+// useRepository gives the hosts an apt repository with the package that a variable names. The function that it returns adds another.
+func (c *cluster) useRepository(t *testing.T, variable string) (publish func(variable string)) {
+	publish = serveRepository(t)
+	publish(variable)
+	for _, h := range c.hosts {
+		h.Run(t, `curl -fsS -o /etc/apt/keyrings/dnet.asc `+repository+`/dnet.asc
+			echo "deb [signed-by=/etc/apt/keyrings/dnet.asc] `+repository+` stable main" >/etc/apt/sources.list.d/dnet.list`)
+	}
+	return publish
+}
+
+// versionOf returns the version of the package that a variable names.
+func versionOf(t *testing.T, variable string) string {
+	return output(t, exec.Command("dpkg-deb", "--field", os.Getenv(variable), "Version"))
+}
+
+// changeRelease types a section of the page on a host, which must leave it healthy, and with the package that a variable names.
+func (c *cluster) changeRelease(t *testing.T, h *host, heading, variable string) {
+	version := versionOf(t, variable)
+	for _, step := range (lesson{upgradePage, []string{heading}}).steps(t) {
+		step.Text = strings.ReplaceAll(step.Text, "="+previousRelease, "="+version) // the package may be a build of any commit
+		c.typeOn(t, h, step)
+	}
+	if got := h.Run(t, "dnet version --format '{{.Daemon}}'"); got != version {
+		t.Fatalf("%s runs %s, want %s", h.name, got, version)
+	}
+	h.Await(t, `dnet doctor | tee /run/doctor; grep -q '3 of 3 etcd members' /run/doctor; [ -z "$(grep ^warning /run/doctor | grep -v resolv-conf)" ]`)
+	// Only the supervisors of dnet run may be old.
+	h.Run(t, `[ -z "$(ls -l /proc/[0-9]*/exe 2>/dev/null | grep '/usr/libexec/dnet/.*(deleted)')" ]`)
+}
+
 func output(t *testing.T, cmd *exec.Cmd) string {
 	t.Helper()
 	out, err := cmd.CombinedOutput()
@@ -98,22 +124,11 @@ func (c *upgrades) connectAll(t *testing.T) {
 	c.awaitApplication(t)
 }
 
-// change runs a section of the upgrade page on one host after the other. Each host must then run the package that the named
-// environment variable points to.
+// change calls changeRelease for one host after the other, under load.
 func (c *upgrades) change(t *testing.T, heading, variable string) {
-	version := output(t, exec.Command("dpkg-deb", "--field", os.Getenv(variable), "Version"))
 	l, stopLookups := startLoad(t, c.toNginx), c.startLookups(t)
 	for _, h := range c.hosts {
-		for _, step := range (lesson{upgradePage, []string{heading}}).steps(t) {
-			step.Text = strings.ReplaceAll(step.Text, "="+previousRelease, "="+version) // the package may be a build of any commit
-			c.typeOn(t, h, step)
-		}
-		if got := h.Run(t, "dnet version --format '{{.Daemon}}'"); got != version {
-			t.Fatalf("%s runs %s, want %s", h.name, got, version)
-		}
-		h.Await(t, `dnet doctor | tee /run/doctor; grep -q '3 of 3 etcd members' /run/doctor; [ -z "$(grep ^warning /run/doctor | grep -v resolv-conf)" ]`)
-		// Only the supervisors of dnet run may be old.
-		h.Run(t, `[ -z "$(ls -l /proc/[0-9]*/exe 2>/dev/null | grep '/usr/libexec/dnet/.*(deleted)')" ]`)
+		c.changeRelease(t, h, heading, variable)
 		for _, conn := range c.connections {
 			conn.awaitAnswer(t)
 		}
