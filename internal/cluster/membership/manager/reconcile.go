@@ -57,7 +57,8 @@ func (r *reconciler) run(ctx context.Context) {
 	defer func() { r.client.Close(); r.stopListening() }()
 	for failed := 0; ; {
 		var err error
-		if r.wait = intervals.Get().Members; !r.maySkip(ctx) {
+		r.wait = intervals.Get().Members
+		if !r.maySkip(ctx) {
 			err = r.reconcile(ctx)
 			r.succeeded = time.Now()
 		}
