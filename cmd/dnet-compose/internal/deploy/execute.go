@@ -247,9 +247,7 @@ func (j *job) releasePorts(ctx context.Context) (conflicts []string, _ error) {
 	conflicts = j.plan.Conflicts(services)
 	var released bool
 	for _, s := range services {
-		keeps := slices.ContainsFunc(conflicts, func(text string) bool {
-			return strings.Contains(text, "kept for service "+strconv.Quote(s.Name+"."+s.Network))
-		})
+		keeps := slices.ContainsFunc(conflicts, func(text string) bool { return strings.Contains(text, cnm.KeptFor(s.Name+"."+s.Network)) })
 		if keeps && err == nil && j.hasDeclared(s) {
 			err, released = j.Daemon.DeleteBalancedService(ctx, s.ID), true
 		}

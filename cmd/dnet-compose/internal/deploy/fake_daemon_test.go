@@ -55,14 +55,14 @@ func (s *fakeSite) balanced() []httpapi.BalancedService {
 			}
 			service := byName[name]
 			service.Name, service.Network, service.Members = name, story.Name+"_default", append(service.Members, member)
-			if s.kept != nil && s.kept.Waiter == name+"."+service.Network {
-				service.Warnings = []string{s.kept.String()}
+			if s.portKeeper != "" {
+				service.Warnings = []string{"port 80/tcp is " + cnm.KeptFor(s.portKeeper)}
 			}
 			byName[name] = service
 		}
 	}
-	if s.kept != nil {
-		name, network, _ := strings.Cut(s.kept.Holder, ".")
+	if s.portKeeper != "" {
+		name, network, _ := strings.Cut(s.portKeeper, ".")
 		byName[name] = httpapi.BalancedService{EndpointSummary: httpapi.EndpointSummary{ID: "kept", Name: name, Network: network}}
 	}
 	return slices.Collect(maps.Values(byName))
@@ -110,8 +110,8 @@ func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (statu
 	case "GET /balanced-services":
 		return 200, s.balanced()
 	case "DELETE /balanced-services/kept":
-		s.note("%s is removed", s.kept.Holder)
-		s.kept = nil
+		s.note("%s is removed", s.portKeeper)
+		s.portKeeper = ""
 		return 200, nil
 	case "POST /cluster/wait":
 		return 200, httpapi.ClusterWaited{}

@@ -25,7 +25,6 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/util/faketime"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
@@ -51,9 +50,9 @@ type fakeSite struct {
 	everyImage map[string]*placement.Image
 	// unconfirmed names the hosts that confirm no withdrawal.
 	unconfirmed []string
-	// kept is a port that a service without backends keeps from another.
-	kept   *nodeport.Conflict
-	serial int
+	// portKeeper is a service without backends that keeps a port for which all other services wait, or is empty.
+	portKeeper string
+	serial     int
 	// log has what the last command has done, and cutOff the backends that it has stopped while they could get connections.
 	log, cutOff []string
 	// fault strikes at the change number faultAt of a command. changes counts them.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -194,14 +193,13 @@ func TestOldDaemonWithdrawsNothing(t *testing.T) {
 	})
 }
 
-// The command recognizes a kept port by the daemon's own warning, which is the same in 0.6.0.
 func TestKeptPortPassesOnlyWithinTheProject(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.Image("host1", "app", "1")
 		s.place(`services: {web: {image: app, ports: ["80:80"]}}`, replicas)
-		s.kept = &nodeport.Conflict{Kept: true, Holder: "site.other_default", Waiter: "web.app_default"}
+		s.portKeeper = "site.other_default"
 		s.fails("up", `service "site.other_default"`)
-		s.kept.Holder = "site.app_default"
+		s.portKeeper = "site.app_default"
 		s.succeeds("up")
 		s.did("site.app_default is removed")
 	})

@@ -256,8 +256,8 @@ func (c Conflict) String() string {
 		ports += fmt.Sprint("-", c.Ports.Last)
 	}
 	if c.Kept {
-		return fmt.Sprintf("port %s/%s is kept for service %q for %.0f minutes after its last backend has left; service %q gets it then, or when that one is removed",
-			ports, c.Protocol, c.Holder, keepTime.Minutes(), c.Waiter)
+		return fmt.Sprintf("port %s/%s is %s for %.0f minutes after its last backend has left; service %q gets it then, or when that one is removed",
+			ports, c.Protocol, cnm.KeptFor(c.Holder), keepTime.Minutes(), c.Waiter)
 	}
 	where := ""
 	if c.holder != nil && !c.holder.shared() {
