@@ -2,7 +2,7 @@ package placement
 
 import (
 	"cmp"
-	"maps"
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -18,13 +18,26 @@ type Image struct {
 	RepoDigests               []string
 	Size                      int64
 	RootFS                    struct{ Layers []string }
-	Config                    struct {
-		Env, Cmd, Entrypoint []string
-		User, WorkingDir     string
-		Labels               map[string]string
-		Volumes              map[string]struct{}
+	Config                    ImageConfig
+	Metadata                  struct{ LastTagTime time.Time }
+}
+
+// ImageConfig has the settings that an image gives its containers. Its JSON omits empty values, as only some releases of Docker list them.
+type ImageConfig struct {
+	Env, Cmd, Entrypoint, Shell  []string `json:",omitempty"`
+	User, WorkingDir, StopSignal string
+	Labels                       map[string]string   `json:",omitempty"`
+	Volumes, ExposedPorts        map[string]struct{} `json:",omitempty"`
+	Healthcheck                  struct {
+		Test                                          []string `json:",omitempty"`
+		Interval, Timeout, StartPeriod, StartInterval time.Duration
+		Retries                                       int
 	}
-	Metadata struct{ LastTagTime time.Time }
+}
+
+func (c ImageConfig) text() string {
+	text, _ := json.Marshal(c) // it has only strings and numbers
+	return string(text)
 }
 
 func (i *Image) created() time.Time {
@@ -39,10 +52,8 @@ func (i *Image) Same(other *Image) bool {
 	if i == nil || other == nil {
 		return false
 	}
-	a, b := i.Config, other.Config
-	sameStart := slices.Equal(a.Env, b.Env) && slices.Equal(a.Cmd, b.Cmd) && slices.Equal(a.Entrypoint, b.Entrypoint)
-	sameSettings := a.User == b.User && a.WorkingDir == b.WorkingDir && maps.Equal(a.Labels, b.Labels)
-	return sameStart && sameSettings && slices.Equal(i.RootFS.Layers, other.RootFS.Layers) && i.created().Equal(other.created())
+	// BuildKit keeps the layers and the time if only a setting has changed.
+	return i.Config.text() == other.Config.text() && slices.Equal(i.RootFS.Layers, other.RootFS.Layers) && i.created().Equal(other.created())
 }
 
 // ImageOf returns the name of a service's image, or "" if it has none.
