@@ -30,7 +30,7 @@ type Host interface {
 	Install(context.Context, Mounts) (replaced map[string]time.Time, _ error)
 }
 
-// Mounts names some sources of mounts, and the directory of their project.
+// Mounts identifies mounts by their project's directory and their source paths.
 type Mounts struct {
 	Directory string
 	Roots     []string
@@ -61,7 +61,7 @@ type Local struct {
 // NewLocal returns an agent, which the caller must close.
 func NewLocal() *Local { return &Local{store: mounted.NewStore()} }
 
-// DockerSocket returns the socket of this host's Docker. That is not the user's current context, which may be another host.
+// DockerSocket returns the socket of this host's Docker. It ignores the user's current Docker context, which may point to another host.
 func DockerSocket() string {
 	if path, is := strings.CutPrefix(os.Getenv("DOCKER_HOST"), "unix://"); is {
 		return path

@@ -42,7 +42,7 @@ func connect(t *testing.T, daemon string) (c *Client, end func()) {
 	return c, end
 }
 
-// echo serves a socket that answers a client's input when that has ended.
+// echo starts a server that reads each connection until EOF and then sends the data back. It returns the path of the server's socket.
 func echo(t *testing.T) string {
 	path := filepath.Join(t.TempDir(), "s")
 	listener, err := net.Listen("unix", path)

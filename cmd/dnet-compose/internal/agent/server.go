@@ -95,7 +95,7 @@ func (*oneConnection) Close() error { return nil }
 // Addr implements net.Listener.
 func (l *oneConnection) Addr() net.Addr { return l.conn.LocalAddr() }
 
-// handle serves a function. Its last parameter is the part of the request that follows the argument.
+// handle turns do into an HTTP handler. The request body starts with do's gob-encoded argument; do gets the rest of the body as a reader.
 func handle[In, Out any](do func(context.Context, In, io.Reader) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var in In

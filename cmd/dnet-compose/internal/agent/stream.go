@@ -15,7 +15,7 @@ type stream struct {
 	close  func()
 }
 
-// NewStream returns a connection that can be half-closed. Its first Close closes the writer, and then calls a function.
+// NewStream returns a connection that can be half-closed. The first call of its Close method closes w, and then calls closed.
 func NewStream(r io.Reader, w io.WriteCloser, closed func()) net.Conn {
 	return &stream{Reader: r, writer: w, close: sync.OnceFunc(closed)}
 }
@@ -23,7 +23,7 @@ func NewStream(r io.Reader, w io.WriteCloser, closed func()) net.Conn {
 // Write implements net.Conn.
 func (s *stream) Write(text []byte) (int, error) { return s.writer.Write(text) }
 
-// CloseWrite passes on the end of the input of a command in a container.
+// CloseWrite half-closes the connection, so that a command in a container sees EOF on its standard input.
 func (s *stream) CloseWrite() error { return s.writer.Close() }
 
 // Close implements net.Conn.

@@ -25,7 +25,8 @@ func (j *job) composeArguments(override, verb string, flags, operands []string) 
 	return slices.Concat([]string{"compose"}, passOn(global), passOn(j.Global), []string{verb}, flags, []string{"--"}, operands)
 }
 
-// composeCall returns a call of Docker Compose for a host. It has no input, so Compose cannot get a yes for deleting a volume.
+// composeCall returns a call of Docker Compose for a host. The call has no standard input, so nobody can answer "yes" if
+// Compose offers to delete a volume.
 func (j *job) composeCall(h *host, verb string, flags, operands []string) (dockerCall, error) {
 	if h.override == "" {
 		path := filepath.Join(j.scratch, fmt.Sprint(h.index, ".yaml"))
@@ -41,7 +42,7 @@ func (j *job) composeCall(h *host, verb string, flags, operands []string) (docke
 	return dockerCall{args: j.composeArguments(h.override, verb, flags, operands), stdout: j.Stdout, stderr: j.Stderr, builds: verb == "build"}, nil
 }
 
-// lineOf returns the name of a host's line, or "".
+// lineOf returns the host's name in compose.hosts, or "" if h is nil or is not listed there.
 func (j *job) lineOf(h *host) string {
 	if h == nil || h.Unlisted {
 		return ""

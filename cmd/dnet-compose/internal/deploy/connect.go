@@ -27,12 +27,14 @@ import (
 // The scripts that run on other hosts.
 const (
 	agentScript = "exec dnet compose agent"
-	// describeScript prints the kind of each path in its input. Below a directory that the user may not search, that is unknown.
+	// describeScript reads paths and prints "directory", "file" or "missing" for each. It prints "unknown" for a path below a directory that
+	// the user may not search.
 	describeScript = `while IFS= read -r p; do if [ -d "$p" ]; then echo directory; elif [ -e "$p" ]; then echo file; else ` +
 		`until [ -e "$p" ]; do p=$(dirname -- "$p"); done; if [ -x "$p" ]; then echo missing; else echo unknown; fi; fi; done`
-	// unlistedScript keeps a stopped Docker from being started through its socket unit.
+	// unlistedScript runs first on hosts that are not listed in compose.hosts. It exits unless dockerd is running, because connecting to a
+	// stopped Docker would start it through socket activation.
 	unlistedScript = "grep -qsx dockerd /proc/[0-9]*/comm || exit; "
-	// loggedIn is the line that precedes Docker's answers.
+	// loggedIn is printed after an SSH login, to separate the shell's own output from Docker's responses.
 	loggedIn = "dnet compose has logged in"
 )
 
@@ -135,7 +137,7 @@ func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) 
 	return err
 }
 
-// logInForEach reaches Docker on a host without an agent as Docker's client does, with a login for each connection.
+// logInForEach sets up access to Docker on a host that runs no agent. Like Docker's client, it uses one SSH login per connection.
 func (h *host) logInForEach(login sshlogin.Target, socket, prefix string, options ...string) {
 	script := prefix + "echo " + loggedIn + "; exec docker system dial-stdio"
 	if socket != "" {
@@ -161,7 +163,7 @@ func (h *host) logInForEach(login sshlogin.Target, socket, prefix string, option
 	}).transport(h)
 }
 
-// describe asks the shell of a host whose dnet has no agent about paths, and about that dnet.
+// describe reads the kinds of the paths and the output of "dnet info" over SSH. It is the fallback for a dnet too old to have an agent.
 func (h *host) describe(ctx context.Context, login sshlogin.Target, paths []string) error {
 	if i := slices.IndexFunc(paths, func(path string) bool { return strings.ContainsAny(path, "\n\x00") }); i >= 0 {
 		return fmt.Errorf("path %q has a line break or a NUL; rename it", paths[i])

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// exitStatus is that of the user's command, which has printed its own errors.
+// exitStatus is the exit code of the user's command. It needs no message, because that command has printed its own errors.
 type exitStatus int
 
 // Error implements error.
@@ -91,7 +91,7 @@ func (j *job) start(ctx context.Context) error {
 	return errors.Join(j.silent(), j.conclude(j.execute(ctx, report)))
 }
 
-// checkOn refuses a value of --on that names no line.
+// checkOn returns an error if --on names a host that is not listed in compose.hosts.
 func (j *job) checkOn() error {
 	if name := j.value("on"); name != "" {
 		return j.checkHostName(name)
@@ -110,7 +110,7 @@ func (j *job) checkHostName(name string) error {
 	return nil
 }
 
-// candidates returns the hosts that are fit, or only that of --on. This host comes first.
+// candidates returns the hosts for which fit is true, with the local host first. With --on, it considers only the named host.
 func (j *job) candidates(fit func(*host) bool) (out []*host) {
 	for _, h := range j.hosts {
 		switch {
@@ -180,7 +180,7 @@ func (j *job) cp(ctx context.Context) error {
 	return j.silent()
 }
 
-// run starts a service's dependencies on their own hosts, and then a one-off container on one of its own.
+// run starts a service's dependencies wherever they are placed, and then a one-off container on one of the service's hosts.
 func (j *job) run(ctx context.Context) error {
 	service := j.Args[0]
 	services, err := j.plan.Select(j.Args[:1], !j.on("no-deps"))
@@ -194,7 +194,7 @@ func (j *job) run(ctx context.Context) error {
 	if err := j.survey(ctx, scope{lock: true, cluster: true, images: services, files: services}); err != nil {
 		return err
 	}
-	// A silent host may have a dependency that has moved since.
+	// To start dependencies, all hosts must answer: an unreachable host may still run a dependency that is now placed elsewhere.
 	hosts := j.candidates(func(h *host) bool { return j.plan.Runs(h.Name, service) })
 	switch {
 	case j.silent() != nil && (len(hosts) == 0 || len(services) > 1):

@@ -45,24 +45,25 @@ type job struct {
 	// survey sets these. self describes this host's daemon, if that answers.
 	found placement.Survey
 	self  httpapi.Info
-	// hosts are those of compose.hosts that have answered. unlistedHere is this host if it has no line, and has Docker.
+	// hosts are the hosts in compose.hosts that have answered. unlistedHere is the local host, if it has Docker but is not listed.
 	hosts        []*host
 	unlistedHere *host
 	// opened has all hosts that are to be closed.
 	opened []*host
 
-	// formerServices has the label dnet.service of the project's containers, before the first action.
+	// formerServices holds the values of the label "dnet.service" that the project's containers had before the first action.
 	formerServices []string
 	// ahead has the actions that follow the current one.
 	ahead []placement.Action
 	// changed lists the hosts whose containers or files the command has changed so far.
 	changed    []string
 	leftBridge bool
-	// done has the containers that the command has started and found ready, and sick those that it has found sick and left alone.
+	// done holds the containers that the command has started and found ready. sick holds the failing containers that it did not start.
 	done, sick []*watched
 	// unpullable has the images that a host could not pull by their digest.
 	unpullable []string
-	// laggards has the names of the hosts that do not confirm withdrawals, and warned the warnings so far. The gates use both.
+	// laggards is the set of hosts that failed to confirm a backend's withdrawal, and warned the set of warnings already printed. The hosts'
+	// gates use both concurrently.
 	laggards, warned sync.Map
 }
 

@@ -58,7 +58,8 @@ func (j *job) down(ctx context.Context) error {
 	return nil
 }
 
-// namePolicies names the project's policies on networks that stay. They stay too, since they may protect other containers.
+// namePolicies prints a note for each of the project's policies whose network still exists. Such a policy is kept, because
+// it may protect other containers.
 func (j *job) namePolicies(ctx context.Context) error {
 	declaration, err := j.Daemon.Declaration(ctx, j.plan.PolicyOwner())
 	for _, network := range slices.Sorted(maps.Keys(declaration.Networks)) {
@@ -77,7 +78,8 @@ func (j *job) declared(ctx context.Context, services []string) ([]httpapi.Balanc
 	}), err
 }
 
-// removeServices removes those that have no backend. A service with an option would outlive them.
+// removeServices deletes each of the dnet services that has no backend. A service that has an option set does not
+// disappear by itself with its last backend.
 func (j *job) removeServices(ctx context.Context, services []httpapi.BalancedService) error {
 	for _, s := range services {
 		if len(s.Members) > 0 {

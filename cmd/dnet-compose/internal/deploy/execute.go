@@ -217,7 +217,8 @@ func (j *job) removeOrphans(ctx context.Context, h *host, a placement.RemoveOrph
 	return j.spreadAfter(ctx, j.removeContainers(ctx, h, ids))
 }
 
-// verify ends a command that has started containers.
+// verify runs the final checks: the containers that the command started must still be ready and, after "up", no published
+// port may be in conflict.
 func (j *job) verify(ctx context.Context) error {
 	if err := cmp.Or(j.recheck(ctx), j.judgeSick(ctx, len(j.changed) == 0)); err != nil {
 		return err
@@ -235,13 +236,14 @@ func (j *job) verify(ctx context.Context) error {
 	return err
 }
 
-// hasDeclared reports whether a dnet service is the project's: it is on one of its networks, or one of its containers has named it.
+// hasDeclared reports whether a dnet service belongs to the project: either it is on one of the project's networks, or a container of the
+// project named it in the label "dnet.service" before the command.
 func (j *job) hasDeclared(s httpapi.BalancedService) bool {
 	return slices.Contains(j.plan.OwnNetworks(), s.Network) || slices.Contains(j.formerServices, s.Name)
 }
 
-// releasePorts takes a port from a service of the project whose backends no longer publish it, if another of its services waits for it.
-// The daemon would keep it for two minutes, in case they return. It returns the conflicts that remain.
+// releasePorts frees published ports that move between two dnet services of the project, and returns the conflicts that remain. The daemon
+// would reserve such a port for the old service for two minutes, in case that service's backends return.
 func (j *job) releasePorts(ctx context.Context) (conflicts []string, _ error) {
 	services, err := j.Daemon.BalancedServices(ctx, "")
 	conflicts = j.plan.Conflicts(services)

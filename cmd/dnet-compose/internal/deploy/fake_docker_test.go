@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
-// The contents of images whose containers behave in other ways than becoming healthy after a second.
+// A fake container becomes healthy after a second, unless its image has one of these contents.
 const (
 	// crashesLate exits 3 s after each start.
 	crashesLate = "crashes late"

@@ -43,7 +43,7 @@ type fakeSite struct {
 	hosts    []*fakeHost
 	networks map[string]bool
 	policies map[string]httpapi.Policy
-	// registry has the contents of the images that hosts can pull, and published their time.
+	// registry holds the contents of the images that hosts can pull. published is the timestamp of these images.
 	registry  map[string]string
 	published time.Time
 	// everyImage has the images of containers, by ID.
@@ -53,9 +53,9 @@ type fakeSite struct {
 	// portKeeper is a service without backends that keeps a port for which all other services wait, or is empty.
 	portKeeper string
 	serial     int
-	// log has what the last command has done, and cutOff the backends that it has stopped while they could get connections.
+	// log lists the operations of the last command. cutOff lists the backends that it stopped while they could still get connections.
 	log, cutOff []string
-	// fault strikes at the change number faultAt of a command. changes counts them.
+	// changes counts a command's mutating requests. The fault is injected when the count reaches faultAt.
 	fault            story.FaultKind
 	faultAt, changes int
 	interrupt        func()
@@ -116,7 +116,7 @@ func (s *fakeSite) hostOf(h *host) *fakeHost {
 	return s.host(h.Name)
 }
 
-// step runs one request under the lock. One that changes something takes time, and may meet the fault.
+// step runs one request under the lock. A mutating request (changes is true) takes 10 ms, and may trigger the injected fault.
 func (s *fakeSite) step(ctx context.Context, changes bool, do func() error) error {
 	if changes {
 		time.Sleep(10 * time.Millisecond)
@@ -340,7 +340,8 @@ func (s *fakeSite) Up(fault story.Fault, flags ...string) (output string, ok boo
 	return output, err == nil
 }
 
-// run runs a verb of dnet compose on the first host. A flag's value follows it after "=", or as the next word for some.
+// run runs a subcommand of dnet compose on the first host. Write flags as "--name=value", except for --without and
+// --leave-data, whose value is the next word.
 func (s *fakeSite) run(verb string, words ...string) (output string, _ error) {
 	var mu sync.Mutex
 	local := s.newAgent(s.hosts[0])

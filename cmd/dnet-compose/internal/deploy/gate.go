@@ -11,16 +11,18 @@ import (
 // containerCall matches the path of a request that stops, restarts or removes a container.
 var containerCall = regexp.MustCompile(`^(?:/v[\d.]+)?/containers/([\w.-]+)(/stop|/restart)?$`)
 
-// gate is in front of a host's Docker. It sees which containers Compose stops, at the moment when it does, so nothing has to predict that.
+// gate is a proxy in front of a host's Docker API. It intercepts Compose's requests to stop containers, so each backend can be withdrawn
+// just before it stops, without predicting which containers Compose will replace.
 type gate struct {
 	host *host
-	// withdraw moves the clients of a container to other backends. Its result takes that back.
+	// withdraw moves the clients of a container to other backends. It returns a function that undoes the withdrawal.
 	withdraw func(ctx context.Context, h *host, id string) (undo func())
 
 	mu sync.Mutex
 	// stopped has the IDs of the containers that were stopped or restarted since the last call of takeStopped.
 	stopped []string
-	// spared has the IDs of the containers that keep running although Compose stops and removes them. Its values say whether it has.
+	// spared holds the IDs of the containers that the gate keeps running when Compose asks to stop and remove them. A value is true once
+	// Compose has asked for the removal.
 	spared map[string]bool
 }
 
@@ -54,7 +56,8 @@ func (g *gate) RoundTrip(r *http.Request) (*http.Response, error) {
 	g.mu.Lock()
 	g.stopped = append(g.stopped, id)
 	g.mu.Unlock()
-	// If no answer arrives, Docker may be stopping the container. If it is not, the withdrawal lapses.
+	// Undo the withdrawal only if Docker refuses. After a transport error Docker may be stopping the container anyway, and if not, the
+	// withdrawal expires by itself.
 	reply, err := g.host.link.docker.RoundTrip(r)
 	if err == nil && reply.StatusCode >= http.StatusBadRequest {
 		undo()
@@ -72,7 +75,8 @@ func (g *gate) holdsBack(id string, removes bool) bool {
 	return spared
 }
 
-// spare keeps some containers running until the next call. It returns those of the last call that Compose believes to have removed.
+// spare replaces the set of containers that the gate keeps running. It returns the containers of the previous set that
+// Compose has asked to remove.
 func (g *gate) spare(ids ...string) (removed []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -17,17 +17,17 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// link is the way to a host.
+// link holds the clients for a host's Docker, agent and dnet daemon.
 type link struct {
 	docker http.RoundTripper
 	// agent and daemon are nil on a host without a shell, and on one whose dnet is too old.
 	agent  agent.Host
 	daemon *client.Client
-	// describe replaces both on a host that has only a shell.
+	// describe is the fallback for agent and daemon on a host that has a shell, but whose dnet is too old to have an agent.
 	describe func(ctx context.Context, paths []string) error
 }
 
-// host is a way to a host, and what it has reported.
+// host holds the connections to a host, and the facts that the host has reported.
 type host struct {
 	placement.Facts
 	// index names its temporary files.
@@ -35,11 +35,11 @@ type host struct {
 	link  link
 	// gate is in front of link.docker, for Compose and for this program.
 	gate *gate
-	// socket is the path of its Docker on this machine, or empty.
+	// socket is the path of Docker's Unix socket if that is on the local machine, and empty otherwise.
 	socket string
 	// override is the path of its override, once that is written.
 	override string
-	// replaced says when the sources of mounts were last replaced, by its own clock.
+	// replaced maps the source path of each mount to the time when it was last replaced, by the host's clock.
 	replaced map[string]time.Time
 
 	mu sync.Mutex
@@ -134,7 +134,7 @@ func imagePath(name string) string { return (&url.URL{Path: "/images/" + name}).
 
 func containerPath(id string) string { return "/containers/" + url.PathEscape(id) }
 
-// readShell reads what Docker does not know.
+// readShell reads the facts that Docker's API does not offer: the kinds of the paths and, if the host has an agent, its routes.
 func (h *host) readShell(ctx context.Context, paths []string) error {
 	if h.link.describe != nil {
 		return h.link.describe(ctx, paths)

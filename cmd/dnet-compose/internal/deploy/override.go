@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// leftPaths returns the two places of the override that stays beside the project's first file.
+// leftPaths returns the two paths that leaveOverride may write, beside the project's first Compose file. Compose loads found automatically,
+// and listed only if $COMPOSE_FILE names it.
 func (j *job) leftPaths() (found, listed string) {
 	directory := filepath.Dir(j.project.Files[0])
 	return filepath.Join(directory, composefile.FoundName), filepath.Join(directory, composefile.ListedName)
@@ -26,7 +27,8 @@ func (j *job) heading() string {
 		"# It keeps a plain \"docker compose\" to this host's services. Do not edit, copy or commit it.\n"
 }
 
-// leaveOverride writes this host's override where a plain docker compose loads it. Otherwise that would start all services here.
+// leaveOverride writes this host's override file where a plain "docker compose" loads it. Without the file, "docker compose up" would start
+// all of the project's services on this host.
 func (j *job) leaveOverride() {
 	found, listed := j.leftPaths()
 	if j.project.Name != j.project.PlainName { // the file would capture the commands for the directory's own project

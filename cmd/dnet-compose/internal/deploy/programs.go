@@ -22,9 +22,9 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
 )
 
-// programs is all that a command does by starting other programs. Tests replace it by simulated hosts.
+// programs abstracts the operations that run ssh or docker, so that tests can substitute simulated hosts.
 type programs interface {
-	// connect finds the way to the host of a line, and fills in h.link.
+	// connect connects to the host that a line of compose.hosts describes, and fills in h.link.
 	connect(ctx context.Context, h *host, line placement.Host) error
 	// docker runs Docker's client for a host, or for none if h is nil.
 	docker(ctx context.Context, h *host, call dockerCall) error
@@ -35,7 +35,8 @@ type dockerCall struct {
 	args           []string
 	stdin          io.Reader
 	stdout, stderr io.Writer
-	// builds is true for a build. Docker remembers the user's choice of a builder by the daemon's address.
+	// builds is true for a build. A local build bypasses the gate's socket, because Docker looks up the user's selected
+	// builder by the daemon's address.
 	builds bool
 }
 

@@ -12,8 +12,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// To start a new container first, the gate lets Compose believe that it has stopped and removed the old one, and only renames that.
-// So Compose still decides which containers are outdated. The old container goes when the new one is ready.
+// This file implements start-first updates. When Compose asks to stop and remove the old container, the gate reports
+// success but only renames the container. Compose thus still decides which containers are outdated. The old container is
+// really removed once the new one is ready.
 
 const (
 	// asideSuffix ends the name of an old container that waits for its successor.
@@ -53,7 +54,7 @@ func (j *job) removeContainers(ctx context.Context, h *host, ids []string) error
 	return cnm.Wrap(h.Name, errors.Join(all(removals...), h.refreshContainers(ctx)))
 }
 
-// restoreOld undoes an unfinished replacement: of two containers with one number, the old one stays if it still runs.
+// restoreOld undoes an unfinished start-first update. If an old container still runs, it gets its name back and its successor is removed.
 func (j *job) restoreOld(ctx context.Context, h *host, service string) error {
 	byNumber := map[string][]placement.Container{}
 	for _, c := range j.containers(h, []string{service}) {

@@ -106,7 +106,8 @@ func (j *job) finish(ctx context.Context, h *host, containers []*watched, change
 	return nil
 }
 
-// forgetStopped returns the containers that the command has stopped since the last call. Their restart is no failure.
+// forgetStopped returns the IDs of the containers that the command has stopped since the last call. It drops them from j.done, so that
+// recheck does not mistake their restart for a crash.
 func (j *job) forgetStopped() (ids []string) {
 	for _, h := range j.hosts {
 		ids = append(ids, h.gate.takeStopped()...)
@@ -148,7 +149,7 @@ func (j *job) renewFiles(ctx context.Context, h *host, services []string) error 
 	return cmp.Or(j.compose(ctx, h, "restart", append(j.timeout(), "--no-deps"), stale), cnm.Wrap(h.Name, h.refreshContainers(ctx)))
 }
 
-// spread waits until all hosts know the backends, so that none of them has only the one that stops next.
+// spread waits until all hosts have learned of the new backends. Otherwise a host might know only the backend that is stopped next.
 func (j *job) spread(ctx context.Context) {
 	if _, err := j.Daemon.WaitCluster(ctx, spreadTime); err != nil && ctx.Err() == nil {
 		j.warnOnce("%v", err)

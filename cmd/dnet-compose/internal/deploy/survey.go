@@ -17,14 +17,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// optionalTime bounds the questions that need no answer: those to hosts without a line, and to daemons that a command can do without.
+// optionalTime is the timeout for requests that are allowed to fail: requests to hosts that are not listed in compose.hosts, and to dnet
+// daemons that the command does not need.
 const optionalTime = 10 * time.Second
 
 // scope says what a survey reads besides containers and networks.
 type scope struct {
 	// lock keeps other commands from changing the project, from before the survey until the command ends.
 	lock bool
-	// cluster reads all that the checks need. Only that needs dnet's daemons.
+	// cluster reads everything that the plan's checks need. Without it, the survey succeeds even if dnet's daemons are down.
 	cluster bool
 	// images and files list the services whose images and mounted files are compared.
 	images, files []string
@@ -86,7 +87,7 @@ func (j *job) newHost(name string) *host {
 	return h
 }
 
-// connect logs in to the hosts that have a line, and asks their daemons who they are.
+// connect logs in to the hosts listed in compose.hosts, and asks each host's dnet daemon for its identity.
 func (j *job) connect(ctx context.Context, want scope) error {
 	ctx, cancel := withAnswerTime(ctx)
 	defer cancel()
@@ -131,7 +132,7 @@ func (j *job) connect(ctx context.Context, want scope) error {
 	return nil
 }
 
-// adoptIfHere lets the host of the command use this process as its agent, however its Docker is reached.
+// adoptIfHere checks whether h is the local host. If so, h uses the in-process agent and the local daemon, however its Docker is reached.
 func (j *job) adoptIfHere(h *host) {
 	if h.Here = h.Here || (h.ID != "" && h.ID == j.self.ControllerID); h.Here {
 		h.link.agent, h.link.daemon, h.link.describe = j.local, j.Daemon, nil
@@ -163,8 +164,8 @@ func (j *job) silent() (err error) {
 	return nil
 }
 
-// lock takes the project's lock on this host and on all others, or releases it if the name is empty. All commands go through the
-// hosts in one order, so one of two gets all locks.
+// lock takes the project's lock on this host and on all others, or releases it if project is empty. Hosts are locked in the order of their
+// IDs, so that one of two competing commands gets all the locks.
 func (j *job) lock(ctx context.Context, project string) error {
 	hosts := []*host{{Facts: placement.Facts{Name: "this host", ID: j.self.ControllerID}, link: link{agent: j.local}}}
 	for _, h := range j.hosts {
@@ -247,7 +248,8 @@ func (j *job) identify(ctx context.Context, h *host) error {
 	return err
 }
 
-// surveyHere adds this host although it has no line, because it may have the project's containers or images. It need not have Docker.
+// surveyHere surveys the local host if it is not listed in compose.hosts, because it may still have the project's containers or images.
+// Errors are ignored, since the host need not have Docker.
 func (j *job) surveyHere(ctx context.Context, want scope) {
 	if slices.ContainsFunc(j.hosts, func(h *host) bool { return h.Here }) {
 		return
@@ -264,8 +266,8 @@ func (j *job) surveyHere(ctx context.Context, want scope) {
 	}
 }
 
-// surveyOthers adds the cluster's hosts without a line that may matter, if ssh logs in under their names without a password.
-// The cluster knows only their running containers. They may also have stopped ones, a database's volume, or a bridge.
+// surveyOthers surveys cluster hosts that are not listed in compose.hosts but may hold parts of the project. The cluster's records show only
+// running containers, not stopped ones, volumes or bridges. A host is skipped unless "ssh NAME" logs in without a password.
 func (j *job) surveyOthers(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, optionalTime)
 	defer cancel()

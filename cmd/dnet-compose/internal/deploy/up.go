@@ -37,7 +37,7 @@ func (j *job) up(ctx context.Context) error {
 	return err
 }
 
-// request returns the command line for a plan.
+// request converts the command's flags and arguments into the planner's input.
 func (j *job) request(services []string) placement.Request {
 	selectors := map[string][]string{"file": j.Files, "env-file": j.Project.EnvFiles, "profile": j.Project.Profiles}
 	for name, value := range map[string]string{"project-name": j.Project.ProjectName, "project-directory": j.Directory} {
@@ -115,8 +115,9 @@ func (j *job) markChanged(h *host) {
 	}
 }
 
-// upFlags returns the flags of up for a step. It names its services, so Compose cannot tell which of them are only dependencies.
-// The images are there by then. --yes is not among the flags: Compose's only question is whether to delete a volume.
+// upFlags returns the flags of "docker compose up" for a step. A step names all its services explicitly, so Compose cannot tell which are
+// only dependencies, and the flags for recreating are adjusted here. Building and pulling are off, because earlier actions have provided the
+// images. --yes is never passed on: Compose's only question is whether to delete a volume.
 func (j *job) upFlags(step placement.Step) []string {
 	flags := []string{"--detach", "--no-deps", "--no-build", "--pull=never"}
 	except := []string{"detach", "no-deps", "scale", "always-recreate-deps", "build", "no-build", "pull", "quiet-build", "quiet-pull"}

@@ -45,7 +45,7 @@ func (s *fakeSite) fails(line string, texts ...string) string {
 	return s.outcome(false, line, texts)
 }
 
-// did compares all that the last command has done.
+// did checks that the last command's operations, joined by "; ", equal want.
 func (s *fakeSite) did(want string) {
 	s.t.Helper()
 	if got := strings.Join(s.log, "; "); got != want {
@@ -128,7 +128,8 @@ func TestSickBystander(t *testing.T) {
 	})
 }
 
-// A repeated up finds the bad container untouched. That must not make it a bystander while something else changes.
+// After a failed update, the next "up" does not recreate the unhealthy container. It must still fail on that container before the bad image
+// reaches host2, even if it also updates another service.
 func TestFailedUpdateDoesNotSpreadLater(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.Image("host1", "app", "1")

@@ -18,9 +18,11 @@ import (
 const (
 	// settleTime is how long a new container without a health check has to run. Most bad settings end a program sooner.
 	settleTime = 2 * time.Second
-	// proofTime replaces it for a container that has restarted. That must also run twice as long as it has before.
+	// proofTime replaces settleTime for a container that has restarted. The container must also stay up twice as long as
+	// its longest earlier run.
 	proofTime = 10 * time.Second
-	// stallTime is how long a container may keep restarting, be no ready backend, or not listen, unless --wait-timeout is given.
+	// stallTime is how long to wait for a container that keeps restarting, is not a ready backend, or does not listen.
+	// --wait-timeout overrides it.
 	stallTime = time.Minute
 )
 
@@ -28,14 +30,15 @@ const (
 type watched struct {
 	host      *host
 	container placement.Container
-	// touched is true if the command has started it, and strict if its failure fails the command.
+	// touched is true if the command has started the container. strict is true if the container's failure fails the command.
 	touched, strict bool
-	// startedAt is its last start by its host's clock, and began by this host's. longest is its longest earlier run that was seen.
+	// startedAt is the container's last start by its host's clock, and began is the same moment by the local clock. longest is the longest
+	// uptime seen before a restart.
 	startedAt, began time.Time
 	longest          time.Duration
 	// troubled is when it was first seen restarting or not ready.
 	troubled time.Time
-	// problem completes a sentence about a container that was sick before the command.
+	// problem describes a container that was already failing before the command, for example "is unhealthy".
 	problem string
 }
 
@@ -50,7 +53,7 @@ func (w *watched) observe(d details) (restarted bool) {
 	return restarted || d.State.Status == "restarting"
 }
 
-// troubledFor returns the time since the first call with true.
+// troubledFor returns how long ago the container was first seen in trouble, or 0 if it never was. now says whether it is in trouble now.
 func (w *watched) troubledFor(now bool) time.Duration {
 	if w.troubled.IsZero() && !now {
 		return 0
@@ -68,8 +71,8 @@ type waiter struct {
 	limit time.Duration
 }
 
-// await waits until some containers of a host are ready. It notes in j.done the ones that the command has touched, and in j.sick the
-// ones that it has not, and that are not well.
+// await waits until the given containers of a host are ready. It adds the containers that the command has started to j.done, and the
+// containers that were already failing before the command to j.sick.
 func (j *job) await(ctx context.Context, h *host, containers []*watched) error {
 	seconds, _ := strconv.Atoi(j.value("wait-timeout")) // a number, or not given
 	w := waiter{job: j, host: h, began: time.Now(), limit: time.Duration(seconds) * time.Second}
@@ -130,7 +133,7 @@ func (j *job) failure(c *watched, text string) error {
 	return fmt.Errorf("container %s %s; see: %s", c.container.Name(), text, j.request(nil).Command("logs", c.container.Service(j.project.Name)))
 }
 
-// judge says whether a container is ready or has failed. The text completes a sentence about it.
+// judge reports whether a container is ready or has failed. text describes its state for a message, for example "keeps restarting".
 func (w *waiter) judge(c *watched, d details, balanced []httpapi.BalancedService) (ready, failed bool, text string) {
 	c.container.NetworkSettings.Networks = d.NetworkSettings.Networks
 	progress, text := w.plan.Progress(c.container, d.State, balanced)
@@ -185,7 +188,8 @@ func (j *job) recheck(ctx context.Context) error {
 	return nil
 }
 
-// judgeSick waits for those of the containers in j.sick that concern the command, or for all of them.
+// judgeSick waits for containers in j.sick to become ready, and returns an error if one fails. Unless every is true, it skips the containers
+// that do not concern the command.
 func (j *job) judgeSick(ctx context.Context, every bool) error {
 	sick := j.sick
 	j.sick = nil
@@ -202,8 +206,8 @@ func (j *job) judgeSick(ctx context.Context, every bool) error {
 	return nil
 }
 
-// concerns reports whether a container that was sick before matters to the command. That is so if its service was named, if a new
-// container depends on it, or if it is the first of an update that has failed before, and that would now reach the other replicas.
+// concerns reports whether a container that was already failing should fail the command. It should if the user named its service, if a new
+// container depends on it, or if it may come from an earlier failed update that would now spread to the other replicas.
 func (j *job) concerns(c *watched) bool {
 	service := c.container.Service(j.project.Name)
 	needed := slices.ContainsFunc(j.done, func(other *watched) bool { return j.plan.DependsOn(other.container.Service(j.project.Name), service) })

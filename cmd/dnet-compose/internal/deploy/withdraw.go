@@ -17,11 +17,13 @@ import (
 )
 
 const (
-	// pauseTime is for the requests in flight, and for Traefik, which applies at most one change in 2 s.
+	// pauseTime is the delay between withdrawing a backend and stopping it. It lets requests in flight finish, and gives time to Traefik,
+	// which applies at most one configuration change every 2 s.
 	pauseTime = 3 * time.Second
 	// confirmTime bounds the wait for a live host to confirm a withdrawal.
 	confirmTime = 10 * time.Second
-	// markTime is how long a withdrawal lasts if the command is killed. From the stop signal on, the daemon keeps it itself.
+	// markTime is how long a withdrawal lasts if the command is killed. Once the container has received its stop signal, the daemon keeps
+	// the backend withdrawn by itself.
 	markTime = 30 * time.Second
 	// undoTime bounds the cleaning up after a failure or an interruption.
 	undoTime = 20 * time.Second
