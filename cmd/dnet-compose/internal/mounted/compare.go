@@ -19,9 +19,9 @@ const (
 // Change is one operation on a host's file.
 type Change struct {
 	Operation Operation
-	// Path is the file on the host, and From the project's file on the host of the command.
+	// Path is the destination on the host. From is the source in the project's directory, on the host where the command runs.
 	Path, From string
-	// Was is the host's file, and Is the project's.
+	// Was describes the host's current file. Is describes the project's file, which is the desired state.
 	Was, Is Entry
 }
 
@@ -82,7 +82,7 @@ type comparison struct {
 	project, host *Report
 	ours, theirs  Tree
 	Difference
-	// closed has the paths below which nothing is changed, and pinned the host's directories that contain a file which stays.
+	// closed is the set of subtrees that are left unchanged. pinned is the set of the host's directories that contain a kept file.
 	closed, pinned map[string]bool
 }
 

@@ -206,7 +206,8 @@ func (s *Store) Install(ctx context.Context, directory string, roots []string) (
 	}
 	changed := known.restamp(roots)
 	if due := s.staged.due(resolveAll(roots)); len(due) > 0 {
-		// The list allows the old and the new file first, so that neither counts as edited after an interruption.
+		// Record both the old and the new fingerprint before replacing any file. After an interruption, neither version then looks like an
+		// edit made on the host.
 		for _, i := range due {
 			known.announce(s.staged.Changes[i])
 		}
@@ -287,7 +288,8 @@ func (l *list) restamp(roots []string) (changed bool) {
 	return changed
 }
 
-// identity tells the versions of a mount's source apart. Containers see changes inside a directory, but not a new directory.
+// identity returns a string that changes when a mount's source is replaced. A directory is identified by its inode, because running
+// containers see changes inside it, but do not see a new directory at the same path.
 func identity(path string, entry Entry) string {
 	switch {
 	case entry.Kind == File && entry.Size <= maxComparedBytes:
@@ -315,7 +317,7 @@ func (st *staging) install(due []int) error {
 	}
 	parents := map[string]bool{}
 	for _, i := range slices.Backward(due) {
-		// A rename replaces a file or a link in one step, but not a directory, and not by one.
+		// A rename cannot replace a directory with a file or link, or the reverse, so in these cases remove the old entry first.
 		if c := st.Changes[i]; c.Was.Kind != "" && (c.Operation == Delete || (c.Was.Kind == Directory) != (c.Is.Kind == Directory)) {
 			if err := st.root.Remove(st.name(c.Path)); err != nil {
 				return err

@@ -19,11 +19,11 @@ import (
 // listVersion is the format of the list of checksums.
 const listVersion = 1
 
-// Store is a host's side of a copy. It is not safe for concurrent use.
+// Store scans, stages and installs the mounted files of one host. It is not safe for concurrent use.
 type Store struct {
 	// State is the directory of the lists of checksums.
 	State string
-	// Host tells the lists of hosts apart that share a home directory.
+	// Host identifies this host, so that hosts that share a home directory keep separate lists.
 	Host string
 
 	// staged is nil until Stage has succeeded.
@@ -44,7 +44,7 @@ func NewStore() *Store {
 // list is what a host remembers about one project directory.
 type list struct {
 	Version int `json:"version"`
-	// Files and Mounts are indexed by key.
+	// Files and Mounts are indexed by key(path).
 	Files  map[string]record `json:"files"`
 	Mounts map[string]stamp  `json:"mounts"`
 }

@@ -87,7 +87,7 @@ func (p *pair) install(root string) (time.Time, error) {
 	return replaced[root], err
 }
 
-// copy copies a mount, and compares the files that were kept. A second copy must have nothing to do.
+// copy copies a mount, and checks that kept lists exactly the host's files that stay different. A second copy must have nothing to do.
 func (p *pair) copy(root, kept string) (replaced time.Time) {
 	p.t.Helper()
 	b, d := p.compare(root)
@@ -118,7 +118,7 @@ func TestCopyFollowsTheProject(t *testing.T) {
 	p.copy("private/conf", "")
 	p.has(list, p.sh(p.project, list))
 
-	// Every kind takes the place of another.
+	// Change the type of the entries: files and links become directories, and directories become files and links.
 	p.sh(p.project, `cd private/conf; rm -r a sub link odd*; rmdir empty; mkdir a link; echo 4 >a/c; echo 5 >link/passwd; echo 6 >sub; ln -s sub empty`)
 	p.copy("private/conf", "")
 	p.has(list, p.sh(p.project, list))
