@@ -21,18 +21,19 @@ import (
 // containerNumber ends the name that Compose gives a container. With --compatibility, it joins the parts with "_".
 var containerNumber = regexp.MustCompile(`[-_]\d+$`)
 
-// absentee is a host that does not answer, is left out, or has no line.
+// absentee is a host that was not surveyed: it does not answer, is excluded by --without, or is not listed in compose.hosts.
 type absentee struct {
 	name string
-	// listed is true if it has a line, and excused if --without names it.
+	// listed is true if compose.hosts lists the host. excused is true if --without names it.
 	listed, excused bool
 	// alive is true if it still answers the cluster's probes.
 	alive bool
-	// services are the project's that run there by the records, and visitors the other containers on the project's networks.
+	// services and containers are the parts of the project that run on the host, according to the cluster's records. visitors are the host's
+	// other containers on the project's networks.
 	services, containers, visitors []string
 }
 
-// isCalled reports whether a word of the user's means a host of the cluster.
+// isCalled reports whether word is the address or the name of a cluster host. Either name may omit the domain.
 func isCalled(member httpapi.Host, word string) bool {
 	short := func(name string) string {
 		first, _, _ := strings.Cut(name, ".")
@@ -42,7 +43,7 @@ func isCalled(member httpapi.Host, word string) bool {
 		strings.EqualFold(word, short(member.Name)) || strings.EqualFold(short(word), member.Name)
 }
 
-// IsExcused reports whether one of the values of --without names a line.
+// IsExcused reports whether one of the values of --without names this host.
 func (h Host) IsExcused(without []string) bool {
 	return slices.Contains(without, h.Name) || slices.Contains(without, h.machine())
 }
@@ -66,7 +67,8 @@ func (p *Plan) serviceOf(e httpapi.Endpoint) string {
 	return ""
 }
 
-// Suspects returns the hosts without a line that are worth a login, because they may have something that concerns the project.
+// Suspects returns the cluster hosts that are not listed in compose.hosts, but should be surveyed because they may hold
+// parts of the project.
 func (p *Plan) Suspects(s Survey, without []string) []httpapi.Host {
 	return slices.DeleteFunc(slices.Clone(s.Cluster.Hosts), func(m httpapi.Host) bool {
 		isKnown := m.Self || slices.ContainsFunc(s.Hosts, func(h *Facts) bool { return h.ID == m.ID })
@@ -95,7 +97,7 @@ func (p *Plan) suspects(s Survey, member httpapi.Host) bool {
 	})
 }
 
-// absentees returns the lines that have no facts, and then the other hosts of the cluster that have none.
+// absentees returns the hosts that were not surveyed: first the hosts listed in compose.hosts, then the cluster's other hosts.
 func (c *planner) absentees() (out []*absentee) {
 	var unmatched []*absentee
 	byID := map[string][]*absentee{}
@@ -149,12 +151,14 @@ func (c *planner) addRecords(byID map[string][]*absentee) {
 	}
 }
 
-// concerns reports whether the command acts on a service. Without names on its line, it also answers for deleted services.
+// concerns reports whether the command acts on a service. A command that names no services acts on all of them, including services that were
+// deleted from the Compose file.
 func (c *planner) concerns(service string) bool {
 	return len(c.Named) == 0 || slices.Contains(c.Services, service)
 }
 
-// checkStrays refuses to ignore the containers of a host that has no line.
+// checkStrays refuses the command if one of its services runs on a host that is not listed in compose.hosts, unless
+// --without names that host.
 func (c *planner) checkStrays() {
 	for _, a := range c.absentees() {
 		switch {
@@ -193,7 +197,7 @@ func (c *planner) checkWithout() {
 	}
 }
 
-// checkAbsent decides whether up can go on without the hosts that have no facts.
+// checkAbsent decides whether "up" can go on without the hosts that were not surveyed.
 func (c *planner) checkAbsent() {
 	c.checkWithout()
 	absentees := slices.DeleteFunc(c.absentees(), func(a *absentee) bool { return !a.listed && !a.excused })
@@ -242,8 +246,8 @@ func (c *planner) warnOfAbsent(a *absentee, share []string) {
 	}
 }
 
-// checkMoveFromAbsent refuses to start a service afresh whose data may be on an absent host. A host that was shut down has no
-// records, so without any record of the project, it may have had any service.
+// checkMoveFromAbsent refuses to start a service from scratch if its data may be on an absent host. The cluster keeps no records of the
+// containers of a host that was shut down, so a host with no recorded service may have run any of them.
 func (c *planner) checkMoveFromAbsent(a *absentee, s types.ServiceConfig) {
 	homes := c.homes(s.Name)
 	exists := slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return c.has(h, s.Name) })

@@ -89,7 +89,7 @@ type (
 		// Roots are the sources of the services' read-only mounts, and Changes the operations below them.
 		Roots   []string
 		Changes []mounted.Change
-		// Changed lists the services that get other files.
+		// Changed lists the services whose mounted files change.
 		Changed []string
 	}
 	// Start runs up, start or restart for a step, and waits for its containers.
@@ -101,7 +101,8 @@ type (
 		// Blind is true if Compose cannot show the step in a dry run, because it needs the results of earlier actions.
 		Blind bool
 	}
-	// Clear removes the project's networks, and with Orphans its containers, from a host that has no service.
+	// Clear removes the project's networks from a host on which no service is placed. If Orphans is set, it also removes the project's
+	// remaining containers.
 	Clear struct {
 		Host    string
 		Orphans bool

@@ -59,7 +59,8 @@ func (c *planner) checkStart() {
 	c.checkHosts()
 	c.checkStrays()
 	for _, name := range c.All() {
-		// A plain docker compose up would start the other active services where the new override says.
+		// Also check active services that this command does not start: with the new override, a plain "docker compose up" could start them
+		// away from their data.
 		if _, active := c.project.Services[name]; (active || slices.Contains(c.Services, name)) && !slices.Contains(c.LeaveData, name) {
 			c.checkMove(c.services[name])
 		}
@@ -99,7 +100,8 @@ func (c *planner) checkHosts() {
 	}
 }
 
-// planWayBack lists the commands that undo a failed move from Docker's bridge. down would part containers from their anonymous volumes.
+// planWayBack lists the commands that return the project to Docker's bridge after a failed move. If containers have anonymous volumes, the
+// commands avoid "down", after which new containers would start with empty volumes.
 func (c *planner) planWayBack() {
 	plain := slices.Concat([]string{"docker", "compose"}, c.Selectors, []string{"up", "--detach"})
 	c.WayBack = []string{c.Command("down"), line(plain...)}
@@ -133,7 +135,8 @@ func withoutFiles(flags []string) []string {
 	})
 }
 
-// checkNamesake asks before it takes containers for the project's, if none on their host comes from its directory.
+// checkNamesake guards against a different project with the same name. It asks the user for confirmation if all of the project's containers
+// on a host were started from another directory.
 func (c *planner) checkNamesake(h *Facts) {
 	var other string
 	for _, container := range h.Containers {
@@ -170,7 +173,8 @@ func isOlder(h httpapi.Host) bool {
 	return h.Format != 0 && h.Format < cnm.CanProxyIPv6.Format()
 }
 
-// checkOlderHosts refuses a service whose labels the daemons would refuse, because every host of the cluster publishes its ports.
+// checkOlderHosts refuses a service whose labels need a newer dnet than some host runs. For IPv6 ports it checks the whole cluster, because
+// every host publishes the service's ports.
 func (c *planner) checkOlderHosts(service string) {
 	labels := c.present(c.services[service]).Labels
 	for _, h := range c.homes(service) {
@@ -265,7 +269,7 @@ func (c *planner) checkExternal(h *Facts, key string, share []string) {
 		create = create.Flag("-d", driverPlugin).Flag("--ipam-driver", "null").Flag("-o", "driver=overlay", "network="+cmp.Or(c.overlays[key], name))
 	}
 	has, exists := h.network(name)
-	// The purpose of an external network is the containers of other projects, wherever they run.
+	// Check every host: a service joins an external network to reach other projects' containers, which may run anywhere.
 	for _, other := range c.Hosts {
 		inUse := slices.ContainsFunc(other.Containers, func(container Container) bool {
 			_, attached := container.NetworkSettings.Networks[name]

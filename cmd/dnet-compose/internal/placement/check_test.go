@@ -24,7 +24,7 @@ secrets: {key: {file: ./key}}
 networks: {proxy: {external: true}}
 volumes: {data: , nfs: {driver_opts: {type: nfs}}}`
 
-// site is a cluster of the hosts a, b and c. The command runs on a, and c has no line.
+// site is a cluster of three hosts: "a", "b" and "c". The command runs on host "a". Host "c" is not listed in compose.hosts.
 type site struct {
 	Survey
 	a, b *Facts
@@ -52,7 +52,7 @@ func (h *Facts) start(service string, mounts ...Mount) Container {
 	return c
 }
 
-// visit starts a container of no project.
+// visit adds a running container named "guest", which belongs to no Compose project.
 func (h *Facts) visit(network string, ports ...Port) {
 	c := Container{Names: []string{"/guest"}, State: "running", Ports: ports}
 	c.NetworkSettings.Networks = map[string]Addresses{network: {}}

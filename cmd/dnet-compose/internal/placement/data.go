@@ -113,7 +113,7 @@ func (c *planner) checkDefinition(service string, v types.ServiceVolumeConfig) {
 	}
 }
 
-// checkMove refuses to run a service without data that it has on a host which is no longer one of its own.
+// checkMove refuses to move a service off a host if the service would leave data behind there.
 func (c *planner) checkMove(s types.ServiceConfig) {
 	stays := slices.ContainsFunc(c.homes(s.Name), func(h *Facts) bool { return c.has(h, s.Name) })
 	for _, h := range c.Hosts {
@@ -143,7 +143,8 @@ func (c *planner) checkMove(s types.ServiceConfig) {
 	}
 }
 
-// isOldCopy reports whether a single-host service has been started afresh on its new host while another host was away.
+// isOldCopy reports whether h has a stale container of a single-host service: the service's new host has a newer container, as happens when
+// the service was moved while h was unreachable.
 func (c *planner) isOldCopy(h *Facts, service string) bool {
 	homes := c.homes(service)
 	if c.Replicated(service) || !c.has(h, service) || !c.has(homes[0], service) {
@@ -241,11 +242,11 @@ func (c *planner) restingData(h *Facts, s types.ServiceConfig) (out []datum) {
 		if v.Source == "" || !c.isOnHost(v) || !exists(h) {
 			continue
 		}
-		// A directory here is the project's original: checkPaths has it copied if it is missing elsewhere. A host that has the
-		// same files has another checkout.
+		// Two kinds of directory do not count as data left behind. A directory on the local host is the project's original, which checkPaths
+		// handles if it is missing elsewhere. A directory with the same files as the original is just another checkout.
 		isOriginal := d.path != "" && h.Here && !slices.ContainsFunc(c.homes(s.Name), func(home *Facts) bool { return home.Paths == nil })
 		isCheckout := d.path != "" && h.Files != nil && c.Files != nil && mounted.Same(c.Files, h.Files, d.path)
-		// Another service of that host explains the data.
+		// The data may belong to another service that is placed on this host and has the same mount.
 		explained := slices.Contains(c.hostsOf(mounts(v)), h.Name)
 		inUse := explained && len(h.Services(c.project.Name)) > 0
 		isCopied := explained && slices.ContainsFunc(c.homes(s.Name), exists)

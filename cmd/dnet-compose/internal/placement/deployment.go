@@ -67,13 +67,13 @@ type planner struct {
 	bridges map[string][]Network
 	// installs holds each host's changes of files.
 	installs map[string][]mounted.Change
-	// installed has the hosts and paths of the changes that an action has taken.
+	// installed is the set of file changes already assigned to an InstallFiles action, keyed by "HOST PATH".
 	installed map[string]bool
 	// holders has for each service the services that must give up a port first.
 	holders map[string][]string
 	// awaitImages has the hosts that get an image before their step.
 	awaitImages map[string]bool
-	// advised has the paths whose copy a refusal has explained.
+	// advised lists the paths for which an error message already gives a copy command.
 	advised []string
 }
 
@@ -115,7 +115,8 @@ func (r Request) Command(arguments ...string) string {
 	return line(slices.Concat([]string{"dnet", "compose"}, r.Selectors, arguments)...)
 }
 
-// Down checks that the surveyed hosts are the cluster's, and that they have all of the project and no namesake of it.
+// Down runs the checks for "down": the surveyed hosts must belong to the cluster, no other host may run the project, and the containers must
+// not be from a different project with the same name.
 func (p *Plan) Down(s Survey, r Request) *Report {
 	c := p.planner(s, r)
 	c.checkHosts()
@@ -142,7 +143,8 @@ func (p *Plan) Up(s Survey, r Request) *Report {
 	c.planFiles(r.Services)
 	c.planNetworksAndPolicies()
 	c.do(LeaveOverride{})
-	// A service with one host leaves the others first: it must never run twice, and needs its ports back. Replicas leave last.
+	// A single-host service is removed from its old host before the rollout: it must never run twice, and its ports must be free. Replicated
+	// and start-first services are removed after the rollout, unless another service needs one of their ports.
 	leavesLast := func(name string) bool { return (c.Replicated(name) || c.keepsOld(name)) && !c.blocksPort(name) }
 	c.planRemovals(slices.DeleteFunc(slices.Clone(r.Services), leavesLast))
 	c.planOrphansWithPorts()
@@ -244,8 +246,8 @@ func (p *Plan) Present(h *Facts, services []string) []string {
 	return slices.DeleteFunc(slices.Clone(services), func(name string) bool { return !slices.Contains(there, name) })
 }
 
-// moved returns those of the services that have containers on a host, and no longer belong there. A service stays while none of its
-// own hosts can take it.
+// moved returns the given services that have containers on a host but are no longer placed there. It omits a service while none of the
+// service's new hosts can take over.
 func (c *planner) moved(h *Facts, services []string) []string {
 	return slices.DeleteFunc(c.Present(h, services), func(name string) bool { return c.Runs(h.Name, name) || len(c.homes(name)) == 0 })
 }
@@ -258,7 +260,8 @@ func (c *planner) planRemovals(services []string) {
 	}
 }
 
-// planIdleHosts clears the hosts that have no service, since no step goes there. Their lines can then be deleted.
+// planIdleHosts cleans up the hosts on which no service is placed, since no step runs Compose there. The user can then delete these hosts
+// from compose.hosts.
 func (c *planner) planIdleHosts() {
 	for _, h := range c.listed() {
 		moved := c.moved(h, c.Services)

@@ -22,7 +22,7 @@ func isDockerSocket(v types.ServiceVolumeConfig) bool {
 	return v.Type == types.VolumeTypeBind && path.Base(v.Source) == "docker.sock"
 }
 
-// checkServiceOptions returns an error for each line that would have no effect.
+// checkServiceOptions returns an error for each "service NAME: OPTION" line in compose.hosts that would have no effect.
 func (p *Plan) checkServiceOptions() (problems []error) {
 	for _, o := range p.serviceOptions {
 		if err := p.CheckNames(o.key); err != nil {
@@ -67,7 +67,8 @@ func (c *planner) warnOfDockerSocket(s types.ServiceConfig) {
 	}
 }
 
-// checkDockerAPI needs the socket where a service mounts it. Another host may keep its containers' labels to itself.
+// checkDockerAPI requires a host to serve the read-only Docker API if one of its services mounts that socket. On other hosts a disabled API
+// is only a warning: the service will not see their containers.
 func (c *planner) checkDockerAPI(h *Facts, services []string) {
 	const cure = "set dockerapi = true in the table [dnet] of its configuration file, and restart dnet"
 	for _, name := range services {

@@ -16,10 +16,11 @@ const LabelProject = "com.docker.compose.project"
 // Survey is the state of the hosts before a command.
 type Survey struct {
 	Cluster Cluster
-	// Hosts are those that have answered, and Silent has the errors of the other lines that were asked.
+	// Hosts are the hosts that have answered. Silent holds the error of each host in compose.hosts that was asked and did not answer.
 	Hosts  []*Facts
 	Silent map[string]error
-	// Here describes Plan.Paths on the host of the command. Files has the project's side of all hosts' queries, or is nil.
+	// Here describes Plan.Paths on the local host. Files describes the local originals of the mounts that were scanned on
+	// the other hosts, or is nil.
 	Here  map[string]PathKind
 	Files *mounted.Report
 	Now   time.Time
@@ -36,7 +37,7 @@ type Cluster struct {
 
 // Facts is what a host has reported.
 type Facts struct {
-	// Name is its name in compose.hosts. Unlisted is true for a host of the cluster that has no line there.
+	// Name is the host's name in compose.hosts. Unlisted is true for a cluster host that the file does not list.
 	Name     string
 	Unlisted bool
 	// Here is true for the host of the command.
@@ -64,12 +65,12 @@ type Facts struct {
 // Route is a subnet that a host reaches.
 type Route = agent.Route
 
-// listed returns the hosts that have a line and have answered.
+// listed returns the hosts that are listed in compose.hosts and have answered.
 func (s Survey) listed() []*Facts {
 	return slices.DeleteFunc(slices.Clone(s.Hosts), func(h *Facts) bool { return h.Unlisted })
 }
 
-// host returns the facts of a line, or nil.
+// host returns the facts of the host with this name in compose.hosts, or nil.
 func (s Survey) host(name string) *Facts {
 	if i := slices.IndexFunc(s.Hosts, func(h *Facts) bool { return h.Name == name && !h.Unlisted }); i >= 0 {
 		return s.Hosts[i]
@@ -141,7 +142,7 @@ func (n Network) overlay() string {
 	return n.Options[optNetwork]
 }
 
-// Creates returns the name of the dnet network that this one has created if it was missing, or "".
+// Creates returns the name of the dnet network that the plugin creates on demand for this Docker network, or "" if it creates none.
 func (n Network) Creates() string {
 	if n.Options[optDriver] == "" {
 		return ""

@@ -20,7 +20,8 @@ func isSystemPath(path string) bool {
 	return path == "/" || belowAny(path, []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules"})
 }
 
-// isHostsOwn is isSystemPath, and also true for the files that programs mount to learn about their host.
+// isHostsOwn reports whether a path is expected to differ between hosts: a system path, or a path such as /etc/hostname that containers
+// mount to learn about their host.
 func isHostsOwn(path string) bool {
 	return isSystemPath(path) || path == "/etc" || belowAny(path, []string{
 		"/usr", "/lib", "/var/log", "/var/lib/docker", "/etc/group", "/etc/hostname", "/etc/hosts", "/etc/localtime", "/etc/machine-id",
@@ -101,8 +102,8 @@ func (p *Plan) followed(services []string) (out []string) {
 	return slices.Compact(slices.Sorted(slices.Values(out)))
 }
 
-// compared returns the other mounts of a host that a plan compares with the project's: those of replicas, and those that may be
-// the data of a service without containers.
+// compared returns the mount sources on a host that are compared with the project's files, but not copied. These are mounts of replicated
+// services, and writable mounts that may hold the data of a service that currently has no containers.
 func (p *Plan) compared(s Survey, h *Facts, services []string) (out []string) {
 	followed := p.followed(services)
 	for _, name := range services {
@@ -331,7 +332,7 @@ func (c *planner) changesOf(h *Facts, services ...string) []mounted.Change {
 
 func (c *planner) planInstall(step Step) {
 	h := c.host(step.Host)
-	// A file that containers write to changes without being replaced.
+	// Skip sources that containers can write to. They change in place, which must not be mistaken for a replacement.
 	writable := c.writablePaths()
 	install := InstallFiles{Step: step, Roots: slices.DeleteFunc(c.followed(step.Services), func(root string) bool { return belowAny(root, writable) })}
 	if len(install.Roots) == 0 || (h.Files == nil && !h.Here) {

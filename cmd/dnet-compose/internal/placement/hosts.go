@@ -28,7 +28,7 @@ var (
 	optionLine = regexp.MustCompile(`^\s*(\S+)\s+([^\s:]+)\s*:(.*)$`)
 )
 
-// Host is a host's line.
+// Host is a host's line in compose.hosts.
 type Host struct {
 	Name string
 	// Address is a Docker address, and Context the name of a Docker context. With neither, Name is this host or an SSH destination.
@@ -200,7 +200,7 @@ func (h Host) login() sshlogin.Target {
 // machine returns the host's name or address without a user and a port.
 func (h Host) machine() string { return h.login().Host }
 
-// destination returns the argument with which dnet cluster add reaches the host of a line.
+// destination returns the SSH destination to pass to "dnet cluster add" for a host in compose.hosts.
 func (f *hostsFile) destination(name string) string {
 	for _, h := range f.Hosts {
 		if h.Name == name && !strings.HasPrefix(h.Address, "tcp://") {
@@ -210,12 +210,12 @@ func (f *hostsFile) destination(name string) string {
 	return name
 }
 
-// asksOf reports whether a line gives a service an option.
+// asksOf reports whether compose.hosts sets an option for a service.
 func (f *hostsFile) asksOf(service, option string) bool {
 	return slices.ContainsFunc(f.serviceOptions, func(o lineOption) bool { return o.key == service && o.option == option })
 }
 
-// asks reports whether a line gives a network an option.
+// asks reports whether compose.hosts sets an option for a network.
 func (f *hostsFile) asks(key, option string) bool {
 	return slices.ContainsFunc(f.options, func(o lineOption) bool { return o.key == key && o.option == option })
 }

@@ -96,7 +96,8 @@ func (g *imageGroup) on(h *Facts) *Image {
 	return nil
 }
 
-// mayPull reports whether a registry may have the image. None has one that is named after its service.
+// mayPull reports whether the image may be pulled under a pull policy. An image that is built without an "image" key is never pulled,
+// because Compose derives its name from the service, and no registry has it.
 func (g *imageGroup) mayPull(policy string) bool {
 	isNamed := g.builder == nil || g.builder.Image != ""
 	return isNamed && policy != types.PullPolicyNever && policy != types.PullPolicyBuild
@@ -132,7 +133,7 @@ func (c *planner) builderOf(image string, services []string) *types.ServiceConfi
 	return nil
 }
 
-// trusts reports whether other hosts may run a host's image. A worker has no right to choose what they run.
+// trusts reports whether a host's images may be sent to other hosts. A host with the worker role must not decide what other hosts run.
 func (c *planner) trusts(h *Facts) bool {
 	knowsRoles := slices.ContainsFunc(c.Cluster.Hosts, func(m httpapi.Host) bool { return m.Self && !isBefore(m.Release, minRoles) })
 	isAdministrator := slices.ContainsFunc(c.Cluster.Hosts, func(m httpapi.Host) bool { return m.ID == h.ID && !m.Worker })
@@ -166,7 +167,8 @@ func (c *planner) planImages(services []string) {
 	c.do(p.sends...)
 }
 
-// policy returns the pull policy of a group. One with an interval counts as "always" or as "missing".
+// policy returns the pull policy of a group. A periodic policy, such as "daily", becomes "always" once its interval has passed, and acts
+// like "missing" until then.
 func (p *imagePlan) policy(g *imageGroup, source *Facts) string {
 	s := *cmp.Or(g.builder, &g.service)
 	s.PullPolicy = cmp.Or(p.Pull, s.PullPolicy)
@@ -252,7 +254,8 @@ func (p *imagePlan) warnOfArchitecture(g *imageGroup, policy string) {
 	}
 }
 
-// make pulls or builds an image on one host, and sends it to the others. With both, it builds only if the pull fails.
+// make plans to pull or build an image on maker and to send it to the other hosts. If maker is nil, each host pulls or builds its own. If
+// both pull and build are set, the build runs only if the pull fails.
 func (p *imagePlan) make(g *imageGroup, maker *Facts, pull, build bool) {
 	makers := g.hosts
 	if maker != nil {
@@ -296,7 +299,8 @@ func (p *imagePlan) makeWhereMissing(g *imageGroup, mayPull, mayBuild bool) {
 	}
 }
 
-// spread gives all hosts the newest image, except where a service with data keeps its own: a newer database may convert its files.
+// spread gives all hosts the newest image. As an exception, a service with data keeps its current image, because a newer version of a
+// database may convert its files.
 func (p *imagePlan) spread(g *imageGroup, newest *Facts) {
 	var keepers, others []*Facts
 	for _, h := range p.listed() {

@@ -119,7 +119,7 @@ func hasIPv4(n types.NetworkConfig) bool { return n.EnableIPv4 == nil || *n.Enab
 func hasIPv6(n types.NetworkConfig) bool { return n.EnableIPv6 != nil && *n.EnableIPv6 }
 func isIPv6(address string) bool         { return strings.Contains(address, ":") }
 
-// usable reports whether a network has the family of an address or subnet. Docker ignores the others.
+// usable reports whether the IP family of an address or subnet is enabled on a network. Docker ignores addresses of a disabled family.
 func usable(n types.NetworkConfig, address string) bool {
 	if isIPv6(address) {
 		return hasIPv6(n)
@@ -136,7 +136,7 @@ func (p *Plan) overlayOptions(key string) map[string]string {
 	return out
 }
 
-// pluginOptions returns the options of Docker's network for a converted one.
+// pluginOptions returns the driver options that Docker passes to dnet's plugin for a network that is converted to an overlay.
 func (p *Plan) pluginOptions(key string) map[string]string {
 	n, out := p.project.Networks[key], p.overlayOptions(key)
 	out[optNetwork], out[optDriver] = n.Name, driverOverlay
@@ -152,8 +152,9 @@ func (p *Plan) pluginOptions(key string) map[string]string {
 	return out
 }
 
-// NetworkOf returns the network that Docker's plugin would create for a key, and whether the project creates one. A network with
-// subnets must exist before Compose runs: Docker passes a plugin no address range, and hosts would take fixed addresses for other containers.
+// NetworkOf returns the dnet network that the plugin would create for a network key of the Compose file, and whether the project creates it.
+// A network with subnets must be created before Compose runs: Docker does not pass the address range to a plugin, so hosts could allocate a
+// service's static address to another container.
 func (p *Plan) NetworkOf(key string) (create httpapi.NetworkCreate, own bool) {
 	n := p.project.Networks[key]
 	create = httpapi.NetworkCreate{

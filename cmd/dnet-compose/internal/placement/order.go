@@ -89,7 +89,8 @@ func (p *Plan) Order(services []string, after map[string][]string) (steps []Step
 	return steps, nil
 }
 
-// startable returns a host's pending services that wait for no other host. A dependency with a replica on the host needs only that.
+// startable returns the pending services of a host that need not wait for another host. If a dependency has a replica on the same host, only
+// that replica has to start first.
 func (p *Plan) startable(host string, pending, after map[string][]string) (out []string) {
 	isPending := func(name string) bool {
 		return slices.ContainsFunc(p.where[name], func(other string) bool { return slices.Contains(pending[other], name) })

@@ -87,7 +87,8 @@ type attachmentOverride struct {
 	IPv6    reset             `yaml:"ipv6_address,omitempty"`
 }
 
-// Override returns the Compose file that turns the project into a host's share of it. A host without a line gets no containers.
+// Override returns the Compose override file that limits the project to the services placed on a host. A host that is not listed in
+// compose.hosts gets no containers.
 func (p *Plan) Override(host string) ([]byte, error) {
 	return p.override(p.project.Name, p.Share(host, p.All()))
 }
@@ -95,7 +96,8 @@ func (p *Plan) Override(host string) ([]byte, error) {
 // WholeOverride is Override for a host that would run all services.
 func (p *Plan) WholeOverride() ([]byte, error) { return p.override(p.project.Name, p.All()) }
 
-// NamelessOverride is Override for a file that Compose finds by itself, and that must not choose the project's name for it.
+// NamelessOverride is like Override, but omits the project's name. It is for the file that Compose loads automatically, which must not
+// affect how Compose names the project.
 func (p *Plan) NamelessOverride(host string) ([]byte, error) {
 	return p.override("", p.Share(host, p.All()))
 }
@@ -133,7 +135,7 @@ func absent(s types.ServiceConfig) serviceOverride {
 	if len(s.Volumes) > 0 {
 		out.Volumes = &replaced[[]types.ServiceVolumeConfig]{}
 	}
-	// Compose looks for a partner's container even at scale 0.
+	// Drop references to other services' namespaces and volumes, because Compose looks for their containers even at scale 0.
 	out.Pid, out.Ipc, out.VolumesFrom = s.Pid != "", s.Ipc != "", len(s.VolumesFrom) > 0
 	if s.NetworkMode != "" {
 		out.NetworkMode = "none"
@@ -186,7 +188,8 @@ func (p *Plan) attach(s types.ServiceConfig, key string) attachmentOverride {
 	return out
 }
 
-// balancer returns the label dnet.service of a service's containers, or "", and whether that service takes over their ports.
+// balancer returns the name of the dnet service that balances over a Compose service's containers (their label "dnet.service"), or "".
+// publishes is true if the dnet service takes over their published ports from Docker.
 func (p *Plan) balancer(s types.ServiceConfig) (name string, publishes bool) {
 	name = s.Labels[LabelService]
 	keys := slices.DeleteFunc(sorted(s.Networks), func(key string) bool { return p.overlays[key] == "" })

@@ -12,13 +12,15 @@ import (
 )
 
 const (
-	// labelHash holds a checksum of a policy as the file has it, since the daemon returns policies in other words.
+	// labelHash holds a checksum of a policy as written in the Compose file. The daemon returns policies in a normalized form, which cannot
+	// be compared with the file.
 	labelHash = "com.docker.compose.config-hash"
 	// maxPolicyName is the longest name of a policy.
 	maxPolicyName = 63
 )
 
-// PolicyOwner returns the owner under which the project's policies are applied. It differs from that of dnet apply, whose policies stay.
+// PolicyOwner returns the owner under which the project's policies are applied. It differs from the owner that "dnet apply" uses, so a
+// deployment leaves that command's policies alone.
 func (p *Plan) PolicyOwner() string { return "compose." + p.project.Name }
 
 // OwnsPolicy reports whether a policy comes from the project's file.

@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// This file handles the host ports that pass from one service to another. Docker cannot publish a port while a dnet service has it,
-// which it does on all hosts until its last backend has gone.
+// This file handles host ports that move from one service to another. Docker cannot publish a port that a dnet service holds, and a dnet
+// service holds its ports on all hosts until its last backend is gone.
 
 // hostPort is a fixed port of a host. An empty address stands for all.
 type hostPort struct {
@@ -28,7 +28,7 @@ func (p hostPort) overlaps(other hostPort) bool {
 	return p.port == other.port && p.protocol == other.protocol && sameAddress
 }
 
-// fixedPorts returns the host ports in a service's key ports.
+// fixedPorts returns the fixed host ports that a service lists under "ports" in the Compose file.
 func (p *Plan) fixedPorts(service string) (out []hostPort) {
 	for _, port := range p.services[service].Ports {
 		if number, err := strconv.Atoi(port.Published); err == nil && number > 0 {

@@ -37,7 +37,7 @@ const (
 	Done
 )
 
-// Progress judges a container, given the cluster's services. The text completes a sentence about it.
+// Progress returns a container's stage, given the cluster's services, and a phrase for messages, such as "is unhealthy".
 func (p *Plan) Progress(c Container, state State, services []httpapi.BalancedService) (Progress, string) {
 	name := c.Service(p.project.Name)
 	switch {
@@ -77,7 +77,8 @@ func (p *Plan) backendProblem(c Container, services []httpapi.BalancedService) (
 			if i < 0 || s.Network != network || (!strings.EqualFold(label, s.Name) && !strings.EqualFold(label, s.Name+"."+network)) {
 				continue
 			}
-			// A worker never listens. A server shows by its file, or by other backends that do listen.
+			// A background worker never listens, so wait only for a container that looks like a server: its service has "ports" or "expose",
+			// or it is not ready because other backends do listen.
 			m, service := s.Members[i], p.services[c.Service(p.project.Name)]
 			if m.NotListening && (m.State != httpapi.MemberReady || len(service.Ports)+len(service.Expose) > 0) {
 				return Deaf, "does not listen on any port"

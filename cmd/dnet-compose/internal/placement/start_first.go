@@ -47,7 +47,7 @@ func (p *Plan) startsFirst(s types.ServiceConfig) bool {
 	return p.asksStartFirst(s) && p.obstacle(s) == ""
 }
 
-// keepsOld is startsFirst for this command.
+// keepsOld reports whether this command updates a service start-first. --wait=false and --no-start turn that off.
 func (c *planner) keepsOld(service string) bool {
 	return c.startsFirst(c.services[service]) && !c.NoWait && !c.NoStart
 }

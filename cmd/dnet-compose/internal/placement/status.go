@@ -37,11 +37,12 @@ func (p *Plan) Status(s Survey, r Request, hashes map[string]string) []string {
 	return c.Notes
 }
 
-// outdated lists what the next up would change in a service on a host. The planner has planned images and files.
+// outdated lists what the next "up" would change in a service on a host. The caller must have planned images and files first.
 func (c *planner) outdated(h *Facts, service, hash string) (reasons []string) {
 	image := c.ImageOf(service)
 	for _, container := range c.containersOf(h, service) {
-		// Compose replaces the names of partners by container IDs before it computes the label.
+		// Skip services that share another service's namespaces or volumes. Their hashes never match, because Compose replaces the other
+		// service's name with a container ID before hashing.
 		if hash != "" && container.Labels[labelHash] != hash && len(partners(c.services[service])) == 0 {
 			addOnce(&reasons, "settings")
 		}

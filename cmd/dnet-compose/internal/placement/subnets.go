@@ -24,7 +24,8 @@ func (n Network) link() string {
 	return cmp.Or(n.Options["com.docker.network.bridge.name"], "br-"+n.ID[:min(len(n.ID), 12)])
 }
 
-// routes returns what a host reaches. Docker's bridges are known without a shell too.
+// routes returns the subnets that a host reaches. The subnets of Docker's bridges come from Docker's API, so they are known even for a host
+// without shell access.
 func (h *Facts) routes() (out []Route) {
 	for _, n := range h.Networks {
 		for _, config := range n.IPAM.Config {
@@ -43,8 +44,8 @@ func (c *planner) clusterNetwork(name string) *httpapi.Network {
 	return nil
 }
 
-// planNetworksAndPolicies checks the subnets on all hosts, creates the networks that Compose cannot create in time, adds the new
-// policies, and leaves Docker's bridges. Only a network that needs the subnet of such a bridge waits for that.
+// planNetworksAndPolicies checks the subnets on all hosts, creates the networks that must exist before Compose runs, adds the new policies,
+// and removes the project's bridge networks. A network that reuses a bridge's subnet is created after that bridge is removed.
 func (c *planner) planNetworksAndPolicies() {
 	var all, late []httpapi.NetworkCreate
 	var fixed []netip.Prefix
