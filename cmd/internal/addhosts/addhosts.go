@@ -22,7 +22,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// Options is a command line of "dnet cluster add", and its surroundings.
+// Options holds the arguments and flags of "dnet cluster add", and the dependencies that the command needs to run.
 type Options struct {
 	// Hosts are SSH destinations. Addresses are ADDRESS for this host, or HOST=ADDRESS.
 	Hosts, Addresses []string
@@ -137,7 +137,7 @@ func (o Options) show(f *fleet, p plan) {
 	}
 }
 
-// do carries out a step on a host with that address.
+// do carries out a step. address is the cluster address of the step's host.
 func (o Options) do(ctx context.Context, s step, address netip.Addr) error {
 	o.Notef("%s: %s\n", s.host.name, s.text)
 	var input io.Reader
@@ -165,7 +165,7 @@ func (o Options) do(ctx context.Context, s step, address netip.Addr) error {
 	}
 	_, said, err := run(ctx, o.Shell, s.host.target, s.script, input)
 	if err != nil {
-		// dnet's error comes last, after advice that would open the firewall to everyone.
+		// Report only dnet's final error. The output before it may advise opening the firewall to everyone.
 		if _, own, found := strings.Cut("\n"+said, "\ndnet: "); found {
 			err = errors.New(lastLines(own))
 		}

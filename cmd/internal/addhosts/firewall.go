@@ -33,7 +33,7 @@ func clusterPorts() []portRange {
 	return []portRange{{"tcp", firstTCP, lastTCP}, {"udp", firstUDP, lastUDP}}
 }
 
-// openings returns the commands that a host with that own address still needs, so that its firewall accepts a peer.
+// openings returns the commands still needed to open the cluster's ports to peer in a host's firewall. own is the host's address.
 func openings(f facts, own, peer netip.Addr) (commands []string) {
 	for _, ports := range clusterPorts() {
 		switch f.get("firewall") {
@@ -46,7 +46,7 @@ func openings(f facts, own, peer netip.Addr) (commands []string) {
 		case "firewalld":
 			zone, family := zoneOf(f, own), map[bool]string{false: "ipv4", true: "ipv6"}[peer.Is6()]
 			rule := fmt.Sprintf(`rule family="%s" source address="%s" port port="%d-%d" protocol="%s" accept`, family, peer, ports.first, ports.last, ports.protocol)
-			// Both are set, because a reload would drop other programs' runtime rules.
+			// Add both a runtime and a permanent rule. Loading the permanent rule with a reload would drop other programs' runtime rules.
 			command := "firewall-cmd --zone " + shellcmd.Word(zone) + " --add-rich-rule " + shellcmd.Word(rule)
 			if !slices.Contains(f["rule"], "runtime "+zone+" "+rule) {
 				commands = append(commands, command)
@@ -73,7 +73,8 @@ func hasUFWRule(f facts, rule string) bool {
 	return slices.ContainsFunc(f["rule"], func(has string) bool { return has == rule || strings.HasPrefix(has, rule+" comment ") })
 }
 
-// zoneOf returns the firewalld zone in which packets for an address arrive. Behind 1:1 NAT it is on no interface.
+// zoneOf returns the firewalld zone in which packets for an address arrive. Behind 1:1 NAT no interface has the address,
+// so the uplink's zone is used.
 func zoneOf(f facts, own netip.Addr) string {
 	link := cmp.Or(f.linkOf(own), f.get("uplink"))
 	for _, line := range f["zone"] {

@@ -27,7 +27,7 @@ const (
 // packageFile is a package of dnet. Its version and architecture are empty if the file has been renamed.
 type packageFile struct{ path, format, version, architecture string }
 
-// release returns the release that a version is, or leads to.
+// release strips the pre-release suffix from a version: "0.7.0~dev" becomes "0.7.0".
 func release(version string) string {
 	number, _, _ := strings.Cut(version, "~")
 	return number

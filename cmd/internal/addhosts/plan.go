@@ -29,7 +29,7 @@ type step struct {
 	script string
 	// upload is the package on the script's standard input, if any. The script then has its $checksum.
 	upload string
-	// joins is true if the script needs a join line's $server and $token.
+	// joins is true if the script joins the cluster, and so needs the variables $server and $token.
 	joins bool
 }
 
@@ -128,7 +128,7 @@ func (p *planner) install(h *host) error {
 	}
 	running := f.has("id")
 	installed := f.has("version") && !f.has("unfinished") && (running || f.has("unit"))
-	// A daemon that runs without its unit, or a member's disabled unit, is the operator's own arrangement.
+	// If the daemon runs without a systemd unit, or a cluster member's unit is disabled, assume that the operator wants it that way.
 	arranged := f.has("enabled") || !f.has("unit") || h.member()
 	if installed && running && arranged {
 		return nil
@@ -152,7 +152,7 @@ func (p *planner) install(h *host) error {
 	return nil
 }
 
-// socketGroup returns the group that may use the daemon's socket, or is to, and whether that is so already.
+// socketGroup returns the group that should have access to the daemon's socket, and whether the socket already belongs to that group.
 func socketGroup(f facts) (group string, inForce bool) {
 	name, number, _ := strings.Cut(f.get("socket-group"), " ")
 	if configured := f.get("configured-group"); configured != "" {

@@ -27,7 +27,7 @@ func listed(number int) httpapi.Host {
 	return httpapi.Host{ID: name, Name: name, Address: netip.AddrFrom4([4]byte{192, 0, 2, byte(number)}), Store: true}
 }
 
-// newHost returns a host in a state, and in the cluster of some hosts.
+// newHost returns a host whose survey has printed state. cluster lists the numbers of the hosts in its cluster.
 func newHost(number int, state string, cluster ...int) *host {
 	own := listed(number)
 	state += fmt.Sprintf("address %s eth0\naddress 10.0.0.%d eth1\nsource %[1]s\n", own.Address, number)
@@ -49,13 +49,14 @@ func with(h *host, change func(*host)) *host {
 	return h
 }
 
-// TestPlan has this host as host1, which unless stated is ready and alone in its cluster, and adds host2.
+// TestPlan plans adding host2 from host1. Unless a case says otherwise, host1 is fully set up and alone in its cluster.
 func TestPlan(t *testing.T) {
 	const install, join = "host2: install libnetwork-dnet_" + version + "_amd64.deb\nhost2: enable and start the daemon\n", "host2: join as 192.0.2.2\n"
 	const ports = "open TCP 2386-2388 and UDP 4786-4787 in ufw to "
 	for name, test := range map[string]struct {
 		here, named, other *host
-		// want is all steps, with "?" after those that need consent, and the notes. A refusal is given by a part of it.
+		// want lists all steps, with "?" after each step that needs consent, and then the notes. refusal is a substring of
+		// the expected error.
 		want, refusal string
 	}{
 		"a fresh host":           {named: newHost(2, fresh), want: install + "host2: set up Docker\n" + join},
@@ -210,7 +211,7 @@ func TestCommandLine(t *testing.T) {
 	}
 }
 
-// measurement returns that of three hosts. Packets arrive unless lost says otherwise.
+// measurement returns a reachability report for three hosts. Packets arrive between each pair unless lost returns true for it.
 func measurement(lost func(from, to string) bool) (reach httpapi.ClusterReach) {
 	for from := 1; from <= 3; from++ {
 		reach.Hosts = append(reach.Hosts, httpapi.ReachHost{Host: listed(from), Measured: true})

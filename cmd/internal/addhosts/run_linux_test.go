@@ -184,7 +184,7 @@ func TestAddAndRepeat(t *testing.T) {
 	}
 }
 
-// TestInterrupted cuts each run off one script later than the one before, so each step is once the last.
+// TestInterrupted repeats the command and cuts its connection one script further each time, so that every step gets interrupted.
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)

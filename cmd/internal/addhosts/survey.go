@@ -79,10 +79,10 @@ func (f facts) oldDocker() bool {
 
 // host is a machine and its state.
 type host struct {
-	// name is for messages. The target of this machine is zero.
+	// name is the host's name in messages. target is its SSH destination, which is zero for the local machine.
 	name   string
 	target sshlogin.Target
-	// chosen is the host's --address, and user the user who is to use dnet there, if that is not the login's.
+	// chosen is the host's value of --address. user is the account that will use dnet there, if it differs from the login user.
 	chosen, user string
 	facts        facts
 	// cluster lists the hosts of its cluster, if it is in one.
@@ -99,12 +99,12 @@ func (h *host) self() httpapi.Host {
 	return httpapi.Host{}
 }
 
-// lists reports whether the host's cluster has another host.
+// lists reports whether other is a member of h's cluster.
 func (h *host) lists(other *host) bool {
 	return slices.ContainsFunc(h.cluster, func(listed httpapi.Host) bool { return listed.ID == other.facts.get("id") })
 }
 
-// survey reads the host's state. The first address is this machine's, or zero if that is not known yet.
+// survey reads the host's state. first is the address of the machine that runs the command, or zero if it is not known yet.
 func (h *host) survey(ctx context.Context, shell Shell, first netip.Addr) {
 	script := "user=" + shellcmd.Word(h.user) + " first=\n"
 	if first.IsValid() {
@@ -164,8 +164,8 @@ func (f *fleet) survey(ctx context.Context, shell Shell) {
 	inParallel(f.others, func(h *host) { h.find(ctx, shell) })
 }
 
-// find surveys a host of the cluster whose login is unknown. It tries the host's name, which the configuration of ssh
-// may know, and then its address. Both come from that host's record, so only the host with its ID counts.
+// find surveys a cluster host whose SSH destination is unknown. It tries the host's name, which the configuration of ssh may know, and then
+// its address. Both are self-reported and could lead to another machine, so the answer must have the expected host ID.
 func (h *host) find(ctx context.Context, shell Shell) {
 	listed := h.self()
 	h.err = errors.New("another machine answers at its name or address")

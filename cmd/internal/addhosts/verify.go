@@ -37,8 +37,8 @@ func Dial(ctx context.Context, to netip.AddrPort) error {
 	return conn.Close()
 }
 
-// checkPorts finds a closed TCP port before a host joins. Otherwise it would only fail to become an etcd member later.
-// Nothing listens there yet, so a refusal shows that the packet has arrived.
+// checkPorts checks that no firewall blocks a host's TCP ports before the host joins. A blocked port would otherwise show only later, when
+// the host fails to become an etcd member. Nothing listens on the ports yet, so "connection refused" counts as success.
 func (o Options) checkPorts(ctx context.Context, address netip.Addr) error {
 	for port := uint16(firstTCP); port <= lastTCP; port++ {
 		if err := o.Dial(ctx, netip.AddrPortFrom(address, port)); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
@@ -106,7 +106,7 @@ type verdict struct {
 	hosts, untested int
 }
 
-// judge evaluates a measurement for the hosts with some addresses. Faults among the others are not this command's.
+// judge evaluates a reachability report for the hosts whose addresses are in ours. It ignores faults between two other hosts.
 func judge(reach httpapi.ClusterReach, ours []netip.Addr) verdict {
 	v := verdict{hosts: len(reach.Hosts)}
 	for _, address := range ours {

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// copiesDir is the directory of the copies, within the data directory.
+	// copiesDir is the subdirectory of the data directory in which KeepRecords saves copies of the store file.
 	copiesDir = "record-copies"
 	// mostCopies is how many copies are kept.
 	mostCopies = 3
