@@ -324,8 +324,8 @@ func TestFullDiskIsNoBadData(t *testing.T) {
 	}
 }
 
-// The third host knows only the first host as a member. That member has since become a learner, which is waiting for a third
-// member. The third host must still find the voting member through it.
+// Host three knows only one etcd member, host one. While both are down, host two restores a backup and becomes the only voter. Host one
+// returns as a learner, and is not promoted until there is a third member. Host three must find the voter by asking that learner.
 func TestHostFindsVotersThroughALearner(t *testing.T) {
 	kerneltest.NeedLong(t)
 	beside(t, 3)

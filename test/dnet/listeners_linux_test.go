@@ -53,7 +53,7 @@ func requests() []request {
 		{"join", "tcp", membership.JoinPort, (*caller).join, hosts},
 		// A wrong clock must not lock a host out, so its key counts here and the date does not.
 		{"join: renew a certificate", "tcp", membership.JoinPort, (*caller).renew, append([]role{expired}, hosts...)},
-		// The cluster has one member, so another administrator needs the key for its standby backup.
+		// The cluster has only one etcd member, so other administrator hosts may fetch the CA key for their standby backups.
 		{"join: get the CA key", "tcp", membership.JoinPort, posting("/key"), administrators},
 		{"join: look for a clone", "tcp", membership.JoinPort, posting("/probe"), hosts},
 		{"join: tell the generation", "tcp", membership.JoinPort, posting("/standing"), everAdministrators},

@@ -87,7 +87,7 @@ func TestVPNSparesDockersBridges(t *testing.T) {
 	s.awaitWeb(s.Neighbor, servicePort, "www")
 	s.sh(s.Host, "ip route get 172.31.0.2 | grep vpn0")
 
-	// A rule for exactly the subnet is the operator's choice.
+	// dnet treats an ip rule for exactly the bridge's subnet as deliberate: it reports the problem, but does not override the rule.
 	s.sh(s.Host, "ip rule add pref 50 to 172.30.0.0/24 lookup 52")
 	const cause, cure = `by link "vpn0" instead of bridge "own0"`, "ip -4 rule add to 172.30.0.0/24 lookup main"
 	ok(t, errors.Join(closed(s.Neighbor, servicePort), s.says(cause, "why", "outside", "host:8080"),

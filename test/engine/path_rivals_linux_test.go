@@ -23,7 +23,7 @@ func (r *rack) newSite() *site {
 	return s
 }
 
-// startDocker adds the paths of a host with Docker's own bridge network.
+// startDocker starts Docker with a server on a bridge network, and adds the packet paths to the host and to the server's published port.
 func (r *rack) startDocker(s *site, scene string) (server string) {
 	s.startEngine()
 	s.importImage()

@@ -263,7 +263,8 @@ func (l *lab) agree() error {
 
 var lackingChange = regexp.MustCompile(`(the removal of )?(policy|service) mark\d+\.` + network + `|and \d+ more`)
 
-// judge compares the healed cluster with the model. A host may need a moment to publish its services or to read a copy.
+// judge compares the healed cluster with the model. It retries, because a host may need a moment to publish its services, or to read the
+// etcd data that it has set aside.
 func (l *lab) judge() {
 	var all []status
 	err := testhost.Await(settleTime, "each change to be in force or reported", func() error {

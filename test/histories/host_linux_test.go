@@ -199,7 +199,7 @@ func inUseOn(disk string) set[string] {
 
 func standbyOn(disk string) set[string] { return markersIn(filepath.Join(disk, standbyDir)) }
 
-// asideOn returns the markers in a host's copies and in its standby backup.
+// asideOn returns the markers in the copies of etcd data that a host has set aside, and in its standby backup.
 func asideOn(disk string) set[string] {
 	found := make(set[string])
 	maps.Copy(found, markersIn(filepath.Join(disk, copiesDir)))

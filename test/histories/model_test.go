@@ -159,8 +159,9 @@ func (m *model) holders(c *change) []int {
 	return slices.DeleteFunc(hosts, func(host int) bool { return !c.acknowledged || !m.disks[host][c.marker] })
 }
 
-// judge returns the violations of the rules. Its arguments are the current value of each object, and the changes that doctor
-// reports in copies. A change does not count as lost if a later change of the same object has replaced it.
+// judge returns a message for each change that the cluster has wrongly lost or undone. inForce maps each object to its current value.
+// reported holds the changes that "dnet doctor" finds in etcd data that hosts have set aside. A change does not count as lost if a later
+// change of the same object has replaced it.
 func (m *model) judge(inForce map[string]string, reported set[string]) (violations []string) {
 	for i, c := range m.changes {
 		applied, listed := false, false

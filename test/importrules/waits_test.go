@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// generousLimit is kerneltest.Limit outside the guest. A test may wait that long, or longer, for something that must happen.
+	// generousLimit equals kerneltest.Limit outside the guest VM. A timeout for something that must happen should be at least this long.
 	generousLimit = 30 * time.Second
 	// longestSilence is the longest that a test may wait for something that must not happen, or for one attempt of a polling
 	// loop. A wait between this and generousLimit is reported as too short, because it would fail on a busy machine.
@@ -45,7 +45,7 @@ var allowedShortWaits = map[string]int{
 	// These must be short, because a timer of another program or of the kernel would hide the fault after a longer wait.
 	"test/fixture/dns_linux.go":                  1,
 	"test/overlay/overlay_attacks_linux_test.go": 1,
-	// Tests that test/suite leaves to the long form.
+	// Tests that run only in "make long".
 	"test/dnet/records_linux_test.go":     1,
 	"test/dnet/removed_linux_test.go":     1,
 	"test/dnet/socket_linux_test.go":      2,
@@ -55,7 +55,8 @@ var allowedShortWaits = map[string]int{
 	"test/engine/worker_linux_test.go":    1,
 }
 
-// outsideMakeTest are the packages that wait in virtual time, or whose waits only a long form runs.
+// outsideMakeTest lists the packages that are exempt from the check for short timeouts. Their tests either use virtual time, or wait in real
+// time only in longer runs such as "make long", not in "make test".
 var outsideMakeTest = []string{
 	"test/rig/...", "test/simulation", "test/bench", "test/faults", "test/gossip", "test/guest/...", "test/histories", "test/parity",
 	"test/systemd", "test/compose", "test/plugins/...", "packaging/...", "internal/datastore/consul", "internal/datastore/zookeeper",
@@ -197,7 +198,7 @@ func networkLimits(s ast.Stmt) (out []ast.Expr) {
 	return out
 }
 
-// isExempt reports whether a declaration is a benchmark, or a test of the long form.
+// isExempt reports whether a declaration is a benchmark, or a test that calls NeedLong and so runs only in "make long".
 func isExempt(d ast.Decl) bool {
 	function, is := d.(*ast.FuncDecl)
 	if is && strings.HasPrefix(function.Name.Name, "Benchmark") {
@@ -206,7 +207,7 @@ func isExempt(d ast.Decl) bool {
 	return is && slices.ContainsFunc(slices.Collect(ast.Preorder(d)), func(n ast.Node) bool { return calledName(n) == "NeedLong" })
 }
 
-// shortWaits returns the positions of a file's impatient waits. ofPackage has the constants of the file's package.
+// shortWaits returns the positions of the timeouts in a file that are too short. ofPackage holds the constants of the file's package.
 func shortWaits(f file, ofPackage map[string]ast.Expr) (out []string) {
 	isSupport := strings.HasPrefix(f.pkg, "test/fixture")
 	if (!f.isTest() && !isSupport) || strings.Contains(f.name, "bench") || slices.Contains(f.imports, module+"/internal/util/faketime") {

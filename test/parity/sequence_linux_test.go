@@ -118,7 +118,7 @@ func (q *sequence) project() []step {
 	return project(services, fmt.Sprintf("front: {%s}, back: {%s, internal: %t}", driver("p_front", options, ""), driver("p_back", "", ""), pick(q, false, true)))
 }
 
-// move returns a command for one service, or rarely for the project.
+// move picks the next random command, to suit the state of one service. One time in 25, it takes the whole project down and up instead.
 func (q *sequence) move() []step {
 	if q.random.IntN(25) == 0 {
 		return append([]step{{both, "compose down --remove-orphans"}}, upAll()...)

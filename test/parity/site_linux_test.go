@@ -50,7 +50,7 @@ type site struct {
 	compose string
 }
 
-// twins are the two sites.
+// twins are the two sites under comparison: one uses Docker's bridge, and the other dnet's overlay.
 type twins struct {
 	bridge, overlay *site
 	// docker is Docker's major version.

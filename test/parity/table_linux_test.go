@@ -136,7 +136,7 @@ func TestTable(t *testing.T) {
 	t.Logf("%d rows passed: %d equal, %d mended, %d refused, %d different", n["rows"], n["equal"], n["mended"], n["refused"], n["different"])
 }
 
-// play runs steps until one fails, and returns their facts.
+// play runs steps until one fails. It returns "prints LINE" for each line of their output, followed by "fails" if a step has failed.
 func (s *site) play(steps []step) (facts []string, _ error) {
 	for _, step := range steps {
 		out, err := s.run(step.where, step.script)

@@ -120,7 +120,8 @@ func TestDockerAPIHidesWorkers(t *testing.T) {
 	})
 }
 
-// claimsSite is a part of TestWhatAWorkerCanStillDo.
+// claimsSite shows that a worker host can attract a reverse proxy's requests to its own container, if the Docker API lists workers. It is a
+// part of TestWhatAWorkerCanStillDo.
 func claimsSite(s *site) {
 	giveListing(s.c, s.worker.MustAttach(s.network, engine.Endpoint{Name: "claimant"}))
 	api := dockerAPI{Catalog: clusterapi.New(clusterapi.Options{Workers: true}), c: s.c}

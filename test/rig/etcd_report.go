@@ -18,7 +18,7 @@ import (
 
 // The rig's members share one Store, so their data cannot fork, and they keep no history.
 
-// Dump implements manager.Etcd. Every copy has the Store's records.
+// Dump implements manager.Etcd. It returns the shared Store's records, whichever data directory is asked for.
 func (h hostEtcd) Dump(context.Context, membership.Data) (*lineage.Dump, error) {
 	dump := new(lineage.Dump)
 	for _, entry := range h.host.cluster.Store.List("") {

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/test/rig"
 )
 
-// failOn makes the commands of the given hosts fail, and all others succeed.
+// failOn makes the command that routes a floating address fail on the given hosts, and succeed on all others.
 func (l floatingLab) failOn(hosts ...*rig.Host) {
 	l.Router.Behave(func(a rig.Attempt) rig.Outcome {
 		if slices.Contains(hosts, a.Host) {

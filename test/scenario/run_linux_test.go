@@ -33,7 +33,7 @@ type options struct {
 	probes int
 	// spread is how many sockets probe a service with several backends.
 	spread int
-	// serverFaults is how many times why is asked about a server that hangs, is dead or refuses.
+	// serverFaults is how many times "dnet why" is asked about a server that hangs, is dead or refuses connections.
 	serverFaults int
 	// resets says which steps have their effect on open connections to services checked.
 	resets resetChecks

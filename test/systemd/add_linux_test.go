@@ -48,7 +48,7 @@ func (c *cluster) processes(t *testing.T) (pids string) {
 	return pids
 }
 
-// TestReadmeOnServers types the README on host1, from a checkout to a running project.
+// TestReadmeOnServers runs the README's commands on host1, from a checkout to a running project.
 func TestReadmeOnServers(t *testing.T) {
 	c := newServers(t)
 	first := c.hosts[0]

@@ -33,7 +33,7 @@ func (c *cluster) installSSH(t *testing.T) {
 	}
 }
 
-// TestMoveCompose types the guide on dnet compose, with updates under load, a broken image and a power cut.
+// TestMoveCompose runs the commands of docs/guides/move-compose.md, with updates under load, a broken image and a power cut.
 func TestMoveCompose(t *testing.T) {
 	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker")
 	c.installSSH(t)
@@ -119,7 +119,8 @@ func (l *load) judge(t *testing.T) {
 	l.stop()
 	t.Logf("%d downloads; %d of %d new connections were refused", l.loaded, len(l.refused), l.connections)
 	check(t, errors.Join(l.broken...))
-	// A backend that stayed in the service until its exit would refuse a third of them, for much of the time.
+	// Allow 2% of connections to be refused. A stopping backend that stayed in the service until its exit would refuse a third of the new
+	// connections for much of the test.
 	if l.loaded == 0 || len(l.refused) > l.connections/50 {
 		t.Error("want downloads, and few refusals")
 	}

@@ -249,7 +249,7 @@ func (s site) update(t *testing.T, command string, hosts ...*host) int64 {
 	})
 }
 
-// TestCaddy types the second recipe of the HTTPS guide.
+// TestCaddy runs the commands of the HTTPS guide's recipe for Caddy.
 func TestCaddy(t *testing.T) {
 	s := newSite(t, "192.0.2.100")
 	for _, h := range s.hosts[:2] {

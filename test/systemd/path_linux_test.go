@@ -15,7 +15,7 @@ const (
 	hostsPage    = "docs/guides/hosts.md"
 )
 
-// TestComposePath types these pages on four servers that have only Docker and SSH.
+// TestComposePath runs the commands of the pages above on four servers that have only Docker and SSH.
 func TestComposePath(t *testing.T) {
 	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker", "docker")
 	c.installSSH(t)
