@@ -51,7 +51,8 @@ func (c Client) Access(host *Host) (Access, error) {
 // Metadata returns the gRPC metadata of a request to etcd.
 func (a Access) Metadata() map[string]string { return a.Known().Metadata() }
 
-// Knowing returns an Access whose requests need a successor of known. Every member serves the zero Known.
+// Knowing returns a copy of a that sends known with each request. An etcd member refuses the request unless it is at least as up to date
+// as known (see [lineage.Known.SucceededBy]). The zero Known turns this check off.
 func (a Access) Knowing(known lineage.Known) Access {
 	a.Known = func() lineage.Known { return known }
 	return a

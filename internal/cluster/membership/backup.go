@@ -76,7 +76,7 @@ func ReadBackup(path string) (*Backup, error) {
 	return b, nil
 }
 
-// Backup makes a backup from a copy or a standby backup. The dump must hold that directory's records.
+// Backup builds a backup from d, which is set-aside etcd data or a standby backup. dump must hold the records read from d.
 func (d Data) Backup(dump *lineage.Dump) (*Backup, error) {
 	b := &Backup{Version: backupVersion, History: dump.History, Taken: d.Written()}
 	var errs [2]error
@@ -91,7 +91,8 @@ func (d Data) Backup(dump *lineage.Dump) (*Backup, error) {
 	return b, nil
 }
 
-// Succession returns the request that begins the restored cluster's generation. Above is the highest generation that any host knows.
+// Succession returns the request that starts a new generation when b is restored. The parameter above is the highest generation number
+// that any host knows.
 func (b *Backup) Succession(above uint64) lineage.Succession {
 	var dump lineage.Dump
 	for _, entry := range b.Records {

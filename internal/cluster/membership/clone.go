@@ -44,8 +44,8 @@ func (f Directory) identify(hello *tls.ClientHelloInfo) (*tls.Certificate, error
 	return &pair, err
 }
 
-// ServeIdentity serves the join port on a host without a join server. Its TLS handshakes prove the host's identity, and
-// it tells only the host's Standing. It closes the listener when ctx is done.
+// ServeIdentity serves the join port on a host without a join server. The TLS handshake proves the host's identity, and the only request
+// served is the one for the host's [Standing]. It closes the listener when ctx is done.
 func (f Directory) ServeIdentity(ctx context.Context, listener net.Listener, log *slog.Logger) error {
 	identify := func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return f.identify(&tls.ClientHelloInfo{ServerName: identityName})

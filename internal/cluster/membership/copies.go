@@ -13,12 +13,14 @@ import (
 	"github.com/docker/libnetwork/internal/util/durable"
 )
 
-// MaxCopies is how many copies of etcd data a host keeps.
+// MaxCopies is how many copies a host keeps. A copy is etcd data that the host no longer uses, as after a restore or a rejoin. It is set
+// aside rather than deleted, because it may hold changes that the cluster lacks.
 const MaxCopies = 3
 
 // Files beside etcd's own, in a member's directory.
 const (
-	// unorderedFile marks a copy that a member of release 0.5.0 or older has displaced.
+	// unorderedFile marks data that was set aside in favour of an etcd member of release 0.5.0 or older. Such a member records no
+	// history, so the histories cannot show which data is newer.
 	unorderedFile = "unordered"
 	// lastWriteFile exists from a member's start until it has quorum. It preserves the modification time of the
 	// write-ahead log, because etcd touches the log at each start.
@@ -67,15 +69,15 @@ func (d Data) Written() (at time.Time) {
 	return at
 }
 
-// Starts records the current result of Written, which then stays the same until [Data.HasQuorum]. Call it before the
-// member starts. If the disk is read-only or full, Written returns the time of that start instead.
+// Starts freezes the result of Written until [Data.HasQuorum] is called. Call it before the etcd member starts, because etcd touches its
+// log even if it receives no change. On a read-only or full disk this fails, and Written returns the time of the start.
 func (d Data) Starts() {
 	if at := d.Written(); !at.IsZero() && os.WriteFile(d.file(lastWriteFile), nil, 0o600) == nil {
 		_ = os.Chtimes(d.file(lastWriteFile), at, at) // see above
 	}
 }
 
-// HasQuorum notes that the member receives changes again.
+// HasQuorum undoes [Data.Starts] once the etcd member has quorum, so that Written tracks new changes again.
 func (d Data) HasQuorum() {
 	_ = os.Remove(d.file(lastWriteFile)) // a new member has none
 }
@@ -94,7 +96,8 @@ func (d Data) Discard() error {
 	return nil
 }
 
-// copiesDir holds the copies. It lies beside the membership directory, because they outlast the membership.
+// copiesDir returns the directory for set-aside etcd data. It is outside the membership directory, which is deleted when the host leaves
+// the cluster.
 func (f Directory) copiesDir() string { return string(f) + "-copies" }
 
 // Copies returns the etcd data that this host has set aside, beginning with the copy that was set aside first.
@@ -108,15 +111,16 @@ func (f Directory) Copies() (out []Data) {
 	return out
 }
 
-// SameCluster reports whether a copy has this host's CA, or none that can be read.
+// SameCluster reports whether d belongs to this host's cluster, judging by the CA certificate. If d has no readable certificate, it is
+// assumed to belong.
 func (f Directory) SameCluster(d Data) bool {
 	own, err := f.trusted()
 	its, itsErr := Directory(d).trusted()
 	return err == nil && (itsErr != nil || own == its)
 }
 
-// SetAside moves the data of this host's etcd member, which must not run, among the copies. It returns the copy, or ""
-// if the member has no data. Ordered is false if the member that displaces it runs release 0.5.0 or older.
+// SetAside moves the data of this host's etcd member, which must be stopped, to the copies directory. It returns the new path, or "" if
+// the member has no data. Pass false for ordered if the data is given up in favour of a member of release 0.5.0 or older.
 func (f Directory) SetAside(ordered bool) (Data, error) { return f.setAside(f.Data(), ordered) }
 
 func (f Directory) setAside(d Data, ordered bool) (Data, error) {
@@ -124,7 +128,7 @@ func (f Directory) setAside(d Data, ordered bool) (Data, error) {
 	if d.Written().IsZero() {
 		return "", d.Discard()
 	}
-	// With the CA, a copy can be restored like a backup. Links need no room on a full disk.
+	// Keep the CA's certificate and key with the data, so that it can be restored like a backup. Hard links work even on a full disk.
 	for _, name := range []string{authorityFile, authorityKeyFile} {
 		if err := os.Link(f.file(name), d.file(name)); err != nil && !errors.Is(err, fs.ErrExist) {
 			if text, err := os.ReadFile(f.file(name)); err == nil {

@@ -185,7 +185,7 @@ func (i *inspection) checkAuthorityKey(host *Host, authority []byte) {
 	}
 }
 
-// check verifies a file, and falls back to its copy. If both are unusable, it returns the file's fault.
+// check verifies a file, and falls back to its spare copy. If both are unusable, it returns the original file's error.
 func (i *inspection) check(name string, check func([]byte) error) (cause error) {
 	spare := i.dir.spare()
 	text, cause := i.dir.read(name, check)

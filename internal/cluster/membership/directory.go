@@ -37,7 +37,8 @@ const (
 	DumpFlag = "--dump"
 )
 
-// ErrDismissed is why an etcd member exits once a successor runs without it. Do not modify it.
+// ErrDismissed is the error with which an etcd member exits on learning that the cluster has quorum without it, as after a recovery on
+// another host. Do not modify it.
 var ErrDismissed = errors.New("the cluster has quorum without this etcd member, and has gone on from other data")
 
 // DismissedStatus is dnet-store's exit status for ErrDismissed.
@@ -103,8 +104,8 @@ type Host struct {
 	Peers []netip.Addr `json:"peers,omitempty"`
 	// Learners are the addresses of the etcd members that do not vote yet.
 	Learners []netip.Addr `json:"learners,omitempty"`
-	// Known is the newest etcd membership that this host has seen. A member that lacks any of it refuses this host's
-	// requests.
+	// Known is the newest etcd membership that this host has seen. An etcd member with an older or diverged membership refuses this
+	// host's requests.
 	Known lineage.Known `json:"known,omitzero"`
 }
 

@@ -47,7 +47,7 @@ type MemberFailure struct {
 	Exits int
 	// Data is true if the cause lies in the member's data, and not in the machine.
 	Data bool
-	// Dismissed is true if a successor runs without the member.
+	// Dismissed is true if the cluster has moved on without this etcd member; see [ErrDismissed].
 	Dismissed bool
 	// Voter is false for a learner.
 	Voter bool
@@ -61,7 +61,7 @@ type Learner struct {
 	Address netip.Addr
 	// Since is when this host first saw it.
 	Since time.Time
-	// Err is why it is not ready, or nil if it is, or if this host cannot ask.
+	// Err is why the learner is not ready for promotion. It is nil if the learner is ready, or if this host cannot ask it.
 	Err error
 }
 
@@ -87,11 +87,11 @@ type Copy struct {
 	Lacking []string
 }
 
-// Rival is an etcd member that has quorum, but not in the cluster that this host obeys.
+// Rival is an etcd member on the other side of a split brain: it has quorum, but not in the cluster that this host uses.
 type Rival struct {
 	Address netip.Addr
-	// Newer is true if the rival is a successor of the members that this host knows. Older is true if this host's cluster
-	// is a successor of the rival.
+	// Newer is true if the rival's membership descends from the one that this host knows. Older is true if the membership of this host's
+	// cluster descends from the rival's. See [lineage.Known.SucceededBy].
 	Newer, Older bool
 	// Compared is true if the data of both sides could be read. OnlyHere then names the changes that the rival lacks, and
 	// OnlyThere the changes that this host's cluster lacks.

@@ -73,7 +73,7 @@ func (d *JoinServer) replaceRebuilt(ctx context.Context, store cnm.Store, id str
 		return err
 	}
 	for _, other := range hosts {
-		// A removal deletes the admission first, so a host without one is left from a join that was interrupted.
+		// RemoveHost deletes the admission record first. If a host has none, an earlier join was interrupted while removing it.
 		admission, has := admitted[other.ID]
 		outranksToken := has && worker && !admission.Worker
 		if cmp.Or(admission.Address, other.Address) != address || other.ID == id || outranksToken {

@@ -42,8 +42,8 @@ func (c Client) FindOriginalBy(ctx context.Context, server string) (original net
 	return original, err
 }
 
-// Rejoin replaces the host record and credentials with the result of a new join. It sets the etcd member's data aside, and
-// returns that copy, if any. The cluster has just admitted this host without that member, and may have another past.
+// Rejoin replaces the host record and credentials with the result of a new join. It sets the local etcd member's data aside, and returns
+// its new path, if any. The data cannot be reused: the cluster has admitted this host without that member, and may have diverged from it.
 func (f Directory) Rejoin(in *Joined) (Data, error) {
 	const op = "save the membership"
 	kept, err := f.SetAside(in.Host.Known.Members != nil)

@@ -24,7 +24,8 @@ const (
 
 // Other files of a recovery or a restore.
 const (
-	// successionFile has a lineage.Succession, from the command until the etcd member has carried it out.
+	// successionFile holds a pending lineage.Succession. A recovery or restore writes it, and it is deleted once the etcd member has
+	// started the new generation.
 	successionFile = "succession.json"
 	// formerStore has the etcd data that a restore displaces, until the restore is complete.
 	formerStore = "store.before-restore"
@@ -108,7 +109,8 @@ func (f Directory) Commit() error {
 	return f.settleData()
 }
 
-// settleData puts the data that a restore has displaced among the copies, or back in use if the restore was undone.
+// settleData cleans up the etcd data from before a restore. It moves the data to the copies directory, or back into place if the restore
+// was rolled back.
 func (f Directory) settleData() error {
 	for _, name := range []string{formerStore, damagedStore} {
 		former := Data(f.file(name))

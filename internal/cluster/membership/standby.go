@@ -106,5 +106,5 @@ func (c Client) fetchAuthority(ctx context.Context) (*ca.Authority, error) {
 	return authority, cnm.Wrap(op, err)
 }
 
-// SetStandbyAside moves the standby backup among the copies. It returns the copy, or "" if the host has no such backup.
+// SetStandbyAside moves the standby backup to the copies directory. It returns the new path, or "" if there is no standby backup.
 func (f Directory) SetStandbyAside() (Data, error) { return f.setAside(f.Standby(), true) }

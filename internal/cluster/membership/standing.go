@@ -23,7 +23,8 @@ type Standing struct {
 	Stores []netip.AddrPort `json:"stores"`
 }
 
-// serveStanding answers an administrator host of the cluster. It cannot check the admission, which is in the store.
+// serveStanding sends this host's Standing to an administrator host. It checks only the client's certificate, because the admission
+// records are in the cluster store, which may lack quorum.
 func (f Directory) serveStanding(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodPost || r.URL.Path != standingPath {
 		http.NotFound(w, r)

@@ -23,7 +23,7 @@ type Entry struct {
 	Changed int64  `json:"changed"`
 }
 
-// Dump is one copy of the data.
+// Dump holds the records and the history read from one copy of the etcd data.
 type Dump struct {
 	History History `json:"history"`
 	Entries []Entry `json:"entries"`
@@ -47,9 +47,10 @@ type Content struct {
 type item struct {
 	value            string
 	created, changed int64
-	// born is the time of its creation. It is zero for a host.
+	// born is when the item was created. It is zero for a host.
 	born time.Time
-	// network is set for a policy, which has the revisions of its network's record.
+	// network is set only for a policy, and is the key of its network's item. A policy is stored in the network's record, and so shares
+	// that record's revisions.
 	network string
 }
 
@@ -110,7 +111,7 @@ func (c *Content) Newest() (newest time.Time) {
 	return newest
 }
 
-// HasNetworks reports whether anything but hosts is declared.
+// HasNetworks reports whether c contains at least one network.
 func (c *Content) HasNetworks() bool {
 	for name := range c.items {
 		if strings.HasPrefix(name, "network ") {
@@ -120,9 +121,10 @@ func (c *Content) HasNetworks() bool {
 	return false
 }
 
-// Lacks names the changes that a copy has and c does not, sorted. A copy that is merely older has none. Written is the
-// time of the copy's last write. Ordered is false if the histories cannot be trusted, because a release that keeps none
-// may have recovered the cluster. Where the fork is not known, every difference that could be such a change is named.
+// Lacks returns the sorted names of the changes that are in kept but not in c, such as "network shop" or "the removal of network shop".
+// It returns none if kept is merely an older state of c. written is the time of kept's last write. ordered is false if the histories are
+// unreliable, because a release that records no history may have recovered the cluster. If the fork point is unknown, Lacks returns every
+// difference that could be a change in kept.
 func (c *Content) Lacks(kept *Content, written time.Time, ordered bool) (out []string) {
 	ofKept, own, shared := part(kept.history, c.history)
 	// A record of the copy counts as a change if it was written after the revision "since". A record that only c has

@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// HistoryKey is the etcd key of the History. It lies outside the records' prefix, so workers cannot write it, and the
-// backups of releases that do not keep it up to date do not have it.
+// HistoryKey is the etcd key of the History. It lies outside the records' prefix for two reasons: workers cannot write it there, and
+// older releases, which do not update the history, leave it out of their backups.
 const HistoryKey = "libnetwork.history"
 
-// maxRuns is how many runs a History keeps. Copies that are further apart than that cannot be ordered.
+// maxRuns is how many runs a History keeps. If two histories are more runs apart, there is no telling which descends from which.
 const maxRuns = 64
 
-// Run begins when an etcd member starts, before that member serves a client. Data forks only at the start of a member,
-// so each branch begins with a run that the other lacks. Equal revisions alone say nothing: both branches count on.
+// Run is a period of the history. A new run begins whenever an etcd member starts, before it serves a client. Data can fork only at such
+// a start, so each branch begins with a run that the other lacks. Revisions alone cannot reveal a fork, because both branches go on to
+// use the same revision numbers.
 type Run struct {
 	// ID is random.
 	ID string `json:"id"`
@@ -27,7 +28,7 @@ type Run struct {
 	Newest time.Time `json:"newest,omitzero"`
 }
 
-// History is the past of one copy of the data.
+// History lists the runs that have led to one copy of the etcd data. Comparing two histories shows where they forked.
 type History struct {
 	Generation Generation `json:"generation,omitzero"`
 	Runs       []Run      `json:"runs,omitempty"`
@@ -35,14 +36,14 @@ type History struct {
 	Revision int64 `json:"revision,omitempty"`
 }
 
-// DecodeHistory reads the value of HistoryKey, which was written at one revision and read at another. A value that is
-// missing or cannot be read gives a history without runs.
+// DecodeHistory decodes the value of HistoryKey. written is the revision at which the key was last modified, and read is the store's
+// revision at the time of reading. A missing or invalid value gives a history without runs.
 func DecodeHistory(value []byte, written, read int64) History {
 	var h History
 	if json.Unmarshal(value, &h) != nil {
 		h = History{}
 	}
-	// The writer could not know which revision its write would get.
+	// Correct the last run's starting point: the member that wrote the key could not know which revision the write would get.
 	if last := len(h.Runs) - 1; last >= 0 && !h.Runs[last].Restored {
 		h.Runs[last].After = written - 1
 	}
@@ -59,9 +60,9 @@ func (h History) Begin(run Run) []byte {
 	return value
 }
 
-// branch is one history's side of the last run that two histories share.
+// branch describes how one of two histories continues from the last run that they share.
 type branch struct {
-	// end is the last revision of that run, and later has the runs after it.
+	// end is the last revision of the shared run in this history, and later holds the runs after it.
 	end   int64
 	later []Run
 }
@@ -73,14 +74,15 @@ func (h History) branchAfter(run int) branch {
 	return branch{end: h.Revision}
 }
 
-// within reports whether the other branch has all that b has.
+// within reports whether b is a prefix of o, so that o contains all of b's writes.
 func (b branch) within(o branch) bool { return len(b.later) == 0 && b.end <= o.end }
 
 func (b branch) renumbered() bool {
 	return slices.ContainsFunc(b.later, func(r Run) bool { return r.Restored })
 }
 
-// part returns both sides of the last shared run. Ordered is false if that run may have been dropped from a history.
+// part finds the last run that a and b share, and returns each history's branch from there. ordered is false if no shared run is found,
+// but one may have been dropped because of maxRuns.
 func part(a, b History) (ofA, ofB branch, ordered bool) {
 	for i, run := range slices.Backward(a.Runs) {
 		if j := slices.IndexFunc(b.Runs, func(r Run) bool { return r.ID == run.ID }); j >= 0 {
@@ -96,7 +98,7 @@ func Forked(a, b History) bool {
 	return ordered && !ofA.within(ofB) && !ofB.within(ofA)
 }
 
-// Succession asks the only member of a recovered or restored cluster to begin a generation.
+// Succession is a request to start a new [Generation], addressed to the only etcd member of a recovered or restored cluster.
 type Succession struct {
 	// Above is the highest generation that any host has reported.
 	Above uint64 `json:"above"`

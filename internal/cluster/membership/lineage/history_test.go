@@ -21,7 +21,8 @@ type store struct {
 	revision int64
 	history  Entry
 	entries  map[string]Entry
-	// writes numbers all writes that have led here, and last has the one that last changed each item. No real store has them.
+	// writes lists the numbers of all writes that led to this state, and last maps each item to the write that last changed it. They are
+	// the test's ground truth, which a real store does not have.
 	writes   []int
 	last     map[string]int
 	policies map[string]cnm.Policy
@@ -145,8 +146,8 @@ func TestForkedIffEachHasWritesOfItsOwn(t *testing.T) {
 	})
 }
 
-// A copy that is merely older has nothing to report. Any other names each of its own changes that makes a difference, and
-// nothing in which it does not differ.
+// Lacks must report nothing for a copy that is merely older. For a forked copy, it must report every item that the copy has changed and
+// that now differs, and no item that is the same on both sides.
 func TestLacksNamesEveryChangeOfAFork(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := generateStores(t)
@@ -159,7 +160,7 @@ func TestLacksNamesEveryChangeOfAFork(t *testing.T) {
 				t.Fatalf("the older copy %v reports %q", kept.writes, got)
 			}
 			for _, name := range got {
-				// An operator who repeated a removal that nobody has made would delete a policy that is in force.
+				// A falsely reported removal is dangerous: an operator who repeated it would delete a policy that is in force.
 				if item, removal := strings.CutPrefix(name, "the removal of "); removal && (kept.last[item] == 0 || slices.Contains(current.writes, kept.last[item])) {
 					t.Fatalf("copy %v reports %s to %v, but has not removed it since the fork", kept.writes, name, current.writes)
 				}
@@ -185,7 +186,7 @@ func TestLacksNamesEveryChangeOfAFork(t *testing.T) {
 	})
 }
 
-// Without a shared run, nothing is known: Raft traffic passes, and every difference of the copy is named.
+// Histories without a shared run cannot be compared. They do not count as forked, and Lacks reports every difference.
 func TestHistoriesTooFarApart(t *testing.T) {
 	old := newStore().service(1, "a", true)
 	current := old.service(2, "a", false)

@@ -1,8 +1,9 @@
 // Package lineage decides which of two states of the built-in etcd descends from the other. Raft assumes that no member
 // ever forgets. A reverted disk, a recovery and a restore all break that, and leave hosts with data that has forked.
 //
-// [Known] says whom a host obeys, [History] where two copies of the data have parted, and [Report] whether two members
-// may exchange Raft traffic. The package does no I/O.
+// [Known] decides which etcd members a host may use: only its successors, which are the members whose membership is the same or descends
+// from it. [History] shows where two copies of the data have forked, and [Report] whether two members may exchange Raft traffic. The
+// package does no I/O.
 package lineage
 
 import (
@@ -17,7 +18,8 @@ type Generation struct {
 	Origin string `json:"origin,omitempty"`
 }
 
-// Stage is how far an etcd member has come. It only rises, because etcd never uses a member's ID again.
+// Stage is an etcd member's place in its life cycle: learner, voter, then removed. It never decreases, because etcd never reuses a member
+// ID.
 type Stage uint8
 
 // The stages of a member, in order.
@@ -31,8 +33,8 @@ const (
 // Known is the newest etcd membership that a host has seen. The zero Known accepts every member. It is never modified.
 type Known struct {
 	Generation Generation `json:"generation,omitzero"`
-	// Members has the stage of each member, by ID. Members that were removed before the last one was added are left out:
-	// a host that knows a member's random ID also knows all earlier changes.
+	// Members holds the stage of each etcd member, by ID. Removed members are dropped when a later member is added. That is safe because
+	// IDs are random: whoever knows the new member's ID has also seen all earlier changes.
 	Members map[uint64]Stage `json:"members,omitempty"`
 }
 
@@ -48,7 +50,7 @@ func (k Known) Metadata() map[string]string {
 	return map[string]string{KnownKey: string(text)}
 }
 
-// Equal reports whether both know the same.
+// Equal reports whether k and o have the same generation, and the same members at the same stages.
 func (k Known) Equal(o Known) bool {
 	return k.Generation == o.Generation && maps.Equal(k.Members, o.Members)
 }
@@ -67,7 +69,7 @@ func (k Known) SucceededBy(generation Generation, stage func(id uint64) Stage) b
 	return true
 }
 
-// Learn returns k, updated with the member list of a successor that has quorum.
+// Learn returns k, updated with a generation and member list. They must come from an etcd member that has quorum and is a successor of k.
 func (k Known) Learn(generation Generation, listed map[uint64]Stage) Known {
 	out := Known{Generation: generation, Members: maps.Clone(listed)}
 	if generation != k.Generation {

@@ -43,8 +43,8 @@ func (r roster) step(t *rapid.T, id uint64) roster {
 	return r
 }
 
-// A host follows one branch of a tree of memberships. It must obey exactly the stores that have all that it has seen, or a
-// higher generation, although it remembers only a few members.
+// A host follows one branch of a tree of memberships. It must accept a store exactly if the store has a higher generation, or has every
+// membership change that the host has seen. That must hold although Known forgets removed members.
 func TestOnlySuccessorsAreObeyed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := []roster{{stages: map[uint64]Stage{0: Voter}}}

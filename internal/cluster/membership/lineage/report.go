@@ -13,7 +13,7 @@ type Question struct {
 	Known Known `json:"known"`
 	// Confirm asks the member to find out first whether it has quorum.
 	Confirm bool `json:"confirm,omitempty"`
-	// From describes the asker, if that is a member.
+	// From is the sender's own report, if the sender is an etcd member.
 	From *Report `json:"from,omitempty"`
 }
 
@@ -24,9 +24,9 @@ type Report struct {
 	// Cluster and Member are etcd's IDs. They are 0 while a new member, which has no data, looks for its peers.
 	Cluster uint64 `json:"cluster,omitempty"`
 	Member  uint64 `json:"member,omitempty"`
-	// Becomes is the ID that the cluster has given such a new member.
+	// Becomes is the ID that the cluster has assigned to a new member whose Member field is still 0.
 	Becomes uint64 `json:"becomes,omitempty"`
-	// Members is the member list, and Known all that the member's host knows of it.
+	// Members is the etcd member's own member list. Known is the newest membership that its host has seen.
 	Members map[uint64]Stage `json:"members,omitempty"`
 	Known   Known            `json:"known,omitzero"`
 	History History          `json:"history,omitzero"`
@@ -38,17 +38,17 @@ type Report struct {
 	Led bool `json:"led,omitempty"`
 	// Successor is true if the member is a successor of the Known in the question.
 	Successor bool `json:"successor,omitempty"`
-	// Quorum is true if the question has asked for that, and the member has completed a linearizable read.
+	// Quorum is true if Question.Confirm was set, and the member has completed a linearizable read.
 	Quorum bool `json:"quorum,omitempty"`
 	// CAKey is true if the member's host has the CA key.
 	CAKey bool `json:"ca_key,omitempty"`
-	// Strangers are hosts that take this member for their peer, although it does not list them.
+	// Strangers are the hosts that treat this etcd member as a peer, but are not in its member list.
 	Strangers []netip.Addr `json:"strangers,omitempty"`
 }
 
 func (r *Report) hasData() bool { return r.Member != 0 }
 
-// conflicts reports whether two members have logs that Raft cannot reconcile. A leader that meets one panics.
+// conflicts reports whether two etcd members have logs that Raft cannot reconcile. A leader panics if a follower has such a log.
 func conflicts(a, b *Report) bool {
 	if !a.hasData() || !b.hasData() {
 		return false
@@ -66,13 +66,13 @@ func (r *Report) lacks(o *Report) bool {
 	return r.Logged.Index != 0 && r.Logged.Index < o.Committed.Index
 }
 
-// Apart reports whether the peer runs without the member own: it does not list it, or their logs conflict.
+// Apart reports whether two etcd members have split up: own is missing from peer's member list, or their logs conflict.
 func Apart(own, peer *Report) bool {
 	return own.hasData() && peer.hasData() && (peer.Members[own.Member] == Unknown || conflicts(own, peer))
 }
 
-// Dismisses reports whether a peer's answer proves that the member own is no longer part of the cluster. The question
-// must have had own's Known, and have asked to confirm quorum.
+// Dismisses reports whether peer's report proves that the member described by own is no longer part of the cluster. The report must
+// answer a [Question] with Known set to own.Known and Confirm set to true.
 func Dismisses(own, peer *Report) bool { return peer.Quorum && peer.Successor && Apart(own, peer) }
 
 // Admits reports whether the member own may exchange Raft traffic with a peer. Others has the recent reports of the
@@ -81,12 +81,13 @@ func Admits(own, peer *Report, others []*Report) bool {
 	if own.Starting || peer.Starting || conflicts(own, peer) {
 		return false
 	}
-	// A new member takes its ID from the first list that it gets. An old list may have its address under a former ID.
+	// A new member looks up its ID, by address, in the first member list that it gets. Refuse it while our list lacks its new ID, because
+	// the list may still have a former ID for that address.
 	if peer.Becomes != 0 && own.Members[peer.Becomes] == Unknown {
 		return false
 	}
-	// The others have elected a leader without entries that this member has committed. If they only lag, they pass it
-	// at once. Otherwise their first write shows the fork.
+	// The peer has a leader, but has not committed all the entries that this member has. Refuse it for now. If the peer merely lags, it
+	// catches up in a moment. If it has lost the entries, its side's first write reveals the fork.
 	if own.hasData() && !own.Led && peer.Led && peer.Members[peer.Member] == Voter && peer.Committed.Index < own.Committed.Index {
 		return false
 	}

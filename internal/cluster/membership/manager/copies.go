@@ -15,13 +15,13 @@ import (
 // dumpTimeout is how long reading a copy may take.
 const dumpTimeout = time.Minute
 
-// copyCache has the content of the copies that have been read. A copy never changes.
+// copyCache caches the content of set-aside etcd data, which never changes.
 type copyCache struct {
 	mu       sync.Mutex // guards contents
 	contents map[copyID]*lineage.Content
 }
 
-// copyID has the time too, because an operator may put another copy at a path.
+// copyID is the key of copyCache. It includes the time of the last write, because an operator may put different data at the same path.
 type copyID struct {
 	path    membership.Data
 	written int64
@@ -92,7 +92,8 @@ func (m *Manager) copyContent(ctx context.Context, kept membership.Data) (*linea
 	return content, nil
 }
 
-// compareCopies describes each copy. The cluster function returns the cluster's content, and is called at most once.
+// compareCopies compares each set-aside copy of etcd data with the cluster's data. The cluster function fetches that data, and is called
+// at most once.
 func (m *Manager) compareCopies(ctx context.Context, cluster func(context.Context) (*lineage.Content, error)) (out []membership.Copy) {
 	inForce := sync.OnceValues(func() (*lineage.Content, error) { return cluster(ctx) })
 	for _, kept := range m.dir.Copies() {
@@ -154,9 +155,9 @@ func (m *Manager) pruneCopies(ctx context.Context) {
 	}
 }
 
-// discardSpareCopies discards this cluster's copies that a leaving host need not keep, and returns the other copies.
-// The staying parameter is the data that remains in the cluster. If it is nil, only a copy without any network is
-// discarded.
+// discardSpareCopies runs when this host leaves the cluster. It deletes the set-aside copies of this cluster's data whose changes are all
+// in staying, the data that remains in the cluster. If staying is nil, it deletes only copies without a network. It returns the cluster's
+// copies that are left.
 func (m *Manager) discardSpareCopies(ctx context.Context, staying *lineage.Content) (kept []membership.Data) {
 	for _, data := range m.dir.Copies() {
 		if !m.dir.SameCluster(data) {

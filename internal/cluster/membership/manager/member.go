@@ -62,7 +62,7 @@ type localMember struct {
 	started chan error
 	// failure describes its last exit. It is nil once the member answers, or has run for settleTime.
 	failure atomic.Pointer[membership.MemberFailure]
-	// dataExits is how many of its last exits in a row were caused by its data.
+	// dataExits counts the member's consecutive exits that were caused by its data.
 	dataExits atomic.Int64
 	// ready is true while the member answers.
 	ready atomic.Bool
@@ -156,9 +156,9 @@ func (m *Manager) checkRoom() error {
 	return nil
 }
 
-// blamesMachine reports whether an etcd member has failed because of the machine, so that new data would not help. It
-// lists the machine's faults, because etcd can fail on its data in too many ways. It matches text, because the error
-// comes from another process.
+// blamesMachine reports whether an etcd member has failed because of the machine, so that replacing its data would not help. It tests for
+// known machine faults, because data faults are too varied to list. It matches the error's text, because the error comes from another
+// process.
 func blamesMachine(err error) bool {
 	for _, errno := range []syscall.Errno{
 		syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EACCES, syscall.EPERM, syscall.EMFILE, syscall.ENOMEM, syscall.EADDRINUSE, syscall.EADDRNOTAVAIL,

@@ -185,8 +185,8 @@ func (r *reconciler) serveMember(ctx context.Context, host *membership.Host, all
 	if slices.Contains(host.Stores, storeEndpoint(host.Address)) {
 		return r.startJoinServer(ctx)
 	}
-	// A learner is promoted once it has the CA key. Members of release 0.5.0 and older give it only to voters, and do not
-	// wait for it, so an error is left to doctor.
+	// Starting the join server fetches the CA key, which a learner needs before it is promoted. Ignore errors, and leave them to doctor:
+	// members of release 0.5.0 and older refuse the key to learners, but promote them without it.
 	if member := r.localMember(); member != nil && member.ready.Load() {
 		_ = r.startJoinServer(ctx)
 	}
@@ -238,7 +238,7 @@ func (r *reconciler) renew(ctx context.Context) error {
 	return nil
 }
 
-// withMembers returns a host's record with a member list, and the sorted addresses of all those members.
+// withMembers returns the host record updated from the etcd member list, and the sorted addresses of all members.
 func withMembers(host membership.Host, all []members.Member) (_ membership.Host, peers []netip.Addr) {
 	host.Stores, host.Learners, host.Member, host.MemberID = nil, nil, false, 0
 	for _, member := range all {

@@ -111,8 +111,8 @@ func (m *Manager) recoverFromStandby(ctx context.Context, host *membership.Host)
 	return out, nil
 }
 
-// checkDown returns an error if the host of one of the given etcd members answers. Its data is at least as new as the
-// standby backup, and may only be out of reach for a moment, as during an upgrade.
+// checkDown returns an error if the host of one of the given etcd members still answers. That member's data is at least as new as the
+// standby backup, and the member may be down only briefly, as during an upgrade.
 func (m *Manager) checkDown(ctx context.Context, members []netip.Addr) error {
 	for _, peer := range m.engine().Shared.Others() {
 		if !slices.Contains(members, peer.Address) {

@@ -30,8 +30,8 @@ func (m *Manager) Forks(ctx context.Context) (out membership.Forks) {
 	return out
 }
 
-// rivals returns the members that have quorum in another cluster than this host's. It also returns a member of this host's
-// cluster that has quorum, or the zero Addr.
+// rivals detects a split brain: it returns the etcd members that have quorum apart from this host's cluster. obeyed is a member of this
+// host's own cluster that has quorum, or the zero Addr.
 func (m *Manager) rivals(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.Rival, obeyed netip.Addr) {
 	question := lineage.Question{Known: host.Known, Confirm: true}
 	administrators := m.administrators()
@@ -96,7 +96,7 @@ func (m *Manager) compareRivals(ctx context.Context, rivals []membership.Rival, 
 	group.Wait()
 }
 
-// contentAt reads the declarations of one etcd member, whether or not it is a successor.
+// contentAt reads the networks, services, policies and hosts from one etcd member, even if its data is outdated or has forked.
 func (m *Manager) contentAt(ctx context.Context, member netip.Addr) (*lineage.Content, error) {
 	_, access := m.current.Credentials()
 	client, err := members.Open(&membership.Host{Stores: storeEndpoints(member)}, access.Knowing(lineage.Known{}))
@@ -129,9 +129,9 @@ func askMembers(ctx context.Context, hosts []netip.Addr, access membership.Acces
 	return out
 }
 
-// isRival reports whether a join server knows a recovery, a restore or a change of membership that this host's cluster
-// lacks, although this host's cluster has quorum. A join then ends a split. A host never leaves a healthy cluster for an
-// older one, because the join command may be an old one.
+// isRival reports whether this host's cluster has quorum, but has missed a recovery, restore or membership change that the given join
+// server knows. Joining that server then heals a split brain. A server with merely older data does not count, so that a stale join
+// command cannot take a host out of a healthy cluster.
 func (m *Manager) isRival(ctx context.Context, server string) bool {
 	standing, err := m.dir.AskStanding(ctx, server)
 	if err != nil {

@@ -87,8 +87,8 @@ func isOnlyVoter(host *membership.Host) bool {
 	return slices.Equal(host.Stores, storeEndpoints(host.Address))
 }
 
-// needsStandby reports whether this host should keep a standby backup. A voter keeps one too once fewer than three
-// administrator hosts are left, because the leader is about to remove it.
+// needsStandby reports whether this host should keep a standby backup. Even a voting etcd member keeps one if fewer than three
+// administrator hosts are left, because the leader is about to shrink etcd to one member.
 func (m *Manager) needsStandby(host *membership.Host) bool {
 	switch {
 	case host.Worker || host.NAT || isOnlyVoter(host):
@@ -144,7 +144,8 @@ func (k *standbyKeeper) follow(ctx context.Context) error {
 	}
 }
 
-// watchChanges sends, for each change below a prefix, how long the backup may wait for it.
+// watchChanges watches the keys under prefix. For each batch of changes, it sends the time for which the update of the standby backup may
+// be delayed.
 func watchChanges(ctx context.Context, watcher cnm.Watcher, prefix string, delays chan<- time.Duration) {
 	services, first := make(map[string]bool), true
 	for changes, err := range watcher.Watch(ctx, prefix) {
@@ -201,8 +202,8 @@ func (k *standbyKeeper) save(ctx context.Context) error {
 	return nil
 }
 
-// setAsideIfNewer moves the backup among the copies if it has changes that the cluster lacks. That happens when the only
-// etcd member is reverted to a snapshot, or an older backup is restored.
+// setAsideIfNewer moves the standby backup to the copies directory if it has changes that the cluster lacks, so that they are not
+// overwritten. That happens when the only etcd member is reverted to a snapshot, or an older backup is restored.
 func (k *standbyKeeper) setAsideIfNewer(current *lineage.Content) error {
 	standby := k.dir.Standby()
 	if k.saved == nil {

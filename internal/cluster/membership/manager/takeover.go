@@ -21,8 +21,8 @@ import (
 // quorumTimeout is how long all members must lack quorum before it counts as lost. It is longer than several elections.
 const quorumTimeout = 10 * time.Second
 
-// mayRecover checks that no member which this host obeys has quorum. A reverted member with quorum does not count, so
-// it cannot prevent the recovery of newer data.
+// mayRecover returns an error if an up-to-date etcd member still has quorum. A member that was reverted to an older membership than
+// host.Known does not count, so it cannot block the recovery of newer data.
 func (m *Manager) mayRecover(ctx context.Context, host *membership.Host) (lineage.Succession, error) {
 	above, quorum, err := m.takeOver(ctx, host, host.Known, host.Stores, m.administrators())
 	if err == nil && quorum.IsValid() {
@@ -58,10 +58,10 @@ func (m *Manager) administrators() []netip.Addr {
 	return nil
 }
 
-// takeOver returns the highest generation that the given hosts know, and the address of an etcd member that has quorum
-// and is a successor of known. The address is zero if no member has quorum within quorumTimeout. It asks the given
-// members and the members that the hosts name, apart from the addresses in except. The error is Forbidden if the member
-// with quorum does not admit this host.
+// takeOver surveys the cluster before a recovery or restore. It returns the highest generation that the given hosts know, and the address
+// of an etcd member that has quorum and is a successor of known. The address is zero if none is found within quorumTimeout. It asks the
+// members in stores and the members that the hosts report, skipping the addresses in except. The error is Forbidden if the member with
+// quorum does not admit this host.
 func (m *Manager) takeOver(ctx context.Context, host *membership.Host, known lineage.Known, stores []netip.AddrPort, hosts []netip.Addr, except ...netip.Addr) (generation uint64, quorum netip.Addr, err error) {
 	switch {
 	case host.Worker:

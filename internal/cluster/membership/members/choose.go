@@ -32,8 +32,8 @@ type choice struct {
 	own    netip.Addr
 	stores []netip.AddrPort
 	inUse  netip.AddrPort
-	// learners are the members that did not vote when they were last listed. They may have been promoted since, or have
-	// recovered or restored the cluster, so they are asked too if the member in use is silent.
+	// learners are the etcd members that were non-voting in the last member list. They are tried too if the member in use does not
+	// answer, because they may since have been promoted, or have recovered or restored the cluster.
 	learners []netip.Addr
 }
 

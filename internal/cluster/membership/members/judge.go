@@ -26,8 +26,8 @@ type listing struct {
 
 type listingKey struct{}
 
-// newListing returns a listing that gets the generation from the answer to the request that is made with the context.
-// etcd's client has no other way to a response's metadata.
+// newListing returns an empty listing, and a context for the request that fills it. readGeneration finds the listing in the context, and
+// stores the response's generation there. etcd's client offers no other access to response metadata.
 func newListing(ctx context.Context) (context.Context, *listing) {
 	out := &listing{MemberListResponse: new(pb.MemberListResponse)}
 	return context.WithValue(ctx, listingKey{}, out), out
@@ -67,17 +67,18 @@ func judge(ctx context.Context, conn *grpc.ClientConn, asWorker bool) (*listing,
 	return out, conn.Invoke(ctx, method, &pb.MemberListRequest{Linearizable: true}, out.MemberListResponse)
 }
 
-// judgeEach judges several members from an administrator host.
+// judgeEach calls judge for each of the given etcd members. It works only on an administrator host.
 func judgeEach(ctx context.Context, stores []netip.AddrPort, access membership.Access) []answer[*listing] {
 	return askEach(ctx, stores, access, func(ctx context.Context, conn *grpc.ClientConn) (*listing, error) { return judge(ctx, conn, false) })
 }
 
-// JudgeLearner returns why a learner is not ready to vote, or nil. Index is the leader's last Raft index, or 0 if that
-// is not known. With caKey, the learner's host must have the CA key, so that any survivor can recover the cluster.
+// JudgeLearner returns why a learner is not ready to vote, or nil. index is the leader's last Raft index, or 0 if unknown. If caKey is
+// true, the learner's host must also have the CA key, so that any surviving member can recover the cluster.
 func JudgeLearner(ctx context.Context, at netip.Addr, access membership.Access, index uint64, caKey bool) error {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
-	// A learner refuses requests from clients that know more than it does, and serves no linearizable one.
+	// Use Status, because a learner serves no linearizable requests. Send the zero Known, because a learner that is still catching up
+	// would refuse a client with a newer membership.
 	a := askEach(ctx, []netip.AddrPort{netip.AddrPortFrom(at, membership.StorePort)}, access.Knowing(lineage.Known{}),
 		func(ctx context.Context, conn *grpc.ClientConn) (*pb.StatusResponse, error) {
 			return pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})

@@ -45,7 +45,8 @@ type Client struct {
 	Generation *lineage.Generation
 	// Demoted is true if the last call of List has found a learner where it expected a voter.
 	Demoted bool
-	// learners has when each learner was first listed, by ID. failed has when a host's learner was last given up.
+	// learners holds the time at which each learner was first listed, by member ID. failed holds the time at which a host's learner was
+	// last found overdue, by the host's address.
 	learners map[uint64]time.Time
 	failed   map[netip.Addr]time.Time
 }
@@ -161,11 +162,12 @@ func (c *Client) Learn(known lineage.Known, listed []Member) lineage.Known {
 	return known.Learn(*c.Generation, stages)
 }
 
-// retryLearner is how long a host whose learner was given up is chosen only if no other is left.
+// retryLearner is how long a host remains the last choice for a new etcd member after its learner has failed to become ready.
 const retryLearner = time.Hour
 
-// Lead adds, promotes or removes etcd members to match the cluster's hosts. It does nothing unless this host's member
-// is the leader, and reports whether a change was needed. If this host has the CA key, learners need it to be promoted.
+// Lead adds, promotes or removes etcd members to match the cluster's hosts, and reports whether a change was needed. It does nothing
+// unless this host's member is the leader. caKey says whether this host has the CA key; if so, a learner is promoted only after it has
+// fetched the key.
 func (c *Client) Lead(ctx context.Context, own netip.Addr, caKey bool, hosts func(context.Context) ([]Host, error)) (changed bool, err error) {
 	index, leads := c.leads(ctx, own)
 	if !leads {

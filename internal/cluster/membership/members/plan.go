@@ -14,7 +14,7 @@ import (
 // Enough is the target number of etcd members. A cluster with fewer hosts than this runs a single member.
 const Enough = 3
 
-// Wanted returns the number of voting members for a cluster in which so many hosts could run one.
+// Wanted returns how many voting etcd members a cluster should have, given the number of hosts that could run one.
 func Wanted(hosts int) int {
 	if hosts >= Enough {
 		return Enough
@@ -40,7 +40,7 @@ type Member struct {
 	Learner bool
 	// Started is true once the host has started the member, and Ready once the member has caught up with the leader.
 	Started, Ready bool
-	// Since is when this host first saw a learner. Overdue is true if it has had its time, and is not ready.
+	// Since is when this host first saw the learner. Overdue is true if the learner is still not ready after membership.LearnerTime.
 	Since   time.Time
 	Overdue bool
 }
@@ -96,7 +96,7 @@ func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 		c.learn = c.learn[:min(lacking, len(c.learn))]
 		return c
 	}
-	// An overdue learner makes room for a host that has not failed. Without one it stays, and is promoted once it works.
+	// Remove an overdue learner only if an untried host can replace it. Otherwise keep it, since it may still become ready.
 	untried, _ := candidates(members, hosts)
 	for _, m := range learners {
 		if m.Overdue && len(c.remove) < len(untried) {

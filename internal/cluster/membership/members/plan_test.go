@@ -96,7 +96,7 @@ func TestPlan(t *testing.T) {
 	})
 }
 
-// Whichever hosts cannot run a member, the plan ends with three votes if three can, and then changes nothing more.
+// As long as any three hosts can run an etcd member, repeated planning must reach three voters and then make no more changes.
 func TestPlanTriesEachHostOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		works := append([]bool{true}, rapid.SliceOfN(rapid.Bool(), 2, 6).Draw(t, "hosts that work")...)

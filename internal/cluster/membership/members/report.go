@@ -57,7 +57,7 @@ func Ask(ctx context.Context, at netip.Addr, access membership.Access, question 
 	return report, nil
 }
 
-// OfferReports returns the configuration of a peer port at which clients can also ask for a report.
+// OfferReports extends the TLS configuration of etcd's peer port, so that clients can select reportProtocol by ALPN.
 func OfferReports(peers *tls.Config) *tls.Config {
 	out, reports := peers.Clone(), peers.Clone()
 	reports.NextProtos, reports.SessionTicketsDisabled = []string{reportProtocol}, true
@@ -70,12 +70,12 @@ func OfferReports(peers *tls.Config) *tls.Config {
 	return out
 }
 
-// WantsReport reports whether a connection, whose handshake is complete, carries a question.
+// WantsReport reports whether the client has selected reportProtocol. The TLS handshake must be complete.
 func WantsReport(conn *tls.Conn) bool {
 	return conn.ConnectionState().NegotiatedProtocol == reportProtocol
 }
 
-// Answer reads a question and sends the report. The asker notices a failure.
+// Answer reads a question from conn and sends the report. It ignores errors, which the client sees as a missing reply.
 func Answer(conn *tls.Conn, report func(lineage.Question) *lineage.Report) {
 	var question lineage.Question
 	if json.NewDecoder(io.LimitReader(conn, maxReport)).Decode(&question) == nil {

@@ -51,8 +51,8 @@ func askEach[T any](ctx context.Context, stores []netip.AddrPort, access members
 	return out
 }
 
-// Quorum returns the address of one of the given etcd members that has quorum, or the zero Addr. With it comes a
-// Forbidden error if that member does not admit this host, which it says only after a linearizable read.
+// Quorum returns the address of one of the given etcd members that has quorum, or the zero Addr. If that member does not admit this host,
+// Quorum also returns a Forbidden error. Such a refusal still proves quorum, because it follows a linearizable read.
 func Quorum(ctx context.Context, stores []netip.AddrPort, access membership.Access) (netip.Addr, error) {
 	for _, a := range judgeEach(ctx, stores, access) {
 		if isAnswer(a.err) {
@@ -62,8 +62,8 @@ func Quorum(ctx context.Context, stores []netip.AddrPort, access membership.Acce
 	return netip.Addr{}, nil
 }
 
-// DismissedByOlder reports whether a member of release 0.5.0 or older has quorum, and has dropped the member with the
-// given ID. Such a member cannot say whether it is a successor, so it is believed.
+// DismissedByOlder reports whether an etcd member of release 0.5.0 or older has quorum, and has dropped the member with the given ID.
+// These releases cannot prove that their data is up to date, so their answer is taken on trust.
 func DismissedByOlder(ctx context.Context, at netip.Addr, id uint64, access membership.Access) bool {
 	a := judgeEach(ctx, []netip.AddrPort{netip.AddrPortFrom(at, membership.StorePort)}, access)[0]
 	if a.err != nil {
@@ -112,8 +112,8 @@ func Survey(ctx context.Context, host *membership.Host, access membership.Access
 		return s, err
 	}
 	answers := askEach(ctx, host.Stores, access, ask)
-	// A member that has just lost quorum still names its leader, and stalls too. The fault is its own only if it needs no
-	// other member, or if another one completes requests.
+	// A member that reports a leader but stalls on requests has either a hanging disk or has just lost quorum. Blame the disk only if it
+	// is the sole member, or if another member completes requests.
 	cause := "quorum has just been lost"
 	if len(answers) == 1 || slices.ContainsFunc(answers, func(a answer[*pb.StatusResponse]) bool { return a.err == nil }) {
 		cause = "its disk hangs"
