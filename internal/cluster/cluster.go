@@ -24,7 +24,7 @@ const (
 	// Reads is the highest format version of shared records that this release can read. Each host advertises its value
 	// to the others. The value also says what else the host can do; see [cnm.Ability].
 	Reads = cnm.OwnFormat
-	// Release is the release that this host announces. A test keeps it equal to the number of the programs.
+	// Release is the release that this host announces. A test checks that it equals the programs' version number.
 	Release = "0.7.0"
 )
 
@@ -81,7 +81,7 @@ type Host struct {
 	// Reads is the highest format version of shared records that the host can read. Zero means that the host can read
 	// at most RecordVersion.
 	Reads int `json:"reads,omitempty"`
-	// Release is the host's own word on its release, unchecked and only for display. Hosts before 0.6.0 omit it.
+	// Release is the release that the host says it runs. It is not verified, and is only for display. Hosts before 0.6.0 omit it.
 	Release string `json:"release,omitempty"`
 	// Receipts is true if the host supports receipts, and allows worker hosts to write them. A receipt is a store
 	// record in which one host acknowledges the endpoints of one other host. Receipts replace an older acknowledgement

@@ -25,8 +25,8 @@ type PlacedContainer struct {
 	Node string
 }
 
-// AddressConflicts returns the addresses of a network that several containers hold, sorted. The container whose host has the
-// cluster store's claim keeps its address. Without quorum, the one on the host with the lowest ID does.
+// AddressConflicts returns the network's duplicate IP addresses, sorted. A duplicate address may stay with the container whose host has
+// claimed it in the cluster store. Without quorum, it stays with the container on the host with the lowest ID.
 func (a *Agent) AddressConflicts(ctx context.Context, n *cnm.Network) (out []AddressConflict) {
 	if a.Table == nil || n.Scope != cnm.Global {
 		return nil

@@ -13,23 +13,23 @@ import (
 // rulesTime is how long other hosts get to take a disabled backend out of their rules.
 const rulesTime = time.Second
 
-// backendRequest asks a host to answer when its VIPs and published ports follow a disabled backend's record.
+// backendRequest asks a host to reply once its VIPs and published ports send no new connections to a disabled backend.
 type backendRequest struct {
 	NetworkID string `json:"networkID"`
 	ID        string `json:"id"`
-	// Published is the record's sequence number.
+	// Published is the sequence number of the endpoint record that disables the backend.
 	Published int64 `json:"published"`
 }
 
-// disableRequest has two requests with the same kind of answer. A host takes the first field, in alphabetical order, that it
-// knows. So only one of 0.5.0 applies everything before it answers.
+// disableRequest carries two alternative requests with the same reply type. A host handles the first field, in alphabetical order, that
+// it knows. Release 0.5.0 does not know Backend, so it falls back to Wait, and applies all pending changes before it replies.
 type disableRequest struct {
 	Backend backendRequest `json:"backend,omitzero"`
 	Wait    waitRequest    `json:"wait"`
 }
 
-// HandleBackends makes this host answer the requests of ConfirmDisabled. The callback must wait until the host's VIPs and
-// published ports follow its records of a network's backends.
+// HandleBackends makes this host answer the requests of ConfirmDisabled. awaitBalancers must block until the rules for this host's VIPs
+// and published ports match its records of the network's backends.
 func (a *Agent) HandleBackends(awaitBalancers func(ctx context.Context, networkID string) error) {
 	store.Handle(a.Table.Requests, "backend", func(ctx context.Context, _ string, asked backendRequest) waitReply {
 		ctx, cancel := context.WithTimeout(ctx, rulesTime)

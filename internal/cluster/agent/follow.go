@@ -54,7 +54,8 @@ func (a *Agent) acknowledge(all []cnm.Programmed) {
 // for their successors.
 func (a *Agent) holdAddresses(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
-		// An endpoint that names its holder is deleted without having joined if its container fails to start.
+		// If a container fails to start, its endpoint is deleted without ever joining or leaving a sandbox. Its addresses must still be
+		// held if cnm.LabelHolder says for whom.
 		deleted := p.Is == nil && !c.LocalOnly
 		ended := cnm.Leaves(p) || (deleted && (p.Was.Implied || p.Was.Labels[cnm.LabelHolder] != ""))
 		if !ended || a.options.Transient || !isGlobal(v.Network(p.Was.NetworkID)) {
@@ -70,7 +71,8 @@ func (a *Agent) holdAddresses(v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// logUnrecognised logs the held addresses that Docker containers have missed, once Docker has reported their names.
+// logUnrecognised warns about Docker containers that did not get their previous addresses back because their names were unknown when the
+// addresses were allocated. That can be detected only once Docker has reported the names.
 func (a *Agent) logUnrecognised(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		if p.Was == nil || p.Is == nil || cnm.HolderOf(p.Is, nil) != "" || a.options.Transient {

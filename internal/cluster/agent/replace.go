@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// makeRoom deletes the networks that keep n, which is in use on this host, out of the cluster store. It does so only if
-// each is older than n and unused, like a network that a restore has brought back. Otherwise it deletes none.
+// makeRoom deletes the networks in the cluster store that collide with n, a network in use on this host, so that n can be stored. It
+// deletes nothing unless all of them are unused and older than n, as is typical of networks that a restore has brought back.
 func (a *Agent) makeRoom(ctx context.Context, n *cnm.Network) error {
 	stored := a.Table.Networks()
 	var rivals []*cnm.Network
@@ -48,7 +48,7 @@ func (a *Agent) makeRoom(ctx context.Context, n *cnm.Network) error {
 	return nil
 }
 
-// collision names what two networks cannot both have, or returns "".
+// collision returns the property in which two networks conflict: "name", "VNI" or "subnet". It returns "" if there is none.
 func collision(n, other *cnm.Network) string {
 	switch {
 	case n.Name == other.Name:
@@ -68,7 +68,7 @@ func collision(n, other *cnm.Network) string {
 	return ""
 }
 
-// allocated returns the part of a subnet that a network has for itself.
+// allocated returns the range from which a network allocates addresses: its sub-pool if it has one, or else the whole subnet.
 func allocated(n *cnm.Network, subnet cnm.Subnet) netip.Prefix {
 	return cmp.Or(cnm.RequestFor(n, subnet).SubPool, subnet.Pool.Prefix)
 }

@@ -103,8 +103,8 @@ func isDeclared(ep *cnm.Endpoint) bool { return ep != nil && ep.Balanced && !ep.
 
 func changesService(m *cnm.Message) bool { return m.Claim == cnm.ClaimService && m.Endpoint != nil }
 
-// changeServices commits a message with each edit or deletion of a declared service. Until it is delivered, this host
-// does not take the service from the cluster store, even after a crash.
+// changeServices adds an outbox message to c for each edit or deletion of a declared service. Until the message is delivered, the cluster
+// store's outdated record cannot overwrite the local change, even after a crash.
 func (a *Agent) changeServices(u *undo.Stack, before *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		if p.Was == nil || p.Was == p.Is || !isDeclared(cmp.Or(p.Is, p.Was)) {
@@ -125,7 +125,8 @@ func (a *Agent) changeServices(u *undo.Stack, before *cnm.View, c *cnm.Change) {
 	}
 }
 
-// publishService delivers a message of changeServices. The command has succeeded, so the outbox must retry after any error.
+// publishService delivers a message of changeServices to the cluster store. The user's command has already succeeded, so every error is
+// returned as a Conflict, which makes the outbox retry.
 func (a *Agent) publishService(ctx context.Context, m *cnm.Message) error {
 	if err := a.Table.PublishService(ctx, m.Network.ID, m.Endpoint.ID); err != nil {
 		return cnm.E("", cnm.Conflict, err)

@@ -56,9 +56,9 @@ func (l *Ledger) newHold(holder string) hold {
 	return hold{holder, time.Now(), l.holds}
 }
 
-// Hold keeps the addresses of an endpoint that has left its container, or was deleted, for the next endpoint with the
-// same holder (cnm.HolderOf). Replicas share a holder, so it can have several addresses. Call Hold before the endpoint's
-// deletion is published.
+// Hold reserves the addresses of an endpoint that has left its container, or was deleted, for the next endpoint with the same holder. The
+// holder is a name, by default the container's (see cnm.HolderOf). Replicas can share a holder, which then has several addresses. Call
+// Hold before the endpoint's deletion is published.
 func (l *Ledger) Hold(ep *cnm.Endpoint, holder string) {
 	if holder == "" {
 		return
@@ -85,8 +85,9 @@ func (l *Ledger) Holders(n *cnm.Network) (out []string) {
 	return slices.Compact(out)
 }
 
-// heldFor returns the unused address of a pool that was last held for a name; the claim is nil if there is none. So a
-// replica that restarts gets its own address, and not that of one that stopped earlier. The caller holds mu.
+// heldFor returns the pool's unused address that was most recently reserved for holder; the claim is nil if there is none. Choosing the
+// most recent gives a restarting replica its own address back, rather than the address of a replica that stopped earlier. The caller
+// holds mu.
 func (l *Ledger) heldFor(poolID, holder string) (newest key, held *claim) {
 	for at, c := range l.claims {
 		fits := at.Pool == poolID && c.state != used && c.hold.lasts() && c.hold.holder == holder
@@ -118,7 +119,7 @@ func (k *Keeper) held(r cnm.AddressRequest) (_ key, _ *claim, patience time.Dura
 	return at, new(*held), patience
 }
 
-// reusable reports whether a held address can go to an endpoint with any names and labels.
+// reusable reports whether a held address is safe to give to a new endpoint, even one with different names and labels.
 func (c *claim) reusable() bool { return c.state == spare || (c.acknowledged && !c.busy) }
 
 // takeHeld takes an address that is held for the request's holder, once all hosts have acknowledged its release. The
@@ -152,18 +153,19 @@ func (k *Keeper) takeHeld(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 		case err != nil:
 			return netip.Addr{}, err
 		}
-		// Another replica was faster, and the holder may have more addresses.
+		// Another replica took the address first. Try again, since more addresses may be held under the same name.
 	}
 	return netip.Addr{}, ctx.Err()
 }
 
-// awaitHeld waits until the address that is held for a request's holder is reusable, or will not be in time. It returns a copy
-// of its claim, or nil if no address is held.
+// awaitHeld waits until the address reserved for r.Holder is reusable. It gives up on a timeout, if the store fails, or if a host that
+// must acknowledge the release is down. It returns a copy of the address's claim, or nil if no address is held.
 func (k *Keeper) awaitHeld(ctx context.Context, r cnm.AddressRequest) (key, *claim) {
 	if at, c, _ := k.held(r); c == nil || c.reusable() {
 		return at, c
 	}
-	// At a boot, containers start before the store answers. The other hosts learn of the release only then.
+	// After a boot, containers start before the cluster store is reachable. Wait for the store first, because the other hosts cannot
+	// acknowledge the address's release until it is written there.
 	k.Table.AwaitFor(ctx, syncTime, func() bool { return k.Table.Synced() || k.Table.Failing() })
 	at, c, patience := k.held(r)
 	k.Table.AwaitFor(ctx, patience, func() bool {
@@ -175,7 +177,7 @@ func (k *Keeper) awaitHeld(ctx context.Context, r cnm.AddressRequest) (key, *cla
 
 const noQuorum = "the cluster store has no quorum"
 
-// unacknowledged says what a held address still waits for.
+// unacknowledged explains, for the log, why a held address is not reusable yet.
 func (k *Keeper) unacknowledged(c *claim) string {
 	if len(c.unaware) == 0 {
 		return "its release has not reached the cluster store"

@@ -163,8 +163,8 @@ func (k *Keeper) Verify() {
 	k.Changed()
 }
 
-// Recheck is Verify after an outage of the store. It covers only the addresses that this process has held or asked for,
-// since all hosts do it at once.
+// Recheck is a cheaper Verify, for use after an outage of the cluster store. All hosts run it at the same time, so it limits the load by
+// checking only the addresses that this process has held or requested.
 func (k *Keeper) Recheck() {
 	k.mu.Lock()
 	k.recheck = true

@@ -76,13 +76,14 @@ type Monitor struct {
 	byMAC   map[netstate.MAC]*path
 	ticks   int
 	used    usage
-	// saved is what the disk has; only Load and KeepSaved use it. unsaved wakes KeepSaved.
+	// saved is the list of down paths on disk; only Load and KeepSaved use it. unsaved wakes KeepSaved.
 	saved   []downPath
 	unsaved chan struct{}
 
 	mu    sync.Mutex // guards what follows
 	paths map[Path]*path
-	// inherited has the paths that were down for an earlier process, and have not answered since. A value is true for a lost one.
+	// inherited holds the paths that were down before the daemon restarted, and have not answered since. The value is true if the path
+	// had been down for at least LostAfter.
 	inherited map[Path]bool
 	// silent is the set of hosts that do not support liveness probes and that Ping has found to be down.
 	silent map[string]bool
@@ -90,7 +91,7 @@ type Monitor struct {
 	unanswered map[string]int
 }
 
-// New returns a monitor that treats all hosts as up, until Load or Tick knows better.
+// New returns a monitor that treats all hosts as up until Load or Tick finds them down.
 func New(view *cnm.View, ports sys.Ports, log *slog.Logger) *Monitor {
 	return &Monitor{
 		view: view, ports: ports, log: log, sockets: make(map[bool]sys.ProbeSocket), byMAC: make(map[netstate.MAC]*path),

@@ -10,11 +10,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// This file passes the paths that are down on to the next process. Its probes take seconds to find them again, and it would
-// meanwhile put their backends back into services.
+// This file saves the paths that are down across daemon restarts. A new daemon's probes take seconds to detect a dead host, and services
+// would meanwhile send connections to that host's backends again.
 //
-// Such an inherited path may have come up while no process ran. It therefore keeps connections away, but its State stays
-// Unknown: nothing is taken from its host until this process has evidence of its own.
+// An inherited path may have recovered while no daemon ran. Load balancing avoids it, but its State stays Unknown, so that nothing is
+// taken over from its host until this daemon's own probes have failed.
 
 // keyDown is the local store key of the paths that are down, and downVersion is their format version.
 const (
@@ -122,7 +122,7 @@ func (m *Monitor) downPaths() (out []downPath) {
 	return out
 }
 
-// Avoids reports whether a path is down, or was so for an earlier process and has not answered since.
+// Avoids reports whether a path is down, or was down before the daemon restarted and has not answered since.
 func (m *Monitor) Avoids(p Path) bool {
 	m.mu.Lock()
 	_, inherited := m.inherited[p]

@@ -25,15 +25,15 @@ const (
 	// KindClaims is the task that frees released IP addresses in the cluster store, and reserves addresses in advance
 	// for this host's future containers.
 	KindClaims = "address claims"
-	// KindResync is the task that compares this host's networks and reserved IP addresses with the cluster store, in
-	// case the store has lost records. It is queued with the ID AfterOutage if nothing else suggests that.
+	// KindResync is the task that compares this host's networks and reserved IP addresses with the cluster store, in case the store has
+	// lost records. The task ID AfterOutage selects a cheaper comparison.
 	KindResync = "the comparison with the cluster store"
 	// KindAdopt is the task that stores a service transferred to this host. It is queued with an ID of the form
 	// "NETWORK-ID/SERVICE-ID".
 	KindAdopt = "a service from another host"
 )
 
-// AfterOutage is an ID of KindResync.
+// AfterOutage is the ID of a KindResync task that is only a precaution: the store was unreachable, but there is no sign of data loss.
 const AfterOutage = "after an outage"
 
 // Host builds the records that this host publishes to the cluster.

@@ -157,8 +157,8 @@ func (t *Table) AwaitWithheld(ctx context.Context, networkID, id string, publish
 	})
 }
 
-// Balancers returns the other hosts that may send connections to a network's backends, sorted by ID: those with containers in
-// it, or all if it publishes a service.
+// Balancers returns the other hosts that may send connections to a network's backends, sorted by ID. These are the hosts with containers
+// in the network, or all hosts if one of the network's services has published ports.
 func (t *Table) Balancers(networkID string) (hosts []cluster.Host) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

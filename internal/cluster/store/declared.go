@@ -14,9 +14,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// The cluster store is the truth for declared services: those that a user has created or edited. If a host's record of one
-// differs from the store's, the host takes the store's, unless it has yet to publish a change of its own. It publishes a
-// service that the store lacks, as after a restore, unless the store remembers the deletion.
+// The cluster store is the source of truth for declared services, which are the services that a user has created or edited. If a host's
+// record differs from the store's, the store wins, unless the host has an unpublished change. If the store lacks a service, as after a
+// restore, the host publishes it again, unless the store lists it as deleted.
 
 const (
 	// keyDeleted holds a deletedServices record. No watch covers it.
@@ -49,8 +49,8 @@ func readable(tx cnm.Tx, key string) (*cluster.RemoteEndpoint, error) {
 	return p, err
 }
 
-// isDeclared reports whether a record, which may be nil, is that of a declared service. A swarm's services are not: its
-// managers keep them.
+// isDeclared reports whether p, which may be nil, is the record of a declared service. Swarm services do not count, because the swarm's
+// managers are their source of truth.
 func (t *Table) isDeclared(p *cluster.RemoteEndpoint) bool {
 	if p == nil || !p.Service || p.Implied {
 		return false
@@ -74,7 +74,7 @@ func (t *Table) BeginChange(networkID, id string) {
 	add(t.changing, endpointKey(networkID, id), 1)
 }
 
-// EndChange ends what BeginChange has begun.
+// EndChange marks a change announced by BeginChange as published or abandoned.
 func (t *Table) EndChange(networkID, id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,15 +130,16 @@ func (t *Table) stamp(p *cluster.RemoteEndpoint) {
 	p.Schema, p.Published = placeVersion(p), t.published
 }
 
-// isLost reports whether the store's record of an endpoint that this host lacks is a service that it must take back. After a
-// loss of local records that includes implied services, so that they keep their VIPs. The caller holds the publishing lock.
+// isLost reports whether p, which is in the cluster store but missing locally, is a service that this host must adopt again. Normally
+// only declared services qualify. After a loss of local records, implied services do too, so that they keep their VIPs. The caller holds
+// the publishing lock.
 func (t *Table) isLost(key string, p *cluster.RemoteEndpoint) bool {
 	afterLoss := p.Service && !t.compared && len(t.local.Core.Losses()) > 0
 	return (afterLoss || t.isDeclared(p)) && !t.isChanging(key) && !t.reusedHere(key, p)
 }
 
-// A restore brings back the services that were deleted since the backup. If the VIP of one was reused meanwhile, both would
-// be unusable, so it is deleted again.
+// A restore brings back the services that were deleted since the backup. If such a service's VIP has meanwhile gone to another endpoint,
+// neither would work, so the restored service is deleted again.
 
 // reusedHere reports whether a local endpoint has the VIP of a service that a restore has brought back.
 func (t *Table) reusedHere(key string, p *cluster.RemoteEndpoint) bool {
@@ -165,7 +166,7 @@ func (t *Table) reusedElsewhere() (keys []string) {
 	return keys
 }
 
-// deleteReused deletes the services of reusedElsewhere, once they are adopted.
+// deleteReused deletes the restored services whose VIP is in use elsewhere. It skips services that this host has not adopted yet.
 func (t *Table) deleteReused(ctx context.Context) (err error) {
 	for _, key := range t.reusedElsewhere() {
 		if ep := t.local.Core.View().Endpoint(idOf(key)); ep != nil && ep.Balanced {
@@ -176,7 +177,8 @@ func (t *Table) deleteReused(ctx context.Context) (err error) {
 	return err
 }
 
-// handBack marks a lost service as handed over to this host. It then counts as another host's until it is adopted.
+// handBack marks a service that is missing locally as handed over to this host, so that this host adopts it. Until then, the service is
+// treated like another host's.
 func (t *Table) handBack(ctx context.Context, key string) error {
 	t.mu.Lock()
 	if t.rolledBack[networkOf(key)] {
@@ -197,8 +199,9 @@ func (t *Table) overrides(key string, stored, own *cluster.RemoteEndpoint) bool 
 	return t.isDeclared(stored) && stored.Node == t.Node && !sameDeclaration(stored, own) && !t.isChanging(key)
 }
 
-// superseded reports whether this host must drop its record of a service, because the service was deleted or is another
-// host's. An older host may be about to delete a service that a restore has given back to it, so its record does not count.
+// superseded reports whether this host must drop its record of a service, because the service was deleted or belongs to another host. An
+// owner without cnm.CanAdoptServices does not count: if a restore has assigned the service back to it, it may delete the service instead
+// of adopting it.
 func (t *Table) superseded(tx cnm.Tx, key string) (bool, error) {
 	if notice, err := get(tx, takenKey(t.Node, idOf(key))); notice != nil || err != nil {
 		return notice != nil, err

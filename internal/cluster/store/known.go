@@ -60,7 +60,7 @@ type Acks struct {
 	// reread is set if this host's acknowledgements must be compared with the cluster store before any more are written.
 	// lost is set too if the store is known to have lost records.
 	reread, lost atomic.Bool
-	// relist is set if the store may have acknowledgement records of this host that it does not know of.
+	// relist is set if the store may hold acknowledgement records by this host that are missing from the acknowledged map.
 	relist atomic.Bool
 	// watches is nil unless Table.Run is running. heard has their records, by key prefix and then by the ID of the
 	// acknowledging host. Table.mu guards both.
@@ -209,7 +209,7 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 	return nil
 }
 
-// rereadKnown updates a.acknowledged from the store's records of the networks in it.
+// rereadKnown refreshes the existing entries of a.acknowledged from the cluster store.
 func (a *Acks) rereadKnown(ctx context.Context) error {
 	if len(a.acknowledged) == 0 {
 		return nil

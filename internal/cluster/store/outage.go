@@ -101,8 +101,8 @@ func (t *Table) disconnected(err error) {
 	}
 }
 
-// connected ends an outage. The store may have been restored meanwhile, so this host compares what it has written. It reads only
-// its own records, and rewrites only what is missing, because a store that is merely slow must not get more work.
+// connected ends an outage. The store may have been restored from a backup meanwhile, so this host checks that its records are still
+// there. It reads only its own records and rewrites only missing ones, to avoid adding load to a store that was merely slow.
 func (t *Table) connected() {
 	outage := t.outage.Swap(nil)
 	if outage == nil {

@@ -245,7 +245,7 @@ func (t *Table) write(tx cnm.Tx, key string, p *cluster.RemoteEndpoint, found *f
 	return errors.Join(put(tx, record.NameKey(p.NetworkID, p.Name), id), put(tx, key, p))
 }
 
-// prepareService reports whether this host's record of a service is to be written over what the store has.
+// prepareService reports whether this host's record of a service should overwrite the record in the cluster store.
 func (t *Table) prepareService(tx cnm.Tx, key string, p *cluster.RemoteEndpoint, found *findings) (due bool, err error) {
 	if superseded, err := t.superseded(tx, key); superseded || err != nil {
 		found.taken = true

@@ -57,7 +57,7 @@ func (t *Table) Replacements(ctx context.Context) (out []Replacement, err error)
 	return out, err
 }
 
-// ForgetReplacements ends the reports of Replacements. On a worker, which may not write the list, it does nothing.
+// ForgetReplacements clears the list that Replacements returns. On a worker, which may not write the list, it does nothing.
 func (t *Table) ForgetReplacements(ctx context.Context) error {
 	if t.Restricted(t.Node) {
 		return nil
@@ -78,7 +78,7 @@ func (t *Table) CheckUnused(ctx context.Context, n *cnm.Network) error {
 	})
 }
 
-// leftovers returns the endpoint records of a network that no host uses. It returns an error if a host does.
+// leftovers returns the endpoint records that remain in an unused network. It fails if a host that is up has a container there.
 func (t *Table) leftovers(tx cnm.Tx, n *cnm.Network) ([]cnm.KeyValue, error) {
 	entries, err := tx.List(keyEndpoint + n.ID + "/")
 	for _, entry := range entries {

@@ -15,13 +15,13 @@ type roles struct {
 	Workers map[string]bool `json:"workers"`
 }
 
-// restricts is [restricted] for the last known roles.
+// restricts reports whether a host has only a worker's rights, like [restricted], but judges by the last known roles.
 func (r roles) restricts(node string) bool {
 	worker, admitted := r.Workers[node]
 	return worker || (!admitted && len(r.Workers) > 0)
 }
 
-// decodeRoles returns unknown roles for a damaged entry.
+// decodeRoles decodes the saved roles. If the entry is damaged, it returns the zero value, which means unknown.
 func decodeRoles(value []byte) (out roles) {
 	if json.Unmarshal(value, &out) != nil {
 		return roles{}

@@ -132,8 +132,8 @@ func (t *Table) takenForgotten(ctx context.Context, networkID string) (bool, err
 	return true, nil
 }
 
-// ForgetTaken deletes this host's records of the services that other hosts have taken over, and of those that were deleted
-// since its disk was in this state.
+// ForgetTaken deletes this host's records of the services that other hosts have taken over. It also deletes the records of services that
+// the cluster lists as deleted, which reappear if this host's disk is reverted to a snapshot.
 func (t *Table) ForgetTaken(ctx context.Context) error {
 	for _, n := range t.local.Core.View().Networks() {
 		if n.Scope != cnm.Global {

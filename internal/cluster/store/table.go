@@ -175,7 +175,7 @@ func (t *Table) lockPublishing(ctx context.Context) (unlock func(), err error) {
 	}
 }
 
-// resync compares all that this host has written with the store, which may have lost records or got old ones back.
+// resync compares this host's records with the cluster store, in which a restore may have dropped records or brought old ones back.
 func (t *Table) resync() {
 	t.Acks.relist.Store(true)
 	t.Acks.reread.Store(true)

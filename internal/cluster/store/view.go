@@ -50,8 +50,8 @@ type view struct {
 	// released has each host's counter of address releases (see keyReleased), by "NETWORK/HOST". savedReleased has the
 	// values that are saved on disk.
 	released, savedReleased map[string]int64
-	// rolledBack has the IDs of the networks in which a restore has undone releases of this host. revived has the keys of
-	// the services that it has then taken back, although it had deleted them.
+	// rolledBack holds the IDs of the networks in which this host's counter of address releases has gone backwards, which indicates a
+	// restore. revived holds the keys of the deleted services in these networks that this host has adopted again.
 	rolledBack, revived map[string]bool
 	// placesLive and hostsLive are true once the endpoints and hosts have been read from the store.
 	placesLive, hostsLive bool
