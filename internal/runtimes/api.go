@@ -34,7 +34,7 @@ type container struct {
 		Health                struct{ Status string }
 	}
 	Config struct {
-		// Image is the name that the user gave, unlike the ID above.
+		// Image is the image name as the user wrote it, such as "nginx:1". The top-level Image field holds the image's ID.
 		Image  string
 		Labels map[string]string
 		// ExposedPorts is keyed by container port, such as "80/tcp".
@@ -72,7 +72,7 @@ type attachment struct {
 	}
 }
 
-// reportedAddress is an address that a runtime may not have. podman then says "<nil>", and Docker "".
+// reportedAddress is an optional IP address in a runtime's reply. For a missing address, podman sends "<nil>" and Docker sends "".
 type reportedAddress struct{ netip.Addr }
 
 // UnmarshalText implements encoding.TextUnmarshaler. It never fails, because an error would discard the whole reply, with the container's labels and health.

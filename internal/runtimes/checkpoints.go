@@ -11,14 +11,15 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// After a boot, Docker's API is silent until all containers have started, and the first of them already resolve names.
-// Meanwhile their networks come from the file in which Docker checkpoints each container, which has the fields of an
-// inspection. Only the DNS server uses it: labels, and so rights, come from the API alone.
+// After a boot, Docker's API does not answer until all containers have started, but the first containers already send DNS queries.
+// Meanwhile we read their networks from checkpoints: the state files that dockerd keeps for each container, which resemble an inspect
+// response. Only the DNS server uses this data. Labels, which decide what policies allow, come only from the API.
 
-// checkpointPause is the interval at which the files are read. A container's first query waits for three times as long.
+// checkpointPause is the interval at which the checkpoint files are read. It is a third of the time for which the DNS server holds a
+// container's first query while waiting for a report.
 const checkpointPause = time.Second
 
-// reportCheckpoints keeps the DNS server informed until the API has answered.
+// reportCheckpoints periodically passes Docker's on-disk container state to the DNS server, until Docker's API has answered.
 func (s *session) reportCheckpoints(ctx context.Context) {
 	for surveyed := false; !surveyed && backoff.Sleep(ctx, checkpointPause) == nil; {
 		s.mu.Lock()
@@ -73,7 +74,8 @@ func placeCheckpoint(c container, restarts bool, ours map[string]networkKind) pl
 	if !restarts {
 		return placed{}
 	}
-	// Docker is about to start it. Its names are reserved, so that its clients do not resolve a container of the same name on another network.
+	// Docker is about to start this container. Report its names without addresses, so that they do not resolve to a container of the same
+	// name on another network meanwhile.
 	p.namespace = ""
 	for i := range p.names {
 		p.names[i].Addresses = nil

@@ -30,7 +30,8 @@ func TestOneOffIsNoBackend(t *testing.T) {
 	h.wantReach(task, db, true)
 }
 
-// Replicas that publish on an internal network are connected to a better one, one after the other. The port follows the last at once.
+// Replicas publish a port on an internal network, and are then connected one by one to a network with external access. The port must move
+// to that network as soon as the last replica is connected.
 func TestPortFollowsReplicasToAnotherNetwork(t *testing.T) {
 	rig.Run(t, 2, func(c *rig.Cluster) {
 		ctx, inner, draft := c.T.Context(), c.CreateNetwork("inner", false), rig.Overlay("outer", false)

@@ -22,8 +22,8 @@ const largestLabels = 32 << 10
 // reason is already recorded in the sandbox.
 var errAgain = errors.New("the service is not ready for the container")
 
-// describe makes one attempt to fetch a container's name, labels and health from its runtime, and stores them in the
-// sandbox and its endpoints. If answer is not nil, it takes the place of the request.
+// describe makes one attempt to fetch a container's name, labels and health from its runtime, and stores them in the sandbox and its
+// endpoints. answer, if not nil, is a recent inspect response that can save the request.
 func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox, answer *container) error {
 	ctx, cancel := context.WithTimeout(running, askTime)
 	defer cancel()
@@ -161,7 +161,7 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 	return r.inspect(ctx, name)
 }
 
-// covers reports whether Docker's answer has all these endpoints, and so is not older than any of them.
+// covers reports whether the inspect response c lists all the given endpoints. If it does not, it may predate one of them.
 func (c container) covers(members []*cnm.Endpoint) bool {
 	has := make(map[string]bool)
 	for _, a := range c.NetworkSettings.Networks {

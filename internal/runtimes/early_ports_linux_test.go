@@ -68,7 +68,7 @@ func (h bootingHost) wantOpen(open bool) {
 	}
 }
 
-// handOver has Docker take both ports from dnet. It returns the sandbox as it was before.
+// handOver simulates Docker revoking the two ports that dnet publishes. It returns the sandbox as it was before.
 func (h bootingHost) handOver(stopping bool) *cnm.Sandbox {
 	h.stop()
 	h.join("db")
@@ -160,7 +160,8 @@ func TestFailedStartTakesNoPort(t *testing.T) {
 	h.wantOpen(false)
 }
 
-// The proxy connects for a client that came before the filter. It must fail, and not retransmit until the container runs.
+// docker-proxy has accepted a client before the policy filter was installed, and is connecting to the container. That handshake must be
+// aborted, or a retransmitted SYN would get through once the container runs.
 func TestEarlyClientOfTheProxyIsCut(t *testing.T) {
 	h := newBootingHost(t)
 	inHost := func(script string) error { return h.sh(h.HostNamespace(), script) }
@@ -184,7 +185,8 @@ func TestEarlyClientOfTheProxyIsCut(t *testing.T) {
 	}
 }
 
-// The filter for Docker's proxy would keep out the host's own clients until Docker answers.
+// Ports that dnet publishes must not stay listed as Docker's. The filter for docker-proxy would otherwise block clients on the host until
+// Docker's API answers.
 func TestPortsThatDnetPublishesAreNotDockers(t *testing.T) {
 	h := newBootingHost(t)
 	h.stop()

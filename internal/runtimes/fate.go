@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
-// fateTime is the timeout for inspecting a container that has left. A runtime blocks the request while the container starts.
+// fateTime is the timeout for the inspect request of [Fate]. The container may be restarting, and its runtime does not answer inspect
+// requests until the start is complete.
 const fateTime = 2 * time.Second
 
 // killedCode is the exit code of a container whose main process has got SIGKILL.

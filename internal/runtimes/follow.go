@@ -94,7 +94,8 @@ type follower struct {
 	Options
 	docker, podman, containerd runtime
 	group                      sync.WaitGroup
-	// dockerJoined ends the pause between two subscriptions to Docker's events, because Docker is evidently back.
+	// dockerJoined signals that a Docker container has joined a network. Docker is then running again, so the follower resubscribes to
+	// its events without waiting out the retry delay.
 	dockerJoined chan struct{}
 	// reported is true once the DNS server has been told about Docker's networks.
 	reported atomic.Bool
@@ -213,7 +214,8 @@ func (f *follower) inspected(ctx context.Context, id string, c *container) {
 	}
 }
 
-// schedule requests a background update of a sandbox's record. For answer, see task.
+// schedule requests a background update of a sandbox's record. answer is a recent inspect response for the container, or nil if the
+// runtime must be asked.
 func (f *follower) schedule(ctx context.Context, id string, answer *container) {
 	r := f.runtimeOf(f.Engine.View().Sandbox(id))
 	if r == nil {

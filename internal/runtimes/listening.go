@@ -51,7 +51,8 @@ func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (any
 	return anywhere, anywhere && len(ports) == 0
 }
 
-// checkListening sets d.NotListening at the first description of a container.
+// checkListening sets d.NotListening if the container is a service backend without a health check, and has not opened its port yet. It
+// acts only on a container's first inspection.
 func (f *follower) checkListening(ctx context.Context, sb *cnm.Sandbox, c container, d *description) {
 	if sb.Runtime.ID != "" || c.State.Health.Status != "" {
 		return

@@ -20,7 +20,7 @@ func listenIn(t *testing.T, namespace, address string) {
 	}))
 }
 
-// awaitMembers waits until the service has so many backends that are ready, and so many that do not listen.
+// awaitMembers waits until the service has the given numbers of ready backends and of backends that are not listening.
 func (h *dockerHost) awaitMembers(when string, ready, silent int) {
 	h.t.Helper()
 	await(h.t, "the backends "+when, func() bool {

@@ -36,7 +36,7 @@ func (d *description) list(v *cnm.View, c container, fromImage cnm.ImageLabels) 
 	}
 }
 
-// reportedTime returns the zero time if a runtime reports none.
+// reportedTime parses a timestamp from a runtime's API. It returns the zero time if text is empty or invalid.
 func reportedTime(text string) time.Time {
 	at, _ := time.Parse(time.RFC3339Nano, text)
 	return at.UTC()

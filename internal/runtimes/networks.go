@@ -20,10 +20,11 @@ import (
 // defaultBridge is the name of Docker's default network, on which it resolves no names.
 const defaultBridge = "bridge"
 
-// networkKind holds the properties of a network that affect its rank.
+// networkKind holds the properties of a network that affect its place in a container's DNS search order.
 type networkKind struct{ ours, internal bool }
 
-// networkKinds inspects a container's networks, if there are several to rank. The key is the network's name.
+// networkKinds inspects a container's networks, and returns their kinds by network name. It returns none for a container with a single
+// network, which needs no search order.
 func (f *follower) networkKinds(ctx context.Context, c container) (map[string]networkKind, error) {
 	kinds := make(map[string]networkKind)
 	if len(c.NetworkSettings.Networks) < 2 {
@@ -74,7 +75,7 @@ func (a attachment) links() map[string]string {
 type placed struct {
 	namespace string
 	order     []cnm.DockerEndpoint
-	// names has the container's names on each network of order.
+	// names holds the container's names on each network, parallel to the order field.
 	names []cnm.Named
 }
 

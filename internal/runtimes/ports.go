@@ -74,8 +74,9 @@ func hostHasIPv6() bool {
 	return err != nil || slices.ContainsFunc(addresses, func(a net.Addr) bool { return a.String() == "::1/128" })
 }
 
-// withLaterPorts completes the ports in Docker's report. If the container's networks have changed since the report was
-// requested, the plugin may have covered further ports. They are kept until that change brings another report.
+// withLaterPorts returns the ports that Docker has reported, plus the ports that the plugin has recorded while the inspect request was in
+// flight. asked and now are the sandbox's state before and after that request. The extra ports come from a change of the container's
+// networks, which triggers another inspection; until then they must stay protected by policies.
 func withLaterPorts(reported []cnm.PortBinding, asked, now cnm.Runtime) []cnm.PortBinding {
 	if asked.ID == "" || slices.Equal(asked.Published, now.Published) {
 		return reported

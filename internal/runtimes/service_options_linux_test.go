@@ -23,11 +23,12 @@ type spelling struct {
 	value any
 	// key is the option's key in the REST API, and fileKey the one in a declaration, if it differs.
 	key, fileKey string
-	// on is the value in JSON, and off the one with which an update clears it. off is empty if the option cannot change.
+	// on is the option's value in JSON, and off is the JSON value that clears it in an update. off is empty if the option cannot change.
 	on, off string
-	// flag is that of "dnet service update".
+	// flag is the option's flag in "dnet service update".
 	flag string
-	// label, labelOn and labelOff are the same for a container. Without a label, unlabelled says why there is none.
+	// label is the container label for the option, and labelOn and labelOff are its values. If the option has no label, unlabelled gives
+	// the reason.
 	label, labelOn, labelOff, unlabelled string
 }
 
@@ -54,7 +55,7 @@ func spellings(hostName string) map[string]spelling {
 	}
 }
 
-// Each field of cnm.ServiceOptions is copied by hand in many places. This test finds the one that a new field lacks.
+// Each field of cnm.ServiceOptions is copied by hand in many places. This test fails if one of these places misses a field.
 func TestEveryServiceOption(t *testing.T) {
 	hostName, err := os.Hostname()
 	ok(t, err)

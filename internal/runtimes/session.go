@@ -21,7 +21,8 @@ const (
 	surveyTime = 2 * time.Second
 	// surveyRequests is how many containers are inspected at a time for that report.
 	surveyRequests = 32
-	// signalTime is how long a Docker that shuts down gets to report the backends' stop signals, which it sends at once.
+	// signalTime is how long the event stream stays open after Docker begins to shut down, to receive the events for the backends' stop
+	// signals. Docker sends these signals right away.
 	signalTime = 2 * time.Second
 	// signalPoll is the interval at which the backends are examined meanwhile.
 	signalPoll = 10 * time.Millisecond
@@ -42,7 +43,7 @@ type session struct {
 	running map[string]placed
 	// inspecting holds the inspections in progress, by container ID.
 	inspecting map[string]*inspection
-	// surveyed is true once running is complete enough to be reported.
+	// surveyed is true once the running map is complete enough to be passed to the DNS server.
 	surveyed bool
 }
 
@@ -52,7 +53,8 @@ type inspection struct {
 	done  chan struct{}
 }
 
-// dockerEvents is api.events for Docker. It also returns when Docker shuts down. Its earlier reports stay in effect.
+// dockerEvents follows Docker's event stream like api.events, but also returns when Docker shuts down. The DNS server then keeps the
+// container data that it has been given.
 func (f *follower) dockerEvents(following context.Context, common listener) error {
 	s := &session{
 		f: f, running: make(map[string]placed), inspecting: make(map[string]*inspection),
@@ -122,8 +124,8 @@ func (s *session) awaitSignals(ctx context.Context) {
 	}
 }
 
-// survey inspects all containers, and then reports them together, so that no container's networks appear without the
-// names on them. It includes stopped containers, because Docker lists a starting one as stopped.
+// survey inspects all containers, and passes them to the DNS server in one batch, so that it never sees a network with some names
+// missing. It includes stopped containers, because Docker lists a starting container as stopped.
 func (s *session) survey(ctx context.Context) {
 	all, err := s.f.docker.list(ctx, filters{})
 	for retry := (backoff.Backoff{First: firstPause, Max: maxPause}); err != nil; all, err = s.f.docker.list(ctx, filters{}) {
@@ -200,7 +202,7 @@ func (s *session) read(following context.Context, id string) (placed, error) {
 	return place(c, kinds), err
 }
 
-// note reports the result of an inspection, and returns whether it is up to date.
+// note records the result of an inspection. It returns false if the container has changed meanwhile, and must be inspected again.
 func (s *session) note(id string, p placed) (current bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

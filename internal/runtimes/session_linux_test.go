@@ -24,7 +24,8 @@ const unitSocket = "/run/docker.sock"
 type socketUnit struct {
 	t        *testing.T
 	listener *net.UnixListener
-	// cache is BuildKit's file, which dockerd has open. Its age says that the start is over.
+	// cache is the path of BuildKit's cache file, which dockerd keeps open. An old modification time shows that dockerd has finished
+	// starting.
 	cache string
 }
 

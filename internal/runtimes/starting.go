@@ -13,8 +13,9 @@ import (
 // This file finds out which container Docker requests an endpoint for. The plugin protocol does not say, and the answer
 // decides whether the endpoint gets an address that is held for a container's name.
 //
-// Docker locks a container while it starts or connects it. So the requester is among the containers that do not answer
-// an inspect request. A lock shows only that a container is busy, so there is a result only if all other containers are ruled out.
+// Docker locks a container while it starts or connects it, and inspect requests for a locked container block. So the container we look
+// for is among those whose inspection blocks. Other operations take the lock too, so it is identified only if it is the sole candidate
+// left.
 
 const (
 	// identifyTime is the timeout for all requests of one call of Starting.
@@ -52,7 +53,7 @@ func (d *Containers) Starting(ctx context.Context, networkID string, exposed, na
 		})
 	}
 	isNamed := func(c listed) bool { return slices.Contains(names, c.name()) }
-	// Many containers at once may be slow to answer without being locked, so ask again while that rules some out.
+	// With many requests at once, an unlocked container may answer slowly and look locked. Repeat while the list of candidates shrinks.
 	for slices.ContainsFunc(candidates, isNamed) {
 		asked := len(candidates)
 		if candidates = private.Locked(ctx, candidates, limit, d.answers); len(candidates) == 1 || len(candidates) == asked {

@@ -301,7 +301,8 @@ func TestDeadContainerByDockersWord(t *testing.T) {
 	h.awaitGone()
 }
 
-// The runtime does not answer here, and the labels must not stay in the cluster until it does.
+// A stored listing must be dropped as soon as the settings no longer allow it. Its labels must not stay visible to the cluster until the
+// runtime answers, which it never does in this test.
 func TestListingEndsWithItsSetting(t *testing.T) {
 	h := newHost(t)
 	m := h.start("www")

@@ -59,9 +59,9 @@ func (f *follower) awaitExit(ctx context.Context, sb *cnm.Sandbox, restart bool)
 	}
 }
 
-// returnSurvivor makes a container ready again if it outlives its stop timeout, as one does that ignores
-// "docker kill --signal". Docker does not report a longer timeout from "docker stop --timeout", so the container must
-// also still listen on a port.
+// returnSurvivor clears the stopping mark of a container that outlives its stop timeout, for example by ignoring the signal from "docker
+// kill --signal". The container must also still listen on a port. Otherwise it may be shutting down under a longer "docker stop
+// --timeout", which Docker does not report.
 func (f *follower) returnSurvivor(ctx context.Context, id string) {
 	for backoff.Sleep(ctx, max(survivorPause, f.timeToExit(id))) == nil {
 		sb := f.Engine.View().Sandbox(id)

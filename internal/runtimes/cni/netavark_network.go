@@ -255,8 +255,8 @@ func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
 	}
 }
 
-// noteOmitted notes the settings that an existing network keeps although podman's request lacks them. That is expected of
-// a request that only refers to an existing network, and so names no driver.
+// noteOmitted tells the user which settings an existing network keeps although podman's request omits them. It stays silent for a request
+// that names no driver and merely refers to a network created elsewhere, since omissions are then expected.
 func (c *configuration) noteOmitted(is httpapi.Network) {
 	want := &c.network
 	kept := setting.Omitted(is.Type, want.Options, is.DriverOpts)

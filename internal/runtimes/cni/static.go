@@ -19,8 +19,8 @@ type static struct {
 	dns       types.DNS
 }
 
-// decodeStatic reads the keys of such a block, and returns the subnets of its addresses. If it has none, the addresses
-// that the runtime passes give the subnets. The parameter o is the whole configuration.
+// decodeStatic decodes an "ipam" block of type "static", and returns the subnets of its addresses. If the block lists no addresses, it
+// uses the ones that the runtime passes. The parameter o is the whole configuration.
 func (c *configuration) decodeStatic(o, block *object, r *request) (out []subnet) {
 	dns := block.child("dns")
 	c.static = &static{dns: takeDNS(dns, "nameservers")}
@@ -51,7 +51,8 @@ func (c *configuration) decodeStatic(o, block *object, r *request) (out []subnet
 	}
 	for i, p := range c.static.addresses {
 		s := subnet{Subnet: p.Masked().String(), Gateway: entries[i].Gateway}
-		// Other machines may have the subnet's other addresses. Lists that share a network must describe it alike.
+		// Claim only this one address, because other machines may use the rest of the subnet. Skip that if the network has a name of its
+		// own: several CNI configuration lists may then share it, and must agree on its range.
 		if len(texts) > 0 && c.network.Name == c.name {
 			s.Range = netip.PrefixFrom(p.Addr(), p.Addr().BitLen()).String()
 		}
@@ -60,7 +61,8 @@ func (c *configuration) decodeStatic(o, block *object, r *request) (out []subnet
 	return out
 }
 
-// passedAddresses returns the addresses that the runtime asks for, with the gateways from CNI_ARGS. It consumes no keys.
+// passedAddresses returns the addresses that the runtime asks for, with the gateways from CNI_ARGS. It only peeks at o's keys, so that
+// decodeRuntime can still read them.
 func passedAddresses(o *object, r *request) (out []setting.StaticAddress) {
 	var run struct{ IPs []string }
 	var args struct{ CNI struct{ IPs []string } }

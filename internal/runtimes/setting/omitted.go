@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Omitted returns the driver options, as KEY=VALUE, that an existing network has and a request to create it lacks.
-// Runtimes create encrypted overlay networks by default, so only the absence of encryption counts.
+// Omitted returns the driver options, as KEY=VALUE, that an existing network has but a request to create it lacks. Overlay networks
+// created through a runtime are encrypted by default, so encryption is listed only if the existing network has it off.
 func Omitted(driver string, asked, existing map[string]string) (out []string) {
 	plain := driver == overlay // a Go program's network is unencrypted without the option
 	for _, key := range slices.Sorted(maps.Keys(existing)) {

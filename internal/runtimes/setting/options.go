@@ -14,8 +14,8 @@ type Network struct {
 	Options map[string]string
 }
 
-// Podman returns the verdict on one of the network's options, and whether the option is podman's. The verdict on any
-// other option passes it on to the driver, which refuses unknown options.
+// Podman returns how dnet treats one of the network's options, and whether podman defines that option. Options that podman does not
+// define are passed unchanged to the driver, which refuses unknown ones.
 func (n Network) Podman(key string) (_ Verdict, known bool) {
 	value := n.Options[key]
 	switch key {

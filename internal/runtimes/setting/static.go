@@ -12,7 +12,7 @@ const Static = "static"
 // ErrSeveralAddresses refuses a list of static addresses that is valid, but that dnet cannot give to one interface.
 var ErrSeveralAddresses = errors.New("it gives a container several addresses of one family, and dnet gives one")
 
-// StaticAddress is an entry of "addresses" in the configuration of that plugin.
+// StaticAddress is an entry of "addresses" in the configuration of the CNI static plugin.
 type StaticAddress struct {
 	Address string `json:"address"`
 	Gateway string `json:"gateway"`

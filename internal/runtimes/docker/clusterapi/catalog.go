@@ -18,13 +18,14 @@ import (
 const (
 	// remembered is how many events are kept for slow clients, and for clients that ask for past events.
 	remembered = 4096
-	// noEvent precedes the first event's number. To a journal, zero would mean its oldest entry.
+	// noEvent is the sequence number that precedes the first event. It is not zero, because a journal takes zero to mean "start at the
+	// oldest entry".
 	noEvent = 1
 )
 
 // Options configures a Catalog.
 type Options struct {
-	// Version is the daemon's.
+	// Version is the version of the dnet daemon.
 	Version string
 	// Workers shows the containers of other hosts that are workers.
 	Workers bool
@@ -32,7 +33,8 @@ type Options struct {
 	DistrustImages bool
 }
 
-// Catalog holds the containers that the API shows. Clients read immutable snapshots and a journal, so none can hold up a change.
+// Catalog holds the containers that the API shows. Clients read immutable snapshots and an event journal, so a slow client cannot block
+// updates.
 type Catalog struct {
 	options Options
 	changed chan struct{}
@@ -56,7 +58,8 @@ type snapshot struct {
 	lastEvent uint64
 }
 
-// key identifies a container by its host's ID and its own, so that no host's record can change another's container.
+// key identifies a container by host ID and container ID. The host ID keeps one host's records from overwriting another host's
+// containers.
 type key struct{ host, id string }
 
 // New returns an empty catalog.
@@ -69,7 +72,7 @@ func New(o Options) *Catalog {
 // Observer returns the value of engine.Config.Observer.
 func (c *Catalog) Observer() chan<- struct{} { return c.changed }
 
-// Follow brings the catalog up to date with a view, and keeps it so until stop is called. Another engine's view may follow then.
+// Follow keeps the catalog in sync with v until stop is called. After that, Follow may be called again with another engine's view.
 func (c *Catalog) Follow(v *cnm.View, hostName string) (stop func()) {
 	c.update(v, hostName)
 	ctx, cancel := context.WithCancel(context.Background())

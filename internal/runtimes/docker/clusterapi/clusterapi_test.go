@@ -71,7 +71,7 @@ func (l *lab) get(path string) string {
 	return fmt.Sprint(status, " ", string(text))
 }
 
-// ids returns those of a list, or else the reply.
+// ids requests path, and returns the IDs in the JSON list that it gets. If the reply is no list, it returns the whole reply.
 func (l *lab) ids(path string) string {
 	reply := l.get(path)
 	var all []struct{ ID string }

@@ -36,7 +36,7 @@ type container struct {
 	attachments []attachment
 }
 
-// networkName returns the name by which the container's own runtime, and so its labels, know the network.
+// networkName returns the network's name in the container's own runtime. The container's labels refer to the network by that name.
 func (a attachment) networkName() string {
 	return cmp.Or(a.Listing.Networks[a.network.ID], a.network.Name)
 }
@@ -55,7 +55,7 @@ func (c *Catalog) flaw(l *cnm.Listing) error {
 
 // describe returns a container, or nil if it is not shown.
 func (c *Catalog) describe(k key) *container {
-	// The endpoints of a container's previous run may outlast its start.
+	// A restarted container may still have endpoints from its previous run, so sort the latest run first.
 	all := slices.SortedFunc(maps.Values(c.attached[k]), func(a, b attachment) int {
 		return cmp.Or(b.Listing.Started.Compare(a.Listing.Started), cmp.Compare(a.networkName(), b.networkName()), cmp.Compare(a.ID, b.ID))
 	})
@@ -108,7 +108,7 @@ func healthOf(l *cnm.Listing, all []attachment) string {
 	return out
 }
 
-// sameTarget reports whether a proxy would have the same configuration for both versions of a container.
+// sameTarget reports whether a reverse proxy such as Traefik would derive the same configuration from both versions of a container.
 func (c *container) sameTarget(o *container) bool {
 	sameAddresses := slices.EqualFunc(c.attachments, o.attachments, func(a, b attachment) bool {
 		return a.networkName() == b.networkName() && slices.Equal(a.Addresses, b.Addresses)

@@ -18,8 +18,8 @@ type event struct {
 	of     *container
 }
 
-// eventsBetween returns the events that lead from one version of a container to the next. Either may be nil. New addresses
-// or labels count as a start, because Traefik reads the containers again only after a start, a death or a change of health.
+// eventsBetween returns the events that lead from one version of a container to the next. Either may be nil. A change of addresses or
+// labels is reported as "start", because Traefik reloads containers only after a "start", "die" or "health_status" event.
 func eventsBetween(was, is *container) (out []event) {
 	switch {
 	case was == nil && is == nil:
@@ -41,7 +41,7 @@ func eventsBetween(was, is *container) (out []event) {
 	return out
 }
 
-// eventMessage is an entry of GET /events. Clients before API 1.52 also read the fields in lower case.
+// eventMessage is an entry of GET /events. The fields "status", "id" and "from" are for clients older than API 1.52.
 type eventMessage struct {
 	Type, Action string
 	Actor        struct {
@@ -81,7 +81,7 @@ func (c *Catalog) streamEvents(w http.ResponseWriter, r *http.Request) error {
 		after = 0
 	}
 	reply, encoder := http.NewResponseController(w), json.NewEncoder(w)
-	// send passes on the events up to a number, and reports whether it has sent all of them.
+	// send streams the matching events with numbers in the range (after, last], and reports whether it has sent them all.
 	send := func(ctx context.Context, after, last uint64) bool {
 		for e := range c.events.Read(ctx, after, func(uint64) event { return event{} }) {
 			if e.of == nil || (!until.IsZero() && e.at.After(until)) {

@@ -17,14 +17,15 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// filter turns one value of a filter into a test.
+// filter parses one value of a Docker API filter, and returns the predicate for it.
 type filter[T any] func(value string) (func(T) bool, error)
 
 const (
 	filterLabel = "label"
-	// largestFilters bounds the work that one request can ask for, in bytes of its filters.
+	// largestFilters is the maximum size of a request's "filters" parameter, in bytes. It bounds the work per request.
 	largestFilters = 4 << 10
-	// shortPattern is the compiled size that any regular expression may have: enough for a container's ID.
+	// shortPattern is the base limit on a regular expression's compiled size, enough to match a container ID. The limit grows with the
+	// length of the expression.
 	shortPattern = 128
 )
 

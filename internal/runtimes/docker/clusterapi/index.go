@@ -23,7 +23,8 @@ type index struct {
 	directories map[string]cnm.Directory
 	// attached holds each container's endpoints, by endpoint ID.
 	attached map[key]map[string]attachment
-	// ranked counts a service's backends of each rank. lesser holds the backends that are not ready, but may take over, by endpoint ID.
+	// ranked counts each service's backends by rank. lesser holds its fallback backends by endpoint ID: they are not ready, but get
+	// connections if no better backend is left.
 	ranked map[service]rankCounts
 	lesser map[service]map[string]key
 	// stale holds the containers that may look different since the last call of advance.
@@ -112,7 +113,7 @@ func (x *index) rank(k key, a attachment, delta int) {
 	}
 }
 
-// chosen reports whether an endpoint has the best rank under one of its names.
+// chosen reports whether an endpoint is among the highest-ranked backends of the named service, and so gets new connections.
 func (x *index) chosen(a attachment, name string) bool {
 	rank, counts := cnm.RankByName(a.Named, name), x.ranked[service{a.network.ID, name}]
 	return rank != cnm.Unranked && slices.Max(append(counts[rank+1:], 0)) == 0

@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Omitted explains why the API leaves out Docker and podman containers that can serve, in one sentence for each cause and host.
+// Omitted explains why Docker and podman containers on live hosts are missing from the API, in one sentence for each cause and host.
 func (c *Catalog) Omitted(v *cnm.View) []string {
 	s, found := c.current.Load(), make(map[string]bool)
 	names := maps.Clone(s.hosts)
@@ -35,7 +35,7 @@ func (c *Catalog) Omitted(v *cnm.View) []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// couldBeListed reports whether another host's endpoint is that of a Docker or podman container that has started. It may be nil.
+// couldBeListed reports whether r, which may be nil, belongs to a Docker or podman container that has started.
 func couldBeListed(r *cnm.RemoteEndpoint) bool {
 	return r != nil && r.Labels[cnm.LabelRuntimeLabels] != cnm.LabelsPending && r.Labels[cnm.LabelEngineNamespace]+r.Labels[cnm.LabelPodmanName] != ""
 }

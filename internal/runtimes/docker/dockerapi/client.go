@@ -1,8 +1,8 @@
-// Package dockerapi is the only way to Docker's API. It never starts a stopped Docker.
+// Package dockerapi is the client through which dnet makes all requests to Docker's API. It never starts a stopped Docker.
 //
-// Docker's packages listen through a systemd socket unit. A connection that dockerd does not accept waits there, even
-// after the client has closed it, and starts Docker as soon as it is not running. So a [Client] connects only while
-// dockerd serves the socket: from the end of its start until it closes the socket, which is the first step of its shutdown.
+// Packaged Docker uses systemd socket activation. A connection that dockerd does not accept stays queued, even after the client has
+// closed it, and makes systemd start Docker again once it has stopped. So a [Client] connects only while dockerd serves the socket: from
+// the end of its startup until it closes the socket, which is the first step of its shutdown.
 package dockerapi
 
 import (
@@ -21,7 +21,7 @@ const (
 	LargestReply = 24 << 20
 	// idleConnections is how many connections are kept for later requests.
 	idleConnections = 4
-	// pingInterval is the least time between two connections of AwaitShutdown, for a proxy that keeps none open.
+	// pingInterval limits how often AwaitShutdown reconnects, in case the socket belongs to a proxy that closes idle connections.
 	pingInterval = time.Second
 )
 
@@ -122,8 +122,9 @@ func Get[T any](ctx context.Context, c *Client, path string) (out T, _ error) {
 	return out, err
 }
 
-// AwaitShutdown blocks until Docker no longer takes connections, or ctx is done. The caller must then end its event
-// stream, for which dockerd would wait 5 s. No event announces a shutdown, but dockerd closes idle connections as it begins.
+// AwaitShutdown blocks until Docker no longer accepts connections, or ctx is done. The caller must then close its event stream, which
+// would otherwise delay dockerd's exit by 5 s. No event announces a shutdown, so AwaitShutdown holds an idle connection, which dockerd
+// closes when its shutdown begins.
 func (c *Client) AwaitShutdown(ctx context.Context) {
 	defer c.CloseIdle() // dockerd also waits for a connection that has never been used
 	for first := true; ctx.Err() == nil; first = false {

@@ -36,7 +36,7 @@ type guard struct {
 	server atomic.Pointer[descriptor]
 }
 
-// finding is the result of one search, which concurrent requests share. Its fields are set once done is closed.
+// finding is the result of one search of /proc for dockerd. Concurrent requests share it. Its fields are valid once done is closed.
 type finding struct {
 	done   chan struct{}
 	state  state
@@ -54,7 +54,8 @@ func (f *finding) holds() bool {
 	return time.Since(f.at) < searchPause
 }
 
-// state returns starting if ctx is done first. While Docker runs, it costs one system call.
+// state returns the current state of Docker's socket. If ctx ends while another caller's search is running, it returns the state
+// "starting". While Docker runs, a call costs one system call.
 func (g *guard) state(ctx context.Context) state {
 	for {
 		last := g.last.Load()

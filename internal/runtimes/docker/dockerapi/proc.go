@@ -27,7 +27,8 @@ func (d descriptor) isOpen() bool {
 // The flags of a socket in /proc/net/unix: with and without __SO_ACCEPTCON.
 const listening, connected = "00010000", "00000000"
 
-// socketsAt returns the listening or connected Unix sockets of this network namespace that have a path, as targets of descriptors.
+// socketsAt returns this network namespace's Unix sockets that are bound to path, in the form of /proc/PID/fd links, such as
+// "socket:[4711]". kind selects listening or connected sockets.
 func socketsAt(path, kind string) (out []string) {
 	const flags, inode, name = 3, 6, 7 // columns (proc_net(5))
 	path, err := filepath.EvalSymlinks(path)

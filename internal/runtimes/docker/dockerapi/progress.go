@@ -35,8 +35,8 @@ func progress(ctx context.Context, pid int, socket string) state {
 	return starting
 }
 
-// unitState asks systemd whether dockerd has reported that it is ready. It returns unknown unless the process is that of
-// docker.service, and the unit waits for the report.
+// unitState asks systemd whether dockerd has reported that it is ready. The result is unknown unless pid is the main process of
+// docker.service, and that unit has Type=notify.
 func unitState(ctx context.Context, pid int) state {
 	if _, err := os.Stat(systemdRuntime); err != nil {
 		return unknown

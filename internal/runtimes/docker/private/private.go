@@ -28,7 +28,8 @@ const (
 	largestFile = 24 << 20
 	// builderCache is a file that dockerd opens and writes in the last step of its start, and then keeps open.
 	builderCache = "/buildkit/cache.db"
-	// lastStepTime is how long dockerd may take from there until it serves the socket, or closes it after a stop signal.
+	// lastStepTime is how long dockerd may take after writing builderCache until it serves its API socket or, if it got a stop signal,
+	// closes the socket.
 	lastStepTime = 2 * time.Second
 )
 

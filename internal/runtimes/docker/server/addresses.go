@@ -19,20 +19,20 @@ import (
 // This file decides which addresses an endpoint asks for, on a network whose addresses Docker leaves to dnet.
 
 const (
-	// optHolder is the endpoint option that names the holder, such as "blog-db". The endpoint gets the addresses that are kept for
-	// that name, and its own addresses are kept under that name when it is deleted.
+	// optHolder is the endpoint option that sets the name under which addresses are reserved, such as "blog-db". A deleted endpoint's
+	// addresses are kept for the next endpoint with the same name, called their holder.
 	optHolder = "holder"
 	// optIP is the endpoint option that lists fixed addresses, at most one of each family. It is needed because Docker's
 	// null IPAM driver refuses --ip.
 	optIP = "ip"
 
 	longestHolder = 255
-	// bootTime is how long after the daemon's start a request for a fixed address waits for quorum. Hosts that get their
-	// power back together do not finish booting together, and Docker does not retry a start that has failed.
+	// bootTime is how long after the daemon's start a request for a fixed address waits for quorum. After a power failure, the other
+	// hosts may still be booting, and Docker does not retry a container that has failed to start.
 	bootTime = time.Minute
 )
 
-// setHolder applies the option optHolder. A holder is spelt like a container's name, which is the default.
+// setHolder applies the option optHolder. The value may have the same characters as a container name, which is the default holder.
 func setHolder(draft *engine.Endpoint, n *engine.Network, value any) error {
 	name, err := label.Text(value)
 	foreign := func(r rune) bool {
@@ -77,15 +77,16 @@ func setFixedAddresses(draft *engine.Endpoint, value any) error {
 
 func hasAddress(draft *engine.Endpoint) bool { return draft.IPv4.IsValid() || draft.IPv6.IsValid() }
 
-// identify labels the draft of an endpoint on a cluster network with its holder, the name for which its addresses are kept.
-// For a fixed address it waits for quorum after a boot, and it removes the stale endpoint of a predecessor.
+// identify labels a new endpoint on a cluster network with its holder, the name under which its addresses are reserved. If the endpoint
+// has a fixed address and the daemon has just started, it waits for quorum. It also removes stale endpoints if one has the same holder.
 func (s *Server) identify(ctx context.Context, n *engine.Network, r *protocol.CreateEndpointRequest, draft *engine.Endpoint) {
 	table := s.controller.Agent.Table
 	if n.Scope != cnm.Global || table == nil {
 		return
 	}
 	if hasAddress(draft) {
-		// No container has this name, so a replica that shares the holder cannot take the fixed address.
+		// Reserve a fixed address under a name of its own, which no container can have. Otherwise a replica with the same optHolder value
+		// could be given the address.
 		draft.Labels[cnm.LabelHolder] = fmt.Sprint("address ", cnm.Addresses(draft)[0])
 		table.AwaitFor(ctx, bootTime-time.Since(s.started), func() bool { return table.Synced() && !table.NoQuorum() })
 	}

@@ -99,7 +99,8 @@ func fixedPorts(requested []engine.PortBinding, ep *engine.Endpoint) (out []engi
 	return out
 }
 
-// handOver keeps policies on host ports that Docker may be about to bind on a network of its own. Docker's next report
+// handOver adds host ports that dnet stops publishing to sb.Runtime.Published, the list of ports that Docker publishes. Docker may be
+// about to bind them on one of its own networks, and policies must apply to them without a gap. The next inspection of the container
 // replaces the list.
 func (s *Server) handOver(sb *engine.Sandbox, ports []engine.PortBinding) {
 	if v := s.controller.View(); s.EngineSocket != "" && len(cnm.RulesOf(v, v.Members(sb.ID)...)) > 0 {
@@ -107,7 +108,9 @@ func (s *Server) handOver(sb *engine.Sandbox, ports []engine.PortBinding) {
 	}
 }
 
-// takeBack undoes handOver, and Options.CoverPorts, for the given ports. The ports of the other IP family may still go to Docker.
+// takeBack removes ports from sb.Runtime.Published, the list of ports that Docker publishes, because dnet now publishes them itself.
+// handOver or Options.CoverPorts may have added them as a precaution. Bindings for the other IP family stay in the list, since Docker may
+// still publish those.
 func takeBack(sb *engine.Sandbox, ports []engine.PortBinding) {
 	taken := make(map[engine.PortBinding]bool, len(ports))
 	for _, b := range ports {

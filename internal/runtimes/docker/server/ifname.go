@@ -24,14 +24,15 @@ func interfaceName(n *engine.Network, rec *engine.Endpoint) *protocol.InterfaceN
 	if prefix, is := strings.CutSuffix(out.DstName, "0"); is && prefix != "" {
 		out.DstPrefix = prefix
 	} else if mayRename(out.DstName) {
-		// This name stays as an alternative name, which Docker forgets at a live restore. So no other interface may want it.
+		// Use a prefix that is unique to this endpoint. After renameInterface, the name that Docker chose remains as an altname of the
+		// link. Docker forgets that name at a live restore, and could otherwise choose it again for another interface.
 		out.DstPrefix = fmt.Sprintf("dnet%.8s-", rec.ID)
 	}
 	return out
 }
 
-// mayRename reports whether an interface can get a name without Docker's knowledge. Docker might later choose a name such
-// as eth1 for another interface, and then fail.
+// mayRename reports whether it is safe to give an interface this name without telling Docker. Names such as "eth1" are not safe: Docker
+// might later choose the same name for another interface, and then fail.
 func mayRename(name string) bool {
 	prefix := strings.TrimRight(name, "0123456789")
 	return name != "" && (prefix == name || prefix != dockerPrefix)

@@ -119,7 +119,7 @@ func (w *wanted) ignored(n *engine.Network) string {
 	if !w.EnableIPv4 && n.EnableIPv4 {
 		all = append(all, "--ipv4=false has no effect, because the network has an IPv4 subnet")
 	}
-	// A request without a driver only refers to the network. One with a driver describes it.
+	// Omitted settings matter only if the request names a driver. Without one, it merely refers to the existing network.
 	if kept := w.omitted(n); w.Driver != "" && len(kept) > 0 {
 		all = append(all, "omitting "+strings.Join(kept, ", ")+" has no effect, because the network already exists with that")
 	}
