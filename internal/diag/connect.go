@@ -164,8 +164,8 @@ func (m *meter) connectToServices(ctx context.Context, asker string, ports []uin
 	})
 }
 
-// connectToPort answers HostQuestion.Port. A worker gets no connection, because it could scan its NAT router with it. An
-// administrator could publish a service on that port anyway.
+// connectToPort answers HostQuestion.Port by connecting to that port at the asking host's address. It refuses workers, which could use it
+// to port-scan their NAT router. An administrator host gains nothing, since it could publish a service on that port anyway.
 func (m *meter) connectToPort(ctx context.Context, asker string, port uint16) Measurement {
 	return m.connectBack(ctx, asker, func(e engine.Inside, _, to netip.Addr) []Connections {
 		if e.Shared.Restricted(asker) {

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// tried returns the answer of why with test connections. It must have the outcome, and the words in its steps or its advice.
+// tried runs a trace with test connections, and returns the explanation. It checks the outcome, and that the given words occur in the
+// steps or the advice.
 func (p *examinedHost) tried(t *testing.T, from, to string, port int, outcome string, words ...string) httpapi.Explanation {
 	t.Helper()
 	said := must[httpapi.Explanation](t)(why.Answer(t.Context(), p.options(), httpapi.Question{From: from, To: to, Port: port, Connect: new(true)}, nil))

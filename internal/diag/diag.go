@@ -55,7 +55,8 @@ type Options struct {
 	Database os.FileInfo
 	// Members returns the addresses of the built-in etcd's members, without asking them. It may be nil.
 	Members func() []netip.Addr
-	// Answers reports whether a host of such a cluster proves its identity at an address. It may be nil.
+	// Answers reports whether the machine at an address proves to be the given host. It applies to clusters with the built-in etcd, and
+	// may be nil.
 	Answers func(ctx context.Context, hostID string, at netip.Addr) bool
 	// Strays returns the names of the containers that have service labels, but no network of the engine. It may be nil.
 	Strays func(context.Context) ([]string, error)

@@ -23,7 +23,7 @@ const (
 	DNSPort = 53
 	// maxServers is how many name servers of a resolv.conf the C library uses.
 	maxServers = 3
-	// QueryTime is how long a name server may be silent.
+	// QueryTime is the timeout for a test query to a name server.
 	QueryTime = 1500 * time.Millisecond
 )
 

@@ -21,13 +21,13 @@ type Opening struct {
 
 	Protocol netstate.Protocol
 	Ports    netstate.PortRange
-	// Blocked is the part of ports that a firewall drops, for messages.
+	// Blocked is the part of Ports that a firewall drops, for messages.
 	Blocked netstate.PortRange
-	// Source, if valid, limits an opening without a link to one sender.
+	// Source, if valid, restricts the opening to one source address. It applies only if Link is empty.
 	Source netip.Addr
 	// By names the chain that drops the traffic, unless it is the base chain.
 	By string
-	// Replies stands for that sender's replies to this host's own connections; the ports are then the sender's.
+	// Replies is true if the traffic consists of Source's replies to connections that this host has opened. Ports are then source ports.
 	Replies bool
 }
 

@@ -49,13 +49,13 @@ type PingTest struct {
 	Network *cnm.Network
 	// Node is the other host's ID.
 	Node string
-	// Host and port are the address and UDP port at which the other host receives tunnel packets.
+	// Host and Port are the address and UDP port at which the other host receives tunnel packets.
 	Host netip.Addr
 	Port uint16
 	// key is the other host's WireGuard key, or zero if the network is not encrypted.
 	key cluster.PublicKey
-	// The "from" field is the network namespace that sends the pings. The "otherwise" field is an optional second
-	// namespace. If no reply comes, the first namespace may be at fault, so the test is repeated from the second.
+	// From is the network namespace that sends the pings. The "otherwise" field is an optional second namespace. If no reply comes, the
+	// first namespace may be at fault, so the test is repeated from the second.
 	From, otherwise string
 	// Asked has the addresses of the remote containers to ping.
 	Asked []netip.Addr
@@ -202,8 +202,8 @@ func pingOnce(ctx context.Context, from string, ways []*PingTest) {
 	}
 }
 
-// narrow reports whether the loss of a series depends on the size. A few long pings may pass even a narrow path, because a virtual
-// switch does not check the length of packets that were batched.
+// narrow reports whether the losses of small and full-size pings indicate that the path MTU is too low. A few full-size pings may pass
+// even then, because a virtual switch does not check the length of batched packets.
 func narrow(lostShort, lostLong int) bool {
 	return (lostLong == seriesLength && lostShort < seriesLength/2) || (lostLong > seriesLength/2 && lostShort == 0)
 }
@@ -224,7 +224,7 @@ func pingSeries(ctx context.Context, from string, ways []*PingTest) {
 	}
 }
 
-// Loss describes the loss on a path that is not narrow. It returns "" if at most one ping was lost.
+// Loss describes packet loss that is not caused by the path MTU. It returns "" if at most one ping was lost.
 func (c *PingTest) Loss() string {
 	lost := c.lostShort + c.lostLong
 	if !c.Whole || lost < Several {

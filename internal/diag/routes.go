@@ -13,7 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// NotForwarding describes the first of the links that does not forward IPv4, although the host does.
+// NotForwarding returns an obstacle for the first of the links on which IPv4 forwarding is off, although it is on for the host as a
+// whole.
 func (s *Scene) NotForwarding(links ...string) Obstacle {
 	for _, name := range links {
 		if l, _ := s.Machine.Host.Link(name); l.NoForwarding && s.Machine.Sysctls[KeyForward4] != "0" {
@@ -76,7 +77,8 @@ func (s *Scene) DetourAdvice(d detour) string {
 // Anywhere returns an IPv4 address that only a default route covers (RFC 5737). Nothing is sent to it.
 func Anywhere() netip.Addr { return netip.AddrFrom4([4]byte{203, 0, 113, 251}) }
 
-// RoutesAnywhere asks the kernel for an IPv4 default route, which a VPN has in a table of its own.
+// RoutesAnywhere reports whether the host has an IPv4 default route. It uses a kernel route lookup, because a VPN may keep that route
+// outside the main table.
 func (o Options) RoutesAnywhere() bool {
 	way, err := survey.RouteOf(o.Engine.HostNamespace(), "", netip.Addr{}, Anywhere())
 	return err == nil && way.Link != ""

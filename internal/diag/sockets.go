@@ -41,8 +41,8 @@ func SocketsOf(ctx context.Context, sb *cnm.Sandbox) ([]survey.Port, error) {
 	return survey.Sockets(ctx, sb.NamespacePath())
 }
 
-// TCPListeners returns one loopback listener for each port that has any, and the ports of the other listeners. It leaves out the
-// DNS server that the daemon or Docker runs in the container.
+// TCPListeners splits the TCP listeners into loopback addresses (one per port) and ports that are reachable from outside the container.
+// It leaves out the DNS server that the daemon or Docker runs in the container.
 func TCPListeners(sockets []survey.Port) (local []netip.AddrPort, reachable []uint16) {
 	for _, s := range sockets {
 		switch at := s.Address; {
@@ -56,7 +56,8 @@ func TCPListeners(sockets []survey.Port) (local []netip.AddrPort, reachable []ui
 	return local, reachable
 }
 
-// RuntimePorts returns the ports that a container's runtime publishes. The records of earlier releases have only the second list.
+// RuntimePorts returns the ports that a container's runtime publishes. It falls back to Uplink.Ports, because records written by earlier
+// releases lack Runtime.Published.
 func RuntimePorts(sb *cnm.Sandbox) []cnm.PortBinding {
 	if len(sb.Runtime.Published) > 0 {
 		return sb.Runtime.Published

@@ -57,7 +57,7 @@ func (s *Scene) localObstacle(e engine.Inside, p agent.Peer, encrypted bool) Obs
 	return Obstacle{}
 }
 
-// stranger reports a machine that answers at a host's address, but not as that host.
+// stranger returns an obstacle if another machine seems to have p's address: it refuses the join port, or cannot prove p's identity.
 func (o Options) stranger(ctx context.Context, p agent.Peer) Obstacle {
 	if o.Answers == nil || len(o.MemberAddresses()) == 0 {
 		return Obstacle{}
@@ -84,7 +84,7 @@ func directPeer(e engine.Inside, id string) (agent.Peer, bool) {
 	return h.Peers[i], true
 }
 
-// ObstacleTo returns the cause of a silent tunnel, as far as this host can see it.
+// ObstacleTo returns the reason why another host does not answer through the tunnel, as far as this host can tell.
 func (s *Scene) ObstacleTo(ctx context.Context, o Options, hostID string, encrypted bool) Obstacle {
 	p, direct := directPeer(o.Engine.Inside(), hostID)
 	if !direct {

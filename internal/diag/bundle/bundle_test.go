@@ -30,7 +30,7 @@ func TestFileNameStaysInside(t *testing.T) {
 	}
 }
 
-// What stands before the @ of an address with a name and password is never shown.
+// The credentials in an address such as "user:password@host" must never be shown.
 func FuzzWithoutUser(f *testing.F) {
 	f.Add("https", "me", "pass", "example.org/x")
 	f.Add("", "a:b", "%zz", "h:1")

@@ -68,7 +68,8 @@ func sharedMACs(v *cnm.View, n *cnm.Network) (out []complaint) {
 		}
 	}
 	for _, other := range cnm.RemotesOf(v, n.ID).All() {
-		// A MAC address follows from the IP address, so a shared IP address is the cause, and has its own finding.
+		// Skip containers whose IP address is a duplicate too. The MAC address is derived from it, and the duplicate IP address has its
+		// own finding.
 		if sb := local[other.MAC]; sb != nil && !slices.ContainsFunc(other.Addresses, func(a netip.Addr) bool { return twice[a] }) {
 			out = append(out, wrong(diag.FixSharedMAC,
 				"container %q has the MAC address %s on network %q, and so has %q on another host: both lose traffic",

@@ -74,8 +74,8 @@ func (x *examination) entrance(service engine.PublishedService, outside netip.Ad
 	return netip.Addr{}
 }
 
-// unservedServices reports the published services that have no backend of any rank, and so refuse every connection. It also
-// reports the services whose session affinity does not hold.
+// unservedServices reports the published services that have no usable backend, not even as a fallback, and so refuse every connection. It
+// also reports the services whose session affinity does not work.
 func unservedServices(e engine.Inside) (out []complaint) {
 	v := e.View()
 	for _, n := range v.Networks() {

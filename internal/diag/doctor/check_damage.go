@@ -67,8 +67,8 @@ func failingMember(h *membership.Health) complaint {
 	return say(fix, "this host's etcd member is not running: %s", diag.Plain(h.Failure.Err.Error()))
 }
 
-// checkClusterAddress reports a host that has lost its cluster address, and finds no etcd member to tell. It cannot know
-// whether the others have moved too, so the advice begins with a look at the other hosts.
+// checkClusterAddress reports that this host's address has changed, and that it reaches no etcd member to announce the new one. The other
+// hosts' addresses may have changed too, so the advice is to look for quorum on them before any recovery.
 func (x *examination) checkClusterAddress() []complaint {
 	if x.etcd == nil || x.etcd.Moved == nil {
 		return nil

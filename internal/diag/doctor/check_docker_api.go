@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// checkDockerAPI reports the containers that the read-only Docker API leaves out, and the containers that mount a stale socket of it.
+// checkDockerAPI reports the containers that the read-only Docker API leaves out, and the containers whose mount of that API's socket is
+// stale.
 func (x *examination) checkDockerAPI(_ context.Context, e engine.Inside) (out []complaint) {
 	if x.options.Unlisted == nil {
 		return nil

@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 )
 
-// checkFloating reports the holder of each floating address, or why it has none, and any fault that keeps clients from reaching it.
+// checkFloating reports which host holds each floating address, or why none does, and any fault that keeps clients from reaching the
+// address.
 func (x *examination) checkFloating() (out []complaint) {
 	for _, a := range x.floating {
 		unheld := "choose an address that no other machine has, and start a host on its segment"
@@ -45,8 +46,8 @@ func (x *examination) checkFloating() (out []complaint) {
 	return append(out, x.routed...)
 }
 
-// floatingFault reports an address's fault. A holder that seems down may serve its clients well, while this host's own
-// tunnels are blocked.
+// floatingFault returns the finding for a floating address with a fault. The host that holds the address may only seem down because this
+// host's tunnel to it is blocked, so the advice covers that case.
 func (x *examination) floatingFault(a engine.FloatingAddress, fix string) complaint {
 	found := wrong(fix, "floating address %s: %s", a.Address, diag.Plain(a.Fault))
 	i := slices.IndexFunc(x.cluster.Peers, diag.WithID(a.HostID))
@@ -63,7 +64,8 @@ func (x *examination) floatingFault(a engine.FloatingAddress, fix string) compla
 	return found
 }
 
-// routedComplaints checks this host's routed addresses. A standby would otherwise find a missing program only in a failover.
+// routedComplaints checks the routed floating addresses in this host's configuration. It verifies that each address's command is
+// installed, which a standby host would otherwise find out only during a failover.
 func routedComplaints(named []engine.RoutedAddress, used []engine.FloatingAddress) (out []complaint) {
 	for _, r := range named {
 		if _, err := exec.LookPath(r.Command[0]); err != nil {

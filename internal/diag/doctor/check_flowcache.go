@@ -16,7 +16,8 @@ func (*examination) checkFlowCache(_ context.Context, e engine.Inside) []complai
 	return flowCacheComplaints(e.FlowCache(), e.Config.FlowCache)
 }
 
-// flowCacheComplaints says where the flow cache is in use, or why not. It warns only if the setting asks for more.
+// flowCacheComplaints reports the links on which the flow cache runs, or why it does not run. It warns only if the "flowcache" setting is
+// on but has no effect.
 func flowCacheComplaints(cache kernel.FlowCache, setting bool) (out []complaint) {
 	const unset = "or remove flowcache from the configuration file"
 	switch {

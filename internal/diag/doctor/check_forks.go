@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// maxLacking is how many of a copy's changes a finding names.
+// maxLacking is the maximum number of changes that a finding about diverged etcd data lists.
 const maxLacking = 20
 
 // thisHost is how advice names the host on which doctor runs.
@@ -41,8 +41,8 @@ func (x *examination) checkForks() (out []complaint) {
 	return out
 }
 
-// rivalMember returns the finding about another host's member that runs a cluster of its own. Obeyed names a member of this
-// host's cluster. A join sets the joining host's data aside, so no advice loses any.
+// rivalMember returns the finding for a split brain, in which another host's etcd member has a quorum of its own. obeyed names an etcd
+// member of this host's cluster. Advising a join is safe, because the joining host sets its etcd data aside instead of deleting it.
 func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) complaint {
 	other := rival.Address.String()
 	joinOther := shellcmd.Steps(joinSteps(other, thisHost), rollsBack(rival, rival.OnlyHere, thisHost))
@@ -67,7 +67,7 @@ func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) 
 	return wrong(fix, "the etcd member at %s was reverted to older data, so this host does not obey it, and has no quorum", other)
 }
 
-// ownMemberApart returns the finding about this host's own member, if it has quorum but the daemon does not use it.
+// ownMemberApart returns the finding for a local etcd member that has quorum, but that the daemon does not use.
 func ownMemberApart(own membership.Rival, obeyed string) complaint {
 	if own.Older {
 		return wrong(shellcmd.Steps(joinSteps(obeyed, thisHost), rollsBack(own, own.OnlyThere, thisHost)),
@@ -77,7 +77,7 @@ func ownMemberApart(own membership.Rival, obeyed string) complaint {
 		"this host's etcd member has quorum, but the daemon still uses an earlier list of members")
 }
 
-// rollsBack says which changes of the joining host's side a join rolls back.
+// rollsBack returns a sentence that tells the operator which changes are rolled back when a host joins the other side of a split brain.
 func rollsBack(rival membership.Rival, changes []string, joining string) string {
 	switch {
 	case !rival.Compared:
@@ -116,8 +116,8 @@ func keptCopy(c membership.Copy) complaint {
 	return inform(discard, "%s has no change that the cluster lacks", copied)
 }
 
-// replacedDatabase reports a database that is no longer the file at its path. Opened is that file at the daemon's
-// start, or nil.
+// replacedDatabase reports that the daemon's open database is no longer the file at path, as when a file system is mounted over it.
+// opened describes the file that the daemon opened at its start, and may be nil.
 func replacedDatabase(path string, opened os.FileInfo) []complaint {
 	if opened == nil {
 		return nil

@@ -42,8 +42,8 @@ func (x *examination) checkListeners(ctx context.Context, e engine.Inside) (out 
 	return out
 }
 
-// unheardPorts reports a container's published TCP ports that have no listener. A port may be published ahead of its use, so that is
-// a warning only if the container listens on none of its published ports, but on others.
+// unheardPorts reports a container's published TCP ports that have no listener. That is normally just a note, since the server may start
+// later. It is a warning if the container listens only on unpublished ports, or uses the port for UDP instead.
 func (x *examination) unheardPorts(sb *cnm.Sandbox, sockets []survey.Port) []complaint {
 	local, reachable := diag.TCPListeners(sockets)
 	published := tcpPorts(slices.DeleteFunc(x.PublishedBy(sb), func(b cnm.PortBinding) bool { return b.Count() > 1 }))

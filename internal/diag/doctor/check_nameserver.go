@@ -38,7 +38,7 @@ func (x *examination) detainedContainers(ctx context.Context, e engine.Inside) (
 	return out
 }
 
-// checkResolvConf asks each of the host's name servers from the host.
+// checkResolvConf sends a test query to each of the host's name servers, from the host's own network namespace.
 func (x *examination) checkResolvConf(ctx context.Context, e engine.Inside) (out []complaint) {
 	servers, err := x.options.NameServers()
 	if err != nil {
@@ -76,7 +76,7 @@ func (x *examination) checkResolvConf(ctx context.Context, e engine.Inside) (out
 	return out
 }
 
-// whySilent says where the host's own query has stopped.
+// whySilent explains why a name server has not answered the host's test query.
 func (x *examination) whySilent(e engine.Inside, q diag.Query) diag.Obstacle {
 	const fix = "start that server, or replace it in the host's DNS settings"
 	server := q.To.Addr().WithZone("")
@@ -94,7 +94,7 @@ func (x *examination) whySilent(e engine.Inside, q diag.Query) diag.Obstacle {
 	return diag.Obstacle{What: q.Err.Error(), Fix: fix}
 }
 
-// checkChosenServers reports the first container whose queries to its configured name servers the host blocks.
+// checkChosenServers reports the first container that cannot reach its configured name servers because the host blocks the queries.
 func (x *examination) checkChosenServers(e engine.Inside) []complaint {
 	for _, sb := range x.Records.Sandboxes {
 		if found := why.BlockedServers(x.Scene, x.options, sb, x.ChosenServers(e, sb)); found.What != "" {

@@ -14,11 +14,12 @@ import (
 	"github.com/docker/libnetwork/internal/diag/why"
 )
 
-// This file measures outbound connectivity. The host's name server is the only machine outside the cluster that is known to expect packets
-// from here. If it answers the host but not a container, the fault lies between the two, whatever it is.
+// This file tests outbound connectivity with DNS queries. The host's name server is the target, because it is the only machine outside
+// the cluster that is known to expect packets from this host. If it answers the host but not a container, the fault is in the container's
+// path through the host.
 
 const (
-	// perExit and maxExits limit the containers whose outbound connectivity doctor tests.
+	// perExit and maxExits limit the outbound test to perExit containers in each of maxExits groups; see sampleExits.
 	perExit, maxExits = 4, 16
 	fixDefaultRoute   = "if the host should reach the outside, restore its default route: ip route add default via GATEWAY"
 )
@@ -27,7 +28,8 @@ func (x *examination) hasDefaultRoute() bool {
 	return x.DefaultLink(false) != "" || x.options.RoutesAnywhere() || (x.DefaultLink(true) != "" && !x.underlay.address.Is4())
 }
 
-// sampleExits groups the containers by their exit towards a destination, and returns a few of each group.
+// sampleExits groups the containers by their exit: the network or bridge through which they reach the destination. It returns up to
+// perExit containers of each group.
 func (x *examination) sampleExits(to netip.Addr) (out [][]*cnm.Sandbox) {
 	var exits []string
 	for _, sb := range x.Records.Sandboxes {
@@ -93,8 +95,8 @@ func (x *examination) tryOutbound(ctx context.Context, sb *cnm.Sandbox, server n
 	return []complaint{say(cause.Fix, "the name server %s answers the host, but not container %q: %s", server, sb.Called(), cause.What)}
 }
 
-// checkDefaultRoute reports a host whose containers have a gateway, but which has none itself. A site without internet is no fault,
-// so that is a warning only if all other hosts have one.
+// checkDefaultRoute reports that the host has no default route, although its containers have one. A site may be offline on purpose, so
+// this is a warning only if all other hosts have a default route.
 func (x *examination) checkDefaultRoute() []complaint {
 	if x.options.Engine == nil || x.hasDefaultRoute() || len(x.sampleExits(diag.Anywhere())) == 0 {
 		return nil

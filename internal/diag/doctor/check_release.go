@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// checkRelease reports an upgrade that has not taken effect. The command adds its own version to this check.
+// checkRelease reports an upgrade that has not taken effect, as when the daemon still runs the old binary. The dnet CLI checks its own
+// version, and adds the result to this check.
 func (x *examination) checkRelease(context.Context, engine.Inside) (out []complaint) {
 	const restart = "restart the daemon: systemctl daemon-reload && systemctl restart dnet.service"
 	program := x.options.Program

@@ -27,7 +27,8 @@ func unmatchedSelectors(e *engine.Engine) (out []cnm.Warning) {
 }
 
 func (*examination) checkSelectors(_ context.Context, e engine.Inside) (out []complaint) {
-	// A job may run only at night. The other warnings of that cause, such as about labels that cannot be read, end differently.
+	// A selector that merely matches no container right now gets only a note, since it may be meant for a nightly job. The pattern tells
+	// these messages from other cnm.Unmatched warnings, such as those about unreadable labels.
 	justNow := regexp.MustCompile(`selects? no container( yet|, so the policy protects nothing)?$`)
 	for _, w := range unmatchedSelectors(e.Engine) {
 		fix := "correct the selector, or start a container with these labels"

@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// unpingedNetworks returns the names of the overlay networks with containers on this host and on another that the tests do not cover.
+// unpingedNetworks returns the names of the overlay networks in which the ping tests miss another host, although both hosts have
+// containers there.
 func unpingedNetworks(e *engine.Engine, tests []diag.PingTest) (out []string) {
 	covered := make(map[[2]string]bool)
 	for _, c := range tests {
@@ -56,7 +57,8 @@ func (x *examination) checkTunnels() (out []complaint) {
 	return out
 }
 
-// silenceAdvice returns the advice for a ping test that got no reply. If the host is known to be absent, the advice for that applies.
+// silenceAdvice returns the advice for a ping test that got no reply. If doctor already reports the target host as absent, it repeats
+// that finding's advice.
 func (x *examination) silenceAdvice(c diag.PingTest) string {
 	if i := slices.IndexFunc(x.cluster.Peers, diag.WithID(c.Node)); i >= 0 {
 		if found := x.absence(x.cluster.Peers[i]); found != nil {

@@ -15,9 +15,10 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
-// This file finds out why a tunnel is silent, before a firewall between the hosts is blamed.
+// This file looks for other reasons why a host does not answer through the tunnel, before doctor blames a firewall between the hosts.
 
-// claimTime is how long another machine on the link gets to claim this host's address. Each doctor waits for all of it.
+// claimTime is how long to wait for another machine to answer an ARP request for this host's address. Normally none does, so every run of
+// doctor waits the full time.
 const claimTime = 160 * time.Millisecond
 
 // checkOwnAddress reports another machine that answers ARP for this host's address.

@@ -10,14 +10,14 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// examine is one of Doctor's checks. It has one of the two functions, or both.
+// examine is one of Doctor's checks. At least one of measure and look is set.
 type examine struct {
 	// name identifies the check in findings and in docs/operations/doctor.md.
 	name string
 	// fine is the message when the check finds no problem.
 	fine string
 	rank rank
-	// sources are the parts of survey.Take that the check reads, as in Report.Unread. It does not pass if one could not be read.
+	// sources names the parts of the host survey that the check needs. The check cannot pass if survey.Report.Unread lists one of them.
 	sources []string
 	// measure collects its own data. These functions run side by side with each other and with sendProbes, and must not change
 	// the examination.
@@ -26,8 +26,9 @@ type examine struct {
 	look func() []complaint
 }
 
-// rank places a check's errors and its warnings before the findings that they can explain, the lowest first: this machine, then
-// its firewall, the faults of other hosts, a lost quorum, absent hosts, the store, and last the containers. Zero is for findings that explain no others.
+// rank gives the sort positions of a check's errors and warnings, so that causes are listed before their symptoms. Lower ranks come
+// first: this machine, its firewall, other hosts' faults, lost quorum, absent hosts, the store, and then containers. Zero means unranked,
+// for findings that explain no others.
 type rank struct{ failure, warning int }
 
 // checks returns all of Doctor's checks.
@@ -111,7 +112,7 @@ func (x *examination) measure(ctx context.Context) map[string][]complaint {
 	return out
 }
 
-// result returns a check's complaints or, if it has none, whether it has passed.
+// result returns a check's complaints. If there are none, it returns one entry saying that the check has passed, or why it could not run.
 func (x *examination) result(c examine) []complaint {
 	found := x.measured[c.name]
 	if c.look != nil {

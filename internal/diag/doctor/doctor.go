@@ -271,7 +271,7 @@ func wrong(fix, format string, values ...any) complaint {
 	return complaint{level: httpapi.LevelError, message: fmt.Sprintf(format, values...), fix: fix}
 }
 
-// unchecked returns the note of a check that had no evidence, and therefore does not pass.
+// unchecked returns the note for a check that could not get its data, and so must not be shown as passed.
 func unchecked(format string, values ...any) complaint {
 	return inform("", "not checked: "+format, values...)
 }

@@ -29,7 +29,8 @@ import (
 // that a firewall in front of it drops a port.
 
 const (
-	// askedDiskTime is DiskTime for another host's request. The asker waits for it, so it is shorter.
+	// askedDiskTime is the timeout of the disk test when another host requests it. It is shorter than diag.DiskTime, because that host is
+	// waiting for the reply.
 	askedDiskTime = 2 * time.Second
 	// inquiryTime is how long doctor waits for other hosts to report their faults.
 	inquiryTime = askedDiskTime + diag.AnswerTime
@@ -60,7 +61,7 @@ type inquiry struct {
 	lost []uint16
 	// alive is true if the host has answered a connection or a probe, so that lost ports are not explained by its being off.
 	alive bool
-	// elsewhere is true if the host answers through the tunnel, but nothing answers at its address. It may have got another.
+	// elsewhere is true if the host answers through the tunnel, but not at its recorded address, which may therefore have changed.
 	elsewhere bool
 }
 

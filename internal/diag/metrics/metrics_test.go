@@ -12,7 +12,7 @@ import (
 
 var update = flag.Bool("update", false, "write the table of docs/operations/monitoring.md")
 
-// written compares what follows begin in a page with a table, or writes it.
+// written checks that the text after the marker begin in a documentation page equals table. With -update, it rewrites that text.
 func written(t *testing.T, page, begin, table string) {
 	t.Helper()
 	content, err := os.ReadFile(page)

@@ -128,7 +128,7 @@ func (w *walk) passesChain(f filter, c survey.Chain, p survey.Packet) bool {
 	return true
 }
 
-// ListCommand returns a shell command that prints the named chain in the filter's namespace.
+// listCommand returns a shell command that prints the named chain in the filter's namespace.
 func (f filter) listCommand(c survey.Chain, chain string) string {
 	if f.container != "" && !strings.HasSuffix(c.Table, " (legacy)") { // nft parses its arguments, so never pass it names that a container chose
 		return shellcmd.New("dnet exec", f.container).Program("nft", "list", "ruleset").String()

@@ -33,7 +33,7 @@ type client struct {
 	namespace string
 	// address is the source address that the user has given, or zero.
 	address netip.Addr
-	// where names the source in steps. It is empty if this host cannot connect in the source's place.
+	// where names the source in the trace's steps. It is empty if this host cannot open connections on the source's behalf.
 	where string
 }
 
@@ -43,7 +43,8 @@ type attempt struct {
 	err error
 }
 
-// clientOf returns the client for the source that w.sender has found.
+// clientOf returns the namespace and address from which to open test connections. It returns the zero client unless the source is this
+// host or a local container with a usable namespace.
 func (w *walk) clientOf() client {
 	switch {
 	case w.from == diag.PlaceHost:

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// noteLongDatagrams adds a step if the path of a UDP packet loses long datagrams. A question has no length, so the outcome stays
-// that of a short one.
+// noteLongDatagrams adds a step if the path may lose UDP datagrams that exceed its MTU. The user gives no packet size, so the trace's
+// outcome still assumes a small datagram.
 func (w *walk) noteLongDatagrams(e engine.Inside) {
 	if w.protocol != netstate.UDP || !w.outcome.passes() {
 		return
@@ -47,7 +47,8 @@ func (w *walk) mtuOf(link string) int {
 	return l.MTU
 }
 
-// longToService returns the MTU on the way to a published service's backends on other hosts, and the fate of longer datagrams.
+// longToService returns the path MTU to a published service's backends on other hosts, and a clause that says what happens to larger
+// datagrams.
 func (w *walk) longToService(e engine.Inside) (mtu int, fate string) {
 	m := w.mesh
 	gatewayMTU := overlay.GatewayMTU(e.View(), m.service.Network)

@@ -155,8 +155,8 @@ func (w *walk) relayed() bool {
 	return true
 }
 
-// confirmWithDocker looks up a name of dnet's at the DNS server that the sending container really asks, and reports whether
-// the trace continues.
+// confirmWithDocker checks that a name which dnet resolves also resolves at Docker's DNS server, which the sending container asks. It
+// reports whether the trace continues.
 func (w *walk) confirmWithDocker(name string) bool {
 	addresses, err := w.askDocker(name, w.destination.Is6())
 	if len(addresses) == 0 {

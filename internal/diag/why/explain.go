@@ -26,7 +26,7 @@ const (
 	drop      = "drop"
 )
 
-// Forward has the cluster host whose ID is in q.Host answer a question.
+// Forward sends a question to the cluster host whose ID is q.Host, and returns that host's answer.
 type Forward = func(ctx context.Context, q httpapi.Question) (httpapi.Explanation, error)
 
 // Answer traces a packet and reports whether it arrives, and why. It ignores q.Host.
@@ -187,8 +187,9 @@ func (w *walk) trace(ctx context.Context, o diag.Options) {
 	w.noteIdleTimeout()
 }
 
-// doubtSourceRule is for a host's connection to a published port at its own address, which is then also the source. After
-// NAT, a routing rule for that source selects a table that seldom has the routes to containers and tunnels.
+// doubtSourceRule warns if source-based routing may divert a connection from the host to a published port at its own address. That
+// address is also the connection's source. After DNAT, a routing rule for that source selects a table that usually lacks the routes to
+// containers and tunnels.
 func (w *walk) doubtSourceRule(entrance netip.Addr) {
 	relayed := w.mesh != nil && w.mesh.Address.Is4() && entrance.Is6()
 	if relayed { // the userland proxy makes such a connection
@@ -267,7 +268,7 @@ func (w *walk) sender(from string) (source container, err error) {
 	return source, nil
 }
 
-// senderAt is sender for a source address.
+// senderAt is like [walk.sender], for a source that is given as an IP address.
 func (w *walk) senderAt(address netip.Addr) (source container) {
 	w.source = address
 	switch ep := w.Holder(address); {

@@ -43,8 +43,8 @@ func (w *walk) whichPath(ctx context.Context, o diag.Options) {
 	w.steps = slices.Insert(w.steps, w.overBridge.step, httpapi.Step{Where: where, What: what})
 }
 
-// whichRoutedPath adds a step if the later packets between a container and an uplink skip the bridge. With the setting
-// flowcache, the step is about the cache.
+// whichRoutedPath adds a step if a connection between a container and an uplink takes the fast path after its first packet. If the
+// "flowcache" setting is on, the step describes the flow cache instead.
 func (w *walk) whichRoutedPath(ctx context.Context, e engine.Inside) {
 	var uplink string
 	container := w.destination

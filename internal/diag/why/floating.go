@@ -17,7 +17,8 @@ func (w *walk) toFloating() bool {
 		return true
 	}
 	a, place := w.floating[i], fmt.Sprintf("floating address %s", w.destination)
-	// Every host that names a routed address answers at it, but the router sends outside clients only to the holder.
+	// Every host that is configured with a routed floating address accepts packets for it, but the router sends outside clients only to
+	// the host that currently holds it.
 	here := w.Machine.Host.Local(w.destination)
 	direct := a.Routed && here && w.from != diag.PlaceOutside
 	holder := fmt.Sprintf("host %q holds it", diag.Plain(a.Host))
@@ -55,7 +56,7 @@ func (w *walk) toFloating() bool {
 	return false
 }
 
-// trouble returns why clients may not get to the holder of a floating address, or "".
+// trouble returns why clients may fail to reach the host that holds a floating address, or "".
 func trouble(a engine.FloatingAddress) string {
 	switch {
 	case a.CommandError != "":

@@ -70,7 +70,7 @@ func (w *walk) explainGone(ctx context.Context) {
 	w.step(fmt.Sprintf("network %q", w.NetworkName(d.NetworkID)), what, "", "")
 }
 
-// noteGone remembers the latest departure that matches for explainGone, and reports whether there is one.
+// noteGone finds the matching container that most recently left a network, and saves it for explainGone. It reports whether there is one.
 func (w *walk) noteGone(matches func(cnm.Departure) bool) bool {
 	d, found := w.departed(matches)
 	if found {
@@ -79,7 +79,7 @@ func (w *walk) noteGone(matches func(cnm.Departure) bool) bool {
 	return found
 }
 
-// noteGoneBackend is noteGone for a service that has no ready backend.
+// noteGoneBackend saves a service's most recently departed backend for explainGone, if the service has no backends left.
 func (w *walk) noteGoneBackend(networkID, service string) {
 	if w.options.Engine != nil && len(w.options.Engine.View().Backends(networkID, service)) == 0 {
 		w.noteGone(func(d cnm.Departure) bool { return d.NetworkID == networkID && containsName(d.Names, service) })
@@ -167,8 +167,8 @@ func (w *walk) onlyInternal(name string, own []netip.Addr) bool {
 	return true
 }
 
-// unknownBareName ends the trace for a name without a dot, unless the sender's name servers have an address for it, as they may through
-// a search domain.
+// unknownBareName ends the trace for a name without a dot, unless the sender's name servers resolve it, for example through a search
+// domain.
 func (w *walk) unknownBareName(ctx context.Context, name string, resolvConf []byte) bool {
 	if strings.Contains(name, ".") || cnm.EgressOf(w.options.Engine.View(), w.container).Selected() { // an answer would open the egress policy
 		return false

@@ -84,7 +84,8 @@ func (w *walk) checkQueues(where string, listeners []survey.Port) {
 	}
 }
 
-// boundElsewhere returns a socket that has the packet's protocol and a port, for a message that says why none receives the packet.
+// boundElsewhere returns the address of a socket with the packet's protocol and the given port. Callers use it to explain that the server
+// is bound to the wrong address.
 func (w *walk) boundElsewhere(sockets []survey.Port, port uint16) (netip.AddrPort, bool) {
 	for _, s := range sockets {
 		if s.Protocol == w.protocol && s.Address.Port() == port {

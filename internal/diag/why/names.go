@@ -61,7 +61,8 @@ func (w *walk) ask(ctx context.Context, name string) (known bool, err error) {
 	return known, nil
 }
 
-// takeAnswer chooses the destination among the addresses that dnet has for a name, and reports whether the sender gets it.
+// takeAnswer picks the packet's destination from dnet's DNS answer for a name. It returns false if the sender can use none of the
+// addresses, or if the DNS server that the sender really asks does not resolve the name.
 func (w *walk) takeAnswer(ctx context.Context, name string, answer engine.Resolution, resolvConf []byte) bool {
 	where := w.place()
 	var texts []string
@@ -87,8 +88,8 @@ func (w *walk) takeAnswer(ctx context.Context, name string, answer engine.Resolu
 	return true
 }
 
-// inOwnHosts reports whether the sender's real hosts file has a name, and if so makes that entry the destination. It passes over
-// the entries with one of the given addresses.
+// inOwnHosts reports whether the sender's /etc/hosts overrides a name, and if so makes that address the destination. An address in usual,
+// which holds the DNS answer, does not count as an override.
 func (w *walk) inOwnHosts(hosts []byte, name string, usual []netip.Addr) bool {
 	var found netip.Addr
 	for line := range strings.Lines(string(hosts)) {
@@ -147,7 +148,8 @@ func (w *walk) search(ctx context.Context, server netip.Addr, name string, domai
 	return addresses, err
 }
 
-// confirmWithOwnServers looks up a name of dnet's as the sender's own resolv.conf says, and reports whether the trace continues.
+// confirmWithOwnServers checks that a name which dnet resolves also resolves at the servers in the sender's own resolv.conf. It reports
+// whether the trace continues.
 func (w *walk) confirmWithOwnServers(ctx context.Context, resolvConf []byte, name string) bool {
 	servers, search := ownServers(resolvConf), resolvconf.Parse(resolvConf).Search
 	for _, server := range servers {

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
-// whereItStops reads from the kernel how far a container's unanswered query got, when no rule explains the loss. The cause is
-// general if it applies to other destinations too.
+// whereItStops uses the neighbour table and conntrack to find how far a container's unanswered DNS query got, when no rule explains the
+// loss. general is true if the cause affects other destinations too.
 func (w *walk) whereItStops(ctx context.Context, e engine.Inside, q diag.Query) (_ diag.Obstacle, general bool) {
 	const restart = "restart the container, or run: dnet repair"
 	if !q.From.IsValid() {

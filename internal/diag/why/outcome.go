@@ -24,7 +24,7 @@ const (
 	arrived
 )
 
-// certainty says whether the evidence supports a trace's end. It only falls during a trace, unless a test connection fails.
+// certainty says how sure a trace's result is. Steps can only make it less sure, except that a failed test connection settles the result.
 type certainty int
 
 const (

@@ -124,7 +124,7 @@ func (s sender) isNamed(i netstate.Intent) bool {
 	return (i.Source == s.address && s.neighbour) || (i.Prefix.IsValid() && i.Prefix.Contains(s.address))
 }
 
-// PortText returns the packet's port in policy syntax, such as 80/tcp or icmp.
+// portText returns the packet's port in policy syntax, such as "80/tcp" or "icmp".
 func (w *walk) portText() string {
 	if w.protocol == diag.AnyICMP {
 		return "icmp"

@@ -39,7 +39,7 @@ func (w *walk) byServiceProxy(a engine.PublishedService) {
 	w.atHost()
 }
 
-// afterDenial returns the advice for a client of a proxy that policies do not allow.
+// afterDenial returns the advice for a client that policies do not allow through a userland proxy.
 func (w *walk) afterDenial() string {
 	if !w.source.IsValid() {
 		return "retry with the source address: " + shellcmd.Line("dnet why ADDRESS", w.asked)
@@ -47,7 +47,7 @@ func (w *walk) afterDenial() string {
 	return diag.ListPolicies
 }
 
-// passesProxyFilter reports whether policies let the packet reach a runtime's proxy, if one has its port.
+// passesProxyFilter reports whether policies let the packet reach docker-proxy. It returns true if no proxy filter covers the port.
 func (w *walk) passesProxyFilter() bool {
 	covers := func(i netstate.Intent) bool {
 		at := i.Target == w.destination || (i.Target.IsUnspecified() && i.Is6() == w.destination.Is6())

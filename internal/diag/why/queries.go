@@ -13,7 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// BlockedServers returns the first obstacle on the host, if there is one on a container's way to each of the name servers.
+// BlockedServers checks whether the host blocks a container's queries to all the given name servers. If so, it returns the obstacle for
+// the first server, and otherwise the zero Obstacle.
 func BlockedServers(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, servers []netip.Addr) (first diag.Obstacle) {
 	for _, server := range servers {
 		w := queryWalk(s, o, sb, server)
@@ -46,8 +47,8 @@ func (w *walk) stoppedBy() diag.Obstacle {
 	return diag.Obstacle{}
 }
 
-// exit names the kind of the sender, and the network or bridge by which it leaves. It is empty if the sender is not meant to reach
-// the destination, or may not be.
+// exit returns the key for [ExitOf], made of the sender's namespace kind and its outgoing network or bridge. It returns "" if the sender
+// may be cut off on purpose, as by an internal network or an egress policy.
 func (w *walk) exit(v *cnm.View) string {
 	sb := w.container
 	if sb.Access.Kind != "" || sb.Ingress || sb.NamespacePath() == "" || cnm.EgressOf(v, sb).Selected() {

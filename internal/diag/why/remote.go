@@ -194,7 +194,7 @@ func (w *walk) blameTunnel(r httpapi.ClusterReach) {
 	}
 }
 
-// tunnel is the way of a network's packets to the host with an ID.
+// tunnel identifies the tunnel that carries a network's packets to another host. The host field is that host's ID.
 type tunnel struct {
 	host    string
 	network *cnm.Network
@@ -229,7 +229,7 @@ func (w *walk) crossesTunnel(ctx context.Context, e engine.Inside, n *cnm.Networ
 	return true
 }
 
-// adopt adds the destination host's doubts, and a missing listener there, to the outcome.
+// adopt merges the destination host's report into the outcome: a possible drop, a full accept queue, or a missing listener.
 func (w *walk) adopt(there *diag.Arrival) {
 	if there.Unsure {
 		w.outcome.weaken(doubtful)
@@ -305,7 +305,7 @@ func askReceiver(ctx context.Context, o diag.Options, p diag.RemotePacket) (http
 	return r, there, nil
 }
 
-// explainSilence adds the cause to a trace that has met a silent tunnel.
+// explainSilence adds the cause to a trace in which another host did not answer through the tunnel.
 func (w *walk) explainSilence(ctx context.Context, o diag.Options) {
 	if w.silent.host == "" || w.SharedOnly {
 		return
@@ -339,7 +339,7 @@ func (w *walk) tunnelTo(networkID string, address netip.Addr) (host netip.AddrPo
 	return netip.AddrPortFrom(hosts[macs[address]], port)
 }
 
-// describeTunnel says how a frame gets to the destination container, whose host has the given end of the tunnel.
+// describeTunnel says how a frame gets to the destination container. end is the tunnel's address and port on that container's host.
 func (w *walk) describeTunnel(end netip.AddrPort) string {
 	host, port, way := end.Addr().String(), strconv.Itoa(int(end.Port())), ""
 	if c, known := w.containerAt(w.destination); known && w.hostName(c.host) != "" {

@@ -44,7 +44,8 @@ func (w *walk) dropUnrouted() {
 	w.drop(diag.PlaceHost, what, "", next)
 }
 
-// onItsBridge reports whether the host has a working bridge in the subnet that a container has from its runtime. It is true for nil.
+// onItsBridge reports whether the runtime's own bridge for a container, such as docker0, is up and has an address in the container's
+// subnet. If not, it ends the trace. It returns true if sb is nil.
 func (w *walk) onItsBridge(sb *cnm.Sandbox) bool {
 	if sb == nil {
 		return true
@@ -67,7 +68,8 @@ func (w *walk) onItsBridge(sb *cnm.Sandbox) bool {
 	return false
 }
 
-// captured ends the trace if another program's bridge has the destination's subnet, but no machine with its address.
+// captured ends the trace if the packet is routed to another program's bridge whose subnet covers the destination, but nothing on that
+// bridge answers for the address.
 func (w *walk) captured(way survey.Route) bool {
 	link, _ := w.Machine.Host.Link(way.Link)
 	i := slices.IndexFunc(link.Addresses, func(p netip.Prefix) bool { return p.Contains(w.destination) })
@@ -83,8 +85,8 @@ func (w *walk) captured(way survey.Route) bool {
 	return true
 }
 
-// doubtReversePath adds a step if the kernel would refuse an outside client's packet on the link that has its destination, because
-// the route back leads to a router on another.
+// doubtReversePath adds a step if strict rp_filter would drop an outside client's packet. That happens if the packet arrives on the link
+// with the destination address, while the route back to the client uses another link.
 func (w *walk) doubtReversePath(back survey.Route) {
 	link := diag.LinkWith(w.Machine.Host, w.destination)
 	if link == "" || link == "lo" || link == back.Link || !back.Gateway.Is4() {
@@ -96,7 +98,8 @@ func (w *walk) doubtReversePath(back survey.Route) {
 	}
 }
 
-// doubtReplyRoute adds a step if the receiving container's kernel routes the replies into a link of its own making.
+// doubtReplyRoute adds a step if the destination container routes its replies through a link that it has created itself, such as a VPN's.
+// For a port that Docker publishes, it also reports a missing route for replies.
 func (w *walk) doubtReplyRoute(f filter, space survey.Space) {
 	client := cmp.Or(w.source, diag.Anywhere())
 	if client.Is4() != w.destination.Is4() || space.Local(client) {

@@ -73,7 +73,8 @@ func AtVIP(v *cnm.View, networkID, service string, ipv4 bool, onHost func(id str
 	return "none of its backends accepts new connections: " + strings.Join(names, "; "), nil
 }
 
-// chosenFor returns the words that follow "backends", to say why the backends of a rank get the connections.
+// chosenFor returns a message suffix that explains why backends of this rank get the connections, such as " (stopping, but none is
+// ready)".
 func chosenFor(rank cnm.Rank) string {
 	return map[cnm.Rank]string{
 		cnm.RankLocal:          " on this host, which it prefers",
@@ -98,7 +99,8 @@ func (w *walk) dropWithoutBackend(place, what string, a engine.PublishedService)
 	w.drop(place, what, "", next)
 }
 
-// atServicePort follows a packet to an address of the host, and reports true, if a service is published at its port.
+// atServicePort reports whether a service is published at the packet's destination, a host address and port. If so, it traces the packet
+// to that service.
 func (w *walk) atServicePort() bool {
 	a, ok := w.service(w.protocol, w.port, w.destination)
 	switch {

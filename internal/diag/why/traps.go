@@ -15,10 +15,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file has the faults that do not show on the path of one first packet.
+// This file detects faults that tracing a connection's first packet would miss, such as proxy variables and duplicate MAC addresses.
 
-// noteProxy adds a step if the sender's HTTP clients would take a container's name to a proxy. The outcome is in doubt only at
-// the usual ports of HTTP.
+// noteProxy adds a step if the sender has an HTTP proxy variable, and no_proxy does not exempt the destination's name. It marks the
+// outcome as doubtful only for common HTTP ports.
 func (w *walk) noteProxy(c survey.Client, name string) {
 	if c.Proxy == "" || w.protocol != netstate.TCP {
 		return
@@ -37,8 +37,8 @@ func (w *walk) noteProxy(c survey.Client, name string) {
 	}
 }
 
-// traceOthers follows the packet to a few further addresses of the name, or backends of the VIP, since a client may get any. It adds a
-// step for the fault at each. If test connections have failed, it follows only their addresses.
+// traceOthers repeats the trace for a few of the name's other addresses, or the VIP's other backends, since a client may get any of them.
+// It adds a step for each fault found. If test connections have failed, it traces only the failed addresses.
 func (w *walk) traceOthers(ctx context.Context, q question, failed []attempt) {
 	const most = 4
 	addresses := slices.DeleteFunc(slices.Clone(w.others), func(address netip.Addr) bool {
