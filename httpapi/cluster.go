@@ -27,7 +27,7 @@ type ClusterBackupInspect struct {
 	Backup string `json:"backup"`
 }
 
-// ClusterBackup is the response of POST /cluster/backup/inspect. It describes the data that a restore would put in force.
+// ClusterBackup is the response of POST /cluster/backup/inspect. It describes the data that the cluster would have after a restore.
 type ClusterBackup struct {
 	// Cluster identifies the cluster by the beginning of its CA's fingerprint.
 	Cluster string `json:"cluster"`
@@ -53,7 +53,7 @@ type ClusterBackupHost struct {
 type ClusterBackupNetwork struct {
 	// Name is the network's name.
 	Name string `json:"name"`
-	// Services is the number of the network's services, without those that only their backends imply.
+	// Services is the number of the network's services, not counting implicit services, which exist only because a backend names them.
 	Services int `json:"services"`
 	// Policies is the number of the network's policies.
 	Policies int `json:"policies"`

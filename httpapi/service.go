@@ -84,16 +84,16 @@ type ServiceMember struct {
 	Host string `json:"host,omitempty"`
 	// Addresses are the backend's own addresses.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
-	// NotListening is true for a Docker container without a health check that has not opened a port yet. It is failing while
-	// another backend listens, and otherwise ready.
+	// NotListening is true if the backend is a Docker container that has no health check and is not listening on a port yet. Its state is
+	// then "failing" if another backend of the service is listening, and "ready" if none is.
 	NotListening bool `json:"not_listening,omitempty"`
 	Membership
 }
 
 // Membership is the load-balancing state of a backend.
 type Membership struct {
-	// State is "ready", "disabled", "draining", "drained" or "failing". While no backend is ready, new connections go to the
-	// failing ones that are only stopping, or else to those whose host does not answer.
+	// State is "ready", "disabled", "draining", "drained" or "failing". If no backend is ready, new connections fall back to "failing"
+	// backends: first to backends that are merely stopping, and then to backends whose host does not answer.
 	State string `json:"state"`
 	// Reason says why the backend is not ready. It is empty if no reason is available.
 	Reason string `json:"reason,omitempty"`
@@ -106,7 +106,7 @@ type Membership struct {
 
 // DisableReport is the response to disabling a backend.
 type DisableReport struct {
-	// Warnings name the hosts that have not confirmed that they send it no new connections.
+	// Warnings name the hosts that have not confirmed that they have stopped sending new connections to the backend.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
