@@ -69,7 +69,8 @@ func (l *gatewayLab) counters() (out [3]int) {
 	return out
 }
 
-// wantSkips checks in which directions the connections skip the bridge. None may skip conntrack.
+// wantSkips checks whether the connections' packets bypass the bridge towards the host (up) and from it (down). They must never bypass
+// conntrack.
 func (l *gatewayLab) wantSkips(when string, up, down bool, conns ...net.Conn) {
 	l.Helper()
 	const trips = 100

@@ -20,7 +20,7 @@ type Candidacy struct {
 	// routed address, it says why the host cannot answer outside clients.
 	Fault string `json:"fault,omitempty"`
 
-	// Routed is true for a [RoutedAddress]. Term and Pending are set only by its holder.
+	// Routed is true for a [RoutedAddress]. Term and Pending are set only by the host that holds the address.
 	Routed bool `json:"routed,omitempty"`
 	// Term is the holder's RouteHolder.Term. It tells the holder from an earlier one whose record is out of date.
 	Term uint64 `json:"term,omitempty"`

@@ -11,10 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// resetDeparted resets TCP connections to published services if their backend has been removed, and has the unanswered
-// ones balanced again if their backend's host is down. It compares the old
-// service table (before, nil if unknown) with the new one (after). The caller holds f.ingress.mu, so that connections
-// to the backends of an even newer table are not reset by mistake.
+// resetDeparted resets TCP connections to published services if their backend has been removed. If a backend's host is down, connections
+// that it has not answered yet are load-balanced again. It compares the old service table (before, nil if unknown) with the new one
+// (after). The caller holds f.ingress.mu, so that connections to the backends of an even newer table are not reset by mistake.
 func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingress) {
 	defer f.connections.noteBackends(after)
 	mask := cmp.Or(before, &after).Mask

@@ -57,7 +57,7 @@ type Feature struct {
 	commits atomic.Uint64
 	// docker holds what Docker has last reported about its networks. It is never nil.
 	docker atomic.Pointer[dockerReport]
-	// reports counts Docker's reports.
+	// reports counts the updates received about Docker's containers and their networks.
 	reports atomic.Uint64
 	// keptPackets and keptStreams are the UDP and TCP sockets of the DNS server for the host (Options.Outside),
 	// inherited from the previous daemon process. The Resume method sets them.

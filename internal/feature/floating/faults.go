@@ -54,7 +54,8 @@ func (e *elector) observeFaults() {
 	}
 }
 
-// fault returns what is wrong with the election, or "". One cause can alternate between both symptoms, so each counts for moveTime.
+// fault describes what is wrong with the election, or returns "". One cause can alternate between two symptoms: two hosts hold the
+// address at once, or the address keeps moving. Each symptom is therefore remembered for moveTime.
 func (f *faults) fault() string {
 	switch {
 	case f.rivalry == doubled:

@@ -39,7 +39,7 @@ const (
 	offline
 )
 
-// relief is a standby's observation of the current holder's ailment.
+// relief is a standby host's record of the problem, if any, of the host that holds the floating address.
 type relief struct {
 	ailment ailment
 	// ailingAt is when the ailment was first seen.
@@ -112,7 +112,7 @@ func (r *router) deferral() time.Duration {
 	return 0
 }
 
-// handicap ranks a standby by the ailment that it would have as the holder. The lowest is best.
+// handicap returns the problem that a standby host would have if it took over the address. Hosts with a lower value are preferred.
 func handicap(c cnm.Candidacy) ailment {
 	switch {
 	case c.Fault != "":

@@ -81,7 +81,7 @@ func (s *succession) note(h cnm.RouteHolder, unfit bool) {
 type verdict int
 
 const (
-	// vacant means that the record names no holder.
+	// vacant means that no host holds the address, according to its record.
 	vacant verdict = iota
 	// present means that the holder is up, and is still a candidate.
 	present
@@ -95,7 +95,7 @@ const (
 	silent
 )
 
-// judge returns the verdict on the holder in h.
+// judge assesses whether the host that holds the address, according to h, should be replaced.
 func (s *succession) judge(f *Feature, address netip.Addr, h cnm.RouteHolder) verdict {
 	v := f.Core.View()
 	switch node := nodeByID(v, h.Host); {
@@ -131,8 +131,8 @@ func (d verdict) delay(v *cnm.View) (_ time.Duration, replaces bool) {
 	return 0, true
 }
 
-// mayReplace reports whether this host may take the place of the holder in h, which the store has just returned. The
-// deferral is added to the verdict's delay.
+// mayReplace reports whether this host may take the address over from the host named in h, a record just read from the store. That host
+// must have been suspect for the delay that judge's verdict requires, plus deferral.
 func (s *succession) mayReplace(f *Feature, address netip.Addr, h cnm.RouteHolder, deferral time.Duration) bool {
 	var waited time.Duration
 	if sameTerm(h, s.holder) && !s.suspected.IsZero() {

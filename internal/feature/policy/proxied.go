@@ -86,7 +86,8 @@ func atRuntimeProxy(v *cnm.View, sb *cnm.Sandbox) (out []netstate.Intent) {
 	}
 	all.eachRange(listening, func(l layers, first hostPort, last uint16) {
 		allowed := l.prefixes(v)
-		// A loopback client counts as the bridge's address. On a gateway bridge, the container's bridge port checks that.
+		// The proxy relays loopback clients from the bridge's address, so admit them if policies allow that address. On a gateway bridge
+		// always admit them, because the filter at the container's bridge port makes the same check.
 		if uplink.Gateway != "" || slices.ContainsFunc(allowed, func(p netip.Prefix) bool { return p.Contains(uplink.Host) }) {
 			allowed = disjoint(append(allowed, netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")))
 		}

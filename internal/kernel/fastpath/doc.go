@@ -12,10 +12,10 @@
 //
 // # Between a port and the gateway
 //
-// The forwarder hands a member's frame for the gateway to the bridge's own interface, and the learner, which also runs at
-// the bridge's egress, sends the host's frames straight to their ports. Such packets skip the bridge and its hooks, but
-// pass the IP hooks and conntrack. An initial SYN takes the full path, and so does a UDP flow unless that has delivered a
-// datagram to the container within the last second.
+// The forwarder passes a container's frames for the gateway straight to the bridge's own interface. In the other direction, the learner,
+// which also runs at the bridge's egress, sends the host's frames straight to their ports. Such packets skip the bridge and its hooks,
+// but pass the IP hooks and conntrack. An initial SYN takes the full path. So does a UDP flow, unless the full path has delivered one of
+// its datagrams to the container within the last second.
 //
 // # Membership
 //

@@ -142,7 +142,8 @@ func (l layout) add(conn *nftables.Conn, sets map[string]*nftables.Set, n needs)
 	conn.AddChain(&nftables.Chain{Name: l.mark(), Table: l.table})
 }
 
-// selected returns the layout with only the chains and rules for the given conditions. Its mark stays the same.
+// selected returns the layout with only the chains and rules that the given conditions need. The result keeps the full layout's
+// identifying chain; see [layout.mark].
 func (l layout) selected(n needs) layout {
 	out := l
 	out.chains, out.marked = nil, l.mark

@@ -38,7 +38,7 @@ type difference struct {
 	marks, surplus []string
 	missingSets    map[string]*nftables.Set
 	surplusSets    []*nftables.Set
-	// current is true if the table has the layout's mark.
+	// current is true if the table has the empty chain that identifies the wanted layout; see [layout.mark].
 	current bool
 }
 
@@ -106,8 +106,8 @@ type plan struct {
 	difference
 }
 
-// plans compares tables with their targets. It first gives temporary names to the chains and sets that change their type,
-// because the old and the new one can exist together only under two names.
+// plans compares the kernel's tables with their targets, and returns the changes for each. If a chain or set must change its type, plans
+// first rewrites the table with a temporary name for it, because the old and new versions cannot share a name.
 func (s socket) plans(targets []target) ([]plan, error) {
 	plans, interim, retypes := make([]plan, len(targets)), slices.Clone(targets), false
 	for i, t := range targets {

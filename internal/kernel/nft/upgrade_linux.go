@@ -13,8 +13,8 @@ import (
 // their entries. Leaving the entries to a later repair would leave containers unfiltered, because a repair restores one
 // network or endpoint at a time.
 //
-// A packet can miss both a table and its replacement. So tables are replaced only if the kernel refuses to rewrite them,
-// or if the nft program has declared their sets.
+// Tables are rewritten in place where possible, because while a table is replaced, a packet can bypass both the old and the new one. They
+// are replaced only if the kernel refuses the rewrite, or if the nft program has loaded their sets from a saved ruleset.
 func (f *Filter) upgrade() error {
 	there, err := f.existing()
 	if err != nil || (!there.outdated && !there.reloaded) {
@@ -57,7 +57,7 @@ func (f *Filter) entriesIn(tables []*nftables.Table) ([]entry, error) {
 	return slices.Collect(maps.Keys(found)), nil
 }
 
-// rewriteFor gives the tables their layouts in place, with exactly the given entries.
+// rewriteFor rewrites the tables in place, so that they have the current layouts and exactly the given entries.
 func (f *Filter) rewriteFor(entries []entry) error {
 	want := make(setElements)
 	for name := range f.sets {

@@ -155,7 +155,7 @@ func ReadLegacy(skip func(table string) bool) (out []LegacyTable, err error) {
 	return out, err
 }
 
-// legacyEntry is a rule, or the name of the chain that follows.
+// legacyEntry is an entry of an iptables-legacy table: either a rule, or a header that names the chain which follows.
 type legacyEntry struct {
 	offset, end int
 	// header holds the rule's matches on addresses, interfaces and the protocol.

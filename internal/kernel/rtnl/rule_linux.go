@@ -138,7 +138,8 @@ func ChangesRules(datagram []byte) (changes bool) {
 	return changes
 }
 
-// AddsSubnet reports whether a datagram announces the kernel's route to the subnet of an address that is not link-local.
+// AddsSubnet reports whether a netlink datagram announces a connected route, which the kernel adds for the subnet of a new address.
+// Link-local subnets do not count.
 func AddsSubnet(datagram []byte) (adds bool) {
 	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // skip malformed messages
 		if m.Type == unix.RTM_NEWROUTE {

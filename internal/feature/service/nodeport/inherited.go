@@ -13,7 +13,7 @@ import (
 // previous daemon left in the kernel. The code in this file leaves that table in place until the new daemon has caught up,
 // or has learned of a newer change.
 
-// storeTime is how long to wait for the cluster store. Without quorum, the saved view then has to do.
+// storeTime is how long to wait for the cluster store. After that, the daemon relies on the cluster state that it has saved on disk.
 const storeTime = 15 * time.Second
 
 // inherited describes the state in which the process started.
