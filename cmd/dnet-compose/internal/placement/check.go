@@ -103,29 +103,51 @@ func (c *planner) checkHosts() {
 // planWayBack lists the commands that return the project to Docker's bridge after a failed move. If containers have anonymous volumes, the
 // commands avoid "down", after which new containers would start with empty volumes.
 func (c *planner) planWayBack() {
-	plain := slices.Concat([]string{"docker", "compose"}, c.Selectors, []string{"up", "--detach"})
-	c.WayBack = []string{c.Command("down"), line(plain...)}
-	for _, name := range sorted(c.bridges) {
-		h := c.host(name)
-		anonymous := slices.ContainsFunc(h.Containers, func(container Container) bool {
-			return container.Service(c.project.Name) != "" && slices.ContainsFunc(container.Mounts, func(m Mount) bool {
-				return m.Type == types.VolumeTypeVolume && !slices.ContainsFunc(slices.Collect(maps.Values(c.project.Volumes)), func(v types.VolumeConfig) bool { return v.Name == m.Name })
-			})
-		})
-		if !anonymous {
-			continue
-		}
-		remove := []string{"docker", "network", "rm", "--force"}
-		for _, n := range c.bridges[name] {
-			remove = append(remove, n.Name)
-		}
-		// With --file, Compose ignores the generated override.
-		files := []string{"docker", "compose", "--project-name", c.project.Name}
-		for _, file := range c.ComposeFiles {
-			files = append(files, "--file", file)
-		}
-		c.WayBack = []string{c.Command("stop"), on(h, line(remove...)), on(h, line(slices.Concat(files, withoutFiles(c.Selectors), []string{"up", "--detach", "--force-recreate"})...))}
+	hosts := sorted(c.bridges)
+	keepsContainers := slices.ContainsFunc(hosts, func(name string) bool { return c.hasAnonymousVolume(c.host(name)) })
+	c.WayBack = []string{c.Command("down")}
+	if keepsContainers {
+		c.WayBack = []string{c.Command("stop")}
 	}
+	for _, name := range hosts {
+		h := c.host(name)
+		up := append(c.plainCompose(h, keepsContainers), "up", "--detach")
+		if keepsContainers {
+			remove := []string{"docker", "network", "rm", "--force"}
+			for _, n := range c.bridges[name] {
+				remove = append(remove, n.Name)
+			}
+			c.WayBack, up = append(c.WayBack, on(h, line(remove...))), append(up, "--force-recreate")
+		}
+		c.WayBack = append(c.WayBack, line(up...))
+	}
+}
+
+func (c *planner) hasAnonymousVolume(h *Facts) bool {
+	named := slices.Collect(maps.Values(c.project.Volumes))
+	return slices.ContainsFunc(h.Containers, func(container Container) bool {
+		return container.Service(c.project.Name) != "" && slices.ContainsFunc(container.Mounts, func(m Mount) bool {
+			return m.Type == types.VolumeTypeVolume && !slices.ContainsFunc(named, func(v types.VolumeConfig) bool { return v.Name == m.Name })
+		})
+	})
+}
+
+// plainCompose returns the start of a command that runs Compose without dnet, with the local files and a host's Docker. With namesFiles,
+// Compose ignores the generated override.
+func (c *planner) plainCompose(h *Facts, namesFiles bool) []string {
+	words := []string{"docker"}
+	if i := slices.IndexFunc(c.Plan.Hosts, func(l Host) bool { return l.Name == h.Name }); i >= 0 && !h.Here {
+		words = append(words, c.Plan.Hosts[i].dockerFlag())
+	}
+	words = append(words, "compose")
+	if !namesFiles {
+		return append(words, c.Selectors...)
+	}
+	words = append(words, "--project-name", c.project.Name)
+	for _, file := range c.ComposeFiles {
+		words = append(words, "--file", file)
+	}
+	return append(words, withoutFiles(c.Selectors)...)
 }
 
 // withoutFiles removes the flags --file and --project-name from flags of the form --NAME=VALUE.

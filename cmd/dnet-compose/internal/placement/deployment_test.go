@@ -79,6 +79,19 @@ func TestWayBack(t *testing.T) {
 		"docker compose --project-name app --file /srv/app/compose.yaml up --detach --force-recreate]")
 }
 
+// The project must return to the hosts that have its volumes, wherever the command runs.
+func TestWayBackToOtherHosts(t *testing.T) {
+	p := place(t, load(t, "services: {db: {image: x}}"), "a db;b db")
+	p.ComposeFiles = []string{"c.yaml"}
+	s, request := newSite(), Request{Services: p.All()}
+	s.b.Networks = []Network{{Name: "app_default", Driver: "bridge"}}
+	prints(t, "one host", p.Up(s.Survey, request).WayBack, "[dnet compose down docker --host=ssh://b compose up --detach]")
+	s.a.Networks = s.b.Networks
+	s.b.start("db", Mount{Type: "volume", Name: "0123", RW: true})
+	const remove, up = "docker network rm --force app_default", "compose --project-name app --file c.yaml up --detach --force-recreate"
+	prints(t, "two hosts", p.Up(s.Survey, request).WayBack, "[dnet compose stop "+remove+" docker "+up+" ssh b '"+remove+"' docker --host=ssh://b "+up+"]")
+}
+
 func TestAdviceStopsBeforeItCopies(t *testing.T) {
 	project := load(t, `
 services: {db: {image: x, volumes: ["data:/data", "./dir:/dir", "./db.sqlite:/db"]}}

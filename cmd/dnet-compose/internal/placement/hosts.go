@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -141,10 +142,7 @@ func parseHost(word string) (Host, error) {
 	case err != nil:
 		return h, fmt.Errorf("%q is neither a Docker context nor an address; write one such as ssh://root@192.0.2.2", withoutPassword(target))
 	default:
-		h.Address = "ssh://" + target
-		if strings.Contains(login.Host, ":") && !strings.Contains(target, "[") {
-			h.Address = strings.Replace(h.Address, login.Host, "["+login.Host+"]", 1)
-		}
+		h.Address = sshAddress(target, login)
 	}
 	if _, err := sshlogin.Parse(h.Name); err != nil {
 		return h, fmt.Errorf("%q is not a host's name, which begins with a letter or digit; write HOST, USER@HOST or HOST=ADDRESS", withoutPassword(word))
@@ -195,6 +193,22 @@ func (h Host) login() sshlogin.Target {
 		out, _ = LoginOf(u) // ParseAddress has checked it
 	}
 	return out
+}
+
+// dockerFlag returns the flag with which Docker's client reaches the host from another one.
+func (h Host) dockerFlag() string {
+	if h.Context != "" {
+		return "--context=" + h.Context
+	}
+	return "--host=" + cmp.Or(h.Address, sshAddress(h.Name, h.login()))
+}
+
+// sshAddress returns the Docker address of an SSH destination, which parses to login.
+func sshAddress(destination string, login sshlogin.Target) string {
+	if strings.Contains(login.Host, ":") && !strings.Contains(destination, "[") {
+		destination = strings.Replace(destination, login.Host, "["+login.Host+"]", 1)
+	}
+	return "ssh://" + destination
 }
 
 // machine returns the host's name or address without a user and a port.
