@@ -126,8 +126,8 @@ func TestPoliciesCoverPortsThatMove(t *testing.T) {
 	s.movePorts("single", "single", others) // where dnet publishes them at first
 }
 
-// movePorts connects and disconnects each of the other networks, and then random ones. Their names must sort before the
-// container's own network, or the default route would stay there.
+// movePorts connects a container to the other networks and disconnects it, first in turn and then at random. Docker moves
+// the default route and the published ports to the network whose name sorts first, so the others' names must sort first.
 func (s *firewallSite) movePorts(network, inDnet string, others []string) {
 	hasIPv4, oneFamily, hosts := network != "six", "[::]", []string{kerneltest.HostIPv6}
 	if hasIPv4 {

@@ -33,7 +33,7 @@ type step struct {
 	joins bool
 }
 
-// plan is the work that a fleet needs. Nothing may change if it has refusals.
+// plan lists the steps that set up the hosts. If there is a refusal, no step may run.
 type plan struct {
 	steps    []step
 	refusals []error

@@ -168,7 +168,7 @@ func (s *snapshot) containerFilters() map[string]filter[*container] {
 	}
 }
 
-// byNetwork selects all containers of a network, whichever of its names their runtimes use.
+// byNetwork selects all containers of a network. The network may have another name in each runtime.
 func (s *snapshot) byNetwork(name string) (func(*container) bool, error) {
 	found := s.findNetworks(name)
 	named := func(a attachment) bool {
