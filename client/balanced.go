@@ -40,6 +40,12 @@ func (c *Client) UpdateBalancedService(ctx context.Context, service string, upda
 	return c.execute(ctx, post(update, "balanced-services", service, "update"))
 }
 
+// ReleaseKeptPorts ends the two minutes for which a service keeps a port that its backends no longer publish, so that a
+// waiting service gets the port at once. It needs a daemon of 0.7.0.
+func (c *Client) ReleaseKeptPorts(ctx context.Context, service string) error {
+	return c.execute(ctx, remove("balanced-services", service, "kept-ports"))
+}
+
 // DeleteBalancedService deletes a service. Its backends keep running.
 func (c *Client) DeleteBalancedService(ctx context.Context, service string) error {
 	return c.execute(ctx, remove("balanced-services", service))

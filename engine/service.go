@@ -169,3 +169,14 @@ func (e Inside) UpdateService(ctx context.Context, n *Network, id string, edit f
 		return draft.Check()
 	})
 }
+
+// ReleaseKeptPorts gives up the published ports that a service keeps for its next backend, so that waiting services get
+// them at once. The service keeps its VIPs and settings.
+func (e Inside) ReleaseKeptPorts(ctx context.Context, n *Network, id string) (err error) {
+	defer e.begin("update service")(&err)
+	service, err := e.OwnService(ctx, n, id)
+	if err != nil {
+		return err
+	}
+	return e.nodeport.ReleaseKept(ctx, service)
+}

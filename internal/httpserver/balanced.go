@@ -32,6 +32,10 @@ func balancedRoutes() []route {
 			method: "POST", path: of + "/{service}/update", summary: "change a service; it keeps its addresses",
 			in: body[httpapi.BalancedServiceUpdate], status: 200, handle: (*Server).updateBalanced,
 		},
+		{
+			method: "DELETE", path: of + "/{service}/kept-ports", summary: "release the published ports that a service keeps for its next backend",
+			status: 200, handle: (*Server).releaseKeptPorts,
+		},
 		{method: "DELETE", path: of + "/{service}", summary: "delete a service; its backends keep running", status: 200, handle: (*Server).deleteBalanced},
 	}, memberRoutes()...)
 }

@@ -23,6 +23,14 @@ func (s *Server) updateBalanced(r *request) (any, error) {
 	return nil, cnm.Wrap("update "+quote("service", one.Names[0]+"."+n.Name), err)
 }
 
+func (s *Server) releaseKeptPorts(r *request) (any, error) {
+	n, one, err := s.balanced(r.Context(), r.PathValue("service"))
+	if err != nil {
+		return nil, err
+	}
+	return nil, cnm.Wrap("release the ports of "+quote("service", one.Names[0]+"."+n.Name), s.engine.ReleaseKeptPorts(r.Context(), n, one.ID))
+}
+
 // errServiceExists returns the error for creating a service that exists. It names the update that gives the service the
 // requested settings.
 func errServiceExists(service string, in *httpapi.BalancedServiceCreate) error {

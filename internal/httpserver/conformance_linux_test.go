@@ -290,6 +290,8 @@ func balancedStory() []step {
 		{"GET", "/balanced-services/mall.market", "", 200, `"id":"{shop}".*"aliases":\["mall"\].*"health_check":"tcp:80","endpoint_mode":"vip","ports":\["http=80/tcp","dns=53/udp"\]`, ""},
 		{"GET", "/balanced-services/store.market", "", 404, `not found`, ""},
 		{"POST", "/endpoints/shop/enable", "", 403, `only containers can be service backends`, ""},
+		{"DELETE", "/balanced-services/shop/kept-ports", "", 200, `^$`, ""},
+		{"DELETE", "/balanced-services/nothing/kept-ports", "", 404, `service "nothing": not found`, ""},
 		{"DELETE", "/balanced-services/shop", "", 200, `^$`, ""},
 		{"DELETE", "/balanced-services/shop", "", 404, `service "shop"`, ""},
 		{"DELETE", "/networks/market", "", 200, ``, ""},

@@ -84,8 +84,10 @@ func TestNoRequestIsLost(t *testing.T) {
 	// Move the replicas' port to a proxy. First the proxy runs on two hosts, so dnet publishes the port. Then it runs on
 	// one, so Docker does.
 	p.place("host1 proxy", "host2 web single", "host3 web proxy")
+	vip := p.run(`dnet service ls --balanced | awk '$1 == "web" {print $3}'`)
 	p.run("PORT=8090 dnet compose --profile proxy up")
 	p.serves("192.0.2.2", 8080, "proxy proxy")
+	p.run("docker exec lossless-proxy-1 timeout 30 wget -qO- "+vip, "2/") // nginx resolves a name only when it starts
 	p.run("dnet compose down proxy; dnet compose up")
 	p.serves("192.0.2.1", 8080, "2 2")
 	p.place("host1 proxy", "host2 web single", "host3 web")

@@ -230,6 +230,39 @@ func TestPortIsReleasedAtOnce(t *testing.T) {
 	})
 }
 
+// A proxy takes the port of the service behind it, and has already resolved that service's VIP.
+func TestKeptPortIsReleasedOnRequest(t *testing.T) {
+	for _, asked := range []int{0, 1} { // the host that manages the service, and the other one
+		runPorts(t, func(l portLab, h1, h2 *rig.Host) {
+			release := func(name string) {
+				must(l.Cluster, request(l.Hosts()[asked], "DELETE", "/balanced-services/"+name+"/kept-ports", ""))
+			}
+			old, proxy := l.start(h1, l.shop, "prod"), l.start(h2, l.shop, "dev")
+			before := h2.View().Names(l.shop.ID).Service("prod")
+			backend := h1.MustAttach(l.shop, engine.Endpoint{Name: "new", Service: "prod"})
+			l.stop(old)
+			l.wantHolder("before the request", "prod")
+			release("prod")
+			l.wantHolder("after the request", "dev")
+			if after := h2.View().Names(l.shop.ID).Service("prod"); after.ID != before.ID || !slices.Equal(after.Addresses, before.Addresses) {
+				l.T.Errorf("the service was %v, and is %v", before, after)
+			}
+
+			l.start(h1, l.shop, "next")
+			release("dev")
+			l.wantHolder("while a backend publishes the port", "dev")
+			l.stop(proxy)
+			l.stop(backend)
+			l.wantHolder("after that backend has left", "dev")
+			release("dev")
+			l.wantHolder("after the release by a service without backends", "next")
+			if services := h1.Services(l.T.Context(), l.shop.ID); len(services) != 1 {
+				l.T.Errorf("the services without backends have stayed: %v", services)
+			}
+		})
+	}
+}
+
 // An earlier release reads only the field ingressPorts, and gives a port to the first service by name.
 func TestEarlierReleaseSeesOnlyTheHolder(t *testing.T) {
 	runPorts(t, func(l portLab, h1, h2 *rig.Host) {

@@ -251,7 +251,7 @@ func (j *job) releasePorts(ctx context.Context) (conflicts []string, _ error) {
 	for _, s := range services {
 		keeps := slices.ContainsFunc(conflicts, func(text string) bool { return strings.Contains(text, cnm.KeptFor(s.Name+"."+s.Network)) })
 		if keeps && err == nil && j.hasDeclared(s) {
-			err, released = j.Daemon.DeleteBalancedService(ctx, s.ID), true
+			err, released = j.Daemon.ReleaseKeptPorts(ctx, s.ID), true
 		}
 	}
 	if released && err == nil {

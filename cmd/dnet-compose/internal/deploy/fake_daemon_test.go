@@ -109,8 +109,8 @@ func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (statu
 		return 200, []httpapi.Policy{}
 	case "GET /balanced-services":
 		return 200, s.balanced()
-	case "DELETE /balanced-services/kept":
-		s.note("%s is removed", s.portKeeper)
+	case "DELETE /balanced-services/kept/kept-ports":
+		s.note("%s releases its port", s.portKeeper)
 		s.portKeeper = ""
 		return 200, nil
 	case "POST /cluster/wait":

@@ -202,7 +202,7 @@ func TestKeptPortPassesOnlyWithinTheProject(t *testing.T) {
 		s.fails("up", `service "site.other_default"`)
 		s.portKeeper = "site.app_default"
 		s.succeeds("up")
-		s.did("site.app_default is removed")
+		s.did("site.app_default releases its port")
 	})
 }
 

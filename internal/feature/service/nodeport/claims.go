@@ -247,6 +247,25 @@ func (f *Feature) setClaims(ctx context.Context, ep *cnm.Endpoint, claims []cnm.
 	return err
 }
 
+// ReleaseKept drops the claims with which a service of this host keeps ports for its next backend. If a backend still
+// publishes such a port, the next refresh claims it again.
+func (f *Feature) ReleaseKept(ctx context.Context, service *cnm.Endpoint) error {
+	locks := []core.Lock{core.OfEndpoint(service)}
+	_, err := f.Core.Do(ctx, core.Operation{Locks: func(*cnm.View) []core.Lock { return locks }, Edit: func(v *cnm.View) (*cnm.Change, error) {
+		ep := v.Endpoint(service.ID)
+		if keptClaims(ep) == nil {
+			return nil, nil
+		}
+		change := &cnm.Change{LocalOnly: true}
+		change.EditEndpoint(ep).PortClaims = slices.DeleteFunc(slices.Clone(ep.PortClaims), func(c cnm.PortClaim) bool { return c.Kept })
+		return change, nil
+	}})
+	if err == nil {
+		f.Await(ctx)
+	}
+	return err
+}
+
 // Conflicts returns the ports that services wait for, as of the last refresh.
 func (f *Feature) Conflicts() []Conflict {
 	f.mu.Lock()
