@@ -56,7 +56,7 @@ func containerdLimits(more ...limit) []limit {
 			rowServiceLabels: noService, rowPublishLabel: portIsClosed,
 		}},
 		{reason: "`ctr task kill`, `nerdctl kill` and `nerdctl stop` disconnect a container before they send it any signal, and containerd reports no signals. " +
-			"Run `dnet service drain` before a stop, and reload with the host's `kill` and the PID from `ctr task ls`.", only: currentVersions, broken: map[string]string{
+			"Run `dnet service drain` before you stop a container. To send a reload signal, run `kill` on the host, with the PID from `ctr task ls`.", only: currentVersions, broken: map[string]string{
 			rowReload: `cache gets no connections`, rowStop: isCut, rowDisabledStop: isCut,
 		}},
 		{reason: "ctr and nerdctl have no `network disconnect`.", broken: map[string]string{rowDisconnect: `No help topic for 'network'|unknown subcommand`}},
@@ -65,7 +65,7 @@ func containerdLimits(more ...limit) []limit {
 
 func ctrLimits() []limit {
 	oldKill := limit{
-		reason: "ctr 1.6 leaves the container connected, so a reload works, and so does a stop after `dnet service disable`.",
+		reason: "ctr 1.6 does not disconnect a container when it sends a signal. Reload signals therefore work, and `dnet service disable` is enough before a stop.",
 		only:   oldVersions, broken: map[string]string{rowStop: stillServes},
 	}
 	return containerdLimits(oldKill, limit{reason: "ctr passes no host name to CNI, and has no `-p` or `HEALTHCHECK`.", broken: map[string]string{
