@@ -284,7 +284,7 @@ func TestAnyHostMayFail(t *testing.T) {
 	four.dnet("network", "rm", "app")
 
 	// Down to one again.
-	if out := four.dnet("cluster", "leave"); out != "" {
+	if out := four.dnet("cluster", "leave"); strings.Count(out, "warning") != 1 || !strings.Contains(out, "keeps only one etcd member") {
 		t.Errorf("leave says %s\n%s", out, four.daemon.log)
 	}
 	two.keep(1)
