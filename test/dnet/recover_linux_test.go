@@ -79,6 +79,9 @@ func TestClusterIsRecovered(t *testing.T) {
 	if out := three.dnet("cluster", "recover"); !strings.Contains(out, "host at 192.0.2.1 rejoins") {
 		t.Errorf("recover says %s", out)
 	}
+	if out := three.dnet("cluster", "ls"); strings.Contains(out, "no quorum") {
+		t.Errorf("right after the recovery, the hosts are:\n%s", out)
+	}
 	three.await("the container that was connected before", func() error { return three.fetch("web", "db") }, three.daemon.log)
 	three.await("a change", func() error {
 		_, err := three.try("cluster", "rm", "--force", "rack2")

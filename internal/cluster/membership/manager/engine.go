@@ -3,9 +3,11 @@ package manager
 import (
 	"context"
 	"net/netip"
+	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // Configure adds the cluster's store and this host's address to the configuration of an engine. Outside a cluster it changes nothing.
@@ -59,4 +61,16 @@ func (m *Manager) awaitNetworks(ctx context.Context) bool {
 		m.Log.Warn("the cluster networks have not reached this host yet; they will appear automatically", "error", err)
 	}
 	return err == nil
+}
+
+// awaitStore waits until the engine has noticed the end of the store's outage, so that the user's next command finds quorum.
+// After a timeout, the engine still reconnects by itself.
+func (m *Manager) awaitStore(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, networksTimeout)
+	defer cancel()
+	for pause := (backoff.Backoff{First: 50 * time.Millisecond, Max: 250 * time.Millisecond}); ; {
+		if table, err := m.table(); (err == nil && !table.Failing()) || pause.Wait(ctx) != nil {
+			return
+		}
+	}
 }

@@ -69,6 +69,7 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 	if err != nil {
 		return httpapi.ClusterRecovered{}, cnm.Wrap(op, err)
 	}
+	m.awaitStore(ctx)
 	if _, server := m.state(); server == nil {
 		out.Warning = "this host does not have the CA key: no host can join, and no certificate can be renewed"
 	} else if alone.Address != host.Address {
