@@ -16,6 +16,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
+// removeLostHost has --force because all hosts count as recently seen after a recovery or a restore.
+const removeLostHost = "If a host is lost for good, remove it:\n  dnet cluster rm --force HOST"
+
 func (a *app) clusterBackupCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "backup FILE", Short: "Back up the cluster state and CA key to a file",
@@ -34,8 +37,9 @@ func (a *app) clusterRestoreCommand() *cobra.Command {
 	var force, dryRun bool
 	cmd := &cobra.Command{
 		Use: "restore FILE", Short: "Restore the cluster on this host from a backup",
-		Long: `Restore the cluster from a backup after all etcd members are lost. It first prints the backup's
-cluster, date, hosts and networks. With --dry-run it prints only that, which also tests the backup.
+		Long: `Restore the cluster from a backup after all etcd members are lost, or to undo a mistake. It first
+prints the backup's cluster, date, hosts and networks. With --dry-run it prints only that, which also
+tests the backup. Services that were created automatically for their containers are not counted.
 
 Hosts that last knew an etcd member or learner at this host's address reconnect automatically. Others
 must run the printed join command. A host of the cluster can restore without leaving it, and
@@ -75,7 +79,9 @@ member that returns keeps them in cluster-copies/. FILE may also be one of these
 			return adviseBackupPath(err)
 		}
 		a.notef("Restored the backup; this host is the cluster's only etcd member. Later changes are rolled back.\n")
-		a.notef("A former member that returns keeps them in cluster-copies/, and \"dnet doctor\" on that host lists them.\n\n")
+		a.notef("A former member that returns keeps them in cluster-copies/, and \"dnet doctor\" on that host lists them.\n")
+		a.noteLines(removeLostHost)
+		a.notef("A host that knew an etcd member at this address reconnects by itself, and needs no join command.\n\n")
 		a.invite(invitation)
 		return nil
 	})
@@ -139,7 +145,7 @@ run the join command that "dnet cluster token" prints.`,
 				a.notef("The host at %s rejoins when it returns, and \"dnet doctor\" on that host then lists the changes that were rolled back.\n", address)
 			}
 			if len(recovered.Dropped) > 0 {
-				a.notef("If a host is lost for good, remove it:\n  dnet cluster rm HOST\n")
+				a.noteLines(removeLostHost)
 			}
 			a.noteLines(recovered.Warning)
 			return nil

@@ -62,7 +62,7 @@ func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) 
 	}
 	fix := shellcmd.Steps("Start the etcd members that have the newer data. Only if they are lost, see docs/operations/backup.md, or accept the older data:", joinOther)
 	if forks.HasData {
-		fix = shellcmd.Steps("Start the etcd members that have the newer data. Only if they are lost, put this host's data in force. On this host, run:", "  dnet cluster recover")
+		fix = shellcmd.Steps("Start the etcd members that have the newer data. Only if they are lost, recover from this host's data. On this host, run:", "  dnet cluster recover")
 	}
 	return wrong(fix, "the etcd member at %s was reverted to older data, so this host does not obey it, and has no quorum", other)
 }
@@ -105,7 +105,7 @@ func keptCopy(c membership.Copy) complaint {
 	discard := shellcmd.Steps("To discard the copy, run:", "  "+shellcmd.Line("rm -r", string(c.Path)))
 	switch {
 	case len(c.Lacking) > 0:
-		return warn(shellcmd.Steps("Repeat these changes, or put the copy back in force as in docs/operations/backup.md.", discard),
+		return warn(shellcmd.Steps("If you want these changes, repeat them, or restore the copy as in docs/operations/backup.md.", discard),
 			"%s has changes that the cluster lacks: %s", copied, listChanges(c.Lacking))
 	case c.Foreign:
 		return inform(shellcmd.Steps(`"dnet cluster restore" takes the copy like a backup.`, discard), "%s is of a cluster that this host is not in", copied)

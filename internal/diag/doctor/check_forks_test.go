@@ -42,7 +42,7 @@ func TestForksAreReported(t *testing.T) {
 		{rival(membership.Rival{Address: other}, false, true), "error", "was reverted", "On this host, run:\n  dnet cluster recover"},
 		{rival(membership.Rival{Address: other}, false, false), "error", "was reverted", joinThere},
 		{kept(membership.Copy{Lacking: many}), "warning", "lacks: policy, policy,", discard},
-		{kept(membership.Copy{Lacking: many}), "warning", "policy, and 2 more", "back in force"},
+		{kept(membership.Copy{Lacking: many}), "warning", "policy, and 2 more", "restore the copy"},
 		{kept(membership.Copy{}), "info", "no change that the cluster lacks", discard},
 		{kept(membership.Copy{Foreign: true}), "info", "this host is not in", discard},
 		{kept(membership.Copy{Err: errors.New("no quorum")}), "info", "cannot be compared with the cluster's: no quorum", "Keep it"},

@@ -48,12 +48,12 @@ func replacedNetwork(r store.Replacement, newer *cnm.Network) complaint {
 		return inform(`"dnet repair" ends this report`, "%s", message)
 	}
 	if len(r.Lost) > 0 {
-		message += "; no longer in force: " + listChanges(r.Lost)
+		message += "; no longer in effect: " + listChanges(r.Lost)
 	}
 	if len(r.Added) > 0 {
-		message += "; in force only in the newer network: " + listChanges(r.Added)
+		message += "; in effect only in the newer network: " + listChanges(r.Added)
 	}
-	return warn(shellcmd.Steps("Check that the policies in force are the ones you want:", "  dnet policy ls", "Then end this report:", "  dnet repair"), "%s", message)
+	return warn(shellcmd.Steps("Check that the policies in effect are the ones you want:", "  dnet policy ls", "Then end this report:", "  dnet repair"), "%s", message)
 }
 
 // addressHeldTwice returns the finding about an address that several containers hold. Self is this host's ID.

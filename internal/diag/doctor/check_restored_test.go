@@ -30,7 +30,7 @@ func TestAftermathIsReported(t *testing.T) {
 		level, says, fix string
 	}{
 		{addressHeldTwice(conflict, "1", func(node string) string { return "rack" + node }), "error", `10.0.0.5 on network "shop" is held by container "db" on this host`, `Restart container "web" on host "rack2"`},
-		{replacedNetwork(store.Replacement{Deleted: "shop", Lost: []string{"policy a.shop"}}, n), "warning", "no longer in force: policy a.shop", "dnet repair"},
+		{replacedNetwork(store.Replacement{Deleted: "shop", Lost: []string{"policy a.shop"}}, n), "warning", "no longer in effect: policy a.shop", "dnet repair"},
 		{replacedNetwork(store.Replacement{Deleted: "shop", Added: []string{"policy b.shop"}}, n), "warning", "only in the newer network: policy b.shop", "dnet repair"},
 		{replacedNetwork(store.Replacement{Deleted: "old"}, n), "info", `"old" was deleted`, "dnet repair"},
 		{standby(false, nil), "info", "has a standby backup", "dnet cluster recover"},
