@@ -95,6 +95,7 @@ func TestClusterIsRecovered(t *testing.T) {
 	one.has("after")
 	two.awaitOutput("was removed from the cluster", "network", "create", "--driver", "overlay", "--encrypt=false", "after")
 	two.refuse("was removed from the cluster", "cluster", "recover")
+	two.awaitOutput(`fix: to join again, run "dnet cluster leave --force"`, "doctor")
 	one.dnet("container", "create", "late")
 	one.await("a change on a host that has returned", func() error { _, err := one.try("network", "connect", "app", "late"); return err }, one.daemon.log)
 	three.await("its container", func() error { return three.ping("web", "late") }, three.daemon.log)

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 )
 
@@ -48,6 +50,9 @@ func (x *examination) isOff(p agent.Peer) bool {
 
 func (x *examination) checkQuorum() []complaint {
 	switch h := x.cluster; {
+	case h.Outage != nil && errors.Is(h.Outage.Err, cnm.Forbidden): // for example, this host was removed
+		cause, advice, _ := strings.Cut(h.Outage.Err.Error(), "; ")
+		return []complaint{wrong(diag.Plain(advice), "the cluster store refuses this host: %s", diag.Plain(cause))}
 	case x.quorumLost():
 		return append([]complaint{x.lostQuorum()}, x.checkStandby()...)
 	case h.Member && !h.Live:

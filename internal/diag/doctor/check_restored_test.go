@@ -42,3 +42,12 @@ func TestAftermathIsReported(t *testing.T) {
 		}
 	}
 }
+
+// The members have quorum, so starting them would not help, and a recovery would split the cluster.
+func TestRemovedHostIsToldToJoinAgain(t *testing.T) {
+	x := &examination{etcd: &membership.Health{Standby: &membership.Standby{Written: time.Now()}}}
+	x.cluster.Outage = &store.Outage{Err: cnm.E("read", cnm.Forbidden, membership.ErrRemoved)}
+	if got := x.checkQuorum(); len(got) != 1 || !strings.Contains(got[0].message, "was removed") || !strings.Contains(got[0].fix, "leave --force") {
+		t.Errorf("got %+v", got)
+	}
+}
