@@ -77,7 +77,7 @@ type advice struct {
 	host, by *host
 }
 
-// joinAdvice matches the first way of ending a split that a finding suggests.
+// joinAdvice matches each way of ending a split that a finding suggests.
 var joinAdvice = regexp.MustCompile(`On (this host|192\.0\.2\.\d), run:\n  dnet cluster token\nThen run the printed join command on (this host|192\.0\.2\.\d)`)
 
 func (l *lab) adviceIn(all []status) (found []advice) {
@@ -89,10 +89,14 @@ func (l *lab) adviceIn(all []status) (found []advice) {
 			return l.host(int(name[len(name)-1] - '0'))
 		}
 		for _, f := range s.findings {
-			switch hosts := joinAdvice.FindStringSubmatch(f.Fix); {
+			switch ways := joinAdvice.FindAllStringSubmatch(f.Fix, -1); {
 			case f.Level != httpapi.LevelError:
-			case hosts != nil:
-				found = append(found, advice{join, named(hosts[2]), named(hosts[1])})
+			case ways != nil:
+				for _, hosts := range ways {
+					if a := (advice{join, named(hosts[2]), named(hosts[1])}); len(ways) == 1 || l.keepsChosenSide(a) {
+						found = append(found, a)
+					}
+				}
 			case strings.Contains(f.Fix, "On this host, run:\n  dnet cluster recover"):
 				found = append(found, advice{kind: recovery, host: s.host})
 			case strings.Contains(f.Message+f.Fix, "dnet cluster leave --force"):
@@ -101,6 +105,12 @@ func (l *lab) adviceIn(all []status) (found []advice) {
 		}
 	}
 	return found
+}
+
+// keepsChosenSide reports whether a join agrees with the earlier ones. If doctor lets the operator choose the side of a split to keep, the
+// operator chooses once. Otherwise one host would change sides for ever.
+func (l *lab) keepsChosenSide(a advice) bool {
+	return len(l.chosenSide) == 0 || (slices.Contains(l.chosenSide, a.by) && !slices.Contains(l.chosenSide, a.host))
 }
 
 // follow runs the advised command, and reports whether it succeeded.
@@ -116,6 +126,12 @@ func (l *lab) follow(a advice) bool {
 	}
 	hadQuorum := a.host.view().quorum
 	joined := l.join(a.host, a.by)
+	if joined {
+		if !slices.Contains(l.chosenSide, a.by) { // the first join, or one for which doctor left no choice
+			l.chosenSide = []*host{a.by}
+		}
+		l.chosenSide = append(l.chosenSide, a.host)
+	}
 	if joined && !hadQuorum {
 		l.model.dismiss(a.host.number, nil)
 	}

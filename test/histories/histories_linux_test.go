@@ -94,6 +94,8 @@ type lab struct {
 	restored bool
 	began    time.Time
 	journal  strings.Builder
+	// chosenSide has the hosts that the operator has brought together while healing the cluster.
+	chosenSide []*host
 }
 
 func newLab(t *testing.T, seed uint64, programs string, hosts int) *lab {
