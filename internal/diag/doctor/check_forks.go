@@ -29,9 +29,13 @@ func (x *examination) checkForks() (out []complaint) {
 		obeyed = thisHost
 	}
 	for _, rival := range x.forks.Rivals {
-		if rival.Address == x.underlay.address {
+		switch {
+		case rival.Address == x.underlay.address:
 			out = append(out, ownMemberApart(rival, obeyed))
-		} else {
+		case !x.forks.Obeyed.IsValid() && !rival.Newer && x.cluster.Outage == nil && x.memberServes():
+			out = append(out, wrong("Run this command again, to learn which side has the newer data.",
+				"split brain: the etcd member at %s has quorum too, and this host's members did not answer in time to compare the two sides", rival.Address))
+		default:
 			out = append(out, rivalMember(rival, x.forks, obeyed))
 		}
 	}

@@ -25,10 +25,14 @@ func (x *examination) quorumLost() bool {
 	if x.cluster.Outage != nil || x.etcd == nil || len(x.etcd.Members) == 0 {
 		return x.cluster.Outage != nil
 	}
-	serves := func(m membership.MemberHealth) bool { return m.Err == nil }
 	runs := func(m membership.MemberHealth) bool { return m.Size > 0 }
-	stalled := !slices.ContainsFunc(x.etcd.Members, serves) && slices.ContainsFunc(x.etcd.Members, runs)
+	stalled := !x.memberServes() && slices.ContainsFunc(x.etcd.Members, runs)
 	return x.etcd.Tolerance() < 0 && (!x.cluster.Quorum() || stalled)
+}
+
+// memberServes reports whether an etcd member has completed a request that needs quorum.
+func (x *examination) memberServes() bool {
+	return x.etcd != nil && slices.ContainsFunc(x.etcd.Members, func(m membership.MemberHealth) bool { return m.Err == nil })
 }
 
 // symptom lowers a finding to a note while there is no quorum. Use it for findings that the lost quorum explains, such as a

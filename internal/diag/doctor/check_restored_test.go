@@ -51,3 +51,16 @@ func TestRemovedHostIsToldToJoinAgain(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+// On a busy host, the members may serve requests and yet be too slow for the comparison with a rival.
+func TestNoRecoveryIsAdvisedWithQuorum(t *testing.T) {
+	x := &examination{etcd: &membership.Health{Members: []membership.MemberHealth{{}}}}
+	x.forks = membership.Forks{HasData: true, Rivals: []membership.Rival{{Address: netip.MustParseAddr("192.0.2.3")}}}
+	if got := x.checkForks()[0]; strings.Contains(got.fix, "recover") || !strings.Contains(got.message, "split brain") {
+		t.Errorf("with quorum: %+v", got)
+	}
+	x.etcd.Members[0].Err = errors.New("no answer")
+	if got := x.checkForks()[0]; !strings.Contains(got.fix, "dnet cluster recover") {
+		t.Errorf("without quorum: %+v", got)
+	}
+}
