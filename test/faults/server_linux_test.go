@@ -31,7 +31,7 @@ func applicationFaults() []fault {
 		told: []route{{"client", address("cache") + ":80", "no free source port"}},
 	}, {
 		name: "bad-replica", cause: "One backend of a service refuses connections", undo: noRemote("www2 www3"),
-		do:   inOrder(remote("www2", "--label dnet.service=web", httpd), remote("www3", "--label dnet.service=web", "busybox sleep 600")),
+		do:   inOrder(remote("www2", "--label dnet.service=web", httpd), remote("www3", "--label dnet.service=web", "busybox httpd -f -p 81")),
 		told: []route{{"client", "web:80", "1 of 3 connections fail"}, {"client", "web:80", `to "www3" on host "host2"`}},
 	}, {
 		name: "crash-loop", cause: "A server crashes and restarts in a loop", undo: noRemote("crashing"),
