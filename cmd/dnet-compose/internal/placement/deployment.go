@@ -267,18 +267,30 @@ func (c *planner) planIdleHosts() {
 		moved := c.moved(h, c.Services)
 		left := slices.DeleteFunc(h.Services(c.project.Name), func(name string) bool { return slices.Contains(moved, name) })
 		hasNetworks := slices.ContainsFunc(h.Networks, func(n Network) bool { return c.OwnsNetwork(n) && !slices.ContainsFunc(c.bridges[h.Name], n.is) })
-		orphans := slices.DeleteFunc(slices.Clone(h.Containers), func(container Container) bool { return !c.isOrphan(container) })
+		staying := left
+		if c.RemoveOrphans {
+			staying = slices.DeleteFunc(slices.Clone(left), func(name string) bool { return !slices.Contains(c.All(), name) })
+		}
 		switch {
-		case len(c.Share(h.Name, c.Services)) > 0 || len(c.Named) > 0 || (len(left) == 0 && !hasNetworks):
-		case len(c.Share(h.Name, c.All())) > 0: // it has only services of inactive profiles
-			if c.RemoveOrphans && len(orphans) > 0 {
-				c.do(RemoveOrphans{h.Name, orphans})
-			}
-		case len(c.Present(h, c.All())) > len(moved) || (len(left) > 0 && !c.RemoveOrphans):
-			c.warn("%s still has containers of %s; --remove-orphans or their profile removes them", h.Name, list(left))
+		case len(c.Share(h.Name, c.Services)) > 0 || (len(left) == 0 && !hasNetworks):
+		case len(c.Named) > 0 || len(c.Share(h.Name, c.All())) > 0: // the command leaves out its services, such as those of inactive profiles
+			c.planOrphans(h)
+		case len(staying) > 0:
+			c.planOrphans(h)
+			c.warn("%s still has containers of %s; --remove-orphans or their profile removes them", h.Name, list(staying))
 		default:
 			c.do(Clear{h.Name, len(left) > 0})
 		}
+	}
+}
+
+// planOrphans carries out --remove-orphans on a host on which Compose does not run. Orphans that blocked a port are gone by then.
+func (c *planner) planOrphans(h *Facts) {
+	orphans := slices.DeleteFunc(slices.Clone(h.Containers), func(container Container) bool {
+		return !c.isOrphan(container) || c.blocksPort(container.Service(c.project.Name))
+	})
+	if c.RemoveOrphans && len(orphans) > 0 {
+		c.do(RemoveOrphans{h.Name, orphans})
 	}
 }
 

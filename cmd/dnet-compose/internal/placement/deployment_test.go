@@ -161,3 +161,15 @@ services:
 		}
 	}
 }
+
+// Compose removes orphans only on the hosts on which it starts a service.
+func TestOrphansOnAHostWithoutAStep(t *testing.T) {
+	p := place(t, load(t, "services: {web: {image: x}, tool: {image: x, profiles: [tools]}}"), "a web;b")
+	for _, named := range [][]string{nil, {"web"}} {
+		s := newSite()
+		s.b.start("tool")
+		s.b.start("old")
+		request := Request{Named: named, Services: []string{"web"}, RemoveOrphans: true}
+		contains(t, fmt.Sprint("up ", named), outline(p.Up(s.Survey, request)), "b remove container app-old-1")
+	}
+}
