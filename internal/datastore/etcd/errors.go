@@ -30,6 +30,8 @@ func (s *Store) wrap(err error) error {
 		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: one transaction writes more than the servers allow", err))
 	case errors.Is(err, rpctypes.ErrTooManyRequests): // the etcd member lags in applying its Raft log
 		return cnm.E(s.name, cnm.Unavailable, err)
+	case rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner): // a former member has joined again
+		return cnm.E(s.name, cnm.Unavailable, fmt.Errorf("the etcd member is only a learner; %s", s.silenceAdvice()))
 	case errors.Is(err, rpctypes.ErrNoSpace) && s.options.Servers != nil:
 		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: the members are compacting their data; try again, or see: dnet doctor", err))
 	case errors.Is(err, rpctypes.ErrNoSpace):

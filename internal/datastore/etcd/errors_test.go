@@ -17,6 +17,7 @@ func TestKindsOfErrors(t *testing.T) {
 	for cause, kind := range map[error]cnm.Kind{
 		rpctypes.ErrTooManyRequests: cnm.Unavailable, rpctypes.ErrNoSpace: cnm.Exhausted, rpctypes.ErrFutureRev: cnm.Conflict,
 		status.Error(codes.Unknown, "raft: stopped"): cnm.Unavailable, status.Error(codes.Unknown, "raft proposal dropped"): cnm.Unavailable,
+		rpctypes.ErrGRPCNotSupportedForLearner: cnm.Unavailable, rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner): cnm.Unavailable,
 	} {
 		if err := new(Store).wrap(cause); !errors.Is(err, kind) {
 			t.Errorf("%v: is %q, want %q", cause, cnm.KindOf(err), kind)
