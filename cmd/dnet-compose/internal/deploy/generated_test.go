@@ -17,7 +17,12 @@ func TestGeneratedDeployments(t *testing.T) {
 		seeds /= 10
 	}
 	tally := story.Tally{}
-	for seed := first; seed < first+uint64(seeds); seed++ {
+	// While a host is down, the first of these removes a service, and the second renames and moves one that has data.
+	list := []uint64{492707, 492772}
+	for i := range uint64(seeds) {
+		list = append(list, first+i)
+	}
+	for _, seed := range list {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withSite(t, func(s *fakeSite) { story.Run(s.t, s, seed, edits, tally) })
 		})

@@ -252,7 +252,8 @@ func (c *planner) checkMoveFromAbsent(a *absentee, s types.ServiceConfig) {
 	homes := c.homes(s.Name)
 	exists := slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return c.has(h, s.Name) })
 	recorded := slices.Contains(a.services, s.Name)
-	mayHaveRun := recorded || len(a.services) == 0
+	mayBeRenamed := slices.ContainsFunc(a.services, func(name string) bool { return !slices.Contains(c.All(), name) })
+	mayHaveRun := recorded || mayBeRenamed || len(a.services) == 0
 	if exists || len(homes) == 0 || c.Runs(a.name, s.Name) || !mayHaveRun {
 		return
 	}
