@@ -39,7 +39,8 @@ func (m *Manager) Invite(ctx context.Context, life time.Duration, worker bool) (
 	if err != nil {
 		return httpapi.ClusterInvitation{}, cnm.Wrap(op, err)
 	}
-	out.Host, out.Token = host.JoinServer.String(), token.String()
+	// Only this host accepts the token. After this host has joined again, host.JoinServer is another one.
+	out.Host, out.Token = netip.AddrPortFrom(host.Address, membership.JoinPort).String(), token.String()
 	return out, nil
 }
 
