@@ -95,9 +95,8 @@ func (m *Monitor) schedule(tunnel cnm.IngressTunnel, socket sys.ProbeSocket, pat
 		}
 		inUse := p.backends && (!thrifty || m.used.includes(p))
 		p.quick = inUse || (p.neighbour && p.State != Down)
-		_, inherited := m.inherited[p.Path]
 		switch {
-		case p.misses > 0 && p.misses <= lostMisses(), p.suspect && p.State != Unknown, inherited && p.State == Unknown:
+		case m.inDoubt(p):
 			due = append(due, p)
 		case p.quick && p.State == Up && skips:
 		case p.quick && p.mayProbe(self):
@@ -107,18 +106,44 @@ func (m *Monitor) schedule(tunnel cnm.IngressTunnel, socket sys.ProbeSocket, pat
 		}
 		p.suspect = false
 	}
-	if turns := max(turnsPerTick, (len(paths)+roundTicks-1)/roundTicks); large && len(waiting) > turns {
-		slices.SortStableFunc(waiting, func(a, b *path) int { return cmp.Compare(a.sent, b.sent) })
-		waiting = waiting[:turns]
+	if large {
+		waiting = nextInTurn(waiting, len(paths))
 	}
 	due = append(due, waiting...)
+	m.countAsUnanswered(due)
+	return due
+}
+
+// inDoubt reports whether a path needs a probe at once, because its state may be wrong. The caller must hold the monitor's lock.
+func (m *Monitor) inDoubt(p *path) bool {
+	if p.misses > 0 && p.misses <= lostMisses() {
+		return true
+	}
+	if p.State != Unknown {
+		return p.suspect
+	}
+	_, inherited := m.inherited[p.Path]
+	return inherited
+}
+
+// nextInTurn returns the paths that have waited longest for a probe, as many as one tick may probe in a tunnel with total paths.
+func nextInTurn(waiting []*path, total int) []*path {
+	turns := max(turnsPerTick, (total+roundTicks-1)/roundTicks)
+	if len(waiting) <= turns {
+		return waiting
+	}
+	slices.SortStableFunc(waiting, func(a, b *path) int { return cmp.Compare(a.sent, b.sent) })
+	return waiting[:turns]
+}
+
+// countAsUnanswered counts this tick's probes as misses until their replies arrive, and also a probe that the last tick has skipped.
+func (m *Monitor) countAsUnanswered(due []*path) {
 	for _, p := range due {
 		if skipped := p.quick && p.State == Up && p.misses == 0 && p.idle > 0; skipped {
 			p.misses++
 		}
 		p.misses, p.sent = p.misses+1, m.ticks
 	}
-	return due
 }
 
 // copies returns how many copies of a probe are sent. A path that has stopped answering gets two, which makes up for the skipped
