@@ -160,7 +160,7 @@ func TestLacksNamesEveryChangeOfAFork(t *testing.T) {
 				t.Fatalf("the older copy %v reports %q", kept.writes, got)
 			}
 			for _, name := range got {
-				// A falsely reported removal is dangerous: an operator who repeated it would delete a policy that is in force.
+				// A falsely reported removal is dangerous: an operator who repeated it would delete an active policy.
 				if item, removal := strings.CutPrefix(name, "the removal of "); removal && (kept.last[item] == 0 || slices.Contains(current.writes, kept.last[item])) {
 					t.Fatalf("copy %v reports %s to %v, but has not removed it since the fork", kept.writes, name, current.writes)
 				}

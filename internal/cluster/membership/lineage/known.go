@@ -34,7 +34,7 @@ const (
 type Known struct {
 	Generation Generation `json:"generation,omitzero"`
 	// Members holds the stage of each etcd member, by ID. Removed members are dropped when a later member is added. That is safe because
-	// IDs are random: whoever knows the new member's ID has also seen all earlier changes.
+	// IDs are random: a host that knows the new member's ID has also seen all earlier changes.
 	Members map[uint64]Stage `json:"members,omitempty"`
 }
 
