@@ -33,11 +33,13 @@ func TestUpgradeWithProject(t *testing.T) {
 	c.follow(t, "Install")
 	c.follow(t, "Create the cluster")
 	var ways []way
+	first := c.hosts[0]
+	// Each host has built its own nginx, and this release would replace the replicas that have an older one.
+	first.Run(t, "for host in host2 host3; do docker save nginx | ssh $host docker load; done")
 	for _, h := range c.hosts {
 		h.Run(t, "dnet setup docker --restart; docker tag nginx admin")
 		ways = append(ways, way{address: h.address + ":8080"})
 	}
-	first := c.hosts[0]
 	const placement = "host1 web db\nhost2 web admin\nhost3 web\n"
 	first.write(t, "compose.yaml", []byte(upgradedProject))
 	first.write(t, "compose.hosts", []byte(placement))
