@@ -15,6 +15,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
+// tapBuffer is the size of a Tap's receive buffer. The kernel's default holds only about 250 frames.
+const tapBuffer = 64 << 20
+
 // Tap sends raw frames on a link, and records all frames that the link receives.
 type Tap struct {
 	t      testing.TB
@@ -46,6 +49,9 @@ func NewTap(t testing.TB, namespace, link string) *Tap {
 		}
 		tap.socket = os.NewFile(uintptr(fd), "packets of "+link)
 		if tap.raw, err = tap.socket.SyscallConn(); err != nil {
+			return err
+		}
+		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, tapBuffer); err != nil {
 			return err
 		}
 		return unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: uint16(all), Ifindex: found.Index})

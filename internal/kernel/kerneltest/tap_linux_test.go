@@ -23,3 +23,17 @@ func TestTapKnowsFramesThatHaveArrived(t *testing.T) {
 		}
 	}
 }
+
+// On busy CPUs, the goroutine that reads the socket may not run during a whole burst.
+func TestTapKeepsABurst(t *testing.T) {
+	tap := NewTap(t, NewNamespace(t), "lo")
+	tap.mu.Lock()
+	for range 5000 {
+		tap.Send([]byte("one of many"))
+	}
+	tap.Send([]byte("the last frame"))
+	tap.mu.Unlock()
+	if !tap.Saw("the last frame") {
+		t.Error("the last frame is lost")
+	}
+}
