@@ -76,7 +76,7 @@ func TestDockerAPIFollowsTheRanking(t *testing.T) {
 		defer func() { api.stop() }()
 		for round := 0; round < kerneltest.Count(6, 200) || len(tiers) < 3; round++ {
 			l.shuffle(random)
-			want, tier := l.expected(h, false, false)
+			want, tier := l.expected(l.backends, h, false, false)
 			tiers[tier] = true
 			got := api.routed()
 			if round%4 == 3 && slices.Equal(got, want) {

@@ -111,11 +111,11 @@ func (l *rankLab) shuffle(random *rand.Rand) {
 	}
 }
 
-// expected returns the names of the backends that should get a host's connections according to the manual, and the number of
+// expected returns the names of the candidates that should get a host's connections according to the manual, and the number of
 // their rank.
-func (l *rankLab) expected(from *rig.Host, preferLocal, tryDown bool) (names []string, tier int) {
+func (l *rankLab) expected(candidates []*rig.Container, from *rig.Host, preferLocal, tryDown bool) (names []string, tier int) {
 	var tiers [6][]string
-	for _, b := range l.backends {
+	for _, b := range candidates {
 		s, down := l.states[b], b.Host != from && (b.Host.Uplink.Cut() || from.Uplink.Cut())
 		ready := s.usable() && !s.stopping()
 		listens := !s.silent && !down
@@ -133,6 +133,20 @@ func (l *rankLab) expected(from *rig.Host, preferLocal, tryDown bool) (names []s
 		}
 	}
 	return nil, len(tiers)
+}
+
+// afterForwarding returns the backends that get the connections for which a published port has chosen the named ones. The port
+// only forwards to a backend's host, which then picks the best of its own backends.
+func (l *rankLab) afterForwarding(chosen []string) (names []string) {
+	for _, h := range l.Hosts() {
+		own := slices.DeleteFunc(slices.Clone(l.backends), func(b *rig.Container) bool { return b.Host != h })
+		if slices.ContainsFunc(own, func(b *rig.Container) bool { return slices.Contains(chosen, b.Endpoint.Name) }) {
+			best, _ := l.expected(own, h, false, false)
+			names = append(names, best...)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // called returns the sorted names of the backends for which the callback is true.
@@ -196,17 +210,17 @@ func (l *rankLab) check(when string, client *rig.Container) (tier int) {
 			l.T.Fatalf("%s, on %s, %s: %v, want %v; prefer-local %t, lost %t, states %+v", when, h, what, got, want, l.preferLocal, l.lost, l.states)
 		}
 	}
-	want, tier := l.expected(h, l.preferLocal, true)
+	want, tier := l.expected(l.backends, h, l.preferLocal, true)
 	same("the VIP's rules", l.holding(client.Backends(l.service.IPv4.Addr())), want)
 	said, to := why.AtVIP(h.View(), l.shop.ID, "web", true, func(string) string { return "" })
 	same("why, for the VIP", l.called(func(b *rig.Container) bool { return len(to) > 0 && strings.Contains(said, b.Endpoint.Name) }), want)
 
-	want, _ = l.expected(h, false, true)
+	want, _ = l.expected(l.backends, h, false, true)
 	same("DNS", l.holding(h.Naming.Resolve(client.Sandbox.ID, "tasks.web").Addresses), want)
 
-	want, _ = l.expected(h, l.preferLocal, !l.lost)
+	want, _ = l.expected(l.backends, h, l.preferLocal, !l.lost)
 	got, dropped := l.behindPort(h)
-	same(fmt.Sprintf("the port's slots, of which %d end nowhere", dropped), append(got, make([]string, dropped)...), want)
+	same(fmt.Sprintf("the port's slots, of which %d end nowhere", dropped), append(got, make([]string, dropped)...), l.afterForwarding(want))
 	counts := make(map[string]int)
 	for _, b := range l.backends {
 		if slices.Contains(want, b.Endpoint.Name) {
