@@ -5,7 +5,7 @@ import "testing"
 // Restarting dnet must not withdraw any backend. Shutting a host down must not refuse any connection that enters through
 // another host.
 func TestShutdownLosesNoConnection(t *testing.T) {
-	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "docker")
+	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "podman")
 	c.install(t)
 	c.awaitApplication(t)
 	survivor, leaving := c.hosts[0], c.hosts[1]
