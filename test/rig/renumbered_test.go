@@ -54,7 +54,10 @@ func TestHostThatMovedAloneTakesNothingOver(t *testing.T) {
 	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
 		hosts := form(c)
 		hosts[2].PowerOff()
+		hosts[2].Uplink.SetCut(true) // or the daemon would clear itself of being a clone at once, and refuse commands meanwhile
 		bootElsewhere(hosts[2])
+		c.Advance(0)
+		hosts[2].Uplink.SetCut(false)
 		_, err := hosts[2].Membership().Recover(c.T.Context())
 		wantRefusal(c, "has quorum", err)
 		wantRefusal(c, "in a cluster already", hosts[1].Join(c.T.Context(), hosts[0]))
