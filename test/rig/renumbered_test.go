@@ -65,6 +65,21 @@ func TestHostThatMovedAloneTakesNothingOver(t *testing.T) {
 	})
 }
 
+// A host may join again before its periodic read of the store has noticed the outage. Afterwards it invites hosts to its own address.
+func TestJoinAgainAtTheStartOfAnOutage(t *testing.T) {
+	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
+		hosts := form(c)
+		h := hosts[2]
+		h.Uplink.SetStoreCut(true)
+		defer time.AfterFunc(10*time.Second, func() { h.Uplink.SetStoreCut(false) }).Stop()
+		must(c, h.Join(c.T.Context(), hosts[0]))
+		awaitMembers(c, hosts, hosts...)
+		if at := invite(c, h, 0).Host; netip.MustParseAddrPort(at).Addr() != h.Address() {
+			c.T.Errorf("%s prints its token with the address %s", h, at)
+		}
+	})
+}
+
 func TestRestoreOnRebuiltHostsLeavesNoGhost(t *testing.T) {
 	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
 		lost := form(c)

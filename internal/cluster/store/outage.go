@@ -139,22 +139,27 @@ func (t *Table) followQuorum(ctx context.Context) {
 		case <-t.recheck:
 		case <-time.After(pause):
 		}
-		written := t.reported.Load()
-		var stored []byte
-		err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
-			stored, err = get(tx, keyHost+t.Node)
-			return err
-		})
-		if ctx.Err() != nil {
-			return
-		} else if err != nil {
-			t.disconnected(err)
-			continue
-		}
-		t.connected()
-		if written != nil && written == t.reported.Load() && !bytes.Equal(stored, written.value) {
-			t.outdated.Store(true)
-			t.PublishHost()
-		}
+		t.CheckQuorum(ctx)
+	}
+}
+
+// CheckQuorum reads this host's record from the cluster store, and updates [Table.Outage] before it returns.
+func (t *Table) CheckQuorum(ctx context.Context) {
+	written := t.reported.Load()
+	var stored []byte
+	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
+		stored, err = get(tx, keyHost+t.Node)
+		return err
+	})
+	if ctx.Err() != nil {
+		return
+	} else if err != nil {
+		t.disconnected(err)
+		return
+	}
+	t.connected()
+	if written != nil && written == t.reported.Load() && !bytes.Equal(stored, written.value) {
+		t.outdated.Store(true)
+		t.PublishHost()
 	}
 }

@@ -26,7 +26,7 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 	token, tokenErr := ca.ParseToken(asked.Token)
 	options := membership.JoinOptions{At: asked.Host, Token: token, ID: m.engine().ID(), Name: m.hostName()}
 	rejoins := was != nil && (tokenErr != nil || m.dir.Trusts(token))
-	if rejoins && (m.cutOff() || m.isRival(ctx, asked.Host)) {
+	if rejoins && (m.cutOff(ctx) || m.isRival(ctx, asked.Host)) {
 		options.Key = m.dir.Key()
 	} else if err := m.checkOutside(); err != nil {
 		return out, cnm.Wrap(op, err)
@@ -124,9 +124,15 @@ func (m *Manager) startJoined() error {
 }
 
 // cutOff reports whether this host is in a cluster that it cannot reach, or whose credentials it has lost.
-func (m *Manager) cutOff() bool {
+func (m *Manager) cutOff(ctx context.Context) bool {
+	if m.current.Held() != nil || membership.FatalDamage(m.dir.Inspect()) != nil {
+		return true
+	}
 	table, err := m.table()
-	return m.current.Held() != nil || (err == nil && table.NoQuorum()) || membership.FatalDamage(m.dir.Inspect()) != nil
+	if err == nil && !table.Failing() { // the daemon may have just started, or the outage just begun
+		table.CheckQuorum(ctx)
+	}
+	return err == nil && table.NoQuorum()
 }
 
 // joinAgain joins the cluster that this host is cut off from. The host keeps its ID and its containers. It returns
