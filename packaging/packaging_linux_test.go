@@ -45,7 +45,7 @@ func TestPackage(t *testing.T) {
 	if _, err := exec.LookPath("dpkg-deb"); err != nil {
 		t.Skip("there is no dpkg-deb, which comes with Debian only")
 	}
-	const version = "0.0.1~git1.test"
+	const version = "1.0.1~git1.test"
 	dir := t.TempDir()
 	output(t, exec.Command("make", "-C", "..", "--no-print-directory", "packages", "ARCHITECTURES="+runtime.GOARCH, "COMPRESSION=none", "VERSION="+version, "OUT="+dir))
 	built := func(pattern string) string {
