@@ -119,7 +119,7 @@ func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) 
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case code == exitSSH || code < 0:
-			return fmt.Errorf("%w; check that this logs in without a password: %s", explain(err, p.stderr.String()), "ssh "+strings.Join(h.SSH, " "))
+			return fmt.Errorf("%w; check that the host is up, and that this logs in without a password: %s", explain(err, p.stderr.String()), "ssh "+strings.Join(h.SSH, " "))
 		case code == exitNotFound:
 			h.link.describe = func(context.Context, []string) error {
 				return errors.New("dnet is not installed there; to install it and add the host, run: " + shellcmd.New("dnet cluster add", login.String()).Flag("--package", "PACKAGE").String())

@@ -105,6 +105,9 @@ func (j *job) conclude(err error) error {
 	if err != nil {
 		return fmt.Errorf("%w\nstopped; %s", err, summary)
 	}
+	if j.DryRun { // or the summary would read as a forecast
+		j.Notef("this was a dry run, so none of the steps above was carried out\n")
+	}
 	j.Notef("%s\n", summary)
 	return nil
 }

@@ -77,7 +77,7 @@ func TestEverythingIsPreparedBeforeTheFirstStop(t *testing.T) {
 		s.did("")
 
 		s.registry["other"] = "3"
-		s.succeeds("up --dry-run", "host2: would pull job\nhost2: would get image app from host1\nhost1: would remove job\n", "host2: would copy ")
+		s.succeeds("up --dry-run", "host2: would pull job\nhost2: would get image app from host1\nhost1: would remove job\n", "host2: would copy ", "this was a dry run")
 		s.did("")
 		s.succeeds("up")
 		s.did("host2 pulls other; host1 saves app; host2 loads app; host2 stages files; host1 stops job; " +
