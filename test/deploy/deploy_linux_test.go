@@ -56,6 +56,21 @@ func TestLifeOfAProject(t *testing.T) {
 	p.down()
 }
 
+// TestInterruptedUpdate interrupts up while a container and its successor both exist. The next command must keep only one of them.
+func TestInterruptedUpdate(t *testing.T) {
+	kerneltest.NeedLong(t)
+	p := project{newFleet(t, 2), t, "site"}
+	image(t, p.fleet[0], "box", "one")
+	p.place("host1 web db", "host2 web")
+	p.run("dnet compose up")
+	for _, verb := range []string{"restart", "up"} {
+		p.run(`dnet compose up --force-recreate web & until docker ps --all --format '{{.Names}}' | grep _site-web; do kill -0 $!; done
+			kill $!; ! wait $!`)
+		p.run("dnet compose " + verb + " web")
+		p.each("docker ps --all --filter name=web --format '{{.Names}}:{{.State}}'", "site-web-1:running|site-web-1:running")
+	}
+}
+
 // TestNoRequestIsLost changes running servers in every way that dnet compose supports, and checks that no request fails.
 func TestNoRequestIsLost(t *testing.T) {
 	kerneltest.NeedLong(t)

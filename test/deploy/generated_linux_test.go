@@ -74,9 +74,9 @@ func (s *site) Up(fault story.Fault, flags ...string) (string, bool) {
 // docker exec.
 const observeScript = `
 for id in $(docker ps --all --quiet --no-trunc | sort); do
-	docker inspect --format '{{.State.Pid}} {{index .Config.Labels "com.docker.compose.service"}} {{.State.StartedAt}}' $id | {
-		read -r pid service started
-		echo container $id $service $(test $pid = 0 || echo $started $(tr '\0' '\n' </proc/$pid/environ | sed -n s/^VERSION=//p) $(cat /proc/$pid/root/version) $(cat /proc/$pid/root/secret 2>/dev/null))
+	docker inspect --format '{{.State.Pid}} {{.Name}} {{index .Config.Labels "com.docker.compose.service"}} {{.State.StartedAt}}' $id | {
+		read -r pid name service started
+		echo container $id ${name#/} $service $(test $pid = 0 || echo $started $(tr '\0' '\n' </proc/$pid/environ | sed -n s/^VERSION=//p) $(cat /proc/$pid/root/version) $(cat /proc/$pid/root/secret 2>/dev/null))
 	}
 done
 docker events --since %s --until %s --filter event=start --filter event=die --format 'event {{.Actor.ID}} {{index .Actor.Attributes "com.docker.compose.service"}} {{.TimeNano}} {{.Action}}'`
@@ -87,7 +87,7 @@ func (s *site) Observe(name string) story.Host {
 	for line := range strings.Lines(h.Run(s.t, fmt.Sprintf(observeScript, s.observed[name].Format(time.RFC3339Nano), now.Format(time.RFC3339Nano)))) {
 		f := append(strings.Fields(line), "", "", "", "")
 		if f[0] == "container" {
-			out.Containers = append(out.Containers, story.Container{ID: f[1], Service: f[2], Started: f[3], Version: f[4], Image: f[5], Secret: f[6]})
+			out.Containers = append(out.Containers, story.Container{ID: f[1], Name: f[2], Service: f[3], Started: f[4], Version: f[5], Image: f[6], Secret: f[7]})
 			continue
 		}
 		nanoseconds, err := strconv.ParseInt(f[3], 10, 64)

@@ -142,6 +142,9 @@ func (s *story) checkMatch(output string) {
 				s.fatalf("%s has the container %+v", name, c)
 				return
 			}
+			if strings.TrimRight(c.Name, "0123456789") != Name+"-"+v.name+"-" {
+				s.fatalf("on %s, a container of %s has the temporary name %s", name, v.name, c.Name)
+			}
 			if serial, _ := strconv.Atoi(c.Image); serial != s.images[v.image] || (images[v.name] != "" && images[v.name] != c.Image) {
 				s.fatalf("%s runs %s with the image %q, want %d", name, v.name, c.Image, s.images[v.image])
 			}

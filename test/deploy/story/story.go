@@ -52,7 +52,7 @@ type Host struct {
 
 // Container is a container of the project.
 type Container struct {
-	ID, Service string
+	ID, Name, Service string
 	// Started is empty unless the container is running.
 	Started string
 	// Version is the container's version variable. Image and Secret are the contents of its files /version and /secret.

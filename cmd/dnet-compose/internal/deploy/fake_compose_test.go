@@ -204,7 +204,7 @@ func (c *fakeCompose) converge(ctx context.Context, s types.ServiceConfig, name 
 			err = c.call(ctx, old, "stop", "rm")
 		case isOutdated(old):
 			var created *fakeContainer
-			if created, err = create(number, old.ID+"_"); err == nil {
+			if created, err = create(number, fmt.Sprintf("%012s_", old.ID)); err == nil {
 				err = c.call(ctx, old, "stop", "rm")
 			}
 			if err == nil {

@@ -297,7 +297,7 @@ func (s *fakeSite) Observe(host string) story.Host {
 	out := story.Host{Volumes: map[string]string{}, Files: map[string]string{}, Events: h.events}
 	h.events = nil
 	for _, c := range h.containers {
-		seen := story.Container{ID: c.ID, Service: c.service(), Version: c.version, Image: c.image, Secret: c.secret}
+		seen := story.Container{ID: c.ID, Name: c.Name(), Service: c.service(), Version: c.version, Image: c.image, Secret: c.secret}
 		if !c.started.IsZero() {
 			seen.Started = c.started.String()
 		}

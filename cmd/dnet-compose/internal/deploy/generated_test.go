@@ -18,7 +18,8 @@ func TestGeneratedDeployments(t *testing.T) {
 	}
 	tally := story.Tally{}
 	// While a host is down, the first of these removes a service, and the second renames and moves one that has data.
-	list := []uint64{492707, 492772}
+	// The third interrupts the update of a service with two containers on a host.
+	list := []uint64{492707, 492772, 906160}
 	for i := range uint64(seeds) {
 		list = append(list, first+i)
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -16,12 +15,8 @@ import (
 // success but only renames the container. Compose thus still decides which containers are outdated. The old container is
 // really removed once the new one is ready.
 
-const (
-	// asideSuffix ends the name of an old container that waits for its successor.
-	asideSuffix = "-replaced"
-	// labelNumber is the same for a container and its successor.
-	labelNumber = "com.docker.compose.container-number"
-)
+// asideSuffix ends the name of an old container that waits for its successor.
+const asideSuffix = "-replaced"
 
 func (h *host) rename(ctx context.Context, id, name string) error {
 	return h.do(ctx, http.MethodPost, containerPath(id)+"/rename?name="+url.QueryEscape(name), nil)
@@ -54,43 +49,8 @@ func (j *job) removeContainers(ctx context.Context, h *host, ids []string) error
 	return cnm.Wrap(h.Name, errors.Join(all(removals...), h.refreshContainers(ctx)))
 }
 
-// restoreOld undoes an unfinished start-first update. If an old container still runs, it gets its name back and its successor is removed.
-func (j *job) restoreOld(ctx context.Context, h *host, service string) error {
-	byNumber := map[string][]placement.Container{}
-	for _, c := range j.containers(h, []string{service}) {
-		byNumber[c.Labels[labelNumber]] = append(byNumber[c.Labels[labelNumber]], c)
-	}
-	for _, group := range byNumber {
-		keep := slices.IndexFunc(group, func(c placement.Container) bool { return c.Running() && strings.HasSuffix(c.Name(), asideSuffix) })
-		if keep < 0 {
-			keep = slices.IndexFunc(group, placement.Container.Running)
-		}
-		if keep < 0 {
-			continue
-		}
-		var others []string
-		for _, c := range slices.Delete(slices.Clone(group), keep, keep+1) {
-			others = append(others, c.ID)
-		}
-		if len(others) > 0 {
-			if err := j.removeContainers(ctx, h, others); err != nil {
-				return err
-			}
-		}
-		if name, isAside := strings.CutSuffix(group[keep].Name(), asideSuffix); isAside {
-			if err := errors.Join(h.rename(ctx, group[keep].ID, name), h.refreshContainers(ctx)); err != nil {
-				return cnm.Wrap(h.Name, err)
-			}
-		}
-	}
-	return nil
-}
-
 // spareOld has the gate keep a service's running containers.
-func (j *job) spareOld(ctx context.Context, h *host, service string) error {
-	if err := j.restoreOld(ctx, h, service); err != nil {
-		return err
-	}
+func (j *job) spareOld(h *host, service string) {
 	var running []string
 	for _, c := range j.containers(h, []string{service}) {
 		if c.State == "running" {
@@ -98,7 +58,6 @@ func (j *job) spareOld(ctx context.Context, h *host, service string) error {
 		}
 	}
 	h.gate.spare(running...)
-	return nil
 }
 
 // settleOld removes the old containers if the step has succeeded, and otherwise the new ones.
@@ -117,7 +76,7 @@ func (j *job) settleOld(ctx context.Context, h *host, service string, old []stri
 			_ = j.programs.docker(ctx, h, dockerCall{args: []string{"logs", "--tail=20", c.ID}, stdout: j.Stderr, stderr: j.Stderr}) // it is only a hint
 		}
 	}
-	if err := j.restoreOld(ctx, h, service); err != nil {
+	if err := j.cleanUpUpdate(ctx, h, service); err != nil {
 		return errors.Join(failure, err)
 	}
 	return errors.Join(failure, errors.New(h.Name+": the new container is removed, and the old one still serves"))

@@ -45,15 +45,18 @@ func (j *job) take(ctx context.Context, h *host, a placement.Start) error {
 	if err := j.recheck(ctx); err != nil {
 		return err
 	}
+	for _, service := range a.Services {
+		if err := j.cleanUpUpdate(ctx, h, service); err != nil {
+			return err
+		}
+	}
 	flags := j.stepFlags(a)
 	if a.KeepOld {
 		stale, err := j.withOldFiles(ctx, h, a.Services)
-		if err == nil {
-			err = j.spareOld(ctx, h, a.Services[0])
-		}
 		if err != nil {
 			return err
 		}
+		j.spareOld(h, a.Services[0])
 		if len(stale) > 0 && j.Verb == "up" && !j.on("no-recreate") { // a restart would stop it first
 			flags = append(flags, "--force-recreate")
 		}
