@@ -79,3 +79,22 @@ func TestImageThatNoHostMayGet(t *testing.T) {
 		s.did("host1 builds app-web; host1 saves app-web; host2 loads app-web")
 	})
 }
+
+// Neither an older nor a newer version of a database may open the files that move with it.
+func TestDatabaseMovesWithItsImage(t *testing.T) {
+	const project = "{services: {db: {image: app, volumes: ['data:/data']}}, volumes: {data: {}}}"
+	for _, order := range [][]string{{"host2", "host3"}, {"host3", "host2"}} {
+		withSite(t, func(s *fakeSite) {
+			for _, host := range order {
+				s.pulled(host, host)
+			}
+			s.place(project, "host2 db;host3")
+			s.succeeds("up")
+			s.place(project, "host2;host3 db")
+			s.succeeds("up --leave-data db")
+			if got := s.Observe("host3").Containers; len(got) != 1 || got[0].Image != "host2" {
+				s.t.Errorf("with the newer image on %s, host3 runs %+v", order[1], got)
+			}
+		})
+	}
+}

@@ -324,10 +324,15 @@ func (p *imagePlan) spread(g *imageGroup, newest *Facts) {
 	p.send(g, newest, others, "the newest, that of "+newest.Name)
 }
 
-// dataServiceOn returns a single-host service that uses a group's image, has data, and belongs on a host or is about to leave it.
+// dataServiceOn returns a single-host service that uses a group's image, has data, and has its container on a host. A service without
+// any container counts for the host on which it belongs. So a service that moves takes its image along.
 func (p *imagePlan) dataServiceOn(h *Facts, g *imageGroup) string {
 	for _, name := range p.All() {
-		if p.ImageOf(name) != g.name || p.Replicated(name) || (!p.Runs(h.Name, name) && !p.has(h, name)) {
+		if p.ImageOf(name) != g.name || p.Replicated(name) {
+			continue
+		}
+		exists := slices.ContainsFunc(p.listed(), func(other *Facts) bool { return p.has(other, name) })
+		if !p.has(h, name) && (exists || !p.Runs(h.Name, name)) {
 			continue
 		}
 		if image := g.on(h); slices.ContainsFunc(p.services[name].Volumes, holdsData) || (image != nil && len(image.Config.Volumes) > 0) {
