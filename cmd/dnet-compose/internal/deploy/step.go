@@ -40,29 +40,39 @@ func (j *job) stepFlags(a placement.Start) []string {
 	return passOn(j.Flags)
 }
 
+// prepareStep cleans up after an unfinished update, sets the gate up for start-first, and returns Compose's flags.
+func (j *job) prepareStep(ctx context.Context, h *host, a placement.Start) (flags []string, _ error) {
+	for _, service := range a.Services {
+		if err := j.cleanUpUpdate(ctx, h, service); err != nil {
+			return nil, err
+		}
+	}
+	flags = j.stepFlags(a)
+	if !a.KeepOld {
+		return flags, nil
+	}
+	stale, err := j.withOldFiles(ctx, h, a.Services)
+	if err != nil {
+		return nil, err
+	}
+	j.spareOld(h, a.Services[0])
+	if len(stale) > 0 && j.Verb == "up" && !j.on("no-recreate") { // a restart would stop it first
+		flags = append(flags, "--force-recreate")
+	}
+	return flags, nil
+}
+
 // take runs Compose for a step, and waits for its containers. Compose's own --wait fails on a job that succeeds.
 func (j *job) take(ctx context.Context, h *host, a placement.Start) error {
 	if err := j.recheck(ctx); err != nil {
 		return err
 	}
-	for _, service := range a.Services {
-		if err := j.cleanUpUpdate(ctx, h, service); err != nil {
-			return err
-		}
-	}
-	flags := j.stepFlags(a)
-	if a.KeepOld {
-		stale, err := j.withOldFiles(ctx, h, a.Services)
-		if err != nil {
-			return err
-		}
-		j.spareOld(h, a.Services[0])
-		if len(stale) > 0 && j.Verb == "up" && !j.on("no-recreate") { // a restart would stop it first
-			flags = append(flags, "--force-recreate")
-		}
+	flags, err := j.prepareStep(ctx, h, a)
+	if err != nil {
+		return err
 	}
 	before := j.running(h)
-	err := j.compose(ctx, h, a.Verb, flags, a.Services)
+	err = j.compose(ctx, h, a.Verb, flags, a.Services)
 	old := h.gate.spare()
 	unknown := cnm.Wrap(h.Name, h.refreshContainers(ctx))
 	if err = cmp.Or(err, unknown); err == nil && len(old) == 0 && !j.on("no-start") {
