@@ -115,8 +115,8 @@ func BenchmarkGoalIdleHost(b *testing.B) {
 // on an overlay network. Ours are backends of a published service, and their network is encrypted. It needs programs with the
 // intervals of a release.
 func BenchmarkGuardIdleMember(b *testing.B) {
-	// The goals, Swarm's CPU time and 0.4 GB a day, are missed. These guard the current figures, 2.3 and 0.77.
-	const maxCPU, maxGigabytes = 2.6, 0.85
+	// The limits are a little above the measured mean of the three hosts, to catch a regression.
+	const maxCPU, maxGigabytes = 2.1, 0.53
 	kerneltest.RequireRoot(b)
 	ok(b, mountProc())
 	for b.Loop() {
