@@ -89,7 +89,7 @@ func BenchmarkGoalComposeUp(b *testing.B) {
 		b.ReportMetric(previous, "previous-s")
 		b.ReportMetric(now/previous, "ratio")
 		if now/previous > goal {
-			b.Errorf("takes %.2f times as long as the previous release; the goal is %.1f", now/previous, goal)
+			b.Errorf("takes %.2f s, which is %.2f of the previous release's time; the goal is %.1f", now, now/previous, goal)
 		}
 	}
 }
