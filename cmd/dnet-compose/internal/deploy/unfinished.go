@@ -25,7 +25,8 @@ var temporaryPrefix = regexp.MustCompile(`^[0-9a-f]{12}_`)
 
 // regularName returns the name that a container of a service has outside an update.
 func (j *job) regularName(c placement.Container, service string) string {
-	want := cmp.Or(j.project.AllServices()[service].ContainerName, j.project.Name+"-"+service+"-"+c.Labels[labelNumber])
+	numbered := strings.Join([]string{j.project.Name, service, c.Labels[labelNumber]}, cmp.Or(j.plan.Separator, "-"))
+	want := cmp.Or(j.project.AllServices()[service].ContainerName, numbered)
 	name := strings.TrimSuffix(c.Name(), asideSuffix)
 	if c.Name() == want || temporaryPrefix.ReplaceAllString(name, "") == want {
 		return want
