@@ -71,6 +71,20 @@ func TestInterruptedUpdate(t *testing.T) {
 	}
 }
 
+// Compose labels the images that it builds with their project and service, and "docker run" copies an image's labels.
+// Such a container is not part of the project.
+func TestContainerFromABuiltImage(t *testing.T) {
+	kerneltest.NeedLong(t)
+	p := project{newFleet(t, 1), t, "site"}
+	image(t, p.fleet[0], "box", "one")
+	p.place("host1 web db")
+	p.run(`for service in web gone; do
+		docker create --name own-$service --label com.docker.compose.project=site --label com.docker.compose.service=$service box true
+	done`)
+	p.run("dnet compose up --remove-orphans --wait-timeout 20")
+	p.each("docker ps --all --filter name=own --format '{{.Names}}:{{.State}}'", "own-gone:created own-web:created")
+}
+
 // TestNoRequestIsLost changes running servers in every way that dnet compose supports, and checks that no request fails.
 func TestNoRequestIsLost(t *testing.T) {
 	kerneltest.NeedLong(t)

@@ -46,7 +46,7 @@ func newSite() *site {
 
 func (h *Facts) start(service string, mounts ...Mount) Container {
 	c := Container{Names: []string{"/app-" + service + "-1"}, State: "running", Mounts: mounts}
-	c.Labels = map[string]string{LabelProject: "app", LabelProject + ".working_dir": "/srv/app", "com.docker.compose.service": service}
+	c.Labels = map[string]string{LabelProject: "app", LabelProject + ".working_dir": "/srv/app", "com.docker.compose.service": service, labelHash: "1"}
 	c.NetworkSettings.Networks = map[string]Addresses{"app_default": {IPAddress: "10.0.0.2"}}
 	h.Containers = append(h.Containers, c)
 	return c

@@ -187,8 +187,9 @@ func (c Container) Name() string {
 }
 
 // Service returns the container's service in a project. That is "" for other containers, and for those of docker compose run.
+// A container without a hash was not created by Compose: it has inherited the labels of an image that Compose has built.
 func (c Container) Service(project string) string {
-	if c.Labels[LabelProject] != project || c.Labels["com.docker.compose.oneoff"] == "True" {
+	if c.Labels[LabelProject] != project || c.Hash() == "" || c.Labels["com.docker.compose.oneoff"] == "True" {
 		return ""
 	}
 	return c.Labels["com.docker.compose.service"]

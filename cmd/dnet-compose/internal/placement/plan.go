@@ -26,7 +26,7 @@ type Plan struct {
 	// overlays maps the keys of the networks that span the hosts to dnet's names for them.
 	overlays map[string]string
 
-	// ComposeFiles are the project's Compose files. Separator joins the parts of a built image's name, and is "-" if empty.
+	// ComposeFiles are the project's Compose files. Separator joins the parts of the names of containers and built images, and is "-" if empty.
 	ComposeFiles []string
 	Separator    string
 }
