@@ -123,6 +123,14 @@ func TestChecks(t *testing.T) {
 		{"Docker API off elsewhere", "a;b;service proxy: dockerapi", func(s *site) { s.a.DockerAPI = dockerAPISocket }, `<nil>, warn [service "proxy" will not see the containers of b`},
 		{"external bridge elsewhere", "a;b edge", func(s *site) { s.b.Networks = nil; s.a.visit("proxy") }, "refuse on a, the external network proxy is a bridge"},
 		{"port of another project", "a web;b", func(s *site) { s.a.visit("bridge", Port{"0.0.0.0", "tcp", 80}) }, `a: service "web" needs port 80/tcp, which container guest has`},
+		{"port of a container with a built image's labels", "a web;b", func(s *site) {
+			delete(s.a.start("web").Labels, labelHash)
+			s.a.Containers[0].Ports = []Port{{"0.0.0.0", "tcp", 80}}
+		}, `a: service "web" needs port 80/tcp`},
+		{"port of docker compose run", "a web;b", func(s *site) {
+			s.a.start("web").Labels["com.docker.compose.oneoff"] = "True"
+			s.a.Containers[0].Ports = []Port{{"0.0.0.0", "tcp", 80}}
+		}, `a: service "web" needs port 80/tcp`},
 		{"changed volume", usual, func(s *site) {
 			s.a.Volumes = []Volume{{Name: "app_data", Driver: "local", Labels: map[string]string{"a": "b"}}}
 		}, "warn [a: volume app_data keeps its data"},

@@ -96,7 +96,7 @@ func (c *planner) checkPorts() {
 		for _, port := range c.dockerPorts(name) {
 			for _, h := range c.homes(name) {
 				for _, container := range h.Containers {
-					if byDocker, _ := container.holds(port); byDocker && container.Labels[LabelProject] != c.project.Name {
+					if byDocker, _ := container.holds(port); byDocker && container.Service(c.project.Name) == "" {
 						c.refuse("%s: service %q needs port %d/%s, which container %s has; stop that, or choose another port", h.Name, name, port.port, port.protocol, container.Name())
 					}
 				}
