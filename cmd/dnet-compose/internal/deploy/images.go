@@ -103,7 +103,9 @@ func (j *job) pullByDigest(ctx context.Context, h *host, name string, image *pla
 	if err == nil && h.readImages(ctx, name) == nil && image.Same(h.Images[name]) {
 		return true
 	}
-	j.Notef("%s: cannot pull %s, so it is copied between the hosts\n", h.Name, name)
+	if ctx.Err() == nil {
+		j.Notef("%s: cannot pull %s, so it is copied between the hosts\n", h.Name, name)
+	}
 	j.unpullable = append(j.unpullable, name)
 	return false
 }
