@@ -30,7 +30,7 @@ const (
 )
 
 var (
-	errChanging = cnm.E("", cnm.Conflict, errors.New("another command is changing this host's membership; try again when it has finished"))
+	errChanging = cnm.E("", cnm.Conflict, errors.New("the daemon or another command is changing this host's membership; try again when it has finished"))
 	errOutside  = cnm.E("", cnm.NotFound, errors.New("this host is in no cluster; create one with: dnet cluster init"))
 	errWorker   = errors.New("this host is a worker; do this on an administrator host")
 )
