@@ -66,7 +66,7 @@ func TestInterruptedUpdate(t *testing.T) {
 	for _, verb := range []string{"restart", "up"} {
 		p.run(`dnet compose up --force-recreate web & until docker ps --all --format '{{.Names}}' | grep _site-web; do kill -0 $!; done
 			kill $!; ! wait $!`)
-		p.run("dnet compose " + verb + " web")
+		p.run("dnet compose "+verb+" web", "host1: clean up after the unfinished update of site-web-1")
 		p.each("docker ps --all --filter name=web --format '{{.Names}}:{{.State}}'", "site-web-1:running|site-web-1:running")
 	}
 }

@@ -25,7 +25,7 @@ var temporaryPrefix = regexp.MustCompile(`^[0-9a-f]{12}_`)
 
 // regularName returns the name that a container of a service has outside an update.
 func (j *job) regularName(c placement.Container, service string) string {
-	numbered := strings.Join([]string{j.project.Name, service, c.Labels[labelNumber]}, cmp.Or(j.plan.Separator, "-"))
+	numbered := strings.Join([]string{j.project.Name, service, c.Labels[labelNumber]}, j.plan.Separator)
 	want := cmp.Or(j.project.AllServices()[service].ContainerName, numbered)
 	name := strings.TrimSuffix(c.Name(), asideSuffix)
 	if c.Name() == want || temporaryPrefix.ReplaceAllString(name, "") == want {
@@ -44,7 +44,17 @@ func (j *job) cleanUpUpdate(ctx context.Context, h *host, service string) error 
 	isRenamed := func(c placement.Container) bool { return c.Name() != j.regularName(c, service) }
 	rank := func(c placement.Container) int {
 		isAside := strings.HasSuffix(c.Name(), asideSuffix)
-		return slices.Index([]bool{c.Running() && isAside, c.Running(), isRenamed(c) && !isAside, !isAside, true}, true)
+		switch {
+		case c.Running() && isAside:
+			return 0
+		case c.Running():
+			return 1
+		case isRenamed(c) && !isAside:
+			return 2
+		case !isAside:
+			return 3
+		}
+		return 4
 	}
 	for _, number := range slices.Sorted(maps.Keys(replicas)) {
 		group := replicas[number]
@@ -52,6 +62,7 @@ func (j *job) cleanUpUpdate(ctx context.Context, h *host, service string) error 
 			continue
 		}
 		j.markChanged(h)
+		j.Notef("%s: clean up after the unfinished update of %s\n", h.Name, j.regularName(group[0], service))
 		slices.SortStableFunc(group, func(a, b placement.Container) int { return rank(a) - rank(b) })
 		var others []string
 		for _, c := range group[1:] {

@@ -60,7 +60,7 @@ func (i *Image) Same(other *Image) bool {
 func (p *Plan) ImageOf(service string) string {
 	s := p.services[service]
 	if s.Image == "" && s.Build != nil {
-		return p.project.Name + cmp.Or(p.Separator, "-") + service
+		return p.project.Name + p.Separator + service
 	}
 	return s.Image
 }

@@ -26,7 +26,7 @@ type Plan struct {
 	// overlays maps the keys of the networks that span the hosts to dnet's names for them.
 	overlays map[string]string
 
-	// ComposeFiles are the project's Compose files. Separator joins the parts of the names of containers and built images, and is "-" if empty.
+	// ComposeFiles are the project's Compose files. Separator joins the parts of the names of containers and built images.
 	ComposeFiles []string
 	Separator    string
 }
@@ -45,7 +45,10 @@ func New(project *types.Project, text string) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{hostsFile: file, project: project, services: project.AllServices(), where: map[string][]string{}, overlays: map[string]string{}}
+	p := &Plan{
+		hostsFile: file, project: project, services: project.AllServices(),
+		where: map[string][]string{}, overlays: map[string]string{}, Separator: "-",
+	}
 	for _, h := range p.Hosts {
 		for _, name := range h.services {
 			if err := p.CheckNames(name); err != nil {
