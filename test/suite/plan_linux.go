@@ -145,7 +145,7 @@ func shortForm(tree testTree) form {
 	unit, kernel := unlistedInShortForm(tree)
 	return form{guest: noGuest, reportRest: true, tiers: []tier{
 		{name: "unit", cached: true, jobs: 3, packages: append(whole("test/rig"), unit...)},
-		{name: "system", keep: true, waits: true, jobs: 4, budget: 280 * time.Second, packages: systemTests()},
+		{name: "system", keep: true, waits: true, jobs: 5, budget: 330 * time.Second, packages: systemTests()},
 		{name: "kernel", keep: true, jobs: 5, budget: 480 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
 	}}
 }
