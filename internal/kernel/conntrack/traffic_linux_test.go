@@ -36,7 +36,7 @@ func newWorld(t testing.TB) *world {
 	t.Helper()
 	lan := kerneltest.NewLan(t)
 	w := &world{scratch: inNamespace(t, lan.Host), lan: lan, containers: make(map[string]string)}
-	run(t, lan.Host, "", "sysctl", "-q", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1")
+	run(t, lan.Host, "", "sysctl", "-q", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1", "net.ipv6.conf.default.accept_dad=0")
 	for _, name := range []string{"1", "2"} {
 		w.containers[name] = kerneltest.NewNamespace(t)
 		v4, v6 := container4+name+".", container6+name+"::"

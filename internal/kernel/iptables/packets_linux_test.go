@@ -37,8 +37,8 @@ func TestPackets(t *testing.T) {
 		s := &scratch{t: t, namespace: lan.Host, variant: variant}
 		s.filter = s.open(iptables.Options{Instance: instance})
 		err := s.do(func() error {
-			for _, key := range []string{"ipv4/ip_forward", "ipv6/conf/all/forwarding"} {
-				if err := os.WriteFile("/proc/thread-self/root/proc/sys/net/"+key, []byte("1"), 0o644); err != nil {
+			for key, value := range map[string]string{"ipv4/ip_forward": "1", "ipv6/conf/all/forwarding": "1", "ipv6/conf/default/accept_dad": "0"} {
+				if err := os.WriteFile("/proc/thread-self/root/proc/sys/net/"+key, []byte(value), 0o644); err != nil {
 					return err
 				}
 			}

@@ -31,7 +31,7 @@ func (s *scratch) granted() (found []netstate.Grant) {
 // routed returns a namespace behind the host, with the addresses 192.0.2.2 and 2001:db8::2.
 func (b *bridged) routed() string {
 	server := kerneltest.NewNamespace(b.t)
-	b.run("sysctl", "-q", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1", "net.ipv6.conf.default.accept_dad=0")
+	b.run("sysctl", "-q", "net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1")
 	b.run("ip", "link", "add", "wan", "type", "veth", "peer", "name", "eth0", "netns", server)
 	b.run("sh", "-ec", "ip link set wan up; ip addr add 192.0.2.1/24 dev wan; ip addr add 2001:db8::1/64 dev wan nodad")
 	b.run("nsenter", "--net="+server, "sh", "-ec", `ip link set eth0 up; ip addr add 192.0.2.2/24 dev eth0; ip addr add 2001:db8::2/64 dev eth0 nodad

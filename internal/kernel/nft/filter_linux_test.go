@@ -29,6 +29,9 @@ type scratch struct {
 func newScratch(t testing.TB, options nft.Options) *scratch {
 	t.Helper()
 	s := &scratch{t: t, namespace: kerneltest.NewNamespace(t)}
+	// A router sends no neighbor solicitation while its link-local address is tentative. Duplicate address detection can outlast
+	// the three attempts, and the first forwarded connection then fails with "no route to host".
+	s.run("sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0")
 	options.Table = "libnetwork-test"
 	s.filter = s.open(options)
 	return s
