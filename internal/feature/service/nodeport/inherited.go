@@ -37,16 +37,28 @@ func (f *Feature) Load() {
 	f.inherited = &inherited{start: time.Now(), table: f.plan(v, ports, f.currentTunnels())}
 }
 
+// endInheritance gives up the inherited table once the daemon has caught up. Call it before look: if the store answered in between,
+// the services of the older view would replace the table.
+func (f *Feature) endInheritance() {
+	v := f.Core.View()
+	if f.inherited == nil || !viewKnown(v) || (!v.Cluster().Live && time.Since(f.inherited.start) < storeTime) {
+		return
+	}
+	f.inherited = nil
+	for _, n := range v.Networks() { // the view shows a change before Follow is told of it
+		f.changed(n.ID)
+	}
+}
+
 // keepsInherited reports whether the table of an earlier process must stay in place for now.
 func (f *Feature) keepsInherited(ctx context.Context, ports map[portKey]publication) bool {
 	if f.inherited == nil {
 		return false
 	}
-	v, age := f.Core.View(), time.Since(f.inherited.start)
+	v := f.Core.View()
 	known, table := viewKnown(v), f.plan(v, ports, f.currentTunnels())
-	unsure := !known || (!v.Cluster().Live && age < storeTime)
 	anyTable := netstate.Ingress{Ports: make([]netstate.IngressPort, 1)}
-	mayKeep := unsure && reflect.DeepEqual(table, f.inherited.table) && f.Core.KernelHas(ctx, core.OnHost(anyTable), false)
+	mayKeep := reflect.DeepEqual(table, f.inherited.table) && f.Core.KernelHas(ctx, core.OnHost(anyTable), false)
 	if mayKeep && (len(table.Ports) == 0 || !known || !f.Core.KernelHas(ctx, core.OnHost(table), true)) {
 		return true
 	}

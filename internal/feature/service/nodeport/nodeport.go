@@ -350,6 +350,7 @@ func (f *Feature) Stop() {
 
 // refresh updates the ingress tunnels, port reservations and forwarding table from the current services and hosts.
 func (f *Feature) refresh(ctx context.Context) error {
+	f.endInheritance()
 	all, complete := f.look()
 	if len(all) == 0 && !f.open && !complete {
 		return nil // keep an earlier process's ports until other hosts' services are known
