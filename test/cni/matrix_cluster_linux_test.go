@@ -112,6 +112,9 @@ func newMatrixCluster(t *testing.T, r matrixRuntime, network string, all []scene
 	t.Cleanup(func() { c.here.do("clean_up") })
 	c.age = age(fixture.Must[string](t)(c.here.try("age")))
 	c.far = caller{"far", fixture.Must[string](t)(c.there.serverOf("far")) + "/ns/net"}
+	for _, name := range []string{"vault", "spare"} {
+		fixture.Must[string](t)(c.there.serverOf(name))
+	}
 	return c
 }
 
@@ -148,7 +151,7 @@ func (c *matrixCluster) takes(flags string) bool {
 func aliasOf(container string) string { return container + "s" }
 
 // serverOf returns the directory in /proc of the process that listens on a container's port 7. It leads to the container's network
-// namespace and files at less cost than a runtime's exec.
+// namespace and files at less cost than a runtime's exec. It also prepares the server for many clients.
 func (h *shell) serverOf(container string) (directory string, _ error) {
 	want := strings.ReplaceAll("busybox nc -ll -p 7 -e busybox cat "+container+".name - ", " ", "\x00")
 	err := testhost.Await(kerneltest.Limit, "the server of "+container, func() error {
@@ -156,7 +159,7 @@ func (h *shell) serverOf(container string) (directory string, _ error) {
 		for _, directory = range all {
 			arguments, _ := os.ReadFile(directory + "/cmdline") // the process may have ended
 			if string(arguments) == want && listens(directory) {
-				return nil
+				return raiseBacklog(directory, want)
 			}
 		}
 		return errors.Join(err, errors.New("no such process"))
