@@ -92,12 +92,15 @@ for i in 1 2 3 4; do $P exec at$i ip -o -4 addr >$LAB/at$i; done
 $P rm -f -t 0 at1 at2 at3 at4
 want "addresses of containers at once" "$(cat $LAB/at? | grep eth | awk '{print $4}' | sort -u | wc -l)" 8
 
-for delay in 0.05 0.1 0.15 0.2 0.25 0.3 0.4; do
-	setsid $P run -d --name victim --network app --rootfs $LAB/bb:O sleep 1000 >/dev/null 2>&1 &
-	sleep $delay
-	kill -9 -- -$! 2>/dev/null || true
-	$P rm -f -t 0 victim >/dev/null
-done
+# podman is killed after the plugin has connected a container. It never calls teardown, and leaves the namespace mounted.
+printf '%s\n' '#!/bin/sh' "$LAB/bin/dnet-netavark"' "$@"' 'kill -9 0' >$LAB/drivers/dnet
+setsid --wait $P run -d --name victim --network app -p 8081:80 --rootfs $LAB/bb:O sleep 1000 >/dev/null 2>&1 && exit 1
+cp $LAB/bin/dnet-netavark $LAB/drivers/dnet
+$P rm -f -t 0 victim
+$DNET container rm --force victim
+run "-d --name victim --network app -p 8081:80" sh -c "$serve"
+want "addresses after a killed start" "$(run "--rm --network app" nslookup victim | grep -c '^Name:')" 1
+$P rm -f -t 0 victim
 
 $DNET network create --subnet 10.9.0.0/24 ours
 $P network create --driver dnet --opt network=ours theirs
