@@ -45,7 +45,7 @@ func (f *Feature) endInheritance() {
 		return
 	}
 	f.inherited = nil
-	for _, n := range v.Networks() { // the view shows a change before Follow is told of it
+	for _, n := range v.Networks() { // Core.Learn updates the view before it calls Follow
 		f.changed(n.ID)
 	}
 }
