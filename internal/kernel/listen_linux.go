@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/conntrack"
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/kernel/iptables"
-	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -174,20 +174,50 @@ func listen(ctx context.Context, at netip.AddrPort) (net.PacketConn, net.Listene
 
 // redirect installs the firewall rules that redirect want.Address to the sockets' ports, in the calling thread's
 // namespace.
-func (c container) redirect(ctx context.Context, backend string, want netstate.Redirect) error {
-	address, udp, tcp := want.Address, want.UDP, want.TCP
+func (c container) redirect(ctx context.Context, backend string, want netstate.Redirect) (err error) {
+	var dnat bool
 	switch backend {
 	case NFTables:
-		closeSocket, err := nft.Redirect{Table: redirectTable, Address: address.Addr(), Port: address.Port(), UDP: udp, TCP: tcp}.Apply()
+		apply := intercept(want).Apply
+		if want.Mode == 0 {
+			apply = intercept(want).Redirect.Apply
+		}
+		var closeSocket func() error
+		dnat, closeSocket, err = apply()
 		c.closeLater(closeSocket)
-		return err
 	case IPTablesNFT, IPTablesLegacy:
-		return iptables.Redirect{
+		dnat, err = true, iptables.Redirect{
 			Variant: c.h.firewall.iptables(backend).Variant, Chain: redirectChain,
-			Address: address.Addr(), Port: address.Port(), UDP: udp, TCP: tcp,
+			Address: want.Address.Addr(), Port: want.Address.Port(), UDP: want.UDP, TCP: want.TCP,
 		}.Apply(ctx)
 	}
+	if err != nil || !dnat {
+		return err
+	}
+	// The rules are in effect for new clients, so a failure here is no reason to undo them.
+	if err := c.forgetQueries(ctx, want); err != nil {
+		c.h.log.Warn("cannot flush a container's conntrack entries; DNS clients that keep their socket open may get no answers", "error", err)
+	}
 	return nil
+}
+
+// forgetQueries deletes the conntrack entries of UDP queries that go to the wrong DNS server, in the calling thread's
+// namespace. Such an entry never expires while its client keeps sending from the same port, as nginx does.
+func (c container) forgetQueries(ctx context.Context, r netstate.Redirect) error {
+	connections, err := conntrack.Dial()
+	if err != nil {
+		return err
+	}
+	defer c.closeLater(connections.Close)
+	server := []conntrack.Publication{{
+		Protocol: unix.IPPROTO_UDP, HostAddr: r.Address.Addr(), HostPort: r.Address.Port(), Target: r.Address.Addr(), TargetPort: r.UDP,
+	}}
+	if r.Mode == netstate.RedirectOff {
+		_, err = connections.Removed(ctx, server)
+	} else {
+		_, err = connections.Added(ctx, server, nil)
+	}
+	return err
 }
 
 // closeLater calls closeSocket in the background, after a delay of freeTime. If the kernel.Host is closed during the

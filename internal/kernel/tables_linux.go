@@ -73,7 +73,7 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 		return err
 	case netstate.Redirect:
 		if table.Mode != 0 {
-			return write(intercept(table).Apply)
+			return inside.within("", c.Namespace, func() error { return inside.redirect(ctx, NFTables, table) })
 		}
 		backend, err := inside.redirecting(ctx)
 		if err != nil {

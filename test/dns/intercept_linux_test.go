@@ -34,6 +34,8 @@ type sharedAddress struct {
 	host      kernel.Host
 	namespace string
 	redirect  netstate.Redirect
+	// client is a UDP socket that stays open, as that of nginx's resolver does. Its conntrack entry outlives each mode.
+	client net.Conn
 	// stop closes our server's sockets.
 	stop func()
 }
@@ -46,6 +48,7 @@ func newSharedAddress(t *testing.T, namespace string) *sharedAddress {
 	fixture.Run(t, namespace, "ip", "link", "set", "lo", "up")
 	fixture.Run(t, namespace, "nft", engineRules)
 	t.Cleanup(fixture.Must[func()](t)(kerneltest.StartServer(namespace, "engine", engineServer)))
+	s.client = openClient(t, s.host, namespace)
 
 	address := netip.MustParseAddrPort(fixture.Embedded)
 	packets, streams, err := s.host.Container().ListenAhead(t.Context(), namespace, address.Addr())
@@ -59,12 +62,36 @@ func newSharedAddress(t *testing.T, namespace string) *sharedAddress {
 			_ = conn.Close()
 		}
 	}()
-	go func() {
-		for _, from, err := packets.ReadFrom(make([]byte, 1)); err == nil; _, from, err = packets.ReadFrom(make([]byte, 1)) {
-			_, _ = packets.WriteTo([]byte("dnet"), from)
-		}
-	}()
+	go answerAsDnet(packets)
 	return s
+}
+
+// answerAsDnet replies "dnet" to each datagram, until the socket is closed.
+func answerAsDnet(packets net.PacketConn) {
+	for _, from, err := packets.ReadFrom(make([]byte, 1)); err == nil; _, from, err = packets.ReadFrom(make([]byte, 1)) {
+		_, _ = packets.WriteTo([]byte("dnet"), from)
+	}
+}
+
+// openClient returns a UDP socket that is connected to a container's name server.
+func openClient(t *testing.T, host kernel.Host, namespace string) net.Conn {
+	t.Helper()
+	client := fixture.Must[net.Conn](t)(host.Container().Dial(t.Context(), namespace, "udp", fixture.Embedded))
+	t.Cleanup(func() { fixture.OK(t, client.Close()) })
+	return client
+}
+
+// wantAnswerOver sends one query over a UDP socket, and checks who answers. A repeated query could leave a second answer
+// in the socket, which the next check would read.
+func wantAnswerOver(t *testing.T, client net.Conn, name string) {
+	t.Helper()
+	fixture.OK(t, client.SetDeadline(time.Now().Add(kerneltest.Limit)))
+	fixture.Must[int](t)(client.Write([]byte("?")))
+	answer := make([]byte, 128)
+	size, err := client.Read(answer)
+	if got, _, _ := strings.Cut(string(answer[:size]), " "); got != name {
+		t.Errorf("over a socket that stays open, %q answers, want %q: %v", got, name, err)
+	}
 }
 
 // steer applies a mode, which a repair must then leave alone.
@@ -90,6 +117,9 @@ func (s *sharedAddress) want(address, name string) {
 		if got, _, _ := strings.Cut(answer, " "); got != name {
 			s.t.Errorf("mode %d, %s %s: %q answers, want %q: %v", s.redirect.Mode, network, address, got, name, err)
 		}
+	}
+	if address == fixture.Embedded {
+		wantAnswerOver(s.t, s.client, name)
 	}
 }
 
@@ -169,15 +199,51 @@ func TestInterceptBehindOwnFirewall(t *testing.T) {
 	s.want(fixture.Embedded, "engine")
 }
 
-// Newer kernels refuse rules that write into packets there, so the redirect uses DNAT.
-func TestInterceptInUserNamespace(t *testing.T) {
-	kerneltest.RequireRoot(t)
+// newUserNamespace returns a network namespace that belongs to a new user namespace. Newer kernels refuse rules that write
+// into packets there, so the redirect uses DNAT.
+func newUserNamespace(t testing.TB) string {
+	t.Helper()
 	owner, root := exec.Command("cat"), []syscall.SysProcIDMap{{Size: 1}}
 	owner.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET, UidMappings: root, GidMappings: root}
 	input := fixture.Must[io.WriteCloser](t)(owner.StdinPipe())
 	fixture.OK(t, owner.Start())
 	t.Cleanup(func() { _, _ = input.Close(), owner.Wait() })
-	s := newSharedAddress(t, fmt.Sprintf("/proc/%d/ns/net", owner.Process.Pid))
+	return fmt.Sprintf("/proc/%d/ns/net", owner.Process.Pid)
+}
+
+// A query from before the redirect leaves a conntrack entry without NAT, which must not apply to the client's next query.
+func TestRedirectReachesAnEarlierClient(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	for name, c := range map[string]struct {
+		backend      string
+		newNamespace func(testing.TB) string
+	}{
+		"nftables":       {kernel.NFTables, kerneltest.NewNamespace},
+		"user namespace": {kernel.NFTables, newUserNamespace},
+		"iptables":       {kernel.IPTablesNFT, kerneltest.NewNamespace},
+	} {
+		t.Run(name, func(t *testing.T) {
+			namespace := c.newNamespace(t)
+			host := fixture.Must[kernel.Host](t)(kernel.Open(kernel.Options{HostNamespace: kerneltest.NewNamespace(t), Instance: "redirect", Firewall: kernel.FirewallOptions{Backend: c.backend}}))
+			t.Cleanup(func() { fixture.OK(t, host.Close()) })
+			fixture.Run(t, namespace, "ip", "link", "set", "lo", "up")
+			fixture.Run(t, namespace, "nft", statefulFirewall)
+			t.Cleanup(fixture.Must[func()](t)(kerneltest.StartServer(namespace, "other", fixture.Embedded)))
+			client := openClient(t, host, namespace)
+			wantAnswerOver(t, client, "other")
+
+			packets, streams, err := host.Container().Listen(t.Context(), namespace, netip.MustParseAddrPort(fixture.Embedded))
+			fixture.OK(t, err)
+			t.Cleanup(func() { _, _ = packets.Close(), streams.Close() })
+			go answerAsDnet(packets)
+			wantAnswerOver(t, client, "dnet")
+		})
+	}
+}
+
+func TestInterceptInUserNamespace(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	s := newSharedAddress(t, newUserNamespace(t))
 	s.gainAndLosePolicy()
 	t.Log("tproxy:", s.usesTProxy())
 	s.wantEngineAfterOff()

@@ -107,15 +107,16 @@ func (i Intercept) guard() []rule {
 }
 
 // Apply writes the table in the calling thread's namespace, unless it is already correct. See [Redirect.Apply] for the
-// closeSocket result.
-func (i Intercept) Apply() (closeSocket func() error, err error) {
+// results. Apply also sets dnat when it deletes the table, because flows may remain from a DNAT rule.
+func (i Intercept) Apply() (dnat bool, closeSocket func() error, err error) {
 	if i.Mode != netstate.RedirectOff {
-		return update("redirect "+i.Address.String(), i.layouts().sync)
+		return i.layouts().apply("redirect " + i.Address.String())
 	}
 	if off, err := i.Present(true); off || err != nil {
-		return nil, err
+		return false, nil, err
 	}
-	return update("remove the redirect of "+i.Address.String(), i.layout().remove)
+	closeSocket, err = update("remove the redirect of "+i.Address.String(), i.layout().remove)
+	return err == nil, closeSocket, err
 }
 
 // Present reports whether the calling thread's namespace is already in the state that Apply would create. For deep, see

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -33,9 +34,10 @@ type Redirect struct {
 // The returned closeSocket function may take 10 ms, so callers run it in the background. It is nil if there is an error.
 //
 // Newer kernels refuse rules that modify packets if the network namespace is not owned by the initial user namespace. In
-// that case Apply falls back to DNAT.
-func (r Redirect) Apply() (closeSocket func() error, err error) {
-	return update("redirect "+r.Address.String(), r.layouts().sync)
+// that case Apply falls back to DNAT, and sets dnat. DNAT does not affect existing flows, so the caller must then delete
+// their conntrack entries.
+func (r Redirect) Apply() (dnat bool, closeSocket func() error, err error) {
+	return r.layouts().apply("redirect " + r.Address.String())
 }
 
 func (r Redirect) layouts() alternatives {
@@ -64,7 +66,8 @@ type alternatives []layout
 // present reports whether the calling thread's namespace has one of the layouts.
 func (a alternatives) present(deep bool) (same bool, err error) {
 	if deep {
-		return query("look for a redirect", a.holds)
+		found, err := query("look for a redirect", a.find)
+		return found != nil, err
 	}
 	for _, l := range a {
 		if same, err = l.hasRules(); same || err != nil {
@@ -74,25 +77,39 @@ func (a alternatives) present(deep bool) (same bool, err error) {
 	return same, err
 }
 
-func (a alternatives) holds(s socket) (same bool, err error) {
+// find returns the layout that the kernel has, or nil.
+func (a alternatives) find(s socket) (*layout, error) {
 	for _, l := range a {
-		if same, err = l.holds(s, nil, false); same || err != nil {
-			break
+		if same, err := l.holds(s, nil, false); err != nil {
+			return nil, err
+		} else if same {
+			return &l, nil
 		}
 	}
-	return same, err
+	return nil, nil
 }
 
-func (a alternatives) sync(s socket) (err error) {
-	if same, err := a.holds(s); same || err != nil {
-		return err
+// sync returns the layout that the kernel has. If it has none, sync first writes one.
+func (a alternatives) sync(s socket) (found *layout, err error) {
+	if found, err = a.find(s); found != nil || err != nil {
+		return found, err
 	}
 	for _, l := range a {
 		if err = l.sync(s, nil, nil); !errors.Is(err, unix.EPERM) && !errors.Is(err, unix.ENOENT) {
-			break
+			return &l, err
 		}
 	}
-	return err
+	return nil, err
+}
+
+// apply calls sync in the calling thread's namespace, and reports whether the layout in effect uses DNAT.
+func (a alternatives) apply(op string) (dnat bool, closeSocket func() error, err error) {
+	closeSocket, err = update(op, func(s socket) error {
+		l, err := a.sync(s)
+		dnat = err == nil && slices.ContainsFunc(l.chains, func(c chain) bool { return c.kind == nftables.ChainTypeNAT })
+		return err
+	})
+	return dnat, closeSocket, err
 }
 
 // translation returns rules that implement the redirect with DNAT. They are the fallback if the kernel refuses stateless

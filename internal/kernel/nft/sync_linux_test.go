@@ -53,7 +53,8 @@ func rewrittenTables() map[string]rewritten {
 			return nft.Mesh("mesh", netstate.Mesh{Link: "out", Balancer: true, Ports: []netstate.MeshPort{{Protocol: netstate.UDP, Port: 53, Targets: targets}}})
 		}},
 		"redirect": {"127.0.0.11", "udp dport 61000-61001", func(round int) (func() error, error) {
-			return nft.Redirect{Table: "resolver", Address: ip("127.0.0.11"), Port: 53, UDP: uint16(61000 + round%2), TCP: 61000}.Apply()
+			_, closeSocket, err := nft.Redirect{Table: "resolver", Address: ip("127.0.0.11"), Port: 53, UDP: uint16(61000 + round%2), TCP: 61000}.Apply()
+			return closeSocket, err
 		}},
 		"balance": {"10.9.0.9", "ip daddr 10.9.0.2", func(round int) (func() error, error) {
 			b := nft.Balance{Table: "vips", Targets: vips(round)}
