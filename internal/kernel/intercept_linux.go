@@ -45,8 +45,19 @@ func setTransparent(socket syscall.Conn) error {
 }
 
 // DialBehind implements Container. It dials with a socket priority that exempts the connection from our DNS redirect.
-func (c container) DialBehind(ctx context.Context, namespace, network, address string) (net.Conn, error) {
-	return c.dial(ctx, namespace, network, address, nft.CheckedPriority)
+//
+// A UDP socket sends from the server's own address, whereas the container's clients send from 127.0.0.1. Otherwise a
+// client that reuses our source port would match our conntrack entry, and bypass a redirect that uses DNAT. TCP gets a new
+// entry for each connection.
+func (c container) DialBehind(ctx context.Context, namespace, network, address string) (conn net.Conn, err error) {
+	to, err := netip.ParseAddrPort(address)
+	if err != nil || network != "udp" {
+		return c.dial(ctx, namespace, network, address, nft.CheckedPriority)
+	}
+	dialer := socketPriority(nft.CheckedPriority).dialer()
+	dialer.LocalAddr = &net.UDPAddr{IP: to.Addr().AsSlice()}
+	err = c.within("dial", namespace, func() (err error) { conn, err = dialer.DialContext(ctx, network, address); return err })
+	return conn, err
 }
 
 // intercept converts a DNS redirect to its nftables form. These rules always use nftables, even if the firewall backend

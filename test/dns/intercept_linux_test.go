@@ -1,6 +1,7 @@
 package dns_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -90,7 +91,7 @@ func wantAnswerOver(t *testing.T, client net.Conn, name string) {
 	answer := make([]byte, 128)
 	size, err := client.Read(answer)
 	if got, _, _ := strings.Cut(string(answer[:size]), " "); got != name {
-		t.Errorf("over a socket that stays open, %q answers, want %q: %v", got, name, err)
+		t.Errorf("a query from %s: %q answers, want %q: %v", client.LocalAddr(), got, name, err)
 	}
 }
 
@@ -247,6 +248,26 @@ func TestInterceptInUserNamespace(t *testing.T) {
 	s.gainAndLosePolicy()
 	t.Log("tproxy:", s.usesTProxy())
 	s.wantEngineAfterOff()
+}
+
+// A busy container soon reuses a source port whose conntrack entry still exists. A client's query must not follow the entry
+// of a query that we passed on, nor the reverse.
+func TestInterceptWithReusedSourcePorts(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	for _, namespace := range []string{kerneltest.NewNamespace(t), newUserNamespace(t)} {
+		s := newSharedAddress(t, namespace)
+		s.steer(netstate.RedirectAhead)
+		fixture.Run(t, namespace, "sh", "-c", "echo 20000 20003 >/proc/sys/net/ipv4/ip_local_port_range")
+		ask := func(dial func(context.Context, string, string, string) (net.Conn, error), name string) {
+			conn := fixture.Must[net.Conn](t)(dial(t.Context(), namespace, "udp", fixture.Embedded))
+			wantAnswerOver(t, conn, name)
+			fixture.OK(t, conn.Close())
+		}
+		for range 20 {
+			ask(s.host.Container().Dial, "dnet")
+			ask(s.host.Container().DialBehind, "engine")
+		}
+	}
 }
 
 func TestInterceptWithoutTProxy(t *testing.T) {
