@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os"
@@ -244,8 +245,13 @@ func TestRedirectReachesAnEarlierClient(t *testing.T) {
 
 func TestInterceptInUserNamespace(t *testing.T) {
 	kerneltest.RequireRoot(t)
-	s := newSharedAddress(t, newUserNamespace(t))
+	s, log := newSharedAddress(t, newUserNamespace(t)), new(kerneltest.Log)
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(log, nil)))
 	s.gainAndLosePolicy()
+	if strings.Contains(log.String(), "table=libnetwork-resolver") {
+		t.Errorf("the fallback to DNAT is logged as a replaced table: %s", log)
+	}
 	t.Log("tproxy:", s.usesTProxy())
 	s.wantEngineAfterOff()
 }

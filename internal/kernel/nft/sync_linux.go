@@ -59,14 +59,18 @@ func (l layout) sync(s socket, known, want setElements) error {
 	case !there:
 		s.conn.FlushTable(s.conn.AddTable(l.table)) // another instance may be creating it too
 		l.add(s.conn, l.sets(), 0)
-	default:
-		if err = s.rewrite(target{l, known, want}); err == nil {
-			return nil
-		}
-		logReplacement(l.table.Name, err)
-		l.make(s.conn, l.sets())
+		return l.change(s, nil, want)
 	}
-	return l.change(s, nil, want)
+	refusal := s.rewrite(target{l, known, want})
+	if refusal == nil {
+		return nil
+	}
+	l.make(s.conn, l.sets())
+	if err := l.change(s, nil, want); err != nil {
+		return err
+	}
+	logReplacement(l.table.Name, refusal)
+	return nil
 }
 
 // logReplacement logs that a table had to be replaced. It uses the default logger, which is the daemon's, because most
