@@ -1,6 +1,9 @@
 package systemd
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // Containers must keep their addresses across a boot, although Docker starts them before its API answers, and often before
 // the cluster store does.
@@ -48,7 +51,8 @@ func TestAddressesSurviveBoots(t *testing.T) {
 			h.cutPower(t)
 		}
 		h.powerOn(t)
-		h.Await(t, "journalctl -b -u dnet | grep 'holder=api.*no quorum'")
+		h.Await(t, "journalctl -b -u dnet | grep 'waits for quorum.*address=10.88.0.53'")
+		time.Sleep(10 * time.Second) // by now, a request to the cluster store would have failed
 		peer.powerOn(t)
 	})
 }

@@ -88,7 +88,12 @@ func (s *Server) identify(ctx context.Context, n *engine.Network, r *protocol.Cr
 		// Reserve a fixed address under a name of its own, which no container can have. Otherwise a replica with the same optHolder value
 		// could be given the address.
 		draft.Labels[cnm.LabelHolder] = fmt.Sprint("address ", cnm.Addresses(draft)[0])
-		table.AwaitFor(ctx, bootTime-time.Since(s.started), func() bool { return table.Synced() && !table.NoQuorum() })
+		quorum := func() bool { return table.Synced() && !table.NoQuorum() }
+		if limit := bootTime - time.Since(s.started); limit > 0 && !quorum() {
+			s.Log.Info("a container with a fixed address waits for quorum; meanwhile, Docker connects no other container to its network",
+				"network", n.Name, "address", cnm.Addresses(draft)[0], "limit", limit.Round(time.Second))
+			table.AwaitFor(ctx, limit, quorum)
+		}
 	}
 	holder := draft.Labels[cnm.LabelHolder]
 	if holder == "" {
