@@ -2,10 +2,13 @@ package rig_test
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/hoststate"
 	"github.com/docker/libnetwork/test/rig"
 )
 
@@ -90,4 +93,36 @@ func TestFirstClientAvoidsHostThatHasJustFailed(t *testing.T) {
 			})
 		}
 	}
+}
+
+// After a power failure, a host first reads the others' records when quorum returns. That is no sign of life from them.
+func TestOldRecordIsNoHeartbeat(t *testing.T) {
+	rig.Run(t, 3, func(c *rig.Cluster) {
+		shop := c.CreateNetwork("shop", true)
+		for _, h := range c.Hosts() {
+			h.MustAttach(shop, engine.Endpoint{Name: h.String(), Service: "web"})
+		}
+		watcher, off, blocked := c.Hosts()[0], c.Hosts()[1], c.Hosts()[2]
+		want := map[string]hoststate.State{
+			off.Shared.Node:     {Status: httpapi.HostDown},
+			blocked.Shared.Node: {Status: httpapi.HostDown, Daemon: httpapi.DaemonRunning},
+		}
+		c.Advance(time.Minute)
+		watcher.Stop()
+		off.PowerOff()
+		watcher.BlockTunnels(blocked)
+		watcher.Uplink.SetStoreCut(true)
+		watcher.Start()
+		c.Advance(time.Minute)
+		watcher.Uplink.SetStoreCut(false)
+		c.Advance(30 * time.Second)
+
+		got := make(map[string]hoststate.State)
+		for _, p := range watcher.Agent.Peers() {
+			got[p.ID] = hoststate.Of(p, watcher.Shared.Outage())
+		}
+		if !maps.Equal(got, want) {
+			c.T.Errorf("the hosts' states are %v, want %v", got, want)
+		}
+	})
 }

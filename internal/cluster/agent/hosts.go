@@ -126,6 +126,8 @@ type Peer struct {
 	Plain, Encrypted liveness.State
 	// DownSince is when a tunnel last went down, if one is down by probes.
 	DownSince time.Time
+	// Unheard is true until the host's daemon shows a sign of life. Until then, Seen is only the time when its record was read.
+	Unheard bool
 	// Fenced has the names of the networks from which this host blocks the peer.
 	Fenced []string
 }
@@ -142,6 +144,7 @@ func (a *Agent) Peers() (out []Peer) {
 	for _, h := range a.Table.Others() {
 		p := Peer{Host: h, Plain: a.monitor.State(liveness.Path{Node: h.ID}), Encrypted: a.monitor.State(liveness.Path{Node: h.ID, Encrypted: true})}
 		p.Name, p.DownSince = cmp.Or(p.Name, cluster.ShortNode(p.ID)), a.monitor.DownSince(p.ID)
+		p.Unheard = !a.Table.WasHeard(p.ID)
 		for _, n := range networks {
 			if a.Fences(n.ID, h.ID) {
 				p.Fenced = append(p.Fenced, n.Name)

@@ -53,7 +53,7 @@ func daemon(p agent.Peer, outage *store.Outage) string {
 	case Silent(p.Seen):
 		return httpapi.DaemonSilent
 	}
-	if p.Down() && !p.Seen.After(p.DownSince) { // the host may have been switched off since its last heartbeat
+	if p.Down() && (p.Unheard || !p.Seen.After(p.DownSince)) { // the host may have been switched off since its last heartbeat
 		return ""
 	}
 	return httpapi.DaemonRunning

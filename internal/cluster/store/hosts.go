@@ -140,6 +140,14 @@ func (t *Table) Heard(node string) {
 	}
 }
 
+// WasHeard reports whether another host's daemon has shown a sign of life since the watch of the host records began.
+func (t *Table) WasHeard(node string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, heard := t.heard[keyHost+node]
+	return heard
+}
+
 // Overdue returns the hosts whose heartbeats are overdue. Without quorum it returns none.
 func (t *Table) Overdue() []cluster.Host {
 	if t.Failing() || !t.Synced() {
