@@ -1,9 +1,6 @@
 package systemd
 
-import (
-	"testing"
-	"time"
-)
+import "testing"
 
 // Containers must keep their addresses across a boot, although Docker starts them before its API answers, and often before
 // the cluster store does.
@@ -52,7 +49,7 @@ func TestAddressesSurviveBoots(t *testing.T) {
 		}
 		h.powerOn(t)
 		h.Await(t, "journalctl -b -u dnet | grep 'waits for quorum.*address=10.88.0.53'")
-		time.Sleep(10 * time.Second) // by now, a request to the cluster store would have failed
+		h.Run(t, "! dnet cluster wait --timeout 10s") // the container must wait longer than a request to the cluster store does
 		peer.powerOn(t)
 	})
 }
