@@ -104,6 +104,7 @@ func TestReadmeOnServers(t *testing.T) {
 	stage(t, "a provider's firewall", func(t *testing.T) {
 		testhost.Run(t, "/proc/self/ns/net", "nft", `add table bridge provider; add chain bridge provider forward { type filter hook forward priority 0; };
 			add rule bridge provider forward ip daddr 192.0.2.3 udp dport 4786-4787 drop`)
+		defer testhost.Run(t, "/proc/self/ns/net", "nft", "delete table bridge provider") // later tests have their LAN in this namespace too
 		if out, err := first.try(add); err == nil || !regexp.MustCompile(`UDP port 478[67] of host3 receives nothing`).MatchString(out) {
 			t.Errorf("the port is not named:\n%s", out)
 		}
