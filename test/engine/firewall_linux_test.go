@@ -102,6 +102,8 @@ func (s *firewallSite) checkWhy() {
 
 	s.run("proxy", "--network", "shop", "--publish", "8082:80")
 	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":8082", "proxy")
+	// Docker's NAT works before Docker has told the daemon whose port it is.
+	s.await("Docker to report the port", func() error { return s.says("8082->80", "ps") })
 	for _, from := range []string{"outside", "host"} {
 		ok(s.t, s.says("arrives", "why", "--format", "{{.Outcome}}", from, "host:8082"))
 	}
