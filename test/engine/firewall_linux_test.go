@@ -102,7 +102,7 @@ func (s *firewallSite) checkWhy() {
 
 	s.run("proxy", "--network", "shop", "--publish", "8082:80")
 	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":8082", "proxy")
-	// Docker's NAT works before Docker has told the daemon whose port it is.
+	// Docker's DNAT rule is in effect before Docker's API reports the container's published port.
 	s.await("Docker to report the port", func() error { return s.says("8082->80", "ps") })
 	for _, from := range []string{"outside", "host"} {
 		ok(s.t, s.says("arrives", "why", "--format", "{{.Outcome}}", from, "host:8082"))
