@@ -30,6 +30,8 @@ type Cluster struct {
 	applied  atomic.Pointer[func(*Host, netstate.Changes)]
 	trace    trace
 	lan      lan
+	// kernels is read-locked during each change of a host's kernel, and write-locked while an invariant is checked.
+	kernels sync.RWMutex
 	// noProbes and noAnnouncements are set by DropFrames.
 	noProbes, noAnnouncements atomic.Bool
 	// etcd is nil except in RunDaemons.
@@ -107,12 +109,23 @@ func (c *Cluster) Eventually(limit time.Duration, check func() error) {
 }
 
 // OnApply calls observe after every change of any host's kernel, from the goroutine that made it. Nil ends that.
+// Other goroutines keep changing the kernels meanwhile, so use Invariant to check their state.
 func (c *Cluster) OnApply(observe func(*Host, netstate.Changes)) {
 	if observe == nil {
 		c.applied.Store(nil)
 		return
 	}
 	c.applied.Store(&observe)
+}
+
+// Invariant is like OnApply, but no daemon changes any kernel while check runs. Several reads, such as of a host's routes
+// and then of its rules, therefore see the same moment. check must not wait. OnApply(nil) ends the checks.
+func (c *Cluster) Invariant(check func(*Host, netstate.Changes)) {
+	c.OnApply(func(h *Host, changes netstate.Changes) {
+		c.kernels.Lock()
+		defer c.kernels.Unlock()
+		check(h, changes)
+	})
 }
 
 // CreateNetwork creates an internal overlay network on the first host, and waits until all running hosts have it.

@@ -63,7 +63,7 @@ func TestKeyRotationLosesNoFrame(t *testing.T) {
 		c.Hosts()[2].Uplink.SetLag(700 * time.Millisecond)
 		c.Advance(time.Minute)
 		before := c.Hosts()[1].Self().Keys[0].Key
-		c.OnApply(func(h *rig.Host, changes netstate.Changes) {
+		c.Invariant(func(h *rig.Host, changes netstate.Changes) {
 			if err := rig.Connected(containers...); err != nil {
 				c.T.Errorf("%v, after %s applied:\n%s", err, h, changes)
 			}

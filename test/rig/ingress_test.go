@@ -35,7 +35,7 @@ func unrouted(c *rig.Cluster, h *rig.Host) (out []netip.Addr) {
 func TestIngressTunnelOutlastsItsRules(t *testing.T) {
 	runSite(t, func(s *site) {
 		c := s.c
-		c.OnApply(func(h *rig.Host, _ netstate.Changes) {
+		c.Invariant(func(h *rig.Host, _ netstate.Changes) {
 			if addresses := unrouted(c, h); len(addresses) > 0 {
 				c.T.Errorf("%s steers packets to %v without a route", h, addresses)
 			}

@@ -62,8 +62,10 @@ func (p *process) Apply(ctx context.Context, changes netstate.Changes) error {
 	if err := p.check(); err != nil {
 		return err
 	}
+	p.host.cluster.kernels.RLock()
 	err := p.Fake.Apply(ctx, changes)
 	p.changed()
+	p.host.cluster.kernels.RUnlock()
 	p.report(changes)
 	if applied := p.host.cluster.applied.Load(); applied != nil {
 		(*applied)(p.host, changes)

@@ -51,7 +51,7 @@ func (l portLab) wantUndisturbed(h *rig.Host, count int, do func()) {
 	if len(before) != count {
 		l.T.Fatalf("%s sends connections to %v, want %d hosts", h, before, count)
 	}
-	l.OnApply(func(changed *rig.Host, _ netstate.Changes) {
+	l.Invariant(func(changed *rig.Host, _ netstate.Changes) {
 		if now := takers(h); changed == h && !slices.Equal(now, before) {
 			l.T.Errorf("%s sends connections to %v, and not to %v", h, now, before)
 		}
