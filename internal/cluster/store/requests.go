@@ -320,10 +320,14 @@ func (q *Requests) answer(ctx context.Context, first bool, h cluster.Host, run f
 
 // sweepAnswers deletes the answers sent to this host, once it has made no request for a while.
 func (q *Requests) sweepAnswers(ctx context.Context) error {
-	q.mu.Lock()
-	serial, asking := q.serial, len(q.own) > 0
-	q.mu.Unlock()
-	if asking || q.swept == serial || time.Since(time.Unix(0, serial)) < compareInterval {
+	if _, due := q.sweepDue(); !due {
+		return nil
+	}
+	// No request may be sent during the sweep, because its answer could be deleted before it has been read.
+	q.table.reporting.Lock()
+	defer q.table.reporting.Unlock()
+	serial, due := q.sweepDue()
+	if !due {
 		return nil
 	}
 	err := q.deleteAnswers(ctx, q.table.Node)
@@ -331,6 +335,13 @@ func (q *Requests) sweepAnswers(ctx context.Context) error {
 		q.swept = serial
 	}
 	return err
+}
+
+// sweepDue returns the serial number of this host's last request, and reports whether the answers should be deleted now.
+func (q *Requests) sweepDue() (serial int64, due bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.serial, len(q.own) == 0 && q.swept != q.serial && time.Since(time.Unix(0, q.serial)) >= compareInterval
 }
 
 // deleteAnswers deletes the answers to a host's requests.

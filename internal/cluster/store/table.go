@@ -100,7 +100,7 @@ type Table struct {
 	// immediately, and the "outdated" flag requests it at the next heartbeat.
 	due, outdated atomic.Bool
 	allStale      atomic.Bool // makes the next comparison cover all endpoints
-	// reporting is held while this host's record is written.
+	// reporting is held while this host's record is written, and while the answers to its requests are deleted.
 	reporting keylock.Mutex
 	// reported is the version of this host's record that was last written to the cluster store. It is nil if this host
 	// does not know which version the store has.
