@@ -127,6 +127,9 @@ type Request struct {
 	// Once is true if the request has side effects on the receiving host. The receiver must then skip the request if
 	// the sender has already withdrawn it.
 	Once bool `json:"once,omitempty"`
+	// Slot selects the store key of each answer. Concurrent requests from one host have different slots, so that their
+	// answers do not overwrite each other. Releases before 0.7.0 always answer in slot zero.
+	Slot uint8 `json:"slot,omitempty"`
 }
 
 // Admission is the record that allows a host to use the built-in etcd. A host without one counts as removed, even if

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -17,7 +18,7 @@ import (
 
 const (
 	// keyAnswer is the key prefix of the answers to requests between hosts. The rest of the key is the IDs of the asking
-	// host and the answering host.
+	// host and the answering host, followed by cluster.Request.Slot unless that is zero.
 	keyAnswer = "global/answer/"
 	// answersAtOnce is the maximum number of requests that a host handles concurrently. Further requests get no answer.
 	answersAtOnce = 64
@@ -115,8 +116,8 @@ func (q *Requests) Ask(ctx context.Context, to []string, text any, expected []st
 	return q.ask(ctx, &cluster.Request{To: to}, text, expected)
 }
 
-// ask sends a request to other hosts and watches for their answers. It fills in the serial number and text of the request
-// (the "own" parameter), and publishes the request in this host's record.
+// ask sends a request to other hosts and watches for their answers. It fills in the serial number, slot and text of the
+// request (the "own" parameter), and publishes the request in this host's record.
 func (q *Requests) ask(ctx context.Context, own *cluster.Request, text any, expected []string) (map[string]json.RawMessage, error) {
 	if q.table.Failing() {
 		return nil, cnm.E("", cnm.Unavailable, errors.New("the cluster store, which carries requests between hosts, does not answer; try again when it does"))
@@ -127,7 +128,7 @@ func (q *Requests) ask(ctx context.Context, own *cluster.Request, text any, expe
 	}
 	q.mu.Lock()
 	q.serial = max(q.serial+1, time.Now().UnixNano())
-	own.Serial, own.Text = q.serial, body
+	own.Serial, own.Slot, own.Text = q.serial, q.freeSlot(), body
 	q.own = append(q.own, *own)
 	q.mu.Unlock()
 	defer func() {
@@ -139,6 +140,14 @@ func (q *Requests) ask(ctx context.Context, own *cluster.Request, text any, expe
 		return nil, err
 	}
 	return q.collect(ctx, own.Serial, expected)
+}
+
+// freeSlot returns the lowest slot that no pending request uses, or the highest slot if all are in use. The caller holds mu.
+func (q *Requests) freeSlot() (slot uint8) {
+	for slot < math.MaxUint8 && slices.ContainsFunc(q.own, func(r cluster.Request) bool { return r.Slot == slot }) {
+		slot++
+	}
+	return slot
 }
 
 // collect watches the answers to a request until the expected hosts have answered or ctx is done.
@@ -266,7 +275,7 @@ func (q *Requests) noteAnswer(answers map[string]json.RawMessage, serial int64, 
 	if len(value) > maxAnswer || json.Unmarshal(value, &r) != nil || r.Version != 0 {
 		return // an invalid answer counts as none
 	}
-	id := strings.TrimPrefix(key, q.answerPrefix())
+	id, _, _ := strings.Cut(strings.TrimPrefix(key, q.answerPrefix()), "/")
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if unanswered, silent := q.silent[id]; silent && r.Serial >= unanswered {
@@ -307,15 +316,26 @@ func (q *Requests) answer(ctx context.Context, first bool, h cluster.Host, run f
 			}
 			text, err := handle(ctx, h.ID, request)
 			if err == nil {
-				err = q.table.store.Update(ctx, func(tx cnm.Tx) error {
-					return put(tx, keyAnswer+h.ID+"/"+q.table.Node, reply{Serial: question.Serial, Text: text})
-				})
+				err = q.writeAnswer(ctx, h.ID, question.Slot, reply{Serial: question.Serial, Text: text})
 			}
 			if err != nil && ctx.Err() == nil {
 				q.table.log.Warn("answer another host's request", "host", h.ID, "error", err)
 			}
 		})
 	}
+}
+
+// writeAnswer stores this host's answer to a request in the request's slot.
+func (q *Requests) writeAnswer(ctx context.Context, asker string, slot uint8, answer reply) error {
+	key := keyAnswer + asker + "/" + q.table.Node
+	if slot > 0 {
+		key = fmt.Sprintf("%s/%d", key, slot)
+	}
+	err := q.table.store.Update(ctx, func(tx cnm.Tx) error { return put(tx, key, answer) })
+	if slot > 0 && errors.Is(err, cnm.Forbidden) { // an etcd member before 0.7.0 lets a worker write only the first slot
+		return q.writeAnswer(ctx, asker, 0, answer)
+	}
+	return err
 }
 
 // sweepAnswers deletes the answers sent to this host, once it has made no request for a while.

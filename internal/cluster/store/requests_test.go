@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"strings"
@@ -67,5 +68,61 @@ func TestSweepKeepsTheAnswerToANewRequest(t *testing.T) {
 		if err := asker.Requests.sweepAnswers(t.Context()); err != nil || len(shared.beforeList) > 0 {
 			t.Errorf("the sweep failed or read nothing: %v", err)
 		}
+	})
+}
+
+func TestConcurrentRequestsEachGetTheirAnswer(t *testing.T) {
+	for _, count := range []int{2, 20} {
+		faketime.Test(t, func(t *testing.T) {
+			shared := newShared(t)
+			asker := newMember(t, lateWatch{Store: shared}, "asker")
+			newEcho(t, shared)
+			for range 3 {
+				var group sync.WaitGroup
+				for number := range count {
+					group.Go(func() { asker.wantEcho(t, number) })
+				}
+				group.Wait()
+			}
+			if stored := asker.keysBelow(t, keyAnswer); len(stored) != count || stored["asker/echo"] == "" {
+				t.Errorf("want %d keys, including the key that all releases use; got %v", count, stored)
+			}
+			<-time.After(3 * compareInterval)
+			if left := asker.keysBelow(t, keyAnswer); len(left) > 0 {
+				t.Errorf("answers are left: %v", left)
+			}
+		})
+	}
+}
+
+// oneAnswerKey refuses the keys of answer slots, as an etcd member of 0.6.0 does for a worker.
+type oneAnswerKey struct {
+	cnm.Store
+	cnm.Watcher
+}
+
+func (s oneAnswerKey) Update(ctx context.Context, do func(cnm.Tx) error) error {
+	return s.Store.Update(ctx, func(tx cnm.Tx) error {
+		if err := do(tx); err != nil {
+			return err
+		}
+		slots, err := tx.List(keyAnswer + "asker/echo/")
+		if len(slots) > 0 {
+			return cnm.E("", cnm.Forbidden, errors.New("it belongs to another host"))
+		}
+		return err
+	})
+}
+
+func TestWorkerAnswersThroughAnOlderMember(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
+		shared := newShared(t)
+		asker := newMember(t, shared, "asker")
+		newEcho(t, oneAnswerKey{shared, shared.(cnm.Watcher)})
+		var group sync.WaitGroup
+		t.Cleanup(group.Wait)
+		group.Go(func() { _, _ = asker.Requests.AskAll(t.Context(), []string{"absent"}, 0) }) // occupies the first slot
+		faketime.Wait()
+		asker.wantEcho(t, 1)
 	})
 }

@@ -28,7 +28,7 @@ const (
 	released  = "global/endpoint-released/" // NETWORK/HOST
 	receipts  = "global/receipt/"           // NETWORK/PUBLISHER/HOST
 	taken     = "global/taken/"             // HOST/ENDPOINT
-	answers   = "global/answer/"            // ASKER/HOST or ASKER/HOST/SERIAL
+	answers   = "global/answer/"            // ASKER/HOST, ASKER/HOST/SLOT or ASKER/HOST/SERIAL
 	pools     = "ipam/pools/"               // POOL
 	addresses = "ipam/addresses/"           // INSTANCE/ADDRESS
 )
@@ -303,7 +303,7 @@ func (c *commit) notice(rest string, w remotestore.Write) error {
 // may write its own replies, and delete the replies sent to it.
 func (c *commit) answer(rest string, w remotestore.Write) error {
 	asker, host, _ := strings.Cut(rest, "/")
-	host, _, _ = strings.Cut(host, "/") // a host accepts a request for a change under the request's serial number
+	host, _, _ = strings.Cut(host, "/") // the request's slot or serial number may follow
 	if host != c.ID && (asker != c.ID || !w.Delete) {
 		return errForeign
 	}
