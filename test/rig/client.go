@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 	"github.com/docker/libnetwork/internal/util/backoff"
@@ -18,6 +20,7 @@ import (
 type Uplink struct {
 	cut, storeCut, revoked       atomic.Bool
 	publicDown                   atomic.Bool
+	endpointLag                  atomic.Int64
 	side, latency, lag, distance atomic.Int64
 	linkWatcher                  atomic.Pointer[func()]
 
@@ -76,6 +79,17 @@ func (u *Uplink) SetLatency(d time.Duration) { u.latency.Store(int64(d)) }
 
 // SetLag sets how late the store's watches deliver a change.
 func (u *Uplink) SetLag(d time.Duration) { u.lag.Store(int64(d)) }
+
+// SetEndpointLag adds a lag to the watch of the endpoint records only. The store does not keep separate watches in step.
+func (u *Uplink) SetEndpointLag(d time.Duration) { u.endpointLag.Store(int64(d)) }
+
+// lagOf returns how late the watch of a key prefix delivers a change.
+func (u *Uplink) lagOf(prefix string) time.Duration {
+	if strings.HasPrefix(record.Endpoints, prefix) {
+		return time.Duration(u.lag.Load() + u.endpointLag.Load())
+	}
+	return time.Duration(u.lag.Load())
+}
 
 const storeName = "cluster store"
 
@@ -204,7 +218,7 @@ func (c *client) follow(ctx context.Context, prefix string, yield func([]cnm.Sto
 			}
 		}
 		changes := c.server.changes(w, known)
-		if delay := time.Duration(c.uplink.lag.Load()) + c.uplink.storeRoundTrip()/2; delay > 0 && backoff.Sleep(ctx, delay) != nil {
+		if delay := c.uplink.lagOf(prefix) + c.uplink.storeRoundTrip()/2; delay > 0 && backoff.Sleep(ctx, delay) != nil {
 			break
 		}
 		if (reconnects || len(changes) > 0) && !yield(changes, nil) {

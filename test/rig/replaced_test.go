@@ -170,3 +170,26 @@ func TestAddressThatIsHeldTwice(t *testing.T) {
 		await(c, "the end of the conflict", func() bool { return hosts[2].Agent.AddressConflicts(ctx, n) == nil })
 	})
 }
+
+// A host can learn that the restored network was deleted before it learns that its service there was deleted too. It must
+// not conclude that the network is in use, and store it again.
+func TestReplacedNetworkStaysDeleted(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		owner, user := c.Hosts()[0], c.Hosts()[1]
+		old, restore := backUpAndRemove(c)
+		newer := c.CreateNetwork("shop", true)
+		user.MustAttach(newer, engine.Endpoint{Name: "a"})
+		c.Advance(time.Second)
+		user.Uplink.SetLag(3 * time.Second)
+		user.Uplink.SetLatency(50 * time.Millisecond) // leaves a gap between deleting one network and storing the other
+		restore()
+		await(c, "the restored service is adopted", func() bool { return owner.View().InUse(old.ID) })
+		c.Advance(time.Second)
+		owner.Uplink.SetEndpointLag(10 * time.Second)
+		c.Advance(time.Minute)
+		wantNetworks(c, newer)
+		if got, err := owner.Shared.Replacements(c.T.Context()); len(got) != 1 || err != nil {
+			c.T.Errorf("the restored network was deleted %d times, want once: %v", len(got), err)
+		}
+	})
+}

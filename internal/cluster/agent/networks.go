@@ -89,7 +89,8 @@ func unlessDeleted(id string, err error) error {
 // the local copy is deleted. If it is in use, it is written back to the store. A network in use can be missing because
 // the store was restored from an older backup, or because a container started in the network during a loss of quorum.
 func (a *Agent) missing(ctx context.Context, id string) error {
-	if a.core.View().InUse(id) {
+	wasInUse := a.core.View().InUse(id)
+	if wasInUse {
 		if err := a.Table.ForgetTaken(ctx); err != nil { // the network may be in use only by services that were deleted
 			return err
 		}
@@ -101,6 +102,9 @@ func (a *Agent) missing(ctx context.Context, id string) error {
 		}
 		if unused = !a.core.View().InUse(id); unused {
 			return nil
+		}
+		if !wasInUse { // this host may just have adopted a service that was deleted with the network
+			return cnm.E("", cnm.Conflict, errors.New("it has just come into use"))
 		}
 		if err := a.makeRoom(ctx, n); err != nil {
 			return fmt.Errorf("is in use on this host, but the cluster store has lost it: %w; remove the containers of one of the two networks", err)

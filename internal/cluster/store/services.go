@@ -101,7 +101,8 @@ func (t *Table) KeepsService(ctx context.Context, ep *cnm.Endpoint) error {
 	})
 }
 
-// inDoubt returns this host's services in a network that the local copy of the store does not assign to it.
+// inDoubt returns this host's services in a network that the local copy of the store does not assign to it. If that
+// copy lacks the network, all its services are in doubt, because the watch of endpoints can lag behind the watch of networks.
 func (t *Table) inDoubt(networkID string) (out []*cnm.Endpoint) {
 	live := t.Synced()
 	for _, ep := range t.local.Core.View().EndpointsOf(networkID) {
@@ -109,7 +110,8 @@ func (t *Table) inDoubt(networkID string) (out []*cnm.Endpoint) {
 			continue
 		}
 		t.mu.Lock()
-		listed := t.sides[side{networkID, true}].Get(ep.ID) != nil
+		_, hasNetwork := t.networks[networkID]
+		listed := hasNetwork && t.sides[side{networkID, true}].Get(ep.ID) != nil
 		t.mu.Unlock()
 		if !live || !listed {
 			out = append(out, ep)
