@@ -15,11 +15,14 @@ func TestAddressesSurviveBoots(t *testing.T) {
 		h.Run(t, "docker network create -d dnet --ipam-driver null -o network=lan -o driver=overlay -o subnet=10.88.0.0/24 lan")
 	}
 	peer.Run(t, run+"holder=client --name client nginx")
-	h.Run(t, run+"holder=api --name api nginx; "+run+"holder=queue --name queue nginx; "+run+"ip=10.88.0.53 --name fixed nginx")
+	// Docker locks a network while an endpoint waits for quorum, so api needs another network to start in any order.
+	h.Run(t, "docker network create -d dnet --ipam-driver null -o network=back -o driver=overlay -o subnet=10.89.0.0/24 back")
+	h.Run(t, "docker run -d --restart always --network name=back,driver-opt=holder=api --name api nginx")
+	h.Run(t, run+"holder=queue --name queue nginx; "+run+"ip=10.88.0.53 --name fixed nginx")
 	c.awaitMembers(t)
 	addresses := func(t *testing.T, names string) string {
 		h.Await(t, "systemctl is-active docker")
-		return h.Run(t, "docker inspect -f '{{.NetworkSettings.Networks.lan.IPAddress}}{{.State.Error}}' "+names)
+		return h.Run(t, "docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}{{.State.Error}}' "+names)
 	}
 	keeps := func(event, names string, happen func(t *testing.T)) {
 		stage(t, event, func(t *testing.T) {
@@ -48,6 +51,7 @@ func TestAddressesSurviveBoots(t *testing.T) {
 			h.cutPower(t)
 		}
 		h.powerOn(t)
+		h.Await(t, "journalctl -b -u dnet | grep 'holder=api.*no quorum'")
 		h.Await(t, "journalctl -b -u dnet | grep 'waits for quorum.*address=10.88.0.53'")
 		h.Run(t, "! dnet cluster wait --timeout 10s") // the container must wait longer than a request to the cluster store does
 		peer.powerOn(t)
