@@ -124,7 +124,11 @@ func Serve(udp Packets, tcp net.Listener, o Options) *Server {
 		s.group.Go(s.serveUDP)
 	}
 	if tcp != nil {
-		context.AfterFunc(s.ctx, func() { _ = tcp.Close() })
+		s.group.Add(1) // Accept fails before the port is free, so Close must wait for this function too
+		context.AfterFunc(s.ctx, func() {
+			defer s.group.Done()
+			_ = tcp.Close()
+		})
 		s.group.Go(func() { s.serveTCP(tcp) })
 	}
 	return s

@@ -15,6 +15,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -144,15 +145,25 @@ func Start(l Listener, target netip.AddrPort, o Options) *Proxy {
 	if l.TCP != nil {
 		p.options.Log = o.Log.With("port", l.TCP.Addr(), "protocol", "tcp", "target", target)
 		p.port, p.buffers.New = o.Quota.level.Below(o.MaxConnections), newBuffer(streamBuffer)
-		context.AfterFunc(p.ctx, func() { _ = l.TCP.Close() })
+		p.own(l.TCP)
 		p.group.Go(func() { p.serveTCP(l.TCP) })
 		return p
 	}
 	p.options.Log = o.Log.With("port", l.UDP.LocalAddr(), "protocol", "udp", "target", target)
 	p.port, p.buffers.New = o.Quota.level.Below(o.MaxUDPClients), newBuffer(maxDatagram)
-	context.AfterFunc(p.ctx, func() { _ = l.UDP.Close() })
+	p.own(l.UDP)
 	p.group.Go(func() { newRelay(p, l.UDP).serve() })
 	return p
+}
+
+// own makes Close close the socket, and wait until its port is free. Waiting for the socket's reader is not enough, because
+// reads fail before the descriptor is closed.
+func (p *Proxy) own(socket io.Closer) {
+	p.group.Add(1)
+	context.AfterFunc(p.ctx, func() {
+		defer p.group.Done()
+		_ = socket.Close()
+	})
 }
 
 // SetRoute replaces Options.Route and Options.Balancer in a running proxy.
