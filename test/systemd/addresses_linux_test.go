@@ -18,7 +18,7 @@ func TestAddressesSurviveBoots(t *testing.T) {
 	// Docker locks a network while an endpoint waits for quorum, so api needs another network to start in any order.
 	h.Run(t, "docker network create -d dnet --ipam-driver null -o network=back -o driver=overlay -o subnet=10.89.0.0/24 back")
 	h.Run(t, "docker run -d --restart always --network name=back,driver-opt=holder=api --name api nginx")
-	h.Run(t, run+"holder=queue --name queue nginx; "+run+"ip=10.88.0.53 --name fixed nginx")
+	h.Run(t, run+"holder=cache --name cache nginx; "+run+"holder=queue --name queue nginx; "+run+"ip=10.88.0.53 --name fixed nginx")
 	c.awaitMembers(t)
 	addresses := func(t *testing.T, names string) string {
 		h.Await(t, "systemctl is-active docker")
@@ -34,7 +34,7 @@ func TestAddressesSurviveBoots(t *testing.T) {
 			peer.Await(t, "nsenter -n -t $(docker inspect -f '{{.State.Pid}}' client) curl -fsS -m 2 http://10.88.0.53/")
 		})
 	}
-	const all = "api queue fixed"
+	const all = "api cache queue fixed"
 	keeps("reboot", all, func(t *testing.T) {
 		h.shutDown(t)
 		h.powerOn(t)
