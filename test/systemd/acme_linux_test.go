@@ -19,6 +19,7 @@ import (
 
 const (
 	siteName = "shop.example.com"
+	wikiName = "wiki.example.com"
 	// caName is the host name of the proxies' default CA. The LAN's DNS server points it at Pebble, so that the guide's
 	// commands work unchanged.
 	caName = "acme-v02.api.letsencrypt.org"
@@ -41,7 +42,7 @@ func newAuthority(t *testing.T, client reader) *authority {
 	a := &authority{home: client.home}
 	a.point(t, outsideAnswer)
 	serveNames(t, func(name string) string {
-		if strings.EqualFold(name, siteName+".") {
+		if strings.EqualFold(name, siteName+".") || strings.EqualFold(name, wikiName+".") {
 			return *a.site.Load()
 		}
 		return outsideAnswer
@@ -76,10 +77,11 @@ func newAuthority(t *testing.T, client reader) *authority {
 
 func (a *authority) file(name string) string { return filepath.Join(a.home, name) }
 
-// point makes the site's name resolve to an address, for both the CA and the client.
+// point makes the sites' names resolve to an address, for both the CA and the client.
 func (a *authority) point(t *testing.T, address string) {
 	a.site.Store(&address)
-	check(t, os.WriteFile(a.file(".curlrc"), fmt.Appendf(nil, "cacert = root.crt\nresolve = %s:443:%s\n", siteName, address), 0o600))
+	config := fmt.Appendf(nil, "cacert = root.crt\nresolve = %s:443:%s\nresolve = %s:443:%[2]s\n", siteName, address, wikiName)
+	check(t, os.WriteFile(a.file(".curlrc"), config, 0o600))
 }
 
 // serve proxies requests for the CA to Pebble, which serves its ACME directory at a different path.

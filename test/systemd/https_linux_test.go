@@ -243,7 +243,7 @@ func (s site) update(t *testing.T, command string, hosts ...*host) int64 {
 	})
 }
 
-// TestCaddy runs the commands of the HTTPS guide's recipe for Caddy.
+// TestCaddy runs the commands of the HTTPS guide's recipe for Caddy, and adds its second project.
 func TestCaddy(t *testing.T) {
 	s := newSite(t, "192.0.2.100")
 	for _, h := range s.hosts[:2] {
@@ -252,5 +252,33 @@ func TestCaddy(t *testing.T) {
 	s.followPage(t, httpsGuide, "Caddy")
 	if issued := s.ca.issued.Load(); issued != 2 {
 		t.Errorf("the CA has issued %d certificates, want one for each Caddy", issued)
+	}
+
+	first, second := s.hosts[0], s.hosts[1]
+	second.powerOn(t)
+	second.Await(t, "dnet service ls --balanced | grep 'caddy.* 2/2 '")
+	s.awaitMembers(t)
+	s.followPage(t, httpsGuide, "Two projects behind one proxy")
+	s.requireServedBy(t, siteName, "site-web")
+	s.requireServedBy(t, wikiName, "wiki-pages")
+
+	first.Run(t, "cd wiki; dnet compose up --force-recreate")
+	s.requireServedBy(t, wikiName, "wiki-pages")
+}
+
+// requireServedBy checks that only containers with a given name answer the requests for a site.
+func (s site) requireServedBy(t *testing.T, domain, container string) {
+	t.Helper()
+
+	var ids []string
+	for _, h := range s.hosts {
+		ids = append(ids, strings.Fields(h.Run(t, "docker ps --quiet --filter name="+container))...)
+	}
+
+	for range 10 {
+		answer, err := s.run("client", "curl -fsS --max-time 20 https://"+domain)
+		if err != nil || !slices.Contains(ids, strings.TrimSpace(answer)) {
+			t.Fatalf("%s answers %q (%v), want one of %s", domain, answer, err, ids)
+		}
 	}
 }
