@@ -83,6 +83,9 @@ func TestWeb(t *testing.T) {
 	_ = sending.Process.Kill()
 	_ = sending.Wait()
 
+	m.dnet("service", "create", "--publish", "0.0.0.0:8080:80", "--publish", "[::]:8080:80", "front.shop")
+	b.until("a dual-stack port, once", `document.querySelectorAll(".tile.service .port").length == 1`)
+
 	m.stop(syscall.SIGTERM)
 	b.until("the notice that the daemon is down", `document.getElementById("state").innerText.startsWith("No response from the daemon")`)
 	m.start()

@@ -2,7 +2,7 @@
 import { clock, count, element, portText, some } from "./dom.js";
 
 /**
- * @import { Egress, Host, Member, Network, Placed, Policy, Service } from "./model.js"
+ * @import { Egress, Host, Member, Network, Placed, Policy, Port, Service } from "./model.js"
  * @typedef {{kind: "outside"} | {kind: "host", host: Host} | {kind: "container", network: Network, one: Placed}
  *   | {kind: "service", network: Network, service: Service}} Subject
  */
@@ -68,8 +68,9 @@ export function containerTile(network, one, { within, cluster, member, others })
 		if (cluster && network.shared) line(out, `on ${one.host.name || "this host"}`);
 		if (member && member.state !== "ready") line(out, member.reason ? `${member.state}: ${member.reason}` : member.state, "failing");
 	}
-	for (const port of one.ports.slice(0, 2)) line(out, portText(port), "port");
-	if (one.ports.length > 2) line(out, `and ${one.ports.length - 2} more ports`, "port");
+	const ports = distinctPorts(one.ports);
+	for (const port of ports.slice(0, 2)) line(out, portText(port), "port");
+	if (ports.length > 2) line(out, `and ${ports.length - 2} more ports`, "port");
 	if (one.policies) line(out, `${one.policies.length > 1 ? "policies" : "policy"} ${some(one.policies, 3)}`, "guarded");
 	if (others.length) {
 		const marks = others.slice(0, 4).map((n) => element("i", { class: n.hue }));
@@ -79,13 +80,22 @@ export function containerTile(network, one, { within, cluster, member, others })
 	return out;
 }
 
+/**
+ * distinctPorts merges the IPv4 and the IPv6 binding of a port that is published on all addresses.
+ * @param {Port[]} ports
+ * @returns {Port[]}
+ */
+function distinctPorts(ports) {
+	return [...new Map(ports.map((port) => [portText(port), port])).values()];
+}
+
 /** @param {Network} network @param {Service} service */
 export function serviceTile(network, service) {
 	const ready = service.members.filter((member) => member.state === "ready").length;
 	const out = tile({ kind: "service", network, service }, service.name, `service/${network.id}/${service.name}`, service.name);
 	line(out, "service");
 	line(out, service.addresses.join(" "));
-	for (const port of service.ports) {
+	for (const port of distinctPorts(service.ports)) {
 		const floating = service.floating?.find((one) => one.address === port.host_ip);
 		if (floating) line(out, `${portText(port)} floating on ${floating.host ?? "no host"}`, floating.host && !floating.fault && !floating.command_error ? "port" : "failing");
 		else line(out, `${portText(port)} on ${service.port_hosts.join(", ") || "all hosts"}`, "port");
