@@ -26,6 +26,9 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/dockerapi"
 )
 
+// noProject is the name with which Host.Lock only unlocks. The protocol has no separate route for that.
+const noProject = ""
+
 // Host is a host's agent: a Local, or a Client of one.
 type Host interface {
 	DataMover
@@ -33,10 +36,11 @@ type Host interface {
 	Blobs
 	// Lock takes the lock of a project, or returns a Conflict error. An empty name releases it.
 	Lock(ctx context.Context, project string) error
+	// Survey returns the facts about the host, including the type of the file at each of the paths.
 	Survey(ctx context.Context, paths []string) (Facts, error)
-	// Send is that of mounted.Batch.
+	// Send writes the contents of a batch's files, for Stage on another host.
 	Send(ctx context.Context, batch mounted.Batch, to io.Writer) error
-	// Scan, DescribeSources, Stage and Install are those of mounted.Store.
+	// Scan, DescribeSources, Stage and Install call the methods with these names on the host's mounted.Store.
 	Scan(context.Context, mounted.Query) (mounted.Report, error)
 	DescribeSources(context.Context, mounted.SourceQuery) (mounted.Sources, error)
 	Stage(ctx context.Context, batch mounted.Batch, contents io.Reader) error
@@ -82,10 +86,10 @@ type Route struct {
 
 // Local is the agent of the host on which this program runs.
 type Local struct {
-	mu    sync.Mutex
-	lock  *filelock.Lock
-	store *mounted.Store
-	root  rootAgent
+	mu          sync.Mutex
+	projectLock *filelock.Lock
+	store       *mounted.Store
+	root        rootAgent
 	// rootIsSquashed is true once Scan has found that the login may write to the project's directory, and root may not.
 	rootIsSquashed atomic.Bool
 }
@@ -99,59 +103,70 @@ func NewLocal() *Local {
 // DockerSocket returns the socket of this host's Docker. It ignores the user's current Docker context,
 // which may point to another host.
 func DockerSocket() string {
-	if path, is := strings.CutPrefix(os.Getenv("DOCKER_HOST"), "unix://"); is {
+	if path, isUnix := strings.CutPrefix(os.Getenv("DOCKER_HOST"), "unix://"); isUnix {
 		return path
 	}
 	return "/var/run/docker.sock"
 }
 
-// Lock implements Host.
+// Lock implements Host. An agent has at most one lock, so Lock first releases the previous one.
 func (l *Local) Lock(ctx context.Context, project string) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
+	if err := l.unlockProject(ctx); err != nil {
+		return err
+	}
+	if project == noProject {
+		return nil
+	}
+
+	l.projectLock, err = filelock.TryName("/run", "project "+project)
+	return err
+}
+
+// unlockProject removes the staged files, and releases the project's lock if the agent has it.
+// The caller must hold l.mu.
+func (l *Local) unlockProject(ctx context.Context) error {
 	// The next holder stages its files in the same place.
 	l.store.Close()
 	l.root.discardStaged(ctx)
 
-	if l.lock != nil {
-		err = l.lock.Release()
-		l.lock = nil
-	}
-	if project == "" || err != nil {
-		return err
+	if l.projectLock == nil {
+		return nil
 	}
 
-	l.lock, err = filelock.TryName("/run", "project "+project)
+	err := l.projectLock.Release()
+	l.projectLock = nil
 	return err
 }
 
-// Survey implements Host.
+// Survey implements Host. With sudo, it merges what the login sees with what root sees.
 func (l *Local) Survey(ctx context.Context, paths []string) (Facts, error) {
-	own := Facts{Paths: describePaths(paths), Booted: process.BootTime()}
-	own.BridgeDefaults, _ = dockerapi.BridgeDefaults(DockerSocket()) // without them, the plan warns
+	facts := Facts{Paths: describePaths(paths), Booted: process.BootTime()}
+	facts.BridgeDefaults, _ = dockerapi.BridgeDefaults(DockerSocket()) // without them, the plan warns
 
-	root := l.asRoot()
+	root := l.rootClient()
 	if root == nil {
 		var err error
-		own.Sockets = listSockets()
-		own.Routes, err = routes(ctx)
-		return own, err
+		facts.Sockets = listSockets()
+		facts.Routes, err = listRoutes(ctx)
+		return facts, err
 	}
 
 	// Only root sees all paths, and who has each socket. But sudo clears DOCKER_HOST, and NFS may admit only the login.
-	facts, err := root.Survey(ctx, paths)
-	maps.Copy(own.Paths, facts.Paths)
-	own.Sockets = facts.Sockets
-	own.Routes = facts.Routes
-	if own.BridgeDefaults == nil {
-		own.BridgeDefaults = facts.BridgeDefaults
+	rootFacts, err := root.Survey(ctx, paths)
+	maps.Copy(facts.Paths, rootFacts.Paths)
+	facts.Sockets = rootFacts.Sockets
+	facts.Routes = rootFacts.Routes
+	if facts.BridgeDefaults == nil {
+		facts.BridgeDefaults = rootFacts.BridgeDefaults
 	}
 
-	return own, err
+	return facts, err
 }
 
-// describePaths returns the value of Facts.Paths.
+// describePaths maps each path to "missing", "directory" or "file". It omits a path that this process may not see.
 func describePaths(paths []string) map[string]string {
 	kinds := map[string]string{}
 	for _, path := range paths {
@@ -168,11 +183,13 @@ func describePaths(paths []string) map[string]string {
 	return kinds
 }
 
-// Scan implements Host.
+// Scan implements Host. It scans as root if it can. But if only the login may write to the project's directory, as on
+// NFS with root_squash, the login serves this request and all later ones about files.
 func (l *Local) Scan(ctx context.Context, q mounted.Query) (mounted.Report, error) {
-	if root := l.asRootForFiles(); root != nil {
+	if root := l.rootClientForFiles(); root != nil {
 		report, err := root.Scan(ctx, q)
-		if !report.WriteDenied || isWriteDenied(q.Directory) {
+		onlyLoginMayWrite := report.WriteDenied && !isWriteDenied(q.Directory)
+		if !onlyLoginMayWrite {
 			report.Sudo = true
 			return report, err
 		}
@@ -187,7 +204,7 @@ func (l *Local) Scan(ctx context.Context, q mounted.Query) (mounted.Report, erro
 
 // Stage implements Host.
 func (l *Local) Stage(ctx context.Context, batch mounted.Batch, contents io.Reader) error {
-	if root := l.asRootForFiles(); root != nil {
+	if root := l.rootClientForFiles(); root != nil {
 		return root.Stage(ctx, batch, contents)
 	}
 
@@ -198,7 +215,7 @@ func (l *Local) Stage(ctx context.Context, batch mounted.Batch, contents io.Read
 
 // Install implements Host.
 func (l *Local) Install(ctx context.Context, m Mounts) (map[string]time.Time, error) {
-	if root := l.asRootForFiles(); root != nil {
+	if root := l.rootClientForFiles(); root != nil {
 		return root.Install(ctx, m)
 	}
 
@@ -207,8 +224,11 @@ func (l *Local) Install(ctx context.Context, m Mounts) (map[string]time.Time, er
 	return l.store.Install(ctx, m.Directory, m.Roots)
 }
 
-// Close releases the lock, and removes the files that have not been installed.
+// Close ends the root agent, removes the files that have not been installed, and releases the project's lock.
 func (l *Local) Close() {
 	l.root.close()
-	_ = l.Lock(context.Background(), "") // the lock ends with the process in any case
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_ = l.unlockProject(context.Background()) // the lock ends with the process in any case
 }

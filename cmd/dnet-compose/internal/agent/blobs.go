@@ -19,7 +19,7 @@ type blob struct {
 
 // ReadBlob implements Blobs.
 func (l *Local) ReadBlob(ctx context.Context, project, name string) ([]byte, error) {
-	if root := l.asRoot(); root != nil {
+	if root := l.rootClient(); root != nil {
 		return root.ReadBlob(ctx, project, name)
 	}
 	return l.store.ReadBlob(project, name)
@@ -27,7 +27,7 @@ func (l *Local) ReadBlob(ctx context.Context, project, name string) ([]byte, err
 
 // WriteBlob implements Blobs.
 func (l *Local) WriteBlob(ctx context.Context, project, name string, data []byte) error {
-	if root := l.asRoot(); root != nil {
+	if root := l.rootClient(); root != nil {
 		return root.WriteBlob(ctx, project, name, data)
 	}
 	return l.store.WriteBlob(project, name, data)
@@ -40,14 +40,14 @@ func (c *Client) ReadBlob(ctx context.Context, project, name string) ([]byte, er
 
 // WriteBlob implements Blobs.
 func (c *Client) WriteBlob(ctx context.Context, project, name string, data []byte) error {
-	_, err := call[bool](ctx, c, "/blob/write", blob{Project: project, Name: name, Data: data}, nil)
-	return err
+	return callWithoutResult(ctx, c, "/blob/write", blob{Project: project, Name: name, Data: data}, nil)
 }
 
 func (l *Local) serveReadBlob(ctx context.Context, b blob) ([]byte, error) {
 	return l.ReadBlob(ctx, b.Project, b.Name)
 }
 
+// serveWriteBlob adapts WriteBlob to handleCall. The result true is a placeholder, because every reply has a value.
 func (l *Local) serveWriteBlob(ctx context.Context, b blob) (bool, error) {
 	return true, l.WriteBlob(ctx, b.Project, b.Name, b.Data)
 }

@@ -33,13 +33,16 @@ type Client struct{ conn *http.ClientConn }
 
 // Connect waits for an agent's greeting on a connection. Closing the connection ends the client.
 func Connect(ctx context.Context, conn net.Conn) (*Client, error) {
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	// Only closing the connection can interrupt the wait.
+	stopWatching := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer stopWatching()
 
 	input := bufio.NewReader(conn)
 	if !readGreeting(input) {
 		return nil, errors.Join(context.Cause(ctx), ErrNoAgent)
 	}
 
+	// The transport does not dial. It gets conn, with the input that is already buffered.
 	transport := http.Transport{
 		Protocols:          unencryptedHTTP2(),
 		DisableCompression: true,
@@ -74,6 +77,8 @@ func (c *Client) post(ctx context.Context, path string, body io.Reader) (io.Read
 	return reply.Body, nil
 }
 
+// roundTrip posts a body to a route of the agent. It turns any status but 200 into an error: ErrOldAgent if the route
+// is unknown, or else the error that the agent has sent.
 func (c *Client) roundTrip(ctx context.Context, path string, body io.Reader) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://agent"+path, body)
 	if err != nil {
@@ -82,7 +87,8 @@ func (c *Client) roundTrip(ctx context.Context, path string, body io.Reader) (*h
 
 	reply, err := c.conn.RoundTrip(request)
 	if err != nil {
-		if ctx.Err() == nil && c.conn.Err() != nil {
+		connectionIsLost := ctx.Err() == nil && c.conn.Err() != nil
+		if connectionIsLost {
 			err = errors.New("the SSH connection has ended")
 		}
 		return nil, err
@@ -100,14 +106,16 @@ func (c *Client) roundTrip(ctx context.Context, path string, body io.Reader) (*h
 	return nil, report
 }
 
-func call[Out, In any](ctx context.Context, c *Client, path string, in In, rest io.Reader) (out Out, _ error) {
+// call sends a gob-encoded argument to a route of the agent, and decodes the result. payload, which may be nil, is raw
+// data that follows the argument in the request's body.
+func call[Out, In any](ctx context.Context, c *Client, path string, in In, payload io.Reader) (out Out, _ error) {
 	var argument bytes.Buffer
 	if err := gob.NewEncoder(&argument).Encode(in); err != nil {
 		return out, err
 	}
 	var body io.Reader = &argument
-	if rest != nil {
-		body = io.MultiReader(body, rest)
+	if payload != nil {
+		body = io.MultiReader(body, payload)
 	}
 
 	reply, err := c.post(ctx, path, body)
@@ -119,10 +127,15 @@ func call[Out, In any](ctx context.Context, c *Client, path string, in In, rest 
 	return out, err
 }
 
+// callWithoutResult calls a route that only succeeds or fails, and drops the placeholder with which that replies.
+func callWithoutResult[In any](ctx context.Context, c *Client, path string, in In, payload io.Reader) error {
+	_, err := call[bool](ctx, c, path, in, payload)
+	return err
+}
+
 // Lock implements Host.
 func (c *Client) Lock(ctx context.Context, project string) error {
-	_, err := call[bool](ctx, c, "/lock", project, nil)
-	return err
+	return callWithoutResult(ctx, c, "/lock", project, nil)
 }
 
 // Survey implements Host.
@@ -137,8 +150,7 @@ func (c *Client) Scan(ctx context.Context, q mounted.Query) (mounted.Report, err
 
 // Stage implements Host.
 func (c *Client) Stage(ctx context.Context, batch mounted.Batch, contents io.Reader) error {
-	_, err := call[bool](ctx, c, "/stage", batch, contents)
-	return err
+	return callWithoutResult(ctx, c, "/stage", batch, contents)
 }
 
 // Install implements Host.
@@ -154,12 +166,15 @@ func (c *Client) DialDocker(ctx context.Context, socket string) (net.Conn, error
 // DialDaemon connects to dnet on the host.
 func (c *Client) DialDaemon(ctx context.Context) (net.Conn, error) { return c.dial(ctx, "/daemon") }
 
+// dial opens a connection that is tunneled through one HTTP request: writes go into the request's body, and reads come
+// from the response's. As with net.Dialer, ctx bounds only the dialing, and not the life of the connection.
 func (c *Client) dial(ctx context.Context, path string) (net.Conn, error) {
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer context.AfterFunc(ctx, cancel)()
+	connCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stopWatching := context.AfterFunc(ctx, cancel)
+	defer stopWatching()
 
 	body, requests := io.Pipe()
-	replies, err := c.post(life, path, body)
+	replies, err := c.post(connCtx, path, body)
 	if err != nil {
 		cancel()
 		return nil, errors.Join(err, requests.Close())

@@ -18,6 +18,7 @@ type DataMover interface {
 	DiscardData(ctx context.Context, path string) error
 }
 
+// addDataRoutes registers the routes of DataMover. A method without a result replies with the placeholder true.
 func (l *Local) addDataRoutes(routes *http.ServeMux) {
 	routes.Handle("POST /data/describe", handleCall(l.DescribeData))
 	routes.Handle("POST /data/export", handleDownload(l.ExportData))
@@ -34,7 +35,7 @@ func (l *Local) addDataRoutes(routes *http.ServeMux) {
 
 // DescribeData implements DataMover.
 func (l *Local) DescribeData(ctx context.Context, q datamove.Query) (datamove.Info, error) {
-	if root := l.asRoot(); root != nil {
+	if root := l.rootClient(); root != nil {
 		return root.DescribeData(ctx, q)
 	}
 	if err := datamove.CheckHost(ctx); err != nil {
@@ -45,7 +46,7 @@ func (l *Local) DescribeData(ctx context.Context, q datamove.Query) (datamove.In
 
 // ExportData implements DataMover.
 func (l *Local) ExportData(ctx context.Context, path string, to io.Writer) error {
-	if root := l.asRoot(); root != nil {
+	if root := l.rootClient(); root != nil {
 		return root.ExportData(ctx, path, to)
 	}
 	return datamove.Export(ctx, path, to)
@@ -53,7 +54,7 @@ func (l *Local) ExportData(ctx context.Context, path string, to io.Writer) error
 
 // ImportData implements DataMover.
 func (l *Local) ImportData(ctx context.Context, target datamove.Target, archive io.Reader) error {
-	if root := l.asRoot(); root != nil {
+	if root := l.rootClient(); root != nil {
 		return root.ImportData(ctx, target, archive)
 	}
 	return datamove.Import(ctx, target, archive)
@@ -61,7 +62,7 @@ func (l *Local) ImportData(ctx context.Context, target datamove.Target, archive 
 
 // CommitData implements DataMover.
 func (l *Local) CommitData(ctx context.Context, path string) error {
-	if root := l.asRoot(); root != nil {
+	if root := l.rootClient(); root != nil {
 		return root.CommitData(ctx, path)
 	}
 	return datamove.Commit(path)
@@ -69,7 +70,7 @@ func (l *Local) CommitData(ctx context.Context, path string) error {
 
 // DiscardData implements DataMover.
 func (l *Local) DiscardData(ctx context.Context, path string) error {
-	if root := l.asRoot(); root != nil {
+	if root := l.rootClient(); root != nil {
 		return root.DiscardData(ctx, path)
 	}
 	return datamove.Discard(path)
@@ -87,18 +88,15 @@ func (c *Client) ExportData(ctx context.Context, path string, to io.Writer) erro
 
 // ImportData implements DataMover.
 func (c *Client) ImportData(ctx context.Context, target datamove.Target, archive io.Reader) error {
-	_, err := call[bool](ctx, c, "/data/import", target, archive)
-	return err
+	return callWithoutResult(ctx, c, "/data/import", target, archive)
 }
 
 // CommitData implements DataMover.
 func (c *Client) CommitData(ctx context.Context, path string) error {
-	_, err := call[bool](ctx, c, "/data/commit", path, nil)
-	return err
+	return callWithoutResult(ctx, c, "/data/commit", path, nil)
 }
 
 // DiscardData implements DataMover.
 func (c *Client) DiscardData(ctx context.Context, path string) error {
-	_, err := call[bool](ctx, c, "/data/discard", path, nil)
-	return err
+	return callWithoutResult(ctx, c, "/data/discard", path, nil)
 }

@@ -13,6 +13,7 @@ type Pins interface {
 	FindPins(context.Context, mounted.PinSet) (map[string]mounted.PinnedCopy, error)
 }
 
+// addPinRoutes registers the routes of Pins. UpdatePins has no result, and replies with the placeholder true.
 func (l *Local) addPinRoutes(routes *http.ServeMux) {
 	routes.Handle("POST /pins/find", handleCall(l.FindPins))
 	routes.Handle("POST /pins/update", handleCall(func(ctx context.Context, update mounted.PinUpdate) (bool, error) {
@@ -22,7 +23,7 @@ func (l *Local) addPinRoutes(routes *http.ServeMux) {
 
 // UpdatePins implements Pins.
 func (l *Local) UpdatePins(ctx context.Context, update mounted.PinUpdate) error {
-	if root := l.asRoot(); root != nil {
+	if root := l.rootClient(); root != nil {
 		return root.UpdatePins(ctx, update)
 	}
 	return l.store.UpdatePins(update)
@@ -30,7 +31,7 @@ func (l *Local) UpdatePins(ctx context.Context, update mounted.PinUpdate) error 
 
 // FindPins implements Pins.
 func (l *Local) FindPins(ctx context.Context, set mounted.PinSet) (map[string]mounted.PinnedCopy, error) {
-	if root := l.asRoot(); root != nil {
+	if root := l.rootClient(); root != nil {
 		return root.FindPins(ctx, set)
 	}
 	return l.store.FindPins(set), nil
@@ -38,8 +39,7 @@ func (l *Local) FindPins(ctx context.Context, set mounted.PinSet) (map[string]mo
 
 // UpdatePins implements Pins.
 func (c *Client) UpdatePins(ctx context.Context, update mounted.PinUpdate) error {
-	_, err := call[bool](ctx, c, "/pins/update", update, nil)
-	return err
+	return callWithoutResult(ctx, c, "/pins/update", update, nil)
 }
 
 // FindPins implements Pins.

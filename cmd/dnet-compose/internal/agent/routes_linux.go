@@ -7,8 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 )
 
-// routes returns the subnets of this host's addresses, and its routes except the default ones and dnet's own.
-func routes(ctx context.Context) (out []Route, _ error) {
+// listRoutes returns the subnets of this host's addresses, and its routes except the default ones and dnet's own.
+func listRoutes(ctx context.Context) (out []Route, _ error) {
 	conn, err := rtnl.Dial()
 	if err != nil {
 		return nil, err
@@ -17,19 +17,22 @@ func routes(ctx context.Context) (out []Route, _ error) {
 
 	links, linksErr := conn.Links(ctx)
 	addresses, addressesErr := conn.Addrs(ctx)
-	all, err := conn.Routes(ctx)
-	names := map[int]string{}
+	routes, routesErr := conn.Routes(ctx)
+
+	linkNames := map[int]string{}
 	for _, link := range links {
-		names[link.Index] = link.Name
+		linkNames[link.Index] = link.Name
 	}
 
 	for _, address := range addresses {
-		out = append(out, Route{Prefix: address.Prefix.Masked(), Link: names[address.Link], Connected: true})
+		out = append(out, Route{Prefix: address.Prefix.Masked(), Link: linkNames[address.Link], Connected: true})
 	}
-	for _, route := range all {
-		if route.Destination.Bits() > 0 && route.Protocol != rtnl.Protocol {
-			out = append(out, Route{Prefix: route.Destination, Link: names[route.Link]})
+	for _, route := range routes {
+		isDefault := route.Destination.Bits() <= 0
+		isFromDnet := route.Protocol == rtnl.Protocol
+		if !isDefault && !isFromDnet {
+			out = append(out, Route{Prefix: route.Destination, Link: linkNames[route.Link]})
 		}
 	}
-	return out, errors.Join(linksErr, addressesErr, err)
+	return out, errors.Join(linksErr, addressesErr, routesErr)
 }

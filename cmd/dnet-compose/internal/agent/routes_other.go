@@ -4,5 +4,5 @@ package agent
 
 import "context"
 
-// routes returns none, because only Linux hosts join a cluster.
-func routes(context.Context) ([]Route, error) { return nil, nil }
+// listRoutes returns none, because only Linux hosts join a cluster.
+func listRoutes(context.Context) ([]Route, error) { return nil, nil }

@@ -17,7 +17,7 @@ const errorTrailer = "Error"
 
 // Send implements Host.
 func (l *Local) Send(ctx context.Context, batch mounted.Batch, to io.Writer) error {
-	if root := l.asRootForFiles(); root != nil {
+	if root := l.rootClientForFiles(); root != nil {
 		return root.Send(ctx, batch, to)
 	}
 	return batch.Send(to)
@@ -44,6 +44,8 @@ func download[In any](ctx context.Context, c *Client, path string, in In, to io.
 	if _, err := io.Copy(to, reply.Body); err != nil {
 		return err
 	}
+
+	// If the agent has failed in the middle of the stream, the trailer says why.
 	message, err := url.QueryUnescape(reply.Trailer.Get(errorTrailer))
 	if message != "" {
 		return errors.New(message)
@@ -56,7 +58,7 @@ func handleDownload[In any](write func(context.Context, In, io.Writer) error) ht
 	return func(w http.ResponseWriter, r *http.Request) {
 		var in In
 		if err := gob.NewDecoder(r.Body).Decode(&in); err != nil {
-			fail(w, err)
+			writeError(w, err)
 			return
 		}
 

@@ -33,13 +33,13 @@ func unencryptedHTTP2() *http.Protocols {
 	return &protocols
 }
 
-// newHandler returns the agent's routes.
-func newHandler(local *Local, daemon string) http.Handler {
+// newHandler returns the agent's routes. A method without a result replies with the placeholder true.
+func newHandler(local *Local, daemonSocket string) http.Handler {
 	routes := http.NewServeMux()
 	routes.HandleFunc("POST /docker", func(w http.ResponseWriter, r *http.Request) {
 		local.relay(w, r, cmp.Or(r.URL.Query().Get("socket"), DockerSocket()))
 	})
-	routes.HandleFunc("POST /daemon", func(w http.ResponseWriter, r *http.Request) { local.relay(w, r, daemon) })
+	routes.HandleFunc("POST /daemon", func(w http.ResponseWriter, r *http.Request) { local.relay(w, r, daemonSocket) })
 	routes.Handle("POST /lock", handleCall(func(ctx context.Context, project string) (bool, error) {
 		return true, local.Lock(ctx, project)
 	}))
@@ -61,19 +61,20 @@ func newHandler(local *Local, daemon string) http.Handler {
 }
 
 // Serve answers a Client until its input ends, or until it has not answered pings for a minute.
-// daemon is the socket of dnet.
-func Serve(ctx context.Context, in io.Reader, out io.WriteCloser, daemon string) error {
-	return serve(ctx, NewLocal(), in, out, daemon)
+// daemonSocket is the socket of dnet.
+func Serve(ctx context.Context, in io.Reader, out io.WriteCloser, daemonSocket string) error {
+	return serve(ctx, NewLocal(), in, out, daemonSocket)
 }
 
-func serve(ctx context.Context, local *Local, in io.Reader, out io.WriteCloser, daemon string) error {
+// serve prints the greeting, and serves HTTP/2 on one connection that consists of in and out. It closes local.
+func serve(ctx context.Context, local *Local, in io.Reader, out io.WriteCloser, daemonSocket string) error {
 	defer local.Close()
 	if _, err := io.WriteString(out, greeting); err != nil {
 		return err
 	}
 
 	server := http.Server{
-		Handler:   newHandler(local, daemon),
+		Handler:   newHandler(local, daemonSocket),
 		Protocols: unencryptedHTTP2(),
 		ErrorLog:  log.New(io.Discard, "", 0),
 		HTTP2: &http.HTTP2Config{
@@ -87,7 +88,10 @@ func serve(ctx context.Context, local *Local, in io.Reader, out io.WriteCloser, 
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if err := server.Serve(&oneConnection{ctx: ctx, conn: NewStream(in, out, cancel)}); !errors.Is(err, net.ErrClosed) {
+
+	// Closing the connection cancels ctx, which ends the listener, and so the server.
+	listener := &oneConnection{ctx: ctx, conn: NewStream(in, out, cancel)}
+	if err := server.Serve(listener); !errors.Is(err, net.ErrClosed) {
 		return err
 	}
 	return nil
@@ -121,14 +125,15 @@ func (l *oneConnection) Addr() net.Addr { return l.conn.LocalAddr() }
 func handle[In, Out any](do func(context.Context, In, io.Reader) (Out, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var in In
-		var out Out
-		body := bufio.NewReader(r.Body)
-		err := gob.NewDecoder(body).Decode(&in)
-		if err == nil {
-			out, err = do(r.Context(), in, body)
+		body := bufio.NewReader(r.Body) // gob's own buffer would swallow the data after the argument
+		if err := gob.NewDecoder(body).Decode(&in); err != nil {
+			writeError(w, err)
+			return
 		}
+
+		out, err := do(r.Context(), in, body)
 		if err != nil {
-			fail(w, err)
+			writeError(w, err)
 			return
 		}
 		_ = gob.NewEncoder(w).Encode(out) // the client notices an incomplete answer
@@ -140,7 +145,7 @@ func handleCall[In, Out any](do func(context.Context, In) (Out, error)) http.Han
 	return handle(func(ctx context.Context, in In, _ io.Reader) (Out, error) { return do(ctx, in) })
 }
 
-func fail(w http.ResponseWriter, err error) {
+func writeError(w http.ResponseWriter, err error) {
 	w.WriteHeader(http.StatusInternalServerError)
 	_ = gob.NewEncoder(w).Encode(httpapi.Error{Kind: cnm.KindOf(err), Message: err.Error()}) // the status is enough
 }
@@ -153,8 +158,8 @@ func (l *Local) dialSocket(ctx context.Context, socket string) (net.Conn, error)
 	}
 
 	if errors.Is(err, fs.ErrPermission) {
-		if root := l.asRoot(); root != nil {
-			return root.DialDocker(ctx, socket)
+		if root := l.rootClient(); root != nil {
+			return root.DialDocker(ctx, socket) // it relays to any socket, not just Docker's
 		}
 	}
 	return nil, fmt.Errorf("socket %s: %w", socket, errors.Unwrap(err))
@@ -164,28 +169,28 @@ func (l *Local) dialSocket(ctx context.Context, socket string) (net.Conn, error)
 func (l *Local) relay(w http.ResponseWriter, r *http.Request, socket string) {
 	conn, err := l.dialSocket(r.Context(), socket)
 	if err != nil {
-		fail(w, err)
+		writeError(w, err)
 		return
 	}
 
-	sent := make(chan struct{})
+	requestCopied := make(chan struct{})
 	go func() {
-		defer close(sent)
+		defer close(requestCopied)
 		_, _ = io.Copy(conn, r.Body) // either side reports a broken connection to its own user
-		if half, ok := conn.(interface{ CloseWrite() error }); ok {
-			_ = half.CloseWrite()
+		if halfCloser, ok := conn.(interface{ CloseWrite() error }); ok {
+			_ = halfCloser.CloseWrite()
 		}
 	}()
 
-	stop := context.AfterFunc(r.Context(), func() { _ = conn.Close() })
+	stopWatching := context.AfterFunc(r.Context(), func() { _ = conn.Close() })
 	reply := flusher{w}
-	_, _ = reply.Write(nil)
+	_, _ = reply.Write(nil) // sends the headers, for which the client's dial waits
 	_, _ = io.Copy(reply, conn)
 
-	stop()
+	stopWatching()
 	_ = conn.Close()
 	_ = r.Body.Close()
-	<-sent
+	<-requestCopied
 }
 
 // flusher sends each write at once.

@@ -8,7 +8,7 @@ import (
 
 // DescribeSources implements Host.
 func (l *Local) DescribeSources(ctx context.Context, q mounted.SourceQuery) (mounted.Sources, error) {
-	if root := l.asRootForFiles(); root != nil {
+	if root := l.rootClientForFiles(); root != nil {
 		return root.DescribeSources(ctx, q)
 	}
 	return l.store.DescribeSources(q), nil

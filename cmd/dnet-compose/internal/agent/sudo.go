@@ -25,19 +25,23 @@ const (
 	rootExitTime = 5 * time.Second
 )
 
-// ServeRoot serves the agent that has started this program with sudo. loginState is that login's state directory.
+// ServeRoot runs the root agent on the standard streams. Its client is the login's agent, which has started it with
+// sudo. loginState is that login's state directory, where root also looks for the checksums of earlier deployments.
 func ServeRoot(ctx context.Context, loginState string) error {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // clean up even if the login's agent was killed
+	// Survive SIGPIPE, to remove the staged files even if the login's agent was killed.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
 	store := mounted.NewStore()
 	store.Former = append([]string{loginState}, store.Former...)
-	return serve(ctx, &Local{store: store}, os.Stdin, os.Stdout, "")
+
+	const noDaemonSocket = "" // the login's agent names the socket in each request
+	return serve(ctx, &Local{store: store}, os.Stdin, os.Stdout, noDaemonSocket)
 }
 
 // sudoCommand returns the command that starts a root agent, or nil if this program runs as root.
 func sudoCommand(loginState string) []string {
 	program, err := os.Executable()
-	if err != nil || os.Geteuid() <= 0 {
+	if err != nil || os.Geteuid() <= 0 { // it is -1 on Windows
 		return nil
 	}
 	return []string{"sudo", "-n", program, RootFlag, loginState}
@@ -54,29 +58,32 @@ type rootAgent struct {
 	conn   net.Conn
 }
 
-// asRoot returns the agent to which a method must pass a request that touches files or private state. It returns nil
-// if the method must do the work itself, because this program is root or the login has no passwordless sudo.
-func (l *Local) asRoot() *Client {
-	r := &l.root
-	r.mu.Lock()
-	defer r.mu.Unlock()
+// rootClient returns the client of the root agent, which the first call starts. A method that touches files or private
+// state passes its request to it. The result is nil if the method must do the work itself, because this program is root
+// or the login has no passwordless sudo.
+func (l *Local) rootClient() *Client {
+	root := &l.root
+	root.mu.Lock()
+	defer root.mu.Unlock()
 
-	if r.command != nil {
-		_ = r.start() // the login may have all the rights that it needs; if not, the plan says what it lacks
-		r.command = nil
+	if root.command != nil {
+		_ = root.start() // the login may have all the rights that it needs; if not, the plan says what it lacks
+		root.command = nil
 	}
-	return r.client
+	return root.client
 }
 
-// asRootForFiles is asRoot for a request about the project's files. On NFS, root may have fewer rights than the login.
-func (l *Local) asRootForFiles() *Client {
+// rootClientForFiles is rootClient for a request about the project's files. It also returns nil once Scan has found
+// that root has fewer rights to them than the login, as on NFS with root_squash.
+func (l *Local) rootClientForFiles() *Client {
 	if l.rootIsSquashed.Load() {
 		return nil
 	}
 
-	return l.asRoot()
+	return l.rootClient()
 }
 
+// start runs the root agent with sudo, and connects to its standard streams. The caller must hold r.mu.
 func (r *rootAgent) start() error {
 	cmd := exec.Command(r.command[0], r.command[1:]...)
 	detach(cmd)
@@ -101,7 +108,7 @@ func (r *rootAgent) start() error {
 	return nil
 }
 
-// awaitExit waits for a limited time, because a login cannot kill a process of root.
+// awaitExit waits for a command to exit. It gives up after rootExitTime, because a login cannot kill a process of root.
 func awaitExit(cmd *exec.Cmd) {
 	exited := make(chan struct{})
 	go func() {
@@ -115,13 +122,14 @@ func awaitExit(cmd *exec.Cmd) {
 	}
 }
 
-// discardStaged has the agent, if it runs, remove the files that have not been installed.
+// discardStaged has the root agent, if it runs, remove the files that have not been installed. An agent does that
+// whenever it is asked to unlock.
 func (r *rootAgent) discardStaged(ctx context.Context) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	if r.client != nil {
-		_ = r.client.Lock(ctx, "") // the next Stage tries again
+		_ = r.client.Lock(ctx, noProject) // the next Stage tries again
 	}
 }
 
@@ -129,7 +137,7 @@ func (r *rootAgent) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.command = nil
+	r.command = nil // so that no later request starts it
 	if r.conn != nil {
 		_ = r.conn.Close() // it cannot fail
 	}
