@@ -23,13 +23,15 @@ type Checkout struct {
 	Directory string `json:"directory"`
 }
 
+// isSame reports whether two checkouts count as one: they are on the same host, and share the directory or the
+// project's name.
 func (c Checkout) isSame(other Checkout) bool {
 	switch {
-	case c.isSameDirectory(other): // it may be deployed under several names
+	case c.isSameDirectory(other): // one directory may be deployed under several project names
 		return true
 	case c.Project != other.Project:
 		return false
-	case c.HostID != "" && other.HostID != "": // a host's replacement often gets its name
+	case c.HostID != "" && other.HostID != "": // better than the name, which a host's replacement often inherits
 		return c.HostID == other.HostID
 	}
 	return c.HostName == other.HostName
@@ -58,24 +60,27 @@ func shortSum(text string) string {
 // version identifies the content of a file.
 func (e Entry) version() string { return shortSum(string(e.Kind) + " " + e.Sum) }
 
-// checkoutIdentity returns the value of Checkout.Directory.
+// checkoutIdentity returns a checksum that changes when a project's directory or its .git is recreated, as by a fresh
+// clone. Where files have no birth time, it also changes when an entry of either directory does. That is safe: the
+// directory then counts as a fresh clone, which may delete fewer of the hosts' files.
 func checkoutIdentity(directory string) string {
 	return shortSum(directory + " " + fileid.Of(directory) + " " + fileid.Of(filepath.Join(directory, ".git")))
 }
 
-// markOf returns the mark for one of the project's files.
+// markOf returns a mark which says that the report's checkout has the present version of the named file.
 func (r *Report) markOf(tree Tree, name string) Mark {
 	return Mark{Checkout: r.Checkout, Version: tree.Entries[name].version(), Identity: tree.Identities[name]}
 }
 
-// withMark adds a mark, in place of the same checkout's earlier one for that version.
+// withMark adds a mark, in place of the same checkout's earlier one for that version. Only the newest maxMarks stay.
 func withMark(marks []Mark, added Mark) (out []Mark) {
-	if added.Version == "" { // the command is of 0.7.0
+	if added.Version == "" { // dnet 0.7.0 sends no marks
 		return marks
 	}
 
 	for _, mark := range marks {
-		if mark.Version != added.Version || mark.Project != added.Project || !mark.isSame(added.Checkout) {
+		isSuperseded := mark.Version == added.Version && mark.Project == added.Project && mark.isSame(added.Checkout)
+		if !isSuperseded {
 			out = append(out, mark)
 		}
 	}
@@ -106,27 +111,29 @@ const (
 	fromThisDirectory
 )
 
-// originOf returns the origin of a file in a host's tree.
-func (r *Report) originOf(ours, theirs Tree, name string) origin {
-	was := theirs.Entries[name]
-	marks := theirs.marksOf(name, was)
+// originOf tells from the marks who has had the host's version of a file: the directory that deploys now, another
+// directory of the same checkout, or only other checkouts. r is the deploying host's report.
+func (r *Report) originOf(projectTree, hostTree Tree, name string) origin {
+	onHost := hostTree.Entries[name]
+	marks := hostTree.marksOf(name, onHost)
 	if len(marks) == 0 {
 		return fromUnknown
 	}
-	if isGitInternal(name) { // it differs even between equal checkouts
+	if isGitInternal(name) { // Git's own files differ even between equal checkouts, so they are not protected
 		return fromThisDirectory
 	}
 
-	out := fromOtherCheckout
-	for _, mark := range append(marks, ours.marksOf(name, was)...) {
+	// The deploying host has marks too, for the versions that its own file has had.
+	closest := fromOtherCheckout
+	for _, mark := range append(marks, projectTree.marksOf(name, onHost)...) {
 		if mark.isSameDirectory(r.Checkout) {
 			return fromThisDirectory
 		}
 		if mark.isSame(r.Checkout) {
-			out = fromOtherDirectory
+			closest = fromOtherDirectory
 		}
 	}
-	return out
+	return closest
 }
 
 func isGitInternal(name string) bool { return strings.Contains("/"+name+"/", "/.git/") }
@@ -135,11 +142,12 @@ func isGitInternal(name string) bool { return strings.Contains("/"+name+"/", "/.
 // deployment from another host would take these files for local edits, and leave this host's replicas behind.
 func RecordOriginals(project *Report, root string) (out []Change) {
 	tree := project.Trees[root]
-	if tree.TooLarge || !Copies(project, project, root) {
+	isCopyable := Copies(project, project, root) // the deploying host is on both sides
+	if tree.TooLarge || !isCopyable {
 		return nil
 	}
 
-	for _, name := range sortedNames(tree, tree) {
+	for _, name := range sortedNames(tree) {
 		entry := tree.Entries[name]
 		mark := project.markOf(tree, name)
 		mark.Original = true

@@ -55,32 +55,34 @@ type Difference struct {
 	TooLarge bool
 }
 
-// Copies reports whether Compare may change a mount on a host: it is inside the project's directory on both hosts,
-// and no container can write to it there.
+// Copies reports whether dnet copies the mount with the source root from the project to a host. It does if the source
+// exists, is inside the project's directory on both hosts, and no container on the host can write to it.
 func Copies(project, host *Report, root string) bool {
-	ours := project.Trees[root]
-	theirs := host.Trees[root]
+	projectTree := project.Trees[root]
+	hostTree := host.Trees[root]
 
-	exists := ours.Entries["."].Kind == File || ours.Entries["."].Kind == Directory
-	isInside := Below(ours.Real, project.Directory) && Below(theirs.Real, host.Directory)
-	leadsNowhere := theirs.Entries["."].Kind == Link
-	return exists && isInside && !leadsNowhere && !belowAny(theirs.Real, host.Writable)
+	exists := projectTree.Entries["."].isFileOrDirectory()
+	isInside := Below(projectTree.Real, project.Directory) && Below(hostTree.Real, host.Directory)
+	isDanglingLink := hostTree.Entries["."].Kind == Link // Scan has resolved any other link
+	return exists && isInside && !isDanglingLink && !belowAny(hostTree.Real, host.Writable)
 }
 
-// Differing returns the files of a mount whose content is not the project's. It returns none if that is unknown.
+// Differing returns the paths on a host at which a mount's content is not the project's. It returns none if the mount
+// is missing or too large on either side, and leaves out unreadable files.
 func Differing(project, host *Report, root string) (out []string) {
-	ours := project.Trees[root]
-	theirs := host.Trees[root]
-	if ours.TooLarge || theirs.TooLarge || len(ours.Entries) == 0 || len(theirs.Entries) == 0 {
+	projectTree := project.Trees[root]
+	hostTree := host.Trees[root]
+	if projectTree.TooLarge || hostTree.TooLarge || len(projectTree.Entries) == 0 || len(hostTree.Entries) == 0 {
 		return nil
 	}
 
-	for _, name := range sortedNames(ours, theirs) {
-		is := ours.Entries[name]
-		was := theirs.Entries[name]
-		hasContent := is.hasContent() || was.hasContent()
-		if hasContent && !is.sameContent(was) && !is.Unreadable && !was.Unreadable {
-			out = append(out, filepath.Join(theirs.Real, name))
+	for _, name := range sortedNames(projectTree, hostTree) {
+		inProject := projectTree.Entries[name]
+		onHost := hostTree.Entries[name]
+		hasContent := inProject.hasContent() || onHost.hasContent()
+		bothReadable := !inProject.Unreadable && !onHost.Unreadable
+		if hasContent && bothReadable && !inProject.sameContent(onHost) {
+			out = append(out, filepath.Join(hostTree.Real, name))
 		}
 	}
 	return out
@@ -88,49 +90,55 @@ func Differing(project, host *Report, root string) (out []string) {
 
 // Same reports whether a mount is known to have the same content on both hosts.
 func Same(project, host *Report, root string) bool {
-	ours := project.Trees[root]
-	theirs := host.Trees[root]
-	if len(ours.Entries) == 0 || ours.TooLarge || theirs.TooLarge {
+	projectTree := project.Trees[root]
+	hostTree := host.Trees[root]
+	if len(projectTree.Entries) == 0 || projectTree.TooLarge || hostTree.TooLarge {
 		return false
 	}
-	return maps.EqualFunc(ours.Entries, theirs.Entries, Entry.sameContent)
+	return maps.EqualFunc(projectTree.Entries, hostTree.Entries, Entry.sameContent)
 }
 
-// sortedNames returns the paths of both trees. A directory comes before its files.
-func sortedNames(one, other Tree) []string {
-	all := slices.AppendSeq(slices.Collect(maps.Keys(one.Entries)), maps.Keys(other.Entries))
+// sortedNames returns "." and then the other names in the trees, each once. A directory comes before its files.
+func sortedNames(trees ...Tree) []string {
+	var all []string
+	for _, tree := range trees {
+		all = slices.AppendSeq(all, maps.Keys(tree.Entries))
+	}
+
 	all = slices.DeleteFunc(all, func(name string) bool { return name == "." })
 	slices.Sort(all)
 	return append([]string{"."}, slices.Compact(all)...)
 }
 
-// comparison compares one mount.
+// comparison compares one mount in the project, on the deploying host, with its copy on another host. Its methods
+// collect their results in Difference. A name is a path relative to the mount's source.
 type comparison struct {
-	project, host *Report
-	ours, theirs  Tree
+	project, host         *Report
+	projectTree, hostTree Tree
 	Difference
 	// skipped is the set of subtrees that are left unchanged.
 	skipped map[string]bool
-	// occupied is the set of the host's directories that must stay, mostly for something in them.
-	occupied map[string]bool
+	// undeletable is the set of the host's directories that must stay, mostly because a file in them does.
+	undeletable map[string]bool
 }
 
 // Compare returns the changes that make a host's mount equal to the project's. Copies must be true for the mount.
 func Compare(project, host *Report, root string) Difference {
 	c := comparison{
-		project:  project,
-		host:     host,
-		ours:     project.Trees[root],
-		theirs:   host.Trees[root],
-		skipped:  map[string]bool{},
-		occupied: map[string]bool{},
+		project:     project,
+		host:        host,
+		projectTree: project.Trees[root],
+		hostTree:    host.Trees[root],
+		skipped:     map[string]bool{},
+		undeletable: map[string]bool{},
 	}
-	if c.ours.TooLarge || c.theirs.TooLarge {
+	if c.projectTree.TooLarge || c.hostTree.TooLarge {
+		// There are no checksums. If the sizes agree, the host is taken to have the files already.
 		return Difference{TooLarge: c.differsInSize()}
 	}
 
-	c.findOccupied()
-	names := sortedNames(c.ours, c.theirs)
+	c.markUndeletable()
+	names := sortedNames(c.projectTree, c.hostTree)
 	for _, name := range names {
 		if name != "." && c.skipped[filepath.Dir(name)] {
 			c.skipped[name] = true
@@ -140,117 +148,150 @@ func Compare(project, host *Report, root string) Difference {
 	}
 
 	c.addParents()
-	c.findExposures(names)
+	c.addExposures(names)
 	return c.Difference
 }
 
+// differsInSize reports whether any of the project's files is missing on the host, or has another type or size there.
 func (c *comparison) differsInSize() bool {
-	for name, is := range c.ours.Entries {
-		if was := c.theirs.Entries[name]; is.Kind != was.Kind || is.Size != was.Size {
+	for name, inProject := range c.projectTree.Entries {
+		if onHost := c.hostTree.Entries[name]; inProject.Kind != onHost.Kind || inProject.Size != onHost.Size {
 			return true
 		}
 	}
 	return false
 }
 
-func (c *comparison) findOccupied() {
+// markUndeletable fills c.undeletable with the host's empty directories that may be mount points, and with all
+// directories above those and above protected files.
+func (c *comparison) markUndeletable() {
 	hasEntries := map[string]bool{}
-	for name := range c.theirs.Entries {
+	for name := range c.hostTree.Entries {
 		hasEntries[filepath.Dir(name)] = true
 	}
 
-	for name, was := range c.theirs.Entries {
+	for name, onHost := range c.hostTree.Entries {
 		// No clone has an empty directory, and a container may use it as a mount point.
-		lacksEmpty := was.Kind == Directory && !hasEntries[name] && c.ours.Entries[name].Kind == ""
-		if lacksEmpty && c.project.originOf(c.ours, c.theirs, name) != fromThisDirectory {
-			c.occupied[name] = true
-		} else if was.Unchanged && !c.isWritable(name) && !c.isMissingMount(name) && c.sparedIn(name) == nil {
-			continue
+		isEmptyDirectory := onHost.Kind == Directory && !hasEntries[name]
+		mayBeMountPoint := isEmptyDirectory && c.isOnlyOnHost(name) && c.originOf(name) != fromThisDirectory
+		if mayBeMountPoint {
+			c.undeletable[name] = true
 		}
 
-		for _, directory := range ancestorsOf(name) {
-			c.occupied[directory] = true
+		if mayBeMountPoint || c.isProtected(name) {
+			for _, directory := range ancestorsOf(name) {
+				c.undeletable[directory] = true
+			}
 		}
 	}
 }
 
+// isProtected reports whether a host's file must stay, whatever the project has in its place.
+func (c *comparison) isProtected(name string) bool {
+	return c.isEditedOnHost(name) || c.isWritable(name) || c.isMissingMount(name) ||
+		c.isUnclaimed(name) || c.isUntracked(name)
+}
+
+// isEditedOnHost reports whether someone other than dnet has created or changed the host's file.
+func (c *comparison) isEditedOnHost(name string) bool {
+	onHost := c.hostTree.Entries[name]
+	return onHost.exists() && !onHost.Unchanged
+}
+
+func (c *comparison) isOnlyOnHost(name string) bool {
+	return c.hostTree.Entries[name].exists() && c.projectTree.Entries[name].isMissing()
+}
+
+// originOf tells which checkout the host's version of a file has come from.
+func (c *comparison) originOf(name string) origin {
+	return c.project.originOf(c.projectTree, c.hostTree, name)
+}
+
+// isWritable reports whether a container can write to the host's file. Such a file is data, which dnet leaves alone.
 func (c *comparison) isWritable(name string) bool {
-	return belowAny(filepath.Join(c.theirs.Real, name), c.host.Writable)
+	return belowAny(filepath.Join(c.hostTree.Real, name), c.host.Writable)
 }
 
 // isMissingMount reports whether a name is the source of a mount that has copied files on the host, and is missing in
 // the project. An empty directory counts as missing unless it is the very one that had the files: Docker creates one
 // for a missing source, and a disk that is not mounted leaves one.
 func (c *comparison) isMissingMount(name string) bool {
-	if name != "." && !slices.Contains(c.project.Mounts, filepath.Join(c.ours.Real, name)) {
-		return false
-	}
-	if c.ours.hasBelow(name, func(e Entry) bool { return e.Kind != Directory || e.Unreadable }) {
+	isMountSource := name == "." || slices.Contains(c.project.Mounts, filepath.Join(c.projectTree.Real, name))
+	if !isMountSource {
 		return false
 	}
 
-	identity := c.ours.Identities[name]
-	wasEmptied := slices.ContainsFunc(c.theirs.Marks[name], func(m Mark) bool {
+	mayHaveContent := func(e Entry) bool { return e.Kind != Directory || e.Unreadable }
+	if c.projectTree.hasEntryBelow(name, mayHaveContent) {
+		return false
+	}
+
+	// If this very directory has been deployed before, the user has deleted its files on purpose.
+	identity := c.projectTree.Identities[name]
+	wasEmptied := slices.ContainsFunc(c.hostTree.Marks[name], func(m Mark) bool {
 		return identity != "" && m.Identity == identity && m.isSame(c.project.Checkout)
 	})
-	return !wasEmptied && c.theirs.hasBelow(name, Entry.isCopy)
+	return !wasEmptied && c.hostTree.hasEntryBelow(name, Entry.isCopy)
 }
 
-// sparedIn returns the list for a host's file that the project lacks, and that stays all the same. It returns nil
-// for any other file.
-func (c *comparison) sparedIn(name string) *[]string {
-	if c.ours.Entries[name].Kind != "" || !c.theirs.Entries[name].hasContent() {
-		return nil
-	}
-
-	origin := c.project.originOf(c.ours, c.theirs, name)
-	if origin == fromUnknown {
-		return &c.Unclaimed
-	}
-	if origin != fromThisDirectory && c.project.history.untracked[filepath.Join(c.ours.Real, name)] {
-		return &c.Untracked
-	}
-	return nil
+// isUnclaimed reports whether only the host has a file or link, and no checkout is recorded as its source.
+func (c *comparison) isUnclaimed(name string) bool {
+	return c.isOnlyOnHost(name) && c.hostTree.Entries[name].hasContent() && c.originOf(name) == fromUnknown
 }
 
+// isUntracked reports whether the project lacks a host's file or link only because Git does not track it: the file was
+// deployed from another directory, and a clone would not have brought it into this one.
+func (c *comparison) isUntracked(name string) bool {
+	if !c.isOnlyOnHost(name) || !c.hostTree.Entries[name].hasContent() {
+		return false
+	}
+
+	path := filepath.Join(c.projectTree.Real, name)
+	return c.originOf(name) != fromThisDirectory && c.project.history.untracked[path]
+}
+
+// compareEntry decides what happens to one file. It either adds a change, or skips the file with all that is below it,
+// and lists its path under the reason. The first case that applies wins.
 func (c *comparison) compareEntry(name string) {
-	is := c.ours.Entries[name]
-	was := c.theirs.Entries[name]
+	inProject := c.projectTree.Entries[name]
+	onHost := c.hostTree.Entries[name]
 	change := Change{
 		Operation: Write,
-		Path:      filepath.Join(c.theirs.Real, name),
-		From:      filepath.Join(c.ours.Real, name),
-		Was:       was,
-		Is:        is,
-		Mark:      c.project.markOf(c.ours, name),
+		Path:      filepath.Join(c.hostTree.Real, name),
+		From:      filepath.Join(c.projectTree.Real, name),
+		Was:       onHost,
+		Is:        inProject,
+		Mark:      c.project.markOf(c.projectTree, name),
 	}
-	skip := func(list *[]string, path string) {
-		*list = append(*list, path)
+	skip := func(paths *[]string, path string) {
+		*paths = append(*paths, path)
 		c.skipped[name] = true
 	}
 
 	switch {
 	case c.isMissingMount(name):
 		skip(&c.Missing, change.Path)
-	case is.sameContent(was):
+	case inProject.sameContent(onHost):
 		if !c.isWritable(name) {
 			c.compareAttributes(name, change)
 		}
-	case is.Unreadable && was.Kind == "":
+	case inProject.Unreadable && onHost.isMissing():
 		skip(&c.Denied.Read, change.From)
-	case is.Unreadable:
+	case inProject.Unreadable:
 		skip(&c.Denied.CompareHere, change.From)
-	case was.Unreadable:
+	case onHost.Unreadable:
 		skip(&c.Denied.CompareThere, change.Path)
-	case c.isWritable(name), was.Kind != "" && !was.Unchanged:
+	case c.isWritable(name), c.isEditedOnHost(name):
 		skip(&c.Kept, change.Path)
-	case c.sparedIn(name) != nil:
-		skip(c.sparedIn(name), change.Path)
-	case was.Kind == Directory && c.occupied[name]:
-		if is.Kind != "" { // otherwise the files that stay are named
+	case c.isUnclaimed(name):
+		skip(&c.Unclaimed, change.Path)
+	case c.isUntracked(name):
+		skip(&c.Untracked, change.Path)
+	case onHost.Kind == Directory && c.undeletable[name]:
+		if inProject.exists() { // otherwise the files in the directory are compared, and reported, one by one
 			skip(&c.Kept, change.Path)
 		}
-	case is.Kind == "":
+	case inProject.isMissing():
 		change.Operation = Delete
 		c.addChange(name, change)
 	default:
@@ -258,37 +299,46 @@ func (c *comparison) compareEntry(name string) {
 	}
 }
 
-// compareAttributes handles a file whose content is the project's. A mode or an owner that the host has chosen stays
-// until the project's file changes, and the files of another checkout keep theirs.
+// compareAttributes handles a file that has the same content on both sides. It copies the file again only if the mode
+// or owner has changed in the project. Attributes that were set on the host stay, as do those in the host's own
+// checkout.
 func (c *comparison) compareAttributes(name string, change Change) {
-	is := change.Is
-	was := change.Was
-	marks := c.theirs.marksOf(name, was)
+	inProject := change.Is
+	onHost := change.Was
+	marks := c.hostTree.marksOf(name, onHost)
 
-	isRecorded := was.Unchanged && was.Source == is.fingerprint()
-	isOriginal := slices.ContainsFunc(marks, func(m Mark) bool { return m.Original })
-	if was.Unchanged && !isRecorded && !isOriginal && is.fingerprint() != was.fingerprint() {
+	isRecorded := onHost.Unchanged && onHost.Source == inProject.fingerprint()
+	changedOnlyInProject := onHost.Unchanged && !isRecorded
+	attributesDiffer := inProject.fingerprint() != onHost.fingerprint()
+	isInHostsCheckout := slices.ContainsFunc(marks, func(m Mark) bool { return m.Original })
+	if attributesDiffer && changedOnlyInProject && !isInHostsCheckout {
 		c.addChange(name, change)
 		return
 	}
 
-	if !isRecorded || (!c.host.IsOld() && !slices.Contains(marks, change.Mark)) {
+	// The file stays as it is, but the host's list of checksums may be out of date.
+	lacksMark := !c.host.IsOld() && !slices.Contains(marks, change.Mark)
+	if !isRecorded || lacksMark {
 		change.Operation = Record
 		c.Changes = append(c.Changes, change)
 	}
-	if is.Kind == File && is.Mode != was.Mode {
+	if inProject.Kind == File && inProject.Mode != onHost.Mode {
 		c.Kept = append(c.Kept, change.Path)
 	}
 }
 
+// addChange adds a change, and notes the rights that the login lacks for it. It also lists the file as Foreign if the
+// change discards a version that another checkout has deployed, and that is not in this checkout's Git history.
 func (c *comparison) addChange(name string, change Change) {
 	c.Changes = append(c.Changes, change)
-	c.checkRights(name, change)
+	c.noteMissingRights(name, change)
 
-	if !change.Discards() || c.project.originOf(c.ours, c.theirs, name) != fromOtherCheckout {
+	if !change.Discards() || c.originOf(name) != fromOtherCheckout {
 		return
 	}
-	if !c.project.history.committed[fileVersion{path: change.From, version: change.Was.version()}] {
+
+	discarded := fileVersion{path: change.From, version: change.Was.version()}
+	if !c.project.history.committed[discarded] {
 		c.Foreign = append(c.Foreign, change.Path)
 	}
 }

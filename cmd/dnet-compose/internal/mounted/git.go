@@ -34,13 +34,14 @@ type blob struct {
 // findWorkTree returns the top of the innermost work tree above a path, or "".
 func findWorkTree(path string) string {
 	for _, directory := range ancestorsOf(path) {
-		if describe(filepath.Join(directory, ".git")).Kind != "" {
+		if describe(filepath.Join(directory, ".git")).exists() {
 			return directory
 		}
 	}
 	return ""
 }
 
+// command returns a Git command for the work tree. It never prompts, and starts no file system monitor.
 func (r repository) command(ctx context.Context, args ...string) *exec.Cmd {
 	options := []string{"-C", r.top, "-c", "core.fsmonitor=false"}
 	if r.isTrusted {
@@ -56,7 +57,8 @@ func (r repository) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// isUnrelatedTo reports whether a directory only happens to be in the work tree, as in a versioned home directory.
+// isUnrelatedTo reports whether a directory is inside the work tree, but has no tracked file. That is so for a project
+// that only happens to be in a versioned home directory.
 func (r repository) isUnrelatedTo(ctx context.Context, directory string) bool {
 	if Below(r.top, directory) {
 		return false
@@ -65,14 +67,14 @@ func (r repository) isUnrelatedTo(ctx context.Context, directory string) bool {
 	return err == nil && len(out) == 0
 }
 
-// isComplete reports whether the repository is known to have all of its history.
-func (r repository) isComplete(ctx context.Context) bool {
+// hasFullHistory reports whether the repository is known to have all of its history.
+func (r repository) hasFullHistory(ctx context.Context) bool {
 	out, err := r.command(ctx, "rev-parse", "--is-shallow-repository").Output()
 	return err == nil && string(out) == "false\n"
 }
 
-// findIgnored adds those of some paths that Git ignores to a set.
-func (r repository) findIgnored(ctx context.Context, paths []string, ignored map[string]bool) error {
+// addIgnored asks Git which of the paths match an ignore rule, and adds these to the set ignored.
+func (r repository) addIgnored(ctx context.Context, paths []string, ignored map[string]bool) error {
 	var input strings.Builder
 	for _, path := range paths {
 		if parent := filepath.Dir(path); Resolve(parent) == parent { // Git fails for a path behind a link
@@ -96,8 +98,9 @@ func (r repository) findIgnored(ctx context.Context, paths []string, ignored map
 	return nil
 }
 
-// findIgnoredInExport is findIgnored for a directory without a repository. Git needs one, so it gets an empty one.
-func findIgnoredInExport(ctx context.Context, directory string, paths []string, ignored map[string]bool) error {
+// addIgnoredWithoutRepository is addIgnored for a directory that has .gitignore files, but no repository. Git needs
+// one, so it gets an empty, temporary one.
+func addIgnoredWithoutRepository(ctx context.Context, directory string, paths []string, ignored map[string]bool) error {
 	empty, err := os.MkdirTemp("", "dnet-compose-git-")
 	if err != nil {
 		return err
@@ -108,7 +111,7 @@ func findIgnoredInExport(ctx context.Context, directory string, paths []string, 
 		return err
 	}
 	repo := repository{top: directory, options: []string{"--git-dir=" + empty, "--work-tree=" + directory}}
-	return repo.findIgnored(ctx, paths, ignored)
+	return repo.addIgnored(ctx, paths, ignored)
 }
 
 // listBlobs returns the versions that the files below some roots have had up to the checked-out commit, newest first.
@@ -124,20 +127,27 @@ func (r repository) listBlobs(ctx context.Context, roots []string) (map[string][
 	}
 
 	// Each change is ":OLD-MODE NEW-MODE OLD-ID NEW-ID STATUS" and a path.
-	kinds := map[string]Kind{"100644": File, "100755": File, "120000": Link}
-	out := map[string][]blob{}
+	kindByMode := map[string]Kind{"100644": File, "100755": File, "120000": Link}
+	blobsByPath := map[string][]blob{}
 	for pair := range slices.Chunk(strings.Split(string(text), "\x00"), 2) {
 		fields := strings.Fields(pair[0])
-		if len(pair) == 2 && len(fields) == 5 && kinds[fields[1]] != "" {
+		if len(pair) != 2 || len(fields) != 5 {
+			continue
+		}
+
+		newMode := fields[1]
+		newID := fields[3]
+		if kind, isBlob := kindByMode[newMode]; isBlob { // deletions and submodules have other modes
 			path := filepath.Join(r.top, pair[1])
-			out[path] = append(out[path], blob{id: fields[3], kind: kinds[fields[1]]})
+			blobsByPath[path] = append(blobsByPath[path], blob{id: newID, kind: kind})
 		}
 	}
-	return out, nil
+	return blobsByPath, nil
 }
 
-// findVersions adds those of the wanted versions that are among the blobs to a set.
-func (r repository) findVersions(
+// addCommittedVersions looks for each wanted version among the blobs of its path, which it reads until one matches. It
+// adds the version of every blob that it has read to the set found.
+func (r repository) addCommittedVersions(
 	ctx context.Context, wanted []fileVersion, blobs map[string][]blob, found map[fileVersion]bool,
 ) error {
 	if len(wanted) == 0 {

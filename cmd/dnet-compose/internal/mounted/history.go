@@ -19,10 +19,14 @@ type history struct {
 	untracked map[string]bool
 }
 
-// doubt is a host's file about which its marks do not decide.
-type doubt struct {
+// gitQuestion is a host's file that a deployment would delete or replace, and for which only Git can tell whether
+// that is safe.
+type gitQuestion struct {
 	fileVersion
-	isDeleted, isForeign bool
+	// isDeleted is true if the project lacks the file. The question is then whether Git tracks it.
+	isDeleted bool
+	// isForeign is true if another checkout has deployed the version. The question is then whether it was committed.
+	isForeign bool
 }
 
 // ReadHistory completes the project's report with what Compare needs to know from Git about the hosts' files.
@@ -30,44 +34,46 @@ type doubt struct {
 func (r *Report) ReadHistory(ctx context.Context, hosts ...*Report) {
 	r.history = history{committed: map[fileVersion]bool{}, untracked: map[string]bool{}}
 
-	byWorkTree := map[string][]doubt{}
-	for d := range r.findDoubts(hosts) {
-		top := findWorkTree(d.path)
-		byWorkTree[top] = append(byWorkTree[top], d)
+	byWorkTree := map[string][]gitQuestion{}
+	for question := range r.collectGitQuestions(hosts) {
+		top := findWorkTree(question.path)
+		byWorkTree[top] = append(byWorkTree[top], question)
 	}
 
-	for top, doubts := range byWorkTree {
-		if err := r.askGit(ctx, top, doubts); err == nil {
-			continue
-		}
-		for _, path := range deletedPaths(doubts) {
-			r.history.untracked[path] = true
+	for top, questions := range byWorkTree {
+		if err := r.askGit(ctx, top, questions); err != nil {
+			// Without an answer, the files count as untracked, so they are not deleted.
+			for _, path := range deletedPaths(questions) {
+				r.history.untracked[path] = true
+			}
 		}
 	}
 }
 
-func (r *Report) findDoubts(hosts []*Report) map[doubt]bool {
-	out := map[doubt]bool{}
+// collectGitQuestions returns the set of copied files on the hosts that differ from the project's, and that either come
+// from another checkout, or come from another directory of this checkout and are missing in the present one.
+func (r *Report) collectGitQuestions(hosts []*Report) map[gitQuestion]bool {
+	out := map[gitQuestion]bool{}
 	for _, host := range hosts {
-		for root, theirs := range host.Trees {
-			ours := r.Trees[root]
-			if ours.TooLarge || !Copies(r, host, root) {
+		for root, hostTree := range host.Trees {
+			projectTree := r.Trees[root]
+			if projectTree.TooLarge || !Copies(r, host, root) {
 				continue
 			}
 
-			for name, was := range theirs.Entries {
-				if !was.isCopy() || was.sameContent(ours.Entries[name]) {
+			for name, onHost := range hostTree.Entries {
+				if !onHost.isCopy() || onHost.sameContent(projectTree.Entries[name]) {
 					continue
 				}
 
-				origin := r.originOf(ours, theirs, name)
-				d := doubt{
-					fileVersion: fileVersion{path: filepath.Join(ours.Real, name), version: was.version()},
-					isDeleted:   ours.Entries[name].Kind == "",
+				origin := r.originOf(projectTree, hostTree, name)
+				question := gitQuestion{
+					fileVersion: fileVersion{path: filepath.Join(projectTree.Real, name), version: onHost.version()},
+					isDeleted:   projectTree.Entries[name].isMissing(),
 					isForeign:   origin == fromOtherCheckout,
 				}
-				if d.isForeign || (d.isDeleted && origin == fromOtherDirectory) {
-					out[d] = true
+				if question.isForeign || (question.isDeleted && origin == fromOtherDirectory) {
+					out[question] = true
 				}
 			}
 		}
@@ -75,24 +81,26 @@ func (r *Report) findDoubts(hosts []*Report) map[doubt]bool {
 	return out
 }
 
-func deletedPaths(doubts []doubt) (out []string) {
-	for _, d := range doubts {
-		if d.isDeleted {
-			out = append(out, d.path)
+func deletedPaths(questions []gitQuestion) (out []string) {
+	for _, question := range questions {
+		if question.isDeleted {
+			out = append(out, question.path)
 		}
 	}
 	return out
 }
 
-// askGit settles the doubts about the files of one work tree. top is empty for files outside any repository.
-func (r *Report) askGit(ctx context.Context, top string, doubts []doubt) error {
+// askGit answers the questions about the files of one work tree: it adds the untracked paths and the committed versions
+// to r.history. top is the work tree's top directory, or empty for files outside any repository.
+func (r *Report) askGit(ctx context.Context, top string, questions []gitQuestion) error {
 	// Git distrusts a repository of another user. But the owner of the project can run anything through Docker anyway.
-	repo := repository{top: top, isTrusted: describe(filepath.Join(top, ".git")).UID == describe(r.Directory).UID}
+	hasProjectsOwner := describe(filepath.Join(top, ".git")).UID == describe(r.Directory).UID
+	repo := repository{top: top, isTrusted: hasProjectsOwner}
 	if top == "" || repo.isUnrelatedTo(ctx, r.Directory) {
-		return r.readIgnoreFiles(ctx, deletedPaths(doubts))
+		return r.readIgnoreFiles(ctx, deletedPaths(questions))
 	}
 
-	if err := repo.findIgnored(ctx, deletedPaths(doubts), r.history.untracked); err != nil {
+	if err := repo.addIgnored(ctx, deletedPaths(questions), r.history.untracked); err != nil {
 		return err
 	}
 	blobs, err := repo.listBlobs(ctx, r.mountsIn(top))
@@ -100,9 +108,10 @@ func (r *Report) askGit(ctx context.Context, top string, doubts []doubt) error {
 		return err
 	}
 
-	// The rule that ignored a file may have been private to the old directory or to its user.
-	if repo.isComplete(ctx) {
-		for _, path := range deletedPaths(doubts) {
+	// A file that no commit has ever had is untracked too, even if no rule ignores it here. The rule may have been
+	// private to the old directory or to its user.
+	if repo.hasFullHistory(ctx) {
+		for _, path := range deletedPaths(questions) {
 			if len(blobs[path]) == 0 {
 				r.history.untracked[path] = true
 			}
@@ -110,15 +119,15 @@ func (r *Report) askGit(ctx context.Context, top string, doubts []doubt) error {
 	}
 
 	var wanted []fileVersion
-	for _, d := range doubts {
-		if d.isForeign {
-			wanted = append(wanted, d.fileVersion)
+	for _, question := range questions {
+		if question.isForeign {
+			wanted = append(wanted, question.fileVersion)
 		}
 	}
-	return repo.findVersions(ctx, wanted, blobs, r.history.committed)
+	return repo.addCommittedVersions(ctx, wanted, blobs, r.history.committed)
 }
 
-// mountsIn returns the parts of a work tree that are mounted.
+// mountsIn returns the sources of the mounts inside the work tree at top, or just top if one mount contains all of it.
 func (r *Report) mountsIn(top string) (out []string) {
 	for _, tree := range r.Trees {
 		if Below(top, tree.Real) {
@@ -131,13 +140,15 @@ func (r *Report) mountsIn(top string) (out []string) {
 	return out
 }
 
-// readIgnoreFiles applies the .gitignore files of a directory without a repository, as "git archive" leaves it.
+// readIgnoreFiles adds the paths that the project's .gitignore files match to r.history.untracked. It is for a project
+// without a repository, as "git archive" leaves it, and runs Git only if there is such a file.
 func (r *Report) readIgnoreFiles(ctx context.Context, paths []string) error {
 	hasRules := func(directory string) bool {
-		return Below(directory, r.Directory) && describe(filepath.Join(directory, ".gitignore")).Kind != ""
+		return Below(directory, r.Directory) && describe(filepath.Join(directory, ".gitignore")).exists()
 	}
-	if !slices.ContainsFunc(paths, func(path string) bool { return slices.ContainsFunc(ancestorsOf(path), hasRules) }) {
+	hasRulesAbove := func(path string) bool { return slices.ContainsFunc(ancestorsOf(path), hasRules) }
+	if !slices.ContainsFunc(paths, hasRulesAbove) {
 		return nil
 	}
-	return findIgnoredInExport(ctx, r.Directory, paths, r.history.untracked)
+	return addIgnoredWithoutRepository(ctx, r.Directory, paths, r.history.untracked)
 }

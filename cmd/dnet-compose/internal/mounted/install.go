@@ -13,9 +13,9 @@ import (
 	"time"
 )
 
-// Install puts the staged files of some mounts into place, and keeps the files that they displace. It returns when
-// each mount's source was last replaced, by this host's clock. On the host of the command nothing is staged, and
-// Install only notes the user's own changes.
+// Install puts the staged files of the mounts with the sources roots into place, and keeps the files that they
+// displace. It returns the time at which each source was last replaced, by this host's clock. On the deploying host
+// nothing is staged, and Install only notes the user's own changes.
 func (s *Store) Install(ctx context.Context, directory string, roots []string) (map[string]time.Time, error) {
 	directory = Resolve(directory)
 	lock, err := s.lockList(ctx, directory)
@@ -24,34 +24,36 @@ func (s *Store) Install(ctx context.Context, directory string, roots []string) (
 	}
 	defer lock.Release() //nolint:errcheck // nothing is written to it
 
-	known, err := s.readList(directory)
+	checksums, err := s.readList(directory)
 	if err != nil {
 		return nil, err
 	}
 
-	changed := known.restamp(roots)
-	if due := s.staged.due(resolveAll(roots)); len(due) > 0 {
-		if err := s.installChanges(directory, known, due); err != nil {
+	// The stamps are updated twice: for the sources that the user has replaced, and then for those replaced here.
+	listChanged := checksums.updateStamps(roots)
+	if indexes := s.staged.pendingIndexes(resolveAll(roots)); len(indexes) > 0 {
+		if err := s.installChanges(directory, checksums, indexes); err != nil {
 			return nil, err
 		}
-		known.restamp(roots)
-		changed = true
+		checksums.updateStamps(roots)
+		listChanged = true
 	}
 
-	replaced := map[string]time.Time{}
+	replacedAt := map[string]time.Time{}
 	for _, root := range roots {
-		replaced[root] = known.Mounts[key(root)].Replaced
+		replacedAt[root] = checksums.Mounts[pathKey(root)].Replaced
 	}
-	if changed {
-		err = s.writeList(directory, known)
+	if listChanged {
+		err = s.writeList(directory, checksums)
 	}
-	return replaced, err
+	return replacedAt, err
 }
 
-// installChanges carries out the staged changes with some indexes. The caller must write the list afterwards.
-func (s *Store) installChanges(directory string, known *list, due []int) error {
+// installChanges carries out the staged changes at the given indexes, after it has saved the files that they discard.
+// It updates checksums, which the caller must write to disk afterwards.
+func (s *Store) installChanges(directory string, checksums *checksumList, indexes []int) error {
 	var changes []Change
-	for _, i := range due {
+	for _, i := range indexes {
 		changes = append(changes, s.staged.Changes[i])
 	}
 	if err := checkUnchanged(changes); err != nil {
@@ -64,17 +66,17 @@ func (s *Store) installChanges(directory string, known *list, due []int) error {
 	// Record both the old and the new fingerprint before replacing any file. After an interruption, neither version
 	// then looks like an edit made on the host.
 	for _, change := range changes {
-		known.announce(change)
+		checksums.recordIntent(change)
 	}
-	if err := s.writeList(directory, known); err != nil {
+	if err := s.writeList(directory, checksums); err != nil {
 		return err
 	}
 
-	if err := s.staged.applyChanges(due); err != nil {
+	if err := s.staged.applyChanges(indexes); err != nil {
 		return err
 	}
 	for _, change := range changes {
-		known.confirm(change)
+		checksums.recordDone(change)
 	}
 
 	if !s.staged.Began.IsZero() {
@@ -83,8 +85,9 @@ func (s *Store) installChanges(directory string, known *list, due []int) error {
 	return nil
 }
 
-// due returns the indexes of the changes below some roots that have not been installed, sorted by path.
-func (st *staging) due(roots []string) (out []int) {
+// pendingIndexes returns the indexes of the writes and deletions below the roots that have not been installed, sorted
+// by path. st is nil if nothing is staged.
+func (st *staging) pendingIndexes(roots []string) (out []int) {
 	if st == nil {
 		return nil
 	}
@@ -101,77 +104,94 @@ func (st *staging) due(roots []string) (out []int) {
 // checkUnchanged checks that none of the files has changed since the scan.
 func checkUnchanged(changes []Change) error {
 	for _, c := range changes {
-		now := withSum(c.Path, describe(c.Path))
+		current := withSum(c.Path, describe(c.Path))
+		if current.fingerprint() == c.Was.fingerprint() {
+			continue
+		}
+
+		// Two differences are harmless: a wanted directory exists already, or a new file's path still leads through a
+		// link, which an earlier change will replace.
+		isWantedDirectory := current.Kind == Directory && c.Is.Kind == Directory
 		parent := filepath.Dir(c.Path)
-		throughLink := c.Was.Kind == "" && Resolve(parent) != parent // that link is replaced first
-		bothDirectories := now.Kind == Directory && c.Is.Kind == Directory
-		if now.fingerprint() != c.Was.fingerprint() && !bothDirectories && !throughLink {
+		isNewBehindLink := c.Was.isMissing() && Resolve(parent) != parent
+		if !isWantedDirectory && !isNewBehindLink {
 			return errChanged(c.Path)
 		}
 	}
 	return nil
 }
 
-func (st *staging) applyChanges(due []int) error {
-	// A rename cannot replace a directory with a file or link, or the reverse, so the old entry must go first.
-	for _, i := range slices.Backward(due) {
-		c := st.Changes[i]
-		changesKind := c.Was.Kind != "" && (c.Was.Kind == Directory) != (c.Is.Kind == Directory)
-		if c.Operation == Delete || changesKind {
-			if err := st.root.Remove(st.name(c.Path)); err != nil {
-				return err
-			}
-		}
+// applyChanges makes the changes at the given indexes on disk, and marks them as done. They must be sorted by path.
+func (st *staging) applyChanges(indexes []int) error {
+	if err := st.removeOldEntries(indexes); err != nil {
+		return err
 	}
 
-	parents := map[string]bool{}
-	for _, i := range due {
+	directoriesToSync := map[string]bool{}
+	for _, i := range indexes {
 		if err := st.putInPlace(i); err != nil {
 			return err
 		}
 		parent := filepath.Dir(st.Changes[i].Path)
 		if Below(parent, st.Directory) && describe(parent).Kind == Directory {
-			parents[st.name(parent)] = true
+			directoriesToSync[st.relativeName(parent)] = true
 		}
 	}
 
-	for _, i := range slices.Backward(due) { // only now, because a directory's mode may forbid writing
+	// Directories get their final modes last, because these may forbid writing.
+	for _, i := range slices.Backward(indexes) {
 		if c := st.Changes[i]; c.Is.Kind == Directory {
-			if err := st.root.setAttributes(st.name(c.Path), c.Is); err != nil {
+			if err := st.root.setAttributes(st.relativeName(c.Path), c.Is); err != nil {
 				return err
 			}
 		}
 		st.done[i] = true
 	}
-	return st.root.syncAll(slices.Collect(maps.Keys(parents)))
+	return st.root.syncAll(slices.Collect(maps.Keys(directoriesToSync)))
 }
 
+// removeOldEntries removes the entries that the changes delete, the innermost first. It also removes a directory that
+// becomes a file or link, and the reverse, because a rename cannot replace one with the other.
+func (st *staging) removeOldEntries(indexes []int) error {
+	for _, i := range slices.Backward(indexes) {
+		c := st.Changes[i]
+		changesKind := c.Was.exists() && (c.Was.Kind == Directory) != (c.Is.Kind == Directory)
+		if c.Operation == Delete || changesKind {
+			if err := st.root.Remove(st.relativeName(c.Path)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// putInPlace moves the staged file or link of change i to its destination, or creates the directory that it asks for.
 func (st *staging) putInPlace(i int) error {
 	c := st.Changes[i]
 	switch parent := filepath.Dir(c.Path); {
-	case c.Operation == Delete:
+	case c.Operation == Delete: // removeOldEntries has done it
 		return nil
-	case Resolve(parent) != parent:
+	case Resolve(parent) != parent: // a link has appeared in the path
 		return errChanged(parent)
 	case c.Is.Kind == Directory && describe(c.Path).Kind == Directory:
 		return nil
 	case c.Is.Kind == Directory:
-		return st.putFromBeside(i)
+		return st.putViaTemporary(i)
 	}
 
-	err := st.root.Rename(st.stagedName(i), st.name(c.Path))
+	err := st.root.Rename(st.stagedName(i), st.relativeName(c.Path))
 	if errors.Is(err, syscall.EXDEV) { // the mount is on another file system than the project's directory
-		return st.putFromBeside(i)
+		return st.putViaTemporary(i)
 	}
 	return err
 }
 
-// putFromBeside creates a file in its own directory, and renames it into place. So it never has its name without
-// its content, owner and mode.
-func (st *staging) putFromBeside(i int) error {
+// putViaTemporary creates the entry of change i under a temporary name beside its destination, and renames it into
+// place. So it never has its name without its content, owner and mode.
+func (st *staging) putViaTemporary(i int) error {
 	c := st.Changes[i]
-	name := filepath.Join(filepath.Dir(st.name(c.Path)), TemporaryPrefix+"new")
-	if err := st.root.RemoveAll(name); err != nil { // a killed command has left it
+	temporary := filepath.Join(filepath.Dir(st.relativeName(c.Path)), TemporaryPrefix+"new")
+	if err := st.root.RemoveAll(temporary); err != nil { // a killed command may have left it
 		return err
 	}
 
@@ -184,18 +204,18 @@ func (st *staging) putFromBeside(i int) error {
 		}
 		defer staged.Close() //nolint:errcheck // read only
 		contents = staged
-		toSync = []string{name}
+		toSync = []string{temporary}
 	}
 
-	err := st.root.createEntry(name, c, contents)
+	err := st.root.createEntry(temporary, c, contents)
 	if err == nil {
 		err = st.root.syncAll(toSync)
 	}
 	if err == nil {
-		err = st.root.Rename(name, st.name(c.Path))
+		err = st.root.Rename(temporary, st.relativeName(c.Path))
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("copy %q: %w", c.Path, err), st.root.RemoveAll(name))
+		return errors.Join(fmt.Errorf("copy %q: %w", c.Path, err), st.root.RemoveAll(temporary))
 	}
 	return nil
 }

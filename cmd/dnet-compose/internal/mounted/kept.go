@@ -12,12 +12,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/durable"
 )
 
-// The shelves in a project's state. The first two have a directory for each command, with the files that it has
-// removed, under their paths in the project. The third has a directory for each pinned version.
+// The subdirectories of a project's state that keep old files. The first two have a directory for each command, with
+// the files that it has removed, under their paths in the project. The third has a directory for each pinned version.
 const (
-	deletedShelf  = "deleted"
-	replacedShelf = "replaced"
-	pinnedShelf   = "pinned"
+	deletedSubdir  = "deleted"
+	replacedSubdir = "replaced"
+	pinnedSubdir   = "pinned"
 )
 
 // The bounds of a project's kept files on one host.
@@ -29,34 +29,37 @@ const (
 	maxReplacedBytes    = 1 << 30
 )
 
-func commandName(began time.Time) string { return began.UTC().Format("2006-01-02T15.04.05.000Z") }
+// commandDirectoryName names the directory for the files that a command removes, after the time at which it began.
+func commandDirectoryName(began time.Time) string {
+	return began.UTC().Format("2006-01-02T15.04.05.000Z")
+}
 
 // DeletedDirectory returns where the host keeps the files that a batch deletes. began is Batch.Began.
 func (r *Report) DeletedDirectory(began time.Time) string {
-	return filepath.Join(r.State, deletedShelf, commandName(began))
+	return filepath.Join(r.State, deletedSubdir, commandDirectoryName(began))
 }
 
 // keepDiscarded copies the files that some changes will delete or replace into the project's state.
 func (s *Store) keepDiscarded(b Batch, changes []Change) error {
-	shelves := map[string]map[string]Entry{deletedShelf: {}, replacedShelf: {}}
+	entriesBySubdir := map[string]map[string]Entry{deletedSubdir: {}, replacedSubdir: {}}
 	for _, c := range changes {
 		if c.Deletes() {
-			shelves[deletedShelf][relative(b.Directory, c.Path)] = c.Was
+			entriesBySubdir[deletedSubdir][relative(b.Directory, c.Path)] = c.Was
 		} else if c.Discards() {
-			shelves[replacedShelf][relative(b.Directory, c.Path)] = c.Was
+			entriesBySubdir[replacedSubdir][relative(b.Directory, c.Path)] = c.Was
 		}
 	}
 
 	began := b.Began
-	if began.IsZero() {
+	if began.IsZero() { // dnet 0.7.0 sends no time
 		began = time.Now()
 	}
-	for shelf, entries := range shelves {
+	for subdir, entries := range entriesBySubdir {
 		if len(entries) == 0 {
 			continue
 		}
 
-		directory := filepath.Join(s.projectState(b.Project), shelf, commandName(began))
+		directory := filepath.Join(s.projectState(b.Project), subdir, commandDirectoryName(began))
 		if err := copyEntries(directory, b.Directory, entries); err != nil {
 			return fmt.Errorf("keep the old files in %q: %w", directory, err)
 		}
@@ -76,10 +79,11 @@ func copyEntries(to, from string, entries map[string]Entry) error {
 	defer target.Close() //nolint:errcheck // its files are synced
 
 	login := describeLogin()
-	names := sortedNames(Tree{Entries: entries}, Tree{})[1:]
+	names := sortedNames(Tree{Entries: entries})[1:] // without "."
 	var toSync []string
 	for _, name := range names {
-		if err := target.copyEntry(name, filepath.Join(from, name), login.ownable(entries[name])); err != nil {
+		entry := login.withPermittedOwner(entries[name])
+		if err := target.copyEntry(name, filepath.Join(from, name), entry); err != nil {
 			return err
 		}
 
@@ -93,11 +97,12 @@ func copyEntries(to, from string, entries map[string]Entry) error {
 	return target.syncAll(slices.Compact(toSync))
 }
 
-// evict applies the bounds to a project's kept files. mounted lists the sources of all mounts on the host.
+// evict removes the kept files of a project that are too old, too many or no longer pinned, unless a container mounts
+// them. mounted lists the sources of all mounts on the host.
 func (s *Store) evict(project string, mounted []string) error {
 	state := Resolve(s.projectState(project))
 
-	// A container that mounts all of the host, as monitors do, needs none of these files.
+	// Only a mount inside the state protects files. A container that mounts all of the host needs none of them.
 	var used usedPaths
 	for _, path := range resolveAll(mounted) {
 		if Below(path, state) {
@@ -106,25 +111,27 @@ func (s *Store) evict(project string, mounted []string) error {
 	}
 
 	return errors.Join(
-		evictDeleted(filepath.Join(state, deletedShelf), used),
-		evictReplaced(filepath.Join(state, replacedShelf), used),
-		evictUnpinned(filepath.Join(state, pinnedShelf), used),
+		evictDeleted(filepath.Join(state, deletedSubdir), used),
+		evictReplaced(filepath.Join(state, replacedSubdir), used),
+		evictUnpinned(filepath.Join(state, pinnedSubdir), used),
 	)
 }
 
 // usedPaths lists the kept files and directories that containers mount.
 type usedPaths []string
 
-func (u usedPaths) overlap(path string) bool {
+// overlaps reports whether a path is, contains or lies inside one of the used paths.
+func (u usedPaths) overlaps(path string) bool {
 	return slices.ContainsFunc(u, func(used string) bool { return Below(used, path) || Below(path, used) })
 }
 
-// listShelf returns the directories on a shelf, newest first. Their names would tell the time of another host's clock.
-func listShelf(shelf string) (out []string) {
-	entries, _ := os.ReadDir(shelf) // it need not exist
+// listNewestFirst returns the paths in a directory by modification time, the newest first. The times in their names
+// only break ties, because they are from the clocks of the deploying hosts.
+func listNewestFirst(parent string) (out []string) {
+	entries, _ := os.ReadDir(parent) // it need not exist
 	modified := map[string]time.Time{}
 	for _, entry := range slices.Backward(entries) {
-		path := filepath.Join(shelf, entry.Name())
+		path := filepath.Join(parent, entry.Name())
 		out = append(out, path)
 		modified[path] = describe(path).Modified
 	}
@@ -133,23 +140,28 @@ func listShelf(shelf string) (out []string) {
 	return out
 }
 
-func evictDeleted(shelf string, used usedPaths) (err error) {
-	const maxAge = (DeletedDays + 1) * 24 * time.Hour // a command's later steps need not touch its directory
+// evictDeleted removes the commands' directories in parent that are older than DeletedDays, unless they are in use.
+func evictDeleted(parent string, used usedPaths) (err error) {
+	// One day is added, because a command can add files after its directory's modification time.
+	const maxAge = (DeletedDays + 1) * 24 * time.Hour
 
-	for _, directory := range listShelf(shelf) {
-		if time.Since(describe(directory).Modified) > maxAge && !used.overlap(directory) {
+	for _, directory := range listNewestFirst(parent) {
+		if time.Since(describe(directory).Modified) > maxAge && !used.overlaps(directory) {
 			err = errors.Join(err, os.RemoveAll(directory))
 		}
 	}
 	return err
 }
 
-// evictReplaced removes the oldest versions beyond the bounds, but none of the last command.
-func evictReplaced(shelf string, used usedPaths) error {
-	versions := map[string]int{}
-	var total int64
+// evictReplaced removes the oldest versions of replaced files beyond maxReplacedVersions and maxReplacedBytes. parent
+// has a directory for each command. The files of the last command stay, and so do those in use.
+func evictReplaced(parent string, used usedPaths) error {
+	keptVersions := map[string]int{}
+	var keptBytes int64
 
-	for i, directory := range listShelf(shelf) {
+	for i, directory := range listNewestFirst(parent) {
+		isLastCommand := i == 0
+
 		var surplus []string
 		err := filepath.WalkDir(directory, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || d.IsDir() {
@@ -158,10 +170,10 @@ func evictReplaced(shelf string, used usedPaths) error {
 
 			name := relative(directory, path)
 			size := describe(path).Size
-			fits := versions[name] < maxReplacedVersions && total+size <= maxReplacedBytes
-			if fits || i == 0 || used.overlap(path) {
-				versions[name]++
-				total += size
+			fits := keptVersions[name] < maxReplacedVersions && keptBytes+size <= maxReplacedBytes
+			if fits || isLastCommand || used.overlaps(path) {
+				keptVersions[name]++
+				keptBytes += size
 			} else {
 				surplus = append(surplus, path)
 			}
@@ -178,7 +190,8 @@ func evictReplaced(shelf string, used usedPaths) error {
 	return nil
 }
 
-// removeKept removes files from a command's directory, and the directories that become empty.
+// removeKept removes files from a command's directory, and the directories that become empty. It restores the
+// directory's modification time, by which listNewestFirst orders the commands.
 func removeKept(directory string, paths []string) error {
 	modified := describe(directory).Modified
 	for _, path := range paths {
@@ -186,14 +199,14 @@ func removeKept(directory string, paths []string) error {
 			return err
 		}
 		for _, parent := range ancestorsOf(path) {
-			if !Below(parent, directory) || os.Remove(parent) != nil {
+			if !Below(parent, directory) || os.Remove(parent) != nil { // Remove fails unless it is empty
 				break
 			}
 		}
 	}
 
-	if len(paths) == 0 || describe(directory).Kind == "" {
+	if len(paths) == 0 || describe(directory).isMissing() {
 		return nil
 	}
-	return os.Chtimes(directory, time.Time{}, modified) // it keeps its place on the shelf
+	return os.Chtimes(directory, time.Time{}, modified)
 }

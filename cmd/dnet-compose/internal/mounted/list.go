@@ -22,16 +22,16 @@ import (
 // listVersion is the format of the list of checksums.
 const listVersion = 1
 
-// list is what a host remembers about one project directory.
-type list struct {
+// checksumList is what a host remembers about one project directory.
+type checksumList struct {
 	Version int `json:"version"`
-	// Files and Mounts are indexed by key(path).
-	Files  map[string]record `json:"files"`
-	Mounts map[string]stamp  `json:"mounts"`
+	// Files and Mounts are indexed by pathKey(path).
+	Files  map[string]fileRecord `json:"files"`
+	Mounts map[string]stamp      `json:"mounts"`
 }
 
-// record is a file that dnet has written, or found equal to the project's.
-type record struct {
+// fileRecord is a file that dnet has written, or found equal to the project's.
+type fileRecord struct {
 	// Host has the fingerprint of the host's file. While the file is being replaced, it has the old and the new one.
 	Host []string `json:"host"`
 	// Source is the fingerprint of the project's file.
@@ -41,7 +41,7 @@ type record struct {
 }
 
 // isOriginal reports whether the file belongs to a checkout on this host.
-func (r record) isOriginal() bool {
+func (r fileRecord) isOriginal() bool {
 	return slices.ContainsFunc(r.Marks, func(m Mark) bool { return m.Original })
 }
 
@@ -51,24 +51,27 @@ type stamp struct {
 	Replaced time.Time `json:"replaced,omitzero"`
 }
 
-// key quotes a path, because JSON cannot hold every file name.
-func key(path string) string { return strconv.QuoteToASCII(path) }
+// pathKey quotes a path, because JSON cannot hold every file name.
+func pathKey(path string) string { return strconv.QuoteToASCII(path) }
 
 func (s *Store) listPath(directory string) string { return s.listPathIn(s.State, directory) }
 
+// listPathIn returns the file, in the state directory state, that has the list of checksums of a project's directory.
 func (s *Store) listPathIn(state, directory string) string {
-	sum := sha256.Sum256([]byte(s.hostIn(state) + "\x00" + directory))
+	sum := sha256.Sum256([]byte(s.hostKeyIn(state) + "\x00" + directory))
 	return filepath.Join(state, fmt.Sprintf("%x.json", sum[:16]))
 }
 
-// readList returns the list of a project's directory. The lists in the former directories supply what it lacks.
-func (s *Store) readList(directory string) (*list, error) {
-	merged := &list{Version: listVersion, Files: map[string]record{}, Mounts: map[string]stamp{}}
+// readList returns the list of checksums of a project's directory. It merges the lists in s.Former with the one in
+// s.State, which takes precedence.
+func (s *Store) readList(directory string) (*checksumList, error) {
+	merged := &checksumList{Version: listVersion, Files: map[string]fileRecord{}, Mounts: map[string]stamp{}}
 	for _, state := range slices.Backward(s.stateDirectories()) {
 		path := s.listPathIn(state, directory)
-		one, err := readListFile(path)
-		isClosedHome := state != s.State && errors.Is(err, fs.ErrPermission) // NFS may close it to root
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || isClosedHome {
+		stored, err := readListFile(path)
+		isUnreadableFormer := state != s.State && errors.Is(err, fs.ErrPermission) // NFS may deny root a home
+		isMissing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+		if isMissing || isUnreadableFormer {
 			continue
 		}
 		if err != nil {
@@ -76,26 +79,34 @@ func (s *Store) readList(directory string) (*list, error) {
 				"if you delete it, files that differ from the project's stay as they are", path, err)
 		}
 
-		for name, r := range one.Files {
-			if len(r.Marks) == 0 { // under 0.7.0, either login may have been the last to write the file
-				r.Host = append(r.Host, merged.Files[name].Host...)
-				slices.Sort(r.Host)
-				r.Host = slices.Compact(r.Host)
-			}
-			merged.Files[name] = r
-		}
-		maps.Copy(merged.Mounts, one.Mounts)
+		merged.overlay(stored)
 	}
 	return merged, nil
 }
 
-func readListFile(path string) (*list, error) {
+// overlay copies the records and stamps of a newer list over those of l.
+func (l *checksumList) overlay(newer *checksumList) {
+	for key, record := range newer.Files {
+		// A record without marks is from dnet 0.7.0, which had a list for each login. Either login may have been the
+		// last to write the file, so the fingerprints of both lists count.
+		if len(record.Marks) == 0 {
+			record.Host = append(record.Host, l.Files[key].Host...)
+			slices.Sort(record.Host)
+			record.Host = slices.Compact(record.Host)
+		}
+		l.Files[key] = record
+	}
+
+	maps.Copy(l.Mounts, newer.Mounts)
+}
+
+func readListFile(path string) (*checksumList, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
 
-	out := &list{Version: listVersion}
+	out := &checksumList{Version: listVersion}
 	if err := json.Unmarshal(text, out); err != nil {
 		return nil, err
 	}
@@ -105,7 +116,7 @@ func readListFile(path string) (*list, error) {
 	return out, nil
 }
 
-func (s *Store) writeList(directory string, l *list) error {
+func (s *Store) writeList(directory string, l *checksumList) error {
 	text, err := json.Marshal(l)
 	if err != nil {
 		return err
@@ -121,7 +132,8 @@ func (s *Store) lockList(ctx context.Context, directory string) (*filelock.Lock,
 	return filelock.Acquire(ctx, s.listPath(directory)+".lock")
 }
 
-// recordEqual carries out the changes of a batch that only note a file.
+// recordEqual carries out a batch's Record changes: it notes in the list of checksums that these files already equal
+// the project's.
 func (s *Store) recordEqual(b Batch) error {
 	if !slices.ContainsFunc(b.Changes, func(c Change) bool { return c.Operation == Record }) {
 		return nil
@@ -133,54 +145,60 @@ func (s *Store) recordEqual(b Batch) error {
 	}
 	defer lock.Release() //nolint:errcheck // nothing is written to it
 
-	known, err := s.readList(b.Directory)
+	checksums, err := s.readList(b.Directory)
 	if err != nil {
 		return err
 	}
 
-	known.forgetDeletedOriginals()
+	checksums.forgetDeletedOriginals()
 	for _, change := range b.Changes {
 		if change.Operation == Record {
-			known.announce(change)
+			checksums.recordIntent(change)
 		}
 	}
-	return s.writeList(b.Directory, known)
+	return s.writeList(b.Directory, checksums)
 }
 
 // forgetDeletedOriginals drops the records of files that the user has deleted from a checkout on this host.
-func (l *list) forgetDeletedOriginals() {
-	maps.DeleteFunc(l.Files, func(quoted string, r record) bool {
+func (l *checksumList) forgetDeletedOriginals() {
+	maps.DeleteFunc(l.Files, func(quoted string, r fileRecord) bool {
 		path, _ := strconv.Unquote(quoted) // an invalid key belongs to no file
-		return r.isOriginal() && describe(path).Kind == ""
+		return r.isOriginal() && describe(path).isMissing()
 	})
 }
 
-// announce accepts both the old and the new version of a file as dnet's.
-func (l *list) announce(c Change) {
-	r := record{Host: []string{c.Was.fingerprint()}, Source: c.Was.Source, Marks: l.Files[key(c.Path)].Marks}
+// recordIntent notes a change before it is made. Until recordDone, both the old and the new fingerprint count as
+// written by dnet. A Record change touches no file, so it needs no recordDone.
+func (l *checksumList) recordIntent(c Change) {
+	record := fileRecord{
+		Host:   []string{c.Was.fingerprint()},
+		Source: c.Was.Source,
+		Marks:  l.Files[pathKey(c.Path)].Marks,
+	}
+
 	switch c.Operation {
 	case Write:
-		r.Host = append(r.Host, c.Is.fingerprint())
-		if c.Is.Kind == Directory {
-			r.Host = append(r.Host, c.Is.whileFilled().fingerprint())
+		record.Host = append(record.Host, c.Is.fingerprint())
+		if c.Is.Kind == Directory { // it has another mode until its files are in place
+			record.Host = append(record.Host, c.Is.withOwnerAccess().fingerprint())
 		}
-		r.Marks = withMark(r.Marks, c.Mark)
+		record.Marks = withMark(record.Marks, c.Mark)
 	case Record:
-		r.Source = c.Is.fingerprint()
-		r.Marks = withMark(r.Marks, c.Mark)
+		record.Source = c.Is.fingerprint()
+		record.Marks = withMark(record.Marks, c.Mark)
 	}
-	l.Files[key(c.Path)] = r
+	l.Files[pathKey(c.Path)] = record
 }
 
-// confirm notes that an announced change has been made.
-func (l *list) confirm(c Change) {
+// recordDone notes that a change has been made: from now on, only the new fingerprint counts as written by dnet.
+func (l *checksumList) recordDone(c Change) {
 	if c.Operation == Delete {
-		delete(l.Files, key(c.Path))
+		delete(l.Files, pathKey(c.Path))
 		return
 	}
 
-	r := l.Files[key(c.Path)]
-	r.Host = []string{c.Is.fingerprint()}
-	r.Source = c.Is.fingerprint()
-	l.Files[key(c.Path)] = r
+	record := l.Files[pathKey(c.Path)]
+	record.Host = []string{c.Is.fingerprint()}
+	record.Source = c.Is.fingerprint()
+	l.Files[pathKey(c.Path)] = record
 }

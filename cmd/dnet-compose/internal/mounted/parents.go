@@ -17,24 +17,26 @@ const (
 	allUsers
 )
 
+// audience returns who may read a file, or pass through a directory, by its own mode. A missing entry keeps nobody out.
 func (e Entry) audience() audience {
-	right := fs.FileMode(0o004)
+	groupBit := fs.FileMode(0o040)
+	othersBit := fs.FileMode(0o004)
 	if e.Kind == Directory {
-		right = 0o001
+		groupBit = 0o010
+		othersBit = 0o001
 	}
 
 	switch {
-	case e.Kind == "" || e.Mode&right != 0:
+	case e.isMissing() || e.Mode&othersBit != 0:
 		return allUsers
-	case e.Mode&(right<<3) != 0:
+	case e.Mode&groupBit != 0:
 		return alsoGroup
 	}
 	return onlyOwner
 }
 
-// excess returns the permissions that admit more than an audience, as bits and as the argument with which chmod
-// removes them.
-func (a audience) excess() (fs.FileMode, string) {
+// excess returns the permissions that must be removed from a directory to restrict it to the audience.
+func (a audience) excess() (bits fs.FileMode, chmodArgument string) {
 	switch a {
 	case onlyOwner:
 		return 0o077, "go-rwx"
@@ -57,68 +59,80 @@ type Exposure struct {
 // counterparts maps the host's directories above the mount to the project's. Symbolic links can leave directories
 // without a counterpart on either side.
 func (c *comparison) counterparts() map[string]string {
-	out := map[string]string{c.host.Directory: c.project.Directory}
+	hostToProject := map[string]string{c.host.Directory: c.project.Directory}
 	for i := range min(len(c.host.Ancestors), len(c.project.Ancestors)) {
-		out[c.host.Ancestors[i]] = c.project.Ancestors[i]
+		hostToProject[c.host.Ancestors[i]] = c.project.Ancestors[i]
 	}
-	for _, path := range ancestorsOf(c.theirs.Real) {
+	for _, path := range ancestorsOf(c.hostTree.Real) {
 		if Below(path, c.host.Directory) {
-			out[path] = filepath.Join(c.project.Directory, relative(c.host.Directory, path))
+			hostToProject[path] = filepath.Join(c.project.Directory, relative(c.host.Directory, path))
 		}
 	}
-	return out
+	return hostToProject
 }
 
-// addParents creates the missing directories above the mount, no more open than the project's.
+// addParents adds changes that create the host's missing directories above the mount, no more open than the project's.
 func (c *comparison) addParents() {
-	if len(c.theirs.Entries) > 0 {
+	if len(c.hostTree.Entries) > 0 { // the mount exists, and so do its parents
 		return
 	}
 
-	// The innermost new directory also stands in for those that have no counterpart on the host.
-	counterparts := c.counterparts()
-	matched := slices.Collect(maps.Values(counterparts))
-	limit := allUsers
-	for _, path := range ancestorsOf(c.ours.Real) {
-		if !slices.Contains(matched, path) {
-			limit = min(limit, c.project.Parents[path].audience())
-		}
+	// A mount of the project's directory itself counts as a parent: Stage creates that directory, and the command may
+	// end before Install sets its mode.
+	if c.hostTree.Real == c.host.Directory {
+		c.addParent(c.host.Directory, c.projectTree.Entries["."].withOwnerAccess())
 	}
 
-	if c.theirs.Real == c.host.Directory { // Stage creates it, and the command may end before Install
-		c.addParent(c.host.Directory, c.ours.Entries["."].whileFilled())
-	}
-	for _, path := range ancestorsOf(c.theirs.Real) {
-		if c.host.Parents[path].Kind != "" {
+	counterparts := c.counterparts()
+	for i, path := range ancestorsOf(c.hostTree.Real) {
+		if c.host.Parents[path].exists() {
 			break
 		}
 
-		is := c.project.Parents[counterparts[path]]
-		if is.Kind != Directory {
-			is = Entry{Kind: Directory, Mode: 0o755, UID: -1, GID: -1}
+		entry := c.project.Parents[counterparts[path]]
+		if entry.Kind != Directory {
+			entry = Entry{Kind: Directory, Mode: 0o755, UID: defaultID, GID: defaultID}
 		}
-		excess, _ := limit.excess()
-		is.Mode &^= excess
-		limit = allUsers
-		c.addParent(path, is)
+		if i == 0 { // the innermost new directory also stands in for those that have no counterpart on the host
+			excess, _ := c.audienceOfUnmatchedParents(counterparts).excess()
+			entry.Mode &^= excess
+		}
+		c.addParent(path, entry)
 	}
 }
 
-func (c *comparison) addParent(path string, is Entry) {
+// audienceOfUnmatchedParents returns who can pass through all the directories above the project's mount that have no
+// counterpart on the host.
+func (c *comparison) audienceOfUnmatchedParents(counterparts map[string]string) audience {
+	matched := slices.Collect(maps.Values(counterparts))
+
+	narrowest := allUsers
+	for _, path := range ancestorsOf(c.projectTree.Real) {
+		if !slices.Contains(matched, path) {
+			narrowest = min(narrowest, c.project.Parents[path].audience())
+		}
+	}
+	return narrowest
+}
+
+// addParent adds a change that creates a directory: to c.Parents within the project's directory, or else to c.Above.
+// Calls go from the innermost directory outwards, so each change is put in front.
+func (c *comparison) addParent(path string, entry Entry) {
 	if c.host.UID != 0 {
-		is = c.host.ownable(is).whileFilled()
+		entry = c.host.withPermittedOwner(entry).withOwnerAccess()
 	}
 
-	change := Change{Operation: Write, Path: path, Is: is}
+	change := Change{Operation: Write, Path: path, Is: entry}
 	if Below(path, c.host.Directory) {
 		c.Parents = slices.Insert(c.Parents, 0, change)
-	} else if !c.host.IsOld() {
+	} else if !c.host.IsOld() { // dnet 0.7.0 ignores Above
 		c.Above = slices.Insert(c.Above, 0, change)
 	}
 }
 
-// findExposures compares, for each file that the host will share with the project, who can read it here and there.
-func (c *comparison) findExposures(names []string) {
+// addExposures fills c.Exposures. A file is exposed if, after the changes, more users can read it on the host than can
+// enter its directory in the project.
+func (c *comparison) addExposures(names []string) {
 	written := map[string]Entry{}
 	for _, change := range slices.Concat(c.Above, c.Parents, c.Changes) {
 		if change.Operation == Write {
@@ -126,58 +140,63 @@ func (c *comparison) findExposures(names []string) {
 		}
 	}
 
-	reachHere := newReach(func(path string) Entry { return c.project.entryAt(c.ours, path) })
-	reachThere := newReach(func(path string) Entry {
-		if entry, found := written[path]; found {
+	audienceInProject := newAudienceLookup(func(path string) Entry { return c.project.entryAt(c.projectTree, path) })
+	audienceOnHost := newAudienceLookup(func(hostPath string) Entry {
+		if entry, found := written[hostPath]; found {
 			return entry
 		}
-		return c.host.entryAt(c.theirs, path)
+		return c.host.entryAt(c.hostTree, hostPath)
 	})
 
 	counterparts := c.counterparts()
 	for _, name := range names {
-		is := c.ours.Entries[name]
-		from := filepath.Join(c.ours.Real, name)
-		path := filepath.Join(c.theirs.Real, name)
-		if is.Kind == Directory {
-			counterparts[path] = from
+		inProject := c.projectTree.Entries[name]
+		projectPath := filepath.Join(c.projectTree.Real, name)
+		hostPath := filepath.Join(c.hostTree.Real, name)
+		if inProject.Kind == Directory {
+			counterparts[hostPath] = projectPath
 		}
-		if is.Kind != File || c.skipped[name] {
+		if inProject.Kind != File || c.skipped[name] {
 			continue
 		}
 
-		limit := reachHere(filepath.Dir(from))
-		if reachThere(path) > limit {
+		limit := audienceInProject(filepath.Dir(projectPath))
+		if audienceOnHost(hostPath) > limit {
 			_, chmod := limit.excess()
-			_, isNew := written[path]
-			directory := c.directoryToClose(path, limit, counterparts)
-			c.addExposure(Exposure{Directory: directory, Chmod: chmod, File: path, IsNew: isNew})
+			_, isNew := written[hostPath]
+			directory := c.directoryToClose(hostPath, limit, counterparts)
+			c.addExposure(Exposure{Directory: directory, Chmod: chmod, File: hostPath, IsNew: isNew})
 		}
 	}
 }
 
-// newReach returns a function that tells who gets to a path through all the directories above it.
-func newReach(entryAt func(string) Entry) (reach func(string) audience) {
-	known := map[string]audience{}
-	return func(path string) audience {
-		out, found := known[path]
-		if found {
-			return out
+// newAudienceLookup returns a caching function that tells who can get to a path: the narrowest audience of the path and
+// of all directories above it.
+func newAudienceLookup(entryAt func(path string) Entry) func(path string) audience {
+	cache := map[string]audience{}
+
+	var lookup func(path string) audience
+	lookup = func(path string) audience {
+		if cached, found := cache[path]; found {
+			return cached
 		}
 
-		out = entryAt(path).audience()
+		narrowest := entryAt(path).audience()
 		if parent := filepath.Dir(path); parent != path {
-			out = min(out, reach(parent))
+			narrowest = min(narrowest, lookup(parent))
 		}
-		known[path] = out
-		return out
+		cache[path] = narrowest
+		return narrowest
 	}
+	return lookup
 }
 
-// directoryToClose returns the host's directory whose counterpart protects a file, or else the project's directory.
+// directoryToClose returns the host's directory that the user should chmod to protect an exposed file: the nearest one
+// above it whose counterpart in the project admits no more than limit, or else the project's directory.
 func (c *comparison) directoryToClose(file string, limit audience, counterparts map[string]string) string {
 	for _, path := range ancestorsOf(file) {
-		if here, found := counterparts[path]; found && c.project.entryAt(c.ours, here).audience() <= limit {
+		projectPath, found := counterparts[path]
+		if found && c.project.entryAt(c.projectTree, projectPath).audience() <= limit {
 			return path
 		}
 	}
@@ -194,10 +213,10 @@ func (c *comparison) addExposure(added Exposure) {
 	}
 }
 
-// ReachableMode returns the permissions of the project's directory, without those that the directories above it
-// make useless.
+// ReachableMode returns the permissions of the project's directory, without those of the group or of others if they
+// cannot get into it through the directories above. The owner always has all permissions.
 func (r *Report) ReachableMode() fs.FileMode {
-	reach := newReach(func(path string) Entry { return r.Parents[path] })
-	excess, _ := reach(r.Directory).excess()
-	return (r.Parents[r.Directory].Mode.Perm() | 0o700) &^ excess
+	audienceOf := newAudienceLookup(func(path string) Entry { return r.Parents[path] })
+	excess, _ := audienceOf(r.Directory).excess()
+	return r.Parents[r.Directory].withOwnerAccess().Mode.Perm() &^ excess
 }

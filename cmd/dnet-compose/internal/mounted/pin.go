@@ -15,13 +15,13 @@ import (
 const pinFile = "pin"
 
 func (s *Store) versionDirectory(project, version string) string {
-	return filepath.Join(s.projectState(project), pinnedShelf, fileName(version))
+	return filepath.Join(s.projectState(project), pinnedSubdir, fileName(version))
 }
 
-// Pin copies the source of a mount, as it is now, and returns a path that a container can mount in its place. The
-// copy has only empty mount points for the paths in data, and no bound evicts it. If the version already has a copy of the mount, Pin
-// returns that one. The caller must hold the project's lock.
-func (s *Store) Pin(project, version, root string, data []string) (string, error) {
+// Pin keeps a copy of the mount source root for a rollback to a version, and returns a path that a container can mount
+// in its place. The copy has only empty mount points for the skipped paths, and stays until Unpin. If the version
+// already has a copy of the mount, Pin returns that one. The caller must hold the project's lock.
+func (s *Store) Pin(project, version, root string, skipped []string) (string, error) {
 	directory := s.versionDirectory(project, version)
 	if err := durable.MkdirAll(directory, 0o700); err != nil {
 		return "", err
@@ -31,12 +31,12 @@ func (s *Store) Pin(project, version, root string, data []string) (string, error
 	}
 
 	path := filepath.Join(directory, shortSum(root))
-	if describe(path).Kind != "" {
+	if describe(path).exists() {
 		return path, nil
 	}
 
-	tree := scanTree(Resolve(root), s.skippedPaths(data), MaxFiles, MaxBytes)
-	maps.Copy(tree.Entries, findHoles(root, data))
+	tree := scanTree(Resolve(root), s.skippedPaths(skipped), MaxFiles, MaxBytes)
+	maps.Copy(tree.Entries, findHoles(root, skipped))
 	if err := copyTree(path, tree); err != nil {
 		return "", fmt.Errorf("keep a copy of %q: %w", root, err)
 	}
@@ -49,6 +49,7 @@ func copyTree(path string, tree Tree) error {
 		return fmt.Errorf("it has more than %d files or %d GiB", MaxFiles, MaxBytes>>30)
 	}
 
+	// The names become relative to the tree's parent, because the tree may be a single file.
 	base := filepath.Base(tree.Real)
 	entries := map[string]Entry{}
 	for name, entry := range tree.Entries {
@@ -57,12 +58,12 @@ func copyTree(path string, tree Tree) error {
 		}
 		entries[filepath.Join(base, name)] = entry
 	}
-	if kind := entries[base].Kind; kind != File && kind != Directory {
+	if !entries[base].isFileOrDirectory() {
 		return fs.ErrNotExist
 	}
 
 	partial := path + ".partial"
-	if err := os.RemoveAll(partial); err != nil { // a killed command has left it
+	if err := os.RemoveAll(partial); err != nil { // a killed command may have left it
 		return err
 	}
 	defer os.RemoveAll(partial) //nolint:errcheck // it goes with its version at the latest
@@ -83,9 +84,10 @@ func (s *Store) Unpin(project, version string, mounted []string) error {
 	return s.evict(project, mounted)
 }
 
-func evictUnpinned(shelf string, used usedPaths) (err error) {
-	for _, directory := range listShelf(shelf) {
-		if describe(filepath.Join(directory, pinFile)).Kind == "" && !used.overlap(directory) {
+// evictUnpinned removes the versions' directories in parent that have no pinFile and are not in use.
+func evictUnpinned(parent string, used usedPaths) (err error) {
+	for _, directory := range listNewestFirst(parent) {
+		if describe(filepath.Join(directory, pinFile)).isMissing() && !used.overlaps(directory) {
 			err = errors.Join(err, os.RemoveAll(directory))
 		}
 	}

@@ -35,14 +35,15 @@ type PinnedCopy struct {
 	Holes []string
 }
 
-// UpdatePins carries out an update. The caller must hold the project's lock.
+// UpdatePins copies the mounts in update.Roots, and removes the copies that update.Keep does not name. It continues
+// after an error. The caller must hold the project's lock.
 func (s *Store) UpdatePins(update PinUpdate) (err error) {
 	for name, root := range update.Roots {
 		_, pinErr := s.Pin(update.Project, name, root, update.Skipped)
 		err = errors.Join(err, pinErr)
 	}
 
-	for _, directory := range listShelf(filepath.Join(s.projectState(update.Project), pinnedShelf)) {
+	for _, directory := range listNewestFirst(filepath.Join(s.projectState(update.Project), pinnedSubdir)) {
 		if name := filepath.Base(directory); !slices.Contains(update.Keep, name) {
 			err = errors.Join(err, s.Unpin(update.Project, name, update.Mounted))
 		}
@@ -51,16 +52,18 @@ func (s *Store) UpdatePins(update PinUpdate) (err error) {
 	return err
 }
 
-// FindPins describes the copies of a set, by name.
+// FindPins returns, for each name in a set, where its copy is or would be, and which skipped paths are mount points in
+// it.
 func (s *Store) FindPins(set PinSet) map[string]PinnedCopy {
 	copies := map[string]PinnedCopy{}
 
 	for name, root := range set.Roots {
 		pinned := PinnedCopy{Path: filepath.Join(s.versionDirectory(set.Project, name), shortSum(root))}
-		pinned.Exists = describe(pinned.Path).Kind != ""
+		pinned.Exists = describe(pinned.Path).exists()
 
+		// An existing copy has no mount point for a skipped path that has appeared since it was made.
 		for _, hole := range slices.Sorted(maps.Keys(findHoles(root, set.Skipped))) {
-			if !pinned.Exists || describe(filepath.Join(pinned.Path, hole)).Kind != "" {
+			if !pinned.Exists || describe(filepath.Join(pinned.Path, hole)).exists() {
 				pinned.Holes = append(pinned.Holes, hole)
 			}
 		}
@@ -70,19 +73,20 @@ func (s *Store) FindPins(set PinSet) map[string]PinnedCopy {
 	return copies
 }
 
-// findHoles returns an empty stand-in for each skipped path that exists inside a mount, by its relative path. Docker
-// cannot create a mount point inside a read-only mount.
+// findHoles returns an empty file or directory for each skipped path that exists inside a mount, by its relative path.
+// A copy of the mount needs these as mount points, which Docker cannot create inside a read-only mount.
 func findHoles(root string, skipped []string) map[string]Entry {
 	root = Resolve(root)
 	holes := map[string]Entry{}
 
 	for _, path := range resolveAll(skipped) {
 		entry := describe(path)
-		if path == root || !Below(path, root) || (entry.Kind != File && entry.Kind != Directory) {
+		isInsideMount := path != root && Below(path, root)
+		if !isInsideMount || !entry.isFileOrDirectory() {
 			continue
 		}
 
-		entry.Size = 0
+		entry.Size = 0 // so none of the content is summed or copied
 		holes[relative(root, path)] = withSum(path, entry)
 	}
 
@@ -94,7 +98,7 @@ func findHoles(root string, skipped []string) map[string]Entry {
 func (t Tree) Checksum(root string, skipped []string) string {
 	const executable = 0o100
 
-	if kind := t.Entries["."].Kind; t.TooLarge || (kind != File && kind != Directory) {
+	if t.TooLarge || !t.Entries["."].isFileOrDirectory() {
 		return ""
 	}
 

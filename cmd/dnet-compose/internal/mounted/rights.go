@@ -5,6 +5,9 @@ import (
 	"slices"
 )
 
+// defaultID, as a UID or GID, has chown leave the owner or group with which a file was created.
+const defaultID = -1
+
 // Denied lists what the logins may not do, by reason.
 type Denied struct {
 	// Read lists the project's files that the host lacks, and that the deploying login may not read.
@@ -18,37 +21,43 @@ type Denied struct {
 	Own []string
 }
 
-// checkRights notes the rights that the host's login lacks for a change.
-func (c *comparison) checkRights(name string, change Change) {
+// noteMissingRights adds to c.Denied the rights that the host's login lacks for a change.
+func (c *comparison) noteMissingRights(name string, change Change) {
 	if change.Operation == Write {
-		c.checkWritable(c.host.Directory) // the files are staged there
+		c.noteIfUnwritable(c.host.Directory) // the files are staged there
 		if !c.host.mayOwn(change.Is) {
 			c.Denied.Own = append(c.Denied.Own, change.From)
 		}
 	}
 
-	if change.Was.Kind != Directory || change.Is.Kind != Directory {
-		c.checkWritable(filepath.Dir(filepath.Join(c.theirs.Real, name)))
-	} else if c.host.UID != 0 && c.host.UID != change.Was.UID {
-		c.denyWrite(change.Path)
+	changesOnlyAttributes := change.Was.Kind == Directory && change.Is.Kind == Directory
+	if !changesOnlyAttributes {
+		c.noteIfUnwritable(filepath.Dir(filepath.Join(c.hostTree.Real, name)))
+		return
+	}
+
+	mayChmod := c.host.UID == 0 || c.host.UID == change.Was.UID
+	if !mayChmod {
+		c.noteUnwritable(change.Path)
 	}
 }
 
-// checkWritable checks a directory of the host or, if that is missing, the one in which it will be created.
-func (c *comparison) checkWritable(path string) {
-	for c.host.entryAt(c.theirs, path).Kind != Directory {
+// noteIfUnwritable adds a directory of the host to c.Denied.Write if the login may not write to it. For a missing
+// directory, it checks the nearest existing one above.
+func (c *comparison) noteIfUnwritable(path string) {
+	for c.host.entryAt(c.hostTree, path).Kind != Directory {
 		if path == filepath.Dir(path) {
 			return
 		}
 		path = filepath.Dir(path)
 	}
 
-	if !c.host.mayWriteIn(c.host.entryAt(c.theirs, path)) {
-		c.denyWrite(path)
+	if !c.host.mayWriteIn(c.host.entryAt(c.hostTree, path)) {
+		c.noteUnwritable(path)
 	}
 }
 
-func (c *comparison) denyWrite(path string) {
+func (c *comparison) noteUnwritable(path string) {
 	if !slices.Contains(c.Denied.Write, path) {
 		c.Denied.Write = append(c.Denied.Write, path)
 	}
@@ -67,16 +76,20 @@ func (r *Report) mayOwn(e Entry) bool {
 	return r.UID == 0 || (e.UID == r.UID && slices.Contains(r.Groups, e.GID))
 }
 
-// ownable returns an entry as the login can create it. If the group changes, it gets no more rights than others have.
-func (r *Report) ownable(e Entry) Entry {
+// withPermittedOwner returns an entry without the owner and group that the login may not set. If the group changes, the
+// new one gets no more rights than others have.
+func (r *Report) withPermittedOwner(e Entry) Entry {
 	if r.mayOwn(e) {
 		return e
 	}
 
-	e.UID = -1
+	e.UID = defaultID
 	if !slices.Contains(r.Groups, e.GID) {
-		e.GID = -1
-		e.Mode &^= 0o070 &^ (e.Mode << 3)
+		e.GID = defaultID
+
+		othersAsGroupBits := (e.Mode & 0o007) << 3
+		groupOnlyBits := 0o070 &^ othersAsGroupBits
+		e.Mode &^= groupOnlyBits
 	}
 	return e
 }

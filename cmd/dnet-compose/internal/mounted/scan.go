@@ -67,16 +67,25 @@ type Entry struct {
 	Source    string
 }
 
+func (e Entry) exists() bool { return e.Kind != "" }
+
+func (e Entry) isMissing() bool { return !e.exists() }
+
+func (e Entry) isFileOrDirectory() bool { return e.Kind == File || e.Kind == Directory }
+
 // fingerprint identifies a file's content, mode and owner.
 func (e Entry) fingerprint() string {
-	if e.Kind == "" {
+	if e.isMissing() {
 		return ""
 	}
 	return fmt.Sprintf("%s %o %d:%d %+q", e.Kind, uint32(e.Mode), e.UID, e.GID, e.Sum)
 }
 
 func (e Entry) sameContent(other Entry) bool {
-	return e.Kind == other.Kind && e.Sum == other.Sum && e.Size == other.Size && !e.Unreadable && !other.Unreadable
+	if e.Unreadable || other.Unreadable {
+		return false
+	}
+	return e.Kind == other.Kind && e.Sum == other.Sum && e.Size == other.Size
 }
 
 func (e Entry) hasContent() bool { return e.Kind == File || e.Kind == Link }
@@ -99,9 +108,10 @@ type Tree struct {
 }
 
 // HasCopies reports whether a deployment has put files into a tree, or found them equal to its own.
-func (t Tree) HasCopies() bool { return t.hasBelow(".", Entry.isCopy) }
+func (t Tree) HasCopies() bool { return t.hasEntryBelow(".", Entry.isCopy) }
 
-func (t Tree) hasBelow(directory string, matches func(Entry) bool) bool {
+// hasEntryBelow reports whether any entry at or below a directory matches. The directory is relative to the tree.
+func (t Tree) hasEntryBelow(directory string, matches func(Entry) bool) bool {
 	for name, entry := range t.Entries {
 		if matches(entry) && (directory == "." || Below(name, directory)) {
 			return true
@@ -152,10 +162,11 @@ type Report struct {
 	history  history
 }
 
-// IsOld reports whether the host runs 0.7.0, which neither stores marks, nor keeps old files, nor uses sudo.
+// IsOld reports whether the host runs dnet 0.7.0, whose reports have no State. That release neither stores marks, nor
+// keeps old files, nor uses sudo.
 func (r *Report) IsOld() bool { return r.State == "" }
 
-// Below reports whether a clean path is a directory or is in it.
+// Below reports whether path equals directory or lies inside it. Both must be clean.
 func Below(path, directory string) bool {
 	return strings.HasPrefix(path+"/", strings.TrimSuffix(directory, "/")+"/")
 }
@@ -195,53 +206,63 @@ func resolveAll(paths []string) (out []string) {
 	return out
 }
 
-// Scan describes mounts. It changes nothing.
+// Scan describes the files of the queried mounts, the directories above them, and the user who would write them. For a
+// copied mount inside the project's directory, it adds what earlier deployments have recorded. It changes nothing.
 func (s *Store) Scan(q Query) (Report, error) {
-	out := describeLogin()
-	out.Directory = Resolve(q.Directory)
-	out.Ancestors = resolveAll(ancestorsOf(q.Directory))
-	out.Mounts = resolveAll(q.Mounts)
-	out.Writable = resolveAll(q.Writable)
-	out.State = s.projectState(q.Project)
-	out.Checkout = Checkout{
+	report := describeLogin()
+	report.Directory = Resolve(q.Directory)
+	report.Ancestors = resolveAll(ancestorsOf(q.Directory))
+	report.Mounts = resolveAll(q.Mounts)
+	report.Writable = resolveAll(q.Writable)
+	report.State = s.projectState(q.Project)
+	report.Checkout = Checkout{
 		HostID:    q.HostID,
 		HostName:  s.Host,
 		Project:   q.Project,
-		Directory: checkoutIdentity(out.Directory),
+		Directory: checkoutIdentity(report.Directory),
 	}
 
-	known, err := s.readList(out.Directory)
+	checksums, err := s.readList(report.Directory)
 	if err != nil {
-		return out, err
+		return report, err
 	}
-	if q.Project == "" { // a command of 0.7.0 ignores the marks, and would delete the files of this host's checkout
-		maps.DeleteFunc(known.Files, func(_ string, r record) bool { return r.isOriginal() })
+
+	// dnet 0.7.0 ignores the marks, so it would take the files of this host's own checkout for copies, and delete them.
+	isFromOldRelease := q.Project == ""
+	if isFromOldRelease {
+		maps.DeleteFunc(checksums.Files, func(_ string, r fileRecord) bool { return r.isOriginal() })
 	}
 
 	skipped := s.skippedPaths(q.Data)
-	parents := append([]string{out.Directory}, out.Ancestors...)
-	out.Trees = map[string]Tree{}
+	parents := append([]string{report.Directory}, report.Ancestors...)
+	report.Trees = map[string]Tree{}
 	for _, root := range slices.Concat(q.Compared, q.Copied) {
-		if _, isScanned := out.Trees[root]; isScanned {
+		if _, isScanned := report.Trees[root]; isScanned {
 			continue
 		}
 
 		path := Resolve(root)
-		if slices.Contains(q.Copied, root) && Below(path, out.Directory) {
-			out.Trees[root] = known.annotate(scanTree(path, skipped, MaxFiles, MaxBytes))
+		if slices.Contains(q.Copied, root) && Below(path, report.Directory) {
+			report.Trees[root] = checksums.annotate(scanTree(path, skipped, MaxFiles, MaxBytes))
 			parents = append(parents, ancestorsOf(path)...)
 		} else {
-			out.Trees[root] = scanTree(path, skipped, maxComparedFiles, maxComparedBytes)
+			report.Trees[root] = scanTree(path, skipped, maxComparedFiles, maxComparedBytes)
 		}
 	}
 
-	out.Parents = map[string]Entry{}
-	for _, path := range parents {
-		if entry := describe(path); entry.Kind != "" {
-			out.Parents[path] = entry
+	report.Parents = describeExisting(parents)
+	return report, nil
+}
+
+// describeExisting returns the entry of each path that exists.
+func describeExisting(paths []string) map[string]Entry {
+	entries := map[string]Entry{}
+	for _, path := range paths {
+		if entry := describe(path); entry.exists() {
+			entries[path] = entry
 		}
 	}
-	return out, nil
+	return entries
 }
 
 // describeLogin returns a report that has only the user who runs this program.
@@ -259,8 +280,9 @@ func (s *Store) skippedPaths(data []string) []string {
 	return resolveAll(slices.Concat(data, s.stateDirectories()))
 }
 
-// annotate adds to a tree what the list knows about its files.
-func (l *list) annotate(tree Tree) Tree {
+// annotate completes a scanned tree: it adds each file's marks and each directory's identity, and sets Unchanged for
+// the entries whose fingerprint is still one that the list has recorded.
+func (l *checksumList) annotate(tree Tree) Tree {
 	tree.Marks = map[string][]Mark{}
 	tree.Identities = map[string]string{}
 
@@ -270,24 +292,28 @@ func (l *list) annotate(tree Tree) Tree {
 			tree.Identities[name] = fileid.Of(path)
 		}
 
-		r := l.Files[key(path)]
-		tree.Marks[name] = r.Marks
-		if !entry.Unreadable && slices.Contains(r.Host, entry.fingerprint()) {
+		record := l.Files[pathKey(path)]
+		tree.Marks[name] = record.Marks
+		if !entry.Unreadable && slices.Contains(record.Host, entry.fingerprint()) {
 			entry.Unchanged = true
-			entry.Source = r.Source
+			entry.Source = record.Source
 			tree.Entries[name] = entry
 		}
 	}
 	return tree
 }
 
+// scanTree describes root and the files below it, except the skipped paths, dnet's own files and special files. Beyond
+// maxFiles or maxBytes it sets TooLarge, and computes no checksums.
 func scanTree(root string, skipped []string, maxFiles int, maxBytes int64) Tree {
 	tree := Tree{Real: root, Entries: map[string]Entry{}}
 	var files []string
 	var size int64
 	_ = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error { // its errors become entries
 		name := relative(root, path)
-		if name != "." && (slices.Contains(skipped, path) || isOurs(path)) {
+		isRoot := name == "."
+		isExcluded := !isRoot && (slices.Contains(skipped, path) || isGeneratedByDnet(path))
+		if isExcluded {
 			if d.IsDir() {
 				return filepath.SkipDir
 			}
@@ -295,7 +321,7 @@ func scanTree(root string, skipped []string, maxFiles int, maxBytes int64) Tree 
 		}
 
 		entry := describe(path)
-		if entry.Kind == "" || (entry.Kind == Special && name != ".") {
+		if entry.isMissing() || (entry.Kind == Special && !isRoot) {
 			return nil
 		}
 		entry.Unreadable = entry.Unreadable || err != nil
@@ -318,16 +344,24 @@ func scanTree(root string, skipped []string, maxFiles int, maxBytes int64) Tree 
 		return tree
 	}
 
-	summed := make([]Entry, len(files))
-	parallel.Each(len(files), func(i int) { summed[i] = withSum(filepath.Join(root, files[i]), tree.Entries[files[i]]) })
-	for i, name := range files {
-		tree.Entries[name] = summed[i]
-	}
+	tree.addChecksums(files)
 	return tree
 }
 
-// isOurs reports whether dnet compose has created a path for itself.
-func isOurs(path string) bool {
+// addChecksums reads the named files in parallel, and stores their checksums in t.Entries.
+func (t Tree) addChecksums(names []string) {
+	summed := make([]Entry, len(names))
+	parallel.Each(len(names), func(i int) {
+		summed[i] = withSum(filepath.Join(t.Real, names[i]), t.Entries[names[i]])
+	})
+
+	for i, name := range names {
+		t.Entries[name] = summed[i]
+	}
+}
+
+// isGeneratedByDnet reports whether a path is a Compose file that dnet has generated, or one of its temporary files.
+func isGeneratedByDnet(path string) bool {
 	name := filepath.Base(path)
 	if name == composefile.FoundName || name == composefile.ListedName {
 		return composefile.IsGenerated(path)
@@ -345,20 +379,20 @@ func describe(path string) Entry {
 		return Entry{Kind: Special, Unreadable: true}
 	}
 
-	out := Entry{Kind: Special, Mode: info.Mode() &^ fs.ModeType, Modified: info.ModTime()}
-	out.UID, out.GID, _ = fileowner.Of(info)
+	entry := Entry{Kind: Special, Mode: info.Mode() &^ fs.ModeType, Modified: info.ModTime()}
+	entry.UID, entry.GID, _ = fileowner.Of(info)
 	switch info.Mode().Type() {
-	case 0:
-		out.Kind = File
-		out.Size = info.Size()
+	case 0: // a regular file
+		entry.Kind = File
+		entry.Size = info.Size()
 	case fs.ModeDir:
-		out.Kind = Directory
+		entry.Kind = Directory
 	case fs.ModeSymlink:
-		out.Sum, err = os.Readlink(path)
-		out.Kind = Link
-		out.Unreadable = err != nil
+		entry.Sum, err = os.Readlink(path)
+		entry.Kind = Link
+		entry.Unreadable = err != nil
 	}
-	return out
+	return entry
 }
 
 // withSum adds the checksum to the entry of a file.
@@ -373,20 +407,21 @@ func withSum(path string, entry Entry) Entry {
 	return entry
 }
 
-// openRegular opens a file of at least some size. It does not block if a container has put a pipe in the file's place.
-func openRegular(path string, size int64) (*os.File, error) {
+// openRegular opens a file for reading, and fails unless it is still a regular file of at least minSize bytes. It does
+// not block if a container has put a pipe in the file's place.
+func openRegular(path string, minSize int64) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
 
-	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() || info.Size() < size {
+	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() || info.Size() < minSize {
 		return nil, errors.Join(err, errChanged(path), file.Close())
 	}
 	return file, nil
 }
 
-// copyFile writes the first bytes of a file.
+// copyFile copies the first size bytes of a file to a writer.
 func copyFile(to io.Writer, path string, size int64) error {
 	file, err := openRegular(path, size)
 	if err != nil {

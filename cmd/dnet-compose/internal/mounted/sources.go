@@ -27,23 +27,24 @@ type Sources struct {
 	Replaced map[Use]Entry
 }
 
-// DescribeSources answers a query. It changes nothing.
+// DescribeSources describes the sources of mounts as they are now, and the replaced sources that running containers
+// still see. It changes nothing.
 func (s *Store) DescribeSources(q SourceQuery) Sources {
 	sources := Sources{Entries: map[string]Entry{}, Replaced: map[Use]Entry{}}
 
 	var stamps map[string]stamp
-	if known, err := s.readList(Resolve(q.Directory)); err == nil { // without the list, a file's own time must do
-		stamps = known.Mounts
+	if checksums, err := s.readList(Resolve(q.Directory)); err == nil { // without the list, a file's own time must do
+		stamps = checksums.Mounts
 	}
 
 	for _, root := range q.Roots {
 		entry := describeSource(Resolve(root))
-		if entry.Kind == "" {
+		if entry.isMissing() {
 			continue
 		}
 
-		// A file that was rewritten with the same contents has not changed.
-		last := stamps[key(root)]
+		// A file that was rewritten with the same contents keeps the time of its last real change.
+		last := stamps[pathKey(root)]
 		if last.Identity == entry.fingerprint() && last.Replaced.Before(entry.Modified) {
 			entry.Modified = last.Replaced
 		}
@@ -57,6 +58,7 @@ func (s *Store) DescribeSources(q SourceQuery) Sources {
 	return sources
 }
 
+// describeSource returns the entry of a path, with a checksum unless the file is too large to read on every command.
 func describeSource(path string) Entry {
 	entry := describe(path)
 	if entry.Size > maxComparedBytes {

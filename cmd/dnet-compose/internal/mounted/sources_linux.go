@@ -10,8 +10,9 @@ import (
 	"github.com/moby/sys/mountinfo"
 )
 
-// findReplaced returns the uses whose source has been replaced, each with a path that leads to the old source. It
-// reads the kernel's mount tables, which every user may do, and leaves out a use if they cannot tell.
+// findReplaced returns the containers' bind mounts whose source has been replaced, each with a path in /proc that leads
+// to the old source. It reads the kernel's mount tables, which every user may do, and leaves out a mount if they cannot
+// tell.
 func findReplaced(uses []Use) map[Use]string {
 	replaced := map[Use]string{}
 	hostMounts := readMountTable("/proc/self")
@@ -62,26 +63,28 @@ func isReplaced(mount *mountinfo.Info, hostMounts []*mountinfo.Info, source stri
 	if err != nil || mount.Root == "/" { // NFS shows that root for every bind mount
 		return false
 	}
-	if strings.HasSuffix(mount.Root, "//deleted") {
+	if strings.HasSuffix(mount.Root, "//deleted") { // the kernel adds that once the source is unlinked
 		return true
 	}
 
 	// The mount's root is a path in its file system, which the host may have mounted at several places.
-	var isElsewhere bool
-	for _, own := range hostMounts {
-		if own.Major != mount.Major || own.Minor != mount.Minor || !Below(mount.Root, own.Root) {
+	var seesOtherFile bool
+	for _, hostMount := range hostMounts {
+		isSameDevice := hostMount.Major == mount.Major && hostMount.Minor == mount.Minor
+		if !isSameDevice || !Below(mount.Root, hostMount.Root) {
 			continue
 		}
 
-		held, err := os.Stat(filepath.Join(own.Mountpoint, strings.TrimPrefix(mount.Root, own.Root)))
+		pathOnHost := filepath.Join(hostMount.Mountpoint, strings.TrimPrefix(mount.Root, hostMount.Root))
+		seenByContainer, err := os.Stat(pathOnHost)
 		if err != nil {
 			continue
 		}
-		if os.SameFile(held, current) {
+		if os.SameFile(seenByContainer, current) {
 			return false
 		}
-		isElsewhere = true
+		seesOtherFile = true
 	}
 
-	return isElsewhere
+	return seesOtherFile
 }

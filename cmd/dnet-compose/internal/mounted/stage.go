@@ -46,7 +46,8 @@ func (b *Batch) Add(d Difference) {
 	}
 }
 
-// mergeParents gives a directory that two mounts share the stricter mode.
+// mergeParents adds changes that create directories to parents. A directory that is in both lists keeps only the
+// permissions that both give it.
 func mergeParents(parents, added []Change) []Change {
 	for _, parent := range added {
 		if i := slices.IndexFunc(parents, func(c Change) bool { return c.Path == parent.Path }); i >= 0 {
@@ -58,7 +59,8 @@ func mergeParents(parents, added []Change) []Change {
 	return parents
 }
 
-// Send writes the contents that Stage reads for a batch.
+// Send writes the contents of the files that the batch copies, one after another without separators, as Stage reads
+// them.
 func (b Batch) Send(to io.Writer) error {
 	for _, change := range b.Changes {
 		if change.Operation == Write && change.Is.Kind == File {
@@ -78,24 +80,30 @@ type staging struct {
 	done []bool
 }
 
-func (st *staging) temporary() string { return TemporaryPrefix + "staged-" + st.Project }
+func (st *staging) stagingDirectory() string { return TemporaryPrefix + "staged-" + st.Project }
 
-func (st *staging) stagedName(i int) string { return filepath.Join(st.temporary(), strconv.Itoa(i)) }
+func (st *staging) stagedName(i int) string {
+	return filepath.Join(st.stagingDirectory(), strconv.Itoa(i))
+}
 
-// name returns a path relative to the project's directory. The root refuses one that is outside.
-func (st *staging) name(path string) string { return relative(st.Directory, path) }
+// relativeName returns a path relative to the project's directory, for st.root, which refuses one that is outside.
+func (st *staging) relativeName(path string) string { return relative(st.Directory, path) }
 
 // Stage records the files of a batch that are equal already, and receives the others, but puts none into place.
 // The caller must hold the project's lock, and call Close.
 func (s *Store) Stage(b Batch, contents io.Reader) error {
-	s.Close()
-	if err := durable.MkdirAll(s.State, 0o700); err != nil { // Install would fail only in the middle of a deployment
+	s.Close() // discards an earlier batch
+
+	// Install needs this directory. Failing now is better than in the middle of the deployment.
+	if err := durable.MkdirAll(s.State, 0o700); err != nil {
 		return err
 	}
 	if err := s.recordEqual(b); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(b.Changes, func(c Change) bool { return c.Operation != Record }) {
+
+	changesFiles := slices.ContainsFunc(b.Changes, func(c Change) bool { return c.Operation != Record })
+	if !changesFiles {
 		return nil
 	}
 
@@ -122,7 +130,7 @@ func (b Batch) createDirectory() error {
 			return err
 		}
 	}
-	if err := os.MkdirAll(filepath.Dir(b.Directory), 0o755); err != nil { // a command of 0.7.0 sends no modes
+	if err := os.MkdirAll(filepath.Dir(b.Directory), 0o755); err != nil { // dnet 0.7.0 leaves b.Above empty
 		return err
 	}
 
@@ -132,6 +140,7 @@ func (b Batch) createDirectory() error {
 	return nil
 }
 
+// createAbove creates one directory above the project's directory, with the owner and mode of c.Is.
 func createAbove(c Change) error {
 	parent, err := openDirectory(filepath.Dir(c.Path))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -156,25 +165,20 @@ func createAbove(c Change) error {
 	return parent.setAttributes(filepath.Base(c.Path), c.Is)
 }
 
+// receive writes the batch's new files and links into a fresh staging directory, and syncs the files. contents is the
+// output of Batch.Send.
 func (st *staging) receive(contents io.Reader) error {
-	for _, parent := range st.Parents {
-		if describe(parent.Path).Kind != Directory {
-			if err := st.root.Mkdir(st.name(parent.Path), 0o700); err != nil {
-				return err
-			}
-		}
-		if err := st.root.setAttributes(st.name(parent.Path), parent.Is); err != nil {
-			return err
-		}
+	if err := st.createParents(); err != nil {
+		return err
 	}
 
 	if !slices.ContainsFunc(st.Changes, func(c Change) bool { return c.Operation == Write }) {
 		return nil
 	}
-	if err := st.root.RemoveAll(st.temporary()); err != nil { // a killed command has left it
+	if err := st.root.RemoveAll(st.stagingDirectory()); err != nil { // a killed command may have left it
 		return err
 	}
-	if err := st.root.Mkdir(st.temporary(), 0o700); err != nil {
+	if err := st.root.Mkdir(st.stagingDirectory(), 0o700); err != nil {
 		return err
 	}
 
@@ -193,13 +197,28 @@ func (st *staging) receive(contents io.Reader) error {
 	return st.root.syncAll(files)
 }
 
+// createParents creates the directories from the project's directory down to the mounts, with their owners and modes.
+func (st *staging) createParents() error {
+	for _, parent := range st.Parents {
+		if describe(parent.Path).Kind != Directory {
+			if err := st.root.Mkdir(st.relativeName(parent.Path), 0o700); err != nil {
+				return err
+			}
+		}
+		if err := st.root.setAttributes(st.relativeName(parent.Path), parent.Is); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Close removes the files that have not been installed.
 func (s *Store) Close() {
 	if s.staged == nil {
 		return
 	}
 
-	_ = s.staged.root.RemoveAll(s.staged.temporary()) // the next Stage tries again
+	_ = s.staged.root.RemoveAll(s.staged.stagingDirectory()) // the next Stage tries again
 	_ = s.staged.root.Close()
 	s.staged = nil
 }

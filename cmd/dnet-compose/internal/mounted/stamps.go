@@ -8,31 +8,35 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// restamp notes which sources have been replaced since the last call, and reports whether that has changed the list.
-func (l *list) restamp(roots []string) (changed bool) {
+// updateStamps stores the present time in l.Mounts for each mount source that has been replaced since the last call. It
+// reports whether it has changed the list.
+func (l *checksumList) updateStamps(roots []string) (changed bool) {
 	for _, root := range roots {
 		path := Resolve(root)
 		entry := describe(path)
-		now := stamp{Identity: identity(path, entry), Replaced: time.Now()}
-		last, known := l.Mounts[key(root)]
-		if known && last.Identity == now.Identity {
+		current := stamp{Identity: sourceIdentity(path, entry), Replaced: time.Now()}
+		last, wasStamped := l.Mounts[pathKey(root)]
+		if wasStamped && last.Identity == current.Identity {
 			continue
 		}
 
-		if !known && entry.Kind != File {
-			now.Replaced = time.Time{}
-		} else if !known && entry.Modified.Before(now.Replaced) {
-			now.Replaced = entry.Modified
+		// For a source that is seen for the first time, only a file's modification time tells when it was replaced.
+		if !wasStamped {
+			if entry.Kind != File {
+				current.Replaced = time.Time{}
+			} else if entry.Modified.Before(current.Replaced) {
+				current.Replaced = entry.Modified
+			}
 		}
-		l.Mounts[key(root)] = now
+		l.Mounts[pathKey(root)] = current
 		changed = true
 	}
 	return changed
 }
 
-// identity returns a string that changes when a mount's source is replaced. A directory is identified by its inode,
-// because running containers see changes inside it, but do not see a new directory at the same path.
-func identity(path string, entry Entry) string {
+// sourceIdentity returns a string that changes when a mount's source is replaced. A directory is identified by its
+// inode, because running containers see changes inside it, but do not see a new directory at the same path.
+func sourceIdentity(path string, entry Entry) string {
 	switch {
 	case entry.Kind == File && entry.Size <= maxComparedBytes:
 		return withSum(path, entry).fingerprint()

@@ -52,9 +52,9 @@ func (s *Store) stateDirectories() []string {
 	return slices.Concat([]string{s.State}, s.Former)
 }
 
-// hostIn returns the name under which this host keeps its state in a directory. The system's directory is not
-// shared, so the state in it survives a change of the host name.
-func (s *Store) hostIn(state string) string {
+// hostKeyIn returns the host name that keeps this host's files apart in a state directory, since hosts may share a home
+// directory. It is empty for systemState, which is never shared, so that state survives a change of the host name.
+func (s *Store) hostKeyIn(state string) string {
 	if state == systemState {
 		return ""
 	}
@@ -64,13 +64,14 @@ func (s *Store) hostIn(state string) string {
 // projectState returns the directory of a project's private state.
 func (s *Store) projectState(project string) string {
 	parent := "projects"
-	if host := s.hostIn(s.State); host != "" {
+	if host := s.hostKeyIn(s.State); host != "" {
 		parent += "@" + fileName(host)
 	}
 	return filepath.Join(s.State, parent, fileName(project))
 }
 
-// fileName turns any text into the name of a file. Different texts give different names.
+// fileName turns any text into the name of a file, by escaping it. If that name would be empty, hidden or too long, it
+// is "=" and a checksum instead. Escaped text has no "=", so different texts give different names.
 func fileName(text string) string {
 	const maxLength = 100
 

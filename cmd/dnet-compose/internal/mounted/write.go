@@ -20,7 +20,8 @@ func openDirectory(path string) (confinedDirectory, error) {
 	return confinedDirectory{root}, err
 }
 
-// copyEntry copies a file, a link or a bare directory of this host. It overwrites nothing, and leaves no partial copy.
+// copyEntry copies the file, link or directory at the path from, which entry describes, to name. A directory is copied
+// without its files. It overwrites nothing, and leaves no partial copy.
 func (d confinedDirectory) copyEntry(name, from string, entry Entry) error {
 	if err := d.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err
@@ -47,11 +48,18 @@ func (d confinedDirectory) copyEntry(name, from string, entry Entry) error {
 func (d confinedDirectory) createEntry(name string, change Change, contents io.Reader) error {
 	switch change.Is.Kind {
 	case Link:
-		return errors.Join(d.Symlink(change.Is.Sum, name), d.Lchown(name, change.Is.UID, change.Is.GID))
+		target := change.Is.Sum
+		return errors.Join(d.Symlink(target, name), d.Lchown(name, change.Is.UID, change.Is.GID))
 	case Directory:
-		return errors.Join(d.Mkdir(name, 0o700), d.setAttributes(name, change.Is.whileFilled()))
+		return errors.Join(d.Mkdir(name, 0o700), d.setAttributes(name, change.Is.withOwnerAccess()))
+	default:
+		return d.createFile(name, change, contents)
 	}
+}
 
+// createFile creates the regular file that change.Is describes from the next bytes of contents. It fails if their
+// checksum is not the one that the scan has found.
+func (d confinedDirectory) createFile(name string, change Change, contents io.Reader) error {
 	file, err := d.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -94,17 +102,18 @@ func (d confinedDirectory) syncAll(names []string) (err error) {
 	return nil
 }
 
-// setAttributes sets the owner first, because that clears the setuid bit.
-func (d confinedDirectory) setAttributes(name string, is Entry) error {
-	if err := d.Lchown(name, is.UID, is.GID); err != nil {
+// setAttributes gives a file the owner and mode of an entry. The owner comes first, because chown clears the setuid
+// bit.
+func (d confinedDirectory) setAttributes(name string, entry Entry) error {
+	if err := d.Lchown(name, entry.UID, entry.GID); err != nil {
 		return err
 	}
-	return d.Chmod(name, is.Mode)
+	return d.Chmod(name, entry.Mode)
 }
 
-// whileFilled returns a new directory as it is until its files are in place: its owner may write to it,
-// whatever its final mode.
-func (e Entry) whileFilled() Entry {
+// withOwnerAccess returns a directory's entry with all permissions for its owner. A new directory has that mode until
+// its files are in place, because its final mode may forbid writing.
+func (e Entry) withOwnerAccess() Entry {
 	e.Mode |= 0o700
 	return e
 }
