@@ -7,10 +7,16 @@ import (
 	"strings"
 )
 
-// sendToContainer sends a request to the host that has a container. The host gets the container's ID.
+// sendToContainer forwards a request for /containers/REFERENCE/ACTION to the host that has the container, with the
+// container's ID in place of the reference.
 func (d *Docker) sendToContainer(r *http.Request, reference, action string) (*http.Response, error) {
-	anyReplica := r.Method == http.MethodGet || r.Method == http.MethodHead || action == "exec"
-	c, err := d.find(r.Context(), reference, anyReplica)
+	rule := exactReplica
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if isRead || action == "exec" {
+		rule = anyReplica
+	}
+
+	c, err := d.findContainer(r.Context(), reference, rule)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +38,8 @@ func (d *Docker) sendToContainer(r *http.Request, reference, action string) (*ht
 	return reply, nil
 }
 
-// rewriteDetails makes the details of a container agree with its entry in a list.
+// rewriteDetails edits the reply to "docker inspect", so that it shows the same ID, display name and published ports as
+// the merged list of containers.
 func (d *Docker) rewriteDetails(r *http.Request, c container, reply *http.Response) (*http.Response, error) {
 	var details object
 	if err := decodeReply(reply, &details); err != nil {
@@ -48,7 +55,8 @@ func (d *Docker) rewriteDetails(r *http.Request, c container, reply *http.Respon
 	return jsonReply(r, reply.StatusCode, details)
 }
 
-// recordExec remembers which host has created an exec.
+// recordExec remembers which host has created an exec instance, for sendToExec. It consumes the host's reply, and
+// returns one with the same ID.
 func (d *Docker) recordExec(r *http.Request, h *host, reply *http.Response) (*http.Response, error) {
 	var created struct {
 		ID string `json:"Id"`
@@ -83,7 +91,7 @@ func (d *Docker) commit(r *http.Request) (*http.Response, error) {
 	if query.Get("container") == "" {
 		return nil, errorf(http.StatusBadRequest, "the request names no container")
 	}
-	c, err := d.find(r.Context(), query.Get("container"), false)
+	c, err := d.findContainer(r.Context(), query.Get("container"), exactReplica)
 	if err != nil {
 		return nil, err
 	}
@@ -92,8 +100,12 @@ func (d *Docker) commit(r *http.Request) (*http.Response, error) {
 	request := r.Clone(r.Context())
 	request.URL.RawQuery = query.Encode()
 	reply, err := c.host.send(request)
-	if err == nil && reply.StatusCode == http.StatusCreated && d.config.Committed != nil {
+	if err != nil {
+		return nil, err
+	}
+
+	if reply.StatusCode == http.StatusCreated && d.config.Committed != nil {
 		d.config.Committed(c.host.Name)
 	}
-	return reply, err
+	return reply, nil
 }

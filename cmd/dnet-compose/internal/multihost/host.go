@@ -23,7 +23,7 @@ const (
 	maxAnswer = 64 << 20
 )
 
-var errSilent = fmt.Errorf("its Docker has not answered within %v", answerTime)
+var errTimedOut = fmt.Errorf("its Docker has not answered within %v", answerTime)
 
 type host struct {
 	Host
@@ -116,11 +116,11 @@ func newReply(r *http.Request, status int, body io.ReadCloser) *http.Response {
 	}
 }
 
-// answering returns the hosts that are worth asking. A silent host delays only one request.
-func (d *Docker) answering() []*host {
+// responsiveHosts returns the hosts that have not timed out, so that a host that hangs delays only one request.
+func (d *Docker) responsiveHosts() []*host {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(d.hosts), func(h *host) bool { return errors.Is(d.failures[h], errSilent) })
+	return slices.DeleteFunc(slices.Clone(d.hosts), func(h *host) bool { return errors.Is(d.failures[h], errTimedOut) })
 }
 
 func (d *Docker) recordFailure(h *host, err error) {
@@ -132,21 +132,21 @@ func (d *Docker) recordFailure(h *host, err error) {
 // askAll calls ask for all hosts at once, and returns the answers in the order of the hosts. It leaves out the hosts
 // that fail, and records their errors. If all fail, as they do for a bad request, it returns the first error instead.
 func askAll[T any](ctx context.Context, d *Docker, ask func(context.Context, *host) (T, error)) ([]T, error) {
-	hosts := d.answering()
+	hosts := d.responsiveHosts()
 	if len(hosts) == 0 {
 		return nil, errors.New("no host answers")
 	}
 
-	limited, cancel := context.WithTimeout(ctx, answerTime)
+	timeoutCtx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	results := make([]T, len(hosts))
 	errs := make([]error, len(hosts))
 	var group sync.WaitGroup
 	for i, h := range hosts {
 		group.Go(func() {
-			results[i], errs[i] = ask(limited, h)
-			if errs[i] != nil && limited.Err() != nil {
-				errs[i] = errSilent
+			results[i], errs[i] = ask(timeoutCtx, h)
+			if errs[i] != nil && timeoutCtx.Err() != nil {
+				errs[i] = errTimedOut
 			}
 		})
 	}
@@ -155,7 +155,8 @@ func askAll[T any](ctx context.Context, d *Docker, ask func(context.Context, *ho
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if !slices.Contains(errs, nil) {
+	allFailed := !slices.Contains(errs, nil)
+	if allFailed {
 		return nil, fmt.Errorf("%s: %w", hosts[0].Name, errs[0])
 	}
 
@@ -170,7 +171,7 @@ func askAll[T any](ctx context.Context, d *Docker, ask func(context.Context, *ho
 	return answers, nil
 }
 
-// askInTurn returns the first successful answer to a GET request.
+// askInTurn sends a GET request to one host after another, and returns the first successful answer or the last error.
 func (d *Docker) askInTurn(r *http.Request, hosts []*host) (*http.Response, error) {
 	err := errors.New("no host answers")
 	for _, h := range hosts {
@@ -185,8 +186,9 @@ func (d *Docker) askInTurn(r *http.Request, hosts []*host) (*http.Response, erro
 	return nil, err
 }
 
-// askOldest sends a request to the host with the oldest API version, so that a client chooses one that all support.
-func (d *Docker) askOldest(r *http.Request) (*http.Response, error) {
+// sendToOldestHost sends a request to the host with the oldest API version, so that the client negotiates a version
+// that all hosts support.
+func (d *Docker) sendToOldestHost(r *http.Request) (*http.Response, error) {
 	type apiVersion struct {
 		host  *host
 		minor int

@@ -35,14 +35,20 @@ func (h *host) readContainers(ctx context.Context, uri string) ([]container, err
 
 	var containers []container
 	for _, entry := range entries {
-		c := container{host: h, id: field[string](entry, "Id"), labels: field[map[string]string](entry, "Labels"), entry: entry}
+		c := container{
+			host:   h,
+			id:     field[string](entry, "Id"),
+			labels: field[map[string]string](entry, "Labels"),
+			entry:  entry,
+		}
 		if !validID.MatchString(c.id) {
 			return nil, fmt.Errorf("it lists a container with the invalid ID %.80q", c.id)
 		}
 
+		// Besides "/NAME", Docker lists a "/OTHER/ALIAS" for each link to the container, which validName refuses.
 		c.name = c.id
 		for _, name := range field[[]string](entry, "Names") {
-			if name = strings.TrimPrefix(name, "/"); validName.MatchString(name) { // the others are those of links
+			if name = strings.TrimPrefix(name, "/"); validName.MatchString(name) {
 				c.name = name
 			}
 		}
@@ -68,8 +74,9 @@ func (d *Docker) readContainers(ctx context.Context, uri string) ([]container, e
 	return containers, err
 }
 
+// listContainers answers "docker ps" with the containers of all hosts, under their display names.
 func (d *Docker) listContainers(r *http.Request) (*http.Response, error) {
-	if _, err := d.currentIndex(r.Context()); err != nil {
+	if _, err := d.currentIndex(r.Context()); err != nil { // loads the index, which displayName needs
 		return nil, err
 	}
 	containers, err := d.readContainers(r.Context(), r.URL.RequestURI())
@@ -80,9 +87,11 @@ func (d *Docker) listContainers(r *http.Request) (*http.Response, error) {
 	wanted := labelFilters(r)
 	entries := []object{}
 	for _, c := range containers {
-		if !hasLabels(c.labels, wanted) || (d.config.Hides != nil && d.config.Hides(c.host.Name, c.labels)) {
+		if !hasLabels(c.labels, wanted) || d.isHidden(c) {
 			continue
 		}
+
+		// Setting a field again drops other spellings of its key, so the client sees the values that were checked.
 		setField(c.entry, "Id", c.id)
 		setField(c.entry, "Labels", c.labels)
 		setField(c.entry, "Names", []string{"/" + d.displayName(c.host, c.name)})
@@ -92,17 +101,23 @@ func (d *Docker) listContainers(r *http.Request) (*http.Response, error) {
 	return jsonReply(r, http.StatusOK, entries)
 }
 
-// labelFilters returns the KEY and KEY=VALUE filters of a request. Compose finds the containers of a service by them,
-// so they are not left to the hosts alone.
+func (d *Docker) isHidden(c container) bool {
+	return d.config.Hides != nil && d.config.Hides(c.host.Name, c.labels)
+}
+
+// labelFilters returns the label filters of a request, each KEY or KEY=VALUE. Compose finds the containers of a service
+// by them, so listContainers applies them again instead of trusting the hosts.
 func labelFilters(r *http.Request) []string {
 	var filters object
 	_ = json.Unmarshal([]byte(r.URL.Query().Get("filters")), &filters) // Docker has refused a malformed value
 
+	// Docker's API accepts both forms.
 	asSet := field[map[string]bool](filters, "label")
 	asList := field[[]string](filters, "label")
 	return slices.AppendSeq(asList, maps.Keys(asSet))
 }
 
+// hasLabels reports whether labels satisfy all filters, each of which is KEY or KEY=VALUE.
 func hasLabels(labels map[string]string, filters []string) bool {
 	for _, filter := range filters {
 		key, want, hasValue := strings.Cut(filter, "=")
@@ -144,7 +159,7 @@ func (d *Docker) inspectImage(r *http.Request, image string) (*http.Response, er
 	}
 
 	var users, others []*host
-	for _, h := range d.answering() {
+	for _, h := range d.responsiveHosts() {
 		uses := func(c container) bool { return c.host == h && field[string](c.entry, "Image") == image }
 		if slices.ContainsFunc(index, uses) {
 			users = append(users, h)

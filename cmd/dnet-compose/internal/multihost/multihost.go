@@ -93,6 +93,7 @@ func (d *Docker) RoundTrip(r *http.Request) (*http.Response, error) {
 
 var versionPrefix = regexp.MustCompile(`^/v[\d.]+`)
 
+// route passes a request to the method for its endpoint of Docker's API, and refuses all other endpoints.
 func (d *Docker) route(r *http.Request) (*http.Response, error) {
 	route := versionPrefix.ReplaceAllString(r.URL.Path, "")
 	if route != path.Clean(route) {
@@ -101,9 +102,9 @@ func (d *Docker) route(r *http.Request) (*http.Response, error) {
 
 	switch r.Method + " " + route {
 	case "HEAD /_ping", "GET /_ping", "GET /version":
-		return d.askOldest(r)
+		return d.sendToOldestHost(r)
 	case "GET /info":
-		return d.askInTurn(r, d.answering())
+		return d.askInTurn(r, d.responsiveHosts())
 	case "GET /containers/json":
 		return d.listContainers(r)
 	case "GET /volumes":
@@ -117,10 +118,12 @@ func (d *Docker) route(r *http.Request) (*http.Response, error) {
 			"this socket shows all hosts, and cannot choose one for a new container; use dnet compose up or run")
 	}
 
+	// The other paths have the form /KIND/REFERENCE/ACTION. An image's reference may contain slashes.
 	kind, rest, _ := strings.Cut(strings.TrimPrefix(route, "/"), "/")
 	reference, action, _ := strings.Cut(rest, "/")
+	hasAction := action != "" || r.Method == http.MethodDelete // a removal has none in its path
 	switch {
-	case kind == "containers" && reference != "" && (action != "" || r.Method == http.MethodDelete):
+	case kind == "containers" && reference != "" && hasAction:
 		return d.sendToContainer(r, reference, action)
 	case kind == "exec" && action != "":
 		return d.sendToExec(r, reference)

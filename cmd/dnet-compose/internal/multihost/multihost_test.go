@@ -164,9 +164,9 @@ func TestReplicasHaveDistinctNames(t *testing.T) {
 func TestHostCannotClaimAnothersContainer(t *testing.T) {
 	d, one, two := newSite()
 	one.add("b1", "db-1", "")
-	one.add("b2", dbID[:shortID], "")
+	one.add("b2", dbID[:shortIDLength], "")
 	one.add("b3", "db-1@two", "")
-	for _, reference := range []string{"db-1", "db-1@two", dbID, dbID[:shortID]} {
+	for _, reference := range []string{"db-1", "db-1@two", dbID, dbID[:shortIDLength]} {
 		expect(t, d, "GET /containers/"+reference+"/export", "two got")
 	}
 	expectNames(t, d, "?filters="+url.QueryEscape(`{"label":{"service=db":true}}`), "/db-1")

@@ -7,9 +7,20 @@ import (
 	"strings"
 )
 
-// shortID is the length of an ID as Docker prints it.
-const shortID = 12
+// shortIDLength is the length of an ID as Docker prints it.
+const shortIDLength = 12
 
+// replicaRule says how to resolve a name that replicas on several hosts share.
+type replicaRule int
+
+const (
+	// exactReplica refuses the name as ambiguous.
+	exactReplica replicaRule = iota
+	// anyReplica takes the first replica that runs or, if none does, the first.
+	anyReplica
+)
+
+// refreshIndex lists all containers of all hosts, and caches the result in d.index.
 func (d *Docker) refreshIndex(ctx context.Context) ([]container, error) {
 	containers, err := d.readContainers(ctx, "/containers/json?all=1")
 	if err != nil {
@@ -18,7 +29,7 @@ func (d *Docker) refreshIndex(ctx context.Context) ([]container, error) {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.index = append([]container{}, containers...)
+	d.index = append([]container{}, containers...) // never nil, which would mean that it has not been read
 	return d.index, nil
 }
 
@@ -34,6 +45,8 @@ func (d *Docker) currentIndex(ctx context.Context) ([]container, error) {
 	return index, nil
 }
 
+// hostsOf returns the hosts on which the project places a container of this name, or nil if the name is not the
+// project's.
 func (d *Docker) hostsOf(name string) []string {
 	if d.config.HostsOf == nil {
 		return nil
@@ -45,13 +58,14 @@ func (h *host) qualify(name string) string { return name + "@" + h.alias }
 
 // displayName returns NAME@HOST for a container, or just NAME if that can mean no other host's container.
 func (d *Docker) displayName(h *host, name string) string {
-	if homes := d.hostsOf(name); len(homes) > 0 {
-		if slices.Equal(homes, []string{h.Name}) {
+	if expectedHosts := d.hostsOf(name); len(expectedHosts) > 0 {
+		if slices.Equal(expectedHosts, []string{h.Name}) {
 			return name
 		}
 		return h.qualify(name)
 	}
 
+	// The container is not the project's, so only the index tells whether another host has the name too.
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if slices.ContainsFunc(d.index, func(c container) bool { return c.name == name && c.host != h }) {
@@ -60,21 +74,21 @@ func (d *Docker) displayName(h *host, name string) string {
 	return name
 }
 
-// find returns the container with an ID, a name, a NAME@HOST or the start of an ID. If anyReplica is true, the name of
-// replicas on several hosts means the first that runs.
-func (d *Docker) find(ctx context.Context, reference string, anyReplica bool) (container, error) {
+// findContainer returns the one container that a reference means: an ID, the start of an ID, a name or a NAME@HOST.
+func (d *Docker) findContainer(ctx context.Context, reference string, rule replicaRule) (container, error) {
 	d.mu.Lock()
 	index := d.index
 	d.mu.Unlock()
 
-	// An ID never passes to another container, but a name does.
+	// The cached index will do for a full ID. A name needs a fresh one, because it can pass to another container.
 	matches := filter(index, func(c container) bool { return c.id == reference })
-	if len(matches) == 0 || d.hostsOf(reference) != nil {
+	isKnownID := len(matches) > 0 && d.hostsOf(reference) == nil
+	if !isKnownID {
 		index, err := d.refreshIndex(ctx)
 		if err != nil {
 			return container{}, err
 		}
-		if matches, err = d.match(index, reference, anyReplica); err != nil {
+		if matches, err = d.matchReference(index, reference, rule); err != nil {
 			return container{}, err
 		}
 	}
@@ -88,42 +102,49 @@ func (d *Docker) find(ctx context.Context, reference string, anyReplica bool) (c
 	return container{}, errorf(http.StatusBadRequest, "%s is ambiguous; use one of: %s", reference, qualifiedNames(matches))
 }
 
-// match returns the containers that a reference may mean.
-func (d *Docker) match(index []container, reference string, anyReplica bool) ([]container, error) {
+// matchReference returns the containers that a reference may mean. It tries, in this order: NAME@HOST, the name of one
+// of the project's containers, the start of an ID, and any other name.
+func (d *Docker) matchReference(index []container, reference string, rule replicaRule) ([]container, error) {
 	if strings.Contains(reference, "@") {
 		return filter(index, func(c container) bool { return c.host.qualify(c.name) == reference }), nil
 	}
 
 	named := filter(index, func(c container) bool { return c.name == reference })
-	if homes := d.hostsOf(reference); len(homes) > 0 {
-		return matchPlaced(named, homes, anyReplica)
+	if expectedHosts := d.hostsOf(reference); len(expectedHosts) > 0 {
+		return matchPlaced(named, expectedHosts, rule)
 	}
 
 	// Unlike in Docker, a name that imitates a printed ID does not take precedence over that ID.
 	byID := filter(index, func(c container) bool { return strings.HasPrefix(c.id, reference) })
-	if len(named) == 0 || (len(byID) > 0 && len(reference) >= shortID) {
+	isPrintedID := len(byID) > 0 && len(reference) >= shortIDLength
+	if isPrintedID || len(named) == 0 {
 		return byID, nil
 	}
-	if d.config.Incomplete || d.Err() != nil {
+
+	someHostIsMissing := d.config.Incomplete || d.Err() != nil
+	if someHostIsMissing {
 		return nil, errorf(http.StatusBadRequest,
 			"a host that does not answer may also have a container %s; use: %s", reference, qualifiedNames(named))
 	}
 	return named, nil
 }
 
-// matchPlaced narrows containers of one name down to those on the hosts where that name belongs.
-func matchPlaced(named []container, homes []string, anyReplica bool) ([]container, error) {
-	placed := filter(named, func(c container) bool { return slices.Contains(homes, c.host.Name) })
+// matchPlaced narrows containers of one name down to those on the hosts where the project places that name. It fails if
+// only other hosts have such a container.
+func matchPlaced(named []container, expectedHosts []string, rule replicaRule) ([]container, error) {
+	placed := filter(named, func(c container) bool { return slices.Contains(expectedHosts, c.host.Name) })
 	if len(placed) == 0 && len(named) > 0 {
 		return nil, errorf(http.StatusBadRequest, "container %s belongs on %s, and was not found there; other hosts have: %s",
-			named[0].name, strings.Join(homes, ", "), qualifiedNames(named))
+			named[0].name, strings.Join(expectedHosts, ", "), qualifiedNames(named))
 	}
 
-	if anyReplica && len(placed) > 1 {
-		first := max(slices.IndexFunc(placed, container.isRunning), 0)
-		return placed[first : first+1], nil
+	if rule == exactReplica || len(placed) <= 1 {
+		return placed, nil
 	}
-	return placed, nil
+	if running := filter(placed, container.isRunning); len(running) > 0 {
+		return running[:1], nil
+	}
+	return placed[:1], nil
 }
 
 // checkClaims refuses an ID that several hosts have listed. IDs are random, so one of these hosts lies.

@@ -25,24 +25,33 @@ func (p port) key() string { return fmt.Sprintf("%d/%s", p.PrivatePort, p.Type) 
 
 // servicePorts returns the fixed ports that dnet publishes for a container's service. Docker does not know them.
 func servicePorts(c container) []port {
-	if c.labels["com.docker.compose.oneoff"] == "True" { // it has the labels, but is no backend
+	if c.labels["com.docker.compose.oneoff"] == "True" { // from "compose run": it has the labels, but is no backend
 		return nil
 	}
 
 	var ports []port
 	for text := range strings.SplitSeq(c.labels[placement.LabelPublish], ",") {
-		m, err := httpapi.ParsePortMapping(strings.TrimSpace(text))
-		if err != nil || m.HostPort == 0 || len(ports) > maxPorts {
+		mapping, err := httpapi.ParsePortMapping(strings.TrimSpace(text))
+		hasFixedPort := err == nil && mapping.HostPort != 0
+		if !hasFixedPort || len(ports) > maxPorts {
 			continue
 		}
 
 		address := "0.0.0.0"
-		if m.HostIP.IsValid() {
-			address = m.HostIP.String()
+		if mapping.HostIP.IsValid() {
+			address = mapping.HostIP.String()
 		}
-		for i := range max(int(m.ContainerPortEnd)-int(m.ContainerPort), 0) + 1 {
+
+		rangeSize := 1
+		if mapping.ContainerPortEnd > mapping.ContainerPort {
+			rangeSize += int(mapping.ContainerPortEnd - mapping.ContainerPort)
+		}
+		for i := range rangeSize {
 			ports = append(ports, port{
-				IP: address, PrivatePort: int(m.ContainerPort) + i, PublicPort: int(m.HostPort) + i, Type: cmp.Or(m.Protocol, "tcp"),
+				IP:          address,
+				PrivatePort: int(mapping.ContainerPort) + i,
+				PublicPort:  int(mapping.HostPort) + i,
+				Type:        cmp.Or(mapping.Protocol, "tcp"),
 			})
 		}
 	}
@@ -52,7 +61,8 @@ func servicePorts(c container) []port {
 // addListedPorts adds the ports of its service to a container's entry in a list.
 func addListedPorts(c container) {
 	ports := servicePorts(c)
-	if len(ports) == 0 || (!c.isRunning() && field[string](c.entry, "State") != "paused") {
+	isUp := c.isRunning() || field[string](c.entry, "State") == "paused"
+	if len(ports) == 0 || !isUp {
 		return
 	}
 
@@ -60,8 +70,11 @@ func addListedPorts(c container) {
 	for _, p := range ports {
 		published[p.key()] = true
 	}
+
+	// Keep Docker's own entries, except one that shows a port as merely exposed although dnet publishes it.
 	for _, p := range field[[]port](c.entry, "Ports") {
-		if p.PublicPort != 0 || !published[p.key()] { // Docker lists a port as merely exposed only if it is not published
+		isSuperseded := p.PublicPort == 0 && published[p.key()]
+		if !isSuperseded {
 			ports = append(ports, p)
 		}
 	}

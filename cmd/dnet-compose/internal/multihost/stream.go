@@ -29,7 +29,7 @@ func editStream(body io.ReadCloser, edit func(object) bool) *editedStream {
 	return &editedStream{Closer: body, lines: lines, edit: edit}
 }
 
-// next returns the next line, or io.EOF.
+// next returns the next object that s.edit keeps, as an edited line, or io.EOF.
 func (s *editedStream) next() ([]byte, error) {
 	for s.lines.Scan() {
 		var o object
@@ -86,26 +86,31 @@ func (s mergedStream) Close() error {
 	return err
 }
 
-// mergeEvents replies once all hosts have accepted the subscription, so that the client misses no later event.
+// mergeEvents answers "docker events" with one stream of the events of all hosts. It replies once all hosts have
+// accepted the subscription, so that the client misses no later event.
 func (d *Docker) mergeEvents(r *http.Request) (*http.Response, error) {
-	if _, err := d.currentIndex(r.Context()); err != nil {
+	if _, err := d.currentIndex(r.Context()); err != nil { // loads the index, which displayName needs
 		return nil, err
 	}
 
 	ctx, cancel := context.WithCancel(r.Context())
 	reader, writer := io.Pipe()
 	var copiers sync.WaitGroup
-	_, err := askAll(ctx, d, func(limited context.Context, h *host) (struct{}, error) {
-		// The time limit applies only until the reply begins.
+	subscribe := func(timeoutCtx context.Context, h *host) (struct{}, error) {
+		// The subscription outlives askAll, whose time limit applies only until the reply begins.
 		subscription, unsubscribe := context.WithCancel(ctx)
-		defer context.AfterFunc(limited, unsubscribe)()
+		stopTimeout := context.AfterFunc(timeoutCtx, unsubscribe)
+		defer stopTimeout()
+
 		reply, err := h.open(subscription, r.URL.RequestURI()) //nolint:bodyclose // copyEvents closes it
 		if err == nil {
 			copiers.Go(func() { d.copyEvents(ctx, writer, h, reply.Body) })
 		}
 		return struct{}{}, err
-	})
+	}
+	_, err := askAll(ctx, d, subscribe)
 
+	// Even after an error some copiers may run, and merged.Close waits for them.
 	merged := mergedStream{PipeReader: reader, cancel: cancel, ended: make(chan struct{})}
 	go func() {
 		copiers.Wait()
@@ -119,8 +124,13 @@ func (d *Docker) mergeEvents(r *http.Request) (*http.Response, error) {
 	return newReply(r, http.StatusOK, merged), nil
 }
 
+// copyEvents copies a host's events to the merged stream until either ends. It records a failure if the host's stream
+// breaks, and closes body.
 func (d *Docker) copyEvents(ctx context.Context, to *io.PipeWriter, h *host, body io.ReadCloser) {
-	events := editStream(body, func(event object) bool { return d.editEvent(h, event) })
+	events := editStream(body, func(event object) bool {
+		actorID := d.renameActor(h, event)
+		return d.mayReportOn(h, actorID)
+	})
 	defer events.Close() //nolint:errcheck // read only
 
 	for {
@@ -137,8 +147,9 @@ func (d *Docker) copyEvents(ctx context.Context, to *io.PipeWriter, h *host, bod
 	}
 }
 
-// editEvent gives a container its display name. It returns false for an event about another host's container.
-func (d *Docker) editEvent(h *host, event object) bool {
+// renameActor puts the display name into an event about a container. It returns the ID of the event's actor, which is
+// Docker's term for the object that an event is about.
+func (d *Docker) renameActor(h *host, event object) (actorID string) {
 	actor := field[struct {
 		ID         string
 		Attributes map[string]string
@@ -151,8 +162,15 @@ func (d *Docker) editEvent(h *host, event object) bool {
 		setField(event, "id", actor.ID)
 	}
 
+	return actor.ID
+}
+
+// mayReportOn reports whether a host's events about an ID are passed on. They are not if the ID is known to be that of
+// another host's container.
+func (d *Docker) mayReportOn(h *host, actorID string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	owners := d.claims[actor.ID]
+
+	owners := d.claims[actorID]
 	return len(owners) == 0 || slices.Contains(owners, h)
 }
