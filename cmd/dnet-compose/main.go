@@ -44,26 +44,28 @@ func main() {
 	printNetworking()
 }
 
-// printNetworking answers dnet apply: it prints the networks and policies of a Compose project as JSON.
+// printNetworking answers dnet apply: it prints the networks and policies of a Compose project as JSON. An error in the
+// request or in the project is part of that answer, and does not change the exit status.
 func printNetworking() {
 	project := flag.String("project", "", "`name` of the project")
-	piped := flag.Bool("request", false, "read the files and options from the standard input, as JSON")
+	requestOnStdin := flag.Bool("request", false, "read the files and options from the standard input, as JSON")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: dnet-compose [--project=NAME] FILE...\nIt is started by dnet compose, and by: dnet apply -f compose.yaml")
 	}
 	flag.Parse()
-	if flag.NArg() == 0 && !*piped {
+	if flag.NArg() == 0 && !*requestOnStdin {
 		flag.Usage()
 		os.Exit(2)
 	}
 
-	var answer declaration.ComposeAnswer
 	var warnings notes
 	request, err := readRequest(*project, flag.Args())
-	if *piped {
-		logrus.SetFormatter(&warnings)
+	if *requestOnStdin {
+		logrus.SetFormatter(&warnings) // collects the loader's warnings instead of printing them
 		err = json.NewDecoder(os.Stdin).Decode(&request)
 	}
+
+	var answer declaration.ComposeAnswer
 	if err == nil {
 		answer.ComposeProject, err = composefile.Read(context.Background(), request)
 	}

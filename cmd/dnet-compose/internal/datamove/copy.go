@@ -46,7 +46,7 @@ func Export(ctx context.Context, path string, to io.Writer) error {
 	cmd := tarCommand(ctx, filepath.Dir(path), "--create", "--format=posix", "--sparse", "./"+filepath.Base(path))
 	cmd.Stdout = to
 
-	return runStrictly(cmd)
+	return runFailingOnWarning(cmd)
 }
 
 // Import unpacks an archive of Export beside its target, verifies the copy, and writes it to disk.
@@ -63,18 +63,20 @@ func Import(ctx context.Context, target Target, archive io.Reader) error {
 		return err
 	}
 
-	if err := unpack(ctx, staging, archive, target.Original); err != nil {
+	if err := unpackAndVerify(ctx, staging, archive, target.Original); err != nil {
 		return errors.Join(err, Discard(target.Path))
 	}
 
 	return nil
 }
 
-func unpack(ctx context.Context, staging string, archive io.Reader, original Info) error {
+// unpackAndVerify extracts an archive into a staging directory, checks that the files have the names, attributes and
+// sizes of the original, and flushes them to disk.
+func unpackAndVerify(ctx context.Context, staging string, archive io.Reader, original Info) error {
 	// With --ignore-zeros, tar reads its input to the end, so the sender's last write cannot fail.
 	cmd := tarCommand(ctx, staging, "--extract", "--preserve-permissions", "--ignore-zeros")
 	cmd.Stdin = archive
-	if err := runStrictly(cmd); err != nil {
+	if err := runFailingOnWarning(cmd); err != nil {
 		return err
 	}
 
@@ -82,7 +84,7 @@ func unpack(ctx context.Context, staging string, archive io.Reader, original Inf
 	if err != nil {
 		return err
 	}
-	copied, err := summarize(ctx, staged, false)
+	copied, err := summarize(ctx, Query{Path: staged})
 	if err != nil {
 		return err
 	}
@@ -90,7 +92,7 @@ func unpack(ctx context.Context, staging string, archive io.Reader, original Inf
 		return errors.New("the copy differs from the original")
 	}
 
-	return runStrictly(exec.CommandContext(ctx, "sync", "-f", staging))
+	return runFailingOnWarning(exec.CommandContext(ctx, "sync", "-f", staging))
 }
 
 // Commit puts an imported copy into its place, which must be missing or an empty directory.
@@ -102,10 +104,12 @@ func Commit(path string) error {
 		return err
 	}
 
-	// The kernel itself refuses to replace a directory that has files, and os.Rename would refuse an empty one too.
+	// A rename would overwrite a file.
 	if existing, err := os.Lstat(path); err == nil && !existing.IsDir() {
 		return fmt.Errorf("%q: %w", path, fs.ErrExist)
 	}
+
+	// Unlike os.Rename, syscall.Rename replaces an empty directory. It still refuses one that has files.
 	if err := syscall.Rename(staged, path); err != nil {
 		return fmt.Errorf("%q: %w", path, err)
 	}
@@ -113,13 +117,14 @@ func Commit(path string) error {
 		return err
 	}
 
-	return Discard(path)
+	return Discard(path) // only the empty staging directory is left
 }
 
 // Discard removes an imported copy that has not been committed.
 func Discard(path string) error { return os.RemoveAll(stagingDirectory(path)) }
 
-// stagingDirectory is beside the target, because a rename works only within one file system.
+// stagingDirectory returns where an imported copy waits for Commit. That is beside the target path, because a rename
+// works only within one file system.
 func stagingDirectory(path string) string {
 	path = mounted.Resolve(path)
 
@@ -133,7 +138,9 @@ func findStaged(staging string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if len(entries) != 1 || (!entries[0].IsDir() && !entries[0].Type().IsRegular()) {
+
+	isOneFileOrDirectory := len(entries) == 1 && (entries[0].IsDir() || entries[0].Type().IsRegular())
+	if !isOneFileOrDirectory {
 		return "", errors.New("the data is not one file or directory")
 	}
 
@@ -179,8 +186,9 @@ func tarCommand(ctx context.Context, directory string, args ...string) *exec.Cmd
 	return cmd
 }
 
-// runStrictly runs a program, and fails if it prints a warning. tar only warns of an attribute that it cannot set.
-func runStrictly(cmd *exec.Cmd) error {
+// runFailingOnWarning runs a program, and returns the first line of its standard error as an error even if the program
+// succeeds. tar only warns of an attribute that it cannot set.
+func runFailingOnWarning(cmd *exec.Cmd) error {
 	var stderr firstLine
 	cmd.Stderr = &stderr
 

@@ -54,11 +54,12 @@ type Attributes struct {
 	UID, GID int
 }
 
-// Describe answers a query. It changes nothing. Files that vanish meanwhile are left out.
+// Describe returns the size and checksums of the data at a path, the attributes of the directories above it, and the
+// free space there. It changes nothing. Files that vanish meanwhile are left out.
 func Describe(ctx context.Context, q Query) (Info, error) {
 	path := mounted.Resolve(q.Path)
 
-	info, err := summarize(ctx, path, q.Contents)
+	info, err := summarize(ctx, Query{Path: path, Contents: q.Contents})
 	if err != nil {
 		return info, err
 	}
@@ -71,7 +72,8 @@ func Describe(ctx context.Context, q Query) (Info, error) {
 		}
 	}
 
-	return info, describeFileSystem(path, &info)
+	err = describeFileSystem(path, &info)
+	return info, err
 }
 
 // listParents returns the directories above a path, the nearest first.
@@ -85,35 +87,37 @@ func listParents(path string) []string {
 	return parents
 }
 
-// summarize walks a tree, and fills in the fields of Info that describe its files.
-func summarize(ctx context.Context, root string, withContents bool) (Info, error) {
+// summarize walks the tree at q.Path, and returns an Info with IsVacant, Bytes, Listing and Stamp. It skips files that
+// vanish during the walk.
+func summarize(ctx context.Context, q Query) (Info, error) {
 	info := Info{IsVacant: true}
 	listing := sha256.New()
 	stamp := sha256.New()
 
-	visit := func(path string) error {
+	addFile := func(path string) error {
 		stat, err := os.Lstat(path)
 		if err != nil || stat.Mode().Type() == fs.ModeSocket { // tar skips sockets, which hold no data
 			return err
 		}
 
-		content, err := identifyContent(path, stat, withContents)
+		content, err := identifyContent(path, stat, q.Contents)
 		if err != nil {
 			return err
 		}
 
 		uid, gid, _ := fileowner.Of(stat)
-		listing.Write(fmt.Appendf(nil, "%q %s %d:%d %q\n", strings.TrimPrefix(path, root), stat.Mode(), uid, gid, content))
+		name := strings.TrimPrefix(path, q.Path)
+		listing.Write(fmt.Appendf(nil, "%q %s %d:%d %q\n", name, stat.Mode(), uid, gid, content))
 		stamp.Write(fmt.Appendln(nil, stat.Size(), stat.ModTime().UnixNano()))
 
 		info.Bytes += diskUsage(stat)
-		info.IsVacant = path == root && stat.IsDir()
+		info.IsVacant = path == q.Path && stat.IsDir() // the walk begins there, and any further entry resets it
 		return ctx.Err()
 	}
 
-	err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir(q.Path, func(path string, _ fs.DirEntry, err error) error {
 		if err == nil {
-			err = visit(path)
+			err = addFile(path)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil

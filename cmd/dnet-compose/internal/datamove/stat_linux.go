@@ -12,17 +12,18 @@ import (
 func diskUsage(info fs.FileInfo) int64 {
 	const blockSize = 512 // the unit of st_blocks
 
-	stat, is := info.Sys().(*syscall.Stat_t)
-	if !is || info.IsDir() {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	if !ok || info.IsDir() {
 		return info.Size()
 	}
 
 	return stat.Blocks * blockSize / max(int64(stat.Nlink), 1)
 }
 
-// describeFileSystem fills in the fields of Info that say whether a copy can be put at a path.
+// describeFileSystem sets info.IsMountPoint for a path, and info.Device and info.Free for the nearest existing
+// directory above it.
 func describeFileSystem(path string, info *Info) error {
-	info.IsMountPoint, _ = mountinfo.Mounted(path) // a missing path is none
+	info.IsMountPoint, _ = mountinfo.Mounted(path) // a missing path is no mount point
 
 	for _, parent := range listParents(path) {
 		var stat syscall.Stat_t

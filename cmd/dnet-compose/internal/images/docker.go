@@ -106,7 +106,7 @@ func (d Docker) listImages(ctx context.Context) ([]summary, error) {
 
 // Tag points a name at the image with an ID.
 func (d Docker) Tag(ctx context.Context, id, name string) error {
-	named, _ := reference.ParseDockerRef(name) // an invalid name is no tag either
+	named, _ := reference.ParseDockerRef(name) // nil for an invalid name, which fails the next check
 	tagged, isTag := named.(reference.NamedTagged)
 	if !isTag {
 		return fmt.Errorf("%q is not a valid tag", name)
@@ -128,7 +128,8 @@ func (d Docker) saveArchive(ctx context.Context, id string) (io.ReadCloser, erro
 	return reply.Body, nil
 }
 
-// loadArchive imports the result of saveArchive, and returns the ID that this host gives the image.
+// loadArchive imports the result of saveArchive, and returns the ID that this host gives the image. Docker reports both
+// that ID and any failure in a stream of JSON messages.
 func (d Docker) loadArchive(ctx context.Context, archive io.Reader) (id string, _ error) {
 	reply, err := d.Request(ctx, http.MethodPost, "/images/load?quiet=1", archive)
 	if err != nil {

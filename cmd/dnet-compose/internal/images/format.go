@@ -33,7 +33,7 @@ func Decode[T Stored](data []byte) (T, error) {
 
 	var stored envelope[T]
 	err := json.Unmarshal(data, &stored)
-	if stored.Format > format {
+	if stored.Format > format { // checked first, because a newer format may be the cause of err
 		return empty, ErrNewerFormat
 	}
 	if err != nil {

@@ -57,7 +57,7 @@ func (i *Image) Fingerprint() Fingerprint {
 		return ""
 	}
 
-	// BuildKit keeps the layers and the time if only a setting has changed.
+	// Config is included, because BuildKit keeps the layers and the time if only a setting has changed.
 	text, _ := json.Marshal(struct { // it has only strings and numbers
 		Architecture, Created string
 		Layers                []string `json:",omitempty"`
@@ -90,14 +90,19 @@ func (i *Image) HasID(id string) bool {
 	return i != nil && (i.ID == id || slices.ContainsFunc(i.Manifests, func(m Manifest) bool { return m.ID == id }))
 }
 
-// MayBePulled reports whether the image may be from a registry. containerd's store does not tell that from a build.
+// MayBePulled reports whether the image may be from a registry. In Docker's classic store, such an image has
+// RepoDigests. containerd's store, which sets Descriptor, does not tell a pull from a build, so all its images count.
 func (i *Image) MayBePulled() bool {
 	return i != nil && (len(i.RepoDigests) > 0 || i.Descriptor != nil)
 }
 
 // isComplete reports whether the host has all of the image's layers. containerd's store accepts an image without them.
 func (i *Image) isComplete() bool {
-	return len(i.Manifests) == 0 || slices.ContainsFunc(i.Manifests, func(m Manifest) bool {
+	if len(i.Manifests) == 0 { // as in Docker's classic store, whose images are always complete
+		return true
+	}
+
+	return slices.ContainsFunc(i.Manifests, func(m Manifest) bool {
 		return m.Kind == "image" && m.Available
 	})
 }

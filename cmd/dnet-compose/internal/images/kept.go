@@ -15,20 +15,22 @@ func (d Docker) RemoveTags(ctx context.Context, repository string, keep []string
 		return err
 	}
 
-	isOurs := func(tag string) bool { return strings.HasPrefix(tag, repository+":") }
-	stays := func(tag string) bool { return !isOurs(tag) || slices.Contains(keep, tag) }
-	carrier := findCarrier(list, isOurs, stays)
+	inRepository := func(tag string) bool { return strings.HasPrefix(tag, repository+":") }
+	tagStays := func(tag string) bool { return !inRepository(tag) || slices.Contains(keep, tag) }
+	survivorID := findSurvivingImage(list, inRepository, tagStays)
 
 	for _, image := range list {
 		// Docker removes an image with its last tag, but not if that tag has first moved to another image.
-		mustMove := !withImages && !slices.ContainsFunc(image.RepoTags, stays)
-		if mustMove && carrier == "" {
+		losesAllTags := !slices.ContainsFunc(image.RepoTags, tagStays)
+		mustMove := losesAllTags && !withImages
+		if mustMove && survivorID == "" {
 			continue
 		}
 
-		for _, tag := range slices.DeleteFunc(image.RepoTags, stays) {
+		tagsToRemove := slices.DeleteFunc(image.RepoTags, tagStays)
+		for _, tag := range tagsToRemove {
 			if mustMove {
-				if err := d.Tag(ctx, carrier, tag); err != nil {
+				if err := d.Tag(ctx, survivorID, tag); err != nil {
 					return err
 				}
 			}
@@ -39,13 +41,14 @@ func (d Docker) RemoveTags(ctx context.Context, repository string, keep []string
 	return ctx.Err()
 }
 
-// findCarrier returns the ID of an image that keeps one of its tags, or "". Tagging resets an image's LastTagTime, so
-// it chooses the newest of the images that dnet has tagged anyway.
-func findCarrier(list []summary, isOurs, stays func(tag string) bool) string {
+// findSurvivingImage returns the ID of an image that keeps at least one tag, or "". RemoveTags moves a tag to that
+// image to delete the tag without deleting any image. Tagging resets an image's LastTagTime, so the result is the
+// newest of the images in the repository, which dnet has tagged anyway.
+func findSurvivingImage(list []summary, inRepository, tagStays func(tag string) bool) string {
 	var newest summary
 	for _, image := range list {
-		fits := slices.ContainsFunc(image.RepoTags, isOurs) && slices.ContainsFunc(image.RepoTags, stays)
-		if fits && (newest.ID == "" || image.Created > newest.Created) {
+		isCandidate := slices.ContainsFunc(image.RepoTags, inRepository) && slices.ContainsFunc(image.RepoTags, tagStays)
+		if isCandidate && (newest.ID == "" || image.Created > newest.Created) {
 			newest = image
 		}
 	}

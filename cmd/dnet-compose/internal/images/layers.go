@@ -26,6 +26,7 @@ func (d Docker) Search(ctx context.Context, want *Image, name string) Match {
 	list, _ := d.listImages(ctx)
 	repository := Repository(name)
 
+	// Only maxSearched images are inspected, so those with the same repository or build time go first.
 	var likely, others []string
 	for _, entry := range list {
 		isRelated := slices.ContainsFunc(entry.RepoTags, func(tag string) bool { return Repository(tag) == repository })
@@ -66,7 +67,7 @@ func countSharedLayers(one, other []string) int {
 
 // findLayerFiles returns the file of each layer in the image's archive, or nil if they are unknown.
 func (d Docker) findLayerFiles(ctx context.Context, image *Image) []string {
-	if image.Descriptor == nil {
+	if image.Descriptor == nil { // Docker's classic store puts the layer sha256:X into blobs/sha256/X
 		var files []string
 		for _, layer := range image.RootFS.Layers {
 			files = append(files, "blobs/"+strings.Replace(layer, ":", "/", 1))
@@ -90,6 +91,8 @@ func (d Docker) findLayerFiles(ctx context.Context, image *Image) []string {
 	return files
 }
 
+// readLayerFiles returns the layers' file names from an archive's manifest.json. It returns nil if that is unreadable,
+// or does not describe exactly one image.
 func readLayerFiles(archive *tar.Reader) []string {
 	for {
 		header, err := archive.Next()
@@ -110,11 +113,12 @@ func readLayerFiles(archive *tar.Reader) []string {
 	}
 }
 
-// unneededFiles returns the files that a host with the lowest layers can do without.
-func unneededFiles(layerFiles []string, shared int) map[string]bool {
+// unneededFiles returns the set of files that need not be sent to a host that already has the first sharedLayers
+// layers. layerFiles has the file of each layer, the lowest first.
+func unneededFiles(layerFiles []string, sharedLayers int) map[string]bool {
 	unneeded := map[string]bool{}
 	for i, file := range layerFiles {
-		unneeded[file] = i < shared // a layer may occur again higher up, and its last use decides
+		unneeded[file] = i < sharedLayers // a layer may occur again higher up, and its last use decides
 	}
 
 	return unneeded

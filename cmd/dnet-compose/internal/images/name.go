@@ -35,7 +35,7 @@ func Repository(name string) string {
 
 // IsImmutable reports whether a name is an ID or has a digest, and so always means the same image.
 func IsImmutable(name string) bool {
-	parsed, _ := reference.ParseAnyReference(name) // Docker reports an invalid name
+	parsed, _ := reference.ParseAnyReference(name) // nil for an invalid name, which Docker refuses later
 	_, hasDigest := parsed.(reference.Digested)
 
 	return hasDigest
@@ -62,7 +62,7 @@ func ShortID(id string) string {
 
 // HasDigest reports whether a name has the form REPOSITORY@DIGEST.
 func HasDigest(name string) bool {
-	named, _ := reference.ParseDockerRef(name) // Docker reports an invalid name
+	named, _ := reference.ParseDockerRef(name) // nil for an invalid name, which Docker refuses later
 	_, hasDigest := named.(reference.Canonical)
 
 	return hasDigest

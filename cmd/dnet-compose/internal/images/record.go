@@ -28,7 +28,7 @@ type Version struct {
 	Pulled, HasVolumes bool `json:",omitempty"`
 }
 
-// Version describes the image, which is used under a name.
+// Version returns the host-independent description of the image. name selects the repository of its digest.
 func (i *Image) Version(name string) Version {
 	return Version{
 		Image:      i.Fingerprint(),
@@ -73,7 +73,7 @@ type Delivery struct {
 	Deployed bool `json:",omitempty"`
 }
 
-// SetChoice adds a choice, or replaces the earlier one.
+// SetChoice adds a choice, or replaces the earlier one for the same service, mount and architecture.
 func (r *Record) SetChoice(choice Choice) {
 	for i, old := range r.Choices {
 		if old.Use == choice.Use && old.Architecture == choice.Architecture {
@@ -85,7 +85,8 @@ func (r *Record) SetChoice(choice Choice) {
 	r.Choices = append(r.Choices, choice)
 }
 
-// SetRelease makes an image the current one of a use.
+// SetRelease records the image that a service, or an image mount, was deployed with. If that differs from the current
+// image, the current one becomes the previous one.
 func (r *Record) SetRelease(use Use, image Fingerprint) {
 	i := slices.IndexFunc(r.Releases, func(release Release) bool { return release.Use == use })
 	if i < 0 {
@@ -117,7 +118,8 @@ func (r *Record) MarkDeployed(name string, image Fingerprint) {
 	}
 }
 
-// Superseded returns the deliveries whose image is neither chosen, current nor previous for any service.
+// Superseded returns the deliveries whose image no service needs any more: the image is neither chosen for a service,
+// nor one of the last two that were deployed.
 func (r *Record) Superseded() []Delivery {
 	needed := map[Fingerprint]bool{}
 	for _, choice := range r.Choices {

@@ -16,8 +16,8 @@ type Removal struct {
 	Finished []string
 }
 
-// Remove takes back deliveries, without force. It leaves an image alone while that is kept for a rollback or awaits its
-// first deployment, and never removes a tag that dnet has not delivered.
+// Remove deletes the images and tags that dnet has delivered to the host, without force. It leaves an image alone while
+// that is kept for a rollback or awaits its first deployment, and never removes a tag that dnet has not delivered.
 func (d Docker) Remove(ctx context.Context, deliveries []Delivery) (Removal, error) {
 	var ids []string
 	byID := map[string][]Delivery{}
@@ -39,7 +39,8 @@ func (d Docker) Remove(ctx context.Context, deliveries []Delivery) (Removal, err
 	return result, errors.Join(errs...)
 }
 
-// removeImage takes back the deliveries of one image.
+// removeImage deletes the delivered tags of one image and, if it may, the image itself. All deliveries must have that
+// image's ID. It adds the outcome to result, unless the image is still needed and must be tried again later.
 func (d Docker) removeImage(ctx context.Context, deliveries []Delivery, result *Removal) error {
 	id := deliveries[0].ID
 	image, err := d.Inspect(ctx, id)
@@ -73,23 +74,28 @@ func (d Docker) removeImage(ctx context.Context, deliveries []Delivery, result *
 	return nil
 }
 
-// removableNames returns the tags to delete, followed by the image's ID if the image itself is to go.
+// removableNames returns the tags to delete, followed by the image's ID if the image itself is to go. An image goes
+// only if dnet has sent or built it, and nobody else has tagged it.
 func removableNames(image *Image, deliveries []Delivery) []string {
-	var ownTags []string
+	var deliveredTags []string
 	hasOtherTags := false
 	for _, tag := range image.RepoTags {
 		if slices.ContainsFunc(deliveries, func(d Delivery) bool { return d.OwnsTag && d.Name == tag }) {
-			ownTags = append(ownTags, tag)
+			deliveredTags = append(deliveredTags, tag)
 		} else if !IsImmutable(tag) { // containerd's store lists a pull by digest as a tag
 			hasOtherTags = true
 		}
 	}
 	if hasOtherTags {
-		return ownTags
+		return deliveredTags
 	}
 
-	// Docker deletes an image with its last tag, and the last tag with the image.
-	names := ownTags[:max(len(ownTags)-1, 0)]
+	// Deleting the last tag would delete the image too, even if it is the user's. So that tag is left out. It goes with
+	// the image if that is deleted by its ID.
+	var names []string
+	if len(deliveredTags) > 0 {
+		names = deliveredTags[:len(deliveredTags)-1]
+	}
 	if slices.ContainsFunc(deliveries, func(d Delivery) bool { return d.OwnsImage }) {
 		names = append(names, image.ID)
 	}

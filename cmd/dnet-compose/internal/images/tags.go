@@ -25,11 +25,15 @@ type Move struct {
 	OriginalID string `json:",omitempty"`
 }
 
-// FindMove returns the move that explains why a name points at an image. If there is none, the user has set the tag.
+// isPending reports whether the move has begun, but its target has not been recorded.
+func (m Move) isPending() bool { return m.To == "" }
+
+// FindMove returns the move by which dnet has pointed the tag name at the image tagged. A pending move matches any
+// image. If none is found, the user has set the tag.
 func (t *Tags) FindMove(name string, tagged *Image) (_ Move, found bool) {
 	name = Normalize(name)
 	for _, move := range t.Moves {
-		if move.Name == name && (move.To == "" || move.To == tagged.Fingerprint()) {
+		if move.Name == name && (move.isPending() || move.To == tagged.Fingerprint()) {
 			return move, true
 		}
 	}
@@ -40,6 +44,7 @@ func (t *Tags) FindMove(name string, tagged *Image) (_ Move, found bool) {
 // BeginMove notes that dnet is about to move a tag away from an image, which may be nil. Until SettleMove, every image
 // under that tag counts as dnet's doing.
 func (t *Tags) BeginMove(move Move, from *Image) {
+	// Across a series of dnet's moves, OriginalID stays the image that had the tag before the first.
 	if earlier, found := t.FindMove(move.Name, from); found {
 		move.OriginalID = earlier.OriginalID
 	}
@@ -50,7 +55,8 @@ func (t *Tags) BeginMove(move Move, from *Image) {
 	t.SetMove(move)
 }
 
-// SettleMove brings the entry of a name up to date with the image that has the tag now.
+// SettleMove completes the pending move of a tag with tagged, the image that has the tag now. It forgets the tag's move
+// if the user has since moved the tag, or if the tag is gone (tagged is nil).
 func (t *Tags) SettleMove(name string, tagged *Image) {
 	move, found := t.FindMove(name, tagged)
 	if !found || tagged == nil {
@@ -58,20 +64,22 @@ func (t *Tags) SettleMove(name string, tagged *Image) {
 		return
 	}
 
-	if move.To == "" {
+	if move.isPending() {
 		move.To = tagged.Fingerprint()
 		t.SetMove(move)
 	}
 }
 
-// SetMove replaces the entry of a name.
+// SetMove records a move in place of the same tag's earlier one, and drops the oldest moves beyond maxMoves.
 func (t *Tags) SetMove(move Move) {
 	t.DeleteMove(move.Name)
 	t.Moves = append(t.Moves, move)
-	t.Moves = t.Moves[max(len(t.Moves)-maxMoves, 0):]
+	if excess := len(t.Moves) - maxMoves; excess > 0 {
+		t.Moves = t.Moves[excess:]
+	}
 }
 
-// DeleteMove deletes the entry of a name.
+// DeleteMove forgets the move of a tag.
 func (t *Tags) DeleteMove(name string) {
 	name = Normalize(name)
 	t.Moves = slices.DeleteFunc(t.Moves, func(move Move) bool { return move.Name == name })

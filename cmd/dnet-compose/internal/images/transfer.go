@@ -39,8 +39,10 @@ type Receiver struct {
 // Send gives all receivers at once the layers that they lack. Docker does not document archives with missing layers,
 // so a receiver gets the whole image if that fails in any way.
 func (t Transfer) Send(ctx context.Context, receivers []*Receiver) {
+	benefitsFromSkipping := func(r *Receiver) bool { return r.SharedLayers > 0 && !r.Docker.Local }
+
 	var layerFiles []string
-	if slices.ContainsFunc(receivers, func(r *Receiver) bool { return r.SharedLayers > 0 && !r.Docker.Local }) {
+	if slices.ContainsFunc(receivers, benefitsFromSkipping) {
 		layerFiles = t.From.findLayerFiles(ctx, t.Image)
 	}
 	t.sendOnce(ctx, receivers, layerFiles)
@@ -52,10 +54,11 @@ func (t Transfer) Send(ctx context.Context, receivers []*Receiver) {
 			failed = append(failed, r)
 		}
 	}
-	t.sendOnce(ctx, failed, nil)
+	t.sendOnce(ctx, failed, nil) // without layerFiles, no layer is skipped
 }
 
-// sendOnce exports the image once for all receivers. Without layerFiles, they get all of it.
+// sendOnce exports the image once, streams it to all receivers, and stores each one's result in its Receiver.
+// layerFiles names the archive's file for each layer, so that shared layers can be skipped. If it is nil, all are sent.
 func (t Transfer) sendOnce(ctx context.Context, receivers []*Receiver, layerFiles []string) {
 	if len(receivers) == 0 {
 		return
@@ -73,16 +76,19 @@ func (t Transfer) sendOnce(ctx context.Context, receivers []*Receiver, layerFile
 		})
 	}
 
-	err := t.exportTo(ctx, out)
+	exportErr := t.exportTo(ctx, out)
 	for _, s := range out.streams {
-		_ = s.pipe.CloseWithError(err) // it cannot fail
+		_ = s.pipe.CloseWithError(exportErr) // it cannot fail
 	}
 	loads.Wait()
 
 	for i, r := range receivers {
 		r.Bytes += out.streams[i].bytes
-		if r.Err != nil && err != nil && !out.streams[i].broken {
-			r.Err = fmt.Errorf("docker save on %s: %w", t.From.Name, err)
+
+		// A receiver that had stopped reading has failed for a reason of its own.
+		exportIsToBlame := exportErr != nil && !out.streams[i].broken
+		if r.Err != nil && exportIsToBlame {
+			r.Err = fmt.Errorf("docker save on %s: %w", t.From.Name, exportErr)
 		}
 	}
 }
@@ -116,7 +122,7 @@ func (t Transfer) exportTo(ctx context.Context, out *fanOut) error {
 	return repackArchive(out, newArchiveReader(&countingReader{reader: archive, report: t.Progress}))
 }
 
-// newArchiveReader reads in large blocks. Package tar skips a file 8 kB at a time, and most of a release is skipped.
+// newArchiveReader reads in large blocks. Package tar skips a file 8 kB at a time, and most layers are skipped.
 func newArchiveReader(archive io.Reader) *tar.Reader {
 	return tar.NewReader(bufio.NewReaderSize(archive, 256<<10))
 }
@@ -138,20 +144,22 @@ func repackArchive(out *fanOut, archive *tar.Reader) error {
 		if err != nil {
 			return err
 		}
-		if !out.selectFile(header.Name) {
+
+		out.currentFile = header.Name
+		if !out.isCurrentFileNeeded() {
 			continue
 		}
 
 		if err := copyFile(packed, header, archive); err != nil {
 			return err
 		}
-		if err := encoder.Close(); err != nil {
+		if err := encoder.Close(); err != nil { // ends the frame
 			return err
 		}
 		encoder.Reset(out)
 	}
 
-	out.selectFile("") // all receivers need the end of the archive
+	out.currentFile = "" // no file: all receivers need the end of the archive
 	if err := packed.Close(); err != nil {
 		return err
 	}
@@ -181,20 +189,18 @@ type stream struct {
 
 // fanOut writes to the streams that need the current file. A broken stream does not disturb the others.
 type fanOut struct {
-	streams []*stream
-	file    string
+	streams     []*stream
+	currentFile string
 }
 
-// selectFile sets the current file, and reports whether any stream needs it.
-func (f *fanOut) selectFile(name string) bool {
-	f.file = name
-	return slices.ContainsFunc(f.streams, func(s *stream) bool { return !s.unneeded[name] })
+func (f *fanOut) isCurrentFileNeeded() bool {
+	return slices.ContainsFunc(f.streams, func(s *stream) bool { return !s.unneeded[f.currentFile] })
 }
 
 // Write implements io.Writer. It fails once all streams are broken.
 func (f *fanOut) Write(data []byte) (int, error) {
 	for _, s := range f.streams {
-		if s.broken || s.unneeded[f.file] {
+		if s.broken || s.unneeded[f.currentFile] {
 			continue
 		}
 
@@ -203,7 +209,8 @@ func (f *fanOut) Write(data []byte) (int, error) {
 		s.broken = err != nil
 	}
 
-	if !slices.ContainsFunc(f.streams, func(s *stream) bool { return !s.broken }) {
+	hasWorkingStream := slices.ContainsFunc(f.streams, func(s *stream) bool { return !s.broken })
+	if !hasWorkingStream {
 		return 0, io.ErrClosedPipe
 	}
 

@@ -24,18 +24,20 @@ type Model struct {
 // keys of any release of Compose survive.
 type Definition map[string]json.RawMessage
 
-// currentKeys returns the keys of a service that stay as the Compose file has them now. They tie the service to the
-// rest of the project, or name secrets, which may have been revoked.
-func currentKeys() []string {
+// keysNotRolledBack returns the keys of a service that stay as the Compose file has them now. They tie the service to
+// the rest of the project, or name secrets, which may have been revoked.
+func keysNotRolledBack() []string {
 	return []string{"depends_on", "ipc", "links", "network_mode", "networks", "pid", "profiles", "secrets"}
 }
 
-// withoutCurrentKeys returns the part of a service that a rollback restores.
-func (d Definition) withoutCurrentKeys() Definition {
+// restorablePart returns the part of a service that a rollback restores.
+func (d Definition) restorablePart() Definition {
 	restored := Definition{}
 	maps.Copy(restored, d)
 
-	for _, key := range append(currentKeys(), "build", "develop", "env_file", "label_file", "pull_policy") {
+	// A rollback uses a kept image, and Compose has already merged the files into the environment and the labels.
+	unneededKeys := []string{"build", "develop", "env_file", "label_file", "pull_policy"}
+	for _, key := range slices.Concat(keysNotRolledBack(), unneededKeys) {
 		delete(restored, key)
 	}
 
@@ -89,18 +91,20 @@ func ComposeFile(present Present, restorations []Restoration) []byte {
 	for _, r := range restorations {
 		text = fmt.Appendf(text, "  %q: !override %s\n", r.Service, encode(r.buildDefinition(present)))
 		for name, config := range r.Version.Configs {
-			configs[r.renameConfig(name)] = config
+			configs[r.versionedConfigName(name)] = config
 		}
 	}
 
 	return fmt.Appendf(text, "configs: %s\n", encode(configs))
 }
 
+// buildDefinition returns the service as the rollback deploys it: the old version's definition and kept image, with the
+// present values of the keys and labels that are not rolled back.
 func (r Restoration) buildDefinition(present Present) Definition {
 	current := present.Model.Services[r.Service]
 
 	definition := maps.Clone(r.Version.Definition)
-	for _, key := range currentKeys() {
+	for _, key := range keysNotRolledBack() {
 		if value, has := current[key]; has {
 			definition[key] = value
 		}
@@ -135,27 +139,30 @@ func (r Restoration) mergeLabels(current Definition, policyLabels []string) map[
 	return labels
 }
 
-// renameConfigs returns the version's configs under names of their own, since other services use the current ones.
+// renameConfigs returns the old version's "configs" entries, with the version's ID added to each source, since other
+// services still use the current configs. Each target is spelled out, because it defaults to the source's name.
 func (r Restoration) renameConfigs() []Definition {
 	configs := decodeKey[[]Definition](r.Version.Definition, "configs")
 	for _, config := range configs {
 		name := decodeKey[string](config, "source")
 		config["target"] = encode(ConfigTarget(name, decodeKey[string](config, "target")))
-		config["source"] = encode(r.renameConfig(name))
+		config["source"] = encode(r.versionedConfigName(name))
 	}
 
 	return configs
 }
 
-func (r Restoration) renameConfig(name string) string { return name + "-" + r.Version.ID }
+func (r Restoration) versionedConfigName(name string) string { return name + "-" + r.Version.ID }
 
 // ConfigTarget returns the path of a config in a container.
 func ConfigTarget(name, target string) string { return path.Join("/", cmp.Or(target, name)) }
 
+// withoutPinned returns a service's "volumes" or "configs" entries, except those whose target is in r.Pinned. Each host
+// mounts its kept copy of the old files there instead.
 func (r Restoration) withoutPinned(mounts []Definition) []Definition {
 	others := []Definition{}
 	for _, mount := range mounts {
-		target := strings.ReplaceAll(decodeKey[string](mount, "target"), "$$", "$")
+		target := strings.ReplaceAll(decodeKey[string](mount, "target"), "$$", "$") // undoes Compose's escaping
 		if !slices.ContainsFunc(r.Pinned, func(pinned Mount) bool { return pinned.Target == path.Clean(target) }) {
 			others = append(others, mount)
 		}

@@ -14,6 +14,9 @@ import (
 // format is the version of a stored record.
 const format = 1
 
+// noDeployment is History.Deployment for a service whose last change has been undone. Deployments count from 1.
+const noDeployment = 0
+
 // ErrNewerFormat means that a later release has written a record, which this one must leave alone.
 var ErrNewerFormat = errors.New("a later release of dnet has written it")
 
@@ -61,7 +64,7 @@ func Parse(data []byte) (*Record, error) {
 	err := json.Unmarshal(data, &record)
 
 	switch {
-	case record.Format > format:
+	case record.Format > format: // checked first, because a newer format may be the cause of err
 		return nil, ErrNewerFormat
 	case err != nil:
 		return nil, err
@@ -72,6 +75,7 @@ func Parse(data []byte) (*Record, error) {
 	}
 }
 
+// isComplete reports whether a decoded record has all the fields that the other methods rely on.
 func (r *Record) isComplete() bool {
 	isBroken := func(v *Version) bool { return v == nil || v.Definition == nil || v.Replicas == nil }
 
@@ -89,7 +93,8 @@ func (r *Record) Of(service string) *History {
 	return cmp.Or(r.Services[service], &History{})
 }
 
-// Begin notes the versions that a deployment is about to roll out, by service. It reports whether any is new.
+// Begin notes the versions that a deployment is about to roll out, by service. Each that differs from its service's
+// last good version becomes that service's attempt. If any does, Begin counts a new deployment, and returns true.
 func (r *Record) Begin(next map[string]*Version) (isNew bool) {
 	for service, version := range next {
 		history := r.Of(service)
@@ -124,16 +129,18 @@ func (r *Record) LastChanged() []string {
 	return services
 }
 
-// FindForeign returns the services that have a container on a host which the record's owner has not created.
+// FindForeign returns the services that someone else has deployed to a host: among the containers found there now, they
+// have one that the last command with this record did not leave.
 func (r *Record) FindForeign(hostID string, found Containers) []string {
-	left := r.Hosts[hostID]
-	if left == nil {
+	recorded := r.Hosts[hostID]
+	if recorded == nil { // the host is new, or the last command was cut off
 		return nil
 	}
 
 	var services []string
 	for service, containers := range found {
-		if slices.ContainsFunc(containers, func(c string) bool { return !slices.Contains(left[service], c) }) {
+		isUnrecorded := func(container string) bool { return !slices.Contains(recorded[service], container) }
+		if slices.ContainsFunc(containers, isUnrecorded) {
 			services = append(services, service)
 		}
 	}
@@ -158,19 +165,18 @@ func (h *History) Confirm(version *Version) {
 		h.Good = []*Version{last, version}
 	}
 
-	if h.Attempt != nil && h.Attempt.ID != version.ID { // the user has undone the attempt
-		h.Deployment = 0
-	}
-	if h.RolledBack {
-		h.Deployment = 0
+	// Once its change is undone, the service no longer counts among those that the last deployment has changed.
+	userUndidAttempt := h.Attempt != nil && h.Attempt.ID != version.ID
+	if userUndidAttempt || h.RolledBack {
+		h.Deployment = noDeployment
 	}
 
 	h.Attempt = nil
 	h.RolledBack = false
 }
 
-// FindRollback returns the version that a rollback leaves, and the one to which it returns. That is nil if there is
-// none. After a rollback both are the same, so that repeating the command goes no further back.
+// FindRollback returns the version that a rollback leaves, and the one to which it returns. to is nil if there is no
+// earlier version. After a rollback both are the same, so that repeating the command goes no further back.
 func (h *History) FindRollback() (from, to *Version) {
 	switch {
 	case h.Attempt != nil:
@@ -184,9 +190,11 @@ func (h *History) FindRollback() (from, to *Version) {
 	}
 }
 
-// BeginRollback turns the current version into an attempt, so that an interrupted rollback keeps its goal.
+// BeginRollback makes the rollback's target the last good version, unless it is already, and demotes the current
+// version to an attempt. So if the rollback is interrupted, the next one has the same target.
 func (h *History) BeginRollback() {
-	if from, to := h.FindRollback(); to != h.LastGood() {
+	from, to := h.FindRollback()
+	if to != h.LastGood() {
 		h.Attempt = from
 		h.Good = []*Version{to}
 	}

@@ -61,7 +61,7 @@ type Mount struct {
 // NewVersion returns the version of a service in a rendered project.
 func (r *Record) NewVersion(model Model, service string, image images.Fingerprint, traits Traits) *Version {
 	version := &Version{
-		Definition: model.Services[service].withoutCurrentKeys(),
+		Definition: model.Services[service].restorablePart(),
 		Configs:    map[string]json.RawMessage{},
 		Image:      image,
 		Traits:     traits,
@@ -81,7 +81,8 @@ func (r *Record) NewVersion(model Model, service string, image images.Fingerprin
 // PinName returns the name under which the hosts keep the files of a mount. Versions with the same files share it.
 func (r *Record) PinName(m Mount) string { return r.sum(encode(m.Root), encode(m.Sum)) }
 
-// sum returns a checksum that is keyed with the record's ID, because it appears in tags and paths.
+// sum returns a short HMAC of some values, keyed with the record's random ID. The result appears in tags and paths,
+// where a plain checksum would let others test guesses of the secrets in the values.
 func (r *Record) sum(parts ...json.RawMessage) string {
 	sum := hmac.New(sha256.New, []byte(r.ID))
 	sum.Write(encode(parts))
@@ -93,21 +94,22 @@ var notInRepository = regexp.MustCompile(`[^a-z0-9]+`)
 
 // KeptRepository returns the repository whose tags hold a project's images for a rollback.
 func KeptRepository(project string) string {
-	// The checksum tells apart names that differ only in punctuation.
-	plain := notInRepository.ReplaceAllString(fmt.Sprintf("%.100s-", project), "-")
+	readableName := notInRepository.ReplaceAllString(fmt.Sprintf("%.100s-", project), "-")
+	checksum := sha256.Sum256([]byte(project)) // it tells apart names that differ only in punctuation
 
-	return fmt.Sprintf("%s%s%.3x", images.KeptPrefix, plain, sha256.Sum256([]byte(project)))
+	return fmt.Sprintf("%s%s%x", images.KeptPrefix, readableName, checksum[:3])
 }
 
-// KeptTag returns the name that holds the version's image.
+// KeptTag returns the tag under which hosts keep the version's image for a rollback.
 func (v *Version) KeptTag(project, service string) string {
 	return fmt.Sprintf("%s:%s-%.100s", KeptRepository(project), v.ID, service)
 }
 
-// MayHaveConvertedData reports whether a service with data has run another program since an older version.
+// MayHaveConvertedData reports whether this version may have migrated the service's data to a format that an older
+// version cannot read: the service has data, and its image, command, entrypoint or environment has changed.
 func (v *Version) MayHaveConvertedData(older *Version) bool {
 	differs := func(key string) bool { return !bytes.Equal(encode(v.Definition[key]), encode(older.Definition[key])) }
-	runsOtherProgram := v.Image != older.Image || slices.ContainsFunc([]string{"command", "entrypoint", "environment"}, differs)
+	runsOtherProgram := v.Image != older.Image || differs("command") || differs("entrypoint") || differs("environment")
 
 	return (v.HasData || older.HasData) && runsOtherProgram
 }
@@ -121,7 +123,7 @@ func (t Traits) CheckReturn(older Traits) error {
 	}
 
 	for _, port := range older.Ports {
-		if !slices.ContainsFunc(t.Ports, port.isWithin) {
+		if !slices.ContainsFunc(t.Ports, port.isCoveredBy) {
 			return fmt.Errorf("that would open port %s/%s on %s",
 				cmp.Or(port.Published, "0"), port.Protocol, cmp.Or(port.Address, "all addresses"))
 		}
@@ -130,9 +132,10 @@ func (t Traits) CheckReturn(older Traits) error {
 	return nil
 }
 
-func (p Port) isWithin(other Port) bool {
+// isCoveredBy reports whether other publishes the same port and protocol on at least the addresses that p does.
+func (p Port) isCoveredBy(other Port) bool {
 	isIPv4 := p.Address != "" && !strings.Contains(p.Address, ":")
-	hasAddress := other.Address == "" || other.Address == p.Address || (other.Address == "0.0.0.0" && isIPv4)
+	coversAddress := other.Address == "" || other.Address == p.Address || (other.Address == "0.0.0.0" && isIPv4)
 
-	return hasAddress && other.Published == p.Published && other.Protocol == p.Protocol
+	return coversAddress && other.Published == p.Published && other.Protocol == p.Protocol
 }
