@@ -124,8 +124,11 @@ func (j *job) printTable(ctx context.Context) error {
 	for i, h := range j.fleet.hosts {
 		for _, line := range lists[i] {
 			row, rowErr := h.formatRow(line, shortensIDs)
+			if rowErr != nil {
+				err = errors.Join(err, rowErr)
+				continue
+			}
 			rows = append(rows, row)
-			err = errors.Join(err, rowErr)
 		}
 	}
 	j.table([]string{"HOST", "NAME", "IMAGE", "SERVICE", "STATUS", "PORTS"}, rows, j.options.noTrunc)
@@ -136,7 +139,9 @@ func (j *job) printTable(ctx context.Context) error {
 // formatRow converts a line of Compose's JSON. It adds the ports of the container's service, as its label has them.
 func (h *host) formatRow(line string, shortensIDs bool) ([]string, error) {
 	var entry struct{ Name, Image, Service, Status, Ports string }
-	err := json.Unmarshal([]byte(line), &entry)
+	if err := json.Unmarshal([]byte(line), &entry); err != nil {
+		return nil, cnm.Wrap(h.Name, err)
+	}
 
 	ports := []string{entry.Ports}
 	for _, c := range h.Containers {
@@ -153,7 +158,7 @@ func (h *host) formatRow(line string, shortensIDs bool) ([]string, error) {
 	}
 	row := []string{h.Name, entry.Name, entry.Image, entry.Service, entry.Status, strings.Join(ports, ", ")}
 
-	return row, cnm.Wrap(h.Name, err)
+	return row, nil
 }
 
 // nameKeptImage replaces the tag of a rollback with one of the user's tags for that image, or else with its short ID.
