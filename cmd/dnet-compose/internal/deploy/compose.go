@@ -78,8 +78,19 @@ func (r *composeRunner) prepareCall(h *host, verb string, flags, operands []stri
 
 // run runs Docker Compose for a host, under a heading.
 func (r *composeRunner) run(ctx context.Context, h *host, verb string, flags, services []string) error {
-	r.notef("%s: %s\n", h.Name, strings.Join(append([]string{verb}, services...), " "))
+	r.printHeading(h, verb, services)
 
+	return r.runWithoutHeading(ctx, h, verb, flags, services)
+}
+
+// printHeading prints a line such as "host1: stop db web".
+func (r *composeRunner) printHeading(h *host, verb string, services []string) {
+	r.notef("%s: %s\n", h.Name, strings.Join(append([]string{verb}, services...), " "))
+}
+
+// runWithoutHeading runs Docker Compose for a host. A verb that may change containers is shielded from Ctrl-C and from
+// a closed output, so that it is not cut off halfway.
+func (r *composeRunner) runWithoutHeading(ctx context.Context, h *host, verb string, flags, services []string) error {
 	call, err := r.prepareCall(h, verb, flags, services)
 	if err != nil {
 		return err

@@ -39,6 +39,8 @@ type executor struct {
 	changedServices []string
 	// recreated lists the replicas whose containers Compose has replaced.
 	recreated []placement.Replica
+	// stoppedForMove lists the replicas that were stopped so that their data could be copied.
+	stoppedForMove []placement.Replica
 	// leftBridge is true once the project has begun to leave Docker's bridge networks.
 	leftBridge bool
 	// keptOld is the service whose old containers still serve after a failed start-first update, or is empty.

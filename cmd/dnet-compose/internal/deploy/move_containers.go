@@ -25,7 +25,12 @@ func (m *dataMove) stopContainers(ctx context.Context, containers []placement.Co
 		}
 	}
 
-	return m.compose.run(ctx, m.from, "stop", m.options.timeoutFlag(), m.action.Services)
+	for _, service := range m.action.Services {
+		m.stoppedForMove = append(m.stoppedForMove, placement.Replica{Host: m.from.Name, Service: service})
+	}
+
+	// moveData has announced the stop.
+	return m.compose.runWithoutHeading(ctx, m.from, "stop", m.options.timeoutFlag(), m.action.Services)
 }
 
 func (m *dataMove) checkStillStopped(ctx context.Context) error {

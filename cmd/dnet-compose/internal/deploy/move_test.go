@@ -143,3 +143,14 @@ func TestMoveIsRefusedBeforeTheStop(t *testing.T) {
 		})
 	}
 }
+
+func TestMoveAnnouncesTheStopOnce(t *testing.T) {
+	withSite(t, func(s *fakeSite) {
+		s.prepareMove()
+
+		output := s.succeeds(move, "host2: stop db\nhost2: copy volume")
+		if count := strings.Count(output, "host2: stop"); count != 1 {
+			s.t.Errorf("the stop is announced %d times:\n%s", count, output)
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -18,7 +19,7 @@ func (e *executor) removeServices(ctx context.Context, h *host, services []strin
 	}
 
 	e.markChanged(h, services...)
-	if err := e.compose.run(ctx, h, "stop", e.options.timeoutFlag(), services); err != nil {
+	if err := e.stopForRemoval(ctx, h, services); err != nil {
 		return err
 	}
 	if err := e.compose.run(ctx, h, "rm", []string{"--force"}, services); err != nil {
@@ -27,6 +28,22 @@ func (e *executor) removeServices(ctx context.Context, h *host, services []strin
 	e.fleet.waitForCluster(ctx)
 
 	return h.refreshContainers(ctx)
+}
+
+// stopForRemoval stops some services on a host. Its heading omits the services that a data move has already stopped.
+// Compose still gets them all, because "rm" would skip a container that someone has started since.
+func (e *executor) stopForRemoval(ctx context.Context, h *host, services []string) error {
+	var unannounced []string
+	for _, service := range services {
+		if !slices.Contains(e.stoppedForMove, placement.Replica{Host: h.Name, Service: service}) {
+			unannounced = append(unannounced, service)
+		}
+	}
+	if len(unannounced) > 0 {
+		e.compose.printHeading(h, "stop", unannounced)
+	}
+
+	return e.compose.runWithoutHeading(ctx, h, "stop", e.options.timeoutFlag(), services)
 }
 
 func (e *executor) removeOrphans(ctx context.Context, h *host, action placement.RemoveOrphans) error {
