@@ -13,8 +13,8 @@ import (
 // allHostsName is the name of the host that stands for all hosts.
 const allHostsName = "all hosts"
 
-// newView returns a host that exists only to give Docker's client a socket for a transport.
-func (f *fleet) newView(name string, transport http.RoundTripper) *host {
+// newVirtualHost returns a host that exists only to give Docker's client a socket for a transport.
+func (f *fleet) newVirtualHost(name string, transport http.RoundTripper) *host {
 	h := f.newHost(name)
 	h.link.docker = transport
 	h.gate.withdraw = func(context.Context, *host, string) func() { return func() {} } // the real host's gate does that
@@ -36,15 +36,15 @@ func (f *fleet) listLocalFirst() []*host {
 	return hosts
 }
 
-// useAllHosts calls use with a host that shows all reachable hosts as one Docker. It returns an error if a host has
-// stopped answering meanwhile. With placedOnly, lists omit the containers that compose.hosts puts elsewhere.
-func (f *fleet) useAllHosts(p *project, placedOnly bool, use func(*host) error) error {
+// withMergedHost calls use with a host that shows all reachable hosts as one Docker. It returns an error if a host has
+// stopped answering meanwhile. With hideMisplaced, lists omit the containers that compose.hosts puts elsewhere.
+func (f *fleet) withMergedHost(p *project, hideMisplaced bool, use func(*host) error) error {
 	config := multihost.Config{
 		Incomplete: len(f.unreachable) > 0,
 		HostsOf:    p.placement.HostsOfContainer,
 		Committed:  func(name string) { f.notef("note: the new image is on %s\n", name) },
 	}
-	if placedOnly {
+	if hideMisplaced {
 		config.Hides = p.placement.IsMisplaced
 	}
 	for _, h := range f.listLocalFirst() {
@@ -53,7 +53,7 @@ func (f *fleet) useAllHosts(p *project, placedOnly bool, use func(*host) error) 
 	}
 
 	docker := multihost.New(config)
-	err := use(f.newView(allHostsName, docker))
+	err := use(f.newVirtualHost(allHostsName, docker))
 	if failure := docker.Err(); failure != nil {
 		return cnm.E("", cnm.Unavailable, failure) // that is the likely cause of err
 	}
@@ -66,17 +66,17 @@ func (j *job) passToCompose(ctx context.Context) error {
 	verb := j.options.verb
 
 	// These take one container for the whole service, so another host must not be able to offer one.
-	placedOnly := slices.Contains([]string{"attach", "commit", "export", "port", "wait"}, verb)
+	hideMisplaced := slices.Contains([]string{"attach", "commit", "export", "port", "wait"}, verb)
 
 	// kill, pause and unpause take no lock, so that they work on a container for which a deployment waits.
-	return j.runOnAllHosts(ctx, scope{lock: verb == "rm"}, placedOnly, func(all *host) error {
-		return j.compose.runAttached(ctx, all, verb, j.options.args)
+	return j.runWithMergedHost(ctx, scope{lock: verb == "rm"}, hideMisplaced, func(merged *host) error {
+		return j.compose.runAttached(ctx, merged, verb, j.options.args)
 	})
 }
 
-// runOnAllHosts connects to the hosts, and calls run for those that answer. It returns the exit status of the program
+// runWithMergedHost connects to the hosts, and calls run for those that answer. It returns the exit status of the program
 // that run starts, or else the errors of the other hosts.
-func (j *job) runOnAllHosts(ctx context.Context, want scope, placedOnly bool, run func(*host) error) error {
+func (j *job) runWithMergedHost(ctx context.Context, want scope, hideMisplaced bool, run func(*host) error) error {
 	if _, err := j.survey(ctx, want); err != nil {
 		return err
 	}
@@ -85,13 +85,13 @@ func (j *job) runOnAllHosts(ctx context.Context, want scope, placedOnly bool, ru
 	if len(j.fleet.hosts) == 0 {
 		return unreachable
 	}
-	for _, line := range j.fleet.lines {
+	for _, line := range j.fleet.listed {
 		if j.fleet.unreachable[line.Name] != nil {
 			j.notef("warning: %s does not answer, so its containers are left out\n", line.Name)
 		}
 	}
 
-	return errors.Join(j.fleet.useAllHosts(j.project, placedOnly, run), unreachable)
+	return errors.Join(j.fleet.withMergedHost(j.project, hideMisplaced, run), unreachable)
 }
 
 // runAttached runs Compose with the user's own files, words and streams, and returns its exit status. If h is nil,

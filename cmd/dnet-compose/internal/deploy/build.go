@@ -31,16 +31,16 @@ func (j *job) pull(ctx context.Context) error {
 
 	e := j.newExecutor()
 	for _, h := range j.fleet.hosts {
-		if own := j.project.placement.ServicesOn(h.Name, services); len(own) > 0 {
-			err = errors.Join(err, e.pullAndChoose(ctx, found, h, own))
+		if hostServices := j.project.placement.ServicesOn(h.Name, services); len(hostServices) > 0 {
+			err = errors.Join(err, e.pullAndRecord(ctx, found, h, hostServices))
 		}
 	}
 
 	return errors.Join(err, j.fleet.unreachableError())
 }
 
-// pullAndChoose runs the user's pull on a host, and makes the pulled images those of the next deployment.
-func (e *executor) pullAndChoose(ctx context.Context, found placement.Survey, h *host, services []string) error {
+// pullAndRecord runs the user's pull on a host, and makes the pulled images those of the next deployment.
+func (e *executor) pullAndRecord(ctx context.Context, found placement.Survey, h *host, services []string) error {
 	flags := e.options.forwardFlags("include-deps")
 	if e.options.dryRun {
 		return e.compose.run(ctx, h, "pull", flags, services)
@@ -80,7 +80,7 @@ func (j *job) build(ctx context.Context) error {
 func (e *executor) runPullOrBuild(ctx context.Context, h *host, verb string, flags, services []string) (map[string]bool, error) {
 	before := map[string]*images.Image{}
 	for _, service := range services {
-		before[service] = e.findImageOf(h, service)
+		before[service] = e.findServiceImage(h, service)
 	}
 
 	err := e.moveTags(ctx, h, e.project.placement.Images(services), true, func() error {
@@ -89,15 +89,15 @@ func (e *executor) runPullOrBuild(ctx context.Context, h *host, verb string, fla
 
 	changed := map[string]bool{}
 	for _, service := range services {
-		after := e.findImageOf(h, service)
+		after := e.findServiceImage(h, service)
 		changed[service] = after != nil && !before[service].HasID(after.ID)
 	}
 
 	return changed, err
 }
 
-// findImageOf returns the image that a host has under a service's tag, or nil.
-func (e *executor) findImageOf(h *host, service string) *images.Image {
+// findServiceImage returns the image that a host has under a service's tag, or nil.
+func (e *executor) findServiceImage(h *host, service string) *images.Image {
 	return h.Images.Find(e.project.placement.ImageOf(service))
 }
 
@@ -146,7 +146,7 @@ func (e *executor) runDockerPull(ctx context.Context, h *host, name, architectur
 func (e *executor) buildImages(ctx context.Context, h *host, a placement.Build) error {
 	var services []string
 	for _, service := range a.Services {
-		if !a.IfMissing || e.findImageOf(h, service) == nil {
+		if !a.IfMissing || e.findServiceImage(h, service) == nil {
 			services = append(services, service)
 		}
 	}
@@ -165,7 +165,7 @@ func (e *executor) buildImages(ctx context.Context, h *host, a placement.Build) 
 	err := e.updateImageRecord(ctx, h, func(record *images.Record) {
 		for _, service := range services {
 			if changed[service] {
-				image := e.findImageOf(h, service)
+				image := e.findServiceImage(h, service)
 				name := images.Normalize(e.project.placement.ImageOf(service))
 				record.AddDelivery(images.Delivery{ID: image.ID, Name: name, Image: image.Fingerprint(), OwnsImage: true})
 			}

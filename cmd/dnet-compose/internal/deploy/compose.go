@@ -119,7 +119,7 @@ func (r *composeRunner) readOutput(ctx context.Context, h *host, call dockerCall
 
 	err := r.programs.docker(ctx, h, call)
 
-	return strings.TrimSuffix(stdout.String(), "\n"), explain(err, stderr.String())
+	return strings.TrimSuffix(stdout.String(), "\n"), preferPrintedError(err, stderr.String())
 }
 
 // checkVersion returns an error if Docker Compose is missing or too old.

@@ -50,25 +50,25 @@ const (
 // dialer opens a connection.
 type dialer func(context.Context) (net.Conn, error)
 
-// transport returns an HTTP transport that keeps its connections, since each may cost a login.
-func (d dialer) transport(h *host) *http.Transport {
-	out := &http.Transport{
+// newTransport returns an HTTP transport that keeps its connections, since each may cost a login.
+func (d dialer) newTransport(h *host) *http.Transport {
+	transport := &http.Transport{
 		MaxIdleConnsPerHost: 64,
 		DisableCompression:  true,
 		DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return d(ctx) },
 	}
-	h.onClose(out.CloseIdleConnections)
-	return out
+	h.onClose(transport.CloseIdleConnections)
+	return transport
 }
 
 func (system) connect(ctx context.Context, h *host, line placement.Host) (err error) {
 	address := line.Address
-	flag := "--host=" + line.Address
+	dockerFlag := "--host=" + line.Address
 	switch {
 	case line.Context != "":
-		flag = "--context=" + line.Context
+		dockerFlag = "--context=" + line.Context
 		inspect := []string{"context", "inspect", "--format={{.Endpoints.docker.Host}}", line.Context}
-		if address, err = output(exec.CommandContext(ctx, "docker", inspect...)); err != nil {
+		if address, err = runForOutput(exec.CommandContext(ctx, "docker", inspect...)); err != nil {
 			return err
 		}
 	case address == "" && sshlogin.IsHere(line.Name) && (!h.Unlisted || h.Here):
@@ -82,28 +82,28 @@ func (system) connect(ctx context.Context, h *host, line placement.Host) (err er
 		return h.logIn(ctx, login, "")
 	}
 
-	u, err := placement.ParseAddress(address)
+	parsed, err := placement.ParseAddress(address)
 	if err != nil {
 		return err
 	}
 
-	switch u.Scheme {
+	switch parsed.Scheme {
 	case "ssh":
-		login, _ := placement.LoginOf(u) // ParseAddress has checked it
-		return h.logIn(ctx, login, strings.TrimSuffix(u.Path, "/"))
+		login, _ := placement.LoginOf(parsed) // ParseAddress has checked it
+		return h.logIn(ctx, login, strings.TrimSuffix(parsed.Path, "/"))
 	case "unix":
-		h.socket = u.Path
+		h.socket = parsed.Path
 		h.link.docker = dialer(func(ctx context.Context) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", u.Path)
-		}).transport(h)
+			return new(net.Dialer).DialContext(ctx, "unix", parsed.Path)
+		}).newTransport(h)
 	default: // Docker's client knows the certificates
 		h.link.docker = dialer(func(context.Context) (net.Conn, error) {
-			p, err := startTunnel(exec.Command("docker", flag, "system", "dial-stdio"))
+			tunnel, err := startTunnel(exec.Command("docker", dockerFlag, "system", "dial-stdio"))
 			if err != nil {
 				return nil, err
 			}
-			return p.stream(p), nil
-		}).transport(h)
+			return tunnel.newConn(tunnel), nil
+		}).newTransport(h)
 	}
 	return nil
 }
@@ -112,31 +112,31 @@ func (system) connect(ctx context.Context, h *host, line placement.Host) (err er
 func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) error {
 	h.SSH = login.Words()
 	if h.Unlisted { // nobody has said that it may ask for a password, or use the user's keys
-		h.logInForEach(login, socket, unlistedScript, "-a", "-o", "BatchMode=yes")
+		h.useLoginPerConnection(login, socket, unlistedScript, "-a", "-o", "BatchMode=yes")
 		return nil
 	}
 
-	p, err := startTunnel(login.Command(context.Background(), agentScript))
+	tunnel, err := startTunnel(login.Command(context.Background(), agentScript))
 	if err != nil {
 		return err
 	}
-	conn := p.stream(p.pipes.Stdout)
+	conn := tunnel.newConn(tunnel.pipes.Stdout)
 	remote, err := agent.Connect(ctx, conn)
 	if err != nil {
 		_ = conn.Close() // it cannot fail
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		return h.connectWithoutAgent(login, socket, p.cmd.ProcessState.ExitCode(), explain(err, p.stderr.String()))
+		return h.connectWithoutAgent(login, socket, tunnel.cmd.ProcessState.ExitCode(), preferPrintedError(err, tunnel.stderr.String()))
 	}
 	h.onClose(func() { _ = conn.Close() })
 
 	h.link.agent = remote
 	h.link.docker = dialer(func(ctx context.Context) (net.Conn, error) {
 		return remote.DialDocker(ctx, socket)
-	}).transport(h)
+	}).newTransport(h)
 	h.link.daemon, err = client.New("", client.WithTransport(func(http.RoundTripper) http.RoundTripper {
-		return dialer(remote.DialDaemon).transport(h)
+		return dialer(remote.DialDaemon).newTransport(h)
 	}))
 	return err
 }
@@ -149,38 +149,38 @@ func (h *host) connectWithoutAgent(login sshlogin.Target, socket string, code in
 			cause, strings.Join(h.SSH, " "))
 	case code == exitNotFound:
 		add := shellcmd.New("dnet cluster add", login.String()).Flag("--package", "PACKAGE")
-		h.link.describe = func(context.Context, []string) error {
+		h.link.surveyWithoutAgent = func(context.Context, []string) error {
 			return errors.New("dnet is not installed there; to install it and add the host, run: " + add.String())
 		}
 	default:
-		h.link.describe = func(ctx context.Context, paths []string) error { return h.describe(ctx, login, paths) }
+		h.link.surveyWithoutAgent = func(ctx context.Context, paths []string) error { return h.surveyOverSSH(ctx, login, paths) }
 	}
 
-	h.logInForEach(login, socket, "")
+	h.useLoginPerConnection(login, socket, "")
 	return nil
 }
 
-// logInForEach sets up access to Docker on a host that runs no agent. Like Docker's client, it uses one SSH login per
+// useLoginPerConnection sets up access to Docker on a host that runs no agent. Like Docker's client, it uses one SSH login per
 // connection.
-func (h *host) logInForEach(login sshlogin.Target, socket, prefix string, options ...string) {
+func (h *host) useLoginPerConnection(login sshlogin.Target, socket, scriptPrefix string, sshOptions ...string) {
 	docker := "docker"
 	if socket != "" {
 		docker = shellcmd.New("docker").Flag("--host", "unix://"+socket).String()
 	}
-	script := prefix + "echo " + loggedIn + "; exec " + docker + " system dial-stdio"
+	script := scriptPrefix + "echo " + loggedIn + "; exec " + docker + " system dial-stdio"
 
-	turns := make(chan struct{}, maxLogins)
+	loginSlots := make(chan struct{}, maxLogins)
 	h.link.docker = dialer(func(ctx context.Context) (net.Conn, error) {
-		turns <- struct{}{}
-		defer func() { <-turns }()
+		loginSlots <- struct{}{}
+		defer func() { <-loginSlots }()
 
-		p, err := startTunnel(login.Command(context.Background(), script, options...))
+		tunnel, err := startTunnel(login.Command(context.Background(), script, sshOptions...))
 		if err != nil {
 			return nil, err
 		}
 
-		input := bufio.NewReader(p)
-		conn := p.stream(input)
+		input := bufio.NewReader(tunnel)
+		conn := tunnel.newConn(input)
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 		for line := []byte(nil); !bytes.HasSuffix(line, []byte(loggedIn+"\n")); {
 			if line, err = input.ReadSlice('\n'); err != nil {
@@ -188,19 +188,19 @@ func (h *host) logInForEach(login sshlogin.Target, socket, prefix string, option
 			}
 		}
 		return conn, nil
-	}).transport(h)
+	}).newTransport(h)
 }
 
-// describe reads the kinds of the paths and the output of "dnet info" over SSH.
+// surveyOverSSH reads the kinds of the paths and the output of "dnet info" over SSH.
 // It is the fallback for a dnet too old to have an agent.
-func (h *host) describe(ctx context.Context, login sshlogin.Target, paths []string) error {
+func (h *host) surveyOverSSH(ctx context.Context, login sshlogin.Target, paths []string) error {
 	if i := slices.IndexFunc(paths, func(path string) bool { return strings.ContainsAny(path, "\n\x00") }); i >= 0 {
 		return fmt.Errorf("path %q has a line break or a NUL; rename it", paths[i])
 	}
 
 	cmd := login.Command(ctx, describeScript+"; dnet info --format json")
 	cmd.Stdin = strings.NewReader(strings.Join(paths, "\n") + "\n")
-	out, err := output(cmd)
+	out, err := runForOutput(cmd)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func newConsole(call command.ComposeCall) *console {
 
 func (c *console) warnOnce(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	if _, known := c.warned.LoadOrStore(text, true); !known {
+	if _, wasPrinted := c.warned.LoadOrStore(text, true); !wasPrinted {
 		c.notef("warning: %s\n", text)
 	}
 }

@@ -33,7 +33,7 @@ func (w *watcher) awaitDependencies(ctx context.Context, dependencies []placemen
 }
 
 // findUnmet describes a container that has yet to meet a dependency's condition, or returns nil if the wait is over.
-func (w *watcher) findUnmet(ctx context.Context, dependency placement.Dependency, containers []*watched) (late *unready, _ error) {
+func (w *watcher) findUnmet(ctx context.Context, dependency placement.Dependency, containers []*watched) (waitingFor *unready, _ error) {
 	if err := cmp.Or(inspectAll(ctx, containers)...); err != nil {
 		return nil, err
 	}
@@ -51,9 +51,9 @@ func (w *watcher) findUnmet(ctx context.Context, dependency placement.Dependency
 			w.warnOnce("%s; %s starts without this optional dependency", c.describe(phrase), dependency.Dependent)
 			return nil, nil
 		case progress == placement.Working:
-			late = &unready{container: c, phrase: phrase}
+			waitingFor = &unready{container: c, phrase: phrase}
 		}
 	}
 
-	return late, nil
+	return waitingFor, nil
 }

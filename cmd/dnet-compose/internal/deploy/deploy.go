@@ -36,7 +36,7 @@ func (Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode 
 	if err := restoreDockerHost(); err != nil {
 		return 0, err
 	}
-	if isLocal(ctx, call) {
+	if needsNoOtherHost(ctx, call) {
 		return splitExitStatus(runLocally(ctx, call))
 	}
 
@@ -45,7 +45,7 @@ func (Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode 
 		return 0, err
 	}
 
-	scratch, err := makeScratch()
+	scratch, err := makeScratchDir()
 	if err != nil {
 		return 0, err
 	}
@@ -60,8 +60,8 @@ func (Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode 
 	return splitExitStatus(err)
 }
 
-// makeScratch creates a temporary directory whose path leaves room for the name of a Unix socket.
-func makeScratch() (string, error) {
+// makeScratchDir creates a temporary directory whose path leaves room for the name of a Unix socket.
+func makeScratchDir() (string, error) {
 	const maxParent = 60
 
 	parent := os.TempDir()
@@ -105,7 +105,7 @@ func newJob(call command.ComposeCall, loaded *project, env environment) *job {
 		local:       env.local,
 		daemon:      call.Daemon,
 		console:     j.console,
-		lines:       loaded.placement.Hosts,
+		listed:      loaded.placement.Hosts,
 		withdrawer:  &withdrawer{console: j.console, daemon: call.Daemon},
 		unreachable: map[string]error{},
 	}
@@ -146,7 +146,7 @@ func (j *job) perform(ctx context.Context) error {
 		"with":     j.with,
 	}
 
-	if run, isOwn := verbs[j.options.verb]; isOwn {
+	if run, hasHandler := verbs[j.options.verb]; hasHandler {
 		return run(ctx)
 	}
 

@@ -20,7 +20,7 @@ func (e *executor) runAction(ctx context.Context, action placement.Action) error
 func (e *executor) runPreparation(ctx context.Context, h *host, action placement.Action) error {
 	switch a := action.(type) {
 	case placement.CheckMove:
-		return e.newDataMove(a.Move).findCopies(ctx)
+		return e.newDataMove(a.Move).planCopies(ctx)
 	case placement.Pull:
 		return e.pullImages(ctx, h, a)
 	case placement.Build:
@@ -45,7 +45,7 @@ func (e *executor) runPreparation(ctx context.Context, h *host, action placement
 	case placement.ApplyPolicies:
 		return e.applyPolicies(ctx, a)
 	case placement.WriteOverride:
-		newSavedOverride(e.console, e.project).write(e.fleet.findListedHere().listedName())
+		newSavedOverride(e.console, e.project).write(e.fleet.findListedLocalHost().listedName())
 		return nil
 	default:
 		return e.runRollout(ctx, h, action)

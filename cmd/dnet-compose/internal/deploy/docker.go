@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// answerTime bounds one question to a host.
-	answerTime = time.Minute
+	// requestTimeout bounds one question to a host.
+	requestTimeout = time.Minute
 	// maxAnswer bounds its answer, in bytes.
 	maxAnswer = 256 << 20
 )
 
-func withAnswerTime(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, answerTime, errors.New("no answer within a minute"))
+func withRequestTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, requestTimeout, errors.New("no answer within a minute"))
 }
 
 // request sends a request to the host's Docker, and returns an error unless it succeeds. The caller must close the reply's body.
@@ -44,15 +44,15 @@ func (h *host) request(ctx context.Context, method, path string, body io.Reader)
 	}
 	defer reply.Body.Close() //nolint:errcheck // read only
 
-	return nil, decodeRefusal(reply)
+	return nil, decodeDockerError(reply)
 }
 
-// decodeRefusal returns the error in a reply of Docker's.
-func decodeRefusal(reply *http.Response) error {
+// decodeDockerError returns the error in a reply of Docker's.
+func decodeDockerError(reply *http.Response) error {
 	var report struct{ Message string }
 	_ = json.NewDecoder(io.LimitReader(reply.Body, maxAnswer)).Decode(&report) // without a message, the status must do
 
-	err := explain(errors.New(http.StatusText(reply.StatusCode)), report.Message)
+	err := preferPrintedError(errors.New(http.StatusText(reply.StatusCode)), report.Message)
 	if reply.StatusCode == http.StatusNotFound {
 		return cnm.E("", cnm.NotFound, err)
 	}
@@ -82,13 +82,13 @@ func post[T any](ctx context.Context, h *host, path string, value T) error {
 
 // get decodes the answer to a GET request.
 func get[T any](ctx context.Context, h *host, path string) (T, error) {
-	out, _, err := getAt[T](ctx, h, path)
+	out, _, err := getWithHostTime[T](ctx, h, path)
 	return out, err
 }
 
-// getAt is get, and also returns the host's time, rounded down to seconds.
-func getAt[T any](ctx context.Context, h *host, path string) (out T, now time.Time, _ error) {
-	ctx, cancel := withAnswerTime(ctx)
+// getWithHostTime is get, and also returns the host's time, rounded down to seconds.
+func getWithHostTime[T any](ctx context.Context, h *host, path string) (out T, now time.Time, _ error) {
+	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
 
 	reply, err := h.request(ctx, http.MethodGet, path, nil)
@@ -124,7 +124,7 @@ type details struct {
 }
 
 func (h *host) inspect(ctx context.Context, id string) (details, error) {
-	out, now, err := getAt[details](ctx, h, containerPath(id)+"/json")
+	out, now, err := getWithHostTime[details](ctx, h, containerPath(id)+"/json")
 	out.uptime = max(now.Sub(out.State.StartedAt), 0)
 	return out, err
 }

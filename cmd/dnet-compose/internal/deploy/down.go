@@ -101,7 +101,7 @@ func (e *executor) stopEverywhere(ctx context.Context, action placement.Stop) er
 		return err
 	}
 
-	return e.fleet.useAllHosts(e.project, false, func(all *host) error {
+	return e.fleet.withMergedHost(e.project, false, func(merged *host) error {
 		args := e.compose.buildArguments("", "stop", e.options.timeoutFlag(), action.Services)
 		call := dockerCall{
 			args:     args,
@@ -110,7 +110,7 @@ func (e *executor) stopEverywhere(ctx context.Context, action placement.Stop) er
 			shielded: true,
 		}
 
-		if err := e.fleet.programs.docker(ctx, all, call); err != nil {
+		if err := e.fleet.programs.docker(ctx, merged, call); err != nil {
 			return fmt.Errorf("docker compose stop: %w", cmp.Or(context.Cause(ctx), err))
 		}
 		return nil

@@ -115,7 +115,7 @@ func (j *job) guessHost(service string) string {
 
 	placed := j.project.placement
 	for _, line := range placed.Hosts {
-		if placed.Runs(line.Name, service) && (!placed.Replicated(service) || isLocalLine(line)) {
+		if placed.Runs(line.Name, service) && (!placed.Replicated(service) || namesLocalHost(line)) {
 			return line.Name
 		}
 	}
@@ -123,8 +123,8 @@ func (j *job) guessHost(service string) string {
 	return ""
 }
 
-// isLocalLine reports whether a line of compose.hosts names this host. A line with an address may do so too.
-func isLocalLine(line placement.Host) bool {
+// namesLocalHost reports whether a line of compose.hosts names this host. A line with an address may do so too.
+func namesLocalHost(line placement.Host) bool {
 	return line.Address == "" && line.Context == "" && sshlogin.IsHere(line.Name)
 }
 
@@ -171,7 +171,7 @@ func (f *fleet) isTrusted(ctx context.Context, h *host) bool {
 		return true
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, optionalTime)
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
 	members, _ := f.daemon.Hosts(ctx) // without them, no host is trusted
 

@@ -31,8 +31,8 @@ type executor struct {
 	// formerServices holds the values of the label "dnet.service" that the project's containers had before the first
 	// action.
 	formerServices []string
-	// ahead has the actions that follow the current one.
-	ahead []placement.Action
+	// remaining has the actions that follow the current one.
+	remaining []placement.Action
 	// changedHosts lists the hosts whose containers or files have changed so far.
 	changedHosts []string
 	// changedServices lists the services of these containers and files.
@@ -78,15 +78,15 @@ func (j *job) newExecutor() *executor {
 // execute carries out actions in their order, or shows them in a dry run. When ctx ends, it stops at the next point
 // at which no service is half updated.
 func (e *executor) execute(ctx context.Context, actions []placement.Action) error {
-	e.ahead = actions
+	e.remaining = actions
 
-	for len(e.ahead) > 0 {
+	for len(e.remaining) > 0 {
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
 
 		var err error
-		if count := placement.CountIndivisible(e.ahead); count > 0 && !e.options.dryRun {
+		if count := placement.CountIndivisible(e.remaining); count > 0 && !e.options.dryRun {
 			err = e.runIndivisible(ctx, count)
 		} else {
 			err = e.runNext(ctx)
@@ -105,14 +105,14 @@ func (e *executor) runIndivisible(ctx context.Context, count int) error {
 		return err
 	}
 
-	explained := make(chan struct{})
-	cancel := context.AfterFunc(ctx, func() {
+	noticePrinted := make(chan struct{})
+	cancelNotice := context.AfterFunc(ctx, func() {
 		e.notef("finishing the current step; to stop at once, interrupt the command again\n")
-		close(explained)
+		close(noticePrinted)
 	})
 	defer func() {
-		if !cancel() {
-			<-explained
+		if !cancelNotice() {
+			<-noticePrinted
 		}
 	}()
 
@@ -126,8 +126,8 @@ func (e *executor) runIndivisible(ctx context.Context, count int) error {
 }
 
 func (e *executor) runNext(ctx context.Context) error {
-	action := e.ahead[0]
-	e.ahead = e.ahead[1:]
+	action := e.remaining[0]
+	e.remaining = e.remaining[1:]
 
 	if _, onlyReads := action.(placement.CheckMove); e.options.dryRun && !onlyReads {
 		return e.showAction(ctx, action)
@@ -150,7 +150,7 @@ func (e *executor) announce(action placement.Action, prefix string) {
 func (e *executor) showAction(ctx context.Context, action placement.Action) error {
 	e.announce(action, "would ")
 
-	if down, is := action.(placement.TakeDown); is && down.RemovesImages { // only Compose knows which
+	if down, isDown := action.(placement.TakeDown); isDown && down.RemovesImages { // only Compose knows which
 		return e.compose.run(ctx, e.fleet.findHost(down.Host), "down", e.options.forwardFlags(), e.options.args)
 	}
 

@@ -18,12 +18,12 @@ func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)
 
 // asExitStatus converts the failure of a program to its exit status. It returns other errors unchanged.
 func asExitStatus(err error) error {
-	exit, is := errors.AsType[*exec.ExitError](err)
-	if !is {
+	exit, hasExited := errors.AsType[*exec.ExitError](err)
+	if !hasExited {
 		return err
 	}
 
-	if status, known := exit.Sys().(syscall.WaitStatus); known && status.Signaled() {
+	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		return exitStatus(128 + int(status.Signal()))
 	}
 
@@ -32,7 +32,7 @@ func asExitStatus(err error) error {
 
 // splitExitStatus returns the results of Deploy for an error.
 func splitExitStatus(err error) (exitCode int, _ error) {
-	if status, is := errors.AsType[exitStatus](err); is {
+	if status, ok := errors.AsType[exitStatus](err); ok {
 		return int(status), nil
 	}
 

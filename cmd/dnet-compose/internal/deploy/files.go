@@ -16,44 +16,44 @@ import (
 
 // readFiles reads the checksums of the mounts that the plan copies or compares, here and on the other hosts.
 func (s *surveyor) readFiles(ctx context.Context) error {
-	originals := s.placement.LocalFileQuery(s.want.files)
-	originals.HostID = s.fleet.self.ControllerID
+	localQuery := s.placement.LocalFileQuery(s.want.files)
+	localQuery.HostID = s.fleet.self.ControllerID
 	if !s.want.lock { // it records nothing, so it needs only what other hosts have too
-		originals.Copied = nil
+		localQuery.Copied = nil
 	}
 
 	var scans []func() error
-	var reports []*mounted.Report
+	var remoteReports []*mounted.Report
 	for _, h := range s.fleet.hosts {
 		query := s.placement.FileQuery(s.found, &h.Facts, s.want.files)
 		if h.Here || h.link.agent == nil || len(query.Copied)+len(query.Compared) == 0 {
 			continue
 		}
 
-		originals.Copied = sortUnique(append(originals.Copied, query.Copied...))
-		originals.Compared = sortUnique(append(originals.Compared, query.Compared...))
+		localQuery.Copied = sortUnique(append(localQuery.Copied, query.Copied...))
+		localQuery.Compared = sortUnique(append(localQuery.Compared, query.Compared...))
 
 		h.Files = &mounted.Report{}
-		reports = append(reports, h.Files)
+		remoteReports = append(remoteReports, h.Files)
 		scans = append(scans, func() (err error) {
 			*h.Files, err = h.link.agent.Scan(ctx, query)
 			return cnm.Wrap(h.Name, err)
 		})
 	}
-	if len(originals.Copied)+len(originals.Compared) == 0 {
+	if len(localQuery.Copied)+len(localQuery.Compared) == 0 {
 		return nil
 	}
 
 	s.found.Files = &mounted.Report{}
 	scans = append(scans, func() (err error) {
-		*s.found.Files, err = s.fleet.local.Scan(ctx, originals)
+		*s.found.Files, err = s.fleet.local.Scan(ctx, localQuery)
 		return err
 	})
 	if err := runParallel(scans...); err != nil {
 		return err
 	}
 
-	s.found.Files.ReadHistory(ctx, reports...)
+	s.found.Files.ReadHistory(ctx, remoteReports...)
 
 	return nil
 }

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// optionalTime is the timeout for requests that are allowed to fail: requests to hosts that are not listed in
+	// optionalTimeout is the timeout for requests that are allowed to fail: requests to hosts that are not listed in
 	// compose.hosts, and to dnet daemons that the command does not need.
-	optionalTime = 10 * time.Second
+	optionalTimeout = 10 * time.Second
 	// clusterWaitTime bounds the wait for the other hosts to learn of a change.
 	clusterWaitTime = 10 * time.Second
 )
@@ -28,8 +28,8 @@ type fleet struct {
 	// local and daemon are the agent and the dnet daemon of this host.
 	local  agent.Host
 	daemon *client.Client
-	// lines are the hosts in compose.hosts.
-	lines      []placement.Host
+	// listed are the hosts in compose.hosts.
+	listed     []placement.Host
 	withdrawer *withdrawer
 
 	// self describes this host's daemon, if that answers.
@@ -37,8 +37,8 @@ type fleet struct {
 	// hosts are the hosts in compose.hosts that have answered. unreachable has the errors of the others, by name.
 	hosts       []*host
 	unreachable map[string]error
-	// unlistedHere is the local host, if it has Docker but is not listed.
-	unlistedHere *host
+	// unlistedLocal is the local host, if it has Docker but is not listed.
+	unlistedLocal *host
 	// opened has all hosts that are to be closed.
 	opened []*host
 
@@ -58,27 +58,27 @@ func (f *fleet) newHost(name string) *host {
 // connect logs in to the hosts in compose.hosts, except for those that without names, and asks each host's dnet
 // daemon for its identity. Unless needsDaemons is set, a daemon may be down. If only is not empty, connect logs in to
 // that host alone, and a later call adds the others.
-func (f *fleet) connect(ctx context.Context, only string, without []string, needsDaemons bool) error {
-	ctx, cancel := withAnswerTime(ctx)
+func (f *fleet) connect(ctx context.Context, onlyHost string, without []string, needsDaemons bool) error {
+	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
 
 	if err := f.identifySelf(ctx, needsDaemons); err != nil {
 		return err
 	}
 
-	lines := map[*host]placement.Host{}
-	for _, line := range f.lines {
+	newHosts := map[*host]placement.Host{}
+	for _, line := range f.listed {
 		isNew := f.findHost(line.Name) == nil && f.unreachable[line.Name] == nil
-		if isNew && !line.IsExcused(without) && (only == "" || only == line.Name) {
+		if isNew && !line.IsExcused(without) && (onlyHost == "" || onlyHost == line.Name) {
 			h := f.newHost(line.Name)
-			lines[h] = line
+			newHosts[h] = line
 			f.hosts = append(f.hosts, h)
 		}
 	}
 
 	restoreTerminal := f.saveTerminal()
 	f.dropUnreachable(forEachHost(f.hosts, func(_ int, h *host) error {
-		if line, isNew := lines[h]; isNew {
+		if line, isNew := newHosts[h]; isNew {
 			return f.connectHost(ctx, h, line, needsDaemons)
 		}
 		return nil
@@ -119,7 +119,7 @@ func (f *fleet) connectHost(ctx context.Context, h *host, line placement.Host, n
 		}
 		h.setInfo(info)
 	}
-	f.adoptIfHere(h)
+	f.useLocalClientsIfLocal(h)
 
 	return nil
 }
@@ -130,25 +130,25 @@ func readDaemonInfo(ctx context.Context, daemon *client.Client, required bool) (
 		return daemon.Info(ctx)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, optionalTime)
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
 	info, _ := daemon.Info(ctx)
 
 	return info, nil
 }
 
-// adoptIfHere checks whether h is the local host. If so, h uses the in-process agent and the local daemon, however its
+// useLocalClientsIfLocal checks whether h is the local host. If so, h uses the in-process agent and the local daemon, however its
 // Docker is reached.
-func (f *fleet) adoptIfHere(h *host) {
-	hasOwnID := h.ID != "" && h.ID == f.self.ControllerID
-	if !h.Here && !hasOwnID {
+func (f *fleet) useLocalClientsIfLocal(h *host) {
+	hasLocalDaemonID := h.ID != "" && h.ID == f.self.ControllerID
+	if !h.Here && !hasLocalDaemonID {
 		return
 	}
 
 	h.Here = true
 	h.link.agent = f.local
 	h.link.daemon = f.daemon
-	h.link.describe = nil
+	h.link.surveyWithoutAgent = nil
 	h.setInfo(f.self)
 }
 
@@ -169,7 +169,7 @@ func (f *fleet) dropUnreachable(errs []error) {
 // unreachableError returns the errors of the hosts that do not answer, or nil.
 func (f *fleet) unreachableError() error {
 	var err error
-	for _, line := range f.lines {
+	for _, line := range f.listed {
 		err = errors.Join(err, f.unreachable[line.Name])
 	}
 	if err == nil {
@@ -186,15 +186,15 @@ func (f *fleet) findHost(name string) *host {
 			return h
 		}
 	}
-	if f.unlistedHere != nil && f.unlistedHere.Name == name {
-		return f.unlistedHere
+	if f.unlistedLocal != nil && f.unlistedLocal.Name == name {
+		return f.unlistedLocal
 	}
 
 	return nil
 }
 
-// findListedHere returns the local host, or nil if compose.hosts does not list it.
-func (f *fleet) findListedHere() *host {
+// findListedLocalHost returns the local host, or nil if compose.hosts does not list it.
+func (f *fleet) findListedLocalHost() *host {
 	for _, h := range f.hosts {
 		if h.Here {
 			return h
@@ -206,7 +206,7 @@ func (f *fleet) findListedHere() *host {
 
 // forgetFacts prepares the hosts for a second survey, which reads only some facts of each.
 func (f *fleet) forgetFacts() {
-	f.unlistedHere = nil
+	f.unlistedLocal = nil
 
 	for _, h := range f.hosts {
 		h.Files = nil

@@ -74,7 +74,7 @@ func (j *job) followContainer(ctx context.Context, h *host, c placement.Containe
 	name := strings.TrimPrefix(c.Name(), j.project.Name+j.project.placement.Separator)
 	lines := &lineWriter{to: output, prefix: h.Name + " " + name + "  | "}
 
-	var shownRun time.Time
+	var lastShownStart time.Time
 	for {
 		container, err := h.inspect(ctx, c.ID)
 		if errors.Is(err, cnm.NotFound) {
@@ -85,8 +85,8 @@ func (j *job) followContainer(ctx context.Context, h *host, c placement.Containe
 		}
 		state := container.State
 
-		if !state.StartedAt.Equal(shownRun) {
-			shownRun = state.StartedAt
+		if !state.StartedAt.Equal(lastShownStart) {
+			lastShownStart = state.StartedAt
 			since := state.StartedAt.Add(max(container.uptime-time.Since(began), 0)) // by the host's clock
 			if err := h.copyLog(ctx, c.ID, since, lines); err != nil && ctx.Err() == nil {
 				j.warnOnce("%s: cannot read the log of %s: %v", h.Name, c.Name(), err)

@@ -38,7 +38,7 @@ func (g *gate) RoundTrip(r *http.Request) (*http.Response, error) {
 	removes := id != "" && verb == "" && r.Method == http.MethodDelete
 
 	switch {
-	case (stops || removes) && g.holdsBack(id, removes):
+	case (stops || removes) && g.interceptIfSpared(id, removes):
 		return g.feignSuccess(r, id, removes)
 	case stops:
 		return g.withdrawAndStop(r, id)
@@ -86,8 +86,8 @@ func (g *gate) withdrawAndStop(r *http.Request, id string) (*http.Response, erro
 	return reply, err
 }
 
-// holdsBack reports whether a container is spared, and notes if Compose has asked for its removal.
-func (g *gate) holdsBack(id string, removes bool) bool {
+// interceptIfSpared reports whether a container is spared, and notes if Compose has asked for its removal.
+func (g *gate) interceptIfSpared(id string, removes bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 

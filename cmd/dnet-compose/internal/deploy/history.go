@@ -35,13 +35,13 @@ type history struct {
 	foreign []string
 	// deployers has each host's deployerBlob.
 	deployers map[*host]string
-	// isOpen is true from the start of a rollout until its containers are noted.
-	isOpen bool
+	// inRollout is true from the start of a rollout until its containers are noted.
+	inRollout bool
 }
 
 // readHistory reads the record, and compares it with the surveyed hosts.
 func (j *job) readHistory(ctx context.Context) (*history, error) {
-	ctx, cancel := withAnswerTime(ctx)
+	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
 
 	data, err := j.fleet.local.ReadBlob(ctx, j.project.Name, versionsBlob)
@@ -64,25 +64,25 @@ func (j *job) readHistory(ctx context.Context) (*history, error) {
 }
 
 func (hist *history) compareWithHosts(ctx context.Context) error {
-	ids := make([]string, len(hist.fleet.hosts))
+	deployerIDs := make([]string, len(hist.fleet.hosts))
 	errs := forEachHost(hist.fleet.hosts, func(i int, h *host) error {
-		return h.ifAgentKeepsState(func() error {
+		return h.callIfAgentKeepsState(func() error {
 			id, err := h.link.agent.ReadBlob(ctx, hist.project.Name, deployerBlob)
-			ids[i] = string(id)
+			deployerIDs[i] = string(id)
 			return err
 		})
 	})
 
 	hist.deployers = map[*host]string{}
 	for i, h := range hist.fleet.hosts {
-		hist.deployers[h] = ids[i]
+		hist.deployers[h] = deployerIDs[i]
 
-		_, wasOurs := hist.record.Hosts[h.ID]
-		if wasOurs && ids[i] != "" && ids[i] != hist.record.ID {
+		_, isInRecord := hist.record.Hosts[h.ID]
+		if isInRecord && deployerIDs[i] != "" && deployerIDs[i] != hist.record.ID {
 			hist.isSuperseded = true
 		}
 
-		for _, service := range hist.record.FindForeign(h.ID, hist.project.identifyContainers(h)) {
+		for _, service := range hist.record.FindForeign(h.ID, hist.project.fingerprintContainers(h)) {
 			// "run" starts the dependencies of inactive profiles, and records nothing.
 			mayBeFromRun := hist.record.Services[service] == nil && hist.project.placement.CheckNames(service) == nil
 			if !mayBeFromRun {
@@ -94,8 +94,8 @@ func (hist *history) compareWithHosts(ctx context.Context) error {
 	return cmp.Or(errs...)
 }
 
-// ifAgentKeepsState calls a function, unless the host has no agent, or one of 0.7.0.
-func (h *host) ifAgentKeepsState(call func() error) error {
+// callIfAgentKeepsState calls a function, unless the host has no agent, or one of 0.7.0.
+func (h *host) callIfAgentKeepsState(call func() error) error {
 	if h.link.agent == nil {
 		return nil
 	}
@@ -106,7 +106,7 @@ func (h *host) ifAgentKeepsState(call func() error) error {
 	return nil
 }
 
-func (p *project) identifyContainers(h *host) versions.Containers {
+func (p *project) fingerprintContainers(h *host) versions.Containers {
 	containers := versions.Containers{}
 	for _, c := range p.containersOn(h, h.Services(p.Name)...) {
 		service := c.Service(p.Name)
@@ -130,13 +130,13 @@ func (hist *history) dropForeign() {
 	hist.foreign = nil
 }
 
-// open saves the record before a rollout, which may end without a chance to note its containers.
-func (hist *history) open(ctx context.Context) error {
+// beginRollout saves the record before a rollout, which may end without a chance to note its containers.
+func (hist *history) beginRollout(ctx context.Context) error {
 	errs := forEachHost(hist.fleet.hosts, func(_ int, h *host) error {
 		if hist.deployers[h] == hist.record.ID {
 			return nil
 		}
-		return h.ifAgentKeepsState(func() error {
+		return h.callIfAgentKeepsState(func() error {
 			return h.link.agent.WriteBlob(ctx, hist.project.Name, deployerBlob, []byte(hist.record.ID))
 		})
 	})
@@ -148,17 +148,17 @@ func (hist *history) open(ctx context.Context) error {
 		}
 		hist.record.Hosts[h.ID] = nil
 	}
-	hist.isOpen = true
+	hist.inRollout = true
 
 	return hist.save(ctx)
 }
 
-// close notes the containers that a rollout has left. If it has failed, they are read again.
-func (hist *history) close(ctx context.Context, hasFailed bool) {
-	if !hist.isOpen || ctx.Err() != nil {
+// endRollout notes the containers that a rollout has left. If it has failed, they are read again.
+func (hist *history) endRollout(ctx context.Context, hasFailed bool) {
+	if !hist.inRollout || ctx.Err() != nil {
 		return
 	}
-	hist.isOpen = false
+	hist.inRollout = false
 
 	errs := forEachHost(hist.fleet.hosts, func(_ int, h *host) error {
 		if !hasFailed {
@@ -167,8 +167,8 @@ func (hist *history) close(ctx context.Context, hasFailed bool) {
 		return h.refreshContainers(ctx)
 	})
 	for i, h := range hist.fleet.hosts {
-		if _, isOurs := hist.record.Hosts[h.ID]; isOurs && errs[i] == nil {
-			hist.record.Hosts[h.ID] = hist.project.identifyContainers(h)
+		if _, isInRecord := hist.record.Hosts[h.ID]; isInRecord && errs[i] == nil {
+			hist.record.Hosts[h.ID] = hist.project.fingerprintContainers(h)
 		}
 	}
 

@@ -21,8 +21,8 @@ type link struct {
 	// agent and daemon are nil on a host without a shell, and on one whose dnet is too old.
 	agent  agent.Host
 	daemon *client.Client
-	// describe is the fallback for agent and daemon on a host that has a shell, but whose dnet is too old to have an agent.
-	describe func(ctx context.Context, paths []string) error
+	// surveyWithoutAgent is the fallback for agent and daemon on a host that has a shell, but whose dnet is too old to have an agent.
+	surveyWithoutAgent func(ctx context.Context, paths []string) error
 }
 
 // host holds the connections to a host, and the facts that the host has reported.
@@ -130,11 +130,11 @@ func (h *host) readVersion(ctx context.Context) error {
 
 func containerPath(id string) string { return "/containers/" + url.PathEscape(id) }
 
-// readShell reads the facts that Docker's API does not offer: the kinds of the paths and, if the host has an agent,
+// readSystemFacts reads the facts that Docker's API does not offer: the kinds of the paths and, if the host has an agent,
 // its routes, its sockets and Docker's defaults.
-func (h *host) readShell(ctx context.Context, paths []string) error {
-	if h.link.describe != nil {
-		return h.link.describe(ctx, paths)
+func (h *host) readSystemFacts(ctx context.Context, paths []string) error {
+	if h.link.surveyWithoutAgent != nil {
+		return h.link.surveyWithoutAgent(ctx, paths)
 	}
 	if h.link.agent == nil {
 		return nil

@@ -24,11 +24,11 @@ type delivery struct {
 	image *images.Image
 }
 
-// findImage sets the image and its host, and fills in the action's version.
-func (d *delivery) findImage(ctx context.Context) error {
+// resolveSource sets the image and its host, and fills in the action's version.
+func (d *delivery) resolveSource(ctx context.Context) error {
 	a := &d.action
 	if a.From == "" {
-		return d.pullLostImage(ctx)
+		return d.pullOnEachHost(ctx)
 	}
 
 	d.from = d.fleet.findHost(a.From)
@@ -47,8 +47,8 @@ func (d *delivery) findImage(ctx context.Context) error {
 	return nil
 }
 
-// pullLostImage has each host pull an image that none can pass on.
-func (d *delivery) pullLostImage(ctx context.Context) error {
+// pullOnEachHost has each host pull an image that none can pass on.
+func (d *delivery) pullOnEachHost(ctx context.Context) error {
 	for _, h := range d.fleet.findHosts(d.action.Hosts) {
 		image, err := d.pullByDigest(ctx, h, d.showsProgress())
 		if err != nil {

@@ -39,8 +39,8 @@ func (b imageBlob) readFrom(ctx context.Context, store agent.Blobs, name string)
 }
 
 func (b imageBlob) read(ctx context.Context) ([]byte, error) {
-	if own := b.host.link.agent; own != nil {
-		if data, err := b.readFrom(ctx, own, b.name); len(data) > 0 || err != nil {
+	if hostAgent := b.host.link.agent; hostAgent != nil {
+		if data, err := b.readFrom(ctx, hostAgent, b.name); len(data) > 0 || err != nil {
 			return data, err
 		}
 	}
@@ -49,14 +49,14 @@ func (b imageBlob) read(ctx context.Context) ([]byte, error) {
 }
 
 func (b imageBlob) write(ctx context.Context, data []byte) error {
-	if own := b.host.link.agent; own != nil {
-		err := own.WriteBlob(ctx, b.owner, b.name, data)
+	if hostAgent := b.host.link.agent; hostAgent != nil {
+		err := hostAgent.WriteBlob(ctx, b.owner, b.name, data)
 		if err == nil {
 			return nil
 		}
 
 		// An older copy on the host would hide the local one.
-		if older, readErr := b.readFrom(ctx, own, b.name); len(older) > 0 || readErr != nil {
+		if older, readErr := b.readFrom(ctx, hostAgent, b.name); len(older) > 0 || readErr != nil {
 			return err
 		}
 	}
@@ -107,7 +107,7 @@ func applyChange[T images.Stored](record *T, change func(*T)) ([]byte, error) {
 
 // updateRecord changes a record, and writes it if it has changed.
 func updateRecord[T images.Stored](ctx context.Context, blob imageBlob, record *T, change func(*T)) error {
-	ctx, cancel := withAnswerTime(ctx)
+	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
 
 	data, err := applyChange(record, change)
@@ -133,7 +133,7 @@ func (f *fleet) tagsBlob(h *host, name string) imageBlob {
 
 // readTags reads a host's shared record for the repository of a name.
 func (f *fleet) readTags(ctx context.Context, h *host, name string) (images.Tags, error) {
-	ctx, cancel := withAnswerTime(ctx)
+	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
 
 	return loadRecord[images.Tags](ctx, f.tagsBlob(h, name))
@@ -165,7 +165,7 @@ func (e *executor) moveTags(ctx context.Context, h *host, names []string, reques
 	var settlers []func(context.Context) error
 	for _, name := range names {
 		planned := images.Move{Name: images.Normalize(name), Project: e.project.Name, Requested: requested}
-		settle, err := e.beginMove(ctx, h, planned)
+		settle, err := e.beginTagMove(ctx, h, planned)
 		if err != nil {
 			return err
 		}
@@ -187,8 +187,8 @@ func (e *executor) moveTags(ctx context.Context, h *host, names []string, reques
 	return err
 }
 
-// beginMove records that a tag is about to move. It returns a function that records the outcome.
-func (e *executor) beginMove(ctx context.Context, h *host, move images.Move) (func(context.Context) error, error) {
+// beginTagMove records that a tag is about to move. It returns a function that records the outcome.
+func (e *executor) beginTagMove(ctx context.Context, h *host, move images.Move) (func(context.Context) error, error) {
 	before := h.Images.Find(move.Name)
 
 	var earlier images.Move

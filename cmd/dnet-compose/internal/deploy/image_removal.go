@@ -14,8 +14,8 @@ import (
 // failure is only a warning, and the next deployment tries again.
 func (e *executor) retireImages(ctx context.Context, a placement.RetireImages) {
 	hosts := slices.Clone(e.fleet.hosts)
-	if e.fleet.unlistedHere != nil {
-		hosts = append(hosts, e.fleet.unlistedHere)
+	if e.fleet.unlistedLocal != nil {
+		hosts = append(hosts, e.fleet.unlistedLocal)
 	}
 
 	errs := forEachHost(hosts, func(_ int, h *host) error {
@@ -62,18 +62,18 @@ func (e *executor) recordReleases(ctx context.Context, h *host, services []strin
 
 // findDeployedImage returns the image that counts as a service's current one on a host, or nil.
 func (e *executor) findDeployedImage(h *host, use placement.ImageUse) *images.Image {
-	home := e.project.placement.ReleaseHost(e.fleet.listFacts(), &h.Facts, use.Service)
-	if home == nil {
+	serviceHost := e.project.placement.ReleaseHost(e.fleet.listFacts(), &h.Facts, use.Service)
+	if serviceHost == nil {
 		return nil
 	}
 
 	// With --no-recreate, a container keeps an older image than the tag's.
-	containers := e.project.containersOn(e.fleet.findHost(home.Name), use.Service)
+	containers := e.project.containersOn(e.fleet.findHost(serviceHost.Name), use.Service)
 	if use.Mount == "" && len(containers) > 0 {
-		return home.Images.OfContainer(containers[0])
+		return serviceHost.Images.OfContainer(containers[0])
 	}
 
-	return home.Images.Find(use.Name)
+	return serviceHost.Images.Find(use.Name)
 }
 
 func (e *executor) removeSuperseded(ctx context.Context, h *host) error {

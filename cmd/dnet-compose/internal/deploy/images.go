@@ -15,7 +15,7 @@ import (
 // provideImage records the choice of an image, and gives it to the hosts that have another under its name.
 func (e *executor) provideImage(ctx context.Context, a placement.ProvideImage) error {
 	d := &delivery{executor: e, action: a}
-	if err := d.findImage(ctx); err != nil {
+	if err := d.resolveSource(ctx); err != nil {
 		return fmt.Errorf("image %s: %w", a.Name, err)
 	}
 
@@ -38,7 +38,7 @@ func (e *executor) recordChoice(ctx context.Context, a placement.ProvideImage) e
 	errs := forEachHost(hosts, func(_ int, h *host) error {
 		err := e.updateImageRecord(ctx, h, func(record *images.Record) {
 			for _, use := range a.Choices[h.Name] {
-				record.SetChoice(e.describeChoice(h, a, use))
+				record.SetChoice(e.buildChoice(h, a, use))
 			}
 			if e.options.verb != "build" && e.options.verb != "pull" {
 				record.MarkDeployed(name, a.Version.Image)
@@ -57,7 +57,7 @@ func (e *executor) recordChoice(ctx context.Context, a placement.ProvideImage) e
 	return errors.Join(errs...)
 }
 
-func (e *executor) describeChoice(h *host, a placement.ProvideImage, use images.Use) images.Choice {
+func (e *executor) buildChoice(h *host, a placement.ProvideImage, use images.Use) images.Choice {
 	tagged := h.Images.Find(a.Name)
 	choice := images.Choice{
 		Use:          use,

@@ -35,14 +35,14 @@ func (p *project) readInputs(services []string) inputs {
 
 	found := inputs{}
 	for _, path := range sortUnique(paths) {
-		found[path] = identifyInput(path)
+		found[path] = fingerprintInput(path)
 	}
 
 	return found
 }
 
-// identifyInput returns a text that changes with a file's contents, or with the target of a link to a directory.
-func identifyInput(path string) string {
+// fingerprintInput returns a text that changes with a file's contents, or with the target of a link to a directory.
+func fingerprintInput(path string) string {
 	info, err := os.Stat(path)
 	if err != nil {
 		return ""
@@ -64,7 +64,7 @@ func identifyInput(path string) string {
 // checkUnchanged returns an error if one of the files has changed.
 func (in inputs) checkUnchanged() error {
 	for _, path := range slices.Sorted(maps.Keys(in)) {
-		if identifyInput(path) != in[path] {
+		if fingerprintInput(path) != in[path] {
 			err := fmt.Errorf("%q has changed during the command; run it again, so that all hosts get one version", path)
 			return cnm.E("", cnm.Conflict, err)
 		}

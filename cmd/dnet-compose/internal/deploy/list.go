@@ -18,8 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// listContainers prints the output of ps.
-func (j *job) listContainers(ctx context.Context) error {
+// printContainers prints the output of ps.
+func (j *job) printContainers(ctx context.Context) error {
 	var format string
 	if !j.options.quiet && !j.options.onlyServices {
 		if format = j.options.format; format == "" {
@@ -86,12 +86,12 @@ func (j *job) readLists(ctx context.Context, hosts []*host, format string) ([][]
 
 // printLines prints the hosts' lists in one of Compose's own formats.
 func (j *job) printLines(ctx context.Context, format string) error {
-	var views []*host // unlike the hosts, they know the ports of services
+	var virtualHosts []*host // unlike the hosts, they know the ports of services
 	for _, h := range j.fleet.hosts {
 		docker := multihost.New(multihost.Config{Hosts: []multihost.Host{{Name: h.Name, Transport: h.gate}}})
-		views = append(views, j.fleet.newView(h.Name, docker))
+		virtualHosts = append(virtualHosts, j.fleet.newVirtualHost(h.Name, docker))
 	}
-	lists, readErr := j.readLists(ctx, views, format)
+	lists, readErr := j.readLists(ctx, virtualHosts, format)
 
 	var lines []string
 	for i, list := range lists {
@@ -102,7 +102,7 @@ func (j *job) printLines(ctx context.Context, format string) error {
 			}
 
 			if format == "json" {
-				line = fmt.Sprintf(`{"Host":%q,%s`, views[i].Name, strings.TrimPrefix(line, "{"))
+				line = fmt.Sprintf(`{"Host":%q,%s`, virtualHosts[i].Name, strings.TrimPrefix(line, "{"))
 			}
 			lines = append(lines, line)
 		}
@@ -152,7 +152,7 @@ func (h *host) formatRow(line string, shortensIDs bool) ([]string, error) {
 	ports = slices.DeleteFunc(ports, func(text string) bool { return text == "" })
 
 	if images.IsKept(entry.Image) {
-		entry.Image = h.nameKeptImage(entry.Image)
+		entry.Image = h.findReadableImageName(entry.Image)
 	} else if shortensIDs && strings.HasPrefix(entry.Image, "sha256:") { // its tag has moved
 		entry.Image = images.ShortID(entry.Image)
 	}
@@ -161,8 +161,8 @@ func (h *host) formatRow(line string, shortensIDs bool) ([]string, error) {
 	return row, nil
 }
 
-// nameKeptImage replaces the tag of a rollback with one of the user's tags for that image, or else with its short ID.
-func (h *host) nameKeptImage(name string) string {
+// findReadableImageName replaces the tag of a rollback with one of the user's tags for that image, or else with its short ID.
+func (h *host) findReadableImageName(name string) string {
 	i := slices.IndexFunc(h.Containers, func(c placement.Container) bool { return c.Image == name })
 	if i < 0 {
 		return name

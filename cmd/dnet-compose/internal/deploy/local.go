@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// isLocal reports whether a command needs no other host, and thus no compose.hosts.
-func isLocal(ctx context.Context, call command.ComposeCall) bool {
+// needsNoOtherHost reports whether a command needs no other host, and thus no compose.hosts.
+func needsNoOtherHost(ctx context.Context, call command.ComposeCall) bool {
 	switch call.Verb {
 	case "bridge", "publish", "push", "version":
 		return true

@@ -59,7 +59,7 @@ func (f *fleet) unlockProject(ctx context.Context) error {
 
 // setLock takes the lock of a project on a host, or releases it if name is empty.
 func (h *host) setLock(ctx context.Context, name string) error {
-	ctx, cancel := withAnswerTime(ctx)
+	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
 
 	return h.link.agent.Lock(ctx, name)
@@ -70,8 +70,8 @@ func (h *host) setLock(ctx context.Context, name string) error {
 func (f *fleet) listHostsToLock() []*host {
 	hosts := []*host{{Facts: placement.Facts{Name: "this host", ID: f.self.ControllerID}, link: link{agent: f.local}}}
 	for _, h := range f.hosts {
-		isTwice := h.ID != "" && slices.ContainsFunc(hosts, func(other *host) bool { return other.ID == h.ID })
-		if h.link.agent != nil && !h.Here && !isTwice {
+		isDuplicate := h.ID != "" && slices.ContainsFunc(hosts, func(other *host) bool { return other.ID == h.ID })
+		if h.link.agent != nil && !h.Here && !isDuplicate {
 			hosts = append(hosts, h)
 		}
 	}

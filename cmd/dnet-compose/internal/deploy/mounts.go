@@ -30,7 +30,7 @@ func (s *surveyor) readMounts(ctx context.Context, h *host) error {
 		return err
 	}
 	readSources := func() (err error) {
-		if query.Uses, err = h.findUses(ctx, s.project.containersOn(h, services...), query.Roots); err != nil {
+		if query.Uses, err = h.readMountUses(ctx, s.project.containersOn(h, services...), query.Roots); err != nil {
 			return err
 		}
 		h.Mounts.Sources, err = h.describeSources(ctx, query)
@@ -40,9 +40,9 @@ func (s *surveyor) readMounts(ctx context.Context, h *host) error {
 	return cnm.Wrap(h.Name, runParallel(readEngineID, readSources))
 }
 
-// findUses returns the mounts of running containers that have one of the roots as their source. It also notes when
+// readMountUses returns the mounts of running containers that have one of the roots as their source. It also notes when
 // these containers have started.
-func (h *host) findUses(ctx context.Context, containers []placement.Container, roots []string) ([]mounted.Use, error) {
+func (h *host) readMountUses(ctx context.Context, containers []placement.Container, roots []string) ([]mounted.Use, error) {
 	states := make([]placement.State, len(containers))
 	errs := forEach(containers, h.requestLimit(), func(i int, c placement.Container) error {
 		inspected, err := h.inspect(ctx, c.ID)

@@ -46,13 +46,13 @@ func (e *executor) moveData(ctx context.Context, action placement.MoveData) erro
 	e.announce(action, "")
 	e.markChanged(m.from, action.Services...)
 
-	before := e.project.containersOn(m.from, action.Services...)
-	err := m.stopContainers(ctx, before)
+	oldContainers := e.project.containersOn(m.from, action.Services...)
+	err := m.stopContainers(ctx, oldContainers)
 	if err == nil {
 		err = m.copyAll(e.signals.stop) // this can take hours, and can be given up without harm
 	}
 	if err != nil {
-		return errors.Join(err, m.giveUp(ctx, before))
+		return errors.Join(err, m.giveUp(ctx, oldContainers))
 	}
 
 	e.markChanged(m.to)
@@ -63,8 +63,8 @@ func (e *executor) moveData(ctx context.Context, action placement.MoveData) erro
 	return nil
 }
 
-// findCopies fills m.copies. It fails if the new host has other data in the place of a copy, or has no room for all.
-func (m *dataMove) findCopies(ctx context.Context) error {
+// planCopies fills m.copies. It fails if the new host has other data in the place of a copy, or has no room for all.
+func (m *dataMove) planCopies(ctx context.Context) error {
 	needed := map[uint64]int64{} // bytes, by file system
 
 	for _, data := range m.action.Data {
@@ -73,26 +73,26 @@ func (m *dataMove) findCopies(ctx context.Context) error {
 			return cnm.Wrap(m.to.Name, err)
 		}
 
-		original, place, err := m.describeBoth(ctx, data, path, false)
+		original, atTarget, err := m.describeSourceAndTarget(ctx, data, path, false)
 		if err != nil {
 			return err
 		}
 
-		if !place.IsVacant {
-			if err := m.checkIsCopy(ctx, data, path, original.Listing == place.Listing); err != nil {
+		if !atTarget.IsVacant {
+			if err := m.checkIsCopy(ctx, data, path, original.Listing == atTarget.Listing); err != nil {
 				return err
 			}
 			continue
 		}
 
-		if place.IsMountPoint {
+		if atTarget.IsMountPoint {
 			return fmt.Errorf("%s: %s is a mount point, which a copy cannot replace; mount that file system one level higher", m.to.Name, data)
 		}
 
-		needed[place.Device] += original.Bytes
-		if needed[place.Device] > place.Free {
+		needed[atTarget.Device] += original.Bytes
+		if needed[atTarget.Device] > atTarget.Free {
 			return fmt.Errorf("%s has no room for %s: the move needs %.1f MB there, and %.1f MB are free",
-				m.to.Name, data, float64(needed[place.Device])/1e6, float64(place.Free)/1e6)
+				m.to.Name, data, float64(needed[atTarget.Device])/1e6, float64(atTarget.Free)/1e6)
 		}
 
 		m.copies = append(m.copies, dataCopy{data: data, target: datamove.Target{Path: path, Original: original}})
@@ -129,19 +129,19 @@ func (m *dataMove) findTargetVolume(data placement.Data) *placement.Volume {
 	return nil
 }
 
-func (m *dataMove) describeBoth(ctx context.Context, data placement.Data, target string, contents bool) (original, place datamove.Info, _ error) {
+func (m *dataMove) describeSourceAndTarget(ctx context.Context, data placement.Data, target string, contents bool) (original, atTarget datamove.Info, _ error) {
 	err := runParallel(
 		func() (err error) {
 			original, err = m.from.describeData(ctx, datamove.Query{Path: data.Source(), Contents: contents})
 			return err
 		},
 		func() (err error) {
-			place, err = m.to.describeData(ctx, datamove.Query{Path: target, Contents: contents})
+			atTarget, err = m.to.describeData(ctx, datamove.Query{Path: target, Contents: contents})
 			return err
 		},
 	)
 
-	return original, place, err
+	return original, atTarget, err
 }
 
 func (h *host) describeData(ctx context.Context, query datamove.Query) (datamove.Info, error) {
@@ -158,8 +158,8 @@ func (h *host) describeData(ctx context.Context, query datamove.Query) (datamove
 // interrupted move. It reads all of the data only if the lists of files are equal.
 func (m *dataMove) checkIsCopy(ctx context.Context, data placement.Data, target string, hasSameFiles bool) error {
 	if hasSameFiles {
-		original, place, err := m.describeBoth(ctx, data, target, true)
-		if err != nil || original.Listing == place.Listing {
+		original, atTarget, err := m.describeSourceAndTarget(ctx, data, target, true)
+		if err != nil || original.Listing == atTarget.Listing {
 			return err
 		}
 	}
@@ -170,26 +170,26 @@ func (m *dataMove) checkIsCopy(ctx context.Context, data placement.Data, target 
 
 // copyAll copies the data into temporary places on the new host, and makes sure that the originals have not changed.
 func (m *dataMove) copyAll(ctx context.Context) error {
-	if err := m.findCopies(ctx); err != nil {
+	if err := m.planCopies(ctx); err != nil {
 		return err
 	}
 
-	for _, one := range m.copies {
-		if err := m.createVolume(ctx, one.data); err != nil {
+	for _, planned := range m.copies {
+		if err := m.createVolume(ctx, planned.data); err != nil {
 			return cnm.Wrap(m.to.Name, err)
 		}
-		if err := m.stream(ctx, one); err != nil {
-			return fmt.Errorf("copy %s: %w", one.data, cmp.Or(context.Cause(ctx), err))
+		if err := m.sendCopy(ctx, planned); err != nil {
+			return fmt.Errorf("copy %s: %w", planned.data, cmp.Or(context.Cause(ctx), err))
 		}
 	}
 
-	for _, one := range m.copies {
-		now, err := m.from.describeData(ctx, datamove.Query{Path: one.data.Source()})
+	for _, planned := range m.copies {
+		now, err := m.from.describeData(ctx, datamove.Query{Path: planned.data.Source()})
 		if err != nil {
 			return err
 		}
-		if now.Stamp != one.target.Original.Stamp {
-			return fmt.Errorf("%s: %s was written during the copy", m.from.Name, one.data)
+		if now.Stamp != planned.target.Original.Stamp {
+			return fmt.Errorf("%s: %s was written during the copy", m.from.Name, planned.data)
 		}
 	}
 
@@ -207,19 +207,19 @@ func (m *dataMove) createVolume(ctx context.Context, data placement.Data) error 
 	return post(ctx, m.to, "/volumes/create", placement.Volume{Name: data.Volume.Name, Driver: "local", Labels: data.Volume.Labels})
 }
 
-func (m *dataMove) stream(ctx context.Context, one dataCopy) error {
+func (m *dataMove) sendCopy(ctx context.Context, planned dataCopy) error {
 	began := time.Now()
 	sent := &progressWriter{}
 	if m.showsProgress() {
-		sent.bar = &progressBar{notef: m.notef, size: one.target.Original.Bytes}
+		sent.bar = &progressBar{notef: m.notef, size: planned.target.Original.Bytes}
 	}
 
 	err := runPipeline(
 		func(archive io.Writer) error {
-			return cnm.Wrap(m.from.Name, m.from.link.agent.ExportData(ctx, one.data.Source(), io.MultiWriter(archive, sent)))
+			return cnm.Wrap(m.from.Name, m.from.link.agent.ExportData(ctx, planned.data.Source(), io.MultiWriter(archive, sent)))
 		},
 		func(archive io.Reader) error {
-			return cnm.Wrap(m.to.Name, m.to.link.agent.ImportData(ctx, one.target, archive))
+			return cnm.Wrap(m.to.Name, m.to.link.agent.ImportData(ctx, planned.target, archive))
 		},
 	)
 	if sent.bar != nil {
@@ -229,7 +229,7 @@ func (m *dataMove) stream(ctx context.Context, one dataCopy) error {
 		return err
 	}
 
-	m.notef("%s: received %s: %.1f MB in %.1f s\n", m.to.Name, one.data, float64(sent.bytes)/1e6, time.Since(began).Seconds())
+	m.notef("%s: received %s: %.1f MB in %.1f s\n", m.to.Name, planned.data, float64(sent.bytes)/1e6, time.Since(began).Seconds())
 
 	return nil
 }
@@ -252,8 +252,8 @@ func (w *progressWriter) Write(text []byte) (int, error) {
 
 // commit puts the copies into their places, and hands the anonymous volumes to Compose.
 func (m *dataMove) commit(ctx context.Context) error {
-	for _, one := range m.copies {
-		if err := m.to.link.agent.CommitData(ctx, one.target.Path); err != nil {
+	for _, planned := range m.copies {
+		if err := m.to.link.agent.CommitData(ctx, planned.target.Path); err != nil {
 			return err
 		}
 	}
@@ -268,18 +268,18 @@ func (m *dataMove) commit(ctx context.Context) error {
 }
 
 // giveUp starts the old containers again, and removes the unfinished copies.
-func (m *dataMove) giveUp(ctx context.Context, before []placement.Container) error {
-	outcome := m.resumeContainers(ctx, before)
+func (m *dataMove) giveUp(ctx context.Context, oldContainers []placement.Container) error {
+	outcome := m.resumeContainers(ctx, oldContainers)
 	if outcome == nil {
 		outcome = fmt.Errorf("%s stays on %s, with its data", strings.Join(m.action.Services, ", "), m.from.Name)
 	}
 
 	// The new host may be the cause of the failure. The next attempt cleans up what this one cannot.
-	ctx, cancel := withAnswerTime(ctx)
+	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
 
-	for _, one := range m.copies {
-		_ = m.to.link.agent.DiscardData(ctx, one.target.Path)
+	for _, planned := range m.copies {
+		_ = m.to.link.agent.DiscardData(ctx, planned.target.Path)
 	}
 	for _, name := range m.createdVolumes {
 		_ = m.to.do(ctx, http.MethodDelete, "/volumes/"+url.PathEscape(name), nil)

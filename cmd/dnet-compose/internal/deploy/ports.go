@@ -24,7 +24,7 @@ func (e *executor) releasePorts(ctx context.Context) (conflicts []string, _ erro
 	waiting := e.project.placement.Waiting(services)
 	var released bool
 	for _, s := range services {
-		if !keepsPort(s, waiting) || !e.ownsService(s) {
+		if !reservesNeededPort(s, waiting) || !e.ownsService(s) {
 			continue
 		}
 		if err := daemon.ReleaseKeptPorts(ctx, s.ID); err != nil {
@@ -42,8 +42,8 @@ func (e *executor) releasePorts(ctx context.Context) (conflicts []string, _ erro
 	return e.project.placement.Conflicts(services), err
 }
 
-// keepsPort reports whether one of the waiting services needs a port that is reserved for a service.
-func keepsPort(s httpapi.BalancedService, waiting []httpapi.BalancedService) bool {
+// reservesNeededPort reports whether one of the waiting services needs a port that is reserved for a service.
+func reservesNeededPort(s httpapi.BalancedService, waiting []httpapi.BalancedService) bool {
 	name := s.Name + "." + s.Network
 
 	return slices.ContainsFunc(waiting, func(waiter httpapi.BalancedService) bool {

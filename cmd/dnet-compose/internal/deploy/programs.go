@@ -74,23 +74,23 @@ func (s system) chooseSocket(h *host, call dockerCall) (string, error) {
 	return s.serve(h)
 }
 
-// explain replaces an error by what the failed program has printed, if anything.
-func explain(err error, printed string) error {
+// preferPrintedError replaces an error by what the failed program has printed, if anything.
+func preferPrintedError(err error, printed string) error {
 	if words := strings.Fields(printed); err != nil && len(words) > 0 {
 		return errors.New(inputfile.Shorten(strings.Join(words, " ")))
 	}
 	return err
 }
 
-// output runs a program, and returns what it prints.
-func output(cmd *exec.Cmd) (string, error) {
+// runForOutput runs a program, and returns what it prints.
+func runForOutput(cmd *exec.Cmd) (string, error) {
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second
 
 	out, err := cmd.Output()
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return "", explain(fmt.Errorf("%s: %w", cmd.Args[0], err), stderr.String())
+		return "", preferPrintedError(fmt.Errorf("%s: %w", cmd.Args[0], err), stderr.String())
 	}
 	return strings.TrimSpace(string(out)), nil
 }

@@ -27,19 +27,19 @@ type watched struct {
 	container placement.Container
 	// started is true if the command has started the container.
 	started bool
-	// strict is true if the container's failure fails the command.
-	strict bool
+	// mustSucceed is true if the container's failure fails the command.
+	mustSucceed bool
 
 	// latest is the result of the last inspection.
 	latest details
 	// startedAt is the container's last start by its host's clock, and began is the same moment by the local clock.
 	startedAt, began time.Time
-	// longest is the longest uptime seen before a restart.
-	longest time.Duration
+	// longestRun is the longest uptime seen before a restart.
+	longestRun time.Duration
 	// stalledSince is when it was first seen restarting or not ready, or zero.
 	stalledSince time.Time
-	// problem describes a container that was already failing before the command, for example "is unhealthy".
-	problem string
+	// priorProblem describes a container that was already failing before the command, for example "is unhealthy".
+	priorProblem string
 }
 
 // inspectAll updates the field latest of containers, and returns the errors in their order.
@@ -70,7 +70,7 @@ func (c *watched) noteStart() (restarted bool) {
 
 	restarted = !c.began.IsZero()
 	if restarted {
-		c.longest = max(c.longest, time.Since(c.began))
+		c.longestRun = max(c.longestRun, time.Since(c.began))
 	}
 	c.startedAt = c.latest.State.StartedAt
 	c.began = time.Now().Add(-c.latest.uptime)
@@ -115,10 +115,10 @@ func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placeme
 		phrase = "keeps restarting"
 	}
 
-	crashes := hasRestarted || isRestarting
-	if crashes || progress == placement.Stalled {
+	isCrashing := hasRestarted || isRestarting
+	if isCrashing || progress == placement.Stalled {
 		// A container that the command did not start has had its time already.
-		if !c.strict && (crashes || time.Since(c.began) > stallTime) {
+		if !c.mustSucceed && (isCrashing || time.Since(c.began) > stallTime) {
 			return placement.Failed, phrase
 		}
 		return w.judgeStalled(c), phrase
@@ -135,7 +135,7 @@ func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placeme
 func (w *watcher) judgeUptime(c *watched, progress placement.Progress, phrase string) (placement.Progress, string) {
 	uptime := time.Since(c.began)
 
-	if c.latest.RestartCount > 0 && uptime < max(proofTime, 2*c.longest) {
+	if c.latest.RestartCount > 0 && uptime < max(proofTime, 2*c.longestRun) {
 		return placement.Working, "has restarted"
 	}
 

@@ -88,7 +88,7 @@ func (r *release) begin(ctx context.Context) error {
 	}
 
 	r.isNew = r.record.Begin(r.next)
-	r.warnOfFailure(r.open(ctx))
+	r.warnOfFailure(r.beginRollout(ctx))
 
 	return nil
 }
@@ -132,54 +132,54 @@ func (r *release) confirm(ctx context.Context, e *executor) {
 // keepVersions has each host keep the image and the files of the services' last good versions, unless it does so
 // already. The local host keeps the files of all, for hosts that get a service later.
 func (r *release) keepVersions(ctx context.Context, services []string) error {
-	due := make([][]string, len(r.fleet.hosts))
+	unrecordedByHost := make([][]string, len(r.fleet.hosts))
 	for i, h := range r.fleet.hosts {
-		due[i] = r.findUnnoted(h, services)
+		unrecordedByHost[i] = r.findUnrecorded(h, services)
 	}
 
-	anywhere := sortUnique(slices.Concat(due...))
-	if len(anywhere) == 0 {
+	allUnrecorded := sortUnique(slices.Concat(unrecordedByHost...))
+	if len(allUnrecorded) == 0 {
 		return nil
 	}
 
 	errs := forEachHost(r.fleet.hosts, func(i int, h *host) error {
-		if err := r.keepImages(ctx, h, due[i]); err != nil || h.Here {
+		if err := r.keepImages(ctx, h, unrecordedByHost[i]); err != nil || h.Here {
 			return cnm.Wrap(h.Name, err)
 		}
-		return h.ifAgentKeepsState(func() error { return h.link.agent.UpdatePins(ctx, r.buildPinUpdate(h, due[i])) })
+		return h.callIfAgentKeepsState(func() error { return h.link.agent.UpdatePins(ctx, r.buildPinUpdate(h, unrecordedByHost[i])) })
 	})
 
-	here := cmp.Or(r.fleet.findListedHere(), &host{})
-	if err := r.fleet.local.UpdatePins(ctx, r.buildPinUpdate(here, anywhere)); err != nil {
+	localHost := cmp.Or(r.fleet.findListedLocalHost(), &host{})
+	if err := r.fleet.local.UpdatePins(ctx, r.buildPinUpdate(localHost, allUnrecorded)); err != nil {
 		return err
 	}
 
 	for i, h := range r.fleet.hosts {
 		if errs[i] == nil {
-			r.noteReplicas(h, due[i])
+			r.recordReplicas(h, unrecordedByHost[i])
 		}
 	}
 
 	return cmp.Or(errs...)
 }
 
-// findUnnoted returns those of a host's services whose containers the record does not list under their last good version.
-func (r *release) findUnnoted(h *host, services []string) []string {
-	containers := r.project.identifyContainers(h)
+// findUnrecorded returns those of a host's services whose containers the record does not list under their last good version.
+func (r *release) findUnrecorded(h *host, services []string) []string {
+	containers := r.project.fingerprintContainers(h)
 
-	var unnoted []string
+	var unrecorded []string
 	for _, service := range r.project.placement.ServicesOn(h.Name, services) {
-		noted, isNoted := r.record.Of(service).LastGood().Replicas[h.ID]
-		if !isNoted || !slices.Equal(noted, containers[service]) {
-			unnoted = append(unnoted, service)
+		recorded, isRecorded := r.record.Of(service).LastGood().Replicas[h.ID]
+		if !isRecorded || !slices.Equal(recorded, containers[service]) {
+			unrecorded = append(unrecorded, service)
 		}
 	}
 
-	return unnoted
+	return unrecorded
 }
 
-func (r *release) noteReplicas(h *host, services []string) {
-	containers := r.project.identifyContainers(h)
+func (r *release) recordReplicas(h *host, services []string) {
+	containers := r.project.fingerprintContainers(h)
 
 	for _, service := range services {
 		r.record.Of(service).LastGood().Replicas[h.ID] = containers[service]

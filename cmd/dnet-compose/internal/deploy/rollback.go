@@ -114,8 +114,8 @@ func (hist *history) checkIsCurrent(services []string, request placement.Request
 		return cnm.E("", cnm.NotFound, fmt.Errorf("this host has recorded no deployment of project %s; %s", hist.project.Name, advice))
 	}
 
-	isForeign := func(service string) bool { return len(request.Named) == 0 || slices.Contains(services, service) }
-	if hist.isSuperseded || slices.ContainsFunc(hist.foreign, isForeign) {
+	isAffected := func(service string) bool { return len(request.Named) == 0 || slices.Contains(services, service) }
+	if hist.isSuperseded || slices.ContainsFunc(hist.foreign, isAffected) {
 		return cnm.E("", cnm.Conflict, fmt.Errorf("project %s has been deployed from elsewhere since this host has recorded it; "+
 			"roll back there, or %s", hist.project.Name, advice))
 	}
@@ -183,27 +183,27 @@ func (r *rollback) deploy(ctx context.Context) (*executor, error) {
 	r.layout.Services = services
 	services = r.project.placement.IncludeSharers(&r.layout, services)
 
-	back, err := r.newJob(ctx, services)
+	upJob, err := r.newJob(ctx, services)
 	if err != nil {
 		return nil, err
 	}
 
-	d, err := back.planDeployment(ctx, services)
+	planned, err := upJob.planDeployment(ctx, services)
 	if err != nil {
 		return nil, err
 	}
-	if err := back.approve(ctx, d.plan); err != nil {
+	if err := upJob.approve(ctx, planned.plan); err != nil {
 		return nil, err
 	}
 
-	e := back.newExecutor()
-	e.inputs = d.inputs
+	e := upJob.newExecutor()
+	e.inputs = planned.inputs
 	e.recorder = r
 
-	err = e.execute(ctx, d.plan.Actions)
-	r.close(back.signals.abort, err != nil)
+	err = e.execute(ctx, planned.plan.Actions)
+	r.endRollout(upJob.signals.abort, err != nil)
 
-	if err == nil && !back.options.dryRun {
+	if err == nil && !upJob.options.dryRun {
 		r.notef("the project's files are unchanged, so the next up deploys them again, with the newer images\n")
 	}
 
@@ -239,12 +239,12 @@ func (r *rollback) newJob(ctx context.Context, services []string) (*job, error) 
 	compose := *j.compose
 	compose.project = earlier
 
-	back := *j
-	back.options = j.options.forRollback(services)
-	back.project = earlier
-	back.compose = &compose
+	upJob := *j
+	upJob.options = j.options.forRollback(services)
+	upJob.project = earlier
+	upJob.compose = &compose
 
-	return &back, nil
+	return &upJob, nil
 }
 
 func (r *rollback) begin(ctx context.Context) error {
@@ -252,7 +252,7 @@ func (r *rollback) begin(ctx context.Context) error {
 		r.record.Of(restoration.Service).BeginRollback()
 	}
 
-	return r.open(ctx)
+	return r.beginRollout(ctx)
 }
 
 func (r *rollback) confirm(context.Context, *executor) {
@@ -336,7 +336,7 @@ func (r *rollback) deployAfterFailure(ctx context.Context, failed *executor) err
 // forRollback returns the options of the "up" that deploys the earlier versions of some services. The user's flags for
 // building, pulling and recreating do not apply to it.
 func (o options) forRollback(services []string) options {
-	back := options{
+	upOptions := options{
 		Request: placement.Request{
 			Named:     services,
 			Selectors: o.Selectors,
@@ -353,7 +353,7 @@ func (o options) forRollback(services []string) options {
 		waitTimeout:  o.waitTimeout,
 		stopTimeout:  o.stopTimeout,
 	}
-	back.yes = o.yes || o.verb != "rollback" // the failed command has asked its questions
+	upOptions.yes = o.yes || o.verb != "rollback" // the failed command has asked its questions
 
-	return back
+	return upOptions
 }

@@ -18,8 +18,8 @@ import (
 
 // findChangedMounts returns the mounts of a version whose files differ on a host, or are not in the project's
 // directory any more.
-func (r *rollback) findChangedMounts(ctx context.Context, on agent.Host, version *versions.Version) ([]versions.Mount, error) {
-	if len(version.Mounts) == 0 || on == nil { // a host without an agent gets no files
+func (r *rollback) findChangedMounts(ctx context.Context, hostAgent agent.Host, version *versions.Version) ([]versions.Mount, error) {
+	if len(version.Mounts) == 0 || hostAgent == nil { // a host without an agent gets no files
 		return nil, nil
 	}
 
@@ -28,7 +28,7 @@ func (r *rollback) findChangedMounts(ctx context.Context, on agent.Host, version
 		query.Copied = append(query.Copied, m.Root)
 	}
 
-	report, err := on.Scan(ctx, query)
+	report, err := hostAgent.Scan(ctx, query)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (r *rollback) isUntouched(ctx context.Context, h *host, restoration version
 	service := restoration.Service
 	containers := r.project.containersOn(h, service)
 
-	areOriginals := len(containers) > 0 && slices.Equal(r.project.identifyContainers(h)[service], restoration.Version.Replicas[h.ID])
+	areOriginals := len(containers) > 0 && slices.Equal(r.project.fingerprintContainers(h)[service], restoration.Version.Replicas[h.ID])
 	if !areOriginals {
 		isRestored := func(c placement.Container) bool { return c.Labels[versions.LabelRolledBack] == restoration.Marker() }
 		return slices.Contains(r.partial, service) && !slices.ContainsFunc(containers, isRestored), nil

@@ -27,10 +27,10 @@ func (j *job) run(ctx context.Context) error {
 	if request.Policies, err = j.project.Policies(); err != nil {
 		return err
 	}
-	if request.RunMounts, err = j.listMountsToCheck(); err != nil {
+	if request.RunMounts, err = j.parseRunMounts(); err != nil {
 		return err
 	}
-	if !j.isPlacedHere(service) {
+	if !j.isPlacedOnLocalHostName(service) {
 		j.project.placement.AddRunMounts(service, request.RunMounts)
 	}
 
@@ -62,9 +62,9 @@ func (j *job) run(ctx context.Context) error {
 	return j.attach(ctx, h, append(flags, "--no-deps"))
 }
 
-// listMountsToCheck returns the bind mounts of --volume, with absolute paths. It returns none if the user has chosen
+// parseRunMounts returns the bind mounts of --volume, with absolute paths. It returns none if the user has chosen
 // the host, and thereby its paths.
-func (j *job) listMountsToCheck() ([]types.ServiceVolumeConfig, error) {
+func (j *job) parseRunMounts() ([]types.ServiceVolumeConfig, error) {
 	var mounts []types.ServiceVolumeConfig
 	for _, value := range j.options.composeFlags["volume"] {
 		mount, err := format.ParseVolume(value)
@@ -88,10 +88,10 @@ func (j *job) listMountsToCheck() ([]types.ServiceVolumeConfig, error) {
 	return mounts, nil
 }
 
-// isPlacedHere reports whether compose.hosts plainly puts a service on this host.
-func (j *job) isPlacedHere(service string) bool {
-	return slices.ContainsFunc(j.fleet.lines, func(line placement.Host) bool {
-		return j.project.placement.Runs(line.Name, service) && isLocalLine(line)
+// isPlacedOnLocalHostName reports whether compose.hosts plainly puts a service on this host.
+func (j *job) isPlacedOnLocalHostName(service string) bool {
+	return slices.ContainsFunc(j.fleet.listed, func(line placement.Host) bool {
+		return j.project.placement.Runs(line.Name, service) && namesLocalHost(line)
 	})
 }
 

@@ -60,7 +60,7 @@ func newDockerProxy(name string, transport http.RoundTripper) *http.Server {
 			r.Out.URL = &url.URL{Scheme: "http", Host: "docker", Path: in.Path, RawPath: in.RawPath, RawQuery: in.RawQuery}
 		},
 		ModifyResponse: func(reply *http.Response) error {
-			if conn, is := reply.Body.(halfCloser); is && reply.StatusCode == http.StatusSwitchingProtocols {
+			if conn, ok := reply.Body.(halfCloser); ok && reply.StatusCode == http.StatusSwitchingProtocols {
 				reply.Body = attachment{conn}
 			}
 			return nil

@@ -17,7 +17,7 @@ func (j *job) ps(ctx context.Context) error {
 		return err
 	}
 
-	err = j.listContainers(ctx)
+	err = j.printContainers(ctx)
 	if len(want.images) > 0 {
 		j.compose.readHashes(ctx, j.fleet.hosts, services)
 		j.readStates(ctx, services)

@@ -30,7 +30,7 @@ func (g signalGate) RoundTrip(r *http.Request) (*http.Response, error) {
 	id, action := match[1], match[2]
 
 	undo := func() {}
-	if endsService(r, action) {
+	if stopsServing(r, action) {
 		undo = g.withdrawer.withdraw(r.Context(), g.host, id)
 	}
 
@@ -38,14 +38,14 @@ func (g signalGate) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil || reply.StatusCode >= http.StatusBadRequest {
 		undo()
 	} else if action == "/unpause" {
-		g.restore(r.Context(), id)
+		g.endWithdrawal(r.Context(), id)
 	}
 
 	return reply, err
 }
 
-// endsService reports whether a container will serve no clients after a request.
-func endsService(r *http.Request, action string) bool {
+// stopsServing reports whether a container will serve no clients after a request.
+func stopsServing(r *http.Request, action string) bool {
 	switch r.Method + action {
 	case "POST/pause":
 		return true
@@ -60,8 +60,8 @@ func endsService(r *http.Request, action string) bool {
 	}
 }
 
-// restore ends the withdrawal that came before a pause. If it fails, the withdrawal expires by itself.
-func (g signalGate) restore(ctx context.Context, id string) {
+// endWithdrawal ends the withdrawal that came before a pause. If it fails, the withdrawal expires by itself.
+func (g signalGate) endWithdrawal(ctx context.Context, id string) {
 	container, err := g.host.inspect(ctx, id)
 	if err != nil {
 		return

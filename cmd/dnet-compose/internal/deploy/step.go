@@ -68,16 +68,16 @@ func (e *executor) runCompose(ctx context.Context, h *host, step placement.Start
 // restartDependents carries out "restart: true" for the dependencies that earlier steps have recreated. Within a step,
 // Compose does that itself.
 func (e *executor) restartDependents(ctx context.Context, h *host, step placement.Start, before []placement.Container) error {
-	var due []string
+	var toRestart []string
 	for _, c := range selectRunning(before) {
-		service := placement.Replica{Host: h.Name, Service: c.Service(e.project.Name)}
-		follows := func(dependency placement.Replica) bool { return e.project.placement.RestartsAfter(service, dependency) }
+		replica := placement.Replica{Host: h.Name, Service: c.Service(e.project.Name)}
+		restartsAfter := func(dependency placement.Replica) bool { return e.project.placement.RestartsAfter(replica, dependency) }
 
-		if slices.ContainsFunc(e.recreated, follows) && !h.gate.wasAskedToStop(c.ID) {
-			due = append(due, service.Service)
+		if slices.ContainsFunc(e.recreated, restartsAfter) && !h.gate.wasAskedToStop(c.ID) {
+			toRestart = append(toRestart, replica.Service)
 		}
 	}
-	if len(due) == 0 {
+	if len(toRestart) == 0 {
 		return nil
 	}
 
@@ -87,7 +87,7 @@ func (e *executor) restartDependents(ctx context.Context, h *host, step placemen
 		return errors.Join(err, cnm.Wrap(h.Name, h.refreshContainers(ctx)))
 	}
 
-	return e.compose.run(ctx, h, "restart", append(e.options.timeoutFlag(), "--no-deps"), sortUnique(due))
+	return e.compose.run(ctx, h, "restart", append(e.options.timeoutFlag(), "--no-deps"), sortUnique(toRestart))
 }
 
 // watchStep notes what a step has done, and reports whether it has changed a container. before has the step's
@@ -119,7 +119,7 @@ func (e *executor) watchStep(h *host, step placement.Start, before []placement.C
 		if isNew && e.hasPredecessor(c, before) {
 			e.recreated = append(e.recreated, placement.Replica{Host: h.Name, Service: service})
 		}
-		e.watcher.watch(&watched{host: h, container: c, started: started, strict: started || len(replaced) > 0})
+		e.watcher.watch(&watched{host: h, container: c, started: started, mustSucceed: started || len(replaced) > 0})
 	}
 
 	if len(changedServices) > 0 {
@@ -160,7 +160,7 @@ func (e *executor) awaitHealth(ctx context.Context, services []string) error {
 	}
 
 	return e.watcher.awaitRecovery(ctx, func(service string) bool {
-		return slices.Contains(services, service) && placement.MayDisturb(e.ahead, service)
+		return slices.Contains(services, service) && placement.MayDisturb(e.remaining, service)
 	})
 }
 

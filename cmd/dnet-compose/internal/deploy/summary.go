@@ -46,7 +46,7 @@ func (e *executor) summarize(err error) error {
 // describeHosts returns the command's last line. Scripts read it, so its form is fixed.
 func (e *executor) describeHosts() string {
 	var unchanged, leftOut []string
-	for _, line := range e.fleet.lines {
+	for _, line := range e.fleet.listed {
 		if e.fleet.findHost(line.Name) == nil {
 			leftOut = append(leftOut, line.Name)
 		} else if !slices.Contains(e.changedHosts, line.Name) {

@@ -103,7 +103,7 @@ func (s *surveyor) readAll(ctx context.Context) error {
 	s.placement.LearnExternal(s.found.Hosts)
 
 	if s.want.cluster || len(s.want.images) > 0 {
-		s.readUnlistedHere(ctx)
+		s.readUnlistedLocalHost(ctx)
 	}
 	if s.want.cluster {
 		s.readUnlistedHosts(ctx)
@@ -124,7 +124,7 @@ func (s *surveyor) askEachHost(ctx context.Context, read func(context.Context, *
 }
 
 func (s *surveyor) readCluster(ctx context.Context) error {
-	ctx, cancel := withAnswerTime(ctx)
+	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
 
 	daemon := s.fleet.daemon
@@ -137,7 +137,7 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 		return nil
 	}
 
-	here := host{link: link{agent: s.fleet.local}}
+	localHost := host{link: link{agent: s.fleet.local}}
 	err := runParallel(
 		func() (err error) {
 			cluster.Hosts, err = daemon.Hosts(ctx)
@@ -158,12 +158,12 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 			cluster.Policies, err = listPolicies(ctx, daemon, "")
 			return err
 		},
-		func() error { return here.readShell(ctx, s.placement.Paths()) },
+		func() error { return localHost.readSystemFacts(ctx, s.placement.Paths()) },
 	)
 	if err != nil {
 		return err
 	}
-	s.found.Here = here.Paths
+	s.found.Here = localHost.Paths
 
 	if !slices.ContainsFunc(cluster.Hosts, func(h httpapi.Host) bool { return h.Self }) {
 		err := errors.New("this host is in no cluster; to create one with your other hosts, run: dnet cluster add HOST")
@@ -187,12 +187,12 @@ func listPolicies(ctx context.Context, daemon *client.Client, networkID string) 
 
 // readHost reads the facts of one host.
 func (s *surveyor) readHost(ctx context.Context, h *host) error {
-	ctx, cancel := withAnswerTime(ctx)
+	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
 
 	var reads []func() error
 	if s.want.cluster {
-		reads = append(reads, func() error { return h.readShell(ctx, s.placement.Paths()) })
+		reads = append(reads, func() error { return h.readSystemFacts(ctx, s.placement.Paths()) })
 	}
 	reads = append(reads, func() error { return h.refresh(ctx) })
 	if s.want.cluster || len(s.want.files) > 0 {
@@ -218,18 +218,18 @@ func (s *surveyor) identifyHost(ctx context.Context, h *host) error {
 		return err
 	}
 
-	s.fleet.adoptIfHere(h)
+	s.fleet.useLocalClientsIfLocal(h)
 	if !h.Here {
 		return nil
 	}
 
-	return h.readShell(ctx, s.placement.Paths())
+	return h.readSystemFacts(ctx, s.placement.Paths())
 }
 
-// readUnlistedHere surveys the local host if it is not listed in compose.hosts, because it may still have the
+// readUnlistedLocalHost surveys the local host if it is not listed in compose.hosts, because it may still have the
 // project's containers or images. Errors are ignored, since the host need not have Docker.
-func (s *surveyor) readUnlistedHere(ctx context.Context) {
-	if s.fleet.findListedHere() != nil {
+func (s *surveyor) readUnlistedLocalHost(ctx context.Context) {
+	if s.fleet.findListedLocalHost() != nil {
 		return
 	}
 
@@ -241,20 +241,20 @@ func (s *surveyor) readUnlistedHere(ctx context.Context) {
 	h := s.fleet.newHost(name)
 	h.Unlisted = true
 	h.Here = true
-	s.fleet.adoptIfHere(h)
+	s.fleet.useLocalClientsIfLocal(h)
 
 	if s.fleet.programs.connect(ctx, h, placement.Host{Name: "localhost"}) != nil || s.readHost(ctx, h) != nil {
 		return
 	}
 	s.found.Hosts = append(s.found.Hosts, &h.Facts)
-	s.fleet.unlistedHere = h
+	s.fleet.unlistedLocal = h
 }
 
 // readUnlistedHosts surveys cluster hosts that are not listed in compose.hosts but may hold parts of the project. The
 // cluster's records show only running containers, not stopped ones, volumes or bridges. A host is skipped unless
 // "ssh NAME" logs in without a password.
 func (s *surveyor) readUnlistedHosts(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, optionalTime)
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
 
 	var others []*host

@@ -48,7 +48,7 @@ func startTunnel(cmd *exec.Cmd) (*tunnel, error) {
 	return t, err
 }
 
-func (t *tunnel) stream(input io.Reader) net.Conn {
+func (t *tunnel) newConn(input io.Reader) net.Conn {
 	return agent.NewStream(input, t.pipes.Stdin, func() { _ = t.wait() })
 }
 
@@ -59,7 +59,7 @@ func (t *tunnel) Read(text []byte) (int, error) {
 
 	if err != nil && !t.answered {
 		_ = t.wait() // its message says more than its status
-		err = explain(err, t.stderr.String())
+		err = preferPrintedError(err, t.stderr.String())
 	}
 
 	return n, err

@@ -63,7 +63,7 @@ func (j *job) planDeployment(ctx context.Context, services []string) (d deployme
 		return d, err
 	}
 
-	if j.options.dryRun || j.hasDoubtfulReplica(services) { // nothing else depends on an exact forecast
+	if j.options.dryRun || j.mayHaveFailingReplica(services) { // nothing else depends on an exact forecast
 		j.compose.readHashes(ctx, j.fleet.hosts, services)
 	}
 	d.plan = j.project.placement.Up(d.found, d.request)
@@ -80,7 +80,7 @@ func (j *job) executeRelease(ctx context.Context, e *executor, d deployment) err
 
 	e.recorder = recorded
 	err := e.execute(ctx, d.plan.Actions)
-	recorded.close(j.signals.abort, err != nil)
+	recorded.endRollout(j.signals.abort, err != nil)
 
 	if err == nil || !recorded.isNew {
 		return cmp.Or(err, context.Cause(ctx))
@@ -89,8 +89,8 @@ func (j *job) executeRelease(ctx context.Context, e *executor, d deployment) err
 	return errors.Join(err, j.newRollback(recorded.history, d.found).recoverFrom(ctx, e))
 }
 
-// hasDoubtfulReplica reports whether a service with several hosts has a container that may be failing.
-func (j *job) hasDoubtfulReplica(services []string) bool {
+// mayHaveFailingReplica reports whether a service with several hosts has a container that may be failing.
+func (j *job) mayHaveFailingReplica(services []string) bool {
 	for _, h := range j.fleet.hosts {
 		for _, c := range j.project.containersOn(h, services...) {
 			if c.Running() && !c.LooksWell() && j.project.placement.Replicated(c.Service(j.project.Name)) {

@@ -76,8 +76,8 @@ func (w *watcher) awaitRecovery(ctx context.Context, matters func(service string
 	w.alreadyFailing = others
 
 	for _, c := range due {
-		c.strict = true
-		c.problem = ""
+		c.mustSucceed = true
+		c.priorProblem = ""
 	}
 
 	return w.awaitReady(ctx, due)
@@ -97,7 +97,7 @@ func (w *watcher) hasCompleted(service string) bool {
 
 func (w *watcher) warnOfFailing() {
 	for _, c := range w.alreadyFailing {
-		w.notef("warning: %s, and was so before this command\n", c.describe(c.problem))
+		w.notef("warning: %s, and was so before this command\n", c.describe(c.priorProblem))
 	}
 }
 
@@ -111,7 +111,7 @@ func (w *watcher) awaitReady(ctx context.Context, containers []*watched) error {
 	}
 
 	for _, c := range containers {
-		if c.problem != "" {
+		if c.priorProblem != "" {
 			w.alreadyFailing = append(w.alreadyFailing, c)
 		} else if c.started {
 			w.ready = append(w.ready, c)
@@ -134,16 +134,16 @@ func (w *watcher) poll(ctx context.Context, check func() (*unready, error)) erro
 	printed := map[string]bool{}
 
 	for {
-		late, err := check()
-		if err != nil || late == nil {
+		waitingFor, err := check()
+		if err != nil || waitingFor == nil {
 			return err
 		}
 
 		waited := time.Since(began)
 		if w.timeout > 0 && waited > max(w.timeout, settleTime)+time.Second {
-			return cnm.E("", cnm.Timeout, w.reportFailure(ctx, late.container, late.phrase+" after "+w.timeout.String()))
+			return cnm.E("", cnm.Timeout, w.reportFailure(ctx, waitingFor.container, waitingFor.phrase+" after "+w.timeout.String()))
 		}
-		if reason := late.container.describe(late.phrase); waited > 2*settleTime && !printed[reason] {
+		if reason := waitingFor.container.describe(waitingFor.phrase); waited > 2*settleTime && !printed[reason] {
 			printed[reason] = true
 			w.notef("waiting: %s\n", reason)
 		}
@@ -155,7 +155,7 @@ func (w *watcher) poll(ctx context.Context, check func() (*unready, error)) erro
 }
 
 // findUnready describes a container that is not ready yet, or returns nil if all are.
-func (w *watcher) findUnready(ctx context.Context, containers []*watched) (late *unready, _ error) {
+func (w *watcher) findUnready(ctx context.Context, containers []*watched) (waitingFor *unready, _ error) {
 	balanced, err := w.fleet.daemon.BalancedServices(ctx, "")
 	if err != nil && slices.ContainsFunc(containers, (*watched).isBackend) {
 		return nil, err
@@ -165,21 +165,21 @@ func (w *watcher) findUnready(ctx context.Context, containers []*watched) (late 
 	}
 
 	for _, c := range containers {
-		if c.problem != "" {
+		if c.priorProblem != "" {
 			continue
 		}
 
-		switch progress, text := w.judge(c, balanced); {
-		case progress == placement.Failed && c.strict:
-			return nil, w.reportFailure(ctx, c, text)
+		switch progress, phrase := w.judge(c, balanced); {
+		case progress == placement.Failed && c.mustSucceed:
+			return nil, w.reportFailure(ctx, c, phrase)
 		case progress == placement.Failed:
-			c.problem = text
+			c.priorProblem = phrase
 		case progress != placement.Done:
-			late = &unready{container: c, phrase: text}
+			waitingFor = &unready{container: c, phrase: phrase}
 		}
 	}
 
-	return late, nil
+	return waitingFor, nil
 }
 
 // recheck fails if a container that was found ready is no longer well, so that a late crash reaches no further host.
@@ -195,8 +195,8 @@ func (w *watcher) recheck(ctx context.Context) error {
 			return errs[i]
 		}
 
-		if progress, text := w.project.placement.Progress(c.container, c.latest.State, nil); progress == placement.Failed {
-			return w.reportFailure(ctx, c, text)
+		if progress, phrase := w.project.placement.Progress(c.container, c.latest.State, nil); progress == placement.Failed {
+			return w.reportFailure(ctx, c, phrase)
 		}
 		if c.hasCrashedSinceReady() {
 			return w.reportFailure(ctx, c, "has restarted after it had seemed ready")
@@ -221,10 +221,10 @@ func (w *watcher) forgetStopped() (ids []string) {
 }
 
 // reportFailure prints a failed container's last log lines, and returns the command's error.
-func (w *watcher) reportFailure(ctx context.Context, c *watched, text string) error {
+func (w *watcher) reportFailure(ctx context.Context, c *watched, phrase string) error {
 	w.showLog(ctx, c)
 
-	return fmt.Errorf("%s; see: %s", c.describe(text), w.request.Command("logs", c.container.Service(w.project.Name)))
+	return fmt.Errorf("%s; see: %s", c.describe(phrase), w.request.Command("logs", c.container.Service(w.project.Name)))
 }
 
 // showFailedLogs prints the last log lines of the containers that may have made a run of Compose fail.
@@ -241,7 +241,7 @@ func (w *watcher) showFailedLogs(ctx context.Context, h *host, services []string
 
 // showLog prints a container's last log lines, if it has any that Docker can read.
 func (w *watcher) showLog(ctx context.Context, c *watched) {
-	ctx, cancel := context.WithTimeout(ctx, optionalTime)
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
 	defer cancel()
 
 	var printed strings.Builder

@@ -22,8 +22,8 @@ func (j *job) with(ctx context.Context) error {
 		return invalidf("with has no dry run, because it cannot tell what the command would do")
 	}
 
-	return j.runOnAllHosts(ctx, scope{}, false, func(all *host) error {
-		socket, err := system{scratch: j.compose.scratch}.serve(all)
+	return j.runWithMergedHost(ctx, scope{}, false, func(merged *host) error {
+		socket, err := system{scratch: j.compose.scratch}.serve(merged)
 		if err != nil {
 			return err
 		}

@@ -96,27 +96,27 @@ func (w *withdrawer) markStopping(ctx context.Context, daemon *client.Client, en
 	deadline := time.Now().Add(confirmTime)
 
 	for {
-		call, cancel := context.WithTimeout(ctx, confirmTime)
-		report, err := daemon.MarkStoppingFor(call, endpoint, markTime)
+		callCtx, cancel := context.WithTimeout(ctx, confirmTime)
+		report, err := daemon.MarkStoppingFor(callCtx, endpoint, markTime)
 		cancel()
 		if errors.Is(err, cnm.NotFound) { // the network is not dnet's
 			return false, nil
 		}
 
-		late := slices.DeleteFunc(report.Unconfirmed, func(name string) bool {
-			_, known := w.laggards.Load(name)
-			return known
+		awaitedHosts := slices.DeleteFunc(report.Unconfirmed, func(name string) bool {
+			_, isLaggard := w.laggards.Load(name)
+			return isLaggard
 		})
-		if err != nil || !report.Replaced || len(late) == 0 {
+		if err != nil || !report.Replaced || len(awaitedHosts) == 0 {
 			return report.Replaced, err
 		}
 
 		if time.Now().After(deadline) {
-			for _, name := range late {
+			for _, name := range awaitedHosts {
 				w.laggards.Store(name, true)
 			}
 			w.warnOnce("%s did not confirm the withdrawal of a backend, so requests from there may fail; see: dnet cluster ls",
-				strings.Join(late, ", "))
+				strings.Join(awaitedHosts, ", "))
 			return true, nil
 		}
 		if err := backoff.Sleep(ctx, 250*time.Millisecond); err != nil {
