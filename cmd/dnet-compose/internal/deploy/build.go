@@ -54,7 +54,8 @@ func (e *executor) pullAndRecord(ctx context.Context, found placement.Survey, h 
 	// A pull counts even if another project has moved the tag to the same image before.
 	var pulled []string
 	for _, service := range services {
-		if changed[service] || (!e.options.maySkipPulls && e.project.placement.AlwaysPulls(service)) {
+		isSurelyPulled := !e.options.maySkipPulls && e.project.placement.AlwaysPulls(service)
+		if changed[service] || isSurelyPulled {
 			pulled = append(pulled, service)
 		}
 	}
@@ -83,7 +84,7 @@ func (e *executor) runPullOrBuild(ctx context.Context, h *host, verb string, fla
 		before[service] = e.findServiceImage(h, service)
 	}
 
-	err := e.moveTags(ctx, h, e.project.placement.Images(services), true, func() error {
+	err := e.moveTags(ctx, h, e.project.placement.Images(services), byPullOrBuild, func() error {
 		return e.compose.run(ctx, h, verb, flags, services)
 	})
 
@@ -118,7 +119,7 @@ func (e *executor) pullImages(ctx context.Context, h *host, a placement.Pull) er
 }
 
 func (e *executor) pullMounted(ctx context.Context, h *host, a placement.PullMounted) error {
-	err := e.moveTags(ctx, h, []string{a.Image}, true, func() error {
+	err := e.moveTags(ctx, h, []string{a.Image}, byPullOrBuild, func() error {
 		return e.runDockerPull(ctx, h, a.Image, a.Architecture, e.showsProgress())
 	})
 	if err != nil {

@@ -18,6 +18,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
+// These stand in for the path of an override, the generated Compose file that adapts the project to one host.
+const (
+	noOverride        = ""
+	overrideFromStdin = "-"
+)
+
 // composeRunner runs Docker Compose on the project.
 type composeRunner struct {
 	*console
@@ -45,7 +51,7 @@ func (r *composeRunner) buildArguments(override, verb string, flags, operands []
 		"env-file":          r.project.EnvFiles,
 		"profile":           r.profiles,
 	}
-	if override != "" {
+	if override != noOverride {
 		selectors["file"] = slices.Concat(r.project.Files, []string{override})
 	}
 	if r.dryRun && verb != "config" {
@@ -130,7 +136,9 @@ func (r *composeRunner) checkVersion(ctx context.Context) error {
 		return cnm.E("", cnm.Unavailable, err)
 	}
 
-	if !strings.Contains(number, ".") { // some builds say "dev", so try the newest key that overrides have
+	// Some builds report "dev" instead of a number. Such a build is new enough if it accepts driver_opts, the newest
+	// key that overrides use.
+	if !strings.Contains(number, ".") {
 		probe := dockerCall{
 			args:  []string{"compose", "--project-name=probe", "--file=-", "config", "--quiet"},
 			stdin: strings.NewReader("services: {a: {image: a, networks: {default: {driver_opts: {holder: a}}}}}"),
@@ -149,10 +157,12 @@ func (r *composeRunner) render(ctx context.Context, services []string) (model ve
 		return model, nil
 	}
 
-	printed, err := r.readOutput(ctx, nil, dockerCall{args: r.buildArguments("", "config", []string{"--format=json"}, services)})
-	if err == nil {
-		err = json.Unmarshal([]byte(printed), &model)
+	args := r.buildArguments(noOverride, "config", []string{"--format=json"}, services)
+	printed, err := r.readOutput(ctx, nil, dockerCall{args: args})
+	if err != nil {
+		return model, cnm.Wrap("docker compose config", err)
 	}
+	err = json.Unmarshal([]byte(printed), &model)
 
 	return model, cnm.Wrap("docker compose config", err)
 }
@@ -171,7 +181,8 @@ func (r *composeRunner) readHashes(ctx context.Context, hosts []*host, services 
 		}
 
 		// This override may hold secrets, so it is not written to a file.
-		call := dockerCall{args: r.buildArguments("-", "config", []string{"--hash=*"}, nil), stdin: bytes.NewReader(override)}
+		args := r.buildArguments(overrideFromStdin, "config", []string{"--hash=*"}, nil)
+		call := dockerCall{args: args, stdin: bytes.NewReader(override)}
 		printed, err := r.readOutput(ctx, nil, call)
 		if err != nil {
 			return err

@@ -47,6 +47,9 @@ const (
 	exitTime = 2 * time.Second
 )
 
+// defaultSocket, in the place of a path, selects the Docker socket that a host uses by default.
+const defaultSocket = ""
+
 // dialer opens a connection.
 type dialer func(context.Context) (net.Conn, error)
 
@@ -64,6 +67,8 @@ func (d dialer) newTransport(h *host) *http.Transport {
 func (system) connect(ctx context.Context, h *host, line placement.Host) (err error) {
 	address := line.Address
 	dockerFlag := "--host=" + line.Address
+	mayBeLocal := !h.Unlisted || h.Here // an unlisted host is remote, whatever its name, unless it is marked as local
+
 	switch {
 	case line.Context != "":
 		dockerFlag = "--context=" + line.Context
@@ -71,7 +76,7 @@ func (system) connect(ctx context.Context, h *host, line placement.Host) (err er
 		if address, err = runForOutput(exec.CommandContext(ctx, "docker", inspect...)); err != nil {
 			return err
 		}
-	case address == "" && sshlogin.IsHere(line.Name) && (!h.Unlisted || h.Here):
+	case address == "" && sshlogin.IsHere(line.Name) && mayBeLocal:
 		address = "unix://" + agent.DockerSocket()
 		h.Here = true
 	case address == "":
@@ -79,9 +84,15 @@ func (system) connect(ctx context.Context, h *host, line placement.Host) (err er
 		if err != nil {
 			return err
 		}
-		return h.logIn(ctx, login, "")
+		return h.logIn(ctx, login, defaultSocket)
 	}
 
+	return h.connectToAddress(ctx, address, dockerFlag)
+}
+
+// connectToAddress fills in h.link for a Docker address such as ssh://host or unix:///path. dockerFlag is the --host
+// or --context flag with which Docker's client reaches the same address.
+func (h *host) connectToAddress(ctx context.Context, address, dockerFlag string) error {
 	parsed, err := placement.ParseAddress(address)
 	if err != nil {
 		return err
@@ -111,7 +122,7 @@ func (system) connect(ctx context.Context, h *host, line placement.Host) (err er
 // logIn starts the host's agent. socket is the path of Docker's socket there, or empty.
 func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) error {
 	h.SSH = login.Words()
-	if h.Unlisted { // nobody has said that it may ask for a password, or use the user's keys
+	if h.Unlisted { // the user has not chosen this host, so forward no SSH agent, and ask for no password
 		h.useLoginPerConnection(login, socket, unlistedScript, "-a", "-o", "BatchMode=yes")
 		return nil
 	}
@@ -127,7 +138,8 @@ func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) 
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		return h.connectWithoutAgent(login, socket, tunnel.cmd.ProcessState.ExitCode(), preferPrintedError(err, tunnel.stderr.String()))
+		exitCode := tunnel.cmd.ProcessState.ExitCode()
+		return h.connectWithoutAgent(login, socket, exitCode, preferPrintedError(err, tunnel.stderr.String()))
 	}
 	h.onClose(func() { _ = conn.Close() })
 
@@ -144,7 +156,7 @@ func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) 
 // connectWithoutAgent handles a login that has ended with an exit code, and has not started an agent.
 func (h *host) connectWithoutAgent(login sshlogin.Target, socket string, code int, cause error) error {
 	switch {
-	case code == exitSSH || code < 0:
+	case code == exitSSH || code < 0: // ssh itself has failed, or was killed
 		return fmt.Errorf("%w; check that the host is up, and that this logs in without a password: ssh %s",
 			cause, strings.Join(h.SSH, " "))
 	case code == exitNotFound:
@@ -152,11 +164,13 @@ func (h *host) connectWithoutAgent(login sshlogin.Target, socket string, code in
 		h.link.surveyWithoutAgent = func(context.Context, []string) error {
 			return errors.New("dnet is not installed there; to install it and add the host, run: " + add.String())
 		}
-	default:
+	default: // dnet is too old to have an agent
 		h.link.surveyWithoutAgent = func(ctx context.Context, paths []string) error { return h.surveyOverSSH(ctx, login, paths) }
 	}
 
-	h.useLoginPerConnection(login, socket, "")
+	const noScriptPrefix = ""
+	h.useLoginPerConnection(login, socket, noScriptPrefix)
+
 	return nil
 }
 
@@ -164,7 +178,7 @@ func (h *host) connectWithoutAgent(login sshlogin.Target, socket string, code in
 // connection.
 func (h *host) useLoginPerConnection(login sshlogin.Target, socket, scriptPrefix string, sshOptions ...string) {
 	docker := "docker"
-	if socket != "" {
+	if socket != defaultSocket {
 		docker = shellcmd.New("docker").Flag("--host", "unix://"+socket).String()
 	}
 	script := scriptPrefix + "echo " + loggedIn + "; exec " + docker + " system dial-stdio"
@@ -181,14 +195,27 @@ func (h *host) useLoginPerConnection(login sshlogin.Target, socket, scriptPrefix
 
 		input := bufio.NewReader(tunnel)
 		conn := tunnel.newConn(input)
-		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-		for line := []byte(nil); !bytes.HasSuffix(line, []byte(loggedIn+"\n")); {
-			if line, err = input.ReadSlice('\n'); err != nil {
-				return nil, errors.Join(err, conn.Close())
-			}
+		cancelClose := context.AfterFunc(ctx, func() { _ = conn.Close() })
+		defer cancelClose()
+
+		if err := skipLoginOutput(input); err != nil {
+			return nil, errors.Join(err, conn.Close())
 		}
 		return conn, nil
 	}).newTransport(h)
+}
+
+// skipLoginOutput discards what the remote shell prints, up to and including the marker loggedIn.
+func skipLoginOutput(input *bufio.Reader) error {
+	for {
+		line, err := input.ReadSlice('\n')
+		if err != nil {
+			return err
+		}
+		if bytes.HasSuffix(line, []byte(loggedIn+"\n")) {
+			return nil
+		}
+	}
 }
 
 // surveyOverSSH reads the kinds of the paths and the output of "dnet info" over SSH.
@@ -205,6 +232,7 @@ func (h *host) surveyOverSSH(ctx context.Context, login sshlogin.Target, paths [
 		return err
 	}
 
+	// The output has one line for each path, followed by the JSON.
 	h.Paths = make(map[string]placement.PathKind)
 	for _, path := range paths {
 		var kind string

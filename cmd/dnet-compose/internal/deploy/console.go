@@ -56,8 +56,13 @@ func (c *console) saveTerminal() (restore func()) {
 	before, _ := term.GetState(descriptor)
 
 	return func() {
-		// Setting them, even to the same values, would suspend a background job.
-		if now, _ := term.GetState(descriptor); before != nil && now != nil && *now != *before {
+		now, _ := term.GetState(descriptor)
+		if before == nil || now == nil {
+			return
+		}
+
+		// Writing the settings suspends a background job, so do it only if they have changed.
+		if *now != *before {
 			_ = term.Restore(descriptor, before)
 		}
 	}

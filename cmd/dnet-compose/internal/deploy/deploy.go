@@ -26,7 +26,8 @@ type Deployer struct{}
 // Deploy implements command.Deployer.
 func (Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode int, _ error) {
 	signals := newInterruption(ctx)
-	defer signals.listen()()
+	stopListening := signals.listen()
+	defer stopListening()
 	ctx = signals.stop
 
 	if call.Verb == "agent" {
@@ -153,6 +154,13 @@ func (j *job) perform(ctx context.Context) error {
 	return j.passToCompose(ctx)
 }
 
+// selectNamedServices returns the services on the command line, or all active services if it names none.
+func (j *job) selectNamedServices() ([]string, error) {
+	const withDependencies = false
+
+	return j.project.placement.Select(j.options.args, withDependencies)
+}
+
 // approve prints a plan's warnings and notes. It returns an error if the plan has a refusal, or if the user declines
 // one of its questions.
 func (j *job) approve(ctx context.Context, plan *placement.Plan) error {
@@ -163,8 +171,9 @@ func (j *job) approve(ctx context.Context, plan *placement.Plan) error {
 		return err
 	}
 
-	if plan.Trial != nil {
-		if _, err := j.fleet.daemon.Apply(ctx, *plan.Trial, true); err != nil {
+	if plan.Trial != nil { // have the daemon validate the policies
+		const dryRun = true
+		if _, err := j.fleet.daemon.Apply(ctx, *plan.Trial, dryRun); err != nil {
 			return cnm.Wrap("the policies of x-dnet", err)
 		}
 	}

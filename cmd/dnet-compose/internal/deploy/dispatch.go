@@ -36,7 +36,7 @@ func (e *executor) runPreparation(ctx context.Context, h *host, action placement
 	case placement.CopyPinned:
 		return e.copyPinned(ctx, h, a)
 	case placement.CreateGateway:
-		e.announce(a, "")
+		e.announce(a)
 		return cnm.Wrap(h.Name+": create network "+cnm.GatewayNetwork, createGateway(ctx, h, a))
 	case placement.CreateNetwork:
 		return e.createNetwork(ctx, a)

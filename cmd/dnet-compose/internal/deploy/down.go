@@ -40,7 +40,9 @@ func (j *job) down(ctx context.Context) error {
 		return err
 	}
 
-	j.fleet.withdrawer.disabled = len(j.options.args) == 0
+	stopsWholeProject := len(j.options.args) == 0
+	j.fleet.withdrawer.disabled = stopsWholeProject // no backend would be left to take over
+
 	found, err := j.survey(ctx, scope{lock: true, cluster: true})
 	if err != nil {
 		return err
@@ -54,7 +56,7 @@ func (j *job) down(ctx context.Context) error {
 		Images:       j.options.composeFlags.Value("rmi") != "",
 		AllResources: slices.Contains(j.compose.global, "--all-resources=true"),
 	}
-	if removal.Balanced, err = j.fleet.daemon.BalancedServices(ctx, ""); err != nil {
+	if removal.Balanced, err = j.fleet.daemon.BalancedServices(ctx, allNetworks); err != nil {
 		return err
 	}
 
@@ -80,7 +82,7 @@ func (j *job) selectServicesToStop() ([]string, error) {
 		return nil, invalidf("--rmi %q: want local or all", images)
 	}
 
-	return j.project.placement.Select(j.options.args, false)
+	return j.selectNamedServices()
 }
 
 // stopEverywhere runs Compose once for all hosts, so that it stops each service before those that it depends on.
@@ -101,8 +103,8 @@ func (e *executor) stopEverywhere(ctx context.Context, action placement.Stop) er
 		return err
 	}
 
-	return e.fleet.withMergedHost(e.project, false, func(merged *host) error {
-		args := e.compose.buildArguments("", "stop", e.options.timeoutFlag(), action.Services)
+	return e.fleet.withMergedHost(e.project, showAllContainers, func(merged *host) error {
+		args := e.compose.buildArguments(noOverride, "stop", e.options.timeoutFlag(), action.Services)
 		call := dockerCall{
 			args:     args,
 			stdout:   e.signals.shieldOutput(e.stdout),
@@ -120,6 +122,7 @@ func (e *executor) stopEverywhere(ctx context.Context, action placement.Stop) er
 func (e *executor) takeDown(ctx context.Context, h *host, action placement.TakeDown) error {
 	e.markChanged(h)
 
+	// Compose 2.33 fails when "down" tries a pre_stop hook in a stopped container, so remove such containers first.
 	if len(action.WithStopHooks) > 0 {
 		flags := []string{"--force", "--volumes=" + strconv.FormatBool(e.options.composeFlags.IsSet("volumes"))}
 		if err := e.compose.run(ctx, h, "rm", flags, action.WithStopHooks); err != nil {
@@ -137,7 +140,7 @@ func (e *executor) takeDown(ctx context.Context, h *host, action placement.TakeD
 // option set does not disappear by itself with its last backend.
 func (e *executor) deleteServices(ctx context.Context, planned []httpapi.BalancedService) error {
 	e.fleet.waitForCluster(ctx)
-	current, err := e.fleet.daemon.BalancedServices(ctx, "")
+	current, err := e.fleet.daemon.BalancedServices(ctx, allNetworks)
 	if err != nil {
 		return err
 	}
@@ -200,7 +203,9 @@ func (e *executor) deleteNetwork(ctx context.Context, network placement.ProjectN
 		return err
 	}
 	e.fleet.waitForCluster(ctx)
-	if err := e.fleet.daemon.DeleteNetwork(ctx, network.ID, false); err != nil && !errors.Is(err, cnm.NotFound) {
+
+	const force = false
+	if err := e.fleet.daemon.DeleteNetwork(ctx, network.ID, force); err != nil && !errors.Is(err, cnm.NotFound) {
 		return err
 	}
 

@@ -31,7 +31,8 @@ func (j *job) exec(ctx context.Context) error {
 	}
 	hosts := j.findHostsWith(ctx, service, isReplica)
 
-	if len(hosts) == 0 && likely != "" && j.options.on == "" {
+	askedOnlyTheGuess := likely != "" && j.options.on == ""
+	if len(hosts) == 0 && askedOnlyTheGuess {
 		if _, err := j.survey(ctx, scope{}); err != nil {
 			return err
 		}
@@ -49,13 +50,13 @@ func (j *job) exec(ctx context.Context) error {
 
 // cp copies into the containers of all hosts, or out of one container.
 func (j *job) cp(ctx context.Context) error {
-	from := parseServiceOfPath(j.options.args[0])
-	to := parseServiceOfPath(j.options.args[1])
-	if (from == "") == (to == "") {
+	sourceService := parseServiceOfPath(j.options.args[0])
+	targetService := parseServiceOfPath(j.options.args[1])
+	if (sourceService == "") == (targetService == "") {
 		return invalidf("exactly one of the two paths must be in a container, as in web:/etc/hosts")
 	}
 
-	service := cmp.Or(from, to)
+	service := cmp.Or(sourceService, targetService)
 	if err := j.checkTarget(service); err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func (j *job) cp(ctx context.Context) error {
 	switch {
 	case len(hosts) == 0:
 		return j.explainNoContainer(service)
-	case from != "":
+	case sourceService != "":
 		return j.attach(ctx, hosts[0], j.options.forwardFlags())
 	case j.options.args[0] == "-" && len(hosts) > 1:
 		return invalidf("the standard input can go to one host only; choose it with --on")
@@ -115,7 +116,12 @@ func (j *job) guessHost(service string) string {
 
 	placed := j.project.placement
 	for _, line := range placed.Hosts {
-		if placed.Runs(line.Name, service) && (!placed.Replicated(service) || namesLocalHost(line)) {
+		if !placed.Runs(line.Name, service) {
+			continue
+		}
+
+		isOnlyHost := !placed.Replicated(service)
+		if isOnlyHost || namesLocalHost(line) {
 			return line.Name
 		}
 	}
@@ -137,7 +143,8 @@ func (j *job) findHostsWith(ctx context.Context, service string, matches func(pl
 			continue
 		}
 
-		if h.Name == j.options.on || j.project.placement.Runs(h.Name, service) || j.fleet.isTrusted(ctx, h) {
+		isExpected := h.Name == j.options.on || j.project.placement.Runs(h.Name, service)
+		if isExpected || j.fleet.isTrusted(ctx, h) {
 			hosts = append(hosts, h)
 		} else {
 			j.warnOnce("%s is not a host of service %q, but has a container of it; to use that, add --on", h.Name, service)

@@ -111,7 +111,7 @@ func (e *executor) runIndivisible(ctx context.Context, count int) error {
 		close(noticePrinted)
 	})
 	defer func() {
-		if !cancelNotice() {
+		if isPrinting := !cancelNotice(); isPrinting {
 			<-noticePrinted
 		}
 	}()
@@ -137,7 +137,13 @@ func (e *executor) runNext(ctx context.Context) error {
 }
 
 // announce prints the phrases of an action.
-func (e *executor) announce(action placement.Action, prefix string) {
+func (e *executor) announce(action placement.Action) {
+	e.announceWithPrefix(action, "")
+}
+
+// announceWithPrefix prints each phrase of an action as "HOST: " + prefix + phrase. A phrase that already begins with
+// "may" gets no prefix.
+func (e *executor) announceWithPrefix(action placement.Action, prefix string) {
 	name, phrases := action.Describe()
 	for _, phrase := range phrases {
 		if !strings.HasPrefix(phrase, placement.Uncertainly) {
@@ -148,9 +154,9 @@ func (e *executor) announce(action placement.Action, prefix string) {
 }
 
 func (e *executor) showAction(ctx context.Context, action placement.Action) error {
-	e.announce(action, "would ")
+	e.announceWithPrefix(action, "would ")
 
-	if down, isDown := action.(placement.TakeDown); isDown && down.RemovesImages { // only Compose knows which
+	if down, isDown := action.(placement.TakeDown); isDown && down.RemovesImages { // only Compose knows which images
 		return e.compose.run(ctx, e.fleet.findHost(down.Host), "down", e.options.forwardFlags(), e.options.args)
 	}
 
@@ -172,11 +178,12 @@ func (e *executor) verify(ctx context.Context) error {
 		return err
 	}
 
-	// A container that was already failing is only a warning beside the update of another service.
-	matters := func(service string) bool {
-		return !e.hasUpdatedServices() || slices.Contains(e.options.Named, service) || slices.Contains(e.changedServices, service)
+	// A container that was failing before the command must recover, unless the command was about other services.
+	mustRecover := func(service string) bool {
+		isNamedOrChanged := slices.Contains(e.options.Named, service) || slices.Contains(e.changedServices, service)
+		return isNamedOrChanged || !e.hasUpdatedServices()
 	}
-	if err := e.watcher.awaitRecovery(ctx, matters); err != nil {
+	if err := e.watcher.awaitRecovery(ctx, mustRecover); err != nil {
 		return err
 	}
 	e.watcher.warnOfFailing()

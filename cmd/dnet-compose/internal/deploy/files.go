@@ -18,7 +18,7 @@ import (
 func (s *surveyor) readFiles(ctx context.Context) error {
 	localQuery := s.placement.LocalFileQuery(s.want.files)
 	localQuery.HostID = s.fleet.self.ControllerID
-	if !s.want.lock { // it records nothing, so it needs only what other hosts have too
+	if !s.want.lock { // a read-only command needs only the files that other hosts have too, added below
 		localQuery.Copied = nil
 	}
 
@@ -26,7 +26,8 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 	var remoteReports []*mounted.Report
 	for _, h := range s.fleet.hosts {
 		query := s.placement.FileQuery(s.found, &h.Facts, s.want.files)
-		if h.Here || h.link.agent == nil || len(query.Copied)+len(query.Compared) == 0 {
+		hasRemoteAgent := !h.Here && h.link.agent != nil
+		if !hasRemoteAgent || isEmptyQuery(query) {
 			continue
 		}
 
@@ -40,7 +41,7 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 			return cnm.Wrap(h.Name, err)
 		})
 	}
-	if len(localQuery.Copied)+len(localQuery.Compared) == 0 {
+	if isEmptyQuery(localQuery) {
 		return nil
 	}
 
@@ -58,9 +59,14 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 	return nil
 }
 
+func isEmptyQuery(query mounted.Query) bool {
+	return len(query.Copied) == 0 && len(query.Compared) == 0
+}
+
 func (e *executor) recordFiles(ctx context.Context, action placement.RecordFiles) error {
-	err := e.fleet.local.Stage(ctx, action.Batch, strings.NewReader(""))
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // the user has no home directory
+	noContents := strings.NewReader("") // the files are already here
+	err := e.fleet.local.Stage(ctx, action.Batch, noContents)
+	if isUnwritable(err) { // the user has no home directory
 		e.warnOnce("a deployment from another host will not update this host's mounted files: %v", err)
 		return nil
 	}
@@ -82,15 +88,20 @@ func (e *executor) installFiles(ctx context.Context, h *host, action placement.I
 		return err
 	}
 
-	e.announce(action, "")
+	e.announce(action)
 	if len(action.Changes) > 0 {
 		e.markChanged(h, action.Changed...)
 	}
 
 	_, err = h.link.agent.Install(ctx, agent.Mounts{Directory: e.project.WorkingDir, Roots: action.Roots})
-	if h.Here && (errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)) { // the user has no home directory
+	if h.Here && isUnwritable(err) { // the user has no home directory
 		return nil
 	}
 
 	return cnm.Wrap(h.Name, err)
+}
+
+// isUnwritable reports whether a write has failed for lack of permission, or on a read-only file system.
+func isUnwritable(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
 }

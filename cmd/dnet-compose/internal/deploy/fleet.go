@@ -21,6 +21,9 @@ const (
 	clusterWaitTime = 10 * time.Second
 )
 
+// allNetworks, in the place of a network, makes the daemon list the objects of every network.
+const allNetworks = ""
+
 // fleet holds the command's connections to the hosts.
 type fleet struct {
 	*console
@@ -69,7 +72,8 @@ func (f *fleet) connect(ctx context.Context, onlyHost string, without []string, 
 	newHosts := map[*host]placement.Host{}
 	for _, line := range f.listed {
 		isNew := f.findHost(line.Name) == nil && f.unreachable[line.Name] == nil
-		if isNew && !line.IsExcused(without) && (onlyHost == "" || onlyHost == line.Name) {
+		isWanted := onlyHost == "" || onlyHost == line.Name
+		if isNew && isWanted && !line.IsExcused(without) {
 			h := f.newHost(line.Name)
 			newHosts[h] = line
 			f.hosts = append(f.hosts, h)
@@ -77,12 +81,13 @@ func (f *fleet) connect(ctx context.Context, onlyHost string, without []string, 
 	}
 
 	restoreTerminal := f.saveTerminal()
-	f.dropUnreachable(forEachHost(f.hosts, func(_ int, h *host) error {
+	errs := forEachHost(f.hosts, func(_ int, h *host) error {
 		if line, isNew := newHosts[h]; isNew {
 			return f.connectHost(ctx, h, line, needsDaemons)
 		}
 		return nil
-	}))
+	})
+	f.dropUnreachable(errs)
 	if ctx.Err() != nil { // ssh may have been killed at a prompt, with the echo off
 		restoreTerminal()
 	}

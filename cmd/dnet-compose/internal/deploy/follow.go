@@ -21,7 +21,10 @@ func (j *job) upAndFollow(ctx context.Context) error {
 	if j.options.follow && j.options.NoStart {
 		return invalidf("the flags follow and no-start exclude each other")
 	}
-	if !j.options.follow && !detach && !j.options.NoStart && !j.options.dryRun {
+
+	startsContainers := !j.options.NoStart && !j.options.dryRun
+	hasChosenMode := j.options.follow || detach
+	if startsContainers && !hasChosenMode {
 		j.notef("the containers will run in the background, as with --detach; to see their logs, add --follow\n")
 	}
 	delete(j.options.composeFlags, "follow") // it is Compose's flag only for logs
@@ -43,7 +46,7 @@ func (j *job) upAndFollow(ctx context.Context) error {
 // followServices shows what the command's services have logged since a time, until their containers have ended. It
 // cannot use "docker compose logs --follow", which waits for ever if a container has ended already.
 func (j *job) followServices(ctx context.Context, began time.Time) error {
-	services, err := j.project.placement.Select(j.options.args, false)
+	services, err := j.selectNamedServices()
 	if err != nil {
 		return err
 	}
@@ -87,7 +90,10 @@ func (j *job) followContainer(ctx context.Context, h *host, c placement.Containe
 
 		if !state.StartedAt.Equal(lastShownStart) {
 			lastShownStart = state.StartedAt
-			since := state.StartedAt.Add(max(container.uptime-time.Since(began), 0)) // by the host's clock
+
+			// Skip what was logged before the command. Durations are used because the host's clock may differ.
+			uptimeBeforeCommand := max(container.uptime-time.Since(began), 0)
+			since := state.StartedAt.Add(uptimeBeforeCommand)
 			if err := h.copyLog(ctx, c.ID, since, lines); err != nil && ctx.Err() == nil {
 				j.warnOnce("%s: cannot read the log of %s: %v", h.Name, c.Name(), err)
 			}
@@ -122,6 +128,7 @@ func (h *host) copyLog(ctx context.Context, id string, since time.Time, to io.Wr
 		return err
 	}
 
+	// Without a terminal, Docker puts a header before each piece of output.
 	for {
 		var frame struct{ Stream, Size uint32 }
 		err := binary.Read(reply.Body, binary.BigEndian, &frame)

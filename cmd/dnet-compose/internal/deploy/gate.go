@@ -98,9 +98,19 @@ func (g *gate) interceptIfSpared(id string, removes bool) bool {
 	return spared
 }
 
-// spare replaces the set of containers that the gate keeps running. It returns the containers of the previous set that
-// Compose has asked to remove.
-func (g *gate) spare(ids ...string) (removed []string) {
+// spare makes the gate keep some containers running when Compose asks to stop or remove them, until endSparing.
+func (g *gate) spare(ids ...string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	g.spared = map[string]bool{}
+	for _, id := range ids {
+		g.spared[id] = false
+	}
+}
+
+// endSparing empties the set of spared containers. It returns the IDs of those that Compose has asked to remove.
+func (g *gate) endSparing() (removed []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
@@ -110,11 +120,7 @@ func (g *gate) spare(ids ...string) (removed []string) {
 		}
 	}
 	slices.Sort(removed)
-
-	g.spared = map[string]bool{}
-	for _, id := range ids {
-		g.spared[id] = false
-	}
+	g.spared = nil
 
 	return removed
 }

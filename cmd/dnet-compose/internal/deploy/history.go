@@ -78,13 +78,14 @@ func (hist *history) compareWithHosts(ctx context.Context) error {
 		hist.deployers[h] = deployerIDs[i]
 
 		_, isInRecord := hist.record.Hosts[h.ID]
-		if isInRecord && deployerIDs[i] != "" && deployerIDs[i] != hist.record.ID {
+		hasOtherDeployer := deployerIDs[i] != "" && deployerIDs[i] != hist.record.ID
+		if isInRecord && hasOtherDeployer {
 			hist.isSuperseded = true
 		}
 
 		for _, service := range hist.record.FindForeign(h.ID, hist.project.fingerprintContainers(h)) {
 			// "run" starts the dependencies of inactive profiles, and records nothing.
-			mayBeFromRun := hist.record.Services[service] == nil && hist.project.placement.CheckNames(service) == nil
+			mayBeFromRun := hist.record.Services[service] == nil && hist.project.hasService(service)
 			if !mayBeFromRun {
 				hist.foreign = append(hist.foreign, service)
 			}
@@ -146,7 +147,7 @@ func (hist *history) beginRollout(ctx context.Context) error {
 			hist.warnOnce("a rollback may not notice a deployment from elsewhere: %v", errs[i])
 			continue
 		}
-		hist.record.Hosts[h.ID] = nil
+		hist.record.Hosts[h.ID] = nil // its containers are unknown until endRollout
 	}
 	hist.inRollout = true
 
@@ -194,8 +195,11 @@ func (hist *history) warnOfFailure(err error) {
 // deleteHistory deletes the record of versions and its tags. The kept files stay.
 func (e *executor) deleteHistory(ctx context.Context, action placement.ForgetVersions) error {
 	errs := forEachHost(e.fleet.hosts, func(_ int, h *host) error {
-		return cnm.Wrap(h.Name, h.imageStore().RemoveTags(ctx, versions.KeptRepository(e.project.Name), nil, action.WithImages))
+		repository := versions.KeptRepository(e.project.Name)
+		return cnm.Wrap(h.Name, h.imageStore().RemoveTags(ctx, repository, nil, action.WithImages))
 	})
 
-	return errors.Join(append(errs, e.fleet.local.WriteBlob(ctx, e.project.Name, versionsBlob, nil))...)
+	clearErr := e.fleet.local.WriteBlob(ctx, e.project.Name, versionsBlob, nil)
+
+	return errors.Join(append(errs, clearErr)...)
 }

@@ -24,6 +24,16 @@ type delivery struct {
 	image *images.Image
 }
 
+// imageOrigin says how a host has got an image.
+type imageOrigin int
+
+const (
+	// foundOnHost means that the host had the image before this command.
+	foundOnHost imageOrigin = iota
+	// broughtToHost means that this command has pulled or copied it, so dnet may later remove it.
+	broughtToHost
+)
+
 // resolveSource sets the image and its host, and fills in the action's version.
 func (d *delivery) resolveSource(ctx context.Context) error {
 	a := &d.action
@@ -33,7 +43,7 @@ func (d *delivery) resolveSource(ctx context.Context) error {
 
 	d.from = d.fleet.findHost(a.From)
 	d.image = d.from.Images.Find(a.Name)
-	if !a.IsUndecided() && d.image.Fingerprint() != a.Version.Image {
+	if !a.IsUndecided() && d.image.Fingerprint() != a.Version.Image { // the tag is on another image
 		d.image = d.from.Images.FindVersion(a.Version.Image)
 	}
 	if d.image == nil {
@@ -115,14 +125,14 @@ func (d *delivery) deliverWithoutCopy(ctx context.Context, h *host, showsProgres
 	}
 	if match.Image != nil {
 		d.notef("%s: tag image %s as %s\n", h.Name, images.ShortID(match.Image.ID), d.action.Name)
-		return nil, d.tagImage(ctx, h, match.Image, false)
+		return nil, d.tagImage(ctx, h, match.Image, foundOnHost)
 	}
 
 	// containerd's store shows a digest even for a local build, so a failure is normal.
 	if d.action.ByDigest && d.action.Version.Digest != "" {
 		image, err := d.pullByDigest(ctx, h, showsProgress)
 		if err == nil {
-			return nil, d.tagImage(ctx, h, image, true)
+			return nil, d.tagImage(ctx, h, image, broughtToHost)
 		}
 		if err := context.Cause(ctx); err != nil {
 			return nil, err
@@ -158,7 +168,7 @@ func (d *delivery) copyImage(ctx context.Context, receivers []*images.Receiver) 
 		}
 		d.notef("%s: image %s: received %s in %.1fs\n", h.Name, name, units.HumanSizeWithPrecision(float64(r.Bytes), 4), seconds)
 
-		return cnm.Wrap(h.Name+": image "+name, d.tagImage(ctx, h, r.Loaded, true))
+		return cnm.Wrap(h.Name+": image "+name, d.tagImage(ctx, h, r.Loaded, broughtToHost))
 	})
 
 	return errors.Join(errs...)
@@ -176,7 +186,7 @@ func (d *delivery) sendWithProgress(ctx context.Context, receivers []*images.Rec
 }
 
 // tagImage points the name at the host's copy of the image. isNew is true if this command has brought that copy.
-func (d *delivery) tagImage(ctx context.Context, h *host, image *images.Image, isNew bool) error {
+func (d *delivery) tagImage(ctx context.Context, h *host, image *images.Image, origin imageOrigin) error {
 	name := d.action.Name
 	if images.IsImmutable(name) { // the service names the image's ID
 		return nil
@@ -188,7 +198,7 @@ func (d *delivery) tagImage(ctx context.Context, h *host, image *images.Image, i
 				ID:        image.ID,
 				Name:      images.Normalize(name),
 				Image:     image.Fingerprint(),
-				OwnsImage: isNew,
+				OwnsImage: origin == broughtToHost,
 				OwnsTag:   true,
 			})
 		})
@@ -197,12 +207,17 @@ func (d *delivery) tagImage(ctx context.Context, h *host, image *images.Image, i
 		}
 	}
 
-	err := d.moveTags(ctx, h, []string{name}, false, func() error { return h.imageStore().Tag(ctx, image.ID, name) })
-	if err == nil && !image.Same(h.Images.Find(name)) {
+	err := d.moveTags(ctx, h, []string{name}, byDelivery, func() error {
+		return h.imageStore().Tag(ctx, image.ID, name)
+	})
+	if err != nil {
+		return err
+	}
+	if !image.Same(h.Images.Find(name)) {
 		return errors.New("has changed during the command; run it again")
 	}
 
-	return err
+	return nil
 }
 
 func (e *executor) showsProgress() bool {

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -144,7 +145,7 @@ func (f *fleet) readTags(ctx context.Context, h *host, name string) (images.Tags
 func (e *executor) updateTags(ctx context.Context, h *host, name string, change func(*images.Tags)) error {
 	repository := images.Repository(name)
 	surveyed := h.Images.Tags[repository]
-	if data, err := applyChange(&surveyed, change); data == nil {
+	if data, err := applyChange(&surveyed, change); err != nil || data == nil {
 		return err
 	}
 
@@ -159,32 +160,40 @@ func (e *executor) updateTags(ctx context.Context, h *host, name string, change 
 	return err
 }
 
+// tagMoveCause says why dnet points a tag at another image.
+type tagMoveCause int
+
+const (
+	byDelivery tagMoveCause = iota
+	byPullOrBuild
+)
+
 // moveTags calls a function that may move tags on a host, and reads the images again. It records the moves beforehand,
 // so that no project takes them for the user's, even if this command is killed. requested is true for a pull or a build.
-func (e *executor) moveTags(ctx context.Context, h *host, names []string, requested bool, move func() error) error {
-	var settlers []func(context.Context) error
+func (e *executor) moveTags(ctx context.Context, h *host, names []string, cause tagMoveCause, move func() error) error {
+	var outcomeRecorders []func(context.Context) error
 	for _, name := range names {
-		planned := images.Move{Name: images.Normalize(name), Project: e.project.Name, Requested: requested}
-		settle, err := e.beginTagMove(ctx, h, planned)
+		planned := images.Move{Name: images.Normalize(name), Project: e.project.Name, Requested: cause == byPullOrBuild}
+		recordOutcome, err := e.beginTagMove(ctx, h, planned)
 		if err != nil {
 			return err
 		}
-		settlers = append(settlers, settle)
+		outcomeRecorders = append(outcomeRecorders, recordOutcome)
 	}
 
 	moveErr := move()
 
-	err := h.readImages(ctx, names...)
-	for _, settle := range settlers {
-		if err == nil {
-			err = settle(ctx)
+	// Even a failed call may have moved some of the tags.
+	if err := h.readImages(ctx, names...); err != nil {
+		return cmp.Or(moveErr, err)
+	}
+	for _, recordOutcome := range outcomeRecorders {
+		if err := recordOutcome(ctx); err != nil {
+			return cmp.Or(moveErr, err)
 		}
 	}
-	if moveErr != nil {
-		return moveErr
-	}
 
-	return err
+	return moveErr
 }
 
 // beginTagMove records that a tag is about to move. It returns a function that records the outcome.
@@ -198,18 +207,18 @@ func (e *executor) beginTagMove(ctx context.Context, h *host, move images.Move) 
 		tags.BeginMove(move, before)
 	})
 
-	settle := func(tags *images.Tags) {
+	recordOutcome := func(tags *images.Tags) {
 		after := h.Images.Find(move.Name)
 		switch {
 		case !after.Same(before):
 			tags.BeginMove(move, before) // another project may have settled the entry meanwhile
-		case hasEarlier:
+		case hasEarlier: // the tag has not moved, so the earlier entry still holds
 			tags.SetMove(earlier)
-		default:
+		default: // the tag is still as the user has set it
 			tags.DeleteMove(move.Name)
 		}
 		tags.SettleMove(move.Name, after)
 	}
 
-	return func(ctx context.Context) error { return e.updateTags(ctx, h, move.Name, settle) }, err
+	return func(ctx context.Context) error { return e.updateTags(ctx, h, move.Name, recordOutcome) }, err
 }

@@ -19,8 +19,11 @@ func (e *executor) retireImages(ctx context.Context, a placement.RetireImages) {
 	}
 
 	errs := forEachHost(hosts, func(_ int, h *host) error {
-		if err := e.recordReleases(ctx, h, a.Services); err != nil || !slices.Contains(a.RemoveOn, h.Name) {
+		if err := e.recordReleases(ctx, h, a.Services); err != nil {
 			return err
+		}
+		if !slices.Contains(a.RemoveOn, h.Name) {
+			return nil
 		}
 
 		return cnm.Wrap(h.Name, e.removeSuperseded(ctx, h))
@@ -69,7 +72,8 @@ func (e *executor) findDeployedImage(h *host, use placement.ImageUse) *images.Im
 
 	// With --no-recreate, a container keeps an older image than the tag's.
 	containers := e.project.containersOn(e.fleet.findHost(serviceHost.Name), use.Service)
-	if use.Mount == "" && len(containers) > 0 {
+	isContainerImage := use.Mount == "" // as opposed to an image that is mounted as a volume
+	if isContainerImage && len(containers) > 0 {
 		return serviceHost.Images.OfContainer(containers[0])
 	}
 

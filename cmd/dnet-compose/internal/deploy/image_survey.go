@@ -84,7 +84,7 @@ func (s *surveyor) readUntaggedImages(ctx context.Context, h *host) error {
 	var ids []string
 	var containers []placement.Container
 	for _, c := range h.Containers {
-		if c.Service(s.project.Name) != "" {
+		if isInProject := c.Service(s.project.Name) != ""; isInProject {
 			containers = append(containers, c)
 			ids = append(ids, c.ImageID)
 		}
@@ -93,6 +93,8 @@ func (s *surveyor) readUntaggedImages(ctx context.Context, h *host) error {
 	for _, choice := range h.Images.Record.Choices {
 		ids = append(ids, choice.ID)
 	}
+
+	// If another project has moved a tag, add the image that had the tag before.
 	for _, name := range s.placement.Images(s.want.images) {
 		tags := h.Images.Tags[images.Repository(name)]
 		if move, _ := tags.FindMove(name, h.Images.Find(name)); move.Project != s.project.Name {

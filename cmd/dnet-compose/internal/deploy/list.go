@@ -20,12 +20,7 @@ import (
 
 // printContainers prints the output of ps.
 func (j *job) printContainers(ctx context.Context) error {
-	var format string
-	if !j.options.quiet && !j.options.onlyServices {
-		if format = j.options.format; format == "" {
-			format = cmp.Or(j.readConfiguredFormat(ctx), "table")
-		}
-	}
+	format := j.choosePsFormat(ctx)
 
 	var err error
 	if format == "table" {
@@ -35,6 +30,19 @@ func (j *job) printContainers(ctx context.Context) error {
 	}
 
 	return errors.Join(err, j.fleet.unreachableError())
+}
+
+// choosePsFormat returns the format of ps: that of --format, or else the configured one, or else "table". It returns ""
+// with --quiet or --services, which print only IDs or names.
+func (j *job) choosePsFormat(ctx context.Context) string {
+	if j.options.quiet || j.options.onlyServices {
+		return ""
+	}
+	if j.options.format != "" {
+		return j.options.format
+	}
+
+	return cmp.Or(j.readConfiguredFormat(ctx), "table")
 }
 
 // readConfiguredFormat returns psFormat from the configuration of Docker's client, or "". That client reports a bad
@@ -86,7 +94,8 @@ func (j *job) readLists(ctx context.Context, hosts []*host, format string) ([][]
 
 // printLines prints the hosts' lists in one of Compose's own formats.
 func (j *job) printLines(ctx context.Context, format string) error {
-	var virtualHosts []*host // unlike the hosts, they know the ports of services
+	// Docker does not know the ports that dnet publishes. Package multihost adds them to its answers.
+	var virtualHosts []*host
 	for _, h := range j.fleet.hosts {
 		docker := multihost.New(multihost.Config{Hosts: []multihost.Host{{Name: h.Name, Transport: h.gate}}})
 		virtualHosts = append(virtualHosts, j.fleet.newVirtualHost(h.Name, docker))
@@ -96,8 +105,10 @@ func (j *job) printLines(ctx context.Context, format string) error {
 	var lines []string
 	for i, list := range lists {
 		for n, line := range list {
-			repeatsHeading := n == 0 && len(lines) > 0 && strings.HasPrefix(format, "table ")
-			if repeatsHeading || (j.options.onlyServices && slices.Contains(lines, line)) {
+			isHeading := n == 0 && strings.HasPrefix(format, "table ")
+			repeatsHeading := isHeading && len(lines) > 0
+			repeatsService := j.options.onlyServices && slices.Contains(lines, line)
+			if repeatsHeading || repeatsService {
 				continue
 			}
 
@@ -145,13 +156,13 @@ func (h *host) formatRow(line string, shortensIDs bool) ([]string, error) {
 
 	ports := []string{entry.Ports}
 	for _, c := range h.Containers {
-		if c.Name() == entry.Name && c.Running() && c.Service(c.Labels[placement.LabelProject]) != "" {
+		if c.Name() == entry.Name && isRunningReplica(c) {
 			ports = append(strings.Split(c.Labels[placement.LabelPublish], ","), ports...)
 		}
 	}
 	ports = slices.DeleteFunc(ports, func(text string) bool { return text == "" })
 
-	if images.IsKept(entry.Image) {
+	if images.IsKept(entry.Image) { // a rollback has created the container, from an internal tag
 		entry.Image = h.findReadableImageName(entry.Image)
 	} else if shortensIDs && strings.HasPrefix(entry.Image, "sha256:") { // its tag has moved
 		entry.Image = images.ShortID(entry.Image)
@@ -159,6 +170,15 @@ func (h *host) formatRow(line string, shortensIDs bool) ([]string, error) {
 	row := []string{h.Name, entry.Name, entry.Image, entry.Service, entry.Status, strings.Join(ports, ", ")}
 
 	return row, nil
+}
+
+// isRunningReplica reports whether a container runs as a regular replica of a Compose service, unlike the one-off
+// container of "docker compose run".
+func isRunningReplica(c placement.Container) bool {
+	projectName := c.Labels[placement.LabelProject]
+	belongsToService := c.Service(projectName) != ""
+
+	return belongsToService && c.Running()
 }
 
 // findReadableImageName replaces the tag of a rollback with one of the user's tags for that image, or else with its short ID.

@@ -49,8 +49,11 @@ func asksForOverride(ctx context.Context, call command.ComposeCall) bool {
 		return false
 	}
 	placed, err := placement.New(files.Project, string(text))
+	if err != nil {
+		return true // loadProject reports the error
+	}
 
-	return err != nil || slices.ContainsFunc(placed.Hosts, func(h placement.Host) bool { return h.Name == name })
+	return slices.ContainsFunc(placed.Hosts, func(h placement.Host) bool { return h.Name == name })
 }
 
 // runLocally runs plain Compose on the user's files, without the saved override. It does not load the project, since
@@ -86,7 +89,7 @@ func (j *job) config(ctx context.Context) error {
 		return err
 	}
 
-	if j.project.placement.HasExternal() {
+	if j.project.placement.HasExternal() { // the survey tells the placement which external networks are dnet's
 		_, err := j.survey(ctx, scope{})
 		if err := errors.Join(err, j.fleet.unreachableError()); err != nil {
 			j.notef("warning: cannot tell which external networks are dnet's: %v\n", err)

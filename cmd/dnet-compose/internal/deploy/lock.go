@@ -17,6 +17,9 @@ import (
 // lockInterval is the time between two attempts to take a lock. The agents of older releases cannot wait for one.
 const lockInterval = 200 * time.Millisecond
 
+// noProject, in the place of a project's name, makes an agent release its lock.
+const noProject = ""
+
 // lockProject takes a project's lock on this host and on all others. If another command has it, lockProject fails or,
 // with waitsForLock, waits. All commands lock the hosts in one order, so those that wait cannot block each other.
 func (f *fleet) lockProject(ctx context.Context, name string) error {
@@ -48,7 +51,7 @@ func (f *fleet) lockProject(ctx context.Context, name string) error {
 // unlockProject releases the locks before the command ends, also on a host whose Docker has not answered.
 func (f *fleet) unlockProject(ctx context.Context) error {
 	for _, h := range slices.Backward(f.locked) {
-		if err := h.setLock(ctx, ""); err != nil && f.unreachable[h.Name] == nil {
+		if err := h.setLock(ctx, noProject); err != nil && f.unreachable[h.Name] == nil {
 			return cnm.Wrap(h.Name, err)
 		}
 	}
@@ -57,7 +60,7 @@ func (f *fleet) unlockProject(ctx context.Context) error {
 	return nil
 }
 
-// setLock takes the lock of a project on a host, or releases it if name is empty.
+// setLock takes the lock of a project on a host, or releases it if name is noProject.
 func (h *host) setLock(ctx context.Context, name string) error {
 	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
@@ -68,10 +71,13 @@ func (h *host) setLock(ctx context.Context, name string) error {
 // listHostsToLock returns the hosts that have an agent. They are in the order of their IDs, so that one of two
 // competing commands gets all the locks.
 func (f *fleet) listHostsToLock() []*host {
-	hosts := []*host{{Facts: placement.Facts{Name: "this host", ID: f.self.ControllerID}, link: link{agent: f.local}}}
+	local := &host{Facts: placement.Facts{Name: "this host", ID: f.self.ControllerID}, link: link{agent: f.local}}
+
+	hosts := []*host{local}
 	for _, h := range f.hosts {
 		isDuplicate := h.ID != "" && slices.ContainsFunc(hosts, func(other *host) bool { return other.ID == h.ID })
-		if h.link.agent != nil && !h.Here && !isDuplicate {
+		hasRemoteAgent := h.link.agent != nil && !h.Here
+		if hasRemoteAgent && !isDuplicate {
 			hosts = append(hosts, h)
 		}
 	}

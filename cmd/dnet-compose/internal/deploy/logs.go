@@ -11,7 +11,7 @@ import (
 )
 
 func (j *job) logs(ctx context.Context) error {
-	services, err := j.project.placement.Select(j.options.args, false)
+	services, err := j.selectNamedServices()
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,8 @@ func (h *host) readMountUses(ctx context.Context, containers []placement.Contain
 	for i, c := range containers {
 		for _, m := range c.Mounts {
 			root := filepath.Clean(m.Source)
-			if states[i].Pid == 0 || !slices.Contains(roots, root) {
+			isRunning := states[i].Pid != 0
+			if !isRunning || !slices.Contains(roots, root) {
 				continue
 			}
 

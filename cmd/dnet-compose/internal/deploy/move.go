@@ -35,6 +35,12 @@ type dataCopy struct {
 	target datamove.Target
 }
 
+// These say whether the checksum datamove.Info.Listing covers the contents of the files, which are slow to read.
+const (
+	metadataOnly = false
+	withContents = true
+)
+
 func (e *executor) newDataMove(action placement.MoveData) *dataMove {
 	return &dataMove{executor: e, action: action, from: e.fleet.findHost(action.From), to: e.fleet.findHost(action.To)}
 }
@@ -43,15 +49,16 @@ func (e *executor) newDataMove(action placement.MoveData) *dataMove {
 // place they stay stopped, so that the copy stays current, and the next command can finish the move.
 func (e *executor) moveData(ctx context.Context, action placement.MoveData) error {
 	m := e.newDataMove(action)
-	e.announce(action, "")
+	e.announce(action)
 	e.markChanged(m.from, action.Services...)
 
 	oldContainers := e.project.containersOn(m.from, action.Services...)
-	err := m.stopContainers(ctx, oldContainers)
-	if err == nil {
-		err = m.copyAll(e.signals.stop) // this can take hours, and can be given up without harm
+	if err := m.stopContainers(ctx, oldContainers); err != nil {
+		return errors.Join(err, m.giveUp(ctx, oldContainers))
 	}
-	if err != nil {
+
+	// Unlike ctx, signals.stop ends at the first signal. The copy can take hours, and can be given up without harm.
+	if err := m.copyAll(e.signals.stop); err != nil {
 		return errors.Join(err, m.giveUp(ctx, oldContainers))
 	}
 
@@ -73,13 +80,14 @@ func (m *dataMove) planCopies(ctx context.Context) error {
 			return cnm.Wrap(m.to.Name, err)
 		}
 
-		original, atTarget, err := m.describeSourceAndTarget(ctx, data, path, false)
+		original, atTarget, err := m.describeSourceAndTarget(ctx, data, path, metadataOnly)
 		if err != nil {
 			return err
 		}
 
 		if !atTarget.IsVacant {
-			if err := m.checkIsCopy(ctx, data, path, original.Listing == atTarget.Listing); err != nil {
+			hasSameFiles := original.Listing == atTarget.Listing
+			if err := m.checkIsCopy(ctx, data, path, hasSameFiles); err != nil {
 				return err
 			}
 			continue
@@ -158,9 +166,12 @@ func (h *host) describeData(ctx context.Context, query datamove.Query) (datamove
 // interrupted move. It reads all of the data only if the lists of files are equal.
 func (m *dataMove) checkIsCopy(ctx context.Context, data placement.Data, target string, hasSameFiles bool) error {
 	if hasSameFiles {
-		original, atTarget, err := m.describeSourceAndTarget(ctx, data, target, true)
-		if err != nil || original.Listing == atTarget.Listing {
+		original, atTarget, err := m.describeSourceAndTarget(ctx, data, target, withContents)
+		if err != nil {
 			return err
+		}
+		if original.Listing == atTarget.Listing {
+			return nil
 		}
 	}
 

@@ -60,7 +60,8 @@ func (m *dataMove) resumeContainers(ctx context.Context, before []placement.Cont
 			}
 		}
 
-		if _, wasSuspended := placement.ParseMovingName(c.Name()); !c.Running() && !wasSuspended {
+		_, stoppedByEarlierMove := placement.ParseMovingName(c.Name())
+		if !c.Running() && !stoppedByEarlierMove { // it was not a move that stopped it
 			return nil
 		}
 		return m.from.do(ctx, http.MethodPost, containerPath(c.ID)+"/start", nil)

@@ -15,7 +15,7 @@ import (
 )
 
 func (e *executor) createNetwork(ctx context.Context, action placement.CreateNetwork) error {
-	e.announce(action, "")
+	e.announce(action)
 
 	if _, err := e.fleet.daemon.CreateNetwork(ctx, action.NetworkCreate); err != nil {
 		return err
@@ -35,9 +35,10 @@ func (e *executor) createNetwork(ctx context.Context, action placement.CreateNet
 }
 
 func (e *executor) applyPolicies(ctx context.Context, action placement.ApplyPolicies) error {
-	e.announce(action, "")
+	e.announce(action)
 
-	if _, err := e.fleet.daemon.Apply(ctx, action.Apply, false); err != nil {
+	const dryRun = false
+	if _, err := e.fleet.daemon.Apply(ctx, action.Apply, dryRun); err != nil {
 		return err
 	}
 	e.fleet.waitForCluster(ctx)

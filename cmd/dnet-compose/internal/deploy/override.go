@@ -42,7 +42,8 @@ func (o savedOverride) firstLine() string {
 
 // write saves the override of the host with this name in compose.hosts. A failure is only a warning.
 func (o savedOverride) write(hostName string) {
-	if o.project.Name != o.project.PlainName { // the file would capture the commands for the directory's own project
+	// PlainName is the project that a plain "docker compose" selects here. It must not load another project's override.
+	if o.project.Name != o.project.PlainName {
 		o.notef("note: project %s is not the default of its directory, "+
 			"so nothing keeps a plain docker compose from starting a second copy of it\n", o.project.Name)
 		if err := o.remove(); err != nil {
@@ -55,7 +56,9 @@ func (o savedOverride) write(hostName string) {
 		o.notef("warning: a plain docker compose up here would start a second copy: %v\n", err)
 		return
 	}
-	if o.project.FindsOverride || slices.Contains(o.project.Listed, o.listedPath) {
+
+	composeLoadsIt := o.project.FindsOverride || slices.Contains(o.project.Listed, o.listedPath)
+	if composeLoadsIt {
 		return
 	}
 

@@ -15,7 +15,7 @@ import (
 func (e *executor) releasePorts(ctx context.Context) (conflicts []string, _ error) {
 	daemon := e.fleet.daemon
 
-	services, err := daemon.BalancedServices(ctx, "")
+	services, err := daemon.BalancedServices(ctx, allNetworks)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (e *executor) releasePorts(ctx context.Context) (conflicts []string, _ erro
 	}
 
 	e.fleet.waitForCluster(ctx)
-	services, err = daemon.BalancedServices(ctx, "")
+	services, err = daemon.BalancedServices(ctx, allNetworks)
 
 	return e.project.placement.Conflicts(services), err
 }

@@ -9,9 +9,9 @@ import (
 )
 
 func (e *executor) endPreferLocal(ctx context.Context, action placement.EndPreferLocal) error {
-	e.announce(action, "")
+	e.announce(action)
 
-	services, err := e.fleet.daemon.BalancedServices(ctx, "")
+	services, err := e.fleet.daemon.BalancedServices(ctx, allNetworks)
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,8 @@ type project struct {
 // loadProject reads the Compose files and compose.hosts. If compose.hosts is missing, it prints one to start from.
 func loadProject(ctx context.Context, call command.ComposeCall) (*project, error) {
 	files, err := composefile.Load(ctx, call.Files, call.Directory, call.Project)
-	if errors.Is(err, cnm.NotFound) && (call.Verb == "ls" || call.Project.ProjectName != "") {
+	composeNeedsNoFiles := call.Verb == "ls" || call.Project.ProjectName != ""
+	if errors.Is(err, cnm.NotFound) && composeNeedsNoFiles {
 		return nil, fmt.Errorf("%w\nunlike docker compose, this command needs the project's directory, "+
 			"because %s says which hosts to ask", err, placement.FileName)
 	}
@@ -95,6 +96,11 @@ func (p *project) containersOn(h *host, services ...string) []placement.Containe
 	}
 
 	return containers
+}
+
+// hasService reports whether the Compose files define a service.
+func (p *project) hasService(name string) bool {
+	return p.placement.CheckNames(name) == nil
 }
 
 // checkHostName returns an error unless compose.hosts lists a host.

@@ -118,7 +118,8 @@ func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placeme
 	isCrashing := hasRestarted || isRestarting
 	if isCrashing || progress == placement.Stalled {
 		// A container that the command did not start has had its time already.
-		if !c.mustSucceed && (isCrashing || time.Since(c.began) > stallTime) {
+		looksBroken := isCrashing || time.Since(c.began) > stallTime
+		if !c.mustSucceed && looksBroken {
 			return placement.Failed, phrase
 		}
 		return w.judgeStalled(c), phrase
@@ -135,7 +136,8 @@ func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placeme
 func (w *watcher) judgeUptime(c *watched, progress placement.Progress, phrase string) (placement.Progress, string) {
 	uptime := time.Since(c.began)
 
-	if c.latest.RestartCount > 0 && uptime < max(proofTime, 2*c.longestRun) {
+	neededAfterRestart := max(proofTime, 2*c.longestRun)
+	if c.latest.RestartCount > 0 && uptime < neededAfterRestart {
 		return placement.Working, "has restarted"
 	}
 

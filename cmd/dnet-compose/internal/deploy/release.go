@@ -61,7 +61,9 @@ func (j *job) prepareRelease(ctx context.Context, found placement.Survey, reques
 
 	var unrecorded []string
 	for _, service := range request.Services {
-		runs := slices.ContainsFunc(j.fleet.hosts, func(h *host) bool { return len(selectRunning(j.project.containersOn(h, service))) > 0 })
+		runs := slices.ContainsFunc(j.fleet.hosts, func(h *host) bool {
+			return len(selectRunning(j.project.containersOn(h, service))) > 0
+		})
 		if runs && hist.record.Of(service).LastGood() == nil {
 			unrecorded = append(unrecorded, service)
 		}
@@ -105,16 +107,20 @@ func (r *release) findImage(service string) *images.Image {
 }
 
 func (r *release) confirm(ctx context.Context, e *executor) {
-	if !r.isNew && e.hasUpdatedServices() { // a rollback must not reach past this deployment
+	// begin counts only a deployment with a new version. Count one that has changed containers in another way too, or
+	// a rollback would undo the deployment before it.
+	if !r.isNew && e.hasUpdatedServices() {
 		r.record.Deployment++
 	}
-	if r.request.NoWait || r.request.NoStart || r.request.NoRecreate { // no version has been seen to work
+
+	isUnverified := r.request.NoWait || r.request.NoStart || r.request.NoRecreate
+	if isUnverified { // no version has been seen to work
 		return
 	}
 
 	var confirmed []string
 	for _, service := range slices.Sorted(maps.Keys(r.next)) {
-		if e.watcher.hasCompleted(service) { // a job need not have a service that waits for it
+		if e.watcher.hasCompleted(service) { // it ran to its end, so it is a job even if no depends_on says so
 			r.next[service].IsJob = true
 		}
 		if !e.watcher.isFailing(service) {
@@ -124,7 +130,10 @@ func (r *release) confirm(ctx context.Context, e *executor) {
 	}
 
 	inProject := r.project.AllServices()
-	maps.DeleteFunc(r.record.Services, func(service string, _ *versions.History) bool { return inProject[service].Name == "" })
+	maps.DeleteFunc(r.record.Services, func(service string, _ *versions.History) bool {
+		isRemovedFromProject := inProject[service].Name == ""
+		return isRemovedFromProject
+	})
 
 	r.warnOfFailure(r.keepVersions(ctx, confirmed))
 }
@@ -143,10 +152,15 @@ func (r *release) keepVersions(ctx context.Context, services []string) error {
 	}
 
 	errs := forEachHost(r.fleet.hosts, func(i int, h *host) error {
-		if err := r.keepImages(ctx, h, unrecordedByHost[i]); err != nil || h.Here {
+		if err := r.keepImages(ctx, h, unrecordedByHost[i]); err != nil {
 			return cnm.Wrap(h.Name, err)
 		}
-		return h.callIfAgentKeepsState(func() error { return h.link.agent.UpdatePins(ctx, r.buildPinUpdate(h, unrecordedByHost[i])) })
+		if h.Here { // its files are kept below
+			return nil
+		}
+		return h.callIfAgentKeepsState(func() error {
+			return h.link.agent.UpdatePins(ctx, r.buildPinUpdate(h, unrecordedByHost[i]))
+		})
 	})
 
 	localHost := cmp.Or(r.fleet.findListedLocalHost(), &host{})
@@ -193,7 +207,9 @@ func (r *release) keepImages(ctx context.Context, h *host, services []string) er
 		if image == nil {
 			continue
 		}
-		if err := h.imageStore().Tag(ctx, image.ID, r.record.Of(service).LastGood().KeptTag(r.project.Name, service)); err != nil {
+
+		tag := r.record.Of(service).LastGood().KeptTag(r.project.Name, service)
+		if err := h.imageStore().Tag(ctx, image.ID, tag); err != nil {
 			return err
 		}
 	}
@@ -205,7 +221,9 @@ func (r *release) keepImages(ctx context.Context, h *host, services []string) er
 		}
 	}
 
-	return h.imageStore().RemoveTags(ctx, versions.KeptRepository(r.project.Name), needed, false)
+	const withImages = false
+
+	return h.imageStore().RemoveTags(ctx, versions.KeptRepository(r.project.Name), needed, withImages)
 }
 
 func (r *release) buildPinUpdate(h *host, services []string) mounted.PinUpdate {

@@ -47,7 +47,7 @@ func (e *executor) stopForRemoval(ctx context.Context, h *host, services []strin
 }
 
 func (e *executor) removeOrphans(ctx context.Context, h *host, action placement.RemoveOrphans) error {
-	e.announce(action, "")
+	e.announce(action)
 	orphans := placement.Facts{Containers: action.Containers}
 	e.markChanged(h, orphans.Services(e.project.Name)...)
 
@@ -66,7 +66,7 @@ func (e *executor) clearHost(ctx context.Context, h *host) error {
 }
 
 func (e *executor) cleanUpUpdate(ctx context.Context, h *host, action placement.CleanUpUpdate) error {
-	e.announce(action, "")
+	e.announce(action)
 	e.markChanged(h, action.Keep.Service(e.project.Name))
 
 	if err := e.removeContainers(ctx, h, listIDs(action.Remove)); err != nil {

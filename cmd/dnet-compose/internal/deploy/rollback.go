@@ -26,8 +26,8 @@ type rollback struct {
 	found placement.Survey
 
 	restorations []versions.Restoration
-	// partial lists the services that do not go back as a whole. Only their old containers get their files again.
-	partial []string
+	// filesOnly lists the services that do not go back as a whole. Only their old containers get their files again.
+	filesOnly []string
 	// layout says what differs between the hosts.
 	layout placement.Rollback
 }
@@ -74,7 +74,7 @@ func (j *job) rollBack(ctx context.Context) error {
 	}
 
 	e, err := r.deploy(ctx)
-	if e == nil {
+	if e == nil { // nothing was carried out
 		return err
 	}
 
@@ -128,7 +128,7 @@ func (r *rollback) findReasonToStay(service string, isNamed bool) string {
 	from, to := r.record.Of(service).FindRollback()
 
 	switch {
-	case r.project.placement.CheckNames(service) != nil:
+	case !r.project.hasService(service):
 		return "the Compose file no longer has it"
 	case to == nil:
 		return "this host has recorded no earlier good version of it"
@@ -145,6 +145,7 @@ func (r *rollback) findReasonToStay(service string, isNamed bool) string {
 func (r *rollback) addService(ctx context.Context, service string) error {
 	from, to := r.record.Of(service).FindRollback()
 
+	// The return must be safe both from the deployed version and from the one in the Compose file.
 	for _, current := range []versions.Traits{from.Traits, r.project.placement.TraitsOf(service, nil)} {
 		if err := current.CheckReturn(to.Traits); err != nil {
 			return fmt.Errorf("%w; if you want that, edit the Compose file, and run: %s", err, r.job.options.Command("up"))
@@ -257,7 +258,7 @@ func (r *rollback) begin(ctx context.Context) error {
 
 func (r *rollback) confirm(context.Context, *executor) {
 	for _, restoration := range r.restorations {
-		if !slices.Contains(r.partial, restoration.Service) {
+		if !slices.Contains(r.filesOnly, restoration.Service) {
 			r.record.Of(restoration.Service).FinishRollback()
 		}
 	}
@@ -267,16 +268,17 @@ func (r *rollback) confirm(context.Context, *executor) {
 // failed start-first update their files again. It returns the lines that the command's error gains.
 func (r *rollback) recoverFrom(ctx context.Context, failed *executor) error {
 	isInterrupted := ctx.Err() != nil
+	const isNamed = false // the user has not asked for this rollback
 	var advice error
 
 	for _, service := range r.record.LastChanged() {
 		past := r.record.Of(service)
-		if past.Attempt == nil {
+		if past.Attempt == nil { // no host runs an unconfirmed version
 			continue
 		}
 
 		goesBack := r.project.placement.RollsBack(service) && !isInterrupted
-		if reason := r.findReasonToStay(service, false); reason != "" {
+		if reason := r.findReasonToStay(service, isNamed); reason != "" {
 			if goesBack {
 				r.notef("%s stays as it is: %s\n", service, reason)
 			}
@@ -290,8 +292,9 @@ func (r *rollback) recoverFrom(ctx context.Context, failed *executor) error {
 		advice = errors.New("to return to the previous version, run: " + r.job.options.RollbackCommand())
 
 		hasNewFiles := !slices.Equal(past.Attempt.Mounts, past.LastGood().Mounts)
-		if failed.keptOld == service && hasNewFiles && !isInterrupted {
-			r.partial = append(r.partial, service)
+		oldContainersSeeNewFiles := failed.keptOld == service && hasNewFiles
+		if oldContainersSeeNewFiles && !isInterrupted {
+			r.filesOnly = append(r.filesOnly, service)
 			r.addOrWarn(ctx, service)
 		}
 	}
@@ -324,7 +327,7 @@ func (r *rollback) deployAfterFailure(ctx context.Context, failed *executor) err
 	var outcome error
 	for _, restoration := range r.restorations {
 		format := "%s is rolled back"
-		if slices.Contains(r.partial, restoration.Service) {
+		if slices.Contains(r.filesOnly, restoration.Service) {
 			format = "the old version of %s has its old files again"
 		}
 		outcome = errors.Join(outcome, fmt.Errorf(format, restoration.Service))

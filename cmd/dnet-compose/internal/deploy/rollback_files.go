@@ -49,11 +49,14 @@ func (r *rollback) addReplica(ctx context.Context, h *host, restoration versions
 
 	staysAsItIs, err := r.isUntouched(ctx, h, restoration)
 	r.layout.Untouched[replica] = staysAsItIs
+	if err != nil {
+		return err
+	}
 
 	// A service that shares a namespace may still be recreated with its owner.
 	needsNoFiles := staysAsItIs && !r.project.placement.HasPartners(replica.Service)
-	if err != nil || needsNoFiles || len(restoration.Pinned) == 0 {
-		return err
+	if needsNoFiles || len(restoration.Pinned) == 0 {
+		return nil
 	}
 	if h.link.agent == nil {
 		return errors.New("its mounted files have changed, and it has no agent that could have kept them")
@@ -83,14 +86,19 @@ func (r *rollback) isUntouched(ctx context.Context, h *host, restoration version
 	service := restoration.Service
 	containers := r.project.containersOn(h, service)
 
-	areOriginals := len(containers) > 0 && slices.Equal(r.project.fingerprintContainers(h)[service], restoration.Version.Replicas[h.ID])
-	if !areOriginals {
+	fingerprints := r.project.fingerprintContainers(h)[service]
+	runsEarlierVersion := len(containers) > 0 && slices.Equal(fingerprints, restoration.Version.Replicas[h.ID])
+	if !runsEarlierVersion {
+		// A container from a previous rollback to this version has another fingerprint, but counts as an old one.
 		isRestored := func(c placement.Container) bool { return c.Labels[versions.LabelRolledBack] == restoration.Marker() }
-		return slices.Contains(r.partial, service) && !slices.ContainsFunc(containers, isRestored), nil
+		hasOldContainer := slices.ContainsFunc(containers, isRestored)
+
+		return slices.Contains(r.filesOnly, service) && !hasOldContainer, nil
 	}
 
 	for _, c := range containers {
-		if !c.Running() || c.Name() != r.project.placement.RegularName(c) {
+		hasTemporaryName := c.Name() != r.project.placement.RegularName(c) // from an unfinished update
+		if !c.Running() || hasTemporaryName {
 			return false, nil
 		}
 	}
@@ -112,7 +120,7 @@ func (r *rollback) addCopy(ctx context.Context, h *host, m versions.Mount, missi
 		return fmt.Errorf("the earlier version of %q has not been kept", m.Root)
 	}
 
-	// A hole needs a mount point in the copy.
+	// Holes are the paths that a copy omits (data and secrets). Keep those for which the local copy has a mount point.
 	missing.Holes = slices.DeleteFunc(missing.Holes, func(hole string) bool { return !slices.Contains(local.Holes, hole) })
 
 	var action placement.Action = placement.CopyPinned{Host: h.Name, Root: m.Root, From: local.Path, To: missing.Path}
@@ -125,7 +133,7 @@ func (r *rollback) addCopy(ctx context.Context, h *host, m versions.Mount, missi
 
 // copyPinned copies the directory around a kept copy, which also has the mark that protects it from eviction.
 func (e *executor) copyPinned(ctx context.Context, h *host, action placement.CopyPinned) error {
-	e.announce(action, "")
+	e.announce(action)
 	from := filepath.Dir(action.From)
 
 	original, err := e.fleet.local.DescribeData(ctx, datamove.Query{Path: from})

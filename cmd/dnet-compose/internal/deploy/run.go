@@ -30,7 +30,7 @@ func (j *job) run(ctx context.Context) error {
 	if request.RunMounts, err = j.parseRunMounts(); err != nil {
 		return err
 	}
-	if !j.isPlacedOnLocalHostName(service) {
+	if !j.isPlacedOnLocalHostName(service) { // the container may run on another host, which needs copies
 		j.project.placement.AddRunMounts(service, request.RunMounts)
 	}
 
@@ -39,7 +39,9 @@ func (j *job) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	h, err := j.chooseRunHost(service, len(services) > 1)
+
+	hasDependencies := len(services) > 1
+	h, err := j.chooseRunHost(service, hasDependencies)
 	if err != nil {
 		return err
 	}
@@ -98,7 +100,8 @@ func (j *job) isPlacedOnLocalHostName(service string) bool {
 // chooseRunHost returns the host of the one-off container.
 func (j *job) chooseRunHost(service string, hasDependencies bool) (*host, error) {
 	hosts := slices.DeleteFunc(j.fleet.listLocalFirst(), func(h *host) bool {
-		return !j.project.placement.Runs(h.Name, service) || (j.options.on != "" && h.Name != j.options.on)
+		userChoseAnother := j.options.on != "" && h.Name != j.options.on
+		return userChoseAnother || !j.project.placement.Runs(h.Name, service)
 	})
 
 	// An unreachable host may still run a dependency that is now placed elsewhere.

@@ -3,13 +3,14 @@ package deploy
 import "context"
 
 func (j *job) ps(ctx context.Context) error {
-	services, err := j.project.placement.Select(j.options.args, false)
+	services, err := j.selectNamedServices()
 	if err != nil {
 		return err
 	}
 
 	var want scope
-	if !j.options.quiet && !j.options.onlyServices {
+	showsDetails := !j.options.quiet && !j.options.onlyServices
+	if showsDetails {
 		want = scope{images: services, files: services}
 	}
 	found, err := j.survey(ctx, want)
@@ -18,7 +19,7 @@ func (j *job) ps(ctx context.Context) error {
 	}
 
 	err = j.printContainers(ctx)
-	if len(want.images) > 0 {
+	if showsDetails && len(services) > 0 {
 		j.compose.readHashes(ctx, j.fleet.hosts, services)
 		j.readStates(ctx, services)
 		for _, note := range j.project.placement.Status(found, j.options.requestFor(services)) {

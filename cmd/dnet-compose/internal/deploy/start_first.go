@@ -84,7 +84,9 @@ func (e *executor) restoreOld(ctx context.Context, update startFirstUpdate) erro
 		return err
 	}
 
-	return update.renameReplaced(ctx, "")
+	const noSuffix = ""
+
+	return update.renameReplaced(ctx, noSuffix)
 }
 
 // renameReplaced gives each replaced container its former name with a suffix.
@@ -108,8 +110,11 @@ func (h *host) rename(ctx context.Context, id, name string) error {
 // setAside frees a container's name for its successor.
 func (h *host) setAside(ctx context.Context, id string) error {
 	container, err := h.inspect(ctx, id)
-	if err != nil || strings.HasSuffix(container.Name, placement.AsideSuffix) {
+	if err != nil {
 		return err
+	}
+	if strings.HasSuffix(container.Name, placement.AsideSuffix) {
+		return nil
 	}
 
 	return h.rename(ctx, id, strings.TrimPrefix(container.Name, "/")+placement.AsideSuffix)

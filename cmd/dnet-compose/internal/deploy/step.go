@@ -24,30 +24,39 @@ func (e *executor) runStep(ctx context.Context, h *host, step placement.Start) e
 		h.spareServing(before)
 	}
 
+	e.markMovedAsRecreated(h, step)
+
+	stepErr := e.runCompose(ctx, h, step, before)
+	replaced := h.gate.endSparing()
+
+	changed := e.watchStep(h, step, before, replaced)
+	if stepErr != nil {
+		e.watcher.showFailedLogs(ctx, h, step.Services)
+	} else if changed {
+		stepErr = e.publishChanges(ctx)
+	}
+
+	if len(replaced) > 0 {
+		update := startFirstUpdate{host: h, service: step.Services[0], before: before, replaced: replaced}
+		return e.finishStartFirst(ctx, update, stepErr)
+	}
+
+	oldStillServes := step.KeepOld && len(selectRunning(before)) > 0
+	if stepErr != nil && oldStillServes { // Compose could not even create the new container
+		e.keptOld = step.Services[0]
+	}
+
+	return stepErr
+}
+
+// markMovedAsRecreated adds the services that a step brings from another host to e.recreated, so that their dependents
+// restart as after any other replacement.
+func (e *executor) markMovedAsRecreated(h *host, step placement.Start) {
 	for _, change := range step.Changes {
 		if change.Moves && !e.options.NoRecreate {
 			e.recreated = append(e.recreated, placement.Replica{Host: h.Name, Service: change.Service})
 		}
 	}
-
-	err := e.runCompose(ctx, h, step, before)
-	replaced := h.gate.spare()
-
-	changed := e.watchStep(h, step, before, replaced)
-	if err != nil {
-		e.watcher.showFailedLogs(ctx, h, step.Services)
-	} else if changed {
-		err = e.publishChanges(ctx)
-	}
-
-	if len(replaced) > 0 {
-		return e.finishStartFirst(ctx, startFirstUpdate{host: h, service: step.Services[0], before: before, replaced: replaced}, err)
-	}
-	if err != nil && step.KeepOld && len(selectRunning(before)) > 0 { // Compose could not even create the new container
-		e.keptOld = step.Services[0]
-	}
-
-	return err
 }
 
 // runCompose runs a step's verb, and reads the host's containers again, also after a failure.
@@ -58,8 +67,11 @@ func (e *executor) runCompose(ctx context.Context, h *host, step placement.Start
 		e.markChanged(h) // it may have changed
 		return cmp.Or(err, cnm.Wrap(h.Name, refreshErr))
 	}
-	if err != nil || step.Verb != "up" || e.options.NoStart {
+	if err != nil {
 		return err
+	}
+	if step.Verb != "up" || e.options.NoStart {
+		return nil
 	}
 
 	return e.restartDependents(ctx, h, step, before)
@@ -99,7 +111,7 @@ func (e *executor) watchStep(h *host, step placement.Start, before []placement.C
 
 	var changedServices []string
 	for _, c := range before {
-		if !slices.Contains(listIDs(after), c.ID) {
+		if isRemoved := !slices.Contains(listIDs(after), c.ID); isRemoved {
 			changedServices = append(changedServices, c.Service(e.project.Name))
 		}
 	}
@@ -111,15 +123,19 @@ func (e *executor) watchStep(h *host, step placement.Start, before []placement.C
 
 		service := c.Service(e.project.Name)
 		isNew := !slices.Contains(listIDs(before), c.ID)
-		started := !slices.Contains(wasRunning, c.ID) || slices.Contains(stopped, c.ID)
+		wasStopped := slices.Contains(stopped, c.ID)
+		started := !slices.Contains(wasRunning, c.ID) || wasStopped
+		hasComeUp := started && c.Running()
 
-		if isNew || (started && c.Running()) || slices.Contains(stopped, c.ID) {
+		if isNew || hasComeUp || wasStopped {
 			changedServices = append(changedServices, service)
 		}
 		if isNew && e.hasPredecessor(c, before) {
 			e.recreated = append(e.recreated, placement.Replica{Host: h.Name, Service: service})
 		}
-		e.watcher.watch(&watched{host: h, container: c, started: started, mustSucceed: started || len(replaced) > 0})
+
+		mustSucceed := started || len(replaced) > 0 // a start-first update needs all remaining containers healthy
+		e.watcher.watch(&watched{host: h, container: c, started: started, mustSucceed: mustSucceed})
 	}
 
 	if len(changedServices) > 0 {

@@ -131,8 +131,9 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 	cluster := &s.found.Cluster
 
 	if !s.want.cluster {
-		if len(s.want.images) > 0 && s.fleet.self.ControllerID != "" {
-			cluster.Hosts, _ = daemon.Hosts(ctx) // without their roles, no host passes an image on
+		daemonAnswers := s.fleet.self.ControllerID != ""
+		if len(s.want.images) > 0 && daemonAnswers {
+			cluster.Hosts, _ = daemon.Hosts(ctx) // after an error, no host is trusted as the source of an image
 		}
 		return nil
 	}
@@ -155,7 +156,7 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 			return err
 		},
 		func() (err error) {
-			cluster.Policies, err = listPolicies(ctx, daemon, "")
+			cluster.Policies, err = listPolicies(ctx, daemon, allNetworks)
 			return err
 		},
 		func() error { return localHost.readSystemFacts(ctx, s.placement.Paths()) },
@@ -243,7 +244,10 @@ func (s *surveyor) readUnlistedLocalHost(ctx context.Context) {
 	h.Here = true
 	s.fleet.useLocalClientsIfLocal(h)
 
-	if s.fleet.programs.connect(ctx, h, placement.Host{Name: "localhost"}) != nil || s.readHost(ctx, h) != nil {
+	if err := s.fleet.programs.connect(ctx, h, placement.Host{Name: "localhost"}); err != nil {
+		return
+	}
+	if err := s.readHost(ctx, h); err != nil {
 		return
 	}
 	s.found.Hosts = append(s.found.Hosts, &h.Facts)

@@ -36,7 +36,9 @@ func startTunnel(cmd *exec.Cmd) (*tunnel, error) {
 	t.cmd.Stderr = &t.stderr
 	t.cmd.WaitDelay = 100 * time.Millisecond // the master of a shared SSH connection keeps the pipe
 	t.wait = sync.OnceValue(func() error {
-		defer time.AfterFunc(exitTime, func() { _ = t.cmd.Process.Kill() }).Stop()
+		killTimer := time.AfterFunc(exitTime, func() { _ = t.cmd.Process.Kill() })
+		defer killTimer.Stop()
+
 		return t.cmd.Wait()
 	})
 

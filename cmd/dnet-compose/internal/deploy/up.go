@@ -63,7 +63,9 @@ func (j *job) planDeployment(ctx context.Context, services []string) (d deployme
 		return d, err
 	}
 
-	if j.options.dryRun || j.mayHaveFailingReplica(services) { // nothing else depends on an exact forecast
+	// The hashes tell exactly which containers Compose will recreate. They cost a run of Compose for each host, and
+	// only these two cases need them.
+	if j.options.dryRun || j.mayHaveFailingReplica(services) {
 		j.compose.readHashes(ctx, j.fleet.hosts, services)
 	}
 	d.plan = j.project.placement.Up(d.found, d.request)
@@ -82,7 +84,7 @@ func (j *job) executeRelease(ctx context.Context, e *executor, d deployment) err
 	err := e.execute(ctx, d.plan.Actions)
 	recorded.endRollout(j.signals.abort, err != nil)
 
-	if err == nil || !recorded.isNew {
+	if err == nil || !recorded.isNew { // there is nothing to roll back
 		return cmp.Or(err, context.Cause(ctx))
 	}
 
@@ -93,7 +95,8 @@ func (j *job) executeRelease(ctx context.Context, e *executor, d deployment) err
 func (j *job) mayHaveFailingReplica(services []string) bool {
 	for _, h := range j.fleet.hosts {
 		for _, c := range j.project.containersOn(h, services...) {
-			if c.Running() && !c.LooksWell() && j.project.placement.Replicated(c.Service(j.project.Name)) {
+			mayBeFailing := c.Running() && !c.LooksWell()
+			if mayBeFailing && j.project.placement.Replicated(c.Service(j.project.Name)) {
 				return true
 			}
 		}
@@ -106,7 +109,8 @@ func (j *job) mayHaveFailingReplica(services []string) bool {
 func (j *job) start(ctx context.Context) error {
 	verb := j.options.verb
 
-	services, err := j.project.placement.Select(j.options.args, verb == "start")
+	withDependencies := verb == "start"
+	services, err := j.project.placement.Select(j.options.args, withDependencies)
 	if err != nil {
 		return err
 	}

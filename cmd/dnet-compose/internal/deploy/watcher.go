@@ -71,8 +71,8 @@ func (w *watcher) awaitServices(ctx context.Context, services []string) error {
 
 // awaitRecovery returns an error unless the containers that were already failing, and whose service matters, become
 // ready.
-func (w *watcher) awaitRecovery(ctx context.Context, matters func(service string) bool) error {
-	due, others := w.partition(w.alreadyFailing, matters)
+func (w *watcher) awaitRecovery(ctx context.Context, mustRecover func(service string) bool) error {
+	due, others := w.partition(w.alreadyFailing, mustRecover)
 	w.alreadyFailing = others
 
 	for _, c := range due {
@@ -140,10 +140,15 @@ func (w *watcher) poll(ctx context.Context, check func() (*unready, error)) erro
 		}
 
 		waited := time.Since(began)
-		if w.timeout > 0 && waited > max(w.timeout, settleTime)+time.Second {
-			return cnm.E("", cnm.Timeout, w.reportFailure(ctx, waitingFor.container, waitingFor.phrase+" after "+w.timeout.String()))
+		limit := max(w.timeout, settleTime) + time.Second // even a short timeout lets a new container settle
+		if w.timeout > 0 && waited > limit {
+			phrase := waitingFor.phrase + " after " + w.timeout.String()
+			return cnm.E("", cnm.Timeout, w.reportFailure(ctx, waitingFor.container, phrase))
 		}
-		if reason := waitingFor.container.describe(waitingFor.phrase); waited > 2*settleTime && !printed[reason] {
+
+		reason := waitingFor.container.describe(waitingFor.phrase)
+		isLongWait := waited > 2*settleTime
+		if isLongWait && !printed[reason] {
 			printed[reason] = true
 			w.notef("waiting: %s\n", reason)
 		}
@@ -156,8 +161,8 @@ func (w *watcher) poll(ctx context.Context, check func() (*unready, error)) erro
 
 // findUnready describes a container that is not ready yet, or returns nil if all are.
 func (w *watcher) findUnready(ctx context.Context, containers []*watched) (waitingFor *unready, _ error) {
-	balanced, err := w.fleet.daemon.BalancedServices(ctx, "")
-	if err != nil && slices.ContainsFunc(containers, (*watched).isBackend) {
+	balanced, err := w.fleet.daemon.BalancedServices(ctx, allNetworks)
+	if err != nil && slices.ContainsFunc(containers, (*watched).isBackend) { // only backends need the daemon
 		return nil, err
 	}
 	if err := cmp.Or(inspectAll(ctx, containers)...); err != nil {
@@ -169,7 +174,8 @@ func (w *watcher) findUnready(ctx context.Context, containers []*watched) (waiti
 			continue
 		}
 
-		switch progress, phrase := w.judge(c, balanced); {
+		progress, phrase := w.judge(c, balanced)
+		switch {
 		case progress == placement.Failed && c.mustSucceed:
 			return nil, w.reportFailure(ctx, c, phrase)
 		case progress == placement.Failed:

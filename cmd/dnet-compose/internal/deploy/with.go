@@ -22,7 +22,7 @@ func (j *job) with(ctx context.Context) error {
 		return invalidf("with has no dry run, because it cannot tell what the command would do")
 	}
 
-	return j.runWithMergedHost(ctx, scope{}, false, func(merged *host) error {
+	return j.runWithMergedHost(ctx, scope{}, showAllContainers, func(merged *host) error {
 		socket, err := system{scratch: j.compose.scratch}.serve(merged)
 		if err != nil {
 			return err

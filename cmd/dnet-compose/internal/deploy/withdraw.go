@@ -54,7 +54,8 @@ func (w *withdrawer) withdraw(ctx context.Context, h *host, id string) (undo fun
 	}
 
 	warn := func(reason error) {
-		if ctx.Err() == nil && container.Config.Labels[placement.LabelService] != "" {
+		isBackend := container.Config.Labels[placement.LabelService] != ""
+		if isBackend && ctx.Err() == nil {
 			w.warnOnce("%s: a backend cannot be withdrawn before it stops, so some requests may fail: %v", h.Name, reason)
 		}
 	}
@@ -102,13 +103,19 @@ func (w *withdrawer) markStopping(ctx context.Context, daemon *client.Client, en
 		if errors.Is(err, cnm.NotFound) { // the network is not dnet's
 			return false, nil
 		}
+		if err != nil {
+			return report.Replaced, err
+		}
+		if !report.Replaced {
+			return false, nil
+		}
 
 		awaitedHosts := slices.DeleteFunc(report.Unconfirmed, func(name string) bool {
 			_, isLaggard := w.laggards.Load(name)
 			return isLaggard
 		})
-		if err != nil || !report.Replaced || len(awaitedHosts) == 0 {
-			return report.Replaced, err
+		if len(awaitedHosts) == 0 {
+			return true, nil
 		}
 
 		if time.Now().After(deadline) {
