@@ -22,7 +22,8 @@ const (
 	hideMisplaced
 )
 
-// newVirtualHost returns a host that exists only to give Docker's client a socket for a transport.
+// newVirtualHost returns a host that is no machine: its Docker API requests go to transport. Docker's client can be run
+// for it as for a real host.
 func (f *fleet) newVirtualHost(name string, transport http.RoundTripper) *host {
 	h := f.newHost(name)
 	h.link.docker = transport
@@ -47,8 +48,8 @@ func (f *fleet) listLocalFirst() []*host {
 	return hosts
 }
 
-// withMergedHost calls use with a host that shows all reachable hosts as one Docker. It returns an error if a host has
-// stopped answering meanwhile. With hideMisplaced, lists omit the containers that compose.hosts puts elsewhere.
+// withMergedHost calls use once, with a virtual host whose Docker API merges those of all reachable hosts. If a host
+// stops answering meanwhile, it returns that failure instead of the error of use.
 func (f *fleet) withMergedHost(p *project, filter containerFilter, use func(*host) error) error {
 	config := multihost.Config{
 		Incomplete: len(f.unreachable) > 0,
@@ -72,7 +73,8 @@ func (f *fleet) withMergedHost(p *project, filter containerFilter, use func(*hos
 	return err
 }
 
-// passToCompose implements each command that places nothing: Compose runs once, and sees all hosts.
+// passToCompose implements the verbs that need no plan, such as top and kill. It runs Compose once, against a merged
+// view of all hosts.
 func (j *job) passToCompose(ctx context.Context) error {
 	verb := j.options.verb
 
@@ -89,8 +91,8 @@ func (j *job) passToCompose(ctx context.Context) error {
 	})
 }
 
-// runWithMergedHost connects to the hosts, and calls run for those that answer. It returns the exit status of the program
-// that run starts, or else the errors of the other hosts.
+// runWithMergedHost surveys the hosts, and calls run once, with a virtual host that merges all reachable hosts into one
+// Docker. It returns the error of run, joined with the errors of the unreachable hosts.
 func (j *job) runWithMergedHost(ctx context.Context, want scope, filter containerFilter, run func(*host) error) error {
 	if _, err := j.survey(ctx, want); err != nil {
 		return err
@@ -109,8 +111,9 @@ func (j *job) runWithMergedHost(ctx context.Context, want scope, filter containe
 	return errors.Join(j.fleet.withMergedHost(j.project, filter, run), unreachable)
 }
 
-// runAttached runs Compose with the user's own files, words and streams, and returns its exit status. If h is nil,
-// Compose uses the user's own Docker.
+// runAttached runs a verb of Compose with the user's standard streams and no override. words are the user's flags and
+// arguments after the verb. If Compose fails, the error is an exitStatus. If h is nil, Compose uses the user's own
+// Docker.
 func (r *composeRunner) runAttached(ctx context.Context, h *host, verb string, words []string) error {
 	args := r.buildArguments(noOverride, verb, words, nil)
 	args = args[:len(args)-1] // without the final "--", since the words may have their own

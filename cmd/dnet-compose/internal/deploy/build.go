@@ -23,6 +23,8 @@ func (j *job) surveyImages(ctx context.Context) ([]string, placement.Survey, err
 	return services, found, err
 }
 
+// pull implements the verb pull: each host pulls the images of its own services. A failure on one host does not stop
+// the others.
 func (j *job) pull(ctx context.Context) error {
 	services, found, err := j.surveyImages(ctx)
 	if err != nil {
@@ -39,7 +41,8 @@ func (j *job) pull(ctx context.Context) error {
 	return errors.Join(err, j.fleet.unreachableError())
 }
 
-// pullAndRecord runs the user's pull on a host, and makes the pulled images those of the next deployment.
+// pullAndRecord runs "docker compose pull" on a host, and records the pulled images as the ones that the next "up"
+// deploys.
 func (e *executor) pullAndRecord(ctx context.Context, found placement.Survey, h *host, services []string) error {
 	flags := e.options.forwardFlags("include-deps")
 	if e.options.dryRun {
@@ -63,6 +66,7 @@ func (e *executor) pullAndRecord(ctx context.Context, found placement.Survey, h 
 	return e.execute(ctx, e.project.placement.AfterPull(found, &h.Facts, pulled))
 }
 
+// build implements the verb build.
 func (j *job) build(ctx context.Context) error {
 	services, found, err := j.surveyImages(ctx)
 	if err != nil {
@@ -77,7 +81,8 @@ func (j *job) build(ctx context.Context) error {
 	return errors.Join(j.newExecutor().execute(ctx, plan.Actions), j.fleet.unreachableError())
 }
 
-// runPullOrBuild runs Compose. It returns the set of the services whose image has a new ID, even after an error.
+// runPullOrBuild runs "docker compose pull" or "build" on a host, and updates h.Images. It reports for each service
+// whether its tag now points at another image. That result is valid even with an error.
 func (e *executor) runPullOrBuild(ctx context.Context, h *host, verb string, flags, services []string) (map[string]bool, error) {
 	before := map[string]*images.Image{}
 	for _, service := range services {
@@ -102,6 +107,7 @@ func (e *executor) findServiceImage(h *host, service string) *images.Image {
 	return h.Images.Find(e.project.placement.ImageOf(service))
 }
 
+// pullImages pulls the images of some services on a host. An optional pull may fail, because a build follows.
 func (e *executor) pullImages(ctx context.Context, h *host, a placement.Pull) error {
 	flags := []string{"--policy=always"}
 	if a.Optional {
@@ -118,6 +124,7 @@ func (e *executor) pullImages(ctx context.Context, h *host, a placement.Pull) er
 	return nil
 }
 
+// pullMounted pulls an image that a service mounts as a volume. "docker compose pull" would leave it out.
 func (e *executor) pullMounted(ctx context.Context, h *host, a placement.PullMounted) error {
 	err := e.moveTags(ctx, h, []string{a.Image}, byPullOrBuild, func() error {
 		return e.runDockerPull(ctx, h, a.Image, a.Architecture, e.showsProgress())
@@ -144,6 +151,8 @@ func (e *executor) runDockerPull(ctx context.Context, h *host, name, architectur
 	return err
 }
 
+// buildImages builds the images of some services on a host. Even if a build fails, it records each new image as created
+// by dnet, which allows a later deployment to remove it.
 func (e *executor) buildImages(ctx context.Context, h *host, a placement.Build) error {
 	var services []string
 	for _, service := range a.Services {

@@ -41,8 +41,8 @@ type composeRunner struct {
 	signals  *interruption
 }
 
-// buildArguments returns a command line of Docker's client. It names all files, so that Compose does not find the
-// override that is saved in the project's directory.
+// buildArguments returns the arguments of docker for a verb of Compose. override is the path of one more Compose file.
+// All files are named explicitly, so that Compose does not load the override that is saved in the project's directory.
 func (r *composeRunner) buildArguments(override, verb string, flags, operands []string) []string {
 	selectors := command.ComposeFlags{
 		"project-name":      {r.project.Name},
@@ -167,8 +167,9 @@ func (r *composeRunner) render(ctx context.Context, services []string) (model ve
 	return model, cnm.Wrap("docker compose config", err)
 }
 
-// readHashes asks Compose for the checksums of the services' settings on each host. A host for which that fails gets
-// none, and the forecast then says that its containers may be recreated.
+// readHashes sets each host's Hashes to Compose's checksums of the services' settings. The plan compares them with the
+// containers' labels to predict which are recreated. Errors are ignored: without hashes, the plan only says that a
+// host's containers may be recreated.
 func (r *composeRunner) readHashes(ctx context.Context, hosts []*host, services []string) {
 	forEach(hosts, runtime.NumCPU(), func(_ int, h *host) error {
 		if len(r.project.containersOn(h, services...)) == 0 {

@@ -53,7 +53,8 @@ const defaultSocket = ""
 // dialer opens a connection.
 type dialer func(context.Context) (net.Conn, error)
 
-// newTransport returns an HTTP transport that keeps its connections, since each may cost a login.
+// newTransport returns an HTTP transport that dials with d. It keeps idle connections until h is closed, since a new
+// one may cost an SSH login.
 func (d dialer) newTransport(h *host) *http.Transport {
 	transport := &http.Transport{
 		MaxIdleConnsPerHost: 64,
@@ -64,6 +65,8 @@ func (d dialer) newTransport(h *host) *http.Transport {
 	return transport
 }
 
+// connect implements programs. It reaches a host by the Docker context or the address in its line of compose.hosts. A
+// line with only a name means the local Docker if that is this machine's name, and otherwise an SSH login.
 func (system) connect(ctx context.Context, h *host, line placement.Host) (err error) {
 	address := line.Address
 	dockerFlag := "--host=" + line.Address
@@ -119,7 +122,8 @@ func (h *host) connectToAddress(ctx context.Context, address, dockerFlag string)
 	return nil
 }
 
-// logIn starts the host's agent. socket is the path of Docker's socket there, or empty.
+// logIn starts "dnet compose agent" on the host over SSH, and points h.link at it. An unlisted host, or one whose agent
+// does not start, gets only a link to its Docker. socket is the path of Docker's socket there, or defaultSocket.
 func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) error {
 	h.SSH = login.Words()
 	if h.Unlisted { // the user has not chosen this host, so forward no SSH agent, and ask for no password
@@ -153,7 +157,9 @@ func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) 
 	return err
 }
 
-// connectWithoutAgent handles a login that has ended with an exit code, and has not started an agent.
+// connectWithoutAgent is the fallback after the agent has failed to start. code and cause are the exit code and the
+// error of ssh. If the login itself has worked, Docker is still usable, so a missing dnet is reported only when a
+// survey needs it.
 func (h *host) connectWithoutAgent(login sshlogin.Target, socket string, code int, cause error) error {
 	switch {
 	case code == exitSSH || code < 0: // ssh itself has failed, or was killed
@@ -174,8 +180,8 @@ func (h *host) connectWithoutAgent(login sshlogin.Target, socket string, code in
 	return nil
 }
 
-// useLoginPerConnection sets up access to Docker on a host that runs no agent. Like Docker's client, it uses one SSH login per
-// connection.
+// useLoginPerConnection sets h.link.docker for a host that runs no agent. Like Docker's client, it logs in over SSH for
+// each connection, and runs "docker system dial-stdio" there. scriptPrefix is shell code that runs before that.
 func (h *host) useLoginPerConnection(login sshlogin.Target, socket, scriptPrefix string, sshOptions ...string) {
 	docker := "docker"
 	if socket != defaultSocket {
@@ -218,8 +224,8 @@ func skipLoginOutput(input *bufio.Reader) error {
 	}
 }
 
-// surveyOverSSH reads the kinds of the paths and the output of "dnet info" over SSH.
-// It is the fallback for a dnet too old to have an agent.
+// surveyOverSSH sets h.Paths (is each path a file, a directory or missing?) and the daemon's identity, by running a
+// shell script on the host. It is the fallback for a dnet too old to have an agent.
 func (h *host) surveyOverSSH(ctx context.Context, login sshlogin.Target, paths []string) error {
 	if i := slices.IndexFunc(paths, func(path string) bool { return strings.ContainsAny(path, "\n\x00") }); i >= 0 {
 		return fmt.Errorf("path %q has a line break or a NUL; rename it", paths[i])

@@ -28,7 +28,8 @@ func (j *job) readStates(ctx context.Context, services []string) {
 	})
 }
 
-// describeStates returns the value for Facts.States.
+// describeStates explains, by container ID, the state of each container that is not running or not healthy. It omits a
+// container that cannot be inspected.
 func (h *host) describeStates(ctx context.Context, containers []placement.Container) map[string]string {
 	booted := sync.OnceValue(func() time.Time { return h.readBootTime(ctx) })
 	states := make(map[string]string)

@@ -23,7 +23,8 @@ import (
 // Deployer implements command.Deployer.
 type Deployer struct{}
 
-// Deploy implements command.Deployer.
+// Deploy runs one command of dnet compose. If it has run a program for the user, as exec does, a failure of that
+// program is returned as exitCode, without an error.
 func (Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode int, _ error) {
 	signals := newInterruption(ctx)
 	stopListening := signals.listen()

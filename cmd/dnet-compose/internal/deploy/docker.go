@@ -47,7 +47,7 @@ func (h *host) request(ctx context.Context, method, path string, body io.Reader)
 	return nil, decodeDockerError(reply)
 }
 
-// decodeDockerError returns the error in a reply of Docker's.
+// decodeDockerError converts an error response of Docker's API to an error. Status 404 becomes cnm.NotFound.
 func decodeDockerError(reply *http.Response) error {
 	var report struct{ Message string }
 	_ = json.NewDecoder(io.LimitReader(reply.Body, maxAnswer)).Decode(&report) // without a message, the status must do
@@ -86,7 +86,8 @@ func get[T any](ctx context.Context, h *host, path string) (T, error) {
 	return out, err
 }
 
-// getWithHostTime is get, and also returns the host's time, rounded down to seconds.
+// getWithHostTime decodes Docker's JSON answer to a GET request. It also returns the host's time from the Date header,
+// in whole seconds, or zero if that header is missing.
 func getWithHostTime[T any](ctx context.Context, h *host, path string) (out T, now time.Time, _ error) {
 	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()

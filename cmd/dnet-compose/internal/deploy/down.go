@@ -18,6 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
+// stop implements the verb stop. It stops the services on the reachable hosts, and then reports the unreachable hosts.
 func (j *job) stop(ctx context.Context) error {
 	services, err := j.selectServicesToStop()
 	if err != nil {
@@ -34,6 +35,7 @@ func (j *job) stop(ctx context.Context) error {
 	return errors.Join(err, j.fleet.unreachableError())
 }
 
+// down implements the verb down. Unlike stop, it changes nothing if a host is unreachable.
 func (j *job) down(ctx context.Context) error {
 	services, err := j.selectServicesToStop()
 	if err != nil {
@@ -85,7 +87,8 @@ func (j *job) selectServicesToStop() ([]string, error) {
 	return j.selectNamedServices()
 }
 
-// stopEverywhere runs Compose once for all hosts, so that it stops each service before those that it depends on.
+// stopEverywhere first stops the one-off containers of "run" through Docker's API. It then runs "docker compose stop"
+// once for all hosts together, so that Compose stops each service before its dependencies, wherever they run.
 func (e *executor) stopEverywhere(ctx context.Context, action placement.Stop) error {
 	for _, c := range action.Containers {
 		e.markChanged(e.fleet.findHost(c.Host))
@@ -119,6 +122,7 @@ func (e *executor) stopEverywhere(ctx context.Context, action placement.Stop) er
 	})
 }
 
+// takeDown runs "docker compose down" on a host, and reads the host's containers and networks again.
 func (e *executor) takeDown(ctx context.Context, h *host, action placement.TakeDown) error {
 	e.markChanged(h)
 
@@ -136,8 +140,8 @@ func (e *executor) takeDown(ctx context.Context, h *host, action placement.TakeD
 	return cnm.Wrap(h.Name, h.refresh(ctx))
 }
 
-// deleteServices deletes those of some dnet services that still exist, and have no backend. A service that has an
-// option set does not disappear by itself with its last backend.
+// deleteServices deletes the planned load-balanced services, except for any that still has a backend. Most services
+// disappear with their last backend, but one that has an option set must be deleted.
 func (e *executor) deleteServices(ctx context.Context, planned []httpapi.BalancedService) error {
 	e.fleet.waitForCluster(ctx)
 	current, err := e.fleet.daemon.BalancedServices(ctx, allNetworks)
@@ -158,7 +162,8 @@ func (e *executor) deleteServices(ctx context.Context, planned []httpapi.Balance
 	return nil
 }
 
-// deleteProject deletes what the project has besides containers and volumes. A failure does not keep it from the rest.
+// deleteProject deletes the project's dnet networks and its saved override, and lists the policies that remain. It
+// continues after a failure, and returns all errors.
 func (e *executor) deleteProject(ctx context.Context, action placement.DeleteProject) error {
 	e.fleet.waitForCluster(ctx)
 
@@ -174,7 +179,8 @@ func (e *executor) deleteProject(ctx context.Context, action placement.DeletePro
 	return errors.Join(errs...)
 }
 
-// deleteNetwork deletes a dnet network, and what Compose has left of it in Docker, unless a container uses it.
+// deleteNetwork deletes a dnet network, along with its load-balanced services and the Docker networks that stand for it
+// on the hosts. If a container still uses the network, it only warns.
 func (e *executor) deleteNetwork(ctx context.Context, network placement.ProjectNetwork) error {
 	endpoints, err := e.fleet.daemon.Services(ctx, client.EndpointFilter{})
 	if err != nil {

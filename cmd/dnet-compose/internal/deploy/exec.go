@@ -15,6 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
+// exec implements the verb exec. It uses a running replica of the service, preferably on the local host, or else a
+// one-off container of "run".
 func (j *job) exec(ctx context.Context) error {
 	service := j.options.args[0]
 	if err := j.checkTarget(service); err != nil {
@@ -96,7 +98,8 @@ func parseServiceOfPath(path string) string {
 	return service
 }
 
-// checkTarget returns an error if the project lacks a service, or compose.hosts the host of --on.
+// checkTarget returns an error if the service is not in the project, or if --on names a host that is not in
+// compose.hosts.
 func (j *job) checkTarget(service string) error {
 	if err := j.project.placement.CheckNames(service); err != nil {
 		return err
@@ -108,7 +111,8 @@ func (j *job) checkTarget(service string) error {
 	return j.project.checkHostName(j.options.on)
 }
 
-// guessHost returns the host that a command for one container of a service prefers, or "" if only a survey can tell.
+// guessHost returns the host to ask first for a container of a service: the host of --on, the service's only host, or
+// the local host if it is one of several. Otherwise it returns "".
 func (j *job) guessHost(service string) string {
 	if j.options.on != "" {
 		return j.options.on
@@ -129,13 +133,15 @@ func (j *job) guessHost(service string) string {
 	return ""
 }
 
-// namesLocalHost reports whether a line of compose.hosts names this host. A line with an address may do so too.
+// namesLocalHost reports whether a line of compose.hosts has this machine's name. It is false for every line with an
+// address or a Docker context, since only a connection can show where those lead.
 func namesLocalHost(line placement.Host) bool {
 	return line.Address == "" && line.Context == "" && sshlogin.IsHere(line.Name)
 }
 
-// findHostsWith returns the hosts that have a matching container, with the local host first. A worker counts only if
-// it is one of the service's hosts, or the user has chosen it, since any host can give a container the service's labels.
+// findHostsWith returns the hosts that have a matching container, with the local host first. Any host can give a
+// container the service's labels, so an untrusted host is skipped with a warning, unless compose.hosts puts the service
+// there or --on names it.
 func (j *job) findHostsWith(ctx context.Context, service string, matches func(placement.Container) bool) []*host {
 	var hosts []*host
 	for _, h := range j.fleet.listLocalFirst() {
@@ -172,7 +178,8 @@ func (j *job) attach(ctx context.Context, h *host, flags []string) error {
 	return asExitStatus(j.fleet.programs.docker(ctx, h, call))
 }
 
-// isTrusted reports whether the cluster knows a host as one that is not a worker.
+// isTrusted reports whether h is the local host, or a member of the cluster that does not have the restricted role of a
+// worker.
 func (f *fleet) isTrusted(ctx context.Context, h *host) bool {
 	if h.Here {
 		return true

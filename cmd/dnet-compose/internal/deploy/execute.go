@@ -99,7 +99,9 @@ func (e *executor) execute(ctx context.Context, actions []placement.Action) erro
 	return context.Cause(ctx)
 }
 
-// runIndivisible runs the next actions even if ctx ends meanwhile. Only a second signal cuts them short.
+// runIndivisible runs the next count actions as a unit, because stopping between them would leave a service down or
+// half updated. The first signal, which ends ctx, only prints a notice. The second aborts the actions. It fails if the
+// project's files have been edited.
 func (e *executor) runIndivisible(ctx context.Context, count int) error {
 	if err := e.inputs.checkUnchanged(); err != nil {
 		return err
@@ -125,6 +127,7 @@ func (e *executor) runIndivisible(ctx context.Context, count int) error {
 	return e.inputs.checkUnchanged() // Compose may have read an edit
 }
 
+// runNext takes the first action off e.remaining and runs it. A dry run only shows the action, unless it is read-only.
 func (e *executor) runNext(ctx context.Context) error {
 	action := e.remaining[0]
 	e.remaining = e.remaining[1:]
@@ -136,7 +139,7 @@ func (e *executor) runNext(ctx context.Context) error {
 	return e.runAction(ctx, action)
 }
 
-// announce prints the phrases of an action.
+// announce prints what an action is about to do.
 func (e *executor) announce(action placement.Action) {
 	e.announceWithPrefix(action, "")
 }
@@ -153,6 +156,8 @@ func (e *executor) announceWithPrefix(action placement.Action, prefix string) {
 	}
 }
 
+// showAction prints what an action would do, in a dry run. Where Compose can add details, it also runs Compose, which
+// then gets --dry-run.
 func (e *executor) showAction(ctx context.Context, action placement.Action) error {
 	e.announceWithPrefix(action, "would ")
 

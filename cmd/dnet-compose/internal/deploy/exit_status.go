@@ -16,7 +16,8 @@ const statusInterrupted exitStatus = 130
 // Error implements error.
 func (s exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(s)) }
 
-// asExitStatus converts the failure of a program to its exit status. It returns other errors unchanged.
+// asExitStatus converts the failure of a program to an exitStatus. As in a shell, death by signal N gives 128+N. Other
+// errors are returned unchanged.
 func asExitStatus(err error) error {
 	exit, hasExited := errors.AsType[*exec.ExitError](err)
 	if !hasExited {
@@ -30,7 +31,7 @@ func asExitStatus(err error) error {
 	return exitStatus(exit.ExitCode())
 }
 
-// splitExitStatus returns the results of Deploy for an error.
+// splitExitStatus turns an exitStatus into an exit code without an error. Any other error is returned with the code 0.
 func splitExitStatus(err error) (exitCode int, _ error) {
 	if status, ok := errors.AsType[exitStatus](err); ok {
 		return int(status), nil

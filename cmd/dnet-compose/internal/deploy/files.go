@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// readFiles reads the checksums of the mounts that the plan copies or compares, here and on the other hosts.
+// readFiles reads the checksums of bind-mounted files, so that the plan can tell which to copy. It scans each remote
+// host's copies into h.Files and the local originals into s.found.Files, all in parallel.
 func (s *surveyor) readFiles(ctx context.Context) error {
 	localQuery := s.placement.LocalFileQuery(s.want.files)
 	localQuery.HostID = s.fleet.self.ControllerID
@@ -63,6 +64,8 @@ func isEmptyQuery(query mounted.Query) bool {
 	return len(query.Copied) == 0 && len(query.Compared) == 0
 }
 
+// recordFiles saves the checksums of the local mounted files, which a later deployment from another host needs in order
+// to update them.
 func (e *executor) recordFiles(ctx context.Context, action placement.RecordFiles) error {
 	noContents := strings.NewReader("") // the files are already here
 	err := e.fleet.local.Stage(ctx, action.Batch, noContents)
@@ -74,6 +77,7 @@ func (e *executor) recordFiles(ctx context.Context, action placement.RecordFiles
 	return err
 }
 
+// stageFiles sends mounted files to a host's staging area. Containers do not see them until installFiles.
 func (e *executor) stageFiles(ctx context.Context, h *host, action placement.StageFiles) error {
 	err := runPipeline(
 		func(contents io.Writer) error { return e.fleet.local.Send(ctx, action.Batch, contents) },
@@ -83,6 +87,8 @@ func (e *executor) stageFiles(ctx context.Context, h *host, action placement.Sta
 	return cnm.Wrap(h.Name, err)
 }
 
+// installFiles moves a host's staged files into place, unless a container that the command has started has failed
+// meanwhile. On the local host nothing is staged, and the agent only records the user's own edits.
 func (e *executor) installFiles(ctx context.Context, h *host, action placement.InstallFiles) (err error) {
 	if err := e.watcher.recheck(ctx); err != nil {
 		return err

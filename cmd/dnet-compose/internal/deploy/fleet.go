@@ -58,9 +58,9 @@ func (f *fleet) newHost(name string) *host {
 	return h
 }
 
-// connect logs in to the hosts in compose.hosts, except for those that without names, and asks each host's dnet
-// daemon for its identity. Unless needsDaemons is set, a daemon may be down. If only is not empty, connect logs in to
-// that host alone, and a later call adds the others.
+// connect logs in to the hosts in compose.hosts that it has not tried yet, and adds each to f.hosts or to
+// f.unreachable. It skips the hosts of --without and, if onlyHost is not empty, all hosts but that one. Unless
+// needsDaemons is set, a host's dnet daemon may be down. Only a problem with the local daemon is returned as an error.
 func (f *fleet) connect(ctx context.Context, onlyHost string, without []string, needsDaemons bool) error {
 	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
@@ -95,6 +95,8 @@ func (f *fleet) connect(ctx context.Context, onlyHost string, without []string, 
 	return nil
 }
 
+// identifySelf sets f.self from the local dnet daemon. If the daemon is down, or the user has selected a remote one,
+// that is an error with needsDaemon, and otherwise leaves f.self empty.
 func (f *fleet) identifySelf(ctx context.Context, needsDaemon bool) (err error) {
 	if !f.daemon.Local() {
 		if needsDaemon {
@@ -111,6 +113,8 @@ func (f *fleet) identifySelf(ctx context.Context, needsDaemon bool) (err error) 
 	return nil
 }
 
+// connectHost connects to one host, and reads the identity of its dnet daemon, which may be down unless needsDaemon is
+// set.
 func (f *fleet) connectHost(ctx context.Context, h *host, line placement.Host, needsDaemon bool) error {
 	if err := f.programs.connect(ctx, h, line); err != nil {
 		return err
@@ -142,8 +146,8 @@ func readDaemonInfo(ctx context.Context, daemon *client.Client, required bool) (
 	return info, nil
 }
 
-// useLocalClientsIfLocal checks whether h is the local host. If so, h uses the in-process agent and the local daemon, however its
-// Docker is reached.
+// useLocalClientsIfLocal checks whether h is the local host. If so, it sets h.Here, and makes h use the in-process
+// agent and the local daemon, however its Docker is reached.
 func (f *fleet) useLocalClientsIfLocal(h *host) {
 	hasLocalDaemonID := h.ID != "" && h.ID == f.self.ControllerID
 	if !h.Here && !hasLocalDaemonID {
@@ -209,7 +213,8 @@ func (f *fleet) findListedLocalHost() *host {
 	return nil
 }
 
-// forgetFacts prepares the hosts for a second survey, which reads only some facts of each.
+// forgetFacts clears the facts that depend on the selected services. A second survey, for other services, might not
+// overwrite them.
 func (f *fleet) forgetFacts() {
 	f.unlistedLocal = nil
 

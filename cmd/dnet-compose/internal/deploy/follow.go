@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// upAndFollow implements up, and then its flag --follow.
+// upAndFollow implements the verb up. With --follow, it then releases the project's lock and shows the containers'
+// logs.
 func (j *job) upAndFollow(ctx context.Context) error {
 	detach := j.options.composeFlags.IsSet("detach")
 	if j.options.follow && j.options.NoStart {

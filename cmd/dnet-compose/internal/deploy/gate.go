@@ -26,7 +26,8 @@ type gate struct {
 	spared map[string]bool
 }
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip passes a request on to Docker, with two exceptions. A request to stop or remove a spared container only
+// appears to succeed, and any other container is withdrawn from load balancing before it stops or restarts.
 func (g *gate) RoundTrip(r *http.Request) (*http.Response, error) {
 	var id, verb string
 	if match := containerCall.FindStringSubmatch(r.URL.Path); match != nil {
@@ -65,6 +66,8 @@ func (g *gate) feignSuccess(r *http.Request, id string, removes bool) (*http.Res
 	}, nil
 }
 
+// withdrawAndStop takes a container out of load balancing, and then passes r, the request to stop or restart it, on to
+// Docker.
 func (g *gate) withdrawAndStop(r *http.Request, id string) (*http.Response, error) {
 	undo := g.withdraw(r.Context(), g.host, id)
 	if err := r.Context().Err(); err != nil {
@@ -86,7 +89,8 @@ func (g *gate) withdrawAndStop(r *http.Request, id string) (*http.Response, erro
 	return reply, err
 }
 
-// interceptIfSpared reports whether a container is spared, and notes if Compose has asked for its removal.
+// interceptIfSpared reports whether a request must be kept from Docker because its container is spared. If that request
+// is a removal, it records this for endSparing.
 func (g *gate) interceptIfSpared(id string, removes bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -125,6 +129,7 @@ func (g *gate) endSparing() (removed []string) {
 	return removed
 }
 
+// takeStopped returns the IDs of the containers that were stopped or restarted since its last call.
 func (g *gate) takeStopped() (ids []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -39,7 +39,8 @@ type history struct {
 	inRollout bool
 }
 
-// readHistory reads the record, and compares it with the surveyed hosts.
+// readHistory reads the local record of the project's deployed versions, and checks the surveyed hosts for deployments
+// that the record does not know of.
 func (j *job) readHistory(ctx context.Context) (*history, error) {
 	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
@@ -63,6 +64,9 @@ func (j *job) readHistory(ctx context.Context) (*history, error) {
 	return hist, hist.compareWithHosts(ctx)
 }
 
+// compareWithHosts detects deployments that the record does not know of. It reads into hist.deployers who has last
+// deployed to each host, sets hist.isSuperseded if that was someone else, and lists the services with unrecorded
+// containers in hist.foreign.
 func (hist *history) compareWithHosts(ctx context.Context) error {
 	deployerIDs := make([]string, len(hist.fleet.hosts))
 	errs := forEachHost(hist.fleet.hosts, func(i int, h *host) error {
@@ -95,7 +99,8 @@ func (hist *history) compareWithHosts(ctx context.Context) error {
 	return cmp.Or(errs...)
 }
 
-// callIfAgentKeepsState calls a function, unless the host has no agent, or one of 0.7.0.
+// callIfAgentKeepsState runs call, which uses the state that the host's agent stores. It succeeds without effect if the
+// host has no agent, or if call finds the agent too old to store state (release 0.7.0).
 func (h *host) callIfAgentKeepsState(call func() error) error {
 	if h.link.agent == nil {
 		return nil
@@ -107,6 +112,8 @@ func (h *host) callIfAgentKeepsState(call func() error) error {
 	return nil
 }
 
+// fingerprintContainers returns, by service, a sorted list with a fingerprint of each container on a host: the hash of
+// its settings and its image ID, both shortened.
 func (p *project) fingerprintContainers(h *host) versions.Containers {
 	containers := versions.Containers{}
 	for _, c := range p.containersOn(h, h.Services(p.Name)...) {
@@ -118,7 +125,8 @@ func (p *project) fingerprintContainers(h *host) versions.Containers {
 	return containers
 }
 
-// dropForeign forgets the versions that are no longer the previous ones, because of a deployment from elsewhere.
+// dropForeign forgets the versions that a deployment from elsewhere has made stale: the whole record if it is
+// superseded, and otherwise the services with foreign containers.
 func (hist *history) dropForeign() {
 	if hist.isSuperseded {
 		hist.record = versions.NewRecord()
@@ -131,7 +139,8 @@ func (hist *history) dropForeign() {
 	hist.foreign = nil
 }
 
-// beginRollout saves the record before a rollout, which may end without a chance to note its containers.
+// beginRollout writes the record's ID to each host, to mark who has last deployed there, and saves the record. It runs
+// before any container changes, because the command may be killed before endRollout.
 func (hist *history) beginRollout(ctx context.Context) error {
 	errs := forEachHost(hist.fleet.hosts, func(_ int, h *host) error {
 		if hist.deployers[h] == hist.record.ID {
@@ -154,7 +163,8 @@ func (hist *history) beginRollout(ctx context.Context) error {
 	return hist.save(ctx)
 }
 
-// endRollout notes the containers that a rollout has left. If it has failed, they are read again.
+// endRollout saves in the record which containers each host now has. After a failed rollout the cached lists may be
+// stale, so it reads them again. It does nothing if no rollout has begun, or if ctx has ended.
 func (hist *history) endRollout(ctx context.Context, hasFailed bool) {
 	if !hist.inRollout || ctx.Err() != nil {
 		return
@@ -185,14 +195,16 @@ func (hist *history) save(ctx context.Context) error {
 	return hist.fleet.local.WriteBlob(ctx, hist.project.Name, versionsBlob, data)
 }
 
-// warnOfFailure reports an error that costs only the way back.
+// warnOfFailure prints an error in recording versions, if any, as a warning. Such an error may prevent a rollback, but
+// does not harm the deployment.
 func (hist *history) warnOfFailure(err error) {
 	if err != nil {
 		hist.warnOnce("a rollback may not be possible: %v", err)
 	}
 }
 
-// deleteHistory deletes the record of versions and its tags. The kept files stay.
+// deleteHistory deletes the record of versions, and all image tags that the hosts keep for rollbacks. The copies of
+// mounted files that they keep for rollbacks stay.
 func (e *executor) deleteHistory(ctx context.Context, action placement.ForgetVersions) error {
 	errs := forEachHost(e.fleet.hosts, func(_ int, h *host) error {
 		repository := versions.KeptRepository(e.project.Name)

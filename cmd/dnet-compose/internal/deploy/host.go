@@ -76,7 +76,8 @@ func (h *host) setInfo(info httpapi.Info) {
 	h.DockerAPI = info.DockerAPI
 }
 
-// identify finds a host without a shell in the cluster, by the host name that its Docker reports.
+// identify sets h.ID to the ID of the cluster member whose name the host's Docker reports, if there is one. It is for a
+// host whose dnet daemon cannot be asked. h.ID must be empty before the call.
 func (h *host) identify(ctx context.Context, members []httpapi.Host) error {
 	info, err := get[struct{ Name string }](ctx, h, "/info")
 	if err != nil {
@@ -130,8 +131,9 @@ func (h *host) readVersion(ctx context.Context) error {
 
 func containerPath(id string) string { return "/containers/" + url.PathEscape(id) }
 
-// readSystemFacts reads the facts that Docker's API does not offer: the kinds of the paths and, if the host has an agent,
-// its routes, its sockets and Docker's defaults.
+// readSystemFacts reads into h what Docker's API does not offer: whether each path is a file, a directory or missing
+// and, if the host has an agent, its routes, its sockets and Docker's bridge defaults. It reads nothing from a host of
+// which only Docker is reachable.
 func (h *host) readSystemFacts(ctx context.Context, paths []string) error {
 	if h.link.surveyWithoutAgent != nil {
 		return h.link.surveyWithoutAgent(ctx, paths)

@@ -34,7 +34,8 @@ const (
 	broughtToHost
 )
 
-// resolveSource sets the image and its host, and fills in the action's version.
+// resolveSource sets d.from and d.image to the host and the image from which to deliver. If the plan has left the
+// version undecided until a pull or a build, it also sets d.action.Version, from the image that now has the tag.
 func (d *delivery) resolveSource(ctx context.Context) error {
 	a := &d.action
 	if a.From == "" {
@@ -57,7 +58,8 @@ func (d *delivery) resolveSource(ctx context.Context) error {
 	return nil
 }
 
-// pullOnEachHost has each host pull an image that none can pass on.
+// pullOnEachHost has every host that needs the image pull it by its digest, because no host can supply it. The last of
+// them becomes the delivery's source.
 func (d *delivery) pullOnEachHost(ctx context.Context) error {
 	for _, h := range d.fleet.findHosts(d.action.Hosts) {
 		image, err := d.pullByDigest(ctx, h, d.showsProgress())
@@ -74,7 +76,8 @@ func (d *delivery) pullOnEachHost(ctx context.Context) error {
 	return nil
 }
 
-// pullByDigest has a host pull the image from its registry. That moves no tag.
+// pullByDigest has a host pull the planned version of the image from its registry, and returns the image. It checks the
+// image's fingerprint, if the plan knows it. No tag changes.
 func (d *delivery) pullByDigest(ctx context.Context, h *host, showsProgress bool) (*images.Image, error) {
 	want := d.action.Version
 	if !images.HasDigest(want.Digest) || images.Repository(want.Digest) != images.Repository(d.action.Name) {
@@ -96,7 +99,8 @@ func (d *delivery) pullByDigest(ctx context.Context, h *host, showsProgress bool
 	return image, nil
 }
 
-// deliverToAll serves all hosts at once.
+// deliverToAll gives the image to each host whose tag does not point at it yet. The hosts first try, in parallel, to
+// find or pull it themselves. The rest get a copy from d.from.
 func (d *delivery) deliverToAll(ctx context.Context) error {
 	var hosts []*host
 	for _, h := range d.fleet.findHosts(d.action.Hosts) {
@@ -117,7 +121,8 @@ func (d *delivery) deliverToAll(ctx context.Context) error {
 	return d.copyImage(ctx, slices.DeleteFunc(receivers, func(r *images.Receiver) bool { return r == nil }))
 }
 
-// deliverWithoutCopy tags the image if the host has it or can pull it. Otherwise it returns a receiver for a copy.
+// deliverWithoutCopy tags the image if the host has it or can pull it, and then returns nil. Otherwise it returns the
+// receiver with which copyImage can send the image to that host.
 func (d *delivery) deliverWithoutCopy(ctx context.Context, h *host, showsProgress bool) (*images.Receiver, error) {
 	match := images.Match{Image: h.Images.FindVersion(d.action.Version.Image)}
 	if match.Image == nil {
@@ -143,6 +148,7 @@ func (d *delivery) deliverWithoutCopy(ctx context.Context, h *host, showsProgres
 	return &images.Receiver{Docker: h.imageStore(), SharedLayers: match.Layers}, nil
 }
 
+// copyImage sends the image from d.from to all receivers, and tags it on each host that has loaded it.
 func (d *delivery) copyImage(ctx context.Context, receivers []*images.Receiver) error {
 	if len(receivers) == 0 {
 		return nil
@@ -174,6 +180,8 @@ func (d *delivery) copyImage(ctx context.Context, receivers []*images.Receiver) 
 	return errors.Join(errs...)
 }
 
+// sendWithProgress sends the image, with a progress bar on a terminal. Each receiver's result is left in its fields
+// Loaded and Err.
 func (d *delivery) sendWithProgress(ctx context.Context, receivers []*images.Receiver) {
 	transfer := images.Transfer{From: d.from.imageStore(), Image: d.image}
 	if d.showsProgress() {
@@ -185,7 +193,8 @@ func (d *delivery) sendWithProgress(ctx context.Context, receivers []*images.Rec
 	transfer.Send(ctx, receivers)
 }
 
-// tagImage points the name at the host's copy of the image. isNew is true if this command has brought that copy.
+// tagImage points the action's image name at the host's copy of the image. Except on the source host, it first records
+// the delivery, so that a later deployment may remove what dnet has added.
 func (d *delivery) tagImage(ctx context.Context, h *host, image *images.Image, origin imageOrigin) error {
 	name := d.action.Name
 	if images.IsImmutable(name) { // the service names the image's ID
@@ -231,6 +240,7 @@ type progressBar struct {
 	drawn time.Time
 }
 
+// draw redraws the bar for done bytes, at most ten times a second.
 func (p *progressBar) draw(done int64) {
 	const width = 30
 
@@ -243,4 +253,5 @@ func (p *progressBar) draw(done int64) {
 	p.notef("\r[%-*s] %d of about %d MB", width, strings.Repeat("=", filled)+">", done/1e6, p.size/1e6)
 }
 
+// erase clears the terminal's current line.
 func (p *progressBar) erase() { p.notef("\r\x1b[K") }

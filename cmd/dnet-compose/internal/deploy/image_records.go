@@ -27,9 +27,11 @@ type imageBlob struct {
 	owner, name string
 }
 
+// localName returns the name under which the local host stores the blob on behalf of b.host.
 func (b imageBlob) localName() string { return b.name + " of " + b.host.Name }
 
-// readFrom reads the blob under a name. It is empty if the agent cannot have stored it.
+// readFrom reads a blob from one agent's store. An agent that is too old, or may not use its state directory, cannot
+// have stored anything, so the result is then empty and no error.
 func (b imageBlob) readFrom(ctx context.Context, store agent.Blobs, name string) ([]byte, error) {
 	data, err := store.ReadBlob(ctx, b.owner, name)
 	if errors.Is(err, agent.ErrOldAgent) || errors.Is(err, fs.ErrPermission) {
@@ -39,6 +41,7 @@ func (b imageBlob) readFrom(ctx context.Context, store agent.Blobs, name string)
 	return data, err
 }
 
+// read returns the blob from its own host or, if that has none, the copy that the local host stores for it.
 func (b imageBlob) read(ctx context.Context) ([]byte, error) {
 	if hostAgent := b.host.link.agent; hostAgent != nil {
 		if data, err := b.readFrom(ctx, hostAgent, b.name); len(data) > 0 || err != nil {
@@ -49,6 +52,8 @@ func (b imageBlob) read(ctx context.Context) ([]byte, error) {
 	return b.readFrom(ctx, b.fleet.local, b.localName())
 }
 
+// write stores the blob on its own host or, if that fails, on the local host. Lack of permission on the local host is
+// only a warning.
 func (b imageBlob) write(ctx context.Context, data []byte) error {
 	if hostAgent := b.host.link.agent; hostAgent != nil {
 		err := hostAgent.WriteBlob(ctx, b.owner, b.name, data)
@@ -128,11 +133,12 @@ func (e *executor) updateImageRecord(ctx context.Context, h *host, change func(*
 	return updateRecord(ctx, blob, &h.Images.Record, change)
 }
 
+// tagsBlob locates a host's record of tags for the repository of an image name. All projects share that record.
 func (f *fleet) tagsBlob(h *host, name string) imageBlob {
 	return imageBlob{fleet: f, host: h, owner: tagsOwner, name: images.Repository(name)}
 }
 
-// readTags reads a host's shared record for the repository of a name.
+// readTags reads a host's record of tags for the repository of an image name.
 func (f *fleet) readTags(ctx context.Context, h *host, name string) (images.Tags, error) {
 	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
@@ -140,8 +146,9 @@ func (f *fleet) readTags(ctx context.Context, h *host, name string) (images.Tags
 	return loadRecord[images.Tags](ctx, f.tagsBlob(h, name))
 }
 
-// updateTags changes a host's shared record for the repository of a name. Other projects write it too, so it is read
-// again first, unless the surveyed copy shows that there is nothing to change.
+// updateTags applies change to a host's record of tags for the repository of an image name. It first tries change on
+// the surveyed copy, and stops if that has no effect. Otherwise it reads the record again, because other projects write
+// it too, and calls change a second time.
 func (e *executor) updateTags(ctx context.Context, h *host, name string, change func(*images.Tags)) error {
 	repository := images.Repository(name)
 	surveyed := h.Images.Tags[repository]
@@ -168,8 +175,9 @@ const (
 	byPullOrBuild
 )
 
-// moveTags calls a function that may move tags on a host, and reads the images again. It records the moves beforehand,
-// so that no project takes them for the user's, even if this command is killed. requested is true for a pull or a build.
+// moveTags calls move, which may point the named tags at other images on a host, and then updates h.Images. It records
+// the intent before the call and the outcome after it, so that no project mistakes the change for the user's own
+// "docker tag", even if this command is killed.
 func (e *executor) moveTags(ctx context.Context, h *host, names []string, cause tagMoveCause, move func() error) error {
 	var outcomeRecorders []func(context.Context) error
 	for _, name := range names {
@@ -196,7 +204,8 @@ func (e *executor) moveTags(ctx context.Context, h *host, names []string, cause 
 	return moveErr
 }
 
-// beginTagMove records that a tag is about to move. It returns a function that records the outcome.
+// beginTagMove records on a host that dnet is about to point a tag at another image. It returns a function that records
+// the outcome, to be called once h.Images has been read again.
 func (e *executor) beginTagMove(ctx context.Context, h *host, move images.Move) (func(context.Context) error, error) {
 	before := h.Images.Find(move.Name)
 

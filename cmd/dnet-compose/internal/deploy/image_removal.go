@@ -34,6 +34,8 @@ func (e *executor) retireImages(ctx context.Context, a placement.RetireImages) {
 	}
 }
 
+// recordReleases writes into a host's record which images the services now use. It also lists the images that the
+// project needs in the records that all projects share, so that no other project removes them.
 func (e *executor) recordReleases(ctx context.Context, h *host, services []string) error {
 	if len(h.Images.Record.Choices) == 0 { // the project has never had an image here
 		return nil
@@ -63,7 +65,8 @@ func (e *executor) recordReleases(ctx context.Context, h *host, services []strin
 	return nil
 }
 
-// findDeployedImage returns the image that counts as a service's current one on a host, or nil.
+// findDeployedImage returns the image that is now deployed for one use by a service, or nil. If h does not run the
+// service, for example because it only builds the image, the answer comes from a host that does.
 func (e *executor) findDeployedImage(h *host, use placement.ImageUse) *images.Image {
 	serviceHost := e.project.placement.ReleaseHost(e.fleet.listFacts(), &h.Facts, use.Service)
 	if serviceHost == nil {
@@ -80,6 +83,8 @@ func (e *executor) findDeployedImage(h *host, use placement.ImageUse) *images.Im
 	return serviceHost.Images.Find(use.Name)
 }
 
+// removeSuperseded removes the old images that dnet has put on a host and that nothing needs any more, and drops them
+// from the host's record.
 func (e *executor) removeSuperseded(ctx context.Context, h *host) error {
 	unneeded, err := e.findUnneeded(ctx, h)
 	if err != nil {
@@ -100,7 +105,8 @@ func (e *executor) removeSuperseded(ctx context.Context, h *host) error {
 	return errors.Join(removeErr, err)
 }
 
-// findUnneeded returns the superseded deliveries that neither a container nor another project needs.
+// findUnneeded returns the images that dnet has put on a host, that newer versions have superseded, and that neither a
+// container nor another project needs.
 func (e *executor) findUnneeded(ctx context.Context, h *host) ([]images.Delivery, error) {
 	var unneeded []images.Delivery
 	for _, delivered := range h.Images.Record.Superseded() {

@@ -29,7 +29,8 @@ func (h *host) readImages(ctx context.Context, names ...string) error {
 	return nil
 }
 
-// readUnknownImages is readImages for those of the IDs that h.Images lacks.
+// readUnknownImages reads images by their IDs into h.Images. It skips empty and repeated IDs, and the images that are
+// already there.
 func (h *host) readUnknownImages(ctx context.Context, ids []string) error {
 	var unknown []string
 	for _, id := range ids {
@@ -41,7 +42,8 @@ func (h *host) readUnknownImages(ctx context.Context, ids []string) error {
 	return h.readImages(ctx, unknown...)
 }
 
-// readTaggedImages reads the images that the surveyed services name, and the host's records of them.
+// readTaggedImages fills h.Images with three things, read in parallel: the images that the surveyed services name, the
+// project's record of images, and the shared record of tags for each repository.
 func (s *surveyor) readTaggedImages(ctx context.Context, h *host) error {
 	if len(s.want.images) == 0 {
 		return nil
@@ -74,8 +76,9 @@ func (s *surveyor) readTaggedImages(ctx context.Context, h *host) error {
 	return err
 }
 
-// readUntaggedImages reads the images that the containers and the records name by ID. It sends no request while all
-// tags are where the last deployment has left them.
+// readUntaggedImages adds to h.Images the images that may have lost their tags, but that the project's containers or
+// the host's records still refer to by ID. It must follow readTaggedImages. If no tag has moved since the last
+// deployment, it sends no request.
 func (s *surveyor) readUntaggedImages(ctx context.Context, h *host) error {
 	if len(s.want.images) == 0 {
 		return nil
@@ -108,8 +111,8 @@ func (s *surveyor) readUntaggedImages(ctx context.Context, h *host) error {
 	)
 }
 
-// readImageNames finds the names from which containers were created. Once a tag has moved, Docker's list of containers
-// shows the image's ID instead.
+// readImageNames sets h.Images.CreatedFrom to the image name from which each container was created. Once a tag has
+// moved, Docker's list shows the image's ID instead of the name, so such a container is inspected.
 func (h *host) readImageNames(ctx context.Context, containers []placement.Container) error {
 	names := make([]string, len(containers))
 	errs := forEach(containers, h.requestLimit(), func(i int, c placement.Container) error {

@@ -12,7 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// provideImage records the choice of an image, and gives it to the hosts that have another under its name.
+// provideImage makes an image name stand for the same image on all hosts that need it. It records that choice before
+// the delivery, and again afterwards, when the hosts' tags and image IDs have changed.
 func (e *executor) provideImage(ctx context.Context, a placement.ProvideImage) error {
 	d := &delivery{executor: e, action: a}
 	if err := d.resolveSource(ctx); err != nil {
@@ -30,7 +31,8 @@ func (e *executor) provideImage(ctx context.Context, a placement.ProvideImage) e
 	return e.recordChoice(ctx, d.action)
 }
 
-// recordChoice writes the choice of an image into the hosts' records, along with the present state of each host.
+// recordChoice writes into each host's records which image the plan has chosen for a name. It also marks the image as
+// needed, so that other projects do not remove it.
 func (e *executor) recordChoice(ctx context.Context, a placement.ProvideImage) error {
 	name := images.Normalize(a.Name)
 	hosts := e.fleet.findHosts(slices.Sorted(maps.Keys(a.Choices)))
@@ -57,6 +59,9 @@ func (e *executor) recordChoice(ctx context.Context, a placement.ProvideImage) e
 	return errors.Join(errs...)
 }
 
+// buildChoice returns the entry for a host's record that says which image a service is to use. The entry also has the
+// host's present state: which image has the tag, the chosen image's ID there, and which containers still run another
+// image.
 func (e *executor) buildChoice(h *host, a placement.ProvideImage, use images.Use) images.Choice {
 	tagged := h.Images.Find(a.Name)
 	choice := images.Choice{
@@ -85,7 +90,7 @@ func (e *executor) buildChoice(h *host, a placement.ProvideImage, use images.Use
 	return choice
 }
 
-// findHosts is findHost for several hosts that have answered.
+// findHosts returns the hosts with the given names. All of them must have answered.
 func (f *fleet) findHosts(names []string) []*host {
 	hosts := make([]*host, len(names))
 	for i, name := range names {

@@ -17,7 +17,8 @@ import (
 // label in which it names a container's Compose files.
 type inputs map[string]string
 
-// readInputs notes the state of the files that define some services.
+// readInputs fingerprints the files that define some services, so that checkUnchanged can detect an edit during the
+// deployment.
 func (p *project) readInputs(services []string) inputs {
 	paths := slices.Clone(p.Sources)
 	all := p.AllServices()
@@ -41,7 +42,8 @@ func (p *project) readInputs(services []string) inputs {
 	return found
 }
 
-// fingerprintInput returns a text that changes with a file's contents, or with the target of a link to a directory.
+// fingerprintInput returns a text that changes when a path does: the checksum of a file, the size and time of a very
+// large file, the resolved path of anything else (such as a directory), or "" if the path is missing.
 func fingerprintInput(path string) string {
 	info, err := os.Stat(path)
 	if err != nil {

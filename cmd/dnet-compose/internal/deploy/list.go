@@ -69,7 +69,8 @@ func (j *job) readConfiguredFormat(ctx context.Context) string {
 	return config.PsFormat
 }
 
-// readLists runs "docker compose ps" for each of the hosts, and returns the lines of each.
+// readLists runs "docker compose ps" for all hosts in parallel, and returns each host's lines of output, even if some
+// hosts fail. A format that is not empty replaces the user's --format.
 func (j *job) readLists(ctx context.Context, hosts []*host, format string) ([][]string, error) {
 	flags := j.options.forwardFlags()
 	if format != "" {
@@ -92,7 +93,8 @@ func (j *job) readLists(ctx context.Context, hosts []*host, format string) ([][]
 	return lists, errors.Join(errs...)
 }
 
-// printLines prints the hosts' lists in one of Compose's own formats.
+// printLines prints the output of "docker compose ps" for all hosts as one list, without repeated headings or service
+// names. In JSON, each object gains the field Host.
 func (j *job) printLines(ctx context.Context, format string) error {
 	// Docker does not know the ports that dnet publishes. Package multihost adds them to its answers.
 	var virtualHosts []*host
@@ -126,6 +128,8 @@ func (j *job) printLines(ctx context.Context, format string) error {
 	return errors.Join(err, readErr)
 }
 
+// printTable prints the containers of all hosts as one table. It prints the rows that it can get, and returns the
+// errors for the rest.
 func (j *job) printTable(ctx context.Context) error {
 	lists, err := j.readLists(ctx, j.fleet.hosts, "json")
 
@@ -147,7 +151,8 @@ func (j *job) printTable(ctx context.Context) error {
 	return err
 }
 
-// formatRow converts a line of Compose's JSON. It adds the ports of the container's service, as its label has them.
+// formatRow converts a line of "docker compose ps --format=json" to a row of the table. Docker does not know the ports
+// that dnet publishes, so they are added from the container's label.
 func (h *host) formatRow(line string, shortensIDs bool) ([]string, error) {
 	var entry struct{ Name, Image, Service, Status, Ports string }
 	if err := json.Unmarshal([]byte(line), &entry); err != nil {
@@ -181,7 +186,8 @@ func isRunningReplica(c placement.Container) bool {
 	return belongsToService && c.Running()
 }
 
-// findReadableImageName replaces the tag of a rollback with one of the user's tags for that image, or else with its short ID.
+// findReadableImageName returns what ps shows instead of name, an internal tag that keeps an image for rollbacks: one
+// of the user's tags for the same image, or else its short ID.
 func (h *host) findReadableImageName(name string) string {
 	i := slices.IndexFunc(h.Containers, func(c placement.Container) bool { return c.Image == name })
 	if i < 0 {

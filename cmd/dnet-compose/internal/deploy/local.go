@@ -28,8 +28,8 @@ func needsNoOtherHost(ctx context.Context, call command.ComposeCall) bool {
 	}
 }
 
-// asksForOverride reports whether config has a single argument that is meant as a host. If it names both a host and a
-// service, the host wins.
+// asksForOverride reports whether the command is "config HOST", which prints a host's override, rather than Compose's
+// own "config [SERVICE...]". A single argument counts as a host unless it names a service and no host.
 func asksForOverride(ctx context.Context, call command.ComposeCall) bool {
 	if len(call.Args) != 1 || strings.HasPrefix(call.Args[0], "-") {
 		return false

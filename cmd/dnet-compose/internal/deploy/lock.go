@@ -48,7 +48,8 @@ func (f *fleet) lockProject(ctx context.Context, name string) error {
 	return nil
 }
 
-// unlockProject releases the locks before the command ends, also on a host whose Docker has not answered.
+// unlockProject releases the project's locks without waiting for the command to end. It also tries the hosts that have
+// become unreachable since they were locked, but ignores their errors.
 func (f *fleet) unlockProject(ctx context.Context) error {
 	for _, h := range slices.Backward(f.locked) {
 		if err := h.setLock(ctx, noProject); err != nil && f.unreachable[h.Name] == nil {

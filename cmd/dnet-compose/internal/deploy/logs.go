@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
+// logs implements the verb logs. It runs Compose for all hosts in parallel, and merges their lines.
 func (j *job) logs(ctx context.Context) error {
 	services, err := j.selectNamedServices()
 	if err != nil {
@@ -87,7 +88,8 @@ type lineWriter struct {
 	rest []byte
 }
 
-// Write implements io.Writer.
+// Write passes on the complete lines of text in one write, each with the prefix. It keeps an incomplete last line for
+// the next call, unless that has grown beyond maxLogLine.
 func (w *lineWriter) Write(text []byte) (int, error) {
 	end := bytes.LastIndexByte(text, '\n') + 1
 

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// readMounts reads the facts from which the plan tells whether a host's containers have the current mounted files.
+// readMounts fills h.Mounts with the state of the bind mounts' sources and of the containers that use them. From that,
+// the plan tells whether a container has the current files.
 func (s *surveyor) readMounts(ctx context.Context, h *host) error {
 	services := s.placement.ServicesOn(h.Name, s.want.files)
 	query := mounted.SourceQuery{Directory: s.project.WorkingDir, Roots: s.placement.WatchedMounts(services...)}
@@ -40,8 +41,8 @@ func (s *surveyor) readMounts(ctx context.Context, h *host) error {
 	return cnm.Wrap(h.Name, runParallel(readEngineID, readSources))
 }
 
-// readMountUses returns the mounts of running containers that have one of the roots as their source. It also notes when
-// these containers have started.
+// readMountUses returns the mounts of running containers whose source is one of the paths in roots. It also stores the
+// start times of these containers in h.Mounts.Started.
 func (h *host) readMountUses(ctx context.Context, containers []placement.Container, roots []string) ([]mounted.Use, error) {
 	states := make([]placement.State, len(containers))
 	errs := forEach(containers, h.requestLimit(), func(i int, c placement.Container) error {
@@ -70,7 +71,8 @@ func (h *host) readMountUses(ctx context.Context, containers []placement.Contain
 	return uses, cmp.Or(errs...)
 }
 
-// describeSources asks the host's agent. An agent of 0.7.0 cannot answer, but its scan has described the same files.
+// describeSources asks the host's agent for the state of the bind mounts' sources. An agent of release 0.7.0 lacks that
+// request, so the result is then built from its earlier scan, h.Files.
 func (h *host) describeSources(ctx context.Context, query mounted.SourceQuery) (mounted.Sources, error) {
 	sources, err := h.link.agent.DescribeSources(ctx, query)
 	if !errors.Is(err, agent.ErrOldAgent) || h.Files == nil {

@@ -45,8 +45,9 @@ func (e *executor) newDataMove(action placement.MoveData) *dataMove {
 	return &dataMove{executor: e, action: action, from: e.fleet.findHost(action.From), to: e.fleet.findHost(action.To)}
 }
 
-// moveData stops services and copies their data. If that fails, they run on their old host again. Once a copy is in its
-// place they stay stopped, so that the copy stays current, and the next command can finish the move.
+// moveData stops services and copies their data to their new host. If the stop or the copy fails, they run on their old
+// host again. If the final commit fails they stay stopped, so that the copy stays current, and the next command can
+// finish the move.
 func (e *executor) moveData(ctx context.Context, action placement.MoveData) error {
 	m := e.newDataMove(action)
 	e.announce(action)
@@ -70,7 +71,8 @@ func (e *executor) moveData(ctx context.Context, action placement.MoveData) erro
 	return nil
 }
 
-// planCopies fills m.copies. It fails if the new host has other data in the place of a copy, or has no room for all.
+// planCopies fills m.copies with the volumes and paths that the new host lacks. It fails if a target path already has
+// different data or is a mount point, or if the disk is too full.
 func (m *dataMove) planCopies(ctx context.Context) error {
 	needed := map[uint64]int64{} // bytes, by file system
 
@@ -137,6 +139,8 @@ func (m *dataMove) findTargetVolume(data placement.Data) *placement.Volume {
 	return nil
 }
 
+// describeSourceAndTarget describes, in parallel, the data on the old host and the path target on the new host.
+// contents is metadataOnly or withContents.
 func (m *dataMove) describeSourceAndTarget(ctx context.Context, data placement.Data, target string, contents bool) (original, atTarget datamove.Info, _ error) {
 	err := runParallel(
 		func() (err error) {
@@ -218,6 +222,8 @@ func (m *dataMove) createVolume(ctx context.Context, data placement.Data) error 
 	return post(ctx, m.to, "/volumes/create", placement.Volume{Name: data.Volume.Name, Driver: "local", Labels: data.Volume.Labels})
 }
 
+// sendCopy streams one volume or path from the old host to a temporary location on the new host, and prints its size
+// and duration.
 func (m *dataMove) sendCopy(ctx context.Context, planned dataCopy) error {
 	began := time.Now()
 	sent := &progressWriter{}
@@ -261,7 +267,8 @@ func (w *progressWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// commit puts the copies into their places, and hands the anonymous volumes to Compose.
+// commit moves the finished copies to their final paths. It then creates placeholder containers that mount the
+// anonymous volumes, because Compose only takes such volumes over from a container that it replaces.
 func (m *dataMove) commit(ctx context.Context) error {
 	for _, planned := range m.copies {
 		if err := m.to.link.agent.CommitData(ctx, planned.target.Path); err != nil {
@@ -278,7 +285,8 @@ func (m *dataMove) commit(ctx context.Context) error {
 	return m.to.refreshContainers(ctx)
 }
 
-// giveUp starts the old containers again, and removes the unfinished copies.
+// giveUp starts the old containers again, and removes the unfinished copies. It always returns an error for the user,
+// which says either that the services stay on their old host, or why they could not be started.
 func (m *dataMove) giveUp(ctx context.Context, oldContainers []placement.Container) error {
 	outcome := m.resumeContainers(ctx, oldContainers)
 	if outcome == nil {

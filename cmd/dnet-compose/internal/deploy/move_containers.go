@@ -45,7 +45,9 @@ func (m *dataMove) checkStillStopped(ctx context.Context) error {
 	return nil
 }
 
-// resumeContainers undoes stopContainers. It also starts a container that an earlier, killed move has stopped.
+// resumeContainers undoes stopContainers: it restores the containers' names and restart policies, and starts those that
+// were running. before is their state before this move. It also starts a container that an earlier, killed move has
+// stopped.
 func (m *dataMove) resumeContainers(ctx context.Context, before []placement.Container) error {
 	errs := forEach(before, m.from.requestLimit(), func(_ int, c placement.Container) error {
 		current, err := m.from.inspect(ctx, c.ID)
@@ -117,7 +119,8 @@ type placeholderCreate struct {
 
 type placeholderMount struct{ Type, Source, Target string }
 
-// createPlaceholder creates a container that cannot start, unless an earlier attempt has done so.
+// createPlaceholder creates a container that cannot start, and only holds moved anonymous volumes until Compose
+// replaces it and takes them over. It does nothing if an earlier attempt has created the container.
 func (h *host) createPlaceholder(ctx context.Context, placeholder placement.Placeholder) error {
 	if slices.ContainsFunc(h.Containers, func(c placement.Container) bool { return c.Name() == placeholder.Name }) {
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
+// createNetwork creates a dnet network, waits until all hosts know it, and prints its subnets.
 func (e *executor) createNetwork(ctx context.Context, action placement.CreateNetwork) error {
 	e.announce(action)
 
@@ -99,6 +100,8 @@ func (h *host) createGatewayNetwork(ctx context.Context, ipam placement.IPAM) er
 	return h.do(ctx, http.MethodPost, "/networks/create", bytes.NewReader(body))
 }
 
+// removeBridgeNetworks stops the project's services on a host and removes its Docker bridge networks, which dnet
+// networks are about to replace. The containers stay, so that their successors get their anonymous volumes.
 func (e *executor) removeBridgeNetworks(ctx context.Context, h *host, action placement.RemoveBridgeNetworks) error {
 	e.markChanged(h)
 	e.leftBridge = true

@@ -40,7 +40,8 @@ func (o savedOverride) firstLine() string {
 	return composefile.Mark + " Project: " + o.project.Name + "\n"
 }
 
-// write saves the override of the host with this name in compose.hosts. A failure is only a warning.
+// write saves the override for the local host, whose name in compose.hosts is hostName ("" if it is not listed). If a
+// plain "docker compose" would not load the file, it tells the user how to change that. A failure is only a warning.
 func (o savedOverride) write(hostName string) {
 	// PlainName is the project that a plain "docker compose" selects here. It must not load another project's override.
 	if o.project.Name != o.project.PlainName {
@@ -70,6 +71,8 @@ func (o savedOverride) write(hostName string) {
 		"COMPOSE_FILE=%s\n", shellcmd.Word(strings.Join(names, o.project.Separator)))
 }
 
+// writeFiles writes the override to foundPath if Compose would load that automatically, and otherwise to listedPath. In
+// the second case, a file that an earlier command has left at foundPath is updated too.
 func (o savedOverride) writeFiles(hostName string) error {
 	const purpose = "# It keeps a plain \"docker compose\" to this host's services. Do not edit, copy or commit it.\n"
 
@@ -91,7 +94,8 @@ func (o savedOverride) writeFiles(hostName string) error {
 	return writeGenerated(o.listedPath, text)
 }
 
-// writeGenerated replaces a file atomically, unless it is the user's.
+// writeGenerated writes a file atomically, unless it already has that text. It refuses to replace a file that dnet has
+// not generated.
 func writeGenerated(path string, text []byte) error {
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) && !composefile.IsGenerated(path) {
 		return fmt.Errorf("file %q is in the way", path)
@@ -110,6 +114,7 @@ func (o savedOverride) isOurs(path string) bool {
 	return err == nil && strings.HasPrefix(string(text), o.firstLine())
 }
 
+// remove deletes this project's saved override from both paths.
 func (o savedOverride) remove() (err error) {
 	for _, path := range []string{o.foundPath, o.listedPath} {
 		if !o.isOurs(path) {

@@ -42,7 +42,8 @@ func (e *executor) releasePorts(ctx context.Context) (conflicts []string, _ erro
 	return e.project.placement.Conflicts(services), err
 }
 
-// reservesNeededPort reports whether one of the waiting services needs a port that is reserved for a service.
+// reservesNeededPort reports whether the daemon still reserves a published port for s that one of the waiting services
+// needs.
 func reservesNeededPort(s httpapi.BalancedService, waiting []httpapi.BalancedService) bool {
 	name := s.Name + "." + s.Network
 

@@ -8,6 +8,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
+// endPreferLocal turns the option prefer-local off for the action's load-balanced services. They would keep it even
+// though the label that set it is gone.
 func (e *executor) endPreferLocal(ctx context.Context, action placement.EndPreferLocal) error {
 	e.announce(action)
 

@@ -42,6 +42,8 @@ type system struct {
 	scratch string
 }
 
+// docker runs Docker's client against a host, or against the user's own Docker if h is nil. It drops the DOCKER_TLS
+// variables, because a host is reached through a plain local socket.
 func (s system) docker(ctx context.Context, h *host, call dockerCall) error {
 	args := call.args
 	if h != nil {
@@ -66,6 +68,8 @@ func (s system) docker(ctx context.Context, h *host, call dockerCall) error {
 	return cmd.Run()
 }
 
+// chooseSocket returns the socket through which Docker's client reaches a host: that of the host's gate or, for a local
+// build, Docker's own (see dockerCall.builds).
 func (s system) chooseSocket(h *host, call dockerCall) (string, error) {
 	if call.builds && h.socket != "" {
 		return h.socket, nil

@@ -55,14 +55,15 @@ func inspectAll(ctx context.Context, containers []*watched) []error {
 	})
 }
 
-// describe completes a phrase such as "is unhealthy".
+// describe returns a message such as "host1: container app-web-1 is unhealthy" for the phrase "is unhealthy".
 func (c *watched) describe(phrase string) string {
 	return c.host.Name + ": container " + c.container.Name() + " " + phrase
 }
 
 func (c *watched) isBackend() bool { return c.container.Labels[placement.LabelService] != "" }
 
-// noteStart notes the container's latest start, and reports whether it has restarted since the last call.
+// noteStart updates c.startedAt, c.began and c.longestRun from the latest inspection, and reports whether the container
+// has restarted since the previous call.
 func (c *watched) noteStart() (restarted bool) {
 	if c.latest.State.StartedAt.Equal(c.startedAt) {
 		return false
@@ -78,6 +79,8 @@ func (c *watched) noteStart() (restarted bool) {
 	return restarted
 }
 
+// hasCrashedSinceReady reports whether Docker is restarting the container after a failure, or has restarted it since
+// c.startedAt, the start of the run that was found ready.
 func (c *watched) hasCrashedSinceReady() bool {
 	state := c.latest.State
 	if state.Status == "restarting" {
@@ -87,7 +90,9 @@ func (c *watched) hasCrashedSinceReady() bool {
 	return c.latest.RestartCount > 0 && !state.StartedAt.Equal(c.startedAt)
 }
 
-// judgeStalled returns Failed if a container was first seen in trouble too long ago, and otherwise Working.
+// judgeStalled decides how to go on with a container that makes no progress. The first call starts a timer: the result
+// is Working until stallTime has passed, and then Failed. With --wait-timeout it is always Working, because poll
+// enforces that limit.
 func (w *watcher) judgeStalled(c *watched) placement.Progress {
 	if c.stalledSince.IsZero() {
 		c.stalledSince = time.Now()
@@ -99,8 +104,9 @@ func (w *watcher) judgeStalled(c *watched) placement.Progress {
 	return placement.Working
 }
 
-// judge adds the time limits to a container's progress, and returns Done, Failed or Working. The phrase describes its
-// state for a message, for example "keeps restarting".
+// judge decides from the latest inspection whether a container is ready (Done), has Failed, or needs more time
+// (Working). placement.Progress rates the present state, and judge adds what takes time to see: restarts, stalls and
+// uptime. The phrase describes the state for a message, for example "keeps restarting".
 func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placement.Progress, string) {
 	c.container.NetworkSettings.Networks = c.latest.NetworkSettings.Networks
 	progress, phrase := w.project.placement.Progress(c.container, c.latest.State, balanced)
@@ -132,7 +138,9 @@ func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placeme
 	return w.judgeUptime(c, progress, phrase)
 }
 
-// judgeUptime decides whether a running container without a health check has run for long enough.
+// judgeUptime returns Done if a running container without a health check has run for long enough to count as ready, and
+// otherwise Working. A backend that does not listen on its port is waited for until the time limit, and then counts as
+// ready too.
 func (w *watcher) judgeUptime(c *watched, progress placement.Progress, phrase string) (placement.Progress, string) {
 	uptime := time.Since(c.began)
 

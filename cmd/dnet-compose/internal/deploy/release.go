@@ -29,7 +29,8 @@ func (e *executor) beginRelease(ctx context.Context) error {
 	return e.recorder.begin(ctx)
 }
 
-// confirmRelease ignores a first signal, because a version must not count as good without its image and files.
+// confirmRelease records that the deployed versions work. Only a second signal interrupts it, because a version must
+// not be recorded as good without the image and the files that a rollback needs.
 func (e *executor) confirmRelease() {
 	if e.recorder != nil {
 		e.recorder.confirm(e.signals.abort, e)
@@ -49,8 +50,8 @@ type release struct {
 	isNew bool
 }
 
-// prepareRelease reads the record, and says which running services have no version to go back to. It returns nil if
-// the deployment cannot be recorded.
+// prepareRelease returns the recorder for an "up", or nil, with a warning, if the record of versions cannot be read. It
+// prints a note about the running services that have no recorded version to roll back to.
 func (j *job) prepareRelease(ctx context.Context, found placement.Survey, request placement.Request) *release {
 	hist, err := j.readHistory(ctx)
 	if err != nil {
@@ -75,6 +76,8 @@ func (j *job) prepareRelease(ctx context.Context, found placement.Survey, reques
 	return &release{history: hist, request: request, model: j.model, files: found.Files}
 }
 
+// begin records the version of each service that is about to be rolled out. A failure to save the record is only a
+// warning.
 func (r *release) begin(ctx context.Context) error {
 	r.next = map[string]*versions.Version{}
 
@@ -106,6 +109,8 @@ func (r *release) findImage(service string) *images.Image {
 	return nil
 }
 
+// confirm marks the deployed version of each service that is not failing as good, and has the hosts keep its image and
+// files for a rollback. It also forgets the services that the project no longer has.
 func (r *release) confirm(ctx context.Context, e *executor) {
 	// begin counts only a deployment with a new version. Count one that has changed containers in another way too, or
 	// a rollback would undo the deployment before it.
@@ -138,8 +143,9 @@ func (r *release) confirm(ctx context.Context, e *executor) {
 	r.warnOfFailure(r.keepVersions(ctx, confirmed))
 }
 
-// keepVersions has each host keep the image and the files of the services' last good versions, unless it does so
-// already. The local host keeps the files of all, for hosts that get a service later.
+// keepVersions has each host keep what a rollback to the services' last good versions needs: a tag on the image, and
+// copies of the mounted files (pins). It skips the replicas that are already recorded. The local host keeps the files
+// of all these services, for hosts that get a service later.
 func (r *release) keepVersions(ctx context.Context, services []string) error {
 	unrecordedByHost := make([][]string, len(r.fleet.hosts))
 	for i, h := range r.fleet.hosts {
@@ -177,7 +183,8 @@ func (r *release) keepVersions(ctx context.Context, services []string) error {
 	return cmp.Or(errs...)
 }
 
-// findUnrecorded returns those of a host's services whose containers the record does not list under their last good version.
+// findUnrecorded returns the services whose present containers on a host are not yet recorded as replicas of their last
+// good version.
 func (r *release) findUnrecorded(h *host, services []string) []string {
 	containers := r.project.fingerprintContainers(h)
 
@@ -192,6 +199,7 @@ func (r *release) findUnrecorded(h *host, services []string) []string {
 	return unrecorded
 }
 
+// recordReplicas records the services' present containers on a host as replicas of their last good version.
 func (r *release) recordReplicas(h *host, services []string) {
 	containers := r.project.fingerprintContainers(h)
 
@@ -200,7 +208,8 @@ func (r *release) recordReplicas(h *host, services []string) {
 	}
 }
 
-// keepImages tags the images of some services, and removes the tags of the versions that the record no longer has.
+// keepImages gives the services' images on a host an internal tag that keeps them for a rollback. It removes such tags
+// for the versions that the record no longer has.
 func (r *release) keepImages(ctx context.Context, h *host, services []string) error {
 	for _, service := range services {
 		image := h.Images.Find(r.project.placement.ImageOf(service))
@@ -226,6 +235,9 @@ func (r *release) keepImages(ctx context.Context, h *host, services []string) er
 	return h.imageStore().RemoveTags(ctx, versions.KeptRepository(r.project.Name), needed, withImages)
 }
 
+// buildPinUpdate returns the request that has a host pin (copy for a rollback) the mounted files of the services' last
+// good versions. The host removes its other pins, so the request also lists the pins of all good versions, and the
+// paths that containers still mount.
 func (r *release) buildPinUpdate(h *host, services []string) mounted.PinUpdate {
 	var mounts []versions.Mount
 	for _, service := range services {
@@ -247,6 +259,7 @@ func (r *release) buildPinUpdate(h *host, services []string) mounted.PinUpdate {
 	return update
 }
 
+// buildPinSet names the pins of some mounts. A pin is a copy of mounted files that a host keeps for a rollback.
 func (hist *history) buildPinSet(mounts []versions.Mount) mounted.PinSet {
 	set := mounted.PinSet{Project: hist.project.Name, Roots: map[string]string{}, Skipped: hist.project.placement.UnversionedPaths()}
 	for _, m := range mounts {

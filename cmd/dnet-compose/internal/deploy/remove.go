@@ -46,6 +46,7 @@ func (e *executor) stopForRemoval(ctx context.Context, h *host, services []strin
 	return e.compose.runWithoutHeading(ctx, h, "stop", e.options.timeoutFlag(), services)
 }
 
+// removeOrphans removes a host's containers of services that the Compose files no longer define.
 func (e *executor) removeOrphans(ctx context.Context, h *host, action placement.RemoveOrphans) error {
 	e.announce(action)
 	orphans := placement.Facts{Containers: action.Containers}
@@ -59,12 +60,15 @@ func (e *executor) removeOrphans(ctx context.Context, h *host, action placement.
 	return nil
 }
 
+// clearHost removes the project's networks from a host on which no service is placed. Orphaned containers stay.
 func (e *executor) clearHost(ctx context.Context, h *host) error {
 	e.markChanged(h)
 
 	return e.compose.run(ctx, h, "down", []string{"--remove-orphans=false"}, nil)
 }
 
+// cleanUpUpdate repairs a replica after an interrupted update. It removes the surplus containers, and gives the one
+// that stays its regular name.
 func (e *executor) cleanUpUpdate(ctx context.Context, h *host, action placement.CleanUpUpdate) error {
 	e.announce(action)
 	e.markChanged(h, action.Keep.Service(e.project.Name))

@@ -81,7 +81,8 @@ func (j *job) rollBack(ctx context.Context) error {
 	return e.summarize(err)
 }
 
-// addServices adds those of some services that can go back. If the user has named them, all must be able to.
+// addServices adds services to the rollback. A service that has a reason to stay is skipped with a note or, if the user
+// has named the services, is an error. It is also an error if no service can be rolled back.
 func (r *rollback) addServices(ctx context.Context, services []string, areNamed bool) error {
 	for _, service := range services {
 		reason := r.findReasonToStay(service, areNamed)
@@ -106,7 +107,8 @@ func (r *rollback) addServices(ctx context.Context, services []string, areNamed 
 	return nil
 }
 
-// checkIsCurrent returns an error unless the record describes the last deployment of some services.
+// checkIsCurrent returns an error if the record is empty, or is stale because of a deployment from elsewhere. If the
+// user has named services, foreign containers of other services do not count.
 func (hist *history) checkIsCurrent(services []string, request placement.Request) error {
 	advice := "restore the project's files, and run: " + request.Command("up")
 
@@ -123,7 +125,8 @@ func (hist *history) checkIsCurrent(services []string, request placement.Request
 	return nil
 }
 
-// findReasonToStay returns why a service does not go back, or "".
+// findReasonToStay returns why a service must not be rolled back, or "" if it may be. By naming the service (isNamed),
+// the user accepts the risk that its data has been converted.
 func (r *rollback) findReasonToStay(service string, isNamed bool) string {
 	from, to := r.record.Of(service).FindRollback()
 
@@ -141,7 +144,8 @@ func (r *rollback) findReasonToStay(service string, isNamed bool) string {
 	}
 }
 
-// addService adds a service that has a version to go back to, or returns why that would do harm.
+// addService plans the return of a service to its previous good version, which must exist, on each of its hosts. It
+// fails if the return would do harm, or if that version's mounted files were not kept.
 func (r *rollback) addService(ctx context.Context, service string) error {
 	from, to := r.record.Of(service).FindRollback()
 
@@ -172,8 +176,8 @@ func (r *rollback) addService(ctx context.Context, service string) error {
 	return nil
 }
 
-// deploy plans and runs the rollback, over the command's connections and under its lock.
-// It returns no executor if the plan was refused.
+// deploy plans and runs the rollback as an "up", over the command's connections and under its lock. It returns the
+// executor, which knows what has changed, or nil if it has failed before the first action.
 func (r *rollback) deploy(ctx context.Context) (*executor, error) {
 	var services []string
 	for _, restoration := range r.restorations {
@@ -211,7 +215,8 @@ func (r *rollback) deploy(ctx context.Context) (*executor, error) {
 	return e, err
 }
 
-// newJob returns an "up" of some services, whose project has their earlier versions.
+// newJob returns a copy of the command's job that runs "up" for some services. Its project is loaded with one more
+// Compose file, written here, which replaces the services' definitions with their earlier versions.
 func (r *rollback) newJob(ctx context.Context, services []string) (*job, error) {
 	j := r.job
 
@@ -248,6 +253,8 @@ func (r *rollback) newJob(ctx context.Context, services []string) (*job, error) 
 	return &upJob, nil
 }
 
+// begin records that the services are being rolled back, so that a repeated command has the same goal after an
+// interruption.
 func (r *rollback) begin(ctx context.Context) error {
 	for _, restoration := range r.restorations {
 		r.record.Of(restoration.Service).BeginRollback()
@@ -256,6 +263,8 @@ func (r *rollback) begin(ctx context.Context) error {
 	return r.beginRollout(ctx)
 }
 
+// confirm records that the services run their last good versions again, except for those that only got their files
+// back.
 func (r *rollback) confirm(context.Context, *executor) {
 	for _, restoration := range r.restorations {
 		if !slices.Contains(r.filesOnly, restoration.Service) {
@@ -264,8 +273,10 @@ func (r *rollback) confirm(context.Context, *executor) {
 	}
 }
 
-// recoverFrom follows a failed "up". It rolls back the services that ask for that, and gives the old containers of a
-// failed start-first update their files again. It returns the lines that the command's error gains.
+// recoverFrom repairs what it can after a failed "up", whose executor is failed. It rolls back the services that are
+// configured for an automatic rollback, and restores the mounted files of the old containers that a failed start-first
+// update has left serving. After an interruption it does neither. The result is text to add to the command's error (the
+// outcome and advice), so it need not be nil on success.
 func (r *rollback) recoverFrom(ctx context.Context, failed *executor) error {
 	isInterrupted := ctx.Err() != nil
 	const isNamed = false // the user has not asked for this rollback
@@ -308,6 +319,8 @@ func (r *rollback) addOrWarn(ctx context.Context, service string) {
 	}
 }
 
+// deployAfterFailure runs the rollback that recoverFrom has prepared, if any. Even a success is returned as an error,
+// such as "web is rolled back", because it becomes part of the failed command's message.
 func (r *rollback) deployAfterFailure(ctx context.Context, failed *executor) error {
 	if len(r.restorations) == 0 {
 		return nil

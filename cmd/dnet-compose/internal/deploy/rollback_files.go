@@ -43,7 +43,9 @@ func (r *rollback) findChangedMounts(ctx context.Context, hostAgent agent.Host, 
 	return changed, nil
 }
 
-// addReplica decides whether a service's containers on a host go back, and finds the host's kept files for them.
+// addReplica plans the rollback of a service on one host, in r.layout. It notes whether the containers can stay as they
+// are. If not, each mount whose files have changed is redirected to its pin, the copy that was kept of the earlier
+// files. A host that lacks a pin gets it from the local host.
 func (r *rollback) addReplica(ctx context.Context, h *host, restoration versions.Restoration) error {
 	replica := placement.Replica{Host: h.Name, Service: restoration.Service}
 
@@ -80,8 +82,9 @@ func (r *rollback) addReplica(ctx context.Context, h *host, restoration versions
 	return nil
 }
 
-// isUntouched reports whether a rollback leaves a service's containers on a host alone. That is so if they still run the
-// earlier version with its files, or if they run the newer one and only old containers are to get their files back.
+// isUntouched reports whether a rollback can leave a service's containers on a host alone. There are two such cases.
+// Either they still run the earlier version, with unchanged files. Or the rollback only restores the files of old
+// containers (r.filesOnly), and this host has none.
 func (r *rollback) isUntouched(ctx context.Context, h *host, restoration versions.Restoration) (bool, error) {
 	service := restoration.Service
 	containers := r.project.containersOn(h, service)
@@ -108,7 +111,8 @@ func (r *rollback) isUntouched(ctx context.Context, h *host, restoration version
 	return len(changed) == 0, err
 }
 
-// addCopy plans to send the local host's kept copy of a mount to a host that lacks it.
+// addCopy plans to send the local host's pin of a mount to a host that lacks it. It adjusts missing.Holes to the copy
+// that will arrive.
 func (r *rollback) addCopy(ctx context.Context, h *host, m versions.Mount, missing *mounted.PinnedCopy) error {
 	copies, err := r.fleet.local.FindPins(ctx, r.buildPinSet([]versions.Mount{m}))
 	if err != nil {
@@ -131,7 +135,8 @@ func (r *rollback) addCopy(ctx context.Context, h *host, m versions.Mount, missi
 	return nil
 }
 
-// copyPinned copies the directory around a kept copy, which also has the mark that protects it from eviction.
+// copyPinned sends a pin (mounted files kept for a rollback) from the local host to h. It copies the pin's parent
+// directory, which also holds the marker that protects the pin from eviction.
 func (e *executor) copyPinned(ctx context.Context, h *host, action placement.CopyPinned) error {
 	e.announce(action)
 	from := filepath.Dir(action.From)

@@ -64,8 +64,8 @@ func (j *job) run(ctx context.Context) error {
 	return j.attach(ctx, h, append(flags, "--no-deps"))
 }
 
-// parseRunMounts returns the bind mounts of --volume, with absolute paths. It returns none if the user has chosen
-// the host, and thereby its paths.
+// parseRunMounts returns the bind mounts of --volume, with absolute paths, for the plan to check or copy. With --on it
+// only validates the flags and returns no mounts, because the paths then refer to the chosen host.
 func (j *job) parseRunMounts() ([]types.ServiceVolumeConfig, error) {
 	var mounts []types.ServiceVolumeConfig
 	for _, value := range j.options.composeFlags["volume"] {
@@ -90,14 +90,16 @@ func (j *job) parseRunMounts() ([]types.ServiceVolumeConfig, error) {
 	return mounts, nil
 }
 
-// isPlacedOnLocalHostName reports whether compose.hosts plainly puts a service on this host.
+// isPlacedOnLocalHostName reports whether compose.hosts puts a service on a host that has this machine's name. It runs
+// before any connection exists, so it is false if this machine is listed with an address or a Docker context.
 func (j *job) isPlacedOnLocalHostName(service string) bool {
 	return slices.ContainsFunc(j.fleet.listed, func(line placement.Host) bool {
 		return j.project.placement.Runs(line.Name, service) && namesLocalHost(line)
 	})
 }
 
-// chooseRunHost returns the host of the one-off container.
+// chooseRunHost returns the host for the one-off container, among the service's reachable hosts: that of --on, or else
+// the local host, or else the first. If dependencies are to be started, all hosts must be reachable.
 func (j *job) chooseRunHost(service string, hasDependencies bool) (*host, error) {
 	hosts := slices.DeleteFunc(j.fleet.listLocalFirst(), func(h *host) bool {
 		userChoseAnother := j.options.on != "" && h.Name != j.options.on

@@ -14,7 +14,8 @@ import (
 	"syscall"
 )
 
-// serve returns the local socket at which Docker's client reaches a host through its gate.
+// serve returns the path of a local Unix socket at which Docker's client reaches a host through its gate. The first
+// call starts the proxy behind the socket, which runs until the host is closed.
 func (s system) serve(h *host) (string, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -48,7 +49,8 @@ func (s system) serve(h *host) (string, error) {
 	return path, nil
 }
 
-// newDockerProxy returns a server that passes all requests to a transport. Its errors begin with name.
+// newDockerProxy returns a reverse proxy that passes Docker API requests to a transport, including the two-way streams
+// of attach and exec. Its error messages begin with name.
 func newDockerProxy(name string, transport http.RoundTripper) *http.Server {
 	quiet := log.New(io.Discard, "", 0)
 	proxy := &httputil.ReverseProxy{

@@ -2,6 +2,8 @@ package deploy
 
 import "context"
 
+// ps implements the verb ps. Unless only IDs or names are wanted, the list is followed by notes on the services' state,
+// even if a part of the list has failed.
 func (j *job) ps(ctx context.Context) error {
 	services, err := j.selectNamedServices()
 	if err != nil {

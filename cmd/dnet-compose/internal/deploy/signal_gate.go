@@ -21,7 +21,8 @@ type signalGate struct {
 	withdrawer *withdrawer
 }
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip passes a request on to the host's gate. It withdraws a container from load balancing before a request that
+// stops it from serving, and puts it back if that request fails, or after an unpause.
 func (g signalGate) RoundTrip(r *http.Request) (*http.Response, error) {
 	match := signalCall.FindStringSubmatch(r.URL.Path)
 	if match == nil {
@@ -44,7 +45,8 @@ func (g signalGate) RoundTrip(r *http.Request) (*http.Response, error) {
 	return reply, err
 }
 
-// stopsServing reports whether a container will serve no clients after a request.
+// stopsServing reports whether a request pauses, terminates or forcibly removes a container. action is the end of the
+// request's path, such as "/kill", and is empty for a removal.
 func stopsServing(r *http.Request, action string) bool {
 	switch r.Method + action {
 	case "POST/pause":
@@ -60,7 +62,8 @@ func stopsServing(r *http.Request, action string) bool {
 	}
 }
 
-// endWithdrawal ends the withdrawal that came before a pause. If it fails, the withdrawal expires by itself.
+// endWithdrawal puts a container back into load balancing after an unpause. Errors are ignored, because the withdrawal
+// also expires by itself.
 func (g signalGate) endWithdrawal(ctx context.Context, id string) {
 	container, err := g.host.inspect(ctx, id)
 	if err != nil {

@@ -60,6 +60,8 @@ func (i *interruption) listen() (release func()) {
 	}
 }
 
+// handle ends i.stop at a hangup or the first signal, and i.abort at the second signal. It returns when the channel is
+// closed.
 func (i *interruption) handle(signals <-chan os.Signal) {
 	var first time.Time
 
@@ -76,16 +78,16 @@ func (i *interruption) handle(signals <-chan os.Signal) {
 	}
 }
 
-// hangUp is called when the user's session has ended.
+// hangUp asks the command to stop because the user's session has ended. Under nohup it does nothing.
 func (i *interruption) hangUp() {
 	if !i.ignoresHangup {
 		i.requestStop(errors.New("interrupted by a hangup"))
 	}
 }
 
-// shieldOutput returns the writer that Compose gets in place of one of the command's outputs. A write to a closed pipe
-// would kill Compose, and that is all that happens when an SSH session without a terminal drops. A terminal is passed on
-// as it is, so that Compose can draw on it.
+// shieldOutput wraps the standard output or error for Compose. When an SSH session without a terminal drops, no SIGHUP
+// arrives: the pipe just closes, and a write to it would kill Compose halfway. The wrapper discards such writes, and
+// treats them as a hangup. A terminal is not wrapped, so that Compose can draw on it.
 func (i *interruption) shieldOutput(file *os.File) io.Writer {
 	if isTerminal(file) {
 		return file
@@ -100,7 +102,7 @@ type drain struct {
 	closed func()
 }
 
-// Write implements io.Writer.
+// Write always reports success. It calls d.closed if the file is a pipe that has lost its reader.
 func (d drain) Write(text []byte) (int, error) {
 	if _, err := d.file.Write(text); errors.Is(err, syscall.EPIPE) {
 		d.closed()

@@ -26,7 +26,8 @@ type startFirstUpdate struct {
 	replaced []string
 }
 
-// spareServing has the gate keep those of the containers that can serve, unlike one that is paused or restarting.
+// spareServing tells the host's gate to keep the running containers alive when Compose replaces them. Paused and
+// restarting containers serve no clients, so they are not spared.
 func (h *host) spareServing(containers []placement.Container) {
 	var ids []string
 	for _, c := range containers {
@@ -38,8 +39,9 @@ func (h *host) spareServing(containers []placement.Container) {
 	h.gate.spare(ids...)
 }
 
-// finishStartFirst removes the old containers once the new ones are ready. If the step has failed, or the new containers
-// do, it removes the new ones instead.
+// finishStartFirst waits for the new containers, and then removes the old ones. failure is the step's error so far. If
+// it is not nil, or the new containers do not become ready, the new ones are removed instead, and the old ones keep
+// serving.
 func (e *executor) finishStartFirst(ctx context.Context, update startFirstUpdate, failure error) error {
 	if failure == nil {
 		failure = e.watcher.awaitServices(ctx, []string{update.service})

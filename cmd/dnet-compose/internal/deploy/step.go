@@ -10,7 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// runStep runs Compose for a step, and hands its containers to the watcher. Only a start-first step waits for them.
+// runStep runs Compose for some services on one host, and hands their containers to the watcher, even if Compose fails.
+// A start-first step (step.KeepOld) also waits for the new containers, and then removes either the old or the new ones.
+// Other steps leave the wait to a later action.
 func (e *executor) runStep(ctx context.Context, h *host, step placement.Start) error {
 	if err := e.watcher.recheck(ctx); err != nil {
 		return err
@@ -59,7 +61,8 @@ func (e *executor) markMovedAsRecreated(h *host, step placement.Start) {
 	}
 }
 
-// runCompose runs a step's verb, and reads the host's containers again, also after a failure.
+// runCompose runs a step's verb, and reads the host's containers again, also after a failure. After a successful "up",
+// it restarts the containers whose dependencies were recreated. before has the step's containers from before the run.
 func (e *executor) runCompose(ctx context.Context, h *host, step placement.Start, before []placement.Container) error {
 	err := e.compose.run(ctx, h, step.Verb, e.options.stepFlags(step), step.Services)
 
@@ -77,8 +80,8 @@ func (e *executor) runCompose(ctx context.Context, h *host, step placement.Start
 	return e.restartDependents(ctx, h, step, before)
 }
 
-// restartDependents carries out "restart: true" for the dependencies that earlier steps have recreated. Within a step,
-// Compose does that itself.
+// restartDependents implements "restart: true" of depends_on across steps; within one step, Compose does that itself.
+// It restarts the step's services that have kept running although an earlier step has recreated a dependency of theirs.
 func (e *executor) restartDependents(ctx context.Context, h *host, step placement.Start, before []placement.Container) error {
 	var toRestart []string
 	for _, c := range selectRunning(before) {
@@ -102,8 +105,9 @@ func (e *executor) restartDependents(ctx context.Context, h *host, step placemen
 	return e.compose.run(ctx, h, "restart", append(e.options.timeoutFlag(), "--no-deps"), sortUnique(toRestart))
 }
 
-// watchStep notes what a step has done, and reports whether it has changed a container. before has the step's
-// containers as it found them, and replaced the IDs of the old containers that a start-first step has kept running.
+// watchStep compares a step's containers with those from before it. It records which services have changed or were
+// recreated, hands the containers to the watcher, and reports whether any has changed. replaced has the IDs of the old
+// containers that a start-first step has kept running, which are not watched.
 func (e *executor) watchStep(h *host, step placement.Start, before []placement.Container, replaced []string) (changed bool) {
 	stopped := e.watcher.forgetStopped()
 	after := e.project.containersOn(h, step.Services...)
@@ -167,9 +171,9 @@ func (e *executor) publishChanges(ctx context.Context) error {
 	return nil
 }
 
-// awaitHealth waits for the containers of some services, before other containers of these services stop. A container
-// that was failing before the command counts too if the others are about to change: it may come from a failed update
-// that would now spread.
+// awaitHealth waits until the services' containers from earlier steps are ready, before the rollout stops further
+// replicas. If a remaining action may disturb a service, even its containers that were failing before the command must
+// recover: they may come from a failed update, which would otherwise spread.
 func (e *executor) awaitHealth(ctx context.Context, services []string) error {
 	if err := e.watcher.awaitServices(ctx, services); err != nil {
 		return err

@@ -20,7 +20,8 @@ func (e *executor) markChanged(h *host, services ...string) {
 	e.changedServices = sortUnique(append(e.changedServices, services...))
 }
 
-// hasUpdatedServices reports whether the command has done more than run jobs, which every "up" does.
+// hasUpdatedServices reports whether the command has changed a long-running service. Services that run to completion
+// (jobs) do not count, because every "up" runs them again.
 func (e *executor) hasUpdatedServices() bool {
 	return slices.ContainsFunc(e.changedServices, func(name string) bool {
 		return !e.project.placement.IsJob(name) && !e.watcher.hasCompleted(name)

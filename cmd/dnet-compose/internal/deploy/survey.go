@@ -30,8 +30,9 @@ type scope struct {
 	render []string
 }
 
-// survey connects to the hosts and reads their facts. It changes nothing. A host that does not answer is no error,
-// and is dropped from the fleet.
+// survey connects to the hosts, takes the project's lock if want says so, and reads the hosts' facts. In parallel it
+// checks Compose's version and sets j.model. A host that does not answer is no error, and is moved to
+// fleet.unreachable.
 func (j *job) survey(ctx context.Context, want scope) (placement.Survey, error) {
 	s := &surveyor{fleet: j.fleet, project: j.project, placement: j.project.placement, want: want, without: j.options.Without}
 
@@ -80,6 +81,8 @@ type surveyor struct {
 	found placement.Survey
 }
 
+// readAll fills s.found in stages, each of which needs the earlier ones: the cluster and the listed hosts, then the
+// hosts that compose.hosts does not list, and then the mounted files.
 func (s *surveyor) readAll(ctx context.Context) error {
 	s.found = placement.Survey{Unreachable: s.fleet.unreachable, Now: time.Now()}
 
@@ -123,6 +126,9 @@ func (s *surveyor) askEachHost(ctx context.Context, read func(context.Context, *
 	s.fleet.dropUnreachable(errs)
 }
 
+// readCluster reads the cluster's hosts, endpoints, networks and policies from the local daemon into s.found, along
+// with the kinds of the project's local paths. Without want.cluster it reads at most the hosts, whose roles matter for
+// copying images.
 func (s *surveyor) readCluster(ctx context.Context) error {
 	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
@@ -210,7 +216,8 @@ func (s *surveyor) readHost(ctx context.Context, h *host) error {
 	return s.readUntaggedImages(ctx, h)
 }
 
-// identifyHost finds out which host of the cluster a host without a shell is.
+// identifyHost finds the cluster ID of a host whose daemon has not reported one, because only its Docker is reachable.
+// If it turns out to be the local host, the local agent supplies the facts that Docker could not.
 func (s *surveyor) identifyHost(ctx context.Context, h *host) error {
 	if h.ID != "" {
 		return nil
@@ -277,7 +284,8 @@ func (s *surveyor) readUnlistedHosts(ctx context.Context) {
 	}
 }
 
-// readUnlistedHost sends its requests in turn, so that they share one login.
+// readUnlistedHost reads the containers, networks and volumes of a host that is not in compose.hosts. It sends the
+// requests one by one, so that they share one SSH login.
 func (s *surveyor) readUnlistedHost(ctx context.Context, h *host) error {
 	if err := s.fleet.programs.connect(ctx, h, placement.Host{Name: h.Name}); err != nil {
 		return err

@@ -23,9 +23,10 @@ type tunnel struct {
 	answered bool
 }
 
-// startTunnel starts a program that survives signals to the process group, because the command needs its connections to
-// finish its step. In a session of its own, ssh could not ask for a passphrase. So the signals are ignored and, since
-// the client of a ControlMaster handles them all the same, also blocked.
+// startTunnel starts cmd's command line so that it survives Ctrl-C and hangups, because dnet compose needs its
+// connections to finish the current step. A separate session would do that, but ssh could then not ask for a
+// passphrase. So a wrapping shell ignores the signals. They are also blocked, because ssh installs its own handlers
+// when it uses a ControlMaster.
 func startTunnel(cmd *exec.Cmd) (*tunnel, error) {
 	if cmd.Err != nil {
 		return nil, cmd.Err
@@ -50,11 +51,14 @@ func startTunnel(cmd *exec.Cmd) (*tunnel, error) {
 	return t, err
 }
 
+// newConn returns a connection that writes to the program, and reads from input, which is the program's output or a
+// wrapper of it. Closing the connection waits for the program to exit.
 func (t *tunnel) newConn(input io.Reader) net.Conn {
 	return agent.NewStream(input, t.pipes.Stdin, func() { _ = t.wait() })
 }
 
-// Read returns the program's output. If it exits without having answered as Docker, the error says why.
+// Read reads the program's output. If that ends before any HTTP response was seen, the connection has never worked, so
+// the error is replaced with the program's own message.
 func (t *tunnel) Read(text []byte) (int, error) {
 	n, err := t.pipes.Stdout.Read(text)
 	t.answered = t.answered || bytes.Contains(text[:n], []byte("HTTP/"))

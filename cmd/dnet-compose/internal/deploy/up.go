@@ -10,6 +10,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 )
 
+// up plans a deployment, has the user approve it, and carries it out. If it fails after the project's Docker bridge
+// networks have begun to be removed, the error lists the commands that bring them back.
 func (j *job) up(ctx context.Context) error {
 	services, err := j.project.placement.Select(j.options.args, !j.options.noDeps)
 	if err != nil {
@@ -50,6 +52,7 @@ type deployment struct {
 	plan    *placement.Plan
 }
 
+// planDeployment locks the project, surveys the hosts, and plans the "up" of some services.
 func (j *job) planDeployment(ctx context.Context, services []string) (d deployment, err error) {
 	d.inputs = j.project.readInputs(services)
 
@@ -73,7 +76,8 @@ func (j *job) planDeployment(ctx context.Context, services []string) (d deployme
 	return d, nil
 }
 
-// executeRelease runs a deployment and records its versions. If it fails, the services that ask for it go back.
+// executeRelease runs a deployment and, if possible, records its versions. If a deployment of new versions fails, it
+// rolls back the services that are configured for that.
 func (j *job) executeRelease(ctx context.Context, e *executor, d deployment) error {
 	recorded := j.prepareRelease(ctx, d.found, d.request)
 	if recorded == nil {

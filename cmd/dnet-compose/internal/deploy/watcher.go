@@ -33,6 +33,7 @@ type watcher struct {
 	alreadyFailing []*watched
 }
 
+// watch queues a container for a later wait, unless the command waits for none.
 func (w *watcher) watch(c *watched) {
 	if !w.request.NoWait && !w.request.NoStart {
 		w.pending = append(w.pending, c)
@@ -69,8 +70,8 @@ func (w *watcher) awaitServices(ctx context.Context, services []string) error {
 	return nil
 }
 
-// awaitRecovery returns an error unless the containers that were already failing, and whose service matters, become
-// ready.
+// awaitRecovery waits for the containers that were failing before the command, of the services that mustRecover
+// selects. Their failure was tolerated so far, and now is an error.
 func (w *watcher) awaitRecovery(ctx context.Context, mustRecover func(service string) bool) error {
 	due, others := w.partition(w.alreadyFailing, mustRecover)
 	w.alreadyFailing = others
@@ -101,7 +102,8 @@ func (w *watcher) warnOfFailing() {
 	}
 }
 
-// awaitReady waits until each container is ready, or is found to have been failing before the command.
+// awaitReady waits until each container is ready, or is found to have been failing before the command. It adds the
+// failing ones to w.alreadyFailing, and the ready ones that the command has started to w.ready.
 func (w *watcher) awaitReady(ctx context.Context, containers []*watched) error {
 	if len(containers) == 0 {
 		return nil
@@ -127,7 +129,8 @@ type unready struct {
 	phrase    string
 }
 
-// poll calls check until that fails, or finds nothing to wait for. In a long wait, it prints each reason.
+// poll calls check until that fails or returns no container to wait for, or until --wait-timeout has passed. In a long
+// wait, it prints each reason once.
 func (w *watcher) poll(ctx context.Context, check func() (*unready, error)) error {
 	began := time.Now()
 	pause := backoff.Backoff{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}
@@ -159,7 +162,8 @@ func (w *watcher) poll(ctx context.Context, check func() (*unready, error)) erro
 	}
 }
 
-// findUnready describes a container that is not ready yet, or returns nil if all are.
+// findUnready inspects containers, and returns one that is not ready yet, or nil if the wait is over. A failed
+// container is an error if it must succeed. Otherwise its priorProblem is set, and it is no longer waited for.
 func (w *watcher) findUnready(ctx context.Context, containers []*watched) (waitingFor *unready, _ error) {
 	balanced, err := w.fleet.daemon.BalancedServices(ctx, allNetworks)
 	if err != nil && slices.ContainsFunc(containers, (*watched).isBackend) { // only backends need the daemon
@@ -188,7 +192,8 @@ func (w *watcher) findUnready(ctx context.Context, containers []*watched) (waiti
 	return waitingFor, nil
 }
 
-// recheck fails if a container that was found ready is no longer well, so that a late crash reaches no further host.
+// recheck inspects the containers that were found ready, and returns an error if one has failed or crashed since.
+// Callers use it to stop a rollout before a bad version reaches the next host.
 func (w *watcher) recheck(ctx context.Context) error {
 	w.forgetStopped()
 

@@ -16,7 +16,8 @@ const (
 	envOwnDocker = "DNET_COMPOSE_OWN_DOCKER"
 )
 
-// with runs the user's program against the socket of all hosts.
+// with implements the verb with. It runs the user's program with DOCKER_HOST set to a socket that shows all hosts as
+// one Docker.
 func (j *job) with(ctx context.Context) error {
 	if j.options.dryRun {
 		return invalidf("with has no dry run, because it cannot tell what the command would do")
@@ -39,7 +40,8 @@ func (j *job) with(ctx context.Context) error {
 	})
 }
 
-// buildEnvironment returns the environment in which Docker's clients use an address.
+// buildEnvironment returns this process's environment with DOCKER_HOST set to address, and without the variables that
+// would override it or turn on TLS. It saves the former value for restoreDockerHost.
 func buildEnvironment(address string) []string {
 	variables := slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
@@ -49,7 +51,8 @@ func buildEnvironment(address string) []string {
 	return append(variables, "DOCKER_HOST="+address, envAllHosts+"="+address, envOwnDocker+"="+os.Getenv("DOCKER_HOST"))
 }
 
-// restoreDockerHost undoes the effect of an enclosing "with". Its socket must not be taken for this host's Docker.
+// restoreDockerHost gives DOCKER_HOST its original value back if this process runs inside "dnet compose with".
+// Otherwise the socket that merges all hosts would be mistaken for the local Docker.
 func restoreDockerHost() error {
 	address := os.Getenv(envAllHosts)
 	if address == "" || address != os.Getenv("DOCKER_HOST") {

@@ -41,8 +41,9 @@ type withdrawer struct {
 	laggards sync.Map
 }
 
-// withdraw marks a container as stopping on all hosts, and pauses if other backends have taken its place. A failure is
-// only a warning, since it must be possible to stop containers on a damaged cluster.
+// withdraw takes a container out of load balancing on all hosts, and returns a function that puts it back. If other
+// backends take over, it pauses so that requests in flight can finish. A failure is only a warning, since it must be
+// possible to stop containers on a damaged cluster.
 func (w *withdrawer) withdraw(ctx context.Context, h *host, id string) (undo func()) {
 	if w.disabled {
 		return func() {}
@@ -92,7 +93,9 @@ func clearStopping(ctx context.Context, daemon *client.Client, endpoints []place
 	})
 }
 
-// markStopping marks an endpoint as stopping, and waits until all live hosts have confirmed that.
+// markStopping marks an endpoint as stopping, and reports whether other backends take over its traffic. If so, it
+// repeats the request until all live hosts have confirmed the mark. Hosts that have not done so within confirmTime
+// cause a warning, and are not waited for again.
 func (w *withdrawer) markStopping(ctx context.Context, daemon *client.Client, endpoint string) (replaced bool, _ error) {
 	deadline := time.Now().Add(confirmTime)
 
