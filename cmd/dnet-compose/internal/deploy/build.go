@@ -83,7 +83,9 @@ func (j *job) build(ctx context.Context) error {
 
 // runPullOrBuild runs "docker compose pull" or "build" on a host, and updates h.Images. It reports for each service
 // whether its tag now points at another image. That result is valid even with an error.
-func (e *executor) runPullOrBuild(ctx context.Context, h *host, verb string, flags, services []string) (map[string]bool, error) {
+func (e *executor) runPullOrBuild(
+	ctx context.Context, h *host, verb string, flags, services []string,
+) (map[string]bool, error) {
 	before := map[string]*images.Image{}
 	for _, service := range services {
 		before[service] = e.findServiceImage(h, service)

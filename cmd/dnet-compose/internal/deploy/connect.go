@@ -171,7 +171,9 @@ func (h *host) connectWithoutAgent(login sshlogin.Target, socket string, code in
 			return errors.New("dnet is not installed there; to install it and add the host, run: " + add.String())
 		}
 	default: // dnet is too old to have an agent
-		h.link.surveyWithoutAgent = func(ctx context.Context, paths []string) error { return h.surveyOverSSH(ctx, login, paths) }
+		h.link.surveyWithoutAgent = func(ctx context.Context, paths []string) error {
+			return h.surveyOverSSH(ctx, login, paths)
+		}
 	}
 
 	const noScriptPrefix = ""

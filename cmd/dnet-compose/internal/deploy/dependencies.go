@@ -35,7 +35,9 @@ func (w *watcher) awaitDependencies(ctx context.Context, dependencies []placemen
 // findUnmet inspects a dependency's containers, and returns one that has yet to meet the condition of depends_on, or
 // nil if the wait is over. A failed container is an error if the dependency is required, and otherwise ends the wait
 // with a warning.
-func (w *watcher) findUnmet(ctx context.Context, dependency placement.Dependency, containers []*watched) (waitingFor *unready, _ error) {
+func (w *watcher) findUnmet(
+	ctx context.Context, dependency placement.Dependency, containers []*watched,
+) (waitingFor *unready, _ error) {
 	if err := cmp.Or(inspectAll(ctx, containers)...); err != nil {
 		return nil, err
 	}

@@ -99,7 +99,13 @@ type job struct {
 
 func newJob(call command.ComposeCall, loaded *project, env environment) *job {
 	call = expandCall(call, loaded.Environment)
-	j := &job{console: newConsole(call), options: parseOptions(call), project: loaded, signals: env.signals, began: time.Now()}
+	j := &job{
+		console: newConsole(call),
+		options: parseOptions(call),
+		project: loaded,
+		signals: env.signals,
+		began:   time.Now(),
+	}
 	j.options.Selectors = formatSelectors(call, loaded.Project)
 
 	j.fleet = &fleet{

@@ -23,8 +23,12 @@ func (j *job) exec(ctx context.Context) error {
 		return err
 	}
 
-	isReplica := func(c placement.Container) bool { return c.State == "running" && c.Service(j.project.Name) == service }
-	isOneOff := func(c placement.Container) bool { return c.State == "running" && c.OneOffOf(j.project.Name) == service }
+	isReplica := func(c placement.Container) bool {
+		return c.State == "running" && c.Service(j.project.Name) == service
+	}
+	isOneOff := func(c placement.Container) bool {
+		return c.State == "running" && c.OneOffOf(j.project.Name) == service
+	}
 
 	// The likely host is asked alone first, so that a host that is far away or down delays nothing.
 	likely := j.guessHost(service)

@@ -74,7 +74,9 @@ func (j *job) followServices(ctx context.Context, began time.Time) error {
 }
 
 // followContainer shows the log of each run of a container, until Docker no longer restarts it.
-func (j *job) followContainer(ctx context.Context, h *host, c placement.Container, began time.Time, output io.Writer) error {
+func (j *job) followContainer(
+	ctx context.Context, h *host, c placement.Container, began time.Time, output io.Writer,
+) error {
 	name := strings.TrimPrefix(c.Name(), j.project.Name+j.project.placement.Separator)
 	lines := &lineWriter{to: output, prefix: h.Name + " " + name + "  | "}
 

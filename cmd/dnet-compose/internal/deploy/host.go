@@ -21,7 +21,8 @@ type link struct {
 	// agent and daemon are nil on a host without a shell, and on one whose dnet is too old.
 	agent  agent.Host
 	daemon *client.Client
-	// surveyWithoutAgent is the fallback for agent and daemon on a host that has a shell, but whose dnet is too old to have an agent.
+	// surveyWithoutAgent is the fallback for agent and daemon on a host that has a shell, but whose dnet is too old
+	// to have an agent.
 	surveyWithoutAgent func(ctx context.Context, paths []string) error
 }
 

@@ -43,7 +43,9 @@ func (s *surveyor) readMounts(ctx context.Context, h *host) error {
 
 // readMountUses returns the mounts of running containers whose source is one of the paths in roots. It also stores the
 // start times of these containers in h.Mounts.Started.
-func (h *host) readMountUses(ctx context.Context, containers []placement.Container, roots []string) ([]mounted.Use, error) {
+func (h *host) readMountUses(
+	ctx context.Context, containers []placement.Container, roots []string,
+) ([]mounted.Use, error) {
 	states := make([]placement.State, len(containers))
 	errs := forEach(containers, h.requestLimit(), func(i int, c placement.Container) error {
 		inspected, err := h.inspect(ctx, c.ID)

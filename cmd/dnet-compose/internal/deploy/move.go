@@ -141,7 +141,9 @@ func (m *dataMove) findTargetVolume(data placement.Data) *placement.Volume {
 
 // describeSourceAndTarget describes, in parallel, the data on the old host and the path target on the new host.
 // contents is metadataOnly or withContents.
-func (m *dataMove) describeSourceAndTarget(ctx context.Context, data placement.Data, target string, contents bool) (original, atTarget datamove.Info, _ error) {
+func (m *dataMove) describeSourceAndTarget(
+	ctx context.Context, data placement.Data, target string, contents bool,
+) (original, atTarget datamove.Info, _ error) {
 	err := runParallel(
 		func() (err error) {
 			original, err = m.from.describeData(ctx, datamove.Query{Path: data.Source(), Contents: contents})
@@ -233,7 +235,8 @@ func (m *dataMove) sendCopy(ctx context.Context, planned dataCopy) error {
 
 	err := runPipeline(
 		func(archive io.Writer) error {
-			return cnm.Wrap(m.from.Name, m.from.link.agent.ExportData(ctx, planned.data.Source(), io.MultiWriter(archive, sent)))
+			counted := io.MultiWriter(archive, sent)
+			return cnm.Wrap(m.from.Name, m.from.link.agent.ExportData(ctx, planned.data.Source(), counted))
 		},
 		func(archive io.Reader) error {
 			return cnm.Wrap(m.to.Name, m.to.link.agent.ImportData(ctx, planned.target, archive))
@@ -246,7 +249,8 @@ func (m *dataMove) sendCopy(ctx context.Context, planned dataCopy) error {
 		return err
 	}
 
-	m.notef("%s: received %s: %.1f MB in %.1f s\n", m.to.Name, planned.data, float64(sent.bytes)/1e6, time.Since(began).Seconds())
+	m.notef("%s: received %s: %.1f MB in %.1f s\n",
+		m.to.Name, planned.data, float64(sent.bytes)/1e6, time.Since(began).Seconds())
 
 	return nil
 }

@@ -55,7 +55,9 @@ func (s system) docker(ctx context.Context, h *host, call dockerCall) error {
 	}
 
 	cmd := exec.CommandContext(ctx, "docker", args...)
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "DOCKER_TLS") })
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		return strings.HasPrefix(variable, "DOCKER_TLS")
+	})
 	cmd.Stdin = call.stdin
 	cmd.Stdout = call.stdout
 	cmd.Stderr = call.stderr

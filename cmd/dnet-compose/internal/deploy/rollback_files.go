@@ -18,12 +18,18 @@ import (
 
 // findChangedMounts returns the mounts of a version whose files differ on a host, or are not in the project's
 // directory any more.
-func (r *rollback) findChangedMounts(ctx context.Context, hostAgent agent.Host, version *versions.Version) ([]versions.Mount, error) {
+func (r *rollback) findChangedMounts(
+	ctx context.Context, hostAgent agent.Host, version *versions.Version,
+) ([]versions.Mount, error) {
 	if len(version.Mounts) == 0 || hostAgent == nil { // a host without an agent gets no files
 		return nil, nil
 	}
 
-	query := mounted.Query{Project: r.project.Name, Directory: r.project.WorkingDir, Data: r.project.placement.UnversionedPaths()}
+	query := mounted.Query{
+		Project:   r.project.Name,
+		Directory: r.project.WorkingDir,
+		Data:      r.project.placement.UnversionedPaths(),
+	}
 	for _, m := range version.Mounts {
 		query.Copied = append(query.Copied, m.Root)
 	}
@@ -93,7 +99,9 @@ func (r *rollback) isUntouched(ctx context.Context, h *host, restoration version
 	runsEarlierVersion := len(containers) > 0 && slices.Equal(fingerprints, restoration.Version.Replicas[h.ID])
 	if !runsEarlierVersion {
 		// A container from a previous rollback to this version has another fingerprint, but counts as an old one.
-		isRestored := func(c placement.Container) bool { return c.Labels[versions.LabelRolledBack] == restoration.Marker() }
+		isRestored := func(c placement.Container) bool {
+			return c.Labels[versions.LabelRolledBack] == restoration.Marker()
+		}
 		hasOldContainer := slices.ContainsFunc(containers, isRestored)
 
 		return slices.Contains(r.filesOnly, service) && !hasOldContainer, nil
@@ -125,7 +133,9 @@ func (r *rollback) addCopy(ctx context.Context, h *host, m versions.Mount, missi
 	}
 
 	// Holes are the paths that a copy omits (data and secrets). Keep those for which the local copy has a mount point.
-	missing.Holes = slices.DeleteFunc(missing.Holes, func(hole string) bool { return !slices.Contains(local.Holes, hole) })
+	missing.Holes = slices.DeleteFunc(missing.Holes, func(hole string) bool {
+		return !slices.Contains(local.Holes, hole)
+	})
 
 	var action placement.Action = placement.CopyPinned{Host: h.Name, Root: m.Root, From: local.Path, To: missing.Path}
 	if !slices.Contains(r.layout.Copies, action) {

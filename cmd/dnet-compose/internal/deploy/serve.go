@@ -59,7 +59,13 @@ func newDockerProxy(name string, transport http.RoundTripper) *http.Server {
 		ErrorLog:      quiet,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			in := r.In.URL
-			r.Out.URL = &url.URL{Scheme: "http", Host: "docker", Path: in.Path, RawPath: in.RawPath, RawQuery: in.RawQuery}
+			r.Out.URL = &url.URL{
+				Scheme:   "http",
+				Host:     "docker",
+				Path:     in.Path,
+				RawPath:  in.RawPath,
+				RawQuery: in.RawQuery,
+			}
 		},
 		ModifyResponse: func(reply *http.Response) error {
 			if conn, ok := reply.Body.(halfCloser); ok && reply.StatusCode == http.StatusSwitchingProtocols {

@@ -82,11 +82,15 @@ func (e *executor) runCompose(ctx context.Context, h *host, step placement.Start
 
 // restartDependents implements "restart: true" of depends_on across steps; within one step, Compose does that itself.
 // It restarts the step's services that have kept running although an earlier step has recreated a dependency of theirs.
-func (e *executor) restartDependents(ctx context.Context, h *host, step placement.Start, before []placement.Container) error {
+func (e *executor) restartDependents(
+	ctx context.Context, h *host, step placement.Start, before []placement.Container,
+) error {
 	var toRestart []string
 	for _, c := range selectRunning(before) {
 		replica := placement.Replica{Host: h.Name, Service: c.Service(e.project.Name)}
-		restartsAfter := func(dependency placement.Replica) bool { return e.project.placement.RestartsAfter(replica, dependency) }
+		restartsAfter := func(dependency placement.Replica) bool {
+			return e.project.placement.RestartsAfter(replica, dependency)
+		}
 
 		if slices.ContainsFunc(e.recreated, restartsAfter) && !h.gate.wasAskedToStop(c.ID) {
 			toRestart = append(toRestart, replica.Service)
@@ -108,7 +112,9 @@ func (e *executor) restartDependents(ctx context.Context, h *host, step placemen
 // watchStep compares a step's containers with those from before it. It records which services have changed or were
 // recreated, hands the containers to the watcher, and reports whether any has changed. replaced has the IDs of the old
 // containers that a start-first step has kept running, which are not watched.
-func (e *executor) watchStep(h *host, step placement.Start, before []placement.Container, replaced []string) (changed bool) {
+func (e *executor) watchStep(
+	h *host, step placement.Start, before []placement.Container, replaced []string,
+) (changed bool) {
 	stopped := e.watcher.forgetStopped()
 	after := e.project.containersOn(h, step.Services...)
 	wasRunning := listIDs(selectRunning(before))

@@ -34,7 +34,13 @@ type scope struct {
 // checks Compose's version and sets j.model. A host that does not answer is no error, and is moved to
 // fleet.unreachable.
 func (j *job) survey(ctx context.Context, want scope) (placement.Survey, error) {
-	s := &surveyor{fleet: j.fleet, project: j.project, placement: j.project.placement, want: want, without: j.options.Without}
+	s := &surveyor{
+		fleet:     j.fleet,
+		project:   j.project,
+		placement: j.project.placement,
+		want:      want,
+		without:   j.options.Without,
+	}
 
 	surveyHosts := func() error {
 		if j.project.placement.Rollback != nil { // an earlier survey has connected, and has taken the lock

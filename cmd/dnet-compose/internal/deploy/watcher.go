@@ -86,7 +86,9 @@ func (w *watcher) awaitRecovery(ctx context.Context, mustRecover func(service st
 
 // isFailing reports whether a service has a container that was already failing.
 func (w *watcher) isFailing(service string) bool {
-	return slices.ContainsFunc(w.alreadyFailing, func(c *watched) bool { return c.container.Service(w.project.Name) == service })
+	return slices.ContainsFunc(w.alreadyFailing, func(c *watched) bool {
+		return c.container.Service(w.project.Name) == service
+	})
 }
 
 // hasCompleted reports whether a container of a service has run to its end during the command.
@@ -206,7 +208,8 @@ func (w *watcher) recheck(ctx context.Context) error {
 			return errs[i]
 		}
 
-		if progress, phrase := w.project.placement.Progress(c.container, c.latest.State, nil); progress == placement.Failed {
+		progress, phrase := w.project.placement.Progress(c.container, c.latest.State, nil)
+		if progress == placement.Failed {
 			return w.reportFailure(ctx, c, phrase)
 		}
 		if c.hasCrashedSinceReady() {

@@ -96,7 +96,9 @@ func clearStopping(ctx context.Context, daemon *client.Client, endpoints []place
 // markStopping marks an endpoint as stopping, and reports whether other backends take over its traffic. If so, it
 // repeats the request until all live hosts have confirmed the mark. Hosts that have not done so within confirmTime
 // cause a warning, and are not waited for again.
-func (w *withdrawer) markStopping(ctx context.Context, daemon *client.Client, endpoint string) (replaced bool, _ error) {
+func (w *withdrawer) markStopping(
+	ctx context.Context, daemon *client.Client, endpoint string,
+) (replaced bool, _ error) {
 	deadline := time.Now().Add(confirmTime)
 
 	for {
