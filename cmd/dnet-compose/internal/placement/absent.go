@@ -136,18 +136,18 @@ func (p *Placement) mayHoldProject(s Survey, member httpapi.Host) bool {
 }
 
 // absentees returns the hosts that were not surveyed: first the hosts listed in compose.hosts, then the cluster's other hosts.
-func (c *planner) absentees() []*absentee {
-	members := c.unsurveyedMembers()
+func (p *planner) absentees() []*absentee {
+	members := p.unsurveyedMembers()
 
 	var all, unmatched []*absentee
 	byID := map[string][]*absentee{}
 
-	for _, line := range c.Placement.Hosts {
-		if c.host(line.Name) != nil {
+	for _, line := range p.Placement.Hosts {
+		if p.host(line.Name) != nil {
 			continue
 		}
 
-		a := &absentee{name: line.Name, listed: true, excused: line.IsExcused(c.Without)}
+		a := &absentee{name: line.Name, listed: true, excused: line.IsExcused(p.Without)}
 		all = append(all, a)
 
 		i := slices.IndexFunc(members, func(m httpapi.Host) bool { return isAmong(m, []string{line.Name, line.machine()}) })
@@ -156,17 +156,17 @@ func (c *planner) absentees() []*absentee {
 			continue
 		}
 		byID[members[i].ID] = []*absentee{a}
-		a.excused = a.excused || slices.Contains(c.Without, members[i].Name)
+		a.excused = a.excused || slices.Contains(p.Without, members[i].Name)
 	}
 
 	for _, member := range members {
-		excused := isAmong(member, c.Without)
+		excused := isAmong(member, p.Without)
 
 		if byID[member.ID] == nil && !excused { // a line with an alias of ssh could be any host
 			byID[member.ID] = unmatched
 		}
 		if byID[member.ID] == nil {
-			a := &absentee{name: member.Name, excused: excused, reinstalled: c.isReinstalled(member)}
+			a := &absentee{name: member.Name, excused: excused, reinstalled: p.isReinstalled(member)}
 			byID[member.ID] = []*absentee{a}
 			all = append(all, a)
 		}
@@ -175,28 +175,28 @@ func (c *planner) absentees() []*absentee {
 		}
 	}
 
-	c.addRecords(byID)
+	p.addRecords(byID)
 
 	return all
 }
 
 // isReinstalled reports whether a host that is not in the cluster answers under a member's name or address.
-func (c *planner) isReinstalled(member httpapi.Host) bool {
-	return slices.ContainsFunc(c.Placement.Hosts, func(line Host) bool {
-		h := c.host(line.Name)
-		isOutside := h != nil && c.findMember(h) == nil
+func (p *planner) isReinstalled(member httpapi.Host) bool {
+	return slices.ContainsFunc(p.Placement.Hosts, func(line Host) bool {
+		h := p.host(line.Name)
+		isOutside := h != nil && p.findMember(h) == nil
 		return isOutside && isAmong(member, []string{line.Name, line.machine()})
 	})
 }
 
 // addRecords notes which containers the absent hosts have, by the IDs of those hosts.
-func (c *planner) addRecords(byID map[string][]*absentee) {
-	for _, e := range c.Cluster.Endpoints {
+func (p *planner) addRecords(byID map[string][]*absentee) {
+	for _, e := range p.Cluster.Endpoints {
 		for _, a := range byID[e.HostID] {
-			if service := c.serviceOf(e); service != "" {
+			if service := p.serviceOf(e); service != "" {
 				addOnce(&a.services, "%s", service)
 				addOnce(&a.containers, "%s", e.ContainerName)
-			} else if e.ContainerName != "" && slices.Contains(c.OwnNetworks(), e.Network) {
+			} else if e.ContainerName != "" && slices.Contains(p.OwnNetworks(), e.Network) {
 				addOnce(&a.visitors, "%s", e.ContainerName)
 			}
 		}
@@ -205,113 +205,113 @@ func (c *planner) addRecords(byID map[string][]*absentee) {
 
 // concerns reports whether the command acts on a service. A command that names no services acts on all of them, including services that were
 // deleted from the Compose file.
-func (c *planner) concerns(service string) bool {
-	return len(c.Named) == 0 || slices.Contains(c.Services, service)
+func (p *planner) concerns(service string) bool {
+	return len(p.Named) == 0 || slices.Contains(p.Services, service)
 }
 
 // checkStrays refuses the command if one of its services runs on a host that is not listed in compose.hosts, unless
 // --without names that host.
-func (c *planner) checkStrays() {
-	for _, a := range c.absentees() {
+func (p *planner) checkStrays() {
+	for _, a := range p.absentees() {
 		if a.listed || a.excused || a.reinstalled {
 			continue
 		}
 
 		switch {
-		case slices.ContainsFunc(a.services, c.concerns):
-			c.refuseStrays(a.name, slices.Sorted(slices.Values(a.containers)))
+		case slices.ContainsFunc(a.services, p.concerns):
+			p.refuseStrays(a.name, slices.Sorted(slices.Values(a.containers)))
 		case len(a.containers)+len(a.visitors) > 0:
-			c.warn("%s has no line in %s, and has containers on the project's networks: %s",
+			p.warn("%s has no line in %s, and has containers on the project's networks: %s",
 				a.name, FileName, list(slices.Concat(a.containers, a.visitors)))
 		}
 	}
 }
 
-func (c *planner) refuseStrays(host string, names []string) {
-	c.refuse("project %s has containers on %s (%s), which %s does not name; list that host without services for one run\n"+
+func (p *planner) refuseStrays(host string, names []string) {
+	p.refuse("project %s has containers on %s (%s), which %s does not name; list that host without services for one run\n"+
 		"if the host is down, run: %s; if it is gone for good, run: %s\n"+
 		"if they belong to another project of that name, give this one another with --project-name",
-		c.project.Name, host, list(names), FileName, c.commandWithout(host), shellcmd.Line("dnet cluster rm", host))
+		p.project.Name, host, list(names), FileName, p.commandWithout(host), shellcmd.Line("dnet cluster rm", host))
 }
 
 // checkWithout refuses a value of --without that names no other host.
-func (c *planner) checkWithout() {
+func (p *planner) checkWithout() {
 	var known []string
-	for _, l := range c.Placement.Hosts {
+	for _, l := range p.Placement.Hosts {
 		known = append(known, l.Name)
 	}
 
-	for _, word := range c.Without {
-		i := slices.IndexFunc(c.Cluster.Hosts, func(m httpapi.Host) bool { return isCalled(m, word) })
+	for _, word := range p.Without {
+		i := slices.IndexFunc(p.Cluster.Hosts, func(m httpapi.Host) bool { return isCalled(m, word) })
 		switch {
-		case i >= 0 && c.Cluster.Hosts[i].Self:
-			c.refuseAs(cnm.Invalid, "--without %q: that is this host; run the command on another", word)
-		case i < 0 && !slices.ContainsFunc(c.Placement.Hosts, func(l Host) bool { return l.IsExcused([]string{word}) }):
-			c.refuseAs(cnm.Invalid, "--without %q: neither %s nor the cluster has that host; %s",
+		case i >= 0 && p.Cluster.Hosts[i].Self:
+			p.refuseAs(cnm.Invalid, "--without %q: that is this host; run the command on another", word)
+		case i < 0 && !slices.ContainsFunc(p.Placement.Hosts, func(l Host) bool { return l.IsExcused([]string{word}) }):
+			p.refuseAs(cnm.Invalid, "--without %q: neither %s nor the cluster has that host; %s",
 				word, FileName, spelling.Hint(word, known))
 		}
 	}
 }
 
 // checkAbsent decides whether "up" can go on without the hosts that were not surveyed.
-func (c *planner) checkAbsent() {
-	c.checkWithout()
+func (p *planner) checkAbsent() {
+	p.checkWithout()
 
-	absentees := filter(c.absentees(), func(a *absentee) bool { return a.listed || a.excused })
+	absentees := filter(p.absentees(), func(a *absentee) bool { return a.listed || a.excused })
 	for _, a := range absentees {
-		c.checkAbsentee(a)
+		p.checkAbsentee(a)
 	}
-	if c.Err() != nil {
+	if p.Err() != nil {
 		return
 	}
 
-	for _, name := range c.Services {
+	for _, name := range p.Services {
 		for _, a := range absentees {
-			c.checkMoveFromAbsent(a, c.services[name])
+			p.checkMoveFromAbsent(a, p.services[name])
 		}
 	}
 }
 
 // checkAbsentee refuses to go on without a host that has one of the services, unless --without names it.
-func (c *planner) checkAbsentee(a *absentee) {
-	services := c.ServicesOn(a.name, c.Services)
-	_, isService := c.services[a.name]
+func (p *planner) checkAbsentee(a *absentee) {
+	services := p.ServicesOn(a.name, p.Services)
+	_, isService := p.services[a.name]
 
 	switch {
 	case a.excused:
-		c.warnOfAbsent(a, services)
-	case isService && len(c.ServicesOn(a.name, c.All())) == 0:
-		c.refuseAs(cnm.Unavailable, "%w\n%s is also a service's name; in %s, a service follows its host on the same line",
-			c.Unreachable[a.name], a.name, FileName)
-	case len(services) > 0 || slices.ContainsFunc(a.services, c.concerns):
-		c.refuseAs(cnm.Unavailable, "%w\nto deploy to the other hosts, run: %s",
-			c.Unreachable[a.name], c.commandWithout(a.name))
+		p.warnOfAbsent(a, services)
+	case isService && len(p.ServicesOn(a.name, p.All())) == 0:
+		p.refuseAs(cnm.Unavailable, "%w\n%s is also a service's name; in %s, a service follows its host on the same line",
+			p.Unreachable[a.name], a.name, FileName)
+	case len(services) > 0 || slices.ContainsFunc(a.services, p.concerns):
+		p.refuseAs(cnm.Unavailable, "%w\nto deploy to the other hosts, run: %s",
+			p.Unreachable[a.name], p.commandWithout(a.name))
 	default:
-		c.warn("%s does not answer, and is left out because it has none of these services", a.name)
+		p.warn("%s does not answer, and is left out because it has none of these services", a.name)
 	}
 }
 
-func (c *planner) warnOfAbsent(a *absentee, services []string) {
-	catchUp := c.Command("up")
-	if c.Rollback != nil {
-		catchUp = c.Command(append([]string{"rollback"}, c.Rollback.Services...)...)
+func (p *planner) warnOfAbsent(a *absentee, services []string) {
+	catchUp := p.Command("up")
+	if p.Rollback != nil {
+		catchUp = p.Command(append([]string{"rollback"}, p.Rollback.Services...)...)
 	}
 
 	if len(services) > 0 {
-		c.warn("%s is left out, and keeps its version of %s; when it is back, run: %s", a.name, list(services), catchUp)
+		p.warn("%s is left out, and keeps its version of %s; when it is back, run: %s", a.name, list(services), catchUp)
 	}
 	for _, name := range services {
-		if len(c.reachableHostsOf(name)) == 0 {
-			c.warn("service %q has no other host, and is not deployed", name)
+		if len(p.reachableHostsOf(name)) == 0 {
+			p.warn("service %q has no other host, and is not deployed", name)
 		}
 	}
 
 	for _, name := range a.services {
-		if c.concerns(name) && !c.Runs(a.name, name) {
-			c.warn("if %s returns, its old copy of %q runs again until the next up; keep a line for that host in %s until then",
+		if p.concerns(name) && !p.Runs(a.name, name) {
+			p.warn("if %s returns, its old copy of %q runs again until the next up; keep a line for that host in %s until then",
 				a.name, name, FileName)
 			if a.alive {
-				c.warn("%s still answers the cluster's probes, so its copy of %q is probably running now; stop it there", a.name, name)
+				p.warn("%s still answers the cluster's probes, so its copy of %q is probably running now; stop it there", a.name, name)
 			}
 		}
 	}
@@ -319,48 +319,48 @@ func (c *planner) warnOfAbsent(a *absentee, services []string) {
 
 // checkMoveFromAbsent refuses to start a service from scratch if its data may be on an absent host. The cluster keeps no records of the
 // containers of a host that was shut down, so a host with no recorded service may have run any of them.
-func (c *planner) checkMoveFromAbsent(a *absentee, s types.ServiceConfig) {
-	if !c.mayMoveFrom(a, s.Name) {
+func (p *planner) checkMoveFromAbsent(a *absentee, s types.ServiceConfig) {
+	if !p.mayMoveFrom(a, s.Name) {
 		return
 	}
 
-	writes := slices.ContainsFunc(s.Volumes, c.isOnHost)
-	mayLeave := slices.Contains(c.LeaveData, s.Name)
+	writes := slices.ContainsFunc(s.Volumes, p.isOnHost)
+	mayLeave := slices.Contains(p.LeaveData, s.Name)
 
-	next := *c
+	next := *p
 	if !a.excused {
-		next.Without = append(slices.Clone(c.Without), a.name)
+		next.Without = append(slices.Clone(p.Without), a.name)
 	}
 	advice := "to start it without that data, run: " + next.upCommand("--leave-data", s.Name)
 
 	if slices.Contains(a.services, s.Name) {
 		if writes && !mayLeave {
-			c.refuse("service %q would leave its data on %s, which is left out; %s", s.Name, a.name, advice)
+			p.refuse("service %q would leave its data on %s, which is left out; %s", s.Name, a.name, advice)
 		}
 		return
 	}
 
-	hasVolumeAtHome := slices.ContainsFunc(c.reachableHostsOf(s.Name), func(h *Facts) bool {
-		return slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return c.hasVolume(h, v) })
+	hasVolumeAtHome := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool {
+		return slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return p.hasVolume(h, v) })
 	})
 	if hasVolumeAtHome && !mayLeave {
 		return
 	}
 
-	isDeployed := slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return len(h.Services(c.project.Name)) > 0 })
+	isDeployed := slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return len(h.Services(p.project.Name)) > 0 })
 	if writes && !mayLeave && (a.excused || isDeployed) {
-		c.refuse("service %q has no container yet, and may have its data on %s, which cannot be asked; %s", s.Name, a.name, advice)
+		p.refuse("service %q has no container yet, and may have its data on %s, which cannot be asked; %s", s.Name, a.name, advice)
 	} else if a.excused || writes {
-		c.warn("if %s has an old copy of %q, that runs again when the host returns, until the next up", a.name, s.Name)
+		p.warn("if %s has an old copy of %q, that runs again when the host returns, until the next up", a.name, s.Name)
 	}
 }
 
 // mayMoveFrom reports whether a service is about to get its first container, and may have run on an absent host.
-func (c *planner) mayMoveFrom(a *absentee, service string) bool {
-	exists := c.hasContainers(service)
-	startsElsewhere := len(c.reachableHostsOf(service)) > 0 && !c.Runs(a.name, service)
+func (p *planner) mayMoveFrom(a *absentee, service string) bool {
+	exists := p.hasContainers(service)
+	startsElsewhere := len(p.reachableHostsOf(service)) > 0 && !p.Runs(a.name, service)
 
-	mayBeRenamed := slices.ContainsFunc(a.services, func(name string) bool { return !slices.Contains(c.All(), name) })
+	mayBeRenamed := slices.ContainsFunc(a.services, func(name string) bool { return !slices.Contains(p.All(), name) })
 	mayHaveRun := slices.Contains(a.services, service) || mayBeRenamed || len(a.services) == 0
 
 	return !exists && startsElsewhere && mayHaveRun

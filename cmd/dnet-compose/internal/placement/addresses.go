@@ -26,31 +26,31 @@ const (
 var addressText = regexp.MustCompile(`(\d+(\.\d+){3}|\b[[:xdigit:]]{4}(:[[:xdigit:]]*){2,}|::/0)(/\d+)?`)
 
 // warnOfIPv6 warns when a host first gets a network whose containers cannot reach the outside over IPv6.
-func (c *planner) warnOfIPv6(key string) {
-	n := c.project.Networks[key]
-	if !hasIPv6(n) || n.Internal || c.asks(key, cnm.OptOneInterface) {
+func (p *planner) warnOfIPv6(key string) {
+	n := p.project.Networks[key]
+	if !hasIPv6(n) || n.Internal || p.asks(key, cnm.OptOneInterface) {
 		return
 	}
 
 	var hosts []string
-	for _, h := range c.listed() {
+	for _, h := range p.listed() {
 		has, _ := h.network(n.Name)
 		gateway, _ := h.network(cnm.GatewayNetwork)
-		if has.Driver != driverPlugin && !gateway.EnableIPv6 && slices.Contains(c.hostsOn(key), h.Name) {
+		if has.Driver != driverPlugin && !gateway.EnableIPv6 && slices.Contains(p.hostsOn(key), h.Name) {
 			hosts = append(hosts, h.Name)
 		}
 	}
 
 	if len(hosts) > 0 {
-		c.warn("network %q: its containers on %s lose outbound IPv6; to keep it, add to %s: network %[1]s: one_interface",
+		p.warn("network %q: its containers on %s lose outbound IPv6; to keep it, add to %s: network %[1]s: one_interface",
 			key, list(hosts), FileName)
 	}
 }
 
 // bridgeSubnets returns the subnets of the bridges that an overlay replaces.
-func (c *planner) bridgeSubnets(name string) (out []netip.Prefix) {
-	for _, host := range sorted(c.bridges) {
-		for _, n := range filter(c.bridges[host], func(n Network) bool { return n.Name == name }) {
+func (p *planner) bridgeSubnets(name string) (out []netip.Prefix) {
+	for _, host := range sorted(p.bridges) {
+		for _, n := range filter(p.bridges[host], func(n Network) bool { return n.Name == name }) {
 			for _, pool := range n.IPAM.Config {
 				if subnet, err := netip.ParsePrefix(pool.Subnet); err == nil && !slices.Contains(out, subnet) {
 					out = append(out, subnet)
@@ -62,16 +62,16 @@ func (c *planner) bridgeSubnets(name string) (out []netip.Prefix) {
 }
 
 // warnOfSubnets names the subnets that a network leaves, and the environment variables that depend on them.
-func (c *planner) warnOfSubnets(key string, create httpapi.NetworkCreate) {
+func (p *planner) warnOfSubnets(key string, create httpapi.NetworkCreate) {
 	known := subnets(create)
-	existing := c.clusterNetwork(create.Name)
+	existing := p.clusterNetwork(create.Name)
 	if existing != nil {
 		known = poolsOf(*existing)
 	}
 
-	old := c.bridgeSubnets(create.Name)
+	old := p.bridgeSubnets(create.Name)
 	if len(old) == 0 && len(known) == 0 && existing == nil { // the file may have been written for Docker's bridge
-		c.warnOfTrustedRanges(key, netip.MustParsePrefix(usualBridge), netip.MustParsePrefix(usualPool))
+		p.warnOfTrustedRanges(key, netip.MustParsePrefix(usualBridge), netip.MustParsePrefix(usualPool))
 	}
 
 	for _, from := range old {
@@ -80,9 +80,9 @@ func (c *planner) warnOfSubnets(key string, create httpapi.NetworkCreate) {
 		}
 
 		to, text := predictSubnet(known, from.Addr().Is4())
-		c.note("network %q moves from %s to %s; to keep its subnet, give it in the Compose file: "+
+		p.note("network %q moves from %s to %s; to keep its subnet, give it in the Compose file: "+
 			"ipam: {config: [{subnet: %[2]q}]}", key, from, text)
-		c.warnOfTrustedRanges(key, from, to)
+		p.warnOfTrustedRanges(key, from, to)
 	}
 }
 
@@ -111,19 +111,19 @@ func poolsOf(n httpapi.Network) (out []netip.Prefix) {
 
 // warnOfTrustedRanges names each variable that has an address range of the old subnet, and none that covers the new one.
 // It prints no other part of the value, which may be a secret.
-func (c *planner) warnOfTrustedRanges(key string, from, to netip.Prefix) {
+func (p *planner) warnOfTrustedRanges(key string, from, to netip.Prefix) {
 	coversNew := func(r netip.Prefix) bool { return r.Bits() <= to.Bits() && r.Contains(to.Addr()) }
 
-	for _, name := range c.All() {
-		if !isOn(c.services[name], key) {
+	for _, name := range p.All() {
+		if !isOn(p.services[name], key) {
 			continue
 		}
 
-		environment := c.environmentOf(name)
+		environment := p.environmentOf(name)
 		for _, variable := range sorted(environment) {
 			ranges := findRanges(*cmp.Or(environment[variable], new("")))
 			if i := slices.IndexFunc(ranges, from.Overlaps); i >= 0 && !slices.ContainsFunc(ranges, coversNew) {
-				c.warn("service %q: %s names %s, but on the overlay its neighbours have addresses in %s; "+
+				p.warn("service %q: %s names %s, but on the overlay its neighbours have addresses in %s; "+
 					"add that range, or give network %q a subnet", name, variable, ranges[i], to, key)
 			}
 		}

@@ -126,16 +126,16 @@ func countRange(ports []types.ServicePortConfig, outer int) int {
 
 // checkIPv4Only refuses a port at 0.0.0.0 that its dnet service would open for IPv6 too. That happens if the containers
 // on a host have an IPv6 default route.
-func (c *planner) checkIPv4Only(h *Facts, s types.ServiceConfig) {
+func (p *planner) checkIPv4Only(h *Facts, s types.ServiceConfig) {
 	gateway, _ := h.network(cnm.GatewayNetwork)
 	routesIPv6 := gateway.EnableIPv6 || slices.ContainsFunc(sorted(s.Networks), func(key string) bool {
-		n := c.project.Networks[key]
+		n := p.project.Networks[key]
 		has, _ := h.network(n.Name)
-		ownGateway := c.overlays[key] == "" || c.asks(key, cnm.OptOneInterface) ||
+		ownGateway := p.overlays[key] == "" || p.asks(key, cnm.OptOneInterface) ||
 			n.DriverOpts[cnm.OptOneInterface] != "" || has.Options[cnm.OptOneInterface] != ""
 		return (hasIPv6(n) || has.EnableIPv6) && !n.Internal && ownGateway
 	})
-	if _, byService := c.balancer(s); !byService || !routesIPv6 {
+	if _, byService := p.balancer(s); !byService || !routesIPv6 {
 		return
 	}
 
@@ -143,7 +143,7 @@ func (c *planner) checkIPv4Only(h *Facts, s types.ServiceConfig) {
 	ipv4Only, _ := splitPorts(filter(s.Ports, func(port types.ServicePortConfig) bool { return port.HostIP == anyIPv4 }))
 	for _, text := range ipv4Only {
 		if !slices.Contains(published, "[::]:"+text) {
-			c.refuse("service %q: port %s:%s would be open for IPv6 too; publish it at [::] as well, or give it mode: host",
+			p.refuse("service %q: port %s:%s would be open for IPv6 too; publish it at [::] as well, or give it mode: host",
 				s.Name, anyIPv4, text)
 		}
 	}

@@ -21,12 +21,12 @@ const (
 
 // checkBridgeDefaults refuses to drop a restriction that a host's Docker gives to a network. If an earlier deployment
 // has dropped it already, that is a warning.
-func (c *planner) checkBridgeDefaults(h *Facts, key string) {
-	want := c.project.Networks[key]
+func (p *planner) checkBridgeDefaults(h *Facts, key string) {
+	want := p.project.Networks[key]
 	has, exists := h.network(want.Name)
-	isMember := slices.Contains(c.hostsOn(key), h.Name)
+	isMember := slices.Contains(p.hostsOn(key), h.Name)
 	if h.BridgeDefaults == nil && !exists && isMember {
-		c.warn("%s: cannot read Docker's default-network-opts; if they restrict bridge networks, the overlay ignores that", h.Name)
+		p.warn("%s: cannot read Docker's default-network-opts; if they restrict bridge networks, the overlay ignores that", h.Name)
 	}
 
 	options := map[string]string{}
@@ -42,25 +42,25 @@ func (c *planner) checkBridgeDefaults(h *Facts, key string) {
 
 		value := options[option]
 		if option == optHostBinding && restricts(option, value) && !want.Internal {
-			c.checkDefaultBinding(h, key, value)
+			p.checkDefaultBinding(h, key, value)
 		}
 
 		open := openValue(want, option, value)
 		if open == "" || (!isMember && has.Driver != driverBridge) {
 			continue
 		}
-		c.reporter(has.Driver == driverPlugin)("network %q: Docker on %s has the default %s=%s, which an overlay cannot obey; "+
+		p.reporter(has.Driver == driverPlugin)("network %q: Docker on %s has the default %s=%s, which an overlay cannot obey; "+
 			"to do without it, set that option to %q in the network's driver_opts; "+
 			"to keep a bridge on each host, add to %s: network %[1]s: local", key, h.Name, option, value, open, FileName)
 	}
 }
 
 // reporter returns warn for a fault that the deployed project has already, and otherwise refuse.
-func (c *planner) reporter(deployed bool) func(format string, args ...any) {
+func (p *planner) reporter(deployed bool) func(format string, args ...any) {
 	if deployed {
-		return c.warn
+		return p.warn
 	}
-	return c.refuse
+	return p.refuse
 }
 
 // openValue returns the value that lifts a bridge option's restriction of a network's traffic, or "" if there is none.
@@ -85,37 +85,37 @@ func openValue(n types.NetworkConfig, option, value string) string {
 }
 
 // checkDefaultBinding reports the ports without an address, which a host's Docker would bind to the given one.
-func (c *planner) checkDefaultBinding(h *Facts, key, address string) {
-	for _, name := range c.Services {
-		s := c.services[name]
-		_, byService := c.balancer(s)
-		everywhere := byService && c.Replicated(name)
-		if !isOn(s, key) || (!everywhere && !c.Runs(h.Name, name) && !c.has(h, name)) {
+func (p *planner) checkDefaultBinding(h *Facts, key, address string) {
+	for _, name := range p.Services {
+		s := p.services[name]
+		_, byService := p.balancer(s)
+		everywhere := byService && p.Replicated(name)
+		if !isOn(s, key) || (!everywhere && !p.Runs(h.Name, name) && !p.has(h, name)) {
 			continue
 		}
 
 		unbound := filter(s.Ports, func(port types.ServicePortConfig) bool { return port.HostIP == "" })
-		closed := filter(unbound, func(port types.ServicePortConfig) bool { return !c.isOpenAlready(name, hostPortOf(port)) })
+		closed := filter(unbound, func(port types.ServicePortConfig) bool { return !p.isOpenAlready(name, hostPortOf(port)) })
 		if len(unbound) == 0 {
 			continue
 		}
 
 		first := slices.Concat(closed, unbound)[0]
 		example := fmt.Sprintf("%s:%d/%s", net.JoinHostPort(address, first.Published), first.Target, hostPortOf(first).protocol)
-		c.reporter(len(closed) == 0)("service %q: Docker on %s binds ports to %s by default, but on an overlay they are open "+
+		p.reporter(len(closed) == 0)("service %q: Docker on %s binds ports to %s by default, but on an overlay they are open "+
 			"on all addresses; give each of its ports an address, as in %q, or 0.0.0.0 to open it", name, h.Name, address, example)
 	}
 }
 
 // isOpenAlready reports whether an earlier deployment has published a service's port on all addresses.
-func (c *planner) isOpenAlready(service string, port hostPort) bool {
-	if len(c.bridges) > 0 {
+func (p *planner) isOpenAlready(service string, port hostPort) bool {
+	if len(p.bridges) > 0 {
 		return false
 	}
 
 	port.address = "255.255.255.255" // which overlaps only a port on all addresses
-	for _, h := range c.Hosts {
-		for _, container := range c.containersOf(h, service) {
+	for _, h := range p.Hosts {
+		for _, container := range p.containersOf(h, service) {
 			unknown := port.port == 0 || container.State != "running" || h.publishesByPlugin(container)
 			if unknown || port.isHeldBy(container) {
 				return true

@@ -54,47 +54,47 @@ func CheckCompose(version string) error {
 }
 
 // checkStart checks all that is needed to create the containers of the command's services.
-func (c *planner) checkStart() {
-	c.checkHosts()
-	c.checkStrays()
-	c.checkMoves()
+func (p *planner) checkStart() {
+	p.checkHosts()
+	p.checkStrays()
+	p.checkMoves()
 
-	for _, h := range c.listed() {
-		services := c.ServicesOn(h.Name, c.Services)
-		c.checkVersions(h)
-		c.checkDockerAPI(h, c.Services)
-		c.checkNetworks(h, services)
-		c.checkPaths(h, services)
-		c.checkRequirements(h, services)
+	for _, h := range p.listed() {
+		services := p.ServicesOn(h.Name, p.Services)
+		p.checkVersions(h)
+		p.checkDockerAPI(h, p.Services)
+		p.checkNetworks(h, services)
+		p.checkPaths(h, services)
+		p.checkRequirements(h, services)
 	}
-	for _, name := range c.Services {
-		c.checkOlderHosts(name)
-		c.warnOfDockerSocket(c.services[name])
+	for _, name := range p.Services {
+		p.checkOlderHosts(name)
+		p.warnOfDockerSocket(p.services[name])
 	}
 
-	if len(c.bridges) > 0 {
-		c.ask("Project %s is on Docker's bridge on %s. Take it down to move it? Its volumes stay.", c.project.Name, list(sorted(c.bridges)))
-		c.planWayBack()
+	if len(p.bridges) > 0 {
+		p.ask("Project %s is on Docker's bridge on %s. Take it down to move it? Its volumes stay.", p.project.Name, list(sorted(p.bridges)))
+		p.planWayBack()
 	}
 }
 
 // checkHosts checks that each listed host is another member of this cluster, and that no other host has the project.
-func (c *planner) checkHosts() {
+func (p *planner) checkHosts() {
 	nameByID := map[string]string{}
 
-	for _, h := range c.Hosts {
+	for _, h := range p.Hosts {
 		switch {
 		case h.Unlisted:
-			if services := h.Services(c.project.Name); len(services) > 0 {
-				c.refuseStrays(h.Name, services)
+			if services := h.Services(p.project.Name); len(services) > 0 {
+				p.refuseStrays(h.Name, services)
 			}
-		case c.findMember(h) == nil:
-			add := shellcmd.Line("dnet cluster add", c.destination(h.Name))
-			c.refuse("%s is not in this host's cluster; to add it, run: %s", h.Name, add)
+		case p.findMember(h) == nil:
+			add := shellcmd.Line("dnet cluster add", p.destination(h.Name))
+			p.refuse("%s is not in this host's cluster; to add it, run: %s", h.Name, add)
 		case nameByID[h.ID] != "":
-			c.refuse("%s and %s are the same host; give it one line in %s", nameByID[h.ID], h.Name, FileName)
+			p.refuse("%s and %s are the same host; give it one line in %s", nameByID[h.ID], h.Name, FileName)
 		default:
-			c.checkNamesake(h)
+			p.checkNamesake(h)
 		}
 
 		nameByID[h.ID] = h.Name
@@ -103,62 +103,62 @@ func (c *planner) checkHosts() {
 
 // planWayBack lists the commands that return the project to Docker's bridge after a failed move. If containers have anonymous volumes, the
 // commands avoid "down", after which new containers would start with empty volumes.
-func (c *planner) planWayBack() {
-	hosts := sorted(c.bridges)
-	keepsContainers := slices.ContainsFunc(hosts, func(name string) bool { return c.hasAnonymousVolume(c.host(name)) })
+func (p *planner) planWayBack() {
+	hosts := sorted(p.bridges)
+	keepsContainers := slices.ContainsFunc(hosts, func(name string) bool { return p.hasAnonymousVolume(p.host(name)) })
 
-	c.WayBack = []string{c.Command("down")}
+	p.WayBack = []string{p.Command("down")}
 	if keepsContainers {
-		c.WayBack = []string{c.Command("stop")}
+		p.WayBack = []string{p.Command("stop")}
 	}
 
 	for _, name := range hosts {
-		h := c.host(name)
-		up := append(c.plainCompose(h, keepsContainers), "up", "--detach")
+		h := p.host(name)
+		up := append(p.plainCompose(h, keepsContainers), "up", "--detach")
 
 		if keepsContainers {
 			remove := []string{"docker", "network", "rm", "--force"}
-			for _, n := range c.bridges[name] {
+			for _, n := range p.bridges[name] {
 				remove = append(remove, n.Name)
 			}
-			c.WayBack = append(c.WayBack, commandOn(h, commandLine(remove...)))
+			p.WayBack = append(p.WayBack, commandOn(h, commandLine(remove...)))
 			up = append(up, "--force-recreate")
 		}
 
-		c.WayBack = append(c.WayBack, commandLine(up...))
+		p.WayBack = append(p.WayBack, commandLine(up...))
 	}
 }
 
-func (c *planner) hasAnonymousVolume(h *Facts) bool {
+func (p *planner) hasAnonymousVolume(h *Facts) bool {
 	isNamed := map[string]bool{}
-	for _, volume := range c.project.Volumes {
+	for _, volume := range p.project.Volumes {
 		isNamed[volume.Name] = true
 	}
 	isAnonymous := func(m Mount) bool { return m.Type == types.VolumeTypeVolume && !isNamed[m.Name] }
 
 	return slices.ContainsFunc(h.Containers, func(container Container) bool {
-		return container.Service(c.project.Name) != "" && slices.ContainsFunc(container.Mounts, isAnonymous)
+		return container.Service(p.project.Name) != "" && slices.ContainsFunc(container.Mounts, isAnonymous)
 	})
 }
 
 // plainCompose returns the start of a command that runs Compose without dnet, with the local files and a host's Docker. With namesFiles,
 // Compose ignores the generated override.
-func (c *planner) plainCompose(h *Facts, namesFiles bool) []string {
+func (p *planner) plainCompose(h *Facts, namesFiles bool) []string {
 	words := []string{"docker"}
-	if i := slices.IndexFunc(c.Placement.Hosts, func(l Host) bool { return l.Name == h.Name }); i >= 0 && !h.Here {
-		words = append(words, c.Placement.Hosts[i].dockerFlag())
+	if i := slices.IndexFunc(p.Placement.Hosts, func(l Host) bool { return l.Name == h.Name }); i >= 0 && !h.Here {
+		words = append(words, p.Placement.Hosts[i].dockerFlag())
 	}
 
 	words = append(words, "compose")
 	if !namesFiles {
-		return append(words, c.Selectors...)
+		return append(words, p.Selectors...)
 	}
 
-	words = append(words, "--project-name", c.project.Name)
-	for _, file := range c.ComposeFiles {
+	words = append(words, "--project-name", p.project.Name)
+	for _, file := range p.ComposeFiles {
 		words = append(words, "--file", file)
 	}
-	return append(words, withoutFiles(c.Selectors)...)
+	return append(words, withoutFiles(p.Selectors)...)
 }
 
 // withoutFiles removes the flags --file and --project-name from flags of the form --NAME=VALUE.
@@ -171,30 +171,30 @@ func withoutFiles(flags []string) []string {
 
 // checkNamesake guards against a different project with the same name. It asks the user for confirmation if all of the project's containers
 // on a host were started from another directory.
-func (c *planner) checkNamesake(h *Facts) {
+func (p *planner) checkNamesake(h *Facts) {
 	var other string
 	for _, container := range h.Containers {
-		if container.Service(c.project.Name) == "" {
+		if container.Service(p.project.Name) == "" {
 			continue
 		}
-		if other = container.Labels[LabelProject+".working_dir"]; other == c.project.WorkingDir {
+		if other = container.Labels[LabelProject+".working_dir"]; other == p.project.WorkingDir {
 			return
 		}
 	}
 	if other != "" {
-		c.ask("On %s, a project called %s was started from %q. Is that this project?", h.Name, c.project.Name, other)
+		p.ask("On %s, a project called %s was started from %q. Is that this project?", h.Name, p.project.Name, other)
 	}
 }
 
-func (c *planner) checkVersions(h *Facts) {
+func (p *planner) checkVersions(h *Facts) {
 	if isBefore(h.DockerVersion, minDocker) {
-		c.refuse("%s has Docker %s; install %s or later", h.Name, h.DockerVersion, minDocker)
+		p.refuse("%s has Docker %s; install %s or later", h.Name, h.DockerVersion, minDocker)
 	}
-	if member := c.findMember(h); member != nil && isOlder(*member) {
-		c.refuse("%s runs release %s of dnet; upgrade it to 0.6.0 or later", h.Name, cmp.Or(h.Version, "0.5.0 or earlier"))
+	if member := p.findMember(h); member != nil && isOlder(*member) {
+		p.refuse("%s runs release %s of dnet; upgrade it to 0.6.0 or later", h.Name, cmp.Or(h.Version, "0.5.0 or earlier"))
 	}
 	if h.Paths[pluginSocket] == Missing {
-		c.refuse("%s: Docker lacks the network driver; run there: dnet setup docker --restart", h.Name)
+		p.refuse("%s: Docker lacks the network driver; run there: dnet setup docker --restart", h.Name)
 	}
 }
 
@@ -208,21 +208,21 @@ func isOlder(h httpapi.Host) bool {
 
 // checkOlderHosts refuses a service whose labels need a newer dnet than some host runs. For IPv6 ports it checks the whole cluster, because
 // every host publishes the service's ports.
-func (c *planner) checkOlderHosts(service string) {
-	labels := c.overrideOwnService(c.services[service]).Labels
+func (p *planner) checkOlderHosts(service string) {
+	labels := p.overrideOwnService(p.services[service]).Labels
 
 	needsLocalPorts := labels[labelLocal] != ""
-	for _, h := range c.reachableHostsOf(service) {
-		member := c.findMember(h)
+	for _, h := range p.reachableHostsOf(service) {
+		member := p.findMember(h)
 		if needsLocalPorts && member != nil && isBefore(cmp.Or(h.Version, member.Release), minLocalPorts) {
-			c.refuse("service %q: %s needs dnet %s or later to start a new container first; upgrade that host",
+			p.refuse("service %q: %s needs dnet %s or later to start a new container first; upgrade that host",
 				service, h.Name, minLocalPorts)
 		}
 	}
 
 	publishesIPv6 := strings.Contains(labels[LabelPublish], "[::]")
-	if older := filter(c.Cluster.Hosts, isOlder); len(older) > 0 && publishesIPv6 {
-		c.refuse("service %q: host %q runs 0.5.0 or earlier, which cannot publish its ports for IPv6; upgrade that host",
+	if older := filter(p.Cluster.Hosts, isOlder); len(older) > 0 && publishesIPv6 {
+		p.refuse("service %q: host %q runs 0.5.0 or earlier, which cannot publish its ports for IPv6; upgrade that host",
 			service, older[0].Name)
 	}
 }

@@ -13,32 +13,32 @@ import (
 
 // This file compares the project's networks with those that each host's Docker has.
 
-func (c *planner) checkNetworks(h *Facts, services []string) {
-	for _, key := range sorted(c.project.Networks) {
-		want := c.project.Networks[key]
+func (p *planner) checkNetworks(h *Facts, services []string) {
+	for _, key := range sorted(p.project.Networks) {
+		want := p.project.Networks[key]
 		has, exists := h.network(want.Name)
 		switch {
 		case bool(want.External):
-			c.checkExternal(h, key, services)
-		case !c.converts(key):
-			if c.asks(key, optLocal) && has.Driver == driverPlugin {
-				c.refuseChange(h, has)
+			p.checkExternal(h, key, services)
+		case !p.converts(key):
+			if p.asks(key, optLocal) && has.Driver == driverPlugin {
+				p.refuseChange(h, has)
 			}
 		case !exists:
-			c.warnOfOptions(key)
+			p.warnOfOptions(key)
 		case has.Driver == driverBridge:
-			c.warnOfOptions(key)
-			c.checkBridge(h, has)
-		case !c.matchesOverride(key, has):
-			c.refuseChange(h, has)
+			p.warnOfOptions(key)
+			p.checkBridge(h, has)
+		case !p.matchesOverride(key, has):
+			p.refuseChange(h, has)
 		}
 	}
 }
 
 // refuseChange keeps Compose from replacing a network. It would reconnect the containers without their aliases.
-func (c *planner) refuseChange(h *Facts, n Network) {
-	c.refuse("%s: network %s exists with other settings, which cannot change while it is in use; first run: %s",
-		h.Name, n.Name, c.Command("down"))
+func (p *planner) refuseChange(h *Facts, n Network) {
+	p.refuse("%s: network %s exists with other settings, which cannot change while it is in use; first run: %s",
+		h.Name, n.Name, p.Command("down"))
 }
 
 // withoutPrefixed returns labels or options without those that have a prefix.
@@ -60,52 +60,52 @@ func (p *Placement) matchesOverride(key string, has Network) bool {
 		maps.Equal(withoutPrefixed("com.docker.compose.", has.Labels), want.Labels)
 }
 
-func (c *planner) warnOfOptions(key string) {
-	n := c.project.Networks[key]
+func (p *planner) warnOfOptions(key string) {
+	n := p.project.Networks[key]
 	ignored := slices.Concat(sorted(n.DriverOpts), sorted(n.Ipam.Options))
 	if cmp.Or(n.Ipam.Driver, "default") != "default" {
 		ignored = append(ignored, "IPAM driver "+n.Ipam.Driver)
 	}
 	for _, pool := range n.Ipam.Config {
-		if pool.Gateway != "" && !c.asks(key, cnm.OptOneInterface) {
+		if pool.Gateway != "" && !p.asks(key, cnm.OptOneInterface) {
 			ignored = append(ignored, "gateway "+pool.Gateway)
 		}
 	}
 
 	if len(ignored) > 0 {
-		c.warn("network %q becomes an overlay, without: %s", key, list(ignored))
+		p.warn("network %q becomes an overlay, without: %s", key, list(ignored))
 	}
 }
 
 // checkBridge makes sure that a bridge can be removed once the project has stopped.
-func (c *planner) checkBridge(h *Facts, n Network) {
-	c.bridges[h.Name] = append(c.bridges[h.Name], n)
+func (p *planner) checkBridge(h *Facts, n Network) {
+	p.bridges[h.Name] = append(p.bridges[h.Name], n)
 	for _, container := range h.Containers {
 		_, attached := container.NetworkSettings.Networks[n.Name]
-		if _, ours := c.services[container.Service(c.project.Name)]; attached && !ours && container.Running() {
-			c.refuse("%s: network %s has to be replaced, and container %s uses it too; stop that first",
+		if _, ours := p.services[container.Service(p.project.Name)]; attached && !ours && container.Running() {
+			p.refuse("%s: network %s has to be replaced, and container %s uses it too; stop that first",
 				h.Name, n.Name, container.Name())
 		}
 	}
 }
 
-func (c *planner) checkExternal(h *Facts, key string, services []string) {
-	if !slices.ContainsFunc(services, func(name string) bool { return isOn(c.services[name], key) }) {
+func (p *planner) checkExternal(h *Facts, key string, services []string) {
+	if !slices.ContainsFunc(services, func(name string) bool { return isOn(p.services[name], key) }) {
 		return
 	}
 
-	name := c.project.Networks[key].Name
-	spansHosts := !c.asks(key, optLocal)
+	name := p.project.Networks[key].Name
+	spansHosts := !p.asks(key, optLocal)
 	create := shellcmd.New("docker network create", name)
 	if spansHosts {
 		create = create.Flag("-d", driverPlugin).Flag("--ipam-driver", "null").
-			Flag("-o", "driver=overlay", "network="+cmp.Or(c.overlays[key], name))
+			Flag("-o", "driver=overlay", "network="+cmp.Or(p.overlays[key], name))
 	}
 
 	// Check every host: a service joins an external network to reach other projects' containers, which may run anywhere.
-	for _, other := range c.Hosts {
-		if spansHosts && other != h && c.usesBridge(other, name) {
-			c.refuse("on %s, the external network %s is a bridge, so services on %s cannot reach its containers; "+
+	for _, other := range p.Hosts {
+		if spansHosts && other != h && p.usesBridge(other, name) {
+			p.refuse("on %s, the external network %s is a bridge, so services on %s cannot reach its containers; "+
 				"replace it on each host by: %s\nif each host is to have a bridge of its own, add to %s: network %s: local",
 				other.Name, name, h.Name, create, FileName, key)
 			return
@@ -114,35 +114,35 @@ func (c *planner) checkExternal(h *Facts, key string, services []string) {
 
 	switch has, exists := h.network(name); {
 	case !exists:
-		c.refuse("%s lacks the external network %s; run there: %s", h.Name, name, create)
-	case has.Driver == driverBridge && len(c.hostsOn(key)) > 1 && spansHosts:
-		c.refuse("%s: the external network %s is a bridge, which reaches no other host; remove it there, and run: %s",
+		p.refuse("%s lacks the external network %s; run there: %s", h.Name, name, create)
+	case has.Driver == driverBridge && len(p.hostsOn(key)) > 1 && spansHosts:
+		p.refuse("%s: the external network %s is a bridge, which reaches no other host; remove it there, and run: %s",
 			h.Name, name, create)
 	}
 }
 
 // usesBridge reports whether a host's network is a bridge with a running container that stays on that host.
-func (c *planner) usesBridge(h *Facts, name string) bool {
+func (p *planner) usesBridge(h *Facts, name string) bool {
 	if n, _ := h.network(name); n.Driver != driverBridge {
 		return false
 	}
 
-	leaving := c.findLeaving(h, c.All())
+	leaving := p.findLeaving(h, p.All())
 	return slices.ContainsFunc(h.Containers, func(container Container) bool {
 		_, attached := container.NetworkSettings.Networks[name]
-		return attached && container.Running() && !slices.Contains(leaving, container.Service(c.project.Name))
+		return attached && container.Running() && !slices.Contains(leaving, container.Service(p.project.Name))
 	})
 }
 
 // checkConversion finds what a project would lose if one of its bridge networks became the given overlay.
-func (c *planner) checkConversion(key string, create httpapi.NetworkCreate) {
-	if !c.converts(key) {
+func (p *planner) checkConversion(key string, create httpapi.NetworkCreate) {
+	if !p.converts(key) {
 		return
 	}
 
-	for _, h := range c.Hosts {
-		c.checkBridgeDefaults(h, key)
+	for _, h := range p.Hosts {
+		p.checkBridgeDefaults(h, key)
 	}
-	c.warnOfIPv6(key)
-	c.warnOfSubnets(key, create)
+	p.warnOfIPv6(key)
+	p.warnOfSubnets(key, create)
 }

@@ -36,24 +36,24 @@ func repeatFlag(flag string, values []string) []string {
 
 // upCommand returns an "up" with one more flag for each value. It keeps the named services and the answers to earlier
 // refusals, so that it deploys no more than the user has asked for, and is not refused for the same reasons again.
-func (c *planner) upCommand(flag string, values ...string) string {
+func (p *planner) upCommand(flag string, values ...string) string {
 	arguments := slices.Concat(
 		[]string{"up"},
-		repeatFlag("--without", c.Without),
-		repeatFlag("--leave-data", c.LeaveData),
-		repeatFlag("--move-data", c.MoveData),
+		repeatFlag("--without", p.Without),
+		repeatFlag("--leave-data", p.LeaveData),
+		repeatFlag("--move-data", p.MoveData),
 		repeatFlag(flag, values),
 	)
-	if c.isOneOff {
-		return c.Command(arguments...)
+	if p.isOneOff {
+		return p.Command(arguments...)
 	}
 
-	arguments = slices.Concat(arguments, c.imageFlags(), c.Named)
+	arguments = slices.Concat(arguments, p.imageFlags(), p.Named)
 	if flag == "--move-data" { // it needs its services to start
-		arguments = append(arguments, filter(values, c.IsOnlyDependency)...)
+		arguments = append(arguments, filter(values, p.IsOnlyDependency)...)
 	}
 
-	return c.Command(arguments...)
+	return p.Command(arguments...)
 }
 
 // imageFlags returns the flags without which a repeated command would succeed with the old images.
@@ -73,12 +73,12 @@ func (r Request) imageFlags() []string {
 }
 
 // commandWithout returns the refused deployment or rollback, with one more host left out.
-func (c *planner) commandWithout(host string) string {
-	if c.Rollback == nil {
-		return c.upCommand("--without", host)
+func (p *planner) commandWithout(host string) string {
+	if p.Rollback == nil {
+		return p.upCommand("--without", host)
 	}
 
-	return c.RollbackCommand(append([]string{"--without", host}, c.Rollback.Services...)...)
+	return p.RollbackCommand(append([]string{"--without", host}, p.Rollback.Services...)...)
 }
 
 // RollbackCommand returns a "rollback" that leaves out the same hosts.

@@ -64,27 +64,27 @@ func (d datum) describe(kinds map[string]PathKind) string {
 }
 
 // checkVolumes finds the volumes that will not be what the user may expect.
-func (c *planner) checkVolumes() {
-	for _, name := range c.Services {
-		for _, v := range c.services[name].Volumes {
+func (p *planner) checkVolumes() {
+	for _, name := range p.Services {
+		for _, v := range p.services[name].Volumes {
 			if v.Source != "" {
-				c.checkCopies(name, v)
-				c.checkDefinition(name, v)
+				p.checkCopies(name, v)
+				p.checkDefinition(name, v)
 			}
 		}
 	}
 }
 
 // checkDefinition names a volume that Compose could change only by deleting it.
-func (c *planner) checkDefinition(service string, v types.ServiceVolumeConfig) {
-	want := c.project.Volumes[v.Source]
+func (p *planner) checkDefinition(service string, v types.ServiceVolumeConfig) {
+	want := p.project.Volumes[v.Source]
 	if v.Type != types.VolumeTypeVolume || bool(want.External) {
 		return
 	}
 
-	for _, h := range c.reachableHostsOf(service) {
+	for _, h := range p.reachableHostsOf(service) {
 		if existing := h.volume(want.Name); existing != nil && !existing.hasDefinition(want) {
-			c.warn("%s: volume %s keeps its data, so its new definition is not applied; "+
+			p.warn("%s: volume %s keeps its data, so its new definition is not applied; "+
 				"to apply it, give the volume another name, and copy the data", h.Name, want.Name)
 		}
 	}

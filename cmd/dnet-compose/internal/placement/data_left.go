@@ -11,47 +11,47 @@ import (
 
 // checkMoves checks the services that could start away from their data. Once the command has saved its override, a plain
 // "docker compose up" could do that to any active service. A rollback saves none.
-func (c *planner) checkMoves() {
-	for _, name := range c.All() {
-		_, isActive := c.project.Services[name]
-		mayStart := slices.Contains(c.Services, name) || (isActive && c.Rollback == nil)
+func (p *planner) checkMoves() {
+	for _, name := range p.All() {
+		_, isActive := p.project.Services[name]
+		mayStart := slices.Contains(p.Services, name) || (isActive && p.Rollback == nil)
 
-		if mayStart && !slices.Contains(c.LeaveData, name) {
-			c.checkMove(c.services[name])
+		if mayStart && !slices.Contains(p.LeaveData, name) {
+			p.checkMove(p.services[name])
 		}
 	}
 
-	c.adviseMoves()
+	p.adviseMoves()
 }
 
 // checkMove refuses to move a service off a host if it would leave data behind there, unless the data moves too.
-func (c *planner) checkMove(s types.ServiceConfig) {
-	homes := c.reachableHostsOf(s.Name)
+func (p *planner) checkMove(s types.ServiceConfig) {
+	homes := p.reachableHostsOf(s.Name)
 	if len(homes) == 0 {
 		return
 	}
 
 	// A service that is established on one of its hosts only loses a replica, or an old copy.
 	isEstablished := slices.ContainsFunc(homes, func(h *Facts) bool {
-		return slices.ContainsFunc(c.containersOf(h, s.Name), func(one Container) bool { return one.Hash() != placeholderHash })
+		return slices.ContainsFunc(p.containersOf(h, s.Name), func(one Container) bool { return one.Hash() != placeholderHash })
 	})
 
-	for _, h := range c.Hosts {
-		if c.Runs(h.Name, s.Name) {
+	for _, h := range p.Hosts {
+		if p.Runs(h.Name, s.Name) {
 			continue
 		}
 
 		var left []datum
-		if c.has(h, s.Name) {
-			left = c.findMountedData(h, s, isEstablished)
+		if p.has(h, s.Name) {
+			left = p.findMountedData(h, s, isEstablished)
 		} else if !isEstablished {
-			left = c.findRestingData(h, s)
+			left = p.findRestingData(h, s)
 		}
 
 		if len(left) > 0 && isEstablished {
-			c.checkDroppedCopy(h, s.Name, left)
+			p.checkDroppedCopy(h, s.Name, left)
 		} else if len(left) > 0 {
-			c.moveOrRefuse(h, s, left)
+			p.moveOrRefuse(h, s, left)
 		}
 	}
 }
@@ -67,61 +67,61 @@ func describeData(h *Facts, data []datum) string {
 }
 
 // checkDroppedCopy judges the removal of a container with data, while its service has containers elsewhere.
-func (c *planner) checkDroppedCopy(h *Facts, service string, left []datum) {
-	if c.isOldCopy(h, service) {
-		c.warn("service %q has moved, so its old copy on %s is removed; its data stays there: %s", service, h.Name, describeData(h, left))
+func (p *planner) checkDroppedCopy(h *Facts, service string, left []datum) {
+	if p.isOldCopy(h, service) {
+		p.warn("service %q has moved, so its old copy on %s is removed; its data stays there: %s", service, h.Name, describeData(h, left))
 		return
 	}
 
-	c.refuse("service %q would leave its data on %s: %s; keep it on that host, or to leave the data there, run: %s",
-		service, h.Name, describeData(h, left), c.upCommand("--leave-data", service))
+	p.refuse("service %q would leave its data on %s: %s; keep it on that host, or to leave the data there, run: %s",
+		service, h.Name, describeData(h, left), p.upCommand("--leave-data", service))
 }
 
 // isOldCopy reports whether h has a stale container of a single-host service: the service's new host has a newer
 // container, as happens when the service was moved while h was unreachable.
-func (c *planner) isOldCopy(h *Facts, service string) bool {
-	if c.Replicated(service) {
+func (p *planner) isOldCopy(h *Facts, service string) bool {
+	if p.Replicated(service) {
 		return false
 	}
 
-	old := c.containersOf(h, service)[0]
-	current := c.containersOf(c.reachableHostsOf(service)[0], service)[0]
+	old := p.containersOf(h, service)[0]
+	current := p.containersOf(p.reachableHostsOf(service)[0], service)[0]
 	wereReplicas := old.Labels[LabelService] != "" || current.Labels[LabelService] != ""
 
 	return !wereReplicas && old.Created < current.Created
 }
 
 // moveOrRefuse handles a service that would start afresh on its new host.
-func (c *planner) moveOrRefuse(from *Facts, s types.ServiceConfig, left []datum) {
+func (p *planner) moveOrRefuse(from *Facts, s types.ServiceConfig, left []datum) {
 	for _, d := range left {
 		if path := locateData(from, d).Path; path != "" {
-			c.movingPaths = append(c.movingPaths, path)
+			p.movingPaths = append(p.movingPaths, path)
 		}
 	}
 
-	obstacle := c.findMoveObstacle(from, s, left)
-	if obstacle == "" && slices.Contains(c.MoveData, s.Name) {
-		c.addMove(from, s, left)
+	obstacle := p.findMoveObstacle(from, s, left)
+	if obstacle == "" && slices.Contains(p.MoveData, s.Name) {
+		p.addMove(from, s, left)
 		return
 	}
 
-	c.refuse("service %q would leave its data on %s: %s; to start it without that data, add --leave-data %[1]s",
+	p.refuse("service %q would leave its data on %s: %s; to start it without that data, add --leave-data %[1]s",
 		s.Name, from.Name, describeData(from, left))
 
 	if obstacle != "" {
-		c.refuse("--move-data cannot move service %q, because %s", s.Name, obstacle)
+		p.refuse("--move-data cannot move service %q, because %s", s.Name, obstacle)
 		return
 	}
-	addOnce(&c.movable, "%s", s.Name)
+	addOnce(&p.movable, "%s", s.Name)
 }
 
 // findMountedData returns what a service's containers on a host write to. That includes anonymous volumes, unless the
 // service only loses a replica.
-func (c *planner) findMountedData(h *Facts, s types.ServiceConfig, isEstablished bool) []datum {
+func (p *planner) findMountedData(h *Facts, s types.ServiceConfig, isEstablished bool) []datum {
 	var found []datum
-	for _, container := range c.containersOf(h, s.Name) {
+	for _, container := range p.containersOf(h, s.Name) {
 		for _, m := range container.Mounts {
-			d, isData := c.classifyMount(h, s, m)
+			d, isData := p.classifyMount(h, s, m)
 			if isData && (d.target == "" || !isEstablished) {
 				found = append(found, d)
 			}
@@ -132,12 +132,12 @@ func (c *planner) findMountedData(h *Facts, s types.ServiceConfig, isEstablished
 }
 
 // classifyMount describes a container's mount, and reports whether it holds data that stays on the host.
-func (c *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (datum, bool) {
+func (p *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (datum, bool) {
 	declared := filter(s.Volumes, func(v types.ServiceVolumeConfig) bool {
 		return filepath.Clean(v.Target) == m.Destination && v.Source != ""
 	})
 
-	isElsewhere := len(declared) > 0 && !declared[0].ReadOnly && !c.isOnHost(declared[0])
+	isElsewhere := len(declared) > 0 && !declared[0].ReadOnly && !p.isOnHost(declared[0])
 	if !m.RW || isElsewhere {
 		return datum{}, false
 	}
@@ -155,22 +155,22 @@ func (c *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (datum
 }
 
 // findRestingData returns the data on a host that a service without containers has probably used, as after down.
-func (c *planner) findRestingData(h *Facts, s types.ServiceConfig) []datum {
-	homes := c.reachableHostsOf(s.Name)
+func (p *planner) findRestingData(h *Facts, s types.ServiceConfig) []datum {
+	homes := p.reachableHostsOf(s.Name)
 
 	var found []datum
 	for _, v := range s.Volumes {
-		d := c.datumOf(v)
+		d := p.datumOf(v)
 		exists := func(h *Facts) bool {
-			return c.hasVolume(h, v) || h.Paths[d.path] == Directory || h.Paths[d.path] == File
+			return p.hasVolume(h, v) || h.Paths[d.path] == Directory || h.Paths[d.path] == File
 		}
-		if v.Source == "" || !c.isOnHost(v) || !exists(h) || c.isProjectsOwnPath(h, s.Name, d.path) {
+		if v.Source == "" || !p.isOnHost(v) || !exists(h) || p.isProjectsOwnPath(h, s.Name, d.path) {
 			continue
 		}
 
 		// The data may belong to another service that is placed on this host and has the same mount.
-		isShared := slices.Contains(c.hostsOf(sharesSource(v)), h.Name)
-		isOthers := isShared && (len(h.Services(c.project.Name)) > 0 || slices.ContainsFunc(homes, exists))
+		isShared := slices.Contains(p.hostsOf(sharesSource(v)), h.Name)
+		isOthers := isShared && (len(h.Services(p.project.Name)) > 0 || slices.ContainsFunc(homes, exists))
 		if !isOthers {
 			found = append(found, d)
 		}
@@ -181,16 +181,16 @@ func (c *planner) findRestingData(h *Facts, s types.ServiceConfig) []datum {
 
 // isProjectsOwnPath reports whether a writable path on a host is part of the project's files, rather than data that a
 // service has left there.
-func (c *planner) isProjectsOwnPath(h *Facts, service, path string) bool {
+func (p *planner) isProjectsOwnPath(h *Facts, service, path string) bool {
 	if path == "" {
 		return false
 	}
 
 	if h.Here { // checkPaths refuses if the new host lacks it, provided that host can be asked
-		canAsk := !slices.ContainsFunc(c.reachableHostsOf(service), func(home *Facts) bool { return home.Paths == nil })
-		return canAsk && !slices.Contains(c.MoveData, service)
+		canAsk := !slices.ContainsFunc(p.reachableHostsOf(service), func(home *Facts) bool { return home.Paths == nil })
+		return canAsk && !slices.Contains(p.MoveData, service)
 	}
 
 	// A directory with the same files as the local one is just another checkout.
-	return h.Files != nil && c.Files != nil && mounted.Same(c.Files, h.Files, path)
+	return h.Files != nil && p.Files != nil && mounted.Same(p.Files, h.Files, path)
 }

@@ -43,18 +43,18 @@ func (d Dependency) Judge(state State) (Progress, string) {
 }
 
 // planDependencies waits for the conditions of a step's services. Within the step, Compose does that itself.
-func (c *planner) planDependencies(step Step, verb string) {
-	if c.NoStart {
+func (p *planner) planDependencies(step Step, verb string) {
+	if p.NoStart {
 		return
 	}
 
 	var dependencies []Dependency
 	for _, dependent := range step.Services {
-		dependsOn := c.services[dependent].DependsOn
+		dependsOn := p.services[dependent].DependsOn
 
 		for _, service := range sorted(dependsOn) {
 			rule := dependsOn[service]
-			hosts := c.hostsWithStep(service)
+			hosts := p.hostsWithStep(service)
 			applies := verb != "restart" || rule.Restart
 			if !applies || !hasCondition(rule) || len(hosts) == 0 {
 				continue
@@ -71,7 +71,7 @@ func (c *planner) planDependencies(step Step, verb string) {
 	}
 
 	if len(dependencies) > 0 {
-		c.do(AwaitDependencies{Host: step.Host, Dependencies: dependencies})
+		p.do(AwaitDependencies{Host: step.Host, Dependencies: dependencies})
 	}
 }
 
@@ -81,21 +81,21 @@ func hasCondition(rule types.ServiceDependency) bool {
 }
 
 // checkDependenciesExist refuses to start a service whose condition no container can meet, as Compose does.
-func (c *planner) checkDependenciesExist(dependent, verb string) {
-	dependsOn := c.services[dependent].DependsOn
+func (p *planner) checkDependenciesExist(dependent, verb string) {
+	dependsOn := p.services[dependent].DependsOn
 
 	for _, name := range sorted(dependsOn) {
-		restartsFirst := dependsOn[name].Restart && slices.Contains(c.Services, name)
+		restartsFirst := dependsOn[name].Restart && slices.Contains(p.Services, name)
 		if verb == "restart" && !restartsFirst {
 			continue
 		}
 
-		s := c.services[name]
+		s := p.services[name]
 		isNeeded := hasCondition(dependsOn[name]) && dependsOn[name].Required && s.GetScale() > 0 && s.Provider == nil
-		exists := slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return c.has(h, name) })
+		exists := slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return p.has(h, name) })
 
-		if isNeeded && !exists && len(c.reachableHostsOf(name)) > 0 {
-			c.refuse("service %q depends on %q, which has no container; create it: %s", dependent, name, c.Command("up", name))
+		if isNeeded && !exists && len(p.reachableHostsOf(name)) > 0 {
+			p.refuse("service %q depends on %q, which has no container; create it: %s", dependent, name, p.Command("up", name))
 		}
 	}
 }
@@ -103,14 +103,14 @@ func (c *planner) checkDependenciesExist(dependent, verb string) {
 // findImplicitDependencies returns, for each service, the stopped services that Compose would start sooner. While
 // Compose waits for a condition, it starts every service that need not wait, and the health check or the job that it
 // waits for may need one of them.
-func (c *planner) findImplicitDependencies(services []string) map[string][]string {
-	stopped := filter(services, func(name string) bool { return !c.IsJob(name) && !c.runsAnywhere(name) })
+func (p *planner) findImplicitDependencies(services []string) map[string][]string {
+	stopped := filter(services, func(name string) bool { return !p.IsJob(name) && !p.runsAnywhere(name) })
 	depths := map[string]int{}
 
 	sooner := map[string][]string{}
 	for _, name := range services {
 		sooner[name] = filter(stopped, func(other string) bool {
-			return c.countConditions(other, depths) < c.countConditions(name, depths)
+			return p.countConditions(other, depths) < p.countConditions(name, depths)
 		})
 	}
 
@@ -136,8 +136,8 @@ func (p *Placement) countConditions(service string, known map[string]int) int {
 }
 
 // waitsForJob reports whether a service depends on a job, directly or not.
-func (c *planner) waitsForJob(service string) bool {
-	return slices.ContainsFunc(c.Services, func(other string) bool { return c.IsJob(other) && c.DependsOn(service, other) })
+func (p *planner) waitsForJob(service string) bool {
+	return slices.ContainsFunc(p.Services, func(other string) bool { return p.IsJob(other) && p.DependsOn(service, other) })
 }
 
 // RestartsAfter reports whether "up" restarts a service on a host after it has recreated a dependency on some host,

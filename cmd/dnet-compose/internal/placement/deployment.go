@@ -73,14 +73,14 @@ type Plan struct {
 }
 
 // Err returns all reasons to change nothing, or nil.
-func (r *Plan) Err() error {
-	if len(r.problems) == 0 {
+func (p *Plan) Err() error {
+	if len(p.problems) == 0 {
 		return nil
 	}
-	if r.kind == "" {
-		return cnm.E("", cnm.Forbidden, errors.Join(r.problems...))
+	if p.kind == "" {
+		return cnm.E("", cnm.Forbidden, errors.Join(p.problems...))
 	}
-	return cnm.E("", r.kind, errors.Join(r.problems...))
+	return cnm.E("", p.kind, errors.Join(p.problems...))
 }
 
 // planner fills a plan.
@@ -119,19 +119,19 @@ func (p *Placement) planner(s Survey, r Request) *planner {
 	}
 }
 
-func (c *planner) refuse(format string, args ...any) {
+func (p *planner) refuse(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 
-	isKnown := slices.ContainsFunc(c.problems, func(other error) bool { return other.Error() == err.Error() })
+	isKnown := slices.ContainsFunc(p.problems, func(other error) bool { return other.Error() == err.Error() })
 	if !isKnown {
-		c.problems = append(c.problems, err)
+		p.problems = append(p.problems, err)
 	}
 }
 
 // refuseAs is refuse for a kind of error other than Forbidden.
-func (c *planner) refuseAs(kind cnm.Kind, format string, args ...any) {
-	c.refuse(format, args...)
-	c.kind = kind
+func (p *planner) refuseAs(kind cnm.Kind, format string, args ...any) {
+	p.refuse(format, args...)
+	p.kind = kind
 }
 
 func addOnce(texts *[]string, format string, args ...any) {
@@ -140,140 +140,140 @@ func addOnce(texts *[]string, format string, args ...any) {
 	}
 }
 
-func (c *planner) warn(format string, args ...any) { addOnce(&c.Warnings, format, args...) }
-func (c *planner) note(format string, args ...any) { addOnce(&c.Notes, format, args...) }
-func (c *planner) ask(format string, args ...any)  { addOnce(&c.Questions, format, args...) }
-func (c *planner) do(actions ...Action)            { c.Actions = append(c.Actions, actions...) }
+func (p *planner) warn(format string, args ...any) { addOnce(&p.Warnings, format, args...) }
+func (p *planner) note(format string, args ...any) { addOnce(&p.Notes, format, args...) }
+func (p *planner) ask(format string, args ...any)  { addOnce(&p.Questions, format, args...) }
+func (p *planner) do(actions ...Action)            { p.Actions = append(p.Actions, actions...) }
 
 // Up plans a deployment. Everything that can fail without harm comes before the first action that stops a container.
 func (p *Placement) Up(s Survey, r Request) *Plan {
-	c := p.planner(s, r)
-	c.checkAbsent()
-	if c.Err() != nil {
-		return &c.Plan
+	planner := p.planner(s, r)
+	planner.checkAbsent()
+	if planner.Err() != nil {
+		return &planner.Plan
 	}
 
-	c.checkStart()
-	c.checkVolumes()
-	c.checkPorts()
-	c.warnOfKeys()
-	steps := c.orderSteps(r.Services)
+	planner.checkStart()
+	planner.checkVolumes()
+	planner.checkPorts()
+	planner.warnOfKeys()
+	steps := planner.orderSteps(r.Services)
 
-	c.planMoveChecks()
-	c.planImages(r.Services)
-	c.planFiles(r.Services)
-	c.planNetworksAndPolicies()
-	c.planPreferLocal()
+	planner.planMoveChecks()
+	planner.planImages(r.Services)
+	planner.planFiles(r.Services)
+	planner.planNetworksAndPolicies()
+	planner.planPreferLocal()
 	if p.Rollback == nil {
-		c.do(WriteOverride{})
+		planner.do(WriteOverride{})
 	} else {
-		c.do(p.Rollback.Copies...)
+		planner.do(p.Rollback.Copies...)
 	}
 
-	c.do(BeginRelease{})
-	c.planRollout(steps)
-	c.do(Verify{})
+	planner.do(BeginRelease{})
+	planner.planRollout(steps)
+	planner.do(Verify{})
 
 	if p.Rollback != nil { // the earlier versions may need the old policies, and a later up the newer images
-		c.do(ConfirmRelease{})
-		return &c.Plan
+		planner.do(ConfirmRelease{})
+		return &planner.Plan
 	}
 
-	c.planImageCheck()
-	c.do(ConfirmRelease{})
-	c.planFinalPolicies()
-	c.planRetirement()
+	planner.planImageCheck()
+	planner.do(ConfirmRelease{})
+	planner.planFinalPolicies()
+	planner.planRetirement()
 
-	return &c.Plan
+	return &planner.Plan
 }
 
 // Run plans all that a one-off container of a service needs on a host. Its dependencies start on their own hosts.
 func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
-	c := p.planner(s, r)
-	c.NoRecreate = true
-	c.isOneOff = true
-	c.holdRolledBackFiles()
-	if c.findRollback(service) != "" {
-		c.warn("service %q is rolled back, but run uses its definition in the Compose file, and the newer image", service)
+	planner := p.planner(s, r)
+	planner.NoRecreate = true
+	planner.isOneOff = true
+	planner.holdRolledBackFiles()
+	if planner.findRollback(service) != "" {
+		planner.warn("service %q is rolled back, but run uses its definition in the Compose file, and the newer image", service)
 	}
 	dependencies := filter(r.Services, func(name string) bool { return name != service })
 
-	c.checkStart()
-	c.checkRunMounts(c.host(host), service)
-	c.Questions = nil
+	planner.checkStart()
+	planner.checkRunMounts(planner.host(host), service)
+	planner.Questions = nil
 
-	hasMisplaced := func(h *Facts) bool { return len(c.findLeaving(h, dependencies)) > 0 }
-	if len(c.bridges) > 0 || slices.ContainsFunc(c.listed(), hasMisplaced) {
-		c.refuse("the project does not run as %s says; first run: %s", FileName, r.Command("up"))
+	hasMisplaced := func(h *Facts) bool { return len(planner.findLeaving(h, dependencies)) > 0 }
+	if len(planner.bridges) > 0 || slices.ContainsFunc(planner.listed(), hasMisplaced) {
+		planner.refuse("the project does not run as %s says; first run: %s", FileName, r.Command("up"))
 	}
 
-	c.planImages(r.Services)
-	c.planFiles(r.Services)
-	c.planNetworksAndPolicies()
-	c.do(WriteOverride{})
+	planner.planImages(r.Services)
+	planner.planFiles(r.Services)
+	planner.planNetworksAndPolicies()
+	planner.do(WriteOverride{})
 
-	for _, step := range c.orderSteps(dependencies) {
-		c.planDependencies(step, "up")
-		c.planStep(step, "up")
+	for _, step := range planner.orderSteps(dependencies) {
+		planner.planDependencies(step, "up")
+		planner.planStep(step, "up")
 	}
 
 	oneOff := Step{Host: host, Services: []string{service}}
-	c.planDependencies(oneOff, "up")
-	c.planInstall(oneOff)
-	c.do(RetireImages{Services: r.Services})
+	planner.planDependencies(oneOff, "up")
+	planner.planInstall(oneOff)
+	planner.do(RetireImages{Services: r.Services})
 
-	return &c.Plan
+	return &planner.Plan
 }
 
 // Restart plans the verb start or restart, for the services that have containers.
 func (p *Placement) Restart(s Survey, r Request, verb string) *Plan {
-	c := p.planner(s, r)
+	planner := p.planner(s, r)
 
 	// "docker compose start" also starts a service's dependencies, so a job in an earlier step would run twice.
 	steps, err := p.Order(r.Services, Precedence{JobsShareSteps: true})
 	if err != nil {
-		c.refuseAs(cnm.KindOf(err), "%w", err)
-		return &c.Plan
+		planner.refuseAs(cnm.KindOf(err), "%w", err)
+		return &planner.Plan
 	}
 
-	steps = c.narrowToExisting(steps)
+	steps = planner.narrowToExisting(steps)
 	if len(steps) == 0 && verb == "start" {
-		c.refuseAs(cnm.NotFound, "these services have no containers on their hosts; create them: %s", r.Command("up"))
+		planner.refuseAs(cnm.NotFound, "these services have no containers on their hosts; create them: %s", r.Command("up"))
 	}
 
 	if verb == "restart" { // Compose checks even the services that have no container
 		for _, service := range r.Services {
-			c.checkDependenciesExist(service, verb)
+			planner.checkDependenciesExist(service, verb)
 		}
 	}
 
-	c.holdRolledBackFiles()
-	c.planFiles(r.Services)
+	planner.holdRolledBackFiles()
+	planner.planFiles(r.Services)
 	for _, step := range steps {
 		if verb == "start" {
 			for _, service := range step.Services {
-				c.checkDependenciesExist(service, verb)
+				planner.checkDependenciesExist(service, verb)
 			}
 		}
 
-		c.planDependencies(step, verb)
-		c.planHealthOfReplicas(step)
-		c.planStep(step, verb)
+		planner.planDependencies(step, verb)
+		planner.planHealthOfReplicas(step)
+		planner.planStep(step, verb)
 	}
-	c.do(Verify{})
+	planner.do(Verify{})
 
-	return &c.Plan
+	return &planner.Plan
 }
 
 // narrowToExisting limits steps to the hosts that have answered, and to the services that have containers there.
-func (c *planner) narrowToExisting(steps []Step) []Step {
+func (p *planner) narrowToExisting(steps []Step) []Step {
 	var existing []Step
 	for _, step := range steps {
-		h := c.host(step.Host)
+		h := p.host(step.Host)
 		if h == nil {
 			continue
 		}
-		if present := c.Present(h, step.Services); len(present) > 0 {
+		if present := p.Present(h, step.Services); len(present) > 0 {
 			existing = append(existing, Step{Host: step.Host, Services: present})
 		}
 	}
@@ -284,14 +284,14 @@ func (c *planner) narrowToExisting(steps []Step) []Step {
 // Build plans the builds of services, and the transfer of their images.
 func (p *Placement) Build(s Survey, r Request) *Plan {
 	r.Build = true
-	c := p.planner(s, r)
+	planner := p.planner(s, r)
 
 	built := filter(r.Services, func(name string) bool { return p.services[name].Build != nil })
 	if len(built) == 0 {
-		c.warn("none of these services has the key build")
+		planner.warn("none of these services has the key build")
 	}
-	c.planImages(built)
-	return &c.Plan
+	planner.planImages(built)
+	return &planner.Plan
 }
 
 // Present returns those of the services that have containers on a host.

@@ -47,26 +47,26 @@ func dockerAPIMounts(volumes []types.ServiceVolumeConfig) (out []types.ServiceVo
 }
 
 // warnOfDockerSocket says that Docker's socket shows only one host: always if a proxy will miss containers, otherwise at the first start.
-func (c *planner) warnOfDockerSocket(s types.ServiceConfig) {
-	if !slices.ContainsFunc(s.Volumes, isDockerSocket) || c.asksOf(s.Name, optDockerAPI) {
+func (p *planner) warnOfDockerSocket(s types.ServiceConfig) {
+	if !slices.ContainsFunc(s.Volumes, isDockerSocket) || p.asksOf(s.Name, optDockerAPI) {
 		return
 	}
 
-	unseen := filter(sorted(c.project.Services), func(name string) bool {
-		sharesOnlyHost := !c.Replicated(s.Name) && slices.Equal(c.where[name], c.where[s.Name])
+	unseen := filter(sorted(p.project.Services), func(name string) bool {
+		sharesOnlyHost := !p.Replicated(s.Name) && slices.Equal(p.where[name], p.where[s.Name])
 		return name != s.Name && !sharesOnlyHost
 	})
-	labelled := filter(unseen, func(name string) bool { return hasProxyLabels(c.services[name]) })
+	labelled := filter(unseen, func(name string) bool { return hasProxyLabels(p.services[name]) })
 
-	isDeployed := slices.ContainsFunc(c.reachableHostsOf(s.Name), func(h *Facts) bool { return c.has(h, s.Name) })
-	isNew := len(c.bridges) > 0 || !isDeployed
+	isDeployed := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool { return p.has(h, s.Name) })
+	isNew := len(p.bridges) > 0 || !isDeployed
 
 	switch {
 	case len(labelled) > 0 && (mayBeProxy(s) || isNew):
-		c.warn("service %q mounts docker.sock, so it does not see the labels of %s on other hosts; "+
+		p.warn("service %q mounts docker.sock, so it does not see the labels of %s on other hosts; "+
 			"if it is the proxy, add to %s: service %[1]s: dockerapi", s.Name, list(labelled), FileName)
 	case len(unseen) > 0 && isNew:
-		c.warn("service %q mounts docker.sock, and sees only the containers of its own host; "+
+		p.warn("service %q mounts docker.sock, and sees only the containers of its own host; "+
 			"if it only reads, add to %s: service %[1]s: dockerapi", s.Name, FileName)
 	}
 }
@@ -89,24 +89,24 @@ func hasProxyLabels(s types.ServiceConfig) bool {
 
 // checkDockerAPI requires a host to serve the read-only Docker API if one of its services mounts that socket. On other hosts a disabled API
 // is only a warning: the service will not see their containers.
-func (c *planner) checkDockerAPI(h *Facts, services []string) {
+func (p *planner) checkDockerAPI(h *Facts, services []string) {
 	const cure = "set dockerapi = true in the table [dnet] of its configuration file, and restart dnet"
 
 	for _, name := range services {
-		if !c.asksOf(name, optDockerAPI) || h.DockerAPI == dockerAPISocket {
+		if !p.asksOf(name, optDockerAPI) || h.DockerAPI == dockerAPISocket {
 			continue
 		}
 
-		switch mounts := c.Runs(h.Name, name); {
+		switch mounts := p.Runs(h.Name, name); {
 		case h.Version == "":
-			c.warn("%s is not reached over SSH, so its setting dockerapi is not checked", h.Name)
+			p.warn("%s is not reached over SSH, so its setting dockerapi is not checked", h.Name)
 		case mounts && h.DockerAPI != "":
-			c.refuse("%s serves the read-only Docker API at %q, not at the default path; "+
+			p.refuse("%s serves the read-only Docker API at %q, not at the default path; "+
 				"mount that in the Compose file, in the place of the line for service %q", h.Name, h.DockerAPI, name)
 		case mounts:
-			c.refuse("%s does not serve the read-only Docker API for service %q; %s", h.Name, name, cure)
+			p.refuse("%s does not serve the read-only Docker API for service %q; %s", h.Name, name, cure)
 		case h.DockerAPI == "":
-			c.warn("service %q will not see the containers of %s; %s", name, h.Name, cure)
+			p.warn("service %q will not see the containers of %s; %s", name, h.Name, cure)
 		}
 	}
 }

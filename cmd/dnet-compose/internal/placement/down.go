@@ -20,29 +20,29 @@ type Removal struct {
 
 // Stop plans the verb stop. It has no checks, since it must work on a damaged cluster.
 func (p *Placement) Stop(s Survey, r Request) *Plan {
-	c := p.planner(s, r)
-	c.planStop()
+	planner := p.planner(s, r)
+	planner.planStop()
 
-	return &c.Plan
+	return &planner.Plan
 }
 
-func (c *planner) planStop() {
-	stop := Stop{Services: c.Named}
+func (p *planner) planStop() {
+	stop := Stop{Services: p.Named}
 
 	var served []string
-	for _, h := range c.listed() {
+	for _, h := range p.listed() {
 		for _, container := range filter(h.Containers, Container.Running) {
-			service := container.Service(c.project.Name)
+			service := container.Service(p.project.Name)
 			balancer := container.Labels[LabelService]
 			located := HostContainer{Host: h.Name, ID: container.ID, Name: container.Name()}
 
 			// A one-off container with pre_stop hooks is left to Compose, which runs them.
-			owner := container.OneOffOf(c.project.Name)
-			if c.RemoveOrphans && slices.Contains(c.Services, owner) && len(c.services[owner].PreStop) == 0 {
+			owner := container.OneOffOf(p.project.Name)
+			if p.RemoveOrphans && slices.Contains(p.Services, owner) && len(p.services[owner].PreStop) == 0 {
 				stop.OneOffs = append(stop.OneOffs, located)
 			}
 
-			if slices.Contains(c.Services, service) {
+			if slices.Contains(p.Services, service) {
 				stop.Containers = append(stop.Containers, located)
 				addOnce(&stop.Emptied, "%s", balancer)
 			} else if service != "" {
@@ -53,7 +53,7 @@ func (c *planner) planStop() {
 	stop.Emptied = filter(stop.Emptied, func(name string) bool { return name != "" && !slices.Contains(served, name) })
 
 	if len(stop.Containers) > 0 {
-		c.do(stop)
+		p.do(stop)
 	}
 }
 

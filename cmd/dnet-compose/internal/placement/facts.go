@@ -107,8 +107,8 @@ func (s Survey) findMember(h *Facts) *httpapi.Host {
 }
 
 // reachableHostsOf returns the hosts of a service that have answered.
-func (c *planner) reachableHostsOf(service string) []*Facts {
-	return filter(c.listed(), func(h *Facts) bool { return c.Runs(h.Name, service) })
+func (p *planner) reachableHostsOf(service string) []*Facts {
+	return filter(p.listed(), func(h *Facts) bool { return p.Runs(h.Name, service) })
 }
 
 func (p *Placement) containersOf(h *Facts, service string) []Container {

@@ -205,30 +205,30 @@ func bindDevice(options map[string]string) string {
 }
 
 // copies reports whether the plan keeps a host's path equal to the project's.
-func (c *planner) copies(h *Facts, path string) bool {
-	if h.Files == nil || c.Files == nil || c.isHeld(h, path) {
+func (p *planner) copies(h *Facts, path string) bool {
+	if h.Files == nil || p.Files == nil || p.isHeld(h, path) {
 		return false
 	}
-	return slices.Contains(c.copiedMounts(c.All()), path) && mounted.Copies(c.Files, h.Files, path)
+	return slices.Contains(p.copiedMounts(p.All()), path) && mounted.Copies(p.Files, h.Files, path)
 }
 
 // checkPaths refuses to let Docker mount an empty directory in the place of files that the plan does not copy.
-func (c *planner) checkPaths(h *Facts, services []string) {
+func (p *planner) checkPaths(h *Facts, services []string) {
 	var toCopy []string
 	for _, name := range services {
-		paths := c.mountedPaths(c.services[name])
+		paths := p.mountedPaths(p.services[name])
 		for _, path := range sorted(paths) {
 			if h.Paths == nil {
-				c.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
+				p.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
 			}
-			isCreated := c.Here[path] == Missing && paths[path].created
-			if h.Paths[path] != Missing || isCreated || c.copies(h, path) || belowAny(path, c.movingPaths) {
+			isCreated := p.Here[path] == Missing && paths[path].created
+			if h.Paths[path] != Missing || isCreated || p.copies(h, path) || belowAny(path, p.movingPaths) {
 				continue
 			}
 
 			switch {
-			case c.Here[path] == Missing || (isSystemPath(path) && !mounted.Below(path, c.project.WorkingDir)):
-				c.refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
+			case p.Here[path] == Missing || (isSystemPath(path) && !mounted.Below(path, p.project.WorkingDir)):
+				p.refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
 			default:
 				addOnce(&toCopy, "%s", path)
 			}
@@ -236,34 +236,34 @@ func (c *planner) checkPaths(h *Facts, services []string) {
 	}
 
 	if len(toCopy) > 0 {
-		c.refuseUncopied(h, toCopy)
+		p.refuseUncopied(h, toCopy)
 	}
 }
 
 // refuseUncopied prints the commands that give a host some paths of this one.
-func (c *planner) refuseUncopied(h *Facts, toCopy []string) {
-	if writers := c.findLocalWriters(toCopy); len(writers) > 0 {
-		stop := c.Command(append([]string{"stop"}, writers...)...)
-		c.refuse("%s lacks files that its services mount, and that a running container may write to; "+
+func (p *planner) refuseUncopied(h *Facts, toCopy []string) {
+	if writers := p.findLocalWriters(toCopy); len(writers) > 0 {
+		stop := p.Command(append([]string{"stop"}, writers...)...)
+		p.refuse("%s lacks files that its services mount, and that a running container may write to; "+
 			"a copy would miss later writes, so use this order:\n%s",
-			h.Name, Numbered([]string{stop, c.copyCommand(nil, h, toCopy), c.Command("up")}))
+			h.Name, Numbered([]string{stop, p.copyCommand(nil, h, toCopy), p.Command("up")}))
 		return
 	}
-	c.refuse("%s lacks files that its services mount; copy them: %s", h.Name, c.copyCommand(nil, h, toCopy))
+	p.refuse("%s lacks files that its services mount; copy them: %s", h.Name, p.copyCommand(nil, h, toCopy))
 }
 
 // findLocalWriters returns the services whose running containers on this host may write to any of some paths.
-func (c *planner) findLocalWriters(paths []string) (services []string) {
-	if c.here() == nil {
+func (p *planner) findLocalWriters(paths []string) (services []string) {
+	if p.here() == nil {
 		return nil
 	}
 
 	canWrite := func(m Mount) bool {
 		return m.RW && slices.ContainsFunc(paths, func(path string) bool { return pathsOverlap(path, m.Source) })
 	}
-	for _, container := range filter(c.here().Containers, Container.Running) {
-		name := container.Service(c.project.Name)
-		if _, isInFile := c.services[name]; isInFile && slices.ContainsFunc(container.Mounts, canWrite) {
+	for _, container := range filter(p.here().Containers, Container.Running) {
+		name := container.Service(p.project.Name)
+		if _, isInFile := p.services[name]; isInFile && slices.ContainsFunc(container.Mounts, canWrite) {
 			addOnce(&services, "%s", name)
 		}
 	}
@@ -272,22 +272,22 @@ func (c *planner) findLocalWriters(paths []string) (services []string) {
 }
 
 // copyCommand returns a command that copies paths to the same place on another host, with their owners.
-func (c *planner) copyCommand(from, to *Facts, paths []string) string {
+func (p *planner) copyCommand(from, to *Facts, paths []string) string {
 	pack := []string{"tar", "--numeric-owner", "-cPf", "-"}
-	if slices.ContainsFunc(paths, func(path string) bool { return mounted.Below(c.project.WorkingDir, path) }) {
+	if slices.ContainsFunc(paths, func(path string) bool { return mounted.Below(p.project.WorkingDir, path) }) {
 		// The overrides would start this host's services there.
 		pack = append(pack, "--exclude="+composefile.FoundName, "--exclude="+composefile.ListedName)
 	}
 
-	source := commandOn(from, withSudo(c.filesOf(from), commandLine(append(pack, paths...)...)))
-	unpack := strings.Fields(withSudo(c.filesOf(to), "tar -xpPf -"))
+	source := commandOn(from, withSudo(p.filesOf(from), commandLine(append(pack, paths...)...)))
+	unpack := strings.Fields(withSudo(p.filesOf(to), "tar -xpPf -"))
 	return source + " | " + commandLine(append(to.ssh(), unpack...)...)
 }
 
 // filesOf returns the report on a host's files, or nil. A nil host is this one.
-func (c *planner) filesOf(h *Facts) *mounted.Report {
+func (p *planner) filesOf(h *Facts) *mounted.Report {
 	if h == nil || h.Here {
-		return c.Files
+		return p.Files
 	}
 	return h.Files
 }
@@ -302,43 +302,43 @@ func someOf(paths []string) string {
 
 // changesOf returns the staged changes below the mounts of some services on a host, without those that only
 // record a checksum.
-func (c *planner) changesOf(h *Facts, services ...string) []mounted.Change {
-	if len(c.installs[h.Name]) == 0 {
+func (p *planner) changesOf(h *Facts, services ...string) []mounted.Change {
+	if len(p.installs[h.Name]) == 0 {
 		return nil
 	}
 	var roots []string
-	for _, root := range c.copiedMounts(services) {
+	for _, root := range p.copiedMounts(services) {
 		roots = append(roots, h.Files.Trees[root].Real)
 	}
-	return filter(c.installs[h.Name], func(change mounted.Change) bool {
+	return filter(p.installs[h.Name], func(change mounted.Change) bool {
 		return change.Operation != mounted.Record && belowAny(change.Path, roots)
 	})
 }
 
-func (c *planner) planInstall(step Step) {
-	h := c.host(step.Host)
+func (p *planner) planInstall(step Step) {
+	h := p.host(step.Host)
 	// Skip sources that containers can write to. They change in place, which must not be mistaken for a replacement.
-	writable := c.writablePaths()
+	writable := p.writablePaths()
 	install := InstallFiles{Step: step}
-	install.Roots = filter(c.copiedMounts(step.Services), func(root string) bool { return !belowAny(root, writable) })
+	install.Roots = filter(p.copiedMounts(step.Services), func(root string) bool { return !belowAny(root, writable) })
 	if len(install.Roots) == 0 || (h.Files == nil && !h.Here) {
 		return
 	}
 
 	for _, name := range step.Services {
-		if len(c.changesOf(h, name)) > 0 {
+		if len(p.changesOf(h, name)) > 0 {
 			install.Changed = append(install.Changed, name)
 		}
 	}
-	for _, change := range c.changesOf(h, step.Services...) {
-		if key := h.Name + " " + change.Path; !c.installed[key] { // an earlier step may have had the same mount
+	for _, change := range p.changesOf(h, step.Services...) {
+		if key := h.Name + " " + change.Path; !p.installed[key] { // an earlier step may have had the same mount
 			install.Changes = append(install.Changes, change)
-			c.installed[key] = true
+			p.installed[key] = true
 		}
 	}
 
 	if slices.ContainsFunc(install.Changes, mounted.Change.Deletes) && !h.Files.IsOld() {
-		install.KeptIn = h.Files.DeletedDirectory(c.Now)
+		install.KeptIn = h.Files.DeletedDirectory(p.Now)
 	}
-	c.do(install)
+	p.do(install)
 }

@@ -17,60 +17,60 @@ func (RecordFiles) Describe() (string, []string) { return "", nil }
 
 // planFiles stages the read-only mounts of some services on the other hosts, and warns of the files that stay
 // different.
-func (c *planner) planFiles(services []string) {
-	c.planRecord(c.copiedMounts(services))
+func (p *planner) planFiles(services []string) {
+	p.planRecord(p.copiedMounts(services))
 
-	for _, h := range c.listed() {
+	for _, h := range p.listed() {
 		if h.Here {
 			continue
 		}
 
-		services := c.ServicesOn(h.Name, services)
-		roots := c.copiedMounts(services)
+		services := p.ServicesOn(h.Name, services)
+		roots := p.copiedMounts(services)
 		switch {
 		case h.Files == nil && len(roots) > 0 && h.SSH == nil:
-			c.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
+			p.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
 		case h.Files == nil && len(roots) > 0:
-			c.warn("%s runs a release of dnet that cannot receive files; upgrade it, or copy them after each change: %s",
-				h.Name, c.copyCommand(nil, h, roots))
-		case h.Files != nil && c.Files != nil:
-			c.planCopies(h, roots)
-			c.warnOfDifferences(h, services)
+			p.warn("%s runs a release of dnet that cannot receive files; upgrade it, or copy them after each change: %s",
+				h.Name, p.copyCommand(nil, h, roots))
+		case h.Files != nil && p.Files != nil:
+			p.planCopies(h, roots)
+			p.warnOfDifferences(h, services)
 		}
 	}
 }
 
-func (c *planner) planRecord(roots []string) {
-	if c.Files == nil {
+func (p *planner) planRecord(roots []string) {
+	if p.Files == nil {
 		return
 	}
 
-	batch := mounted.Batch{Project: c.project.Name, Directory: c.Files.Directory}
+	batch := mounted.Batch{Project: p.project.Name, Directory: p.Files.Directory}
 	for _, root := range roots {
-		batch.Add(mounted.Difference{Changes: mounted.RecordOriginals(c.Files, root)})
+		batch.Add(mounted.Difference{Changes: mounted.RecordOriginals(p.Files, root)})
 	}
 	if len(batch.Changes) > 0 {
-		c.do(RecordFiles{Batch: batch})
+		p.do(RecordFiles{Batch: batch})
 	}
 }
 
-func (c *planner) planCopies(h *Facts, roots []string) {
-	batch := mounted.Batch{Project: c.project.Name, Directory: h.Files.Directory, Began: c.Now, Mounted: h.MountSources()}
+func (p *planner) planCopies(h *Facts, roots []string) {
+	batch := mounted.Batch{Project: p.project.Name, Directory: h.Files.Directory, Began: p.Now, Mounted: h.MountSources()}
 	for _, root := range roots {
-		if c.isHeld(h, root) {
-			c.warnOfHeld(h, root)
+		if p.isHeld(h, root) {
+			p.warnOfHeld(h, root)
 			continue
 		}
-		if !mounted.Copies(c.Files, h.Files, root) {
-			c.checkUncopied(h, root)
+		if !mounted.Copies(p.Files, h.Files, root) {
+			p.checkUncopied(h, root)
 			continue
 		}
 
-		d := mounted.Compare(c.Files, h.Files, root)
-		c.checkMountSize(h, root, d)
-		c.checkFileOrigins(h, root, d)
-		c.checkFileRights(h, d.Denied)
-		c.checkExposures(h, d.Exposures)
+		d := mounted.Compare(p.Files, h.Files, root)
+		p.checkMountSize(h, root, d)
+		p.checkFileOrigins(h, root, d)
+		p.checkFileRights(h, d.Denied)
+		p.checkExposures(h, d.Exposures)
 		batch.Add(d)
 	}
 	if len(batch.Changes) == 0 {
@@ -78,60 +78,60 @@ func (c *planner) planCopies(h *Facts, roots []string) {
 	}
 
 	if h.Files.IsOld() && slices.ContainsFunc(batch.Changes, mounted.Change.Discards) {
-		c.warn("%s runs dnet 0.7.0, which keeps no copy of a replaced file; upgrade it", h.Name)
+		p.warn("%s runs dnet 0.7.0, which keeps no copy of a replaced file; upgrade it", h.Name)
 	}
-	c.installs[h.Name] = batch.Changes
-	c.do(StageFiles{Host: h.Name, Batch: batch})
+	p.installs[h.Name] = batch.Changes
+	p.do(StageFiles{Host: h.Name, Batch: batch})
 }
 
-func (c *planner) checkMountSize(h *Facts, root string, d mounted.Difference) {
+func (p *planner) checkMountSize(h *Facts, root string, d mounted.Difference) {
 	const maxGiB = mounted.MaxBytes >> 30
 
 	if d.TooLarge {
-		c.refuse("%q has more than %d files or %d GiB, and differs on %s; copy it yourself: %s",
-			root, mounted.MaxFiles, maxGiB, h.Name, c.copyCommand(nil, h, []string{root}))
-	} else if c.Files.Trees[root].TooLarge || h.Files.Trees[root].TooLarge {
-		c.warn("%q has more than %d files or %d GiB, so it is not compared with the copy on %s",
+		p.refuse("%q has more than %d files or %d GiB, and differs on %s; copy it yourself: %s",
+			root, mounted.MaxFiles, maxGiB, h.Name, p.copyCommand(nil, h, []string{root}))
+	} else if p.Files.Trees[root].TooLarge || h.Files.Trees[root].TooLarge {
+		p.warn("%q has more than %d files or %d GiB, so it is not compared with the copy on %s",
 			root, mounted.MaxFiles, maxGiB, h.Name)
 	}
 }
 
 // checkFileOrigins deals with the files of a host that have not come from this directory.
-func (c *planner) checkFileOrigins(h *Facts, root string, d mounted.Difference) {
-	if len(d.Foreign) > 0 && !c.OverwriteFiles {
-		c.refuse("%s has files from another checkout, in versions that this one has never had: %s; "+
+func (p *planner) checkFileOrigins(h *Facts, root string, d mounted.Difference) {
+	if len(d.Foreign) > 0 && !p.OverwriteFiles {
+		p.refuse("%s has files from another checkout, in versions that this one has never had: %s; "+
 			"update this checkout or copy them here, or add --overwrite-files to replace or delete them there",
 			h.Name, someOf(d.Foreign))
 	}
 
 	if len(d.Kept) > 0 {
-		c.warn("%s keeps files that differ from the project's, because they are its own, were edited there, "+
-			"or are writable: %s; to replace them, run: %s", h.Name, someOf(d.Kept), c.copyCommand(nil, h, []string{root}))
+		p.warn("%s keeps files that differ from the project's, because they are its own, were edited there, "+
+			"or are writable: %s; to replace them, run: %s", h.Name, someOf(d.Kept), p.copyCommand(nil, h, []string{root}))
 	}
 	if len(d.Untracked) > 0 {
-		c.warn("%s keeps files that this directory has never had, and that Git may ignore: %s; "+
+		p.warn("%s keeps files that this directory has never had, and that Git may ignore: %s; "+
 			"copy them here, or delete them there", h.Name, someOf(d.Untracked))
 	}
 	if len(d.Unclaimed) > 0 {
-		c.warn("%s keeps files that are missing here, because dnet 0.7.0 has not recorded where they came from: %s; "+
+		p.warn("%s keeps files that are missing here, because dnet 0.7.0 has not recorded where they came from: %s; "+
 			"copy them here, or delete them there", h.Name, someOf(d.Unclaimed))
 	}
 	for _, path := range d.Missing {
-		c.warn("%q is missing or empty here, and stays on %s; copy it here, or delete it there", path, h.Name)
+		p.warn("%q is missing or empty here, and stays on %s; copy it here, or delete it there", path, h.Name)
 	}
 }
 
 // checkUncopied deals with a read-only mount in the project's directory that is not copied to a host.
-func (c *planner) checkUncopied(h *Facts, root string) {
-	ours := c.Files.Trees[root]
+func (p *planner) checkUncopied(h *Facts, root string) {
+	ours := p.Files.Trees[root]
 	if ours.Entries["."].Unreadable {
-		c.checkFileRights(h, mounted.Denied{CompareHere: []string{root}})
+		p.checkFileRights(h, mounted.Denied{CompareHere: []string{root}})
 	}
 	if len(ours.Entries) == 0 && h.Files.Trees[root].HasCopies() {
-		c.checkMissingMount(h, root)
+		p.checkMissingMount(h, root)
 	}
 
-	differing := mounted.Differing(c.Files, h.Files, root)
+	differing := mounted.Differing(p.Files, h.Files, root)
 	if len(differing) == 0 {
 		return
 	}
@@ -140,53 +140,53 @@ func (c *planner) checkUncopied(h *Facts, root string) {
 	if writer := h.findWriter(root, h.Files.Trees[root].Real); writer != "" {
 		reason = "container " + commandLine(writer) + " may write to them"
 	}
-	c.warn("%s keeps files that differ from the project's, because %s: %s; to replace them, run: %s",
-		h.Name, reason, someOf(differing), c.copyCommand(nil, h, []string{root}))
+	p.warn("%s keeps files that differ from the project's, because %s: %s; to replace them, run: %s",
+		h.Name, reason, someOf(differing), p.copyCommand(nil, h, []string{root}))
 }
 
 // checkMissingMount keeps Docker from mounting an empty directory in place of the files that another host still has.
-func (c *planner) checkMissingMount(holder *Facts, root string) {
-	for _, h := range c.listed() {
+func (p *planner) checkMissingMount(holder *Facts, root string) {
+	for _, h := range p.listed() {
 		isLacking := h.Here || (h.Files != nil && len(h.Files.Trees[root].Entries) == 0)
-		if isLacking && slices.Contains(c.copiedMounts(c.ServicesOn(h.Name, c.Services)), root) {
-			c.refuse("%q is missing here, so %s would mount an empty directory; to get it back from %s, run: %s",
-				root, h.Name, holder.Name, c.fetchCommand(holder, root))
+		if isLacking && slices.Contains(p.copiedMounts(p.ServicesOn(h.Name, p.Services)), root) {
+			p.refuse("%q is missing here, so %s would mount an empty directory; to get it back from %s, run: %s",
+				root, h.Name, holder.Name, p.fetchCommand(holder, root))
 			return
 		}
 	}
-	c.warn("%q is missing here, and stays on %s", root, holder.Name)
+	p.warn("%q is missing here, and stays on %s", root, holder.Name)
 }
 
 // fetchCommand returns a command that copies a mount from a host into the project's directory. That host cannot make
 // it write anywhere else.
-func (c *planner) fetchCommand(from *Facts, root string) string {
-	name, _ := filepath.Rel(c.project.WorkingDir, root) // both are absolute
-	pack := commandLine("tar", "--numeric-owner", "-C", c.project.WorkingDir, "-cf", "-", "./"+name)
-	unpack := commandLine("tar", "-C", c.project.WorkingDir, "-xpf", "-", "./"+name)
-	return commandOn(from, withSudo(from.Files, pack)) + " | " + withSudo(c.Files, unpack)
+func (p *planner) fetchCommand(from *Facts, root string) string {
+	name, _ := filepath.Rel(p.project.WorkingDir, root) // both are absolute
+	pack := commandLine("tar", "--numeric-owner", "-C", p.project.WorkingDir, "-cf", "-", "./"+name)
+	unpack := commandLine("tar", "-C", p.project.WorkingDir, "-xpf", "-", "./"+name)
+	return commandOn(from, withSudo(from.Files, pack)) + " | " + withSudo(p.Files, unpack)
 }
 
-func (c *planner) warnOfDifferences(h *Facts, services []string) {
-	followed := c.copiedMounts(services)
+func (p *planner) warnOfDifferences(h *Facts, services []string) {
+	followed := p.copiedMounts(services)
 	for _, name := range services {
-		for _, root := range sorted(c.mountedPaths(c.services[name])) {
+		for _, root := range sorted(p.mountedPaths(p.services[name])) {
 			if slices.Contains(followed, root) {
 				continue
 			}
 
-			if differing := mounted.Differing(c.Files, h.Files, root); len(differing) > 0 {
-				c.warn("%s has other files for service %q than this host: %s; only read-only mounts in the project's "+
+			if differing := mounted.Differing(p.Files, h.Files, root); len(differing) > 0 {
+				p.warn("%s has other files for service %q than this host: %s; only read-only mounts in the project's "+
 					"directory are copied. If they are configuration and no data, run: %s",
-					h.Name, name, someOf(differing), c.copyCommand(nil, h, []string{root}))
+					h.Name, name, someOf(differing), p.copyCommand(nil, h, []string{root}))
 			}
 		}
 	}
 }
 
 // noteKeptFiles names the read-only files of a service that differ on a host, and that the plan next leaves so.
-func (c *planner) noteKeptFiles(next *planner, service string) {
-	for _, h := range c.reachableHostsOf(service) {
-		if h.Files == nil || c.Files == nil {
+func (p *planner) noteKeptFiles(next *planner, service string) {
+	for _, h := range p.reachableHostsOf(service) {
+		if h.Files == nil || p.Files == nil {
 			continue
 		}
 
@@ -196,14 +196,14 @@ func (c *planner) noteKeptFiles(next *planner, service string) {
 		}
 
 		var differing []string
-		for _, root := range c.copiedMounts([]string{service}) {
-			differing = append(differing, mounted.Differing(c.Files, h.Files, root)...)
+		for _, root := range p.copiedMounts([]string{service}) {
+			differing = append(differing, mounted.Differing(p.Files, h.Files, root)...)
 		}
 		slices.Sort(differing)
 
 		if kept := filter(slices.Compact(differing), func(path string) bool { return !changed[path] }); len(kept) > 0 {
-			c.note("%s keeps files of service %q that differ from the project's: %s; to see why, run: %s",
-				h.Name, service, someOf(kept), c.Command("up", "--dry-run"))
+			p.note("%s keeps files of service %q that differ from the project's: %s; to see why, run: %s",
+				h.Name, service, someOf(kept), p.Command("up", "--dry-run"))
 		}
 	}
 }

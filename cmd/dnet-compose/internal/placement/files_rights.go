@@ -8,19 +8,19 @@ import (
 )
 
 // checkFileRights says what a login without sudo may not do, and how to allow it.
-func (c *planner) checkFileRights(h *Facts, denied mounted.Denied) {
+func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 	if len(denied.Read) > 0 {
-		c.refuse("%s needs files that you may not read: %s; %s", h.Name, someOf(denied.Read), sudoAdvice(c.Files, "here"))
+		p.refuse("%s needs files that you may not read: %s; %s", h.Name, someOf(denied.Read), sudoAdvice(p.Files, "here"))
 	}
 	if len(denied.CompareHere) > 0 {
-		c.warn("%s keeps its versions of files that you may not read: %s; %s",
-			h.Name, someOf(denied.CompareHere), sudoAdvice(c.Files, "here"))
+		p.warn("%s keeps its versions of files that you may not read: %s; %s",
+			h.Name, someOf(denied.CompareHere), sudoAdvice(p.Files, "here"))
 	}
 
 	if len(denied.CompareThere) > 0 {
-		report := c.warn
-		if c.isFirstDeploymentOn(h) && h.Files.Parents[h.Files.Directory].Unreadable { // they may not even exist
-			report = c.refuse
+		report := p.warn
+		if p.isFirstDeploymentOn(h) && h.Files.Parents[h.Files.Directory].Unreadable { // they may not even exist
+			report = p.refuse
 		}
 		report("%s: the login may not read %s, and so cannot update it; %s",
 			h.Name, someOf(denied.CompareThere), sudoAdvice(h.Files, "there"))
@@ -28,14 +28,14 @@ func (c *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 
 	const orSudo = "log in as root or with passwordless sudo"
 	if len(denied.Write)+len(denied.Own) > 0 && h.Files.IsOld() {
-		c.warn("%s runs dnet 0.7.0, which does not use sudo; upgrade it", h.Name)
+		p.warn("%s runs dnet 0.7.0, which does not use sudo; upgrade it", h.Name)
 	}
 	for _, directory := range denied.Write[:min(len(denied.Write), maxNamed)] {
-		c.refuse("%s: the login may not write to the directory %q; %s, or run there: %s",
-			h.Name, directory, orSudo, c.allowWriteCommand(h, directory))
+		p.refuse("%s: the login may not write to the directory %q; %s, or run there: %s",
+			h.Name, directory, orSudo, p.allowWriteCommand(h, directory))
 	}
 	if len(denied.Own) > 0 {
-		c.refuse("%s: the login may not give these files the owner and group that they have here: %s; %s, or run here: %s",
+		p.refuse("%s: the login may not give these files the owner and group that they have here: %s; %s, or run here: %s",
 			h.Name, someOf(denied.Own), orSudo, chownCommand(h.Files, denied.Own))
 	}
 }
@@ -64,12 +64,12 @@ func ownerOf(login *mounted.Report) string {
 
 // allowWriteCommand returns the command that lets a host's login do its work in a directory. The login gets nothing
 // above the project's directory.
-func (c *planner) allowWriteCommand(h *Facts, directory string) string {
+func (p *planner) allowWriteCommand(h *Facts, directory string) string {
 	if mounted.Below(directory, h.Files.Directory) {
 		return commandLine("sudo", "chown", fmt.Sprint(h.Files.UID), directory) + " && " + commandLine("sudo", "chmod", "u+w", directory)
 	}
 
-	mode := fmt.Sprintf("%o", c.Files.ReachableMode())
+	mode := fmt.Sprintf("%o", p.Files.ReachableMode())
 	return commandLine("sudo", "install", "-d", "-m", mode, "-o", fmt.Sprint(h.Files.UID), h.Files.Directory)
 }
 
@@ -89,26 +89,26 @@ func chownCommand(login *mounted.Report, paths []string) string {
 }
 
 // checkExposures keeps a first deployment from making a file readable to users who cannot read it here.
-func (c *planner) checkExposures(h *Facts, exposures []mounted.Exposure) {
+func (p *planner) checkExposures(h *Facts, exposures []mounted.Exposure) {
 	for _, e := range exposures {
 		chmod := commandOn(h, withSudo(h.Files, commandLine("chmod", e.Chmod, e.Directory)))
-		if e.IsNew && c.isFirstDeploymentOn(h) {
-			c.refuse("%s would let other users read %q, which they cannot read here; close the directory first: %s",
+		if e.IsNew && p.isFirstDeploymentOn(h) {
+			p.refuse("%s would let other users read %q, which they cannot read here; close the directory first: %s",
 				h.Name, e.File, chmod)
 		} else {
-			c.warn("%s lets other users read %q, which they cannot read here; to close the directory, run: %s",
+			p.warn("%s lets other users read %q, which they cannot read here; to close the directory, run: %s",
 				h.Name, e.File, chmod)
 		}
 	}
 }
 
-func (c *planner) isFirstDeploymentOn(h *Facts) bool {
+func (p *planner) isFirstDeploymentOn(h *Facts) bool {
 	for _, tree := range h.Files.Trees {
 		if tree.HasCopies() {
 			return false
 		}
 	}
-	return len(h.Services(c.project.Name)) == 0
+	return len(h.Services(p.project.Name)) == 0
 }
 
 // withSudo puts sudo before a command if a login has it, and is not root.

@@ -52,12 +52,12 @@ func (c Change) describe() string {
 
 // forecast returns the distinct changes to a service's containers in a step. The step has the changes of the services
 // before this one.
-func (c *planner) forecast(h *Facts, service string, step Start) []Change {
-	containers := c.containersAfterCleanUp(h, service)
+func (p *planner) forecast(h *Facts, service string, step Start) []Change {
+	containers := p.containersAfterCleanUp(h, service)
 
 	var changes []Change
 	for _, container := range containers {
-		change := c.forecastContainer(h, service, container, step)
+		change := p.forecastContainer(h, service, container, step)
 		change.Service = service
 		if !slices.Contains(changes, change) {
 			changes = append(changes, change)
@@ -68,13 +68,13 @@ func (c *planner) forecast(h *Facts, service string, step Start) []Change {
 		return changes
 	}
 
-	scale := c.scaleOf(service)
+	scale := p.scaleOf(service)
 	scaling := fmt.Sprintf("its scale goes from %d to %d", len(containers), scale)
 
 	switch {
 	case scale == len(containers):
 		return changes
-	case len(containers) == 0 && !c.Replicated(service) && c.hasContainers(service):
+	case len(containers) == 0 && !p.Replicated(service) && p.hasContainers(service):
 		return []Change{{Service: service, Outcome: Created, Moves: true, Reason: "it moves there"}}
 	case len(containers) == 0:
 		return []Change{{Service: service, Outcome: Created, Reason: "it has no container there"}}
@@ -87,16 +87,16 @@ func (c *planner) forecast(h *Facts, service string, step Start) []Change {
 	}
 }
 
-func (c *planner) hasContainers(service string) bool {
-	return slices.ContainsFunc(c.Hosts, func(h *Facts) bool { return c.has(h, service) })
+func (p *planner) hasContainers(service string) bool {
+	return slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return p.has(h, service) })
 }
 
 // scaleOf returns how many containers a service gets on each of its hosts.
-func (c *planner) scaleOf(service string) int {
-	s := c.services[service]
+func (p *planner) scaleOf(service string) int {
+	s := p.services[service]
 	scale := s.GetScale()
 
-	for _, flag := range c.Scales {
+	for _, flag := range p.Scales {
 		if count, is := strings.CutPrefix(flag, service+"="); is {
 			scale, _ = strconv.Atoi(count) // the command has checked it
 		}
@@ -105,14 +105,14 @@ func (c *planner) scaleOf(service string) int {
 	return scale
 }
 
-func (c *planner) forecastContainer(h *Facts, service string, container Container, step Start) Change {
+func (p *planner) forecastContainer(h *Facts, service string, container Container, step Start) Change {
 	if step.Verb == "restart" {
 		return Change{Outcome: Restarted}
 	}
 
-	if step.Verb == "up" && !c.NoRecreate {
-		own := c.forecastRecreation(h, service, container)
-		induced := c.forecastFromDependencies(Replica{Host: h.Name, Service: service}, step)
+	if step.Verb == "up" && !p.NoRecreate {
+		own := p.forecastRecreation(h, service, container)
+		induced := p.forecastFromDependencies(Replica{Host: h.Name, Service: service}, step)
 
 		if own.Stops() {
 			return own
@@ -126,9 +126,9 @@ func (c *planner) forecastContainer(h *Facts, service string, container Containe
 	}
 
 	switch {
-	case container.Running() || c.NoStart:
+	case container.Running() || p.NoStart:
 		return Change{Outcome: Kept}
-	case c.IsJob(service):
+	case p.IsJob(service):
 		return Change{Outcome: Started, Reason: "a job runs again each time"}
 	default:
 		return Change{Outcome: Started, Reason: "it is stopped"}
@@ -136,13 +136,13 @@ func (c *planner) forecastContainer(h *Facts, service string, container Containe
 }
 
 // forecastRecreation says whether "up" recreates a container because of the service's own changes.
-func (c *planner) forecastRecreation(h *Facts, service string, container Container) Change {
-	if c.ForcesRecreation(service) {
+func (p *planner) forecastRecreation(h *Facts, service string, container Container) Change {
+	if p.ForcesRecreation(service) {
 		return Change{Outcome: Recreated, Reason: "a flag asks for that"}
 	}
 
-	settings := c.forecastSettings(h, service, container)
-	image := c.forecastImage(h, service, container)
+	settings := p.forecastSettings(h, service, container)
+	image := p.forecastImage(h, service, container)
 
 	var reasons []string
 	if settings == differs {
@@ -151,10 +151,10 @@ func (c *planner) forecastRecreation(h *Facts, service string, container Contain
 	if image == differs {
 		reasons = append(reasons, "its image has changed")
 	}
-	if c.hasOldMounts(h, service, container) {
+	if p.hasOldMounts(h, service, container) {
 		reasons = append(reasons, "a mounted file or directory has changed")
 	}
-	if c.hasOldResources(h, c.services[service], container) {
+	if p.hasOldResources(h, p.services[service], container) {
 		reasons = append(reasons, "it gets another network or volume")
 	}
 
@@ -172,17 +172,17 @@ func (c *planner) forecastRecreation(h *Facts, service string, container Contain
 
 // hasOldResources reports whether a container lacks one of its service's networks or named volumes, or is on a bridge
 // network that an overlay replaces. Compose's checksum covers their keys, but not their names.
-func (c *planner) hasOldResources(h *Facts, s types.ServiceConfig, container Container) bool {
+func (p *planner) hasOldResources(h *Facts, s types.ServiceConfig, container Container) bool {
 	for key := range s.Networks {
-		network := Network{Name: c.project.Networks[key].Name}
+		network := Network{Name: p.project.Networks[key].Name}
 		_, isAttached := container.NetworkSettings.Networks[network.Name]
-		if (container.Running() && !isAttached) || slices.ContainsFunc(c.bridges[h.Name], network.is) {
+		if (container.Running() && !isAttached) || slices.ContainsFunc(p.bridges[h.Name], network.is) {
 			return true
 		}
 	}
 
 	for _, v := range s.Volumes {
-		name := c.project.Volumes[v.Source].Name
+		name := p.project.Volumes[v.Source].Name
 		if name != "" && !slices.ContainsFunc(container.Mounts, func(m Mount) bool { return m.Name == name }) {
 			return true
 		}
@@ -192,11 +192,11 @@ func (c *planner) hasOldResources(h *Facts, s types.ServiceConfig, container Con
 }
 
 // forecastFromDependencies says what happens to a service because earlier services are recreated.
-func (c *planner) forecastFromDependencies(service Replica, step Start) Change {
+func (p *planner) forecastFromDependencies(service Replica, step Start) Change {
 	result := Change{Outcome: Kept}
-	shared := partners(c.services[service.Service])
+	shared := partners(p.services[service.Service])
 
-	for _, action := range append(slices.Clone(c.Actions), step) {
+	for _, action := range append(slices.Clone(p.Actions), step) {
 		earlier, _ := action.(Start) // other actions have no changes
 
 		for _, cause := range earlier.Changes {
@@ -208,7 +208,7 @@ func (c *planner) forecastFromDependencies(service Replica, step Start) Change {
 				reason := "it shares a namespace or volumes with " + cause.Service
 				return Change{Outcome: Recreated, Uncertain: cause.Uncertain, Reason: reason}
 			}
-			if c.RestartsAfter(service, Replica{Host: earlier.Host, Service: cause.Service}) {
+			if p.RestartsAfter(service, Replica{Host: earlier.Host, Service: cause.Service}) {
 				result = Change{Outcome: Restarted, Uncertain: cause.Uncertain, Reason: "it depends on " + cause.Service}
 			}
 		}

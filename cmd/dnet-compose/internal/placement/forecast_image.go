@@ -7,10 +7,10 @@ import (
 )
 
 // forecastImage compares a container's images with those that its host has after the planned actions.
-func (c *planner) forecastImage(h *Facts, service string, container Container) verdict {
+func (p *planner) forecastImage(h *Facts, service string, container Container) verdict {
 	result := unchanged
-	for _, use := range c.ImageUses([]string{service}) {
-		provide, isProvided := c.findProvision(h, use.Name)
+	for _, use := range p.ImageUses([]string{service}) {
+		provide, isProvided := p.findProvision(h, use.Name)
 		if isProvided && (provide.IsUndecided() || provide.From == "") {
 			result = undecided
 			continue

@@ -63,9 +63,9 @@ func (VerifyImages) Describe() (string, []string) { return "", nil }
 
 // planImageCheck plans the final comparison of the replicas' images. It leaves out the services whose hosts each build
 // the image, since no two builds need be equal.
-func (c *planner) planImageCheck() {
-	c.do(VerifyImages{Services: filter(c.Services, func(service string) bool {
-		return !slices.Contains(c.builtApart, images.Normalize(c.ImageOf(service)))
+func (p *planner) planImageCheck() {
+	p.do(VerifyImages{Services: filter(p.Services, func(service string) bool {
+		return !slices.Contains(p.builtApart, images.Normalize(p.ImageOf(service)))
 	})})
 }
 
@@ -87,22 +87,22 @@ func (a RetireImages) Describe() (string, []string) {
 
 // planRetirement plans the removal of old images, which follows a successful deployment. A rollback supersedes
 // nothing, because the next deployment needs the newer image again.
-func (c *planner) planRetirement() {
-	if c.NoStart || slices.ContainsFunc(c.Images(c.Services), images.IsKept) {
+func (p *planner) planRetirement() {
+	if p.NoStart || slices.ContainsFunc(p.Images(p.Services), images.IsKept) {
 		return
 	}
 
-	retire := RetireImages{Services: c.Services}
-	for _, h := range c.Hosts {
-		if !c.keepsImages && c.maySupersede(h) {
+	retire := RetireImages{Services: p.Services}
+	for _, h := range p.Hosts {
+		if !p.keepsImages && p.maySupersede(h) {
 			retire.RemoveOn = append(retire.RemoveOn, h.Name)
 		}
 	}
-	c.do(retire)
+	p.do(retire)
 }
 
 // maySupersede reports whether a host may have superseded images after the planned actions.
-func (c *planner) maySupersede(h *Facts) bool {
+func (p *planner) maySupersede(h *Facts) bool {
 	const unknown images.Fingerprint = "unknown"
 
 	record := h.Images.Record
@@ -112,8 +112,8 @@ func (c *planner) maySupersede(h *Facts) bool {
 	record.Choices = slices.Clone(record.Choices)
 	record.Releases = slices.Clone(record.Releases)
 
-	for _, use := range c.ImageUses(c.Services) {
-		provide, _ := c.findProvision(c.ReleaseHost(c.listed(), h, use.Service), use.Name)
+	for _, use := range p.ImageUses(p.Services) {
+		provide, _ := p.findProvision(p.ReleaseHost(p.listed(), h, use.Service), use.Name)
 		if provide.Version.Image == "" {
 			provide.Version.Image = unknown
 		}
@@ -147,8 +147,8 @@ func (p *Placement) ReleaseHost(hosts []*Facts, h *Facts, service string) *Facts
 }
 
 // findProvision returns the planned action that gives a host an image under a name. The host may be nil.
-func (c *planner) findProvision(h *Facts, name string) (_ ProvideImage, found bool) {
-	for _, action := range c.Actions {
+func (p *planner) findProvision(h *Facts, name string) (_ ProvideImage, found bool) {
+	for _, action := range p.Actions {
 		provide, is := action.(ProvideImage)
 		if is && h != nil && slices.Contains(provide.Hosts, h.Name) && images.Normalize(provide.Name) == images.Normalize(name) {
 			return provide, true
@@ -167,20 +167,20 @@ func (p *Placement) AlwaysPulls(service string) bool {
 // AfterPull returns the actions that record the images which a host has pulled for services, so that the next
 // deployment uses them.
 func (p *Placement) AfterPull(s Survey, h *Facts, services []string) []Action {
-	c := p.planner(s, Request{})
+	planner := p.planner(s, Request{})
 
 	var actions []Action
-	for _, g := range c.groupImages(services) {
+	for _, g := range planner.groupImages(services) {
 		if g.taggedOn(h) == nil || images.IsImmutable(g.name) {
 			continue
 		}
 
-		for _, part := range c.splitByData(g) {
+		for _, part := range planner.splitByData(g) {
 			isPulled := slices.ContainsFunc(part.selectedMembers(), func(m imageMember) bool {
 				return m.host == h && m.Mount == ""
 			})
 			if isPulled {
-				actions = append(actions, c.provideFromTag(part, h, []*Facts{h}))
+				actions = append(actions, planner.provideFromTag(part, h, []*Facts{h}))
 			}
 		}
 	}

@@ -31,27 +31,27 @@ func (g *imageGroup) tagCandidate(h *Facts) *candidate {
 
 // trusts reports whether a host's images may be sent to other hosts. A host with the worker role must not decide what
 // other hosts run.
-func (c *planner) trusts(h *Facts) bool {
-	knowsRoles := slices.ContainsFunc(c.Cluster.Hosts, func(m httpapi.Host) bool {
+func (p *planner) trusts(h *Facts) bool {
+	knowsRoles := slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool {
 		return m.Self && !isBefore(m.Release, minRoles)
 	})
-	isAdministrator := slices.ContainsFunc(c.Cluster.Hosts, func(m httpapi.Host) bool { return m.ID == h.ID && !m.Worker })
+	isAdministrator := slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool { return m.ID == h.ID && !m.Worker })
 
 	return h.Here || (knowsRoles && isAdministrator)
 }
 
 // decidingHosts returns the hosts that have a say in a group's image, the local host first. A worker has one only if
 // all hosts of the group have the same image anyway.
-func (c *planner) decidingHosts(g *imageGroup) []*Facts {
+func (p *planner) decidingHosts(g *imageGroup) []*Facts {
 	differs := slices.ContainsFunc(g.hosts[1:], func(h *Facts) bool { return !g.taggedOn(h).Same(g.taggedOn(g.hosts[0])) })
-	workersAgree := !differs && !slices.ContainsFunc(g.hosts, c.trusts)
+	workersAgree := !differs && !slices.ContainsFunc(g.hosts, p.trusts)
 
 	var hosts []*Facts
-	if here := c.here(); here != nil {
+	if here := p.here(); here != nil {
 		hosts = append(hosts, here)
 	}
-	for _, h := range c.listed() {
-		if !h.Here && (c.trusts(h) || (workersAgree && slices.Contains(g.hosts, h))) {
+	for _, h := range p.listed() {
+		if !h.Here && (p.trusts(h) || (workersAgree && slices.Contains(g.hosts, h))) {
 			hosts = append(hosts, h)
 		}
 	}
@@ -69,23 +69,23 @@ type imageHistory struct {
 
 // historyOf returns the history of all services of a group. It includes those that the project no longer has, since a
 // service may have been renamed.
-func (c *planner) historyOf(g *imageGroup) imageHistory {
-	return imageHistory{planner: c, group: g, includes: func(service string) bool {
-		_, exists := c.services[service]
+func (p *planner) historyOf(g *imageGroup) imageHistory {
+	return imageHistory{planner: p, group: g, includes: func(service string) bool {
+		_, exists := p.services[service]
 		return g.hasService(service) || (service != "" && !exists)
 	}}
 }
 
 // currentOn returns the image that the services run on a host, or are meant to run there, or nil.
-func (y imageHistory) currentOn(h *Facts) *candidate {
-	recorded, outdated := y.findRecorded(h)
+func (history imageHistory) currentOn(h *Facts) *candidate {
+	recorded, outdated := history.findRecorded(h)
 
 	// A container that the record does not know was created later, by plain Compose or an earlier release.
 	var newest *candidate
-	for _, container := range y.containersOn(h) {
+	for _, container := range history.containersOn(h) {
 		isKnown := slices.Contains(outdated, container.ID) || (recorded != nil && recorded.choice.ID == container.ImageID)
 		if !isKnown {
-			newest = pickLater(newest, y.containerCandidate(h, container))
+			newest = pickLater(newest, history.containerCandidate(h, container))
 		}
 	}
 
@@ -97,9 +97,9 @@ func (y imageHistory) currentOn(h *Facts) *candidate {
 }
 
 // findRecorded returns the latest choice in a host's record, or nil, and the containers that were still to be replaced.
-func (y imageHistory) findRecorded(h *Facts) (latest *candidate, outdatedIDs []string) {
+func (history imageHistory) findRecorded(h *Facts) (latest *candidate, outdatedIDs []string) {
 	for _, choice := range h.Images.Record.Choices {
-		if choice.Name == y.group.tag && choice.Architecture == y.group.architecture && y.includes(choice.Service) {
+		if choice.Name == history.group.tag && choice.Architecture == history.group.architecture && history.includes(choice.Service) {
 			latest = pickLater(latest, &candidate{Version: choice.Version, host: h, chosen: choice.Time, choice: &choice})
 			outdatedIDs = append(outdatedIDs, choice.Outdated...)
 		}
@@ -118,24 +118,24 @@ func pickLater(first, second *candidate) *candidate {
 }
 
 // containersOn returns the services' containers that were created from the group's name.
-func (y imageHistory) containersOn(h *Facts) []Container {
+func (history imageHistory) containersOn(h *Facts) []Container {
 	return filter(h.Containers, func(container Container) bool {
-		return h.Images.CreatedFrom[container.ID] == y.group.tag && y.includes(container.Service(y.project.Name))
+		return h.Images.CreatedFrom[container.ID] == history.group.tag && history.includes(container.Service(history.project.Name))
 	})
 }
 
 // containerCandidate returns a container's image, or nil if that is of another architecture.
-func (y imageHistory) containerCandidate(h *Facts, container Container) *candidate {
+func (history imageHistory) containerCandidate(h *Facts, container Container) *candidate {
 	found := &candidate{host: h, chosen: time.Unix(container.Created, 0)}
 
 	image := h.Images.OfContainer(container)
 	switch {
-	case image != nil && y.group.fits(h, image):
-		found.Version = image.Version(y.group.tag)
-	case image == nil && (y.group.hasPlatform || h.Architecture == y.group.architecture):
+	case image != nil && history.group.fits(h, image):
+		found.Version = image.Version(history.group.tag)
+	case image == nil && (history.group.hasPlatform || h.Architecture == history.group.architecture):
 		// Only containerd's store drops the image of a container, and its IDs are digests.
 		found.Version = images.Version{
-			Digest:     images.Repository(y.group.tag) + "@" + container.ImageID,
+			Digest:     images.Repository(history.group.tag) + "@" + container.ImageID,
 			Pulled:     true,
 			HasVolumes: slices.ContainsFunc(container.Mounts, func(m Mount) bool { return m.Type == "volume" && m.RW }),
 		}
@@ -147,10 +147,10 @@ func (y imageHistory) containerCandidate(h *Facts, container Container) *candida
 }
 
 // findLatest returns the image that was chosen last on any of the hosts, or nil. The first host wins a tie.
-func (y imageHistory) findLatest(hosts []*Facts) *candidate {
+func (history imageHistory) findLatest(hosts []*Facts) *candidate {
 	var latest *candidate
 	for _, h := range hosts {
-		latest = pickLater(latest, y.currentOn(h))
+		latest = pickLater(latest, history.currentOn(h))
 	}
 
 	return latest
@@ -158,12 +158,12 @@ func (y imageHistory) findLatest(hosts []*Facts) *candidate {
 
 // userMovedTag reports whether the user has pointed a host's tag at another image since latest was chosen. A pull or a
 // build of this project counts as the user's.
-func (y imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
-	tagged := h.Images.Find(y.group.tag)
+func (history imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
+	tagged := h.Images.Find(history.group.tag)
 	if tagged == nil || tagged.Fingerprint() == latest.Image {
 		return false
 	}
-	if move, found := h.Images.findMove(y.group.tag); found && (move.Project != y.project.Name || !move.Requested) {
+	if move, found := h.Images.findMove(history.group.tag); found && (move.Project != history.project.Name || !move.Requested) {
 		return false
 	}
 
@@ -171,10 +171,10 @@ func (y imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
 	taggedAt := tagged.Metadata.LastTagTime
 	since := latest.chosen.Add(time.Second)
 
-	current := y.currentOn(h)
+	current := history.currentOn(h)
 	switch {
 	case current == nil && taggedAt.IsZero(): // an image cannot have been tagged before it existed
-		return h.Here && tagged.CreatedAt().After(since) && !tagged.CreatedAt().After(y.Now)
+		return h.Here && tagged.CreatedAt().After(since) && !tagged.CreatedAt().After(history.Now)
 	case current == nil:
 		return h.Here && taggedAt.After(since)
 	case tagged.Fingerprint() == current.Image:
@@ -188,23 +188,23 @@ func (y imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
 
 // followMoves returns the image at which the user has pointed the tag on one of the hosts, or else latest. If the hosts
 // disagree, only the local host can settle that.
-func (y imageHistory) followMoves(hosts []*Facts, latest *candidate) *candidate {
-	g := y.group
-	movers := filter(hosts, func(h *Facts) bool { return g.taggedOn(h) != nil && y.userMovedTag(h, latest) })
+func (history imageHistory) followMoves(hosts []*Facts, latest *candidate) *candidate {
+	g := history.group
+	movers := filter(hosts, func(h *Facts) bool { return g.taggedOn(h) != nil && history.userMovedTag(h, latest) })
 	if len(movers) == 0 {
 		return latest
 	}
 
 	first := movers[0]
 	for _, h := range movers[1:] {
-		if g.taggedOn(h).Same(g.taggedOn(first)) || y.LocalImages || y.Pull == "always" {
+		if g.taggedOn(h).Same(g.taggedOn(first)) || history.LocalImages || history.Pull == "always" {
 			continue
 		}
 
 		if first.Here {
-			y.warn("%s and this host have different new images under the tag %s; using this host's", h.Name, g.name)
+			history.warn("%s and this host have different new images under the tag %s; using this host's", h.Name, g.name)
 		} else {
-			y.refuse("%s and %s have different new images under the tag %s; %s", first.Name, h.Name, g.name, y.adviseChoice(g))
+			history.refuse("%s and %s have different new images under the tag %s; %s", first.Name, h.Name, g.name, history.adviseChoice(g))
 		}
 	}
 
@@ -212,7 +212,7 @@ func (y imageHistory) followMoves(hosts []*Facts, latest *candidate) *candidate 
 }
 
 // adviseChoice returns the commands that choose a group's image anew.
-func (c *planner) adviseChoice(g *imageGroup) string {
+func (p *planner) adviseChoice(g *imageGroup) string {
 	var services []string
 	for _, m := range g.members {
 		if m.selected || g.protected[m.Service] != nil {
@@ -220,33 +220,33 @@ func (c *planner) adviseChoice(g *imageGroup) string {
 		}
 	}
 
-	return "to deploy the registry's image, run: " + c.Command(append([]string{"up", "--pull", "always"}, services...)...) +
-		"\nto deploy this host's, run: " + c.Command(append([]string{"up", "--local-images"}, services...)...)
+	return "to deploy the registry's image, run: " + p.Command(append([]string{"up", "--pull", "always"}, services...)...) +
+		"\nto deploy this host's, run: " + p.Command(append([]string{"up", "--local-images"}, services...)...)
 }
 
 // chooseImage returns the image for a group without protected services, or nil if it must be pulled or built.
 // sibling is the image that a protected service has under the same name, or nil.
-func (c *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
-	local := g.tagCandidate(c.here())
-	if c.LocalImages && local != nil {
+func (p *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
+	local := g.tagCandidate(p.here())
+	if p.LocalImages && local != nil {
 		return local
 	}
 
-	history := c.historyOf(g)
-	deciding := c.decidingHosts(g)
+	history := p.historyOf(g)
+	deciding := p.decidingHosts(g)
 	owners := filter(deciding, func(h *Facts) bool { return h.Here || slices.Contains(g.hosts, h) })
 
 	if latest := history.findLatest(deciding); latest != nil {
 		chosen := history.followMoves(owners, latest)
-		if c.findSource(g, chosen) != nil {
+		if p.findSource(g, chosen) != nil {
 			return chosen
 		}
 		if len(history.containersOn(latest.host)) > 0 {
-			c.warn("image %s: no host can pass on the image that %s runs, so the tag decides", g.name, latest.host.Name)
+			p.warn("image %s: no host can pass on the image that %s runs, so the tag decides", g.name, latest.host.Name)
 		}
 	}
 
-	if sibling != nil && c.trusts(sibling.host) && c.findSource(g, sibling) != nil {
+	if sibling != nil && p.trusts(sibling.host) && p.findSource(g, sibling) != nil {
 		return &candidate{Version: sibling.Version, host: sibling.host}
 	}
 	for _, h := range owners {
@@ -259,10 +259,10 @@ func (c *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
 }
 
 // findSource returns a host from which a group can get an image, or nil. That is a worker only if nothing is sent.
-func (c *planner) findSource(g *imageGroup, want *candidate) *Facts {
+func (p *planner) findSource(g *imageGroup, want *candidate) *Facts {
 	has := func(h *Facts) bool { return h.Images.FindVersion(want.Image) != nil }
-	for _, h := range c.decidingHosts(g) {
-		if c.trusts(h) && has(h) {
+	for _, h := range p.decidingHosts(g) {
+		if p.trusts(h) && has(h) {
 			return h
 		}
 	}
@@ -275,10 +275,10 @@ func (c *planner) findSource(g *imageGroup, want *candidate) *Facts {
 }
 
 // newChoiceTime returns the time for a new choice. It is later than all known ones, even if the hosts' clocks differ.
-func (c *planner) newChoiceTime(g *imageGroup) time.Time {
-	if latest := c.historyOf(g).findLatest(c.decidingHosts(g)); latest != nil && !c.Now.After(latest.chosen) {
+func (p *planner) newChoiceTime(g *imageGroup) time.Time {
+	if latest := p.historyOf(g).findLatest(p.decidingHosts(g)); latest != nil && !p.Now.After(latest.chosen) {
 		return latest.chosen.Add(time.Nanosecond)
 	}
 
-	return c.Now
+	return p.Now
 }

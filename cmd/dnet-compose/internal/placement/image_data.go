@@ -10,26 +10,26 @@ import (
 
 // findProtectedImage returns the image of a service that has data and a pulled image, and nil for any other service.
 // Another version of a database may convert its files, so only the service's own hosts have a say.
-func (c *planner) findProtectedImage(g *imageGroup, service string) *candidate {
+func (p *planner) findProtectedImage(g *imageGroup, service string) *candidate {
 	if g.builder != nil {
 		return nil
 	}
 
-	homes := c.reachableHostsOf(service)
-	if c.Replicated(service) {
-		homes = filter(c.decidingHostsOf(g), func(h *Facts) bool { return slices.Contains(homes, h) })
+	homes := p.reachableHostsOf(service)
+	if p.Replicated(service) {
+		homes = filter(p.decidingHostsOf(g), func(h *Facts) bool { return slices.Contains(homes, h) })
 	}
 
-	history, current := c.findLastImage(g, service, homes)
+	history, current := p.findLastImage(g, service, homes)
 	if current == nil {
-		current = c.findFirstImage(g, service, homes)
+		current = p.findFirstImage(g, service, homes)
 	}
 	if current == nil {
 		return nil
 	}
 
-	hasData := slices.ContainsFunc(c.services[service].Volumes, holdsData) || current.HasVolumes
-	isPulled := current.Pulled || g.taggedOn(c.here()).MayBePulled()
+	hasData := slices.ContainsFunc(p.services[service].Volumes, holdsData) || current.HasVolumes
+	isPulled := current.Pulled || g.taggedOn(p.here()).MayBePulled()
 	if !hasData || !isPulled {
 		return nil
 	}
@@ -39,47 +39,47 @@ func (c *planner) findProtectedImage(g *imageGroup, service string) *candidate {
 		there := history.currentOn(h)
 		hasRunThere := there != nil && (there.choice == nil || there.choice.Placed)
 
-		return hasRunThere && (h == current.host || c.Replicated(service)) && !c.strangerRunsTag(g, h)
+		return hasRunThere && (h == current.host || p.Replicated(service)) && !p.strangerRunsTag(g, h)
 	})
 
 	return history.followMoves(ownHosts, current)
 }
 
 // decidingHostsOf is decidingHosts for all members of a group, including those that the command leaves out.
-func (c *planner) decidingHostsOf(g *imageGroup) []*Facts {
+func (p *planner) decidingHostsOf(g *imageGroup) []*Facts {
 	whole := g.withMembers(nil)
 	for _, m := range g.members {
 		m.selected = true
 		whole.addMember(m)
 	}
 
-	return c.decidingHosts(whole)
+	return p.decidingHosts(whole)
 }
 
 // findLastImage returns the image that a service has had under the group's name, or nil, and the history that says so.
-func (c *planner) findLastImage(g *imageGroup, service string, homes []*Facts) (imageHistory, *candidate) {
-	own := imageHistory{planner: c, group: g, includes: func(name string) bool { return name == service }}
+func (p *planner) findLastImage(g *imageGroup, service string, homes []*Facts) (imageHistory, *candidate) {
+	own := imageHistory{planner: p, group: g, includes: func(name string) bool { return name == service }}
 	hasContainer := func(h *Facts) bool { return len(own.containersOn(h)) > 0 }
 
-	everywhere := slices.Concat(homes, c.Hosts)
+	everywhere := slices.Concat(homes, p.Hosts)
 	searches := [][]*Facts{filter(homes, hasContainer), filter(everywhere, hasContainer), everywhere}
-	if c.Replicated(service) {
-		searches = [][]*Facts{c.decidingHostsOf(g)}
+	if p.Replicated(service) {
+		searches = [][]*Facts{p.decidingHostsOf(g)}
 	}
 
 	for _, hosts := range searches {
-		if latest := own.findLatest(hosts); latest != nil && !c.isObsolete(latest, service) {
+		if latest := own.findLatest(hosts); latest != nil && !p.isObsolete(latest, service) {
 			return own, latest
 		}
 	}
 
 	// The service may have been renamed, or may join others that have the image.
-	shared := c.historyOf(g)
+	shared := p.historyOf(g)
 	latest := shared.findLatest(homes)
-	if latest == nil && !slices.ContainsFunc(homes, func(h *Facts) bool { return c.hasStoredData(h, service) }) {
-		latest = shared.findLatest(c.decidingHostsOf(g))
+	if latest == nil && !slices.ContainsFunc(homes, func(h *Facts) bool { return p.hasStoredData(h, service) }) {
+		latest = shared.findLatest(p.decidingHostsOf(g))
 	}
-	if latest != nil && c.isObsolete(latest, service) {
+	if latest != nil && p.isObsolete(latest, service) {
 		latest = nil
 	}
 
@@ -87,19 +87,19 @@ func (c *planner) findLastImage(g *imageGroup, service string, homes []*Facts) (
 }
 
 // isObsolete reports whether both an image and the service's data are gone, as after "down --volumes --rmi all".
-func (c *planner) isObsolete(last *candidate, service string) bool {
-	return !slices.ContainsFunc(c.Hosts, func(h *Facts) bool {
-		return c.has(h, service) || c.hasStoredData(h, service) || h.Images.FindVersion(last.Image) != nil
+func (p *planner) isObsolete(last *candidate, service string) bool {
+	return !slices.ContainsFunc(p.Hosts, func(h *Facts) bool {
+		return p.has(h, service) || p.hasStoredData(h, service) || h.Images.FindVersion(last.Image) != nil
 	})
 }
 
 // findFirstImage returns the image for a service of which no host has a container or a record, or nil.
-func (c *planner) findFirstImage(g *imageGroup, service string, homes []*Facts) *candidate {
+func (p *planner) findFirstImage(g *imageGroup, service string, homes []*Facts) *candidate {
 	for _, h := range homes {
 		// Its data may be older than the records, and another project may have moved the tag since.
 		move, found := h.Images.findMove(g.tag)
 		original := h.Images.Find(move.OriginalID)
-		if found && move.Project != c.project.Name && original != nil && c.hasUnrecordedData(h, service) {
+		if found && move.Project != p.project.Name && original != nil && p.hasUnrecordedData(h, service) {
 			return &candidate{Version: original.Version(g.tag), host: h}
 		}
 
@@ -111,12 +111,12 @@ func (c *planner) findFirstImage(g *imageGroup, service string, homes []*Facts) 
 	return nil
 }
 
-func (c *planner) hasUnrecordedData(h *Facts, service string) bool {
+func (p *planner) hasUnrecordedData(h *Facts, service string) bool {
 	isRecorded := slices.ContainsFunc(h.Images.Record.Choices, func(choice images.Choice) bool {
 		return choice.Service == service
 	})
 
-	return !isRecorded && !c.has(h, service) && c.hasStoredData(h, service)
+	return !isRecorded && !p.has(h, service) && p.hasStoredData(h, service)
 }
 
 // hasStoredData reports whether one of a service's volumes or writable paths exists on a host.
@@ -129,40 +129,40 @@ func (p *Placement) hasStoredData(h *Facts, service string) bool {
 
 // strangerRunsTag reports whether a project that keeps no records on a host runs the image under the group's name. It
 // may have moved the tag there, with an earlier release of dnet or as a login without sudo.
-func (c *planner) strangerRunsTag(g *imageGroup, h *Facts) bool {
+func (p *planner) strangerRunsTag(g *imageGroup, h *Facts) bool {
 	known := h.Images.Tags[images.Repository(g.tag)].Needs
 
 	return slices.ContainsFunc(h.Containers, func(container Container) bool {
 		project := container.Labels[LabelProject]
 		_, keepsRecords := known[project]
 
-		return project != "" && project != c.project.Name && !keepsRecords && container.HasImage(g.taggedOn(h))
+		return project != "" && project != p.project.Name && !keepsRecords && container.HasImage(g.taggedOn(h))
 	})
 }
 
 // chooseProtectedImage returns the image for a group with protected services. It returns nil after a refusal.
-func (c *planner) chooseProtectedImage(g *imageGroup) *candidate {
-	local := g.tagCandidate(c.here())
+func (p *planner) chooseProtectedImage(g *imageGroup) *candidate {
+	local := g.tagCandidate(p.here())
 	services := sorted(g.protected)
 
 	var chosen *candidate
 	for _, service := range services {
 		want := g.protected[service]
-		if local != nil && c.LocalImages && slices.Contains(c.Named, service) {
+		if local != nil && p.LocalImages && slices.Contains(p.Named, service) {
 			want = local
 		}
 
 		if chosen != nil && chosen.Image != want.Image {
-			c.refuse("services %q and %q have data, and cannot have different images under the tag %s; "+
-				"give each a tag of its own, or change both\n%s", services[0], service, g.name, c.adviseChoice(g))
+			p.refuse("services %q and %q have data, and cannot have different images under the tag %s; "+
+				"give each a tag of its own, or change both\n%s", services[0], service, g.name, p.adviseChoice(g))
 			return nil
 		}
 		chosen = want
 	}
 
-	if !c.mayDecide(g, chosen) {
-		c.refuse("service %q has data, and its image %s is that of %s, a worker, which may not pass it on; %s",
-			services[0], g.name, chosen.host.Name, c.adviseChoice(g))
+	if !p.mayDecide(g, chosen) {
+		p.refuse("service %q has data, and its image %s is that of %s, a worker, which may not pass it on; %s",
+			services[0], g.name, chosen.host.Name, p.adviseChoice(g))
 		return nil
 	}
 
@@ -171,15 +171,15 @@ func (c *planner) chooseProtectedImage(g *imageGroup) *candidate {
 
 // mayDecide reports whether a group may get an image that only a worker may have named. It may if no other host has to
 // change, or if a trusted host has chosen or tagged the same image.
-func (c *planner) mayDecide(g *imageGroup, chosen *candidate) bool {
+func (p *planner) mayDecide(g *imageGroup, chosen *candidate) bool {
 	isTagged := func(h *Facts) bool { return chosen.Image != "" && g.taggedOn(h).Fingerprint() == chosen.Image }
 	affectsOthers := slices.ContainsFunc(g.hosts, func(h *Facts) bool { return h != chosen.host && !isTagged(h) })
-	if c.trusts(chosen.host) || !affectsOthers {
+	if p.trusts(chosen.host) || !affectsOthers {
 		return true
 	}
 
-	return slices.ContainsFunc(filter(c.Hosts, c.trusts), func(h *Facts) bool {
-		current := c.historyOf(g).currentOn(h)
+	return slices.ContainsFunc(filter(p.Hosts, p.trusts), func(h *Facts) bool {
+		current := p.historyOf(g).currentOn(h)
 		return isTagged(h) || (current != nil && current.Version == chosen.Version)
 	})
 }

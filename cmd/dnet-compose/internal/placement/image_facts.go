@@ -173,8 +173,8 @@ func (p *Placement) CompareReplicas(hosts []*Facts, service string) error {
 }
 
 // noteImages names the replicas of a service that run different images.
-func (c *planner) noteImages(service string) {
-	if err := c.CompareReplicas(c.listed(), service); err != nil {
-		c.note("%v", err)
+func (p *planner) noteImages(service string) {
+	if err := p.CompareReplicas(p.listed(), service); err != nil {
+		p.note("%v", err)
 	}
 }

@@ -82,18 +82,18 @@ func (g *imageGroup) taggedOn(h *Facts) *images.Image {
 }
 
 // groupImages returns one group for each name and architecture that some services need.
-func (c *planner) groupImages(services []string) []*imageGroup {
-	others := filter(c.All(), func(name string) bool { return !slices.Contains(services, name) })
+func (p *planner) groupImages(services []string) []*imageGroup {
+	others := filter(p.All(), func(name string) bool { return !slices.Contains(services, name) })
 
 	var groups []*imageGroup
-	for _, use := range c.ImageUses(slices.Concat(services, others)) {
+	for _, use := range p.ImageUses(slices.Concat(services, others)) {
 		tag := images.Normalize(use.Name)
 		selected := slices.Contains(services, use.Service)
 
-		for _, h := range c.reachableHostsOf(use.Service) {
-			architecture, err := c.architectureOf(use.Service, h)
+		for _, h := range p.reachableHostsOf(use.Service) {
+			architecture, err := p.architectureOf(use.Service, h)
 			if err != nil && selected {
-				c.refuse("service %q: platform: %v", use.Service, err)
+				p.refuse("service %q: platform: %v", use.Service, err)
 			}
 
 			i := slices.IndexFunc(groups, func(g *imageGroup) bool { return g.tag == tag && g.architecture == architecture })
@@ -102,11 +102,11 @@ func (c *planner) groupImages(services []string) []*imageGroup {
 			}
 			if i < 0 {
 				i = len(groups)
-				builder := c.findBuilder(tag, services)
+				builder := p.findBuilder(tag, services)
 				groups = append(groups, &imageGroup{name: use.Name, tag: tag, architecture: architecture, builder: builder})
 			}
 
-			groups[i].hasPlatform = groups[i].hasPlatform || c.services[use.Service].Platform != ""
+			groups[i].hasPlatform = groups[i].hasPlatform || p.services[use.Service].Platform != ""
 			groups[i].addMember(imageMember{Use: use.Use, host: h, selected: selected})
 		}
 	}
@@ -127,9 +127,9 @@ func (p *Placement) architectureOf(service string, h *Facts) (string, error) {
 }
 
 // findBuilder returns the service that builds an image, or nil. It need not be one that the command starts.
-func (c *planner) findBuilder(tag string, services []string) *types.ServiceConfig {
-	for _, name := range slices.Concat(services, sorted(c.project.Services)) {
-		if s := c.services[name]; s.Build != nil && images.Normalize(c.ImageOf(name)) == tag {
+func (p *planner) findBuilder(tag string, services []string) *types.ServiceConfig {
+	for _, name := range slices.Concat(services, sorted(p.project.Services)) {
+		if s := p.services[name]; s.Build != nil && images.Normalize(p.ImageOf(name)) == tag {
 			return &s
 		}
 	}
@@ -139,7 +139,7 @@ func (c *planner) findBuilder(tag string, services []string) *types.ServiceConfi
 
 // splitByData gives each protected service a group of its own, so that it keeps its image while other services get
 // another under the same name. The remaining services form the last group.
-func (c *planner) splitByData(g *imageGroup) []*imageGroup {
+func (p *planner) splitByData(g *imageGroup) []*imageGroup {
 	var parts []*imageGroup
 	var rest []imageMember
 
@@ -149,7 +149,7 @@ func (c *planner) splitByData(g *imageGroup) []*imageGroup {
 			if m.Mount != "" || part.protected[m.Service] != nil {
 				continue
 			}
-			if current := c.findProtectedImage(part, m.Service); current != nil {
+			if current := p.findProtectedImage(part, m.Service); current != nil {
 				part.protected[m.Service] = current
 			}
 		}

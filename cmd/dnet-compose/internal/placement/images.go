@@ -21,40 +21,40 @@ type imagePlan struct {
 }
 
 // planImages plans to give the hosts of some services their images.
-func (c *planner) planImages(services []string) {
-	p := imagePlan{
-		planner:        c,
+func (p *planner) planImages(services []string) {
+	plan := imagePlan{
+		planner:        p,
 		pulls:          map[string][]string{},
 		optionalPulls:  map[string][]string{},
 		builds:         map[string][]string{},
 		fallbackBuilds: map[string][]string{},
 	}
 
-	for _, g := range c.groupImages(services) {
+	for _, g := range p.groupImages(services) {
 		if images.IsImmutable(g.name) || images.IsKept(g.name) {
-			p.planFixedImage(g)
+			plan.planFixedImage(g)
 			continue
 		}
 
 		var sibling *candidate
-		for _, part := range c.splitByData(g) {
-			sibling = p.planGroup(part, sibling)
+		for _, part := range p.splitByData(g) {
+			sibling = plan.planGroup(part, sibling)
 		}
 	}
 
-	for _, host := range sorted(p.pulls) {
-		c.do(Pull{Host: host, Services: p.pulls[host]})
+	for _, host := range sorted(plan.pulls) {
+		p.do(Pull{Host: host, Services: plan.pulls[host]})
 	}
-	for _, host := range sorted(p.optionalPulls) {
-		c.do(Pull{Host: host, Services: p.optionalPulls[host], Optional: true})
+	for _, host := range sorted(plan.optionalPulls) {
+		p.do(Pull{Host: host, Services: plan.optionalPulls[host], Optional: true})
 	}
-	for _, host := range sorted(p.builds) {
-		c.do(Build{Host: host, Services: p.builds[host]})
+	for _, host := range sorted(plan.builds) {
+		p.do(Build{Host: host, Services: plan.builds[host]})
 	}
-	for _, host := range sorted(p.fallbackBuilds) {
-		c.do(Build{Host: host, Services: p.fallbackBuilds[host], IfMissing: true})
+	for _, host := range sorted(plan.fallbackBuilds) {
+		p.do(Build{Host: host, Services: plan.fallbackBuilds[host], IfMissing: true})
 	}
-	c.do(p.later...)
+	p.do(plan.later...)
 }
 
 // imageMeans says how to get a new image. If both fields are set, the build runs only if the pull fails.
@@ -275,12 +275,12 @@ func (p *imagePlan) planFixedImage(g *imageGroup) {
 }
 
 // provideFromTag returns the action that gives hosts whatever image another has under the group's name by then.
-func (c *planner) provideFromTag(g *imageGroup, from *Facts, hosts []*Facts) ProvideImage {
+func (p *planner) provideFromTag(g *imageGroup, from *Facts, hosts []*Facts) ProvideImage {
 	provide := ProvideImage{
 		Name:         g.name,
 		Architecture: g.architecture,
 		From:         from.Name,
-		Time:         c.newChoiceTime(g),
+		Time:         p.newChoiceTime(g),
 		Choices:      map[string][]images.Use{},
 	}
 
@@ -291,12 +291,12 @@ func (c *planner) provideFromTag(g *imageGroup, from *Facts, hosts []*Facts) Pro
 		}
 	}
 
-	here := c.here()
+	here := p.here()
 	for _, m := range g.members {
 		if slices.Contains(hosts, m.host) {
 			provide.addChoice(m.host, m.Use)
 		}
-		if here != nil && c.trusts(from) { // other hosts believe this host's record
+		if here != nil && p.trusts(from) { // other hosts believe this host's record
 			provide.addChoice(here, m.Use)
 		}
 	}

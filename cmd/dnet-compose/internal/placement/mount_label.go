@@ -39,26 +39,26 @@ func (p *Placement) WatchedMounts(services ...string) []string {
 // LearnMounts chooses the value of LabelMounts for each service on each host. Overrides depend on that. Only the labels
 // of the request's services can change.
 func (p *Placement) LearnMounts(s Survey, r Request) {
-	c := p.planner(s, r)
-	c.planFiles(r.Services)
+	planner := p.planner(s, r)
+	planner.planFiles(r.Services)
 
 	p.mountLabels = map[Replica]string{}
 	for _, h := range s.listed() {
 		for _, service := range p.ServicesOn(h.Name, p.All()) {
-			p.mountLabels[Replica{Host: h.Name, Service: service}] = c.chooseMountLabel(h, service)
+			p.mountLabels[Replica{Host: h.Name, Service: service}] = planner.chooseMountLabel(h, service)
 		}
 	}
 }
 
 // chooseMountLabel returns a label that an up-to-date container has, if there is one, and that no stale container has.
 // So a container without the label is not recreated until one of its mounts changes.
-func (c *planner) chooseMountLabel(h *Facts, service string) string {
-	sources := c.expectSources(h, service)
+func (p *planner) chooseMountLabel(h *Facts, service string) string {
+	sources := p.expectSources(h, service)
 	checksum := sumFiles(h.Mounts.EngineID, sources)
 
 	var currentLabels []string
 	staleIDs := map[string]string{} // by label
-	for _, container := range c.containersAfterCleanUp(h, service) {
+	for _, container := range p.containersAfterCleanUp(h, service) {
 		label := container.Labels[LabelMounts]
 		if h.Mounts.isStale(container, sources, checksum) {
 			staleIDs[label] = container.ID
@@ -77,15 +77,15 @@ func (c *planner) chooseMountLabel(h *Facts, service string) string {
 }
 
 // expectSources describes a service's watched mounts as a host will have them once the command has installed its files.
-func (c *planner) expectSources(h *Facts, service string) map[string]mounted.Entry {
-	if !slices.Contains(c.Services, service) {
+func (p *planner) expectSources(h *Facts, service string) map[string]mounted.Entry {
+	if !slices.Contains(p.Services, service) {
 		return nil
 	}
 
-	changes := c.changesOf(h, service)
+	changes := p.changesOf(h, service)
 	sources := map[string]mounted.Entry{}
 
-	for _, root := range c.WatchedMounts(service) {
+	for _, root := range p.WatchedMounts(service) {
 		if entry, exists := h.Mounts.Entries[root]; exists {
 			sources[root] = entry
 		}

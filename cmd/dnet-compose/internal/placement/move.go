@@ -108,25 +108,25 @@ func (a MoveData) Disrupts() []string { return a.Services }
 func (a CheckMove) Describe() (string, []string) { return a.Move.From, nil }
 
 // checkMoveDataFlags refuses the values of --move-data that cannot be carried out, wherever the data is.
-func (c *planner) checkMoveDataFlags() {
-	for _, name := range c.MoveData {
+func (p *planner) checkMoveDataFlags() {
+	for _, name := range p.MoveData {
 		switch {
-		case slices.Contains(c.LeaveData, name):
-			c.refuseAs(cnm.Invalid, "--move-data and --leave-data both name service %q; choose one", name)
-		case !slices.Contains(c.Services, name):
-			c.refuseAs(cnm.Invalid, "--move-data %s: the command does not start that service; name it, or its profile", name)
-		case c.Replicated(name):
-			c.refuseAs(cnm.Invalid, "--move-data %s: %s gives that service several hosts; give it one", name, FileName)
-		case len(c.reachableHostsOf(name)) == 0:
-			c.refuse("--move-data %s: its new host is left out", name)
-		case c.findMove(name) == nil:
-			c.note("service %q has no data to move", name)
+		case slices.Contains(p.LeaveData, name):
+			p.refuseAs(cnm.Invalid, "--move-data and --leave-data both name service %q; choose one", name)
+		case !slices.Contains(p.Services, name):
+			p.refuseAs(cnm.Invalid, "--move-data %s: the command does not start that service; name it, or its profile", name)
+		case p.Replicated(name):
+			p.refuseAs(cnm.Invalid, "--move-data %s: %s gives that service several hosts; give it one", name, FileName)
+		case len(p.reachableHostsOf(name)) == 0:
+			p.refuse("--move-data %s: its new host is left out", name)
+		case p.findMove(name) == nil:
+			p.note("service %q has no data to move", name)
 		}
 	}
 }
 
-func (c *planner) findMove(service string) *MoveData {
-	for _, move := range c.moves {
+func (p *planner) findMove(service string) *MoveData {
+	for _, move := range p.moves {
 		if slices.Contains(move.Services, service) {
 			return move
 		}
@@ -136,8 +136,8 @@ func (c *planner) findMove(service string) *MoveData {
 }
 
 // findMoveObstacle returns why --move-data cannot take a service's data from a host, or "".
-func (c *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []datum) string {
-	if c.Replicated(s.Name) {
+func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []datum) string {
+	if p.Replicated(s.Name) {
 		return "it is to run on several hosts"
 	}
 	if from.Unlisted {
@@ -151,7 +151,7 @@ func (c *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []da
 			return d.describe(from.Paths) + " is not a plain local volume"
 		}
 
-		if !c.willMount(s, d, locateData(from, d)) {
+		if !p.willMount(s, d, locateData(from, d)) {
 			return "the Compose file no longer mounts " + d.describe(from.Paths)
 		}
 	}
@@ -161,44 +161,44 @@ func (c *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []da
 
 // willMount reports whether a service's new container mounts some data. This also keeps the old host, which reports
 // the data, from choosing where the new host writes.
-func (c *planner) willMount(s types.ServiceConfig, d datum, data Data) bool {
+func (p *planner) willMount(s types.ServiceConfig, d datum, data Data) bool {
 	if d.target != "" {
 		return data.Volume != nil && anonymousName.MatchString(d.volume)
 	}
 
 	volumes := slices.Clone(s.Volumes)
 	for _, partner := range partners(s) {
-		volumes = append(volumes, c.services[partner].Volumes...)
+		volumes = append(volumes, p.services[partner].Volumes...)
 	}
 
 	return slices.ContainsFunc(volumes, func(v types.ServiceVolumeConfig) bool {
-		return c.datumOf(v) == d && c.sourcePath(v) == data.Path
+		return p.datumOf(v) == d && p.sourcePath(v) == data.Path
 	})
 }
 
 // addMove adds a service to the move between its old and its new host. Services that share data thus stop together.
-func (c *planner) addMove(from *Facts, s types.ServiceConfig, left []datum) {
-	if other := c.findMove(s.Name); other != nil {
-		c.refuse("service %q has data on both %s and %s; rename or remove the copy that you do not want", s.Name, other.From, from.Name)
+func (p *planner) addMove(from *Facts, s types.ServiceConfig, left []datum) {
+	if other := p.findMove(s.Name); other != nil {
+		p.refuse("service %q has data on both %s and %s; rename or remove the copy that you do not want", s.Name, other.From, from.Name)
 		return
 	}
 
-	to := c.reachableHostsOf(s.Name)[0]
-	i := slices.IndexFunc(c.moves, func(move *MoveData) bool { return move.From == from.Name && move.To == to.Name })
+	to := p.reachableHostsOf(s.Name)[0]
+	i := slices.IndexFunc(p.moves, func(move *MoveData) bool { return move.From == from.Name && move.To == to.Name })
 	if i < 0 {
-		i = len(c.moves)
-		c.moves = append(c.moves, &MoveData{From: from.Name, To: to.Name})
+		i = len(p.moves)
+		p.moves = append(p.moves, &MoveData{From: from.Name, To: to.Name})
 	}
 
-	move := c.moves[i]
+	move := p.moves[i]
 	move.Services = append(move.Services, s.Name)
 	for _, d := range left {
 		move.addData(locateData(from, d))
 	}
 
 	if slices.ContainsFunc(left, func(d datum) bool { return d.target != "" }) {
-		for _, old := range c.containersAfterCleanUp(from, s.Name) {
-			move.Placeholders = append(move.Placeholders, c.newPlaceholder(from, old, left))
+		for _, old := range p.containersAfterCleanUp(from, s.Name) {
+			move.Placeholders = append(move.Placeholders, p.newPlaceholder(from, old, left))
 		}
 	}
 }
@@ -227,8 +227,8 @@ func (a *MoveData) addData(added Data) {
 }
 
 // newPlaceholder mounts all the old container's data, so that Docker creates no empty volume for a VOLUME of the image.
-func (c *planner) newPlaceholder(from *Facts, old Container, left []datum) Placeholder {
-	placeholder := Placeholder{Name: c.RegularName(old), Image: c.ImageOf(old.Service(c.project.Name)), Labels: map[string]string{}}
+func (p *planner) newPlaceholder(from *Facts, old Container, left []datum) Placeholder {
+	placeholder := Placeholder{Name: p.RegularName(old), Image: p.ImageOf(old.Service(p.project.Name)), Labels: map[string]string{}}
 
 	for key, value := range old.Labels {
 		if strings.HasPrefix(key, "com.docker.compose.") {
@@ -251,26 +251,26 @@ func (c *planner) newPlaceholder(from *Facts, old Container, left []datum) Place
 
 // planMoveChecks refuses a move while another container can write the data, on either host, and has the hosts check
 // the rest before anything else happens.
-func (c *planner) planMoveChecks() {
-	c.checkMoveDataFlags()
+func (p *planner) planMoveChecks() {
+	p.checkMoveDataFlags()
 
-	for _, move := range c.moves {
-		for _, h := range []*Facts{c.host(move.From), c.host(move.To)} {
-			c.checkOtherWriters(h, move)
+	for _, move := range p.moves {
+		for _, h := range []*Facts{p.host(move.From), p.host(move.To)} {
+			p.checkOtherWriters(h, move)
 		}
-		c.do(CheckMove{Move: *move})
+		p.do(CheckMove{Move: *move})
 	}
 }
 
-func (c *planner) checkOtherWriters(h *Facts, move *MoveData) {
+func (p *planner) checkOtherWriters(h *Facts, move *MoveData) {
 	for _, container := range h.Containers {
-		if !container.Running() || slices.Contains(move.Services, container.Service(c.project.Name)) {
+		if !container.Running() || slices.Contains(move.Services, container.Service(p.project.Name)) {
 			continue
 		}
 
 		for _, data := range move.Data {
 			if slices.ContainsFunc(container.Mounts, func(m Mount) bool { return canWrite(h, m, data) }) {
-				c.refuse("%s: container %s can write to %s, so a copy might miss its writes; stop it first, or move its service too",
+				p.refuse("%s: container %s can write to %s, so a copy might miss its writes; stop it first, or move its service too",
 					h.Name, container.Name(), data)
 			}
 		}
@@ -287,25 +287,25 @@ func canWrite(h *Facts, m Mount, data Data) bool {
 }
 
 // planMoves plans the moves of some services, unless an earlier action has moved them.
-func (c *planner) planMoves(services []string) {
-	for _, move := range c.moves {
-		isPlanned := slices.ContainsFunc(c.Actions, func(action Action) bool {
+func (p *planner) planMoves(services []string) {
+	for _, move := range p.moves {
+		isPlanned := slices.ContainsFunc(p.Actions, func(action Action) bool {
 			earlier, is := action.(MoveData)
 			return is && earlier.From == move.From && earlier.To == move.To
 		})
 
 		if !isPlanned && len(intersect(move.Services, services)) > 0 {
-			c.do(*move)
-			c.awaitImages[move.To] = true // Compose's dry run would not see the data
+			p.do(*move)
+			p.awaitImages[move.To] = true // Compose's dry run would not see the data
 		}
 	}
 }
 
 // adviseMoves ends the refusals of services that would leave their data with the one command that moves them all.
-func (c *planner) adviseMoves() {
-	if len(c.movable) > 0 {
-		c.refuse("to stop %s, copy the data and start on the new host, run: %s",
-			list(c.movable), c.upCommand("--move-data", c.movable...))
+func (p *planner) adviseMoves() {
+	if len(p.movable) > 0 {
+		p.refuse("to stop %s, copy the data and start on the new host, run: %s",
+			list(p.movable), p.upCommand("--move-data", p.movable...))
 	}
 }
 

@@ -31,41 +31,41 @@ func (p *Placement) AddRunMounts(service string, mounts []types.ServiceVolumeCon
 }
 
 // checkRunMounts refuses the mounts of "run --volume" through which a container would see other files than the user.
-func (c *planner) checkRunMounts(h *Facts, service string) {
+func (p *planner) checkRunMounts(h *Facts, service string) {
 	if h.Here {
 		return
 	}
 
-	for _, mount := range c.RunMounts {
+	for _, mount := range p.RunMounts {
 		path := mount.Source
-		describesHost := mount.ReadOnly && isHostsOwn(path) && !mounted.Below(path, c.project.WorkingDir)
+		describesHost := mount.ReadOnly && isHostsOwn(path) && !mounted.Below(path, p.project.WorkingDir)
 
 		var problem string
 		switch {
 		case describesHost || isDockerSocket(mount):
-			c.warn("service %q runs on %s, so --volume mounts %q of that host", service, h.Name, path)
+			p.warn("service %q runs on %s, so --volume mounts %q of that host", service, h.Name, path)
 		case !mount.ReadOnly:
 			problem = "is not copied there or back, because the mount is writable"
-		case !c.copies(h, path):
+		case !p.copies(h, path):
 			problem = "is not copied there, as only the project's own read-only files are"
-		case !c.willEqual(h, path):
+		case !p.willEqual(h, path):
 			problem = "may have other contents there"
 		}
 
 		if problem != "" {
-			c.refuse("service %q runs on %s, and %q of --volume %s; use a pipe or cp, or add %s to mount that host's path",
+			p.refuse("service %q runs on %s, and %q of --volume %s; use a pipe or cp, or add %s to mount that host's path",
 				service, h.Name, path, problem, commandLine("--on", h.Name))
 		}
 	}
 }
 
 // willEqual reports whether a host will have the same files below a path as the project, after the plan's copies.
-func (c *planner) willEqual(h *Facts, path string) bool {
-	if c.Files.Trees[path].TooLarge || h.Files.Trees[path].TooLarge {
+func (p *planner) willEqual(h *Facts, path string) bool {
+	if p.Files.Trees[path].TooLarge || h.Files.Trees[path].TooLarge {
 		return false
 	}
 
-	hasData := slices.ContainsFunc(c.writablePaths(), func(data string) bool { return mounted.Below(data, path) })
+	hasData := slices.ContainsFunc(p.writablePaths(), func(data string) bool { return mounted.Below(data, path) })
 
-	return !hasData && len(mounted.Compare(c.Files, h.Files, path).Kept) == 0
+	return !hasData && len(mounted.Compare(p.Files, h.Files, path).Kept) == 0
 }

@@ -45,18 +45,18 @@ func interimName(name, hash string) string {
 	return name[:min(len(name), maxPolicyName-len(hash)-1)] + "-" + hash
 }
 
-func (c *planner) existingPolicy(network, name string) *httpapi.Policy {
-	if i := slices.IndexFunc(c.Cluster.Policies, func(p httpapi.Policy) bool { return p.Network == network && p.Name == name }); i >= 0 {
-		return &c.Cluster.Policies[i]
+func (p *planner) existingPolicy(network, name string) *httpapi.Policy {
+	if i := slices.IndexFunc(p.Cluster.Policies, func(policy httpapi.Policy) bool { return policy.Network == network && policy.Name == name }); i >= 0 {
+		return &p.Cluster.Policies[i]
 	}
 	return nil
 }
 
 // policyNetworks returns the networks that the policies protect or name.
-func (c *planner) policyNetworks() []string {
-	networks := sorted(c.Policies)
+func (p *planner) policyNetworks() []string {
+	networks := sorted(p.Policies)
 
-	for _, policies := range c.Policies {
+	for _, policies := range p.Policies {
 		for _, policy := range policies {
 			peers := policy.From
 			if policy.Egress != nil {
@@ -85,9 +85,9 @@ func declare(a *httpapi.Apply, network, name string, policy httpapi.DeclaredPoli
 }
 
 // wantedPolicies returns the policies of the file.
-func (c *planner) wantedPolicies() httpapi.Apply {
-	out := httpapi.Apply{Owner: c.PolicyOwner()}
-	for network, policies := range c.Policies {
+func (p *planner) wantedPolicies() httpapi.Apply {
+	out := httpapi.Apply{Owner: p.PolicyOwner()}
+	for network, policies := range p.Policies {
 		for name, policy := range policies {
 			declare(&out, network, name, withHash(policy))
 		}
@@ -97,50 +97,50 @@ func (c *planner) wantedPolicies() httpapi.Apply {
 
 // planNewPolicies adds the policies that the new containers need. A container accepts what any of its policies allows, so a changed
 // policy is added beside the old one, which the old containers may still need.
-func (c *planner) planNewPolicies(created []httpapi.NetworkCreate) {
-	wanted := c.wantedPolicies()
+func (p *planner) planNewPolicies(created []httpapi.NetworkCreate) {
+	wanted := p.wantedPolicies()
 	if len(wanted.Networks) == 0 {
 		return
 	}
 
-	additions := ApplyPolicies{Apply: httpapi.Apply{Owner: c.PolicyOwner(), Add: true}}
+	additions := ApplyPolicies{Apply: httpapi.Apply{Owner: p.PolicyOwner(), Add: true}}
 	for _, network := range sorted(wanted.Networks) {
-		if !slices.Contains(slices.Collect(maps.Values(c.overlays)), network) {
-			c.refuse("network %s has policies, but is no overlay network that a service of the project uses; "+
+		if !slices.Contains(slices.Collect(maps.Values(p.overlays)), network) {
+			p.refuse("network %s has policies, but is no overlay network that a service of the project uses; "+
 				"remove them, or the line that keeps the network local", network)
 		}
 
 		policies := wanted.Networks[network].Policies
 		for _, name := range sorted(policies) {
-			c.addPolicy(&additions, network, name, policies[name])
+			p.addPolicy(&additions, network, name, policies[name])
 		}
 	}
 	if len(additions.Changes) > 0 {
-		c.do(additions)
+		p.do(additions)
 	}
 
 	for _, n := range created {
 		wanted.Networks[n.Name] = httpapi.DeclaredNetwork{Driver: driverOverlay, Policies: wanted.Networks[n.Name].Policies}
 	}
-	c.Trial = &wanted
+	p.Trial = &wanted
 }
 
 // addPolicy adds one of the file's policies to an action, unless it is in effect already.
-func (c *planner) addPolicy(additions *ApplyPolicies, network, name string, policy httpapi.DeclaredPolicy) {
-	existing := c.existingPolicy(network, name)
+func (p *planner) addPolicy(additions *ApplyPolicies, network, name string, policy httpapi.DeclaredPolicy) {
+	existing := p.existingPolicy(network, name)
 	if existing == nil {
 		declare(&additions.Apply, network, name, policy)
 		addOnce(&additions.Changes, "add policy %s.%s", name, network)
 		return
 	}
-	if !c.OwnsPolicy(*existing) {
-		c.refuse("policy %s.%s exists, and does not come from this project's file; "+
+	if !p.OwnsPolicy(*existing) {
+		p.refuse("policy %s.%s exists, and does not come from this project's file; "+
 			"give the file's policy another name, and remove the old one afterwards", name, network)
 		return
 	}
 
 	hash := policy.Labels[labelHash]
-	isInEffect := existing.Labels[labelHash] == hash || c.existingPolicy(network, interimName(name, hash)) != nil
+	isInEffect := existing.Labels[labelHash] == hash || p.existingPolicy(network, interimName(name, hash)) != nil
 	dropsNothing := existing.Egress != nil && existing.Egress.Audit // so the new version would narrow it
 	if isInEffect || dropsNothing {
 		return
@@ -151,33 +151,33 @@ func (c *planner) addPolicy(additions *ApplyPolicies, network, name string, poli
 }
 
 // planFinalPolicies narrows and removes policies, if all of the project is deployed by then.
-func (c *planner) planFinalPolicies() {
-	final := ApplyPolicies{Apply: c.wantedPolicies()}
-	final.Changes = c.describeOldPolicies(final.Apply)
+func (p *planner) planFinalPolicies() {
+	final := ApplyPolicies{Apply: p.wantedPolicies()}
+	final.Changes = p.describeOldPolicies(final.Apply)
 	if len(final.Changes) == 0 {
 		return
 	}
 
-	leftOut := slices.ContainsFunc(c.absentees(), func(a *absentee) bool {
-		return len(a.services)+len(c.ServicesOn(a.name, c.Services)) > 0
+	leftOut := slices.ContainsFunc(p.absentees(), func(a *absentee) bool {
+		return len(a.services)+len(p.ServicesOn(a.name, p.Services)) > 0
 	})
-	partial := slices.ContainsFunc(sorted(c.project.Services), func(name string) bool { return !slices.Contains(c.Services, name) })
+	partial := slices.ContainsFunc(sorted(p.project.Services), func(name string) bool { return !slices.Contains(p.Services, name) })
 
-	if leftOut || partial || c.NoStart {
-		c.warn("old policies stay in effect until an up of all services succeeds on all hosts; that will %s",
+	if leftOut || partial || p.NoStart {
+		p.warn("old policies stay in effect until an up of all services succeeds on all hosts; that will %s",
 			strings.Join(final.Changes, ", and "))
 		return
 	}
 
-	c.do(final)
+	p.do(final)
 }
 
 // describeOldPolicies says what applying the wanted policies does to the project's existing ones.
-func (c *planner) describeOldPolicies(wanted httpapi.Apply) []string {
+func (p *planner) describeOldPolicies(wanted httpapi.Apply) []string {
 	var changes []string
 	var hasInterim bool
 
-	for _, old := range filter(c.Cluster.Policies, c.OwnsPolicy) {
+	for _, old := range filter(p.Cluster.Policies, p.OwnsPolicy) {
 		policy, stays := wanted.Networks[old.Network].Policies[old.Name]
 		if stays && policy.Labels[labelHash] == old.Labels[labelHash] {
 			continue

@@ -78,10 +78,10 @@ func (c Container) holds(port hostPort) (byDocker, byService bool) {
 }
 
 // holdersOf returns the project's containers whose dnet service has a port that Docker is to publish for another service.
-func (c *planner) holdersOf(h *Facts, service string) (out []Container) {
-	ports := c.dockerPorts(service)
+func (p *planner) holdersOf(h *Facts, service string) (out []Container) {
+	ports := p.dockerPorts(service)
 	for _, container := range h.Containers {
-		name := container.Service(c.project.Name)
+		name := container.Service(p.project.Name)
 		blocks := slices.ContainsFunc(ports, func(port hostPort) bool {
 			_, byService := container.holds(port)
 			return byService
@@ -94,8 +94,8 @@ func (c *planner) holdersOf(h *Facts, service string) (out []Container) {
 }
 
 // blocksPort reports whether another service waits for a port of this one.
-func (c *planner) blocksPort(service string) bool {
-	for _, holders := range c.holders {
+func (p *planner) blocksPort(service string) bool {
+	for _, holders := range p.holders {
 		if slices.Contains(holders, service) {
 			return true
 		}
@@ -104,19 +104,19 @@ func (c *planner) blocksPort(service string) bool {
 }
 
 // checkPorts refuses a port that Docker or dnet would refuse only after the old container has stopped.
-func (c *planner) checkPorts() {
-	for _, name := range c.Services {
-		for _, h := range c.reachableHostsOf(name) {
-			c.checkPortsAreFree(h, c.services[name])
-			c.checkIPv4Only(h, c.services[name])
+func (p *planner) checkPorts() {
+	for _, name := range p.Services {
+		for _, h := range p.reachableHostsOf(name) {
+			p.checkPortsAreFree(h, p.services[name])
+			p.checkIPv4Only(h, p.services[name])
 		}
 
-		for _, h := range c.listed() {
-			for _, holder := range c.holdersOf(h, name) {
-				c.holders[name] = append(c.holders[name], holder.Service(c.project.Name))
-				if c.isOrphan(holder) && !c.RemoveOrphans {
-					c.refuse("service %q needs a port of service %q, which the project no longer has; add --remove-orphans",
-						name, holder.Service(c.project.Name))
+		for _, h := range p.listed() {
+			for _, holder := range p.holdersOf(h, name) {
+				p.holders[name] = append(p.holders[name], holder.Service(p.project.Name))
+				if p.isOrphan(holder) && !p.RemoveOrphans {
+					p.refuse("service %q needs a port of service %q, which the project no longer has; add --remove-orphans",
+						name, holder.Service(p.project.Name))
 				}
 			}
 		}
@@ -124,13 +124,13 @@ func (c *planner) checkPorts() {
 }
 
 // planOrphansWithPorts removes early the orphans whose ports Docker needs. Compose would remove them only in each host's step.
-func (c *planner) planOrphansWithPorts() {
-	for _, h := range c.listed() {
+func (p *planner) planOrphansWithPorts() {
+	for _, h := range p.listed() {
 		orphans := filter(h.Containers, func(container Container) bool {
-			return c.isOrphan(container) && c.blocksPort(container.Service(c.project.Name))
+			return p.isOrphan(container) && p.blocksPort(container.Service(p.project.Name))
 		})
 		if len(orphans) > 0 {
-			c.planRemovalOfOrphans(h, orphans)
+			p.planRemovalOfOrphans(h, orphans)
 		}
 	}
 }

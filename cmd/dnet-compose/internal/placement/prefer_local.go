@@ -31,30 +31,30 @@ func prefersLocal(labels map[string]string) bool {
 
 // planPreferLocal checks the option, and turns it off for the services that no longer have it. That precedes the
 // rollout, because only the old containers' labels tell an interrupted command's successor that it was on.
-func (c *planner) planPreferLocal() {
-	for _, name := range c.Services {
-		s := c.services[name]
-		asked := c.asksOf(name, optPreferLocal)
+func (p *planner) planPreferLocal() {
+	for _, name := range p.Services {
+		s := p.services[name]
+		asked := p.asksOf(name, optPreferLocal)
 		_, labelled := s.Labels[labelPreferLocal]
-		balancer, _ := c.balancer(s)
+		balancer, _ := p.balancer(s)
 
 		switch {
 		case asked && labelled && !prefersLocal(s.Labels):
-			c.refuse("service %q has prefer-local in %s, and its label %s says otherwise; remove one", name, FileName, labelPreferLocal)
+			p.refuse("service %q has prefer-local in %s, and its label %s says otherwise; remove one", name, FileName, labelPreferLocal)
 		case asked && balancer == "":
-			c.warn("service %q: prefer-local has no effect, because it is not load-balanced between hosts", name)
+			p.warn("service %q: prefer-local has no effect, because it is not load-balanced between hosts", name)
 		case !asked && !labelled:
-			if balancers := c.findPreferring(name); len(balancers) > 0 {
-				c.do(EndPreferLocal{Service: name, Balancers: balancers})
+			if balancers := p.findPreferring(name); len(balancers) > 0 {
+				p.do(EndPreferLocal{Service: name, Balancers: balancers})
 			}
 		}
 	}
 }
 
 // findPreferring returns the dnet services for which a Compose service's present containers have turned prefer-local on.
-func (c *planner) findPreferring(service string) (out []string) {
-	for _, h := range c.listed() {
-		for _, container := range c.containersOf(h, service) {
+func (p *planner) findPreferring(service string) (out []string) {
+	for _, h := range p.listed() {
+		for _, container := range p.containersOf(h, service) {
 			for network := range container.NetworkSettings.Networks {
 				if n, _ := h.network(network); n.overlay() != "" && prefersLocal(container.Labels) {
 					suffix := "." + n.overlay()

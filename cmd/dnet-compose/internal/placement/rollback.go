@@ -242,9 +242,9 @@ func PolicyLabels(s Survey, r Request) []string {
 }
 
 // findRollback returns the time of the version to which a service is rolled back, or "".
-func (c *planner) findRollback(service string) string {
-	for _, h := range c.listed() {
-		for _, container := range c.containersOf(h, service) {
+func (p *planner) findRollback(service string) string {
+	for _, h := range p.listed() {
+		for _, container := range p.containersOf(h, service) {
 			if deployed := container.Labels[versions.LabelRolledBack]; deployed != "" {
 				return deployed
 			}
@@ -254,39 +254,39 @@ func (c *planner) findRollback(service string) string {
 	return ""
 }
 
-func (c *planner) noteRollback(service string) {
-	if deployed := c.findRollback(service); deployed != "" {
-		c.note("service %q is rolled back to its version of %s; the next up deploys the project's files again", service, deployed)
+func (p *planner) noteRollback(service string) {
+	if deployed := p.findRollback(service); deployed != "" {
+		p.note("service %q is rolled back to its version of %s; the next up deploys the project's files again", service, deployed)
 	}
 }
 
 // holdRolledBackFiles keeps a command other than "up" from undoing a rollback. A replica that the failed update has not
 // reached still mounts the usual paths, so it would get the files of that update.
-func (c *planner) holdRolledBackFiles() {
-	c.heldPaths = map[string][]string{}
+func (p *planner) holdRolledBackFiles() {
+	p.heldPaths = map[string][]string{}
 
-	for _, service := range c.All() {
-		if c.findRollback(service) == "" {
+	for _, service := range p.All() {
+		if p.findRollback(service) == "" {
 			continue
 		}
 
-		for _, h := range c.reachableHostsOf(service) {
-			replica := Facts{Containers: c.containersOf(h, service), Volumes: h.Volumes}
-			held := filter(intersect(c.WatchedMounts(service), replica.MountSources()), func(path string) bool {
-				return !slices.Contains(c.UnversionedPaths(), path)
+		for _, h := range p.reachableHostsOf(service) {
+			replica := Facts{Containers: p.containersOf(h, service), Volumes: h.Volumes}
+			held := filter(intersect(p.WatchedMounts(service), replica.MountSources()), func(path string) bool {
+				return !slices.Contains(p.UnversionedPaths(), path)
 			})
-			c.heldPaths[h.Name] = append(c.heldPaths[h.Name], held...)
+			p.heldPaths[h.Name] = append(p.heldPaths[h.Name], held...)
 		}
 	}
 }
 
 // isHeld reports whether a mount on a host has files that a rolled-back service uses.
-func (c *planner) isHeld(h *Facts, root string) bool {
-	return slices.ContainsFunc(c.heldPaths[h.Name], func(held string) bool { return pathsOverlap(held, root) })
+func (p *planner) isHeld(h *Facts, root string) bool {
+	return slices.ContainsFunc(p.heldPaths[h.Name], func(held string) bool { return pathsOverlap(held, root) })
 }
 
-func (c *planner) warnOfHeld(h *Facts, root string) {
-	if differing := mounted.Differing(c.Files, h.Files, root); len(differing) > 0 {
-		c.warn("%s keeps files that a rolled-back service mounts, until the next up: %s", h.Name, someOf(differing))
+func (p *planner) warnOfHeld(h *Facts, root string) {
+	if differing := mounted.Differing(p.Files, h.Files, root); len(differing) > 0 {
+		p.warn("%s keeps files that a rolled-back service mounts, until the next up: %s", h.Name, someOf(differing))
 	}
 }

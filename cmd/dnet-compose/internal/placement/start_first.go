@@ -51,44 +51,44 @@ func (p *Placement) startsFirst(s types.ServiceConfig) bool {
 }
 
 // keepsOld reports whether this command updates a service start-first. --wait=false and --no-start turn that off.
-func (c *planner) keepsOld(service string) bool {
-	return c.startsFirst(c.services[service]) && !c.NoWait && !c.NoStart
+func (p *planner) keepsOld(service string) bool {
+	return p.startsFirst(p.services[service]) && !p.NoWait && !p.NoStart
 }
 
 // canKeepOld reports whether a service's present containers on a host can run beside new ones.
-func (c *planner) canKeepOld(h *Facts, service string) bool {
+func (p *planner) canKeepOld(h *Facts, service string) bool {
 	isWritable := func(m Mount) bool { return m.RW && !isSystemPath(m.Source) && m.Type != types.VolumeTypeTmpfs }
 
-	for _, container := range c.containersOf(h, service) {
-		holdsPort := slices.ContainsFunc(c.fixedPorts(service), func(port hostPort) bool {
+	for _, container := range p.containersOf(h, service) {
+		holdsPort := slices.ContainsFunc(p.fixedPorts(service), func(port hostPort) bool {
 			byDocker, _ := container.holds(port)
 			return byDocker
 		})
 
 		switch {
 		case slices.ContainsFunc(container.Mounts, isWritable):
-			c.warn("service %q stops before its new container starts, because its container has a writable volume", service)
+			p.warn("service %q stops before its new container starts, because its container has a writable volume", service)
 			return false
 		case holdsPort:
-			c.warn("service %q stops once more before its new container starts, because Docker still publishes its ports", service)
+			p.warn("service %q stops once more before its new container starts, because Docker still publishes its ports", service)
 			return false
 		}
 	}
-	return len(c.bridges) == 0
+	return len(p.bridges) == 0
 }
 
 // warnOfKeys names the keys of the Compose file that have no effect.
-func (c *planner) warnOfKeys() {
-	for _, name := range c.Services {
-		s := c.services[name]
-		switch asks := c.asksStartFirst(s); {
-		case asks && c.findStartFirstObstacle(s) != "":
-			c.warn("service %q stops before its new container starts, because it has %s", name, c.findStartFirstObstacle(s))
-		case asks && c.NoWait:
-			c.warn("service %q stops before its new container starts, because of --wait=false", name)
+func (p *planner) warnOfKeys() {
+	for _, name := range p.Services {
+		s := p.services[name]
+		switch asks := p.asksStartFirst(s); {
+		case asks && p.findStartFirstObstacle(s) != "":
+			p.warn("service %q stops before its new container starts, because it has %s", name, p.findStartFirstObstacle(s))
+		case asks && p.NoWait:
+			p.warn("service %q stops before its new container starts, because of --wait=false", name)
 		}
 		if keys := swarmKeys(s.Deploy); len(keys) > 0 {
-			c.warn("service %q: these keys of deploy have no effect outside Swarm: %s", name, list(keys))
+			p.warn("service %q: these keys of deploy have no effect outside Swarm: %s", name, list(keys))
 		}
 	}
 }

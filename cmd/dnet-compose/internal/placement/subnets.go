@@ -37,30 +37,30 @@ func (h *Facts) routes() (out []Route) {
 	return append(out, h.Routes...)
 }
 
-func (c *planner) clusterNetwork(name string) *httpapi.Network {
-	if i := slices.IndexFunc(c.Cluster.Networks, func(n httpapi.Network) bool { return n.Name == name }); i >= 0 {
-		return &c.Cluster.Networks[i]
+func (p *planner) clusterNetwork(name string) *httpapi.Network {
+	if i := slices.IndexFunc(p.Cluster.Networks, func(n httpapi.Network) bool { return n.Name == name }); i >= 0 {
+		return &p.Cluster.Networks[i]
 	}
 	return nil
 }
 
 // planNetworksAndPolicies checks the subnets on all hosts, creates the networks that must exist before Compose runs, adds the new policies,
 // and removes the project's bridge networks. A network that reuses a bridge's subnet is created after that bridge is removed.
-func (c *planner) planNetworksAndPolicies() {
+func (p *planner) planNetworksAndPolicies() {
 	var all, late []httpapi.NetworkCreate
 	var fixed []netip.Prefix
-	withPolicies := c.policyNetworks()
-	for _, key := range sorted(c.overlays) {
-		create, own := c.NetworkOf(key)
+	withPolicies := p.policyNetworks()
+	for _, key := range sorted(p.overlays) {
+		create, own := p.NetworkOf(key)
 		if !own {
 			continue
 		}
 
 		fixed = append(fixed, subnets(create)...)
-		c.checkConversion(key, create)
-		needsBridge := c.checkSubnets(key, create)
-		leftToPlugin := len(subnets(create)) == 0 && !slices.Contains(withPolicies, create.Name) && len(c.bridges) == 0
-		if c.clusterNetwork(create.Name) != nil || leftToPlugin {
+		p.checkConversion(key, create)
+		needsBridge := p.checkSubnets(key, create)
+		leftToPlugin := len(subnets(create)) == 0 && !slices.Contains(withPolicies, create.Name) && len(p.bridges) == 0
+		if p.clusterNetwork(create.Name) != nil || leftToPlugin {
 			continue
 		}
 
@@ -68,54 +68,54 @@ func (c *planner) planNetworksAndPolicies() {
 		if needsBridge {
 			late = append(late, create)
 		} else {
-			c.do(CreateNetwork{NetworkCreate: create})
+			p.do(CreateNetwork{NetworkCreate: create})
 		}
 	}
 
 	lacksQuorum := func(h httpapi.Host) bool { return h.Self && h.Status == httpapi.HostNoQuorum }
-	if len(all) > 0 && slices.ContainsFunc(c.Cluster.Hosts, lacksQuorum) {
-		c.refuse("network %s cannot be created, because the cluster has no quorum; see: dnet doctor", all[0].Name)
+	if len(all) > 0 && slices.ContainsFunc(p.Cluster.Hosts, lacksQuorum) {
+		p.refuse("network %s cannot be created, because the cluster has no quorum; see: dnet doctor", all[0].Name)
 	}
 
-	c.planGateways(fixed)
+	p.planGateways(fixed)
 	if len(late) == 0 {
-		c.planNewPolicies(all)
-		c.planBridgeRemovals()
+		p.planNewPolicies(all)
+		p.planBridgeRemovals()
 		return
 	}
 
-	c.planBridgeRemovals()
+	p.planBridgeRemovals()
 	for _, create := range late {
-		c.do(CreateNetwork{NetworkCreate: create})
+		p.do(CreateNetwork{NetworkCreate: create})
 	}
-	c.planNewPolicies(all)
+	p.planNewPolicies(all)
 }
 
-func (c *planner) planBridgeRemovals() {
-	for _, h := range c.listed() {
-		if bridges := c.bridges[h.Name]; len(bridges) > 0 {
-			c.planMoves(c.Present(h, c.All())) // after a failed copy, the old containers need their network
-			c.do(RemoveBridgeNetworks{Host: h.Name, Services: c.Present(h, c.All()), Networks: bridges})
+func (p *planner) planBridgeRemovals() {
+	for _, h := range p.listed() {
+		if bridges := p.bridges[h.Name]; len(bridges) > 0 {
+			p.planMoves(p.Present(h, p.All())) // after a failed copy, the old containers need their network
+			p.do(RemoveBridgeNetworks{Host: h.Name, Services: p.Present(h, p.All()), Networks: bridges})
 		}
 	}
 }
 
 // checkSubnets refuses a subnet that is taken on a host of the network. It reports whether one of the project's bridges has it.
-func (c *planner) checkSubnets(key string, create httpapi.NetworkCreate) (needsBridge bool) {
-	existing := cmp.Or(c.clusterNetwork(create.Name), &httpapi.Network{})
+func (p *planner) checkSubnets(key string, create httpapi.NetworkCreate) (needsBridge bool) {
+	existing := cmp.Or(p.clusterNetwork(create.Name), &httpapi.Network{})
 	for _, subnet := range subnets(create) {
-		for _, other := range c.Cluster.Networks {
+		for _, other := range p.Cluster.Networks {
 			taken := slices.ContainsFunc(other.Subnets, func(s httpapi.Subnet) bool { return s.Pool.Overlaps(subnet) })
 			if taken && existing.Name == "" {
-				c.refuse("network %q: subnet %s overlaps that of dnet's network %s; choose another subnet", key, subnet, other.Name)
+				p.refuse("network %q: subnet %s overlaps that of dnet's network %s; choose another subnet", key, subnet, other.Name)
 			}
 		}
 
-		for _, h := range c.listed() {
+		for _, h := range p.listed() {
 			if has, _ := h.network(create.Name); has.Driver == driverPlugin {
 				continue
 			}
-			if c.checkRoutes(h, key, subnet, existing.HostLinks) {
+			if p.checkRoutes(h, key, subnet, existing.HostLinks) {
 				needsBridge = true
 			}
 		}
@@ -124,19 +124,19 @@ func (c *planner) checkSubnets(key string, create httpapi.NetworkCreate) (needsB
 }
 
 // checkRoutes is checkSubnets for one subnet and one host. ownLinks are the links that the network has already.
-func (c *planner) checkRoutes(h *Facts, key string, subnet netip.Prefix, ownLinks []string) (needsBridge bool) {
+func (p *planner) checkRoutes(h *Facts, key string, subnet netip.Prefix, ownLinks []string) (needsBridge bool) {
 	for _, route := range h.routes() {
 		// A wider route, such as a VPN's, keeps working for the other addresses.
-		isWider := route.Prefix.Bits() < subnet.Bits() && !route.Connected && !c.asks(key, cnm.OptOneInterface)
+		isWider := route.Prefix.Bits() < subnet.Bits() && !route.Connected && !p.asks(key, cnm.OptOneInterface)
 		if !route.Prefix.Overlaps(subnet) || isWider || slices.Contains(ownLinks, route.Link) {
 			continue
 		}
 
 		switch {
-		case slices.ContainsFunc(c.bridges[h.Name], func(n Network) bool { return n.link() == route.Link }):
+		case slices.ContainsFunc(p.bridges[h.Name], func(n Network) bool { return n.link() == route.Link }):
 			needsBridge = true
-		case slices.Contains(c.hostsOn(key), h.Name):
-			c.refuse("network %q: %s already reaches %s by its link %s%s; give the network another subnet than %s",
+		case slices.Contains(p.hostsOn(key), h.Name):
+			p.refuse("network %q: %s already reaches %s by its link %s%s; give the network another subnet than %s",
 				key, h.Name, route.Prefix, route.Link, h.networkOfLink(route.Link), subnet)
 		}
 	}
@@ -154,12 +154,12 @@ func (h *Facts) networkOfLink(link string) string {
 }
 
 // planGateways has docker_gwbridge exist before the project's containers start. Docker does not know the subnets of overlays.
-func (c *planner) planGateways(fixed []netip.Prefix) {
+func (p *planner) planGateways(fixed []netip.Prefix) {
 	if !slices.ContainsFunc(fixed, func(subnet netip.Prefix) bool { return subnet.Addr().Is4() }) {
 		return
 	}
-	for _, h := range c.listed() {
-		if _, exists := h.network(cnm.GatewayNetwork); exists || len(c.ServicesOn(h.Name, c.All())) == 0 {
+	for _, h := range p.listed() {
+		if _, exists := h.network(cnm.GatewayNetwork); exists || len(p.ServicesOn(h.Name, p.All())) == 0 {
 			continue
 		}
 
@@ -167,7 +167,7 @@ func (c *planner) planGateways(fixed []netip.Prefix) {
 		for _, route := range h.routes() {
 			taken = append(taken, route.Prefix)
 		}
-		c.do(CreateGateway{Host: h.Name, Avoid: fixed, Spare: findSpareSubnet(taken)})
+		p.do(CreateGateway{Host: h.Name, Avoid: fixed, Spare: findSpareSubnet(taken)})
 	}
 }
 

@@ -15,27 +15,27 @@ import (
 // This file finds the host ports that a service needs, and that something outside the project has.
 
 // checkPortsAreFree refuses to start a service on a host where one of its ports is taken.
-func (c *planner) checkPortsAreFree(h *Facts, s types.ServiceConfig) {
-	if !c.opensPorts(h, s) {
+func (p *planner) checkPortsAreFree(h *Facts, s types.ServiceConfig) {
+	if !p.opensPorts(h, s) {
 		return
 	}
 
-	_, byService := c.balancer(s)
-	for _, port := range c.fixedPorts(s.Name) {
-		holder := c.findHolder(h, port)
+	_, byService := p.balancer(s)
+	for _, port := range p.fixedPorts(s.Name) {
+		holder := p.findHolder(h, port)
 		if holder == "" {
 			continue
 		}
 
 		// If a replica already runs without this host's port, an update takes nothing down.
-		deployed := byService && slices.ContainsFunc(c.containersOf(h, s.Name), port.isHeldBy)
-		c.reporter(deployed)("%s: service %q needs port %d/%s, which %s has; stop that, or choose another port",
+		deployed := byService && slices.ContainsFunc(p.containersOf(h, s.Name), port.isHeldBy)
+		p.reporter(deployed)("%s: service %q needs port %d/%s, which %s has; stop that, or choose another port",
 			h.Name, s.Name, port.port, port.protocol, holder)
 	}
 }
 
 // opensPorts reports whether Docker would act on a service's "ports" on a host.
-func (c *planner) opensPorts(h *Facts, s types.ServiceConfig) bool {
+func (p *planner) opensPorts(h *Facts, s types.ServiceConfig) bool {
 	if s.GetScale() == 0 {
 		return false
 	}
@@ -44,7 +44,7 @@ func (c *planner) opensPorts(h *Facts, s types.ServiceConfig) bool {
 	}
 
 	return slices.ContainsFunc(sorted(s.Networks), func(key string) bool {
-		want := c.project.Networks[key]
+		want := p.project.Networks[key]
 		n := Network{Driver: want.Driver, Internal: want.Internal}
 		if want.External {
 			n, _ = h.network(want.Name)
@@ -74,15 +74,15 @@ func (p hostPort) isBlockedBy(s agent.Socket) bool {
 }
 
 // findHolder names the container or process outside the project that has a port on a host, or returns "".
-func (c *planner) findHolder(h *Facts, port hostPort) string {
+func (p *planner) findHolder(h *Facts, port hostPort) string {
 	for _, container := range h.Containers {
-		if byDocker, _ := container.holds(port); byDocker && container.Service(c.project.Name) == "" {
+		if byDocker, _ := container.holds(port); byDocker && container.Service(p.project.Name) == "" {
 			return "container " + container.Name()
 		}
 	}
 
 	for _, socket := range h.Sockets {
-		if !port.isBlockedBy(socket) || c.mayOwn(h, socket) {
+		if !port.isBlockedBy(socket) || p.mayOwn(h, socket) {
 			continue
 		}
 		if socket.Process == "" {
@@ -95,20 +95,20 @@ func (c *planner) findHolder(h *Facts, port hostPort) string {
 }
 
 // mayOwn reports whether a host's socket may belong to the project, which gives it up in time.
-func (c *planner) mayOwn(h *Facts, socket agent.Socket) bool {
+func (p *planner) mayOwn(h *Facts, socket agent.Socket) bool {
 	port := hostPort{address: socket.Address.Addr().String(), protocol: socket.Protocol, port: int(socket.Address.Port())}
 	mayBeDocker := socket.Process == "" || strings.HasPrefix(socket.Process, "docker")
 	mayBeDnet := socket.Process == "" || strings.HasPrefix(socket.Process, "dnet")
 
 	for _, container := range h.Containers {
-		name := container.Service(c.project.Name)
+		name := container.Service(p.project.Name)
 		if name == "" || !container.Running() {
 			continue
 		}
 
 		byDocker, _ := container.holds(port)
 		_, onHost := container.NetworkSettings.Networks["host"]
-		leavesHost := onHost && (c.services[name].NetworkMode != "host" || !c.Runs(h.Name, name))
+		leavesHost := onHost && (p.services[name].NetworkMode != "host" || !p.Runs(h.Name, name))
 		// Docker lists no ports between two runs of a container, nor those on dnet's networks with one interface.
 		unlisted := (mayBeDocker && container.State == "restarting") || (mayBeDnet && h.publishesByPlugin(container))
 		if byDocker || leavesHost || unlisted {
@@ -116,7 +116,7 @@ func (c *planner) mayOwn(h *Facts, socket agent.Socket) bool {
 		}
 	}
 
-	return mayBeDnet && c.mayOwnServicePort(port, socket.Process != "")
+	return mayBeDnet && p.mayOwnServicePort(port, socket.Process != "")
 }
 
 // publishesByPlugin reports whether a container is on a network where dnet publishes its ports, instead of Docker.
@@ -129,12 +129,12 @@ func (h *Facts) publishesByPlugin(container Container) bool {
 
 // mayOwnServicePort reports whether a dnet service of the project may have a port. isDnets says that dnet is known to
 // have it. It then counts as the project's unless others declare it, since a backend's host may not have answered.
-func (c *planner) mayOwnServicePort(port hostPort, isDnets bool) bool {
+func (p *planner) mayOwnServicePort(port hostPort, isDnets bool) bool {
 	var byOthers bool
-	for _, h := range c.Hosts {
+	for _, h := range p.Hosts {
 		for _, container := range h.Containers {
 			_, byService := container.holds(port)
-			if byService && container.Service(c.project.Name) != "" {
+			if byService && container.Service(p.project.Name) != "" {
 				return true
 			}
 			byOthers = byOthers || byService
