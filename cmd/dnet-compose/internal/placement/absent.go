@@ -21,8 +21,8 @@ import (
 // containerNumber ends the name that Compose gives a container. With --compatibility, it joins the parts with "_".
 var containerNumber = regexp.MustCompile(`[-_]\d+$`)
 
-// absentee is a host that was not surveyed: it does not answer, is excluded by --without, or is not listed in compose.hosts.
-type absentee struct {
+// absentHost is a host that was not surveyed: it does not answer, is excluded by --without, or is not listed in compose.hosts.
+type absentHost struct {
 	name string
 	// listed is true if compose.hosts lists the host. excused is true if --without names it.
 	listed, excused bool
@@ -35,8 +35,8 @@ type absentee struct {
 	services, containers, visitors []string
 }
 
-// isCalled reports whether word is the address or the name of a cluster host. Either name may omit the domain.
-func isCalled(member httpapi.Host, word string) bool {
+// hasNameOrAddress reports whether word is the address or the name of a cluster host. Either name may omit the domain.
+func hasNameOrAddress(member httpapi.Host, word string) bool {
 	short := func(name string) string {
 		first, _, _ := strings.Cut(name, ".")
 		return first
@@ -47,11 +47,11 @@ func isCalled(member httpapi.Host, word string) bool {
 
 // IsExcused reports whether one of the values of --without names this host.
 func (h Host) IsExcused(without []string) bool {
-	return slices.Contains(without, h.Name) || slices.Contains(without, h.machine())
+	return slices.Contains(without, h.Name) || slices.Contains(without, h.nameOrAddress())
 }
 
-// serviceOf returns the service of another host's endpoint. For a service that the file no longer has, that is a guess from the name.
-func (p *Placement) serviceOf(e httpapi.Endpoint) string {
+// serviceOfEndpoint returns the service of another host's endpoint. For a service that the file no longer has, that is a guess from the name.
+func (p *Placement) serviceOfEndpoint(e httpapi.Endpoint) string {
 	if !slices.Contains(slices.Collect(maps.Values(p.overlays)), e.Network) || e.ContainerName == "" {
 		return ""
 	}
@@ -61,7 +61,7 @@ func (p *Placement) serviceOf(e httpapi.Endpoint) string {
 	guess, hasPrefix := strings.CutPrefix(stem, withDashes(p.project.Name)+"-")
 	isGenerated := hasPrefix && containerNumber.MatchString(e.ContainerName)
 
-	for _, name := range sorted(p.services) {
+	for _, name := range sortedKeys(p.services) {
 		if e.ContainerName == p.services[name].ContainerName || (isGenerated && guess == withDashes(name)) {
 			return name
 		}
@@ -77,7 +77,7 @@ func (p *Placement) serviceOf(e httpapi.Endpoint) string {
 // parts of the project.
 func (p *Placement) UnlistedHostsToSurvey(s Survey, without []string) []httpapi.Host {
 	return filter(s.unsurveyedMembers(), func(member httpapi.Host) bool {
-		isUnlisted := !p.hasLineFor(s, member) && !isAmong(member, without)
+		isUnlisted := !p.hasLineFor(s, member) && !isNamedIn(member, without)
 		return isUnlisted && mayAcceptLogin(member) && p.mayHoldProject(s, member)
 	})
 }
@@ -91,13 +91,13 @@ func (s Survey) unsurveyedMembers() []httpapi.Host {
 
 func (p *Placement) hasLineFor(s Survey, member httpapi.Host) bool {
 	return slices.ContainsFunc(p.Hosts, func(line Host) bool {
-		return line.Name == member.Name || (s.host(line.Name) == nil && isCalled(member, line.machine()))
+		return line.Name == member.Name || (s.findHost(line.Name) == nil && hasNameOrAddress(member, line.nameOrAddress()))
 	})
 }
 
-// isAmong reports whether one of the words is a cluster host's name or address.
-func isAmong(member httpapi.Host, words []string) bool {
-	return slices.ContainsFunc(words, func(word string) bool { return isCalled(member, word) })
+// isNamedIn reports whether one of the words is a cluster host's name or address.
+func isNamedIn(member httpapi.Host, words []string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return hasNameOrAddress(member, word) })
 }
 
 // mayAcceptLogin reports whether a host may be up, and its name, which it has chosen itself, is a plain host name.
@@ -125,7 +125,7 @@ func (p *Placement) mayHoldProject(s Survey, member httpapi.Host) bool {
 		}
 	}
 	for key, n := range p.project.Networks {
-		if bool(n.External) && !p.asks(key, optLocal) && len(p.hostsOn(key)) > 0 {
+		if bool(n.External) && !p.hasNetworkOption(key, optLocal) && len(p.hostsOnNetwork(key)) > 0 {
 			return true // the host might have a bridge of that name
 		}
 	}
@@ -135,39 +135,39 @@ func (p *Placement) mayHoldProject(s Survey, member httpapi.Host) bool {
 	})
 }
 
-// absentees returns the hosts that were not surveyed: first the hosts listed in compose.hosts, then the cluster's other hosts.
-func (p *planner) absentees() []*absentee {
+// findAbsentHosts returns the hosts that were not surveyed: first the hosts listed in compose.hosts, then the cluster's other hosts.
+func (p *planner) findAbsentHosts() []*absentHost {
 	members := p.unsurveyedMembers()
 
-	var all, unmatched []*absentee
-	byID := map[string][]*absentee{}
+	var all, unmatched []*absentHost
+	byID := map[string][]*absentHost{}
 
 	for _, line := range p.Placement.Hosts {
-		if p.host(line.Name) != nil {
+		if p.findHost(line.Name) != nil {
 			continue
 		}
 
-		a := &absentee{name: line.Name, listed: true, excused: line.IsExcused(p.Without)}
+		a := &absentHost{name: line.Name, listed: true, excused: line.IsExcused(p.Without)}
 		all = append(all, a)
 
-		i := slices.IndexFunc(members, func(m httpapi.Host) bool { return isAmong(m, []string{line.Name, line.machine()}) })
+		i := slices.IndexFunc(members, func(m httpapi.Host) bool { return isNamedIn(m, []string{line.Name, line.nameOrAddress()}) })
 		if i < 0 {
 			unmatched = append(unmatched, a)
 			continue
 		}
-		byID[members[i].ID] = []*absentee{a}
+		byID[members[i].ID] = []*absentHost{a}
 		a.excused = a.excused || slices.Contains(p.Without, members[i].Name)
 	}
 
 	for _, member := range members {
-		excused := isAmong(member, p.Without)
+		excused := isNamedIn(member, p.Without)
 
 		if byID[member.ID] == nil && !excused { // a line with an alias of ssh could be any host
 			byID[member.ID] = unmatched
 		}
 		if byID[member.ID] == nil {
-			a := &absentee{name: member.Name, excused: excused, reinstalled: p.isReinstalled(member)}
-			byID[member.ID] = []*absentee{a}
+			a := &absentHost{name: member.Name, excused: excused, reinstalled: p.isReinstalled(member)}
+			byID[member.ID] = []*absentHost{a}
 			all = append(all, a)
 		}
 		if len(byID[member.ID]) == 1 {
@@ -175,7 +175,7 @@ func (p *planner) absentees() []*absentee {
 		}
 	}
 
-	p.addRecords(byID)
+	p.addRecordedContainers(byID)
 
 	return all
 }
@@ -183,66 +183,66 @@ func (p *planner) absentees() []*absentee {
 // isReinstalled reports whether a host that is not in the cluster answers under a member's name or address.
 func (p *planner) isReinstalled(member httpapi.Host) bool {
 	return slices.ContainsFunc(p.Placement.Hosts, func(line Host) bool {
-		h := p.host(line.Name)
+		h := p.findHost(line.Name)
 		isOutside := h != nil && p.findMember(h) == nil
-		return isOutside && isAmong(member, []string{line.Name, line.machine()})
+		return isOutside && isNamedIn(member, []string{line.Name, line.nameOrAddress()})
 	})
 }
 
-// addRecords notes which containers the absent hosts have, by the IDs of those hosts.
-func (p *planner) addRecords(byID map[string][]*absentee) {
+// addRecordedContainers notes which containers the absent hosts have, by the IDs of those hosts.
+func (p *planner) addRecordedContainers(byID map[string][]*absentHost) {
 	for _, e := range p.Cluster.Endpoints {
 		for _, a := range byID[e.HostID] {
-			if service := p.serviceOf(e); service != "" {
-				addOnce(&a.services, "%s", service)
-				addOnce(&a.containers, "%s", e.ContainerName)
+			if service := p.serviceOfEndpoint(e); service != "" {
+				addOnce(&a.services, service)
+				addOnce(&a.containers, e.ContainerName)
 			} else if e.ContainerName != "" && slices.Contains(p.OwnNetworks(), e.Network) {
-				addOnce(&a.visitors, "%s", e.ContainerName)
+				addOnce(&a.visitors, e.ContainerName)
 			}
 		}
 	}
 }
 
-// concerns reports whether the command acts on a service. A command that names no services acts on all of them, including services that were
+// actsOnService reports whether the command acts on a service. A command that names no services acts on all of them, including services that were
 // deleted from the Compose file.
-func (p *planner) concerns(service string) bool {
+func (p *planner) actsOnService(service string) bool {
 	return len(p.Named) == 0 || slices.Contains(p.Services, service)
 }
 
-// checkStrays refuses the command if one of its services runs on a host that is not listed in compose.hosts, unless
+// checkUnlistedHosts refuses the command if one of its services runs on a host that is not listed in compose.hosts, unless
 // --without names that host.
-func (p *planner) checkStrays() {
-	for _, a := range p.absentees() {
+func (p *planner) checkUnlistedHosts() {
+	for _, a := range p.findAbsentHosts() {
 		if a.listed || a.excused || a.reinstalled {
 			continue
 		}
 
 		switch {
-		case slices.ContainsFunc(a.services, p.concerns):
-			p.refuseStrays(a.name, slices.Sorted(slices.Values(a.containers)))
+		case slices.ContainsFunc(a.services, p.actsOnService):
+			p.refuseUnlistedHost(a.name, slices.Sorted(slices.Values(a.containers)))
 		case len(a.containers)+len(a.visitors) > 0:
 			p.warn("%s has no line in %s, and has containers on the project's networks: %s",
-				a.name, FileName, list(slices.Concat(a.containers, a.visitors)))
+				a.name, FileName, joinWithCommas(slices.Concat(a.containers, a.visitors)))
 		}
 	}
 }
 
-func (p *planner) refuseStrays(host string, names []string) {
+func (p *planner) refuseUnlistedHost(host string, names []string) {
 	p.refuse("project %s has containers on %s (%s), which %s does not name; list that host without services for one run\n"+
 		"if the host is down, run: %s; if it is gone for good, run: %s\n"+
 		"if they belong to another project of that name, give this one another with --project-name",
-		p.project.Name, host, list(names), FileName, p.commandWithout(host), shellcmd.Line("dnet cluster rm", host))
+		p.project.Name, host, joinWithCommas(names), FileName, p.commandWithout(host), shellcmd.Line("dnet cluster rm", host))
 }
 
-// checkWithout refuses a value of --without that names no other host.
-func (p *planner) checkWithout() {
+// checkWithoutFlags refuses a value of --without that names no other host.
+func (p *planner) checkWithoutFlags() {
 	var known []string
 	for _, l := range p.Placement.Hosts {
 		known = append(known, l.Name)
 	}
 
 	for _, word := range p.Without {
-		i := slices.IndexFunc(p.Cluster.Hosts, func(m httpapi.Host) bool { return isCalled(m, word) })
+		i := slices.IndexFunc(p.Cluster.Hosts, func(m httpapi.Host) bool { return hasNameOrAddress(m, word) })
 		switch {
 		case i >= 0 && p.Cluster.Hosts[i].Self:
 			p.refuseAs(cnm.Invalid, "--without %q: that is this host; run the command on another", word)
@@ -253,13 +253,13 @@ func (p *planner) checkWithout() {
 	}
 }
 
-// checkAbsent decides whether "up" can go on without the hosts that were not surveyed.
-func (p *planner) checkAbsent() {
-	p.checkWithout()
+// checkAbsentHosts decides whether "up" can go on without the hosts that were not surveyed.
+func (p *planner) checkAbsentHosts() {
+	p.checkWithoutFlags()
 
-	absentees := filter(p.absentees(), func(a *absentee) bool { return a.listed || a.excused })
+	absentees := filter(p.findAbsentHosts(), func(a *absentHost) bool { return a.listed || a.excused })
 	for _, a := range absentees {
-		p.checkAbsentee(a)
+		p.checkAbsentHost(a)
 	}
 	if p.Err() != nil {
 		return
@@ -272,8 +272,8 @@ func (p *planner) checkAbsent() {
 	}
 }
 
-// checkAbsentee refuses to go on without a host that has one of the services, unless --without names it.
-func (p *planner) checkAbsentee(a *absentee) {
+// checkAbsentHost refuses to go on without a host that has one of the services, unless --without names it.
+func (p *planner) checkAbsentHost(a *absentHost) {
 	services := p.ServicesOn(a.name, p.Services)
 	_, isService := p.services[a.name]
 
@@ -283,7 +283,7 @@ func (p *planner) checkAbsentee(a *absentee) {
 	case isService && len(p.ServicesOn(a.name, p.All())) == 0:
 		p.refuseAs(cnm.Unavailable, "%w\n%s is also a service's name; in %s, a service follows its host on the same line",
 			p.Unreachable[a.name], a.name, FileName)
-	case len(services) > 0 || slices.ContainsFunc(a.services, p.concerns):
+	case len(services) > 0 || slices.ContainsFunc(a.services, p.actsOnService):
 		p.refuseAs(cnm.Unavailable, "%w\nto deploy to the other hosts, run: %s",
 			p.Unreachable[a.name], p.commandWithout(a.name))
 	default:
@@ -291,14 +291,14 @@ func (p *planner) checkAbsentee(a *absentee) {
 	}
 }
 
-func (p *planner) warnOfAbsent(a *absentee, services []string) {
+func (p *planner) warnOfAbsent(a *absentHost, services []string) {
 	catchUp := p.Command("up")
 	if p.Rollback != nil {
 		catchUp = p.Command(append([]string{"rollback"}, p.Rollback.Services...)...)
 	}
 
 	if len(services) > 0 {
-		p.warn("%s is left out, and keeps its version of %s; when it is back, run: %s", a.name, list(services), catchUp)
+		p.warn("%s is left out, and keeps its version of %s; when it is back, run: %s", a.name, joinWithCommas(services), catchUp)
 	}
 	for _, name := range services {
 		if len(p.reachableHostsOf(name)) == 0 {
@@ -307,7 +307,7 @@ func (p *planner) warnOfAbsent(a *absentee, services []string) {
 	}
 
 	for _, name := range a.services {
-		if p.concerns(name) && !p.Runs(a.name, name) {
+		if p.actsOnService(name) && !p.Runs(a.name, name) {
 			p.warn("if %s returns, its old copy of %q runs again until the next up; keep a line for that host in %s until then",
 				a.name, name, FileName)
 			if a.alive {
@@ -319,12 +319,12 @@ func (p *planner) warnOfAbsent(a *absentee, services []string) {
 
 // checkMoveFromAbsent refuses to start a service from scratch if its data may be on an absent host. The cluster keeps no records of the
 // containers of a host that was shut down, so a host with no recorded service may have run any of them.
-func (p *planner) checkMoveFromAbsent(a *absentee, s types.ServiceConfig) {
-	if !p.mayMoveFrom(a, s.Name) {
+func (p *planner) checkMoveFromAbsent(a *absentHost, s types.ServiceConfig) {
+	if !p.mayMoveFromAbsent(a, s.Name) {
 		return
 	}
 
-	writes := slices.ContainsFunc(s.Volumes, p.isOnHost)
+	writes := slices.ContainsFunc(s.Volumes, p.holdsHostLocalData)
 	mayLeave := slices.Contains(p.LeaveData, s.Name)
 
 	next := *p
@@ -340,10 +340,10 @@ func (p *planner) checkMoveFromAbsent(a *absentee, s types.ServiceConfig) {
 		return
 	}
 
-	hasVolumeAtHome := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool {
+	hasVolumeOnNewHost := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool {
 		return slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return p.hasVolume(h, v) })
 	})
-	if hasVolumeAtHome && !mayLeave {
+	if hasVolumeOnNewHost && !mayLeave {
 		return
 	}
 
@@ -355,9 +355,9 @@ func (p *planner) checkMoveFromAbsent(a *absentee, s types.ServiceConfig) {
 	}
 }
 
-// mayMoveFrom reports whether a service is about to get its first container, and may have run on an absent host.
-func (p *planner) mayMoveFrom(a *absentee, service string) bool {
-	exists := p.hasContainers(service)
+// mayMoveFromAbsent reports whether a service is about to get its first container, and may have run on an absent host.
+func (p *planner) mayMoveFromAbsent(a *absentHost, service string) bool {
+	exists := p.hasContainerAnywhere(service)
 	startsElsewhere := len(p.reachableHostsOf(service)) > 0 && !p.Runs(a.name, service)
 
 	mayBeRenamed := slices.ContainsFunc(a.services, func(name string) bool { return !slices.Contains(p.All(), name) })

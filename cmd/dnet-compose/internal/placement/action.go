@@ -58,7 +58,7 @@ func CountIndivisible(actions []Action) int {
 
 		count = max(count, i+1)
 		for _, service := range disruptive.Disrupts() {
-			distance := slices.IndexFunc(actions[i:], func(later Action) bool { return starts(later, service) })
+			distance := slices.IndexFunc(actions[i:], func(later Action) bool { return startsService(later, service) })
 			count = max(count, i+distance+1)
 		}
 	}
@@ -66,7 +66,7 @@ func CountIndivisible(actions []Action) int {
 	return count
 }
 
-func starts(action Action, service string) bool {
+func startsService(action Action, service string) bool {
 	start, is := action.(Start)
 
 	return is && slices.Contains(start.Services, service)
@@ -90,7 +90,7 @@ func MayDisturb(actions []Action, service string) bool {
 
 func phrase(format string, args ...any) []string { return []string{fmt.Sprintf(format, args...)} }
 
-func words(names []string) string { return strings.Join(names, " ") }
+func joinWithSpaces(names []string) string { return strings.Join(names, " ") }
 
 // These actions prepare. They stop no container, and no running container sees their result.
 type (
@@ -186,14 +186,16 @@ type (
 )
 
 // Describe implements Action.
-func (a Pull) Describe() (string, []string) { return a.Host, phrase("pull %s", words(a.Services)) }
+func (a Pull) Describe() (string, []string) {
+	return a.Host, phrase("pull %s", joinWithSpaces(a.Services))
+}
 
 // Describe implements Action.
 func (a Build) Describe() (string, []string) {
 	if a.IfMissing {
-		return a.Host, phrase("build %s, unless the pull succeeds", words(a.Services))
+		return a.Host, phrase("build %s, unless the pull succeeds", joinWithSpaces(a.Services))
 	}
-	return a.Host, phrase("build %s", words(a.Services))
+	return a.Host, phrase("build %s", joinWithSpaces(a.Services))
 }
 
 // Describe implements Action.
@@ -213,7 +215,7 @@ func (a ApplyPolicies) Describe() (string, []string) { return "", a.Changes }
 // Describe implements Action.
 func (a RemoveBridgeNetworks) Describe() (host string, phrases []string) {
 	if len(a.Services) > 0 {
-		phrases = phrase("stop %s", words(a.Services))
+		phrases = phrase("stop %s", joinWithSpaces(a.Services))
 	}
 	for _, n := range a.Networks {
 		phrases = append(phrases, "remove the bridge network "+n.Name)

@@ -28,28 +28,28 @@ var addressText = regexp.MustCompile(`(\d+(\.\d+){3}|\b[[:xdigit:]]{4}(:[[:xdigi
 // warnOfIPv6 warns when a host first gets a network whose containers cannot reach the outside over IPv6.
 func (p *planner) warnOfIPv6(key string) {
 	n := p.project.Networks[key]
-	if !hasIPv6(n) || n.Internal || p.asks(key, cnm.OptOneInterface) {
+	if !hasIPv6(n) || n.Internal || p.hasNetworkOption(key, cnm.OptOneInterface) {
 		return
 	}
 
 	var hosts []string
-	for _, h := range p.listed() {
-		has, _ := h.network(n.Name)
-		gateway, _ := h.network(cnm.GatewayNetwork)
-		if has.Driver != driverPlugin && !gateway.EnableIPv6 && slices.Contains(p.hostsOn(key), h.Name) {
+	for _, h := range p.listedHosts() {
+		has, _ := h.findNetwork(n.Name)
+		gateway, _ := h.findNetwork(cnm.GatewayNetwork)
+		if has.Driver != driverPlugin && !gateway.EnableIPv6 && slices.Contains(p.hostsOnNetwork(key), h.Name) {
 			hosts = append(hosts, h.Name)
 		}
 	}
 
 	if len(hosts) > 0 {
 		p.warn("network %q: its containers on %s lose outbound IPv6; to keep it, add to %s: network %[1]s: one_interface",
-			key, list(hosts), FileName)
+			key, joinWithCommas(hosts), FileName)
 	}
 }
 
 // bridgeSubnets returns the subnets of the bridges that an overlay replaces.
 func (p *planner) bridgeSubnets(name string) (out []netip.Prefix) {
-	for _, host := range sorted(p.bridges) {
+	for _, host := range sortedKeys(p.bridges) {
 		for _, n := range filter(p.bridges[host], func(n Network) bool { return n.Name == name }) {
 			for _, pool := range n.IPAM.Config {
 				if subnet, err := netip.ParsePrefix(pool.Subnet); err == nil && !slices.Contains(out, subnet) {
@@ -63,7 +63,7 @@ func (p *planner) bridgeSubnets(name string) (out []netip.Prefix) {
 
 // warnOfSubnets names the subnets that a network leaves, and the environment variables that depend on them.
 func (p *planner) warnOfSubnets(key string, create httpapi.NetworkCreate) {
-	known := subnets(create)
+	known := requestedSubnets(create)
 	existing := p.clusterNetwork(create.Name)
 	if existing != nil {
 		known = poolsOf(*existing)
@@ -115,12 +115,12 @@ func (p *planner) warnOfTrustedRanges(key string, from, to netip.Prefix) {
 	coversNew := func(r netip.Prefix) bool { return r.Bits() <= to.Bits() && r.Contains(to.Addr()) }
 
 	for _, name := range p.All() {
-		if !isOn(p.services[name], key) {
+		if !isOnNetwork(p.services[name], key) {
 			continue
 		}
 
 		environment := p.environmentOf(name)
-		for _, variable := range sorted(environment) {
+		for _, variable := range sortedKeys(environment) {
 			ranges := findRanges(*cmp.Or(environment[variable], new("")))
 			if i := slices.IndexFunc(ranges, from.Overlaps); i >= 0 && !slices.ContainsFunc(ranges, coversNew) {
 				p.warn("service %q: %s names %s, but on the overlay its neighbours have addresses in %s; "+

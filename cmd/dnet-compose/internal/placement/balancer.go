@@ -18,11 +18,11 @@ import (
 
 const anyIPv4 = "0.0.0.0"
 
-// balancer returns the name of the dnet service that balances over a Compose service's containers (their label
+// balancerOf returns the name of the dnet service that balances over a Compose service's containers (their label
 // "dnet.service"), or "". publishes is true if the dnet service takes over their published ports from Docker.
-func (p *Placement) balancer(s types.ServiceConfig) (name string, publishes bool) {
+func (p *Placement) balancerOf(s types.ServiceConfig) (name string, publishes bool) {
 	name = s.Labels[LabelService]
-	keys := filter(sorted(s.Networks), func(key string) bool { return p.overlays[key] != "" })
+	keys := filter(sortedKeys(s.Networks), func(key string) bool { return p.overlays[key] != "" })
 	if (!p.Replicated(s.Name) && !p.startsFirst(s)) || len(keys) == 0 {
 		return name, false
 	}
@@ -55,9 +55,9 @@ func (p *Placement) chooseBalancerName(service string, keys []string) string {
 // Declares reports whether the labels of one of the project's services declare a dnet service.
 func (p *Placement) Declares(service, name, network string) bool {
 	s := p.services[service]
-	label, _ := p.balancer(s)
+	label, _ := p.balancerOf(s)
 	return (label == name || label == name+"."+network) &&
-		slices.ContainsFunc(sorted(s.Networks), func(key string) bool { return p.overlays[key] == network })
+		slices.ContainsFunc(sortedKeys(s.Networks), func(key string) bool { return p.overlays[key] == network })
 }
 
 // Conflicts returns the warnings about the published ports of the dnet services that the project declares.
@@ -127,15 +127,15 @@ func countRange(ports []types.ServicePortConfig, outer int) int {
 // checkIPv4Only refuses a port at 0.0.0.0 that its dnet service would open for IPv6 too. That happens if the containers
 // on a host have an IPv6 default route.
 func (p *planner) checkIPv4Only(h *Facts, s types.ServiceConfig) {
-	gateway, _ := h.network(cnm.GatewayNetwork)
-	routesIPv6 := gateway.EnableIPv6 || slices.ContainsFunc(sorted(s.Networks), func(key string) bool {
+	gateway, _ := h.findNetwork(cnm.GatewayNetwork)
+	routesIPv6 := gateway.EnableIPv6 || slices.ContainsFunc(sortedKeys(s.Networks), func(key string) bool {
 		n := p.project.Networks[key]
-		has, _ := h.network(n.Name)
-		ownGateway := p.overlays[key] == "" || p.asks(key, cnm.OptOneInterface) ||
+		has, _ := h.findNetwork(n.Name)
+		ownGateway := p.overlays[key] == "" || p.hasNetworkOption(key, cnm.OptOneInterface) ||
 			n.DriverOpts[cnm.OptOneInterface] != "" || has.Options[cnm.OptOneInterface] != ""
 		return (hasIPv6(n) || has.EnableIPv6) && !n.Internal && ownGateway
 	})
-	if _, byService := p.balancer(s); !byService || !routesIPv6 {
+	if _, byService := p.balancerOf(s); !byService || !routesIPv6 {
 		return
 	}
 

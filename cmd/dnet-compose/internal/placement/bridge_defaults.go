@@ -23,8 +23,8 @@ const (
 // has dropped it already, that is a warning.
 func (p *planner) checkBridgeDefaults(h *Facts, key string) {
 	want := p.project.Networks[key]
-	has, exists := h.network(want.Name)
-	isMember := slices.Contains(p.hostsOn(key), h.Name)
+	has, exists := h.findNetwork(want.Name)
+	isMember := slices.Contains(p.hostsOnNetwork(key), h.Name)
 	if h.BridgeDefaults == nil && !exists && isMember {
 		p.warn("%s: cannot read Docker's default-network-opts; if they restrict bridge networks, the overlay ignores that", h.Name)
 	}
@@ -35,36 +35,36 @@ func (p *planner) checkBridgeDefaults(h *Facts, key string) {
 		maps.Copy(options, has.Options)
 	}
 
-	for _, option := range sorted(options) {
+	for _, option := range sortedKeys(options) {
 		if _, inFile := want.DriverOpts[option]; inFile {
 			continue
 		}
 
 		value := options[option]
-		if option == optHostBinding && restricts(option, value) && !want.Internal {
+		if option == optHostBinding && isRestrictiveOption(option, value) && !want.Internal {
 			p.checkDefaultBinding(h, key, value)
 		}
 
-		open := openValue(want, option, value)
+		open := unrestrictedValue(want, option, value)
 		if open == "" || (!isMember && has.Driver != driverBridge) {
 			continue
 		}
-		p.reporter(has.Driver == driverPlugin)("network %q: Docker on %s has the default %s=%s, which an overlay cannot obey; "+
+		p.warnOrRefuse(has.Driver == driverPlugin)("network %q: Docker on %s has the default %s=%s, which an overlay cannot obey; "+
 			"to do without it, set that option to %q in the network's driver_opts; "+
 			"to keep a bridge on each host, add to %s: network %[1]s: local", key, h.Name, option, value, open, FileName)
 	}
 }
 
-// reporter returns warn for a fault that the deployed project has already, and otherwise refuse.
-func (p *planner) reporter(deployed bool) func(format string, args ...any) {
+// warnOrRefuse returns warn for a fault that the deployed project has already, and otherwise refuse.
+func (p *planner) warnOrRefuse(deployed bool) func(format string, args ...any) {
 	if deployed {
 		return p.warn
 	}
 	return p.refuse
 }
 
-// openValue returns the value that lifts a bridge option's restriction of a network's traffic, or "" if there is none.
-func openValue(n types.NetworkConfig, option, value string) string {
+// unrestrictedValue returns the value that lifts a bridge option's restriction of a network's traffic, or "" if there is none.
+func unrestrictedValue(n types.NetworkConfig, option, value string) string {
 	name := strings.TrimPrefix(option, bridgePrefix)
 	isGatewayMode := (name == "gateway_mode_ipv4" && hasIPv4(n)) || (name == "gateway_mode_ipv6" && hasIPv6(n))
 	on, _ := strconv.ParseBool(value)
@@ -88,9 +88,9 @@ func openValue(n types.NetworkConfig, option, value string) string {
 func (p *planner) checkDefaultBinding(h *Facts, key, address string) {
 	for _, name := range p.Services {
 		s := p.services[name]
-		_, byService := p.balancer(s)
+		_, byService := p.balancerOf(s)
 		everywhere := byService && p.Replicated(name)
-		if !isOn(s, key) || (!everywhere && !p.Runs(h.Name, name) && !p.has(h, name)) {
+		if !isOnNetwork(s, key) || (!everywhere && !p.Runs(h.Name, name) && !p.hasContainerOn(h, name)) {
 			continue
 		}
 
@@ -102,7 +102,7 @@ func (p *planner) checkDefaultBinding(h *Facts, key, address string) {
 
 		first := slices.Concat(closed, unbound)[0]
 		example := fmt.Sprintf("%s:%d/%s", net.JoinHostPort(address, first.Published), first.Target, hostPortOf(first).protocol)
-		p.reporter(len(closed) == 0)("service %q: Docker on %s binds ports to %s by default, but on an overlay they are open "+
+		p.warnOrRefuse(len(closed) == 0)("service %q: Docker on %s binds ports to %s by default, but on an overlay they are open "+
 			"on all addresses; give each of its ports an address, as in %q, or 0.0.0.0 to open it", name, h.Name, address, example)
 	}
 }

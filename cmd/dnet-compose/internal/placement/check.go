@@ -41,13 +41,13 @@ func parseRelease(version string) (out []int) {
 	return out
 }
 
-func isBefore(version, other string) bool {
+func isVersionBefore(version, other string) bool {
 	return slices.Compare(parseRelease(version), parseRelease(other)) < 0
 }
 
 // CheckCompose returns an error if a version of Docker Compose is too old.
 func CheckCompose(version string) error {
-	if isBefore(version, minCompose) {
+	if isVersionBefore(version, minCompose) {
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("this host has Docker Compose %q; install %s or later", version, minCompose))
 	}
 	return nil
@@ -56,10 +56,10 @@ func CheckCompose(version string) error {
 // checkStart checks all that is needed to create the containers of the command's services.
 func (p *planner) checkStart() {
 	p.checkHosts()
-	p.checkStrays()
+	p.checkUnlistedHosts()
 	p.checkMoves()
 
-	for _, h := range p.listed() {
+	for _, h := range p.listedHosts() {
 		services := p.ServicesOn(h.Name, p.Services)
 		p.checkVersions(h)
 		p.checkDockerAPI(h, p.Services)
@@ -73,7 +73,7 @@ func (p *planner) checkStart() {
 	}
 
 	if len(p.bridges) > 0 {
-		p.ask("Project %s is on Docker's bridge on %s. Take it down to move it? Its volumes stay.", p.project.Name, list(sorted(p.bridges)))
+		p.ask("Project %s is on Docker's bridge on %s. Take it down to move it? Its volumes stay.", p.project.Name, joinWithCommas(sortedKeys(p.bridges)))
 		p.planWayBack()
 	}
 }
@@ -86,15 +86,15 @@ func (p *planner) checkHosts() {
 		switch {
 		case h.Unlisted:
 			if services := h.Services(p.project.Name); len(services) > 0 {
-				p.refuseStrays(h.Name, services)
+				p.refuseUnlistedHost(h.Name, services)
 			}
 		case p.findMember(h) == nil:
-			add := shellcmd.Line("dnet cluster add", p.destination(h.Name))
+			add := shellcmd.Line("dnet cluster add", p.sshDestination(h.Name))
 			p.refuse("%s is not in this host's cluster; to add it, run: %s", h.Name, add)
 		case nameByID[h.ID] != "":
 			p.refuse("%s and %s are the same host; give it one line in %s", nameByID[h.ID], h.Name, FileName)
 		default:
-			p.checkNamesake(h)
+			p.askIfSameProject(h)
 		}
 
 		nameByID[h.ID] = h.Name
@@ -104,8 +104,8 @@ func (p *planner) checkHosts() {
 // planWayBack lists the commands that return the project to Docker's bridge after a failed move. If containers have anonymous volumes, the
 // commands avoid "down", after which new containers would start with empty volumes.
 func (p *planner) planWayBack() {
-	hosts := sorted(p.bridges)
-	keepsContainers := slices.ContainsFunc(hosts, func(name string) bool { return p.hasAnonymousVolume(p.host(name)) })
+	hosts := sortedKeys(p.bridges)
+	keepsContainers := slices.ContainsFunc(hosts, func(name string) bool { return p.hasAnonymousVolume(p.findHost(name)) })
 
 	p.WayBack = []string{p.Command("down")}
 	if keepsContainers {
@@ -113,8 +113,8 @@ func (p *planner) planWayBack() {
 	}
 
 	for _, name := range hosts {
-		h := p.host(name)
-		up := append(p.plainCompose(h, keepsContainers), "up", "--detach")
+		h := p.findHost(name)
+		up := append(p.plainComposeCommand(h, keepsContainers), "up", "--detach")
 
 		if keepsContainers {
 			remove := []string{"docker", "network", "rm", "--force"}
@@ -141,9 +141,9 @@ func (p *planner) hasAnonymousVolume(h *Facts) bool {
 	})
 }
 
-// plainCompose returns the start of a command that runs Compose without dnet, with the local files and a host's Docker. With namesFiles,
+// plainComposeCommand returns the start of a command that runs Compose without dnet, with the local files and a host's Docker. With namesFiles,
 // Compose ignores the generated override.
-func (p *planner) plainCompose(h *Facts, namesFiles bool) []string {
+func (p *planner) plainComposeCommand(h *Facts, namesFiles bool) []string {
 	words := []string{"docker"}
 	if i := slices.IndexFunc(p.Placement.Hosts, func(l Host) bool { return l.Name == h.Name }); i >= 0 && !h.Here {
 		words = append(words, p.Placement.Hosts[i].dockerFlag())
@@ -158,20 +158,20 @@ func (p *planner) plainCompose(h *Facts, namesFiles bool) []string {
 	for _, file := range p.ComposeFiles {
 		words = append(words, "--file", file)
 	}
-	return append(words, withoutFiles(p.Selectors)...)
+	return append(words, withoutFileAndNameFlags(p.Selectors)...)
 }
 
-// withoutFiles removes the flags --file and --project-name from flags of the form --NAME=VALUE.
-func withoutFiles(flags []string) []string {
+// withoutFileAndNameFlags removes the flags --file and --project-name from flags of the form --NAME=VALUE.
+func withoutFileAndNameFlags(flags []string) []string {
 	return filter(flags, func(flag string) bool {
 		name, _, _ := strings.Cut(flag, "=")
 		return name != "--file" && name != "--project-name"
 	})
 }
 
-// checkNamesake guards against a different project with the same name. It asks the user for confirmation if all of the project's containers
+// askIfSameProject guards against a different project with the same name. It asks the user for confirmation if all of the project's containers
 // on a host were started from another directory.
-func (p *planner) checkNamesake(h *Facts) {
+func (p *planner) askIfSameProject(h *Facts) {
 	var other string
 	for _, container := range h.Containers {
 		if container.Service(p.project.Name) == "" {
@@ -187,10 +187,10 @@ func (p *planner) checkNamesake(h *Facts) {
 }
 
 func (p *planner) checkVersions(h *Facts) {
-	if isBefore(h.DockerVersion, minDocker) {
+	if isVersionBefore(h.DockerVersion, minDocker) {
 		p.refuse("%s has Docker %s; install %s or later", h.Name, h.DockerVersion, minDocker)
 	}
-	if member := p.findMember(h); member != nil && isOlder(*member) {
+	if member := p.findMember(h); member != nil && runsUnsupportedRelease(*member) {
 		p.refuse("%s runs release %s of dnet; upgrade it to 0.6.0 or later", h.Name, cmp.Or(h.Version, "0.5.0 or earlier"))
 	}
 	if h.Paths[pluginSocket] == Missing {
@@ -199,10 +199,12 @@ func (p *planner) checkVersions(h *Facts) {
 }
 
 // CannotWithdraw reports whether the host's dnet is known to be too old to withdraw a backend for a limited time.
-func (h *Facts) CannotWithdraw() bool { return h.Version != "" && isBefore(h.Version, minWithdrawal) }
+func (h *Facts) CannotWithdraw() bool {
+	return h.Version != "" && isVersionBefore(h.Version, minWithdrawal)
+}
 
-// isOlder reports whether a host's release is too old for what overrides ask for.
-func isOlder(h httpapi.Host) bool {
+// runsUnsupportedRelease reports whether a host's release is too old for what overrides ask for.
+func runsUnsupportedRelease(h httpapi.Host) bool {
 	return h.Format != 0 && h.Format < cnm.CanProxyIPv6.Format()
 }
 
@@ -214,14 +216,14 @@ func (p *planner) checkOlderHosts(service string) {
 	needsLocalPorts := labels[labelLocal] != ""
 	for _, h := range p.reachableHostsOf(service) {
 		member := p.findMember(h)
-		if needsLocalPorts && member != nil && isBefore(cmp.Or(h.Version, member.Release), minLocalPorts) {
+		if needsLocalPorts && member != nil && isVersionBefore(cmp.Or(h.Version, member.Release), minLocalPorts) {
 			p.refuse("service %q: %s needs dnet %s or later to start a new container first; upgrade that host",
 				service, h.Name, minLocalPorts)
 		}
 	}
 
 	publishesIPv6 := strings.Contains(labels[LabelPublish], "[::]")
-	if older := filter(p.Cluster.Hosts, isOlder); len(older) > 0 && publishesIPv6 {
+	if older := filter(p.Cluster.Hosts, runsUnsupportedRelease); len(older) > 0 && publishesIPv6 {
 		p.refuse("service %q: host %q runs 0.5.0 or earlier, which cannot publish its ports for IPv6; upgrade that host",
 			service, older[0].Name)
 	}

@@ -14,29 +14,29 @@ import (
 // This file compares the project's networks with those that each host's Docker has.
 
 func (p *planner) checkNetworks(h *Facts, services []string) {
-	for _, key := range sorted(p.project.Networks) {
+	for _, key := range sortedKeys(p.project.Networks) {
 		want := p.project.Networks[key]
-		has, exists := h.network(want.Name)
+		has, exists := h.findNetwork(want.Name)
 		switch {
 		case bool(want.External):
-			p.checkExternal(h, key, services)
-		case !p.converts(key):
-			if p.asks(key, optLocal) && has.Driver == driverPlugin {
-				p.refuseChange(h, has)
+			p.checkExternalNetwork(h, key, services)
+		case !p.convertsToOverlay(key):
+			if p.hasNetworkOption(key, optLocal) && has.Driver == driverPlugin {
+				p.refuseNetworkChange(h, has)
 			}
 		case !exists:
-			p.warnOfOptions(key)
+			p.warnOfIgnoredOptions(key)
 		case has.Driver == driverBridge:
-			p.warnOfOptions(key)
-			p.checkBridge(h, has)
+			p.warnOfIgnoredOptions(key)
+			p.markBridgeForReplacement(h, has)
 		case !p.matchesOverride(key, has):
-			p.refuseChange(h, has)
+			p.refuseNetworkChange(h, has)
 		}
 	}
 }
 
-// refuseChange keeps Compose from replacing a network. It would reconnect the containers without their aliases.
-func (p *planner) refuseChange(h *Facts, n Network) {
+// refuseNetworkChange keeps Compose from replacing a network. It would reconnect the containers without their aliases.
+func (p *planner) refuseNetworkChange(h *Facts, n Network) {
 	p.refuse("%s: network %s exists with other settings, which cannot change while it is in use; first run: %s",
 		h.Name, n.Name, p.Command("down"))
 }
@@ -52,7 +52,7 @@ func withoutPrefixed(prefix string, m map[string]string) map[string]string {
 func (p *Placement) matchesOverride(key string, has Network) bool {
 	want := p.project.Networks[key]
 	if has.Labels[LabelProject] != p.project.Name { // Compose uses such a network as it is
-		return has.overlay() == want.Name
+		return has.overlayName() == want.Name
 	}
 
 	return has.Driver == driverPlugin && has.Internal == want.Internal && has.EnableIPv6 == hasIPv6(want) &&
@@ -60,25 +60,25 @@ func (p *Placement) matchesOverride(key string, has Network) bool {
 		maps.Equal(withoutPrefixed("com.docker.compose.", has.Labels), want.Labels)
 }
 
-func (p *planner) warnOfOptions(key string) {
+func (p *planner) warnOfIgnoredOptions(key string) {
 	n := p.project.Networks[key]
-	ignored := slices.Concat(sorted(n.DriverOpts), sorted(n.Ipam.Options))
+	ignored := slices.Concat(sortedKeys(n.DriverOpts), sortedKeys(n.Ipam.Options))
 	if cmp.Or(n.Ipam.Driver, "default") != "default" {
 		ignored = append(ignored, "IPAM driver "+n.Ipam.Driver)
 	}
 	for _, pool := range n.Ipam.Config {
-		if pool.Gateway != "" && !p.asks(key, cnm.OptOneInterface) {
+		if pool.Gateway != "" && !p.hasNetworkOption(key, cnm.OptOneInterface) {
 			ignored = append(ignored, "gateway "+pool.Gateway)
 		}
 	}
 
 	if len(ignored) > 0 {
-		p.warn("network %q becomes an overlay, without: %s", key, list(ignored))
+		p.warn("network %q becomes an overlay, without: %s", key, joinWithCommas(ignored))
 	}
 }
 
-// checkBridge makes sure that a bridge can be removed once the project has stopped.
-func (p *planner) checkBridge(h *Facts, n Network) {
+// markBridgeForReplacement makes sure that a bridge can be removed once the project has stopped.
+func (p *planner) markBridgeForReplacement(h *Facts, n Network) {
 	p.bridges[h.Name] = append(p.bridges[h.Name], n)
 	for _, container := range h.Containers {
 		_, attached := container.NetworkSettings.Networks[n.Name]
@@ -89,13 +89,13 @@ func (p *planner) checkBridge(h *Facts, n Network) {
 	}
 }
 
-func (p *planner) checkExternal(h *Facts, key string, services []string) {
-	if !slices.ContainsFunc(services, func(name string) bool { return isOn(p.services[name], key) }) {
+func (p *planner) checkExternalNetwork(h *Facts, key string, services []string) {
+	if !slices.ContainsFunc(services, func(name string) bool { return isOnNetwork(p.services[name], key) }) {
 		return
 	}
 
 	name := p.project.Networks[key].Name
-	spansHosts := !p.asks(key, optLocal)
+	spansHosts := !p.hasNetworkOption(key, optLocal)
 	create := shellcmd.New("docker network create", name)
 	if spansHosts {
 		create = create.Flag("-d", driverPlugin).Flag("--ipam-driver", "null").
@@ -112,10 +112,10 @@ func (p *planner) checkExternal(h *Facts, key string, services []string) {
 		}
 	}
 
-	switch has, exists := h.network(name); {
+	switch has, exists := h.findNetwork(name); {
 	case !exists:
 		p.refuse("%s lacks the external network %s; run there: %s", h.Name, name, create)
-	case has.Driver == driverBridge && len(p.hostsOn(key)) > 1 && spansHosts:
+	case has.Driver == driverBridge && len(p.hostsOnNetwork(key)) > 1 && spansHosts:
 		p.refuse("%s: the external network %s is a bridge, which reaches no other host; remove it there, and run: %s",
 			h.Name, name, create)
 	}
@@ -123,11 +123,11 @@ func (p *planner) checkExternal(h *Facts, key string, services []string) {
 
 // usesBridge reports whether a host's network is a bridge with a running container that stays on that host.
 func (p *planner) usesBridge(h *Facts, name string) bool {
-	if n, _ := h.network(name); n.Driver != driverBridge {
+	if n, _ := h.findNetwork(name); n.Driver != driverBridge {
 		return false
 	}
 
-	leaving := p.findLeaving(h, p.All())
+	leaving := p.findLeavingServices(h, p.All())
 	return slices.ContainsFunc(h.Containers, func(container Container) bool {
 		_, attached := container.NetworkSettings.Networks[name]
 		return attached && container.Running() && !slices.Contains(leaving, container.Service(p.project.Name))
@@ -136,7 +136,7 @@ func (p *planner) usesBridge(h *Facts, name string) bool {
 
 // checkConversion finds what a project would lose if one of its bridge networks became the given overlay.
 func (p *planner) checkConversion(key string, create httpapi.NetworkCreate) {
-	if !p.converts(key) {
+	if !p.convertsToOverlay(key) {
 		return
 	}
 

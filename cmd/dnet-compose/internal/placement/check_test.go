@@ -100,7 +100,7 @@ func runCheckTests(t *testing.T, tests []checkTest) {
 			test.change(s)
 
 			p := place(t, project, test.hosts)
-			services := filter(p.All(), func(name string) bool { return name != "proxy" || p.asksOf(name, optDockerAPI) })
+			services := filter(p.All(), func(name string) bool { return name != "proxy" || p.hasServiceOption(name, optDockerAPI) })
 			plan := p.Up(s.Survey, Request{Services: services})
 
 			var refusal string
@@ -108,8 +108,8 @@ func runCheckTests(t *testing.T, tests []checkTest) {
 				refusal = err.Error()
 			}
 			expectMessage(t, "refusal", refusal, test.refusal)
-			expectMessage(t, "warning", list(plan.Warnings), test.warning)
-			expectMessage(t, "question", list(plan.Questions), test.question)
+			expectMessage(t, "warning", joinWithCommas(plan.Warnings), test.warning)
+			expectMessage(t, "question", joinWithCommas(plan.Questions), test.question)
 
 			if strings.Contains(refusal, "--leave-data") {
 				prints(t, "refused for another service too", p.Up(s.Survey, Request{Services: []string{"job"}}).Err() != nil, "true")

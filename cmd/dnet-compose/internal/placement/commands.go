@@ -95,8 +95,8 @@ func Numbered(commands []string) string {
 	return strings.Join(lines, "\n")
 }
 
-// ssh returns the words that run a command on a host. A nil host is this one.
-func (h *Facts) ssh() []string {
+// sshCommand returns the words that run a command on a host. A nil host is this one.
+func (h *Facts) sshCommand() []string {
 	if h == nil || h.Here {
 		return nil
 	}
@@ -112,8 +112,8 @@ func (h *Facts) ssh() []string {
 
 // commandOn returns a command line that runs a script on a host.
 func commandOn(h *Facts, script string) string {
-	if h.ssh() == nil {
+	if h.sshCommand() == nil {
 		return script
 	}
-	return commandLine(append(h.ssh(), script)...)
+	return commandLine(append(h.sshCommand(), script)...)
 }

@@ -16,8 +16,8 @@ func holdsData(v types.ServiceVolumeConfig) bool {
 	return !v.ReadOnly && (v.Type == types.VolumeTypeVolume || isDataPath)
 }
 
-// isOnHost reports whether a mount holds data that stays on one host, unlike that of NFS or tmpfs.
-func (p *Placement) isOnHost(v types.ServiceVolumeConfig) bool {
+// holdsHostLocalData reports whether a mount holds data that stays on one host, unlike that of NFS or tmpfs.
+func (p *Placement) holdsHostLocalData(v types.ServiceVolumeConfig) bool {
 	volume := p.project.Volumes[v.Source]
 	remote := slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "tmpfs"}, volume.DriverOpts["type"])
 	return holdsData(v) && !remote
@@ -30,28 +30,28 @@ func sharesSource(v types.ServiceVolumeConfig) func(types.ServiceConfig) bool {
 	}
 }
 
-func (p *Placement) has(h *Facts, service string) bool {
+func (p *Placement) hasContainerOn(h *Facts, service string) bool {
 	return slices.ContainsFunc(h.Containers, func(c Container) bool { return c.Service(p.project.Name) == service })
 }
 
 func (p *Placement) hasVolume(h *Facts, v types.ServiceVolumeConfig) bool {
-	return v.Type == types.VolumeTypeVolume && v.Source != "" && h.volume(p.project.Volumes[v.Source].Name) != nil
+	return v.Type == types.VolumeTypeVolume && v.Source != "" && h.findVolume(p.project.Volumes[v.Source].Name) != nil
 }
 
-// datum is a place where a service has data on a host. It has either a path or a volume.
-type datum struct {
+// dataLocation is a place where a service has data on a host. It has either a path or a volume.
+type dataLocation struct {
 	// path is the source of a bind mount, volume the name of a volume, and target the mount point of an anonymous one.
 	path, volume, target string
 }
 
-func (p *Placement) datumOf(v types.ServiceVolumeConfig) datum {
+func (p *Placement) dataLocationOf(v types.ServiceVolumeConfig) dataLocation {
 	if v.Type == types.VolumeTypeBind {
-		return datum{path: filepath.Clean(v.Source)}
+		return dataLocation{path: filepath.Clean(v.Source)}
 	}
-	return datum{volume: p.project.Volumes[v.Source].Name}
+	return dataLocation{volume: p.project.Volumes[v.Source].Name}
 }
 
-func (d datum) describe(kinds map[string]PathKind) string {
+func (d dataLocation) describe(kinds map[string]PathKind) string {
 	switch {
 	case d.target != "":
 		return fmt.Sprintf("the volume at %q", d.target)
@@ -68,22 +68,22 @@ func (p *planner) checkVolumes() {
 	for _, name := range p.Services {
 		for _, v := range p.services[name].Volumes {
 			if v.Source != "" {
-				p.checkCopies(name, v)
-				p.checkDefinition(name, v)
+				p.checkPerHostCopies(name, v)
+				p.warnOfChangedVolume(name, v)
 			}
 		}
 	}
 }
 
-// checkDefinition names a volume that Compose could change only by deleting it.
-func (p *planner) checkDefinition(service string, v types.ServiceVolumeConfig) {
+// warnOfChangedVolume names a volume that Compose could change only by deleting it.
+func (p *planner) warnOfChangedVolume(service string, v types.ServiceVolumeConfig) {
 	want := p.project.Volumes[v.Source]
 	if v.Type != types.VolumeTypeVolume || bool(want.External) {
 		return
 	}
 
 	for _, h := range p.reachableHostsOf(service) {
-		if existing := h.volume(want.Name); existing != nil && !existing.hasDefinition(want) {
+		if existing := h.findVolume(want.Name); existing != nil && !existing.hasDefinition(want) {
 			p.warn("%s: volume %s keeps its data, so its new definition is not applied; "+
 				"to apply it, give the volume another name, and copy the data", h.Name, want.Name)
 		}

@@ -26,13 +26,13 @@ func (p *planner) checkMoves() {
 
 // checkMove refuses to move a service off a host if it would leave data behind there, unless the data moves too.
 func (p *planner) checkMove(s types.ServiceConfig) {
-	homes := p.reachableHostsOf(s.Name)
-	if len(homes) == 0 {
+	placedHosts := p.reachableHostsOf(s.Name)
+	if len(placedHosts) == 0 {
 		return
 	}
 
 	// A service that is established on one of its hosts only loses a replica, or an old copy.
-	isEstablished := slices.ContainsFunc(homes, func(h *Facts) bool {
+	isEstablished := slices.ContainsFunc(placedHosts, func(h *Facts) bool {
 		return slices.ContainsFunc(p.containersOf(h, s.Name), func(one Container) bool { return one.Hash() != placeholderHash })
 	})
 
@@ -41,11 +41,11 @@ func (p *planner) checkMove(s types.ServiceConfig) {
 			continue
 		}
 
-		var left []datum
-		if p.has(h, s.Name) {
+		var left []dataLocation
+		if p.hasContainerOn(h, s.Name) {
 			left = p.findMountedData(h, s, isEstablished)
 		} else if !isEstablished {
-			left = p.findRestingData(h, s)
+			left = p.findUnmountedData(h, s)
 		}
 
 		if len(left) > 0 && isEstablished {
@@ -56,18 +56,18 @@ func (p *planner) checkMove(s types.ServiceConfig) {
 	}
 }
 
-func describeData(h *Facts, data []datum) string {
+func describeData(h *Facts, data []dataLocation) string {
 	var names []string
 	for _, d := range data {
-		addOnce(&names, "%s", d.describe(h.Paths))
+		addOnce(&names, d.describe(h.Paths))
 	}
 	slices.Sort(names)
 
-	return list(names)
+	return joinWithCommas(names)
 }
 
 // checkDroppedCopy judges the removal of a container with data, while its service has containers elsewhere.
-func (p *planner) checkDroppedCopy(h *Facts, service string, left []datum) {
+func (p *planner) checkDroppedCopy(h *Facts, service string, left []dataLocation) {
 	if p.isOldCopy(h, service) {
 		p.warn("service %q has moved, so its old copy on %s is removed; its data stays there: %s", service, h.Name, describeData(h, left))
 		return
@@ -92,7 +92,7 @@ func (p *planner) isOldCopy(h *Facts, service string) bool {
 }
 
 // moveOrRefuse handles a service that would start afresh on its new host.
-func (p *planner) moveOrRefuse(from *Facts, s types.ServiceConfig, left []datum) {
+func (p *planner) moveOrRefuse(from *Facts, s types.ServiceConfig, left []dataLocation) {
 	for _, d := range left {
 		if path := locateData(from, d).Path; path != "" {
 			p.movingPaths = append(p.movingPaths, path)
@@ -112,13 +112,13 @@ func (p *planner) moveOrRefuse(from *Facts, s types.ServiceConfig, left []datum)
 		p.refuse("--move-data cannot move service %q, because %s", s.Name, obstacle)
 		return
 	}
-	addOnce(&p.movable, "%s", s.Name)
+	addOnce(&p.movable, s.Name)
 }
 
 // findMountedData returns what a service's containers on a host write to. That includes anonymous volumes, unless the
 // service only loses a replica.
-func (p *planner) findMountedData(h *Facts, s types.ServiceConfig, isEstablished bool) []datum {
-	var found []datum
+func (p *planner) findMountedData(h *Facts, s types.ServiceConfig, isEstablished bool) []dataLocation {
+	var found []dataLocation
 	for _, container := range p.containersOf(h, s.Name) {
 		for _, m := range container.Mounts {
 			d, isData := p.classifyMount(h, s, m)
@@ -132,45 +132,45 @@ func (p *planner) findMountedData(h *Facts, s types.ServiceConfig, isEstablished
 }
 
 // classifyMount describes a container's mount, and reports whether it holds data that stays on the host.
-func (p *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (datum, bool) {
+func (p *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (dataLocation, bool) {
 	declared := filter(s.Volumes, func(v types.ServiceVolumeConfig) bool {
 		return filepath.Clean(v.Target) == m.Destination && v.Source != ""
 	})
 
-	isElsewhere := len(declared) > 0 && !declared[0].ReadOnly && !p.isOnHost(declared[0])
+	isElsewhere := len(declared) > 0 && !declared[0].ReadOnly && !p.holdsHostLocalData(declared[0])
 	if !m.RW || isElsewhere {
-		return datum{}, false
+		return dataLocation{}, false
 	}
 
 	if m.Type != types.VolumeTypeVolume {
-		return datum{path: m.Source}, m.Type == types.VolumeTypeBind && !isSystemPath(m.Source)
+		return dataLocation{path: m.Source}, m.Type == types.VolumeTypeBind && !isSystemPath(m.Source)
 	}
 
-	volume := h.volume(m.Name)
+	volume := h.findVolume(m.Name)
 	if len(declared) > 0 || (volume != nil && volume.Labels[LabelProject] != "") {
-		return datum{volume: m.Name}, true
+		return dataLocation{volume: m.Name}, true
 	}
 
-	return datum{volume: m.Name, target: m.Destination}, true
+	return dataLocation{volume: m.Name, target: m.Destination}, true
 }
 
-// findRestingData returns the data on a host that a service without containers has probably used, as after down.
-func (p *planner) findRestingData(h *Facts, s types.ServiceConfig) []datum {
-	homes := p.reachableHostsOf(s.Name)
+// findUnmountedData returns the data on a host that a service without containers has probably used, as after down.
+func (p *planner) findUnmountedData(h *Facts, s types.ServiceConfig) []dataLocation {
+	placedHosts := p.reachableHostsOf(s.Name)
 
-	var found []datum
+	var found []dataLocation
 	for _, v := range s.Volumes {
-		d := p.datumOf(v)
+		d := p.dataLocationOf(v)
 		exists := func(h *Facts) bool {
 			return p.hasVolume(h, v) || h.Paths[d.path] == Directory || h.Paths[d.path] == File
 		}
-		if v.Source == "" || !p.isOnHost(v) || !exists(h) || p.isProjectsOwnPath(h, s.Name, d.path) {
+		if v.Source == "" || !p.holdsHostLocalData(v) || !exists(h) || p.isProjectsOwnPath(h, s.Name, d.path) {
 			continue
 		}
 
 		// The data may belong to another service that is placed on this host and has the same mount.
-		isShared := slices.Contains(p.hostsOf(sharesSource(v)), h.Name)
-		isOthers := isShared && (len(h.Services(p.project.Name)) > 0 || slices.ContainsFunc(homes, exists))
+		isShared := slices.Contains(p.hostsOfServices(sharesSource(v)), h.Name)
+		isOthers := isShared && (len(h.Services(p.project.Name)) > 0 || slices.ContainsFunc(placedHosts, exists))
 		if !isOthers {
 			found = append(found, d)
 		}

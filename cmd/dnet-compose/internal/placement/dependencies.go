@@ -52,7 +52,7 @@ func (p *planner) planDependencies(step Step, verb string) {
 	for _, dependent := range step.Services {
 		dependsOn := p.services[dependent].DependsOn
 
-		for _, service := range sorted(dependsOn) {
+		for _, service := range sortedKeys(dependsOn) {
 			rule := dependsOn[service]
 			hosts := p.hostsWithStep(service)
 			applies := verb != "restart" || rule.Restart
@@ -71,7 +71,7 @@ func (p *planner) planDependencies(step Step, verb string) {
 	}
 
 	if len(dependencies) > 0 {
-		p.do(AwaitDependencies{Host: step.Host, Dependencies: dependencies})
+		p.addActions(AwaitDependencies{Host: step.Host, Dependencies: dependencies})
 	}
 }
 
@@ -84,7 +84,7 @@ func hasCondition(rule types.ServiceDependency) bool {
 func (p *planner) checkDependenciesExist(dependent, verb string) {
 	dependsOn := p.services[dependent].DependsOn
 
-	for _, name := range sorted(dependsOn) {
+	for _, name := range sortedKeys(dependsOn) {
 		restartsFirst := dependsOn[name].Restart && slices.Contains(p.Services, name)
 		if verb == "restart" && !restartsFirst {
 			continue
@@ -92,7 +92,7 @@ func (p *planner) checkDependenciesExist(dependent, verb string) {
 
 		s := p.services[name]
 		isNeeded := hasCondition(dependsOn[name]) && dependsOn[name].Required && s.GetScale() > 0 && s.Provider == nil
-		exists := slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return p.has(h, name) })
+		exists := slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return p.hasContainerOn(h, name) })
 
 		if isNeeded && !exists && len(p.reachableHostsOf(name)) > 0 {
 			p.refuse("service %q depends on %q, which has no container; create it: %s", dependent, name, p.Command("up", name))
@@ -110,22 +110,22 @@ func (p *planner) findImplicitDependencies(services []string) map[string][]strin
 	sooner := map[string][]string{}
 	for _, name := range services {
 		sooner[name] = filter(stopped, func(other string) bool {
-			return p.countConditions(other, depths) < p.countConditions(name, depths)
+			return p.conditionDepth(other, depths) < p.conditionDepth(name, depths)
 		})
 	}
 
 	return sooner
 }
 
-// countConditions returns the length of the longest chain of conditions before a service starts. known caches results.
-func (p *Placement) countConditions(service string, known map[string]int) int {
+// conditionDepth returns the length of the longest chain of conditions before a service starts. known caches results.
+func (p *Placement) conditionDepth(service string, known map[string]int) int {
 	if count, isKnown := known[service]; isKnown {
 		return count
 	}
 
 	known[service] = 0 // this also ends a cycle
 	for name, rule := range p.services[service].DependsOn {
-		count := p.countConditions(name, known)
+		count := p.conditionDepth(name, known)
 		if hasCondition(rule) {
 			count++
 		}

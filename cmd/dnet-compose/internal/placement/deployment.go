@@ -91,31 +91,31 @@ type planner struct {
 	Plan
 	// bridges holds, by host, the networks of Docker's that overlays are to replace.
 	bridges map[string][]Network
-	// installs holds each host's changes of files.
-	installs map[string][]mounted.Change
+	// stagedChanges holds each host's changes of files.
+	stagedChanges map[string][]mounted.Change
 	// installed is the set of file changes already assigned to an InstallFiles action, keyed by "HOST PATH".
 	installed map[string]bool
-	// holders has for each service the services that must give up a port first.
-	holders map[string][]string
-	// awaitImages has the hosts that get an image before their step.
-	awaitImages map[string]bool
-	// builtApart has the normalized names of the images that several hosts of one architecture build.
-	builtApart []string
+	// portHolders has for each service the services that must give up a port first.
+	portHolders map[string][]string
+	// skipsComposeDryRun has the hosts that get an image before their step.
+	skipsComposeDryRun map[string]bool
+	// builtOnEachHost has the normalized names of the images that several hosts of one architecture build.
+	builtOnEachHost []string
 	// moves has the copies that --move-data asks for. movable lists the refused services that the flag could move.
 	moves   []*MoveData
 	movable []string
 	// movingPaths lists the paths that a service has on its old host, and that its new host may therefore lack.
 	movingPaths []string
-	// heldPaths has, by host, the sources that the containers of rolled-back services mount. They get no new files.
-	heldPaths map[string][]string
+	// frozenPaths has, by host, the sources that the containers of rolled-back services mount. They get no new files.
+	frozenPaths map[string][]string
 	// isOneOff is true in the plan of "run".
 	isOneOff bool
 }
 
-func (p *Placement) planner(s Survey, r Request) *planner {
+func (p *Placement) newPlanner(s Survey, r Request) *planner {
 	return &planner{
-		Placement: p, Survey: s, Request: r, bridges: map[string][]Network{}, installs: map[string][]mounted.Change{},
-		installed: map[string]bool{}, holders: map[string][]string{}, awaitImages: map[string]bool{},
+		Placement: p, Survey: s, Request: r, bridges: map[string][]Network{}, stagedChanges: map[string][]mounted.Change{},
+		installed: map[string]bool{}, portHolders: map[string][]string{}, skipsComposeDryRun: map[string]bool{},
 	}
 }
 
@@ -134,21 +134,19 @@ func (p *planner) refuseAs(kind cnm.Kind, format string, args ...any) {
 	p.kind = kind
 }
 
-func addOnce(texts *[]string, format string, args ...any) {
-	if text := fmt.Sprintf(format, args...); !slices.Contains(*texts, text) {
-		*texts = append(*texts, text)
-	}
+func (p *planner) warn(format string, args ...any) {
+	addOnce(&p.Warnings, fmt.Sprintf(format, args...))
 }
-
-func (p *planner) warn(format string, args ...any) { addOnce(&p.Warnings, format, args...) }
-func (p *planner) note(format string, args ...any) { addOnce(&p.Notes, format, args...) }
-func (p *planner) ask(format string, args ...any)  { addOnce(&p.Questions, format, args...) }
-func (p *planner) do(actions ...Action)            { p.Actions = append(p.Actions, actions...) }
+func (p *planner) note(format string, args ...any) { addOnce(&p.Notes, fmt.Sprintf(format, args...)) }
+func (p *planner) ask(format string, args ...any) {
+	addOnce(&p.Questions, fmt.Sprintf(format, args...))
+}
+func (p *planner) addActions(actions ...Action) { p.Actions = append(p.Actions, actions...) }
 
 // Up plans a deployment. Everything that can fail without harm comes before the first action that stops a container.
 func (p *Placement) Up(s Survey, r Request) *Plan {
-	planner := p.planner(s, r)
-	planner.checkAbsent()
+	planner := p.newPlanner(s, r)
+	planner.checkAbsentHosts()
 	if planner.Err() != nil {
 		return &planner.Plan
 	}
@@ -156,7 +154,7 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 	planner.checkStart()
 	planner.checkVolumes()
 	planner.checkPorts()
-	planner.warnOfKeys()
+	planner.warnOfIgnoredSettings()
 	steps := planner.orderSteps(r.Services)
 
 	planner.planMoveChecks()
@@ -165,22 +163,22 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 	planner.planNetworksAndPolicies()
 	planner.planPreferLocal()
 	if p.Rollback == nil {
-		planner.do(WriteOverride{})
+		planner.addActions(WriteOverride{})
 	} else {
-		planner.do(p.Rollback.Copies...)
+		planner.addActions(p.Rollback.Copies...)
 	}
 
-	planner.do(BeginRelease{})
+	planner.addActions(BeginRelease{})
 	planner.planRollout(steps)
-	planner.do(Verify{})
+	planner.addActions(Verify{})
 
 	if p.Rollback != nil { // the earlier versions may need the old policies, and a later up the newer images
-		planner.do(ConfirmRelease{})
+		planner.addActions(ConfirmRelease{})
 		return &planner.Plan
 	}
 
 	planner.planImageCheck()
-	planner.do(ConfirmRelease{})
+	planner.addActions(ConfirmRelease{})
 	planner.planFinalPolicies()
 	planner.planRetirement()
 
@@ -189,28 +187,28 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 
 // Run plans all that a one-off container of a service needs on a host. Its dependencies start on their own hosts.
 func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
-	planner := p.planner(s, r)
+	planner := p.newPlanner(s, r)
 	planner.NoRecreate = true
 	planner.isOneOff = true
-	planner.holdRolledBackFiles()
-	if planner.findRollback(service) != "" {
+	planner.freezeRolledBackFiles()
+	if planner.rolledBackTo(service) != "" {
 		planner.warn("service %q is rolled back, but run uses its definition in the Compose file, and the newer image", service)
 	}
 	dependencies := filter(r.Services, func(name string) bool { return name != service })
 
 	planner.checkStart()
-	planner.checkRunMounts(planner.host(host), service)
+	planner.checkRunMounts(planner.findHost(host), service)
 	planner.Questions = nil
 
-	hasMisplaced := func(h *Facts) bool { return len(planner.findLeaving(h, dependencies)) > 0 }
-	if len(planner.bridges) > 0 || slices.ContainsFunc(planner.listed(), hasMisplaced) {
+	hasMisplaced := func(h *Facts) bool { return len(planner.findLeavingServices(h, dependencies)) > 0 }
+	if len(planner.bridges) > 0 || slices.ContainsFunc(planner.listedHosts(), hasMisplaced) {
 		planner.refuse("the project does not run as %s says; first run: %s", FileName, r.Command("up"))
 	}
 
 	planner.planImages(r.Services)
 	planner.planFiles(r.Services)
 	planner.planNetworksAndPolicies()
-	planner.do(WriteOverride{})
+	planner.addActions(WriteOverride{})
 
 	for _, step := range planner.orderSteps(dependencies) {
 		planner.planDependencies(step, "up")
@@ -219,15 +217,15 @@ func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
 
 	oneOff := Step{Host: host, Services: []string{service}}
 	planner.planDependencies(oneOff, "up")
-	planner.planInstall(oneOff)
-	planner.do(RetireImages{Services: r.Services})
+	planner.planInstallFiles(oneOff)
+	planner.addActions(RetireImages{Services: r.Services})
 
 	return &planner.Plan
 }
 
 // Restart plans the verb start or restart, for the services that have containers.
 func (p *Placement) Restart(s Survey, r Request, verb string) *Plan {
-	planner := p.planner(s, r)
+	planner := p.newPlanner(s, r)
 
 	// "docker compose start" also starts a service's dependencies, so a job in an earlier step would run twice.
 	steps, err := p.Order(r.Services, Precedence{JobsShareSteps: true})
@@ -247,7 +245,7 @@ func (p *Placement) Restart(s Survey, r Request, verb string) *Plan {
 		}
 	}
 
-	planner.holdRolledBackFiles()
+	planner.freezeRolledBackFiles()
 	planner.planFiles(r.Services)
 	for _, step := range steps {
 		if verb == "start" {
@@ -260,7 +258,7 @@ func (p *Placement) Restart(s Survey, r Request, verb string) *Plan {
 		planner.planHealthOfReplicas(step)
 		planner.planStep(step, verb)
 	}
-	planner.do(Verify{})
+	planner.addActions(Verify{})
 
 	return &planner.Plan
 }
@@ -269,7 +267,7 @@ func (p *Placement) Restart(s Survey, r Request, verb string) *Plan {
 func (p *planner) narrowToExisting(steps []Step) []Step {
 	var existing []Step
 	for _, step := range steps {
-		h := p.host(step.Host)
+		h := p.findHost(step.Host)
 		if h == nil {
 			continue
 		}
@@ -284,7 +282,7 @@ func (p *planner) narrowToExisting(steps []Step) []Step {
 // Build plans the builds of services, and the transfer of their images.
 func (p *Placement) Build(s Survey, r Request) *Plan {
 	r.Build = true
-	planner := p.planner(s, r)
+	planner := p.newPlanner(s, r)
 
 	built := filter(r.Services, func(name string) bool { return p.services[name].Build != nil })
 	if len(built) == 0 {

@@ -48,23 +48,23 @@ func dockerAPIMounts(volumes []types.ServiceVolumeConfig) (out []types.ServiceVo
 
 // warnOfDockerSocket says that Docker's socket shows only one host: always if a proxy will miss containers, otherwise at the first start.
 func (p *planner) warnOfDockerSocket(s types.ServiceConfig) {
-	if !slices.ContainsFunc(s.Volumes, isDockerSocket) || p.asksOf(s.Name, optDockerAPI) {
+	if !slices.ContainsFunc(s.Volumes, isDockerSocket) || p.hasServiceOption(s.Name, optDockerAPI) {
 		return
 	}
 
-	unseen := filter(sorted(p.project.Services), func(name string) bool {
-		sharesOnlyHost := !p.Replicated(s.Name) && slices.Equal(p.where[name], p.where[s.Name])
+	unseen := filter(sortedKeys(p.project.Services), func(name string) bool {
+		sharesOnlyHost := !p.Replicated(s.Name) && slices.Equal(p.hostsByService[name], p.hostsByService[s.Name])
 		return name != s.Name && !sharesOnlyHost
 	})
 	labelled := filter(unseen, func(name string) bool { return hasProxyLabels(p.services[name]) })
 
-	isDeployed := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool { return p.has(h, s.Name) })
+	isDeployed := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool { return p.hasContainerOn(h, s.Name) })
 	isNew := len(p.bridges) > 0 || !isDeployed
 
 	switch {
 	case len(labelled) > 0 && (mayBeProxy(s) || isNew):
 		p.warn("service %q mounts docker.sock, so it does not see the labels of %s on other hosts; "+
-			"if it is the proxy, add to %s: service %[1]s: dockerapi", s.Name, list(labelled), FileName)
+			"if it is the proxy, add to %s: service %[1]s: dockerapi", s.Name, joinWithCommas(labelled), FileName)
 	case len(unseen) > 0 && isNew:
 		p.warn("service %q mounts docker.sock, and sees only the containers of its own host; "+
 			"if it only reads, add to %s: service %[1]s: dockerapi", s.Name, FileName)
@@ -93,7 +93,7 @@ func (p *planner) checkDockerAPI(h *Facts, services []string) {
 	const cure = "set dockerapi = true in the table [dnet] of its configuration file, and restart dnet"
 
 	for _, name := range services {
-		if !p.asksOf(name, optDockerAPI) || h.DockerAPI == dockerAPISocket {
+		if !p.hasServiceOption(name, optDockerAPI) || h.DockerAPI == dockerAPISocket {
 			continue
 		}
 

@@ -20,7 +20,7 @@ type Removal struct {
 
 // Stop plans the verb stop. It has no checks, since it must work on a damaged cluster.
 func (p *Placement) Stop(s Survey, r Request) *Plan {
-	planner := p.planner(s, r)
+	planner := p.newPlanner(s, r)
 	planner.planStop()
 
 	return &planner.Plan
@@ -30,7 +30,7 @@ func (p *planner) planStop() {
 	stop := Stop{Services: p.Named}
 
 	var served []string
-	for _, h := range p.listed() {
+	for _, h := range p.listedHosts() {
 		for _, container := range filter(h.Containers, Container.Running) {
 			service := container.Service(p.project.Name)
 			balancer := container.Labels[LabelService]
@@ -44,7 +44,7 @@ func (p *planner) planStop() {
 
 			if slices.Contains(p.Services, service) {
 				stop.Containers = append(stop.Containers, located)
-				addOnce(&stop.Emptied, "%s", balancer)
+				addOnce(&stop.Emptied, balancer)
 			} else if service != "" {
 				served = append(served, balancer)
 			}
@@ -53,7 +53,7 @@ func (p *planner) planStop() {
 	stop.Emptied = filter(stop.Emptied, func(name string) bool { return name != "" && !slices.Contains(served, name) })
 
 	if len(stop.Containers) > 0 {
-		p.do(stop)
+		p.addActions(stop)
 	}
 }
 
@@ -68,32 +68,32 @@ type downPlanner struct {
 // Down plans the verb down. The surveyed hosts must belong to the cluster, no other host may run the project, and the
 // containers must not be from a different project with the same name.
 func (p *Placement) Down(s Survey, r Request, removal Removal) *Plan {
-	d := &downPlanner{planner: p.planner(s, r), removal: removal}
+	d := &downPlanner{planner: p.newPlanner(s, r), removal: removal}
 	d.checkHosts()
-	d.checkStrays()
+	d.checkUnlistedHosts()
 
-	for _, h := range d.listed() {
-		for _, container := range filter(h.Containers, d.keeps) {
+	for _, h := range d.listedHosts() {
+		for _, container := range filter(h.Containers, d.keepsContainer) {
 			if name := container.Service(p.project.Name); name != "" {
-				addOnce(&d.remaining, "%s", name)
+				addOnce(&d.remaining, name)
 			}
 		}
 	}
 	slices.Sort(d.remaining)
 
 	d.planStop()
-	for _, h := range slices.Backward(d.listed()) {
+	for _, h := range slices.Backward(d.listedHosts()) {
 		d.planTakeDown(h)
 	}
 	if services := filter(removal.Balanced, d.deletesService); len(services) > 0 {
-		d.do(DeleteServices{Services: services})
+		d.addActions(DeleteServices{Services: services})
 	}
 
 	if len(d.remaining) == 0 {
-		d.do(DeleteProject{Networks: d.listProjectNetworks()}, ForgetVersions{WithImages: removal.Images})
+		d.addActions(DeleteProject{Networks: d.listProjectNetworks()}, ForgetVersions{WithImages: removal.Images})
 	} else if len(r.Named) == 0 {
 		d.warn("the networks stay, for the containers of %s; to remove all, run: %s",
-			list(d.remaining), r.Command("--profile", "*", "down", "--remove-orphans"))
+			joinWithCommas(d.remaining), r.Command("--profile", "*", "down", "--remove-orphans"))
 	}
 
 	return &d.Plan
@@ -108,16 +108,16 @@ func (d *downPlanner) removesWithService(c Container) bool {
 	return d.RemoveOrphans && slices.Contains(d.Services, c.OneOffOf(d.project.Name))
 }
 
-func (d *downPlanner) removes(c Container) bool {
+func (d *downPlanner) removesContainer(c Container) bool {
 	isEndedOneOff := c.OneOffOf(d.project.Name) != "" && (c.State == "exited" || c.State == "dead")
 
 	return d.removesWithService(c) || (d.RemoveOrphans && (d.isOrphan(c) || isEndedOneOff))
 }
 
-func (d *downPlanner) keeps(c Container) bool { return !d.removes(c) }
+func (d *downPlanner) keepsContainer(c Container) bool { return !d.removesContainer(c) }
 
 func (d *downPlanner) planTakeDown(h *Facts) {
-	action := TakeDown{Host: h.Name, Containers: filter(h.Containers, d.removes), RemovesImages: d.removal.Images}
+	action := TakeDown{Host: h.Name, Containers: filter(h.Containers, d.removesContainer), RemovesImages: d.removal.Images}
 	action.Orphans = filter(action.Containers, func(c Container) bool {
 		return c.Running() && !slices.Contains(d.Services, c.Service(d.project.Name))
 	})
@@ -134,7 +134,7 @@ func (d *downPlanner) planTakeDown(h *Facts) {
 		action.AnonymousVolumes = d.listAnonymousVolumes(h)
 	}
 
-	d.do(action)
+	d.addActions(action)
 }
 
 // listDockerNetworks returns the networks that down removes from a host's Docker, given the services that Compose loads.
@@ -150,7 +150,7 @@ func (d *downPlanner) listDockerNetworks(h *Facts, services []string) []string {
 	for _, n := range filter(h.Networks, d.OwnsNetwork) {
 		isUsed := slices.ContainsFunc(h.Containers, func(c Container) bool {
 			_, isAttached := c.NetworkSettings.Networks[n.Name]
-			return isAttached && c.Running() && d.keeps(c)
+			return isAttached && c.Running() && d.keepsContainer(c)
 		})
 		goesWithProject := len(d.remaining) == 0 && n.Creates() != ""
 
@@ -173,11 +173,11 @@ func (d *downPlanner) listNamedVolumes(h *Facts, services []string) []string {
 	}
 
 	var names []string
-	for _, key := range sorted(d.project.Volumes) {
+	for _, key := range sortedKeys(d.project.Volumes) {
 		volume := d.project.Volumes[key]
 		isLoaded := d.removal.AllResources || slices.Contains(mounted, key)
 
-		if isLoaded && !bool(volume.External) && h.volume(volume.Name) != nil && !d.staysMounted(h, volume.Name) {
+		if isLoaded && !bool(volume.External) && h.findVolume(volume.Name) != nil && !d.staysMounted(h, volume.Name) {
 			names = append(names, volume.Name)
 		}
 	}
@@ -191,7 +191,7 @@ func (d *downPlanner) listAnonymousVolumes(h *Facts) []string {
 	for _, c := range filter(h.Containers, d.removesWithService) {
 		for _, mount := range c.Mounts {
 			if anonymousName.MatchString(mount.Name) && !d.staysMounted(h, mount.Name) {
-				addOnce(&names, "%s", mount.Name)
+				addOnce(&names, mount.Name)
 			}
 		}
 	}
@@ -201,7 +201,7 @@ func (d *downPlanner) listAnonymousVolumes(h *Facts) []string {
 
 func (d *downPlanner) staysMounted(h *Facts, volume string) bool {
 	return slices.ContainsFunc(h.Containers, func(c Container) bool {
-		return d.keeps(c) && slices.ContainsFunc(c.Mounts, func(m Mount) bool { return m.Name == volume })
+		return d.keepsContainer(c) && slices.ContainsFunc(c.Mounts, func(m Mount) bool { return m.Name == volume })
 	})
 }
 
@@ -209,11 +209,11 @@ func (d *downPlanner) staysMounted(h *Facts, volume string) bool {
 func (d *downPlanner) removesAddress(network string, address netip.Addr) bool {
 	text := address.String()
 
-	for _, h := range d.listed() {
-		for _, n := range filter(h.Networks, func(n Network) bool { return n.overlay() == network }) {
+	for _, h := range d.listedHosts() {
+		for _, n := range filter(h.Networks, func(n Network) bool { return n.overlayName() == network }) {
 			for _, c := range h.Containers {
 				if own := c.NetworkSettings.Networks[n.Name]; own.IPAddress == text || own.GlobalIPv6Address == text {
-					return d.removes(c)
+					return d.removesContainer(c)
 				}
 			}
 		}
@@ -237,7 +237,7 @@ func (d *downPlanner) deletesService(s httpapi.BalancedService) bool {
 
 func (d *downPlanner) listProjectNetworks() []ProjectNetwork {
 	names := d.OwnNetworks()
-	for _, h := range d.listed() {
+	for _, h := range d.listedHosts() {
 		for _, n := range filter(h.Networks, d.OwnsNetwork) { // the file may no longer have it
 			names = append(names, n.Creates())
 		}

@@ -74,21 +74,21 @@ type Facts struct {
 // Route is a subnet that a host reaches.
 type Route = agent.Route
 
-// listed returns the hosts that are listed in compose.hosts and have answered.
-func (s Survey) listed() []*Facts {
+// listedHosts returns the hosts that are listed in compose.hosts and have answered.
+func (s Survey) listedHosts() []*Facts {
 	return filter(s.Hosts, func(h *Facts) bool { return !h.Unlisted })
 }
 
-// host returns the facts of the host with this name in compose.hosts, or nil.
-func (s Survey) host(name string) *Facts {
+// findHost returns the facts of the host with this name in compose.hosts, or nil.
+func (s Survey) findHost(name string) *Facts {
 	if i := slices.IndexFunc(s.Hosts, func(h *Facts) bool { return h.Name == name && !h.Unlisted }); i >= 0 {
 		return s.Hosts[i]
 	}
 	return nil
 }
 
-// here returns the facts of the command's host, or nil if its Docker has not answered.
-func (s Survey) here() *Facts {
+// localHost returns the facts of the command's host, or nil if its Docker has not answered.
+func (s Survey) localHost() *Facts {
 	if i := slices.IndexFunc(s.Hosts, func(h *Facts) bool { return h.Here }); i >= 0 {
 		return s.Hosts[i]
 	}
@@ -108,7 +108,7 @@ func (s Survey) findMember(h *Facts) *httpapi.Host {
 
 // reachableHostsOf returns the hosts of a service that have answered.
 func (p *planner) reachableHostsOf(service string) []*Facts {
-	return filter(p.listed(), func(h *Facts) bool { return p.Runs(h.Name, service) })
+	return filter(p.listedHosts(), func(h *Facts) bool { return p.Runs(h.Name, service) })
 }
 
 func (p *Placement) containersOf(h *Facts, service string) []Container {
@@ -131,7 +131,7 @@ type Volume struct {
 	Options, Labels          map[string]string
 }
 
-func (h *Facts) volume(name string) *Volume {
+func (h *Facts) findVolume(name string) *Volume {
 	if i := slices.IndexFunc(h.Volumes, func(v Volume) bool { return v.Name == name }); i >= 0 {
 		return &h.Volumes[i]
 	}
@@ -152,10 +152,10 @@ type IPAM struct{ Config []Pool }
 // Pool is one subnet of a network.
 type Pool struct{ Subnet string }
 
-func (n Network) is(other Network) bool { return n.Name == other.Name }
+func (n Network) hasSameName(other Network) bool { return n.Name == other.Name }
 
-// overlay returns dnet's name for the network, or "" if it does not span hosts.
-func (n Network) overlay() string {
+// overlayName returns dnet's name for the network, or "" if it does not span hosts.
+func (n Network) overlayName() string {
 	if n.Driver != driverPlugin || n.Options[optDriver] == driverBridge {
 		return ""
 	}
@@ -167,7 +167,7 @@ func (n Network) Creates() string {
 	if n.Options[optDriver] == "" {
 		return ""
 	}
-	return n.overlay()
+	return n.overlayName()
 }
 
 // Container is an entry of Docker's list of containers.
@@ -239,7 +239,7 @@ func (h *Facts) Services(project string) (out []string) {
 	return slices.Compact(slices.Sorted(slices.Values(out)))
 }
 
-func (h *Facts) network(name string) (Network, bool) {
+func (h *Facts) findNetwork(name string) (Network, bool) {
 	if i := slices.IndexFunc(h.Networks, func(n Network) bool { return n.Name == name }); i >= 0 {
 		return h.Networks[i], true
 	}

@@ -20,9 +20,9 @@ func isSystemPath(path string) bool {
 	return path == "/" || belowAny(path, []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules"})
 }
 
-// isHostsOwn reports whether a path is expected to differ between hosts: a system path, or a path such as
+// isHostSpecificPath reports whether a path is expected to differ between hosts: a system path, or a path such as
 // /etc/hostname that containers mount to learn about their host.
-func isHostsOwn(path string) bool {
+func isHostSpecificPath(path string) bool {
 	return isSystemPath(path) || path == "/etc" || belowAny(path, []string{
 		"/usr", "/lib", "/var/log", "/var/lib/docker", "/etc/group", "/etc/hostname", "/etc/hosts", "/etc/localtime",
 		"/etc/machine-id", "/etc/os-release", "/etc/passwd", "/etc/resolv.conf", "/etc/timezone",
@@ -78,7 +78,7 @@ func (p *Placement) sourcePath(v types.ServiceVolumeConfig) string {
 func (p *Placement) Paths() []string {
 	out := []string{pluginSocket}
 	for _, s := range p.services {
-		out = append(out, sorted(p.mountedPaths(s))...)
+		out = append(out, sortedKeys(p.mountedPaths(s))...)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(out)))
 }
@@ -113,11 +113,11 @@ func (p *Placement) copiedMounts(services []string) (out []string) {
 func (p *Placement) comparedMounts(s Survey, h *Facts, services []string) (out []string) {
 	followed := p.copiedMounts(services)
 	for _, name := range services {
-		exists := slices.ContainsFunc(s.Hosts, func(other *Facts) bool { return p.has(other, name) })
+		exists := slices.ContainsFunc(s.Hosts, func(other *Facts) bool { return p.hasContainerOn(other, name) })
 		for path, use := range p.mountedPaths(p.services[name]) {
 			isReplica := p.Replicated(name) && p.Runs(h.Name, name) && !slices.Contains(followed, path)
 			isResting := use.writable && !exists && !p.Runs(h.Name, name)
-			if (isReplica || isResting) && (mounted.Below(path, p.project.WorkingDir) || !isHostsOwn(path)) {
+			if (isReplica || isResting) && (mounted.Below(path, p.project.WorkingDir) || !isHostSpecificPath(path)) {
 				out = append(out, path)
 			}
 		}
@@ -144,7 +144,7 @@ func (p *Placement) FileQuery(s Survey, h *Facts, services []string) mounted.Que
 
 	for _, c := range h.Containers {
 		for _, source := range h.writableSources(c) {
-			addOnce(&q.Writable, "%s", source)
+			addOnce(&q.Writable, source)
 		}
 	}
 	return q
@@ -204,9 +204,9 @@ func bindDevice(options map[string]string) string {
 	return filepath.Clean(options["device"])
 }
 
-// copies reports whether the plan keeps a host's path equal to the project's.
-func (p *planner) copies(h *Facts, path string) bool {
-	if h.Files == nil || p.Files == nil || p.isHeld(h, path) {
+// copiesPath reports whether the plan keeps a host's path equal to the project's.
+func (p *planner) copiesPath(h *Facts, path string) bool {
+	if h.Files == nil || p.Files == nil || p.isFrozenByRollback(h, path) {
 		return false
 	}
 	return slices.Contains(p.copiedMounts(p.All()), path) && mounted.Copies(p.Files, h.Files, path)
@@ -217,12 +217,12 @@ func (p *planner) checkPaths(h *Facts, services []string) {
 	var toCopy []string
 	for _, name := range services {
 		paths := p.mountedPaths(p.services[name])
-		for _, path := range sorted(paths) {
+		for _, path := range sortedKeys(paths) {
 			if h.Paths == nil {
 				p.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
 			}
 			isCreated := p.Here[path] == Missing && paths[path].created
-			if h.Paths[path] != Missing || isCreated || p.copies(h, path) || belowAny(path, p.movingPaths) {
+			if h.Paths[path] != Missing || isCreated || p.copiesPath(h, path) || belowAny(path, p.movingPaths) {
 				continue
 			}
 
@@ -230,7 +230,7 @@ func (p *planner) checkPaths(h *Facts, services []string) {
 			case p.Here[path] == Missing || (isSystemPath(path) && !mounted.Below(path, p.project.WorkingDir)):
 				p.refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
 			default:
-				addOnce(&toCopy, "%s", path)
+				addOnce(&toCopy, path)
 			}
 		}
 	}
@@ -254,17 +254,17 @@ func (p *planner) refuseUncopied(h *Facts, toCopy []string) {
 
 // findLocalWriters returns the services whose running containers on this host may write to any of some paths.
 func (p *planner) findLocalWriters(paths []string) (services []string) {
-	if p.here() == nil {
+	if p.localHost() == nil {
 		return nil
 	}
 
 	canWrite := func(m Mount) bool {
 		return m.RW && slices.ContainsFunc(paths, func(path string) bool { return pathsOverlap(path, m.Source) })
 	}
-	for _, container := range filter(p.here().Containers, Container.Running) {
+	for _, container := range filter(p.localHost().Containers, Container.Running) {
 		name := container.Service(p.project.Name)
 		if _, isInFile := p.services[name]; isInFile && slices.ContainsFunc(container.Mounts, canWrite) {
-			addOnce(&services, "%s", name)
+			addOnce(&services, name)
 		}
 	}
 
@@ -279,44 +279,44 @@ func (p *planner) copyCommand(from, to *Facts, paths []string) string {
 		pack = append(pack, "--exclude="+composefile.FoundName, "--exclude="+composefile.ListedName)
 	}
 
-	source := commandOn(from, withSudo(p.filesOf(from), commandLine(append(pack, paths...)...)))
-	unpack := strings.Fields(withSudo(p.filesOf(to), "tar -xpPf -"))
-	return source + " | " + commandLine(append(to.ssh(), unpack...)...)
+	source := commandOn(from, withSudo(p.fileReportOf(from), commandLine(append(pack, paths...)...)))
+	unpack := strings.Fields(withSudo(p.fileReportOf(to), "tar -xpPf -"))
+	return source + " | " + commandLine(append(to.sshCommand(), unpack...)...)
 }
 
-// filesOf returns the report on a host's files, or nil. A nil host is this one.
-func (p *planner) filesOf(h *Facts) *mounted.Report {
+// fileReportOf returns the report on a host's files, or nil. A nil host is this one.
+func (p *planner) fileReportOf(h *Facts) *mounted.Report {
 	if h == nil || h.Here {
 		return p.Files
 	}
 	return h.Files
 }
 
-// someOf lists paths for a message.
-func someOf(paths []string) string {
+// summarizePaths lists paths for a message.
+func summarizePaths(paths []string) string {
 	if len(paths) > maxNamed {
 		return fmt.Sprintf("%s and %d more", commandLine(paths[:maxNamed]...), len(paths)-maxNamed)
 	}
 	return commandLine(paths...)
 }
 
-// changesOf returns the staged changes below the mounts of some services on a host, without those that only
+// fileChangesOf returns the staged changes below the mounts of some services on a host, without those that only
 // record a checksum.
-func (p *planner) changesOf(h *Facts, services ...string) []mounted.Change {
-	if len(p.installs[h.Name]) == 0 {
+func (p *planner) fileChangesOf(h *Facts, services ...string) []mounted.Change {
+	if len(p.stagedChanges[h.Name]) == 0 {
 		return nil
 	}
 	var roots []string
 	for _, root := range p.copiedMounts(services) {
 		roots = append(roots, h.Files.Trees[root].Real)
 	}
-	return filter(p.installs[h.Name], func(change mounted.Change) bool {
+	return filter(p.stagedChanges[h.Name], func(change mounted.Change) bool {
 		return change.Operation != mounted.Record && belowAny(change.Path, roots)
 	})
 }
 
-func (p *planner) planInstall(step Step) {
-	h := p.host(step.Host)
+func (p *planner) planInstallFiles(step Step) {
+	h := p.findHost(step.Host)
 	// Skip sources that containers can write to. They change in place, which must not be mistaken for a replacement.
 	writable := p.writablePaths()
 	install := InstallFiles{Step: step}
@@ -326,11 +326,11 @@ func (p *planner) planInstall(step Step) {
 	}
 
 	for _, name := range step.Services {
-		if len(p.changesOf(h, name)) > 0 {
+		if len(p.fileChangesOf(h, name)) > 0 {
 			install.Changed = append(install.Changed, name)
 		}
 	}
-	for _, change := range p.changesOf(h, step.Services...) {
+	for _, change := range p.fileChangesOf(h, step.Services...) {
 		if key := h.Name + " " + change.Path; !p.installed[key] { // an earlier step may have had the same mount
 			install.Changes = append(install.Changes, change)
 			p.installed[key] = true
@@ -340,5 +340,5 @@ func (p *planner) planInstall(step Step) {
 	if slices.ContainsFunc(install.Changes, mounted.Change.Deletes) && !h.Files.IsOld() {
 		install.KeptIn = h.Files.DeletedDirectory(p.Now)
 	}
-	p.do(install)
+	p.addActions(install)
 }

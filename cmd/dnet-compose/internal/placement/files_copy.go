@@ -18,9 +18,9 @@ func (RecordFiles) Describe() (string, []string) { return "", nil }
 // planFiles stages the read-only mounts of some services on the other hosts, and warns of the files that stay
 // different.
 func (p *planner) planFiles(services []string) {
-	p.planRecord(p.copiedMounts(services))
+	p.planRecordFiles(p.copiedMounts(services))
 
-	for _, h := range p.listed() {
+	for _, h := range p.listedHosts() {
 		if h.Here {
 			continue
 		}
@@ -34,13 +34,13 @@ func (p *planner) planFiles(services []string) {
 			p.warn("%s runs a release of dnet that cannot receive files; upgrade it, or copy them after each change: %s",
 				h.Name, p.copyCommand(nil, h, roots))
 		case h.Files != nil && p.Files != nil:
-			p.planCopies(h, roots)
+			p.planStageFiles(h, roots)
 			p.warnOfDifferences(h, services)
 		}
 	}
 }
 
-func (p *planner) planRecord(roots []string) {
+func (p *planner) planRecordFiles(roots []string) {
 	if p.Files == nil {
 		return
 	}
@@ -50,15 +50,15 @@ func (p *planner) planRecord(roots []string) {
 		batch.Add(mounted.Difference{Changes: mounted.RecordOriginals(p.Files, root)})
 	}
 	if len(batch.Changes) > 0 {
-		p.do(RecordFiles{Batch: batch})
+		p.addActions(RecordFiles{Batch: batch})
 	}
 }
 
-func (p *planner) planCopies(h *Facts, roots []string) {
+func (p *planner) planStageFiles(h *Facts, roots []string) {
 	batch := mounted.Batch{Project: p.project.Name, Directory: h.Files.Directory, Began: p.Now, Mounted: h.MountSources()}
 	for _, root := range roots {
-		if p.isHeld(h, root) {
-			p.warnOfHeld(h, root)
+		if p.isFrozenByRollback(h, root) {
+			p.warnOfFrozenFiles(h, root)
 			continue
 		}
 		if !mounted.Copies(p.Files, h.Files, root) {
@@ -80,8 +80,8 @@ func (p *planner) planCopies(h *Facts, roots []string) {
 	if h.Files.IsOld() && slices.ContainsFunc(batch.Changes, mounted.Change.Discards) {
 		p.warn("%s runs dnet 0.7.0, which keeps no copy of a replaced file; upgrade it", h.Name)
 	}
-	p.installs[h.Name] = batch.Changes
-	p.do(StageFiles{Host: h.Name, Batch: batch})
+	p.stagedChanges[h.Name] = batch.Changes
+	p.addActions(StageFiles{Host: h.Name, Batch: batch})
 }
 
 func (p *planner) checkMountSize(h *Facts, root string, d mounted.Difference) {
@@ -101,20 +101,20 @@ func (p *planner) checkFileOrigins(h *Facts, root string, d mounted.Difference) 
 	if len(d.Foreign) > 0 && !p.OverwriteFiles {
 		p.refuse("%s has files from another checkout, in versions that this one has never had: %s; "+
 			"update this checkout or copy them here, or add --overwrite-files to replace or delete them there",
-			h.Name, someOf(d.Foreign))
+			h.Name, summarizePaths(d.Foreign))
 	}
 
 	if len(d.Kept) > 0 {
 		p.warn("%s keeps files that differ from the project's, because they are its own, were edited there, "+
-			"or are writable: %s; to replace them, run: %s", h.Name, someOf(d.Kept), p.copyCommand(nil, h, []string{root}))
+			"or are writable: %s; to replace them, run: %s", h.Name, summarizePaths(d.Kept), p.copyCommand(nil, h, []string{root}))
 	}
 	if len(d.Untracked) > 0 {
 		p.warn("%s keeps files that this directory has never had, and that Git may ignore: %s; "+
-			"copy them here, or delete them there", h.Name, someOf(d.Untracked))
+			"copy them here, or delete them there", h.Name, summarizePaths(d.Untracked))
 	}
 	if len(d.Unclaimed) > 0 {
 		p.warn("%s keeps files that are missing here, because dnet 0.7.0 has not recorded where they came from: %s; "+
-			"copy them here, or delete them there", h.Name, someOf(d.Unclaimed))
+			"copy them here, or delete them there", h.Name, summarizePaths(d.Unclaimed))
 	}
 	for _, path := range d.Missing {
 		p.warn("%q is missing or empty here, and stays on %s; copy it here, or delete it there", path, h.Name)
@@ -141,12 +141,12 @@ func (p *planner) checkUncopied(h *Facts, root string) {
 		reason = "container " + commandLine(writer) + " may write to them"
 	}
 	p.warn("%s keeps files that differ from the project's, because %s: %s; to replace them, run: %s",
-		h.Name, reason, someOf(differing), p.copyCommand(nil, h, []string{root}))
+		h.Name, reason, summarizePaths(differing), p.copyCommand(nil, h, []string{root}))
 }
 
 // checkMissingMount keeps Docker from mounting an empty directory in place of the files that another host still has.
 func (p *planner) checkMissingMount(holder *Facts, root string) {
-	for _, h := range p.listed() {
+	for _, h := range p.listedHosts() {
 		isLacking := h.Here || (h.Files != nil && len(h.Files.Trees[root].Entries) == 0)
 		if isLacking && slices.Contains(p.copiedMounts(p.ServicesOn(h.Name, p.Services)), root) {
 			p.refuse("%q is missing here, so %s would mount an empty directory; to get it back from %s, run: %s",
@@ -169,7 +169,7 @@ func (p *planner) fetchCommand(from *Facts, root string) string {
 func (p *planner) warnOfDifferences(h *Facts, services []string) {
 	followed := p.copiedMounts(services)
 	for _, name := range services {
-		for _, root := range sorted(p.mountedPaths(p.services[name])) {
+		for _, root := range sortedKeys(p.mountedPaths(p.services[name])) {
 			if slices.Contains(followed, root) {
 				continue
 			}
@@ -177,7 +177,7 @@ func (p *planner) warnOfDifferences(h *Facts, services []string) {
 			if differing := mounted.Differing(p.Files, h.Files, root); len(differing) > 0 {
 				p.warn("%s has other files for service %q than this host: %s; only read-only mounts in the project's "+
 					"directory are copied. If they are configuration and no data, run: %s",
-					h.Name, name, someOf(differing), p.copyCommand(nil, h, []string{root}))
+					h.Name, name, summarizePaths(differing), p.copyCommand(nil, h, []string{root}))
 			}
 		}
 	}
@@ -191,7 +191,7 @@ func (p *planner) noteKeptFiles(next *planner, service string) {
 		}
 
 		changed := map[string]bool{}
-		for _, change := range next.installs[h.Name] {
+		for _, change := range next.stagedChanges[h.Name] {
 			changed[change.Path] = true
 		}
 
@@ -203,7 +203,7 @@ func (p *planner) noteKeptFiles(next *planner, service string) {
 
 		if kept := filter(slices.Compact(differing), func(path string) bool { return !changed[path] }); len(kept) > 0 {
 			p.note("%s keeps files of service %q that differ from the project's: %s; to see why, run: %s",
-				h.Name, service, someOf(kept), p.Command("up", "--dry-run"))
+				h.Name, service, summarizePaths(kept), p.Command("up", "--dry-run"))
 		}
 	}
 }

@@ -10,11 +10,11 @@ import (
 // checkFileRights says what a login without sudo may not do, and how to allow it.
 func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 	if len(denied.Read) > 0 {
-		p.refuse("%s needs files that you may not read: %s; %s", h.Name, someOf(denied.Read), sudoAdvice(p.Files, "here"))
+		p.refuse("%s needs files that you may not read: %s; %s", h.Name, summarizePaths(denied.Read), sudoAdvice(p.Files, "here"))
 	}
 	if len(denied.CompareHere) > 0 {
 		p.warn("%s keeps its versions of files that you may not read: %s; %s",
-			h.Name, someOf(denied.CompareHere), sudoAdvice(p.Files, "here"))
+			h.Name, summarizePaths(denied.CompareHere), sudoAdvice(p.Files, "here"))
 	}
 
 	if len(denied.CompareThere) > 0 {
@@ -23,7 +23,7 @@ func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 			report = p.refuse
 		}
 		report("%s: the login may not read %s, and so cannot update it; %s",
-			h.Name, someOf(denied.CompareThere), sudoAdvice(h.Files, "there"))
+			h.Name, summarizePaths(denied.CompareThere), sudoAdvice(h.Files, "there"))
 	}
 
 	const orSudo = "log in as root or with passwordless sudo"
@@ -36,7 +36,7 @@ func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 	}
 	if len(denied.Own) > 0 {
 		p.refuse("%s: the login may not give these files the owner and group that they have here: %s; %s, or run here: %s",
-			h.Name, someOf(denied.Own), orSudo, chownCommand(h.Files, denied.Own))
+			h.Name, summarizePaths(denied.Own), orSudo, chownCommand(h.Files, denied.Own))
 	}
 }
 

@@ -127,7 +127,7 @@ func TestFileChecks(t *testing.T) {
 				step(s)
 			}
 
-			c := p.planner(s.Survey, Request{Services: []string{"web"}})
+			c := p.newPlanner(s.Survey, Request{Services: []string{"web"}})
 			c.planFiles(c.Services)
 			if err := c.Err(); (err == nil) != (test.refusal == "") || !strings.Contains(fmt.Sprint(err), test.refusal) {
 				t.Errorf("the refusal is %v, want %q", err, test.refusal)

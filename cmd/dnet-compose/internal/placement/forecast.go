@@ -74,7 +74,7 @@ func (p *planner) forecast(h *Facts, service string, step Start) []Change {
 	switch {
 	case scale == len(containers):
 		return changes
-	case len(containers) == 0 && !p.Replicated(service) && p.hasContainers(service):
+	case len(containers) == 0 && !p.Replicated(service) && p.hasContainerAnywhere(service):
 		return []Change{{Service: service, Outcome: Created, Moves: true, Reason: "it moves there"}}
 	case len(containers) == 0:
 		return []Change{{Service: service, Outcome: Created, Reason: "it has no container there"}}
@@ -87,8 +87,8 @@ func (p *planner) forecast(h *Facts, service string, step Start) []Change {
 	}
 }
 
-func (p *planner) hasContainers(service string) bool {
-	return slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return p.has(h, service) })
+func (p *planner) hasContainerAnywhere(service string) bool {
+	return slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return p.hasContainerOn(h, service) })
 }
 
 // scaleOf returns how many containers a service gets on each of its hosts.
@@ -154,7 +154,7 @@ func (p *planner) forecastRecreation(h *Facts, service string, container Contain
 	if p.hasOldMounts(h, service, container) {
 		reasons = append(reasons, "a mounted file or directory has changed")
 	}
-	if p.hasOldResources(h, p.services[service], container) {
+	if p.hasOldNetworkOrVolume(h, p.services[service], container) {
 		reasons = append(reasons, "it gets another network or volume")
 	}
 
@@ -170,13 +170,13 @@ func (p *planner) forecastRecreation(h *Facts, service string, container Contain
 	}
 }
 
-// hasOldResources reports whether a container lacks one of its service's networks or named volumes, or is on a bridge
+// hasOldNetworkOrVolume reports whether a container lacks one of its service's networks or named volumes, or is on a bridge
 // network that an overlay replaces. Compose's checksum covers their keys, but not their names.
-func (p *planner) hasOldResources(h *Facts, s types.ServiceConfig, container Container) bool {
+func (p *planner) hasOldNetworkOrVolume(h *Facts, s types.ServiceConfig, container Container) bool {
 	for key := range s.Networks {
 		network := Network{Name: p.project.Networks[key].Name}
 		_, isAttached := container.NetworkSettings.Networks[network.Name]
-		if (container.Running() && !isAttached) || slices.ContainsFunc(p.bridges[h.Name], network.is) {
+		if (container.Running() && !isAttached) || slices.ContainsFunc(p.bridges[h.Name], network.hasSameName) {
 			return true
 		}
 	}
@@ -194,7 +194,7 @@ func (p *planner) hasOldResources(h *Facts, s types.ServiceConfig, container Con
 // forecastFromDependencies says what happens to a service because earlier services are recreated.
 func (p *planner) forecastFromDependencies(service Replica, step Start) Change {
 	result := Change{Outcome: Kept}
-	shared := partners(p.services[service.Service])
+	shared := sharedServicesOf(p.services[service.Service])
 
 	for _, action := range append(slices.Clone(p.Actions), step) {
 		earlier, _ := action.(Start) // other actions have no changes

@@ -10,7 +10,7 @@ import (
 func (p *planner) forecastImage(h *Facts, service string, container Container) verdict {
 	result := unchanged
 	for _, use := range p.ImageUses([]string{service}) {
-		provide, isProvided := p.findProvision(h, use.Name)
+		provide, isProvided := p.findProvideAction(h, use.Name)
 		if isProvided && (provide.IsUndecided() || provide.From == "") {
 			result = undecided
 			continue

@@ -52,7 +52,7 @@ func (p *Placement) resolveForHash(out serviceOverride, h *Facts, s types.Servic
 		out.Environment = s.Environment
 	}
 
-	if owner, shares := strings.CutPrefix(s.NetworkMode, types.ServicePrefix); shares && p.has(h, owner) {
+	if owner, shares := strings.CutPrefix(s.NetworkMode, types.ServicePrefix); shares && p.hasContainerOn(h, owner) {
 		out.NetworkMode = types.ContainerPrefix + p.containersOf(h, owner)[0].ID
 	}
 

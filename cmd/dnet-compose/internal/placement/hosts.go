@@ -50,8 +50,8 @@ type lineOption struct {
 // hostsFile is a parsed compose.hosts.
 type hostsFile struct {
 	Hosts []Host
-	// options are those of networks.
-	options, serviceOptions []lineOption
+	// networkOptions are those of networks.
+	networkOptions, serviceOptions []lineOption
 	// keepsImages turns the removal of old images off.
 	keepsImages bool
 }
@@ -93,7 +93,7 @@ func (f *hostsFile) addOptions(kind, key string, words []string, line int) error
 	}
 
 	known := []string{cnm.OptOneInterface, optLocal}
-	into := &f.options
+	into := &f.networkOptions
 	if kind == "service" {
 		known = []string{optDockerAPI, optStartFirst, optRollback, optPreferLocal}
 		into = &f.serviceOptions
@@ -237,11 +237,11 @@ func sshAddress(destination string, login sshlogin.Target) string {
 	return "ssh://" + destination
 }
 
-// machine returns the host's name or address without a user and a port.
-func (h Host) machine() string { return h.login().Host }
+// nameOrAddress returns the host's name or address without a user and a port.
+func (h Host) nameOrAddress() string { return h.login().Host }
 
-// destination returns the SSH destination to pass to "dnet cluster add" for a host in compose.hosts.
-func (f *hostsFile) destination(name string) string {
+// sshDestination returns the SSH destination to pass to "dnet cluster add" for a host in compose.hosts.
+func (f *hostsFile) sshDestination(name string) string {
 	for _, h := range f.Hosts {
 		if h.Name == name && !strings.HasPrefix(h.Address, "tcp://") {
 			return h.login().String()
@@ -250,12 +250,12 @@ func (f *hostsFile) destination(name string) string {
 	return name
 }
 
-// asksOf reports whether compose.hosts sets an option for a service.
-func (f *hostsFile) asksOf(service, option string) bool {
+// hasServiceOption reports whether compose.hosts sets an option for a service.
+func (f *hostsFile) hasServiceOption(service, option string) bool {
 	return slices.ContainsFunc(f.serviceOptions, func(o lineOption) bool { return o.key == service && o.option == option })
 }
 
-// asks reports whether compose.hosts sets an option for a network.
-func (f *hostsFile) asks(key, option string) bool {
-	return slices.ContainsFunc(f.options, func(o lineOption) bool { return o.key == key && o.option == option })
+// hasNetworkOption reports whether compose.hosts sets an option for a network.
+func (f *hostsFile) hasNetworkOption(key, option string) bool {
+	return slices.ContainsFunc(f.networkOptions, func(o lineOption) bool { return o.key == key && o.option == option })
 }

@@ -32,7 +32,7 @@ type ProvideImage struct {
 	Time    time.Time
 }
 
-func (a *ProvideImage) addChoice(h *Facts, use images.Use) {
+func (a *ProvideImage) addUseToRecord(h *Facts, use images.Use) {
 	if !slices.Contains(a.Choices[h.Name], use) {
 		a.Choices[h.Name] = append(a.Choices[h.Name], use)
 	}
@@ -47,11 +47,11 @@ func (a ProvideImage) Describe() (string, []string) {
 	case len(a.Changed) == 0:
 		return "", nil
 	case a.From == "":
-		return list(a.Changed), phrase("pull %s", a.Version.Digest)
+		return joinWithCommas(a.Changed), phrase("pull %s", a.Version.Digest)
 	case slices.Equal(a.Changed, []string{a.From}):
 		return a.From, phrase("move the tag %s back to the project's image", a.Name)
 	default:
-		return list(a.Changed), phrase("get image %s from %s", a.Name, a.From)
+		return joinWithCommas(a.Changed), phrase("get image %s from %s", a.Name, a.From)
 	}
 }
 
@@ -64,8 +64,8 @@ func (VerifyImages) Describe() (string, []string) { return "", nil }
 // planImageCheck plans the final comparison of the replicas' images. It leaves out the services whose hosts each build
 // the image, since no two builds need be equal.
 func (p *planner) planImageCheck() {
-	p.do(VerifyImages{Services: filter(p.Services, func(service string) bool {
-		return !slices.Contains(p.builtApart, images.Normalize(p.ImageOf(service)))
+	p.addActions(VerifyImages{Services: filter(p.Services, func(service string) bool {
+		return !slices.Contains(p.builtOnEachHost, images.Normalize(p.ImageOf(service)))
 	})})
 }
 
@@ -82,7 +82,7 @@ func (a RetireImages) Describe() (string, []string) {
 		return "", nil
 	}
 
-	return list(a.RemoveOn), phrase("remove the project's superseded images, unless something still needs them")
+	return joinWithCommas(a.RemoveOn), phrase("remove the project's superseded images, unless something still needs them")
 }
 
 // planRetirement plans the removal of old images, which follows a successful deployment. A rollback supersedes
@@ -98,7 +98,7 @@ func (p *planner) planRetirement() {
 			retire.RemoveOn = append(retire.RemoveOn, h.Name)
 		}
 	}
-	p.do(retire)
+	p.addActions(retire)
 }
 
 // maySupersede reports whether a host may have superseded images after the planned actions.
@@ -113,7 +113,7 @@ func (p *planner) maySupersede(h *Facts) bool {
 	record.Releases = slices.Clone(record.Releases)
 
 	for _, use := range p.ImageUses(p.Services) {
-		provide, _ := p.findProvision(p.ReleaseHost(p.listed(), h, use.Service), use.Name)
+		provide, _ := p.findProvideAction(p.ReleaseHost(p.listedHosts(), h, use.Service), use.Name)
 		if provide.Version.Image == "" {
 			provide.Version.Image = unknown
 		}
@@ -146,8 +146,8 @@ func (p *Placement) ReleaseHost(hosts []*Facts, h *Facts, service string) *Facts
 	return found
 }
 
-// findProvision returns the planned action that gives a host an image under a name. The host may be nil.
-func (p *planner) findProvision(h *Facts, name string) (_ ProvideImage, found bool) {
+// findProvideAction returns the planned action that gives a host an image under a name. The host may be nil.
+func (p *planner) findProvideAction(h *Facts, name string) (_ ProvideImage, found bool) {
 	for _, action := range p.Actions {
 		provide, is := action.(ProvideImage)
 		if is && h != nil && slices.Contains(provide.Hosts, h.Name) && images.Normalize(provide.Name) == images.Normalize(name) {
@@ -167,7 +167,7 @@ func (p *Placement) AlwaysPulls(service string) bool {
 // AfterPull returns the actions that record the images which a host has pulled for services, so that the next
 // deployment uses them.
 func (p *Placement) AfterPull(s Survey, h *Facts, services []string) []Action {
-	planner := p.planner(s, Request{})
+	planner := p.newPlanner(s, Request{})
 
 	var actions []Action
 	for _, g := range planner.groupImages(services) {
@@ -175,7 +175,7 @@ func (p *Placement) AfterPull(s Survey, h *Facts, services []string) []Action {
 			continue
 		}
 
-		for _, part := range planner.splitByData(g) {
+		for _, part := range planner.splitOffProtected(g) {
 			isPulled := slices.ContainsFunc(part.selectedMembers(), func(m imageMember) bool {
 				return m.host == h && m.Mount == ""
 			})

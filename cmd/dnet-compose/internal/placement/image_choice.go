@@ -13,8 +13,8 @@ type candidate struct {
 	images.Version
 	// host has the container, the record or the tag that names the image.
 	host *Facts
-	// chosen is when the image was chosen. It is zero for an image that is merely tagged.
-	chosen time.Time
+	// chosenAt is when the image was chosen. It is zero for an image that is merely tagged.
+	chosenAt time.Time
 	// choice is the host's record of it, or nil.
 	choice *images.Choice
 }
@@ -29,11 +29,11 @@ func (g *imageGroup) tagCandidate(h *Facts) *candidate {
 	return &candidate{Version: image.Version(g.tag), host: h}
 }
 
-// trusts reports whether a host's images may be sent to other hosts. A host with the worker role must not decide what
+// isTrusted reports whether a host's images may be sent to other hosts. A host with the worker role must not decide what
 // other hosts run.
-func (p *planner) trusts(h *Facts) bool {
+func (p *planner) isTrusted(h *Facts) bool {
 	knowsRoles := slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool {
-		return m.Self && !isBefore(m.Release, minRoles)
+		return m.Self && !isVersionBefore(m.Release, minRoles)
 	})
 	isAdministrator := slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool { return m.ID == h.ID && !m.Worker })
 
@@ -44,14 +44,14 @@ func (p *planner) trusts(h *Facts) bool {
 // all hosts of the group have the same image anyway.
 func (p *planner) decidingHosts(g *imageGroup) []*Facts {
 	differs := slices.ContainsFunc(g.hosts[1:], func(h *Facts) bool { return !g.taggedOn(h).Same(g.taggedOn(g.hosts[0])) })
-	workersAgree := !differs && !slices.ContainsFunc(g.hosts, p.trusts)
+	workersAgree := !differs && !slices.ContainsFunc(g.hosts, p.isTrusted)
 
 	var hosts []*Facts
-	if here := p.here(); here != nil {
+	if here := p.localHost(); here != nil {
 		hosts = append(hosts, here)
 	}
-	for _, h := range p.listed() {
-		if !h.Here && (p.trusts(h) || (workersAgree && slices.Contains(g.hosts, h))) {
+	for _, h := range p.listedHosts() {
+		if !h.Here && (p.isTrusted(h) || (workersAgree && slices.Contains(g.hosts, h))) {
 			hosts = append(hosts, h)
 		}
 	}
@@ -78,7 +78,7 @@ func (p *planner) historyOf(g *imageGroup) imageHistory {
 
 // currentOn returns the image that the services run on a host, or are meant to run there, or nil.
 func (history imageHistory) currentOn(h *Facts) *candidate {
-	recorded, outdated := history.findRecorded(h)
+	recorded, outdated := history.findLatestRecorded(h)
 
 	// A container that the record does not know was created later, by plain Compose or an earlier release.
 	var newest *candidate
@@ -96,11 +96,11 @@ func (history imageHistory) currentOn(h *Facts) *candidate {
 	return newest
 }
 
-// findRecorded returns the latest choice in a host's record, or nil, and the containers that were still to be replaced.
-func (history imageHistory) findRecorded(h *Facts) (latest *candidate, outdatedIDs []string) {
+// findLatestRecorded returns the latest choice in a host's record, or nil, and the containers that were still to be replaced.
+func (history imageHistory) findLatestRecorded(h *Facts) (latest *candidate, outdatedIDs []string) {
 	for _, choice := range h.Images.Record.Choices {
 		if choice.Name == history.group.tag && choice.Architecture == history.group.architecture && history.includes(choice.Service) {
-			latest = pickLater(latest, &candidate{Version: choice.Version, host: h, chosen: choice.Time, choice: &choice})
+			latest = pickLater(latest, &candidate{Version: choice.Version, host: h, chosenAt: choice.Time, choice: &choice})
 			outdatedIDs = append(outdatedIDs, choice.Outdated...)
 		}
 	}
@@ -110,7 +110,7 @@ func (history imageHistory) findRecorded(h *Facts) (latest *candidate, outdatedI
 
 // pickLater returns the candidate that was chosen later. The first wins a tie, and either may be nil.
 func pickLater(first, second *candidate) *candidate {
-	if first == nil || (second != nil && second.chosen.After(first.chosen)) {
+	if first == nil || (second != nil && second.chosenAt.After(first.chosenAt)) {
 		return second
 	}
 
@@ -126,7 +126,7 @@ func (history imageHistory) containersOn(h *Facts) []Container {
 
 // containerCandidate returns a container's image, or nil if that is of another architecture.
 func (history imageHistory) containerCandidate(h *Facts, container Container) *candidate {
-	found := &candidate{host: h, chosen: time.Unix(container.Created, 0)}
+	found := &candidate{host: h, chosenAt: time.Unix(container.Created, 0)}
 
 	image := h.Images.OfContainer(container)
 	switch {
@@ -163,13 +163,13 @@ func (history imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
 	if tagged == nil || tagged.Fingerprint() == latest.Image {
 		return false
 	}
-	if move, found := h.Images.findMove(history.group.tag); found && (move.Project != history.project.Name || !move.Requested) {
+	if move, found := h.Images.findTagMove(history.group.tag); found && (move.Project != history.project.Name || !move.Requested) {
 		return false
 	}
 
 	// Docker's classic store has no time for a tag that was pulled or loaded. Containers have whole seconds.
 	taggedAt := tagged.Metadata.LastTagTime
-	since := latest.chosen.Add(time.Second)
+	since := latest.chosenAt.Add(time.Second)
 
 	current := history.currentOn(h)
 	switch {
@@ -182,13 +182,13 @@ func (history imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
 	case current.choice != nil && tagged.Fingerprint() == current.choice.Tagged:
 		return false
 	default: // a host that was left out may have a move that a later choice has overruled
-		return current.Image == latest.Image || taggedAt.IsZero() || taggedAt.After(latest.chosen)
+		return current.Image == latest.Image || taggedAt.IsZero() || taggedAt.After(latest.chosenAt)
 	}
 }
 
-// followMoves returns the image at which the user has pointed the tag on one of the hosts, or else latest. If the hosts
+// followTagMoves returns the image at which the user has pointed the tag on one of the hosts, or else latest. If the hosts
 // disagree, only the local host can settle that.
-func (history imageHistory) followMoves(hosts []*Facts, latest *candidate) *candidate {
+func (history imageHistory) followTagMoves(hosts []*Facts, latest *candidate) *candidate {
 	g := history.group
 	movers := filter(hosts, func(h *Facts) bool { return g.taggedOn(h) != nil && history.userMovedTag(h, latest) })
 	if len(movers) == 0 {
@@ -204,19 +204,19 @@ func (history imageHistory) followMoves(hosts []*Facts, latest *candidate) *cand
 		if first.Here {
 			history.warn("%s and this host have different new images under the tag %s; using this host's", h.Name, g.name)
 		} else {
-			history.refuse("%s and %s have different new images under the tag %s; %s", first.Name, h.Name, g.name, history.adviseChoice(g))
+			history.refuse("%s and %s have different new images under the tag %s; %s", first.Name, h.Name, g.name, history.imageChoiceAdvice(g))
 		}
 	}
 
 	return g.tagCandidate(first)
 }
 
-// adviseChoice returns the commands that choose a group's image anew.
-func (p *planner) adviseChoice(g *imageGroup) string {
+// imageChoiceAdvice returns the commands that choose a group's image anew.
+func (p *planner) imageChoiceAdvice(g *imageGroup) string {
 	var services []string
 	for _, m := range g.members {
 		if m.selected || g.protected[m.Service] != nil {
-			addOnce(&services, "%s", m.Service)
+			addOnce(&services, m.Service)
 		}
 	}
 
@@ -227,7 +227,7 @@ func (p *planner) adviseChoice(g *imageGroup) string {
 // chooseImage returns the image for a group without protected services, or nil if it must be pulled or built.
 // sibling is the image that a protected service has under the same name, or nil.
 func (p *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
-	local := g.tagCandidate(p.here())
+	local := g.tagCandidate(p.localHost())
 	if p.LocalImages && local != nil {
 		return local
 	}
@@ -237,8 +237,8 @@ func (p *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
 	owners := filter(deciding, func(h *Facts) bool { return h.Here || slices.Contains(g.hosts, h) })
 
 	if latest := history.findLatest(deciding); latest != nil {
-		chosen := history.followMoves(owners, latest)
-		if p.findSource(g, chosen) != nil {
+		chosen := history.followTagMoves(owners, latest)
+		if p.findSourceHost(g, chosen) != nil {
 			return chosen
 		}
 		if len(history.containersOn(latest.host)) > 0 {
@@ -246,7 +246,7 @@ func (p *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
 		}
 	}
 
-	if sibling != nil && p.trusts(sibling.host) && p.findSource(g, sibling) != nil {
+	if sibling != nil && p.isTrusted(sibling.host) && p.findSourceHost(g, sibling) != nil {
 		return &candidate{Version: sibling.Version, host: sibling.host}
 	}
 	for _, h := range owners {
@@ -258,11 +258,11 @@ func (p *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
 	return nil
 }
 
-// findSource returns a host from which a group can get an image, or nil. That is a worker only if nothing is sent.
-func (p *planner) findSource(g *imageGroup, want *candidate) *Facts {
+// findSourceHost returns a host from which a group can get an image, or nil. That is a worker only if nothing is sent.
+func (p *planner) findSourceHost(g *imageGroup, want *candidate) *Facts {
 	has := func(h *Facts) bool { return h.Images.FindVersion(want.Image) != nil }
 	for _, h := range p.decidingHosts(g) {
-		if p.trusts(h) && has(h) {
+		if p.isTrusted(h) && has(h) {
 			return h
 		}
 	}
@@ -276,8 +276,8 @@ func (p *planner) findSource(g *imageGroup, want *candidate) *Facts {
 
 // newChoiceTime returns the time for a new choice. It is later than all known ones, even if the hosts' clocks differ.
 func (p *planner) newChoiceTime(g *imageGroup) time.Time {
-	if latest := p.historyOf(g).findLatest(p.decidingHosts(g)); latest != nil && !p.Now.After(latest.chosen) {
-		return latest.chosen.Add(time.Nanosecond)
+	if latest := p.historyOf(g).findLatest(p.decidingHosts(g)); latest != nil && !p.Now.After(latest.chosenAt) {
+		return latest.chosenAt.Add(time.Nanosecond)
 	}
 
 	return p.Now

@@ -15,38 +15,38 @@ func (p *planner) findProtectedImage(g *imageGroup, service string) *candidate {
 		return nil
 	}
 
-	homes := p.reachableHostsOf(service)
+	placedHosts := p.reachableHostsOf(service)
 	if p.Replicated(service) {
-		homes = filter(p.decidingHostsOf(g), func(h *Facts) bool { return slices.Contains(homes, h) })
+		placedHosts = filter(p.decidingHostsOfAllMembers(g), func(h *Facts) bool { return slices.Contains(placedHosts, h) })
 	}
 
-	history, current := p.findLastImage(g, service, homes)
+	history, current := p.findLastImage(g, service, placedHosts)
 	if current == nil {
-		current = p.findFirstImage(g, service, homes)
+		current = p.findFirstImage(g, service, placedHosts)
 	}
 	if current == nil {
 		return nil
 	}
 
 	hasData := slices.ContainsFunc(p.services[service].Volumes, holdsData) || current.HasVolumes
-	isPulled := current.Pulled || g.taggedOn(p.here()).MayBePulled()
+	isPulled := current.Pulled || g.taggedOn(p.localHost()).MayBePulled()
 	if !hasData || !isPulled {
 		return nil
 	}
 
 	// A service that moves takes its image along, whatever its new host has pulled.
-	ownHosts := filter(homes, func(h *Facts) bool {
+	ownHosts := filter(placedHosts, func(h *Facts) bool {
 		there := history.currentOn(h)
 		hasRunThere := there != nil && (there.choice == nil || there.choice.Placed)
 
-		return hasRunThere && (h == current.host || p.Replicated(service)) && !p.strangerRunsTag(g, h)
+		return hasRunThere && (h == current.host || p.Replicated(service)) && !p.unrecordedProjectRunsTag(g, h)
 	})
 
-	return history.followMoves(ownHosts, current)
+	return history.followTagMoves(ownHosts, current)
 }
 
-// decidingHostsOf is decidingHosts for all members of a group, including those that the command leaves out.
-func (p *planner) decidingHostsOf(g *imageGroup) []*Facts {
+// decidingHostsOfAllMembers is decidingHosts for all members of a group, including those that the command leaves out.
+func (p *planner) decidingHostsOfAllMembers(g *imageGroup) []*Facts {
 	whole := g.withMembers(nil)
 	for _, m := range g.members {
 		m.selected = true
@@ -57,14 +57,14 @@ func (p *planner) decidingHostsOf(g *imageGroup) []*Facts {
 }
 
 // findLastImage returns the image that a service has had under the group's name, or nil, and the history that says so.
-func (p *planner) findLastImage(g *imageGroup, service string, homes []*Facts) (imageHistory, *candidate) {
+func (p *planner) findLastImage(g *imageGroup, service string, placedHosts []*Facts) (imageHistory, *candidate) {
 	own := imageHistory{planner: p, group: g, includes: func(name string) bool { return name == service }}
 	hasContainer := func(h *Facts) bool { return len(own.containersOn(h)) > 0 }
 
-	everywhere := slices.Concat(homes, p.Hosts)
-	searches := [][]*Facts{filter(homes, hasContainer), filter(everywhere, hasContainer), everywhere}
+	everywhere := slices.Concat(placedHosts, p.Hosts)
+	searches := [][]*Facts{filter(placedHosts, hasContainer), filter(everywhere, hasContainer), everywhere}
 	if p.Replicated(service) {
-		searches = [][]*Facts{p.decidingHostsOf(g)}
+		searches = [][]*Facts{p.decidingHostsOfAllMembers(g)}
 	}
 
 	for _, hosts := range searches {
@@ -75,9 +75,9 @@ func (p *planner) findLastImage(g *imageGroup, service string, homes []*Facts) (
 
 	// The service may have been renamed, or may join others that have the image.
 	shared := p.historyOf(g)
-	latest := shared.findLatest(homes)
-	if latest == nil && !slices.ContainsFunc(homes, func(h *Facts) bool { return p.hasStoredData(h, service) }) {
-		latest = shared.findLatest(p.decidingHostsOf(g))
+	latest := shared.findLatest(placedHosts)
+	if latest == nil && !slices.ContainsFunc(placedHosts, func(h *Facts) bool { return p.hasStoredData(h, service) }) {
+		latest = shared.findLatest(p.decidingHostsOfAllMembers(g))
 	}
 	if latest != nil && p.isObsolete(latest, service) {
 		latest = nil
@@ -89,15 +89,15 @@ func (p *planner) findLastImage(g *imageGroup, service string, homes []*Facts) (
 // isObsolete reports whether both an image and the service's data are gone, as after "down --volumes --rmi all".
 func (p *planner) isObsolete(last *candidate, service string) bool {
 	return !slices.ContainsFunc(p.Hosts, func(h *Facts) bool {
-		return p.has(h, service) || p.hasStoredData(h, service) || h.Images.FindVersion(last.Image) != nil
+		return p.hasContainerOn(h, service) || p.hasStoredData(h, service) || h.Images.FindVersion(last.Image) != nil
 	})
 }
 
 // findFirstImage returns the image for a service of which no host has a container or a record, or nil.
-func (p *planner) findFirstImage(g *imageGroup, service string, homes []*Facts) *candidate {
-	for _, h := range homes {
+func (p *planner) findFirstImage(g *imageGroup, service string, placedHosts []*Facts) *candidate {
+	for _, h := range placedHosts {
 		// Its data may be older than the records, and another project may have moved the tag since.
-		move, found := h.Images.findMove(g.tag)
+		move, found := h.Images.findTagMove(g.tag)
 		original := h.Images.Find(move.OriginalID)
 		if found && move.Project != p.project.Name && original != nil && p.hasUnrecordedData(h, service) {
 			return &candidate{Version: original.Version(g.tag), host: h}
@@ -116,7 +116,7 @@ func (p *planner) hasUnrecordedData(h *Facts, service string) bool {
 		return choice.Service == service
 	})
 
-	return !isRecorded && !p.has(h, service) && p.hasStoredData(h, service)
+	return !isRecorded && !p.hasContainerOn(h, service) && p.hasStoredData(h, service)
 }
 
 // hasStoredData reports whether one of a service's volumes or writable paths exists on a host.
@@ -127,9 +127,9 @@ func (p *Placement) hasStoredData(h *Facts, service string) bool {
 	})
 }
 
-// strangerRunsTag reports whether a project that keeps no records on a host runs the image under the group's name. It
+// unrecordedProjectRunsTag reports whether a project that keeps no records on a host runs the image under the group's name. It
 // may have moved the tag there, with an earlier release of dnet or as a login without sudo.
-func (p *planner) strangerRunsTag(g *imageGroup, h *Facts) bool {
+func (p *planner) unrecordedProjectRunsTag(g *imageGroup, h *Facts) bool {
 	known := h.Images.Tags[images.Repository(g.tag)].Needs
 
 	return slices.ContainsFunc(h.Containers, func(container Container) bool {
@@ -142,8 +142,8 @@ func (p *planner) strangerRunsTag(g *imageGroup, h *Facts) bool {
 
 // chooseProtectedImage returns the image for a group with protected services. It returns nil after a refusal.
 func (p *planner) chooseProtectedImage(g *imageGroup) *candidate {
-	local := g.tagCandidate(p.here())
-	services := sorted(g.protected)
+	local := g.tagCandidate(p.localHost())
+	services := sortedKeys(g.protected)
 
 	var chosen *candidate
 	for _, service := range services {
@@ -154,31 +154,31 @@ func (p *planner) chooseProtectedImage(g *imageGroup) *candidate {
 
 		if chosen != nil && chosen.Image != want.Image {
 			p.refuse("services %q and %q have data, and cannot have different images under the tag %s; "+
-				"give each a tag of its own, or change both\n%s", services[0], service, g.name, p.adviseChoice(g))
+				"give each a tag of its own, or change both\n%s", services[0], service, g.name, p.imageChoiceAdvice(g))
 			return nil
 		}
 		chosen = want
 	}
 
-	if !p.mayDecide(g, chosen) {
+	if !p.mayDistribute(g, chosen) {
 		p.refuse("service %q has data, and its image %s is that of %s, a worker, which may not pass it on; %s",
-			services[0], g.name, chosen.host.Name, p.adviseChoice(g))
+			services[0], g.name, chosen.host.Name, p.imageChoiceAdvice(g))
 		return nil
 	}
 
 	return chosen
 }
 
-// mayDecide reports whether a group may get an image that only a worker may have named. It may if no other host has to
+// mayDistribute reports whether a group may get an image that only a worker may have named. It may if no other host has to
 // change, or if a trusted host has chosen or tagged the same image.
-func (p *planner) mayDecide(g *imageGroup, chosen *candidate) bool {
+func (p *planner) mayDistribute(g *imageGroup, chosen *candidate) bool {
 	isTagged := func(h *Facts) bool { return chosen.Image != "" && g.taggedOn(h).Fingerprint() == chosen.Image }
 	affectsOthers := slices.ContainsFunc(g.hosts, func(h *Facts) bool { return h != chosen.host && !isTagged(h) })
-	if p.trusts(chosen.host) || !affectsOthers {
+	if p.isTrusted(chosen.host) || !affectsOthers {
 		return true
 	}
 
-	return slices.ContainsFunc(filter(p.Hosts, p.trusts), func(h *Facts) bool {
+	return slices.ContainsFunc(filter(p.Hosts, p.isTrusted), func(h *Facts) bool {
 		current := p.historyOf(g).currentOn(h)
 		return isTagged(h) || (current != nil && current.Version == chosen.Version)
 	})

@@ -45,7 +45,7 @@ func (f *ImageFacts) Set(name string, image *images.Image) {
 
 // FindVersion returns the image with a fingerprint, or nil.
 func (f *ImageFacts) FindVersion(fingerprint images.Fingerprint) *images.Image {
-	for _, name := range sorted(f.inspected) {
+	for _, name := range sortedKeys(f.inspected) {
 		if image := f.inspected[name]; image != nil && image.Fingerprint() == fingerprint {
 			return image
 		}
@@ -60,7 +60,7 @@ func (f *ImageFacts) OfContainer(c Container) *images.Image {
 		return image
 	}
 
-	for _, name := range sorted(f.inspected) {
+	for _, name := range sortedKeys(f.inspected) {
 		if image := f.inspected[name]; image.HasID(c.ImageManifestDescriptor.Digest) {
 			return image
 		}
@@ -69,8 +69,8 @@ func (f *ImageFacts) OfContainer(c Container) *images.Image {
 	return nil
 }
 
-// findMove returns dnet's move of a tag, if that is why the tag is where it is.
-func (f *ImageFacts) findMove(name string) (_ images.Move, found bool) {
+// findTagMove returns dnet's move of a tag, if that is why the tag is where it is.
+func (f *ImageFacts) findTagMove(name string) (_ images.Move, found bool) {
 	tags := f.Tags[images.Repository(name)]
 	return tags.FindMove(name, f.Find(name))
 }
@@ -154,15 +154,15 @@ func (p *Placement) CompareReplicas(hosts []*Facts, service string) error {
 				i = len(versions)
 				versions = append(versions, &version{image: image})
 			}
-			addOnce(&versions[i].hosts, "%s", h.Name)
+			addOnce(&versions[i].hosts, h.Name)
 			byArchitecture[image.Architecture] = versions
 		}
 	}
 
-	for _, architecture := range sorted(byArchitecture) {
+	for _, architecture := range sortedKeys(byArchitecture) {
 		var parts []string
 		for _, v := range byArchitecture[architecture] {
-			parts = append(parts, images.ShortID(v.image.ID)+" on "+list(v.hosts))
+			parts = append(parts, images.ShortID(v.image.ID)+" on "+joinWithCommas(v.hosts))
 		}
 		if len(parts) > 1 {
 			return fmt.Errorf("the replicas of service %q run different images: %s", service, strings.Join(parts, "; "))
@@ -174,7 +174,7 @@ func (p *Placement) CompareReplicas(hosts []*Facts, service string) error {
 
 // noteImages names the replicas of a service that run different images.
 func (p *planner) noteImages(service string) {
-	if err := p.CompareReplicas(p.listed(), service); err != nil {
+	if err := p.CompareReplicas(p.listedHosts(), service); err != nil {
 		p.note("%v", err)
 	}
 }

@@ -128,7 +128,7 @@ func (p *Placement) architectureOf(service string, h *Facts) (string, error) {
 
 // findBuilder returns the service that builds an image, or nil. It need not be one that the command starts.
 func (p *planner) findBuilder(tag string, services []string) *types.ServiceConfig {
-	for _, name := range slices.Concat(services, sorted(p.project.Services)) {
+	for _, name := range slices.Concat(services, sortedKeys(p.project.Services)) {
 		if s := p.services[name]; s.Build != nil && images.Normalize(p.ImageOf(name)) == tag {
 			return &s
 		}
@@ -137,13 +137,13 @@ func (p *planner) findBuilder(tag string, services []string) *types.ServiceConfi
 	return nil
 }
 
-// splitByData gives each protected service a group of its own, so that it keeps its image while other services get
+// splitOffProtected gives each protected service a group of its own, so that it keeps its image while other services get
 // another under the same name. The remaining services form the last group.
-func (p *planner) splitByData(g *imageGroup) []*imageGroup {
+func (p *planner) splitOffProtected(g *imageGroup) []*imageGroup {
 	var parts []*imageGroup
 	var rest []imageMember
 
-	for _, members := range connectMembers(g.members) {
+	for _, members := range partitionTiedMembers(g.members) {
 		part := g.withMembers(members)
 		for _, m := range members {
 			if m.Mount != "" || part.protected[m.Service] != nil {
@@ -165,9 +165,9 @@ func (p *planner) splitByData(g *imageGroup) []*imageGroup {
 	return filter(parts, func(part *imageGroup) bool { return len(part.hosts) > 0 })
 }
 
-// connectMembers returns the sets of members that cannot have different images: a host has only one under a name, and
+// partitionTiedMembers returns the sets of members that cannot have different images: a host has only one under a name, and
 // all replicas of a service run the same.
-func connectMembers(members []imageMember) [][]imageMember {
+func partitionTiedMembers(members []imageMember) [][]imageMember {
 	var sets [][]imageMember
 	for len(members) > 0 {
 		set := []imageMember{members[0]}

@@ -37,33 +37,33 @@ func (p *planner) planImages(services []string) {
 		}
 
 		var sibling *candidate
-		for _, part := range p.splitByData(g) {
+		for _, part := range p.splitOffProtected(g) {
 			sibling = plan.planGroup(part, sibling)
 		}
 	}
 
-	for _, host := range sorted(plan.pulls) {
-		p.do(Pull{Host: host, Services: plan.pulls[host]})
+	for _, host := range sortedKeys(plan.pulls) {
+		p.addActions(Pull{Host: host, Services: plan.pulls[host]})
 	}
-	for _, host := range sorted(plan.optionalPulls) {
-		p.do(Pull{Host: host, Services: plan.optionalPulls[host], Optional: true})
+	for _, host := range sortedKeys(plan.optionalPulls) {
+		p.addActions(Pull{Host: host, Services: plan.optionalPulls[host], Optional: true})
 	}
-	for _, host := range sorted(plan.builds) {
-		p.do(Build{Host: host, Services: plan.builds[host]})
+	for _, host := range sortedKeys(plan.builds) {
+		p.addActions(Build{Host: host, Services: plan.builds[host]})
 	}
-	for _, host := range sorted(plan.fallbackBuilds) {
-		p.do(Build{Host: host, Services: plan.fallbackBuilds[host], IfMissing: true})
+	for _, host := range sortedKeys(plan.fallbackBuilds) {
+		p.addActions(Build{Host: host, Services: plan.fallbackBuilds[host], IfMissing: true})
 	}
-	p.do(plan.later...)
+	p.addActions(plan.later...)
 }
 
-// imageMeans says how to get a new image. If both fields are set, the build runs only if the pull fails.
-type imageMeans struct{ pull, build bool }
+// pullOrBuild says how to get a new image. If both fields are set, the build runs only if the pull fails.
+type pullOrBuild struct{ pull, build bool }
 
-func (m imageMeans) isEmpty() bool { return !m.pull && !m.build }
+func (m pullOrBuild) isEmpty() bool { return !m.pull && !m.build }
 
-// findMeans returns the means that the flags and the pull policy allow, and those that they demand.
-func (p *imagePlan) findMeans(g *imageGroup) (allowed, demanded imageMeans) {
+// findPullOrBuild returns the means that the flags and the pull policy allow, and those that they demand.
+func (p *imagePlan) findPullOrBuild(g *imageGroup) (allowed, demanded pullOrBuild) {
 	policy := p.pullPolicy(g)
 
 	// Without the key "image", Compose derives the name from the service, and no registry has it.
@@ -120,13 +120,13 @@ func (p *imagePlan) isPulledSince(g *imageGroup, since time.Time) bool {
 		}
 
 		current := p.historyOf(g).currentOn(h)
-		return current == nil || current.Image != image.Fingerprint() || !current.chosen.Before(since)
+		return current == nil || current.Image != image.Fingerprint() || !current.chosenAt.Before(since)
 	})
 }
 
 // planGroup plans the image of a group. It returns that image, unless a pull or a build decides.
 func (p *imagePlan) planGroup(g *imageGroup, sibling *candidate) *candidate {
-	allowed, demanded := p.findMeans(g)
+	allowed, demanded := p.findPullOrBuild(g)
 	if demanded.isEmpty() && allowed.build && p.isRebuiltHere(g) {
 		demanded.build = true
 	}
@@ -152,7 +152,7 @@ func (p *imagePlan) planGroup(g *imageGroup, sibling *candidate) *candidate {
 
 // isRebuiltHere reports whether the user has rebuilt the image on this host, but for another architecture.
 func (p *imagePlan) isRebuiltHere(g *imageGroup) bool {
-	here := p.here()
+	here := p.localHost()
 	if here == nil || g.taggedOn(here) != nil {
 		return false
 	}
@@ -164,7 +164,7 @@ func (p *imagePlan) isRebuiltHere(g *imageGroup) bool {
 }
 
 func (p *imagePlan) warnOfArchitecture(g *imageGroup) {
-	here := p.here()
+	here := p.localHost()
 	if here == nil || g.builder != nil || g.taggedOn(here) != nil {
 		return
 	}
@@ -179,11 +179,11 @@ func (p *imagePlan) warnOfArchitecture(g *imageGroup) {
 		g.hosts[0].Name, g.architecture, g.name, p.Command("up", "--pull", "always"))
 }
 
-// findMaker returns the host that pulls or builds for a group, or nil if each host must do that for itself.
-func (p *imagePlan) findMaker(g *imageGroup) *Facts {
-	here := p.here()
+// findPullOrBuildHost returns the host that pulls or builds for a group, or nil if each host must do that for itself.
+func (p *imagePlan) findPullOrBuildHost(g *imageGroup) *Facts {
+	here := p.localHost()
 	fits := here != nil && (here.Architecture == g.architecture || g.hasPlatform)
-	trusted := filter(g.hosts, p.trusts)
+	trusted := filter(g.hosts, p.isTrusted)
 
 	switch {
 	case fits && (g.builder != nil || slices.Contains(g.hosts, here)):
@@ -198,7 +198,7 @@ func (p *imagePlan) findMaker(g *imageGroup) *Facts {
 }
 
 // planNewImage plans to pull or build an image, once if possible, and to give it to the group's hosts.
-func (p *imagePlan) planNewImage(g *imageGroup, means imageMeans) {
+func (p *imagePlan) planNewImage(g *imageGroup, means pullOrBuild) {
 	if means.isEmpty() {
 		p.refuse("image %s of service %q is on no host that may pass it on, and may be neither pulled nor built; "+
 			"load it on this host", g.name, g.selectedMembers()[0].Service)
@@ -206,13 +206,13 @@ func (p *imagePlan) planNewImage(g *imageGroup, means imageMeans) {
 	}
 
 	for _, h := range g.hosts {
-		p.awaitImages[h.Name] = p.awaitImages[h.Name] || g.taggedOn(h) == nil
+		p.skipsComposeDryRun[h.Name] = p.skipsComposeDryRun[h.Name] || g.taggedOn(h) == nil
 	}
 
-	maker := p.findMaker(g)
+	maker := p.findPullOrBuildHost(g)
 	if maker == nil && means.build && len(g.hosts) > 1 {
 		p.warn("image %s: its %s hosts are all workers, so each builds its own, and they may differ", g.name, g.architecture)
-		p.builtApart = append(p.builtApart, g.tag)
+		p.builtOnEachHost = append(p.builtOnEachHost, g.tag)
 	}
 	if maker == nil {
 		for _, h := range g.hosts {
@@ -228,7 +228,7 @@ func (p *imagePlan) planNewImage(g *imageGroup, means imageMeans) {
 	p.later = append(p.later, provide)
 }
 
-func (p *imagePlan) planPullOrBuild(g *imageGroup, h *Facts, means imageMeans) {
+func (p *imagePlan) planPullOrBuild(g *imageGroup, h *Facts, means pullOrBuild) {
 	add := func(into map[string][]string, service string) {
 		if !slices.Contains(into[h.Name], service) {
 			into[h.Name] = append(into[h.Name], service)
@@ -251,12 +251,12 @@ func (p *imagePlan) planPullOrBuild(g *imageGroup, h *Facts, means imageMeans) {
 
 // planFixedImage plans a name that leaves no choice: a digest, or the tag of a rollback.
 func (p *imagePlan) planFixedImage(g *imageGroup) {
-	allowed, demanded := p.findMeans(g)
+	allowed, demanded := p.findPullOrBuild(g)
 	sources := filter(p.decidingHosts(g), func(h *Facts) bool { return g.taggedOn(h) != nil })
 
 	for _, h := range g.hosts {
 		isMissing := g.taggedOn(h) == nil
-		p.awaitImages[h.Name] = p.awaitImages[h.Name] || isMissing
+		p.skipsComposeDryRun[h.Name] = p.skipsComposeDryRun[h.Name] || isMissing
 
 		switch {
 		case !demanded.isEmpty():
@@ -291,13 +291,13 @@ func (p *planner) provideFromTag(g *imageGroup, from *Facts, hosts []*Facts) Pro
 		}
 	}
 
-	here := p.here()
+	here := p.localHost()
 	for _, m := range g.members {
 		if slices.Contains(hosts, m.host) {
-			provide.addChoice(m.host, m.Use)
+			provide.addUseToRecord(m.host, m.Use)
 		}
-		if here != nil && p.trusts(from) { // other hosts believe this host's record
-			provide.addChoice(here, m.Use)
+		if here != nil && p.isTrusted(from) { // other hosts believe this host's record
+			provide.addUseToRecord(here, m.Use)
 		}
 	}
 
@@ -309,16 +309,16 @@ func (p *imagePlan) planDelivery(g *imageGroup, chosen *candidate, mayPull bool)
 	provide := p.provideFromTag(g, chosen.host, g.hosts)
 	provide.Version = chosen.Version
 	provide.ByDigest = mayPull && chosen.Digest != ""
-	if !chosen.chosen.IsZero() {
-		provide.Time = chosen.chosen
+	if !chosen.chosenAt.IsZero() {
+		provide.Time = chosen.chosenAt
 	}
 
-	if source := p.findSource(g, chosen); source != nil {
+	if source := p.findSourceHost(g, chosen); source != nil {
 		provide.From = source.Name
 	} else {
 		provide.From = ""
 		provide.Advice = "a service with data has run another image under this tag, which no host has any more; " +
-			p.adviseChoice(g)
+			p.imageChoiceAdvice(g)
 	}
 	if provide.From == "" && !provide.ByDigest {
 		p.refuse("image %s: %s", g.name, provide.Advice)
@@ -328,7 +328,7 @@ func (p *imagePlan) planDelivery(g *imageGroup, chosen *candidate, mayPull bool)
 	for _, h := range g.hosts {
 		if tagged := g.taggedOn(h); tagged == nil || tagged.Fingerprint() != chosen.Image {
 			provide.Changed = append(provide.Changed, h.Name)
-			p.awaitImages[h.Name] = true
+			p.skipsComposeDryRun[h.Name] = true
 		}
 	}
 	p.later = append(p.later, provide)
@@ -337,14 +337,14 @@ func (p *imagePlan) planDelivery(g *imageGroup, chosen *candidate, mayPull bool)
 }
 
 func (p *imagePlan) noteChoice(g *imageGroup, chosen *candidate, changesTags bool) {
-	local := g.tagCandidate(p.here())
+	local := g.tagCandidate(p.localHost())
 	hasOtherLocal := local != nil && local.Image != chosen.Image && !slices.Contains(g.hosts, local.host)
 	if !changesTags && !hasOtherLocal {
 		return
 	}
 
-	protected := sorted(g.protected)
-	isKept := !chosen.chosen.IsZero()
+	protected := sortedKeys(g.protected)
+	isKept := !chosen.chosenAt.IsZero()
 
 	text := "using that of " + chosen.host.Name
 	if len(protected) > 0 && (isKept || hasOtherLocal) {

@@ -39,11 +39,11 @@ func (p *Placement) WatchedMounts(services ...string) []string {
 // LearnMounts chooses the value of LabelMounts for each service on each host. Overrides depend on that. Only the labels
 // of the request's services can change.
 func (p *Placement) LearnMounts(s Survey, r Request) {
-	planner := p.planner(s, r)
+	planner := p.newPlanner(s, r)
 	planner.planFiles(r.Services)
 
 	p.mountLabels = map[Replica]string{}
-	for _, h := range s.listed() {
+	for _, h := range s.listedHosts() {
 		for _, service := range p.ServicesOn(h.Name, p.All()) {
 			p.mountLabels[Replica{Host: h.Name, Service: service}] = planner.chooseMountLabel(h, service)
 		}
@@ -53,8 +53,8 @@ func (p *Placement) LearnMounts(s Survey, r Request) {
 // chooseMountLabel returns a label that an up-to-date container has, if there is one, and that no stale container has.
 // So a container without the label is not recreated until one of its mounts changes.
 func (p *planner) chooseMountLabel(h *Facts, service string) string {
-	sources := p.expectSources(h, service)
-	checksum := sumFiles(h.Mounts.EngineID, sources)
+	sources := p.predictSources(h, service)
+	checksum := checksumFiles(h.Mounts.EngineID, sources)
 
 	var currentLabels []string
 	staleIDs := map[string]string{} // by label
@@ -76,13 +76,13 @@ func (p *planner) chooseMountLabel(h *Facts, service string) string {
 	return fmt.Sprintf("%s.%.12s", checksum, staleIDs[checksum])
 }
 
-// expectSources describes a service's watched mounts as a host will have them once the command has installed its files.
-func (p *planner) expectSources(h *Facts, service string) map[string]mounted.Entry {
+// predictSources describes a service's watched mounts as a host will have them once the command has installed its files.
+func (p *planner) predictSources(h *Facts, service string) map[string]mounted.Entry {
 	if !slices.Contains(p.Services, service) {
 		return nil
 	}
 
-	changes := p.changesOf(h, service)
+	changes := p.fileChangesOf(h, service)
 	sources := map[string]mounted.Entry{}
 
 	for _, root := range p.WatchedMounts(service) {
@@ -99,11 +99,11 @@ func (p *planner) expectSources(h *Facts, service string) map[string]mounted.Ent
 	return sources
 }
 
-// sumFiles returns a keyed checksum of the sources that are files. It returns "" if there are none, or if one of them
+// checksumFiles returns a keyed checksum of the sources that are files. It returns "" if there are none, or if one of them
 // cannot be read.
-func sumFiles(key string, sources map[string]mounted.Entry) string {
+func checksumFiles(key string, sources map[string]mounted.Entry) string {
 	var contents []string
-	for _, root := range sorted(sources) {
+	for _, root := range sortedKeys(sources) {
 		if sources[root].Unreadable {
 			return ""
 		}

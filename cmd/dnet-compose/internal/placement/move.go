@@ -93,7 +93,7 @@ type CheckMove struct{ Move MoveData }
 
 // Describe implements Action.
 func (a MoveData) Describe() (string, []string) {
-	phrases := phrase("stop %s", words(a.Services))
+	phrases := phrase("stop %s", joinWithSpaces(a.Services))
 	for _, data := range a.Data {
 		phrases = append(phrases, fmt.Sprintf("copy %s to %s, and keep the original", data, a.To))
 	}
@@ -119,13 +119,13 @@ func (p *planner) checkMoveDataFlags() {
 			p.refuseAs(cnm.Invalid, "--move-data %s: %s gives that service several hosts; give it one", name, FileName)
 		case len(p.reachableHostsOf(name)) == 0:
 			p.refuse("--move-data %s: its new host is left out", name)
-		case p.findMove(name) == nil:
+		case p.findDataMove(name) == nil:
 			p.note("service %q has no data to move", name)
 		}
 	}
 }
 
-func (p *planner) findMove(service string) *MoveData {
+func (p *planner) findDataMove(service string) *MoveData {
 	for _, move := range p.moves {
 		if slices.Contains(move.Services, service) {
 			return move
@@ -136,7 +136,7 @@ func (p *planner) findMove(service string) *MoveData {
 }
 
 // findMoveObstacle returns why --move-data cannot take a service's data from a host, or "".
-func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []datum) string {
+func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []dataLocation) string {
 	if p.Replicated(s.Name) {
 		return "it is to run on several hosts"
 	}
@@ -145,7 +145,7 @@ func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []da
 	}
 
 	for _, d := range left {
-		volume := from.volume(d.volume)
+		volume := from.findVolume(d.volume)
 		isPlain := volume != nil && volume.Driver == "local" && (len(volume.Options) == 0 || bindDevice(volume.Options) != "")
 		if d.volume != "" && !isPlain {
 			return d.describe(from.Paths) + " is not a plain local volume"
@@ -161,24 +161,24 @@ func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []da
 
 // willMount reports whether a service's new container mounts some data. This also keeps the old host, which reports
 // the data, from choosing where the new host writes.
-func (p *planner) willMount(s types.ServiceConfig, d datum, data Data) bool {
+func (p *planner) willMount(s types.ServiceConfig, d dataLocation, data Data) bool {
 	if d.target != "" {
 		return data.Volume != nil && anonymousName.MatchString(d.volume)
 	}
 
 	volumes := slices.Clone(s.Volumes)
-	for _, partner := range partners(s) {
+	for _, partner := range sharedServicesOf(s) {
 		volumes = append(volumes, p.services[partner].Volumes...)
 	}
 
 	return slices.ContainsFunc(volumes, func(v types.ServiceVolumeConfig) bool {
-		return p.datumOf(v) == d && p.sourcePath(v) == data.Path
+		return p.dataLocationOf(v) == d && p.sourcePath(v) == data.Path
 	})
 }
 
 // addMove adds a service to the move between its old and its new host. Services that share data thus stop together.
-func (p *planner) addMove(from *Facts, s types.ServiceConfig, left []datum) {
-	if other := p.findMove(s.Name); other != nil {
+func (p *planner) addMove(from *Facts, s types.ServiceConfig, left []dataLocation) {
+	if other := p.findDataMove(s.Name); other != nil {
 		p.refuse("service %q has data on both %s and %s; rename or remove the copy that you do not want", s.Name, other.From, from.Name)
 		return
 	}
@@ -196,15 +196,15 @@ func (p *planner) addMove(from *Facts, s types.ServiceConfig, left []datum) {
 		move.addData(locateData(from, d))
 	}
 
-	if slices.ContainsFunc(left, func(d datum) bool { return d.target != "" }) {
+	if slices.ContainsFunc(left, func(d dataLocation) bool { return d.target != "" }) {
 		for _, old := range p.containersAfterCleanUp(from, s.Name) {
 			move.Placeholders = append(move.Placeholders, p.newPlaceholder(from, old, left))
 		}
 	}
 }
 
-func locateData(h *Facts, d datum) Data {
-	volume := h.volume(d.volume)
+func locateData(h *Facts, d dataLocation) Data {
+	volume := h.findVolume(d.volume)
 
 	switch {
 	case volume == nil:
@@ -227,7 +227,7 @@ func (a *MoveData) addData(added Data) {
 }
 
 // newPlaceholder mounts all the old container's data, so that Docker creates no empty volume for a VOLUME of the image.
-func (p *planner) newPlaceholder(from *Facts, old Container, left []datum) Placeholder {
+func (p *planner) newPlaceholder(from *Facts, old Container, left []dataLocation) Placeholder {
 	placeholder := Placeholder{Name: p.RegularName(old), Image: p.ImageOf(old.Service(p.project.Name)), Labels: map[string]string{}}
 
 	for key, value := range old.Labels {
@@ -238,7 +238,7 @@ func (p *planner) newPlaceholder(from *Facts, old Container, left []datum) Place
 	placeholder.Labels[labelHash] = placeholderHash
 
 	placeholder.Mounts = filter(old.Mounts, func(m Mount) bool {
-		return slices.ContainsFunc(left, func(d datum) bool {
+		return slices.ContainsFunc(left, func(d dataLocation) bool {
 			if m.Type == types.VolumeTypeVolume {
 				return d.volume == m.Name && locateData(from, d).Volume != nil
 			}
@@ -255,10 +255,10 @@ func (p *planner) planMoveChecks() {
 	p.checkMoveDataFlags()
 
 	for _, move := range p.moves {
-		for _, h := range []*Facts{p.host(move.From), p.host(move.To)} {
+		for _, h := range []*Facts{p.findHost(move.From), p.findHost(move.To)} {
 			p.checkOtherWriters(h, move)
 		}
-		p.do(CheckMove{Move: *move})
+		p.addActions(CheckMove{Move: *move})
 	}
 }
 
@@ -278,7 +278,7 @@ func (p *planner) checkOtherWriters(h *Facts, move *MoveData) {
 }
 
 func canWrite(h *Facts, m Mount, data Data) bool {
-	source := locateData(h, datum{volume: m.Name, path: m.Source}).Source()
+	source := locateData(h, dataLocation{volume: m.Name, path: m.Source}).Source()
 
 	isSameVolume := data.Volume != nil && m.Name == data.Volume.Name
 	overlaps := source != "" && pathsOverlap(source, data.Source())
@@ -295,8 +295,8 @@ func (p *planner) planMoves(services []string) {
 		})
 
 		if !isPlanned && len(intersect(move.Services, services)) > 0 {
-			p.do(*move)
-			p.awaitImages[move.To] = true // Compose's dry run would not see the data
+			p.addActions(*move)
+			p.skipsComposeDryRun[move.To] = true // Compose's dry run would not see the data
 		}
 	}
 }
@@ -305,7 +305,7 @@ func (p *planner) planMoves(services []string) {
 func (p *planner) adviseMoves() {
 	if len(p.movable) > 0 {
 		p.refuse("to stop %s, copy the data and start on the new host, run: %s",
-			list(p.movable), p.upCommand("--move-data", p.movable...))
+			joinWithCommas(p.movable), p.upCommand("--move-data", p.movable...))
 	}
 }
 

@@ -17,7 +17,7 @@ func (p *Placement) HostsOfContainer(name string) []string {
 		isNumbered := hasPrefix && err == nil
 
 		if (own != "" && own == name) || (own == "" && isNumbered) {
-			return p.where[service]
+			return p.hostsByService[service]
 		}
 	}
 

@@ -25,37 +25,37 @@ const (
 	optSubnet     = "subnet"
 )
 
-func attachment(s types.ServiceConfig, key string) *types.ServiceNetworkConfig {
+func attachmentOf(s types.ServiceConfig, key string) *types.ServiceNetworkConfig {
 	return cmp.Or(s.Networks[key], &types.ServiceNetworkConfig{})
 }
 
-func isOn(s types.ServiceConfig, key string) bool {
+func isOnNetwork(s types.ServiceConfig, key string) bool {
 	_, on := s.Networks[key]
 	return on
 }
 
-// hostsOn returns the hosts that have a service on a network.
-func (p *Placement) hostsOn(key string) []string {
-	return p.hostsOf(func(s types.ServiceConfig) bool { return isOn(s, key) })
+// hostsOnNetwork returns the hosts that have a service on a network.
+func (p *Placement) hostsOnNetwork(key string) []string {
+	return p.hostsOfServices(func(s types.ServiceConfig) bool { return isOnNetwork(s, key) })
 }
 
 func isOwnBridge(n types.NetworkConfig) bool {
 	return !bool(n.External) && cmp.Or(n.Driver, driverBridge) == driverBridge
 }
 
-// converts reports whether the override turns a network into an overlay.
-func (p *Placement) converts(key string) bool {
-	return isOwnBridge(p.project.Networks[key]) && !p.asks(key, optLocal) && len(p.hostsOn(key)) > 0
+// convertsToOverlay reports whether the override turns a network into an overlay.
+func (p *Placement) convertsToOverlay(key string) bool {
+	return isOwnBridge(p.project.Networks[key]) && !p.hasNetworkOption(key, optLocal) && len(p.hostsOnNetwork(key)) > 0
 }
 
-// planNetworks fills p.overlays, except for the external networks.
-func (p *Placement) planNetworks() (problems []error) {
-	for _, o := range p.options {
+// assignOverlays fills p.overlays, except for the external networks.
+func (p *Placement) assignOverlays() (problems []error) {
+	for _, o := range p.networkOptions {
 		switch n, known := p.project.Networks[o.key]; {
 		case !known:
 			problems = append(problems, lineError(o.line,
-				"the project has no network %q; %s", o.key, spelling.Hint(o.key, sorted(p.project.Networks))))
-		case o.option == cnm.OptOneInterface && (n.Internal || !p.converts(o.key)):
+				"the project has no network %q; %s", o.key, spelling.Hint(o.key, sortedKeys(p.project.Networks))))
+		case o.option == cnm.OptOneInterface && (n.Internal || !p.convertsToOverlay(o.key)):
 			problems = append(problems, lineError(o.line,
 				"network %q is internal, external, local or unused, or has its own driver; remove one_interface", o.key))
 		case !isOwnBridge(n) && !bool(n.External):
@@ -64,17 +64,17 @@ func (p *Placement) planNetworks() (problems []error) {
 		}
 	}
 
-	for _, key := range sorted(p.project.Networks) {
+	for _, key := range sortedKeys(p.project.Networks) {
 		n := p.project.Networks[key]
-		if name := (Network{Driver: n.Driver, Options: n.DriverOpts}).overlay(); name != "" {
+		if name := (Network{Driver: n.Driver, Options: n.DriverOpts}).overlayName(); name != "" {
 			p.overlays[key] = name
 		}
-		if !p.converts(key) {
+		if !p.convertsToOverlay(key) {
 			continue
 		}
 		p.overlays[key] = n.Name
-		for _, option := range sorted(n.DriverOpts) {
-			if restricts(option, n.DriverOpts[option]) {
+		for _, option := range sortedKeys(n.DriverOpts) {
+			if isRestrictiveOption(option, n.DriverOpts[option]) {
 				problems = append(problems, fmt.Errorf(
 					"network %q: an overlay cannot obey %s=%s; to keep a bridge on each host, add to %s: network %[1]s: local",
 					key, option, n.DriverOpts[option], FileName))
@@ -84,8 +84,8 @@ func (p *Placement) planNetworks() (problems []error) {
 	return problems
 }
 
-// restricts reports whether a network would be more open without one of the bridge driver's options.
-func restricts(option, value string) bool {
+// isRestrictiveOption reports whether a network would be more open without one of the bridge driver's options.
+func isRestrictiveOption(option, value string) bool {
 	switch strings.TrimPrefix(option, bridgePrefix) {
 	case "enable_icc", "enable_ip_masquerade":
 		on, err := strconv.ParseBool(value)
@@ -100,9 +100,9 @@ func restricts(option, value string) bool {
 func (p *Placement) LearnExternal(hosts []*Facts) {
 	for key, n := range p.project.Networks {
 		for _, h := range hosts {
-			found, _ := h.network(n.Name)
-			if bool(n.External) && found.overlay() != "" && slices.Contains(p.hostsOn(key), h.Name) {
-				p.overlays[key] = found.overlay()
+			found, _ := h.findNetwork(n.Name)
+			if bool(n.External) && found.overlayName() != "" && slices.Contains(p.hostsOnNetwork(key), h.Name) {
+				p.overlays[key] = found.overlayName()
 			}
 		}
 	}
@@ -110,13 +110,13 @@ func (p *Placement) LearnExternal(hosts []*Facts) {
 
 // HasExternal reports whether the project has an external network.
 func (p *Placement) HasExternal() bool {
-	return slices.ContainsFunc(sorted(p.project.Networks), func(key string) bool { return bool(p.project.Networks[key].External) })
+	return slices.ContainsFunc(sortedKeys(p.project.Networks), func(key string) bool { return bool(p.project.Networks[key].External) })
 }
 
 // OwnNetworks returns the names of the dnet networks that the project creates.
 func (p *Placement) OwnNetworks() (out []string) {
-	for _, key := range sorted(p.overlays) {
-		if p.converts(key) || p.project.Networks[key].DriverOpts[optDriver] != "" {
+	for _, key := range sortedKeys(p.overlays) {
+		if p.convertsToOverlay(key) || p.project.Networks[key].DriverOpts[optDriver] != "" {
 			out = append(out, p.overlays[key])
 		}
 	}
@@ -127,8 +127,8 @@ func hasIPv4(n types.NetworkConfig) bool { return n.EnableIPv4 == nil || *n.Enab
 func hasIPv6(n types.NetworkConfig) bool { return n.EnableIPv6 != nil && *n.EnableIPv6 }
 func isIPv6(address string) bool         { return strings.Contains(address, ":") }
 
-// usable reports whether the IP family of an address or subnet is enabled on a network. Docker ignores addresses of a disabled family.
-func usable(n types.NetworkConfig, address string) bool {
+// isFamilyEnabled reports whether the IP family of an address or subnet is enabled on a network. Docker ignores addresses of a disabled family.
+func isFamilyEnabled(n types.NetworkConfig, address string) bool {
 	if isIPv6(address) {
 		return hasIPv6(n)
 	}
@@ -138,7 +138,7 @@ func usable(n types.NetworkConfig, address string) bool {
 // overlayOptions returns the driver options of a converted network. It has multicast, because a bridge has.
 func (p *Placement) overlayOptions(key string) map[string]string {
 	out := map[string]string{"multicast": "true"}
-	if p.asks(key, cnm.OptOneInterface) {
+	if p.hasNetworkOption(key, cnm.OptOneInterface) {
 		out[cnm.OptOneInterface] = "true"
 	}
 	return out
@@ -153,7 +153,7 @@ func (p *Placement) pluginOptions(key string) map[string]string {
 
 	var subnets []string
 	for _, pool := range n.Ipam.Config {
-		if usable(n, pool.Subnet) {
+		if isFamilyEnabled(n, pool.Subnet) {
 			subnets = append(subnets, pool.Subnet)
 		}
 	}
@@ -177,10 +177,10 @@ func (p *Placement) NetworkOf(key string) (create httpapi.NetworkCreate, own boo
 		EnableIPv6:  hasIPv6(n),
 	}
 
-	if p.converts(key) {
+	if p.convertsToOverlay(key) {
 		maps.Copy(create.DriverOpts, p.overlayOptions(key))
 		for _, pool := range n.Ipam.Config {
-			if usable(n, pool.Subnet) {
+			if isFamilyEnabled(n, pool.Subnet) {
 				addSubnet(&create, p.convertPool(key, pool))
 			}
 		}
@@ -206,7 +206,7 @@ func (p *Placement) convertPool(key string, pool *types.IPAMPool) httpapi.IPAMCo
 		SubPool:       cmp.Or(pool.IPRange, p.freeRange(key, pool.Subnet)),
 		AuxAddresses:  pool.AuxiliaryAddresses,
 	}
-	if p.asks(key, cnm.OptOneInterface) {
+	if p.hasNetworkOption(key, cnm.OptOneInterface) {
 		config.Gateway = cmp.Or(pool.Gateway, firstAddress(cmp.Or(pool.IPRange, pool.Subnet)))
 	}
 
@@ -267,15 +267,15 @@ func (p *Placement) freeRange(key, subnet string) string {
 }
 
 func (p *Placement) fixedAddresses(s types.ServiceConfig, key string) []string {
-	in := attachment(s, key)
+	in := attachmentOf(s, key)
 	return slices.DeleteFunc([]string{in.Ipv4Address, in.Ipv6Address}, func(address string) bool {
-		return address == "" || (p.converts(key) && !usable(p.project.Networks[key], address))
+		return address == "" || (p.convertsToOverlay(key) && !isFamilyEnabled(p.project.Networks[key], address))
 	})
 }
 
 // hasFixedAddress reports whether the Compose file gives a service an IP or MAC address on a network.
 func hasFixedAddress(s types.ServiceConfig, key string) bool {
-	settings := attachment(s, key)
+	settings := attachmentOf(s, key)
 
 	return settings.Ipv4Address != "" || settings.Ipv6Address != "" || settings.MacAddress != "" || s.MacAddress != ""
 }

@@ -38,7 +38,7 @@ func (p *planner) checkRunMounts(h *Facts, service string) {
 
 	for _, mount := range p.RunMounts {
 		path := mount.Source
-		describesHost := mount.ReadOnly && isHostsOwn(path) && !mounted.Below(path, p.project.WorkingDir)
+		describesHost := mount.ReadOnly && isHostSpecificPath(path) && !mounted.Below(path, p.project.WorkingDir)
 
 		var problem string
 		switch {
@@ -46,7 +46,7 @@ func (p *planner) checkRunMounts(h *Facts, service string) {
 			p.warn("service %q runs on %s, so --volume mounts %q of that host", service, h.Name, path)
 		case !mount.ReadOnly:
 			problem = "is not copied there or back, because the mount is writable"
-		case !p.copies(h, path):
+		case !p.copiesPath(h, path):
 			problem = "is not copied there, as only the project's own read-only files are"
 		case !p.willEqual(h, path):
 			problem = "may have other contents there"

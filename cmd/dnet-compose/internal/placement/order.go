@@ -16,12 +16,12 @@ type Step struct {
 type Replica struct{ Host, Service string }
 
 // All returns the services of all profiles.
-func (p *Placement) All() []string { return sorted(p.services) }
+func (p *Placement) All() []string { return sortedKeys(p.services) }
 
 // Select returns the named services, or without names those of the active profiles. It can add what they depend on.
 func (p *Placement) Select(names []string, dependencies bool) ([]string, error) {
 	if len(names) == 0 {
-		return sorted(p.project.Services), nil
+		return sortedKeys(p.project.Services), nil
 	}
 	if err := p.CheckNames(names...); err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (p *Placement) Select(names []string, dependencies bool) ([]string, error) 
 func (p *Placement) WithRestarted(services []string) []string {
 	out := slices.Clone(services)
 	for i := 0; i < len(out); i++ {
-		for _, name := range sorted(p.project.Services) {
+		for _, name := range sortedKeys(p.project.Services) {
 			if p.services[name].DependsOn[out[i]].Restart && !slices.Contains(out, name) {
 				out = append(out, name)
 			}
@@ -96,7 +96,7 @@ func (p *Placement) Order(services []string, precedence Precedence) ([]Step, err
 	}
 
 	if stuck := filter(services, o.isPending); len(stuck) > 0 {
-		return nil, invalid("the services %s wait for a cycle; correct depends_on", list(stuck))
+		return nil, invalid("the services %s wait for a cycle; correct depends_on", joinWithCommas(stuck))
 	}
 
 	return steps, nil
@@ -152,14 +152,14 @@ func (o ordering) canJoin(step Step, service string) bool {
 		return slices.Contains(o.pending[step.Host], dependency) && !slices.Contains(step.Services, dependency)
 	}
 
-	dependencies := append(sorted(o.services[service].DependsOn), o.NotBefore[service]...)
+	dependencies := append(sortedKeys(o.services[service].DependsOn), o.NotBefore[service]...)
 
 	return !slices.ContainsFunc(dependencies, blocks) && !slices.ContainsFunc(o.After[service], o.isPending)
 }
 
 // isPending reports whether a service still lacks its step on some host.
 func (o ordering) isPending(service string) bool {
-	return slices.ContainsFunc(o.where[service], func(host string) bool { return slices.Contains(o.pending[host], service) })
+	return slices.ContainsFunc(o.hostsByService[service], func(host string) bool { return slices.Contains(o.pending[host], service) })
 }
 
 // Split divides steps, so that all services of each have the same key.

@@ -102,7 +102,7 @@ func (p *Placement) buildOverride(projectName, host string) override {
 	out := override{Name: projectName, Services: map[string]serviceOverride{}, Networks: map[string]networkOverride{}}
 
 	for key := range p.project.Networks {
-		if p.converts(key) {
+		if p.convertsToOverlay(key) {
 			n := networkOverride{Driver: driverPlugin}
 			n.Options.value = p.pluginOptions(key)
 			n.IPAM.value = map[string]string{"driver": "null"}
@@ -169,15 +169,15 @@ func (p *Placement) overrideOwnService(s types.ServiceConfig) serviceOverride {
 			out.Networks[key] = p.overrideAttachment(s, key)
 		}
 	}
-	if p.asksOf(s.Name, optDockerAPI) {
+	if p.hasServiceOption(s.Name, optDockerAPI) {
 		out.Volumes = &added[[]types.ServiceVolumeConfig]{dockerAPIMounts(s.Volumes)}
 	}
 
-	name, publishes := p.balancer(s)
+	name, publishes := p.balancerOf(s)
 	if name != s.Labels[LabelService] {
 		out.Labels[LabelService] = name
 	}
-	if name != "" && p.asksOf(s.Name, optPreferLocal) {
+	if name != "" && p.hasServiceOption(s.Name, optPreferLocal) {
 		out.Labels[labelPreferLocal] = "true"
 	}
 
@@ -193,7 +193,7 @@ func (p *Placement) overrideOwnService(s types.ServiceConfig) serviceOverride {
 
 // overrideAttachment returns a service's settings for one of its overlay networks.
 func (p *Placement) overrideAttachment(s types.ServiceConfig, key string) attachmentOverride {
-	original := attachment(s, key)
+	original := attachmentOf(s, key)
 	options := map[string]string{}
 
 	if original.DriverOpts["holder"] == "" {
@@ -218,7 +218,7 @@ func (p *Placement) findLinkAliases(service, key string) []string {
 	for _, client := range p.services {
 		for _, link := range client.Links {
 			target, alias, _ := strings.Cut(link, ":")
-			if isOn(client, key) && target == service && alias != "" && alias != target {
+			if isOnNetwork(client, key) && target == service && alias != "" && alias != target {
 				aliases = append(aliases, alias)
 			}
 		}

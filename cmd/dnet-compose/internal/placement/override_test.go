@@ -61,7 +61,7 @@ volumes: {data: , cache: }`
 		"1 1 map[] [pg database] map[holder:app-db ip:10.1.0.5,fd00::5]")
 	for _, name := range []string{"db", "side.car"} {
 		s := second.Services[name]
-		prints(t, "the absent "+name, fmt.Sprint(s.GetScale(), s.Volumes, partners(s), s.PullPolicy), "0 [] []never")
+		prints(t, "the absent "+name, fmt.Sprint(s.GetScale(), s.Volumes, sharedServicesOf(s), s.PullPolicy), "0 [] []never")
 	}
 }
 

@@ -21,8 +21,8 @@ type Placement struct {
 	project *types.Project
 	// services includes those of inactive profiles.
 	services types.Services
-	// where holds each service's hosts, in the file's order.
-	where map[string][]string
+	// hostsByService holds each service's hosts, in the file's order.
+	hostsByService map[string][]string
 	// overlays maps the keys of the networks that span the hosts to dnet's names for them.
 	overlays map[string]string
 	// mountLabels has the values of LabelMounts.
@@ -39,9 +39,9 @@ func invalid(format string, args ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
 }
 
-func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-func list(names []string) string { return strings.Join(names, ", ") }
+func joinWithCommas(names []string) string { return strings.Join(names, ", ") }
 
 // New places a project by the text of its compose.hosts. It refuses a placement that cannot work.
 func New(project *types.Project, text string) (*Placement, error) {
@@ -52,14 +52,14 @@ func New(project *types.Project, text string) (*Placement, error) {
 
 	p := &Placement{
 		hostsFile: file, project: project, services: project.AllServices(),
-		where: map[string][]string{}, overlays: map[string]string{}, Separator: "-",
+		hostsByService: map[string][]string{}, overlays: map[string]string{}, Separator: "-",
 	}
 	if err := p.assignHosts(); err != nil {
 		return nil, err
 	}
 
-	problems := append(p.planNetworks(), p.checkServiceOptions()...)
-	for _, name := range sorted(p.services) {
+	problems := append(p.assignOverlays(), p.checkServiceOptions()...)
+	for _, name := range sortedKeys(p.services) {
 		problems = append(problems, p.checkService(p.services[name]))
 	}
 	if err := errors.Join(problems...); err != nil {
@@ -68,7 +68,7 @@ func New(project *types.Project, text string) (*Placement, error) {
 	return p, nil
 }
 
-// assignHosts fills p.where. The first host gets the services that no line names.
+// assignHosts fills p.hostsByService. The first host gets the services that no line names.
 func (p *Placement) assignHosts() error {
 	for _, h := range p.Hosts {
 		for _, name := range h.services {
@@ -78,13 +78,13 @@ func (p *Placement) assignHosts() error {
 			if p.Runs(h.Name, name) {
 				return lineError(h.line, "service %q is named twice; for more containers on each host, use scale", name)
 			}
-			p.where[name] = append(p.where[name], h.Name)
+			p.hostsByService[name] = append(p.hostsByService[name], h.Name)
 		}
 	}
 
 	for name := range p.services {
-		if p.where[name] == nil {
-			p.where[name] = []string{p.Hosts[0].Name}
+		if p.hostsByService[name] == nil {
+			p.hostsByService[name] = []string{p.Hosts[0].Name}
 		}
 	}
 
@@ -95,14 +95,16 @@ func (p *Placement) assignHosts() error {
 func (p *Placement) CheckNames(services ...string) error {
 	for _, name := range services {
 		if _, known := p.services[name]; !known {
-			return invalid("the project has no service %q; %s", name, spelling.Hint(name, sorted(p.services)))
+			return invalid("the project has no service %q; %s", name, spelling.Hint(name, sortedKeys(p.services)))
 		}
 	}
 	return nil
 }
 
 // Runs reports whether a service belongs on a host.
-func (p *Placement) Runs(host, service string) bool { return slices.Contains(p.where[service], host) }
+func (p *Placement) Runs(host, service string) bool {
+	return slices.Contains(p.hostsByService[service], host)
+}
 
 // ServicesOn returns those of the services that belong on a host.
 func (p *Placement) ServicesOn(host string, services []string) []string {
@@ -110,11 +112,11 @@ func (p *Placement) ServicesOn(host string, services []string) []string {
 }
 
 // Replicated reports whether a service has several hosts.
-func (p *Placement) Replicated(service string) bool { return len(p.where[service]) > 1 }
+func (p *Placement) Replicated(service string) bool { return len(p.hostsByService[service]) > 1 }
 
-// hostsOf returns the hosts of the services that a function selects, in the file's order.
-func (p *Placement) hostsOf(selects func(types.ServiceConfig) bool) (out []string) {
-	services := filter(sorted(p.services), func(name string) bool { return selects(p.services[name]) })
+// hostsOfServices returns the hosts of the services that a function selects, in the file's order.
+func (p *Placement) hostsOfServices(selects func(types.ServiceConfig) bool) (out []string) {
+	services := filter(sortedKeys(p.services), func(name string) bool { return selects(p.services[name]) })
 	for _, h := range p.Hosts {
 		if len(p.ServicesOn(h.Name, services)) > 0 {
 			out = append(out, h.Name)
@@ -123,8 +125,8 @@ func (p *Placement) hostsOf(selects func(types.ServiceConfig) bool) (out []strin
 	return out
 }
 
-// partners returns the services whose namespaces or volumes a service shares.
-func partners(s types.ServiceConfig) (out []string) {
+// sharedServicesOf returns the services whose namespaces or volumes a service shares.
+func sharedServicesOf(s types.ServiceConfig) (out []string) {
 	for _, mode := range []string{s.NetworkMode, s.Pid, s.Ipc} {
 		if name, is := strings.CutPrefix(mode, types.ServicePrefix); is {
 			out = append(out, name)
@@ -141,8 +143,8 @@ func partners(s types.ServiceConfig) (out []string) {
 
 // checkService returns an error if a service cannot work on the hosts that it has.
 func (p *Placement) checkService(s types.ServiceConfig) error {
-	for _, host := range p.where[s.Name] {
-		for _, partner := range partners(s) {
+	for _, host := range p.hostsByService[s.Name] {
+		for _, partner := range sharedServicesOf(s) {
 			if !p.Runs(host, partner) {
 				return fmt.Errorf("service %q shares a namespace or volumes with %q, which %s does not run; give both the same hosts",
 					s.Name, partner, host)
@@ -154,10 +156,10 @@ func (p *Placement) checkService(s types.ServiceConfig) error {
 		return nil
 	}
 
-	for _, key := range sorted(s.Networks) {
-		if hasFixedAddress(s, key) && !p.asks(key, optLocal) {
+	for _, key := range sortedKeys(s.Networks) {
+		if hasFixedAddress(s, key) && !p.hasNetworkOption(key, optLocal) {
 			return fmt.Errorf("service %q has a fixed address on network %q, and the hosts %s; give it one host",
-				s.Name, key, list(p.where[s.Name]))
+				s.Name, key, joinWithCommas(p.hostsByService[s.Name]))
 		}
 	}
 	if published, _ := splitPorts(s.Ports); len(published) > maxPorts {
@@ -170,7 +172,7 @@ func (p *Placement) checkService(s types.ServiceConfig) error {
 // Starter returns a compose.hosts that keeps everything on the first of the hosts.
 func Starter(project *types.Project, hosts []string) string {
 	var stateless []string
-	for _, name := range sorted(project.Services) {
+	for _, name := range sortedKeys(project.Services) {
 		if s := project.Services[name]; len(s.Ports) > 0 && !slices.ContainsFunc(s.Volumes, holdsData) {
 			stateless = append(stateless, name)
 		}
@@ -178,10 +180,10 @@ func Starter(project *types.Project, hosts []string) string {
 
 	lines := []string{
 		"# Each line is a host and its services. The first host also runs whatever no line names.",
-		"# Services: " + list(sorted(project.AllServices())),
+		"# Services: " + joinWithCommas(sortedKeys(project.AllServices())),
 	}
 	if len(stateless) > 0 {
-		lines = append(lines, "# With ports, and without a writable volume in the file: "+list(stateless))
+		lines = append(lines, "# With ports, and without a writable volume in the file: "+joinWithCommas(stateless))
 	}
 
 	for _, host := range hosts {

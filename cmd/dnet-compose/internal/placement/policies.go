@@ -54,7 +54,7 @@ func (p *planner) existingPolicy(network, name string) *httpapi.Policy {
 
 // policyNetworks returns the networks that the policies protect or name.
 func (p *planner) policyNetworks() []string {
-	networks := sorted(p.Policies)
+	networks := sortedKeys(p.Policies)
 
 	for _, policies := range p.Policies {
 		for _, policy := range policies {
@@ -74,7 +74,7 @@ func (p *planner) policyNetworks() []string {
 	return networks
 }
 
-func declare(a *httpapi.Apply, network, name string, policy httpapi.DeclaredPolicy) {
+func declarePolicy(a *httpapi.Apply, network, name string, policy httpapi.DeclaredPolicy) {
 	if a.Networks == nil {
 		a.Networks = map[string]httpapi.DeclaredNetwork{}
 	}
@@ -89,7 +89,7 @@ func (p *planner) wantedPolicies() httpapi.Apply {
 	out := httpapi.Apply{Owner: p.PolicyOwner()}
 	for network, policies := range p.Policies {
 		for name, policy := range policies {
-			declare(&out, network, name, withHash(policy))
+			declarePolicy(&out, network, name, withHash(policy))
 		}
 	}
 	return out
@@ -104,19 +104,19 @@ func (p *planner) planNewPolicies(created []httpapi.NetworkCreate) {
 	}
 
 	additions := ApplyPolicies{Apply: httpapi.Apply{Owner: p.PolicyOwner(), Add: true}}
-	for _, network := range sorted(wanted.Networks) {
+	for _, network := range sortedKeys(wanted.Networks) {
 		if !slices.Contains(slices.Collect(maps.Values(p.overlays)), network) {
 			p.refuse("network %s has policies, but is no overlay network that a service of the project uses; "+
 				"remove them, or the line that keeps the network local", network)
 		}
 
 		policies := wanted.Networks[network].Policies
-		for _, name := range sorted(policies) {
+		for _, name := range sortedKeys(policies) {
 			p.addPolicy(&additions, network, name, policies[name])
 		}
 	}
 	if len(additions.Changes) > 0 {
-		p.do(additions)
+		p.addActions(additions)
 	}
 
 	for _, n := range created {
@@ -129,8 +129,8 @@ func (p *planner) planNewPolicies(created []httpapi.NetworkCreate) {
 func (p *planner) addPolicy(additions *ApplyPolicies, network, name string, policy httpapi.DeclaredPolicy) {
 	existing := p.existingPolicy(network, name)
 	if existing == nil {
-		declare(&additions.Apply, network, name, policy)
-		addOnce(&additions.Changes, "add policy %s.%s", name, network)
+		declarePolicy(&additions.Apply, network, name, policy)
+		addOnce(&additions.Changes, fmt.Sprintf("add policy %s.%s", name, network))
 		return
 	}
 	if !p.OwnsPolicy(*existing) {
@@ -146,8 +146,8 @@ func (p *planner) addPolicy(additions *ApplyPolicies, network, name string, poli
 		return
 	}
 
-	declare(&additions.Apply, network, interimName(name, hash), policy)
-	addOnce(&additions.Changes, "add the new version of policy %s.%s beside the old one", name, network)
+	declarePolicy(&additions.Apply, network, interimName(name, hash), policy)
+	addOnce(&additions.Changes, fmt.Sprintf("add the new version of policy %s.%s beside the old one", name, network))
 }
 
 // planFinalPolicies narrows and removes policies, if all of the project is deployed by then.
@@ -158,10 +158,10 @@ func (p *planner) planFinalPolicies() {
 		return
 	}
 
-	leftOut := slices.ContainsFunc(p.absentees(), func(a *absentee) bool {
+	leftOut := slices.ContainsFunc(p.findAbsentHosts(), func(a *absentHost) bool {
 		return len(a.services)+len(p.ServicesOn(a.name, p.Services)) > 0
 	})
-	partial := slices.ContainsFunc(sorted(p.project.Services), func(name string) bool { return !slices.Contains(p.Services, name) })
+	partial := slices.ContainsFunc(sortedKeys(p.project.Services), func(name string) bool { return !slices.Contains(p.Services, name) })
 
 	if leftOut || partial || p.NoStart {
 		p.warn("old policies stay in effect until an up of all services succeeds on all hosts; that will %s",
@@ -169,7 +169,7 @@ func (p *planner) planFinalPolicies() {
 		return
 	}
 
-	p.do(final)
+	p.addActions(final)
 }
 
 // describeOldPolicies says what applying the wanted policies does to the project's existing ones.
@@ -185,11 +185,11 @@ func (p *planner) describeOldPolicies(wanted httpapi.Apply) []string {
 
 		switch {
 		case stays:
-			addOnce(&changes, "replace policy %s.%s by its new version", old.Name, old.Network)
+			addOnce(&changes, fmt.Sprintf("replace policy %s.%s by its new version", old.Name, old.Network))
 		case strings.HasSuffix(old.Name, "-"+old.Labels[labelHash]):
 			hasInterim = true
 		default:
-			addOnce(&changes, "remove policy %s.%s; a container that no policy selects accepts all traffic", old.Name, old.Network)
+			addOnce(&changes, fmt.Sprintf("remove policy %s.%s; a container that no policy selects accepts all traffic", old.Name, old.Network))
 		}
 	}
 

@@ -48,14 +48,14 @@ func (p *Placement) fixedPorts(service string) (out []hostPort) {
 
 // dockerPorts returns those of a service's fixed ports that Docker publishes itself.
 func (p *Placement) dockerPorts(service string) []hostPort {
-	if _, publishes := p.balancer(p.services[service]); publishes {
+	if _, publishes := p.balancerOf(p.services[service]); publishes {
 		return nil
 	}
 	return p.fixedPorts(service)
 }
 
-// holds reports whether a running container has a port, through Docker or through its dnet service.
-func (c Container) holds(port hostPort) (byDocker, byService bool) {
+// holdsPort reports whether a running container has a port, through Docker or through its dnet service.
+func (c Container) holdsPort(port hostPort) (byDocker, byService bool) {
 	if !c.Running() {
 		return false, false
 	}
@@ -77,13 +77,13 @@ func (c Container) holds(port hostPort) (byDocker, byService bool) {
 	return byDocker, byService
 }
 
-// holdersOf returns the project's containers whose dnet service has a port that Docker is to publish for another service.
-func (p *planner) holdersOf(h *Facts, service string) (out []Container) {
+// findPortHolders returns the project's containers whose dnet service has a port that Docker is to publish for another service.
+func (p *planner) findPortHolders(h *Facts, service string) (out []Container) {
 	ports := p.dockerPorts(service)
 	for _, container := range h.Containers {
 		name := container.Service(p.project.Name)
 		blocks := slices.ContainsFunc(ports, func(port hostPort) bool {
-			_, byService := container.holds(port)
+			_, byService := container.holdsPort(port)
 			return byService
 		})
 		if name != "" && name != service && blocks {
@@ -95,7 +95,7 @@ func (p *planner) holdersOf(h *Facts, service string) (out []Container) {
 
 // blocksPort reports whether another service waits for a port of this one.
 func (p *planner) blocksPort(service string) bool {
-	for _, holders := range p.holders {
+	for _, holders := range p.portHolders {
 		if slices.Contains(holders, service) {
 			return true
 		}
@@ -111,9 +111,9 @@ func (p *planner) checkPorts() {
 			p.checkIPv4Only(h, p.services[name])
 		}
 
-		for _, h := range p.listed() {
-			for _, holder := range p.holdersOf(h, name) {
-				p.holders[name] = append(p.holders[name], holder.Service(p.project.Name))
+		for _, h := range p.listedHosts() {
+			for _, holder := range p.findPortHolders(h, name) {
+				p.portHolders[name] = append(p.portHolders[name], holder.Service(p.project.Name))
 				if p.isOrphan(holder) && !p.RemoveOrphans {
 					p.refuse("service %q needs a port of service %q, which the project no longer has; add --remove-orphans",
 						name, holder.Service(p.project.Name))
@@ -125,7 +125,7 @@ func (p *planner) checkPorts() {
 
 // planOrphansWithPorts removes early the orphans whose ports Docker needs. Compose would remove them only in each host's step.
 func (p *planner) planOrphansWithPorts() {
-	for _, h := range p.listed() {
+	for _, h := range p.listedHosts() {
 		orphans := filter(h.Containers, func(container Container) bool {
 			return p.isOrphan(container) && p.blocksPort(container.Service(p.project.Name))
 		})

@@ -34,9 +34,9 @@ func prefersLocal(labels map[string]string) bool {
 func (p *planner) planPreferLocal() {
 	for _, name := range p.Services {
 		s := p.services[name]
-		asked := p.asksOf(name, optPreferLocal)
+		asked := p.hasServiceOption(name, optPreferLocal)
 		_, labelled := s.Labels[labelPreferLocal]
-		balancer, _ := p.balancer(s)
+		balancer, _ := p.balancerOf(s)
 
 		switch {
 		case asked && labelled && !prefersLocal(s.Labels):
@@ -44,20 +44,20 @@ func (p *planner) planPreferLocal() {
 		case asked && balancer == "":
 			p.warn("service %q: prefer-local has no effect, because it is not load-balanced between hosts", name)
 		case !asked && !labelled:
-			if balancers := p.findPreferring(name); len(balancers) > 0 {
-				p.do(EndPreferLocal{Service: name, Balancers: balancers})
+			if balancers := p.findPreferLocalBalancers(name); len(balancers) > 0 {
+				p.addActions(EndPreferLocal{Service: name, Balancers: balancers})
 			}
 		}
 	}
 }
 
-// findPreferring returns the dnet services for which a Compose service's present containers have turned prefer-local on.
-func (p *planner) findPreferring(service string) (out []string) {
-	for _, h := range p.listed() {
+// findPreferLocalBalancers returns the dnet services for which a Compose service's present containers have turned prefer-local on.
+func (p *planner) findPreferLocalBalancers(service string) (out []string) {
+	for _, h := range p.listedHosts() {
 		for _, container := range p.containersOf(h, service) {
 			for network := range container.NetworkSettings.Networks {
-				if n, _ := h.network(network); n.overlay() != "" && prefersLocal(container.Labels) {
-					suffix := "." + n.overlay()
+				if n, _ := h.findNetwork(network); n.overlayName() != "" && prefersLocal(container.Labels) {
+					suffix := "." + n.overlayName()
 					out = append(out, strings.TrimSuffix(container.Labels[LabelService], suffix)+suffix)
 				}
 			}

@@ -19,7 +19,7 @@ func (p *planner) checkRequirements(h *Facts, services []string) {
 func (p *planner) checkExternalVolumes(h *Facts, s types.ServiceConfig) {
 	for _, mount := range s.Volumes {
 		volume := p.project.Volumes[mount.Source]
-		if mount.Type == types.VolumeTypeVolume && bool(volume.External) && h.volume(volume.Name) == nil {
+		if mount.Type == types.VolumeTypeVolume && bool(volume.External) && h.findVolume(volume.Name) == nil {
 			p.refuse("%s lacks the external volume %q of service %q; to create an empty one, run: %s",
 				h.Name, volume.Name, s.Name, commandOn(h, commandLine("docker", "volume", "create", volume.Name)))
 		}
@@ -42,7 +42,7 @@ func (p *planner) checkBridgeLinks(h *Facts, s types.ServiceConfig) {
 
 // checkProviders refuses to part a service from its provider, whose variables only the same run of Compose knows.
 func (p *planner) checkProviders(h *Facts, s types.ServiceConfig) {
-	for _, name := range sorted(s.DependsOn) {
+	for _, name := range sortedKeys(s.DependsOn) {
 		if p.isProvider(name) && slices.Contains(p.Services, name) && !p.Runs(h.Name, name) {
 			p.refuse("service %q gets variables from the provider %q, which %s does not run; give both the same hosts",
 				s.Name, name, h.Name)

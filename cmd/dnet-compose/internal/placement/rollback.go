@@ -91,7 +91,7 @@ func (p *Placement) addPinnedMounts(out serviceOverride, replica Replica) servic
 	volumes := filter(p.Rollback.Mounts[replica], func(pinned types.ServiceVolumeConfig) bool {
 		return !slices.ContainsFunc(own, func(v types.ServiceVolumeConfig) bool { return path.Clean(v.Target) == pinned.Target })
 	})
-	if p.asksOf(replica.Service, optDockerAPI) {
+	if p.hasServiceOption(replica.Service, optDockerAPI) {
 		volumes = append(volumes, dockerAPIMounts(own)...)
 	}
 	out.Volumes = &added[[]types.ServiceVolumeConfig]{value: volumes}
@@ -121,8 +121,8 @@ func (p *Placement) IncludeSharers(r *Rollback, services []string) []string {
 
 	for i := 0; i < len(services); i++ {
 		owner := services[i]
-		sharers := filter(sorted(p.project.Services), func(name string) bool {
-			return slices.Contains(partners(p.services[name]), owner)
+		sharers := filter(sortedKeys(p.project.Services), func(name string) bool {
+			return slices.Contains(sharedServicesOf(p.services[name]), owner)
 		})
 
 		for _, sharer := range sharers {
@@ -131,7 +131,7 @@ func (p *Placement) IncludeSharers(r *Rollback, services []string) []string {
 				services = append(services, sharer)
 			}
 
-			for _, host := range p.where[sharer] {
+			for _, host := range p.hostsByService[sharer] {
 				replica := Replica{Host: host, Service: sharer}
 				ownerStays := r.Untouched[Replica{Host: host, Service: owner}]
 				r.Untouched[replica] = ownerStays && (isAdded || r.Untouched[replica])
@@ -143,20 +143,22 @@ func (p *Placement) IncludeSharers(r *Rollback, services []string) []string {
 }
 
 // HasPartners reports whether a service shares another's namespace or volumes.
-func (p *Placement) HasPartners(service string) bool { return len(partners(p.services[service])) > 0 }
+func (p *Placement) HasPartners(service string) bool {
+	return len(sharedServicesOf(p.services[service])) > 0
+}
 
 // RollsBack reports whether a service asks to go back after a failed update.
 func (p *Placement) RollsBack(service string) bool {
 	d := p.services[service].Deploy
 	inFile := d != nil && d.UpdateConfig != nil && d.UpdateConfig.FailureAction == optRollback
 
-	return inFile || p.asksOf(service, optRollback)
+	return inFile || p.hasServiceOption(service, optRollback)
 }
 
 // UnversionedPaths returns the paths that never go back: the project's data and its secrets.
 func (p *Placement) UnversionedPaths() []string {
 	paths := p.writablePaths()
-	for _, name := range sorted(p.project.Secrets) {
+	for _, name := range sortedKeys(p.project.Secrets) {
 		if file := p.project.Secrets[name].File; file != "" {
 			paths = append(paths, filepath.Clean(file))
 		}
@@ -172,7 +174,7 @@ func (p *Placement) TraitsOf(service string, files *mounted.Report) versions.Tra
 	traits := versions.Traits{IsJob: p.IsJob(service), Writable: slices.Clone(s.VolumesFrom)}
 
 	for _, v := range filter(s.Volumes, holdsData) {
-		d := p.datumOf(v)
+		d := p.dataLocationOf(v)
 		traits.Writable = append(traits.Writable, strings.TrimPrefix(d.path+d.volume+":"+path.Clean(v.Target), ":"))
 	}
 	traits.HasData = len(traits.Writable) > 0
@@ -228,7 +230,7 @@ func PolicyLabels(s Survey, r Request) []string {
 	var keys []string
 	for _, rule := range rules {
 		egress := cmp.Or(rule.Egress, &httpapi.EgressRule{})
-		keys = slices.Concat(keys, sorted(rule.To), sorted(egress.For))
+		keys = slices.Concat(keys, sortedKeys(rule.To), sortedKeys(egress.For))
 
 		peers := strings.Join(slices.Concat(rule.From, egress.Allow), ",")
 		for term := range strings.SplitSeq(peers, ",") {
@@ -241,9 +243,9 @@ func PolicyLabels(s Survey, r Request) []string {
 	return keys
 }
 
-// findRollback returns the time of the version to which a service is rolled back, or "".
-func (p *planner) findRollback(service string) string {
-	for _, h := range p.listed() {
+// rolledBackTo returns the time of the version to which a service is rolled back, or "".
+func (p *planner) rolledBackTo(service string) string {
+	for _, h := range p.listedHosts() {
 		for _, container := range p.containersOf(h, service) {
 			if deployed := container.Labels[versions.LabelRolledBack]; deployed != "" {
 				return deployed
@@ -255,18 +257,18 @@ func (p *planner) findRollback(service string) string {
 }
 
 func (p *planner) noteRollback(service string) {
-	if deployed := p.findRollback(service); deployed != "" {
+	if deployed := p.rolledBackTo(service); deployed != "" {
 		p.note("service %q is rolled back to its version of %s; the next up deploys the project's files again", service, deployed)
 	}
 }
 
-// holdRolledBackFiles keeps a command other than "up" from undoing a rollback. A replica that the failed update has not
+// freezeRolledBackFiles keeps a command other than "up" from undoing a rollback. A replica that the failed update has not
 // reached still mounts the usual paths, so it would get the files of that update.
-func (p *planner) holdRolledBackFiles() {
-	p.heldPaths = map[string][]string{}
+func (p *planner) freezeRolledBackFiles() {
+	p.frozenPaths = map[string][]string{}
 
 	for _, service := range p.All() {
-		if p.findRollback(service) == "" {
+		if p.rolledBackTo(service) == "" {
 			continue
 		}
 
@@ -275,18 +277,18 @@ func (p *planner) holdRolledBackFiles() {
 			held := filter(intersect(p.WatchedMounts(service), replica.MountSources()), func(path string) bool {
 				return !slices.Contains(p.UnversionedPaths(), path)
 			})
-			p.heldPaths[h.Name] = append(p.heldPaths[h.Name], held...)
+			p.frozenPaths[h.Name] = append(p.frozenPaths[h.Name], held...)
 		}
 	}
 }
 
-// isHeld reports whether a mount on a host has files that a rolled-back service uses.
-func (p *planner) isHeld(h *Facts, root string) bool {
-	return slices.ContainsFunc(p.heldPaths[h.Name], func(held string) bool { return pathsOverlap(held, root) })
+// isFrozenByRollback reports whether a mount on a host has files that a rolled-back service uses.
+func (p *planner) isFrozenByRollback(h *Facts, root string) bool {
+	return slices.ContainsFunc(p.frozenPaths[h.Name], func(held string) bool { return pathsOverlap(held, root) })
 }
 
-func (p *planner) warnOfHeld(h *Facts, root string) {
+func (p *planner) warnOfFrozenFiles(h *Facts, root string) {
 	if differing := mounted.Differing(p.Files, h.Files, root); len(differing) > 0 {
-		p.warn("%s keeps files that a rolled-back service mounts, until the next up: %s", h.Name, someOf(differing))
+		p.warn("%s keeps files that a rolled-back service mounts, until the next up: %s", h.Name, summarizePaths(differing))
 	}
 }

@@ -17,9 +17,9 @@ func (p *planner) planRollout(steps []Step) {
 		switch {
 		case p.blocksPort(name):
 			leaveFirst = append(leaveFirst, name)
-		case p.Replicated(name), p.keepsOld(name) && p.findMove(name) == nil:
+		case p.Replicated(name), p.updatesStartFirst(name) && p.findDataMove(name) == nil:
 			leaveLast = append(leaveLast, name)
-		case (p.waitsForJob(name) || p.findMove(name) != nil) && !p.holdsWantedPort(name):
+		case (p.waitsForJob(name) || p.findDataMove(name) != nil) && !p.holdsWantedPort(name):
 			leaveAtStep = append(leaveAtStep, name)
 		default:
 			leaveFirst = append(leaveFirst, name)
@@ -35,7 +35,7 @@ func (p *planner) planRollout(steps []Step) {
 		p.planRemovals(intersect(step.Services, leaveAtStep))
 
 		if !visited[step.Host] {
-			p.planOrphans(p.host(step.Host))
+			p.planOrphans(p.findHost(step.Host))
 			visited[step.Host] = true
 		}
 
@@ -49,11 +49,11 @@ func (p *planner) planRollout(steps []Step) {
 
 // orderSteps returns the steps in which "up" starts some services on the hosts that have answered.
 func (p *planner) orderSteps(services []string) []Step {
-	precedence := Precedence{After: p.holders, NotBefore: p.findImplicitDependencies(services)}
+	precedence := Precedence{After: p.portHolders, NotBefore: p.findImplicitDependencies(services)}
 
 	steps, err := p.Order(services, precedence)
 	if err != nil {
-		steps, err = p.Order(services, Precedence{After: p.holders})
+		steps, err = p.Order(services, Precedence{After: p.portHolders})
 	}
 	if err != nil { // depends_on wins over a port
 		steps, err = p.Order(services, Precedence{})
@@ -62,15 +62,15 @@ func (p *planner) orderSteps(services []string) []Step {
 		p.refuseAs(cnm.KindOf(err), "%w", err)
 	}
 
-	reachable := filter(steps, func(step Step) bool { return p.host(step.Host) != nil })
+	reachable := filter(steps, func(step Step) bool { return p.findHost(step.Host) != nil })
 
-	return Split(p.withoutUntouched(reachable), p.groupForStep)
+	return Split(p.withoutUntouched(reachable), p.stepKeyOf)
 }
 
-// groupForStep returns a key that is the same for services that may share one run of Compose.
-func (p *planner) groupForStep(service string) string {
+// stepKeyOf returns a key that is the same for services that may share one run of Compose.
+func (p *planner) stepKeyOf(service string) string {
 	switch {
-	case p.keepsOld(service), p.IsJob(service), p.findMove(service) != nil:
+	case p.updatesStartFirst(service), p.IsJob(service), p.findDataMove(service) != nil:
 		return "only " + service
 	case p.recreatesByName() && slices.Contains(p.Named, service):
 		return "named"
@@ -81,19 +81,19 @@ func (p *planner) groupForStep(service string) string {
 
 // planHealthOfReplicas waits for the replicas that have had their steps, before a step can stop others of them.
 func (p *planner) planHealthOfReplicas(step Step) {
-	h := p.host(step.Host)
+	h := p.findHost(step.Host)
 	serving := filter(step.Services, func(name string) bool {
 		return slices.ContainsFunc(p.containersOf(h, name), Container.Running)
 	})
 
-	p.planHealth(serving)
+	p.planAwaitHealth(serving)
 }
 
-// planHealth waits for those of the services that have had a step on some host.
-func (p *planner) planHealth(services []string) {
+// planAwaitHealth waits for those of the services that have had a step on some host.
+func (p *planner) planAwaitHealth(services []string) {
 	started := filter(services, func(name string) bool { return len(p.hostsWithStep(name)) > 0 })
 	if len(started) > 0 {
-		p.do(AwaitHealth{Services: started})
+		p.addActions(AwaitHealth{Services: started})
 	}
 }
 
@@ -111,33 +111,33 @@ func (p *planner) hostsWithStep(service string) []string {
 
 // planStep plans one run of Compose with the verb up, start or restart.
 func (p *planner) planStep(step Step, verb string) {
-	h := p.host(step.Host)
+	h := p.findHost(step.Host)
 	p.checkStepHasContainers(step)
 
 	var isUnfinished bool
 	for _, service := range step.Services {
 		for _, cleanUp := range p.findUnfinishedUpdates(h, service) {
-			p.do(cleanUp)
+			p.addActions(cleanUp)
 			isUnfinished = true
 		}
 	}
-	p.planInstall(step)
+	p.planInstallFiles(step)
 
 	start := Start{Step: step, Verb: verb}
-	start.SkipComposeDryRun = len(p.bridges) > 0 || p.awaitImages[step.Host] || isUnfinished
+	start.SkipComposeDryRun = len(p.bridges) > 0 || p.skipsComposeDryRun[step.Host] || isUnfinished
 	if verb == "up" {
-		start.KeepOld = len(step.Services) == 1 && p.keepsOld(step.Services[0]) && p.canKeepOld(h, step.Services[0])
+		start.KeepOld = len(step.Services) == 1 && p.updatesStartFirst(step.Services[0]) && p.checkCanKeepOld(h, step.Services[0])
 	}
 	for _, service := range step.Services {
 		start.Changes = append(start.Changes, p.forecast(h, service, start)...)
 	}
 
-	p.do(start)
+	p.addActions(start)
 }
 
-// findLeaving returns the given services that have containers on a host but are no longer placed there. It omits a service
+// findLeavingServices returns the given services that have containers on a host but are no longer placed there. It omits a service
 // while none of the service's new hosts can take over.
-func (p *planner) findLeaving(h *Facts, services []string) []string {
+func (p *planner) findLeavingServices(h *Facts, services []string) []string {
 	return filter(p.Present(h, services), func(name string) bool {
 		return !p.Runs(h.Name, name) && len(p.reachableHostsOf(name)) > 0
 	})
@@ -152,10 +152,10 @@ func (p *planner) holdsWantedPort(service string) bool {
 		}
 	}
 
-	for _, h := range p.listed() {
+	for _, h := range p.listedHosts() {
 		for _, container := range p.containersOf(h, service) {
 			for _, port := range wanted {
-				if byDocker, byService := container.holds(port); byDocker || byService {
+				if byDocker, byService := container.holdsPort(port); byDocker || byService {
 					return true
 				}
 			}
@@ -168,10 +168,10 @@ func (p *planner) holdsWantedPort(service string) bool {
 func (p *planner) planRemovals(services []string) {
 	p.planMoves(services)
 
-	for _, h := range slices.Backward(p.listed()) {
-		if moved := p.findLeaving(h, services); len(moved) > 0 {
-			p.planHealth(moved)
-			p.do(Remove{Host: h.Name, Services: moved})
+	for _, h := range slices.Backward(p.listedHosts()) {
+		if moved := p.findLeavingServices(h, services); len(moved) > 0 {
+			p.planAwaitHealth(moved)
+			p.addActions(Remove{Host: h.Name, Services: moved})
 		}
 	}
 }
@@ -179,7 +179,7 @@ func (p *planner) planRemovals(services []string) {
 // planIdleHosts cleans up the hosts that have no step. If no service is placed on such a host, the user can then
 // delete it from compose.hosts.
 func (p *planner) planIdleHosts() {
-	for _, h := range p.listed() {
+	for _, h := range p.listedHosts() {
 		if len(p.ServicesOn(h.Name, p.Services)) > 0 {
 			continue
 		}
@@ -195,21 +195,21 @@ func (p *planner) planIdleHosts() {
 
 // planClear removes the project's networks from a retired host, unless containers stay there.
 func (p *planner) planClear(h *Facts) {
-	moved := p.findLeaving(h, p.Services)
+	moved := p.findLeavingServices(h, p.Services)
 	staying := filter(h.Services(p.project.Name), func(name string) bool {
 		_, isInFile := p.services[name]
 		return !slices.Contains(moved, name) && (isInFile || !p.RemoveOrphans)
 	})
 	if len(staying) > 0 {
-		p.warn("%s still has containers of %s; --remove-orphans or their profile removes them", h.Name, list(staying))
+		p.warn("%s still has containers of %s; --remove-orphans or their profile removes them", h.Name, joinWithCommas(staying))
 		return
 	}
 
 	hasNetworks := slices.ContainsFunc(h.Networks, func(n Network) bool {
-		return p.OwnsNetwork(n) && !slices.ContainsFunc(p.bridges[h.Name], n.is)
+		return p.OwnsNetwork(n) && !slices.ContainsFunc(p.bridges[h.Name], n.hasSameName)
 	})
 	if hasNetworks {
-		p.do(Clear{Host: h.Name})
+		p.addActions(Clear{Host: h.Name})
 	}
 }
 
@@ -231,8 +231,8 @@ func (p *planner) planRemovalOfOrphans(h *Facts, orphans []Container) {
 		removal.Successors = filter(p.Services, func(name string) bool { return !p.runsAnywhere(name) && !p.IsJob(name) })
 	}
 
-	p.planHealth(removal.Successors)
-	p.do(removal)
+	p.planAwaitHealth(removal.Successors)
+	p.addActions(removal)
 }
 
 func (p *Placement) isOrphan(c Container) bool {

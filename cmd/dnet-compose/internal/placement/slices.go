@@ -18,3 +18,10 @@ func filter[T any](items []T, keep func(T) bool) []T {
 func intersect(names, others []string) []string {
 	return filter(names, func(name string) bool { return slices.Contains(others, name) })
 }
+
+// addOnce appends a text to a list, unless the list has it already.
+func addOnce(texts *[]string, text string) {
+	if !slices.Contains(*texts, text) {
+		*texts = append(*texts, text)
+	}
+}

@@ -11,17 +11,17 @@ const optStartFirst = "start-first"
 
 func (p *Placement) asksStartFirst(s types.ServiceConfig) bool {
 	inFile := s.Deploy != nil && s.Deploy.UpdateConfig != nil && s.Deploy.UpdateConfig.Order == optStartFirst
-	return inFile || p.asksOf(s.Name, optStartFirst)
+	return inFile || p.hasServiceOption(s.Name, optStartFirst)
 }
 
 // findStartFirstObstacle returns why two containers of a service cannot run side by side, or "".
 func (p *Placement) findStartFirstObstacle(s types.ServiceConfig) string {
 	published, kept := splitPorts(s.Ports)
 	isFixedPort := func(port types.ServicePortConfig) bool { return port.Published != "" && port.Published != "0" }
-	sharesNamespace := func(other string) bool { return slices.Contains(partners(p.services[other]), s.Name) }
+	sharesNamespace := func(other string) bool { return slices.Contains(sharedServicesOf(p.services[other]), s.Name) }
 
-	networks := sorted(s.Networks)
-	hasAddressOn := func(key string) bool { return hasFixedAddress(s, key) || attachment(s, key).DriverOpts["ip"] != "" }
+	networks := sortedKeys(s.Networks)
+	hasAddressOn := func(key string) bool { return hasFixedAddress(s, key) || attachmentOf(s, key).DriverOpts["ip"] != "" }
 	canPublish := slices.ContainsFunc(networks, func(key string) bool {
 		return p.overlays[key] != "" && !p.project.Networks[key].Internal
 	})
@@ -50,18 +50,18 @@ func (p *Placement) startsFirst(s types.ServiceConfig) bool {
 	return p.asksStartFirst(s) && p.findStartFirstObstacle(s) == ""
 }
 
-// keepsOld reports whether this command updates a service start-first. --wait=false and --no-start turn that off.
-func (p *planner) keepsOld(service string) bool {
+// updatesStartFirst reports whether this command updates a service start-first. --wait=false and --no-start turn that off.
+func (p *planner) updatesStartFirst(service string) bool {
 	return p.startsFirst(p.services[service]) && !p.NoWait && !p.NoStart
 }
 
-// canKeepOld reports whether a service's present containers on a host can run beside new ones.
-func (p *planner) canKeepOld(h *Facts, service string) bool {
+// checkCanKeepOld reports whether a service's present containers on a host can run beside new ones.
+func (p *planner) checkCanKeepOld(h *Facts, service string) bool {
 	isWritable := func(m Mount) bool { return m.RW && !isSystemPath(m.Source) && m.Type != types.VolumeTypeTmpfs }
 
 	for _, container := range p.containersOf(h, service) {
 		holdsPort := slices.ContainsFunc(p.fixedPorts(service), func(port hostPort) bool {
-			byDocker, _ := container.holds(port)
+			byDocker, _ := container.holdsPort(port)
 			return byDocker
 		})
 
@@ -77,8 +77,8 @@ func (p *planner) canKeepOld(h *Facts, service string) bool {
 	return len(p.bridges) == 0
 }
 
-// warnOfKeys names the keys of the Compose file that have no effect.
-func (p *planner) warnOfKeys() {
+// warnOfIgnoredSettings names the keys of the Compose file that have no effect.
+func (p *planner) warnOfIgnoredSettings() {
 	for _, name := range p.Services {
 		s := p.services[name]
 		switch asks := p.asksStartFirst(s); {
@@ -88,7 +88,7 @@ func (p *planner) warnOfKeys() {
 			p.warn("service %q stops before its new container starts, because of --wait=false", name)
 		}
 		if keys := swarmKeys(s.Deploy); len(keys) > 0 {
-			p.warn("service %q: these keys of deploy have no effect outside Swarm: %s", name, list(keys))
+			p.warn("service %q: these keys of deploy have no effect outside Swarm: %s", name, joinWithCommas(keys))
 		}
 	}
 }

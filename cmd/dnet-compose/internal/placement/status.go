@@ -4,17 +4,17 @@ import "strings"
 
 // Status returns notes on the ways in which the hosts differ from the files.
 func (p *Placement) Status(s Survey, r Request) []string {
-	planner := p.planner(s, r)
+	planner := p.newPlanner(s, r)
 
 	r.NoBuild = true
 	r.Pull = "never"
-	next := p.planner(s, r)
+	next := p.newPlanner(s, r)
 	next.planImages(r.Services)
 	next.planFiles(r.Services)
 
 	for _, name := range r.Services {
 		planner.noteRollback(name)
-		for _, h := range planner.listed() {
+		for _, h := range planner.listedHosts() {
 			planner.noteService(next, h, name)
 		}
 		planner.noteImages(name)
@@ -61,7 +61,7 @@ func (p *planner) noteService(next *planner, h *Facts, name string) {
 // listOutdatedParts lists what the next "up" would change in a service on a host. The caller must have planned images and files
 // first.
 func (p *planner) listOutdatedParts(h *Facts, service string) (reasons []string) {
-	if p.findRollback(service) != "" { // it differs on purpose
+	if p.rolledBackTo(service) != "" { // it differs on purpose
 		return nil
 	}
 
@@ -72,7 +72,7 @@ func (p *planner) listOutdatedParts(h *Facts, service string) (reasons []string)
 		if p.forecastImage(h, service, container) == differs {
 			addOnce(&reasons, "image contents")
 		}
-		if p.hasOldMounts(h, service, container) || len(p.changesOf(h, service)) > 0 {
+		if p.hasOldMounts(h, service, container) || len(p.fileChangesOf(h, service)) > 0 {
 			addOnce(&reasons, "files")
 		}
 	}

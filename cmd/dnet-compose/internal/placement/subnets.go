@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// subnets returns the valid subnets of a network that is to be created. The daemon reports the others.
-func subnets(n httpapi.NetworkCreate) (out []netip.Prefix) {
+// requestedSubnets returns the valid subnets of a network that is to be created. The daemon reports the others.
+func requestedSubnets(n httpapi.NetworkCreate) (out []netip.Prefix) {
 	for _, config := range slices.Concat(n.IPv4Conf, n.IPv6Conf) {
 		if prefix, err := netip.ParsePrefix(config.PreferredPool); err == nil {
 			out = append(out, prefix.Masked())
@@ -19,8 +19,8 @@ func subnets(n httpapi.NetworkCreate) (out []netip.Prefix) {
 	return out
 }
 
-// link returns the name of a bridge network's interface.
-func (n Network) link() string {
+// bridgeInterface returns the name of a bridge network's interface.
+func (n Network) bridgeInterface() string {
 	return cmp.Or(n.Options["com.docker.network.bridge.name"], "br-"+n.ID[:min(len(n.ID), 12)])
 }
 
@@ -30,7 +30,7 @@ func (h *Facts) routes() (out []Route) {
 	for _, n := range h.Networks {
 		for _, config := range n.IPAM.Config {
 			if prefix, err := netip.ParsePrefix(config.Subnet); err == nil && n.Driver == driverBridge {
-				out = append(out, Route{Prefix: prefix, Link: n.link(), Connected: true})
+				out = append(out, Route{Prefix: prefix, Link: n.bridgeInterface(), Connected: true})
 			}
 		}
 	}
@@ -50,16 +50,16 @@ func (p *planner) planNetworksAndPolicies() {
 	var all, late []httpapi.NetworkCreate
 	var fixed []netip.Prefix
 	withPolicies := p.policyNetworks()
-	for _, key := range sorted(p.overlays) {
+	for _, key := range sortedKeys(p.overlays) {
 		create, own := p.NetworkOf(key)
 		if !own {
 			continue
 		}
 
-		fixed = append(fixed, subnets(create)...)
+		fixed = append(fixed, requestedSubnets(create)...)
 		p.checkConversion(key, create)
 		needsBridge := p.checkSubnets(key, create)
-		leftToPlugin := len(subnets(create)) == 0 && !slices.Contains(withPolicies, create.Name) && len(p.bridges) == 0
+		leftToPlugin := len(requestedSubnets(create)) == 0 && !slices.Contains(withPolicies, create.Name) && len(p.bridges) == 0
 		if p.clusterNetwork(create.Name) != nil || leftToPlugin {
 			continue
 		}
@@ -68,7 +68,7 @@ func (p *planner) planNetworksAndPolicies() {
 		if needsBridge {
 			late = append(late, create)
 		} else {
-			p.do(CreateNetwork{NetworkCreate: create})
+			p.addActions(CreateNetwork{NetworkCreate: create})
 		}
 	}
 
@@ -86,16 +86,16 @@ func (p *planner) planNetworksAndPolicies() {
 
 	p.planBridgeRemovals()
 	for _, create := range late {
-		p.do(CreateNetwork{NetworkCreate: create})
+		p.addActions(CreateNetwork{NetworkCreate: create})
 	}
 	p.planNewPolicies(all)
 }
 
 func (p *planner) planBridgeRemovals() {
-	for _, h := range p.listed() {
+	for _, h := range p.listedHosts() {
 		if bridges := p.bridges[h.Name]; len(bridges) > 0 {
 			p.planMoves(p.Present(h, p.All())) // after a failed copy, the old containers need their network
-			p.do(RemoveBridgeNetworks{Host: h.Name, Services: p.Present(h, p.All()), Networks: bridges})
+			p.addActions(RemoveBridgeNetworks{Host: h.Name, Services: p.Present(h, p.All()), Networks: bridges})
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (p *planner) planBridgeRemovals() {
 // checkSubnets refuses a subnet that is taken on a host of the network. It reports whether one of the project's bridges has it.
 func (p *planner) checkSubnets(key string, create httpapi.NetworkCreate) (needsBridge bool) {
 	existing := cmp.Or(p.clusterNetwork(create.Name), &httpapi.Network{})
-	for _, subnet := range subnets(create) {
+	for _, subnet := range requestedSubnets(create) {
 		for _, other := range p.Cluster.Networks {
 			taken := slices.ContainsFunc(other.Subnets, func(s httpapi.Subnet) bool { return s.Pool.Overlaps(subnet) })
 			if taken && existing.Name == "" {
@@ -111,8 +111,8 @@ func (p *planner) checkSubnets(key string, create httpapi.NetworkCreate) (needsB
 			}
 		}
 
-		for _, h := range p.listed() {
-			if has, _ := h.network(create.Name); has.Driver == driverPlugin {
+		for _, h := range p.listedHosts() {
+			if has, _ := h.findNetwork(create.Name); has.Driver == driverPlugin {
 				continue
 			}
 			if p.checkRoutes(h, key, subnet, existing.HostLinks) {
@@ -127,26 +127,26 @@ func (p *planner) checkSubnets(key string, create httpapi.NetworkCreate) (needsB
 func (p *planner) checkRoutes(h *Facts, key string, subnet netip.Prefix, ownLinks []string) (needsBridge bool) {
 	for _, route := range h.routes() {
 		// A wider route, such as a VPN's, keeps working for the other addresses.
-		isWider := route.Prefix.Bits() < subnet.Bits() && !route.Connected && !p.asks(key, cnm.OptOneInterface)
+		isWider := route.Prefix.Bits() < subnet.Bits() && !route.Connected && !p.hasNetworkOption(key, cnm.OptOneInterface)
 		if !route.Prefix.Overlaps(subnet) || isWider || slices.Contains(ownLinks, route.Link) {
 			continue
 		}
 
 		switch {
-		case slices.ContainsFunc(p.bridges[h.Name], func(n Network) bool { return n.link() == route.Link }):
+		case slices.ContainsFunc(p.bridges[h.Name], func(n Network) bool { return n.bridgeInterface() == route.Link }):
 			needsBridge = true
-		case slices.Contains(p.hostsOn(key), h.Name):
+		case slices.Contains(p.hostsOnNetwork(key), h.Name):
 			p.refuse("network %q: %s already reaches %s by its link %s%s; give the network another subnet than %s",
-				key, h.Name, route.Prefix, route.Link, h.networkOfLink(route.Link), subnet)
+				key, h.Name, route.Prefix, route.Link, h.describeLinkOwner(route.Link), subnet)
 		}
 	}
 
 	return needsBridge
 }
 
-func (h *Facts) networkOfLink(link string) string {
+func (h *Facts) describeLinkOwner(link string) string {
 	for _, n := range h.Networks {
-		if n.Driver == driverBridge && n.link() == link && n.Name != link {
+		if n.Driver == driverBridge && n.bridgeInterface() == link && n.Name != link {
 			return " (Docker's network " + n.Name + ")"
 		}
 	}
@@ -158,8 +158,8 @@ func (p *planner) planGateways(fixed []netip.Prefix) {
 	if !slices.ContainsFunc(fixed, func(subnet netip.Prefix) bool { return subnet.Addr().Is4() }) {
 		return
 	}
-	for _, h := range p.listed() {
-		if _, exists := h.network(cnm.GatewayNetwork); exists || len(p.ServicesOn(h.Name, p.All())) == 0 {
+	for _, h := range p.listedHosts() {
+		if _, exists := h.findNetwork(cnm.GatewayNetwork); exists || len(p.ServicesOn(h.Name, p.All())) == 0 {
 			continue
 		}
 
@@ -167,7 +167,7 @@ func (p *planner) planGateways(fixed []netip.Prefix) {
 		for _, route := range h.routes() {
 			taken = append(taken, route.Prefix)
 		}
-		p.do(CreateGateway{Host: h.Name, Avoid: fixed, Spare: findSpareSubnet(taken)})
+		p.addActions(CreateGateway{Host: h.Name, Avoid: fixed, Spare: findSpareSubnet(taken)})
 	}
 }
 

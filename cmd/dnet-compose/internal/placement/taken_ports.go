@@ -20,16 +20,16 @@ func (p *planner) checkPortsAreFree(h *Facts, s types.ServiceConfig) {
 		return
 	}
 
-	_, byService := p.balancer(s)
+	_, byService := p.balancerOf(s)
 	for _, port := range p.fixedPorts(s.Name) {
-		holder := p.findHolder(h, port)
+		holder := p.describeForeignHolder(h, port)
 		if holder == "" {
 			continue
 		}
 
 		// If a replica already runs without this host's port, an update takes nothing down.
 		deployed := byService && slices.ContainsFunc(p.containersOf(h, s.Name), port.isHeldBy)
-		p.reporter(deployed)("%s: service %q needs port %d/%s, which %s has; stop that, or choose another port",
+		p.warnOrRefuse(deployed)("%s: service %q needs port %d/%s, which %s has; stop that, or choose another port",
 			h.Name, s.Name, port.port, port.protocol, holder)
 	}
 }
@@ -43,18 +43,18 @@ func (p *planner) opensPorts(h *Facts, s types.ServiceConfig) bool {
 		return s.NetworkMode != "host" && s.NetworkMode != "none"
 	}
 
-	return slices.ContainsFunc(sorted(s.Networks), func(key string) bool {
+	return slices.ContainsFunc(sortedKeys(s.Networks), func(key string) bool {
 		want := p.project.Networks[key]
 		n := Network{Driver: want.Driver, Internal: want.Internal}
 		if want.External {
-			n, _ = h.network(want.Name)
+			n, _ = h.findNetwork(want.Name)
 		}
 		return !n.Internal && n.Driver != "macvlan" && n.Driver != "ipvlan"
 	})
 }
 
 func (p hostPort) isHeldBy(c Container) bool {
-	byDocker, byService := c.holds(p)
+	byDocker, byService := c.holdsPort(p)
 	return byDocker || byService
 }
 
@@ -73,16 +73,16 @@ func (p hostPort) isBlockedBy(s agent.Socket) bool {
 	return wanted.Is4() == bound.Is4() && (wanted == bound || wanted.IsUnspecified() || bound.IsUnspecified())
 }
 
-// findHolder names the container or process outside the project that has a port on a host, or returns "".
-func (p *planner) findHolder(h *Facts, port hostPort) string {
+// describeForeignHolder names the container or process outside the project that has a port on a host, or returns "".
+func (p *planner) describeForeignHolder(h *Facts, port hostPort) string {
 	for _, container := range h.Containers {
-		if byDocker, _ := container.holds(port); byDocker && container.Service(p.project.Name) == "" {
+		if byDocker, _ := container.holdsPort(port); byDocker && container.Service(p.project.Name) == "" {
 			return "container " + container.Name()
 		}
 	}
 
 	for _, socket := range h.Sockets {
-		if !port.isBlockedBy(socket) || p.mayOwn(h, socket) {
+		if !port.isBlockedBy(socket) || p.mayOwnSocket(h, socket) {
 			continue
 		}
 		if socket.Process == "" {
@@ -94,8 +94,8 @@ func (p *planner) findHolder(h *Facts, port hostPort) string {
 	return ""
 }
 
-// mayOwn reports whether a host's socket may belong to the project, which gives it up in time.
-func (p *planner) mayOwn(h *Facts, socket agent.Socket) bool {
+// mayOwnSocket reports whether a host's socket may belong to the project, which gives it up in time.
+func (p *planner) mayOwnSocket(h *Facts, socket agent.Socket) bool {
 	port := hostPort{address: socket.Address.Addr().String(), protocol: socket.Protocol, port: int(socket.Address.Port())}
 	mayBeDocker := socket.Process == "" || strings.HasPrefix(socket.Process, "docker")
 	mayBeDnet := socket.Process == "" || strings.HasPrefix(socket.Process, "dnet")
@@ -106,7 +106,7 @@ func (p *planner) mayOwn(h *Facts, socket agent.Socket) bool {
 			continue
 		}
 
-		byDocker, _ := container.holds(port)
+		byDocker, _ := container.holdsPort(port)
 		_, onHost := container.NetworkSettings.Networks["host"]
 		leavesHost := onHost && (p.services[name].NetworkMode != "host" || !p.Runs(h.Name, name))
 		// Docker lists no ports between two runs of a container, nor those on dnet's networks with one interface.
@@ -121,9 +121,9 @@ func (p *planner) mayOwn(h *Facts, socket agent.Socket) bool {
 
 // publishesByPlugin reports whether a container is on a network where dnet publishes its ports, instead of Docker.
 func (h *Facts) publishesByPlugin(container Container) bool {
-	return slices.ContainsFunc(sorted(container.NetworkSettings.Networks), func(name string) bool {
-		n, _ := h.network(name)
-		return n.Driver == driverPlugin && (n.overlay() == "" || n.Options[cnm.OptOneInterface] != "")
+	return slices.ContainsFunc(sortedKeys(container.NetworkSettings.Networks), func(name string) bool {
+		n, _ := h.findNetwork(name)
+		return n.Driver == driverPlugin && (n.overlayName() == "" || n.Options[cnm.OptOneInterface] != "")
 	})
 }
 
@@ -133,7 +133,7 @@ func (p *planner) mayOwnServicePort(port hostPort, isDnets bool) bool {
 	var byOthers bool
 	for _, h := range p.Hosts {
 		for _, container := range h.Containers {
-			_, byService := container.holds(port)
+			_, byService := container.holdsPort(port)
 			if byService && container.Service(p.project.Name) != "" {
 				return true
 			}

@@ -74,7 +74,7 @@ func (p *Placement) findUnfinishedUpdates(h *Facts, service string) []CleanUpUpd
 	}
 
 	var cleanUps []CleanUpUpdate
-	for _, number := range sorted(byNumber) {
+	for _, number := range sortedKeys(byNumber) {
 		group := byNumber[number]
 		if !slices.ContainsFunc(group, p.hasTemporaryName) {
 			continue
