@@ -50,23 +50,26 @@ func (h Host) IsExcused(without []string) bool {
 	return slices.Contains(without, h.Name) || slices.Contains(without, h.nameOrAddress())
 }
 
-// serviceOfEndpoint returns the service of another host's endpoint. For a service that the file no longer has, that is a guess from the name.
-func (p *Placement) serviceOfEndpoint(e httpapi.Endpoint) string {
-	if !slices.Contains(slices.Collect(maps.Values(p.overlays)), e.Network) || e.ContainerName == "" {
+// serviceOfEndpoint returns the project's service to which an endpoint's container belongs, or "". The cluster records
+// only the container's name, which is either a container_name or PROJECT-SERVICE-NUMBER. The result may be a service
+// that the Compose file no longer has.
+func (p *Placement) serviceOfEndpoint(endpoint httpapi.Endpoint) string {
+	isOnProjectNetwork := slices.Contains(slices.Collect(maps.Values(p.overlays)), endpoint.Network)
+	if !isOnProjectNetwork || endpoint.ContainerName == "" {
 		return ""
 	}
 
 	withDashes := func(name string) string { return strings.ReplaceAll(name, "_", "-") }
-	stem := withDashes(containerNumber.ReplaceAllString(e.ContainerName, ""))
+	stem := withDashes(containerNumber.ReplaceAllString(endpoint.ContainerName, ""))
 	guess, hasPrefix := strings.CutPrefix(stem, withDashes(p.project.Name)+"-")
-	isGenerated := hasPrefix && containerNumber.MatchString(e.ContainerName)
+	isGenerated := hasPrefix && containerNumber.MatchString(endpoint.ContainerName)
 
 	for _, name := range sortedKeys(p.services) {
-		if e.ContainerName == p.services[name].ContainerName || (isGenerated && guess == withDashes(name)) {
+		if endpoint.ContainerName == p.services[name].ContainerName || (isGenerated && guess == withDashes(name)) {
 			return name
 		}
 	}
-	if isGenerated && slices.Contains(p.OwnNetworks(), e.Network) {
+	if isGenerated && slices.Contains(p.OwnNetworks(), endpoint.Network) {
 		return guess
 	}
 
@@ -89,9 +92,12 @@ func (s Survey) unsurveyedMembers() []httpapi.Host {
 	})
 }
 
+// hasLineFor reports whether compose.hosts lists an unsurveyed member of the cluster.
 func (p *Placement) hasLineFor(s Survey, member httpapi.Host) bool {
 	return slices.ContainsFunc(p.Hosts, func(line Host) bool {
-		return line.Name == member.Name || (s.findHost(line.Name) == nil && hasNameOrAddress(member, line.nameOrAddress()))
+		// A line whose host has answered stands for another member, even if the address or short name matches.
+		hasAnswered := s.findHost(line.Name) != nil
+		return line.Name == member.Name || (!hasAnswered && hasNameOrAddress(member, line.nameOrAddress()))
 	})
 }
 
@@ -100,15 +106,19 @@ func isNamedIn(member httpapi.Host, words []string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return hasNameOrAddress(member, word) })
 }
 
-// mayAcceptLogin reports whether a host may be up, and its name, which it has chosen itself, is a plain host name.
+// mayAcceptLogin reports whether to try an SSH login at a cluster host. The host must not be known to be down. It has
+// chosen its name itself, so a name with a user or a port is not used.
 func mayAcceptLogin(member httpapi.Host) bool {
 	isDown := member.Status == httpapi.HostDown && member.Daemon == httpapi.DaemonSilent
 	login, err := sshlogin.Parse(member.Name)
 
-	return !isDown && err == nil && login.Host == member.Name
+	isPlainHostName := err == nil && login.Host == member.Name
+
+	return !isDown && isPlainHostName
 }
 
-// mayHoldProject reports whether a cluster host may have something that matters to a deployment.
+// mayHoldProject reports whether an unsurveyed cluster host may have containers, data or an external network of the
+// project.
 func (p *Placement) mayHoldProject(s Survey, member httpapi.Host) bool {
 	isRunning := map[string]bool{}
 	for _, h := range s.Hosts {
@@ -125,7 +135,8 @@ func (p *Placement) mayHoldProject(s Survey, member httpapi.Host) bool {
 		}
 	}
 	for key, n := range p.project.Networks {
-		if bool(n.External) && !p.hasNetworkOption(key, optLocal) && len(p.hostsOnNetwork(key)) > 0 {
+		mustSpanHosts := bool(n.External) && !p.hasNetworkOption(key, optLocal)
+		if mustSpanHosts && len(p.hostsOnNetwork(key)) > 0 {
 			return true // the host might have a bridge of that name
 		}
 	}
@@ -139,43 +150,46 @@ func (p *Placement) mayHoldProject(s Survey, member httpapi.Host) bool {
 func (p *planner) findAbsentHosts() []*absentHost {
 	members := p.unsurveyedMembers()
 
-	var all, unmatched []*absentHost
-	byID := map[string][]*absentHost{}
+	var all, unmatchedLines []*absentHost
+	// A line that matches no member may be an SSH alias of any, so a member can have several candidates.
+	byMemberID := map[string][]*absentHost{}
 
+	// Match the lines of compose.hosts that have not answered with the members.
 	for _, line := range p.Placement.Hosts {
 		if p.findHost(line.Name) != nil {
 			continue
 		}
 
-		a := &absentHost{name: line.Name, listed: true, excused: line.IsExcused(p.Without)}
-		all = append(all, a)
+		absent := &absentHost{name: line.Name, listed: true, excused: line.IsExcused(p.Without)}
+		all = append(all, absent)
 
 		i := slices.IndexFunc(members, func(m httpapi.Host) bool { return isNamedIn(m, []string{line.Name, line.nameOrAddress()}) })
 		if i < 0 {
-			unmatched = append(unmatched, a)
+			unmatchedLines = append(unmatchedLines, absent)
 			continue
 		}
-		byID[members[i].ID] = []*absentHost{a}
-		a.excused = a.excused || slices.Contains(p.Without, members[i].Name)
+		byMemberID[members[i].ID] = []*absentHost{absent}
+		absent.excused = absent.excused || slices.Contains(p.Without, members[i].Name)
 	}
 
+	// A member without a line counts as each of the unmatched lines, or else as an unlisted host.
 	for _, member := range members {
 		excused := isNamedIn(member, p.Without)
 
-		if byID[member.ID] == nil && !excused { // a line with an alias of ssh could be any host
-			byID[member.ID] = unmatched
+		if byMemberID[member.ID] == nil && !excused {
+			byMemberID[member.ID] = unmatchedLines
 		}
-		if byID[member.ID] == nil {
-			a := &absentHost{name: member.Name, excused: excused, reinstalled: p.isReinstalled(member)}
-			byID[member.ID] = []*absentHost{a}
-			all = append(all, a)
+		if byMemberID[member.ID] == nil {
+			absent := &absentHost{name: member.Name, excused: excused, reinstalled: p.isReinstalled(member)}
+			byMemberID[member.ID] = []*absentHost{absent}
+			all = append(all, absent)
 		}
-		if len(byID[member.ID]) == 1 {
-			byID[member.ID][0].alive = member.Status == httpapi.HostUp
+		if len(byMemberID[member.ID]) == 1 {
+			byMemberID[member.ID][0].alive = member.Status == httpapi.HostUp
 		}
 	}
 
-	p.addRecordedContainers(byID)
+	p.addRecordedContainers(byMemberID)
 
 	return all
 }
@@ -189,15 +203,16 @@ func (p *planner) isReinstalled(member httpapi.Host) bool {
 	})
 }
 
-// addRecordedContainers notes which containers the absent hosts have, by the IDs of those hosts.
-func (p *planner) addRecordedContainers(byID map[string][]*absentHost) {
-	for _, e := range p.Cluster.Endpoints {
-		for _, a := range byID[e.HostID] {
-			if service := p.serviceOfEndpoint(e); service != "" {
-				addOnce(&a.services, service)
-				addOnce(&a.containers, e.ContainerName)
-			} else if e.ContainerName != "" && slices.Contains(p.OwnNetworks(), e.Network) {
-				addOnce(&a.visitors, e.ContainerName)
+// addRecordedContainers fills in the services, containers and visitors of absent hosts from the cluster's endpoints.
+// byMemberID has the absent hosts that each member of the cluster may be.
+func (p *planner) addRecordedContainers(byMemberID map[string][]*absentHost) {
+	for _, endpoint := range p.Cluster.Endpoints {
+		for _, absent := range byMemberID[endpoint.HostID] {
+			if service := p.serviceOfEndpoint(endpoint); service != "" {
+				addOnce(&absent.services, service)
+				addOnce(&absent.containers, endpoint.ContainerName)
+			} else if endpoint.ContainerName != "" && slices.Contains(p.OwnNetworks(), endpoint.Network) {
+				addOnce(&absent.visitors, endpoint.ContainerName)
 			}
 		}
 	}
@@ -212,21 +227,23 @@ func (p *planner) actsOnService(service string) bool {
 // checkUnlistedHosts refuses the command if one of its services runs on a host that is not listed in compose.hosts, unless
 // --without names that host.
 func (p *planner) checkUnlistedHosts() {
-	for _, a := range p.findAbsentHosts() {
-		if a.listed || a.excused || a.reinstalled {
+	for _, absent := range p.findAbsentHosts() {
+		// checkAbsentHosts deals with listed and excused hosts, and checkHosts with reinstalled ones.
+		if absent.listed || absent.excused || absent.reinstalled {
 			continue
 		}
 
 		switch {
-		case slices.ContainsFunc(a.services, p.actsOnService):
-			p.refuseUnlistedHost(a.name, slices.Sorted(slices.Values(a.containers)))
-		case len(a.containers)+len(a.visitors) > 0:
+		case slices.ContainsFunc(absent.services, p.actsOnService):
+			p.refuseUnlistedHost(absent.name, slices.Sorted(slices.Values(absent.containers)))
+		case len(absent.containers)+len(absent.visitors) > 0:
 			p.warn("%s has no line in %s, and has containers on the project's networks: %s",
-				a.name, FileName, joinWithCommas(slices.Concat(a.containers, a.visitors)))
+				absent.name, FileName, joinWithCommas(slices.Concat(absent.containers, absent.visitors)))
 		}
 	}
 }
 
+// refuseUnlistedHost refuses the command because a host outside compose.hosts has the named containers or services.
 func (p *planner) refuseUnlistedHost(host string, names []string) {
 	p.refuse("project %s has containers on %s (%s), which %s does not name; list that host without services for one run\n"+
 		"if the host is down, run: %s; if it is gone for good, run: %s\n"+
@@ -236,19 +253,22 @@ func (p *planner) refuseUnlistedHost(host string, names []string) {
 
 // checkWithoutFlags refuses a value of --without that names no other host.
 func (p *planner) checkWithoutFlags() {
-	var known []string
-	for _, l := range p.Placement.Hosts {
-		known = append(known, l.Name)
+	var listedNames []string
+	for _, line := range p.Placement.Hosts {
+		listedNames = append(listedNames, line.Name)
 	}
 
-	for _, word := range p.Without {
-		i := slices.IndexFunc(p.Cluster.Hosts, func(m httpapi.Host) bool { return hasNameOrAddress(m, word) })
+	for _, value := range p.Without {
+		i := slices.IndexFunc(p.Cluster.Hosts, func(m httpapi.Host) bool { return hasNameOrAddress(m, value) })
+		isMember := i >= 0
+		matchesLine := func(line Host) bool { return line.IsExcused([]string{value}) }
+
 		switch {
-		case i >= 0 && p.Cluster.Hosts[i].Self:
-			p.refuseAs(cnm.Invalid, "--without %q: that is this host; run the command on another", word)
-		case i < 0 && !slices.ContainsFunc(p.Placement.Hosts, func(l Host) bool { return l.IsExcused([]string{word}) }):
+		case isMember && p.Cluster.Hosts[i].Self:
+			p.refuseAs(cnm.Invalid, "--without %q: that is this host; run the command on another", value)
+		case !isMember && !slices.ContainsFunc(p.Placement.Hosts, matchesLine):
 			p.refuseAs(cnm.Invalid, "--without %q: neither %s nor the cluster has that host; %s",
-				word, FileName, spelling.Hint(word, known))
+				value, FileName, spelling.Hint(value, listedNames))
 		}
 	}
 }
@@ -257,48 +277,50 @@ func (p *planner) checkWithoutFlags() {
 func (p *planner) checkAbsentHosts() {
 	p.checkWithoutFlags()
 
-	absentees := filter(p.findAbsentHosts(), func(a *absentHost) bool { return a.listed || a.excused })
-	for _, a := range absentees {
-		p.checkAbsentHost(a)
+	absentHosts := filter(p.findAbsentHosts(), func(absent *absentHost) bool { return absent.listed || absent.excused })
+	for _, absent := range absentHosts {
+		p.checkAbsentHost(absent)
 	}
 	if p.Err() != nil {
 		return
 	}
 
 	for _, name := range p.Services {
-		for _, a := range absentees {
-			p.checkMoveFromAbsent(a, p.services[name])
+		for _, absent := range absentHosts {
+			p.checkMoveFromAbsent(absent, p.services[name])
 		}
 	}
 }
 
 // checkAbsentHost refuses to go on without a host that has one of the services, unless --without names it.
-func (p *planner) checkAbsentHost(a *absentHost) {
-	services := p.ServicesOn(a.name, p.Services)
-	_, isService := p.services[a.name]
+func (p *planner) checkAbsentHost(absent *absentHost) {
+	services := p.ServicesOn(absent.name, p.Services)
+	_, isNamedLikeService := p.services[absent.name]
 
 	switch {
-	case a.excused:
-		p.warnOfAbsent(a, services)
-	case isService && len(p.ServicesOn(a.name, p.All())) == 0:
+	case absent.excused:
+		p.warnOfAbsent(absent, services)
+	case isNamedLikeService && len(p.ServicesOn(absent.name, p.All())) == 0: // probably a service on a line of its own
 		p.refuseAs(cnm.Unavailable, "%w\n%s is also a service's name; in %s, a service follows its host on the same line",
-			p.Unreachable[a.name], a.name, FileName)
-	case len(services) > 0 || slices.ContainsFunc(a.services, p.actsOnService):
+			p.Unreachable[absent.name], absent.name, FileName)
+	case len(services) > 0 || slices.ContainsFunc(absent.services, p.actsOnService):
 		p.refuseAs(cnm.Unavailable, "%w\nto deploy to the other hosts, run: %s",
-			p.Unreachable[a.name], p.commandWithout(a.name))
+			p.Unreachable[absent.name], p.commandWithout(absent.name))
 	default:
-		p.warn("%s does not answer, and is left out because it has none of these services", a.name)
+		p.warn("%s does not answer, and is left out because it has none of these services", absent.name)
 	}
 }
 
-func (p *planner) warnOfAbsent(a *absentHost, services []string) {
+// warnOfAbsent explains the consequences of leaving a host out with --without. services are the command's services that
+// are placed on that host.
+func (p *planner) warnOfAbsent(absent *absentHost, services []string) {
 	catchUp := p.Command("up")
 	if p.Rollback != nil {
 		catchUp = p.Command(append([]string{"rollback"}, p.Rollback.Services...)...)
 	}
 
 	if len(services) > 0 {
-		p.warn("%s is left out, and keeps its version of %s; when it is back, run: %s", a.name, joinWithCommas(services), catchUp)
+		p.warn("%s is left out, and keeps its version of %s; when it is back, run: %s", absent.name, joinWithCommas(services), catchUp)
 	}
 	for _, name := range services {
 		if len(p.reachableHostsOf(name)) == 0 {
@@ -306,12 +328,12 @@ func (p *planner) warnOfAbsent(a *absentHost, services []string) {
 		}
 	}
 
-	for _, name := range a.services {
-		if p.actsOnService(name) && !p.Runs(a.name, name) {
+	for _, name := range absent.services {
+		if p.actsOnService(name) && !p.Runs(absent.name, name) {
 			p.warn("if %s returns, its old copy of %q runs again until the next up; keep a line for that host in %s until then",
-				a.name, name, FileName)
-			if a.alive {
-				p.warn("%s still answers the cluster's probes, so its copy of %q is probably running now; stop it there", a.name, name)
+				absent.name, name, FileName)
+			if absent.alive {
+				p.warn("%s still answers the cluster's probes, so its copy of %q is probably running now; stop it there", absent.name, name)
 			}
 		}
 	}
@@ -319,51 +341,56 @@ func (p *planner) warnOfAbsent(a *absentHost, services []string) {
 
 // checkMoveFromAbsent refuses to start a service from scratch if its data may be on an absent host. The cluster keeps no records of the
 // containers of a host that was shut down, so a host with no recorded service may have run any of them.
-func (p *planner) checkMoveFromAbsent(a *absentHost, s types.ServiceConfig) {
-	if !p.mayMoveFromAbsent(a, s.Name) {
+func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig) {
+	if !p.mayMoveFromAbsent(absent, s.Name) {
 		return
 	}
 
-	writes := slices.ContainsFunc(s.Volumes, p.holdsHostLocalData)
-	mayLeave := slices.Contains(p.LeaveData, s.Name)
+	writesData := slices.ContainsFunc(s.Volumes, p.holdsHostLocalData)
+	mayLeaveData := slices.Contains(p.LeaveData, s.Name)
 
-	next := *p
-	if !a.excused {
-		next.Without = append(slices.Clone(p.Without), a.name)
+	// The advised command must leave the absent host out too.
+	retry := *p
+	if !absent.excused {
+		retry.Without = append(slices.Clone(p.Without), absent.name)
 	}
-	advice := "to start it without that data, run: " + next.upCommand("--leave-data", s.Name)
+	advice := "to start it without that data, run: " + retry.upCommand("--leave-data", s.Name)
 
-	if slices.Contains(a.services, s.Name) {
-		if writes && !mayLeave {
-			p.refuse("service %q would leave its data on %s, which is left out; %s", s.Name, a.name, advice)
+	isKnownToRunThere := slices.Contains(absent.services, s.Name)
+	if isKnownToRunThere {
+		if writesData && !mayLeaveData {
+			p.refuse("service %q would leave its data on %s, which is left out; %s", s.Name, absent.name, advice)
 		}
 		return
 	}
 
+	// No record says where the service ran. A volume on its new host suggests that its data is there already.
 	hasVolumeOnNewHost := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool {
 		return slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return p.hasVolume(h, v) })
 	})
-	if hasVolumeOnNewHost && !mayLeave {
+	if hasVolumeOnNewHost && !mayLeaveData {
 		return
 	}
 
-	isDeployed := slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return len(h.Services(p.project.Name)) > 0 })
-	if writes && !mayLeave && (a.excused || isDeployed) {
-		p.refuse("service %q has no container yet, and may have its data on %s, which cannot be asked; %s", s.Name, a.name, advice)
-	} else if a.excused || writes {
-		p.warn("if %s has an old copy of %q, that runs again when the host returns, until the next up", a.name, s.Name)
+	isProjectDeployed := slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return len(h.Services(p.project.Name)) > 0 })
+	mayHaveRunBefore := absent.excused || isProjectDeployed
+	if writesData && !mayLeaveData && mayHaveRunBefore {
+		p.refuse("service %q has no container yet, and may have its data on %s, which cannot be asked; %s", s.Name, absent.name, advice)
+	} else if absent.excused || writesData {
+		p.warn("if %s has an old copy of %q, that runs again when the host returns, until the next up", absent.name, s.Name)
 	}
 }
 
 // mayMoveFromAbsent reports whether a service is about to get its first container, and may have run on an absent host.
-func (p *planner) mayMoveFromAbsent(a *absentHost, service string) bool {
-	exists := p.hasContainerAnywhere(service)
-	startsElsewhere := len(p.reachableHostsOf(service)) > 0 && !p.Runs(a.name, service)
+func (p *planner) mayMoveFromAbsent(absent *absentHost, service string) bool {
+	hasContainer := p.hasContainerAnywhere(service)
+	startsElsewhere := len(p.reachableHostsOf(service)) > 0 && !p.Runs(absent.name, service)
 
-	mayBeRenamed := slices.ContainsFunc(a.services, func(name string) bool { return !slices.Contains(p.All(), name) })
-	mayHaveRun := slices.Contains(a.services, service) || mayBeRenamed || len(a.services) == 0
+	// The host may have run the service under an earlier name. A host that was shut down has no records at all.
+	mayBeRenamed := slices.ContainsFunc(absent.services, func(name string) bool { return !slices.Contains(p.All(), name) })
+	mayHaveRun := slices.Contains(absent.services, service) || mayBeRenamed || len(absent.services) == 0
 
-	return !exists && startsElsewhere && mayHaveRun
+	return !hasContainer && startsElsewhere && mayHaveRun
 }
 
 // UnreachableError describes a host that does not answer.

@@ -49,17 +49,20 @@ func (Start) Disrupts() []string { return nil }
 func CountIndivisible(actions []Action) int {
 	var count int
 
-	// Each action within the count may extend it.
+	// Begin with the first action. Each disruptive one extends the count to the next Start of its services, and the
+	// actions that this adds may extend it further.
 	for i := 0; i < max(count, 1); i++ {
-		disruptive, is := actions[i].(Disruptive)
-		if !is {
+		disruptive, isDisruptive := actions[i].(Disruptive)
+		if !isDisruptive {
 			continue
 		}
 
 		count = max(count, i+1)
 		for _, service := range disruptive.Disrupts() {
 			distance := slices.IndexFunc(actions[i:], func(later Action) bool { return startsService(later, service) })
-			count = max(count, i+distance+1)
+			if distance >= 0 {
+				count = max(count, i+distance+1)
+			}
 		}
 	}
 
@@ -67,9 +70,9 @@ func CountIndivisible(actions []Action) int {
 }
 
 func startsService(action Action, service string) bool {
-	start, is := action.(Start)
+	start, isStart := action.(Start)
 
-	return is && slices.Contains(start.Services, service)
+	return isStart && slices.Contains(start.Services, service)
 }
 
 // MayDisturb reports whether one of the actions may stop a container of a service, or change its files.
@@ -77,10 +80,10 @@ func MayDisturb(actions []Action, service string) bool {
 	stopsService := func(change Change) bool { return change.Service == service && change.Stops() }
 
 	for _, action := range actions {
-		if start, is := action.(Start); is && slices.ContainsFunc(start.Changes, stopsService) {
+		if start, ok := action.(Start); ok && slices.ContainsFunc(start.Changes, stopsService) {
 			return true
 		}
-		if disruptive, is := action.(Disruptive); is && slices.Contains(disruptive.Disrupts(), service) {
+		if disruptive, ok := action.(Disruptive); ok && slices.Contains(disruptive.Disrupts(), service) {
 			return true
 		}
 	}
@@ -88,6 +91,7 @@ func MayDisturb(actions []Action, service string) bool {
 	return false
 }
 
+// phrase formats the result of a Describe method that has a single phrase.
 func phrase(format string, args ...any) []string { return []string{fmt.Sprintf(format, args...)} }
 
 func joinWithSpaces(names []string) string { return strings.Join(names, " ") }

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"cmp"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -34,9 +33,10 @@ func (p *planner) warnOfIPv6(key string) {
 
 	var hosts []string
 	for _, h := range p.listedHosts() {
-		has, _ := h.findNetwork(n.Name)
+		existing, _ := h.findNetwork(n.Name)
 		gateway, _ := h.findNetwork(cnm.GatewayNetwork)
-		if has.Driver != driverPlugin && !gateway.EnableIPv6 && slices.Contains(p.hostsOnNetwork(key), h.Name) {
+		isConverted := existing.Driver == driverPlugin
+		if !isConverted && !gateway.EnableIPv6 && slices.Contains(p.hostsOnNetwork(key), h.Name) {
 			hosts = append(hosts, h.Name)
 		}
 	}
@@ -48,47 +48,50 @@ func (p *planner) warnOfIPv6(key string) {
 }
 
 // bridgeSubnets returns the subnets of the bridges that an overlay replaces.
-func (p *planner) bridgeSubnets(name string) (out []netip.Prefix) {
+func (p *planner) bridgeSubnets(name string) (subnets []netip.Prefix) {
 	for _, host := range sortedKeys(p.bridges) {
 		for _, n := range filter(p.bridges[host], func(n Network) bool { return n.Name == name }) {
 			for _, pool := range n.IPAM.Config {
-				if subnet, err := netip.ParsePrefix(pool.Subnet); err == nil && !slices.Contains(out, subnet) {
-					out = append(out, subnet)
+				if subnet, err := netip.ParsePrefix(pool.Subnet); err == nil && !slices.Contains(subnets, subnet) {
+					subnets = append(subnets, subnet)
 				}
 			}
 		}
 	}
-	return out
+	return subnets
 }
 
-// warnOfSubnets names the subnets that a network leaves, and the environment variables that depend on them.
+// warnOfSubnets tells the user which subnets change when a bridge network becomes an overlay, and warns of environment
+// variables that name the old ones.
 func (p *planner) warnOfSubnets(key string, create httpapi.NetworkCreate) {
-	known := requestedSubnets(create)
+	newSubnets := requestedSubnets(create)
 	existing := p.clusterNetwork(create.Name)
 	if existing != nil {
-		known = poolsOf(*existing)
+		newSubnets = poolsOf(*existing)
 	}
 
-	old := p.bridgeSubnets(create.Name)
-	if len(old) == 0 && len(known) == 0 && existing == nil { // the file may have been written for Docker's bridge
+	oldSubnets := p.bridgeSubnets(create.Name)
+	isNewNetwork := len(oldSubnets) == 0 && existing == nil
+	if isNewNetwork && len(newSubnets) == 0 { // the file may have been written for Docker's bridge
 		p.warnOfTrustedRanges(key, netip.MustParsePrefix(usualBridge), netip.MustParsePrefix(usualPool))
 	}
 
-	for _, from := range old {
-		if slices.Contains(known, from) {
+	for _, from := range oldSubnets {
+		if slices.Contains(newSubnets, from) {
 			continue
 		}
 
-		to, text := predictSubnet(known, from.Addr().Is4())
+		to, description := predictSubnet(newSubnets, from.Addr().Is4())
 		p.note("network %q moves from %s to %s; to keep its subnet, give it in the Compose file: "+
-			"ipam: {config: [{subnet: %[2]q}]}", key, from, text)
+			"ipam: {config: [{subnet: %[2]q}]}", key, from, description)
 		p.warnOfTrustedRanges(key, from, to)
 	}
 }
 
-// predictSubnet returns an overlay's subnet in one IP family, or else the pool that it will come from, and words for it.
-func predictSubnet(known []netip.Prefix, ipv4 bool) (netip.Prefix, string) {
-	for _, subnet := range known {
+// predictSubnet picks the IPv4 or IPv6 subnet from an overlay's subnets. If there is none yet, it returns the default
+// pool from which the daemon will allocate one. The string describes the result for a message.
+func predictSubnet(subnets []netip.Prefix, ipv4 bool) (netip.Prefix, string) {
+	for _, subnet := range subnets {
 		if subnet.Addr().Is4() == ipv4 {
 			return subnet, subnet.String()
 		}
@@ -109,10 +112,10 @@ func poolsOf(n httpapi.Network) (out []netip.Prefix) {
 	return out
 }
 
-// warnOfTrustedRanges names each variable that has an address range of the old subnet, and none that covers the new one.
-// It prints no other part of the value, which may be a secret.
-func (p *planner) warnOfTrustedRanges(key string, from, to netip.Prefix) {
-	coversNew := func(r netip.Prefix) bool { return r.Bits() <= to.Bits() && r.Contains(to.Addr()) }
+// warnOfTrustedRanges warns of environment variables, such as a list of trusted proxies, that name addresses in a
+// network's old subnet but do not cover its new one. It prints no other part of a value, which may be a secret.
+func (p *planner) warnOfTrustedRanges(key string, oldSubnet, newSubnet netip.Prefix) {
+	coversNew := func(r netip.Prefix) bool { return r.Bits() <= newSubnet.Bits() && r.Contains(newSubnet.Addr()) }
 
 	for _, name := range p.All() {
 		if !isOnNetwork(p.services[name], key) {
@@ -121,10 +124,15 @@ func (p *planner) warnOfTrustedRanges(key string, from, to netip.Prefix) {
 
 		environment := p.environmentOf(name)
 		for _, variable := range sortedKeys(environment) {
-			ranges := findRanges(*cmp.Or(environment[variable], new("")))
-			if i := slices.IndexFunc(ranges, from.Overlaps); i >= 0 && !slices.ContainsFunc(ranges, coversNew) {
+			value := environment[variable]
+			if value == nil {
+				continue
+			}
+
+			ranges := findRanges(*value)
+			if i := slices.IndexFunc(ranges, oldSubnet.Overlaps); i >= 0 && !slices.ContainsFunc(ranges, coversNew) {
 				p.warn("service %q: %s names %s, but on the overlay its neighbours have addresses in %s; "+
-					"add that range, or give network %q a subnet", name, variable, ranges[i], to, key)
+					"add that range, or give network %q a subnet", name, variable, ranges[i], newSubnet, key)
 			}
 		}
 	}

@@ -22,29 +22,34 @@ const anyIPv4 = "0.0.0.0"
 // "dnet.service"), or "". publishes is true if the dnet service takes over their published ports from Docker.
 func (p *Placement) balancerOf(s types.ServiceConfig) (name string, publishes bool) {
 	name = s.Labels[LabelService]
-	keys := filter(sortedKeys(s.Networks), func(key string) bool { return p.overlays[key] != "" })
-	if (!p.Replicated(s.Name) && !p.startsFirst(s)) || len(keys) == 0 {
+	overlayKeys := filter(sortedKeys(s.Networks), func(key string) bool { return p.overlays[key] != "" })
+	needsBalancer := p.Replicated(s.Name) || p.startsFirst(s)
+	if !needsBalancer || len(overlayKeys) == 0 { // only the user's own label counts
 		return name, false
 	}
 
 	if name == "" {
-		name = p.chooseBalancerName(s.Name, keys)
+		name = p.chooseBalancerName(s.Name, overlayKeys)
 	}
-	reachable := slices.ContainsFunc(keys, func(key string) bool { return !p.project.Networks[key].Internal })
+	isReachableFromOutside := slices.ContainsFunc(overlayKeys, func(key string) bool { return !p.project.Networks[key].Internal })
 
-	return name, reachable && s.Labels[LabelPublish] == ""
+	userPublishes := s.Labels[LabelPublish] != ""
+
+	return name, isReachableFromOutside && !userPublishes
 }
 
 // chooseBalancerName names the dnet service of a Compose service on some overlay networks. It avoids the plain name on
 // an external network, where another project's containers of the same name would become backends too.
-func (p *Placement) chooseBalancerName(service string, keys []string) string {
+func (p *Placement) chooseBalancerName(service string, overlayKeys []string) string {
 	isExternal := func(key string) bool { return bool(p.project.Networks[key].External) }
-	if !slices.ContainsFunc(keys, isExternal) {
+	if !slices.ContainsFunc(overlayKeys, isExternal) {
 		return service
 	}
 
-	for _, key := range keys {
-		if !p.project.Networks[key].Internal && !isExternal(key) && !strings.Contains(p.overlays[key], ".") {
+	// SERVICE.NETWORK limits the dnet service to one of the project's own networks.
+	for _, key := range overlayKeys {
+		isOwnAndReachable := !p.project.Networks[key].Internal && !isExternal(key)
+		if isOwnAndReachable && !strings.Contains(p.overlays[key], ".") {
 			return service + "." + p.overlays[key]
 		}
 	}
@@ -52,11 +57,14 @@ func (p *Placement) chooseBalancerName(service string, keys []string) string {
 	return p.project.Name + "-" + service
 }
 
-// Declares reports whether the labels of one of the project's services declare a dnet service.
-func (p *Placement) Declares(service, name, network string) bool {
+// Declares reports whether the containers of a Compose service are labelled as backends of the dnet service called
+// balancer on an overlay network.
+func (p *Placement) Declares(service, balancer, network string) bool {
 	s := p.services[service]
 	label, _ := p.balancerOf(s)
-	return (label == name || label == name+"."+network) &&
+	isLabelled := label == balancer || label == balancer+"."+network
+
+	return isLabelled &&
 		slices.ContainsFunc(sortedKeys(s.Networks), func(key string) bool { return p.overlays[key] == network })
 }
 
@@ -68,7 +76,8 @@ func (p *Placement) Conflicts(services []httpapi.BalancedService) (out []string)
 	return out
 }
 
-// Waiting returns those of the project's dnet services that have a warning about their published ports.
+// Waiting returns the project's dnet services that have a warning about their published ports, as when they wait for a
+// port that is taken.
 func (p *Placement) Waiting(services []httpapi.BalancedService) []httpapi.BalancedService {
 	return filter(services, func(s httpapi.BalancedService) bool {
 		declares := func(name string) bool { return p.Declares(name, s.Name, s.Network) }
@@ -76,13 +85,15 @@ func (p *Placement) Waiting(services []httpapi.BalancedService) []httpapi.Balanc
 	})
 }
 
-// splitPorts returns the ports that every host can publish, in the label's syntax, and those that stay with each container.
+// splitPorts divides a service's ports. published has the ports that a dnet service can publish on every host, in the
+// syntax of LabelPublish, with consecutive ports merged into ranges. kept has the ports that Docker must publish for
+// each container.
 func splitPorts(ports []types.ServicePortConfig) (published []string, kept []types.ServicePortConfig) {
 	for len(ports) > 0 {
 		first := ports[0]
-		outer, err := strconv.Atoi(first.Published)
+		hostPortNumber, err := strconv.Atoi(first.Published)
 		address := strings.Trim(first.HostIP, "[]")
-		dockerChooses := err != nil || outer == 0
+		dockerChooses := err != nil || hostPortNumber == 0
 		if dockerChooses || first.Mode == "host" || address == "::1" {
 			first.Extensions = nil
 			kept = append(kept, first)
@@ -90,10 +101,10 @@ func splitPorts(ports []types.ServicePortConfig) (published []string, kept []typ
 			continue
 		}
 
-		count := countRange(ports, outer)
+		count := countRange(ports, hostPortNumber)
 		ports = ports[count:]
 
-		text := portRange(outer, count) + ":" + portRange(int(first.Target), count) + "/" + cmp.Or(first.Protocol, "tcp")
+		text := portRange(hostPortNumber, count) + ":" + portRange(int(first.Target), count) + "/" + cmp.Or(first.Protocol, "tcp")
 		switch address {
 		case "": // Docker relays IPv6 clients to an IPv4 container, and dnet does so at [::]
 			published = append(published, text, "[::]:"+text)
@@ -106,15 +117,15 @@ func splitPorts(ports []types.ServicePortConfig) (published []string, kept []typ
 	return published, kept
 }
 
-// countRange returns how many of the first ports form a range, which the loader has expanded. outer is the host's port
-// of the first.
-func countRange(ports []types.ServicePortConfig, outer int) int {
+// countRange returns how many ports at the start of the list are consecutive. Compose's loader expands a range such as
+// 8000-8009 into single ports. firstHostPort is the published port of ports[0].
+func countRange(ports []types.ServicePortConfig, firstHostPort int) int {
 	first := ports[0]
 
 	count := 1
 	for _, next := range ports[1:] {
 		isAlike := next.HostIP == first.HostIP && next.Protocol == first.Protocol && next.Mode == first.Mode
-		follows := next.Published == strconv.Itoa(outer+count) && next.Target == first.Target+uint32(count)
+		follows := next.Published == strconv.Itoa(firstHostPort+count) && next.Target == first.Target+uint32(count)
 		if !isAlike || !follows {
 			break
 		}
@@ -127,15 +138,7 @@ func countRange(ports []types.ServicePortConfig, outer int) int {
 // checkIPv4Only refuses a port at 0.0.0.0 that its dnet service would open for IPv6 too. That happens if the containers
 // on a host have an IPv6 default route.
 func (p *planner) checkIPv4Only(h *Facts, s types.ServiceConfig) {
-	gateway, _ := h.findNetwork(cnm.GatewayNetwork)
-	routesIPv6 := gateway.EnableIPv6 || slices.ContainsFunc(sortedKeys(s.Networks), func(key string) bool {
-		n := p.project.Networks[key]
-		has, _ := h.findNetwork(n.Name)
-		ownGateway := p.overlays[key] == "" || p.hasNetworkOption(key, cnm.OptOneInterface) ||
-			n.DriverOpts[cnm.OptOneInterface] != "" || has.Options[cnm.OptOneInterface] != ""
-		return (hasIPv6(n) || has.EnableIPv6) && !n.Internal && ownGateway
-	})
-	if _, byService := p.balancerOf(s); !byService || !routesIPv6 {
+	if _, balancerPublishes := p.balancerOf(s); !balancerPublishes || !p.hasIPv6DefaultRoute(h, s) {
 		return
 	}
 
@@ -147,6 +150,26 @@ func (p *planner) checkIPv4Only(h *Facts, s types.ServiceConfig) {
 				s.Name, anyIPv4, text)
 		}
 	}
+}
+
+// hasIPv6DefaultRoute reports whether a service's containers on a host reach the outside over IPv6, through
+// docker_gwbridge or through the gateway of one of their networks.
+func (p *planner) hasIPv6DefaultRoute(h *Facts, s types.ServiceConfig) bool {
+	if gateway, _ := h.findNetwork(cnm.GatewayNetwork); gateway.EnableIPv6 {
+		return true
+	}
+
+	return slices.ContainsFunc(sortedKeys(s.Networks), func(key string) bool {
+		declared := p.project.Networks[key]
+		existing, _ := h.findNetwork(declared.Name)
+
+		isOverlay := p.overlays[key] != ""
+		hasOneInterface := p.hasNetworkOption(key, cnm.OptOneInterface) ||
+			declared.DriverOpts[cnm.OptOneInterface] != "" || existing.Options[cnm.OptOneInterface] != ""
+		hasOwnGateway := !declared.Internal && (!isOverlay || hasOneInterface)
+
+		return hasOwnGateway && (hasIPv6(declared) || existing.EnableIPv6)
+	})
 }
 
 func portRange(first, count int) string {

@@ -19,64 +19,70 @@ const (
 	optHostBinding = bridgePrefix + "host_binding_ipv4"
 )
 
-// checkBridgeDefaults refuses to drop a restriction that a host's Docker gives to a network. If an earlier deployment
-// has dropped it already, that is a warning.
+// checkBridgeDefaults refuses to turn a network into an overlay if a host's default-network-opts restrict it, because
+// the overlay would ignore them. If the network is an overlay already, it only warns.
 func (p *planner) checkBridgeDefaults(h *Facts, key string) {
-	want := p.project.Networks[key]
-	has, exists := h.findNetwork(want.Name)
-	isMember := slices.Contains(p.hostsOnNetwork(key), h.Name)
-	if h.BridgeDefaults == nil && !exists && isMember {
+	declared := p.project.Networks[key]
+	existing, exists := h.findNetwork(declared.Name)
+	hostUsesNetwork := slices.Contains(p.hostsOnNetwork(key), h.Name)
+	if h.BridgeDefaults == nil && !exists && hostUsesNetwork {
 		p.warn("%s: cannot read Docker's default-network-opts; if they restrict bridge networks, the overlay ignores that", h.Name)
 	}
 
+	// An existing bridge keeps the defaults from the time of its creation.
 	options := map[string]string{}
 	maps.Copy(options, h.BridgeDefaults)
-	if has.Driver == driverBridge {
-		maps.Copy(options, has.Options)
+	if existing.Driver == driverBridge {
+		maps.Copy(options, existing.Options)
 	}
 
 	for _, option := range sortedKeys(options) {
-		if _, inFile := want.DriverOpts[option]; inFile {
+		if _, inFile := declared.DriverOpts[option]; inFile {
 			continue
 		}
 
 		value := options[option]
-		if option == optHostBinding && isRestrictiveOption(option, value) && !want.Internal {
+		if option == optHostBinding && isRestrictiveOption(option, value) && !declared.Internal {
 			p.checkDefaultBinding(h, key, value)
 		}
 
-		open := unrestrictedValue(want, option, value)
-		if open == "" || (!isMember && has.Driver != driverBridge) {
+		unrestricted := unrestrictedValue(declared, option, value)
+		affectsHost := hostUsesNetwork || existing.Driver == driverBridge
+		if unrestricted == "" || !affectsHost {
 			continue
 		}
-		p.warnOrRefuse(has.Driver == driverPlugin)("network %q: Docker on %s has the default %s=%s, which an overlay cannot obey; "+
+
+		isConverted := existing.Driver == driverPlugin
+		p.warnOrRefuse(isConverted, "network %q: Docker on %s has the default %s=%s, which an overlay cannot obey; "+
 			"to do without it, set that option to %q in the network's driver_opts; "+
-			"to keep a bridge on each host, add to %s: network %[1]s: local", key, h.Name, option, value, open, FileName)
+			"to keep a bridge on each host, add to %s: network %[1]s: local", key, h.Name, option, value, unrestricted, FileName)
 	}
 }
 
-// warnOrRefuse returns warn for a fault that the deployed project has already, and otherwise refuse.
-func (p *planner) warnOrRefuse(deployed bool) func(format string, args ...any) {
-	if deployed {
-		return p.warn
+// warnOrRefuse reports a fault. It only warns if the deployed project has that fault already, and refuses otherwise.
+func (p *planner) warnOrRefuse(isAlreadyDeployed bool, format string, args ...any) {
+	if isAlreadyDeployed {
+		p.warn(format, args...)
+	} else {
+		p.refuse(format, args...)
 	}
-	return p.refuse
 }
 
-// unrestrictedValue returns the value that lifts a bridge option's restriction of a network's traffic, or "" if there is none.
+// unrestrictedValue returns the value with which a bridge option does not restrict a network's traffic. It returns ""
+// if the given value restricts nothing.
 func unrestrictedValue(n types.NetworkConfig, option, value string) string {
 	name := strings.TrimPrefix(option, bridgePrefix)
 	isGatewayMode := (name == "gateway_mode_ipv4" && hasIPv4(n)) || (name == "gateway_mode_ipv6" && hasIPv6(n))
-	on, _ := strconv.ParseBool(value)
+	isEnabled, _ := strconv.ParseBool(value)
 
 	switch {
-	case name == "enable_icc" && !on:
+	case name == "enable_icc" && !isEnabled:
 		return "true"
 	case n.Internal: // the others concern traffic with the outside
 		return ""
-	case name == "enable_ip_masquerade" && !on:
+	case name == "enable_ip_masquerade" && !isEnabled:
 		return "true"
-	case name == "inhibit_ipv4" && on:
+	case name == "inhibit_ipv4" && isEnabled:
 		return "false"
 	case isGatewayMode && value == "routed":
 		return "nat"
@@ -84,40 +90,49 @@ func unrestrictedValue(n types.NetworkConfig, option, value string) string {
 	return ""
 }
 
-// checkDefaultBinding reports the ports without an address, which a host's Docker would bind to the given one.
+// checkDefaultBinding refuses the ports on a network that name no host address. The host's Docker binds them to the
+// given default address, but an overlay would open them on all addresses. If they are open already, it only warns.
 func (p *planner) checkDefaultBinding(h *Facts, key, address string) {
 	for _, name := range p.Services {
 		s := p.services[name]
-		_, byService := p.balancerOf(s)
-		everywhere := byService && p.Replicated(name)
-		if !isOnNetwork(s, key) || (!everywhere && !p.Runs(h.Name, name) && !p.hasContainerOn(h, name)) {
+		_, balancerPublishes := p.balancerOf(s)
+		publishesOnAllHosts := balancerPublishes && p.Replicated(name)
+		affectsHost := publishesOnAllHosts || p.Runs(h.Name, name) || p.hasContainerOn(h, name)
+		if !isOnNetwork(s, key) || !affectsHost {
 			continue
 		}
 
-		unbound := filter(s.Ports, func(port types.ServicePortConfig) bool { return port.HostIP == "" })
-		closed := filter(unbound, func(port types.ServicePortConfig) bool { return !p.isOpenAlready(name, hostPortOf(port)) })
-		if len(unbound) == 0 {
+		withoutAddress := filter(s.Ports, func(port types.ServicePortConfig) bool { return port.HostIP == "" })
+		newlyExposed := filter(withoutAddress, func(port types.ServicePortConfig) bool { return !p.isOpenAlready(name, hostPortOf(port)) })
+		if len(withoutAddress) == 0 {
 			continue
 		}
 
-		first := slices.Concat(closed, unbound)[0]
+		areAllOpen := len(newlyExposed) == 0
+		first := withoutAddress[0]
+		if !areAllOpen {
+			first = newlyExposed[0]
+		}
+
 		example := fmt.Sprintf("%s:%d/%s", net.JoinHostPort(address, first.Published), first.Target, hostPortOf(first).protocol)
-		p.warnOrRefuse(len(closed) == 0)("service %q: Docker on %s binds ports to %s by default, but on an overlay they are open "+
+		p.warnOrRefuse(areAllOpen, "service %q: Docker on %s binds ports to %s by default, but on an overlay they are open "+
 			"on all addresses; give each of its ports an address, as in %q, or 0.0.0.0 to open it", name, h.Name, address, example)
 	}
 }
 
-// isOpenAlready reports whether an earlier deployment has published a service's port on all addresses.
+// isOpenAlready reports whether an earlier deployment has published a service's port on all addresses. It assumes so if
+// Docker's list of a container's ports cannot tell.
 func (p *planner) isOpenAlready(service string, port hostPort) bool {
-	if len(p.bridges) > 0 {
+	if len(p.bridges) > 0 { // the project is not on an overlay yet
 		return false
 	}
 
-	port.address = "255.255.255.255" // which overlaps only a port on all addresses
+	// Nothing binds the broadcast address, so it overlaps only a port that is bound to all addresses.
+	port.address = "255.255.255.255"
 	for _, h := range p.Hosts {
 		for _, container := range p.containersOf(h, service) {
-			unknown := port.port == 0 || container.State != "running" || h.publishesByPlugin(container)
-			if unknown || port.isHeldBy(container) {
+			cannotTell := port.port == 0 || container.State != "running" || h.publishesByPlugin(container)
+			if cannotTell || port.isHeldBy(container) {
 				return true
 			}
 		}

@@ -78,7 +78,8 @@ func (p *planner) checkStart() {
 	}
 }
 
-// checkHosts checks that each listed host is another member of this cluster, and that no other host has the project.
+// checkHosts checks that each listed host is a distinct member of this cluster, and that no unlisted host has the
+// project.
 func (p *planner) checkHosts() {
 	nameByID := map[string]string{}
 
@@ -114,7 +115,7 @@ func (p *planner) planWayBack() {
 
 	for _, name := range hosts {
 		h := p.findHost(name)
-		up := append(p.plainComposeCommand(h, keepsContainers), "up", "--detach")
+		up := append(p.plainComposeCommand(h, keepsContainers), "up", "--detach") // only down deletes the override
 
 		if keepsContainers {
 			remove := []string{"docker", "network", "rm", "--force"}
@@ -129,6 +130,8 @@ func (p *planner) planWayBack() {
 	}
 }
 
+// hasAnonymousVolume reports whether a container of the project on a host mounts a volume that the Compose file does
+// not name.
 func (p *planner) hasAnonymousVolume(h *Facts) bool {
 	isNamed := map[string]bool{}
 	for _, volume := range p.project.Volumes {
@@ -141,16 +144,16 @@ func (p *planner) hasAnonymousVolume(h *Facts) bool {
 	})
 }
 
-// plainComposeCommand returns the start of a command that runs Compose without dnet, with the local files and a host's Docker. With namesFiles,
-// Compose ignores the generated override.
-func (p *planner) plainComposeCommand(h *Facts, namesFiles bool) []string {
+// plainComposeCommand returns the first words of a "docker compose" command that uses the local files and a host's
+// Docker. With skipOverride it names the Compose files, so that Compose does not load the generated override.
+func (p *planner) plainComposeCommand(h *Facts, skipOverride bool) []string {
 	words := []string{"docker"}
-	if i := slices.IndexFunc(p.Placement.Hosts, func(l Host) bool { return l.Name == h.Name }); i >= 0 && !h.Here {
+	if i := slices.IndexFunc(p.Placement.Hosts, func(line Host) bool { return line.Name == h.Name }); i >= 0 && !h.Here {
 		words = append(words, p.Placement.Hosts[i].dockerFlag())
 	}
 
 	words = append(words, "compose")
-	if !namesFiles {
+	if !skipOverride {
 		return append(words, p.Selectors...)
 	}
 
@@ -172,17 +175,17 @@ func withoutFileAndNameFlags(flags []string) []string {
 // askIfSameProject guards against a different project with the same name. It asks the user for confirmation if all of the project's containers
 // on a host were started from another directory.
 func (p *planner) askIfSameProject(h *Facts) {
-	var other string
+	var directory string
 	for _, container := range h.Containers {
 		if container.Service(p.project.Name) == "" {
 			continue
 		}
-		if other = container.Labels[LabelProject+".working_dir"]; other == p.project.WorkingDir {
+		if directory = container.Labels[LabelProject+".working_dir"]; directory == p.project.WorkingDir {
 			return
 		}
 	}
-	if other != "" {
-		p.ask("On %s, a project called %s was started from %q. Is that this project?", h.Name, p.project.Name, other)
+	if directory != "" {
+		p.ask("On %s, a project called %s was started from %q. Is that this project?", h.Name, p.project.Name, directory)
 	}
 }
 
@@ -203,7 +206,8 @@ func (h *Facts) CannotWithdraw() bool {
 	return h.Version != "" && isVersionBefore(h.Version, minWithdrawal)
 }
 
-// runsUnsupportedRelease reports whether a host's release is too old for what overrides ask for.
+// runsUnsupportedRelease reports whether a host runs dnet 0.5.0 or earlier, judging by its data format. A format of 0
+// is unknown.
 func runsUnsupportedRelease(h httpapi.Host) bool {
 	return h.Format != 0 && h.Format < cnm.CanProxyIPv6.Format()
 }

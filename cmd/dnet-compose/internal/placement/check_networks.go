@@ -13,24 +13,26 @@ import (
 
 // This file compares the project's networks with those that each host's Docker has.
 
+// checkNetworks compares each of the project's networks with the one in a host's Docker. It refuses changes that cannot
+// be made in place, and adds the bridges that must be replaced to p.bridges. services are those that start on the host.
 func (p *planner) checkNetworks(h *Facts, services []string) {
 	for _, key := range sortedKeys(p.project.Networks) {
-		want := p.project.Networks[key]
-		has, exists := h.findNetwork(want.Name)
+		declared := p.project.Networks[key]
+		existing, exists := h.findNetwork(declared.Name)
 		switch {
-		case bool(want.External):
+		case bool(declared.External):
 			p.checkExternalNetwork(h, key, services)
 		case !p.convertsToOverlay(key):
-			if p.hasNetworkOption(key, optLocal) && has.Driver == driverPlugin {
-				p.refuseNetworkChange(h, has)
+			if p.hasNetworkOption(key, optLocal) && existing.Driver == driverPlugin { // an overlay that is to be a bridge again
+				p.refuseNetworkChange(h, existing)
 			}
 		case !exists:
 			p.warnOfIgnoredOptions(key)
-		case has.Driver == driverBridge:
+		case existing.Driver == driverBridge:
 			p.warnOfIgnoredOptions(key)
-			p.markBridgeForReplacement(h, has)
-		case !p.matchesOverride(key, has):
-			p.refuseNetworkChange(h, has)
+			p.markBridgeForReplacement(h, existing)
+		case !p.matchesOverride(key, existing):
+			p.refuseNetworkChange(h, existing)
 		}
 	}
 }
@@ -48,18 +50,23 @@ func withoutPrefixed(prefix string, m map[string]string) map[string]string {
 	return m
 }
 
-// matchesOverride reports whether Docker's network is the one of the override.
-func (p *Placement) matchesOverride(key string, has Network) bool {
-	want := p.project.Networks[key]
-	if has.Labels[LabelProject] != p.project.Name { // Compose uses such a network as it is
-		return has.overlayName() == want.Name
+// matchesOverride reports whether an existing Docker network has the settings that the override gives to a network of
+// the project, so that Compose would not recreate it.
+func (p *Placement) matchesOverride(key string, existing Network) bool {
+	declared := p.project.Networks[key]
+	if existing.Labels[LabelProject] != p.project.Name { // Compose uses such a network as it is
+		return existing.overlayName() == declared.Name
 	}
 
-	return has.Driver == driverPlugin && has.Internal == want.Internal && has.EnableIPv6 == hasIPv6(want) &&
-		maps.Equal(withoutPrefixed("com.docker.network.", has.Options), p.pluginOptions(key)) &&
-		maps.Equal(withoutPrefixed("com.docker.compose.", has.Labels), want.Labels)
+	sameFlags := existing.Internal == declared.Internal && existing.EnableIPv6 == hasIPv6(declared)
+	// Docker and Compose add options and labels of their own.
+	sameOptions := maps.Equal(withoutPrefixed("com.docker.network.", existing.Options), p.pluginOptions(key))
+	sameLabels := maps.Equal(withoutPrefixed("com.docker.compose.", existing.Labels), declared.Labels)
+
+	return existing.Driver == driverPlugin && sameFlags && sameOptions && sameLabels
 }
 
+// warnOfIgnoredOptions names the settings that a bridge network loses when it becomes an overlay.
 func (p *planner) warnOfIgnoredOptions(key string) {
 	n := p.project.Networks[key]
 	ignored := slices.Concat(sortedKeys(n.DriverOpts), sortedKeys(n.Ipam.Options))
@@ -77,18 +84,22 @@ func (p *planner) warnOfIgnoredOptions(key string) {
 	}
 }
 
-// markBridgeForReplacement makes sure that a bridge can be removed once the project has stopped.
+// markBridgeForReplacement adds a bridge network to p.bridges. It refuses the command if a running container outside
+// the project's services would keep Docker from removing that network.
 func (p *planner) markBridgeForReplacement(h *Facts, n Network) {
 	p.bridges[h.Name] = append(p.bridges[h.Name], n)
 	for _, container := range h.Containers {
 		_, attached := container.NetworkSettings.Networks[n.Name]
-		if _, ours := p.services[container.Service(p.project.Name)]; attached && !ours && container.Running() {
+		_, isProjectService := p.services[container.Service(p.project.Name)]
+		if attached && !isProjectService && container.Running() {
 			p.refuse("%s: network %s has to be replaced, and container %s uses it too; stop that first",
 				h.Name, n.Name, container.Name())
 		}
 	}
 }
 
+// checkExternalNetwork checks an external network, if one of the services on a host uses it. The host must have the
+// network. It must not be a bridge where it has to connect hosts, unless compose.hosts marks it as local.
 func (p *planner) checkExternalNetwork(h *Facts, key string, services []string) {
 	if !slices.ContainsFunc(services, func(name string) bool { return isOnNetwork(p.services[name], key) }) {
 		return
@@ -112,10 +123,10 @@ func (p *planner) checkExternalNetwork(h *Facts, key string, services []string) 
 		}
 	}
 
-	switch has, exists := h.findNetwork(name); {
+	switch existing, exists := h.findNetwork(name); {
 	case !exists:
 		p.refuse("%s lacks the external network %s; run there: %s", h.Name, name, create)
-	case has.Driver == driverBridge && len(p.hostsOnNetwork(key)) > 1 && spansHosts:
+	case existing.Driver == driverBridge && len(p.hostsOnNetwork(key)) > 1 && spansHosts:
 		p.refuse("%s: the external network %s is a bridge, which reaches no other host; remove it there, and run: %s",
 			h.Name, name, create)
 	}

@@ -34,8 +34,9 @@ func repeatFlag(flag string, values []string) []string {
 	return arguments
 }
 
-// upCommand returns an "up" with one more flag for each value. It keeps the named services and the answers to earlier
-// refusals, so that it deploys no more than the user has asked for, and is not refused for the same reasons again.
+// upCommand returns an "up" command to suggest in a refusal, with "FLAG VALUE" added for each value. It repeats the
+// user's services, --without, --leave-data and --move-data, so that it deploys no more than was asked for, and is not
+// refused for an earlier reason again.
 func (p *planner) upCommand(flag string, values ...string) string {
 	arguments := slices.Concat(
 		[]string{"up"},
@@ -44,12 +45,12 @@ func (p *planner) upCommand(flag string, values ...string) string {
 		repeatFlag("--move-data", p.MoveData),
 		repeatFlag(flag, values),
 	)
-	if p.isOneOff {
+	if p.isOneOff { // the services and image flags were meant for run
 		return p.Command(arguments...)
 	}
 
 	arguments = slices.Concat(arguments, p.imageFlags(), p.Named)
-	if flag == "--move-data" { // it needs its services to start
+	if flag == "--move-data" { // that flag is refused unless the command starts its services
 		arguments = append(arguments, filter(values, p.IsOnlyDependency)...)
 	}
 
@@ -95,7 +96,8 @@ func Numbered(commands []string) string {
 	return strings.Join(lines, "\n")
 }
 
-// sshCommand returns the words that run a command on a host. A nil host is this one.
+// sshCommand returns the ssh command, to which the caller appends what to run on the host. It returns nil for the local
+// host, for which h may be nil.
 func (h *Facts) sshCommand() []string {
 	if h == nil || h.Here {
 		return nil

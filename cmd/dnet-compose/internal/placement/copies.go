@@ -8,49 +8,53 @@ import (
 
 // This file warns of data that the containers of one host shared, and that each of several hosts has for itself.
 
-// checkPerHostCopies checks a writable mount of a service, if the services that mount its source are on several hosts.
+// checkPerHostCopies warns if a service writes to a volume or directory that is mounted on several hosts, because each
+// host then has a separate copy. It asks for consent before it splits data that is in use.
 func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig) {
 	hosts := p.hostsOfServices(sharesSource(v))
-	if !p.holdsHostLocalData(v) || p.Here[v.Source] == File || len(hosts) < 2 {
+	isLocalDataDirectory := p.holdsHostLocalData(v) && p.Here[v.Source] != File
+	if !isLocalDataDirectory || len(hosts) < 2 {
 		return
 	}
 
-	d := p.dataLocationOf(v)
-	inUse := slices.ContainsFunc(p.listedHosts(), func(h *Facts) bool { return p.usesData(h, d) })
+	data := p.dataLocationOf(v)
+	inUse := slices.ContainsFunc(p.listedHosts(), func(h *Facts) bool { return p.usesData(h, data) })
 	users := filter(p.Services, func(name string) bool { return sharesSource(v)(p.services[name]) })
-	getsCopy := func(h *Facts) bool {
-		returns := !inUse && p.hasVolume(h, v) // as after down
-		return len(p.ServicesOn(h.Name, users)) > 0 && !p.usesData(h, d) && !returns
+	getsNewCopy := func(h *Facts) bool {
+		needsData := len(p.ServicesOn(h.Name, users)) > 0
+		reusesOldVolume := !inUse && p.hasVolume(h, v) // as after down
+		return needsData && !p.usesData(h, data) && !reusesOldVolume
 	}
 
-	if p.Terminal && inUse && slices.ContainsFunc(p.reachableHostsOf(service), getsCopy) {
+	if p.Terminal && inUse && slices.ContainsFunc(p.reachableHostsOf(service), getsNewCopy) {
 		p.ask("Service %q writes to %s, which is in use. Each of %s will have its own, and none sees what the others write. Go on?",
-			service, d.describe(p.Here), joinWithCommas(hosts))
+			service, data.describe(p.Here), joinWithCommas(hosts))
 	}
 
-	isFirst := slices.ContainsFunc(p.listedHosts(), getsCopy)
-	if unfilled := p.hostsWithoutWriter(service, v, isFirst); len(unfilled) > 0 {
+	createsCopy := slices.ContainsFunc(p.listedHosts(), getsNewCopy)
+	if readerHosts := p.hostsWithoutWriter(service, v, createsCopy); len(readerHosts) > 0 {
 		p.warn("service %q fills %s only on %s, so the containers on %s do not see its files; "+
 			"if it may run on each host, add %[1]s to their lines in %[5]s",
-			service, d.describe(p.Here), joinWithCommas(p.hostsByService[service]), joinWithCommas(unfilled), FileName)
-	} else if isFirst {
-		p.warn("service %q writes to %s, and each of %s has its own", service, d.describe(p.Here), joinWithCommas(hosts))
+			service, data.describe(p.Here), joinWithCommas(p.hostsByService[service]), joinWithCommas(readerHosts), FileName)
+	} else if createsCopy {
+		p.warn("service %q writes to %s, and each of %s has its own", service, data.describe(p.Here), joinWithCommas(hosts))
 	}
 }
 
-// hostsWithoutWriter returns the hosts whose containers mount a writer's data, but cannot write it. Readers often lack
-// ":ro", so when a host first gets a job's data, every host without that job counts.
-func (p *planner) hostsWithoutWriter(writer string, v types.ServiceVolumeConfig, isFirst bool) []string {
-	filled := p.hostsOfServices(func(s types.ServiceConfig) bool {
+// hostsWithoutWriter returns the hosts on which services mount the source of v, but none writes to it. writer is the
+// service that has the mount v. createsCopy is true if the command gives some host its first copy of the data.
+func (p *planner) hostsWithoutWriter(writer string, v types.ServiceVolumeConfig, createsCopy bool) []string {
+	writerHosts := p.hostsOfServices(func(s types.ServiceConfig) bool {
 		return slices.ContainsFunc(s.Volumes, func(other types.ServiceVolumeConfig) bool {
 			return other.Source == v.Source && !other.ReadOnly
 		})
 	})
-	if isFirst && p.IsJob(writer) {
-		filled = p.hostsByService[writer]
+	// Services that only read a job's output often lack ":ro", so assume that only the job writes.
+	if createsCopy && p.IsJob(writer) {
+		writerHosts = p.hostsByService[writer]
 	}
 
-	return filter(p.hostsOfServices(sharesSource(v)), func(host string) bool { return !slices.Contains(filled, host) })
+	return filter(p.hostsOfServices(sharesSource(v)), func(host string) bool { return !slices.Contains(writerHosts, host) })
 }
 
 // usesData reports whether one of the project's containers on a host mounts a volume or path.

@@ -51,9 +51,12 @@ func (p *Placement) dataLocationOf(v types.ServiceVolumeConfig) dataLocation {
 	return dataLocation{volume: p.project.Volumes[v.Source].Name}
 }
 
+func (d dataLocation) isAnonymousVolume() bool { return d.target != "" }
+
+// describe names the location for a message. kinds tells files from directories.
 func (d dataLocation) describe(kinds map[string]PathKind) string {
 	switch {
-	case d.target != "":
+	case d.isAnonymousVolume():
 		return fmt.Sprintf("the volume at %q", d.target)
 	case d.volume != "":
 		return "volume " + d.volume
@@ -63,7 +66,8 @@ func (d dataLocation) describe(kinds map[string]PathKind) string {
 	return fmt.Sprintf("directory %q", d.path)
 }
 
-// checkVolumes finds the volumes that will not be what the user may expect.
+// checkVolumes warns of volumes and directories that each host has separately, and of volumes whose definition has
+// changed.
 func (p *planner) checkVolumes() {
 	for _, name := range p.Services {
 		for _, v := range p.services[name].Volumes {
@@ -75,17 +79,18 @@ func (p *planner) checkVolumes() {
 	}
 }
 
-// warnOfChangedVolume names a volume that Compose could change only by deleting it.
+// warnOfChangedVolume warns if an existing volume differs from its definition. Compose could apply that only by
+// deleting the data.
 func (p *planner) warnOfChangedVolume(service string, v types.ServiceVolumeConfig) {
-	want := p.project.Volumes[v.Source]
-	if v.Type != types.VolumeTypeVolume || bool(want.External) {
+	declared := p.project.Volumes[v.Source]
+	if v.Type != types.VolumeTypeVolume || bool(declared.External) {
 		return
 	}
 
 	for _, h := range p.reachableHostsOf(service) {
-		if existing := h.findVolume(want.Name); existing != nil && !existing.hasDefinition(want) {
+		if existing := h.findVolume(declared.Name); existing != nil && !existing.hasDefinition(declared) {
 			p.warn("%s: volume %s keeps its data, so its new definition is not applied; "+
-				"to apply it, give the volume another name, and copy the data", h.Name, want.Name)
+				"to apply it, give the volume another name, and copy the data", h.Name, declared.Name)
 		}
 	}
 }

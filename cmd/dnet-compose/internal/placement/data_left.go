@@ -9,11 +9,12 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 )
 
-// checkMoves checks the services that could start away from their data. Once the command has saved its override, a plain
-// "docker compose up" could do that to any active service. A rollback saves none.
+// checkMoves refuses to start services on other hosts than those with their data, unless --leave-data or --move-data
+// names them.
 func (p *planner) checkMoves() {
 	for _, name := range p.All() {
 		_, isActive := p.project.Services[name]
+		// Once the override is saved, a plain "docker compose up" can start any active service. A rollback saves none.
 		mayStart := slices.Contains(p.Services, name) || (isActive && p.Rollback == nil)
 
 		if mayStart && !slices.Contains(p.LeaveData, name) {
@@ -31,9 +32,10 @@ func (p *planner) checkMove(s types.ServiceConfig) {
 		return
 	}
 
-	// A service that is established on one of its hosts only loses a replica, or an old copy.
+	// A service is established if it has a real container on a host where it is placed. Another host then only loses a
+	// replica or an old copy, and there is nothing to move.
 	isEstablished := slices.ContainsFunc(placedHosts, func(h *Facts) bool {
-		return slices.ContainsFunc(p.containersOf(h, s.Name), func(one Container) bool { return one.Hash() != placeholderHash })
+		return slices.ContainsFunc(p.containersOf(h, s.Name), func(c Container) bool { return c.Hash() != placeholderHash })
 	})
 
 	for _, h := range p.Hosts {
@@ -66,15 +68,16 @@ func describeData(h *Facts, data []dataLocation) string {
 	return joinWithCommas(names)
 }
 
-// checkDroppedCopy judges the removal of a container with data, while its service has containers elsewhere.
-func (p *planner) checkDroppedCopy(h *Facts, service string, left []dataLocation) {
+// checkDroppedCopy refuses to remove a container with data from a host while its service goes on elsewhere. It only
+// warns if the container is a leftover of an earlier move.
+func (p *planner) checkDroppedCopy(h *Facts, service string, leftData []dataLocation) {
 	if p.isOldCopy(h, service) {
-		p.warn("service %q has moved, so its old copy on %s is removed; its data stays there: %s", service, h.Name, describeData(h, left))
+		p.warn("service %q has moved, so its old copy on %s is removed; its data stays there: %s", service, h.Name, describeData(h, leftData))
 		return
 	}
 
 	p.refuse("service %q would leave its data on %s: %s; keep it on that host, or to leave the data there, run: %s",
-		service, h.Name, describeData(h, left), p.upCommand("--leave-data", service))
+		service, h.Name, describeData(h, leftData), p.upCommand("--leave-data", service))
 }
 
 // isOldCopy reports whether h has a stale container of a single-host service: the service's new host has a newer
@@ -91,39 +94,42 @@ func (p *planner) isOldCopy(h *Facts, service string) bool {
 	return !wereReplicas && old.Created < current.Created
 }
 
-// moveOrRefuse handles a service that would start afresh on its new host.
-func (p *planner) moveOrRefuse(from *Facts, s types.ServiceConfig, left []dataLocation) {
-	for _, d := range left {
+// moveOrRefuse handles a service that would start on its new host without leftData, which is on the host from. It adds
+// a move if --move-data asks for one and that is possible. Otherwise it refuses the command.
+func (p *planner) moveOrRefuse(from *Facts, s types.ServiceConfig, leftData []dataLocation) {
+	// Keep checkPaths from also reporting that the new host lacks these paths.
+	for _, d := range leftData {
 		if path := locateData(from, d).Path; path != "" {
 			p.movingPaths = append(p.movingPaths, path)
 		}
 	}
 
-	obstacle := p.findMoveObstacle(from, s, left)
+	obstacle := p.findMoveObstacle(from, s, leftData)
 	if obstacle == "" && slices.Contains(p.MoveData, s.Name) {
-		p.addMove(from, s, left)
+		p.addMove(from, s, leftData)
 		return
 	}
 
 	p.refuse("service %q would leave its data on %s: %s; to start it without that data, add --leave-data %[1]s",
-		s.Name, from.Name, describeData(from, left))
+		s.Name, from.Name, describeData(from, leftData))
 
 	if obstacle != "" {
 		p.refuse("--move-data cannot move service %q, because %s", s.Name, obstacle)
 		return
 	}
-	addOnce(&p.movable, s.Name)
+	addOnce(&p.movable, s.Name) // for adviseMoves
 }
 
-// findMountedData returns what a service's containers on a host write to. That includes anonymous volumes, unless the
-// service only loses a replica.
-func (p *planner) findMountedData(h *Facts, s types.ServiceConfig, isEstablished bool) []dataLocation {
+// findMountedData returns the volumes and paths to which a service's containers on a host can write. skipAnonymous
+// leaves out anonymous volumes, which do not matter if the service only loses a replica.
+func (p *planner) findMountedData(h *Facts, s types.ServiceConfig, skipAnonymous bool) []dataLocation {
 	var found []dataLocation
 	for _, container := range p.containersOf(h, s.Name) {
 		for _, m := range container.Mounts {
-			d, isData := p.classifyMount(h, s, m)
-			if isData && (d.target == "" || !isEstablished) {
-				found = append(found, d)
+			location, isData := p.classifyMount(h, s, m)
+			isSkipped := skipAnonymous && location.isAnonymousVolume()
+			if isData && !isSkipped {
+				found = append(found, location)
 			}
 		}
 	}
@@ -137,8 +143,8 @@ func (p *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (dataL
 		return filepath.Clean(v.Target) == m.Destination && v.Source != ""
 	})
 
-	isElsewhere := len(declared) > 0 && !declared[0].ReadOnly && !p.holdsHostLocalData(declared[0])
-	if !m.RW || isElsewhere {
+	isRemoteOrTemporary := len(declared) > 0 && !declared[0].ReadOnly && !p.holdsHostLocalData(declared[0])
+	if !m.RW || isRemoteOrTemporary {
 		return dataLocation{}, false
 	}
 
@@ -147,7 +153,8 @@ func (p *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (dataL
 	}
 
 	volume := h.findVolume(m.Name)
-	if len(declared) > 0 || (volume != nil && volume.Labels[LabelProject] != "") {
+	isNamedVolume := len(declared) > 0 || (volume != nil && volume.Labels[LabelProject] != "")
+	if isNamedVolume {
 		return dataLocation{volume: m.Name}, true
 	}
 
@@ -160,19 +167,21 @@ func (p *planner) findUnmountedData(h *Facts, s types.ServiceConfig) []dataLocat
 
 	var found []dataLocation
 	for _, v := range s.Volumes {
-		d := p.dataLocationOf(v)
-		exists := func(h *Facts) bool {
-			return p.hasVolume(h, v) || h.Paths[d.path] == Directory || h.Paths[d.path] == File
+		location := p.dataLocationOf(v)
+		existsOn := func(h *Facts) bool {
+			return p.hasVolume(h, v) || h.Paths[location.path] == Directory || h.Paths[location.path] == File
 		}
-		if v.Source == "" || !p.holdsHostLocalData(v) || !exists(h) || p.isProjectsOwnPath(h, s.Name, d.path) {
+		isNamedData := v.Source != "" && p.holdsHostLocalData(v)
+		if !isNamedData || !existsOn(h) || p.isProjectsOwnPath(h, s.Name, location.path) {
 			continue
 		}
 
 		// The data may belong to another service that is placed on this host and has the same mount.
 		isShared := slices.Contains(p.hostsOfServices(sharesSource(v)), h.Name)
-		isOthers := isShared && (len(h.Services(p.project.Name)) > 0 || slices.ContainsFunc(placedHosts, exists))
-		if !isOthers {
-			found = append(found, d)
+		hostRunsProject := len(h.Services(p.project.Name)) > 0
+		belongsToOtherService := isShared && (hostRunsProject || slices.ContainsFunc(placedHosts, existsOn))
+		if !belongsToOtherService {
+			found = append(found, location)
 		}
 	}
 
@@ -186,9 +195,11 @@ func (p *planner) isProjectsOwnPath(h *Facts, service, path string) bool {
 		return false
 	}
 
-	if h.Here { // checkPaths refuses if the new host lacks it, provided that host can be asked
-		canAsk := !slices.ContainsFunc(p.reachableHostsOf(service), func(home *Facts) bool { return home.Paths == nil })
-		return canAsk && !slices.Contains(p.MoveData, service)
+	// A local path counts as the project's unless the user wants it moved. That is safe if the service's new hosts have
+	// reported their paths, because checkPaths then refuses a host that lacks it.
+	if h.Here {
+		canCheckNewHosts := !slices.ContainsFunc(p.reachableHostsOf(service), func(placed *Facts) bool { return placed.Paths == nil })
+		return canCheckNewHosts && !slices.Contains(p.MoveData, service)
 	}
 
 	// A directory with the same files as the local one is just another checkout.

@@ -42,7 +42,8 @@ func (d Dependency) Judge(state State) (Progress, string) {
 	}
 }
 
-// planDependencies waits for the conditions of a step's services. Within the step, Compose does that itself.
+// planDependencies plans a wait for the depends_on conditions of a step's services, as far as earlier steps have
+// started those dependencies. Compose itself waits for dependencies within the step.
 func (p *planner) planDependencies(step Step, verb string) {
 	if p.NoStart {
 		return
@@ -55,7 +56,7 @@ func (p *planner) planDependencies(step Step, verb string) {
 		for _, service := range sortedKeys(dependsOn) {
 			rule := dependsOn[service]
 			hosts := p.hostsWithStep(service)
-			applies := verb != "restart" || rule.Restart
+			applies := verb != "restart" || rule.Restart // a restart follows only "restart: true"
 			if !applies || !hasCondition(rule) || len(hosts) == 0 {
 				continue
 			}
@@ -80,7 +81,8 @@ func hasCondition(rule types.ServiceDependency) bool {
 	return rule.Condition == types.ServiceConditionHealthy || rule.Condition == types.ServiceConditionCompletedSuccessfully
 }
 
-// checkDependenciesExist refuses to start a service whose condition no container can meet, as Compose does.
+// checkDependenciesExist refuses to start or restart a service that would wait for a required dependency which has no
+// container. Compose refuses that too.
 func (p *planner) checkDependenciesExist(dependent, verb string) {
 	dependsOn := p.services[dependent].DependsOn
 
@@ -90,19 +92,19 @@ func (p *planner) checkDependenciesExist(dependent, verb string) {
 			continue
 		}
 
-		s := p.services[name]
-		isNeeded := hasCondition(dependsOn[name]) && dependsOn[name].Required && s.GetScale() > 0 && s.Provider == nil
-		exists := slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return p.hasContainerOn(h, name) })
+		dependency := p.services[name]
+		isAwaited := hasCondition(dependsOn[name]) && dependsOn[name].Required
+		shouldHaveContainer := dependency.GetScale() > 0 && dependency.Provider == nil && len(p.reachableHostsOf(name)) > 0
 
-		if isNeeded && !exists && len(p.reachableHostsOf(name)) > 0 {
+		if isAwaited && shouldHaveContainer && !p.hasContainerAnywhere(name) {
 			p.refuse("service %q depends on %q, which has no container; create it: %s", dependent, name, p.Command("up", name))
 		}
 	}
 }
 
-// findImplicitDependencies returns, for each service, the stopped services that Compose would start sooner. While
-// Compose waits for a condition, it starts every service that need not wait, and the health check or the job that it
-// waits for may need one of them.
+// findImplicitDependencies returns, for each service, the stopped services that plain Compose would start before it,
+// because they wait for fewer depends_on conditions. A project may rely on that order without declaring it: a health
+// check or a job may need such a service.
 func (p *planner) findImplicitDependencies(services []string) map[string][]string {
 	stopped := filter(services, func(name string) bool { return !p.IsJob(name) && !p.runsAnywhere(name) })
 	depths := map[string]int{}
@@ -117,22 +119,23 @@ func (p *planner) findImplicitDependencies(services []string) map[string][]strin
 	return sooner
 }
 
-// conditionDepth returns the length of the longest chain of conditions before a service starts. known caches results.
-func (p *Placement) conditionDepth(service string, known map[string]int) int {
-	if count, isKnown := known[service]; isKnown {
-		return count
+// conditionDepth returns the largest number of conditions (healthy or completed) along any depends_on chain that begins
+// at a service. It stores its results in cache.
+func (p *Placement) conditionDepth(service string, cache map[string]int) int {
+	if depth, isCached := cache[service]; isCached {
+		return depth
 	}
 
-	known[service] = 0 // this also ends a cycle
+	cache[service] = 0 // this also ends a cycle
 	for name, rule := range p.services[service].DependsOn {
-		count := p.conditionDepth(name, known)
+		depth := p.conditionDepth(name, cache)
 		if hasCondition(rule) {
-			count++
+			depth++
 		}
-		known[service] = max(known[service], count)
+		cache[service] = max(cache[service], depth)
 	}
 
-	return known[service]
+	return cache[service]
 }
 
 // waitsForJob reports whether a service depends on a job, directly or not.

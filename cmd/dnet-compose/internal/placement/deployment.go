@@ -83,7 +83,8 @@ func (p *Plan) Err() error {
 	return cnm.E("", p.kind, errors.Join(p.problems...))
 }
 
-// planner fills a plan.
+// planner fills a Plan. Its methods named check... and warn... add refusals, warnings and questions instead of
+// returning errors, so that the user sees all problems at once. Those named plan... also append actions.
 type planner struct {
 	*Placement
 	Survey
@@ -97,7 +98,7 @@ type planner struct {
 	installed map[string]bool
 	// portHolders has for each service the services that must give up a port first.
 	portHolders map[string][]string
-	// skipsComposeDryRun has the hosts that get an image before their step.
+	// skipsComposeDryRun has the hosts whose steps need an image or data that an earlier action brings.
 	skipsComposeDryRun map[string]bool
 	// builtOnEachHost has the normalized names of the images that several hosts of one architecture build.
 	builtOnEachHost []string
@@ -119,11 +120,12 @@ func (p *Placement) newPlanner(s Survey, r Request) *planner {
 	}
 }
 
+// refuse records a reason why the plan must not run. Planning goes on, to find further reasons.
 func (p *planner) refuse(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 
-	isKnown := slices.ContainsFunc(p.problems, func(other error) bool { return other.Error() == err.Error() })
-	if !isKnown {
+	isDuplicate := slices.ContainsFunc(p.problems, func(other error) bool { return other.Error() == err.Error() })
+	if !isDuplicate {
 		p.problems = append(p.problems, err)
 	}
 }
@@ -198,7 +200,7 @@ func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
 
 	planner.checkStart()
 	planner.checkRunMounts(planner.findHost(host), service)
-	planner.Questions = nil
+	planner.Questions = nil // only up asks for consent
 
 	hasMisplaced := func(h *Facts) bool { return len(planner.findLeavingServices(h, dependencies)) > 0 }
 	if len(planner.bridges) > 0 || slices.ContainsFunc(planner.listedHosts(), hasMisplaced) {
@@ -292,7 +294,7 @@ func (p *Placement) Build(s Survey, r Request) *Plan {
 	return &planner.Plan
 }
 
-// Present returns those of the services that have containers on a host.
+// Present narrows a list of services to the ones that have a container on a host, running or not.
 func (p *Placement) Present(h *Facts, services []string) []string {
 	return intersect(services, h.Services(p.project.Name))
 }

@@ -46,26 +46,28 @@ func dockerAPIMounts(volumes []types.ServiceVolumeConfig) (out []types.ServiceVo
 	return out
 }
 
-// warnOfDockerSocket says that Docker's socket shows only one host: always if a proxy will miss containers, otherwise at the first start.
+// warnOfDockerSocket warns that a service which mounts docker.sock sees only the containers of its own host. A likely
+// reverse proxy that would miss labelled services gets the warning every time, other services only at their first
+// deployment.
 func (p *planner) warnOfDockerSocket(s types.ServiceConfig) {
 	if !slices.ContainsFunc(s.Volumes, isDockerSocket) || p.hasServiceOption(s.Name, optDockerAPI) {
 		return
 	}
 
-	unseen := filter(sortedKeys(p.project.Services), func(name string) bool {
+	onOtherHosts := filter(sortedKeys(p.project.Services), func(name string) bool {
 		sharesOnlyHost := !p.Replicated(s.Name) && slices.Equal(p.hostsByService[name], p.hostsByService[s.Name])
 		return name != s.Name && !sharesOnlyHost
 	})
-	labelled := filter(unseen, func(name string) bool { return hasProxyLabels(p.services[name]) })
+	labelled := filter(onOtherHosts, func(name string) bool { return hasProxyLabels(p.services[name]) })
 
 	isDeployed := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool { return p.hasContainerOn(h, s.Name) })
-	isNew := len(p.bridges) > 0 || !isDeployed
+	isFirstDeployment := len(p.bridges) > 0 || !isDeployed
 
 	switch {
-	case len(labelled) > 0 && (mayBeProxy(s) || isNew):
+	case len(labelled) > 0 && (mayBeProxy(s) || isFirstDeployment):
 		p.warn("service %q mounts docker.sock, so it does not see the labels of %s on other hosts; "+
 			"if it is the proxy, add to %s: service %[1]s: dockerapi", s.Name, joinWithCommas(labelled), FileName)
-	case len(unseen) > 0 && isNew:
+	case len(onOtherHosts) > 0 && isFirstDeployment:
 		p.warn("service %q mounts docker.sock, and sees only the containers of its own host; "+
 			"if it only reads, add to %s: service %[1]s: dockerapi", s.Name, FileName)
 	}
@@ -90,23 +92,23 @@ func hasProxyLabels(s types.ServiceConfig) bool {
 // checkDockerAPI requires a host to serve the read-only Docker API if one of its services mounts that socket. On other hosts a disabled API
 // is only a warning: the service will not see their containers.
 func (p *planner) checkDockerAPI(h *Facts, services []string) {
-	const cure = "set dockerapi = true in the table [dnet] of its configuration file, and restart dnet"
+	const advice = "set dockerapi = true in the table [dnet] of its configuration file, and restart dnet"
 
 	for _, name := range services {
 		if !p.hasServiceOption(name, optDockerAPI) || h.DockerAPI == dockerAPISocket {
 			continue
 		}
 
-		switch mounts := p.Runs(h.Name, name); {
+		switch runsService := p.Runs(h.Name, name); {
 		case h.Version == "":
 			p.warn("%s is not reached over SSH, so its setting dockerapi is not checked", h.Name)
-		case mounts && h.DockerAPI != "":
+		case runsService && h.DockerAPI != "":
 			p.refuse("%s serves the read-only Docker API at %q, not at the default path; "+
 				"mount that in the Compose file, in the place of the line for service %q", h.Name, h.DockerAPI, name)
-		case mounts:
-			p.refuse("%s does not serve the read-only Docker API for service %q; %s", h.Name, name, cure)
+		case runsService:
+			p.refuse("%s does not serve the read-only Docker API for service %q; %s", h.Name, name, advice)
 		case h.DockerAPI == "":
-			p.warn("service %q will not see the containers of %s; %s", name, h.Name, cure)
+			p.warn("service %q will not see the containers of %s; %s", name, h.Name, advice)
 		}
 	}
 }

@@ -26,10 +26,12 @@ func (p *Placement) Stop(s Survey, r Request) *Plan {
 	return &planner.Plan
 }
 
+// planStop plans to stop the running containers of the command's services, and with --remove-orphans their one-off
+// containers.
 func (p *planner) planStop() {
 	stop := Stop{Services: p.Named}
 
-	var served []string
+	var losingBackends, stillServed []string // names of dnet services
 	for _, h := range p.listedHosts() {
 		for _, container := range filter(h.Containers, Container.Running) {
 			service := container.Service(p.project.Name)
@@ -44,13 +46,13 @@ func (p *planner) planStop() {
 
 			if slices.Contains(p.Services, service) {
 				stop.Containers = append(stop.Containers, located)
-				addOnce(&stop.Emptied, balancer)
+				addOnce(&losingBackends, balancer)
 			} else if service != "" {
-				served = append(served, balancer)
+				stillServed = append(stillServed, balancer)
 			}
 		}
 	}
-	stop.Emptied = filter(stop.Emptied, func(name string) bool { return name != "" && !slices.Contains(served, name) })
+	stop.Emptied = filter(losingBackends, func(name string) bool { return name != "" && !slices.Contains(stillServed, name) })
 
 	if len(stop.Containers) > 0 {
 		p.addActions(stop)
@@ -108,6 +110,7 @@ func (d *downPlanner) removesWithService(c Container) bool {
 	return d.RemoveOrphans && slices.Contains(d.Services, c.OneOffOf(d.project.Name))
 }
 
+// removesContainer reports whether down removes a container, with its service or because of --remove-orphans.
 func (d *downPlanner) removesContainer(c Container) bool {
 	isEndedOneOff := c.OneOffOf(d.project.Name) != "" && (c.State == "exited" || c.State == "dead")
 
@@ -116,6 +119,7 @@ func (d *downPlanner) removesContainer(c Container) bool {
 
 func (d *downPlanner) keepsContainer(c Container) bool { return !d.removesContainer(c) }
 
+// planTakeDown plans "docker compose down" on a host, and predicts what that will remove.
 func (d *downPlanner) planTakeDown(h *Facts) {
 	action := TakeDown{Host: h.Name, Containers: filter(h.Containers, d.removesContainer), RemovesImages: d.removal.Images}
 	action.Orphans = filter(action.Containers, func(c Container) bool {
@@ -124,7 +128,7 @@ func (d *downPlanner) planTakeDown(h *Facts) {
 	action.WithStopHooks = filter(d.Present(h, d.Services), func(name string) bool { return len(d.services[name].PreStop) > 0 })
 
 	// Compose also removes the unused volumes and networks of the named services' dependencies.
-	loaded, err := d.Select(d.Named, true)
+	loaded, err := d.selectWithDependencies(d.Named)
 	if err != nil {
 		loaded = d.Services
 	}
@@ -139,22 +143,23 @@ func (d *downPlanner) planTakeDown(h *Facts) {
 
 // listDockerNetworks returns the networks that down removes from a host's Docker, given the services that Compose loads.
 func (d *downPlanner) listDockerNetworks(h *Facts, services []string) []string {
-	var loaded []string
+	var serviceNetworks []string
 	for _, name := range services {
 		for key := range d.services[name].Networks {
-			loaded = append(loaded, d.project.Networks[key].Name)
+			serviceNetworks = append(serviceNetworks, d.project.Networks[key].Name)
 		}
 	}
 
 	var names []string
 	for _, n := range filter(h.Networks, d.OwnsNetwork) {
-		isUsed := slices.ContainsFunc(h.Containers, func(c Container) bool {
+		staysInUse := slices.ContainsFunc(h.Containers, func(c Container) bool {
 			_, isAttached := c.NetworkSettings.Networks[n.Name]
 			return isAttached && c.Running() && d.keepsContainer(c)
 		})
-		goesWithProject := len(d.remaining) == 0 && n.Creates() != ""
+		goesWithProject := len(d.remaining) == 0 && n.Creates() != "" // an overlay that the project has created
+		isSelected := d.removal.AllResources || slices.Contains(serviceNetworks, n.Name) || goesWithProject
 
-		if !isUsed && (d.removal.AllResources || slices.Contains(loaded, n.Name) || goesWithProject) {
+		if isSelected && !staysInUse {
 			names = append(names, n.Name)
 		}
 	}
@@ -162,6 +167,7 @@ func (d *downPlanner) listDockerNetworks(h *Facts, services []string) []string {
 	return names
 }
 
+// listNamedVolumes returns the named volumes that "down --volumes" removes from a host for some services.
 func (d *downPlanner) listNamedVolumes(h *Facts, services []string) []string {
 	var mounted []string
 	for _, name := range services {
@@ -175,9 +181,10 @@ func (d *downPlanner) listNamedVolumes(h *Facts, services []string) []string {
 	var names []string
 	for _, key := range sortedKeys(d.project.Volumes) {
 		volume := d.project.Volumes[key]
-		isLoaded := d.removal.AllResources || slices.Contains(mounted, key)
+		isSelected := d.removal.AllResources || slices.Contains(mounted, key)
+		isRemovable := !bool(volume.External) && h.findVolume(volume.Name) != nil && !d.staysMounted(h, volume.Name)
 
-		if isLoaded && !bool(volume.External) && h.findVolume(volume.Name) != nil && !d.staysMounted(h, volume.Name) {
+		if isSelected && isRemovable {
 			names = append(names, volume.Name)
 		}
 	}
@@ -199,6 +206,7 @@ func (d *downPlanner) listAnonymousVolumes(h *Facts) []string {
 	return names
 }
 
+// staysMounted reports whether a container that down leaves on a host mounts a volume.
 func (d *downPlanner) staysMounted(h *Facts, volume string) bool {
 	return slices.ContainsFunc(h.Containers, func(c Container) bool {
 		return d.keepsContainer(c) && slices.ContainsFunc(c.Mounts, func(m Mount) bool { return m.Name == volume })
@@ -222,7 +230,8 @@ func (d *downPlanner) removesAddress(network string, address netip.Addr) bool {
 	return false
 }
 
-// deletesService reports whether the project's labels have declared a dnet service, and it keeps no backend.
+// deletesService reports whether down deletes a dnet service: it removes all backends, and the Compose service that
+// declared it keeps no container.
 func (d *downPlanner) deletesService(s httpapi.BalancedService) bool {
 	for _, member := range s.Members {
 		if !slices.ContainsFunc(member.Addresses, func(a netip.Addr) bool { return d.removesAddress(s.Network, a) }) {
@@ -235,6 +244,7 @@ func (d *downPlanner) deletesService(s httpapi.BalancedService) bool {
 	})
 }
 
+// listProjectNetworks returns the dnet networks that the project has created.
 func (d *downPlanner) listProjectNetworks() []ProjectNetwork {
 	names := d.OwnNetworks()
 	for _, h := range d.listedHosts() {
@@ -245,24 +255,30 @@ func (d *downPlanner) listProjectNetworks() []ProjectNetwork {
 
 	var networks []ProjectNetwork
 	for _, n := range d.Cluster.Networks {
-		if !slices.Contains(names, n.Name) {
-			continue
+		if slices.Contains(names, n.Name) {
+			networks = append(networks, d.describeProjectNetwork(n))
 		}
-
-		network := ProjectNetwork{ID: n.ID, Name: n.Name}
-		network.Policies = filter(d.Cluster.Policies, func(p httpapi.Policy) bool { return p.NetworkID == n.ID })
-		network.Services = filter(d.removal.Balanced, func(s httpapi.BalancedService) bool {
-			return s.NetworkID == n.ID && !d.deletesService(s)
-		})
-
-		isRemoved := func(address netip.Prefix) bool { return d.removesAddress(n.Name, address.Addr()) }
-		for _, e := range d.Cluster.Endpoints {
-			if e.NetworkID == n.ID && e.Container != "" && !slices.ContainsFunc(e.Addresses, isRemoved) {
-				network.User = cmp.Or(e.ContainerName, e.Container)
-			}
-		}
-		networks = append(networks, network)
 	}
 
 	return networks
+}
+
+// describeProjectNetwork finds the policies and remaining dnet services that are deleted along with a network, and a
+// container that would keep the network in use after down.
+func (d *downPlanner) describeProjectNetwork(n httpapi.Network) ProjectNetwork {
+	network := ProjectNetwork{ID: n.ID, Name: n.Name}
+	network.Policies = filter(d.Cluster.Policies, func(p httpapi.Policy) bool { return p.NetworkID == n.ID })
+	network.Services = filter(d.removal.Balanced, func(s httpapi.BalancedService) bool {
+		return s.NetworkID == n.ID && !d.deletesService(s)
+	})
+
+	isRemoved := func(address netip.Prefix) bool { return d.removesAddress(n.Name, address.Addr()) }
+	for _, e := range d.Cluster.Endpoints {
+		isAttachedContainer := e.NetworkID == n.ID && e.Container != ""
+		if isAttachedContainer && !slices.ContainsFunc(e.Addresses, isRemoved) {
+			network.User = cmp.Or(e.ContainerName, e.Container)
+		}
+	}
+
+	return network
 }

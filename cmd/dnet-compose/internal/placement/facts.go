@@ -154,7 +154,7 @@ type Pool struct{ Subnet string }
 
 func (n Network) hasSameName(other Network) bool { return n.Name == other.Name }
 
-// overlayName returns dnet's name for the network, or "" if it does not span hosts.
+// overlayName returns the name of the dnet overlay behind a Docker network, or "" if the network does not span hosts.
 func (n Network) overlayName() string {
 	if n.Driver != driverPlugin || n.Options[optDriver] == driverBridge {
 		return ""
@@ -162,7 +162,8 @@ func (n Network) overlayName() string {
 	return n.Options[optNetwork]
 }
 
-// Creates returns the name of the dnet network that the plugin creates on demand for this Docker network, or "" if it creates none.
+// Creates returns the name of the dnet overlay that the plugin creates on demand for this Docker network. It returns ""
+// without the option "driver": the Docker network then only refers to an existing overlay.
 func (n Network) Creates() string {
 	if n.Options[optDriver] == "" {
 		return ""

@@ -46,27 +46,30 @@ type hostPath struct {
 
 // mountedPaths returns the host paths that a service mounts.
 func (p *Placement) mountedPaths(s types.ServiceConfig) map[string]hostPath {
-	out := map[string]hostPath{}
-	add := func(path string, writable, created bool) {
+	paths := map[string]hostPath{}
+	add := func(path string, use hostPath) {
 		if path != "" {
 			path = filepath.Clean(path)
-			out[path] = hostPath{writable: out[path].writable || writable, created: created}
+			use.writable = use.writable || paths[path].writable // a path may be mounted twice
+			paths[path] = use
 		}
 	}
 
 	for _, v := range s.Volumes {
-		add(p.sourcePath(v), !v.ReadOnly, v.Type == types.VolumeTypeBind && v.Bind != nil && bool(v.Bind.CreateHostPath))
+		isCreated := v.Type == types.VolumeTypeBind && v.Bind != nil && bool(v.Bind.CreateHostPath)
+		add(p.sourcePath(v), hostPath{writable: !v.ReadOnly, created: isCreated})
 	}
 	for _, secret := range s.Secrets {
-		add(p.project.Secrets[secret.Source].File, false, false)
+		add(p.project.Secrets[secret.Source].File, hostPath{})
 	}
 	for _, config := range s.Configs {
-		add(p.project.Configs[config.Source].File, false, false)
+		add(p.project.Configs[config.Source].File, hostPath{})
 	}
-	return out
+	return paths
 }
 
-// sourcePath returns the path behind a bind mount, or behind a volume that is one. It returns "" for other mounts.
+// sourcePath returns the host path behind a bind mount, or behind a named volume with the option "o: bind". It returns
+// "" for other mounts.
 func (p *Placement) sourcePath(v types.ServiceVolumeConfig) string {
 	if v.Type == types.VolumeTypeBind {
 		return filepath.Clean(v.Source)
@@ -95,7 +98,8 @@ func (p *Placement) writablePaths() (out []string) {
 	return slices.Compact(slices.Sorted(slices.Values(out)))
 }
 
-// copiedMounts returns the read-only mounts of some services that are in the project's directory.
+// copiedMounts returns the mount sources of some services that a deployment copies to other hosts: the paths in the
+// project's directory that no service mounts writable.
 func (p *Placement) copiedMounts(services []string) (out []string) {
 	writable := p.writablePaths()
 	for _, name := range services {
@@ -111,13 +115,15 @@ func (p *Placement) copiedMounts(services []string) (out []string) {
 // comparedMounts returns the mount sources on a host that are compared with the project's files, but not copied. These are
 // mounts of replicated services, and writable mounts that may hold the data of a service without containers.
 func (p *Placement) comparedMounts(s Survey, h *Facts, services []string) (out []string) {
-	followed := p.copiedMounts(services)
+	copied := p.copiedMounts(services)
 	for _, name := range services {
-		exists := slices.ContainsFunc(s.Hosts, func(other *Facts) bool { return p.hasContainerOn(other, name) })
+		hasContainer := slices.ContainsFunc(s.Hosts, func(other *Facts) bool { return p.hasContainerOn(other, name) })
 		for path, use := range p.mountedPaths(p.services[name]) {
-			isReplica := p.Replicated(name) && p.Runs(h.Name, name) && !slices.Contains(followed, path)
-			isResting := use.writable && !exists && !p.Runs(h.Name, name)
-			if (isReplica || isResting) && (mounted.Below(path, p.project.WorkingDir) || !isHostSpecificPath(path)) {
+			isUncopiedOnReplica := p.Replicated(name) && p.Runs(h.Name, name) && !slices.Contains(copied, path)
+			mayBeLeftData := use.writable && !hasContainer && !p.Runs(h.Name, name)
+			isComparable := mounted.Below(path, p.project.WorkingDir) || !isHostSpecificPath(path)
+
+			if isComparable && (isUncopiedOnReplica || mayBeLeftData) {
 				out = append(out, path)
 			}
 		}
@@ -217,19 +223,21 @@ func (p *planner) checkPaths(h *Facts, services []string) {
 	var toCopy []string
 	for _, name := range services {
 		paths := p.mountedPaths(p.services[name])
+		if h.Paths == nil && len(paths) > 0 {
+			p.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
+			return
+		}
+
 		for _, path := range sortedKeys(paths) {
-			if h.Paths == nil {
-				p.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
-			}
-			isCreated := p.Here[path] == Missing && paths[path].created
-			if h.Paths[path] != Missing || isCreated || p.copiesPath(h, path) || belowAny(path, p.movingPaths) {
+			if !p.willLackPath(h, path, paths[path]) {
 				continue
 			}
 
-			switch {
-			case p.Here[path] == Missing || (isSystemPath(path) && !mounted.Below(path, p.project.WorkingDir)):
+			isMissingLocally := p.Here[path] == Missing
+			belongsToSystem := isSystemPath(path) && !mounted.Below(path, p.project.WorkingDir)
+			if isMissingLocally || belongsToSystem {
 				p.refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
-			default:
+			} else {
 				addOnce(&toCopy, path)
 			}
 		}
@@ -240,16 +248,30 @@ func (p *planner) checkPaths(h *Facts, services []string) {
 	}
 }
 
-// refuseUncopied prints the commands that give a host some paths of this one.
+// willLackPath reports whether a mount's source is missing on a host, and nothing is going to supply it.
+func (p *planner) willLackPath(h *Facts, path string, use hostPath) bool {
+	if h.Paths[path] != Missing {
+		return false
+	}
+
+	// If the local host lacks the path too, the empty directory that Docker creates is what the user expects.
+	isMeantToStartEmpty := p.Here[path] == Missing && use.created
+	movesWithService := belowAny(path, p.movingPaths)
+
+	return !isMeantToStartEmpty && !movesWithService && !p.copiesPath(h, path)
+}
+
+// refuseUncopied refuses the command because a host lacks some local paths. The message has the commands that copy
+// them.
 func (p *planner) refuseUncopied(h *Facts, toCopy []string) {
 	if writers := p.findLocalWriters(toCopy); len(writers) > 0 {
 		stop := p.Command(append([]string{"stop"}, writers...)...)
 		p.refuse("%s lacks files that its services mount, and that a running container may write to; "+
 			"a copy would miss later writes, so use this order:\n%s",
-			h.Name, Numbered([]string{stop, p.copyCommand(nil, h, toCopy), p.Command("up")}))
+			h.Name, Numbered([]string{stop, p.copyCommand(h, toCopy), p.Command("up")}))
 		return
 	}
-	p.refuse("%s lacks files that its services mount; copy them: %s", h.Name, p.copyCommand(nil, h, toCopy))
+	p.refuse("%s lacks files that its services mount; copy them: %s", h.Name, p.copyCommand(h, toCopy))
 }
 
 // findLocalWriters returns the services whose running containers on this host may write to any of some paths.
@@ -271,15 +293,16 @@ func (p *planner) findLocalWriters(paths []string) (services []string) {
 	return services
 }
 
-// copyCommand returns a command that copies paths to the same place on another host, with their owners.
-func (p *planner) copyCommand(from, to *Facts, paths []string) string {
+// copyCommand returns a shell command that copies local paths to the same place on another host, with their owners.
+func (p *planner) copyCommand(to *Facts, paths []string) string {
 	pack := []string{"tar", "--numeric-owner", "-cPf", "-"}
-	if slices.ContainsFunc(paths, func(path string) bool { return mounted.Below(p.project.WorkingDir, path) }) {
+	containsProject := func(path string) bool { return mounted.Below(p.project.WorkingDir, path) }
+	if slices.ContainsFunc(paths, containsProject) {
 		// The overrides would start this host's services there.
 		pack = append(pack, "--exclude="+composefile.FoundName, "--exclude="+composefile.ListedName)
 	}
 
-	source := commandOn(from, withSudo(p.fileReportOf(from), commandLine(append(pack, paths...)...)))
+	source := withSudo(p.Files, commandLine(append(pack, paths...)...))
 	unpack := strings.Fields(withSudo(p.fileReportOf(to), "tar -xpPf -"))
 	return source + " | " + commandLine(append(to.sshCommand(), unpack...)...)
 }
@@ -315,13 +338,12 @@ func (p *planner) fileChangesOf(h *Facts, services ...string) []mounted.Change {
 	})
 }
 
+// planInstallFiles plans to put the staged files of a step's services into place on its host, just before the step.
 func (p *planner) planInstallFiles(step Step) {
 	h := p.findHost(step.Host)
-	// Skip sources that containers can write to. They change in place, which must not be mistaken for a replacement.
-	writable := p.writablePaths()
-	install := InstallFiles{Step: step}
-	install.Roots = filter(p.copiedMounts(step.Services), func(root string) bool { return !belowAny(root, writable) })
-	if len(install.Roots) == 0 || (h.Files == nil && !h.Here) {
+	install := InstallFiles{Step: step, Roots: p.WatchedMounts(step.Services...)}
+	cannotReceiveFiles := h.Files == nil && !h.Here
+	if len(install.Roots) == 0 || cannotReceiveFiles {
 		return
 	}
 
@@ -337,6 +359,7 @@ func (p *planner) planInstallFiles(step Step) {
 		}
 	}
 
+	// dnet 0.7.0 keeps no copies of deleted files.
 	if slices.ContainsFunc(install.Changes, mounted.Change.Deletes) && !h.Files.IsOld() {
 		install.KeptIn = h.Files.DeletedDirectory(p.Now)
 	}

@@ -32,7 +32,7 @@ func (p *planner) planFiles(services []string) {
 			p.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
 		case h.Files == nil && len(roots) > 0:
 			p.warn("%s runs a release of dnet that cannot receive files; upgrade it, or copy them after each change: %s",
-				h.Name, p.copyCommand(nil, h, roots))
+				h.Name, p.copyCommand(h, roots))
 		case h.Files != nil && p.Files != nil:
 			p.planStageFiles(h, roots)
 			p.warnOfDifferences(h, services)
@@ -40,6 +40,8 @@ func (p *planner) planFiles(services []string) {
 	}
 }
 
+// planRecordFiles plans to record the checksums of the local files below some mount sources. Without them, a later
+// deployment from another host would take these files for local edits.
 func (p *planner) planRecordFiles(roots []string) {
 	if p.Files == nil {
 		return
@@ -54,6 +56,8 @@ func (p *planner) planRecordFiles(roots []string) {
 	}
 }
 
+// planStageFiles compares some mount sources on a host with the local ones, and plans to send the differences. It keeps
+// the changes in p.stagedChanges, for planInstallFiles.
 func (p *planner) planStageFiles(h *Facts, roots []string) {
 	batch := mounted.Batch{Project: p.project.Name, Directory: h.Files.Directory, Began: p.Now, Mounted: h.MountSources()}
 	for _, root := range roots {
@@ -66,12 +70,12 @@ func (p *planner) planStageFiles(h *Facts, roots []string) {
 			continue
 		}
 
-		d := mounted.Compare(p.Files, h.Files, root)
-		p.checkMountSize(h, root, d)
-		p.checkFileOrigins(h, root, d)
-		p.checkFileRights(h, d.Denied)
-		p.checkExposures(h, d.Exposures)
-		batch.Add(d)
+		difference := mounted.Compare(p.Files, h.Files, root)
+		p.checkMountSize(h, root, difference)
+		p.checkFileOrigins(h, root, difference)
+		p.checkFileRights(h, difference.Denied)
+		p.checkExposures(h, difference.Exposures)
+		batch.Add(difference)
 	}
 	if len(batch.Changes) == 0 {
 		return
@@ -84,12 +88,14 @@ func (p *planner) planStageFiles(h *Facts, roots []string) {
 	p.addActions(StageFiles{Host: h.Name, Batch: batch})
 }
 
+// checkMountSize deals with a mount that exceeds the limits for copying. It refuses if the host's copy is known to
+// differ, and warns otherwise.
 func (p *planner) checkMountSize(h *Facts, root string, d mounted.Difference) {
 	const maxGiB = mounted.MaxBytes >> 30
 
 	if d.TooLarge {
 		p.refuse("%q has more than %d files or %d GiB, and differs on %s; copy it yourself: %s",
-			root, mounted.MaxFiles, maxGiB, h.Name, p.copyCommand(nil, h, []string{root}))
+			root, mounted.MaxFiles, maxGiB, h.Name, p.copyCommand(h, []string{root}))
 	} else if p.Files.Trees[root].TooLarge || h.Files.Trees[root].TooLarge {
 		p.warn("%q has more than %d files or %d GiB, so it is not compared with the copy on %s",
 			root, mounted.MaxFiles, maxGiB, h.Name)
@@ -106,7 +112,7 @@ func (p *planner) checkFileOrigins(h *Facts, root string, d mounted.Difference) 
 
 	if len(d.Kept) > 0 {
 		p.warn("%s keeps files that differ from the project's, because they are its own, were edited there, "+
-			"or are writable: %s; to replace them, run: %s", h.Name, summarizePaths(d.Kept), p.copyCommand(nil, h, []string{root}))
+			"or are writable: %s; to replace them, run: %s", h.Name, summarizePaths(d.Kept), p.copyCommand(h, []string{root}))
 	}
 	if len(d.Untracked) > 0 {
 		p.warn("%s keeps files that this directory has never had, and that Git may ignore: %s; "+
@@ -121,13 +127,14 @@ func (p *planner) checkFileOrigins(h *Facts, root string, d mounted.Difference) 
 	}
 }
 
-// checkUncopied deals with a read-only mount in the project's directory that is not copied to a host.
+// checkUncopied explains why a read-only mount in the project's directory is not copied to a host: it is unreadable or
+// missing locally, a container can write to it, or a link leads out of the project.
 func (p *planner) checkUncopied(h *Facts, root string) {
-	ours := p.Files.Trees[root]
-	if ours.Entries["."].Unreadable {
+	localTree := p.Files.Trees[root]
+	if localTree.Entries["."].Unreadable {
 		p.checkFileRights(h, mounted.Denied{CompareHere: []string{root}})
 	}
-	if len(ours.Entries) == 0 && h.Files.Trees[root].HasCopies() {
+	if len(localTree.Entries) == 0 && h.Files.Trees[root].HasCopies() {
 		p.checkMissingMount(h, root)
 	}
 
@@ -141,10 +148,11 @@ func (p *planner) checkUncopied(h *Facts, root string) {
 		reason = "container " + commandLine(writer) + " may write to them"
 	}
 	p.warn("%s keeps files that differ from the project's, because %s: %s; to replace them, run: %s",
-		h.Name, reason, summarizePaths(differing), p.copyCommand(nil, h, []string{root}))
+		h.Name, reason, summarizePaths(differing), p.copyCommand(h, []string{root}))
 }
 
-// checkMissingMount keeps Docker from mounting an empty directory in place of the files that another host still has.
+// checkMissingMount handles a mount source that is missing locally, while the host holder still has a deployed copy. It
+// refuses the command if some host would mount an empty directory instead, and warns otherwise.
 func (p *planner) checkMissingMount(holder *Facts, root string) {
 	for _, h := range p.listedHosts() {
 		isLacking := h.Here || (h.Files != nil && len(h.Files.Trees[root].Entries) == 0)
@@ -166,32 +174,34 @@ func (p *planner) fetchCommand(from *Facts, root string) string {
 	return commandOn(from, withSudo(from.Files, pack)) + " | " + withSudo(p.Files, unpack)
 }
 
+// warnOfDifferences warns of the mounts that are never copied, if a host's files differ from the local ones.
 func (p *planner) warnOfDifferences(h *Facts, services []string) {
-	followed := p.copiedMounts(services)
+	copied := p.copiedMounts(services)
 	for _, name := range services {
 		for _, root := range sortedKeys(p.mountedPaths(p.services[name])) {
-			if slices.Contains(followed, root) {
+			if slices.Contains(copied, root) {
 				continue
 			}
 
 			if differing := mounted.Differing(p.Files, h.Files, root); len(differing) > 0 {
 				p.warn("%s has other files for service %q than this host: %s; only read-only mounts in the project's "+
 					"directory are copied. If they are configuration and no data, run: %s",
-					h.Name, name, summarizePaths(differing), p.copyCommand(nil, h, []string{root}))
+					h.Name, name, summarizePaths(differing), p.copyCommand(h, []string{root}))
 			}
 		}
 	}
 }
 
-// noteKeptFiles names the read-only files of a service that differ on a host, and that the plan next leaves so.
-func (p *planner) noteKeptFiles(next *planner, service string) {
+// noteKeptFiles notes the read-only files of a service that differ on a host, and that the next "up" would not update.
+// nextUp has planned the files of that command.
+func (p *planner) noteKeptFiles(nextUp *planner, service string) {
 	for _, h := range p.reachableHostsOf(service) {
 		if h.Files == nil || p.Files == nil {
 			continue
 		}
 
 		changed := map[string]bool{}
-		for _, change := range next.stagedChanges[h.Name] {
+		for _, change := range nextUp.stagedChanges[h.Name] {
 			changed[change.Path] = true
 		}
 

@@ -7,7 +7,8 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 )
 
-// checkFileRights says what a login without sudo may not do, and how to allow it.
+// checkFileRights reports the files that the local user, or the login on a host, lacks the permission to read, write or
+// chown. Each message says how to grant it.
 func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 	if len(denied.Read) > 0 {
 		p.refuse("%s needs files that you may not read: %s; %s", h.Name, summarizePaths(denied.Read), sudoAdvice(p.Files, "here"))
@@ -18,8 +19,9 @@ func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 	}
 
 	if len(denied.CompareThere) > 0 {
+		mayNotExist := p.isFirstDeploymentOn(h) && h.Files.Parents[h.Files.Directory].Unreadable
 		report := p.warn
-		if p.isFirstDeploymentOn(h) && h.Files.Parents[h.Files.Directory].Unreadable { // they may not even exist
+		if mayNotExist {
 			report = p.refuse
 		}
 		report("%s: the login may not read %s, and so cannot update it; %s",
@@ -40,7 +42,7 @@ func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 	}
 }
 
-// sudoAdvice says how a login gets the rights of root.
+// sudoAdvice says how the user who made a file report can get the rights of root. where is "here" or "there".
 func sudoAdvice(login *mounted.Report, where string) string {
 	if login.UID == 0 {
 		return "check the file system, which denies this even to root"
@@ -62,8 +64,8 @@ func ownerOf(login *mounted.Report) string {
 	return fmt.Sprint(login.UID, ":", login.Groups[len(login.Groups)-1])
 }
 
-// allowWriteCommand returns the command that lets a host's login do its work in a directory. The login gets nothing
-// above the project's directory.
+// allowWriteCommand returns the command that lets a host's login write to a directory. For a directory above the
+// project's, the command creates the project's directory instead, so that the login gains no rights outside it.
 func (p *planner) allowWriteCommand(h *Facts, directory string) string {
 	if mounted.Below(directory, h.Files.Directory) {
 		return commandLine("sudo", "chown", fmt.Sprint(h.Files.UID), directory) + " && " + commandLine("sudo", "chmod", "u+w", directory)
@@ -73,19 +75,20 @@ func (p *planner) allowWriteCommand(h *Facts, directory string) string {
 	return commandLine("sudo", "install", "-d", "-m", mode, "-o", fmt.Sprint(h.Files.UID), h.Files.Directory)
 }
 
-// chownCommand returns the command that gives files to a login. A directory comes before its files.
+// chownCommand returns the command that makes a login the owner of some paths. If they are too many to list, it names
+// only the topmost ones and recurses. In paths, each directory must precede its files.
 func chownCommand(login *mounted.Report, paths []string) string {
 	if len(paths) <= maxNamed {
 		return commandLine(append([]string{"sudo", "chown", "-h", ownerOf(login)}, paths...)...)
 	}
 
-	var tops []string
+	var topmost []string
 	for _, path := range paths {
-		if len(tops) == 0 || !mounted.Below(path, tops[len(tops)-1]) {
-			tops = append(tops, path)
+		if len(topmost) == 0 || !mounted.Below(path, topmost[len(topmost)-1]) {
+			topmost = append(topmost, path)
 		}
 	}
-	return commandLine(append([]string{"sudo", "chown", "-hR", ownerOf(login)}, tops...)...)
+	return commandLine(append([]string{"sudo", "chown", "-hR", ownerOf(login)}, topmost...)...)
 }
 
 // checkExposures keeps a first deployment from making a file readable to users who cannot read it here.
@@ -102,6 +105,7 @@ func (p *planner) checkExposures(h *Facts, exposures []mounted.Exposure) {
 	}
 }
 
+// isFirstDeploymentOn reports whether a host has neither copied files nor containers of the project.
 func (p *planner) isFirstDeploymentOn(h *Facts) bool {
 	for _, tree := range h.Files.Trees {
 		if tree.HasCopies() {

@@ -50,8 +50,8 @@ func (c Change) describe() string {
 	return text
 }
 
-// forecast returns the distinct changes to a service's containers in a step. The step has the changes of the services
-// before this one.
+// forecast predicts what a step does to a service's containers, without duplicates. step.Changes must have the
+// forecasts for the step's earlier services.
 func (p *planner) forecast(h *Facts, service string, step Start) []Change {
 	containers := p.containersAfterCleanUp(h, service)
 
@@ -105,6 +105,7 @@ func (p *planner) scaleOf(service string) int {
 	return scale
 }
 
+// forecastContainer predicts what a step does to one existing container. The caller fills in Change.Service.
 func (p *planner) forecastContainer(h *Facts, service string, container Container, step Start) Change {
 	if step.Verb == "restart" {
 		return Change{Outcome: Restarted}
@@ -112,16 +113,16 @@ func (p *planner) forecastContainer(h *Facts, service string, container Containe
 
 	if step.Verb == "up" && !p.NoRecreate {
 		own := p.forecastRecreation(h, service, container)
-		induced := p.forecastFromDependencies(Replica{Host: h.Name, Service: service}, step)
+		fromDependencies := p.forecastFromDependencies(Replica{Host: h.Name, Service: service}, step)
 
 		if own.Stops() {
 			return own
 		}
-		if induced.Stops() {
+		if fromDependencies.Stops() {
 			if step.KeepOld { // a restart would stop it first
-				induced.Outcome = Recreated
+				fromDependencies.Outcome = Recreated
 			}
-			return induced
+			return fromDependencies
 		}
 	}
 
@@ -176,7 +177,8 @@ func (p *planner) hasOldNetworkOrVolume(h *Facts, s types.ServiceConfig, contain
 	for key := range s.Networks {
 		network := Network{Name: p.project.Networks[key].Name}
 		_, isAttached := container.NetworkSettings.Networks[network.Name]
-		if (container.Running() && !isAttached) || slices.ContainsFunc(p.bridges[h.Name], network.hasSameName) {
+		isReplacedBridge := slices.ContainsFunc(p.bridges[h.Name], network.hasSameName)
+		if (container.Running() && !isAttached) || isReplacedBridge {
 			return true
 		}
 	}

@@ -11,12 +11,14 @@ func (p *planner) forecastImage(h *Facts, service string, container Container) v
 	result := unchanged
 	for _, use := range p.ImageUses([]string{service}) {
 		provide, isProvided := p.findProvideAction(h, use.Name)
-		if isProvided && (provide.IsUndecided() || provide.From == "") {
+		awaitsPullOrBuild := provide.IsUndecided() || provide.From == ""
+		if isProvided && awaitsPullOrBuild {
 			result = undecided
 			continue
 		}
 
-		// A name that leaves no choice is missing only if the file has changed, and the settings show that.
+		// An image that is named by its digest has no ProvideImage. If the host lacks it, the name in the Compose file has
+		// changed, which forecastSettings reports.
 		image := h.Images.Find(use.Name)
 		if image == nil && !isProvided {
 			continue
@@ -25,11 +27,12 @@ func (p *planner) forecastImage(h *Facts, service string, container Container) v
 			image = h.Images.FindVersion(provide.Version.Image)
 		}
 
-		if use.Mount == "" && !container.HasImage(image) {
+		isMounted := use.Mount != ""
+		if !isMounted && !container.HasImage(image) {
 			return differs
 		}
 		// Whether Compose recreates a container for a mounted image depends on its release.
-		if use.Mount != "" && !isDeployed(h, use.Use, image) {
+		if isMounted && !isDeployed(h, use.Use, image) {
 			result = undecided
 		}
 	}

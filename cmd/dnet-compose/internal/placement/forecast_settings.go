@@ -36,7 +36,7 @@ func (p *Placement) HashOverride(h *Facts, services []string) ([]byte, error) {
 	out := p.buildOverride(p.project.Name, h.Name)
 	for _, name := range services {
 		enabled := out.Services[name]
-		enabled.Profiles = len(p.services[name].Profiles) > 0
+		enabled.Profiles = len(p.services[name].Profiles) > 0 // resetting its profiles enables the service
 		out.Services[name] = enabled
 	}
 	for name, s := range resolved.Services {
@@ -46,9 +46,12 @@ func (p *Placement) HashOverride(h *Facts, services []string) ([]byte, error) {
 	return out.encode()
 }
 
+// resolveForHash adds to a service's override what "up" resolves before it computes the checksum: the variables of
+// env_file, and the container behind "network_mode: service:NAME". It also sets the LabelMounts of the existing
+// containers.
 func (p *Placement) resolveForHash(out serviceOverride, h *Facts, s types.ServiceConfig) serviceOverride {
 	if len(s.EnvFiles) > 0 {
-		out.EnvFile = true
+		out.EnvFile = true // resets the key
 		out.Environment = s.Environment
 	}
 
@@ -64,7 +67,8 @@ func (p *Placement) resolveForHash(out serviceOverride, h *Facts, s types.Servic
 	return out
 }
 
-// hashedMountLabel returns the value of LabelMounts in HashOverride, for a service that has a container on the host.
+// hashedMountLabel returns the value of LabelMounts that HashOverride uses: that of a container with current mounts, or
+// else that of the first container. The service must have a container on the host.
 func (p *Placement) hashedMountLabel(h *Facts, service string) string {
 	containers := p.containersAfterCleanUp(h, service)
 	for _, container := range containers {
@@ -76,6 +80,8 @@ func (p *Placement) hashedMountLabel(h *Facts, service string) string {
 	return containers[0].Labels[LabelMounts]
 }
 
+// hasOldMounts reports whether a container's LabelMounts differs from the value that LearnMounts has chosen for its
+// service.
 func (p *Placement) hasOldMounts(h *Facts, service string, container Container) bool {
 	return container.Labels[LabelMounts] != p.mountLabels[Replica{Host: h.Name, Service: service}]
 }
@@ -89,8 +95,14 @@ func (p *Placement) forecastSettings(h *Facts, service string, container Contain
 	// HashOverride cannot put a container's ID into these keys, as "up" does.
 	s := p.services[service]
 	namesContainers := len(s.VolumesFrom) > 0 || strings.Contains(s.Pid+s.Ipc, types.ServicePrefix)
+	isHashUnknown := h.Hashes[service] == ""
 
-	if h.Hashes[service] == "" || namesContainers || container.Labels[LabelMounts] != p.hashedMountLabel(h, service) {
+	if isHashUnknown || namesContainers {
+		return undecided
+	}
+
+	// The checksum covers LabelMounts, so another value of that label alone could explain the difference.
+	if container.Labels[LabelMounts] != p.hashedMountLabel(h, service) {
 		return undecided
 	}
 

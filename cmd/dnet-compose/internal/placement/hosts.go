@@ -60,62 +60,67 @@ func lineError(line int, format string, args ...any) error {
 	return invalid("%s:%d: %s", FileName, line, inputfile.Shorten(fmt.Sprintf(format, args...)))
 }
 
-func parseHosts(text string) (out hostsFile, err error) {
+// parseHosts parses the text of a compose.hosts.
+func parseHosts(text string) (file hostsFile, err error) {
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		if keepImagesLine.MatchString(line) {
-			out.keepsImages = true
+			file.keepsImages = true
 		} else if match := optionLine.FindStringSubmatch(line); match != nil {
-			err = out.addOptions(match[1], match[2], splitWords(match[3]), i+1)
+			err = file.addOptions(match[1], match[2], splitWords(match[3]), i+1)
 		} else if words := strings.Fields(line); len(words) > 0 {
 			host := strings.TrimSuffix(words[0], ",")
 			services := splitWords(strings.Join(words[1:], " "))
-			err = out.addHost(append([]string{host}, services...), i+1)
+			err = file.addHost(append([]string{host}, services...), i+1)
 		}
 		if err != nil {
-			return out, lineError(i+1, "%v", err)
+			return file, lineError(i+1, "%v", err)
 		}
 	}
-	if len(out.Hosts) == 0 {
-		return out, invalid("%s: names no host; write a line for each, such as: host1 web", FileName)
+	if len(file.Hosts) == 0 {
+		return file, invalid("%s: names no host; write a line for each, such as: host1 web", FileName)
 	}
-	return out, nil
+	return file, nil
 }
 
 func splitWords(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
+// addOptions adds the options of a line "KIND KEY: WORD...", such as "network default: local".
 func (f *hostsFile) addOptions(kind, key string, words []string, line int) error {
 	if (kind != "network" && kind != "service") || len(words) == 0 {
 		return errors.New(`unknown kind of line; want "HOST SERVICE...", "HOST=ADDRESS SERVICE...", ` +
 			`"network NAME: OPTION" or "service NAME: OPTION"`)
 	}
 
-	known := []string{cnm.OptOneInterface, optLocal}
-	into := &f.networkOptions
+	allowed := []string{cnm.OptOneInterface, optLocal}
+	options := &f.networkOptions
 	if kind == "service" {
-		known = []string{optDockerAPI, optStartFirst, optRollback, optPreferLocal}
-		into = &f.serviceOptions
+		allowed = []string{optDockerAPI, optStartFirst, optRollback, optPreferLocal}
+		options = &f.serviceOptions
 	}
 
 	for _, word := range words {
-		if !slices.Contains(known, word) {
-			return fmt.Errorf("unknown option %q; %s", word, spelling.Hint(word, known))
+		if !slices.Contains(allowed, word) {
+			return fmt.Errorf("unknown option %q; %s", word, spelling.Hint(word, allowed))
 		}
-		*into = append(*into, lineOption{key: key, option: word, line: line})
+		*options = append(*options, lineOption{key: key, option: word, line: line})
 	}
 	return nil
 }
 
+// addHost adds a host's line. words are the host and then its services.
 func (f *hostsFile) addHost(words []string, line int) error {
 	if slices.Contains(words, cnm.OptOneInterface) {
 		return errors.New("one_interface is a network's option; give it a line such as: network default: one_interface")
 	}
+
+	// Accept a colon after the host, as in "host1 : web" or "host1: web".
 	if len(words) > 1 && words[1] == ":" {
 		words = slices.Delete(words, 1, 2)
 	}
-	if word, has := strings.CutSuffix(words[0], ":"); has && !strings.HasSuffix(word, ":") { // an IPv6 address may end with two
+	if word, hasColon := strings.CutSuffix(words[0], ":"); hasColon && !strings.HasSuffix(word, ":") { // an IPv6 address may end with two
 		words[0] = word
 	}
 
@@ -135,35 +140,35 @@ func (f *hostsFile) addHost(words []string, line int) error {
 
 // parseHost parses HOST, ADDRESS, HOST=ADDRESS or HOST=CONTEXT.
 func parseHost(word string) (Host, error) {
-	name, target, named := strings.Cut(word, "=")
-	if !named || strings.Contains(name, "://") {
+	name, target, hasAlias := strings.Cut(word, "=")
+	if !hasAlias || strings.Contains(name, "://") { // an "=" inside an address separates nothing
 		name = word
 		target = word
-		named = false
+		hasAlias = false
 	}
 
 	h := Host{Name: name}
 	switch login, err := sshlogin.Parse(target); {
-	case strings.Contains(target, "://"):
+	case strings.Contains(target, "://"): // ADDRESS or HOST=ADDRESS
 		address, err := ParseAddress(target)
 		if err != nil {
 			return h, err
 		}
 		h.Address = target
-		if !named {
+		if !hasAlias {
 			h.Name = address.Hostname()
 		}
-	case !named && err != nil:
+	case !hasAlias && err != nil:
 		return h, fmt.Errorf("%q is not a host's name: %w; write HOST, USER@HOST, USER@HOST:PORT or HOST=ADDRESS",
 			withoutPassword(word), err)
-	case !named:
+	case !hasAlias: // HOST
 		return h, nil
-	case hostName.MatchString(target) && login.User == "":
+	case hostName.MatchString(target) && login.User == "": // HOST=CONTEXT
 		h.Context = target
 	case err != nil:
 		return h, fmt.Errorf("%q is neither a Docker context nor an address; write one such as ssh://root@192.0.2.2",
 			withoutPassword(target))
-	default:
+	default: // HOST=USER@HOST or HOST=HOST:PORT
 		h.Address = sshAddress(target, login)
 	}
 
@@ -229,7 +234,8 @@ func (h Host) dockerFlag() string {
 	return "--host=" + cmp.Or(h.Address, sshAddress(h.Name, h.login()))
 }
 
-// sshAddress returns the Docker address of an SSH destination, which parses to login.
+// sshAddress returns the ssh:// address of an SSH destination, with brackets around an IPv6 address. login is the
+// parsed destination.
 func sshAddress(destination string, login sshlogin.Target) string {
 	if strings.Contains(login.Host, ":") && !strings.Contains(destination, "[") {
 		destination = strings.Replace(destination, login.Host, "["+login.Host+"]", 1)

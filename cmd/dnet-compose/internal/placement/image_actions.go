@@ -27,11 +27,13 @@ type ProvideImage struct {
 	ByDigest bool
 	// Hosts need the image. Changed are those that may not have it under the name yet.
 	Hosts, Changed []string
-	// Choices has, by host, the uses for which that host records the image. Time is recorded with them.
+	// Choices has, by host, the uses of the image (services and image mounts). When the action runs, the host stores an
+	// images.Choice with this Time for each of them.
 	Choices map[string][]images.Use
 	Time    time.Time
 }
 
+// addUseToRecord makes a host record, when the action runs, that a service or an image mount uses this image.
 func (a *ProvideImage) addUseToRecord(h *Facts, use images.Use) {
 	if !slices.Contains(a.Choices[h.Name], use) {
 		a.Choices[h.Name] = append(a.Choices[h.Name], use)
@@ -88,7 +90,8 @@ func (a RetireImages) Describe() (string, []string) {
 // planRetirement plans the removal of old images, which follows a successful deployment. A rollback supersedes
 // nothing, because the next deployment needs the newer image again.
 func (p *planner) planRetirement() {
-	if p.NoStart || slices.ContainsFunc(p.Images(p.Services), images.IsKept) {
+	usesRollbackImage := slices.ContainsFunc(p.Images(p.Services), images.IsKept)
+	if p.NoStart || usesRollbackImage {
 		return
 	}
 
@@ -101,7 +104,8 @@ func (p *planner) planRetirement() {
 	p.addActions(retire)
 }
 
-// maySupersede reports whether a host may have superseded images after the planned actions.
+// maySupersede reports whether the deployment may leave a host with images that dnet has delivered and that no service
+// needs any more. It finds out by applying the planned actions to a copy of the host's image record.
 func (p *planner) maySupersede(h *Facts) bool {
 	const unknown images.Fingerprint = "unknown"
 
@@ -113,14 +117,15 @@ func (p *planner) maySupersede(h *Facts) bool {
 	record.Releases = slices.Clone(record.Releases)
 
 	for _, use := range p.ImageUses(p.Services) {
-		provide, _ := p.findProvideAction(p.ReleaseHost(p.listedHosts(), h, use.Service), use.Name)
-		if provide.Version.Image == "" {
+		releaseHost := p.ReleaseHost(p.listedHosts(), h, use.Service)
+		provide, _ := p.findProvideAction(releaseHost, use.Name)
+		if provide.Version.Image == "" { // assume that a pull or a build brings a new image
 			provide.Version.Image = unknown
 		}
 
 		record.SetRelease(use.Use, provide.Version.Image)
-		for _, chosen := range provide.Choices[h.Name] {
-			record.SetChoice(images.Choice{Use: chosen, Architecture: provide.Architecture, Version: provide.Version})
+		for _, recordedUse := range provide.Choices[h.Name] {
+			record.SetChoice(images.Choice{Use: recordedUse, Architecture: provide.Architecture, Version: provide.Version})
 		}
 	}
 
@@ -148,9 +153,14 @@ func (p *Placement) ReleaseHost(hosts []*Facts, h *Facts, service string) *Facts
 
 // findProvideAction returns the planned action that gives a host an image under a name. The host may be nil.
 func (p *planner) findProvideAction(h *Facts, name string) (_ ProvideImage, found bool) {
+	if h == nil {
+		return ProvideImage{}, false
+	}
+
 	for _, action := range p.Actions {
-		provide, is := action.(ProvideImage)
-		if is && h != nil && slices.Contains(provide.Hosts, h.Name) && images.Normalize(provide.Name) == images.Normalize(name) {
+		provide, ok := action.(ProvideImage)
+		isForHost := ok && slices.Contains(provide.Hosts, h.Name)
+		if isForHost && images.Normalize(provide.Name) == images.Normalize(name) {
 			return provide, true
 		}
 	}
@@ -177,7 +187,7 @@ func (p *Placement) AfterPull(s Survey, h *Facts, services []string) []Action {
 
 		for _, part := range planner.splitOffProtected(g) {
 			isPulled := slices.ContainsFunc(part.selectedMembers(), func(m imageMember) bool {
-				return m.host == h && m.Mount == ""
+				return m.host == h && m.runsImage() // Compose does not pull mounted images
 			})
 			if isPulled {
 				actions = append(actions, planner.provideFromTag(part, h, []*Facts{h}))

@@ -8,6 +8,10 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
+// This file decides which image a tag such as "app:latest" stands for when the hosts differ. A project keeps the image
+// that was chosen last, as the hosts' records and containers show, unless the user has since moved the tag to another
+// image by a pull, a build or "docker tag".
+
 // candidate is an image that a group may get.
 type candidate struct {
 	images.Version
@@ -40,15 +44,16 @@ func (p *planner) isTrusted(h *Facts) bool {
 	return h.Here || (knowsRoles && isAdministrator)
 }
 
-// decidingHosts returns the hosts that have a say in a group's image, the local host first. A worker has one only if
-// all hosts of the group have the same image anyway.
+// decidingHosts returns the hosts whose tags, records and containers count when a group's image is chosen: the local
+// host first, and then the trusted ones. The group's workers count only if it has no trusted host, and all have the
+// same image anyway.
 func (p *planner) decidingHosts(g *imageGroup) []*Facts {
-	differs := slices.ContainsFunc(g.hosts[1:], func(h *Facts) bool { return !g.taggedOn(h).Same(g.taggedOn(g.hosts[0])) })
-	workersAgree := !differs && !slices.ContainsFunc(g.hosts, p.isTrusted)
+	imagesDiffer := slices.ContainsFunc(g.hosts[1:], func(h *Facts) bool { return !g.taggedOn(h).Same(g.taggedOn(g.hosts[0])) })
+	workersAgree := !imagesDiffer && !slices.ContainsFunc(g.hosts, p.isTrusted)
 
 	var hosts []*Facts
-	if here := p.localHost(); here != nil {
-		hosts = append(hosts, here)
+	if local := p.localHost(); local != nil {
+		hosts = append(hosts, local)
 	}
 	for _, h := range p.listedHosts() {
 		if !h.Here && (p.isTrusted(h) || (workersAgree && slices.Contains(g.hosts, h))) {
@@ -71,36 +76,43 @@ type imageHistory struct {
 // service may have been renamed.
 func (p *planner) historyOf(g *imageGroup) imageHistory {
 	return imageHistory{planner: p, group: g, includes: func(service string) bool {
-		_, exists := p.services[service]
-		return g.hasService(service) || (service != "" && !exists)
+		_, isInFile := p.services[service]
+		isFormerService := service != "" && !isInFile
+		return g.hasService(service) || isFormerService
 	}}
 }
 
-// currentOn returns the image that the services run on a host, or are meant to run there, or nil.
+// currentOn returns the services' current image on a host, or nil. That is the image in the host's record, unless a
+// container was created from another image afterwards.
 func (history imageHistory) currentOn(h *Facts) *candidate {
-	recorded, outdated := history.findLatestRecorded(h)
+	recorded, outdatedIDs := history.findLatestRecorded(h)
 
 	// A container that the record does not know was created later, by plain Compose or an earlier release.
-	var newest *candidate
+	var newestUnrecorded *candidate
 	for _, container := range history.containersOn(h) {
-		isKnown := slices.Contains(outdated, container.ID) || (recorded != nil && recorded.choice.ID == container.ImageID)
-		if !isKnown {
-			newest = pickLater(newest, history.containerCandidate(h, container))
+		predatesRecord := slices.Contains(outdatedIDs, container.ID)
+		runsRecordedImage := recorded != nil && recorded.choice.ID == container.ImageID
+		if !predatesRecord && !runsRecordedImage {
+			newestUnrecorded = pickLater(newestUnrecorded, history.containerCandidate(h, container))
 		}
 	}
 
-	if newest == nil || (recorded != nil && recorded.Image == newest.Image) {
+	if newestUnrecorded == nil || (recorded != nil && recorded.Image == newestUnrecorded.Image) {
 		return recorded
 	}
 
-	return newest
+	return newestUnrecorded
 }
 
-// findLatestRecorded returns the latest choice in a host's record, or nil, and the containers that were still to be replaced.
+// findLatestRecorded returns the image that a host has most recently recorded for the services, or nil. outdatedIDs are
+// the containers that still had another image at the moment when the host recorded a choice. They are older than that
+// choice, so they must not overrule it.
 func (history imageHistory) findLatestRecorded(h *Facts) (latest *candidate, outdatedIDs []string) {
 	for _, choice := range h.Images.Record.Choices {
-		if choice.Name == history.group.tag && choice.Architecture == history.group.architecture && history.includes(choice.Service) {
-			latest = pickLater(latest, &candidate{Version: choice.Version, host: h, chosenAt: choice.Time, choice: &choice})
+		isForGroup := choice.Name == history.group.tag && choice.Architecture == history.group.architecture
+		if isForGroup && history.includes(choice.Service) {
+			recorded := &candidate{Version: choice.Version, host: h, chosenAt: choice.Time, choice: &choice}
+			latest = pickLater(latest, recorded)
 			outdatedIDs = append(outdatedIDs, choice.Outdated...)
 		}
 	}
@@ -129,10 +141,12 @@ func (history imageHistory) containerCandidate(h *Facts, container Container) *c
 	found := &candidate{host: h, chosenAt: time.Unix(container.Created, 0)}
 
 	image := h.Images.OfContainer(container)
+	hostFitsGroup := history.group.hasPlatform || h.Architecture == history.group.architecture
+
 	switch {
 	case image != nil && history.group.fits(h, image):
 		found.Version = image.Version(history.group.tag)
-	case image == nil && (history.group.hasPlatform || h.Architecture == history.group.architecture):
+	case image == nil && hostFitsGroup:
 		// Only containerd's store drops the image of a container, and its IDs are digests.
 		found.Version = images.Version{
 			Digest:     images.Repository(history.group.tag) + "@" + container.ImageID,
@@ -163,41 +177,59 @@ func (history imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
 	if tagged == nil || tagged.Fingerprint() == latest.Image {
 		return false
 	}
-	if move, found := h.Images.findTagMove(history.group.tag); found && (move.Project != history.project.Name || !move.Requested) {
+
+	// dnet moves tags too, for other projects or to deliver an image.
+	move, movedByDnet := h.Images.findTagMove(history.group.tag)
+	if movedByDnet && (move.Project != history.project.Name || !move.Requested) {
 		return false
 	}
-
-	// Docker's classic store has no time for a tag that was pulled or loaded. Containers have whole seconds.
-	taggedAt := tagged.Metadata.LastTagTime
-	since := latest.chosenAt.Add(time.Second)
 
 	current := history.currentOn(h)
-	switch {
-	case current == nil && taggedAt.IsZero(): // an image cannot have been tagged before it existed
-		return h.Here && tagged.CreatedAt().After(since) && !tagged.CreatedAt().After(history.Now)
-	case current == nil:
-		return h.Here && taggedAt.After(since)
-	case tagged.Fingerprint() == current.Image:
-		return false
-	case current.choice != nil && tagged.Fingerprint() == current.choice.Tagged:
-		return false
-	default: // a host that was left out may have a move that a later choice has overruled
-		return current.Image == latest.Image || taggedAt.IsZero() || taggedAt.After(latest.chosenAt)
+	if current == nil { // the services have never been on this host, so only the time can tell
+		return h.Here && history.wasTaggedAfter(tagged, latest.chosenAt)
 	}
+
+	isCurrentImage := tagged.Fingerprint() == current.Image
+	isTagAsRecorded := current.choice != nil && tagged.Fingerprint() == current.choice.Tagged
+	if isCurrentImage || isTagAsRecorded {
+		return false
+	}
+
+	// The tag has moved. But if the host has missed a later deployment, that deployment's choice stands.
+	taggedAt := tagged.Metadata.LastTagTime
+	missedLatest := current.Image != latest.Image
+	movedBeforeLatest := !taggedAt.IsZero() && !taggedAt.After(latest.chosenAt)
+	isOverruled := missedLatest && movedBeforeLatest
+
+	return !isOverruled
 }
 
-// followTagMoves returns the image at which the user has pointed the tag on one of the hosts, or else latest. If the hosts
-// disagree, only the local host can settle that.
+// wasTaggedAfter reports whether an image is known to have got its tag after the time of a choice.
+func (history imageHistory) wasTaggedAfter(image *images.Image, chosenAt time.Time) bool {
+	since := chosenAt.Add(time.Second) // the time may be a container's, which has only whole seconds
+	if taggedAt := image.Metadata.LastTagTime; !taggedAt.IsZero() {
+		return taggedAt.After(since)
+	}
+
+	// Docker's classic store has no time for a tag that was pulled or loaded. But the tag is no older than the image,
+	// provided that the image's date is not in the future.
+	return image.CreatedAt().After(since) && !image.CreatedAt().After(history.Now)
+}
+
+// followTagMoves returns the image to which the user has moved the group's tag on one of the hosts, or latest if there
+// is none. If hosts have different new images, the first host wins with a warning if it is the local one; otherwise the
+// command is refused.
 func (history imageHistory) followTagMoves(hosts []*Facts, latest *candidate) *candidate {
 	g := history.group
-	movers := filter(hosts, func(h *Facts) bool { return g.taggedOn(h) != nil && history.userMovedTag(h, latest) })
-	if len(movers) == 0 {
+	retaggedHosts := filter(hosts, func(h *Facts) bool { return g.taggedOn(h) != nil && history.userMovedTag(h, latest) })
+	if len(retaggedHosts) == 0 {
 		return latest
 	}
 
-	first := movers[0]
-	for _, h := range movers[1:] {
-		if g.taggedOn(h).Same(g.taggedOn(first)) || history.LocalImages || history.Pull == "always" {
+	flagDecides := history.LocalImages || history.Pull == "always"
+	first := retaggedHosts[0]
+	for _, h := range retaggedHosts[1:] {
+		if g.taggedOn(h).Same(g.taggedOn(first)) || flagDecides {
 			continue
 		}
 
@@ -224,9 +256,10 @@ func (p *planner) imageChoiceAdvice(g *imageGroup) string {
 		"\nto deploy this host's, run: " + p.Command(append([]string{"up", "--local-images"}, services...)...)
 }
 
-// chooseImage returns the image for a group without protected services, or nil if it must be pulled or built.
-// sibling is the image that a protected service has under the same name, or nil.
-func (p *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
+// chooseImage returns the image for a group without protected services (those with data and a pulled image), or nil if
+// it must be pulled or built. protectedImage is the image that such a service keeps under the same tag on other hosts,
+// or nil.
+func (p *planner) chooseImage(g *imageGroup, protectedImage *candidate) *candidate {
 	local := g.tagCandidate(p.localHost())
 	if p.LocalImages && local != nil {
 		return local
@@ -234,10 +267,11 @@ func (p *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
 
 	history := p.historyOf(g)
 	deciding := p.decidingHosts(g)
-	owners := filter(deciding, func(h *Facts) bool { return h.Here || slices.Contains(g.hosts, h) })
+	tagHosts := filter(deciding, func(h *Facts) bool { return h.Here || slices.Contains(g.hosts, h) })
 
+	// Prefer the project's current image, or the one to which the user has moved the tag since.
 	if latest := history.findLatest(deciding); latest != nil {
-		chosen := history.followTagMoves(owners, latest)
+		chosen := history.followTagMoves(tagHosts, latest)
 		if p.findSourceHost(g, chosen) != nil {
 			return chosen
 		}
@@ -246,10 +280,11 @@ func (p *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
 		}
 	}
 
-	if sibling != nil && p.isTrusted(sibling.host) && p.findSourceHost(g, sibling) != nil {
-		return &candidate{Version: sibling.Version, host: sibling.host}
+	// Otherwise match the protected service, or take the first image that a host has under the tag.
+	if protectedImage != nil && p.isTrusted(protectedImage.host) && p.findSourceHost(g, protectedImage) != nil {
+		return &candidate{Version: protectedImage.Version, host: protectedImage.host}
 	}
-	for _, h := range owners {
+	for _, h := range tagHosts {
 		if tagged := g.tagCandidate(h); tagged != nil {
 			return tagged
 		}
@@ -258,16 +293,17 @@ func (p *planner) chooseImage(g *imageGroup, sibling *candidate) *candidate {
 	return nil
 }
 
-// findSourceHost returns a host from which a group can get an image, or nil. That is a worker only if nothing is sent.
+// findSourceHost returns a trusted host that can send an image to a group, or nil. If all hosts of the group have the
+// image, nothing is sent, so the result may be a worker.
 func (p *planner) findSourceHost(g *imageGroup, want *candidate) *Facts {
-	has := func(h *Facts) bool { return h.Images.FindVersion(want.Image) != nil }
+	hasImage := func(h *Facts) bool { return h.Images.FindVersion(want.Image) != nil }
 	for _, h := range p.decidingHosts(g) {
-		if p.isTrusted(h) && has(h) {
+		if p.isTrusted(h) && hasImage(h) {
 			return h
 		}
 	}
 
-	if len(filter(g.hosts, has)) == len(g.hosts) {
+	if len(filter(g.hosts, hasImage)) == len(g.hosts) {
 		return g.hosts[0]
 	}
 

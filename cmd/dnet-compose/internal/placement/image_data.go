@@ -8,8 +8,11 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 )
 
-// findProtectedImage returns the image of a service that has data and a pulled image, and nil for any other service.
-// Another version of a database may convert its files, so only the service's own hosts have a say.
+// A service is "protected" if it has data and runs an image from a registry, as a database does. Another version might
+// convert its files, so it keeps its image even if the tag stands for a newer one on other hosts.
+
+// findProtectedImage returns the image that a protected service must keep, or nil if the service is not protected. Only
+// a move of the tag on a host where the service has run changes that image.
 func (p *planner) findProtectedImage(g *imageGroup, service string) *candidate {
 	if g.builder != nil {
 		return nil
@@ -36,10 +39,11 @@ func (p *planner) findProtectedImage(g *imageGroup, service string) *candidate {
 
 	// A service that moves takes its image along, whatever its new host has pulled.
 	ownHosts := filter(placedHosts, func(h *Facts) bool {
-		there := history.currentOn(h)
-		hasRunThere := there != nil && (there.choice == nil || there.choice.Placed)
+		imageOnHost := history.currentOn(h)
+		hasRunThere := imageOnHost != nil && (imageOnHost.choice == nil || imageOnHost.choice.Placed)
+		isCurrentHost := h == current.host || p.Replicated(service)
 
-		return hasRunThere && (h == current.host || p.Replicated(service)) && !p.unrecordedProjectRunsTag(g, h)
+		return hasRunThere && isCurrentHost && !p.unrecordedProjectRunsTag(g, h)
 	})
 
 	return history.followTagMoves(ownHosts, current)
@@ -47,20 +51,22 @@ func (p *planner) findProtectedImage(g *imageGroup, service string) *candidate {
 
 // decidingHostsOfAllMembers is decidingHosts for all members of a group, including those that the command leaves out.
 func (p *planner) decidingHostsOfAllMembers(g *imageGroup) []*Facts {
-	whole := g.withMembers(nil)
+	allSelected := g.withMembers(nil) // an empty copy
 	for _, m := range g.members {
 		m.selected = true
-		whole.addMember(m)
+		allSelected.addMember(m)
 	}
 
-	return p.decidingHosts(whole)
+	return p.decidingHosts(allSelected)
 }
 
-// findLastImage returns the image that a service has had under the group's name, or nil, and the history that says so.
+// findLastImage returns the image that a service last had under the group's tag, or nil. It also returns the history in
+// which it searched last: the service's own, or else the whole group's.
 func (p *planner) findLastImage(g *imageGroup, service string, placedHosts []*Facts) (imageHistory, *candidate) {
-	own := imageHistory{planner: p, group: g, includes: func(name string) bool { return name == service }}
-	hasContainer := func(h *Facts) bool { return len(own.containersOn(h)) > 0 }
+	serviceHistory := imageHistory{planner: p, group: g, includes: func(name string) bool { return name == service }}
+	hasContainer := func(h *Facts) bool { return len(serviceHistory.containersOn(h)) > 0 }
 
+	// Containers are better evidence than records alone, above all on the hosts where the service is placed.
 	everywhere := slices.Concat(placedHosts, p.Hosts)
 	searches := [][]*Facts{filter(placedHosts, hasContainer), filter(everywhere, hasContainer), everywhere}
 	if p.Replicated(service) {
@@ -68,22 +74,23 @@ func (p *planner) findLastImage(g *imageGroup, service string, placedHosts []*Fa
 	}
 
 	for _, hosts := range searches {
-		if latest := own.findLatest(hosts); latest != nil && !p.isObsolete(latest, service) {
-			return own, latest
+		if latest := serviceHistory.findLatest(hosts); latest != nil && !p.isObsolete(latest, service) {
+			return serviceHistory, latest
 		}
 	}
 
 	// The service may have been renamed, or may join others that have the image.
-	shared := p.historyOf(g)
-	latest := shared.findLatest(placedHosts)
-	if latest == nil && !slices.ContainsFunc(placedHosts, func(h *Facts) bool { return p.hasStoredData(h, service) }) {
-		latest = shared.findLatest(p.decidingHostsOfAllMembers(g))
+	groupHistory := p.historyOf(g)
+	latest := groupHistory.findLatest(placedHosts)
+	hasData := func(h *Facts) bool { return p.hasStoredData(h, service) }
+	if latest == nil && !slices.ContainsFunc(placedHosts, hasData) {
+		latest = groupHistory.findLatest(p.decidingHostsOfAllMembers(g))
 	}
 	if latest != nil && p.isObsolete(latest, service) {
 		latest = nil
 	}
 
-	return shared, latest
+	return groupHistory, latest
 }
 
 // isObsolete reports whether both an image and the service's data are gone, as after "down --volumes --rmi all".
@@ -93,13 +100,15 @@ func (p *planner) isObsolete(last *candidate, service string) bool {
 	})
 }
 
-// findFirstImage returns the image for a service of which no host has a container or a record, or nil.
+// findFirstImage returns the image for a service of which no host has a container or a record: the first that one of
+// its hosts has under the tag, or nil.
 func (p *planner) findFirstImage(g *imageGroup, service string, placedHosts []*Facts) *candidate {
 	for _, h := range placedHosts {
-		// Its data may be older than the records, and another project may have moved the tag since.
+		// If the service has data from before the records, use the image that the tag had until another project moved it.
 		move, found := h.Images.findTagMove(g.tag)
 		original := h.Images.Find(move.OriginalID)
-		if found && move.Project != p.project.Name && original != nil && p.hasUnrecordedData(h, service) {
+		movedByOtherProject := found && move.Project != p.project.Name
+		if movedByOtherProject && original != nil && p.hasUnrecordedData(h, service) {
 			return &candidate{Version: original.Version(g.tag), host: h}
 		}
 
@@ -111,6 +120,8 @@ func (p *planner) findFirstImage(g *imageGroup, service string, placedHosts []*F
 	return nil
 }
 
+// hasUnrecordedData reports whether a host has data of a service, but neither a container nor a record that shows which
+// image wrote it.
 func (p *planner) hasUnrecordedData(h *Facts, service string) bool {
 	isRecorded := slices.ContainsFunc(h.Images.Record.Choices, func(choice images.Choice) bool {
 		return choice.Service == service
@@ -130,13 +141,14 @@ func (p *Placement) hasStoredData(h *Facts, service string) bool {
 // unrecordedProjectRunsTag reports whether a project that keeps no records on a host runs the image under the group's name. It
 // may have moved the tag there, with an earlier release of dnet or as a login without sudo.
 func (p *planner) unrecordedProjectRunsTag(g *imageGroup, h *Facts) bool {
-	known := h.Images.Tags[images.Repository(g.tag)].Needs
+	recordingProjects := h.Images.Tags[images.Repository(g.tag)].Needs
 
 	return slices.ContainsFunc(h.Containers, func(container Container) bool {
 		project := container.Labels[LabelProject]
-		_, keepsRecords := known[project]
+		_, keepsRecords := recordingProjects[project]
+		isOtherProject := project != "" && project != p.project.Name
 
-		return project != "" && project != p.project.Name && !keepsRecords && container.HasImage(g.taggedOn(h))
+		return isOtherProject && !keepsRecords && container.HasImage(g.taggedOn(h))
 	})
 }
 
@@ -169,8 +181,8 @@ func (p *planner) chooseProtectedImage(g *imageGroup) *candidate {
 	return chosen
 }
 
-// mayDistribute reports whether a group may get an image that only a worker may have named. It may if no other host has to
-// change, or if a trusted host has chosen or tagged the same image.
+// mayDistribute reports whether a group's hosts may get the chosen image. A choice that comes from a worker is allowed
+// only if no other host has to change, or if a trusted host has chosen or tagged the same image.
 func (p *planner) mayDistribute(g *imageGroup, chosen *candidate) bool {
 	isTagged := func(h *Facts) bool { return chosen.Image != "" && g.taggedOn(h).Fingerprint() == chosen.Image }
 	affectsOthers := slices.ContainsFunc(g.hosts, func(h *Facts) bool { return h != chosen.host && !isTagged(h) })

@@ -69,14 +69,15 @@ func (f *ImageFacts) OfContainer(c Container) *images.Image {
 	return nil
 }
 
-// findTagMove returns dnet's move of a tag, if that is why the tag is where it is.
+// findTagMove returns the record of how dnet pointed a tag at its present image. found is false if dnet did not do
+// that.
 func (f *ImageFacts) findTagMove(name string) (_ images.Move, found bool) {
 	tags := f.Tags[images.Repository(name)]
 	return tags.FindMove(name, f.Find(name))
 }
 
-// HasImage reports whether Compose takes an image for the container's own. Newer releases of Compose label a container
-// with the image's manifest, and so ignore a rebuild that has changed nothing.
+// HasImage reports whether Compose considers a container to run an image, and so would not recreate it. Newer releases
+// of Compose compare a label with the digest of the image's manifest, which survives a rebuild that changes nothing.
 func (c Container) HasImage(image *images.Image) bool {
 	label := c.Labels["com.docker.compose.image"]
 	return image.HasID(c.ImageID) || (label != "" && image.HasID(label))

@@ -34,6 +34,10 @@ type imageMember struct {
 	selected bool
 }
 
+// runsImage reports whether the service runs the image, rather than mounting it.
+func (m imageMember) runsImage() bool { return m.Mount == "" }
+
+// addMember adds a use of the image. Its host joins g.hosts if the command acts on the service.
 func (g *imageGroup) addMember(m imageMember) {
 	g.members = append(g.members, m)
 	if m.selected && !slices.Contains(g.hosts, m.host) {
@@ -41,7 +45,7 @@ func (g *imageGroup) addMember(m imageMember) {
 	}
 }
 
-// withMembers returns a part of the group.
+// withMembers returns a copy of the group that has only the given members, and no protected services yet.
 func (g *imageGroup) withMembers(members []imageMember) *imageGroup {
 	part := *g
 	part.members = nil
@@ -85,6 +89,7 @@ func (g *imageGroup) taggedOn(h *Facts) *images.Image {
 func (p *planner) groupImages(services []string) []*imageGroup {
 	others := filter(p.All(), func(name string) bool { return !slices.Contains(services, name) })
 
+	// The given services come first, and create the groups. The others only join a group whose tag they share.
 	var groups []*imageGroup
 	for _, use := range p.ImageUses(slices.Concat(services, others)) {
 		tag := images.Normalize(use.Name)
@@ -137,8 +142,9 @@ func (p *planner) findBuilder(tag string, services []string) *types.ServiceConfi
 	return nil
 }
 
-// splitOffProtected gives each protected service a group of its own, so that it keeps its image while other services get
-// another under the same name. The remaining services form the last group.
+// splitOffProtected divides a group so that each protected service (one with data and a pulled image) can keep its
+// image while other hosts get another under the same tag. Services that share a host with it stay in its part, and the
+// rest form the last part. Parts that the command does not act on are dropped.
 func (p *planner) splitOffProtected(g *imageGroup) []*imageGroup {
 	var parts []*imageGroup
 	var rest []imageMember
@@ -146,7 +152,7 @@ func (p *planner) splitOffProtected(g *imageGroup) []*imageGroup {
 	for _, members := range partitionTiedMembers(g.members) {
 		part := g.withMembers(members)
 		for _, m := range members {
-			if m.Mount != "" || part.protected[m.Service] != nil {
+			if !m.runsImage() || part.protected[m.Service] != nil {
 				continue
 			}
 			if current := p.findProtectedImage(part, m.Service); current != nil {
@@ -173,6 +179,7 @@ func partitionTiedMembers(members []imageMember) [][]imageMember {
 		set := []imageMember{members[0]}
 		members = members[1:]
 
+		// The set grows while it is read, until no remaining member is tied to it.
 		for i := 0; i < len(set); i++ {
 			isTied := func(m imageMember) bool { return m.host == set[i].host || m.Service == set[i].Service }
 			set = append(set, filter(members, isTied)...)

@@ -36,9 +36,10 @@ func (p *planner) planImages(services []string) {
 			continue
 		}
 
-		var sibling *candidate
+		// The parts with protected services come first, so that the last part can fall back on their image.
+		var previousImage *candidate
 		for _, part := range p.splitOffProtected(g) {
-			sibling = plan.planGroup(part, sibling)
+			previousImage = plan.planGroup(part, previousImage)
 		}
 	}
 
@@ -62,7 +63,8 @@ type pullOrBuild struct{ pull, build bool }
 
 func (m pullOrBuild) isEmpty() bool { return !m.pull && !m.build }
 
-// findPullOrBuild returns the means that the flags and the pull policy allow, and those that they demand.
+// findPullOrBuild returns how the flags and the pull policy let a group get a new image. allowed applies if the image
+// is missing. demanded applies even if it exists, as with --build or --pull always.
 func (p *imagePlan) findPullOrBuild(g *imageGroup) (allowed, demanded pullOrBuild) {
 	policy := p.pullPolicy(g)
 
@@ -88,13 +90,14 @@ func (p *imagePlan) pullPolicy(g *imageGroup) string {
 		service := p.services[m.Service]
 		if g.builder != nil {
 			service = *g.builder
-		} else if m.Mount != "" { // Compose pulls a mounted image only if it is missing
+		} else if !m.runsImage() { // Compose pulls a mounted image only if it is missing
 			continue
 		}
 
 		service.PullPolicy = cmp.Or(p.Pull, service.PullPolicy)
 		policy, interval, _ := service.GetPullPolicy() // Compose reports a bad interval
-		if policy == types.PullPolicyAlways || (policy == types.PullPolicyRefresh && !p.isPulledSince(g, p.Now.Add(-interval))) {
+		isRefreshDue := policy == types.PullPolicyRefresh && !p.isPulledSince(g, p.Now.Add(-interval))
+		if policy == types.PullPolicyAlways || isRefreshDue {
 			return types.PullPolicyAlways
 		}
 		policies = append(policies, policy)
@@ -110,8 +113,7 @@ func (p *imagePlan) pullPolicy(g *imageGroup) string {
 	return types.PullPolicyMissing
 }
 
-// isPulledSince reports whether a host of the group has got its image after some time. Compose goes by the image's last
-// tag, but each release adds a tag for its rollback. Each pull renews the choice of the image, so that counts too.
+// isPulledSince reports whether a host of the group has pulled its image since some time.
 func (p *imagePlan) isPulledSince(g *imageGroup, since time.Time) bool {
 	return slices.ContainsFunc(g.hosts, func(h *Facts) bool {
 		image := g.taggedOn(h)
@@ -119,13 +121,19 @@ func (p *imagePlan) isPulledSince(g *imageGroup, since time.Time) bool {
 			return false
 		}
 
+		// LastTagTime alone is not enough, because each deployment tags the image for a rollback. A pull also renews the
+		// time of the choice.
 		current := p.historyOf(g).currentOn(h)
-		return current == nil || current.Image != image.Fingerprint() || !current.chosenAt.Before(since)
+		isCurrentImage := current != nil && current.Image == image.Fingerprint()
+		wasOnlyRetagged := isCurrentImage && current.chosenAt.Before(since)
+
+		return !wasOnlyRetagged
 	})
 }
 
-// planGroup plans the image of a group. It returns that image, unless a pull or a build decides.
-func (p *imagePlan) planGroup(g *imageGroup, sibling *candidate) *candidate {
+// planGroup plans to pull, build or deliver a group's image. It returns the image if an existing one is chosen, and
+// otherwise nil. protectedImage is the image that a service with data keeps under the same tag on other hosts, or nil.
+func (p *imagePlan) planGroup(g *imageGroup, protectedImage *candidate) *candidate {
 	allowed, demanded := p.findPullOrBuild(g)
 	if demanded.isEmpty() && allowed.build && p.isRebuiltHere(g) {
 		demanded.build = true
@@ -138,40 +146,49 @@ func (p *imagePlan) planGroup(g *imageGroup, sibling *candidate) *candidate {
 	var chosen *candidate
 	if len(g.protected) > 0 {
 		chosen = p.chooseProtectedImage(g)
-	} else if chosen = p.chooseImage(g, sibling); chosen == nil {
+	} else if chosen = p.chooseImage(g, protectedImage); chosen == nil {
 		p.planNewImage(g, allowed)
 	}
 
 	if chosen != nil {
-		p.planDelivery(g, chosen, allowed.pull && g.builder == nil)
+		mayPull := allowed.pull && g.builder == nil
+		p.planDelivery(g, chosen, mayPull)
 		p.warnOfArchitecture(g)
 	}
 
 	return chosen
 }
 
-// isRebuiltHere reports whether the user has rebuilt the image on this host, but for another architecture.
+// isRebuiltHere reports whether the user has rebuilt the image on the local host, for another architecture than the
+// group's. The group then needs a build of its own.
 func (p *imagePlan) isRebuiltHere(g *imageGroup) bool {
-	here := p.localHost()
-	if here == nil || g.taggedOn(here) != nil {
+	local := p.localHost()
+	if local == nil || g.taggedOn(local) != nil { // taggedOn finds only an image that fits the group
 		return false
 	}
 
 	history := p.historyOf(g)
 	latest := history.findLatest(p.decidingHosts(g))
 
-	return latest != nil && history.userMovedTag(here, latest)
+	return latest != nil && history.userMovedTag(local, latest)
 }
 
+// warnOfArchitecture warns if the local host has a pulled image that the group cannot use because of its architecture,
+// and the group's own image may be another version.
 func (p *imagePlan) warnOfArchitecture(g *imageGroup) {
-	here := p.localHost()
-	if here == nil || g.builder != nil || g.taggedOn(here) != nil {
+	local := p.localHost()
+	if local == nil || g.builder != nil || g.taggedOn(local) != nil {
 		return
 	}
 
-	ours := here.Images.Find(g.tag)
-	theirs := g.taggedOn(g.hosts[0])
-	if ours == nil || theirs == nil || slices.Contains(ours.RepoDigests, theirs.DigestIn(g.tag)) {
+	localImage := local.Images.Find(g.tag)
+	groupImage := g.taggedOn(g.hosts[0])
+	if localImage == nil || groupImage == nil {
+		return
+	}
+
+	// All architectures of one version share a digest in the registry.
+	if slices.Contains(localImage.RepoDigests, groupImage.DigestIn(g.tag)) {
 		return
 	}
 
@@ -181,66 +198,70 @@ func (p *imagePlan) warnOfArchitecture(g *imageGroup) {
 
 // findPullOrBuildHost returns the host that pulls or builds for a group, or nil if each host must do that for itself.
 func (p *imagePlan) findPullOrBuildHost(g *imageGroup) *Facts {
-	here := p.localHost()
-	fits := here != nil && (here.Architecture == g.architecture || g.hasPlatform)
+	local := p.localHost()
+	localFits := local != nil && (local.Architecture == g.architecture || g.hasPlatform)
 	trusted := filter(g.hosts, p.isTrusted)
 
 	switch {
-	case fits && (g.builder != nil || slices.Contains(g.hosts, here)):
-		return here
+	case localFits && (g.builder != nil || slices.Contains(g.hosts, local)):
+		return local
 	case len(trusted) > 0:
 		return trusted[0]
-	case fits && len(g.hosts) > 1:
-		return here
+	case localFits && len(g.hosts) > 1: // all are workers, which may not send images to each other
+		return local
 	default:
 		return nil
 	}
 }
 
 // planNewImage plans to pull or build an image, once if possible, and to give it to the group's hosts.
-func (p *imagePlan) planNewImage(g *imageGroup, means pullOrBuild) {
-	if means.isEmpty() {
+func (p *imagePlan) planNewImage(g *imageGroup, method pullOrBuild) {
+	if method.isEmpty() {
 		p.refuse("image %s of service %q is on no host that may pass it on, and may be neither pulled nor built; "+
 			"load it on this host", g.name, g.selectedMembers()[0].Service)
 		return
 	}
 
 	for _, h := range g.hosts {
-		p.skipsComposeDryRun[h.Name] = p.skipsComposeDryRun[h.Name] || g.taggedOn(h) == nil
+		if g.taggedOn(h) == nil {
+			p.skipsComposeDryRun[h.Name] = true
+		}
 	}
 
-	maker := p.findPullOrBuildHost(g)
-	if maker == nil && means.build && len(g.hosts) > 1 {
+	source := p.findPullOrBuildHost(g)
+	if source == nil && method.build && len(g.hosts) > 1 {
 		p.warn("image %s: its %s hosts are all workers, so each builds its own, and they may differ", g.name, g.architecture)
 		p.builtOnEachHost = append(p.builtOnEachHost, g.tag)
 	}
-	if maker == nil {
+	if source == nil {
 		for _, h := range g.hosts {
-			p.planPullOrBuild(g, h, means)
+			p.planPullOrBuild(g, h, method)
 			p.later = append(p.later, p.provideFromTag(g, h, []*Facts{h}))
 		}
 		return
 	}
 
-	p.planPullOrBuild(g, maker, means)
-	provide := p.provideFromTag(g, maker, g.hosts)
-	provide.ByDigest = !means.build
+	p.planPullOrBuild(g, source, method)
+	provide := p.provideFromTag(g, source, g.hosts)
+	provide.ByDigest = !method.build
 	p.later = append(p.later, provide)
 }
 
-func (p *imagePlan) planPullOrBuild(g *imageGroup, h *Facts, means pullOrBuild) {
-	add := func(into map[string][]string, service string) {
-		if !slices.Contains(into[h.Name], service) {
-			into[h.Name] = append(into[h.Name], service)
+// planPullOrBuild adds a group's image to the pulls or builds of a host. Compose takes services rather than images, so
+// one service stands for the group.
+func (p *imagePlan) planPullOrBuild(g *imageGroup, h *Facts, method pullOrBuild) {
+	add := func(servicesByHost map[string][]string, service string) {
+		if !slices.Contains(servicesByHost[h.Name], service) {
+			servicesByHost[h.Name] = append(servicesByHost[h.Name], service)
 		}
 	}
-	runners := filter(g.selectedMembers(), func(m imageMember) bool { return m.Mount == "" })
+	runners := filter(g.selectedMembers(), imageMember.runsImage)
 
 	switch {
-	case means.pull && means.build:
+	case method.pull && method.build:
 		add(p.optionalPulls, g.builder.Name)
 		add(p.fallbackBuilds, g.builder.Name)
-	case means.build:
+	case method.build:
 		add(p.builds, g.builder.Name)
 	case len(runners) > 0:
 		add(p.pulls, runners[0].Service)
@@ -249,22 +270,27 @@ func (p *imagePlan) planPullOrBuild(g *imageGroup, h *Facts, means pullOrBuild) 
 	}
 }
 
-// planFixedImage plans a name that leaves no choice: a digest, or the tag of a rollback.
+// planFixedImage plans to give a group's hosts an image whose name always means the same content: a digest, or the tag
+// that was kept for a rollback.
 func (p *imagePlan) planFixedImage(g *imageGroup) {
 	allowed, demanded := p.findPullOrBuild(g)
 	sources := filter(p.decidingHosts(g), func(h *Facts) bool { return g.taggedOn(h) != nil })
 
+	canSend := len(sources) > 0 && !images.HasDigest(g.name) // a digest does not survive save and load
+
 	for _, h := range g.hosts {
 		isMissing := g.taggedOn(h) == nil
-		p.skipsComposeDryRun[h.Name] = p.skipsComposeDryRun[h.Name] || isMissing
+		if isMissing {
+			p.skipsComposeDryRun[h.Name] = true
+		}
 
 		switch {
 		case !demanded.isEmpty():
 			p.planPullOrBuild(g, h, demanded)
-		case isMissing && len(sources) > 0 && !images.HasDigest(g.name): // a digest does not survive save and load
+		case isMissing && canSend:
 			provide := p.provideFromTag(g, sources[0], []*Facts{h})
 			provide.Version = g.tagCandidate(sources[0]).Version
-			provide.Choices = nil
+			provide.Choices = nil // there is no choice to record
 			p.later = append(p.later, provide)
 		case isMissing && !allowed.isEmpty():
 			p.planPullOrBuild(g, h, allowed)
@@ -274,7 +300,8 @@ func (p *imagePlan) planFixedImage(g *imageGroup) {
 	}
 }
 
-// provideFromTag returns the action that gives hosts whatever image another has under the group's name by then.
+// provideFromTag returns the action that gives hosts the image which the host from has under the group's tag when the
+// action runs, that is, after any pull or build.
 func (p *planner) provideFromTag(g *imageGroup, from *Facts, hosts []*Facts) ProvideImage {
 	provide := ProvideImage{
 		Name:         g.name,
@@ -291,25 +318,27 @@ func (p *planner) provideFromTag(g *imageGroup, from *Facts, hosts []*Facts) Pro
 		}
 	}
 
-	here := p.localHost()
+	local := p.localHost()
 	for _, m := range g.members {
 		if slices.Contains(hosts, m.host) {
 			provide.addUseToRecord(m.host, m.Use)
 		}
-		if here != nil && p.isTrusted(from) { // other hosts believe this host's record
-			provide.addUseToRecord(here, m.Use)
+		// The local host records the image too, unless it comes from a worker: later commands trust that record.
+		if local != nil && p.isTrusted(from) {
+			provide.addUseToRecord(local, m.Use)
 		}
 	}
 
 	return provide
 }
 
-// planDelivery plans to give the group's hosts an image that exists already.
+// planDelivery plans to give the group's hosts an image that exists already. mayPull lets them try to pull it by its
+// digest first.
 func (p *imagePlan) planDelivery(g *imageGroup, chosen *candidate, mayPull bool) {
 	provide := p.provideFromTag(g, chosen.host, g.hosts)
 	provide.Version = chosen.Version
 	provide.ByDigest = mayPull && chosen.Digest != ""
-	if !chosen.chosenAt.IsZero() {
+	if !chosen.chosenAt.IsZero() { // an earlier choice keeps its time
 		provide.Time = chosen.chosenAt
 	}
 
@@ -324,6 +353,7 @@ func (p *imagePlan) planDelivery(g *imageGroup, chosen *candidate, mayPull bool)
 		p.refuse("image %s: %s", g.name, provide.Advice)
 	}
 
+	// The image is known, so only the hosts that have another under the tag change.
 	provide.Changed = nil
 	for _, h := range g.hosts {
 		if tagged := g.taggedOn(h); tagged == nil || tagged.Fingerprint() != chosen.Image {
@@ -336,6 +366,8 @@ func (p *imagePlan) planDelivery(g *imageGroup, chosen *candidate, mayPull bool)
 	p.noteChoice(g, chosen, len(provide.Changed) > 0)
 }
 
+// noteChoice tells the user which image was chosen, if that may surprise: a host's tag will move (changesTags), or the
+// local host has another image under the tag, which is not deployed.
 func (p *imagePlan) noteChoice(g *imageGroup, chosen *candidate, changesTags bool) {
 	local := g.tagCandidate(p.localHost())
 	hasOtherLocal := local != nil && local.Image != chosen.Image && !slices.Contains(g.hosts, local.host)
@@ -344,12 +376,12 @@ func (p *imagePlan) noteChoice(g *imageGroup, chosen *candidate, changesTags boo
 	}
 
 	protected := sortedKeys(g.protected)
-	isKept := !chosen.chosenAt.IsZero()
+	wasChosenEarlier := !chosen.chosenAt.IsZero()
 
 	text := "using that of " + chosen.host.Name
-	if len(protected) > 0 && (isKept || hasOtherLocal) {
+	if len(protected) > 0 && (wasChosenEarlier || hasOtherLocal) {
 		text = fmt.Sprintf("service %q has data, so it keeps the image of %s", protected[0], chosen.host.Name)
-	} else if isKept {
+	} else if wasChosenEarlier {
 		text = "keeping the project's current image"
 	}
 	if hasOtherLocal {

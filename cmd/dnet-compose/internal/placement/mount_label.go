@@ -50,8 +50,8 @@ func (p *Placement) LearnMounts(s Survey, r Request) {
 	}
 }
 
-// chooseMountLabel returns a label that an up-to-date container has, if there is one, and that no stale container has.
-// So a container without the label is not recreated until one of its mounts changes.
+// chooseMountLabel returns the value of LabelMounts that makes Compose recreate a service's stale containers on a host,
+// and if possible no others. The value may be "": a container without the label stays until one of its mounts changes.
 func (p *planner) chooseMountLabel(h *Facts, service string) string {
 	sources := p.predictSources(h, service)
 	checksum := checksumFiles(h.Mounts.EngineID, sources)
@@ -67,12 +67,14 @@ func (p *planner) chooseMountLabel(h *Facts, service string) string {
 		}
 	}
 
+	// Prefer the label of an up-to-date container, and then the checksum, unless a stale container has the same.
 	for _, label := range append(currentLabels, checksum) {
 		if staleIDs[label] == "" {
 			return label
 		}
 	}
 
+	// A stale container has the right checksum, so its ID is appended to make the label differ.
 	return fmt.Sprintf("%s.%.12s", checksum, staleIDs[checksum])
 }
 
@@ -91,7 +93,7 @@ func (p *planner) predictSources(h *Facts, service string) map[string]mounted.En
 		}
 		for _, change := range changes {
 			if change.Operation == mounted.Write && change.Path == h.Files.Trees[root].Real {
-				sources[root] = change.Is
+				sources[root] = change.Is // the file after the change
 			}
 		}
 	}
@@ -121,11 +123,12 @@ func checksumFiles(key string, sources map[string]mounted.Entry) string {
 	return fmt.Sprintf("%.16x", sum.Sum(nil))
 }
 
-// isStale reports whether a container was created or started with other sources than the wanted ones.
+// isStale reports whether a container was created or started with other mount sources than the wanted ones. checksum is
+// that of the wanted files, or "" if there is none.
 func (f MountFacts) isStale(container Container, wanted map[string]mounted.Entry, checksum string) bool {
-	labelled, _, _ := strings.Cut(container.Labels[LabelMounts], ".")
-	hasChecksums := labelled != "" && checksum != ""
-	if hasChecksums && labelled != checksum {
+	labelChecksum, _, _ := strings.Cut(container.Labels[LabelMounts], ".")
+	hasChecksums := labelChecksum != "" && checksum != ""
+	if hasChecksums && labelChecksum != checksum {
 		return true
 	}
 
@@ -144,10 +147,10 @@ func (f MountFacts) isStale(container Container, wanted map[string]mounted.Entry
 
 // holdsOldSource reports whether a running container has started with another version of a source than the wanted one.
 // labelMatches is true if the container was created with the wanted contents. It may have restarted since.
-func (f MountFacts) holdsOldSource(id, root string, want mounted.Entry, labelMatches bool) bool {
-	held, isReplaced := f.findHeldSource(id, root)
+func (f MountFacts) holdsOldSource(containerID, root string, want mounted.Entry, labelMatches bool) bool {
+	held, isReplaced := f.findHeldSource(containerID, root)
 
-	if want.Kind != mounted.File {
+	if want.Kind != mounted.File { // a container sees changes inside a directory, but not its replacement
 		return isReplaced
 	}
 
@@ -159,13 +162,17 @@ func (f MountFacts) holdsOldSource(id, root string, want mounted.Entry, labelMat
 		return false
 	}
 
-	return held.Modified.After(f.Started[id]) || (isReplaced && !canCompare)
+	// No checksum shows what the container has read at its start, so any sign of a later change counts.
+	isEditedSinceStart := held.Modified.After(f.Started[containerID])
+
+	return isEditedSinceStart || (isReplaced && !canCompare)
 }
 
-// findHeldSource describes the file or directory that a running container sees at a mount.
-func (f MountFacts) findHeldSource(id, root string) (held mounted.Entry, isReplaced bool) {
+// findHeldSource describes the file or directory that a running container sees at the mount of root. isReplaced is true
+// if the host's path has since been replaced or deleted; a bind mount keeps the original.
+func (f MountFacts) findHeldSource(containerID, root string) (held mounted.Entry, isReplaced bool) {
 	for use, old := range f.Replaced {
-		if use.ContainerID == id && use.Root == root {
+		if use.ContainerID == containerID && use.Root == root {
 			return old, true
 		}
 	}

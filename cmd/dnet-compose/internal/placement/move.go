@@ -136,7 +136,7 @@ func (p *planner) findDataMove(service string) *MoveData {
 }
 
 // findMoveObstacle returns why --move-data cannot take a service's data from a host, or "".
-func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []dataLocation) string {
+func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, leftData []dataLocation) string {
 	if p.Replicated(s.Name) {
 		return "it is to run on several hosts"
 	}
@@ -144,9 +144,10 @@ func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []da
 		return fmt.Sprintf("%s has no line for %s, not even one without services", FileName, from.Name)
 	}
 
-	for _, d := range left {
+	for _, d := range leftData {
 		volume := from.findVolume(d.volume)
-		isPlain := volume != nil && volume.Driver == "local" && (len(volume.Options) == 0 || bindDevice(volume.Options) != "")
+		isLocal := volume != nil && volume.Driver == "local"
+		isPlain := isLocal && (len(volume.Options) == 0 || bindDevice(volume.Options) != "")
 		if d.volume != "" && !isPlain {
 			return d.describe(from.Paths) + " is not a plain local volume"
 		}
@@ -159,11 +160,12 @@ func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, left []da
 	return ""
 }
 
-// willMount reports whether a service's new container mounts some data. This also keeps the old host, which reports
-// the data, from choosing where the new host writes.
-func (p *planner) willMount(s types.ServiceConfig, d dataLocation, data Data) bool {
-	if d.target != "" {
-		return data.Volume != nil && anonymousName.MatchString(d.volume)
+// willMount reports whether a service's new container mounts a location of data. resolved is the volume or path behind
+// that location on the old host. It must match the Compose file too, so that the old host cannot choose where the new
+// host writes.
+func (p *planner) willMount(s types.ServiceConfig, location dataLocation, resolved Data) bool {
+	if location.isAnonymousVolume() {
+		return resolved.Volume != nil && anonymousName.MatchString(location.volume)
 	}
 
 	volumes := slices.Clone(s.Volumes)
@@ -172,12 +174,12 @@ func (p *planner) willMount(s types.ServiceConfig, d dataLocation, data Data) bo
 	}
 
 	return slices.ContainsFunc(volumes, func(v types.ServiceVolumeConfig) bool {
-		return p.dataLocationOf(v) == d && p.sourcePath(v) == data.Path
+		return p.dataLocationOf(v) == location && p.sourcePath(v) == resolved.Path
 	})
 }
 
 // addMove adds a service to the move between its old and its new host. Services that share data thus stop together.
-func (p *planner) addMove(from *Facts, s types.ServiceConfig, left []dataLocation) {
+func (p *planner) addMove(from *Facts, s types.ServiceConfig, leftData []dataLocation) {
 	if other := p.findDataMove(s.Name); other != nil {
 		p.refuse("service %q has data on both %s and %s; rename or remove the copy that you do not want", s.Name, other.From, from.Name)
 		return
@@ -192,17 +194,19 @@ func (p *planner) addMove(from *Facts, s types.ServiceConfig, left []dataLocatio
 
 	move := p.moves[i]
 	move.Services = append(move.Services, s.Name)
-	for _, d := range left {
+	for _, d := range leftData {
 		move.addData(locateData(from, d))
 	}
 
-	if slices.ContainsFunc(left, func(d dataLocation) bool { return d.target != "" }) {
+	if slices.ContainsFunc(leftData, dataLocation.isAnonymousVolume) {
 		for _, old := range p.containersAfterCleanUp(from, s.Name) {
-			move.Placeholders = append(move.Placeholders, p.newPlaceholder(from, old, left))
+			move.Placeholders = append(move.Placeholders, p.newPlaceholder(from, old, leftData))
 		}
 	}
 }
 
+// locateData returns the volume or path that holds some data on a host. A volume that only binds a directory counts as
+// that path.
 func locateData(h *Facts, d dataLocation) Data {
 	volume := h.findVolume(d.volume)
 
@@ -216,18 +220,21 @@ func locateData(h *Facts, d dataLocation) Data {
 	}
 }
 
-// addData adds a volume or a path, unless a directory that moves contains it.
+// addData adds a volume or a path to the move, unless a directory of the move contains it. It drops the entries that
+// the new one contains.
 func (a *MoveData) addData(added Data) {
-	if slices.ContainsFunc(a.Data, func(known Data) bool { return mounted.Below(added.Source(), known.Source()) }) {
+	if slices.ContainsFunc(a.Data, func(other Data) bool { return mounted.Below(added.Source(), other.Source()) }) {
 		return
 	}
 
-	a.Data = filter(a.Data, func(known Data) bool { return !mounted.Below(known.Source(), added.Source()) })
+	a.Data = filter(a.Data, func(other Data) bool { return !mounted.Below(other.Source(), added.Source()) })
 	a.Data = append(a.Data, added)
 }
 
-// newPlaceholder mounts all the old container's data, so that Docker creates no empty volume for a VOLUME of the image.
-func (p *planner) newPlaceholder(from *Facts, old Container, left []dataLocation) Placeholder {
+// newPlaceholder describes the container that stands in for old on the new host, so that Compose passes the anonymous
+// volumes on to its successor. It mounts all the moved data, or Docker would create an empty volume for a VOLUME of the
+// image.
+func (p *planner) newPlaceholder(from *Facts, old Container, movedData []dataLocation) Placeholder {
 	placeholder := Placeholder{Name: p.RegularName(old), Image: p.ImageOf(old.Service(p.project.Name)), Labels: map[string]string{}}
 
 	for key, value := range old.Labels {
@@ -235,10 +242,10 @@ func (p *planner) newPlaceholder(from *Facts, old Container, left []dataLocation
 			placeholder.Labels[key] = value
 		}
 	}
-	placeholder.Labels[labelHash] = placeholderHash
+	placeholder.Labels[labelHash] = placeholderHash // matches no settings, so Compose replaces the container
 
 	placeholder.Mounts = filter(old.Mounts, func(m Mount) bool {
-		return slices.ContainsFunc(left, func(d dataLocation) bool {
+		return slices.ContainsFunc(movedData, func(d dataLocation) bool {
 			if m.Type == types.VolumeTypeVolume {
 				return d.volume == m.Name && locateData(from, d).Volume != nil
 			}
@@ -249,8 +256,8 @@ func (p *planner) newPlaceholder(from *Facts, old Container, left []dataLocation
 	return placeholder
 }
 
-// planMoveChecks refuses a move while another container can write the data, on either host, and has the hosts check
-// the rest before anything else happens.
+// planMoveChecks validates --move-data, refuses a move while another container can write to the data on either host,
+// and plans a CheckMove for each move.
 func (p *planner) planMoveChecks() {
 	p.checkMoveDataFlags()
 
@@ -262,6 +269,8 @@ func (p *planner) planMoveChecks() {
 	}
 }
 
+// checkOtherWriters refuses a move if a running container on a host can write to the data, and is not stopped by the
+// move.
 func (p *planner) checkOtherWriters(h *Facts, move *MoveData) {
 	for _, container := range h.Containers {
 		if !container.Running() || slices.Contains(move.Services, container.Service(p.project.Name)) {
@@ -277,6 +286,7 @@ func (p *planner) checkOtherWriters(h *Facts, move *MoveData) {
 	}
 }
 
+// canWrite reports whether a container can change some data through one of its mounts on a host.
 func canWrite(h *Facts, m Mount, data Data) bool {
 	source := locateData(h, dataLocation{volume: m.Name, path: m.Source}).Source()
 
@@ -290,8 +300,8 @@ func canWrite(h *Facts, m Mount, data Data) bool {
 func (p *planner) planMoves(services []string) {
 	for _, move := range p.moves {
 		isPlanned := slices.ContainsFunc(p.Actions, func(action Action) bool {
-			earlier, is := action.(MoveData)
-			return is && earlier.From == move.From && earlier.To == move.To
+			earlier, isMove := action.(MoveData)
+			return isMove && earlier.From == move.From && earlier.To == move.To
 		})
 
 		if !isPlanned && len(intersect(move.Services, services)) > 0 {
@@ -301,7 +311,8 @@ func (p *planner) planMoves(services []string) {
 	}
 }
 
-// adviseMoves ends the refusals of services that would leave their data with the one command that moves them all.
+// adviseMoves adds a last refusal, which has one --move-data command for all services that were refused for leaving
+// their data.
 func (p *planner) adviseMoves() {
 	if len(p.movable) > 0 {
 		p.refuse("to stop %s, copy the data and start on the new host, run: %s",

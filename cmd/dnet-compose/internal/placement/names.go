@@ -8,15 +8,16 @@ import (
 // labelComposeService is the label in which Compose names the service of a container.
 const labelComposeService = "com.docker.compose.service"
 
-// HostsOfContainer returns the hosts of the service whose containers have a name, or nil if there is no such service.
+// HostsOfContainer returns the hosts of the service to which a container's name belongs, or nil. The name is the
+// service's container_name if it has one, and otherwise PROJECT-SERVICE-NUMBER.
 func (p *Placement) HostsOfContainer(name string) []string {
 	for _, service := range p.All() {
-		own := p.services[service].ContainerName
+		explicitName := p.services[service].ContainerName
 		number, hasPrefix := strings.CutPrefix(name, p.project.Name+p.Separator+service+p.Separator)
 		_, err := strconv.ParseUint(number, 10, 32)
 		isNumbered := hasPrefix && err == nil
 
-		if (own != "" && own == name) || (own == "" && isNumbered) {
+		if (explicitName != "" && explicitName == name) || (explicitName == "" && isNumbered) {
 			return p.hostsByService[service]
 		}
 	}

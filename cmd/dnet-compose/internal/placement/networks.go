@@ -25,6 +25,7 @@ const (
 	optSubnet     = "subnet"
 )
 
+// attachmentOf returns a service's settings for one network. It never returns nil.
 func attachmentOf(s types.ServiceConfig, key string) *types.ServiceNetworkConfig {
 	return cmp.Or(s.Networks[key], &types.ServiceNetworkConfig{})
 }
@@ -48,25 +49,13 @@ func (p *Placement) convertsToOverlay(key string) bool {
 	return isOwnBridge(p.project.Networks[key]) && !p.hasNetworkOption(key, optLocal) && len(p.hostsOnNetwork(key)) > 0
 }
 
-// assignOverlays fills p.overlays, except for the external networks.
+// assignOverlays fills p.overlays, except for the external networks. It returns an error for each restrictive bridge
+// option that an overlay would ignore.
 func (p *Placement) assignOverlays() (problems []error) {
-	for _, o := range p.networkOptions {
-		switch n, known := p.project.Networks[o.key]; {
-		case !known:
-			problems = append(problems, lineError(o.line,
-				"the project has no network %q; %s", o.key, spelling.Hint(o.key, sortedKeys(p.project.Networks))))
-		case o.option == cnm.OptOneInterface && (n.Internal || !p.convertsToOverlay(o.key)):
-			problems = append(problems, lineError(o.line,
-				"network %q is internal, external, local or unused, or has its own driver; remove one_interface", o.key))
-		case !isOwnBridge(n) && !bool(n.External):
-			problems = append(problems, lineError(o.line,
-				"network %q has its own driver, and stays as it is; remove the line", o.key))
-		}
-	}
-
 	for _, key := range sortedKeys(p.project.Networks) {
 		n := p.project.Networks[key]
-		if name := (Network{Driver: n.Driver, Options: n.DriverOpts}).overlayName(); name != "" {
+		declared := Network{Driver: n.Driver, Options: n.DriverOpts}
+		if name := declared.overlayName(); name != "" { // the file names dnet's driver itself
 			p.overlays[key] = name
 		}
 		if !p.convertsToOverlay(key) {
@@ -84,6 +73,25 @@ func (p *Placement) assignOverlays() (problems []error) {
 	return problems
 }
 
+// checkNetworkOptions returns an error for each "network NAME: OPTION" line in compose.hosts that would have no effect.
+func (p *Placement) checkNetworkOptions() (problems []error) {
+	for _, o := range p.networkOptions {
+		switch n, exists := p.project.Networks[o.key]; {
+		case !exists:
+			problems = append(problems, lineError(o.line,
+				"the project has no network %q; %s", o.key, spelling.Hint(o.key, sortedKeys(p.project.Networks))))
+		case o.option == cnm.OptOneInterface && (n.Internal || !p.convertsToOverlay(o.key)):
+			problems = append(problems, lineError(o.line,
+				"network %q is internal, external, local or unused, or has its own driver; remove one_interface", o.key))
+		case !isOwnBridge(n) && !bool(n.External):
+			problems = append(problems, lineError(o.line,
+				"network %q has its own driver, and stays as it is; remove the line", o.key))
+		}
+	}
+
+	return problems
+}
+
 // isRestrictiveOption reports whether a network would be more open without one of the bridge driver's options.
 func isRestrictiveOption(option, value string) bool {
 	switch strings.TrimPrefix(option, bridgePrefix) {
@@ -96,7 +104,8 @@ func isRestrictiveOption(option, value string) bool {
 	return false
 }
 
-// LearnExternal finds out which external networks are dnet's. Overrides depend on that.
+// LearnExternal adds to p.overlays the external networks that are dnet overlays on a host which uses them. Call it
+// before building an override.
 func (p *Placement) LearnExternal(hosts []*Facts) {
 	for key, n := range p.project.Networks {
 		for _, h := range hosts {
@@ -116,7 +125,8 @@ func (p *Placement) HasExternal() bool {
 // OwnNetworks returns the names of the dnet networks that the project creates.
 func (p *Placement) OwnNetworks() (out []string) {
 	for _, key := range sortedKeys(p.overlays) {
-		if p.convertsToOverlay(key) || p.project.Networks[key].DriverOpts[optDriver] != "" {
+		isCreatedByPlugin := p.project.Networks[key].DriverOpts[optDriver] != ""
+		if p.convertsToOverlay(key) || isCreatedByPlugin {
 			out = append(out, p.overlays[key])
 		}
 	}
@@ -200,6 +210,8 @@ func (p *Placement) NetworkOf(key string) (create httpapi.NetworkCreate, own boo
 	return create, create.Name != "" && n.DriverOpts[optDriver] != ""
 }
 
+// convertPool translates an entry of a network's ipam.config for dnet. Without an ip_range, it keeps dynamic addresses
+// away from the services' fixed ones.
 func (p *Placement) convertPool(key string, pool *types.IPAMPool) httpapi.IPAMConfig {
 	config := httpapi.IPAMConfig{
 		PreferredPool: pool.Subnet,
@@ -231,9 +243,10 @@ func firstAddress(subnet string) string {
 	return prefix.Masked().Addr().Next().String()
 }
 
-// freeRange returns the largest block of a subnet that has no fixed address. It returns "" if that is all of it, or too small.
+// freeRange returns the largest CIDR block of a subnet in which no service has a fixed address. It returns "" if the
+// subnet has no fixed addresses, or no free block is large enough.
 func (p *Placement) freeRange(key, subnet string) string {
-	const minBits = 5 // 32 addresses, since each host keeps spare ones
+	const minHostBits = 5 // 32 addresses, since each host keeps spare ones
 	whole, err := netip.ParsePrefix(subnet)
 	if err != nil {
 		return "" // the daemon reports it
@@ -251,24 +264,34 @@ func (p *Placement) freeRange(key, subnet string) string {
 		return ""
 	}
 
-	longest := whole.Addr().BitLen() - minBits
-	for queue := []netip.Prefix{whole.Masked()}; queue[0].Bits() <= longest; queue = queue[1:] {
+	// Halve the blocks breadth-first, so that the first free one is the largest.
+	longestPrefix := whole.Addr().BitLen() - minHostBits
+	for queue := []netip.Prefix{whole.Masked()}; queue[0].Bits() <= longestPrefix; queue = queue[1:] {
 		block := queue[0]
 		if !slices.ContainsFunc(fixed, block.Contains) {
 			return block.String()
 		}
 
-		bytes := block.Addr().AsSlice()
-		bytes[block.Bits()/8] |= 0x80 >> (block.Bits() % 8)
-		upper, _ := netip.AddrFromSlice(bytes)
-		queue = append(queue, netip.PrefixFrom(upper, block.Bits()+1), netip.PrefixFrom(block.Addr(), block.Bits()+1))
+		lower, upper := halvePrefix(block)
+		queue = append(queue, upper, lower)
 	}
 	return ""
 }
 
+// halvePrefix splits a masked CIDR block into its two halves.
+func halvePrefix(block netip.Prefix) (lower, upper netip.Prefix) {
+	bytes := block.Addr().AsSlice()
+	bytes[block.Bits()/8] |= 0x80 >> (block.Bits() % 8) // set the first bit after the prefix
+	upperStart, _ := netip.AddrFromSlice(bytes)
+
+	return netip.PrefixFrom(block.Addr(), block.Bits()+1), netip.PrefixFrom(upperStart, block.Bits()+1)
+}
+
+// fixedAddresses returns a service's ipv4_address and ipv6_address on a network. On a converted bridge it omits an
+// address whose family is disabled, as Docker would.
 func (p *Placement) fixedAddresses(s types.ServiceConfig, key string) []string {
-	in := attachmentOf(s, key)
-	return slices.DeleteFunc([]string{in.Ipv4Address, in.Ipv6Address}, func(address string) bool {
+	settings := attachmentOf(s, key)
+	return slices.DeleteFunc([]string{settings.Ipv4Address, settings.Ipv6Address}, func(address string) bool {
 		return address == "" || (p.convertsToOverlay(key) && !isFamilyEnabled(p.project.Networks[key], address))
 	})
 }

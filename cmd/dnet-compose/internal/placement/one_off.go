@@ -10,7 +10,9 @@ import (
 
 // OneOffOf returns the service for which "docker compose run" has created the container in a project, or "".
 func (c Container) OneOffOf(project string) string {
-	if c.Labels[LabelProject] != project || c.Hash() == "" || c.Service(project) != "" {
+	isCreatedByCompose := c.Labels[LabelProject] == project && c.Hash() != ""
+	isRegular := c.Service(project) != ""
+	if !isCreatedByCompose || isRegular {
 		return ""
 	}
 
@@ -65,7 +67,7 @@ func (p *planner) willEqual(h *Facts, path string) bool {
 		return false
 	}
 
-	hasData := slices.ContainsFunc(p.writablePaths(), func(data string) bool { return mounted.Below(data, path) })
+	containsWritablePath := slices.ContainsFunc(p.writablePaths(), func(data string) bool { return mounted.Below(data, path) })
 
-	return !hasData && len(mounted.Compare(p.Files, h.Files, path).Kept) == 0
+	return !containsWritablePath && len(mounted.Compare(p.Files, h.Files, path).Kept) == 0
 }

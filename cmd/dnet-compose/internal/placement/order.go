@@ -18,8 +18,9 @@ type Replica struct{ Host, Service string }
 // All returns the services of all profiles.
 func (p *Placement) All() []string { return sortedKeys(p.services) }
 
-// Select returns the named services, or without names those of the active profiles. It can add what they depend on.
-func (p *Placement) Select(names []string, dependencies bool) ([]string, error) {
+// Select returns the named services, sorted, or without names all services of the active profiles. withDependencies
+// adds the services that they depend on, directly or not.
+func (p *Placement) Select(names []string, withDependencies bool) ([]string, error) {
 	if len(names) == 0 {
 		return sortedKeys(p.project.Services), nil
 	}
@@ -33,33 +34,40 @@ func (p *Placement) Select(names []string, dependencies bool) ([]string, error) 
 	}
 
 	// The list grows while it is read.
-	out := slices.Clone(names)
-	for i := 0; dependencies && i < len(out); i++ {
-		for name, dependency := range p.services[out[i]].DependsOn {
+	selected := slices.Clone(names)
+	for i := 0; withDependencies && i < len(selected); i++ {
+		for name, dependency := range p.services[selected[i]].DependsOn {
 			_, active := enabled.Services[name]
 			if !active && dependency.Required {
-				return nil, invalid("service %q depends on %q, which is in no active profile; add --profile", out[i], name)
+				return nil, invalid("service %q depends on %q, which is in no active profile; add --profile", selected[i], name)
 			}
-			if active && !slices.Contains(out, name) {
-				out = append(out, name)
+			if active && !slices.Contains(selected, name) {
+				selected = append(selected, name)
 			}
 		}
 	}
 
-	return slices.Compact(slices.Sorted(slices.Values(out))), nil
+	return slices.Compact(slices.Sorted(slices.Values(selected))), nil
 }
 
-// WithRestarted adds the active services that ask, in depends_on, to be restarted with some of these.
+func (p *Placement) selectWithDependencies(names []string) ([]string, error) {
+	const withDependencies = true
+
+	return p.Select(names, withDependencies)
+}
+
+// WithRestarted returns the given services, and the active ones that depend on them with "restart: true", directly or
+// not.
 func (p *Placement) WithRestarted(services []string) []string {
-	out := slices.Clone(services)
-	for i := 0; i < len(out); i++ {
+	restarted := slices.Clone(services)
+	for i := 0; i < len(restarted); i++ { // the list grows while it is read
 		for _, name := range sortedKeys(p.project.Services) {
-			if p.services[name].DependsOn[out[i]].Restart && !slices.Contains(out, name) {
-				out = append(out, name)
+			if p.services[name].DependsOn[restarted[i]].Restart && !slices.Contains(restarted, name) {
+				restarted = append(restarted, name)
 			}
 		}
 	}
-	return out
+	return restarted
 }
 
 // Precedence has the rules for the order of steps besides depends_on.
@@ -122,6 +130,7 @@ func (o ordering) chooseStep() Step {
 func (o ordering) findStartable(host string) []string {
 	step := Step{Host: host}
 
+	// Each added service may unblock others, so repeat until none is added.
 	for grown := true; grown; {
 		grown = false
 		for _, name := range o.pending[host] {
@@ -162,7 +171,7 @@ func (o ordering) isPending(service string) bool {
 	return slices.ContainsFunc(o.hostsByService[service], func(host string) bool { return slices.Contains(o.pending[host], service) })
 }
 
-// Split divides steps, so that all services of each have the same key.
+// Split cuts each step wherever two consecutive services have different keys. The order of the services stays the same.
 func Split(steps []Step, key func(service string) string) (out []Step) {
 	for _, step := range steps {
 		for i, name := range step.Services {
@@ -177,7 +186,7 @@ func Split(steps []Step, key func(service string) string) (out []Step) {
 
 // DependsOn reports whether a service needs another, directly or not.
 func (p *Placement) DependsOn(service, other string) bool {
-	needed, _ := p.Select([]string{service}, true) // the command has selected the service
+	needed, _ := p.selectWithDependencies([]string{service}) // the command's own Select has reported any error
 	return service != other && slices.Contains(needed, other)
 }
 

@@ -98,6 +98,8 @@ func (p *Placement) NamelessOverride(host string) ([]byte, error) {
 	return p.buildOverride("", host).encode()
 }
 
+// buildOverride returns a host's override. It turns bridge networks into overlays, and scales other hosts' services to
+// zero. An empty projectName is omitted.
 func (p *Placement) buildOverride(projectName, host string) override {
 	out := override{Name: projectName, Services: map[string]serviceOverride{}, Networks: map[string]networkOverride{}}
 
@@ -173,11 +175,11 @@ func (p *Placement) overrideOwnService(s types.ServiceConfig) serviceOverride {
 		out.Volumes = &added[[]types.ServiceVolumeConfig]{dockerAPIMounts(s.Volumes)}
 	}
 
-	name, publishes := p.balancerOf(s)
-	if name != s.Labels[LabelService] {
-		out.Labels[LabelService] = name
+	balancer, publishes := p.balancerOf(s)
+	if balancer != s.Labels[LabelService] {
+		out.Labels[LabelService] = balancer
 	}
-	if name != "" && p.hasServiceOption(s.Name, optPreferLocal) {
+	if balancer != "" && p.hasServiceOption(s.Name, optPreferLocal) {
 		out.Labels[labelPreferLocal] = "true"
 	}
 
@@ -191,11 +193,13 @@ func (p *Placement) overrideOwnService(s types.ServiceConfig) serviceOverride {
 	return out
 }
 
-// overrideAttachment returns a service's settings for one of its overlay networks.
+// overrideAttachment returns a service's settings for one of its overlay networks. Docker's IPAM is off there, so fixed
+// addresses are reset, and passed in the driver option "ip" instead.
 func (p *Placement) overrideAttachment(s types.ServiceConfig, key string) attachmentOverride {
 	original := attachmentOf(s, key)
 	options := map[string]string{}
 
+	// The holder is the name under which dnet keeps an address for the service's next container.
 	if original.DriverOpts["holder"] == "" {
 		holder := p.project.Name + "-" + s.Name
 		options["holder"] = holder[:min(len(holder), maxHolder)]
@@ -218,7 +222,8 @@ func (p *Placement) findLinkAliases(service, key string) []string {
 	for _, client := range p.services {
 		for _, link := range client.Links {
 			target, alias, _ := strings.Cut(link, ":")
-			if isOnNetwork(client, key) && target == service && alias != "" && alias != target {
+			hasAlias := alias != "" && alias != target
+			if isOnNetwork(client, key) && target == service && hasAlias {
 				aliases = append(aliases, alias)
 			}
 		}

@@ -1,5 +1,8 @@
 // Package placement computes what dnet compose does with a project and its compose.hosts: each host's override, the reasons not
 // to start, and the list of actions. It reads no file and asks no host.
+//
+// A service is "placed" on the hosts that compose.hosts gives it. The "local" host is the one on which the command
+// runs. A network's "key" is its name within the Compose file, without the project's prefix.
 package placement
 
 import (
@@ -58,7 +61,7 @@ func New(project *types.Project, text string) (*Placement, error) {
 		return nil, err
 	}
 
-	problems := append(p.assignOverlays(), p.checkServiceOptions()...)
+	problems := slices.Concat(p.checkNetworkOptions(), p.assignOverlays(), p.checkServiceOptions())
 	for _, name := range sortedKeys(p.services) {
 		problems = append(problems, p.checkService(p.services[name]))
 	}
@@ -101,12 +104,12 @@ func (p *Placement) CheckNames(services ...string) error {
 	return nil
 }
 
-// Runs reports whether a service belongs on a host.
+// Runs reports whether compose.hosts places a service on a host. The service need not have a container there.
 func (p *Placement) Runs(host, service string) bool {
 	return slices.Contains(p.hostsByService[service], host)
 }
 
-// ServicesOn returns those of the services that belong on a host.
+// ServicesOn narrows a list of services to the ones that compose.hosts places on a host.
 func (p *Placement) ServicesOn(host string, services []string) []string {
 	return filter(services, func(name string) bool { return p.Runs(host, name) })
 }
@@ -115,30 +118,30 @@ func (p *Placement) ServicesOn(host string, services []string) []string {
 func (p *Placement) Replicated(service string) bool { return len(p.hostsByService[service]) > 1 }
 
 // hostsOfServices returns the hosts of the services that a function selects, in the file's order.
-func (p *Placement) hostsOfServices(selects func(types.ServiceConfig) bool) (out []string) {
+func (p *Placement) hostsOfServices(selects func(types.ServiceConfig) bool) (hosts []string) {
 	services := filter(sortedKeys(p.services), func(name string) bool { return selects(p.services[name]) })
 	for _, h := range p.Hosts {
 		if len(p.ServicesOn(h.Name, services)) > 0 {
-			out = append(out, h.Name)
+			hosts = append(hosts, h.Name)
 		}
 	}
-	return out
+	return hosts
 }
 
 // sharedServicesOf returns the services whose namespaces or volumes a service shares.
-func sharedServicesOf(s types.ServiceConfig) (out []string) {
+func sharedServicesOf(s types.ServiceConfig) (services []string) {
 	for _, mode := range []string{s.NetworkMode, s.Pid, s.Ipc} {
-		if name, is := strings.CutPrefix(mode, types.ServicePrefix); is {
-			out = append(out, name)
+		if name, namesService := strings.CutPrefix(mode, types.ServicePrefix); namesService {
+			services = append(services, name)
 		}
 	}
 	for _, from := range s.VolumesFrom {
 		if !strings.HasPrefix(from, types.ContainerPrefix) {
 			name, _, _ := strings.Cut(from, ":")
-			out = append(out, name)
+			services = append(services, name)
 		}
 	}
-	return out
+	return services
 }
 
 // checkService returns an error if a service cannot work on the hosts that it has.
@@ -169,7 +172,8 @@ func (p *Placement) checkService(s types.ServiceConfig) error {
 	return nil
 }
 
-// Starter returns a compose.hosts that keeps everything on the first of the hosts.
+// Starter returns the text of a first compose.hosts for the user to edit. It lists the hosts without services, so
+// everything stays on the first one. Its comments name the services that look stateless.
 func Starter(project *types.Project, hosts []string) string {
 	var stateless []string
 	for _, name := range sortedKeys(project.Services) {
@@ -187,7 +191,7 @@ func Starter(project *types.Project, hosts []string) string {
 	}
 
 	for _, host := range hosts {
-		if !hostName.MatchString(host) { // another host chose this name
+		if !hostName.MatchString(host) { // the name comes from that host, so an odd one is quoted and commented out
 			host = fmt.Sprintf("# %q", host)
 		}
 		lines = append(lines, host)

@@ -32,6 +32,7 @@ func (p *Placement) OwnsPolicy(policy httpapi.Policy) bool {
 	return policy.Labels[httpapi.LabelOwner] == p.PolicyOwner()
 }
 
+// withHash returns a copy of a policy with its checksum in the label labelHash.
 func withHash(policy httpapi.DeclaredPolicy) httpapi.DeclaredPolicy {
 	text, _ := json.Marshal(policy) // it has only strings
 	labels := map[string]string{labelHash: fmt.Sprintf("%x", sha256.Sum256(text))[:8]}
@@ -74,14 +75,16 @@ func (p *planner) policyNetworks() []string {
 	return networks
 }
 
-func declarePolicy(a *httpapi.Apply, network, name string, policy httpapi.DeclaredPolicy) {
-	if a.Networks == nil {
-		a.Networks = map[string]httpapi.DeclaredNetwork{}
+// declarePolicy adds a policy to a request. It declares the network as external, so that the request does not create
+// it.
+func declarePolicy(request *httpapi.Apply, network, name string, policy httpapi.DeclaredPolicy) {
+	if request.Networks == nil {
+		request.Networks = map[string]httpapi.DeclaredNetwork{}
 	}
-	if a.Networks[network].Policies == nil {
-		a.Networks[network] = httpapi.DeclaredNetwork{External: true, Policies: map[string]httpapi.DeclaredPolicy{}}
+	if request.Networks[network].Policies == nil {
+		request.Networks[network] = httpapi.DeclaredNetwork{External: true, Policies: map[string]httpapi.DeclaredPolicy{}}
 	}
-	a.Networks[network].Policies[name] = policy
+	request.Networks[network].Policies[name] = policy
 }
 
 // wantedPolicies returns the policies of the file.
@@ -95,8 +98,9 @@ func (p *planner) wantedPolicies() httpapi.Apply {
 	return out
 }
 
-// planNewPolicies adds the policies that the new containers need. A container accepts what any of its policies allows, so a changed
-// policy is added beside the old one, which the old containers may still need.
+// planNewPolicies plans to add the policies that the new containers need. A container accepts what any of its policies
+// allows, so a changed policy is added beside the old one, which the old containers may still need. created has the
+// networks that the plan creates.
 func (p *planner) planNewPolicies(created []httpapi.NetworkCreate) {
 	wanted := p.wantedPolicies()
 	if len(wanted.Networks) == 0 {
@@ -119,6 +123,7 @@ func (p *planner) planNewPolicies(created []httpapi.NetworkCreate) {
 		p.addActions(additions)
 	}
 
+	// The daemon checks p.Trial before any action runs, so it must also declare the networks that do not exist yet.
 	for _, n := range created {
 		wanted.Networks[n.Name] = httpapi.DeclaredNetwork{Driver: driverOverlay, Policies: wanted.Networks[n.Name].Policies}
 	}
@@ -141,8 +146,9 @@ func (p *planner) addPolicy(additions *ApplyPolicies, network, name string, poli
 
 	hash := policy.Labels[labelHash]
 	isInEffect := existing.Labels[labelHash] == hash || p.existingPolicy(network, interimName(name, hash)) != nil
-	dropsNothing := existing.Egress != nil && existing.Egress.Audit // so the new version would narrow it
-	if isInEffect || dropsNothing {
+	// A policy in audit mode drops nothing, so a new version beside it could block the old containers.
+	onlyAudits := existing.Egress != nil && existing.Egress.Audit
+	if isInEffect || onlyAudits {
 		return
 	}
 
@@ -150,7 +156,8 @@ func (p *planner) addPolicy(additions *ApplyPolicies, network, name string, poli
 	addOnce(&additions.Changes, fmt.Sprintf("add the new version of policy %s.%s beside the old one", name, network))
 }
 
-// planFinalPolicies narrows and removes policies, if all of the project is deployed by then.
+// planFinalPolicies plans to replace changed policies and to remove deleted ones, after the rollout. If the command
+// leaves out a host or a service, old containers may still need those policies, so it only warns.
 func (p *planner) planFinalPolicies() {
 	final := ApplyPolicies{Apply: p.wantedPolicies()}
 	final.Changes = p.describeOldPolicies(final.Apply)
@@ -186,7 +193,7 @@ func (p *planner) describeOldPolicies(wanted httpapi.Apply) []string {
 		switch {
 		case stays:
 			addOnce(&changes, fmt.Sprintf("replace policy %s.%s by its new version", old.Name, old.Network))
-		case strings.HasSuffix(old.Name, "-"+old.Labels[labelHash]):
+		case strings.HasSuffix(old.Name, "-"+old.Labels[labelHash]): // a result of interimName
 			hasInterim = true
 		default:
 			addOnce(&changes, fmt.Sprintf("remove policy %s.%s; a container that no policy selects accepts all traffic", old.Name, old.Network))

@@ -54,7 +54,8 @@ func (p *Placement) dockerPorts(service string) []hostPort {
 	return p.fixedPorts(service)
 }
 
-// holdsPort reports whether a running container has a port, through Docker or through its dnet service.
+// holdsPort reports whether a running container occupies a host port: byDocker if Docker publishes it, and byService if
+// the container's dnet service does.
 func (c Container) holdsPort(port hostPort) (byDocker, byService bool) {
 	if !c.Running() {
 		return false, false
@@ -65,20 +66,28 @@ func (c Container) holdsPort(port hostPort) (byDocker, byService bool) {
 	})
 
 	for text := range strings.SplitSeq(c.Labels[LabelPublish], ",") {
-		m, err := httpapi.ParsePortMapping(text)
+		mapping, err := httpapi.ParsePortMapping(text)
 		if err != nil {
 			continue
 		}
-		last := max(int(m.HostPortEnd), int(m.HostPort)+max(int(m.ContainerPortEnd)-int(m.ContainerPort), 0))
-		nearest := min(max(port.port, int(m.HostPort)), last)
-		held := hostPort{address: m.HostIP.String(), protocol: cmp.Or(m.Protocol, "tcp"), port: nearest}
+
+		// A mapping may give its range of ports on the host's side, or only on the container's.
+		first := int(mapping.HostPort)
+		extraPorts := max(int(mapping.ContainerPortEnd)-int(mapping.ContainerPort), 0)
+		last := max(int(mapping.HostPortEnd), first+extraPorts)
+		if port.port < first || port.port > last {
+			continue
+		}
+
+		held := hostPort{address: mapping.HostIP.String(), protocol: cmp.Or(mapping.Protocol, "tcp"), port: port.port}
 		byService = byService || port.overlaps(held)
 	}
 	return byDocker, byService
 }
 
-// findPortHolders returns the project's containers whose dnet service has a port that Docker is to publish for another service.
-func (p *planner) findPortHolders(h *Facts, service string) (out []Container) {
+// findPortHolders returns the containers of the project's other services on a host that block the given service: their
+// dnet service publishes a port that Docker is to publish for it.
+func (p *planner) findPortHolders(h *Facts, service string) (holders []Container) {
 	ports := p.dockerPorts(service)
 	for _, container := range h.Containers {
 		name := container.Service(p.project.Name)
@@ -87,10 +96,10 @@ func (p *planner) findPortHolders(h *Facts, service string) (out []Container) {
 			return byService
 		})
 		if name != "" && name != service && blocks {
-			out = append(out, container)
+			holders = append(holders, container)
 		}
 	}
-	return out
+	return holders
 }
 
 // blocksPort reports whether another service waits for a port of this one.
@@ -103,7 +112,8 @@ func (p *planner) blocksPort(service string) bool {
 	return false
 }
 
-// checkPorts refuses a port that Docker or dnet would refuse only after the old container has stopped.
+// checkPorts refuses a port that Docker or dnet would refuse only after the old container has stopped. It also fills
+// p.portHolders, so that a service which gives up a port is updated before the one that takes it.
 func (p *planner) checkPorts() {
 	for _, name := range p.Services {
 		for _, h := range p.reachableHostsOf(name) {

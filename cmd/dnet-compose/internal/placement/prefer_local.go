@@ -29,21 +29,22 @@ func prefersLocal(labels map[string]string) bool {
 	return on
 }
 
-// planPreferLocal checks the option, and turns it off for the services that no longer have it. That precedes the
-// rollout, because only the old containers' labels tell an interrupted command's successor that it was on.
+// planPreferLocal checks the option prefer-local, and plans to turn it off for the services that no longer have it.
+// That must precede the rollout: only the old containers' labels show that it was on, so after an interruption the next
+// command could not tell.
 func (p *planner) planPreferLocal() {
 	for _, name := range p.Services {
 		s := p.services[name]
-		asked := p.hasServiceOption(name, optPreferLocal)
-		_, labelled := s.Labels[labelPreferLocal]
+		inHostsFile := p.hasServiceOption(name, optPreferLocal)
+		_, hasOwnLabel := s.Labels[labelPreferLocal]
 		balancer, _ := p.balancerOf(s)
 
 		switch {
-		case asked && labelled && !prefersLocal(s.Labels):
+		case inHostsFile && hasOwnLabel && !prefersLocal(s.Labels):
 			p.refuse("service %q has prefer-local in %s, and its label %s says otherwise; remove one", name, FileName, labelPreferLocal)
-		case asked && balancer == "":
+		case inHostsFile && balancer == "":
 			p.warn("service %q: prefer-local has no effect, because it is not load-balanced between hosts", name)
-		case !asked && !labelled:
+		case !inHostsFile && !hasOwnLabel:
 			if balancers := p.findPreferLocalBalancers(name); len(balancers) > 0 {
 				p.addActions(EndPreferLocal{Service: name, Balancers: balancers})
 			}
@@ -51,19 +52,20 @@ func (p *planner) planPreferLocal() {
 	}
 }
 
-// findPreferLocalBalancers returns the dnet services for which a Compose service's present containers have turned prefer-local on.
-func (p *planner) findPreferLocalBalancers(service string) (out []string) {
+// findPreferLocalBalancers returns the dnet services, as NAME.NETWORK, for which a Compose service's existing
+// containers have turned prefer-local on.
+func (p *planner) findPreferLocalBalancers(service string) (balancers []string) {
 	for _, h := range p.listedHosts() {
 		for _, container := range p.containersOf(h, service) {
 			for network := range container.NetworkSettings.Networks {
 				if n, _ := h.findNetwork(network); n.overlayName() != "" && prefersLocal(container.Labels) {
-					suffix := "." + n.overlayName()
-					out = append(out, strings.TrimSuffix(container.Labels[LabelService], suffix)+suffix)
+					suffix := "." + n.overlayName() // the label may or may not end with it
+					balancers = append(balancers, strings.TrimSuffix(container.Labels[LabelService], suffix)+suffix)
 				}
 			}
 		}
 	}
 
-	slices.Sort(out)
-	return slices.Compact(out)
+	slices.Sort(balancers)
+	return slices.Compact(balancers)
 }

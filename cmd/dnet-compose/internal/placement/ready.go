@@ -41,8 +41,10 @@ const (
 // Progress returns a container's stage, given the cluster's services, and a phrase for messages, such as "is unhealthy".
 func (p *Placement) Progress(c Container, state State, services []httpapi.BalancedService) (Progress, string) {
 	name := c.Service(p.project.Name)
+	mayExit := p.IsJob(name) || c.Labels[LabelPublish] == "" // a backend with published ports must keep running
+
 	switch {
-	case state.Status == "exited" && state.ExitCode == 0 && (p.IsJob(name) || c.Labels[LabelPublish] == ""):
+	case state.Status == "exited" && state.ExitCode == 0 && mayExit:
 		return Done, "has completed"
 	case state.Status == "exited":
 		return Failed, fmt.Sprintf("has exited with code %d", state.ExitCode)
@@ -66,18 +68,19 @@ func (p *Placement) Progress(c Container, state State, services []httpapi.Balanc
 	return Running, "has only just started"
 }
 
-// backendProblem says why a container gets no connections from the service of its label, or returns "".
+// backendProblem returns a container's stage and the reason, if it is not a ready backend of the dnet service that its
+// label names. It returns Done and "" if it is ready, or is not meant to be a backend.
 func (p *Placement) backendProblem(c Container, services []httpapi.BalancedService) (Progress, string) {
 	label := c.Labels[LabelService]
 
 	var isOnOverlay, isBackend bool
 	for key, network := range p.overlays {
-		own, isAttached := c.NetworkSettings.Networks[p.project.Networks[key].Name]
+		addresses, isAttached := c.NetworkSettings.Networks[p.project.Networks[key].Name]
 		isOnOverlay = isOnOverlay || isAttached
 
 		for _, s := range services {
 			isLabelled := strings.EqualFold(label, s.Name) || strings.EqualFold(label, s.Name+"."+network)
-			i := slices.IndexFunc(s.Members, own.belongTo)
+			i := slices.IndexFunc(s.Members, addresses.belongTo)
 			if i < 0 || s.Network != network || !isLabelled {
 				continue
 			}
@@ -89,7 +92,8 @@ func (p *Placement) backendProblem(c Container, services []httpapi.BalancedServi
 		}
 	}
 
-	if label != "" && isOnOverlay && !isBackend {
+	shouldBeBackend := label != "" && isOnOverlay
+	if shouldBeBackend && !isBackend {
 		return Stalled, "is no backend of service " + label + " (dnet doctor on its host says why)"
 	}
 
@@ -114,7 +118,8 @@ func (p *Placement) memberProblem(c Container, s httpapi.BalancedService, member
 	case member.NotListening && isServer:
 		return NotListening, "does not listen on any port"
 	case !isReady:
-		return Stalled, strings.TrimSuffix(fmt.Sprintf("is a %s backend of %s.%s: %s", member.State, s.Name, s.Network, member.Reason), ": ")
+		problem := fmt.Sprintf("is a %s backend of %s.%s: %s", member.State, s.Name, s.Network, member.Reason)
+		return Stalled, strings.TrimSuffix(problem, ": ") // the reason may be empty
 	default:
 		return Done, ""
 	}

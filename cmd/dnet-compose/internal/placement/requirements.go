@@ -40,7 +40,8 @@ func (p *planner) checkBridgeLinks(h *Facts, s types.ServiceConfig) {
 	}
 }
 
-// checkProviders refuses to part a service from its provider, whose variables only the same run of Compose knows.
+// checkProviders refuses a service on a host that does not run a provider service on which it depends. A provider
+// passes its variables only to the services in the same run of Compose.
 func (p *planner) checkProviders(h *Facts, s types.ServiceConfig) {
 	for _, name := range sortedKeys(s.DependsOn) {
 		if p.isProvider(name) && slices.Contains(p.Services, name) && !p.Runs(h.Name, name) {

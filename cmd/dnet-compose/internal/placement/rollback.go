@@ -62,8 +62,8 @@ type Rollback struct {
 	Copies []Action
 }
 
-// AddPinnedMount mounts a host's kept copy in the place of a version's mount. The data and the secrets inside the mount
-// stay the current ones.
+// AddPinnedMount makes a rolled-back replica mount pinned, the host's saved copy of the earlier files, at the target of
+// m. The copy omits data and secrets (its Holes), so those are mounted on top from their usual paths.
 func (r *Rollback) AddPinnedMount(replica Replica, m versions.Mount, pinned mounted.PinnedCopy) {
 	bind := func(source, target string) {
 		r.Mounts[replica] = append(r.Mounts[replica], types.ServiceVolumeConfig{
@@ -87,12 +87,12 @@ func (p *Placement) addPinnedMounts(out serviceOverride, replica Replica) servic
 		return out
 	}
 
-	own := p.services[replica.Service].Volumes
+	declared := p.services[replica.Service].Volumes
 	volumes := filter(p.Rollback.Mounts[replica], func(pinned types.ServiceVolumeConfig) bool {
-		return !slices.ContainsFunc(own, func(v types.ServiceVolumeConfig) bool { return path.Clean(v.Target) == pinned.Target })
+		return !slices.ContainsFunc(declared, func(v types.ServiceVolumeConfig) bool { return path.Clean(v.Target) == pinned.Target })
 	})
-	if p.hasServiceOption(replica.Service, optDockerAPI) {
-		volumes = append(volumes, dockerAPIMounts(own)...)
+	if p.hasServiceOption(replica.Service, optDockerAPI) { // out.Volumes has these mounts, and is replaced below
+		volumes = append(volumes, dockerAPIMounts(declared)...)
 	}
 	out.Volumes = &added[[]types.ServiceVolumeConfig]{value: volumes}
 
@@ -114,27 +114,29 @@ func (p *Placement) withoutUntouched(steps []Step) []Step {
 	return steps
 }
 
-// IncludeSharers adds to a rollback's services the active ones that share a namespace or volumes with them. Compose
-// must recreate those too, wherever the rollback replaces a container, or they would lose their network.
+// IncludeSharers returns a rollback's services and the active ones that share a namespace or volumes with them. Compose
+// must recreate those too, or they would lose their network. It updates r.Untouched, so that a sharer gets a step on
+// each host where its owner does.
 func (p *Placement) IncludeSharers(r *Rollback, services []string) []string {
 	services = slices.Clone(services)
 
-	for i := 0; i < len(services); i++ {
+	for i := 0; i < len(services); i++ { // the list grows while it is read
 		owner := services[i]
 		sharers := filter(sortedKeys(p.project.Services), func(name string) bool {
 			return slices.Contains(sharedServicesOf(p.services[name]), owner)
 		})
 
 		for _, sharer := range sharers {
-			isAdded := !slices.Contains(services, sharer)
-			if isAdded {
+			isNew := !slices.Contains(services, sharer)
+			if isNew {
 				services = append(services, sharer)
 			}
 
 			for _, host := range p.hostsByService[sharer] {
 				replica := Replica{Host: host, Service: sharer}
 				ownerStays := r.Untouched[Replica{Host: host, Service: owner}]
-				r.Untouched[replica] = ownerStays && (isAdded || r.Untouched[replica])
+				wouldStay := isNew || r.Untouched[replica]
+				r.Untouched[replica] = ownerStays && wouldStay
 			}
 		}
 	}
@@ -175,12 +177,17 @@ func (p *Placement) TraitsOf(service string, files *mounted.Report) versions.Tra
 
 	for _, v := range filter(s.Volumes, holdsData) {
 		d := p.dataLocationOf(v)
-		traits.Writable = append(traits.Writable, strings.TrimPrefix(d.path+d.volume+":"+path.Clean(v.Target), ":"))
+		source := cmp.Or(d.path, d.volume) // empty for an anonymous volume
+		traits.Writable = append(traits.Writable, strings.TrimPrefix(source+":"+path.Clean(v.Target), ":"))
 	}
 	traits.HasData = len(traits.Writable) > 0
 
 	for _, port := range s.Ports {
-		traits.Ports = append(traits.Ports, versions.Port{Address: port.HostIP, Published: port.Published, Protocol: cmp.Or(port.Protocol, "tcp")})
+		traits.Ports = append(traits.Ports, versions.Port{
+			Address:   port.HostIP,
+			Published: port.Published,
+			Protocol:  cmp.Or(port.Protocol, "tcp"),
+		})
 	}
 
 	if files != nil {
@@ -196,7 +203,7 @@ func (p *Placement) findVersionedMounts(s types.ServiceConfig, files *mounted.Re
 	unversioned := p.UnversionedPaths()
 
 	var mounts []versions.Mount
-	add := func(m versions.Mount) {
+	addIfVersioned := func(m versions.Mount) {
 		m.Sum = files.Trees[m.Root].Checksum(m.Root, unversioned)
 		if m.Sum != "" && slices.Contains(watched, m.Root) && !belowAny(m.Root, unversioned) {
 			mounts = append(mounts, m)
@@ -205,11 +212,11 @@ func (p *Placement) findVersionedMounts(s types.ServiceConfig, files *mounted.Re
 
 	for _, v := range s.Volumes {
 		bind := cmp.Or(v.Bind, &types.ServiceVolumeBind{})
-		add(versions.Mount{Root: p.sourcePath(v), Target: path.Clean(v.Target), SELinux: bind.SELinux})
+		addIfVersioned(versions.Mount{Root: p.sourcePath(v), Target: path.Clean(v.Target), SELinux: bind.SELinux})
 	}
 	for _, config := range s.Configs {
 		root := filepath.Clean(p.project.Configs[config.Source].File)
-		add(versions.Mount{Root: root, Target: versions.ConfigTarget(config.Source, config.Target)})
+		addIfVersioned(versions.Mount{Root: root, Target: versions.ConfigTarget(config.Source, config.Target)})
 	}
 
 	return mounts
@@ -262,8 +269,9 @@ func (p *planner) noteRollback(service string) {
 	}
 }
 
-// freezeRolledBackFiles keeps a command other than "up" from undoing a rollback. A replica that the failed update has not
-// reached still mounts the usual paths, so it would get the files of that update.
+// freezeRolledBackFiles fills p.frozenPaths with the paths that the containers of rolled-back services mount, so that a
+// command other than "up" copies no files there. Otherwise a replica that the failed update never reached would get the
+// files of that update.
 func (p *planner) freezeRolledBackFiles() {
 	p.frozenPaths = map[string][]string{}
 
@@ -273,11 +281,12 @@ func (p *planner) freezeRolledBackFiles() {
 		}
 
 		for _, h := range p.reachableHostsOf(service) {
-			replica := Facts{Containers: p.containersOf(h, service), Volumes: h.Volumes}
-			held := filter(intersect(p.WatchedMounts(service), replica.MountSources()), func(path string) bool {
+			onlyThisService := Facts{Containers: p.containersOf(h, service), Volumes: h.Volumes}
+			inUse := intersect(p.WatchedMounts(service), onlyThisService.MountSources())
+			frozen := filter(inUse, func(path string) bool {
 				return !slices.Contains(p.UnversionedPaths(), path)
 			})
-			p.frozenPaths[h.Name] = append(p.frozenPaths[h.Name], held...)
+			p.frozenPaths[h.Name] = append(p.frozenPaths[h.Name], frozen...)
 		}
 	}
 }

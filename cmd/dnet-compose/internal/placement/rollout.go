@@ -14,12 +14,14 @@ import (
 func (p *planner) planRollout(steps []Step) {
 	var leaveFirst, leaveAtStep, leaveLast []string
 	for _, name := range p.Services {
+		movesData := p.findDataMove(name) != nil
+
 		switch {
 		case p.blocksPort(name):
 			leaveFirst = append(leaveFirst, name)
-		case p.Replicated(name), p.updatesStartFirst(name) && p.findDataMove(name) == nil:
+		case p.Replicated(name), p.updatesStartFirst(name) && !movesData:
 			leaveLast = append(leaveLast, name)
-		case (p.waitsForJob(name) || p.findDataMove(name) != nil) && !p.holdsWantedPort(name):
+		case (p.waitsForJob(name) || movesData) && !p.holdsWantedPort(name):
 			leaveAtStep = append(leaveAtStep, name)
 		default:
 			leaveFirst = append(leaveFirst, name)
@@ -51,11 +53,12 @@ func (p *planner) planRollout(steps []Step) {
 func (p *planner) orderSteps(services []string) []Step {
 	precedence := Precedence{After: p.portHolders, NotBefore: p.findImplicitDependencies(services)}
 
+	// If the rules form a cycle, drop the implicit dependencies, and then the order for ports. depends_on always holds.
 	steps, err := p.Order(services, precedence)
 	if err != nil {
 		steps, err = p.Order(services, Precedence{After: p.portHolders})
 	}
-	if err != nil { // depends_on wins over a port
+	if err != nil {
 		steps, err = p.Order(services, Precedence{})
 	}
 	if err != nil {
@@ -67,7 +70,9 @@ func (p *planner) orderSteps(services []string) []Step {
 	return Split(p.withoutUntouched(reachable), p.stepKeyOf)
 }
 
-// stepKeyOf returns a key that is the same for services that may share one run of Compose.
+// stepKeyOf returns a key that is the same for services that may share one run of Compose. A start-first service, a job
+// and a service whose data moves each run alone. If a flag forces recreation, the named services run apart from their
+// dependencies.
 func (p *planner) stepKeyOf(service string) string {
 	switch {
 	case p.updatesStartFirst(service), p.IsJob(service), p.findDataMove(service) != nil:
@@ -79,7 +84,8 @@ func (p *planner) stepKeyOf(service string) string {
 	}
 }
 
-// planHealthOfReplicas waits for the replicas that have had their steps, before a step can stop others of them.
+// planHealthOfReplicas plans a wait before a step that may stop running containers, until the replicas that earlier
+// steps have started on other hosts are ready.
 func (p *planner) planHealthOfReplicas(step Step) {
 	h := p.findHost(step.Host)
 	serving := filter(step.Services, func(name string) bool {
@@ -89,7 +95,8 @@ func (p *planner) planHealthOfReplicas(step Step) {
 	p.planAwaitHealth(serving)
 }
 
-// planAwaitHealth waits for those of the services that have had a step on some host.
+// planAwaitHealth plans a wait until some services are ready. It skips the services that no planned step has started
+// yet.
 func (p *planner) planAwaitHealth(services []string) {
 	started := filter(services, func(name string) bool { return len(p.hostsWithStep(name)) > 0 })
 	if len(started) > 0 {
@@ -101,7 +108,7 @@ func (p *planner) planAwaitHealth(services []string) {
 func (p *planner) hostsWithStep(service string) []string {
 	var hosts []string
 	for _, action := range p.Actions {
-		if start, is := action.(Start); is && slices.Contains(start.Services, service) {
+		if start, isStart := action.(Start); isStart && slices.Contains(start.Services, service) {
 			hosts = append(hosts, start.Host)
 		}
 	}
@@ -124,9 +131,11 @@ func (p *planner) planStep(step Step, verb string) {
 	p.planInstallFiles(step)
 
 	start := Start{Step: step, Verb: verb}
+	// Compose cannot preview a step that needs the networks, images or clean-up of earlier actions.
 	start.SkipComposeDryRun = len(p.bridges) > 0 || p.skipsComposeDryRun[step.Host] || isUnfinished
-	if verb == "up" {
-		start.KeepOld = len(step.Services) == 1 && p.updatesStartFirst(step.Services[0]) && p.checkCanKeepOld(h, step.Services[0])
+	if verb == "up" && len(step.Services) == 1 { // a start-first service has a step of its own
+		service := step.Services[0]
+		start.KeepOld = p.updatesStartFirst(service) && p.checkCanKeepOld(h, service)
 	}
 	for _, service := range step.Services {
 		start.Changes = append(start.Changes, p.forecast(h, service, start)...)
@@ -155,7 +164,7 @@ func (p *planner) holdsWantedPort(service string) bool {
 	for _, h := range p.listedHosts() {
 		for _, container := range p.containersOf(h, service) {
 			for _, port := range wanted {
-				if byDocker, byService := container.holdsPort(port); byDocker || byService {
+				if port.isHeldBy(container) {
 					return true
 				}
 			}
@@ -165,13 +174,15 @@ func (p *planner) holdsWantedPort(service string) bool {
 	return false
 }
 
+// planRemovals plans to remove some services from the hosts where they are no longer placed. Their data moves first,
+// and any new containers must be ready.
 func (p *planner) planRemovals(services []string) {
 	p.planMoves(services)
 
 	for _, h := range slices.Backward(p.listedHosts()) {
-		if moved := p.findLeavingServices(h, services); len(moved) > 0 {
-			p.planAwaitHealth(moved)
-			p.addActions(Remove{Host: h.Name, Services: moved})
+		if leaving := p.findLeavingServices(h, services); len(leaving) > 0 {
+			p.planAwaitHealth(leaving)
+			p.addActions(Remove{Host: h.Name, Services: leaving})
 		}
 	}
 }
@@ -195,16 +206,18 @@ func (p *planner) planIdleHosts() {
 
 // planClear removes the project's networks from a retired host, unless containers stay there.
 func (p *planner) planClear(h *Facts) {
-	moved := p.findLeavingServices(h, p.Services)
+	leaving := p.findLeavingServices(h, p.Services)
 	staying := filter(h.Services(p.project.Name), func(name string) bool {
 		_, isInFile := p.services[name]
-		return !slices.Contains(moved, name) && (isInFile || !p.RemoveOrphans)
+		isRemovedAsOrphan := !isInFile && p.RemoveOrphans
+		return !slices.Contains(leaving, name) && !isRemovedAsOrphan
 	})
 	if len(staying) > 0 {
 		p.warn("%s still has containers of %s; --remove-orphans or their profile removes them", h.Name, joinWithCommas(staying))
 		return
 	}
 
+	// RemoveBridgeNetworks has removed the bridges by then.
 	hasNetworks := slices.ContainsFunc(h.Networks, func(n Network) bool {
 		return p.OwnsNetwork(n) && !slices.ContainsFunc(p.bridges[h.Name], n.hasSameName)
 	})
@@ -216,7 +229,8 @@ func (p *planner) planClear(h *Facts) {
 // planOrphans carries out --remove-orphans on a host. Orphans that blocked a port are gone by then.
 func (p *planner) planOrphans(h *Facts) {
 	orphans := filter(h.Containers, func(container Container) bool {
-		return p.isFinishedOneOff(container) || (p.isOrphan(container) && !p.blocksPort(container.Service(p.project.Name)))
+		isRemovedEarlier := p.blocksPort(container.Service(p.project.Name))
+		return p.isFinishedOneOff(container) || (p.isOrphan(container) && !isRemovedEarlier)
 	})
 	if !p.RemoveOrphans || len(orphans) == 0 {
 		return
@@ -225,6 +239,9 @@ func (p *planner) planOrphans(h *Facts) {
 	p.planRemovalOfOrphans(h, orphans)
 }
 
+// planRemovalOfOrphans plans to remove orphans from a host. A running orphan may be a service that was renamed, so each
+// service that runs nowhere yet counts as a possible successor. The removal waits for the successors that earlier steps
+// start.
 func (p *planner) planRemovalOfOrphans(h *Facts, orphans []Container) {
 	removal := RemoveOrphans{Host: h.Name, Containers: orphans}
 	if slices.ContainsFunc(orphans, Container.Running) {
@@ -235,11 +252,12 @@ func (p *planner) planRemovalOfOrphans(h *Facts, orphans []Container) {
 	p.addActions(removal)
 }
 
+// isOrphan reports whether a container belongs to a service that the project no longer has.
 func (p *Placement) isOrphan(c Container) bool {
 	name := c.Service(p.project.Name)
-	_, known := p.services[name]
+	_, isInFile := p.services[name]
 
-	return name != "" && !known
+	return name != "" && !isInFile
 }
 
 // isFinishedOneOff reports whether "run" has left a container behind. Compose counts it as an orphan.

@@ -18,13 +18,15 @@ func (p *Placement) asksStartFirst(s types.ServiceConfig) bool {
 func (p *Placement) findStartFirstObstacle(s types.ServiceConfig) string {
 	published, kept := splitPorts(s.Ports)
 	isFixedPort := func(port types.ServicePortConfig) bool { return port.Published != "" && port.Published != "0" }
-	sharesNamespace := func(other string) bool { return slices.Contains(sharedServicesOf(p.services[other]), s.Name) }
+	sharesItsNamespace := func(other string) bool { return slices.Contains(sharedServicesOf(p.services[other]), s.Name) }
 
 	networks := sortedKeys(s.Networks)
 	hasAddressOn := func(key string) bool { return hasFixedAddress(s, key) || attachmentOf(s, key).DriverOpts["ip"] != "" }
-	canPublish := slices.ContainsFunc(networks, func(key string) bool {
+	isOnReachableOverlay := slices.ContainsFunc(networks, func(key string) bool {
 		return p.overlays[key] != "" && !p.project.Networks[key].Internal
 	})
+	balancerCanPublish := isOnReachableOverlay && s.Labels[LabelPublish] == "" && len(published) <= maxPorts
+	hasNetworkMode := s.NetworkMode != "" && s.NetworkMode != "none"
 
 	switch {
 	case slices.ContainsFunc(s.Volumes, holdsData) || len(s.VolumesFrom) > 0:
@@ -35,9 +37,9 @@ func (p *Placement) findStartFirstObstacle(s types.ServiceConfig) string {
 		return "a fixed address"
 	case slices.ContainsFunc(kept, isFixedPort):
 		return "a port that stays with its container, as one with mode: host does"
-	case len(published) > 0 && (!canPublish || s.Labels[LabelPublish] != "" || len(published) > maxPorts):
+	case len(published) > 0 && !balancerCanPublish:
 		return "ports that no service of dnet can take over"
-	case slices.ContainsFunc(p.All(), sharesNamespace) || (s.NetworkMode != "" && s.NetworkMode != "none"):
+	case slices.ContainsFunc(p.All(), sharesItsNamespace) || hasNetworkMode:
 		return "a network mode, or a namespace that another service shares"
 	case p.IsJob(s.Name):
 		return "a service that waits for it to exit"
@@ -55,12 +57,13 @@ func (p *planner) updatesStartFirst(service string) bool {
 	return p.startsFirst(p.services[service]) && !p.NoWait && !p.NoStart
 }
 
-// checkCanKeepOld reports whether a service's present containers on a host can run beside new ones.
+// checkCanKeepOld reports whether a service's existing containers on a host can run beside new ones. It warns if a
+// writable volume or a port prevents that.
 func (p *planner) checkCanKeepOld(h *Facts, service string) bool {
 	isWritable := func(m Mount) bool { return m.RW && !isSystemPath(m.Source) && m.Type != types.VolumeTypeTmpfs }
 
 	for _, container := range p.containersOf(h, service) {
-		holdsPort := slices.ContainsFunc(p.fixedPorts(service), func(port hostPort) bool {
+		dockerHoldsPort := slices.ContainsFunc(p.fixedPorts(service), func(port hostPort) bool {
 			byDocker, _ := container.holdsPort(port)
 			return byDocker
 		})
@@ -69,22 +72,23 @@ func (p *planner) checkCanKeepOld(h *Facts, service string) bool {
 		case slices.ContainsFunc(container.Mounts, isWritable):
 			p.warn("service %q stops before its new container starts, because its container has a writable volume", service)
 			return false
-		case holdsPort:
+		case dockerHoldsPort:
 			p.warn("service %q stops once more before its new container starts, because Docker still publishes its ports", service)
 			return false
 		}
 	}
-	return len(p.bridges) == 0
+	return len(p.bridges) == 0 // replacing a bridge stops the project's containers anyway
 }
 
-// warnOfIgnoredSettings names the keys of the Compose file that have no effect.
+// warnOfIgnoredSettings warns of a start-first order that cannot be followed, and of keys of deploy that only Swarm
+// obeys.
 func (p *planner) warnOfIgnoredSettings() {
 	for _, name := range p.Services {
 		s := p.services[name]
-		switch asks := p.asksStartFirst(s); {
-		case asks && p.findStartFirstObstacle(s) != "":
+		switch wantsStartFirst := p.asksStartFirst(s); {
+		case wantsStartFirst && p.findStartFirstObstacle(s) != "":
 			p.warn("service %q stops before its new container starts, because it has %s", name, p.findStartFirstObstacle(s))
-		case asks && p.NoWait:
+		case wantsStartFirst && p.NoWait:
 			p.warn("service %q stops before its new container starts, because of --wait=false", name)
 		}
 		if keys := swarmKeys(s.Deploy); len(keys) > 0 {
@@ -104,11 +108,12 @@ func swarmKeys(d *types.DeployConfig) (out []string) {
 		update = *d.UpdateConfig
 	}
 
+	hasPlacement := len(d.Placement.Constraints)+len(d.Placement.Preferences) > 0 || d.Placement.MaxReplicas > 0
 	isSet := map[string]bool{
 		"mode":                            d.Mode != "" && d.Mode != "replicated",
 		"endpoint_mode":                   d.EndpointMode != "",
 		"labels":                          len(d.Labels) > 0,
-		"placement":                       len(d.Placement.Constraints)+len(d.Placement.Preferences) > 0 || d.Placement.MaxReplicas > 0,
+		"placement":                       hasPlacement,
 		"rollback_config":                 d.RollbackConfig != nil,
 		"update_config.parallelism":       update.Parallelism != nil,
 		"update_config.delay":             update.Delay != 0,

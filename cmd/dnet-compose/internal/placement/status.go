@@ -6,25 +6,27 @@ import "strings"
 func (p *Placement) Status(s Survey, r Request) []string {
 	planner := p.newPlanner(s, r)
 
+	// A second planner finds what an "up" without pulls and builds would change. Its own messages are dropped.
 	r.NoBuild = true
 	r.Pull = "never"
-	next := p.newPlanner(s, r)
-	next.planImages(r.Services)
-	next.planFiles(r.Services)
+	nextUp := p.newPlanner(s, r)
+	nextUp.planImages(r.Services)
+	nextUp.planFiles(r.Services)
 
 	for _, name := range r.Services {
 		planner.noteRollback(name)
 		for _, h := range planner.listedHosts() {
-			planner.noteService(next, h, name)
+			planner.noteService(nextUp, h, name)
 		}
 		planner.noteImages(name)
-		planner.noteKeptFiles(next, name)
+		planner.noteKeptFiles(nextUp, name)
 	}
 	return planner.Notes
 }
 
-// noteService adds the notes on one service of one host. next has planned the images and files of the next "up".
-func (p *planner) noteService(next *planner, h *Facts, name string) {
+// noteService notes whether a service on a host is misplaced, not running or outdated. nextUp has planned the images
+// and files of the next "up".
+func (p *planner) noteService(nextUp *planner, h *Facts, name string) {
 	containers := p.containersOf(h, name)
 	if !p.Runs(h.Name, name) {
 		if len(containers) > 0 {
@@ -33,7 +35,7 @@ func (p *planner) noteService(next *planner, h *Facts, name string) {
 		return
 	}
 
-	var isUp, isExplained bool
+	var isUp, hasStateNote bool
 	for _, container := range containers {
 		completed := p.IsJob(name) && strings.HasPrefix(container.Status, "Exited (0)")
 		if completed || container.State == "running" {
@@ -41,18 +43,20 @@ func (p *planner) noteService(next *planner, h *Facts, name string) {
 		}
 		if state := h.States[container.ID]; state != "" && !completed {
 			p.note("container %q on %s: %s", container.Name(), h.Name, state)
-			isExplained = true
+			hasStateNote = true
 		}
 	}
 
 	if !isUp {
-		if service := p.services[name]; !isExplained && service.GetScale() > 0 && service.Provider == nil {
+		service := p.services[name]
+		shouldRun := service.GetScale() > 0 && service.Provider == nil
+		if shouldRun && !hasStateNote {
 			p.note("service %q has no running container on %s; to start it, run: %s", name, h.Name, p.Command("up"))
 		}
 		return
 	}
 
-	if reasons := next.listOutdatedParts(h, name); len(reasons) > 0 {
+	if reasons := nextUp.listOutdatedParts(h, name); len(reasons) > 0 {
 		p.note("%s runs an older or different version of service %q, with other %s; to update it, run: %s",
 			h.Name, name, strings.Join(reasons, " and "), p.Command("up"))
 	}

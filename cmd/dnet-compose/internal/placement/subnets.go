@@ -47,84 +47,94 @@ func (p *planner) clusterNetwork(name string) *httpapi.Network {
 // planNetworksAndPolicies checks the subnets on all hosts, creates the networks that must exist before Compose runs, adds the new policies,
 // and removes the project's bridge networks. A network that reuses a bridge's subnet is created after that bridge is removed.
 func (p *planner) planNetworksAndPolicies() {
-	var all, late []httpapi.NetworkCreate
-	var fixed []netip.Prefix
+	var created, afterBridges []httpapi.NetworkCreate
+	var fixedSubnets []netip.Prefix
 	withPolicies := p.policyNetworks()
 	for _, key := range sortedKeys(p.overlays) {
-		create, own := p.NetworkOf(key)
-		if !own {
+		create, isOwn := p.NetworkOf(key)
+		if !isOwn {
 			continue
 		}
 
-		fixed = append(fixed, requestedSubnets(create)...)
+		fixedSubnets = append(fixedSubnets, requestedSubnets(create)...)
 		p.checkConversion(key, create)
-		needsBridge := p.checkSubnets(key, create)
+		overlapsOldBridge := p.checkSubnets(key, create)
+
+		// The plugin creates a network on demand. That is too late for fixed subnets, policies and replaced bridges.
 		leftToPlugin := len(requestedSubnets(create)) == 0 && !slices.Contains(withPolicies, create.Name) && len(p.bridges) == 0
 		if p.clusterNetwork(create.Name) != nil || leftToPlugin {
 			continue
 		}
 
-		all = append(all, create)
-		if needsBridge {
-			late = append(late, create)
+		created = append(created, create)
+		if overlapsOldBridge {
+			afterBridges = append(afterBridges, create)
 		} else {
 			p.addActions(CreateNetwork{NetworkCreate: create})
 		}
 	}
 
 	lacksQuorum := func(h httpapi.Host) bool { return h.Self && h.Status == httpapi.HostNoQuorum }
-	if len(all) > 0 && slices.ContainsFunc(p.Cluster.Hosts, lacksQuorum) {
-		p.refuse("network %s cannot be created, because the cluster has no quorum; see: dnet doctor", all[0].Name)
+	if len(created) > 0 && slices.ContainsFunc(p.Cluster.Hosts, lacksQuorum) {
+		p.refuse("network %s cannot be created, because the cluster has no quorum; see: dnet doctor", created[0].Name)
 	}
 
-	p.planGateways(fixed)
-	if len(late) == 0 {
-		p.planNewPolicies(all)
+	p.planGateways(fixedSubnets)
+	if len(afterBridges) == 0 {
+		p.planNewPolicies(created)
 		p.planBridgeRemovals()
 		return
 	}
 
 	p.planBridgeRemovals()
-	for _, create := range late {
+	for _, create := range afterBridges {
 		p.addActions(CreateNetwork{NetworkCreate: create})
 	}
-	p.planNewPolicies(all)
+	p.planNewPolicies(created)
 }
 
+// planBridgeRemovals plans to stop the project and remove its bridge networks on each host where overlays replace them.
 func (p *planner) planBridgeRemovals() {
 	for _, h := range p.listedHosts() {
 		if bridges := p.bridges[h.Name]; len(bridges) > 0 {
-			p.planMoves(p.Present(h, p.All())) // after a failed copy, the old containers need their network
+			// Data moves first: if the copy fails, the old containers need their network to start again.
+			p.planMoves(p.Present(h, p.All()))
 			p.addActions(RemoveBridgeNetworks{Host: h.Name, Services: p.Present(h, p.All()), Networks: bridges})
 		}
 	}
 }
 
-// checkSubnets refuses a subnet that is taken on a host of the network. It reports whether one of the project's bridges has it.
-func (p *planner) checkSubnets(key string, create httpapi.NetworkCreate) (needsBridge bool) {
+// checkSubnets refuses the subnets of a network that overlap another dnet network, or a route on one of its hosts. An
+// overlap with a bridge that the plan removes is allowed: the result is then true, and the network must be created
+// after that removal.
+func (p *planner) checkSubnets(key string, create httpapi.NetworkCreate) (overlapsOldBridge bool) {
 	existing := cmp.Or(p.clusterNetwork(create.Name), &httpapi.Network{})
+	isNew := existing.Name == ""
+
 	for _, subnet := range requestedSubnets(create) {
 		for _, other := range p.Cluster.Networks {
 			taken := slices.ContainsFunc(other.Subnets, func(s httpapi.Subnet) bool { return s.Pool.Overlaps(subnet) })
-			if taken && existing.Name == "" {
+			if taken && isNew {
 				p.refuse("network %q: subnet %s overlaps that of dnet's network %s; choose another subnet", key, subnet, other.Name)
 			}
 		}
 
 		for _, h := range p.listedHosts() {
-			if has, _ := h.findNetwork(create.Name); has.Driver == driverPlugin {
+			if onHost, _ := h.findNetwork(create.Name); onHost.Driver == driverPlugin { // it has the overlay already
 				continue
 			}
 			if p.checkRoutes(h, key, subnet, existing.HostLinks) {
-				needsBridge = true
+				overlapsOldBridge = true
 			}
 		}
 	}
-	return needsBridge
+	return overlapsOldBridge
 }
 
-// checkRoutes is checkSubnets for one subnet and one host. ownLinks are the links that the network has already.
-func (p *planner) checkRoutes(h *Facts, key string, subnet netip.Prefix, ownLinks []string) (needsBridge bool) {
+// checkRoutes refuses a network's subnet if it overlaps a route of a host that uses the network. It ignores routes
+// through ownLinks, the network's own interfaces. It returns true instead of refusing if the route belongs to a bridge
+// that the plan removes.
+func (p *planner) checkRoutes(h *Facts, key string, subnet netip.Prefix, ownLinks []string) (overlapsOldBridge bool) {
 	for _, route := range h.routes() {
 		// A wider route, such as a VPN's, keeps working for the other addresses.
 		isWider := route.Prefix.Bits() < subnet.Bits() && !route.Connected && !p.hasNetworkOption(key, cnm.OptOneInterface)
@@ -134,16 +144,17 @@ func (p *planner) checkRoutes(h *Facts, key string, subnet netip.Prefix, ownLink
 
 		switch {
 		case slices.ContainsFunc(p.bridges[h.Name], func(n Network) bool { return n.bridgeInterface() == route.Link }):
-			needsBridge = true
+			overlapsOldBridge = true
 		case slices.Contains(p.hostsOnNetwork(key), h.Name):
 			p.refuse("network %q: %s already reaches %s by its link %s%s; give the network another subnet than %s",
 				key, h.Name, route.Prefix, route.Link, h.describeLinkOwner(route.Link), subnet)
 		}
 	}
 
-	return needsBridge
+	return overlapsOldBridge
 }
 
+// describeLinkOwner returns a suffix for a message that names the Docker network behind a bridge interface, or "".
 func (h *Facts) describeLinkOwner(link string) string {
 	for _, n := range h.Networks {
 		if n.Driver == driverBridge && n.bridgeInterface() == link && n.Name != link {
@@ -153,9 +164,10 @@ func (h *Facts) describeLinkOwner(link string) string {
 	return ""
 }
 
-// planGateways has docker_gwbridge exist before the project's containers start. Docker does not know the subnets of overlays.
-func (p *planner) planGateways(fixed []netip.Prefix) {
-	if !slices.ContainsFunc(fixed, func(subnet netip.Prefix) bool { return subnet.Addr().Is4() }) {
+// planGateways plans to create docker_gwbridge on the hosts that lack it, away from the overlays' fixed subnets. Docker
+// does not know those, and might choose one of them if it created the network itself.
+func (p *planner) planGateways(fixedSubnets []netip.Prefix) {
+	if !slices.ContainsFunc(fixedSubnets, func(subnet netip.Prefix) bool { return subnet.Addr().Is4() }) {
 		return
 	}
 	for _, h := range p.listedHosts() {
@@ -163,18 +175,19 @@ func (p *planner) planGateways(fixed []netip.Prefix) {
 			continue
 		}
 
-		taken := slices.Clone(fixed)
+		taken := slices.Clone(fixedSubnets)
 		for _, route := range h.routes() {
 			taken = append(taken, route.Prefix)
 		}
-		p.addActions(CreateGateway{Host: h.Name, Avoid: fixed, Spare: findSpareSubnet(taken)})
+		p.addActions(CreateGateway{Host: h.Name, Avoid: fixedSubnets, Spare: findSpareSubnet(taken)})
 	}
 }
 
-// findSpareSubnet searches Docker's pool from the end that people choose least. The result is zero if all is taken.
+// findSpareSubnet returns a free /16 of Docker's default pool, or the zero prefix. It searches from 172.31 down to
+// 172.17, because the low ones are more often in use.
 func findSpareSubnet(taken []netip.Prefix) netip.Prefix {
-	for second := byte(31); second >= 17; second-- {
-		subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte{172, second}), 16)
+	for secondOctet := byte(31); secondOctet >= 17; secondOctet-- {
+		subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte{172, secondOctet}), 16)
 		if !slices.ContainsFunc(taken, subnet.Overlaps) {
 			return subnet
 		}

@@ -20,7 +20,7 @@ func (p *planner) checkPortsAreFree(h *Facts, s types.ServiceConfig) {
 		return
 	}
 
-	_, byService := p.balancerOf(s)
+	_, balancerPublishes := p.balancerOf(s)
 	for _, port := range p.fixedPorts(s.Name) {
 		holder := p.describeForeignHolder(h, port)
 		if holder == "" {
@@ -28,8 +28,8 @@ func (p *planner) checkPortsAreFree(h *Facts, s types.ServiceConfig) {
 		}
 
 		// If a replica already runs without this host's port, an update takes nothing down.
-		deployed := byService && slices.ContainsFunc(p.containersOf(h, s.Name), port.isHeldBy)
-		p.warnOrRefuse(deployed)("%s: service %q needs port %d/%s, which %s has; stop that, or choose another port",
+		isAlreadyDeployed := balancerPublishes && slices.ContainsFunc(p.containersOf(h, s.Name), port.isHeldBy)
+		p.warnOrRefuse(isAlreadyDeployed, "%s: service %q needs port %d/%s, which %s has; stop that, or choose another port",
 			h.Name, s.Name, port.port, port.protocol, holder)
 	}
 }
@@ -94,11 +94,13 @@ func (p *planner) describeForeignHolder(h *Facts, port hostPort) string {
 	return ""
 }
 
-// mayOwnSocket reports whether a host's socket may belong to the project, which gives it up in time.
+// mayOwnSocket reports whether a listening socket on a host may belong to the project. Such a socket is no conflict,
+// because the rollout closes it before the port is needed.
 func (p *planner) mayOwnSocket(h *Facts, socket agent.Socket) bool {
 	port := hostPort{address: socket.Address.Addr().String(), protocol: socket.Protocol, port: int(socket.Address.Port())}
-	mayBeDocker := socket.Process == "" || strings.HasPrefix(socket.Process, "docker")
-	mayBeDnet := socket.Process == "" || strings.HasPrefix(socket.Process, "dnet")
+	isProcessKnown := socket.Process != ""
+	mayBeDocker := !isProcessKnown || strings.HasPrefix(socket.Process, "docker")
+	mayBeDnet := !isProcessKnown || strings.HasPrefix(socket.Process, "dnet")
 
 	for _, container := range h.Containers {
 		name := container.Service(p.project.Name)
@@ -107,16 +109,17 @@ func (p *planner) mayOwnSocket(h *Facts, socket agent.Socket) bool {
 		}
 
 		byDocker, _ := container.holdsPort(port)
-		_, onHost := container.NetworkSettings.Networks["host"]
-		leavesHost := onHost && (p.services[name].NetworkMode != "host" || !p.Runs(h.Name, name))
+		_, usesHostNetwork := container.NetworkSettings.Networks["host"]
+		leavesHostNetwork := usesHostNetwork && (p.services[name].NetworkMode != "host" || !p.Runs(h.Name, name))
 		// Docker lists no ports between two runs of a container, nor those on dnet's networks with one interface.
-		unlisted := (mayBeDocker && container.State == "restarting") || (mayBeDnet && h.publishesByPlugin(container))
-		if byDocker || leavesHost || unlisted {
+		mayHaveUnlistedPort := (mayBeDocker && container.State == "restarting") ||
+			(mayBeDnet && h.publishesByPlugin(container))
+		if byDocker || leavesHostNetwork || mayHaveUnlistedPort {
 			return true
 		}
 	}
 
-	return mayBeDnet && p.mayOwnServicePort(port, socket.Process != "")
+	return mayBeDnet && p.mayOwnServicePort(port, isProcessKnown)
 }
 
 // publishesByPlugin reports whether a container is on a network where dnet publishes its ports, instead of Docker.
@@ -127,19 +130,20 @@ func (h *Facts) publishesByPlugin(container Container) bool {
 	})
 }
 
-// mayOwnServicePort reports whether a dnet service of the project may have a port. isDnets says that dnet is known to
-// have it. It then counts as the project's unless others declare it, since a backend's host may not have answered.
-func (p *planner) mayOwnServicePort(port hostPort, isDnets bool) bool {
-	var byOthers bool
+// mayOwnServicePort reports whether one of the project's dnet services may publish a port. isBoundByDnet is true if the
+// dnet daemon is known to listen on it.
+func (p *planner) mayOwnServicePort(port hostPort, isBoundByDnet bool) bool {
+	var isDeclaredByOthers bool
 	for _, h := range p.Hosts {
 		for _, container := range h.Containers {
 			_, byService := container.holdsPort(port)
 			if byService && container.Service(p.project.Name) != "" {
 				return true
 			}
-			byOthers = byOthers || byService
+			isDeclaredByOthers = isDeclaredByOthers || byService
 		}
 	}
 
-	return isDnets && !byOthers
+	// If no surveyed container explains dnet's socket, the project's backend may be on a host that has not answered.
+	return isBoundByDnet && !isDeclaredByOthers
 }

@@ -48,7 +48,8 @@ func (a CleanUpUpdate) Describe() (string, []string) {
 // Disrupts implements Disruptive.
 func (CleanUpUpdate) Disrupts() []string { return nil }
 
-// RegularName returns the name that a container of the project has outside an update.
+// RegularName returns a container's name without the temporary prefix or suffix that an update or a move of data has
+// added.
 func (p *Placement) RegularName(c Container) string {
 	service := c.Service(p.project.Name)
 	numbered := strings.Join([]string{p.project.Name, service, c.Labels[LabelNumber]}, p.Separator)
@@ -56,6 +57,8 @@ func (p *Placement) RegularName(c Container) string {
 
 	name := strings.TrimSuffix(TrimMovingName(c.Name()), AsideSuffix)
 	name = strings.TrimSuffix(name, RetiredSuffix)
+
+	// A name that the user has chosen may only look temporary, so compare it with the expected one.
 	if c.Name() == regular || temporaryPrefix.ReplaceAllString(name, "") == regular {
 		return regular
 	}
@@ -80,8 +83,14 @@ func (p *Placement) findUnfinishedUpdates(h *Facts, service string) []CleanUpUpd
 			continue
 		}
 
+		// The container to keep sorts first.
 		slices.SortStableFunc(group, func(a, b Container) int { return cmp.Compare(p.roleInUpdate(a), p.roleInUpdate(b)) })
-		cleanUps = append(cleanUps, CleanUpUpdate{Host: h.Name, Keep: group[0], Name: p.RegularName(group[0]), Remove: group[1:]})
+		cleanUps = append(cleanUps, CleanUpUpdate{
+			Host:   h.Name,
+			Keep:   group[0],
+			Name:   p.RegularName(group[0]),
+			Remove: group[1:],
+		})
 	}
 
 	return cleanUps
@@ -101,6 +110,7 @@ const (
 	superseded
 )
 
+// roleInUpdate tells from a container's name and state how far an unfinished update had come with it.
 func (p *Placement) roleInUpdate(c Container) updateRole {
 	isTemporary := p.hasTemporaryName(c)
 	isAside := isTemporary && strings.HasSuffix(c.Name(), AsideSuffix)
@@ -120,7 +130,8 @@ func (p *Placement) roleInUpdate(c Container) updateRole {
 	}
 }
 
-// containersAfterCleanUp returns the containers of a service that Compose finds on a host.
+// containersAfterCleanUp returns a service's containers on a host, without the leftovers of an unfinished update, which
+// are removed before Compose runs.
 func (p *Placement) containersAfterCleanUp(h *Facts, service string) []Container {
 	removed := map[string]bool{}
 	for _, cleanUp := range p.findUnfinishedUpdates(h, service) {
