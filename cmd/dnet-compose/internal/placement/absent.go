@@ -16,12 +16,14 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// This file judges the hosts that have not been surveyed. The cluster's records show their running containers, by name only.
+// This file judges the hosts that have not been surveyed. The cluster's records show their running containers, by name
+// only.
 
 // containerNumber ends the name that Compose gives a container. With --compatibility, it joins the parts with "_".
 var containerNumber = regexp.MustCompile(`[-_]\d+$`)
 
-// absentHost is a host that was not surveyed: it does not answer, is excluded by --without, or is not listed in compose.hosts.
+// absentHost is a host that was not surveyed: it does not answer, is excluded by --without, or is not listed in
+// compose.hosts.
 type absentHost struct {
 	name string
 	// listed is true if compose.hosts lists the host. excused is true if --without names it.
@@ -30,8 +32,8 @@ type absentHost struct {
 	alive bool
 	// reinstalled is true if a new installation has taken its place. checkHosts then says how to add that.
 	reinstalled bool
-	// services and containers are the parts of the project that run on the host, according to the cluster's records. visitors are the host's
-	// other containers on the project's networks.
+	// services and containers are the parts of the project that run on the host, according to the cluster's records.
+	// visitors are the host's other containers on the project's networks.
 	services, containers, visitors []string
 }
 
@@ -76,8 +78,8 @@ func (p *Placement) serviceOfEndpoint(endpoint httpapi.Endpoint) string {
 	return ""
 }
 
-// UnlistedHostsToSurvey returns the cluster hosts that are not listed in compose.hosts, but should be surveyed because they may hold
-// parts of the project.
+// UnlistedHostsToSurvey returns the cluster hosts that are not listed in compose.hosts, but should be surveyed because
+// they may hold parts of the project.
 func (p *Placement) UnlistedHostsToSurvey(s Survey, without []string) []httpapi.Host {
 	return filter(s.unsurveyedMembers(), func(member httpapi.Host) bool {
 		isUnlisted := !p.hasLineFor(s, member) && !isNamedIn(member, without)
@@ -146,7 +148,8 @@ func (p *Placement) mayHoldProject(s Survey, member httpapi.Host) bool {
 	})
 }
 
-// findAbsentHosts returns the hosts that were not surveyed: first the hosts listed in compose.hosts, then the cluster's other hosts.
+// findAbsentHosts returns the hosts that were not surveyed: first the hosts listed in compose.hosts, then the cluster's
+// other hosts.
 func (p *planner) findAbsentHosts() []*absentHost {
 	members := p.unsurveyedMembers()
 
@@ -163,7 +166,9 @@ func (p *planner) findAbsentHosts() []*absentHost {
 		absent := &absentHost{name: line.Name, listed: true, excused: line.IsExcused(p.Without)}
 		all = append(all, absent)
 
-		i := slices.IndexFunc(members, func(m httpapi.Host) bool { return isNamedIn(m, []string{line.Name, line.nameOrAddress()}) })
+		i := slices.IndexFunc(members, func(m httpapi.Host) bool {
+			return isNamedIn(m, []string{line.Name, line.nameOrAddress()})
+		})
 		if i < 0 {
 			unmatchedLines = append(unmatchedLines, absent)
 			continue
@@ -218,14 +223,14 @@ func (p *planner) addRecordedContainers(byMemberID map[string][]*absentHost) {
 	}
 }
 
-// actsOnService reports whether the command acts on a service. A command that names no services acts on all of them, including services that were
-// deleted from the Compose file.
+// actsOnService reports whether the command acts on a service. A command that names no services acts on all of them,
+// including services that were deleted from the Compose file.
 func (p *planner) actsOnService(service string) bool {
 	return len(p.Named) == 0 || slices.Contains(p.Services, service)
 }
 
-// checkUnlistedHosts refuses the command if one of its services runs on a host that is not listed in compose.hosts, unless
-// --without names that host.
+// checkUnlistedHosts refuses the command if one of its services runs on a host that is not listed in compose.hosts,
+// unless --without names that host.
 func (p *planner) checkUnlistedHosts() {
 	for _, absent := range p.findAbsentHosts() {
 		// checkAbsentHosts deals with listed and excused hosts, and checkHosts with reinstalled ones.
@@ -245,10 +250,12 @@ func (p *planner) checkUnlistedHosts() {
 
 // refuseUnlistedHost refuses the command because a host outside compose.hosts has the named containers or services.
 func (p *planner) refuseUnlistedHost(host string, names []string) {
-	p.refuse("project %s has containers on %s (%s), which %s does not name; list that host without services for one run\n"+
+	p.refuse("project %s has containers on %s (%s), which %s does not name; "+
+		"list that host without services for one run\n"+
 		"if the host is down, run: %s; if it is gone for good, run: %s\n"+
 		"if they belong to another project of that name, give this one another with --project-name",
-		p.project.Name, host, joinWithCommas(names), FileName, p.commandWithout(host), shellcmd.Line("dnet cluster rm", host))
+		p.project.Name, host, joinWithCommas(names), FileName,
+		p.commandWithout(host), shellcmd.Line("dnet cluster rm", host))
 }
 
 // checkWithoutFlags refuses a value of --without that names no other host.
@@ -301,7 +308,8 @@ func (p *planner) checkAbsentHost(absent *absentHost) {
 	case absent.excused:
 		p.warnOfAbsent(absent, services)
 	case isNamedLikeService && len(p.ServicesOn(absent.name, p.All())) == 0: // probably a service on a line of its own
-		p.refuseAs(cnm.Unavailable, "%w\n%s is also a service's name; in %s, a service follows its host on the same line",
+		p.refuseAs(cnm.Unavailable, "%w\n%s is also a service's name; "+
+			"in %s, a service follows its host on the same line",
 			p.Unreachable[absent.name], absent.name, FileName)
 	case len(services) > 0 || slices.ContainsFunc(absent.services, p.actsOnService):
 		p.refuseAs(cnm.Unavailable, "%w\nto deploy to the other hosts, run: %s",
@@ -320,7 +328,8 @@ func (p *planner) warnOfAbsent(absent *absentHost, services []string) {
 	}
 
 	if len(services) > 0 {
-		p.warn("%s is left out, and keeps its version of %s; when it is back, run: %s", absent.name, joinWithCommas(services), catchUp)
+		p.warn("%s is left out, and keeps its version of %s; when it is back, run: %s",
+			absent.name, joinWithCommas(services), catchUp)
 	}
 	for _, name := range services {
 		if len(p.reachableHostsOf(name)) == 0 {
@@ -330,17 +339,20 @@ func (p *planner) warnOfAbsent(absent *absentHost, services []string) {
 
 	for _, name := range absent.services {
 		if p.actsOnService(name) && !p.Runs(absent.name, name) {
-			p.warn("if %s returns, its old copy of %q runs again until the next up; keep a line for that host in %s until then",
+			p.warn("if %s returns, its old copy of %q runs again until the next up; "+
+				"keep a line for that host in %s until then",
 				absent.name, name, FileName)
 			if absent.alive {
-				p.warn("%s still answers the cluster's probes, so its copy of %q is probably running now; stop it there", absent.name, name)
+				p.warn("%s still answers the cluster's probes, so its copy of %q is probably running now; "+
+					"stop it there", absent.name, name)
 			}
 		}
 	}
 }
 
-// checkMoveFromAbsent refuses to start a service from scratch if its data may be on an absent host. The cluster keeps no records of the
-// containers of a host that was shut down, so a host with no recorded service may have run any of them.
+// checkMoveFromAbsent refuses to start a service from scratch if its data may be on an absent host. The cluster keeps
+// no records of the containers of a host that was shut down, so a host with no recorded service may have run any of
+// them.
 func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig) {
 	if !p.mayMoveFromAbsent(absent, s.Name) {
 		return
@@ -372,12 +384,16 @@ func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig)
 		return
 	}
 
-	isProjectDeployed := slices.ContainsFunc(p.Hosts, func(h *Facts) bool { return len(h.Services(p.project.Name)) > 0 })
+	isProjectDeployed := slices.ContainsFunc(p.Hosts, func(h *Facts) bool {
+		return len(h.Services(p.project.Name)) > 0
+	})
 	mayHaveRunBefore := absent.excused || isProjectDeployed
 	if writesData && !mayLeaveData && mayHaveRunBefore {
-		p.refuse("service %q has no container yet, and may have its data on %s, which cannot be asked; %s", s.Name, absent.name, advice)
+		p.refuse("service %q has no container yet, and may have its data on %s, which cannot be asked; %s",
+			s.Name, absent.name, advice)
 	} else if absent.excused || writesData {
-		p.warn("if %s has an old copy of %q, that runs again when the host returns, until the next up", absent.name, s.Name)
+		p.warn("if %s has an old copy of %q, that runs again when the host returns, until the next up",
+			absent.name, s.Name)
 	}
 }
 
@@ -387,7 +403,9 @@ func (p *planner) mayMoveFromAbsent(absent *absentHost, service string) bool {
 	startsElsewhere := len(p.reachableHostsOf(service)) > 0 && !p.Runs(absent.name, service)
 
 	// The host may have run the service under an earlier name. A host that was shut down has no records at all.
-	mayBeRenamed := slices.ContainsFunc(absent.services, func(name string) bool { return !slices.Contains(p.All(), name) })
+	mayBeRenamed := slices.ContainsFunc(absent.services, func(name string) bool {
+		return !slices.Contains(p.All(), name)
+	})
 	mayHaveRun := slices.Contains(absent.services, service) || mayBeRenamed || len(absent.services) == 0
 
 	return !hasContainer && startsElsewhere && mayHaveRun

@@ -133,8 +133,8 @@ type (
 
 // These actions roll out.
 type (
-	// RemoveBridgeNetworks stops the project's services on a host, and removes its bridge networks. Unlike down, it keeps the containers,
-	// so that Compose passes their anonymous volumes on to the new ones.
+	// RemoveBridgeNetworks stops the project's services on a host, and removes its bridge networks. Unlike down, it
+	// keeps the containers, so that Compose passes their anonymous volumes on to the new ones.
 	RemoveBridgeNetworks struct {
 		Host     string
 		Services []string
@@ -180,7 +180,8 @@ type (
 		Changes []Change
 		// KeepOld keeps the running containers until the new ones are ready.
 		KeepOld bool
-		// SkipComposeDryRun is true if Compose cannot show the step in a dry run, because it needs the results of earlier actions.
+		// SkipComposeDryRun is true if Compose cannot show the step in a dry run, because it needs the results of
+		// earlier actions.
 		SkipComposeDryRun bool
 	}
 	// Clear removes the project's networks from a host on which no service is placed.
@@ -253,7 +254,8 @@ func (a InstallFiles) Describe() (host string, phrases []string) {
 		phrases = append(phrases, fmt.Sprintf("%s %s", change.Operation, shellcmd.Word(change.Path)))
 	}
 	if a.KeptIn != "" {
-		phrases = append(phrases, fmt.Sprintf("keep the deleted files for %d days in %s", mounted.DeletedDays, commandLine(a.KeptIn)))
+		phrases = append(phrases, fmt.Sprintf("keep the deleted files for %d days in %s",
+			mounted.DeletedDays, commandLine(a.KeptIn)))
 	}
 	return a.Host, phrases
 }

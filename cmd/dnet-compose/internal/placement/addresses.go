@@ -42,7 +42,8 @@ func (p *planner) warnOfIPv6(key string) {
 	}
 
 	if len(hosts) > 0 {
-		p.warn("network %q: its containers on %s lose outbound IPv6; to keep it, add to %s: network %[1]s: one_interface",
+		p.warn("network %q: its containers on %s lose outbound IPv6; "+
+			"to keep it, add to %s: network %[1]s: one_interface",
 			key, joinWithCommas(hosts), FileName)
 	}
 }

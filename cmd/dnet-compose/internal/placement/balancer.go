@@ -31,7 +31,9 @@ func (p *Placement) balancerOf(s types.ServiceConfig) (name string, publishes bo
 	if name == "" {
 		name = p.chooseBalancerName(s.Name, overlayKeys)
 	}
-	isReachableFromOutside := slices.ContainsFunc(overlayKeys, func(key string) bool { return !p.project.Networks[key].Internal })
+	isReachableFromOutside := slices.ContainsFunc(overlayKeys, func(key string) bool {
+		return !p.project.Networks[key].Internal
+	})
 
 	userPublishes := s.Labels[LabelPublish] != ""
 
@@ -104,7 +106,8 @@ func splitPorts(ports []types.ServicePortConfig) (published []string, kept []typ
 		count := countRange(ports, hostPortNumber)
 		ports = ports[count:]
 
-		text := portRange(hostPortNumber, count) + ":" + portRange(int(first.Target), count) + "/" + cmp.Or(first.Protocol, "tcp")
+		protocol := cmp.Or(first.Protocol, "tcp")
+		text := portRange(hostPortNumber, count) + ":" + portRange(int(first.Target), count) + "/" + protocol
 		switch address {
 		case "": // Docker relays IPv6 clients to an IPv4 container, and dnet does so at [::]
 			published = append(published, text, "[::]:"+text)
@@ -143,10 +146,13 @@ func (p *planner) checkIPv4Only(h *Facts, s types.ServiceConfig) {
 	}
 
 	published, _ := splitPorts(s.Ports)
-	ipv4Only, _ := splitPorts(filter(s.Ports, func(port types.ServicePortConfig) bool { return port.HostIP == anyIPv4 }))
+	ipv4Only, _ := splitPorts(filter(s.Ports, func(port types.ServicePortConfig) bool {
+		return port.HostIP == anyIPv4
+	}))
 	for _, text := range ipv4Only {
 		if !slices.Contains(published, "[::]:"+text) {
-			p.refuse("service %q: port %s:%s would be open for IPv6 too; publish it at [::] as well, or give it mode: host",
+			p.refuse("service %q: port %s:%s would be open for IPv6 too; "+
+				"publish it at [::] as well, or give it mode: host",
 				s.Name, anyIPv4, text)
 		}
 	}

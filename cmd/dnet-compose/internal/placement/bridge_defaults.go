@@ -26,7 +26,8 @@ func (p *planner) checkBridgeDefaults(h *Facts, key string) {
 	existing, exists := h.findNetwork(declared.Name)
 	hostUsesNetwork := slices.Contains(p.hostsOnNetwork(key), h.Name)
 	if h.BridgeDefaults == nil && !exists && hostUsesNetwork {
-		p.warn("%s: cannot read Docker's default-network-opts; if they restrict bridge networks, the overlay ignores that", h.Name)
+		p.warn("%s: cannot read Docker's default-network-opts; "+
+			"if they restrict bridge networks, the overlay ignores that", h.Name)
 	}
 
 	// An existing bridge keeps the defaults from the time of its creation.
@@ -55,7 +56,8 @@ func (p *planner) checkBridgeDefaults(h *Facts, key string) {
 		isConverted := existing.Driver == driverPlugin
 		p.warnOrRefuse(isConverted, "network %q: Docker on %s has the default %s=%s, which an overlay cannot obey; "+
 			"to do without it, set that option to %q in the network's driver_opts; "+
-			"to keep a bridge on each host, add to %s: network %[1]s: local", key, h.Name, option, value, unrestricted, FileName)
+			"to keep a bridge on each host, add to %s: network %[1]s: local",
+			key, h.Name, option, value, unrestricted, FileName)
 	}
 }
 
@@ -103,7 +105,9 @@ func (p *planner) checkDefaultBinding(h *Facts, key, address string) {
 		}
 
 		withoutAddress := filter(s.Ports, func(port types.ServicePortConfig) bool { return port.HostIP == "" })
-		newlyExposed := filter(withoutAddress, func(port types.ServicePortConfig) bool { return !p.isOpenAlready(name, hostPortOf(port)) })
+		newlyExposed := filter(withoutAddress, func(port types.ServicePortConfig) bool {
+			return !p.isOpenAlready(name, hostPortOf(port))
+		})
 		if len(withoutAddress) == 0 {
 			continue
 		}
@@ -114,9 +118,12 @@ func (p *planner) checkDefaultBinding(h *Facts, key, address string) {
 			first = newlyExposed[0]
 		}
 
-		example := fmt.Sprintf("%s:%d/%s", net.JoinHostPort(address, first.Published), first.Target, hostPortOf(first).protocol)
-		p.warnOrRefuse(areAllOpen, "service %q: Docker on %s binds ports to %s by default, but on an overlay they are open "+
-			"on all addresses; give each of its ports an address, as in %q, or 0.0.0.0 to open it", name, h.Name, address, example)
+		hostSide := net.JoinHostPort(address, first.Published)
+		example := fmt.Sprintf("%s:%d/%s", hostSide, first.Target, hostPortOf(first).protocol)
+		p.warnOrRefuse(areAllOpen, "service %q: Docker on %s binds ports to %s by default, "+
+			"but on an overlay they are open "+
+			"on all addresses; give each of its ports an address, as in %q, or 0.0.0.0 to open it",
+			name, h.Name, address, example)
 	}
 }
 

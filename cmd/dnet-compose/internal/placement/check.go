@@ -18,7 +18,8 @@ import (
 const (
 	// minDocker is the first Docker whose containers resolve the names of all hosts.
 	minDocker = "28"
-	// minCompose was current when Docker 28 appeared. The override needs the tag !override, and driver_opts for an endpoint.
+	// minCompose was current when Docker 28 appeared. The override needs the tag !override, and driver_opts for an
+	// endpoint.
 	minCompose = "2.33"
 	// minLocalPorts is the first dnet that can keep a service's ports to one host.
 	minLocalPorts = "0.7"
@@ -48,7 +49,8 @@ func isVersionBefore(version, other string) bool {
 // CheckCompose returns an error if a version of Docker Compose is too old.
 func CheckCompose(version string) error {
 	if isVersionBefore(version, minCompose) {
-		return cnm.E("", cnm.Unsupported, fmt.Errorf("this host has Docker Compose %q; install %s or later", version, minCompose))
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("this host has Docker Compose %q; install %s or later",
+			version, minCompose))
 	}
 	return nil
 }
@@ -73,7 +75,8 @@ func (p *planner) checkStart() {
 	}
 
 	if len(p.bridges) > 0 {
-		p.ask("Project %s is on Docker's bridge on %s. Take it down to move it? Its volumes stay.", p.project.Name, joinWithCommas(sortedKeys(p.bridges)))
+		p.ask("Project %s is on Docker's bridge on %s. Take it down to move it? Its volumes stay.",
+			p.project.Name, joinWithCommas(sortedKeys(p.bridges)))
 		p.planWayBack()
 	}
 }
@@ -102,11 +105,13 @@ func (p *planner) checkHosts() {
 	}
 }
 
-// planWayBack lists the commands that return the project to Docker's bridge after a failed move. If containers have anonymous volumes, the
-// commands avoid "down", after which new containers would start with empty volumes.
+// planWayBack lists the commands that return the project to Docker's bridge after a failed move. If containers have
+// anonymous volumes, the commands avoid "down", after which new containers would start with empty volumes.
 func (p *planner) planWayBack() {
 	hosts := sortedKeys(p.bridges)
-	keepsContainers := slices.ContainsFunc(hosts, func(name string) bool { return p.hasAnonymousVolume(p.findHost(name)) })
+	keepsContainers := slices.ContainsFunc(hosts, func(name string) bool {
+		return p.hasAnonymousVolume(p.findHost(name))
+	})
 
 	p.WayBack = []string{p.Command("down")}
 	if keepsContainers {
@@ -148,7 +153,8 @@ func (p *planner) hasAnonymousVolume(h *Facts) bool {
 // Docker. With skipOverride it names the Compose files, so that Compose does not load the generated override.
 func (p *planner) plainComposeCommand(h *Facts, skipOverride bool) []string {
 	words := []string{"docker"}
-	if i := slices.IndexFunc(p.Placement.Hosts, func(line Host) bool { return line.Name == h.Name }); i >= 0 && !h.Here {
+	i := slices.IndexFunc(p.Placement.Hosts, func(line Host) bool { return line.Name == h.Name })
+	if i >= 0 && !h.Here {
 		words = append(words, p.Placement.Hosts[i].dockerFlag())
 	}
 
@@ -172,8 +178,8 @@ func withoutFileAndNameFlags(flags []string) []string {
 	})
 }
 
-// askIfSameProject guards against a different project with the same name. It asks the user for confirmation if all of the project's containers
-// on a host were started from another directory.
+// askIfSameProject guards against a different project with the same name. It asks the user for confirmation if all of
+// the project's containers on a host were started from another directory.
 func (p *planner) askIfSameProject(h *Facts) {
 	var directory string
 	for _, container := range h.Containers {
@@ -185,7 +191,8 @@ func (p *planner) askIfSameProject(h *Facts) {
 		}
 	}
 	if directory != "" {
-		p.ask("On %s, a project called %s was started from %q. Is that this project?", h.Name, p.project.Name, directory)
+		p.ask("On %s, a project called %s was started from %q. Is that this project?",
+			h.Name, p.project.Name, directory)
 	}
 }
 
@@ -194,7 +201,8 @@ func (p *planner) checkVersions(h *Facts) {
 		p.refuse("%s has Docker %s; install %s or later", h.Name, h.DockerVersion, minDocker)
 	}
 	if member := p.findMember(h); member != nil && runsUnsupportedRelease(*member) {
-		p.refuse("%s runs release %s of dnet; upgrade it to 0.6.0 or later", h.Name, cmp.Or(h.Version, "0.5.0 or earlier"))
+		p.refuse("%s runs release %s of dnet; upgrade it to 0.6.0 or later",
+			h.Name, cmp.Or(h.Version, "0.5.0 or earlier"))
 	}
 	if h.Paths[pluginSocket] == Missing {
 		p.refuse("%s: Docker lacks the network driver; run there: dnet setup docker --restart", h.Name)
@@ -212,8 +220,8 @@ func runsUnsupportedRelease(h httpapi.Host) bool {
 	return h.Format != 0 && h.Format < cnm.CanProxyIPv6.Format()
 }
 
-// checkOlderHosts refuses a service whose labels need a newer dnet than some host runs. For IPv6 ports it checks the whole cluster, because
-// every host publishes the service's ports.
+// checkOlderHosts refuses a service whose labels need a newer dnet than some host runs. For IPv6 ports it checks the
+// whole cluster, because every host publishes the service's ports.
 func (p *planner) checkOlderHosts(service string) {
 	labels := p.overrideOwnService(p.services[service]).Labels
 
@@ -228,7 +236,8 @@ func (p *planner) checkOlderHosts(service string) {
 
 	publishesIPv6 := strings.Contains(labels[LabelPublish], "[::]")
 	if older := filter(p.Cluster.Hosts, runsUnsupportedRelease); len(older) > 0 && publishesIPv6 {
-		p.refuse("service %q: host %q runs 0.5.0 or earlier, which cannot publish its ports for IPv6; upgrade that host",
+		p.refuse("service %q: host %q runs 0.5.0 or earlier, which cannot publish its ports for IPv6; "+
+			"upgrade that host",
 			service, older[0].Name)
 	}
 }

@@ -23,7 +23,8 @@ func (p *planner) checkNetworks(h *Facts, services []string) {
 		case bool(declared.External):
 			p.checkExternalNetwork(h, key, services)
 		case !p.convertsToOverlay(key):
-			if p.hasNetworkOption(key, optLocal) && existing.Driver == driverPlugin { // an overlay that is to be a bridge again
+			if p.hasNetworkOption(key, optLocal) && existing.Driver == driverPlugin {
+				// An overlay that is to be a bridge again.
 				p.refuseNetworkChange(h, existing)
 			}
 		case !exists:
@@ -113,11 +114,13 @@ func (p *planner) checkExternalNetwork(h *Facts, key string, services []string) 
 			Flag("-o", "driver=overlay", "network="+cmp.Or(p.overlays[key], name))
 	}
 
-	// Check every host: a service joins an external network to reach other projects' containers, which may run anywhere.
+	// Check every host: a service joins an external network to reach other projects' containers, which may run
+	// anywhere.
 	for _, other := range p.Hosts {
 		if spansHosts && other != h && p.usesBridge(other, name) {
 			p.refuse("on %s, the external network %s is a bridge, so services on %s cannot reach its containers; "+
-				"replace it on each host by: %s\nif each host is to have a bridge of its own, add to %s: network %s: local",
+				"replace it on each host by: %s\nif each host is to have a bridge of its own, "+
+				"add to %s: network %s: local",
 				other.Name, name, h.Name, create, FileName, key)
 			return
 		}

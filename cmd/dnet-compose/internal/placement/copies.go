@@ -27,7 +27,8 @@ func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig
 	}
 
 	if p.Terminal && inUse && slices.ContainsFunc(p.reachableHostsOf(service), getsNewCopy) {
-		p.ask("Service %q writes to %s, which is in use. Each of %s will have its own, and none sees what the others write. Go on?",
+		p.ask("Service %q writes to %s, which is in use. Each of %s will have its own, "+
+			"and none sees what the others write. Go on?",
 			service, data.describe(p.Here), joinWithCommas(hosts))
 	}
 
@@ -35,9 +36,11 @@ func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig
 	if readerHosts := p.hostsWithoutWriter(service, v, createsCopy); len(readerHosts) > 0 {
 		p.warn("service %q fills %s only on %s, so the containers on %s do not see its files; "+
 			"if it may run on each host, add %[1]s to their lines in %[5]s",
-			service, data.describe(p.Here), joinWithCommas(p.hostsByService[service]), joinWithCommas(readerHosts), FileName)
+			service, data.describe(p.Here), joinWithCommas(p.hostsByService[service]),
+			joinWithCommas(readerHosts), FileName)
 	} else if createsCopy {
-		p.warn("service %q writes to %s, and each of %s has its own", service, data.describe(p.Here), joinWithCommas(hosts))
+		p.warn("service %q writes to %s, and each of %s has its own",
+			service, data.describe(p.Here), joinWithCommas(hosts))
 	}
 }
 
@@ -54,7 +57,9 @@ func (p *planner) hostsWithoutWriter(writer string, v types.ServiceVolumeConfig,
 		writerHosts = p.hostsByService[writer]
 	}
 
-	return filter(p.hostsOfServices(sharesSource(v)), func(host string) bool { return !slices.Contains(writerHosts, host) })
+	return filter(p.hostsOfServices(sharesSource(v)), func(host string) bool {
+		return !slices.Contains(writerHosts, host)
+	})
 }
 
 // usesData reports whether one of the project's containers on a host mounts a volume or path.

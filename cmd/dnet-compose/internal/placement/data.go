@@ -19,14 +19,17 @@ func holdsData(v types.ServiceVolumeConfig) bool {
 // holdsHostLocalData reports whether a mount holds data that stays on one host, unlike that of NFS or tmpfs.
 func (p *Placement) holdsHostLocalData(v types.ServiceVolumeConfig) bool {
 	volume := p.project.Volumes[v.Source]
-	remote := slices.Contains([]string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "tmpfs"}, volume.DriverOpts["type"])
-	return holdsData(v) && !remote
+	remoteOrTemporary := []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "tmpfs"}
+
+	return holdsData(v) && !slices.Contains(remoteOrTemporary, volume.DriverOpts["type"])
 }
 
 // sharesSource returns a function that reports whether a service mounts the same data.
 func sharesSource(v types.ServiceVolumeConfig) func(types.ServiceConfig) bool {
 	return func(s types.ServiceConfig) bool {
-		return slices.ContainsFunc(s.Volumes, func(other types.ServiceVolumeConfig) bool { return other.Source == v.Source })
+		return slices.ContainsFunc(s.Volumes, func(other types.ServiceVolumeConfig) bool {
+			return other.Source == v.Source
+		})
 	}
 }
 

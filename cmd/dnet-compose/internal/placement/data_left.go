@@ -35,7 +35,9 @@ func (p *planner) checkMove(s types.ServiceConfig) {
 	// A service is established if it has a real container on a host where it is placed. Another host then only loses a
 	// replica or an old copy, and there is nothing to move.
 	isEstablished := slices.ContainsFunc(placedHosts, func(h *Facts) bool {
-		return slices.ContainsFunc(p.containersOf(h, s.Name), func(c Container) bool { return c.Hash() != placeholderHash })
+		return slices.ContainsFunc(p.containersOf(h, s.Name), func(c Container) bool {
+			return c.Hash() != placeholderHash
+		})
 	})
 
 	for _, h := range p.Hosts {
@@ -72,7 +74,8 @@ func describeData(h *Facts, data []dataLocation) string {
 // warns if the container is a leftover of an earlier move.
 func (p *planner) checkDroppedCopy(h *Facts, service string, leftData []dataLocation) {
 	if p.isOldCopy(h, service) {
-		p.warn("service %q has moved, so its old copy on %s is removed; its data stays there: %s", service, h.Name, describeData(h, leftData))
+		p.warn("service %q has moved, so its old copy on %s is removed; its data stays there: %s",
+			service, h.Name, describeData(h, leftData))
 		return
 	}
 
@@ -198,7 +201,9 @@ func (p *planner) isProjectsOwnPath(h *Facts, service, path string) bool {
 	// A local path counts as the project's unless the user wants it moved. That is safe if the service's new hosts have
 	// reported their paths, because checkPaths then refuses a host that lacks it.
 	if h.Here {
-		canCheckNewHosts := !slices.ContainsFunc(p.reachableHostsOf(service), func(placed *Facts) bool { return placed.Paths == nil })
+		canCheckNewHosts := !slices.ContainsFunc(p.reachableHostsOf(service), func(placed *Facts) bool {
+			return placed.Paths == nil
+		})
 		return canCheckNewHosts && !slices.Contains(p.MoveData, service)
 	}
 

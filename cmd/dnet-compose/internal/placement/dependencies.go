@@ -78,7 +78,8 @@ func (p *planner) planDependencies(step Step, verb string) {
 
 // hasCondition reports whether a dependent service waits for more than the start of its dependency.
 func hasCondition(rule types.ServiceDependency) bool {
-	return rule.Condition == types.ServiceConditionHealthy || rule.Condition == types.ServiceConditionCompletedSuccessfully
+	return rule.Condition == types.ServiceConditionHealthy ||
+		rule.Condition == types.ServiceConditionCompletedSuccessfully
 }
 
 // checkDependenciesExist refuses to start or restart a service that would wait for a required dependency which has no
@@ -94,10 +95,12 @@ func (p *planner) checkDependenciesExist(dependent, verb string) {
 
 		dependency := p.services[name]
 		isAwaited := hasCondition(dependsOn[name]) && dependsOn[name].Required
-		shouldHaveContainer := dependency.GetScale() > 0 && dependency.Provider == nil && len(p.reachableHostsOf(name)) > 0
+		shouldHaveContainer := dependency.GetScale() > 0 && dependency.Provider == nil &&
+			len(p.reachableHostsOf(name)) > 0
 
 		if isAwaited && shouldHaveContainer && !p.hasContainerAnywhere(name) {
-			p.refuse("service %q depends on %q, which has no container; create it: %s", dependent, name, p.Command("up", name))
+			p.refuse("service %q depends on %q, which has no container; create it: %s",
+				dependent, name, p.Command("up", name))
 		}
 	}
 }
@@ -140,7 +143,9 @@ func (p *Placement) conditionDepth(service string, cache map[string]int) int {
 
 // waitsForJob reports whether a service depends on a job, directly or not.
 func (p *planner) waitsForJob(service string) bool {
-	return slices.ContainsFunc(p.Services, func(other string) bool { return p.IsJob(other) && p.DependsOn(service, other) })
+	return slices.ContainsFunc(p.Services, func(other string) bool {
+		return p.IsJob(other) && p.DependsOn(service, other)
+	})
 }
 
 // RestartsAfter reports whether "up" restarts a service on a host after it has recreated a dependency on some host,

@@ -66,7 +66,8 @@ type Plan struct {
 	// Notes explain choices, Warnings name risks, and Questions need the user's consent.
 	Notes, Warnings, Questions []string
 	Actions                    []Action
-	// Trial has the policies with their missing networks, for the daemon to check before anything changes. It is nil without policies.
+	// Trial has the policies with their missing networks, for the daemon to check before anything changes. It is nil
+	// without policies.
 	Trial *httpapi.Apply
 	// WayBack lists the commands that return the project to Docker's bridge, if the actions leave it.
 	WayBack []string
@@ -115,8 +116,14 @@ type planner struct {
 
 func (p *Placement) newPlanner(s Survey, r Request) *planner {
 	return &planner{
-		Placement: p, Survey: s, Request: r, bridges: map[string][]Network{}, stagedChanges: map[string][]mounted.Change{},
-		installed: map[string]bool{}, portHolders: map[string][]string{}, skipsComposeDryRun: map[string]bool{},
+		Placement:          p,
+		Survey:             s,
+		Request:            r,
+		bridges:            map[string][]Network{},
+		stagedChanges:      map[string][]mounted.Change{},
+		installed:          map[string]bool{},
+		portHolders:        map[string][]string{},
+		skipsComposeDryRun: map[string]bool{},
 	}
 }
 
@@ -194,7 +201,8 @@ func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
 	planner.isOneOff = true
 	planner.freezeRolledBackFiles()
 	if planner.rolledBackTo(service) != "" {
-		planner.warn("service %q is rolled back, but run uses its definition in the Compose file, and the newer image", service)
+		planner.warn("service %q is rolled back, but run uses its definition in the Compose file, and the newer image",
+			service)
 	}
 	dependencies := filter(r.Services, func(name string) bool { return name != service })
 
@@ -238,7 +246,8 @@ func (p *Placement) Restart(s Survey, r Request, verb string) *Plan {
 
 	steps = planner.narrowToExisting(steps)
 	if len(steps) == 0 && verb == "start" {
-		planner.refuseAs(cnm.NotFound, "these services have no containers on their hosts; create them: %s", r.Command("up"))
+		planner.refuseAs(cnm.NotFound, "these services have no containers on their hosts; create them: %s",
+			r.Command("up"))
 	}
 
 	if verb == "restart" { // Compose checks even the services that have no container

@@ -35,12 +35,17 @@ func (p *Placement) checkServiceOptions() (problems []error) {
 	return problems
 }
 
-// dockerAPIMounts returns the mounts that replace Docker's socket. Compose merges mounts by their targets, so the others stay as the
-// user wrote them. They are read-only, or the container could change the socket's mode for all.
+// dockerAPIMounts returns the mounts that replace Docker's socket. Compose merges mounts by their targets, so the
+// others stay as the user wrote them. They are read-only, or the container could change the socket's mode for all.
 func dockerAPIMounts(volumes []types.ServiceVolumeConfig) (out []types.ServiceVolumeConfig) {
 	for _, v := range volumes {
 		if isDockerSocket(v) {
-			out = append(out, types.ServiceVolumeConfig{Type: v.Type, Source: dockerAPISocket, Target: v.Target, ReadOnly: true})
+			out = append(out, types.ServiceVolumeConfig{
+				Type:     v.Type,
+				Source:   dockerAPISocket,
+				Target:   v.Target,
+				ReadOnly: true,
+			})
 		}
 	}
 	return out
@@ -60,7 +65,9 @@ func (p *planner) warnOfDockerSocket(s types.ServiceConfig) {
 	})
 	labelled := filter(onOtherHosts, func(name string) bool { return hasProxyLabels(p.services[name]) })
 
-	isDeployed := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool { return p.hasContainerOn(h, s.Name) })
+	isDeployed := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool {
+		return p.hasContainerOn(h, s.Name)
+	})
 	isFirstDeployment := len(p.bridges) > 0 || !isDeployed
 
 	switch {
@@ -89,8 +96,8 @@ func hasProxyLabels(s types.ServiceConfig) bool {
 	return false
 }
 
-// checkDockerAPI requires a host to serve the read-only Docker API if one of its services mounts that socket. On other hosts a disabled API
-// is only a warning: the service will not see their containers.
+// checkDockerAPI requires a host to serve the read-only Docker API if one of its services mounts that socket. On other
+// hosts a disabled API is only a warning: the service will not see their containers.
 func (p *planner) checkDockerAPI(h *Facts, services []string) {
 	const advice = "set dockerapi = true in the table [dnet] of its configuration file, and restart dnet"
 

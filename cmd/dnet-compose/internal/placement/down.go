@@ -52,7 +52,9 @@ func (p *planner) planStop() {
 			}
 		}
 	}
-	stop.Emptied = filter(losingBackends, func(name string) bool { return name != "" && !slices.Contains(stillServed, name) })
+	stop.Emptied = filter(losingBackends, func(name string) bool {
+		return name != "" && !slices.Contains(stillServed, name)
+	})
 
 	if len(stop.Containers) > 0 {
 		p.addActions(stop)
@@ -121,11 +123,17 @@ func (d *downPlanner) keepsContainer(c Container) bool { return !d.removesContai
 
 // planTakeDown plans "docker compose down" on a host, and predicts what that will remove.
 func (d *downPlanner) planTakeDown(h *Facts) {
-	action := TakeDown{Host: h.Name, Containers: filter(h.Containers, d.removesContainer), RemovesImages: d.removal.Images}
+	action := TakeDown{
+		Host:          h.Name,
+		Containers:    filter(h.Containers, d.removesContainer),
+		RemovesImages: d.removal.Images,
+	}
 	action.Orphans = filter(action.Containers, func(c Container) bool {
 		return c.Running() && !slices.Contains(d.Services, c.Service(d.project.Name))
 	})
-	action.WithStopHooks = filter(d.Present(h, d.Services), func(name string) bool { return len(d.services[name].PreStop) > 0 })
+	action.WithStopHooks = filter(d.Present(h, d.Services), func(name string) bool {
+		return len(d.services[name].PreStop) > 0
+	})
 
 	// Compose also removes the unused volumes and networks of the named services' dependencies.
 	loaded, err := d.selectWithDependencies(d.Named)
@@ -141,7 +149,8 @@ func (d *downPlanner) planTakeDown(h *Facts) {
 	d.addActions(action)
 }
 
-// listDockerNetworks returns the networks that down removes from a host's Docker, given the services that Compose loads.
+// listDockerNetworks returns the networks that down removes from a host's Docker, given the services that Compose
+// loads.
 func (d *downPlanner) listDockerNetworks(h *Facts, services []string) []string {
 	var serviceNetworks []string
 	for _, name := range services {

@@ -16,11 +16,12 @@ const LabelProject = "com.docker.compose.project"
 // Survey is the state of the hosts before a command.
 type Survey struct {
 	Cluster Cluster
-	// Hosts are the hosts that have answered. Unreachable holds the error of each host in compose.hosts that was asked and did not answer.
+	// Hosts are the hosts that have answered. Unreachable holds the error of each host in compose.hosts that was asked
+	// and did not answer.
 	Hosts       []*Facts
 	Unreachable map[string]error
-	// Here describes Placement.Paths on the local host. Files describes the local originals of the mounts that were scanned on
-	// the other hosts, or is nil.
+	// Here describes Placement.Paths on the local host. Files describes the local originals of the mounts that were
+	// scanned on the other hosts, or is nil.
 	Here  map[string]PathKind
 	Files *mounted.Report
 	Now   time.Time
@@ -213,8 +214,9 @@ func (c Container) Name() string {
 	return strings.TrimPrefix(c.Names[0], "/")
 }
 
-// Service returns the container's service in a project. That is "" for other containers, and for those of docker compose run.
-// A container without a hash was not created by Compose: it has inherited the labels of an image that Compose has built.
+// Service returns the container's service in a project. That is "" for other containers, and for those of docker
+// compose run. A container without a hash was not created by Compose: it has inherited the labels of an image that
+// Compose has built.
 func (c Container) Service(project string) string {
 	if c.Labels[LabelProject] != project || c.Hash() == "" || c.Labels["com.docker.compose.oneoff"] == "True" {
 		return ""

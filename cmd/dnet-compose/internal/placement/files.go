@@ -112,8 +112,8 @@ func (p *Placement) copiedMounts(services []string) (out []string) {
 	return slices.Compact(slices.Sorted(slices.Values(out)))
 }
 
-// comparedMounts returns the mount sources on a host that are compared with the project's files, but not copied. These are
-// mounts of replicated services, and writable mounts that may hold the data of a service without containers.
+// comparedMounts returns the mount sources on a host that are compared with the project's files, but not copied. These
+// are mounts of replicated services, and writable mounts that may hold the data of a service without containers.
 func (p *Placement) comparedMounts(s Survey, h *Facts, services []string) (out []string) {
 	copied := p.copiedMounts(services)
 	for _, name := range services {

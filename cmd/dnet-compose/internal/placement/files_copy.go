@@ -31,7 +31,8 @@ func (p *planner) planFiles(services []string) {
 		case h.Files == nil && len(roots) > 0 && h.SSH == nil:
 			p.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
 		case h.Files == nil && len(roots) > 0:
-			p.warn("%s runs a release of dnet that cannot receive files; upgrade it, or copy them after each change: %s",
+			p.warn("%s runs a release of dnet that cannot receive files; "+
+				"upgrade it, or copy them after each change: %s",
 				h.Name, p.copyCommand(h, roots))
 		case h.Files != nil && p.Files != nil:
 			p.planStageFiles(h, roots)
@@ -59,7 +60,12 @@ func (p *planner) planRecordFiles(roots []string) {
 // planStageFiles compares some mount sources on a host with the local ones, and plans to send the differences. It keeps
 // the changes in p.stagedChanges, for planInstallFiles.
 func (p *planner) planStageFiles(h *Facts, roots []string) {
-	batch := mounted.Batch{Project: p.project.Name, Directory: h.Files.Directory, Began: p.Now, Mounted: h.MountSources()}
+	batch := mounted.Batch{
+		Project:   p.project.Name,
+		Directory: h.Files.Directory,
+		Began:     p.Now,
+		Mounted:   h.MountSources(),
+	}
 	for _, root := range roots {
 		if p.isFrozenByRollback(h, root) {
 			p.warnOfFrozenFiles(h, root)
@@ -112,7 +118,8 @@ func (p *planner) checkFileOrigins(h *Facts, root string, d mounted.Difference) 
 
 	if len(d.Kept) > 0 {
 		p.warn("%s keeps files that differ from the project's, because they are its own, were edited there, "+
-			"or are writable: %s; to replace them, run: %s", h.Name, summarizePaths(d.Kept), p.copyCommand(h, []string{root}))
+			"or are writable: %s; to replace them, run: %s",
+			h.Name, summarizePaths(d.Kept), p.copyCommand(h, []string{root}))
 	}
 	if len(d.Untracked) > 0 {
 		p.warn("%s keeps files that this directory has never had, and that Git may ignore: %s; "+

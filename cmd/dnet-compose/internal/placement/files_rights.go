@@ -11,7 +11,8 @@ import (
 // chown. Each message says how to grant it.
 func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 	if len(denied.Read) > 0 {
-		p.refuse("%s needs files that you may not read: %s; %s", h.Name, summarizePaths(denied.Read), sudoAdvice(p.Files, "here"))
+		p.refuse("%s needs files that you may not read: %s; %s",
+			h.Name, summarizePaths(denied.Read), sudoAdvice(p.Files, "here"))
 	}
 	if len(denied.CompareHere) > 0 {
 		p.warn("%s keeps its versions of files that you may not read: %s; %s",
@@ -37,7 +38,8 @@ func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 			h.Name, directory, orSudo, p.allowWriteCommand(h, directory))
 	}
 	if len(denied.Own) > 0 {
-		p.refuse("%s: the login may not give these files the owner and group that they have here: %s; %s, or run here: %s",
+		p.refuse("%s: the login may not give these files the owner and group that they have here: %s; "+
+			"%s, or run here: %s",
 			h.Name, summarizePaths(denied.Own), orSudo, chownCommand(h.Files, denied.Own))
 	}
 }
@@ -68,7 +70,8 @@ func ownerOf(login *mounted.Report) string {
 // project's, the command creates the project's directory instead, so that the login gains no rights outside it.
 func (p *planner) allowWriteCommand(h *Facts, directory string) string {
 	if mounted.Below(directory, h.Files.Directory) {
-		return commandLine("sudo", "chown", fmt.Sprint(h.Files.UID), directory) + " && " + commandLine("sudo", "chmod", "u+w", directory)
+		return commandLine("sudo", "chown", fmt.Sprint(h.Files.UID), directory) + " && " +
+			commandLine("sudo", "chmod", "u+w", directory)
 	}
 
 	mode := fmt.Sprintf("%o", p.Files.ReachableMode())

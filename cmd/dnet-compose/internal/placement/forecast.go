@@ -171,8 +171,8 @@ func (p *planner) forecastRecreation(h *Facts, service string, container Contain
 	}
 }
 
-// hasOldNetworkOrVolume reports whether a container lacks one of its service's networks or named volumes, or is on a bridge
-// network that an overlay replaces. Compose's checksum covers their keys, but not their names.
+// hasOldNetworkOrVolume reports whether a container lacks one of its service's networks or named volumes, or is on a
+// bridge network that an overlay replaces. Compose's checksum covers their keys, but not their names.
 func (p *planner) hasOldNetworkOrVolume(h *Facts, s types.ServiceConfig, container Container) bool {
 	for key := range s.Networks {
 		network := Network{Name: p.project.Networks[key].Name}
@@ -211,7 +211,11 @@ func (p *planner) forecastFromDependencies(service Replica, step Start) Change {
 				return Change{Outcome: Recreated, Uncertain: cause.Uncertain, Reason: reason}
 			}
 			if p.RestartsAfter(service, Replica{Host: earlier.Host, Service: cause.Service}) {
-				result = Change{Outcome: Restarted, Uncertain: cause.Uncertain, Reason: "it depends on " + cause.Service}
+				result = Change{
+					Outcome:   Restarted,
+					Uncertain: cause.Uncertain,
+					Reason:    "it depends on " + cause.Service,
+				}
 			}
 		}
 	}

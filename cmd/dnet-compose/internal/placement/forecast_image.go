@@ -17,8 +17,8 @@ func (p *planner) forecastImage(h *Facts, service string, container Container) v
 			continue
 		}
 
-		// An image that is named by its digest has no ProvideImage. If the host lacks it, the name in the Compose file has
-		// changed, which forecastSettings reports.
+		// An image that is named by its digest has no ProvideImage. If the host lacks it, the name in the Compose file
+		// has changed, which forecastSettings reports.
 		image := h.Images.Find(use.Name)
 		if image == nil && !isProvided {
 			continue

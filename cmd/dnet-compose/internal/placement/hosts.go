@@ -23,7 +23,8 @@ const FileName = "compose.hosts"
 const optLocal = "local"
 
 var (
-	// hostName matches an SSH destination or a Docker context. No part of it can be taken for a flag, or means anything to a shell.
+	// hostName matches an SSH destination or a Docker context. No part of it can be taken for a flag, or means anything
+	// to a shell.
 	hostName = regexp.MustCompile(`^(\w[\w.-]*@)?\w[\w.+-]*$`)
 	// keepImagesLine matches the one option of the whole project. Any other line that begins so is a host's.
 	keepImagesLine = regexp.MustCompile(`^\s*project\s*:\s*keep-images\s*$`)
@@ -34,7 +35,8 @@ var (
 // Host is a host's line in compose.hosts.
 type Host struct {
 	Name string
-	// Address is a Docker address, and Context the name of a Docker context. With neither, Name is this host or an SSH destination.
+	// Address is a Docker address, and Context the name of a Docker context. With neither, Name is this host or an SSH
+	// destination.
 	Address, Context string
 
 	services []string
@@ -120,7 +122,8 @@ func (f *hostsFile) addHost(words []string, line int) error {
 	if len(words) > 1 && words[1] == ":" {
 		words = slices.Delete(words, 1, 2)
 	}
-	if word, hasColon := strings.CutSuffix(words[0], ":"); hasColon && !strings.HasSuffix(word, ":") { // an IPv6 address may end with two
+	word, hasColon := strings.CutSuffix(words[0], ":")
+	if hasColon && !strings.HasSuffix(word, ":") { // an IPv6 address may end with "::"
 		words[0] = word
 	}
 
@@ -173,13 +176,15 @@ func parseHost(word string) (Host, error) {
 	}
 
 	if _, err := sshlogin.Parse(h.Name); err != nil {
-		return h, fmt.Errorf("%q is not a host's name, which begins with a letter or digit; write HOST, USER@HOST or HOST=ADDRESS",
+		return h, fmt.Errorf("%q is not a host's name, which begins with a letter or digit; "+
+			"write HOST, USER@HOST or HOST=ADDRESS",
 			withoutPassword(word))
 	}
 	return h, nil
 }
 
-// withoutPassword hides all between the colon after a user's name and the last "@", also in an address that cannot be parsed.
+// withoutPassword hides all between the colon after a user's name and the last "@", also in an address that cannot be
+// parsed.
 func withoutPassword(text string) string {
 	start := 0
 	if i := strings.Index(text, "://"); i >= 0 {
@@ -258,7 +263,9 @@ func (f *hostsFile) sshDestination(name string) string {
 
 // hasServiceOption reports whether compose.hosts sets an option for a service.
 func (f *hostsFile) hasServiceOption(service, option string) bool {
-	return slices.ContainsFunc(f.serviceOptions, func(o lineOption) bool { return o.key == service && o.option == option })
+	return slices.ContainsFunc(f.serviceOptions, func(o lineOption) bool {
+		return o.key == service && o.option == option
+	})
 }
 
 // hasNetworkOption reports whether compose.hosts sets an option for a network.

@@ -84,7 +84,8 @@ func (a RetireImages) Describe() (string, []string) {
 		return "", nil
 	}
 
-	return joinWithCommas(a.RemoveOn), phrase("remove the project's superseded images, unless something still needs them")
+	return joinWithCommas(a.RemoveOn), phrase("remove the project's superseded images, " +
+		"unless something still needs them")
 }
 
 // planRetirement plans the removal of old images, which follows a successful deployment. A rollback supersedes
@@ -125,7 +126,11 @@ func (p *planner) maySupersede(h *Facts) bool {
 
 		record.SetRelease(use.Use, provide.Version.Image)
 		for _, recordedUse := range provide.Choices[h.Name] {
-			record.SetChoice(images.Choice{Use: recordedUse, Architecture: provide.Architecture, Version: provide.Version})
+			record.SetChoice(images.Choice{
+				Use:          recordedUse,
+				Architecture: provide.Architecture,
+				Version:      provide.Version,
+			})
 		}
 	}
 

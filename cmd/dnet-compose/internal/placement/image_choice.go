@@ -33,13 +33,15 @@ func (g *imageGroup) tagCandidate(h *Facts) *candidate {
 	return &candidate{Version: image.Version(g.tag), host: h}
 }
 
-// isTrusted reports whether a host's images may be sent to other hosts. A host with the worker role must not decide what
-// other hosts run.
+// isTrusted reports whether a host's images may be sent to other hosts. A host with the worker role must not decide
+// what other hosts run.
 func (p *planner) isTrusted(h *Facts) bool {
 	knowsRoles := slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool {
 		return m.Self && !isVersionBefore(m.Release, minRoles)
 	})
-	isAdministrator := slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool { return m.ID == h.ID && !m.Worker })
+	isAdministrator := slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool {
+		return m.ID == h.ID && !m.Worker
+	})
 
 	return h.Here || (knowsRoles && isAdministrator)
 }
@@ -48,7 +50,9 @@ func (p *planner) isTrusted(h *Facts) bool {
 // host first, and then the trusted ones. The group's workers count only if it has no trusted host, and all have the
 // same image anyway.
 func (p *planner) decidingHosts(g *imageGroup) []*Facts {
-	imagesDiffer := slices.ContainsFunc(g.hosts[1:], func(h *Facts) bool { return !g.taggedOn(h).Same(g.taggedOn(g.hosts[0])) })
+	imagesDiffer := slices.ContainsFunc(g.hosts[1:], func(h *Facts) bool {
+		return !g.taggedOn(h).Same(g.taggedOn(g.hosts[0]))
+	})
 	workersAgree := !imagesDiffer && !slices.ContainsFunc(g.hosts, p.isTrusted)
 
 	var hosts []*Facts
@@ -132,7 +136,8 @@ func pickLater(first, second *candidate) *candidate {
 // containersOn returns the services' containers that were created from the group's name.
 func (history imageHistory) containersOn(h *Facts) []Container {
 	return filter(h.Containers, func(container Container) bool {
-		return h.Images.CreatedFrom[container.ID] == history.group.tag && history.includes(container.Service(history.project.Name))
+		return h.Images.CreatedFrom[container.ID] == history.group.tag &&
+			history.includes(container.Service(history.project.Name))
 	})
 }
 
@@ -221,7 +226,9 @@ func (history imageHistory) wasTaggedAfter(image *images.Image, chosenAt time.Ti
 // command is refused.
 func (history imageHistory) followTagMoves(hosts []*Facts, latest *candidate) *candidate {
 	g := history.group
-	retaggedHosts := filter(hosts, func(h *Facts) bool { return g.taggedOn(h) != nil && history.userMovedTag(h, latest) })
+	retaggedHosts := filter(hosts, func(h *Facts) bool {
+		return g.taggedOn(h) != nil && history.userMovedTag(h, latest)
+	})
 	if len(retaggedHosts) == 0 {
 		return latest
 	}
@@ -234,9 +241,11 @@ func (history imageHistory) followTagMoves(hosts []*Facts, latest *candidate) *c
 		}
 
 		if first.Here {
-			history.warn("%s and this host have different new images under the tag %s; using this host's", h.Name, g.name)
+			history.warn("%s and this host have different new images under the tag %s; using this host's",
+				h.Name, g.name)
 		} else {
-			history.refuse("%s and %s have different new images under the tag %s; %s", first.Name, h.Name, g.name, history.imageChoiceAdvice(g))
+			history.refuse("%s and %s have different new images under the tag %s; %s",
+				first.Name, h.Name, g.name, history.imageChoiceAdvice(g))
 		}
 	}
 
@@ -252,8 +261,10 @@ func (p *planner) imageChoiceAdvice(g *imageGroup) string {
 		}
 	}
 
-	return "to deploy the registry's image, run: " + p.Command(append([]string{"up", "--pull", "always"}, services...)...) +
-		"\nto deploy this host's, run: " + p.Command(append([]string{"up", "--local-images"}, services...)...)
+	pull := p.Command(append([]string{"up", "--pull", "always"}, services...)...)
+	useLocal := p.Command(append([]string{"up", "--local-images"}, services...)...)
+
+	return "to deploy the registry's image, run: " + pull + "\nto deploy this host's, run: " + useLocal
 }
 
 // chooseImage returns the image for a group without protected services (those with data and a pulled image), or nil if

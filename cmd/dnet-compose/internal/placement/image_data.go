@@ -20,7 +20,9 @@ func (p *planner) findProtectedImage(g *imageGroup, service string) *candidate {
 
 	placedHosts := p.reachableHostsOf(service)
 	if p.Replicated(service) {
-		placedHosts = filter(p.decidingHostsOfAllMembers(g), func(h *Facts) bool { return slices.Contains(placedHosts, h) })
+		placedHosts = filter(p.decidingHostsOfAllMembers(g), func(h *Facts) bool {
+			return slices.Contains(placedHosts, h)
+		})
 	}
 
 	history, current := p.findLastImage(g, service, placedHosts)
@@ -104,7 +106,8 @@ func (p *planner) isObsolete(last *candidate, service string) bool {
 // its hosts has under the tag, or nil.
 func (p *planner) findFirstImage(g *imageGroup, service string, placedHosts []*Facts) *candidate {
 	for _, h := range placedHosts {
-		// If the service has data from before the records, use the image that the tag had until another project moved it.
+		// If the service has data from before the records, use the image that the tag had until another project moved
+		// it.
 		move, found := h.Images.findTagMove(g.tag)
 		original := h.Images.Find(move.OriginalID)
 		movedByOtherProject := found && move.Project != p.project.Name
@@ -138,8 +141,8 @@ func (p *Placement) hasStoredData(h *Facts, service string) bool {
 	})
 }
 
-// unrecordedProjectRunsTag reports whether a project that keeps no records on a host runs the image under the group's name. It
-// may have moved the tag there, with an earlier release of dnet or as a login without sudo.
+// unrecordedProjectRunsTag reports whether a project that keeps no records on a host runs the image under the group's
+// name. It may have moved the tag there, with an earlier release of dnet or as a login without sudo.
 func (p *planner) unrecordedProjectRunsTag(g *imageGroup, h *Facts) bool {
 	recordingProjects := h.Images.Tags[images.Repository(g.tag)].Needs
 

@@ -101,14 +101,21 @@ func (p *planner) groupImages(services []string) []*imageGroup {
 				p.refuse("service %q: platform: %v", use.Service, err)
 			}
 
-			i := slices.IndexFunc(groups, func(g *imageGroup) bool { return g.tag == tag && g.architecture == architecture })
+			i := slices.IndexFunc(groups, func(g *imageGroup) bool {
+				return g.tag == tag && g.architecture == architecture
+			})
 			if i < 0 && !selected {
 				continue
 			}
 			if i < 0 {
 				i = len(groups)
 				builder := p.findBuilder(tag, services)
-				groups = append(groups, &imageGroup{name: use.Name, tag: tag, architecture: architecture, builder: builder})
+				groups = append(groups, &imageGroup{
+					name:         use.Name,
+					tag:          tag,
+					architecture: architecture,
+					builder:      builder,
+				})
 			}
 
 			groups[i].hasPlatform = groups[i].hasPlatform || p.services[use.Service].Platform != ""
@@ -171,8 +178,8 @@ func (p *planner) splitOffProtected(g *imageGroup) []*imageGroup {
 	return filter(parts, func(part *imageGroup) bool { return len(part.hosts) > 0 })
 }
 
-// partitionTiedMembers returns the sets of members that cannot have different images: a host has only one under a name, and
-// all replicas of a service run the same.
+// partitionTiedMembers returns the sets of members that cannot have different images: a host has only one under a name,
+// and all replicas of a service run the same.
 func partitionTiedMembers(members []imageMember) [][]imageMember {
 	var sets [][]imageMember
 	for len(members) > 0 {

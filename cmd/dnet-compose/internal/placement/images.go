@@ -121,8 +121,8 @@ func (p *imagePlan) isPulledSince(g *imageGroup, since time.Time) bool {
 			return false
 		}
 
-		// LastTagTime alone is not enough, because each deployment tags the image for a rollback. A pull also renews the
-		// time of the choice.
+		// LastTagTime alone is not enough, because each deployment tags the image for a rollback. A pull also renews
+		// the time of the choice.
 		current := p.historyOf(g).currentOn(h)
 		isCurrentImage := current != nil && current.Image == image.Fingerprint()
 		wasOnlyRetagged := isCurrentImage && current.chosenAt.Before(since)
@@ -192,7 +192,8 @@ func (p *imagePlan) warnOfArchitecture(g *imageGroup) {
 		return
 	}
 
-	p.warn("%s has the architecture %s, so it keeps its own image %s, which may be another version; to update it, run: %s",
+	p.warn("%s has the architecture %s, so it keeps its own image %s, which may be another version; "+
+		"to update it, run: %s",
 		g.hosts[0].Name, g.architecture, g.name, p.Command("up", "--pull", "always"))
 }
 
@@ -230,7 +231,8 @@ func (p *imagePlan) planNewImage(g *imageGroup, method pullOrBuild) {
 
 	source := p.findPullOrBuildHost(g)
 	if source == nil && method.build && len(g.hosts) > 1 {
-		p.warn("image %s: its %s hosts are all workers, so each builds its own, and they may differ", g.name, g.architecture)
+		p.warn("image %s: its %s hosts are all workers, so each builds its own, and they may differ",
+			g.name, g.architecture)
 		p.builtOnEachHost = append(p.builtOnEachHost, g.tag)
 	}
 	if source == nil {
@@ -295,7 +297,8 @@ func (p *imagePlan) planFixedImage(g *imageGroup) {
 		case isMissing && !allowed.isEmpty():
 			p.planPullOrBuild(g, h, allowed)
 		case isMissing:
-			p.refuse("%s lacks image %s of service %q, and may not pull it", h.Name, g.name, g.selectedMembers()[0].Service)
+			p.refuse("%s lacks image %s of service %q, and may not pull it",
+				h.Name, g.name, g.selectedMembers()[0].Service)
 		}
 	}
 }

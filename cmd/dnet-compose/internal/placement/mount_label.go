@@ -78,7 +78,8 @@ func (p *planner) chooseMountLabel(h *Facts, service string) string {
 	return fmt.Sprintf("%s.%.12s", checksum, staleIDs[checksum])
 }
 
-// predictSources describes a service's watched mounts as a host will have them once the command has installed its files.
+// predictSources describes a service's watched mounts as a host will have them once the command has installed its
+// files.
 func (p *planner) predictSources(h *Facts, service string) map[string]mounted.Entry {
 	if !slices.Contains(p.Services, service) {
 		return nil
@@ -101,8 +102,8 @@ func (p *planner) predictSources(h *Facts, service string) map[string]mounted.En
 	return sources
 }
 
-// checksumFiles returns a keyed checksum of the sources that are files. It returns "" if there are none, or if one of them
-// cannot be read.
+// checksumFiles returns a keyed checksum of the sources that are files. It returns "" if there are none, or if one of
+// them cannot be read.
 func checksumFiles(key string, sources map[string]mounted.Entry) string {
 	var contents []string
 	for _, root := range sortedKeys(sources) {

@@ -114,7 +114,8 @@ func (p *planner) checkMoveDataFlags() {
 		case slices.Contains(p.LeaveData, name):
 			p.refuseAs(cnm.Invalid, "--move-data and --leave-data both name service %q; choose one", name)
 		case !slices.Contains(p.Services, name):
-			p.refuseAs(cnm.Invalid, "--move-data %s: the command does not start that service; name it, or its profile", name)
+			p.refuseAs(cnm.Invalid, "--move-data %s: the command does not start that service; name it, or its profile",
+				name)
 		case p.Replicated(name):
 			p.refuseAs(cnm.Invalid, "--move-data %s: %s gives that service several hosts; give it one", name, FileName)
 		case len(p.reachableHostsOf(name)) == 0:
@@ -181,7 +182,8 @@ func (p *planner) willMount(s types.ServiceConfig, location dataLocation, resolv
 // addMove adds a service to the move between its old and its new host. Services that share data thus stop together.
 func (p *planner) addMove(from *Facts, s types.ServiceConfig, leftData []dataLocation) {
 	if other := p.findDataMove(s.Name); other != nil {
-		p.refuse("service %q has data on both %s and %s; rename or remove the copy that you do not want", s.Name, other.From, from.Name)
+		p.refuse("service %q has data on both %s and %s; rename or remove the copy that you do not want",
+			s.Name, other.From, from.Name)
 		return
 	}
 
@@ -235,7 +237,11 @@ func (a *MoveData) addData(added Data) {
 // volumes on to its successor. It mounts all the moved data, or Docker would create an empty volume for a VOLUME of the
 // image.
 func (p *planner) newPlaceholder(from *Facts, old Container, movedData []dataLocation) Placeholder {
-	placeholder := Placeholder{Name: p.RegularName(old), Image: p.ImageOf(old.Service(p.project.Name)), Labels: map[string]string{}}
+	placeholder := Placeholder{
+		Name:   p.RegularName(old),
+		Image:  p.ImageOf(old.Service(p.project.Name)),
+		Labels: map[string]string{},
+	}
 
 	for key, value := range old.Labels {
 		if strings.HasPrefix(key, "com.docker.compose.") {
@@ -279,7 +285,8 @@ func (p *planner) checkOtherWriters(h *Facts, move *MoveData) {
 
 		for _, data := range move.Data {
 			if slices.ContainsFunc(container.Mounts, func(m Mount) bool { return canWrite(h, m, data) }) {
-				p.refuse("%s: container %s can write to %s, so a copy might miss its writes; stop it first, or move its service too",
+				p.refuse("%s: container %s can write to %s, so a copy might miss its writes; "+
+					"stop it first, or move its service too",
 					h.Name, container.Name(), data)
 			}
 		}

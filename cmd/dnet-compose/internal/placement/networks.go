@@ -65,7 +65,8 @@ func (p *Placement) assignOverlays() (problems []error) {
 		for _, option := range sortedKeys(n.DriverOpts) {
 			if isRestrictiveOption(option, n.DriverOpts[option]) {
 				problems = append(problems, fmt.Errorf(
-					"network %q: an overlay cannot obey %s=%s; to keep a bridge on each host, add to %s: network %[1]s: local",
+					"network %q: an overlay cannot obey %s=%s; "+
+						"to keep a bridge on each host, add to %s: network %[1]s: local",
 					key, option, n.DriverOpts[option], FileName))
 			}
 		}
@@ -82,7 +83,8 @@ func (p *Placement) checkNetworkOptions() (problems []error) {
 				"the project has no network %q; %s", o.key, spelling.Hint(o.key, sortedKeys(p.project.Networks))))
 		case o.option == cnm.OptOneInterface && (n.Internal || !p.convertsToOverlay(o.key)):
 			problems = append(problems, lineError(o.line,
-				"network %q is internal, external, local or unused, or has its own driver; remove one_interface", o.key))
+				"network %q is internal, external, local or unused, or has its own driver; remove one_interface",
+				o.key))
 		case !isOwnBridge(n) && !bool(n.External):
 			problems = append(problems, lineError(o.line,
 				"network %q has its own driver, and stays as it is; remove the line", o.key))
@@ -119,7 +121,9 @@ func (p *Placement) LearnExternal(hosts []*Facts) {
 
 // HasExternal reports whether the project has an external network.
 func (p *Placement) HasExternal() bool {
-	return slices.ContainsFunc(sortedKeys(p.project.Networks), func(key string) bool { return bool(p.project.Networks[key].External) })
+	return slices.ContainsFunc(sortedKeys(p.project.Networks), func(key string) bool {
+		return bool(p.project.Networks[key].External)
+	})
 }
 
 // OwnNetworks returns the names of the dnet networks that the project creates.
@@ -137,7 +141,8 @@ func hasIPv4(n types.NetworkConfig) bool { return n.EnableIPv4 == nil || *n.Enab
 func hasIPv6(n types.NetworkConfig) bool { return n.EnableIPv6 != nil && *n.EnableIPv6 }
 func isIPv6(address string) bool         { return strings.Contains(address, ":") }
 
-// isFamilyEnabled reports whether the IP family of an address or subnet is enabled on a network. Docker ignores addresses of a disabled family.
+// isFamilyEnabled reports whether the IP family of an address or subnet is enabled on a network. Docker ignores
+// addresses of a disabled family.
 func isFamilyEnabled(n types.NetworkConfig, address string) bool {
 	if isIPv6(address) {
 		return hasIPv6(n)
@@ -154,7 +159,8 @@ func (p *Placement) overlayOptions(key string) map[string]string {
 	return out
 }
 
-// pluginOptions returns the driver options that Docker passes to dnet's plugin for a network that is converted to an overlay.
+// pluginOptions returns the driver options that Docker passes to dnet's plugin for a network that is converted to an
+// overlay.
 func (p *Placement) pluginOptions(key string) map[string]string {
 	n := p.project.Networks[key]
 	out := p.overlayOptions(key)

@@ -55,7 +55,8 @@ func (p *planner) checkRunMounts(h *Facts, service string) {
 		}
 
 		if problem != "" {
-			p.refuse("service %q runs on %s, and %q of --volume %s; use a pipe or cp, or add %s to mount that host's path",
+			p.refuse("service %q runs on %s, and %q of --volume %s; "+
+				"use a pipe or cp, or add %s to mount that host's path",
 				service, h.Name, path, problem, commandLine("--on", h.Name))
 		}
 	}
@@ -67,7 +68,9 @@ func (p *planner) willEqual(h *Facts, path string) bool {
 		return false
 	}
 
-	containsWritablePath := slices.ContainsFunc(p.writablePaths(), func(data string) bool { return mounted.Below(data, path) })
+	containsWritablePath := slices.ContainsFunc(p.writablePaths(), func(data string) bool {
+		return mounted.Below(data, path)
+	})
 
 	return !containsWritablePath && len(mounted.Compare(p.Files, h.Files, path).Kept) == 0
 }

@@ -39,7 +39,8 @@ func (p *Placement) Select(names []string, withDependencies bool) ([]string, err
 		for name, dependency := range p.services[selected[i]].DependsOn {
 			_, active := enabled.Services[name]
 			if !active && dependency.Required {
-				return nil, invalid("service %q depends on %q, which is in no active profile; add --profile", selected[i], name)
+				return nil, invalid("service %q depends on %q, which is in no active profile; add --profile",
+					selected[i], name)
 			}
 			if active && !slices.Contains(selected, name) {
 				selected = append(selected, name)
@@ -100,7 +101,9 @@ func (p *Placement) Order(services []string, precedence Precedence) ([]Step, err
 	var steps []Step
 	for step := o.chooseStep(); len(step.Services) > 0; step = o.chooseStep() {
 		steps = append(steps, step)
-		o.pending[step.Host] = filter(o.pending[step.Host], func(name string) bool { return !slices.Contains(step.Services, name) })
+		o.pending[step.Host] = filter(o.pending[step.Host], func(name string) bool {
+			return !slices.Contains(step.Services, name)
+		})
 	}
 
 	if stuck := filter(services, o.isPending); len(stuck) > 0 {
@@ -168,7 +171,9 @@ func (o ordering) canJoin(step Step, service string) bool {
 
 // isPending reports whether a service still lacks its step on some host.
 func (o ordering) isPending(service string) bool {
-	return slices.ContainsFunc(o.hostsByService[service], func(host string) bool { return slices.Contains(o.pending[host], service) })
+	return slices.ContainsFunc(o.hostsByService[service], func(host string) bool {
+		return slices.Contains(o.pending[host], service)
+	})
 }
 
 // Split cuts each step wherever two consecutive services have different keys. The order of the services stays the same.

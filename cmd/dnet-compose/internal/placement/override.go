@@ -86,14 +86,14 @@ type attachmentOverride struct {
 	IPv6    reset             `yaml:"ipv6_address,omitempty"`
 }
 
-// Override returns the Compose override file that limits the project to the services placed on a host. A host that is not listed in
-// compose.hosts gets no containers.
+// Override returns the Compose override file that limits the project to the services placed on a host. A host that is
+// not listed in compose.hosts gets no containers.
 func (p *Placement) Override(host string) ([]byte, error) {
 	return p.buildOverride(p.project.Name, host).encode()
 }
 
-// NamelessOverride is like Override, but omits the project's name. It is for the file that Compose loads automatically, which must not
-// affect how Compose names the project.
+// NamelessOverride is like Override, but omits the project's name. It is for the file that Compose loads automatically,
+// which must not affect how Compose names the project.
 func (p *Placement) NamelessOverride(host string) ([]byte, error) {
 	return p.buildOverride("", host).encode()
 }
@@ -143,7 +143,8 @@ func (o override) encode() ([]byte, error) {
 	return bytes.ReplaceAll(text.Bytes(), []byte("$"), []byte("$$")), nil
 }
 
-// overrideAbsentService keeps another host's service in the project, because depends_on may name it, but gives it no container and no volume.
+// overrideAbsentService keeps another host's service in the project, because depends_on may name it, but gives it no
+// container and no volume.
 func overrideAbsentService(s types.ServiceConfig) serviceOverride {
 	out := serviceOverride{Scale: new(0), PullPolicy: types.PullPolicyNever}
 	if s.Deploy != nil {
@@ -153,7 +154,8 @@ func overrideAbsentService(s types.ServiceConfig) serviceOverride {
 		out.Volumes = &replaced[[]types.ServiceVolumeConfig]{}
 	}
 
-	// Drop references to other services' namespaces and volumes, because Compose looks for their containers even at scale 0.
+	// Drop references to other services' namespaces and volumes, because Compose looks for their containers even at
+	// scale 0.
 	out.Pid = s.Pid != ""
 	out.Ipc = s.Ipc != ""
 	out.VolumesFrom = len(s.VolumesFrom) > 0

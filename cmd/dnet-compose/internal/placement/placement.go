@@ -1,5 +1,5 @@
-// Package placement computes what dnet compose does with a project and its compose.hosts: each host's override, the reasons not
-// to start, and the list of actions. It reads no file and asks no host.
+// Package placement computes what dnet compose does with a project and its compose.hosts: each host's override, the
+// reasons not to start, and the list of actions. It reads no file and asks no host.
 //
 // A service is "placed" on the hosts that compose.hosts gives it. The "local" host is the one on which the command
 // runs. A network's "key" is its name within the Compose file, without the project's prefix.
@@ -31,7 +31,8 @@ type Placement struct {
 	// mountLabels has the values of LabelMounts.
 	mountLabels map[Replica]string
 
-	// ComposeFiles are the project's Compose files. Separator joins the parts of the names of containers and built images.
+	// ComposeFiles are the project's Compose files. Separator joins the parts of the names of containers and built
+	// images.
 	ComposeFiles []string
 	Separator    string
 	// Rollback is nil unless the project has earlier versions of some services.
@@ -149,7 +150,8 @@ func (p *Placement) checkService(s types.ServiceConfig) error {
 	for _, host := range p.hostsByService[s.Name] {
 		for _, partner := range sharedServicesOf(s) {
 			if !p.Runs(host, partner) {
-				return fmt.Errorf("service %q shares a namespace or volumes with %q, which %s does not run; give both the same hosts",
+				return fmt.Errorf("service %q shares a namespace or volumes with %q, which %s does not run; "+
+					"give both the same hosts",
 					s.Name, partner, host)
 			}
 		}
@@ -166,7 +168,8 @@ func (p *Placement) checkService(s types.ServiceConfig) error {
 		}
 	}
 	if published, _ := splitPorts(s.Ports); len(published) > maxPorts {
-		return fmt.Errorf("service %q publishes more than %d ports or ranges, counting IPv4 and IPv6 apart; give it one host",
+		return fmt.Errorf("service %q publishes more than %d ports or ranges, counting IPv4 and IPv6 apart; "+
+			"give it one host",
 			s.Name, maxPorts)
 	}
 	return nil

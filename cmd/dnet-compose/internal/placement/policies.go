@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// labelHash holds a checksum of a policy as written in the Compose file. The daemon returns policies in a normalized form, which cannot
-	// be compared with the file.
+	// labelHash holds a checksum of a policy as written in the Compose file. The daemon returns policies in a
+	// normalized form, which cannot be compared with the file.
 	labelHash = "com.docker.compose.config-hash"
 	// maxPolicyName is the longest name of a policy.
 	maxPolicyName = 63
@@ -23,8 +23,8 @@ const (
 // networkPeer matches the network's name in a peer such as "network:backend,app=db" or "network:backend:5432".
 var networkPeer = regexp.MustCompile(`^network:([^,:]*)`)
 
-// PolicyOwner returns the owner under which the project's policies are applied. It differs from the owner that "dnet apply" uses, so a
-// deployment leaves that command's policies alone.
+// PolicyOwner returns the owner under which the project's policies are applied. It differs from the owner that "dnet
+// apply" uses, so a deployment leaves that command's policies alone.
 func (p *Placement) PolicyOwner() string { return "compose." + p.project.Name }
 
 // OwnsPolicy reports whether a policy comes from the project's file.
@@ -41,13 +41,17 @@ func withHash(policy httpapi.DeclaredPolicy) httpapi.DeclaredPolicy {
 	return policy
 }
 
-// interimName returns the name under which a changed policy is in effect beside the old one, until all hosts are updated.
+// interimName returns the name under which a changed policy is in effect beside the old one, until all hosts are
+// updated.
 func interimName(name, hash string) string {
 	return name[:min(len(name), maxPolicyName-len(hash)-1)] + "-" + hash
 }
 
 func (p *planner) existingPolicy(network, name string) *httpapi.Policy {
-	if i := slices.IndexFunc(p.Cluster.Policies, func(policy httpapi.Policy) bool { return policy.Network == network && policy.Name == name }); i >= 0 {
+	i := slices.IndexFunc(p.Cluster.Policies, func(policy httpapi.Policy) bool {
+		return policy.Network == network && policy.Name == name
+	})
+	if i >= 0 {
 		return &p.Cluster.Policies[i]
 	}
 	return nil
@@ -82,7 +86,10 @@ func declarePolicy(request *httpapi.Apply, network, name string, policy httpapi.
 		request.Networks = map[string]httpapi.DeclaredNetwork{}
 	}
 	if request.Networks[network].Policies == nil {
-		request.Networks[network] = httpapi.DeclaredNetwork{External: true, Policies: map[string]httpapi.DeclaredPolicy{}}
+		request.Networks[network] = httpapi.DeclaredNetwork{
+			External: true,
+			Policies: map[string]httpapi.DeclaredPolicy{},
+		}
 	}
 	request.Networks[network].Policies[name] = policy
 }
@@ -125,7 +132,10 @@ func (p *planner) planNewPolicies(created []httpapi.NetworkCreate) {
 
 	// The daemon checks p.Trial before any action runs, so it must also declare the networks that do not exist yet.
 	for _, n := range created {
-		wanted.Networks[n.Name] = httpapi.DeclaredNetwork{Driver: driverOverlay, Policies: wanted.Networks[n.Name].Policies}
+		wanted.Networks[n.Name] = httpapi.DeclaredNetwork{
+			Driver:   driverOverlay,
+			Policies: wanted.Networks[n.Name].Policies,
+		}
 	}
 	p.Trial = &wanted
 }
@@ -168,7 +178,9 @@ func (p *planner) planFinalPolicies() {
 	leftOut := slices.ContainsFunc(p.findAbsentHosts(), func(a *absentHost) bool {
 		return len(a.services)+len(p.ServicesOn(a.name, p.Services)) > 0
 	})
-	partial := slices.ContainsFunc(sortedKeys(p.project.Services), func(name string) bool { return !slices.Contains(p.Services, name) })
+	partial := slices.ContainsFunc(sortedKeys(p.project.Services), func(name string) bool {
+		return !slices.Contains(p.Services, name)
+	})
 
 	if leftOut || partial || p.NoStart {
 		p.warn("old policies stay in effect until an up of all services succeeds on all hosts; that will %s",
@@ -196,7 +208,8 @@ func (p *planner) describeOldPolicies(wanted httpapi.Apply) []string {
 		case strings.HasSuffix(old.Name, "-"+old.Labels[labelHash]): // a result of interimName
 			hasInterim = true
 		default:
-			addOnce(&changes, fmt.Sprintf("remove policy %s.%s; a container that no policy selects accepts all traffic", old.Name, old.Network))
+			addOnce(&changes, fmt.Sprintf("remove policy %s.%s; a container that no policy selects accepts all traffic",
+				old.Name, old.Network))
 		}
 	}
 

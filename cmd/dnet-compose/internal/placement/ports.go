@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// This file handles host ports that move from one service to another. Docker cannot publish a port that a dnet service holds, and a dnet
-// service holds its ports on all hosts until its last backend is gone.
+// This file handles host ports that move from one service to another. Docker cannot publish a port that a dnet service
+// holds, and a dnet service holds its ports on all hosts until its last backend is gone.
 
 // hostPort is a fixed port of a host. An empty address stands for all.
 type hostPort struct {
@@ -125,7 +125,8 @@ func (p *planner) checkPorts() {
 			for _, holder := range p.findPortHolders(h, name) {
 				p.portHolders[name] = append(p.portHolders[name], holder.Service(p.project.Name))
 				if p.isOrphan(holder) && !p.RemoveOrphans {
-					p.refuse("service %q needs a port of service %q, which the project no longer has; add --remove-orphans",
+					p.refuse("service %q needs a port of service %q, which the project no longer has; "+
+						"add --remove-orphans",
 						name, holder.Service(p.project.Name))
 				}
 			}
@@ -133,7 +134,8 @@ func (p *planner) checkPorts() {
 	}
 }
 
-// planOrphansWithPorts removes early the orphans whose ports Docker needs. Compose would remove them only in each host's step.
+// planOrphansWithPorts removes early the orphans whose ports Docker needs. Compose would remove them only in each
+// host's step.
 func (p *planner) planOrphansWithPorts() {
 	for _, h := range p.listedHosts() {
 		orphans := filter(h.Containers, func(container Container) bool {

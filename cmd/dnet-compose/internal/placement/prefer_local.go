@@ -41,7 +41,8 @@ func (p *planner) planPreferLocal() {
 
 		switch {
 		case inHostsFile && hasOwnLabel && !prefersLocal(s.Labels):
-			p.refuse("service %q has prefer-local in %s, and its label %s says otherwise; remove one", name, FileName, labelPreferLocal)
+			p.refuse("service %q has prefer-local in %s, and its label %s says otherwise; remove one",
+				name, FileName, labelPreferLocal)
 		case inHostsFile && balancer == "":
 			p.warn("service %q: prefer-local has no effect, because it is not load-balanced between hosts", name)
 		case !inHostsFile && !hasOwnLabel:

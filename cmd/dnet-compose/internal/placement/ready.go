@@ -38,7 +38,8 @@ const (
 	Done
 )
 
-// Progress returns a container's stage, given the cluster's services, and a phrase for messages, such as "is unhealthy".
+// Progress returns a container's stage, given the cluster's services, and a phrase for messages, such as "is
+// unhealthy".
 func (p *Placement) Progress(c Container, state State, services []httpapi.BalancedService) (Progress, string) {
 	name := c.Service(p.project.Name)
 	mayExit := p.IsJob(name) || c.Labels[LabelPublish] == "" // a backend with published ports must keep running
@@ -107,10 +108,13 @@ func (a Addresses) belongTo(member httpapi.ServiceMember) bool {
 }
 
 // memberProblem says why a container is not ready as a member of a dnet service, or returns "".
-func (p *Placement) memberProblem(c Container, s httpapi.BalancedService, member httpapi.ServiceMember) (Progress, string) {
+func (p *Placement) memberProblem(
+	c Container, s httpapi.BalancedService, member httpapi.ServiceMember,
+) (Progress, string) {
 	isReady := member.State == httpapi.MemberReady
 
-	// A background worker never listens. A server has "ports" or "expose", or is not ready because other backends listen.
+	// A background worker never listens. A server has "ports" or "expose", or is not ready because other backends
+	// listen.
 	definition := p.services[c.Service(p.project.Name)]
 	isServer := !isReady || len(definition.Ports)+len(definition.Expose) > 0
 

@@ -89,7 +89,9 @@ func (p *Placement) addPinnedMounts(out serviceOverride, replica Replica) servic
 
 	declared := p.services[replica.Service].Volumes
 	volumes := filter(p.Rollback.Mounts[replica], func(pinned types.ServiceVolumeConfig) bool {
-		return !slices.ContainsFunc(declared, func(v types.ServiceVolumeConfig) bool { return path.Clean(v.Target) == pinned.Target })
+		return !slices.ContainsFunc(declared, func(v types.ServiceVolumeConfig) bool {
+			return path.Clean(v.Target) == pinned.Target
+		})
 	})
 	if p.hasServiceOption(replica.Service, optDockerAPI) { // out.Volumes has these mounts, and is replaced below
 		volumes = append(volumes, dockerAPIMounts(declared)...)
@@ -265,7 +267,8 @@ func (p *planner) rolledBackTo(service string) string {
 
 func (p *planner) noteRollback(service string) {
 	if deployed := p.rolledBackTo(service); deployed != "" {
-		p.note("service %q is rolled back to its version of %s; the next up deploys the project's files again", service, deployed)
+		p.note("service %q is rolled back to its version of %s; the next up deploys the project's files again",
+			service, deployed)
 	}
 }
 
@@ -298,6 +301,7 @@ func (p *planner) isFrozenByRollback(h *Facts, root string) bool {
 
 func (p *planner) warnOfFrozenFiles(h *Facts, root string) {
 	if differing := mounted.Differing(p.Files, h.Files, root); len(differing) > 0 {
-		p.warn("%s keeps files that a rolled-back service mounts, until the next up: %s", h.Name, summarizePaths(differing))
+		p.warn("%s keeps files that a rolled-back service mounts, until the next up: %s",
+			h.Name, summarizePaths(differing))
 	}
 }

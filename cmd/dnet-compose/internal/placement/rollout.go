@@ -9,8 +9,8 @@ import (
 // planRollout plans the steps of "up", and the removal of services from the hosts that they leave.
 //
 // A single-host service leaves before the steps: it must never run twice, and its ports must be free. If it waits for
-// a job, or its data moves, it serves until its own step. Replicated and start-first services leave after the steps, unless another
-// service needs one of their ports.
+// a job, or its data moves, it serves until its own step. Replicated and start-first services leave after the steps,
+// unless another service needs one of their ports.
 func (p *planner) planRollout(steps []Step) {
 	var leaveFirst, leaveAtStep, leaveLast []string
 	for _, name := range p.Services {
@@ -144,8 +144,8 @@ func (p *planner) planStep(step Step, verb string) {
 	p.addActions(start)
 }
 
-// findLeavingServices returns the given services that have containers on a host but are no longer placed there. It omits a service
-// while none of the service's new hosts can take over.
+// findLeavingServices returns the given services that have containers on a host but are no longer placed there. It
+// omits a service while none of the service's new hosts can take over.
 func (p *planner) findLeavingServices(h *Facts, services []string) []string {
 	return filter(p.Present(h, services), func(name string) bool {
 		return !p.Runs(h.Name, name) && len(p.reachableHostsOf(name)) > 0
@@ -213,7 +213,8 @@ func (p *planner) planClear(h *Facts) {
 		return !slices.Contains(leaving, name) && !isRemovedAsOrphan
 	})
 	if len(staying) > 0 {
-		p.warn("%s still has containers of %s; --remove-orphans or their profile removes them", h.Name, joinWithCommas(staying))
+		p.warn("%s still has containers of %s; --remove-orphans or their profile removes them",
+			h.Name, joinWithCommas(staying))
 		return
 	}
 
@@ -245,7 +246,9 @@ func (p *planner) planOrphans(h *Facts) {
 func (p *planner) planRemovalOfOrphans(h *Facts, orphans []Container) {
 	removal := RemoveOrphans{Host: h.Name, Containers: orphans}
 	if slices.ContainsFunc(orphans, Container.Running) {
-		removal.Successors = filter(p.Services, func(name string) bool { return !p.runsAnywhere(name) && !p.IsJob(name) })
+		removal.Successors = filter(p.Services, func(name string) bool {
+			return !p.runsAnywhere(name) && !p.IsJob(name)
+		})
 	}
 
 	p.planAwaitHealth(removal.Successors)
@@ -262,7 +265,8 @@ func (p *Placement) isOrphan(c Container) bool {
 
 // isFinishedOneOff reports whether "run" has left a container behind. Compose counts it as an orphan.
 func (p *Placement) isFinishedOneOff(c Container) bool {
-	return c.Labels[LabelProject] == p.project.Name && c.Labels["com.docker.compose.oneoff"] == "True" && c.State == "exited"
+	return c.Labels[LabelProject] == p.project.Name && c.Labels["com.docker.compose.oneoff"] == "True" &&
+		c.State == "exited"
 }
 
 func (p *planner) runsAnywhere(service string) bool {

@@ -6,7 +6,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
-// optStartFirst is a service's option in compose.hosts, and the value of deploy.update_config.order that means the same.
+// optStartFirst is a service's option in compose.hosts, and the value of deploy.update_config.order that means the
+// same.
 const optStartFirst = "start-first"
 
 func (p *Placement) asksStartFirst(s types.ServiceConfig) bool {
@@ -18,10 +19,14 @@ func (p *Placement) asksStartFirst(s types.ServiceConfig) bool {
 func (p *Placement) findStartFirstObstacle(s types.ServiceConfig) string {
 	published, kept := splitPorts(s.Ports)
 	isFixedPort := func(port types.ServicePortConfig) bool { return port.Published != "" && port.Published != "0" }
-	sharesItsNamespace := func(other string) bool { return slices.Contains(sharedServicesOf(p.services[other]), s.Name) }
+	sharesItsNamespace := func(other string) bool {
+		return slices.Contains(sharedServicesOf(p.services[other]), s.Name)
+	}
 
 	networks := sortedKeys(s.Networks)
-	hasAddressOn := func(key string) bool { return hasFixedAddress(s, key) || attachmentOf(s, key).DriverOpts["ip"] != "" }
+	hasAddressOn := func(key string) bool {
+		return hasFixedAddress(s, key) || attachmentOf(s, key).DriverOpts["ip"] != ""
+	}
 	isOnReachableOverlay := slices.ContainsFunc(networks, func(key string) bool {
 		return p.overlays[key] != "" && !p.project.Networks[key].Internal
 	})
@@ -52,7 +57,8 @@ func (p *Placement) startsFirst(s types.ServiceConfig) bool {
 	return p.asksStartFirst(s) && p.findStartFirstObstacle(s) == ""
 }
 
-// updatesStartFirst reports whether this command updates a service start-first. --wait=false and --no-start turn that off.
+// updatesStartFirst reports whether this command updates a service start-first. --wait=false and --no-start turn that
+// off.
 func (p *planner) updatesStartFirst(service string) bool {
 	return p.startsFirst(p.services[service]) && !p.NoWait && !p.NoStart
 }
@@ -70,10 +76,12 @@ func (p *planner) checkCanKeepOld(h *Facts, service string) bool {
 
 		switch {
 		case slices.ContainsFunc(container.Mounts, isWritable):
-			p.warn("service %q stops before its new container starts, because its container has a writable volume", service)
+			p.warn("service %q stops before its new container starts, because its container has a writable volume",
+				service)
 			return false
 		case dockerHoldsPort:
-			p.warn("service %q stops once more before its new container starts, because Docker still publishes its ports", service)
+			p.warn("service %q stops once more before its new container starts, "+
+				"because Docker still publishes its ports", service)
 			return false
 		}
 	}
@@ -87,7 +95,8 @@ func (p *planner) warnOfIgnoredSettings() {
 		s := p.services[name]
 		switch wantsStartFirst := p.asksStartFirst(s); {
 		case wantsStartFirst && p.findStartFirstObstacle(s) != "":
-			p.warn("service %q stops before its new container starts, because it has %s", name, p.findStartFirstObstacle(s))
+			p.warn("service %q stops before its new container starts, because it has %s",
+				name, p.findStartFirstObstacle(s))
 		case wantsStartFirst && p.NoWait:
 			p.warn("service %q stops before its new container starts, because of --wait=false", name)
 		}

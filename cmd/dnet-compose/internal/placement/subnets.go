@@ -24,8 +24,8 @@ func (n Network) bridgeInterface() string {
 	return cmp.Or(n.Options["com.docker.network.bridge.name"], "br-"+n.ID[:min(len(n.ID), 12)])
 }
 
-// routes returns the subnets that a host reaches. The subnets of Docker's bridges come from Docker's API, so they are known even for a host
-// without shell access.
+// routes returns the subnets that a host reaches. The subnets of Docker's bridges come from Docker's API, so they are
+// known even for a host without shell access.
 func (h *Facts) routes() (out []Route) {
 	for _, n := range h.Networks {
 		for _, config := range n.IPAM.Config {
@@ -44,8 +44,9 @@ func (p *planner) clusterNetwork(name string) *httpapi.Network {
 	return nil
 }
 
-// planNetworksAndPolicies checks the subnets on all hosts, creates the networks that must exist before Compose runs, adds the new policies,
-// and removes the project's bridge networks. A network that reuses a bridge's subnet is created after that bridge is removed.
+// planNetworksAndPolicies checks the subnets on all hosts, creates the networks that must exist before Compose runs,
+// adds the new policies, and removes the project's bridge networks. A network that reuses a bridge's subnet is created
+// after that bridge is removed.
 func (p *planner) planNetworksAndPolicies() {
 	var created, afterBridges []httpapi.NetworkCreate
 	var fixedSubnets []netip.Prefix
@@ -61,7 +62,8 @@ func (p *planner) planNetworksAndPolicies() {
 		overlapsOldBridge := p.checkSubnets(key, create)
 
 		// The plugin creates a network on demand. That is too late for fixed subnets, policies and replaced bridges.
-		leftToPlugin := len(requestedSubnets(create)) == 0 && !slices.Contains(withPolicies, create.Name) && len(p.bridges) == 0
+		leftToPlugin := len(requestedSubnets(create)) == 0 && !slices.Contains(withPolicies, create.Name) &&
+			len(p.bridges) == 0
 		if p.clusterNetwork(create.Name) != nil || leftToPlugin {
 			continue
 		}
@@ -115,7 +117,8 @@ func (p *planner) checkSubnets(key string, create httpapi.NetworkCreate) (overla
 		for _, other := range p.Cluster.Networks {
 			taken := slices.ContainsFunc(other.Subnets, func(s httpapi.Subnet) bool { return s.Pool.Overlaps(subnet) })
 			if taken && isNew {
-				p.refuse("network %q: subnet %s overlaps that of dnet's network %s; choose another subnet", key, subnet, other.Name)
+				p.refuse("network %q: subnet %s overlaps that of dnet's network %s; choose another subnet",
+					key, subnet, other.Name)
 			}
 		}
 
@@ -137,7 +140,8 @@ func (p *planner) checkSubnets(key string, create httpapi.NetworkCreate) (overla
 func (p *planner) checkRoutes(h *Facts, key string, subnet netip.Prefix, ownLinks []string) (overlapsOldBridge bool) {
 	for _, route := range h.routes() {
 		// A wider route, such as a VPN's, keeps working for the other addresses.
-		isWider := route.Prefix.Bits() < subnet.Bits() && !route.Connected && !p.hasNetworkOption(key, cnm.OptOneInterface)
+		isWider := route.Prefix.Bits() < subnet.Bits() && !route.Connected &&
+			!p.hasNetworkOption(key, cnm.OptOneInterface)
 		if !route.Prefix.Overlaps(subnet) || isWider || slices.Contains(ownLinks, route.Link) {
 			continue
 		}

@@ -29,7 +29,8 @@ func (p *planner) checkPortsAreFree(h *Facts, s types.ServiceConfig) {
 
 		// If a replica already runs without this host's port, an update takes nothing down.
 		isAlreadyDeployed := balancerPublishes && slices.ContainsFunc(p.containersOf(h, s.Name), port.isHeldBy)
-		p.warnOrRefuse(isAlreadyDeployed, "%s: service %q needs port %d/%s, which %s has; stop that, or choose another port",
+		p.warnOrRefuse(isAlreadyDeployed, "%s: service %q needs port %d/%s, which %s has; "+
+			"stop that, or choose another port",
 			h.Name, s.Name, port.port, port.protocol, holder)
 	}
 }
@@ -97,7 +98,11 @@ func (p *planner) describeForeignHolder(h *Facts, port hostPort) string {
 // mayOwnSocket reports whether a listening socket on a host may belong to the project. Such a socket is no conflict,
 // because the rollout closes it before the port is needed.
 func (p *planner) mayOwnSocket(h *Facts, socket agent.Socket) bool {
-	port := hostPort{address: socket.Address.Addr().String(), protocol: socket.Protocol, port: int(socket.Address.Port())}
+	port := hostPort{
+		address:  socket.Address.Addr().String(),
+		protocol: socket.Protocol,
+		port:     int(socket.Address.Port()),
+	}
 	isProcessKnown := socket.Process != ""
 	mayBeDocker := !isProcessKnown || strings.HasPrefix(socket.Process, "docker")
 	mayBeDnet := !isProcessKnown || strings.HasPrefix(socket.Process, "dnet")

@@ -84,7 +84,9 @@ func (p *Placement) findUnfinishedUpdates(h *Facts, service string) []CleanUpUpd
 		}
 
 		// The container to keep sorts first.
-		slices.SortStableFunc(group, func(a, b Container) int { return cmp.Compare(p.roleInUpdate(a), p.roleInUpdate(b)) })
+		slices.SortStableFunc(group, func(a, b Container) int {
+			return cmp.Compare(p.roleInUpdate(a), p.roleInUpdate(b))
+		})
 		cleanUps = append(cleanUps, CleanUpUpdate{
 			Host:   h.Name,
 			Keep:   group[0],
