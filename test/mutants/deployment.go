@@ -12,12 +12,12 @@ func deploymentMutants() []mutant {
 		},
 		{
 			name: "compose: a single-host service starts before it has left its old host",
-			file: placement + "/rollout.go", from: "case c.Replicated(name), c.keepsOld", to: "case true, c.keepsOld",
+			file: placement + "/rollout.go", from: "case p.Replicated(name), p.updatesStartFirst", to: "case true, p.updatesStartFirst",
 			test: generated, says: "while it runs on",
 		},
 		{
 			name: "compose: a service moves away from its volume",
-			file: placement + "/data_left.go", from: "left = c.findMountedData(h, s, isEstablished)", to: "left = nil",
+			file: placement + "/data_left.go", from: "left = p.findMountedData(h, s, isEstablished)", to: "left = nil",
 			test: generated, says: "starts afresh",
 		},
 		{
@@ -32,7 +32,7 @@ func deploymentMutants() []mutant {
 		},
 		{
 			name: "compose: a host's own file is replaced",
-			file: mounted + "/compare.go", from: `, was.Kind != "" && !was.Unchanged:`, to: ":",
+			file: mounted + "/compare.go", from: ", c.isEditedOnHost(name):", to: ":",
 			test: testID{mounted, "TestHostKeepsItsOwnFiles"}, says: "keeps",
 		},
 		{

@@ -9,7 +9,7 @@ func fileMutants() []mutant {
 	return []mutant{
 		{
 			name: "files: another container's writable mount protects no path",
-			file: placement + "/files.go", from: `addOnce(&q.Writable, "%s", source)`, to: "_ = source",
+			file: placement + "/files.go", from: `addOnce(&q.Writable, source)`, to: "_ = source",
 			test: testID{placement, "TestFileQuery"}, says: "the protected paths are",
 		},
 		{

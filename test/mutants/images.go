@@ -21,7 +21,7 @@ func imageMutants() []mutant {
 		},
 		{
 			name: "images: another project's move of a tag counts as the user's",
-			file: placement + "/image_choice.go", from: "(move.Project != y.project.Name || !move.Requested)", to: `move.Project == ""`,
+			file: placement + "/image_choice.go", from: "(move.Project != history.project.Name || !move.Requested)", to: `move.Project == ""`,
 			test: testID{deploy, "TestGeneratedImages"}, says: "but the user has asked for",
 		},
 		{
