@@ -38,7 +38,7 @@ func (f *fleet) newVirtualHost(name string, transport http.RoundTripper) *host {
 func (f *fleet) listLocalFirst() []*host {
 	var hosts []*host
 	for _, h := range f.hosts {
-		if h.Here {
+		if h.IsLocal {
 			hosts = slices.Insert(hosts, 0, h)
 		} else {
 			hosts = append(hosts, h)

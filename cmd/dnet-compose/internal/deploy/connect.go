@@ -70,7 +70,7 @@ func (d dialer) newTransport(h *host) *http.Transport {
 func (system) connect(ctx context.Context, h *host, line placement.Host) (err error) {
 	address := line.Address
 	dockerFlag := "--host=" + line.Address
-	mayBeLocal := !h.Unlisted || h.Here // an unlisted host is remote, whatever its name, unless it is marked as local
+	mayBeLocal := !h.Unlisted || h.IsLocal // an unlisted host is remote, whatever its name, unless it is marked as local
 
 	switch {
 	case line.Context != "":
@@ -81,7 +81,7 @@ func (system) connect(ctx context.Context, h *host, line placement.Host) (err er
 		}
 	case address == "" && sshlogin.IsHere(line.Name) && mayBeLocal:
 		address = "unix://" + agent.DockerSocket()
-		h.Here = true
+		h.IsLocal = true
 	case address == "":
 		login, err := sshlogin.Parse(line.Name)
 		if err != nil {

@@ -196,7 +196,7 @@ func (e *executor) deleteNetwork(ctx context.Context, network placement.ProjectN
 
 	for _, h := range e.fleet.hosts {
 		for _, n := range h.Networks {
-			if !e.project.placement.OwnsNetwork(n) || n.Creates() != network.Name {
+			if !e.project.placement.OwnsNetwork(n) || n.CreatedOverlay() != network.Name {
 				continue
 			}
 			if err := h.removeNetwork(ctx, n); err != nil {

@@ -124,7 +124,7 @@ func (j *job) guessHost(service string) string {
 
 	placed := j.project.placement
 	for _, line := range placed.Hosts {
-		if !placed.Runs(line.Name, service) {
+		if !placed.IsPlacedOn(line.Name, service) {
 			continue
 		}
 
@@ -153,7 +153,7 @@ func (j *job) findHostsWith(ctx context.Context, service string, matches func(pl
 			continue
 		}
 
-		isExpected := h.Name == j.options.on || j.project.placement.Runs(h.Name, service)
+		isExpected := h.Name == j.options.on || j.project.placement.IsPlacedOn(h.Name, service)
 		if isExpected || j.fleet.isTrusted(ctx, h) {
 			hosts = append(hosts, h)
 		} else {
@@ -185,7 +185,7 @@ func (j *job) attach(ctx context.Context, h *host, flags []string) error {
 // isTrusted reports whether h is the local host, or a member of the cluster that does not have the restricted role of a
 // worker.
 func (f *fleet) isTrusted(ctx context.Context, h *host) bool {
-	if h.Here {
+	if h.IsLocal {
 		return true
 	}
 

@@ -117,7 +117,7 @@ func (s *fakeSite) host(name string) *fakeHost {
 }
 
 func (s *fakeSite) hostOf(h *host) *fakeHost {
-	if h.Here {
+	if h.IsLocal {
 		return s.hosts[0]
 	}
 	return s.host(h.Name)
@@ -149,14 +149,14 @@ func (s *fakeSite) step(ctx context.Context, changes bool, do func() error) erro
 }
 
 func (s *fakeSite) connect(_ context.Context, h *host, _ placement.Host) error {
-	h.Here = h.Here || h.Name == s.hosts[0].name
+	h.IsLocal = h.IsLocal || h.Name == s.hosts[0].name
 	there := s.hostOf(h)
 	if there == nil || there.off {
 		return errors.New("no route to host")
 	}
 	docker := transport{s, func(r *http.Request, body []byte) (int, any) { return s.serveDocker(there, r, body) }}
 	h.link.docker = dockerTransport{transport: docker, host: there}
-	if !h.Here {
+	if !h.IsLocal {
 		remote := s.newAgent(there)
 		h.SSH, h.link.agent, h.link.daemon = []string{there.name}, remote, s.daemon(there)
 		h.onClose(remote.close)

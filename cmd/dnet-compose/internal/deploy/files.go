@@ -27,7 +27,7 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 	var remoteReports []*mounted.Report
 	for _, h := range s.fleet.hosts {
 		query := s.placement.FileQuery(s.found, &h.Facts, s.want.files)
-		hasRemoteAgent := !h.Here && h.link.agent != nil
+		hasRemoteAgent := !h.IsLocal && h.link.agent != nil
 		if !hasRemoteAgent || isEmptyQuery(query) {
 			continue
 		}
@@ -100,7 +100,7 @@ func (e *executor) installFiles(ctx context.Context, h *host, action placement.I
 	}
 
 	_, err = h.link.agent.Install(ctx, agent.Mounts{Directory: e.project.WorkingDir, Roots: action.Roots})
-	if h.Here && isUnwritable(err) { // the user has no home directory
+	if h.IsLocal && isUnwritable(err) { // the user has no home directory
 		return nil
 	}
 

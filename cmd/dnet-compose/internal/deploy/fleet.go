@@ -146,15 +146,15 @@ func readDaemonInfo(ctx context.Context, daemon *client.Client, required bool) (
 	return info, nil
 }
 
-// useLocalClientsIfLocal checks whether h is the local host. If so, it sets h.Here, and makes h use the in-process
+// useLocalClientsIfLocal checks whether h is the local host. If so, it sets h.IsLocal, and makes h use the in-process
 // agent and the local daemon, however its Docker is reached.
 func (f *fleet) useLocalClientsIfLocal(h *host) {
 	hasLocalDaemonID := h.ID != "" && h.ID == f.self.ControllerID
-	if !h.Here && !hasLocalDaemonID {
+	if !h.IsLocal && !hasLocalDaemonID {
 		return
 	}
 
-	h.Here = true
+	h.IsLocal = true
 	h.link.agent = f.local
 	h.link.daemon = f.daemon
 	h.link.surveyWithoutAgent = nil
@@ -205,7 +205,7 @@ func (f *fleet) findHost(name string) *host {
 // findListedLocalHost returns the local host, or nil if compose.hosts does not list it.
 func (f *fleet) findListedLocalHost() *host {
 	for _, h := range f.hosts {
-		if h.Here {
+		if h.IsLocal {
 			return h
 		}
 	}

@@ -35,11 +35,11 @@ func (e *executor) provideImage(ctx context.Context, a placement.ProvideImage) e
 // needed, so that other projects do not remove it.
 func (e *executor) recordChoice(ctx context.Context, a placement.ProvideImage) error {
 	name := images.Normalize(a.Name)
-	hosts := e.fleet.findHosts(slices.Sorted(maps.Keys(a.Choices)))
+	hosts := e.fleet.findHosts(slices.Sorted(maps.Keys(a.UsesToRecord)))
 
 	errs := forEachHost(hosts, func(_ int, h *host) error {
 		err := e.updateImageRecord(ctx, h, func(record *images.Record) {
-			for _, use := range a.Choices[h.Name] {
+			for _, use := range a.UsesToRecord[h.Name] {
 				record.SetChoice(e.buildChoice(h, a, use))
 			}
 			if e.options.verb != "build" && e.options.verb != "pull" {
@@ -70,7 +70,7 @@ func (e *executor) buildChoice(h *host, a placement.ProvideImage, use images.Use
 		Name:         images.Normalize(a.Name),
 		Architecture: a.Architecture,
 		Time:         a.Time.UTC(),
-		Placed:       e.project.placement.Runs(h.listedName(), use.Service),
+		Placed:       e.project.placement.IsPlacedOn(h.listedName(), use.Service),
 		Tagged:       tagged.Fingerprint(),
 	}
 

@@ -77,7 +77,7 @@ func (f *fleet) listHostsToLock() []*host {
 	hosts := []*host{local}
 	for _, h := range f.hosts {
 		isDuplicate := h.ID != "" && slices.ContainsFunc(hosts, func(other *host) bool { return other.ID == h.ID })
-		hasRemoteAgent := h.link.agent != nil && !h.Here
+		hasRemoteAgent := h.link.agent != nil && !h.IsLocal
 		if hasRemoteAgent && !isDuplicate {
 			hosts = append(hosts, h)
 		}

@@ -38,7 +38,7 @@ func (j *job) logs(ctx context.Context) error {
 }
 
 func (j *job) showLogs(ctx context.Context, h *host, services []string, output io.Writer) error {
-	present := j.project.placement.Present(&h.Facts, services)
+	present := j.project.placement.ServicesWithContainers(&h.Facts, services)
 	if len(present) == 0 {
 		return nil
 	}

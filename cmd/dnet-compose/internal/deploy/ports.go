@@ -21,7 +21,7 @@ func (e *executor) releasePorts(ctx context.Context) (conflicts []string, _ erro
 	}
 	conflicts = e.project.placement.Conflicts(services)
 
-	waiting := e.project.placement.Waiting(services)
+	waiting := e.project.placement.BalancersWithWarnings(services)
 	var released bool
 	for _, s := range services {
 		if !reservesNeededPort(s, waiting) || !e.ownsService(s) {

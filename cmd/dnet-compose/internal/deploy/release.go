@@ -101,7 +101,7 @@ func (r *release) begin(ctx context.Context) error {
 // findImage returns the image that a service is about to run on the first of its hosts, or nil.
 func (r *release) findImage(service string) *images.Image {
 	for _, h := range r.fleet.hosts {
-		if r.project.placement.Runs(h.Name, service) {
+		if r.project.placement.IsPlacedOn(h.Name, service) {
 			return h.Images.Find(r.project.placement.ImageOf(service))
 		}
 	}
@@ -161,7 +161,7 @@ func (r *release) keepVersions(ctx context.Context, services []string) error {
 		if err := r.keepImages(ctx, h, unrecordedByHost[i]); err != nil {
 			return cnm.Wrap(h.Name, err)
 		}
-		if h.Here { // its files are kept below
+		if h.IsLocal { // its files are kept below
 			return nil
 		}
 		return h.callIfAgentKeepsState(func() error {

@@ -163,7 +163,7 @@ func (r *rollback) addService(ctx context.Context, service string) error {
 	restoration := versions.Restoration{Service: service, Version: to, Pinned: pinned}
 
 	for _, h := range r.fleet.hosts {
-		if !r.project.placement.Runs(h.Name, service) {
+		if !r.project.placement.IsPlacedOn(h.Name, service) {
 			continue
 		}
 		if err := r.addReplica(ctx, h, restoration); err != nil {

@@ -94,7 +94,7 @@ func (j *job) parseRunMounts() ([]types.ServiceVolumeConfig, error) {
 // before any connection exists, so it is false if this machine is listed with an address or a Docker context.
 func (j *job) isPlacedOnLocalHostName(service string) bool {
 	return slices.ContainsFunc(j.fleet.listed, func(line placement.Host) bool {
-		return j.project.placement.Runs(line.Name, service) && namesLocalHost(line)
+		return j.project.placement.IsPlacedOn(line.Name, service) && namesLocalHost(line)
 	})
 }
 
@@ -103,7 +103,7 @@ func (j *job) isPlacedOnLocalHostName(service string) bool {
 func (j *job) chooseRunHost(service string, hasDependencies bool) (*host, error) {
 	hosts := slices.DeleteFunc(j.fleet.listLocalFirst(), func(h *host) bool {
 		userChoseAnother := j.options.on != "" && h.Name != j.options.on
-		return userChoseAnother || !j.project.placement.Runs(h.Name, service)
+		return userChoseAnother || !j.project.placement.IsPlacedOn(h.Name, service)
 	})
 
 	// An unreachable host may still run a dependency that is now placed elsewhere.

@@ -176,7 +176,7 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.found.Here = localHost.Paths
+	s.found.LocalPaths = localHost.Paths
 
 	if !slices.ContainsFunc(cluster.Hosts, func(h httpapi.Host) bool { return h.Self }) {
 		err := errors.New("this host is in no cluster; to create one with your other hosts, run: dnet cluster add HOST")
@@ -233,7 +233,7 @@ func (s *surveyor) identifyHost(ctx context.Context, h *host) error {
 	}
 
 	s.fleet.useLocalClientsIfLocal(h)
-	if !h.Here {
+	if !h.IsLocal {
 		return nil
 	}
 
@@ -254,7 +254,7 @@ func (s *surveyor) readUnlistedLocalHost(ctx context.Context) {
 
 	h := s.fleet.newHost(name)
 	h.Unlisted = true
-	h.Here = true
+	h.IsLocal = true
 	s.fleet.useLocalClientsIfLocal(h)
 
 	if err := s.fleet.programs.connect(ctx, h, placement.Host{Name: "localhost"}); err != nil {

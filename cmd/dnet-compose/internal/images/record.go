@@ -52,7 +52,7 @@ type Choice struct {
 	ID string `json:",omitempty"`
 	// Tagged is the image that this host had under the name. If it has another now, the tag has been moved.
 	Tagged Fingerprint `json:",omitempty"`
-	// Outdated has the IDs of the service's containers that were still to be replaced.
+	// Outdated has the IDs of the service's containers that were still to be replaced when the choice was recorded.
 	Outdated []string `json:",omitempty"`
 }
 

@@ -338,7 +338,7 @@ func (p *planner) warnOfAbsent(absent *absentHost, services []string) {
 	}
 
 	for _, name := range absent.services {
-		if p.actsOnService(name) && !p.Runs(absent.name, name) {
+		if p.actsOnService(name) && !p.IsPlacedOn(absent.name, name) {
 			p.warn("if %s returns, its old copy of %q runs again until the next up; "+
 				"keep a line for that host in %s until then",
 				absent.name, name, FileName)
@@ -400,7 +400,7 @@ func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig)
 // mayMoveFromAbsent reports whether a service is about to get its first container, and may have run on an absent host.
 func (p *planner) mayMoveFromAbsent(absent *absentHost, service string) bool {
 	hasContainer := p.hasContainerAnywhere(service)
-	startsElsewhere := len(p.reachableHostsOf(service)) > 0 && !p.Runs(absent.name, service)
+	startsElsewhere := len(p.reachableHostsOf(service)) > 0 && !p.IsPlacedOn(absent.name, service)
 
 	// The host may have run the service under an earlier name. A host that was shut down has no records at all.
 	mayBeRenamed := slices.ContainsFunc(absent.services, func(name string) bool {

@@ -72,15 +72,15 @@ func (p *Placement) Declares(service, balancer, network string) bool {
 
 // Conflicts returns the warnings about the published ports of the dnet services that the project declares.
 func (p *Placement) Conflicts(services []httpapi.BalancedService) (out []string) {
-	for _, s := range p.Waiting(services) {
+	for _, s := range p.BalancersWithWarnings(services) {
 		out = append(out, s.Warnings...)
 	}
 	return out
 }
 
-// Waiting returns the project's dnet services that have a warning about their published ports, as when they wait for a
+// BalancersWithWarnings returns the project's dnet services that have a warning about their published ports, as when they wait for a
 // port that is taken.
-func (p *Placement) Waiting(services []httpapi.BalancedService) []httpapi.BalancedService {
+func (p *Placement) BalancersWithWarnings(services []httpapi.BalancedService) []httpapi.BalancedService {
 	return filter(services, func(s httpapi.BalancedService) bool {
 		declares := func(name string) bool { return p.Declares(name, s.Name, s.Network) }
 		return len(s.Warnings) > 0 && slices.ContainsFunc(p.All(), declares)

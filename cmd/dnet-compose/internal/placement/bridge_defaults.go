@@ -99,7 +99,7 @@ func (p *planner) checkDefaultBinding(h *Facts, key, address string) {
 		s := p.services[name]
 		_, balancerPublishes := p.balancerOf(s)
 		publishesOnAllHosts := balancerPublishes && p.Replicated(name)
-		affectsHost := publishesOnAllHosts || p.Runs(h.Name, name) || p.hasContainerOn(h, name)
+		affectsHost := publishesOnAllHosts || p.IsPlacedOn(h.Name, name) || p.hasContainerOn(h, name)
 		if !isOnNetwork(s, key) || !affectsHost {
 			continue
 		}

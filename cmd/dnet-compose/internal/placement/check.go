@@ -154,7 +154,7 @@ func (p *planner) hasAnonymousVolume(h *Facts) bool {
 func (p *planner) plainComposeCommand(h *Facts, skipOverride bool) []string {
 	words := []string{"docker"}
 	i := slices.IndexFunc(p.Placement.Hosts, func(line Host) bool { return line.Name == h.Name })
-	if i >= 0 && !h.Here {
+	if i >= 0 && !h.IsLocal {
 		words = append(words, p.Placement.Hosts[i].dockerFlag())
 	}
 

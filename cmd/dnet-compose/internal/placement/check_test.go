@@ -35,10 +35,10 @@ func newSite() *site {
 		s.Hosts = append(s.Hosts, &Facts{
 			Name: name, ID: name, SSH: []string{name}, Version: "0.6.0~git1", DockerVersion: "28.5.2+dfsg", Networks: []Network{{Name: "proxy", Driver: "bridge"}},
 			Paths:  map[string]PathKind{"/srv/app/conf": Directory, "/srv/app/key": File, "/srv/app/files": Missing},
-			Images: withImage("x"), Here: name == "a", Files: &mounted.Report{}, BridgeDefaults: map[string]string{},
+			Images: withImage("x"), IsLocal: name == "a", Files: &mounted.Report{}, BridgeDefaults: map[string]string{},
 		})
 	}
-	s.a, s.b, s.Hosts, s.Here = s.Hosts[0], s.Hosts[1], s.Hosts[:2], s.Hosts[0].Paths
+	s.a, s.b, s.Hosts, s.LocalPaths = s.Hosts[0], s.Hosts[1], s.Hosts[:2], s.Hosts[0].Paths
 	return s
 }
 
@@ -189,7 +189,7 @@ func TestChecksOfFiles(t *testing.T) {
 		},
 		{
 			name: "secret nowhere", hosts: "a;b",
-			change:  func(s *site) { s.Here["/srv/app/key"] = Missing },
+			change:  func(s *site) { s.LocalPaths["/srv/app/key"] = Missing },
 			refusal: `a lacks "/srv/app/key"`,
 		},
 		{

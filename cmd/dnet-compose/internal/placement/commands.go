@@ -99,7 +99,7 @@ func Numbered(commands []string) string {
 // sshCommand returns the ssh command, to which the caller appends what to run on the host. It returns nil for the local
 // host, for which h may be nil.
 func (h *Facts) sshCommand() []string {
-	if h == nil || h.Here {
+	if h == nil || h.IsLocal {
 		return nil
 	}
 

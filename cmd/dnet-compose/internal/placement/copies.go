@@ -12,7 +12,7 @@ import (
 // host then has a separate copy. It asks for consent before it splits data that is in use.
 func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig) {
 	hosts := p.hostsOfServices(sharesSource(v))
-	isLocalDataDirectory := p.holdsHostLocalData(v) && p.Here[v.Source] != File
+	isLocalDataDirectory := p.holdsHostLocalData(v) && p.LocalPaths[v.Source] != File
 	if !isLocalDataDirectory || len(hosts) < 2 {
 		return
 	}
@@ -29,18 +29,18 @@ func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig
 	if p.Terminal && inUse && slices.ContainsFunc(p.reachableHostsOf(service), getsNewCopy) {
 		p.ask("Service %q writes to %s, which is in use. Each of %s will have its own, "+
 			"and none sees what the others write. Go on?",
-			service, data.describe(p.Here), joinWithCommas(hosts))
+			service, data.describe(p.LocalPaths), joinWithCommas(hosts))
 	}
 
 	createsCopy := slices.ContainsFunc(p.listedHosts(), getsNewCopy)
 	if readerHosts := p.hostsWithoutWriter(service, v, createsCopy); len(readerHosts) > 0 {
 		p.warn("service %q fills %s only on %s, so the containers on %s do not see its files; "+
 			"if it may run on each host, add %[1]s to their lines in %[5]s",
-			service, data.describe(p.Here), joinWithCommas(p.hostsByService[service]),
+			service, data.describe(p.LocalPaths), joinWithCommas(p.hostsByService[service]),
 			joinWithCommas(readerHosts), FileName)
 	} else if createsCopy {
 		p.warn("service %q writes to %s, and each of %s has its own",
-			service, data.describe(p.Here), joinWithCommas(hosts))
+			service, data.describe(p.LocalPaths), joinWithCommas(hosts))
 	}
 }
 

@@ -41,7 +41,7 @@ func (p *planner) checkMove(s types.ServiceConfig) {
 	})
 
 	for _, h := range p.Hosts {
-		if p.Runs(h.Name, s.Name) {
+		if p.IsPlacedOn(h.Name, s.Name) {
 			continue
 		}
 
@@ -200,7 +200,7 @@ func (p *planner) isProjectsOwnPath(h *Facts, service, path string) bool {
 
 	// A local path counts as the project's unless the user wants it moved. That is safe if the service's new hosts have
 	// reported their paths, because checkPaths then refuses a host that lacks it.
-	if h.Here {
+	if h.IsLocal {
 		canCheckNewHosts := !slices.ContainsFunc(p.reachableHostsOf(service), func(placed *Facts) bool {
 			return placed.Paths == nil
 		})

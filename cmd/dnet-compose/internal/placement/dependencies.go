@@ -151,7 +151,7 @@ func (p *planner) waitsForJob(service string) bool {
 // RestartsAfter reports whether "up" restarts a service on a host after it has recreated a dependency on some host,
 // because of "restart: true". If the service's host has a replica of the dependency, only that replica counts.
 func (p *Placement) RestartsAfter(service, dependency Replica) bool {
-	isNearest := dependency.Host == service.Host || !p.Runs(service.Host, dependency.Service)
+	isNearest := dependency.Host == service.Host || !p.IsPlacedOn(service.Host, dependency.Service)
 
 	return isNearest && p.services[service.Service].DependsOn[dependency.Service].Restart
 }

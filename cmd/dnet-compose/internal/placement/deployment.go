@@ -282,7 +282,7 @@ func (p *planner) narrowToExisting(steps []Step) []Step {
 		if h == nil {
 			continue
 		}
-		if present := p.Present(h, step.Services); len(present) > 0 {
+		if present := p.ServicesWithContainers(h, step.Services); len(present) > 0 {
 			existing = append(existing, Step{Host: step.Host, Services: present})
 		}
 	}
@@ -303,8 +303,8 @@ func (p *Placement) Build(s Survey, r Request) *Plan {
 	return &planner.Plan
 }
 
-// Present narrows a list of services to the ones that have a container on a host, running or not.
-func (p *Placement) Present(h *Facts, services []string) []string {
+// ServicesWithContainers narrows a list of services to the ones that have a container on a host, running or not.
+func (p *Placement) ServicesWithContainers(h *Facts, services []string) []string {
 	return intersect(services, h.Services(p.project.Name))
 }
 

@@ -106,7 +106,7 @@ func (p *planner) checkDockerAPI(h *Facts, services []string) {
 			continue
 		}
 
-		switch runsService := p.Runs(h.Name, name); {
+		switch runsService := p.IsPlacedOn(h.Name, name); {
 		case h.Version == "":
 			p.warn("%s is not reached over SSH, so its setting dockerapi is not checked", h.Name)
 		case runsService && h.DockerAPI != "":

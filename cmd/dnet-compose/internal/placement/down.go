@@ -131,7 +131,7 @@ func (d *downPlanner) planTakeDown(h *Facts) {
 	action.Orphans = filter(action.Containers, func(c Container) bool {
 		return c.Running() && !slices.Contains(d.Services, c.Service(d.project.Name))
 	})
-	action.WithStopHooks = filter(d.Present(h, d.Services), func(name string) bool {
+	action.WithStopHooks = filter(d.ServicesWithContainers(h, d.Services), func(name string) bool {
 		return len(d.services[name].PreStop) > 0
 	})
 
@@ -165,7 +165,7 @@ func (d *downPlanner) listDockerNetworks(h *Facts, services []string) []string {
 			_, isAttached := c.NetworkSettings.Networks[n.Name]
 			return isAttached && c.Running() && d.keepsContainer(c)
 		})
-		goesWithProject := len(d.remaining) == 0 && n.Creates() != "" // an overlay that the project has created
+		goesWithProject := len(d.remaining) == 0 && n.CreatedOverlay() != "" // an overlay that the project has created
 		isSelected := d.removal.AllResources || slices.Contains(serviceNetworks, n.Name) || goesWithProject
 
 		if isSelected && !staysInUse {
@@ -258,7 +258,7 @@ func (d *downPlanner) listProjectNetworks() []ProjectNetwork {
 	names := d.OwnNetworks()
 	for _, h := range d.listedHosts() {
 		for _, n := range filter(h.Networks, d.OwnsNetwork) { // the file may no longer have it
-			names = append(names, n.Creates())
+			names = append(names, n.CreatedOverlay())
 		}
 	}
 

@@ -20,11 +20,11 @@ type Survey struct {
 	// and did not answer.
 	Hosts       []*Facts
 	Unreachable map[string]error
-	// Here describes Placement.Paths on the local host. Files describes the local originals of the mounts that were
+	// LocalPaths describes Placement.Paths on the local host. Files describes the local originals of the mounts that were
 	// scanned on the other hosts, or is nil.
-	Here  map[string]PathKind
-	Files *mounted.Report
-	Now   time.Time
+	LocalPaths map[string]PathKind
+	Files      *mounted.Report
+	Now        time.Time
 }
 
 // Cluster is what the daemon of this host knows.
@@ -41,8 +41,8 @@ type Facts struct {
 	// Name is the host's name in compose.hosts. Unlisted is true for a cluster host that the file does not list.
 	Name     string
 	Unlisted bool
-	// Here is true for the host of the command.
-	Here bool
+	// IsLocal is true for the host of the command.
+	IsLocal bool
 	// SSH holds the arguments with which ssh reaches it, if it does.
 	SSH []string
 	// ID and Version are those of its dnet. Version is empty on a host without a shell.
@@ -90,7 +90,7 @@ func (s Survey) findHost(name string) *Facts {
 
 // localHost returns the facts of the command's host, or nil if its Docker has not answered.
 func (s Survey) localHost() *Facts {
-	if i := slices.IndexFunc(s.Hosts, func(h *Facts) bool { return h.Here }); i >= 0 {
+	if i := slices.IndexFunc(s.Hosts, func(h *Facts) bool { return h.IsLocal }); i >= 0 {
 		return s.Hosts[i]
 	}
 	return nil
@@ -109,7 +109,7 @@ func (s Survey) findMember(h *Facts) *httpapi.Host {
 
 // reachableHostsOf returns the hosts of a service that have answered.
 func (p *planner) reachableHostsOf(service string) []*Facts {
-	return filter(p.listedHosts(), func(h *Facts) bool { return p.Runs(h.Name, service) })
+	return filter(p.listedHosts(), func(h *Facts) bool { return p.IsPlacedOn(h.Name, service) })
 }
 
 func (p *Placement) containersOf(h *Facts, service string) []Container {
@@ -163,9 +163,9 @@ func (n Network) overlayName() string {
 	return n.Options[optNetwork]
 }
 
-// Creates returns the name of the dnet overlay that the plugin creates on demand for this Docker network. It returns ""
+// CreatedOverlay returns the name of the dnet overlay that the plugin creates on demand for this Docker network. It returns ""
 // without the option "driver": the Docker network then only refers to an existing overlay.
-func (n Network) Creates() string {
+func (n Network) CreatedOverlay() string {
 	if n.Options[optDriver] == "" {
 		return ""
 	}

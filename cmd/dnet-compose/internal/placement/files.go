@@ -119,8 +119,8 @@ func (p *Placement) comparedMounts(s Survey, h *Facts, services []string) (out [
 	for _, name := range services {
 		hasContainer := slices.ContainsFunc(s.Hosts, func(other *Facts) bool { return p.hasContainerOn(other, name) })
 		for path, use := range p.mountedPaths(p.services[name]) {
-			isUncopiedOnReplica := p.Replicated(name) && p.Runs(h.Name, name) && !slices.Contains(copied, path)
-			mayBeLeftData := use.writable && !hasContainer && !p.Runs(h.Name, name)
+			isUncopiedOnReplica := p.Replicated(name) && p.IsPlacedOn(h.Name, name) && !slices.Contains(copied, path)
+			mayBeLeftData := use.writable && !hasContainer && !p.IsPlacedOn(h.Name, name)
 			isComparable := mounted.Below(path, p.project.WorkingDir) || !isHostSpecificPath(path)
 
 			if isComparable && (isUncopiedOnReplica || mayBeLeftData) {
@@ -233,7 +233,7 @@ func (p *planner) checkPaths(h *Facts, services []string) {
 				continue
 			}
 
-			isMissingLocally := p.Here[path] == Missing
+			isMissingLocally := p.LocalPaths[path] == Missing
 			belongsToSystem := isSystemPath(path) && !mounted.Below(path, p.project.WorkingDir)
 			if isMissingLocally || belongsToSystem {
 				p.refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
@@ -255,7 +255,7 @@ func (p *planner) willLackPath(h *Facts, path string, use hostPath) bool {
 	}
 
 	// If the local host lacks the path too, the empty directory that Docker creates is what the user expects.
-	isMeantToStartEmpty := p.Here[path] == Missing && use.created
+	isMeantToStartEmpty := p.LocalPaths[path] == Missing && use.created
 	movesWithService := belowAny(path, p.movingPaths)
 
 	return !isMeantToStartEmpty && !movesWithService && !p.copiesPath(h, path)
@@ -309,7 +309,7 @@ func (p *planner) copyCommand(to *Facts, paths []string) string {
 
 // fileReportOf returns the report on a host's files, or nil. A nil host is this one.
 func (p *planner) fileReportOf(h *Facts) *mounted.Report {
-	if h == nil || h.Here {
+	if h == nil || h.IsLocal {
 		return p.Files
 	}
 	return h.Files
@@ -342,7 +342,7 @@ func (p *planner) fileChangesOf(h *Facts, services ...string) []mounted.Change {
 func (p *planner) planInstallFiles(step Step) {
 	h := p.findHost(step.Host)
 	install := InstallFiles{Step: step, Roots: p.WatchedMounts(step.Services...)}
-	cannotReceiveFiles := h.Files == nil && !h.Here
+	cannotReceiveFiles := h.Files == nil && !h.IsLocal
 	if len(install.Roots) == 0 || cannotReceiveFiles {
 		return
 	}

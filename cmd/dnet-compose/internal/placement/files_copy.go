@@ -21,7 +21,7 @@ func (p *planner) planFiles(services []string) {
 	p.planRecordFiles(p.copiedMounts(services))
 
 	for _, h := range p.listedHosts() {
-		if h.Here {
+		if h.IsLocal {
 			continue
 		}
 
@@ -162,7 +162,7 @@ func (p *planner) checkUncopied(h *Facts, root string) {
 // refuses the command if some host would mount an empty directory instead, and warns otherwise.
 func (p *planner) checkMissingMount(holder *Facts, root string) {
 	for _, h := range p.listedHosts() {
-		isLacking := h.Here || (h.Files != nil && len(h.Files.Trees[root].Entries) == 0)
+		isLacking := h.IsLocal || (h.Files != nil && len(h.Files.Trees[root].Entries) == 0)
 		if isLacking && slices.Contains(p.copiedMounts(p.ServicesOn(h.Name, p.Services)), root) {
 			p.refuse("%q is missing here, so %s would mount an empty directory; to get it back from %s, run: %s",
 				root, h.Name, holder.Name, p.fetchCommand(holder, root))

@@ -24,7 +24,7 @@ const (
 // changed settings from changed files.
 func (p *Placement) HashOverride(h *Facts, services []string) ([]byte, error) {
 	selected := types.Project{Services: types.Services{}, Environment: p.project.Environment}
-	for _, name := range p.Present(h, p.ServicesOn(h.Name, services)) {
+	for _, name := range p.ServicesWithContainers(h, p.ServicesOn(h.Name, services)) {
 		selected.Services[name] = p.services[name]
 	}
 

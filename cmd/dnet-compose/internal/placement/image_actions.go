@@ -27,16 +27,16 @@ type ProvideImage struct {
 	ByDigest bool
 	// Hosts need the image. Changed are those that may not have it under the name yet.
 	Hosts, Changed []string
-	// Choices has, by host, the uses of the image (services and image mounts). When the action runs, the host stores an
+	// UsesToRecord has, by host, the uses of the image (services and image mounts). When the action runs, the host stores an
 	// images.Choice with this Time for each of them.
-	Choices map[string][]images.Use
-	Time    time.Time
+	UsesToRecord map[string][]images.Use
+	Time         time.Time
 }
 
 // addUseToRecord makes a host record, when the action runs, that a service or an image mount uses this image.
 func (a *ProvideImage) addUseToRecord(h *Facts, use images.Use) {
-	if !slices.Contains(a.Choices[h.Name], use) {
-		a.Choices[h.Name] = append(a.Choices[h.Name], use)
+	if !slices.Contains(a.UsesToRecord[h.Name], use) {
+		a.UsesToRecord[h.Name] = append(a.UsesToRecord[h.Name], use)
 	}
 }
 
@@ -125,7 +125,7 @@ func (p *planner) maySupersede(h *Facts) bool {
 		}
 
 		record.SetRelease(use.Use, provide.Version.Image)
-		for _, recordedUse := range provide.Choices[h.Name] {
+		for _, recordedUse := range provide.UsesToRecord[h.Name] {
 			record.SetChoice(images.Choice{
 				Use:          recordedUse,
 				Architecture: provide.Architecture,
@@ -142,7 +142,7 @@ func (p *planner) maySupersede(h *Facts) bool {
 func (p *Placement) ReleaseHost(hosts []*Facts, h *Facts, service string) *Facts {
 	var found *Facts
 	for _, other := range hosts {
-		if !p.Runs(other.Name, service) {
+		if !p.IsPlacedOn(other.Name, service) {
 			continue
 		}
 		if other == h {

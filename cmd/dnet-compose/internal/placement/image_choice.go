@@ -43,7 +43,7 @@ func (p *planner) isTrusted(h *Facts) bool {
 		return m.ID == h.ID && !m.Worker
 	})
 
-	return h.Here || (knowsRoles && isAdministrator)
+	return h.IsLocal || (knowsRoles && isAdministrator)
 }
 
 // decidingHosts returns the hosts whose tags, records and containers count when a group's image is chosen: the local
@@ -60,7 +60,7 @@ func (p *planner) decidingHosts(g *imageGroup) []*Facts {
 		hosts = append(hosts, local)
 	}
 	for _, h := range p.listedHosts() {
-		if !h.Here && (p.isTrusted(h) || (workersAgree && slices.Contains(g.hosts, h))) {
+		if !h.IsLocal && (p.isTrusted(h) || (workersAgree && slices.Contains(g.hosts, h))) {
 			hosts = append(hosts, h)
 		}
 	}
@@ -191,7 +191,7 @@ func (history imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
 
 	current := history.currentOn(h)
 	if current == nil { // the services have never been on this host, so only the time can tell
-		return h.Here && history.wasTaggedAfter(tagged, latest.chosenAt)
+		return h.IsLocal && history.wasTaggedAfter(tagged, latest.chosenAt)
 	}
 
 	isCurrentImage := tagged.Fingerprint() == current.Image
@@ -240,7 +240,7 @@ func (history imageHistory) followTagMoves(hosts []*Facts, latest *candidate) *c
 			continue
 		}
 
-		if first.Here {
+		if first.IsLocal {
 			history.warn("%s and this host have different new images under the tag %s; using this host's",
 				h.Name, g.name)
 		} else {
@@ -278,7 +278,7 @@ func (p *planner) chooseImage(g *imageGroup, protectedImage *candidate) *candida
 
 	history := p.historyOf(g)
 	deciding := p.decidingHosts(g)
-	tagHosts := filter(deciding, func(h *Facts) bool { return h.Here || slices.Contains(g.hosts, h) })
+	tagHosts := filter(deciding, func(h *Facts) bool { return h.IsLocal || slices.Contains(g.hosts, h) })
 
 	// Prefer the project's current image, or the one to which the user has moved the tag since.
 	if latest := history.findLatest(deciding); latest != nil {

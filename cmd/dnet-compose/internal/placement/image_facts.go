@@ -145,7 +145,7 @@ func (p *Placement) CompareReplicas(hosts []*Facts, service string) error {
 	for _, h := range hosts {
 		for _, container := range p.containersOf(h, service) {
 			image := h.Images.OfContainer(container)
-			if image == nil || !container.Running() || !p.Runs(h.Name, service) {
+			if image == nil || !container.Running() || !p.IsPlacedOn(h.Name, service) {
 				continue
 			}
 

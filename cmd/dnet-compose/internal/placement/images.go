@@ -292,7 +292,7 @@ func (p *imagePlan) planFixedImage(g *imageGroup) {
 		case isMissing && canSend:
 			provide := p.provideFromTag(g, sources[0], []*Facts{h})
 			provide.Version = g.tagCandidate(sources[0]).Version
-			provide.Choices = nil // there is no choice to record
+			provide.UsesToRecord = nil // there is no choice to record
 			p.later = append(p.later, provide)
 		case isMissing && !allowed.isEmpty():
 			p.planPullOrBuild(g, h, allowed)
@@ -311,7 +311,7 @@ func (p *planner) provideFromTag(g *imageGroup, from *Facts, hosts []*Facts) Pro
 		Architecture: g.architecture,
 		From:         from.Name,
 		Time:         p.newChoiceTime(g),
-		Choices:      map[string][]images.Use{},
+		UsesToRecord: map[string][]images.Use{},
 	}
 
 	for _, h := range hosts {

@@ -27,5 +27,5 @@ func (p *Placement) HostsOfContainer(name string) []string {
 
 // IsMisplaced reports whether the labels of a container on a host name a service that does not belong there.
 func (p *Placement) IsMisplaced(host string, labels map[string]string) bool {
-	return !p.Runs(host, labels[labelComposeService])
+	return !p.IsPlacedOn(host, labels[labelComposeService])
 }

@@ -34,7 +34,7 @@ func (p *Placement) AddRunMounts(service string, mounts []types.ServiceVolumeCon
 
 // checkRunMounts refuses the mounts of "run --volume" through which a container would see other files than the user.
 func (p *planner) checkRunMounts(h *Facts, service string) {
-	if h.Here {
+	if h.IsLocal {
 		return
 	}
 

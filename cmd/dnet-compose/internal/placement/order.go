@@ -157,7 +157,7 @@ func (o ordering) findStartable(host string) []string {
 // that replica has to start first.
 func (o ordering) canJoin(step Step, service string) bool {
 	blocks := func(dependency string) bool {
-		needsAllHosts := !o.Runs(step.Host, dependency) || (o.IsJob(dependency) && !o.JobsShareSteps)
+		needsAllHosts := !o.IsPlacedOn(step.Host, dependency) || (o.IsJob(dependency) && !o.JobsShareSteps)
 		if needsAllHosts {
 			return o.isPending(dependency)
 		}

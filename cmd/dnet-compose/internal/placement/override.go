@@ -113,7 +113,7 @@ func (p *Placement) buildOverride(projectName, host string) override {
 	}
 
 	for name, s := range p.services {
-		if !p.Runs(host, name) {
+		if !p.IsPlacedOn(host, name) {
 			out.Services[name] = overrideAbsentService(s)
 			continue
 		}

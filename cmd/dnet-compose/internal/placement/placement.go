@@ -79,7 +79,7 @@ func (p *Placement) assignHosts() error {
 			if err := p.CheckNames(name); err != nil {
 				return lineError(h.line, "%v", err)
 			}
-			if p.Runs(h.Name, name) {
+			if p.IsPlacedOn(h.Name, name) {
 				return lineError(h.line, "service %q is named twice; for more containers on each host, use scale", name)
 			}
 			p.hostsByService[name] = append(p.hostsByService[name], h.Name)
@@ -105,14 +105,14 @@ func (p *Placement) CheckNames(services ...string) error {
 	return nil
 }
 
-// Runs reports whether compose.hosts places a service on a host. The service need not have a container there.
-func (p *Placement) Runs(host, service string) bool {
+// IsPlacedOn reports whether compose.hosts places a service on a host. The service need not have a container there.
+func (p *Placement) IsPlacedOn(host, service string) bool {
 	return slices.Contains(p.hostsByService[service], host)
 }
 
 // ServicesOn narrows a list of services to the ones that compose.hosts places on a host.
 func (p *Placement) ServicesOn(host string, services []string) []string {
-	return filter(services, func(name string) bool { return p.Runs(host, name) })
+	return filter(services, func(name string) bool { return p.IsPlacedOn(host, name) })
 }
 
 // Replicated reports whether a service has several hosts.
@@ -149,7 +149,7 @@ func sharedServicesOf(s types.ServiceConfig) (services []string) {
 func (p *Placement) checkService(s types.ServiceConfig) error {
 	for _, host := range p.hostsByService[s.Name] {
 		for _, partner := range sharedServicesOf(s) {
-			if !p.Runs(host, partner) {
+			if !p.IsPlacedOn(host, partner) {
 				return fmt.Errorf("service %q shares a namespace or volumes with %q, which %s does not run; "+
 					"give both the same hosts",
 					s.Name, partner, host)

@@ -33,7 +33,7 @@ func (p *planner) checkBridgeLinks(h *Facts, s types.ServiceConfig) {
 	}
 
 	for _, link := range s.Links {
-		if target, _, _ := strings.Cut(link, ":"); !p.Runs(h.Name, target) {
+		if target, _, _ := strings.Cut(link, ":"); !p.IsPlacedOn(h.Name, target) {
 			p.refuse("service %q links to %q on Docker's default bridge, and %s does not run that; "+
 				"give both the same hosts, or remove network_mode", s.Name, target, h.Name)
 		}
@@ -44,7 +44,7 @@ func (p *planner) checkBridgeLinks(h *Facts, s types.ServiceConfig) {
 // passes its variables only to the services in the same run of Compose.
 func (p *planner) checkProviders(h *Facts, s types.ServiceConfig) {
 	for _, name := range sortedKeys(s.DependsOn) {
-		if p.isProvider(name) && slices.Contains(p.Services, name) && !p.Runs(h.Name, name) {
+		if p.isProvider(name) && slices.Contains(p.Services, name) && !p.IsPlacedOn(h.Name, name) {
 			p.refuse("service %q gets variables from the provider %q, which %s does not run; give both the same hosts",
 				s.Name, name, h.Name)
 		}

@@ -147,8 +147,8 @@ func (p *planner) planStep(step Step, verb string) {
 // findLeavingServices returns the given services that have containers on a host but are no longer placed there. It
 // omits a service while none of the service's new hosts can take over.
 func (p *planner) findLeavingServices(h *Facts, services []string) []string {
-	return filter(p.Present(h, services), func(name string) bool {
-		return !p.Runs(h.Name, name) && len(p.reachableHostsOf(name)) > 0
+	return filter(p.ServicesWithContainers(h, services), func(name string) bool {
+		return !p.IsPlacedOn(h.Name, name) && len(p.reachableHostsOf(name)) > 0
 	})
 }
 

@@ -28,7 +28,7 @@ func (p *Placement) Status(s Survey, r Request) []string {
 // and files of the next "up".
 func (p *planner) noteService(nextUp *planner, h *Facts, name string) {
 	containers := p.containersOf(h, name)
-	if !p.Runs(h.Name, name) {
+	if !p.IsPlacedOn(h.Name, name) {
 		if len(containers) > 0 {
 			p.note("%s still has a container of service %q, which %s puts elsewhere", h.Name, name, FileName)
 		}

@@ -100,8 +100,8 @@ func (p *planner) planBridgeRemovals() {
 	for _, h := range p.listedHosts() {
 		if bridges := p.bridges[h.Name]; len(bridges) > 0 {
 			// Data moves first: if the copy fails, the old containers need their network to start again.
-			p.planMoves(p.Present(h, p.All()))
-			p.addActions(RemoveBridgeNetworks{Host: h.Name, Services: p.Present(h, p.All()), Networks: bridges})
+			p.planMoves(p.ServicesWithContainers(h, p.All()))
+			p.addActions(RemoveBridgeNetworks{Host: h.Name, Services: p.ServicesWithContainers(h, p.All()), Networks: bridges})
 		}
 	}
 }

@@ -115,7 +115,7 @@ func (p *planner) mayOwnSocket(h *Facts, socket agent.Socket) bool {
 
 		byDocker, _ := container.holdsPort(port)
 		_, usesHostNetwork := container.NetworkSettings.Networks["host"]
-		leavesHostNetwork := usesHostNetwork && (p.services[name].NetworkMode != "host" || !p.Runs(h.Name, name))
+		leavesHostNetwork := usesHostNetwork && (p.services[name].NetworkMode != "host" || !p.IsPlacedOn(h.Name, name))
 		// Docker lists no ports between two runs of a container, nor those on dnet's networks with one interface.
 		mayHaveUnlistedPort := (mayBeDocker && container.State == "restarting") ||
 			(mayBeDnet && h.publishesByPlugin(container))
