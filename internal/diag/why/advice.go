@@ -9,13 +9,13 @@ import (
 
 // Advice shown when a packet does not arrive.
 const (
-	whoHas   = "list the containers' addresses and ports: dnet ps"
-	letTalk  = "re-create the network without com.docker.network.bridge.enable_icc=false"
-	askAgain = "retry: the container may have moved"
+	adviceListContainers = "list the containers' addresses and ports: dnet ps"
+	adviceEnableICC      = "re-create the network without com.docker.network.bridge.enable_icc=false"
+	adviceRetry          = "retry: the container may have moved"
 )
 
-// asContainer returns advice to use one of a network's containers as the source.
-func asContainer(network string) string {
+// adviseContainerSource returns advice to use one of a network's containers as the source.
+func adviseContainerSource(network string) string {
 	return "use a container on the network as the source (" +
 		shellcmd.New("dnet ps").Flag("--filter", "network="+network).String() + " lists them)"
 }
@@ -27,12 +27,12 @@ func connectCommand(network, container string) string {
 // relayedAdvice sanitizes a suggested command that came from another host, since the user may paste it into a shell. It
 // accepts only the dnet subcommands "policy create", "why", "doctor" and "setup docker", with every argument safely
 // quoted. It replaces anything else with generic advice.
-func relayedAdvice(next string) string {
+func relayedAdvice(advice string) string {
 	const word = `([\pL\pN_.,:/@+=-]|'[^'\\]*'|\\['\\])+`
 	harmless := regexp.MustCompile(`^([a-z ,]+: )?dnet (policy create|why|doctor|setup docker)( ` + word +
 		`)*( # [\w /-]+)?$`)
-	if next != "" && (diag.Plain(next) != next || !harmless.MatchString(next)) {
+	if advice != "" && (diag.Plain(advice) != advice || !harmless.MatchString(advice)) {
 		return diag.DoctorThere
 	}
-	return next
+	return advice
 }

@@ -14,15 +14,15 @@ import (
 // firewallCheck evaluates other programs' firewall chains, our forwarding rules and the connection limit.
 type firewallCheck struct{ state }
 
-// atHook returns p with the input and output links that chains at the given hook see.
-func (fw firewallCheck) atHook(p survey.Packet, hook string) survey.Packet {
+// packetAtHook returns p with the input and output links that chains at the given hook see.
+func (fw firewallCheck) packetAtHook(p survey.Packet, hook string) survey.Packet {
 	switch hook {
 	case "prerouting", "input":
 		p.In = cmp.Or(p.In, "lo")
 		p.Out = ""
 	case "output":
 		if p.Translated && !p.Reply { // all output chains see the output link that was chosen before DNAT
-			p.Out = fw.packet.firstOut
+			p.Out = fw.packet.outLinkBeforeDNAT
 		}
 		p.Out = cmp.Or(p.Out, "lo")
 	case "postrouting":
@@ -31,8 +31,8 @@ func (fw firewallCheck) atHook(p survey.Packet, hook string) survey.Packet {
 	return p
 }
 
-// beforeDNAT reports whether a chain sees packets before their destination is translated.
-func beforeDNAT(c survey.Chain) bool {
+// runsBeforeDNAT reports whether a chain sees packets before their destination is translated.
+func runsBeforeDNAT(c survey.Chain) bool {
 	return (c.Hook == "prerouting" || c.Hook == "output") && (c.NAT || c.Priority < diag.DNATPriority)
 }
 
@@ -44,44 +44,44 @@ type filter struct {
 	container string
 }
 
-// passesBeforeDNAT runs the packet through the host's firewall chains that come before DNAT, and reports whether it
+// checkHostBeforeDNAT runs the packet through the host's firewall chains that come before DNAT, and reports whether it
 // passes.
-func (fw firewallCheck) passesBeforeDNAT() bool {
-	fw.packet.firstOut = ""
-	fw.packet.routedFrom = fw.packet.source
-	way, _ := fw.Machine.Host.Way(fw.packet.destination)
+func (fw firewallCheck) checkHostBeforeDNAT() bool {
+	fw.packet.outLinkBeforeDNAT = ""
+	fw.packet.sourceBeforeSNAT = fw.packet.source
+	route, _ := fw.Machine.Host.Way(fw.packet.destination)
 	if !fw.Machine.Host.Local(fw.packet.destination) {
-		fw.packet.firstOut = cmp.Or(way.Link, diag.OtherLink)
+		fw.packet.outLinkBeforeDNAT = cmp.Or(route.Link, diag.OtherLink)
 	}
-	return fw.passesEarly(fw.hostFilter(), fw.chainPacket(fw.packet.in, fw.packet.firstOut))
+	return fw.checkBeforeDNAT(fw.hostFilter(), fw.chainPacket(fw.packet.inLink, fw.packet.outLinkBeforeDNAT))
 }
 
-// passesHostChains reports whether other programs' firewall chains on the host accept both the traced packet and its
+// checkHostAfterDNAT reports whether other programs' firewall chains on the host accept both the traced packet and its
 // reply. The parameters name the packet's input and output links.
-func (fw firewallCheck) passesHostChains(in, out string) bool {
-	return fw.passesLate(fw.hostFilter(), fw.chainPacket(in, out))
+func (fw firewallCheck) checkHostAfterDNAT(in, out string) bool {
+	return fw.checkAfterDNAT(fw.hostFilter(), fw.chainPacket(in, out))
 }
 
-func (fw firewallCheck) passesEarly(f filter, p survey.Packet) bool {
-	return fw.passesChains(f, p, beforeDNAT)
+func (fw firewallCheck) checkBeforeDNAT(f filter, p survey.Packet) bool {
+	return fw.checkChains(f, p, runsBeforeDNAT)
 }
 
-// passesLate reports whether packet p and its reply packet pass the filter chains that run after DNAT. Chains that run
-// before DNAT are skipped, because conntrack has not yet classified the reply packet there. NAT chains are skipped too,
-// because they see only a connection's first packet.
-func (fw firewallCheck) passesLate(f filter, p survey.Packet) bool {
-	late := func(c survey.Chain) bool { return !c.NAT && !beforeDNAT(c) }
-	return fw.passesChains(f, p, late) && fw.passesChains(f, diag.ReplyTo(p), late)
+// checkAfterDNAT reports whether packet p and its reply packet pass the filter chains that run after DNAT. Chains that
+// run before DNAT are skipped, because conntrack has not yet classified the reply packet there. NAT chains are skipped
+// too, because they see only a connection's first packet.
+func (fw firewallCheck) checkAfterDNAT(f filter, p survey.Packet) bool {
+	late := func(c survey.Chain) bool { return !c.NAT && !runsBeforeDNAT(c) }
+	return fw.checkChains(f, p, late) && fw.checkChains(f, diag.ReplyTo(p), late)
 }
 
-// passesChains runs packet p through other programs' firewall chains, and reports whether the trace continues. It
+// checkChains runs packet p through other programs' firewall chains, and reports whether the trace continues. It
 // considers only the chains that the callback "selected" accepts.
-func (fw firewallCheck) passesChains(f filter, p survey.Packet, selected func(survey.Chain) bool) bool {
+func (fw firewallCheck) checkChains(f filter, p survey.Packet, selected func(survey.Chain) bool) bool {
 	for _, hook := range diag.HooksOf(p) {
 		for _, c := range f.chains {
 			applies := c.Hook == hook && selected(c) && !diag.IsOurChain(c) &&
 				diag.CoversFamily(c.Family, fw.packet.destination)
-			if applies && !fw.passesChain(f, c, fw.atHook(p, hook)) {
+			if applies && !fw.checkChain(f, c, fw.packetAtHook(p, hook)) {
 				return false
 			}
 		}
@@ -89,7 +89,7 @@ func (fw firewallCheck) passesChains(f filter, p survey.Packet, selected func(su
 	return true
 }
 
-func (fw firewallCheck) passesChain(f filter, c survey.Chain, p survey.Packet) bool {
+func (fw firewallCheck) checkChain(f filter, c survey.Chain, p survey.Packet) bool {
 	verdict, by := c.Trace(p)
 	what := "it"
 	why := diag.WhyDropped(c)
@@ -100,28 +100,30 @@ func (fw firewallCheck) passesChain(f filter, c survey.Chain, p survey.Packet) b
 		why = fmt.Sprintf("its rules lead to chain %q", by)
 	}
 
-	next := "see the rules: " + f.listCommand(c, by)
+	advice := "see the rules: " + f.listCommand(c, by)
 	switch {
 	case verdict == survey.Dropped:
 		fw.trace.drop(f.where, fmt.Sprintf("%s drops %s: %s", diag.ChainName(c), what, why),
-			cmp.Or(fw.adviseOpening(f, c, by, p), "accept it there; "+next))
+			cmp.Or(fw.adviseOpening(f, c, by, p), "accept it there; "+advice))
 		return false
 	case verdict&survey.Diverted != 0 && f.container == "" && fw.isDockerNAT(c, by):
-		fw.packet.dockerPort = true
+		fw.packet.viaDockerPort = true
 	case verdict == survey.Diverted:
-		fw.trace.loseSight(f.where,
+		fw.trace.markUntraceable(f.where,
 			fmt.Sprintf("%s translates its destination or hands it to a program, in chain %q%s",
-				diag.ChainName(c), by, fw.describePublisher(f)), next)
+				diag.ChainName(c), by, fw.describePublisher(f)), advice)
 		return false
 	case verdict&survey.Diverted != 0:
-		fw.trace.loseSight(f.where,
-			fmt.Sprintf("%s may translate its destination or hand it to a program, in chain %q", diag.ChainName(c), by), next)
+		fw.trace.markUntraceable(f.where,
+			fmt.Sprintf("%s may translate its destination or hand it to a program, in chain %q", diag.ChainName(c), by),
+			advice)
 	case verdict&survey.Dropped != 0:
 		if !fw.packet.source.IsValid() {
-			next = "retry with the client's address as the source, or " + next
+			advice = "retry with the client's address as the source, or " + advice
 		}
 		fw.trace.doubt(f.where,
-			fmt.Sprintf("%s may drop %s, by a condition that is not evaluated here: %s", diag.ChainName(c), what, why), next)
+			fmt.Sprintf("%s may drop %s, by a condition that is not evaluated here: %s", diag.ChainName(c), what, why),
+			advice)
 	}
 	return true
 }
@@ -148,7 +150,7 @@ func (fw firewallCheck) adviseOpening(f filter, c survey.Chain, by string, p sur
 		return ""
 	case c.Hook == "input" && !p.Reply && p.Port != 0:
 		o := diag.Opening{Protocol: p.Protocol, Ports: netstate.PortRange{First: p.Port, Last: p.Port}}
-		if fw.packet.in != diag.OtherLink && fw.packet.from != diag.PlaceOutside {
+		if fw.packet.inLink != diag.OtherLink && fw.packet.from != diag.PlaceOutside {
 			o.Link = p.In
 		}
 		return fw.OpenCommand(c, c.Blocker(p), []diag.Opening{o})
@@ -160,9 +162,9 @@ func (fw firewallCheck) adviseOpening(f filter, c survey.Chain, by string, p sur
 	return ""
 }
 
-// passesBridge reports whether other programs' firewall chains accept a packet that travels between two ports of one
+// checkBridge reports whether other programs' firewall chains accept a packet that travels between two ports of one
 // bridge. The IP chains see such a packet only if br_netfilter is enabled.
-func (fw firewallCheck) passesBridge(bridge string) bool {
+func (fw firewallCheck) checkBridge(bridge string) bool {
 	if bridge == "" {
 		return true
 	}
@@ -177,14 +179,14 @@ func (fw firewallCheck) passesBridge(bridge string) bool {
 		return true
 	}
 
-	if !fw.sparedByLimit(bridge) && !fw.withinLimit(bridge) {
+	if !fw.isExemptFromLimit(bridge) && !fw.checkConnectionLimit(bridge) {
 		return false
 	}
-	return fw.passesEarly(fw.hostFilter(), fw.chainPacket(bridge, bridge)) && fw.passesHostChains(bridge, bridge)
+	return fw.checkBeforeDNAT(fw.hostFilter(), fw.chainPacket(bridge, bridge)) && fw.checkHostAfterDNAT(bridge, bridge)
 }
 
-// passesDocker reports whether Docker's nftables rules let a connection to a published service reach its backend.
-func (fw firewallCheck) passesDocker() bool {
+// checkDockerRules reports whether Docker's nftables rules let a connection to a published service reach its backend.
+func (fw firewallCheck) checkDockerRules() bool {
 	bridge, drops := fw.DockerDropsServices(fw.packet.destination)
 	if drops {
 		what := fmt.Sprintf("Docker's nftables rules for bridge %q drop it: "+
@@ -200,7 +202,7 @@ func (fw firewallCheck) describePublisher(f filter) string {
 	if f.container != "" || !fw.Machine.Host.Local(fw.packet.destination) {
 		return ""
 	}
-	if sb, _ := fw.publishedByRuntime(); sb != nil {
+	if sb, _ := fw.findRuntimePublisher(); sb != nil {
 		return fmt.Sprintf(": Docker publishes the port for container %q", sb.Called())
 	}
 	return ""
@@ -209,7 +211,7 @@ func (fw firewallCheck) describePublisher(f filter) string {
 // isDockerNAT reports whether a chain that translates the packet does so for a port that Docker publishes for a known
 // container.
 func (fw firewallCheck) isDockerNAT(c survey.Chain, by string) bool {
-	sb, _ := fw.publishedByRuntime()
+	sb, _ := fw.findRuntimePublisher()
 	ofDocker := by == "DOCKER" || c.Table == "docker-bridges"
 	return c.NAT && ofDocker && sb != nil && fw.Machine.Host.Local(fw.packet.destination)
 }

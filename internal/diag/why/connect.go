@@ -28,8 +28,8 @@ type connectionTest struct {
 const (
 	// maxTargets is how many addresses or backends get a test connection.
 	maxTargets = 32
-	// maxToPort is how many test connections go to a service's published port. Each reaches one backend.
-	maxToPort = 8
+	// maxServicePortTests is how many test connections go to a service's published port. Each reaches one backend.
+	maxServicePortTests = 8
 	// maxFailuresShown is how many failed test connections get a step of their own.
 	maxFailuresShown = 5
 )
@@ -54,20 +54,20 @@ type attempt struct {
 // chooseTargets returns where to connect after a trace that began at the given address and port. A connection goes only
 // where the rules allow one, and only to the cluster's containers, VIPs and published ports: never to a process of the
 // host, or to an outside address.
-func (ct connectionTest) chooseTargets(entrance netip.AddrPort) (out []netip.AddrPort) {
-	ours := ct.trace.reached != nil || ct.trace.remote != nil || ct.packet.mesh != nil
+func (ct connectionTest) chooseTargets(dialed netip.AddrPort) (out []netip.AddrPort) {
+	ours := ct.trace.receiver != nil || ct.trace.remote != nil || ct.packet.servicePacket != nil
 	if ct.packet.protocol != netstate.TCP || !ours || !ct.trace.outcome.passes() {
 		return nil
 	}
-	if ct.packet.mesh != nil {
-		return slices.Repeat([]netip.AddrPort{entrance},
-			max(1, min(2*diag.ReadyBackends(ct.packet.mesh.service)-1, maxToPort)))
+	if ct.packet.servicePacket != nil {
+		return slices.Repeat([]netip.AddrPort{dialed},
+			max(1, min(2*diag.ReadyBackends(ct.packet.servicePacket.service)-1, maxServicePortTests)))
 	}
 
-	out = append(out, netip.AddrPortFrom(cmp.Or(ct.trace.firstBackend, entrance.Addr()), entrance.Port()))
-	for _, address := range ct.trace.others {
+	out = append(out, netip.AddrPortFrom(cmp.Or(ct.trace.firstBackend, dialed.Addr()), dialed.Port()))
+	for _, address := range ct.trace.otherAddresses {
 		if _, known := ct.containerAt(address); known && len(out) < maxTargets {
-			out = append(out, netip.AddrPortFrom(address, entrance.Port()))
+			out = append(out, netip.AddrPortFrom(address, dialed.Port()))
 		}
 	}
 	return out
@@ -76,7 +76,7 @@ func (ct connectionTest) chooseTargets(entrance netip.AddrPort) (out []netip.Add
 // connectAll opens a connection to each target at once, and closes it without sending data. For a VIP, it connects to
 // the backends, and if they all accept, to the VIP itself. If only that connection fails, it alone is returned, because
 // every real one goes to the VIP.
-func (ct connectionTest) connectAll(ctx context.Context, entrance netip.AddrPort) []attempt {
+func (ct connectionTest) connectAll(ctx context.Context, dialed netip.AddrPort) []attempt {
 	if ct.from.where == "" {
 		return nil
 	}
@@ -87,18 +87,21 @@ func (ct connectionTest) connectAll(ctx context.Context, entrance netip.AddrPort
 		out := make([]attempt, len(targets))
 		var group sync.WaitGroup
 		for i, to := range targets {
-			group.Go(func() { out[i] = attempt{to: to, err: survey.Connect(ctx, ct.from.namespace, ct.from.address, to)} })
+			group.Go(func() {
+				out[i] = attempt{to: to,
+					err: survey.Connect(ctx, ct.from.namespace, ct.from.address, to)}
+			})
 		}
 		group.Wait()
 		return out
 	}
 
-	all := try(ct.chooseTargets(entrance)...)
+	all := try(ct.chooseTargets(dialed)...)
 	if !ct.trace.firstBackend.IsValid() || len(all) == 0 || len(failedAttempts(all)) > 0 {
 		return all
 	}
 
-	toVIP := try(entrance)
+	toVIP := try(dialed)
 	if len(failedAttempts(toVIP)) == 0 {
 		return append(all, toVIP...)
 	}
@@ -125,14 +128,16 @@ func (ct connectionTest) addResults(all []attempt) {
 	case len(all) == 0:
 		return
 	case len(all) == 1 && len(failed) == 0:
-		ct.trace.addStep(ct.from.where, fmt.Sprintf("a test connection to %s succeeds", ct.describeTarget(all[0].to)), "",
+		ct.trace.addStep(ct.from.where, fmt.Sprintf("a test connection to %s succeeds", ct.describeTarget(all[0].to)),
+			"",
 			pass)
 	case len(all) > len(failed):
-		ct.trace.addStep(ct.from.where, fmt.Sprintf("%d of %d test connections succeed", len(all)-len(failed), len(all)),
+		ct.trace.addStep(ct.from.where,
+			fmt.Sprintf("%d of %d test connections succeed", len(all)-len(failed), len(all)),
 			"", pass)
 	}
 
-	if untried := len(ct.trace.others) + 1 - maxTargets; untried > 0 {
+	if untried := len(ct.trace.otherAddresses) + 1 - maxTargets; untried > 0 {
 		ct.trace.note(ct.from.where, fmt.Sprintf("%d further addresses got no test connection", untried))
 	}
 	if len(failed) == 0 {
@@ -140,32 +145,32 @@ func (ct connectionTest) addResults(all []attempt) {
 	}
 
 	advice := ""
-	end := unheard
+	end := closedContainerPort
 	shown := make(map[string]bool)
 	for _, a := range failed {
-		what, next := describeFailure(a.err)
+		what, fix := describeFailure(a.err)
 		if !errors.Is(a.err, syscall.ECONNREFUSED) {
 			end = stopped
 		}
 		what = fmt.Sprintf("a test connection to %s %s", ct.describeTarget(a.to), what)
 		if !shown[what] && len(shown) < maxFailuresShown {
 			shown[what] = true
-			advice = cmp.Or(advice, next)
+			advice = cmp.Or(advice, fix)
 			ct.trace.addStep(ct.from.where, what, "", drop)
 		}
 	}
 
-	if ct.trace.outcome.end != unheard && ct.trace.outcome.certainty == certain {
+	if ct.trace.outcome.end != closedContainerPort && ct.trace.outcome.certainty == certain {
 		// The trace has found no cause, so its advice is for something else.
-		ct.trace.next = ""
+		ct.trace.advice = ""
 	}
 
 	ct.trace.outcome = outcome{end: end, certainty: certain}
-	ct.trace.next = cmp.Or(ct.trace.next, advice)
+	ct.trace.advice = cmp.Or(ct.trace.advice, advice)
 }
 
 // describeFailure says why a test connection has failed, and returns the advice for that.
-func describeFailure(err error) (what, next string) {
+func describeFailure(err error) (what, advice string) {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "is refused",

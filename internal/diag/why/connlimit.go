@@ -10,13 +10,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// sparedByLimit reports whether the packet opens a TCP connection that takes a bridge's fast path, and so is not
+// isExemptFromLimit reports whether the packet opens a TCP connection that takes a bridge's fast path, and so is not
 // counted.
-func (fw firewallCheck) sparedByLimit(bridge string) bool {
+func (fw firewallCheck) isExemptFromLimit(bridge string) bool {
 	return fw.packet.from == placeContainer && fw.packet.protocol == netstate.TCP &&
 		fw.packet.connectionUse.Fast != nil &&
 		slices.ContainsFunc(fw.Members[fw.packet.container.ID], func(ep *cnm.Endpoint) bool {
-			return fw.bridgeOf(ep) == bridge && fw.fastPath().whyFullPath(overBridge{
+			return fw.bridgeOf(ep) == bridge && fw.fastPath().whyNoFastPath(bridgeCrossing{
 				from:        ep,
 				source:      fw.packet.source,
 				destination: fw.packet.destination,
@@ -24,9 +24,9 @@ func (fw firewallCheck) sparedByLimit(bridge string) bool {
 		})
 }
 
-// withinLimit checks a new connection at a bridge against the sender's connection limit. It returns false if the limit
-// is certain to drop it.
-func (fw firewallCheck) withinLimit(bridge string) bool {
+// checkConnectionLimit checks a new connection at a bridge against the sender's connection limit. It returns false if
+// the limit is certain to drop it.
+func (fw firewallCheck) checkConnectionLimit(bridge string) bool {
 	if fw.packet.from != placeContainer || bridge == "" || !fw.Counted(fw.packet.container, bridge) {
 		return true
 	}

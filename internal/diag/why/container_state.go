@@ -39,8 +39,8 @@ func (an annotator) explainUnready(ctx context.Context) {
 			what += "; " + state.Text
 		}
 
-		an.trace.note(fmt.Sprintf("container %q%s", name, an.onHost(b.Host)), what)
-		an.trace.next = cmp.Or(an.adviceForState(states[i].Cause, name, b.Host), an.trace.next)
+		an.trace.note(fmt.Sprintf("container %q%s", name, an.onHostSuffix(b.Host)), what)
+		an.trace.advice = cmp.Or(an.adviceForState(states[i].Cause, name, b.Host), an.trace.advice)
 	}
 }
 
@@ -62,15 +62,15 @@ func (an annotator) explainGone(ctx context.Context) {
 
 	d := *an.trace.gone
 	what, advice := an.describeGone(ctx, d)
-	an.trace.next = advice
+	an.trace.advice = advice
 	for successor := range cnm.DirectoryOf(an.options.Engine.View(), d.NetworkID).ContainersCalled(d.Name) {
 		if len(successor.Addresses) > 0 && !slices.Contains(successor.Addresses, an.packet.destination) {
 			what = fmt.Sprintf("%s; that name now has the address %s%s",
-				an.departureText(d), successor.Addresses[0], an.onHost(successor.Host))
-			an.trace.next = fixStaleAddress
+				an.departureText(d), successor.Addresses[0], an.onHostSuffix(successor.Host))
+			an.trace.advice = fixStaleAddress
 		}
 	}
-	an.trace.note(an.networkPlace(d.NetworkID), what)
+	an.trace.note(an.describeNetwork(d.NetworkID), what)
 }
 
 const fixStaleAddress = "if the client keeps an address that it has resolved once, as nginx does, reload it"
@@ -84,13 +84,13 @@ func (an annotator) noteStaleAddress(name string) {
 
 	var stale netip.Addr
 	d, found := an.findDeparture(func(d cnm.Departure) bool {
-		i := slices.IndexFunc(an.packet.senderSpace.Neighbors, func(n survey.Neighbor) bool {
+		i := slices.IndexFunc(an.packet.senderNamespace.Neighbors, func(n survey.Neighbor) bool {
 			return slices.Contains(d.Addresses, n.Address)
 		})
 		if i < 0 || !an.hadName(d, name) {
 			return false
 		}
-		stale = an.packet.senderSpace.Neighbors[i].Address
+		stale = an.packet.senderNamespace.Neighbors[i].Address
 		_, taken := an.containerAt(stale)
 		return !taken
 	})
@@ -98,6 +98,6 @@ func (an annotator) noteStaleAddress(name string) {
 	if found {
 		what := fmt.Sprintf("it has also used %s, which %q had until %s; %s",
 			stale, name, an.departureText(d), fixStaleAddress)
-		an.trace.note(an.packet.senderPlace(), what)
+		an.trace.note(an.packet.describeSender(), what)
 	}
 }

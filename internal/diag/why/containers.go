@@ -60,9 +60,9 @@ func (s *snapshot) findSandboxes(name string, byPrefix bool) []*cnm.Sandbox {
 	return nil
 }
 
-// namesOther reports whether a service or another host's container has the name. Such a name is never taken for the ID
-// prefix of a local container, although "db" could be one.
-func (s *snapshot) namesOther(name string) bool {
+// isServiceOrRemoteName reports whether a service or another host's container has the name. Such a name is never taken
+// for the ID prefix of a local container, although "db" could be one.
+func (s *snapshot) isServiceOrRemoteName(name string) bool {
 	for _, n := range s.Records.Networks {
 		for _, one := range s.names(n.ID) {
 			if (one.Service || one.Host != "") && slices.ContainsFunc(one.Names, func(other string) bool {
@@ -75,7 +75,7 @@ func (s *snapshot) namesOther(name string) bool {
 	return false
 }
 
-const listStopped = "list the stopped containers too: dnet compose ps --all, or docker ps --all on each host"
+const adviceListStopped = "list the stopped containers too: dnet compose ps --all, or docker ps --all on each host"
 
 // findDeparture returns the latest matching departure. For another host's request, it considers only cluster networks.
 func (s *snapshot) findDeparture(matches func(cnm.Departure) bool) (cnm.Departure, bool) {
@@ -92,7 +92,7 @@ func (s *snapshot) findDeparture(matches func(cnm.Departure) bool) (cnm.Departur
 
 func (s *snapshot) departureText(d cnm.Departure) string {
 	return fmt.Sprintf("container %q left network %q%s %s ago",
-		diag.Plain(d.Name), s.NetworkName(d.NetworkID), s.onHost(d.Host), time.Since(d.Time).Round(time.Second))
+		diag.Plain(d.Name), s.NetworkName(d.NetworkID), s.onHostSuffix(d.Host), time.Since(d.Time).Round(time.Second))
 }
 
 // describeGone says when and why a container has left its network, and what to do about it.
@@ -108,14 +108,14 @@ func (s *snapshot) describeGone(ctx context.Context, d cnm.Departure) (what, adv
 	advice = s.adviceForState(state.Cause, d.Name, d.Host)
 	if advice == "" {
 		advice = fmt.Sprintf("read the log of container %q%s, and start it again; %s",
-			diag.Plain(d.Name), s.onHost(d.Host), listStopped)
+			diag.Plain(d.Name), s.onHostSuffix(d.Host), adviceListStopped)
 	}
 	return what, advice
 }
 
 // adviceForState returns the advice for a container's state, or "" if there is no specific advice.
 func (s *snapshot) adviceForState(cause containerstate.Cause, name, hostID string) string {
-	subject := fmt.Sprintf("container %q%s", diag.Plain(name), s.onHost(hostID))
+	subject := fmt.Sprintf("container %q%s", diag.Plain(name), s.onHostSuffix(hostID))
 	switch cause {
 	case containerstate.StartFailed:
 		return "fix that error, and start " + subject + " again"
@@ -126,7 +126,7 @@ func (s *snapshot) adviceForState(cause containerstate.Cause, name, hostID strin
 	case containerstate.Removed:
 		return "create " + subject + " again; for a Compose project, run: dnet compose up"
 	case containerstate.DockerStopped:
-		return "start Docker" + s.onHost(hostID)
+		return "start Docker" + s.onHostSuffix(hostID)
 	case containerstate.HostOff:
 		return diag.FixHostOff
 	}

@@ -22,10 +22,11 @@ func (an annotator) noteLongDatagrams(e engine.Inside) {
 	var mtu int
 	var fate string
 	switch {
-	case an.packet.mesh != nil && diag.ReadyBackends(an.packet.mesh.service) > len(an.packet.mesh.service.Own):
-		mtu, fate = an.longToService(e)
-	case an.trace.outcome.end == left:
-		mtu, fate = an.longToOutside(e)
+	case an.packet.servicePacket != nil &&
+		diag.ReadyBackends(an.packet.servicePacket.service) > len(an.packet.servicePacket.service.Own):
+		mtu, fate = an.datagramLimitToService(e)
+	case an.trace.outcome.end == leftHost:
+		mtu, fate = an.datagramLimitToOutside(e)
 	}
 
 	headers := 28 // IP and UDP
@@ -51,10 +52,10 @@ func hostAt(e engine.Inside, address netip.Addr) string {
 	return ""
 }
 
-// longToService returns the path MTU to a published service's backends on other hosts, and a clause that says what
-// happens to larger datagrams.
-func (an annotator) longToService(e engine.Inside) (mtu int, fate string) {
-	m := an.packet.mesh
+// datagramLimitToService returns the path MTU to a published service's backends on other hosts, and a clause that says
+// what happens to larger datagrams.
+func (an annotator) datagramLimitToService(e engine.Inside) (mtu int, fate string) {
+	m := an.packet.servicePacket
 	gatewayMTU := overlay.GatewayMTU(e.View(), m.service.Network)
 	encrypted := e.Plan(m.service.Network).Encrypted
 	narrow := gatewayMTU != 0 && m.Address.Is4()
@@ -64,26 +65,28 @@ func (an annotator) longToService(e engine.Inside) (mtu int, fate string) {
 	case !encrypted && e.Self().Address.Is6():
 		return mtu, "it is lost between hosts that use IPv6 without encryption"
 	case narrow && an.packet.from == placeContainer:
-		return gatewayMTU, "with one_interface, a reply of that length from another host is lost; use the service's name"
+		return gatewayMTU,
+			"with one_interface, a reply of that length from another host is lost; use the service's name"
 	case narrow && sender != "" && m.service.Ready[sender] > 0:
 		return gatewayMTU, lostToOwnBackend
 	}
 	return mtu, "it needs fragments on its way to another host, and may be lost where those or ICMP errors are dropped"
 }
 
-// longToOutside is longToService for a packet that leaves the host. The MTU is zero if no loss is known.
-func (an annotator) longToOutside(e engine.Inside) (mtu int, fate string) {
-	uplink := an.mtuOf(an.trace.wayTaken.Link)
-	switch service, published := an.service(an.packet.protocol, an.packet.port, an.packet.destination); {
+// datagramLimitToOutside is datagramLimitToService for a packet that leaves the host. The MTU is zero if no loss is
+// known.
+func (an annotator) datagramLimitToOutside(e engine.Inside) (mtu int, fate string) {
+	uplink := an.mtuOf(an.trace.routeTaken.Link)
+	switch service, published := an.serviceAt(an.packet.protocol, an.packet.port, an.packet.destination); {
 	case an.packet.from == diag.PlaceHost && published && an.packet.destination.Is4() && len(service.Own) > 0 &&
 		hostAt(e, an.packet.destination) != "":
 		return overlay.GatewayMTU(e.View(), service.Network), lostToOwnBackend
 	case an.packet.from != placeContainer:
 		return 0, ""
 	case an.packet.destination.Is6() && an.Machine.Sysctls[diag.KeyBridged6] == "1":
-		return min(uplink, an.mtuOf(an.packet.in)),
+		return min(uplink, an.mtuOf(an.packet.inLink)),
 			"with br_netfilter, its fragments are lost if a later link is narrower than the host's"
-	case an.mtuOf(an.packet.in) > uplink:
+	case an.mtuOf(an.packet.inLink) > uplink:
 		return uplink,
 			"the container's link is wider, so it is lost unless the sender allows fragments, " +
 				"or sends it again after the ICMP error"

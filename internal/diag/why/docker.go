@@ -11,10 +11,10 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
-// toDockerPort follows the packet through Docker's NAT, or through docker-proxy, to the container that publishes its
-// port.
-func (w *walk) toDockerPort(proxied bool) {
-	sb, port := w.publishedByRuntime()
+// followDockerPort follows the packet through Docker's NAT, or through docker-proxy, to the container that publishes
+// its port.
+func (w *walk) followDockerPort(proxied bool) {
+	sb, port := w.findRuntimePublisher()
 	to := sb.Runtime.Uplink.IPv4
 	if w.packet.destination.Is6() {
 		to = cmp.Or(sb.Runtime.Uplink.IPv6, to)
@@ -27,10 +27,10 @@ func (w *walk) toDockerPort(proxied bool) {
 
 	switch {
 	case !to.IsValid():
-		w.trace.loseSight(diag.PlaceHost, what+", whose address on Docker's bridge is not known", askAgain)
+		w.trace.markUntraceable(diag.PlaceHost, what+", whose address on Docker's bridge is not known", adviceRetry)
 		return
 	case guarded && !proxied && w.packet.from != diag.PlaceOutside:
-		w.trace.loseSight(diag.PlaceHost, what+", and its NAT decides which source the container's policies see",
+		w.trace.markUntraceable(diag.PlaceHost, what+", and its NAT decides which source the container's policies see",
 			diag.ListPolicies)
 		return
 	}
@@ -38,28 +38,28 @@ func (w *walk) toDockerPort(proxied bool) {
 	how := "the destination becomes"
 	if proxied {
 		how = "docker-proxy relays it from the host's address to"
-		w.packet.in = ""
+		w.packet.inLink = ""
 	}
 
-	way, _ := w.Machine.Host.Way(to)
+	route, _ := w.Machine.Host.Way(to)
 	if proxied || w.packet.source.IsLoopback() {
-		w.packet.source = w.HostAddress(way.Link, to.Is6())
+		w.packet.source = w.HostAddress(route.Link, to.Is6())
 	}
 
 	w.packet.destination = to
 	w.packet.port = port
-	w.packet.translated = !proxied
-	w.packet.dockerPort = true
+	w.packet.afterDNAT = !proxied
+	w.packet.viaDockerPort = true
 	w.trace.addStep(diag.PlaceHost, fmt.Sprintf("%s: %s %s", what, how, netip.AddrPortFrom(to, port)), "", translate)
 	w.routePacket()
 }
 
-// followRuntimeProxy reports whether the process listening on the host port is probably a runtime's proxy, such as
+// tryRuntimeProxy reports whether the process listening on the host port is probably a runtime's proxy, such as
 // docker-proxy. If so, it follows the packet to a known container, or else marks the outcome as unknown. A runtime that
 // publishes a port with IPv4 DNAT uses such a proxy to serve loopback and IPv6 clients.
-func (w *walk) followRuntimeProxy() bool {
-	if sb, _ := w.publishedByRuntime(); sb != nil {
-		w.toDockerPort(true)
+func (w *walk) tryRuntimeProxy() bool {
+	if sb, _ := w.findRuntimePublisher(); sb != nil {
+		w.followDockerPort(true)
 		return true
 	}
 
@@ -78,7 +78,7 @@ func (w *walk) followRuntimeProxy() bool {
 		return false
 	}
 
-	w.trace.loseSight(diag.PlaceHost,
+	w.trace.markUntraceable(diag.PlaceHost,
 		"the process that listens may be a proxy such as docker-proxy, whose own connection is not followed: "+
 			"another program publishes the port",
 		"to follow that connection: dnet why host CONTAINER-ADDRESS:PORT")

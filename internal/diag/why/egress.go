@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// mayLeave reports whether the sender's egress policies let the packet out.
-func (pc policyCheck) mayLeave() bool {
+// checkEgress reports whether the sender's egress policies let the packet out.
+func (pc policyCheck) checkEgress() bool {
 	v := pc.options.Engine.Inside().Egress.Judge(pc.packet.container.ID, pc.packet.protocol,
 		netip.AddrPortFrom(pc.packet.destination, pc.packet.port))
 	if !v.Selected() {
@@ -18,24 +18,25 @@ func (pc policyCheck) mayLeave() bool {
 
 	switch {
 	case v.Allowed && v.Name != "":
-		pc.trace.addStep(pc.packet.senderPlace(),
+		pc.trace.addStep(pc.packet.describeSender(),
 			fmt.Sprintf("its egress policies allow the packet, because it has resolved %q to that address", v.Name),
 			fmt.Sprintf("policy %q", v.By), pass)
 	case v.Allowed && v.By != "":
-		pc.trace.addStep(pc.packet.senderPlace(), "its egress policies allow the packet", fmt.Sprintf("policy %q", v.By),
+		pc.trace.addStep(pc.packet.describeSender(), "its egress policies allow the packet",
+			fmt.Sprintf("policy %q", v.By),
 			pass)
 	case v.Allowed:
-		pc.trace.addStep(pc.packet.senderPlace(), "egress policies always allow the daemon's DNS server", "", pass)
+		pc.trace.addStep(pc.packet.describeSender(), "egress policies always allow the daemon's DNS server", "", pass)
 	default:
 		what := fmt.Sprintf("no egress policy allows %s on %s, and it has not resolved an allowed name to that address",
 			pc.packet.destination, pc.packet.portText())
-		return pc.refuseEgress(v, what, pc.destinationFor)
+		return pc.handleEgressDenial(v, what, pc.destinationFor)
 	}
 	return true
 }
 
-// mayResolve reports whether the sender's egress policies allow a DNS query for an external name.
-func (pc policyCheck) mayResolve(name string) bool {
+// checkEgressForName reports whether the sender's egress policies allow a DNS query for an external name.
+func (pc policyCheck) checkEgressForName(name string) bool {
 	resolves, v := pc.options.Engine.Inside().Egress.JudgeName(pc.packet.container.ID, name, uint8(pc.packet.protocol),
 		pc.packet.port)
 	if !v.Selected() {
@@ -46,31 +47,31 @@ func (pc policyCheck) mayResolve(name string) bool {
 	case !resolves:
 		what := fmt.Sprintf("no container on its networks is named %q, and no egress policy allows that name: "+
 			"it does not resolve%s", name, pc.suggestNames(name))
-		return pc.refuseEgress(v, what, func(cnm.EgressPolicy) (string, bool) { return name, true })
+		return pc.handleEgressDenial(v, what, func(cnm.EgressPolicy) (string, bool) { return name, true })
 	case v.Allowed:
-		pc.trace.addStep(pc.packet.senderPlace(),
+		pc.trace.addStep(pc.packet.describeSender(),
 			fmt.Sprintf("its egress policies allow %s at the public addresses of %q", pc.packet.portText(), name),
 			fmt.Sprintf("policy %q", v.By), pass)
 	default:
-		pc.trace.note(pc.packet.senderPlace(),
+		pc.trace.note(pc.packet.describeSender(),
 			fmt.Sprintf("its egress policies let %q resolve, but open no %s for it: only a rule for the address would",
 				name, pc.packet.portText()))
 	}
 	return true
 }
 
-// refuseEgress adds a trace step for a packet that no egress policy allows. It returns true if the packet passes
+// handleEgressDenial adds a trace step for a packet that no egress policy allows. It returns true if the packet passes
 // anyway, because the policies are in audit mode.
 //
-// For a dropped packet, refuseEgress suggests a command that creates a policy to allow the packet. The command copies
-// its network and selector from an existing policy. For each policy, the nameFor callback returns the destination to
-// put in the command, and whether the policy is a good one to copy. The first good policy is used, or else the first
-// policy.
-func (pc policyCheck) refuseEgress(
+// For a dropped packet, handleEgressDenial suggests a command that creates a policy to allow the packet. The command
+// copies its network and selector from an existing policy. For each policy, the nameFor callback returns the
+// destination to put in the command, and whether the policy is a good one to copy. The first good policy is used, or
+// else the first policy.
+func (pc policyCheck) handleEgressDenial(
 	v cnm.EgressVerdict, what string, nameFor func(cnm.EgressPolicy) (destination string, good bool),
 ) bool {
 	if len(v.Policies) == 0 {
-		pc.trace.drop(pc.packet.senderPlace(), "it connects nowhere until its runtime reports its labels",
+		pc.trace.drop(pc.packet.describeSender(), "it connects nowhere until its runtime reports its labels",
 			"if this persists, find the cause: dnet doctor")
 		return false
 	}
@@ -80,7 +81,7 @@ func (pc policyCheck) refuseEgress(
 		titles = append(titles, fmt.Sprintf("policy %q", p.Title()))
 	}
 	if v.Audit {
-		pc.trace.addStep(pc.packet.senderPlace(), "only audited, and dropped once the policy is enforced: "+what,
+		pc.trace.addStep(pc.packet.describeSender(), "only audited, and dropped once the policy is enforced: "+what,
 			strings.Join(titles, ", "), pass)
 		return true
 	}
@@ -94,15 +95,15 @@ func (pc policyCheck) refuseEgress(
 	}
 
 	destination, _ := nameFor(p)
-	next := "to allow it: " +
-		newPolicy(p.Network).Switch("--egress").Flag("--for", cnm.FormatSelector(p.To)).
+	advice := "to allow it: " +
+		createPolicyCommand(p.Network).Switch("--egress").Flag("--for", cnm.FormatSelector(p.To)).
 			Flag("--allow", destination+":"+pc.packet.portText()).String()
 	if _, err := cnm.ParseDestination(destination + ":" + pc.packet.portText()); err != nil {
 		// A policy cannot name it, for example because it has no dot.
-		next = whoHas
+		advice = adviceListContainers
 	}
 
-	pc.trace.dropByRule(pc.packet.senderPlace(), what, strings.Join(titles, ", "), next)
+	pc.trace.dropByRule(pc.packet.describeSender(), what, strings.Join(titles, ", "), advice)
 	return false
 }
 

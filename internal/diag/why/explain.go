@@ -78,8 +78,8 @@ func walkForQuestion(ctx context.Context, o diag.Options, q question, protocol n
 		asked:    targetText(q.To, uint16(q.Port), protocol),
 	})
 	w.names = e.View().Names
-	w.elsewhere = e.Elsewhere
-	w.refused = diag.RefusedNetworks(e)
+	w.remoteEndpoints = e.Elsewhere
+	w.unusableNetworks = diag.RefusedNetworks(e)
 	w.SharedOnly = q.sharedOnly
 	return w, nil
 }
@@ -99,7 +99,7 @@ func explain(ctx context.Context, o diag.Options, q question) (httpapi.Explanati
 }
 
 func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanation, error) {
-	protocol, number, err := checkQuestion(q.Port, q.Protocol)
+	protocol, number, err := parseProtocolAndPort(q.Port, q.Protocol)
 	if err != nil {
 		return httpapi.Explanation{}, err
 	}
@@ -114,31 +114,31 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 		return httpapi.Explanation{}, err
 	}
 	if source.host != "" {
-		return w.traceThere(ctx, q, source)
+		return w.traceOnSourceHost(ctx, q, source)
 	}
 
 	if w.packet.from == placeContainer {
 		w.packet.connectionUse = diag.ConnectionUseOf(ctx, o.Engine.Inside())
 	}
 
-	test := connectionTest{state: w.state, from: w.clientOf()}
+	test := connectionTest{state: w.state, from: w.testClient()}
 	w.annotate().doubtUnread()
-	w.lookup().byHostAccess(q.To)
+	w.lookup().applyHostAccess(q.To)
 	known, err := w.lookup().resolveDestination(ctx, q.To)
 	if err != nil {
 		return httpapi.Explanation{}, err
 	}
 
 	out := httpapi.Explanation{From: q.From, To: q.To, Port: q.Port, Protocol: protocol}
-	entrance := netip.AddrPortFrom(w.packet.destination, w.packet.port)
+	dialed := netip.AddrPortFrom(w.packet.destination, w.packet.port)
 	if known {
 		out.Address = w.packet.destination.String()
-		askOutsider := !q.sharedOnly && (q.Connect == nil || *q.Connect)
-		w.tracePath(ctx, o, askOutsider)
+		testFromOutside := !q.sharedOnly && (q.Connect == nil || *q.Connect)
+		w.tracePath(ctx, o, testFromOutside)
 	}
 
 	w.annotate().explainGatewayAddress()
-	if w.endsHidden() {
+	if w.isDestinationHidden() {
 		return httpapi.Explanation{}, errLocalOnly
 	}
 
@@ -147,21 +147,21 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 	if known {
 		var attempts []attempt
 		if q.Connect != nil && *q.Connect {
-			attempts = test.connectAll(ctx, entrance)
+			attempts = test.connectAll(ctx, dialed)
 		}
 		out.Tried = len(attempts)
 		out.Failed = len(failedAttempts(attempts))
-		w.annotate().traceOthers(ctx, q, failedAttempts(attempts))
+		w.annotate().traceOtherAddresses(ctx, q, failedAttempts(attempts))
 		test.addResults(attempts)
-		w.annotate().noteProjects(q.To, cmp.Or(w.trace.firstBackend, entrance.Addr()))
+		w.annotate().noteProjects(q.To, cmp.Or(w.trace.firstBackend, dialed.Addr()))
 		w.annotate().noteStaleAddress(q.To)
 	}
 
 	out.Allowed = w.trace.outcome.passes()
 	out.Steps = w.trace.steps
 	out.Outcome = w.trace.outcome.String()
-	out.Next = w.trace.next
-	out.Leaves = w.trace.outcome == outcome{end: left, certainty: certain}
+	out.Next = w.trace.advice
+	out.Leaves = w.trace.outcome == outcome{end: leftHost, certainty: certain}
 
 	if w.trace.outcome.passes() && w.packet.source.IsValid() {
 		out.Source = w.packet.source.String()
@@ -169,57 +169,57 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 	return out, nil
 }
 
-// tracePath follows the packet to its resolved destination. If askOutsider is true, another host may connect to a
+// tracePath follows the packet to its resolved destination. If testFromOutside is true, another host may connect to a
 // published port, as an outside client.
-func (w *walk) tracePath(ctx context.Context, o diag.Options, askOutsider bool) {
+func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bool) {
 	e := o.Engine.Inside()
 	client := w.packet.source
-	entrance := netip.AddrPortFrom(w.packet.destination, w.packet.port)
-	w.service = e.PublishedAtAddress
+	dialed := netip.AddrPortFrom(w.packet.destination, w.packet.port)
+	w.serviceAt = e.PublishedAtAddress
 	w.floating = e.FloatingAddresses()
 	w.hostID = e.ID()
 
-	if w.withinAccess() && w.toService(e) && w.inside().leavesSender(ctx) {
+	if w.checkAccessSandbox() && w.translateIfVIP(e) && w.inside().checkSender(ctx) {
 		w.sendPacket()
 	}
 
 	last := len(w.trace.steps) - 1
-	if w.trace.outcome.passes() && !w.followsRoutes(ctx, e) {
+	if w.trace.outcome.passes() && !w.checkKernelRoutes(ctx, e) {
 		w.trace.steps = slices.Delete(w.trace.steps, last, last+1) // that step was the arrival
-		w.trace.reached = nil
+		w.trace.receiver = nil
 		w.trace.outcome.end = stopped
 	}
-	if w.trace.outcome.passes() && w.trace.unrouted {
+	if w.trace.outcome.passes() && w.trace.senderLacksRoute {
 		what := fmt.Sprintf("its main routing table has no route to %s, although its networks give it one",
 			w.packet.destination)
-		w.trace.doubt(w.packet.senderPlace(), what, "restore its interfaces and routes: dnet repair")
+		w.trace.doubt(w.packet.describeSender(), what, "restore its interfaces and routes: dnet repair")
 	}
 
-	if w.trace.reached != nil && !w.inside().entersReceiver(ctx) {
-		w.trace.reached = nil
+	if w.trace.receiver != nil && !w.inside().checkReceiver(ctx) {
+		w.trace.receiver = nil
 		w.trace.outcome.end = stopped
 	}
 
-	w.annotate().doubtSourceRule(entrance.Addr())
+	w.annotate().doubtSourceRule(dialed.Addr())
 	w.inside().checkListeners(ctx)
 	remote := &remoteCheck{state: w.state}
 	if w.trace.remote != nil {
 		remote.followToHost(ctx, o)
 	}
-	if w.packet.mesh != nil && w.trace.outcome.passes() {
-		remote.followMesh(ctx, o)
+	if w.packet.servicePacket != nil && w.trace.outcome.passes() {
+		remote.followToRemoteBackends(ctx, o)
 	}
 
-	toPublishedPort := w.packet.mesh != nil || w.trace.reached != nil
+	toPublishedPort := w.packet.servicePacket != nil || w.trace.receiver != nil
 	if toPublishedPort && w.packet.from == diag.PlaceOutside && w.trace.outcome.String() == httpapi.OutcomeArrives &&
-		askOutsider {
-		remote.connectFromOutside(ctx, e, client, entrance)
+		testFromOutside {
+		remote.connectFromOutside(ctx, e, client, dialed)
 	}
 
 	w.outbound().confirmOutbound(ctx, o)
 	w.fastPath().noteBridgedPath(ctx, o)
 	w.fastPath().noteRoutedPath(ctx, e)
-	remote.explainSilence(ctx, o)
+	remote.explainSilentTunnel(ctx, o)
 	w.annotate().doubtSharedMAC(e.View())
 	w.annotate().noteLongDatagrams(e)
 	w.annotate().noteIdleTimeout()
@@ -237,7 +237,7 @@ func targetText(to string, port uint16, protocol netstate.Protocol) string {
 	return text
 }
 
-func checkQuestion(port int, protocol string) (name string, number netstate.Protocol, err error) {
+func parseProtocolAndPort(port int, protocol string) (name string, number netstate.Protocol, err error) {
 	name = strings.ToLower(protocol)
 	switch name {
 	case "", "tcp":
@@ -262,9 +262,9 @@ func checkQuestion(port int, protocol string) (name string, number netstate.Prot
 	return name, number, nil
 }
 
-// traceThere has the host of a source container trace the packet, since only that host has the routes and rules that
-// apply.
-func (w *walk) traceThere(ctx context.Context, q question, source container) (httpapi.Explanation, error) {
+// traceOnSourceHost has the host of a source container trace the packet, since only that host has the routes and rules
+// that apply.
+func (w *walk) traceOnSourceHost(ctx context.Context, q question, source container) (httpapi.Explanation, error) {
 	shared := w.options.Engine.Inside().Shared
 	if q.forward == nil || shared == nil || shared.Restricted(w.options.Engine.ID()) {
 		// A worker may not send that request.
@@ -280,7 +280,7 @@ func (w *walk) traceThere(ctx context.Context, q question, source container) (ht
 		return out, fmt.Errorf("container %s: %w", w.describeContainer(source), err)
 	}
 
-	what := fmt.Sprintf("it runs%s, which reports the following steps", w.onHost(source.host))
+	what := fmt.Sprintf("it runs%s, which reports the following steps", w.onHostSuffix(source.host))
 	w.trace.note(fmt.Sprintf("container %q", source.name), what)
 	out.From = q.From
 	out.Steps = append(w.trace.steps, out.Steps...)
@@ -294,9 +294,9 @@ func (w *walk) traceThere(ctx context.Context, q question, source container) (ht
 	return out, nil
 }
 
-// endsHidden reports whether a finished trace ended at something that another host must not learn about: a hidden
-// container, a host port that such a container publishes, or another address of a single-host network.
-func (w *walk) endsHidden() bool {
+// isDestinationHidden reports whether a finished trace ended at something that another host must not learn about: a
+// hidden container, a host port that such a container publishes, or another address of a single-host network.
+func (w *walk) isDestinationHidden() bool {
 	if !w.SharedOnly {
 		return false
 	}
@@ -307,14 +307,14 @@ func (w *walk) endsHidden() bool {
 				return true
 			}
 		}
-		sb, _ := w.publishedByRuntime()
+		sb, _ := w.findRuntimePublisher()
 		return sb != nil && w.isHidden(sb.ID)
 	}
 
 	if ep := w.Holder(w.packet.destination); ep != nil {
 		return w.isHidden(ep.SandboxID)
 	}
-	if sb := w.behindUplink(); sb != nil {
+	if sb := w.receiverOnRuntimeBridge(); sb != nil {
 		return w.isHidden(sb.ID)
 	}
 

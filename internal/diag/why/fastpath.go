@@ -16,8 +16,8 @@ import (
 // fastPathCheck finds out whether a connection's later packets take the eBPF fast path or the flow cache.
 type fastPathCheck struct{ state }
 
-// overBridge describes a packet that crosses a bridge, from a container to another container or to a tunnel.
-type overBridge struct {
+// bridgeCrossing describes a packet that crosses a bridge, from a container to another container or to a tunnel.
+type bridgeCrossing struct {
 	from                *cnm.Endpoint
 	source, destination netip.Addr
 	// step is the index in trace.steps at which to insert the note on the fast path.
@@ -26,7 +26,7 @@ type overBridge struct {
 
 // noteBridgedPath adds a step that says whether the flow's later packets take the eBPF fast path on this host.
 func (fp fastPathCheck) noteBridgedPath(ctx context.Context, o diag.Options) {
-	if fp.trace.overBridge == nil || !fp.trace.outcome.passes() ||
+	if fp.trace.bridgeCrossing == nil || !fp.trace.outcome.passes() ||
 		(fp.packet.protocol != netstate.TCP && fp.packet.protocol != netstate.UDP) {
 		return
 	}
@@ -38,16 +38,16 @@ func (fp fastPathCheck) noteBridgedPath(ctx context.Context, o diag.Options) {
 
 	fast, err := o.Engine.Inside().FastPaths(ctx)
 	if err == nil {
-		err = fp.whyFullPath(*fp.trace.overBridge, fast)
+		err = fp.whyNoFastPath(*fp.trace.bridgeCrossing, fast)
 	}
 	if err != nil {
 		what = "all packets take the full path on this host, through the bridge and the firewall: " + err.Error()
 	} else {
-		what += fp.tunnelCache(o.Engine.Inside(), *fp.trace.overBridge)
+		what += fp.describeTunnelCache(o.Engine.Inside(), *fp.trace.bridgeCrossing)
 	}
 
-	where := fp.networkPlace(fp.trace.overBridge.from.NetworkID)
-	fp.trace.steps = slices.Insert(fp.trace.steps, fp.trace.overBridge.step, httpapi.Step{Where: where, What: what})
+	where := fp.describeNetwork(fp.trace.bridgeCrossing.from.NetworkID)
+	fp.trace.steps = slices.Insert(fp.trace.steps, fp.trace.bridgeCrossing.step, httpapi.Step{Where: where, What: what})
 }
 
 // noteRoutedPath adds a step if a connection between a container and an uplink takes the fast path after its first
@@ -58,12 +58,13 @@ func (fp fastPathCheck) noteRoutedPath(ctx context.Context, e engine.Inside) {
 	switch {
 	case !fp.trace.outcome.passes():
 		return
-	case fp.packet.from == diag.PlaceOutside && (fp.trace.reached != nil || fp.packet.mesh != nil):
-		uplink = fp.chainPacket(fp.packet.in, "").In
-	case fp.packet.from == placeContainer && fp.trace.reached == nil && fp.packet.mesh == nil && fp.trace.remote == nil &&
-		fp.packet.firstOut != "":
-		uplink = fp.packet.firstOut
-		container = fp.packet.routedFrom
+	case fp.packet.from == diag.PlaceOutside && (fp.trace.receiver != nil || fp.packet.servicePacket != nil):
+		uplink = fp.chainPacket(fp.packet.inLink, "").In
+	case fp.packet.from == placeContainer && fp.trace.receiver == nil && fp.packet.servicePacket == nil &&
+		fp.trace.remote == nil &&
+		fp.packet.outLinkBeforeDNAT != "":
+		uplink = fp.packet.outLinkBeforeDNAT
+		container = fp.packet.sourceBeforeSNAT
 	default:
 		return
 	}
@@ -86,37 +87,37 @@ func (fp fastPathCheck) skipsBridge(ctx context.Context, e engine.Inside, contai
 	fast, err := e.FastPaths(ctx)
 	gateway := fast[fp.bridgeOf(ep)]
 	return err == nil && gateway.Direct && !gateway.Damaged &&
-		fp.checkEndpoint("the container", fast, ep, container) == nil
+		fp.whyEndpointIsSlow("the container", fast, ep, container) == nil
 }
 
-// whyFullPath returns an error that says why a packet cannot take the eBPF fast path, or nil if it can.
-func (fp fastPathCheck) whyFullPath(c overBridge, fast map[string]netstate.FastPath) error {
+// whyNoFastPath returns an error that says why a packet cannot take the eBPF fast path, or nil if it can.
+func (fp fastPathCheck) whyNoFastPath(c bridgeCrossing, fast map[string]netstate.FastPath) error {
 	family := netip.IPv6Unspecified()
 	if c.destination.Is4() {
 		family = netip.IPv4Unspecified()
 	}
 
 	n := fp.Networks[c.from.NetworkID]
-	if err := fp.checkLink("the network", fast, fp.bridgeOf(c.from), family, n.Owner()); err != nil {
+	if err := fp.whyLinkIsSlow("the network", fast, fp.bridgeOf(c.from), family, n.Owner()); err != nil {
 		return err
 	}
-	if err := fp.checkEndpoint("the sender", fast, c.from, c.source); err != nil {
+	if err := fp.whyEndpointIsSlow("the sender", fast, c.from, c.source); err != nil {
 		return err
 	}
 
 	if to := fp.Holder(c.destination); to != nil && to.NetworkID == n.ID {
-		return fp.checkEndpoint("the receiver", fast, to, c.destination)
+		return fp.whyEndpointIsSlow("the receiver", fast, to, c.destination)
 	}
 
 	for _, p := range fp.Records.Parts(n.Owner()) {
 		if i := slices.IndexFunc(p.Links, func(l netstate.Link) bool { return l.Kind == netstate.VXLAN }); i >= 0 {
-			return fp.checkLink("the tunnel", fast, p.Links[i].Name, netip.Addr{})
+			return fp.whyLinkIsSlow("the tunnel", fast, p.Links[i].Name, netip.Addr{})
 		}
 	}
 	return nil
 }
 
-func (fp fastPathCheck) checkEndpoint(
+func (fp fastPathCheck) whyEndpointIsSlow(
 	who string, fast map[string]netstate.FastPath, ep *cnm.Endpoint, address netip.Addr,
 ) error {
 	if cnm.WantsFullPath(ep, nil) {
@@ -132,13 +133,13 @@ func (fp fastPathCheck) checkEndpoint(
 	if !there && fp.Sandboxes[ep.SandboxID] != nil && fp.Sandboxes[ep.SandboxID].Access.Kind != "" {
 		return fmt.Errorf("%s is the sandbox of host access or a peer, whose rules need the firewall", who)
 	}
-	return fp.checkLink(who, fast, link, address, ep.Owner())
+	return fp.whyLinkIsSlow(who, fast, link, address, ep.Owner())
 }
 
-// checkLink checks that a link's eBPF fast path handles packets for the given address. It returns nil if so, and
+// whyLinkIsSlow checks that a link's eBPF fast path handles packets for the given address. It returns nil if so, and
 // otherwise an error that gives the reason. For a tunnel link, pass the zero Addr. The "who" parameter names the link's
 // owner, such as a container, in error messages.
-func (fp fastPathCheck) checkLink(
+func (fp fastPathCheck) whyLinkIsSlow(
 	who string, fast map[string]netstate.FastPath, link string, address netip.Addr, owners ...string,
 ) error {
 	f, there := fast[link]
@@ -155,7 +156,8 @@ func (fp fastPathCheck) checkLink(
 
 	for _, owner := range owners {
 		for _, p := range fp.Records.Parts(owner) {
-			i := slices.IndexFunc(p.Intents, func(i netstate.Intent) bool { return i.Clearance() == netstate.ClearNothing })
+			i := slices.IndexFunc(p.Intents,
+				func(i netstate.Intent) bool { return i.Clearance() == netstate.ClearNothing })
 			if i >= 0 {
 				return fmt.Errorf("%s has the rule %q", who, p.Intents[i])
 			}

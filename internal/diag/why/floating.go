@@ -8,10 +8,10 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 )
 
-// toFloating traces a packet to a floating address, an address that moves between hosts. It reports whether the trace
-// continues on this host. The result is true if this host holds the address, and the packet is ICMP or is for a
-// published service. It is also true if the destination is not a floating address.
-func (w *walk) toFloating() bool {
+// checkFloatingAddress traces a packet to a floating address, an address that moves between hosts. It reports whether
+// the trace continues on this host. The result is true if this host holds the address, and the packet is ICMP or is for
+// a published service. It is also true if the destination is not a floating address.
+func (w *walk) checkFloatingAddress() bool {
 	i := slices.IndexFunc(w.floating, func(a engine.FloatingAddress) bool { return a.Address == w.packet.destination })
 	if i < 0 {
 		return true
@@ -29,7 +29,7 @@ func (w *walk) toFloating() bool {
 	case direct:
 		holder = "each host that names it answers its own clients"
 	case a.HostID == "" && a.Routed:
-		w.trace.loseSight(place, "no host holds it, so the router may send it anywhere: "+diag.Plain(a.Problem),
+		w.trace.markUntraceable(place, "no host holds it, so the router may send it anywhere: "+diag.Plain(a.Problem),
 			"dnet doctor")
 		return false
 	case a.HostID == "":
@@ -39,7 +39,7 @@ func (w *walk) toFloating() bool {
 		here = here && a.HostID == w.hostID
 	}
 
-	answer, published := w.service(w.packet.protocol, w.packet.port, w.packet.destination)
+	answer, published := w.serviceAt(w.packet.protocol, w.packet.port, w.packet.destination)
 	answer.Closed = false // Closed describes this host, but another host may hold the floating address
 	switch {
 	case w.packet.protocol != diag.AnyICMP && (!published || !answer.Serves(w.packet.destination, false)):
@@ -49,7 +49,7 @@ func (w *walk) toFloating() bool {
 		w.trace.addStep(place, holder, "", pass)
 		return true
 	case floatingProblem(a) != "":
-		w.trace.loseSight(place, holder+", but "+diag.Plain(floatingProblem(a)), "dnet doctor")
+		w.trace.markUntraceable(place, holder+", but "+diag.Plain(floatingProblem(a)), "dnet doctor")
 	case here:
 		w.trace.addStep(place, holder+", which is this host", "", pass)
 		return true
@@ -57,7 +57,7 @@ func (w *walk) toFloating() bool {
 		w.dropWithoutBackend(place, fmt.Sprintf("%s for service %q", holder, answer.Service), answer)
 	default:
 		w.trace.outcome.certainty = untraceable
-		w.trace.next = fmt.Sprintf("follow it on host %q, with outside as the source", diag.Plain(a.Host))
+		w.trace.advice = fmt.Sprintf("follow it on host %q, with outside as the source", diag.Plain(a.Host))
 		w.trace.note(place, holder+", whose firewall this command does not check")
 	}
 	return false

@@ -15,8 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// notCaching returns the reason why the flow cache does not run on a link, or nil if it does.
-func notCaching(cache kernel.FlowCache, link string) error {
+// whyNotCached returns the reason why the flow cache does not run on a link, or nil if it does.
+func whyNotCached(cache kernel.FlowCache, link string) error {
 	if slices.Contains(cache.Uplinks, link) || slices.Contains(cache.WireGuard, link) {
 		return nil
 	}
@@ -26,15 +26,16 @@ func notCaching(cache kernel.FlowCache, link string) error {
 	return cmp.Or(cache.Unavailable, cache.Suspended, fmt.Errorf("link %q is no uplink of this host", link))
 }
 
-// tunnelCache returns a message suffix that says whether the flow cache encapsulates the frames to another host.
-func (fp fastPathCheck) tunnelCache(e engine.Inside, c overBridge) string {
+// describeTunnelCache returns a message suffix that says whether the flow cache encapsulates the frames to another
+// host.
+func (fp fastPathCheck) describeTunnelCache(e engine.Inside, c bridgeCrossing) string {
 	host := fp.tunnelTo(c.from.NetworkID, c.destination).Addr()
 	if !host.IsValid() || fp.Holder(c.destination) != nil ||
 		(!e.Config.FlowCache && !netstate.EncryptedHosts().Contains(host)) {
 		return ""
 	}
-	way, _ := fp.Machine.Host.Way(host)
-	if err := notCaching(e.FlowCache(), way.Link); err != nil {
+	route, _ := fp.Machine.Host.Way(host)
+	if err := whyNotCached(e.FlowCache(), route.Link); err != nil {
 		return "; the flow cache does not serve its tunnel: " + err.Error()
 	}
 	return "; the flow cache wraps its short packets, and the firewall sees one VXLAN packet a second"
@@ -42,7 +43,7 @@ func (fp fastPathCheck) tunnelCache(e engine.Inside, c overBridge) string {
 
 // noteFlowCache adds a step that says whether the flow cache translates a connection between a container and an uplink.
 func (fp fastPathCheck) noteFlowCache(ctx context.Context, e engine.Inside, uplink string, container netip.Addr) {
-	err := notCaching(e.FlowCache(), uplink)
+	err := whyNotCached(e.FlowCache(), uplink)
 	if fp.packet.protocol != netstate.TCP {
 		err = errors.New("it translates only TCP")
 	}
@@ -50,9 +51,9 @@ func (fp fastPathCheck) noteFlowCache(ctx context.Context, e engine.Inside, upli
 	if ep := fp.Holder(container); err == nil && ep != nil {
 		var fast map[string]netstate.FastPath
 		if fast, err = e.FastPaths(ctx); err == nil {
-			err = fp.checkEndpoint("the container", fast, ep, container)
+			err = fp.whyEndpointIsSlow("the container", fast, ep, container)
 		}
-	} else if err == nil && (fp.packet.mesh == nil || fp.trace.reached != nil) {
+	} else if err == nil && (fp.packet.servicePacket == nil || fp.trace.receiver != nil) {
 		err = errors.New("the container's traffic passes another program's bridge")
 	}
 

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// isForwardingEnabled reports whether forwarding is enabled for the packet's family, also on the links on which it and
+// checkIPForwarding reports whether forwarding is enabled for the packet's family, also on the links on which it and
 // its reply arrive.
-func (fw firewallCheck) isForwardingEnabled(in, out string) bool {
+func (fw firewallCheck) checkIPForwarding(in, out string) bool {
 	key := fw.packet.forwardingSysctl()
 	if fw.Machine.Sysctls[key] == "0" {
 		what := fmt.Sprintf("IP forwarding is disabled: %s is 0", key)
@@ -26,18 +26,19 @@ func (fw firewallCheck) isForwardingEnabled(in, out string) bool {
 	return true
 }
 
-// passesForwardRules reports whether our firewall rules allow forwarding the traced packet to the output link named by
+// checkForwardRules reports whether our firewall rules allow forwarding the traced packet to the output link named by
 // "out".
-func (fw firewallCheck) passesForwardRules(out string) bool {
+func (fw firewallCheck) checkForwardRules(out string) bool {
 	ipv6 := fw.packet.destination.Is6()
-	if i, ok := fw.LinkIntent(netstate.Separate, out, ipv6); ok && fw.packet.in == out {
+	if i, ok := fw.LinkIntent(netstate.Separate, out, ipv6); ok && fw.packet.inLink == out {
 		fw.trace.dropByRule(diag.PlaceHost,
-			"the network's containers are isolated from each other, even through published ports", i.String(), letTalk)
+			"the network's containers are isolated from each other, even through published ports", i.String(),
+			adviceEnableICC)
 		return false
 	}
 
-	allow, allowed := fw.findAllowRule(fw.packet.in, out)
-	if i, ok := fw.LinkIntent(netstate.Confine, fw.packet.in, ipv6); ok && !allowed {
+	allow, allowed := fw.findAllowRule(fw.packet.inLink, out)
+	if i, ok := fw.LinkIntent(netstate.Confine, fw.packet.inLink, ipv6); ok && !allowed {
 		fw.trace.dropByRule(diag.PlaceHost, "the source network allows no egress", i.String(),
 			fw.packet.adviseRoutedNetwork())
 		return false
@@ -61,7 +62,7 @@ func (fw firewallCheck) passesForwardRules(out string) bool {
 	switch {
 	case inbound.Policy == netstate.Everything:
 		fw.trace.addStep(diag.PlaceHost, "the network allows all inbound traffic", inbound.String(), pass)
-	case inbound.Policy == netstate.Published && fw.packet.translated:
+	case inbound.Policy == netstate.Published && fw.packet.afterDNAT:
 		fw.trace.addStep(diag.PlaceHost, "the network allows traffic to published ports", inbound.String(), pass)
 	case inbound.Policy == netstate.Opened && fw.packet.protocol == diag.AnyICMP:
 		fw.trace.addStep(diag.PlaceHost, "the network allows pings", inbound.String(), pass)
@@ -71,7 +72,7 @@ func (fw firewallCheck) passesForwardRules(out string) bool {
 		fw.trace.addStep(diag.PlaceHost, "all traffic from the incoming interface is allowed", allow.String(), pass)
 	default:
 		fw.trace.dropByRule(diag.PlaceHost, describeRefusal(inbound.Policy), inbound.String(),
-			cmp.Or(fw.advisePublishedPort(), fw.accessAdvice(inbound.Policy), whoHas))
+			cmp.Or(fw.advisePublishedPort(), fw.accessAdvice(inbound.Policy), adviceListContainers))
 		return false
 	}
 	return true
@@ -82,8 +83,8 @@ func (fw firewallCheck) passesForwardRules(out string) bool {
 // only.
 func (fw firewallCheck) dropIfTransit(out string) bool {
 	key := fw.packet.forwardingSysctl()
-	if fw.Machine.Sysctls[key] != netstate.ForwardingForContainers || fw.packet.translated ||
-		fw.packet.container != nil || fw.Bridges[fw.packet.in] != nil || fw.Bridges[out] != nil {
+	if fw.Machine.Sysctls[key] != netstate.ForwardingForContainers || fw.packet.afterDNAT ||
+		fw.packet.container != nil || fw.Bridges[fw.packet.inLink] != nil || fw.Bridges[out] != nil {
 		return false
 	}
 	what := fmt.Sprintf("it forwards only for containers and for connections that another program translates: %s is %s",

@@ -15,7 +15,7 @@ import (
 // deliverToHost handles a packet addressed to the host itself, which the userland proxy or a host process receives.
 func (w *walk) deliverToHost() {
 	if w.packet.protocol == diag.AnyICMP {
-		if w.firewall().passesHostChains(w.packet.in, "") {
+		if w.firewall().checkHostAfterDNAT(w.packet.inLink, "") {
 			w.trace.arrive(diag.PlaceHost, fmt.Sprintf("%s is the host's own address", w.packet.destination))
 		}
 		return
@@ -30,7 +30,8 @@ func (w *walk) deliverToHost() {
 		what := fmt.Sprintf("%s is published for endpoint %q, but is not reachable on this path: nothing answers",
 			at, ep.Name)
 		w.trace.drop(diag.PlaceHost, what,
-			"list the addresses on which it is published: "+shellcmd.Line("dnet port", w.Sandboxes[ep.SandboxID].Called()))
+			"list the addresses on which it is published: "+shellcmd.Line("dnet port",
+				w.Sandboxes[ep.SandboxID].Called()))
 		return
 	}
 
@@ -38,7 +39,8 @@ func (w *walk) deliverToHost() {
 		w.dropAtClosedPort(at)
 		return
 	}
-	if !w.firewall().passesHostChains(w.packet.in, "") || !w.policies().passesProxyFilter() || w.followRuntimeProxy() {
+	if !w.firewall().checkHostAfterDNAT(w.packet.inLink, "") || !w.policies().checkProxyFilter() ||
+		w.tryRuntimeProxy() {
 		return
 	}
 	w.trace.arrive(diag.PlaceHost, fmt.Sprintf("a host process listens on %s; it sees %s", at, w.packet.sourceText()))
@@ -46,7 +48,7 @@ func (w *walk) deliverToHost() {
 
 // followUserlandProxy follows a connection that the userland proxy relays to a container.
 func (w *walk) followUserlandProxy(b *cnm.PortBinding, ep *cnm.Endpoint) {
-	if !w.firewall().passesHostChains(w.packet.in, "") {
+	if !w.firewall().checkHostAfterDNAT(w.packet.inLink, "") {
 		return
 	}
 
@@ -56,11 +58,11 @@ func (w *walk) followUserlandProxy(b *cnm.PortBinding, ep *cnm.Endpoint) {
 	w.policies().inheritForBinding(b, ep)
 
 	if !w.packet.source.IsLoopback() {
-		w.packet.proxied = &sender{address: w.packet.source}
+		w.packet.proxyClient = &sender{address: w.packet.source}
 	}
 
 	w.packet.source = w.HostAddress(w.bridgeOf(ep), b.IP.Is6())
-	w.packet.in = ""
+	w.packet.inLink = ""
 	w.packet.destination = target.Addr()
 	w.packet.port = target.Port()
 	w.routePacket()
@@ -69,20 +71,20 @@ func (w *walk) followUserlandProxy(b *cnm.PortBinding, ep *cnm.Endpoint) {
 // dropAtClosedPort ends the trace at a host port on which no process listens.
 func (w *walk) dropAtClosedPort(at netip.AddrPort) {
 	w.trace.outcome.end = closedHostPort
-	if w.publishedOtherwise() {
+	if w.dropIfPublishedDifferently() {
 		return
 	}
 
-	if len(w.refused) > 0 {
+	if len(w.unusableNetworks) > 0 {
 		w.trace.drop(diag.PlaceHost,
 			fmt.Sprintf("nothing listens on %s; this host cannot use these networks, "+
-				"and does not serve their published ports: %s", at, strings.Join(w.refused, ", ")),
+				"and does not serve their published ports: %s", at, strings.Join(w.unusableNetworks, ", ")),
 			"find the cause: dnet doctor")
 		return
 	}
 
 	what := fmt.Sprintf("%s is a host address, but the port is not published and no process listens on it", at)
-	if other, found := w.packet.boundElsewhere(w.Machine.Sockets, w.packet.port); found {
+	if other, found := w.packet.findSocketOnPort(w.Machine.Sockets, w.packet.port); found {
 		what += fmt.Sprintf("; the port is bound only on %s", other)
 	}
 
@@ -93,9 +95,9 @@ func (w *walk) dropAtClosedPort(at netip.AddrPort) {
 
 // routePacket decides by which link the packet leaves the host.
 func (w *walk) routePacket() {
-	way, found := w.hostRoute()
-	w.trace.wayTaken = way
-	if w.dropIfClosedOverlay(way.Link) || !w.onItsBridge(w.behindUplink()) {
+	route, found := w.hostRoute()
+	w.trace.routeTaken = route
+	if w.dropIfUnreachableOverlay(route.Link) || !w.checkRuntimeBridge(w.receiverOnRuntimeBridge()) {
 		return
 	}
 	if !found {
@@ -105,56 +107,57 @@ func (w *walk) routePacket() {
 
 	ep := w.Holder(w.packet.destination)
 	if ep != nil && w.macvlanLink(ep).Name != "" {
-		if why := w.whyParentBlocks(ep, way.Link); why != "" {
-			w.trace.drop(diag.PlaceHost, why, asContainer(w.NetworkName(ep.NetworkID)))
+		if why := w.whyParentBlocks(ep, route.Link); why != "" {
+			w.trace.drop(diag.PlaceHost, why, adviseContainerSource(w.NetworkName(ep.NetworkID)))
 			return
 		}
-	} else if ep != nil && w.bridgeOf(ep) != way.Link {
-		next := asContainer(w.NetworkName(ep.NetworkID))
+	} else if ep != nil && w.bridgeOf(ep) != route.Link {
+		advice := adviseContainerSource(w.NetworkName(ep.NetworkID))
 		if w.describeMissingAddress() == "" {
-			next = "check the network's bridge and routes: dnet doctor"
+			advice = "check the network's bridge and routes: dnet doctor"
 		}
 		what := fmt.Sprintf("its route to %s goes through link %q, not to network %q%s",
-			w.packet.destination, way.Link, w.NetworkName(ep.NetworkID), w.describeMissingAddress())
-		w.trace.drop(diag.PlaceHost, what, next)
+			w.packet.destination, route.Link, w.NetworkName(ep.NetworkID), w.describeMissingAddress())
+		w.trace.drop(diag.PlaceHost, what, advice)
 		return
 	}
 
-	if !w.dropIfCaptured(way) {
-		w.filterTo(way.Link)
+	if !w.dropIfOnForeignBridge(route) {
+		w.filterAndSend(route.Link)
 	}
 }
 
-// filterTo follows a packet through the host's firewall to a link.
-func (w *walk) filterTo(out string) {
-	if w.packet.in != "" &&
-		(!w.firewall().isForwardingEnabled(w.packet.in, out) || !w.firewall().passesForwardRules(out)) {
+// filterAndSend follows a packet through the host's firewall to a link.
+func (w *walk) filterAndSend(out string) {
+	if w.packet.inLink != "" &&
+		(!w.firewall().checkIPForwarding(w.packet.inLink, out) || !w.firewall().checkForwardRules(out)) {
 		return
 	}
-	if w.packet.in != "" && w.packet.mesh != nil && !w.firewall().passesDocker() {
+	if w.packet.inLink != "" && w.packet.servicePacket != nil && !w.firewall().checkDockerRules() {
 		return
 	}
-	if w.firewall().passesHostChains(w.packet.in, out) {
+	if w.firewall().checkHostAfterDNAT(w.packet.inLink, out) {
 		w.sendOnLink(out)
 	}
 }
 
-// dropIfClosedOverlay reports whether the packet's destination is in an overlay network and cannot be reached through
-// the given link. If so, it records the packet as dropped.
-func (w *walk) dropIfClosedOverlay(link string) bool {
+// dropIfUnreachableOverlay reports whether the packet's destination is in an overlay network and cannot be reached
+// through the given link. If so, it records the packet as dropped.
+func (w *walk) dropIfUnreachableOverlay(link string) bool {
 	n, inside := w.networkContaining(w.packet.destination)
 	if ep := w.Holder(w.packet.destination); !inside || n.TunnelID == 0 || (ep != nil && w.bridgeOf(ep) == link) {
 		return false
 	}
 	if n.OneInterface() {
-		w.dropBeyondGateway(n)
+		w.dropAtOneInterfaceNetwork(n)
 		return true
 	}
 
 	what := fmt.Sprintf("%s is an address of network %q, which only its own containers can reach",
 		w.packet.destination, n.Name)
 	w.trace.drop(diag.PlaceHost, what,
-		asContainer(n.Name)+"; or enable host access: "+shellcmd.Line("dnet network update --host-access", n.Name))
+		adviseContainerSource(n.Name)+"; or enable host access: "+shellcmd.Line("dnet network update --host-access",
+			n.Name))
 	return true
 }
 
@@ -176,7 +179,7 @@ func (w *walk) describeMissingAddress() string {
 func (w *walk) sendOnLink(out string) {
 	from := sender{address: w.packet.source}
 	w.applySNAT(out)
-	if w.packet.in == out && w.hasBridgeNetfilter() {
+	if w.packet.inLink == out && w.hasBridgeNetfilter() {
 		// A bridged hairpin packet is masqueraded after the policy check, so policies see its original source.
 		from.neighbour = true
 	} else {
@@ -184,8 +187,8 @@ func (w *walk) sendOnLink(out string) {
 	}
 
 	ep := w.Holder(w.packet.destination)
-	if w.Bridges[out] != nil || w.behindUplink() != nil {
-		w.trace.routed = append(w.trace.routed, w.packet.destination)
+	if w.Bridges[out] != nil || w.receiverOnRuntimeBridge() != nil {
+		w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.destination)
 	}
 	if ep != nil {
 		w.reachEndpoint(ep, from)
@@ -193,13 +196,13 @@ func (w *walk) sendOnLink(out string) {
 	}
 
 	if n := w.Bridges[out]; n != nil {
-		w.dropUnowned(n.ID)
+		w.dropAtUnusedAddress(n.ID)
 		return
 	}
 
-	if sb := w.behindUplink(); sb != nil {
-		if w.policies().allowsIngressAtUplink(from) {
-			w.trace.reached = sb
+	if sb := w.receiverOnRuntimeBridge(); sb != nil {
+		if w.policies().checkRuntimeBridgeIngress(from) {
+			w.trace.receiver = sb
 			w.trace.arrive(fmt.Sprintf("container %q", sb.Called()),
 				fmt.Sprintf("it is reached at %s, through its runtime's bridge %q", w.packet.destination, out))
 		}
@@ -218,16 +221,16 @@ func (w *walk) sendOnLink(out string) {
 // reachEndpoint records that the traced packet arrives at the container of endpoint ep, if that container's ingress
 // policies allow the packet.
 func (w *walk) reachEndpoint(ep *cnm.Endpoint, from sender) {
-	if !w.policies().allowsIngress(ep, from) {
+	if !w.policies().checkIngress(ep, from) {
 		return
 	}
-	w.trace.reached = w.Sandboxes[ep.SandboxID]
+	w.trace.receiver = w.Sandboxes[ep.SandboxID]
 	at := w.packet.destination.String()
 	if w.packet.port != 0 {
 		at = netip.AddrPortFrom(w.packet.destination, w.packet.port).String()
 	}
 	what := fmt.Sprintf("it is reached at %s, and sees %s", at, w.packet.sourceText())
-	w.trace.arrive(fmt.Sprintf("container %q", w.trace.reached.Called()), what)
+	w.trace.arrive(fmt.Sprintf("container %q", w.trace.receiver.Called()), what)
 }
 
 // applySNAT applies source NAT to the traced packet, as our postrouting rules would.
@@ -238,18 +241,20 @@ func (w *walk) applySNAT(out string) {
 
 	change := func(to netip.Addr, what string, i netstate.Intent) {
 		if to.IsValid() && to != w.packet.source {
-			w.trace.addStep(diag.PlaceHost, fmt.Sprintf("%s: the source becomes %s instead of %s", what, to, w.packet.source),
+			w.trace.addStep(diag.PlaceHost,
+				fmt.Sprintf("%s: the source becomes %s instead of %s", what, to, w.packet.source),
 				i.String(), translate)
 			w.packet.source = to
 		}
 	}
 	ipv6 := w.packet.source.Is6()
-	if i, ok := w.LinkIntent(netstate.Loopback, out, false); ok && w.packet.source.Is4() && w.packet.source.IsLoopback() {
+	if i, ok := w.LinkIntent(netstate.Loopback, out, false); ok && w.packet.source.Is4() &&
+		w.packet.source.IsLoopback() {
 		change(w.HostAddress(out, ipv6), "it comes from the host's loopback", i)
 		return
 	}
 
-	if w.needsHairpin(out) {
+	if w.needsHairpinNAT(out) {
 		to := w.HostAddress(out, ipv6)
 		w.trace.addStep(diag.PlaceHost,
 			fmt.Sprintf("it returns to its runtime's bridge (hairpin NAT): the source becomes %s instead of %s",
@@ -261,7 +266,7 @@ func (w *walk) applySNAT(out string) {
 	own, isOwn := w.Intent(func(i netstate.Intent) bool {
 		return i.Kind == netstate.Hairpin && i.Link == out && i.Prefix.Contains(w.packet.source)
 	})
-	if isOwn && w.packet.translated {
+	if isOwn && w.packet.afterDNAT {
 		change(w.HostAddress(out, ipv6),
 			"it returns to its source network, so replies must pass through the host (hairpin NAT)", own)
 	}
@@ -283,8 +288,9 @@ func (w *walk) applySNAT(out string) {
 	change(w.HostAddress(out, ipv6), "the network is masqueraded", masquerade)
 }
 
-// publishedOtherwise ends the trace if a container publishes the packet's port, but for another protocol or address.
-func (w *walk) publishedOtherwise() bool {
+// dropIfPublishedDifferently ends the trace if a container publishes the packet's port, but for another protocol or
+// address.
+func (w *walk) dropIfPublishedDifferently() bool {
 	for _, sb := range w.Records.Sandboxes {
 		var same []cnm.PortBinding
 		for _, b := range w.PublishedBy(sb) {
@@ -304,7 +310,7 @@ func (w *walk) publishedOtherwise() bool {
 			only = "on " + netip.AddrPortFrom(same[i].HostIP, w.packet.port).String()
 		}
 
-		if publisher, _ := w.publishedByRuntime(); publisher == nil {
+		if publisher, _ := w.findRuntimePublisher(); publisher == nil {
 			what := fmt.Sprintf("no process listens on %s, and container %q publishes that port only %s",
 				netip.AddrPortFrom(w.packet.destination, w.packet.port), sb.Called(), only)
 			w.trace.drop(diag.PlaceHost, what,
@@ -315,11 +321,11 @@ func (w *walk) publishedOtherwise() bool {
 	return false
 }
 
-// dropBeyondGateway ends the trace of a packet that the host routes to a network with one_interface, at an address that
-// none of its own containers has.
-func (w *walk) dropBeyondGateway(n *cnm.Network) {
+// dropAtOneInterfaceNetwork ends the trace of a packet that the host routes to a network with one_interface, at an
+// address that none of its own containers has.
+func (w *walk) dropAtOneInterfaceNetwork(n *cnm.Network) {
 	what := fmt.Sprintf("%s is an address of network %q, on which each host reaches only its own containers",
 		w.packet.destination, n.Name)
 	w.trace.drop(diag.PlaceHost, what,
-		asContainer(n.Name)+"; or publish the port")
+		adviseContainerSource(n.Name)+"; or publish the port")
 }

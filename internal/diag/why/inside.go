@@ -17,9 +17,9 @@ import (
 // containerCheck examines the routes, firewall and sockets inside the sending and the receiving container.
 type containerCheck struct{ state }
 
-// containerFilter reads a container's links and firewall. It returns false if the sandbox is not a container but serves
+// readNamespace reads a container's links and firewall. It returns false if the sandbox is not a container but serves
 // host access or a WireGuard peer. It also does if the namespace cannot be read, and then leaves the trace undecided.
-func (c containerCheck) containerFilter(ctx context.Context, sb *cnm.Sandbox) (f filter, space survey.Space, ok bool) {
+func (c containerCheck) readNamespace(ctx context.Context, sb *cnm.Sandbox) (f filter, space survey.Space, ok bool) {
 	if sb.Access.Kind != "" {
 		return f, space, false
 	}
@@ -39,25 +39,25 @@ func (c containerCheck) containerFilter(ctx context.Context, sb *cnm.Sandbox) (f
 	return f, space, err == nil
 }
 
-// leavesSender evaluates the routes and firewall rules that the sending container has set up itself, and reports
+// checkSender evaluates the routes and firewall rules that the sending container has set up itself, and reports
 // whether the trace continues.
-func (c containerCheck) leavesSender(ctx context.Context) bool {
+func (c containerCheck) checkSender(ctx context.Context) bool {
 	if c.packet.from != placeContainer {
 		return true
 	}
 
-	f, space, ok := c.containerFilter(ctx, c.packet.container)
-	c.packet.senderSpace = space
-	way, routed := space.Way(c.packet.destination)
+	f, space, ok := c.readNamespace(ctx, c.packet.container)
+	c.packet.senderNamespace = space
+	route, routed := space.Way(c.packet.destination)
 	if !ok || !routed || space.Local(c.packet.destination) {
-		c.trace.unrouted = ok && !routed && !space.Local(c.packet.destination)
+		c.trace.senderLacksRoute = ok && !routed && !space.Local(c.packet.destination)
 		return true
 	}
 
-	link, _ := space.Link(way.Link)
+	link, _ := space.Link(route.Link)
 	if link.Kind == "tun" || link.Kind == "wireguard" {
 		what := fmt.Sprintf("its route to %s leads into its own tunnel %q", c.packet.destination, link.Name)
-		c.trace.loseSight(f.where, what,
+		c.trace.markUntraceable(f.where, what,
 			"see its routes: "+shellcmd.New("dnet exec", f.container).Program("ip", "route").String())
 		return false
 	}
@@ -68,13 +68,13 @@ func (c containerCheck) leavesSender(ctx context.Context) bool {
 	}); i >= 0 {
 		p.Source = cmp.Or(p.Source, link.Addresses[i].Addr())
 	}
-	return c.firewall().passesEarly(f, p) && c.firewall().passesLate(f, p)
+	return c.firewall().checkBeforeDNAT(f, p) && c.firewall().checkAfterDNAT(f, p)
 }
 
-// entersReceiver evaluates the firewall rules inside the destination container, and reports whether the trace
+// checkReceiver evaluates the firewall rules inside the destination container, and reports whether the trace
 // continues.
-func (c containerCheck) entersReceiver(ctx context.Context) bool {
-	f, space, ok := c.containerFilter(ctx, c.trace.reached)
+func (c containerCheck) checkReceiver(ctx context.Context) bool {
+	f, space, ok := c.readNamespace(ctx, c.trace.receiver)
 	if !ok {
 		return true
 	}
@@ -94,7 +94,7 @@ func (c containerCheck) entersReceiver(ctx context.Context) bool {
 	if c.packet.destination.IsLoopback() || c.packet.source == c.packet.destination {
 		p.In = ""
 	}
-	return c.firewall().passesEarly(f, p) && c.firewall().passesLate(f, p)
+	return c.firewall().checkBeforeDNAT(f, p) && c.firewall().checkAfterDNAT(f, p)
 }
 
 // doubtReplyRoute adds a step if the destination container routes its replies through a link that it has created
@@ -105,23 +105,23 @@ func (c containerCheck) doubtReplyRoute(f filter, space survey.Space) {
 		return
 	}
 
-	back, err := survey.RouteOf(c.trace.reached.NamespacePath(), "", c.packet.destination, client)
+	back, err := survey.RouteOf(c.trace.receiver.NamespacePath(), "", c.packet.destination, client)
 	if err != nil || back.Link == diag.LinkWith(space, c.packet.destination) {
 		return
 	}
 
 	link, routed := space.Link(back.Link)
 	addressed := slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() })
-	next := "see its routes: " + shellcmd.New("dnet exec", f.container).Program("ip", "route").String()
+	advice := "see its routes: " + shellcmd.New("dnet exec", f.container).Program("ip", "route").String()
 	ofNetwork := (link.Kind == string(netstate.Veth) && addressed) || link.Kind == string(netstate.Macvlan) ||
 		link.Kind == string(netstate.IPvlan)
 
 	switch {
-	case !routed && c.packet.dockerPort:
-		c.trace.doubt(f.where, "it has no route for the replies", next)
+	case !routed && c.packet.viaDockerPort:
+		c.trace.doubt(f.where, "it has no route for the replies", advice)
 	case routed && !ofNetwork && !link.Loop:
 		what := fmt.Sprintf("its routes send the replies by its link %q, as a VPN's do, "+
 			"and not back the way the packet came", link.Name)
-		c.trace.doubt(f.where, what, next)
+		c.trace.doubt(f.where, what, advice)
 	}
 }

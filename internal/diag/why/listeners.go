@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// The steps that report a server's fault begin with these words. traceOthers finds the steps by them.
+// The steps that report a server's fault begin with these words. traceOtherAddresses finds the steps by them.
 const (
 	noProcess = "no process in it listens on "
 	fullQueue = "its accept queue is full"
@@ -24,17 +24,17 @@ const fixFullQueue = "look at that server: it hangs, is overloaded, or has run o
 // checkListeners checks the sockets of the destination container. For a published service it checks the other backends
 // on this host too, since a connection may go to any of them.
 func (c containerCheck) checkListeners(ctx context.Context) {
-	if c.trace.reached == nil || (c.packet.protocol != netstate.TCP && c.packet.protocol != netstate.UDP) {
+	if c.trace.receiver == nil || (c.packet.protocol != netstate.TCP && c.packet.protocol != netstate.UDP) {
 		return
 	}
 
-	c.checkListenersIn(ctx, c.trace.reached, netip.AddrPortFrom(c.packet.destination, c.packet.port))
-	if c.packet.mesh == nil {
+	c.checkListenersIn(ctx, c.trace.receiver, netip.AddrPortFrom(c.packet.destination, c.packet.port))
+	if c.packet.servicePacket == nil {
 		return
 	}
 
-	for _, at := range c.packet.mesh.service.Own[:min(len(c.packet.mesh.service.Own), maxTargets)] {
-		if sb := c.sandboxAt(at.Addr()); sb != nil && sb != c.trace.reached {
+	for _, at := range c.packet.servicePacket.service.Own[:min(len(c.packet.servicePacket.service.Own), maxTargets)] {
+		if sb := c.sandboxAt(at.Addr()); sb != nil && sb != c.trace.receiver {
 			c.checkListenersIn(ctx, sb, at)
 		}
 	}
@@ -47,7 +47,8 @@ func (c containerCheck) checkListenersIn(ctx context.Context, sb *cnm.Sandbox, a
 	for _, t := range sb.Runtime.Translations {
 		if t.Protocol == c.packet.protocol && t.From == at {
 			at = netip.AddrPortFrom(t.To, at.Port())
-			c.trace.addStep(where, fmt.Sprintf("its server listens only at %s, so the port is DNATed to that address", t.To), "", translate)
+			c.trace.addStep(where,
+				fmt.Sprintf("its server listens only at %s, so the port is DNATed to that address", t.To), "", translate)
 		}
 	}
 
@@ -71,13 +72,13 @@ func (c containerCheck) checkListenersIn(ctx context.Context, sb *cnm.Sandbox, a
 	}
 
 	what := noProcess + at.String()
-	c.trace.outcome.end = unheard
-	c.trace.next = "list its listening sockets: " +
+	c.trace.outcome.end = closedContainerPort
+	c.trace.advice = "list its listening sockets: " +
 		shellcmd.New("dnet exec", sb.Called()).Program("ss", c.packet.listenerFlags()).String()
 
-	if other, found := c.packet.boundElsewhere(sockets, at.Port()); found {
+	if other, found := c.packet.findSocketOnPort(sockets, at.Port()); found {
 		what = fmt.Sprintf("%s; one listens only on %s", what, other)
-		c.trace.next = diag.FixLoopback
+		c.trace.advice = diag.FixLoopback
 	} else if _, ports := diag.TCPListeners(sockets); len(ports) > 0 {
 		what += "; it listens on TCP port " + diag.PortList(ports)
 	}
@@ -95,7 +96,7 @@ func (c containerCheck) checkQueues(where string, listeners []survey.Port) {
 	if slices.ContainsFunc(listeners, func(s survey.Port) bool { return s.Full }) {
 		c.trace.note(where, fmt.Sprintf("%s (%d waiting), so the kernel drops new connections", fullQueue, waiting))
 		c.trace.outcome.weaken(doubtful)
-		c.trace.next = fixFullQueue
+		c.trace.advice = fixFullQueue
 	} else if waiting > 0 {
 		what := fmt.Sprintf("its server has not accepted all connections (%d waiting); if that number does not fall, "+
 			"the server hangs", waiting)

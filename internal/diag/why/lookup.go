@@ -62,7 +62,7 @@ func (l nameLookup) resolveSourceAddress(address netip.Addr) (source container) 
 func (l nameLookup) chooseContainer(ctx context.Context, name string) (container, error) {
 	all := l.findContainers(name)
 	if len(all) == 0 {
-		return container{}, l.notFound(ctx, name)
+		return container{}, l.notFoundError(ctx, name)
 	}
 
 	var candidates []container
@@ -108,10 +108,10 @@ func (l nameLookup) chooseContainer(ctx context.Context, name string) (container
 	return chosen, nil
 }
 
-// byHostAccess handles a traced packet that the host sends to a network with host access enabled. The host reaches such
-// a network through a dedicated sandbox, so byHostAccess makes that sandbox the packet's sender for the rest of the
-// trace.
-func (l nameLookup) byHostAccess(to string) {
+// applyHostAccess handles a traced packet that the host sends to a network with host access enabled. The host reaches
+// such a network through a dedicated sandbox, so applyHostAccess makes that sandbox the packet's sender for the rest of
+// the trace.
+func (l nameLookup) applyHostAccess(to string) {
 	i := slices.IndexFunc(l.Records.Sandboxes, func(sb *cnm.Sandbox) bool { return sb.Access.Kind == cnm.AccessHost })
 	if l.packet.from != diag.PlaceHost || to == diag.PlaceHost || i < 0 {
 		return
@@ -142,7 +142,7 @@ func (l nameLookup) resolveDestination(ctx context.Context, to string) (known bo
 	}
 	if address, err := netip.ParseAddr(strings.Trim(to, "[]")); err == nil {
 		l.packet.destination = address.Unmap().WithZone("")
-		return l.sameFamily(), nil
+		return l.checkSameFamily(), nil
 	}
 
 	if to == diag.PlaceHost {
@@ -173,23 +173,23 @@ func (l nameLookup) resolveDestination(ctx context.Context, to string) (known bo
 				l.packet.destination = prefix.Addr()
 				what := fmt.Sprintf("container %q has the address %s on network %q",
 					sb.Called(), l.packet.destination, l.NetworkName(ep.NetworkID))
-				l.trace.note(l.packet.senderPlace(), what)
+				l.trace.note(l.packet.describeSender(), what)
 				return true, nil
 			}
 		}
 	}
 
 	what := fmt.Sprintf("container %q has no usable address", sb.Called())
-	l.trace.drop(l.packet.senderPlace(), what, "connect it to a network: "+connectCommand("NETWORK", sb.Called()))
+	l.trace.drop(l.packet.describeSender(), what, "connect it to a network: "+connectCommand("NETWORK", sb.Called()))
 	return false, nil
 }
 
-func (l nameLookup) sameFamily() bool {
+func (l nameLookup) checkSameFamily() bool {
 	if l.packet.matchesFamily(l.packet.destination) {
 		return true
 	}
 	what := fmt.Sprintf("%s and %s are in different IP families", l.packet.source, l.packet.destination)
-	l.trace.drop(l.packet.senderPlace(), what, "use a destination in the source's IP family")
+	l.trace.drop(l.packet.describeSender(), what, "use a destination in the source's IP family")
 	return false
 }
 
@@ -209,21 +209,21 @@ func (l nameLookup) resolveHost() bool {
 			l.packet.destination = l.HostAddress("", !ipv6)
 		}
 	default:
-		l.packet.destination = l.hostOf(l.packet.container)
+		l.packet.destination = l.hostAddressFor(l.packet.container)
 	}
 
 	if !l.packet.destination.IsValid() {
-		l.trace.drop(l.packet.senderPlace(),
+		l.trace.drop(l.packet.describeSender(),
 			"the host has no address on the container's networks, and no other network routes to it",
 			l.packet.adviseRoutedNetwork())
 		return false
 	}
-	return l.sameFamily()
+	return l.checkSameFamily()
 }
 
-// hostOf returns the address that a container should use to reach the host. It prefers the gateway of the container's
-// default route, and falls back to the host's address on one of the container's networks.
-func (l nameLookup) hostOf(sb *cnm.Sandbox) netip.Addr {
+// hostAddressFor returns the address that a container should use to reach the host. It prefers the gateway of the
+// container's default route, and falls back to the host's address on one of the container's networks.
+func (l nameLookup) hostAddressFor(sb *cnm.Sandbox) netip.Addr {
 	for _, ep := range l.Members[sb.ID] {
 		for _, gateway := range []netip.Addr{ep.Gateway4, ep.Gateway6} {
 			if gateway.IsValid() && l.packet.matchesFamily(gateway) && l.Machine.Host.Local(gateway) {
@@ -233,8 +233,8 @@ func (l nameLookup) hostOf(sb *cnm.Sandbox) netip.Addr {
 	}
 
 	for _, own := range sb.Runtime.Uplink.Addresses() {
-		if way, found := l.Machine.Host.Way(own); found && l.packet.matchesFamily(own) {
-			return l.HostAddress(way.Link, own.Is6())
+		if route, found := l.Machine.Host.Way(own); found && l.packet.matchesFamily(own) {
+			return l.HostAddress(route.Link, own.Is6())
 		}
 	}
 

@@ -14,17 +14,17 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// meshPacket is a packet for a published service, as it enters this host.
-type meshPacket struct {
+// servicePacket is a packet for a published service, as it enters this host.
+type servicePacket struct {
 	diag.RemotePacket
-	in      string
+	inLink  string
 	service engine.PublishedService
 }
 
-// followMesh traces a packet for a published service to the backends on other hosts, and checks the firewalls and
-// policies on the way.
-func (rc *remoteCheck) followMesh(ctx context.Context, o diag.Options) {
-	m := *rc.packet.mesh
+// followToRemoteBackends traces a packet for a published service to the backends on other hosts, and checks the
+// firewalls and policies on the way.
+func (rc *remoteCheck) followToRemoteBackends(ctx context.Context, o diag.Options) {
+	m := *rc.packet.servicePacket
 	m.Ingress = cnm.IngressTunnel{Encrypted: o.Engine.Plan(m.service.Network).Encrypted}.Link()
 	var ids []string
 	for id, ready := range m.service.Ready {
@@ -37,15 +37,15 @@ func (rc *remoteCheck) followMesh(ctx context.Context, o diag.Options) {
 		return
 	}
 
-	p := rc.chainPacket(m.in, m.Ingress) // rebuild the packet as it was before DNAT to a local backend
+	p := rc.chainPacket(m.inLink, m.Ingress) // rebuild the packet as it was before DNAT to a local backend
 	p.Source = m.Source
 	p.Destination = m.Address
 	p.Port = m.Port
 	p.Translated = false
 	p.Service = false
 
-	forwarded := m.in == "" ||
-		(rc.firewall().isForwardingEnabled(m.in, m.Ingress) && rc.firewall().passesLate(rc.hostFilter(), p))
+	forwarded := m.inLink == "" ||
+		(rc.firewall().checkIPForwarding(m.inLink, m.Ingress) && rc.firewall().checkAfterDNAT(rc.hostFilter(), p))
 	if !forwarded {
 		rc.trace.outcome.end = stopped
 		return
@@ -55,10 +55,10 @@ func (rc *remoteCheck) followMesh(ctx context.Context, o diag.Options) {
 	defer cancel()
 	slices.Sort(ids)
 	if _, masqueraded := rc.networkContaining(m.Source); masqueraded && m.Source.Is4() {
-		m.Source = rc.HostAddress(rc.likelyUplink(), false)
+		m.Source = rc.HostAddress(rc.likelyExternalLink(), false)
 	} else if masqueraded {
 		// IPv6: the next hop has a unique local address, so the kernel prefers a unique local source too.
-		m.Source = rc.HostAddress(m.in, true)
+		m.Source = rc.HostAddress(m.inLink, true)
 	}
 
 	var answers map[string]diag.Measurement
@@ -69,17 +69,17 @@ func (rc *remoteCheck) followMesh(ctx context.Context, o diag.Options) {
 	}
 
 	for _, id := range ids {
-		rc.atBackendHost(ctx, o.Engine.Inside(), id, hostNameIn(hosts, id), answers[id].Packet)
+		rc.followToBackendHost(ctx, o.Engine.Inside(), id, hostNameIn(hosts, id), answers[id].Packet)
 	}
 }
 
-// atBackendHost traces a published service's packet through the tunnel to a backend's host, and adds that host's
+// followToBackendHost traces a published service's packet through the tunnel to a backend's host, and adds that host's
 // report. The report is nil if that host did not answer.
-func (rc *remoteCheck) atBackendHost(ctx context.Context, e engine.Inside, id, name string, there *diag.Arrival) {
+func (rc *remoteCheck) followToBackendHost(ctx context.Context, e engine.Inside, id, name string, there *diag.Arrival) {
 	if there != nil && there.Refused {
 		rc.addRemoteSteps(name, there.Steps[:min(len(there.Steps), maxSteps)], drop)
 		rc.trace.outcome.end = stopped
-		rc.trace.next = relayedAdvice(there.Next)
+		rc.trace.advice = relayedAdvice(there.Next)
 		return
 	}
 	if !rc.trace.outcome.passes() {
@@ -87,10 +87,10 @@ func (rc *remoteCheck) atBackendHost(ctx context.Context, e engine.Inside, id, n
 		return
 	}
 
-	if there == nil && rc.dropIfHostIsOff(rc.packet.mesh.service.Network, id) {
+	if there == nil && rc.dropIfHostIsOff(rc.packet.servicePacket.service.Network, id) {
 		return
 	}
-	if !rc.crossesTunnel(ctx, e, rc.packet.mesh.service.Network, id) {
+	if !rc.checkTunnel(ctx, e, rc.packet.servicePacket.service.Network, id) {
 		rc.trace.outcome.end = stopped
 		return
 	}
@@ -101,7 +101,7 @@ func (rc *remoteCheck) atBackendHost(ctx context.Context, e engine.Inside, id, n
 			"its daemon did not report whether its firewall and policies allow the packet", "")
 	case there.Unsure || there.Unheard:
 		rc.addRemoteSteps(name, there.Steps[:min(len(there.Steps), maxSteps)], "")
-		rc.trace.next = diag.DoctorThere
+		rc.trace.advice = diag.DoctorThere
 		rc.mergeOutcome(there)
 	}
 }
@@ -121,9 +121,9 @@ func (rc *remoteCheck) connectFromOutside(ctx context.Context, e engine.Inside, 
 	}
 
 	var attempts []diag.Attempt
-	if rc.packet.mesh != nil {
+	if rc.packet.servicePacket != nil {
 		attempts = h.AskClients(ctx, e, at.Addr(), diag.HostQuestion{Connect: []uint16{at.Port()}}, 1)
-	} else if i >= 0 || len(cnm.RulesOf(e.View(), e.View().Members(rc.trace.reached.ID)...)) == 0 {
+	} else if i >= 0 || len(cnm.RulesOf(e.View(), e.View().Members(rc.trace.receiver.ID)...)) == 0 {
 		// A policy that allows the client may refuse the other host.
 		attempts = h.AskClients(ctx, e, at.Addr(), diag.HostQuestion{Port: at.Port()}, 1)
 	}
@@ -134,23 +134,24 @@ func (rc *remoteCheck) connectFromOutside(ctx context.Context, e engine.Inside, 
 		return
 	}
 
-	const next = "allow the port in the firewalls in front of this host, such as a provider's security group"
+	const advice = "allow the port in the firewalls in front of this host, such as a provider's security group"
 	a := attempts[0]
 	what := fmt.Sprintf("%d of %d test connections from host %q to %s got no answer",
 		a.Lost, a.Tried, diag.Plain(a.Client.Name), at)
 
 	switch {
 	case a.Lost == a.Tried && i >= 0:
-		rc.trace.drop(diag.PlaceOutside, what, next)
+		rc.trace.drop(diag.PlaceOutside, what, advice)
 		rc.trace.outcome.end = stopped
 	case a.Lost > 0:
-		rc.trace.doubt(diag.PlaceOutside, what, next)
+		rc.trace.doubt(diag.PlaceOutside, what, advice)
 	case a.Refused > 0:
 		rc.trace.doubt(diag.PlaceOutside,
 			fmt.Sprintf("%d of %d test connections from host %q to %s were refused",
 				a.Refused, a.Tried, diag.Plain(a.Client.Name), at), "find the cause: dnet doctor")
 	default:
-		rc.trace.addStep(diag.PlaceOutside, fmt.Sprintf("host %q connects to %s", diag.Plain(a.Client.Name), at), "", pass)
+		rc.trace.addStep(diag.PlaceOutside, fmt.Sprintf("host %q connects to %s", diag.Plain(a.Client.Name), at), "",
+			pass)
 	}
 }
 
@@ -159,7 +160,8 @@ func hostsOf(ctx context.Context, o diag.Options, ids ...string) (hosts []httpap
 	all, err := o.Engine.Cluster().Hosts(ctx)
 	for _, h := range all {
 		if slices.Contains(ids, h.ID) {
-			hosts = append(hosts, httpapi.ReachHost{Host: httpapi.Host{ID: h.ID, Name: diag.Plain(h.Name), Seen: h.Seen}})
+			hosts = append(hosts,
+				httpapi.ReachHost{Host: httpapi.Host{ID: h.ID, Name: diag.Plain(h.Name), Seen: h.Seen}})
 		}
 	}
 	return hosts, err

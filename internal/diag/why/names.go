@@ -16,18 +16,19 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// leftToDocker ends the trace if a Docker container's name lookup leads to one of Docker's own networks, or may do so.
-func (l nameLookup) leftToDocker(name string, addresses []netip.Addr) bool {
+// stopIfDockerAnswers ends the trace if a Docker container's name lookup leads to one of Docker's own networks, or may
+// do so.
+func (l nameLookup) stopIfDockerAnswers(name string, addresses []netip.Addr) bool {
 	switch network, known := l.options.Engine.Inside().Naming.AnsweredByDocker(l.packet.container.ID, name); {
 	case !known:
 		what := fmt.Sprintf("Docker's DNS server is asked for %q first, "+
 			"and Docker has not reported the container's networks", name)
-		l.trace.loseSight(l.packet.senderPlace(), what,
+		l.trace.markUntraceable(l.packet.describeSender(), what,
 			l.lookUpAdvice(name))
 	case network != "" && len(addresses) > 0 && l.Holder(addresses[0]) == nil:
 		what := fmt.Sprintf("%q resolves to %s on Docker's own network %q, where packets are not followed",
 			name, addresses[0], network)
-		l.trace.loseSight(l.packet.senderPlace(), what,
+		l.trace.markUntraceable(l.packet.describeSender(), what,
 			"for that name on one of dnet's networks, ask for "+name+".NETWORK")
 	default:
 		return false
@@ -37,7 +38,7 @@ func (l nameLookup) leftToDocker(name string, addresses []netip.Addr) bool {
 
 // resolveName resolves a name as the sending container would, and sets the packet's destination address.
 func (l nameLookup) resolveName(ctx context.Context, name string) (known bool, err error) {
-	if l.fromHostsFile(name) {
+	if l.tryExtraHosts(name) {
 		return true, nil
 	}
 
@@ -48,18 +49,18 @@ func (l nameLookup) resolveName(ctx context.Context, name string) (known bool, e
 
 	client := survey.ClientIn(l.packet.container.NamespacePath())
 	usual := answer.Addresses
-	own := ownServers(client.ResolvConf)
+	own := customServers(client.ResolvConf)
 	if own != nil {
 		usual = nil
 	}
 
 	switch {
-	case l.inOwnHosts(client.Hosts, name, usual):
+	case l.tryHostsFile(client.Hosts, name, usual):
 		return true, nil
-	case l.leftToDocker(name, answer.Addresses):
+	case l.stopIfDockerAnswers(name, answer.Addresses):
 		return false, nil
 	case !answer.Known:
-		l.askOutside(ctx, name, client.ResolvConf, len(answer.Servers)+len(own) > 0)
+		l.explainUnknownName(ctx, name, client.ResolvConf, len(answer.Servers)+len(own) > 0)
 		return false, nil
 	}
 
@@ -69,7 +70,7 @@ func (l nameLookup) resolveName(ctx context.Context, name string) (known bool, e
 
 	for _, address := range answer.Addresses {
 		if address != l.packet.destination && address.Is4() == l.packet.destination.Is4() {
-			l.trace.others = append(l.trace.others, address)
+			l.trace.otherAddresses = append(l.trace.otherAddresses, address)
 		}
 	}
 
@@ -80,7 +81,7 @@ func (l nameLookup) resolveName(ctx context.Context, name string) (known bool, e
 // takeAnswer picks the packet's destination from dnet's DNS answer for a name. It returns false if the sender can use
 // none of the addresses, or if the DNS server that the sender really asks does not resolve the name.
 func (l nameLookup) takeAnswer(ctx context.Context, name string, answer engine.Resolution, resolvConf []byte) bool {
-	where := l.packet.senderPlace()
+	where := l.packet.describeSender()
 	var texts []string
 	for _, address := range answer.Addresses {
 		texts = append(texts, address.String())
@@ -97,8 +98,8 @@ func (l nameLookup) takeAnswer(ctx context.Context, name string, answer engine.R
 				connectCommand("NETWORK", l.packet.container.Called()))
 		return false
 	}
-	if ownServers(resolvConf) != nil {
-		return l.confirmWithOwnServers(ctx, resolvConf, name)
+	if customServers(resolvConf) != nil {
+		return l.confirmWithCustomServers(ctx, resolvConf, name)
 	}
 
 	if l.packet.container.Namespace.Kind == cnm.Handover && l.packet.container.Runtime.Namespace != "" &&
@@ -112,9 +113,9 @@ func (l nameLookup) takeAnswer(ctx context.Context, name string, answer engine.R
 	return true
 }
 
-// inOwnHosts reports whether the sender's /etc/hosts overrides a name, and if so makes that address the destination. An
-// address in usual, which holds the DNS answer, does not count as an override.
-func (l nameLookup) inOwnHosts(hosts []byte, name string, usual []netip.Addr) bool {
+// tryHostsFile reports whether the sender's /etc/hosts overrides a name, and if so makes that address the destination.
+// An address in usual, which holds the DNS answer, does not count as an override.
+func (l nameLookup) tryHostsFile(hosts []byte, name string, usual []netip.Addr) bool {
 	var found netip.Addr
 	for line := range strings.Lines(string(hosts)) {
 		line, _, _ = strings.Cut(line, "#")
@@ -138,7 +139,7 @@ func (l nameLookup) inOwnHosts(hosts []byte, name string, usual []netip.Addr) bo
 	}
 
 	l.packet.destination = found
-	l.trace.note(l.packet.senderPlace(), what)
+	l.trace.note(l.packet.describeSender(), what)
 	return true
 }
 
@@ -146,8 +147,8 @@ func containsName(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) })
 }
 
-// ownServers returns the name servers in a container's resolv.conf, or nil if it asks the embedded one first.
-func ownServers(resolvConf []byte) []netip.Addr {
+// customServers returns the name servers in a container's resolv.conf, or nil if it asks the embedded one first.
+func customServers(resolvConf []byte) []netip.Addr {
 	if servers := diag.ServersIn(resolvConf); len(servers) > 0 && servers[0] != diag.EmbeddedServer() {
 		return servers
 	}
@@ -178,10 +179,10 @@ func (l nameLookup) lookUpInDomains(
 	return addresses, err
 }
 
-// confirmWithOwnServers checks that a name which dnet resolves also resolves at the servers in the sender's own
+// confirmWithCustomServers checks that a name which dnet resolves also resolves at the servers in the sender's own
 // resolv.conf. It reports whether the trace continues.
-func (l nameLookup) confirmWithOwnServers(ctx context.Context, resolvConf []byte, name string) bool {
-	servers := ownServers(resolvConf)
+func (l nameLookup) confirmWithCustomServers(ctx context.Context, resolvConf []byte, name string) bool {
+	servers := customServers(resolvConf)
 	search := resolvconf.Parse(resolvConf).Search
 	for _, server := range servers {
 		addresses, err := l.lookUpInDomains(ctx, server, name, search)
@@ -191,8 +192,8 @@ func (l nameLookup) confirmWithOwnServers(ctx context.Context, resolvConf []byte
 			}
 			what := fmt.Sprintf("its DNS server answers %q with %s; its resolv.conf names %s",
 				name, l.packet.destination, server.WithZone(""))
-			l.trace.note(l.packet.senderPlace(), what)
-			return l.sameFamily()
+			l.trace.note(l.packet.describeSender(), what)
+			return l.checkSameFamily()
 		}
 		if err == nil { // a resolver takes the first answer as final
 			break
@@ -201,24 +202,25 @@ func (l nameLookup) confirmWithOwnServers(ctx context.Context, resolvConf []byte
 
 	what := fmt.Sprintf("its own /etc/resolv.conf names the server %s, which gives no address for %q, "+
 		"although dnet's has %s", servers[0].WithZone(""), name, l.packet.destination)
-	l.trace.drop(l.packet.senderPlace(), what,
+	l.trace.drop(l.packet.describeSender(), what,
 		fmt.Sprintf("let that file name only %s: do not mount or write it, and set upstream servers with --dns",
 			diag.EmbeddedServer()))
 	return false
 }
 
-// fromHostsFile looks up name among the extra entries of the sending container's hosts file, and reports whether it was
+// tryExtraHosts looks up name among the extra entries of the sending container's hosts file, and reports whether it was
 // found. If so, the entry's address becomes the packet's destination, because a program in the container would use that
 // address without asking DNS.
-func (l nameLookup) fromHostsFile(name string) bool {
+func (l nameLookup) tryExtraHosts(name string) bool {
 	for _, entry := range l.packet.container.ExtraHosts {
 		address, _ := netip.ParseAddr(entry.IP) // an entry that does not parse is skipped below
 		if entry.IP == cnm.HostGateway {
-			address = l.hostOf(l.packet.container)
+			address = l.hostAddressFor(l.packet.container)
 		}
 		if strings.EqualFold(entry.Name, name) && address.IsValid() && l.packet.matchesFamily(address) {
 			l.packet.destination = address
-			l.trace.note(l.packet.senderPlace(), fmt.Sprintf("its hosts file gives %q the address %s", name, address))
+			l.trace.note(l.packet.describeSender(),
+				fmt.Sprintf("its hosts file gives %q the address %s", name, address))
 			return true
 		}
 	}
@@ -235,7 +237,7 @@ func (l nameLookup) confirmWithDocker(ctx context.Context, name string) bool {
 		if err != nil {
 			what = fmt.Sprintf("Docker's DNS server, which the container asks, does not answer for %q", name)
 		}
-		l.trace.drop(l.packet.senderPlace(), fmt.Sprintf("%s, although dnet's has %s", what, l.packet.destination),
+		l.trace.drop(l.packet.describeSender(), fmt.Sprintf("%s, although dnet's has %s", what, l.packet.destination),
 			diag.DockerDNSFix)
 		return false
 	}
@@ -244,7 +246,7 @@ func (l nameLookup) confirmWithDocker(ctx context.Context, name string) bool {
 		l.packet.destination = addresses[0]
 	}
 
-	l.trace.note(l.packet.senderPlace(),
+	l.trace.note(l.packet.describeSender(),
 		fmt.Sprintf("its DNS server answers %q with %s, through Docker's", name, l.packet.destination))
 	return true
 }
@@ -267,8 +269,8 @@ func (l nameLookup) noteProxy(c survey.Client, name string) {
 	what := fmt.Sprintf("it has the variable %s, and no_proxy lacks %q, "+
 		"so its HTTP clients may connect to that proxy instead", c.Proxy, name)
 	if slices.Contains([]uint16{80, 443, 8000, 8080, 8443}, l.packet.port) {
-		l.trace.doubt(l.packet.senderPlace(), what, "add that name to the container's variable no_proxy")
+		l.trace.doubt(l.packet.describeSender(), what, "add that name to the container's variable no_proxy")
 	} else {
-		l.trace.note(l.packet.senderPlace(), what)
+		l.trace.note(l.packet.describeSender(), what)
 	}
 }

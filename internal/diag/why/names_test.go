@@ -14,7 +14,7 @@ func TestOwnHostsFile(t *testing.T) {
 		"": false, "# 10.0.0.9 db": false, "10.0.0.9 x # db": false, "db 10.0.0.9": false, "10.0.0.9 db2": false,
 	} {
 		w := newWalk(nil, diag.Options{}, packet{})
-		if w.lookup().inOwnHosts([]byte(hosts), "db", nil) != want || (want && w.packet.destination.String() != "10.0.0.9") {
+		if w.lookup().tryHostsFile([]byte(hosts), "db", nil) != want || (want && w.packet.destination.String() != "10.0.0.9") {
 			t.Errorf("%q gives %s", hosts, w.packet.destination)
 		}
 	}

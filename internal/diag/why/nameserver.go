@@ -11,24 +11,24 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// reachesUpstream queries the servers that resolve outside names for the sender: those in its own resolv.conf, those
-// set with --dns, or else the host's, as they were when Docker started the container. It returns false if they are
-// silent for a known reason.
-func (l nameLookup) reachesUpstream(ctx context.Context, resolvConf []byte) bool {
+// checkUpstreamServers queries the servers that resolve outside names for the sender: those in its own resolv.conf,
+// those set with --dns, or else the host's, as they were when Docker started the container. It returns false if they
+// are silent for a known reason.
+func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte) bool {
 	e := l.options.Engine.Inside()
 	namespace := l.packet.container.NamespacePath()
 	if namespace == "" || cnm.EgressOf(e.View(), l.packet.container).Selected() {
 		return true
 	}
 	if found := l.options.StaleServers(ctx, l.packet.container, resolvConf); found.What != "" {
-		l.trace.drop(l.packet.senderPlace(), found.What, found.Fix)
+		l.trace.drop(l.packet.describeSender(), found.What, found.Fix)
 		return false
 	}
 	if l.SharedOnly {
 		return true
 	}
 
-	own := ownServers(resolvConf)
+	own := customServers(resolvConf)
 	if own == nil {
 		own = l.ChosenServers(e, l.packet.container)
 	}
@@ -47,12 +47,12 @@ func (l nameLookup) reachesUpstream(ctx context.Context, resolvConf []byte) bool
 	}
 
 	if found := BlockedServers(l.Scene, l.options, l.packet.container, own); found.What != "" {
-		l.trace.drop(l.packet.senderPlace(), found.What, found.Fix)
+		l.trace.drop(l.packet.describeSender(), found.What, found.Fix)
 		return false
 	}
 	what := fmt.Sprintf("its upstream name server %s does not answer a test query, "+
 		"so only cached outside names can resolve", servers[0].WithZone(""))
-	l.trace.note(l.packet.senderPlace(), what)
+	l.trace.note(l.packet.describeSender(), what)
 	return true
 }
 
@@ -63,8 +63,9 @@ func (l nameLookup) testDockerResolver(ctx context.Context, resolvConf []byte) {
 		return
 	}
 	if !diag.QueryServers(ctx, l.packet.container.NamespacePath(), diag.EmbeddedServer())[0].Resolves {
-		l.trace.note(l.packet.senderPlace(), "its DNS server does not resolve a test query, although the host's does; "+
-			"Docker keeps a container's upstream servers until the container restarts")
+		l.trace.note(l.packet.describeSender(),
+			"its DNS server does not resolve a test query, although the host's does; "+
+				"Docker keeps a container's upstream servers until the container restarts")
 	}
 }
 
@@ -78,17 +79,17 @@ func (l nameLookup) lookUpAdvice(name string) string {
 	return "retry with an address of that name; to look it up: " + command
 }
 
-// mayAskUpstream reports whether the host forwards the sending container's DNS queries to upstream servers. The host
+// checkKillSwitch reports whether the host forwards the sending container's DNS queries to upstream servers. The host
 // refuses if the container's own firewall or VPN would block such queries.
-func (l nameLookup) mayAskUpstream(ctx context.Context, name string) bool {
+func (l nameLookup) checkKillSwitch(ctx context.Context, name string) bool {
 	switch l.options.Engine.Inside().Naming.Detention(ctx, l.packet.container.ID) {
 	case resolver.Detained:
 		what := fmt.Sprintf("no container on its networks is named %q, and %s: unless the name is cached, "+
 			"the answer is SERVFAIL", name, diag.KillSwitch)
-		l.trace.drop(l.packet.senderPlace(), what, diag.FixKillSwitch)
+		l.trace.drop(l.packet.describeSender(), what, diag.FixKillSwitch)
 		return false
 	case resolver.PartlyDetained:
-		l.trace.note(l.packet.senderPlace(),
+		l.trace.note(l.packet.describeSender(),
 			diag.KillSwitch+": external names resolve only if it reaches a name server itself")
 	}
 	return true

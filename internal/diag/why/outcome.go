@@ -18,10 +18,10 @@ const (
 	stopped end = iota
 	// closedHostPort means that the packet is for a host port that is neither published nor open.
 	closedHostPort
-	// unheard means that the packet reaches a container in which no process listens on the port.
-	unheard
-	// left means that the packet leaves the host, and is not followed further.
-	left
+	// closedContainerPort means that the packet reaches a container in which no process listens on the port.
+	closedContainerPort
+	// leftHost means that the packet leaves the host, and is not followed further.
+	leftHost
 	// arrived means that the packet reaches its destination.
 	arrived
 )
@@ -40,10 +40,10 @@ const (
 )
 
 // passes reports whether no step has stopped the packet.
-func (o outcome) passes() bool { return o.end >= unheard }
+func (o outcome) passes() bool { return o.end >= closedContainerPort }
 
 // noListener reports whether the packet ends at a port on which no process listens.
-func (o outcome) noListener() bool { return o.end == unheard || o.end == closedHostPort }
+func (o outcome) noListener() bool { return o.end == closedContainerPort || o.end == closedHostPort }
 
 func (o *outcome) weaken(to certainty) { o.certainty = max(o.certainty, to) }
 

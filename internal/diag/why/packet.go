@@ -20,9 +20,9 @@ const placeContainer = "container"
 type packet struct {
 	from      string       // PlaceHost, PlaceOutside or placeContainer
 	container *cnm.Sandbox // set if from is placeContainer
-	// senderSpace has the links and routes of the sending container. It is empty if they cannot be read.
-	senderSpace   survey.Space
-	connectionUse diag.ConnectionUse
+	// senderNamespace has the links and routes of the sending container. It is empty if they cannot be read.
+	senderNamespace survey.Space
+	connectionUse   diag.ConnectionUse
 	// asked is the destination and port as the user gave them, for commands that repeat the question.
 	asked string
 
@@ -30,26 +30,28 @@ type packet struct {
 	protocol            netstate.Protocol
 	source, destination netip.Addr
 	port                uint16
-	in                  string // the host link that it arrived on; empty if the host sent it
-	translated          bool
-	// firstOut is the link through which the host would route the packet to its original destination, before DNAT. It
-	// is empty if that destination is one of the host's own addresses.
-	firstOut string
-	// routedFrom is the source address with which the packet reached the host, before any masquerading.
-	routedFrom netip.Addr
+	inLink              string // the host link that it arrived on; empty if the host sent it
+	afterDNAT           bool
+	// outLinkBeforeDNAT is the link through which the host would route the packet to its original destination, before
+	// DNAT. It is empty if that destination is one of the host's own addresses.
+	outLinkBeforeDNAT string
+	// sourceBeforeSNAT is the source address with which the packet reached the host, before any masquerading.
+	sourceBeforeSNAT netip.Addr
 	// inherited holds the destination container's endpoints on other networks, whose policies also apply to the packet.
-	// It is set for a port that a sandbox or a service publishes, and is nil for a port that a single endpoint publishes.
+	// It is set for a port that a sandbox or a service publishes, and is nil for a port that a single endpoint
+	// publishes.
 	inherited [][]*cnm.Endpoint
-	// proxied holds the original client if the userland proxy relays the connection, and is nil otherwise. Policies are
-	// checked against that client instead of the packet's source.
-	proxied *sender
-	// dockerPort is true if Docker's NAT or proxy takes the packet to a container.
-	dockerPort bool
-	// mesh describes the traced packet if it is addressed to a published port of a service. Otherwise it is nil.
-	mesh *meshPacket
+	// proxyClient holds the original client if the userland proxy relays the connection, and is nil otherwise. Policies
+	// are checked against that client instead of the packet's source.
+	proxyClient *sender
+	// viaDockerPort is true if Docker's NAT or proxy takes the packet to a container.
+	viaDockerPort bool
+	// servicePacket describes the traced packet if it is addressed to a published port of a service. Otherwise it is
+	// nil.
+	servicePacket *servicePacket
 }
 
-func (p *packet) senderPlace() string {
+func (p *packet) describeSender() string {
 	if p.from == placeContainer {
 		return fmt.Sprintf("container %q", p.container.Called())
 	}
@@ -79,12 +81,12 @@ func (p *packet) portText() string {
 
 // interfaceOf returns the name of the sender's interface, which its runtime may have changed.
 func (p *packet) interfaceOf(ep *cnm.Endpoint) string {
-	return cmp.Or(diag.LinkWith(p.senderSpace, p.source), ep.Interface)
+	return cmp.Or(diag.LinkWith(p.senderNamespace, p.source), ep.Interface)
 }
 
-// boundElsewhere returns the address of a socket with the packet's protocol and the given port. Callers use it to
+// findSocketOnPort returns the address of a socket with the packet's protocol and the given port. Callers use it to
 // explain that the server is bound to the wrong address.
-func (p *packet) boundElsewhere(sockets []survey.Port, port uint16) (netip.AddrPort, bool) {
+func (p *packet) findSocketOnPort(sockets []survey.Port, port uint16) (netip.AddrPort, bool) {
 	for _, s := range sockets {
 		if s.Protocol == p.protocol && s.Address.Port() == port {
 			return s.Address, true

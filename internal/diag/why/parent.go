@@ -20,26 +20,26 @@ func isolationOf(l netstate.Link) (never, bySwitch bool) {
 	return mode == netstate.ModePrivate, mode == netstate.ModeVEPA
 }
 
-func parentName(l netstate.Link) string {
+func describeParent(l netstate.Link) string {
 	return fmt.Sprintf("the host's link %q (%s, mode %s)", l.Parent, l.Kind, l.Mode)
 }
 
-// byParent follows a packet sent through a macvlan or ipvlan interface. Such packets bypass the host's IP stack and
-// firewall.
-func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
-	w.trace.note(w.packet.senderPlace(),
+// sendThroughParent follows a packet sent through a macvlan or ipvlan interface. Such packets bypass the host's IP
+// stack and firewall.
+func (w *walk) sendThroughParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
+	w.trace.note(w.packet.describeSender(),
 		fmt.Sprintf("sends from %s through its interface %q on network %q, attached to %s",
-			w.packet.source, w.packet.interfaceOf(ep), w.NetworkName(ep.NetworkID), parentName(link)))
-	next := w.packet.destination
+			w.packet.source, w.packet.interfaceOf(ep), w.NetworkName(ep.NetworkID), describeParent(link)))
+	nextHop := w.packet.destination
 	n := w.Networks[ep.NetworkID]
 	if hop.IsValid() && !hop.IsUnspecified() { // an unspecified hop means an on-link route
-		next = hop
+		nextHop = hop
 	}
 
-	network := w.networkPlace(ep.NetworkID)
-	to := w.Holder(next)
+	network := w.describeNetwork(ep.NetworkID)
+	to := w.Holder(nextHop)
 	switch {
-	case to != nil && to.NetworkID == ep.NetworkID && next == w.packet.destination:
+	case to != nil && to.NetworkID == ep.NetworkID && nextHop == w.packet.destination:
 		never, bySwitch := isolationOf(link)
 		if never {
 			w.trace.drop(network, "its containers are isolated from each other (mode private)",
@@ -52,26 +52,27 @@ func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 					"which must support hairpin forwarding (mode vepa)")
 		}
 		w.reachEndpoint(to, sender{address: w.packet.source})
-	case w.Machine.Host.Local(next):
+	case w.Machine.Host.Local(nextHop):
 		// The packet reaches the host through the shim link if the host answers the neighbour request for the next hop
 		// on that link. For IPv4, Linux answers ARP for all of its addresses on any link (arp_ignore). For IPv6, it
 		// answers only for the link's own addresses.
-		if shim := w.shimOf(n); shim != "" && (next.Is4() || w.hasLocal(shim, next)) {
-			w.packet.in = shim
-			w.atHost()
+		if shim := w.shimOf(n); shim != "" && (nextHop.Is4() || w.linkHasAddress(shim, nextHop)) {
+			w.packet.inLink = shim
+			w.enterHostStack()
 			return
 		}
 		what := fmt.Sprintf("%s is a host address, and containers cannot reach the host through their parent interface",
-			next)
+			nextHop)
 		w.trace.drop(network, what,
 			"also connect the container to a bridge network, "+
 				"or create a macvlan network with -o com.docker.network.macvlan.host_shim=true")
 	case n != nil && n.Internal:
-		w.trace.drop(network, fmt.Sprintf("it is internal, and no known container has the address %s", next), whoHas)
+		w.trace.drop(network, fmt.Sprintf("it is internal, and no known container has the address %s", nextHop),
+			adviceListContainers)
 	default:
 		w.trace.exitHost(diag.PlaceOutside,
 			fmt.Sprintf("it leaves the host through link %q for %s, bypassing the host's firewall; the destination sees %s%s",
-				link.Parent, next, w.packet.sourceText(), describeL3Route(link)))
+				link.Parent, nextHop, w.packet.sourceText(), describeL3Route(link)))
 	}
 }
 
@@ -84,17 +85,17 @@ func describeL3Route(l netstate.Link) string {
 	return fmt.Sprintf("; in mode %s other machines need a route to the network via the host's address", l.Mode)
 }
 
-// toParent follows a packet from outside to a macvlan or ipvlan container. It arrives directly through the parent link,
-// bypassing the host's IP stack.
-func (w *walk) toParent(ep *cnm.Endpoint, link netstate.Link) {
+// receiveThroughParent follows a packet from outside to a macvlan or ipvlan container. It arrives directly through the
+// parent link, bypassing the host's IP stack.
+func (w *walk) receiveThroughParent(ep *cnm.Endpoint, link netstate.Link) {
 	if n := w.Networks[ep.NetworkID]; n != nil && n.Internal {
 		what := fmt.Sprintf("network %q is internal: it has no external link", n.Name)
-		w.trace.drop(diag.PlaceOutside, what, asContainer(n.Name))
+		w.trace.drop(diag.PlaceOutside, what, adviseContainerSource(n.Name))
 		return
 	}
 	w.trace.note(diag.PlaceOutside,
 		fmt.Sprintf("any machine on the segment of %s can reach network %q, bypassing the host's firewall%s",
-			parentName(link), w.NetworkName(ep.NetworkID), describeL3Route(link)))
+			describeParent(link), w.NetworkName(ep.NetworkID), describeL3Route(link)))
 	w.reachEndpoint(ep, sender{address: w.packet.source})
 }
 

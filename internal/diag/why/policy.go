@@ -25,9 +25,9 @@ type sender struct {
 	neighbour bool
 }
 
-// allowsIngress reports whether an endpoint's policies allow the traced packet. If they do not, it adds a trace step
+// checkIngress reports whether an endpoint's policies allow the traced packet. If they do not, it adds a trace step
 // that names the policies, and advice on how to allow the packet.
-func (pc policyCheck) allowsIngress(ep *cnm.Endpoint, from sender) bool {
+func (pc policyCheck) checkIngress(ep *cnm.Endpoint, from sender) bool {
 	var selecting []uint32
 	for _, part := range pc.Records.Parts(ep.Owner()) {
 		for _, i := range part.Intents {
@@ -38,11 +38,11 @@ func (pc policyCheck) allowsIngress(ep *cnm.Endpoint, from sender) bool {
 	}
 
 	client := sender{address: pc.packet.source}
-	if pc.packet.proxied != nil {
-		from = *pc.packet.proxied
-		client = *pc.packet.proxied
+	if pc.packet.proxyClient != nil {
+		from = *pc.packet.proxyClient
+		client = *pc.packet.proxyClient
 	}
-	return pc.allowedBy(selecting, ep, from) && pc.allowedByInherited(selecting, ep, client)
+	return pc.checkPolicies(selecting, ep, from) && pc.checkInheritedPolicies(selecting, ep, client)
 }
 
 // inheritForBinding records which additional policies apply to a published port. A port that was published for a whole
@@ -55,10 +55,10 @@ func (pc policyCheck) inheritForBinding(b *cnm.PortBinding, entry *cnm.Endpoint)
 	}
 }
 
-// allowedBy reports whether one of the given policies allows the traced packet to reach endpoint ep. The "selecting"
-// parameter lists the policies by their numbers in the firewall rules. If no policy allows the packet, allowedBy adds a
-// trace step that names the policies, and advice on how to allow the packet.
-func (pc policyCheck) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool {
+// checkPolicies reports whether one of the given policies allows the traced packet to reach endpoint ep. The
+// "selecting" parameter lists the policies by their numbers in the firewall rules. If no policy allows the packet,
+// checkPolicies adds a trace step that names the policies, and advice on how to allow the packet.
+func (pc policyCheck) checkPolicies(selecting []uint32, ep *cnm.Endpoint, from sender) bool {
 	if len(selecting) == 0 || !pc.Filtered {
 		return true
 	}
@@ -67,7 +67,7 @@ func (pc policyCheck) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sende
 	var sends []string
 	for _, number := range selecting {
 		mayPort := pc.hasPolicyRule(number, func(i netstate.Intent) bool {
-			return i.Kind == netstate.PermitPorts && pc.isFor(i)
+			return i.Kind == netstate.PermitPorts && pc.coversPort(i)
 		})
 		maySend := pc.permitsSource(number, from)
 		if mayPort && maySend {
@@ -81,7 +81,7 @@ func (pc policyCheck) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sende
 
 	if selecting[0] == 0 {
 		pc.trace.addStep(where, "it accepts no connections until its runtime reports its labels", "", drop)
-		pc.trace.next = "if this persists, find the cause: dnet doctor"
+		pc.trace.advice = "if this persists, find the cause: dnet doctor"
 		return false
 	}
 
@@ -102,9 +102,9 @@ func (pc policyCheck) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sende
 	}
 
 	pc.trace.addStep(where, what, strings.Join(names, ", "), drop)
-	pc.trace.next = pc.advisePolicy(selecting[0], from)
+	pc.trace.advice = pc.advisePolicy(selecting[0], from)
 	if !from.address.IsValid() {
-		pc.trace.next = "retry with the source address: " +
+		pc.trace.advice = "retry with the source address: " +
 			shellcmd.Line("dnet why ADDRESS",
 				cmp.Or(pc.packet.asked, targetText(pc.packet.destination.String(), pc.packet.port, pc.packet.protocol)))
 	}
@@ -120,10 +120,10 @@ func (pc policyCheck) permitsSource(number uint32, from sender) bool {
 	}
 
 	byPrefix := func(i netstate.Intent) bool {
-		return i.Kind == netstate.Permit && i.Prefix.IsValid() && from.isNamed(i)
+		return i.Kind == netstate.Permit && i.Prefix.IsValid() && from.matchesRule(i)
 	}
 	byAddress := func(i netstate.Intent) bool {
-		return i.Kind == netstate.Permit && i.Source.IsValid() && from.isNamed(i)
+		return i.Kind == netstate.Permit && i.Source.IsValid() && from.matchesRule(i)
 	}
 	return pc.hasPolicyRule(number, byPrefix) || pc.hasPolicyRule(list, byAddress)
 }
@@ -133,13 +133,13 @@ func (pc policyCheck) hasPolicyRule(number uint32, fits func(netstate.Intent) bo
 	return is
 }
 
-// isFor reports whether a firewall rule of kind PermitPorts covers the packet's protocol and port.
-func (pc policyCheck) isFor(i netstate.Intent) bool {
+// coversPort reports whether a firewall rule of kind PermitPorts covers the packet's protocol and port.
+func (pc policyCheck) coversPort(i netstate.Intent) bool {
 	return i.Protocol == 0 ||
 		(i.Protocol == pc.packet.protocol && i.Port <= pc.packet.port && pc.packet.port <= i.PortEnd)
 }
 
-func (s sender) isNamed(i netstate.Intent) bool {
+func (s sender) matchesRule(i netstate.Intent) bool {
 	if !s.address.IsValid() {
 		return i.Prefix.IsValid() && i.Prefix.Bits() == 0
 	}
@@ -181,7 +181,7 @@ func (pc policyCheck) advisePolicy(number uint32, from sender) string {
 	}
 
 	return "to allow it: " +
-		newPolicy(n).Flag("--to", cnm.FormatSelector(p.To)).Flag("--from", who).
+		createPolicyCommand(n).Flag("--to", cnm.FormatSelector(p.To)).Flag("--from", who).
 			Flag("--port", pc.packet.portText()).String()
 }
 
@@ -194,8 +194,8 @@ func (pc policyCheck) labelsAt(n *cnm.Network, address netip.Addr) map[string]st
 		}
 	}
 
-	if pc.elsewhere != nil {
-		for _, p := range pc.elsewhere(n.ID) {
+	if pc.remoteEndpoints != nil {
+		for _, p := range pc.remoteEndpoints(n.ID) {
 			if slices.Contains(p.Addresses, address) {
 				all = p.Labels
 			}
@@ -215,8 +215,8 @@ func (pc policyCheck) labelsAt(n *cnm.Network, address netip.Addr) map[string]st
 	return out
 }
 
-// newPolicy returns the command that creates a policy, under a name that the network does not have yet.
-func newPolicy(n *cnm.Network) shellcmd.Command {
+// createPolicyCommand returns the command that creates a policy, under a name that the network does not have yet.
+func createPolicyCommand(n *cnm.Network) shellcmd.Command {
 	for i := 1; ; i++ {
 		if name := "allow" + strconv.Itoa(i); n.Policy(name) == nil {
 			return shellcmd.New("dnet policy create", name+"."+n.Name)
@@ -224,13 +224,13 @@ func newPolicy(n *cnm.Network) shellcmd.Command {
 	}
 }
 
-// allowsIngressAtUplink reports whether policies allow the packet to enter a container through a container runtime's
-// own bridge, such as docker0. Two sets of policies can apply:
+// checkRuntimeBridgeIngress reports whether policies allow the packet to enter a container through a container
+// runtime's own bridge, such as docker0. Two sets of policies can apply:
 //   - The policies of all the container's networks, if the bridge only provides external access, as Docker's gateway
 //     bridge does, or if Docker has translated a published port.
 //   - The policies of the service's network, if the packet is for a published service.
-func (pc policyCheck) allowsIngressAtUplink(from sender) bool {
-	sb := pc.behindUplink()
+func (pc policyCheck) checkRuntimeBridgeIngress(from sender) bool {
+	sb := pc.receiverOnRuntimeBridge()
 	if sb == nil {
 		return true
 	}
@@ -238,24 +238,24 @@ func (pc policyCheck) allowsIngressAtUplink(from sender) bool {
 	var atGateway, ofService []uint32
 	for _, ep := range pc.Members[sb.ID] {
 		for _, p := range cnm.Selecting(pc.Networks[ep.NetworkID], cnm.LabelsOf(ep, sb)) {
-			if sb.Runtime.Uplink.Gateway != "" || (pc.packet.dockerPort && pc.packet.translated) {
+			if sb.Runtime.Uplink.Gateway != "" || (pc.packet.viaDockerPort && pc.packet.afterDNAT) {
 				atGateway = append(atGateway, p.Number)
 			}
-			if pc.packet.mesh != nil && pc.packet.mesh.service.Network.ID == ep.NetworkID {
+			if pc.packet.servicePacket != nil && pc.packet.servicePacket.service.Network.ID == ep.NetworkID {
 				ofService = append(ofService, p.Number)
 			}
 		}
 	}
 
 	ep := pc.Members[sb.ID][0]
-	from = sender{address: cmp.Or(pc.packet.proxied, &from).address}
+	from = sender{address: cmp.Or(pc.packet.proxyClient, &from).address}
 	client := from
-	if pc.needsHairpin(sb.Runtime.Uplink.Bridge) { // the service's own filter comes before the masquerade
-		client.address = pc.packet.mesh.Source
+	if pc.needsHairpinNAT(sb.Runtime.Uplink.Bridge) { // the service's own filter comes before the masquerade
+		client.address = pc.packet.servicePacket.Source
 	}
 
 	judged := slices.Equal(atGateway, ofService) && client.address == from.address
-	return pc.allowedBy(atGateway, ep, from) && (judged || pc.allowedBy(ofService, ep, client))
+	return pc.checkPolicies(atGateway, ep, from) && (judged || pc.checkPolicies(ofService, ep, client))
 }
 
 // inheritForService records which additional policies apply to a published service's port, whose traffic enters a
@@ -273,9 +273,9 @@ func (pc policyCheck) inheritForService(entry *cnm.Endpoint, networkID string) {
 	}
 }
 
-// allowedByInherited reports whether each group of inherited policies allows the client. The bridge has already applied
-// the policies in "applied".
-func (pc policyCheck) allowedByInherited(applied []uint32, ep *cnm.Endpoint, client sender) bool {
+// checkInheritedPolicies reports whether each group of inherited policies allows the client. The bridge has already
+// applied the policies in "applied".
+func (pc policyCheck) checkInheritedPolicies(applied []uint32, ep *cnm.Endpoint, client sender) bool {
 	for _, group := range pc.packet.inherited {
 		var numbers []uint32
 		for _, other := range group {
@@ -286,16 +286,16 @@ func (pc policyCheck) allowedByInherited(applied []uint32, ep *cnm.Endpoint, cli
 		}
 		// The bridge may know a neighbour by its labels, which count for nothing at a published port's filter.
 		repeats := slices.Equal(numbers, applied) && !pc.Networks[ep.NetworkID].OneInterface()
-		if !repeats && !pc.allowedBy(numbers, ep, client) {
+		if !repeats && !pc.checkPolicies(numbers, ep, client) {
 			return false
 		}
 	}
 	return true
 }
 
-// passesProxyFilter reports whether policies let the packet reach docker-proxy. It returns true if no proxy filter
+// checkProxyFilter reports whether policies let the packet reach docker-proxy. It returns true if no proxy filter
 // covers the port.
-func (pc policyCheck) passesProxyFilter() bool {
+func (pc policyCheck) checkProxyFilter() bool {
 	covers := func(i netstate.Intent) bool {
 		at := i.Target == pc.packet.destination || (i.Target.IsUnspecified() && i.Is6() == pc.packet.destination.Is6())
 		return at && i.Protocol == pc.packet.protocol && i.Port <= pc.packet.port && pc.packet.port <= i.PortEnd

@@ -15,12 +15,12 @@ import (
 // the obstacle for the first server, and otherwise the zero Obstacle.
 func BlockedServers(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, servers []netip.Addr) (first diag.Obstacle) {
 	for _, server := range servers {
-		w := queryWalk(s, o, sb, server)
+		w := newQueryWalk(s, o, sb, server)
 		_, managed := w.networkContaining(server)
 		if !managed && server.IsGlobalUnicast() && w.exitKey(o.Engine.View()) != "" {
 			w.sendPacket()
 		}
-		found := w.trace.stoppedBy()
+		found := w.trace.firstObstacle()
 		if found.What == "" || w.trace.outcome.noListener() { // this trace does not know published services
 			return diag.Obstacle{}
 		}
@@ -32,8 +32,8 @@ func BlockedServers(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, servers []ne
 	return first
 }
 
-// queryWalk prepares the trace of a DNS query from a container, or from the host if sb is nil.
-func queryWalk(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, server netip.Addr) *walk {
+// newQueryWalk prepares the trace of a DNS query from a container, or from the host if sb is nil.
+func newQueryWalk(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, server netip.Addr) *walk {
 	w := newWalk(s, o, packet{from: diag.PlaceHost, protocol: netstate.UDP, destination: server, port: diag.DNSPort})
 	if sb != nil {
 		w.packet.from = placeContainer
@@ -58,9 +58,9 @@ func (w *walk) exitKey(v *cnm.View) string {
 	}
 
 	for _, own := range sb.Runtime.Uplink.Addresses() {
-		way, _ := w.Machine.Host.Way(own)
+		route, _ := w.Machine.Host.Way(own)
 		if own.Is4() == w.packet.destination.Is4() {
-			return "runtime " + way.Link
+			return "runtime " + route.Link
 		}
 	}
 	return ""
@@ -69,15 +69,15 @@ func (w *walk) exitKey(v *cnm.View) string {
 // ExitOf returns a key that is the same for containers whose packets to a destination leave the host in the same way.
 // It is empty if the container is not meant to reach the destination.
 func ExitOf(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, to netip.Addr) string {
-	return queryWalk(s, o, sb, to).exitKey(o.Engine.View())
+	return newQueryWalk(s, o, sb, to).exitKey(o.Engine.View())
 }
 
 // SilentGateway returns an obstacle if the gateway of the host's default route does not answer ARP.
 func SilentGateway(s *diag.Scene, o diag.Options) diag.Obstacle {
-	w := queryWalk(s, o, nil, diag.Anywhere())
-	w.fromHost()
-	if w.trace.outcome.end == left && !w.outbound().findsGateway(o.Engine.Inside()) {
-		return w.trace.stoppedBy()
+	w := newQueryWalk(s, o, nil, diag.Anywhere())
+	w.sendFromHost()
+	if w.trace.outcome.end == leftHost && !w.outbound().checkGatewayARP(o.Engine.Inside()) {
+		return w.trace.firstObstacle()
 	}
 	return diag.Obstacle{}
 }
@@ -85,22 +85,22 @@ func SilentGateway(s *diag.Scene, o diag.Options) diag.Obstacle {
 // BlockedOnHost returns the route, firewall rule or gateway that stops the host's own query to a name server, if any
 // does.
 func BlockedOnHost(s *diag.Scene, o diag.Options, server netip.Addr) diag.Obstacle {
-	w := queryWalk(s, o, nil, server)
-	w.fromHost()
-	if w.trace.outcome.end == left {
-		w.outbound().findsGateway(o.Engine.Inside())
+	w := newQueryWalk(s, o, nil, server)
+	w.sendFromHost()
+	if w.trace.outcome.end == leftHost {
+		w.outbound().checkGatewayARP(o.Engine.Inside())
 	}
 	if w.trace.outcome.noListener() {
 		return diag.Obstacle{}
 	}
-	return w.trace.stoppedBy()
+	return w.trace.firstObstacle()
 }
 
 // BrokenBridge returns an obstacle if the runtime's bridge by which a container reaches a destination is down.
 func BrokenBridge(s *diag.Scene, sb *cnm.Sandbox, to netip.Addr) diag.Obstacle {
 	w := newWalk(s, diag.Options{}, packet{destination: to})
-	w.onItsBridge(sb)
-	return w.trace.stoppedBy()
+	w.checkRuntimeBridge(sb)
+	return w.trace.firstObstacle()
 }
 
 // LostQuery queries a name server from a container, and returns the cause if no reply comes. The loss is harmless if
@@ -108,9 +108,9 @@ func BrokenBridge(s *diag.Scene, sb *cnm.Sandbox, to netip.Addr) diag.Obstacle {
 func LostQuery(
 	ctx context.Context, s *diag.Scene, o diag.Options, sb *cnm.Sandbox, server netip.Addr,
 ) (cause diag.Obstacle, harmless bool) {
-	w := queryWalk(s, o, sb, server)
+	w := newQueryWalk(s, o, sb, server)
 	e := o.Engine.Inside()
-	if !w.inside().leavesSender(ctx) || w.trace.outcome.certainty != certain {
+	if !w.inside().checkSender(ctx) || w.trace.outcome.certainty != certain {
 		// The container's own firewall or VPN is intended.
 		return diag.Obstacle{}, false
 	}
@@ -122,12 +122,12 @@ func LostQuery(
 
 	w.sendPacket()
 	if w.trace.outcome.passes() {
-		w.followsRoutes(ctx, e)
+		w.checkKernelRoutes(ctx, e)
 	}
-	if cause = w.trace.stoppedBy(); cause.What != "" {
+	if cause = w.trace.firstObstacle(); cause.What != "" {
 		return cause, false
 	}
 
-	cause, general := w.outbound().whereItStops(ctx, e, q)
-	return cause, !general && w.packet.in == ""
+	cause, general := w.outbound().locateQueryLoss(ctx, e, q)
+	return cause, !general && w.packet.inLink == ""
 }

@@ -22,46 +22,47 @@ func Receive(ctx context.Context, o diag.Options, p diag.RemotePacket) diag.Arri
 	v := o.Engine.View()
 	scene := diag.NewScene(o.Engine.Inside().Records(), nil, "")
 	w := newWalk(scene, diag.Options{}, receivedPacket(p))
-	w.elsewhere = o.Engine.Inside().Elsewhere
+	w.remoteEndpoints = o.Engine.Inside().Elsewhere
 	w.trace.steps = forwarded.Steps
 
 	for _, ep := range v.EndpointsOf(p.Network) {
 		if ep.SandboxID == "" || !diag.HasAddress(ep, p.Address) {
 			continue
 		}
-		w.trace.reached = v.Sandbox(ep.SandboxID)
-		if p.Source.IsValid() && w.trace.reached != nil &&
-			!w.policies().allowsIngress(ep, sender{address: p.Source, neighbour: true}) {
-			return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.next}
+		w.trace.receiver = v.Sandbox(ep.SandboxID)
+		if p.Source.IsValid() && w.trace.receiver != nil &&
+			!w.policies().checkIngress(ep, sender{address: p.Source, neighbour: true}) {
+			return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.advice}
 		}
 	}
 
-	if w.trace.reached == nil {
+	if w.trace.receiver == nil {
 		what := fmt.Sprintf("no container on this host has the address %s any more", p.Address)
-		w.trace.drop(diag.PlaceHost, what, askAgain)
+		w.trace.drop(diag.PlaceHost, what, adviceRetry)
 		return diag.Arrival{Steps: w.trace.steps, Gone: true}
 	}
 
-	where := fmt.Sprintf("container %q", w.trace.reached.Called())
-	inside, err := survey.Chains(ctx, w.trace.reached.NamespacePath())
+	where := fmt.Sprintf("container %q", w.trace.receiver.Called())
+	inside, err := survey.Chains(ctx, w.trace.receiver.NamespacePath())
 	if err != nil {
-		w.trace.drop(where, "it cannot be inspected, and may have exited: "+err.Error(), askAgain)
+		w.trace.drop(where, "it cannot be inspected, and may have exited: "+err.Error(), adviceRetry)
 		return diag.Arrival{Steps: w.trace.steps, Gone: true}
 	}
-	if w.inside().entersReceiver(ctx) {
+	if w.inside().checkReceiver(ctx) {
 		w.inside().checkListeners(ctx)
 	} else if w.trace.outcome.certainty != untraceable {
-		return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.next}
+		return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.advice}
 	}
 
 	out := diag.Arrival{
 		Steps:   w.trace.steps,
 		Unheard: w.trace.outcome.noListener(),
-		Full:    w.trace.next == fixFullQueue,
+		Full:    w.trace.advice == fixFullQueue,
 		Unsure:  forwarded.Unsure || w.trace.outcome.certainty != certain,
 	}
 	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains
-	out.Filters = slices.Concat(droppingChains(where, inside, p.Address), droppingChains(diag.PlaceHost, host, p.Address))
+	out.Filters = slices.Concat(droppingChains(where, inside, p.Address),
+		droppingChains(diag.PlaceHost, host, p.Address))
 	return out
 }
 
@@ -84,7 +85,7 @@ func receiveForwarded(ctx context.Context, o diag.Options, p diag.RemotePacket) 
 	w := newWalk(scene, diag.Options{}, receivedPacket(p))
 	w.annotate().doubtUnread()
 	if n := w.Networks[p.Network]; n != nil {
-		return w.reportForwarding(w.firewall().passesBridge(diag.BridgeOf(w.Records, n).Name))
+		return w.reportForwarding(w.firewall().checkBridge(diag.BridgeOf(w.Records, n).Name))
 	}
 
 	service, published := o.Engine.Inside().PublishedAtAddress(p.Protocol, p.Port, p.Address)
@@ -92,19 +93,20 @@ func receiveForwarded(ctx context.Context, o diag.Options, p diag.RemotePacket) 
 		return w.reportForwarding(true)
 	}
 
-	w.packet.mesh = &meshPacket{RemotePacket: p, in: p.Ingress, service: service}
-	entry := w.toOwnBackend(service)
+	w.packet.servicePacket = &servicePacket{RemotePacket: p, inLink: p.Ingress, service: service}
+	entry := w.translateToLocalBackend(service)
 	from := sender{address: p.Source}
-	if !w.firewall().passesDocker() || (entry != nil && !w.policies().allowsIngress(entry, from)) ||
-		!w.policies().allowsIngressAtUplink(from) {
-		return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.next}
+	if !w.firewall().checkDockerRules() || (entry != nil && !w.policies().checkIngress(entry, from)) ||
+		!w.policies().checkRuntimeBridgeIngress(from) {
+		return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.advice}
 	}
 
-	way, _ := machine.Host.Way(w.packet.destination)
-	w.trace.routed = append(w.trace.routed, w.packet.destination)
-	passes := w.onItsBridge(w.behindUplink()) && w.firewall().isForwardingEnabled(p.Ingress, way.Link) &&
-		w.followsRoutes(ctx, o.Engine.Inside()) && w.firewall().passesHostChains(p.Ingress, way.Link) &&
-		w.entersBackend(ctx, entry)
+	route, _ := machine.Host.Way(w.packet.destination)
+	w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.destination)
+	passes := w.checkRuntimeBridge(w.receiverOnRuntimeBridge()) &&
+		w.firewall().checkIPForwarding(p.Ingress, route.Link) &&
+		w.checkKernelRoutes(ctx, o.Engine.Inside()) && w.firewall().checkHostAfterDNAT(p.Ingress, route.Link) &&
+		w.checkBackend(ctx, entry)
 	return w.reportForwarding(passes)
 }
 
@@ -115,24 +117,24 @@ func (w *walk) reportForwarding(passes bool) diag.Arrival {
 		Refused: !passes && w.trace.outcome.certainty != untraceable,
 		Unsure:  w.trace.outcome.certainty != certain,
 		Unheard: w.trace.outcome.noListener(),
-		Full:    w.trace.next == fixFullQueue,
+		Full:    w.trace.advice == fixFullQueue,
 		Next:    diag.DoctorThere,
 	}
 }
 
-// entersBackend evaluates the firewall and the sockets of the backend that has the packet's destination address, and
+// checkBackend evaluates the firewall and the sockets of the backend that has the packet's destination address, and
 // reports whether the packet passes. The endpoint is nil if the address is on a runtime's own bridge.
-func (w *walk) entersBackend(ctx context.Context, entry *cnm.Endpoint) bool {
-	w.trace.reached = w.behindUplink()
+func (w *walk) checkBackend(ctx context.Context, entry *cnm.Endpoint) bool {
+	w.trace.receiver = w.receiverOnRuntimeBridge()
 	if entry != nil {
-		w.trace.reached = w.Sandboxes[entry.SandboxID]
+		w.trace.receiver = w.Sandboxes[entry.SandboxID]
 	}
-	if w.trace.reached == nil {
+	if w.trace.receiver == nil {
 		w.trace.doubt(diag.PlaceHost, "the backend has just been removed", "")
 		return true
 	}
 
-	if !w.inside().entersReceiver(ctx) {
+	if !w.inside().checkReceiver(ctx) {
 		return false
 	}
 

@@ -19,8 +19,8 @@ import (
 // remoteCheck follows a packet to other hosts, with pings, probes and requests to their daemons.
 type remoteCheck struct {
 	state
-	// silent is a tunnel that has not answered.
-	silent tunnel
+	// silentTunnel is a tunnel that has not answered.
+	silentTunnel tunnel
 }
 
 // maxSteps is how many trace steps are taken from another host's answer.
@@ -40,18 +40,18 @@ func hostNameIn(hosts []httpapi.ReachHost, id string) string {
 // followToHost traces a packet to a container on another host, by pinging the container and asking that host's daemon.
 func (rc *remoteCheck) followToHost(ctx context.Context, o diag.Options) {
 	p := *rc.trace.remote
-	network := rc.networkPlace(rc.trace.remote.Network)
-	size := diag.PathMTU(o.Engine, rc.trace.by)
+	network := rc.describeNetwork(rc.trace.remote.Network)
+	size := diag.PathMTU(o.Engine, rc.trace.senderEndpoint)
 	place := diag.PlaceOf(o.Engine, p.Network, p.Address)
 	if place == nil {
-		rc.dropUnowned(p.Network)
+		rc.dropAtUnusedAddress(p.Network)
 		return
 	}
 
 	p.Host = place.Node
 	rc.trace.remote.Host = place.Node
-	if !diag.Pingable(o.Engine, rc.trace.by, place, p.Address) {
-		rc.followUnpinged(ctx, o, p)
+	if !diag.Pingable(o.Engine, rc.trace.senderEndpoint, place, p.Address) {
+		rc.followWithoutPing(ctx, o, p)
 		return
 	}
 
@@ -81,7 +81,7 @@ func (rc *remoteCheck) followToHost(ctx context.Context, o diag.Options) {
 
 	explained := there != nil && (there.Gone || there.Refused)
 	if !rc.trace.outcome.passes() && !explained && isDisconnected(r) {
-		rc.blameTunnel(r)
+		rc.dropAtBrokenTunnel(r)
 		if there != nil {
 			rc.addRemoteSteps(name, there.Filters, "")
 		}
@@ -95,14 +95,14 @@ func (rc *remoteCheck) followToHost(ctx context.Context, o diag.Options) {
 
 	if !rc.trace.outcome.passes() && !explained {
 		rc.trace.note(network, "the container answers no pings")
-		if rc.crossesTunnel(ctx, o.Engine.Inside(), rc.Networks[p.Network], p.Host) {
+		if rc.checkTunnel(ctx, o.Engine.Inside(), rc.Networks[p.Network], p.Host) {
 			// A container may ignore pings and still accept the traced packet.
 			rc.trace.outcome.end = arrived
 		}
 		if len(there.Filters) > 0 {
 			rc.addRemoteSteps(name, there.Filters, drop)
 			rc.trace.outcome.end = stopped
-			rc.trace.next = diag.DoctorThere
+			rc.trace.advice = diag.DoctorThere
 		}
 	}
 	rc.finishWithReport(name, there)
@@ -115,12 +115,12 @@ func (rc *remoteCheck) addPingResult(network string, ping diag.PingTest) {
 		rc.trace.outcome.end = stopped
 	case ping.Loss() != "":
 		rc.trace.note(network, "pings are answered, but with "+ping.Loss())
-		rc.trace.next = diag.FixLoss
+		rc.trace.advice = diag.FixLoss
 	case ping.Whole:
 		rc.trace.addStep(network, fmt.Sprintf("pings are answered in %s", ping.Trip.Round(time.Microsecond)), "", pass)
 	case ping.Err != nil:
 		rc.trace.doubt(network, "a small ping is answered, but a full-size one could not be sent: "+ping.Err.Error(),
-			askAgain)
+			adviceRetry)
 	default:
 		what := fmt.Sprintf("a small ping is answered, but one of %d bytes is not: connections will stall", ping.Size)
 		rc.trace.drop(network, what, diag.FixNarrow)
@@ -128,10 +128,10 @@ func (rc *remoteCheck) addPingResult(network string, ping diag.PingTest) {
 	}
 }
 
-// followUnpinged traces a packet to a container on another host, when policies forbid pinging that container. It tests
-// the tunnel with a probe, and with pings between other containers.
-func (rc *remoteCheck) followUnpinged(ctx context.Context, o diag.Options, p diag.RemotePacket) {
-	rc.trace.note(rc.networkPlace(p.Network), "policies do not allow pings to the container, so none is sent")
+// followWithoutPing traces a packet to a container on another host, when policies forbid pinging that container. It
+// tests the tunnel with a probe, and with pings between other containers.
+func (rc *remoteCheck) followWithoutPing(ctx context.Context, o diag.Options, p diag.RemotePacket) {
+	rc.trace.note(rc.describeNetwork(p.Network), "policies do not allow pings to the container, so none is sent")
 	r, there, err := askReceiver(ctx, o, p)
 	name := hostNameIn(r.Hosts, p.Host)
 	if there != nil && (there.Gone || there.Refused) {
@@ -143,11 +143,11 @@ func (rc *remoteCheck) followUnpinged(ctx context.Context, o diag.Options, p dia
 		return
 	}
 	if there != nil && isDisconnected(r) {
-		rc.blameTunnel(r)
+		rc.dropAtBrokenTunnel(r)
 		return
 	}
 
-	if !rc.crossesTunnel(ctx, o.Engine.Inside(), rc.Networks[p.Network], p.Host) {
+	if !rc.checkTunnel(ctx, o.Engine.Inside(), rc.Networks[p.Network], p.Host) {
 		rc.trace.outcome.end = stopped
 		return
 	}
@@ -156,13 +156,13 @@ func (rc *remoteCheck) followUnpinged(ctx context.Context, o diag.Options, p dia
 		return
 	}
 
-	rc.blameNarrow(r, diag.PathMTU(o.Engine, rc.trace.by))
+	rc.dropIfPathMTUTooSmall(r, diag.PathMTU(o.Engine, rc.trace.senderEndpoint))
 	rc.finishWithReport(name, there)
 }
 
-// blameNarrow adds a step if pings between other containers of the two hosts show that packets of the given size are
-// lost.
-func (rc *remoteCheck) blameNarrow(r httpapi.ClusterReach, size int) {
+// dropIfPathMTUTooSmall adds a step if pings between other containers of the two hosts show that packets of the given
+// size are lost.
+func (rc *remoteCheck) dropIfPathMTUTooSmall(r httpapi.ClusterReach, size int) {
 	i := slices.IndexFunc(r.Pairs, func(p httpapi.ReachPair) bool {
 		return p.Microseconds != 0 && !p.Whole && p.Size <= size
 	})
@@ -174,9 +174,9 @@ func (rc *remoteCheck) blameNarrow(r httpapi.ClusterReach, size int) {
 	}
 }
 
-func (rc *remoteCheck) blameTunnel(r httpapi.ClusterReach) {
+func (rc *remoteCheck) dropAtBrokenTunnel(r httpapi.ClusterReach) {
 	rc.trace.outcome.end = stopped
-	rc.silent = tunnel{host: rc.trace.remote.Host, network: rc.Networks[rc.trace.remote.Network]}
+	rc.silentTunnel = tunnel{host: rc.trace.remote.Host, network: rc.Networks[rc.trace.remote.Network]}
 	for _, problem := range r.Problems {
 		rc.trace.drop(betweenHosts, problem.Message, problem.Fix)
 	}
@@ -203,33 +203,34 @@ func (rc *remoteCheck) dropIfHostIsOff(n *cnm.Network, hostID string) bool {
 		"so it is off or cut off", rc.hostName(hostID))
 	rc.trace.drop(betweenHosts, what, diag.FixHostOff)
 	rc.trace.outcome.end = stopped
-	rc.silent = tunnel{host: hostID, network: n}
+	rc.silentTunnel = tunnel{host: hostID, network: n}
 	return true
 }
 
-// crossesTunnel looks for evidence that a network's tunnel to a host carries packets. It returns false if the host is
+// checkTunnel looks for evidence that a network's tunnel to a host carries packets. It returns false if the host is
 // known to be down, by the liveness that services and the list of hosts use. Otherwise a probe must be answered now, or
 // the trace is undecided.
-func (rc *remoteCheck) crossesTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) bool {
-	const next = "run on both hosts: dnet doctor"
+func (rc *remoteCheck) checkTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) bool {
+	const advice = "run on both hosts: dnet doctor"
 	if e.Shared == nil {
-		rc.trace.doubt(betweenHosts, "the hosts of a swarm answer no probes", next)
+		rc.trace.doubt(betweenHosts, "the hosts of a swarm answer no probes", advice)
 		return true
 	}
 
 	host := diag.Plain(e.Shared.NameOf(hostID))
 	if e.Agent.Down(n, hostID) {
-		rc.silent = tunnel{host: hostID, network: n}
-		rc.trace.drop(betweenHosts, fmt.Sprintf("host %q answers no probes through the tunnel", host), next)
+		rc.silentTunnel = tunnel{host: hostID, network: n}
+		rc.trace.drop(betweenHosts, fmt.Sprintf("host %q answers no probes through the tunnel", host), advice)
 		return false
 	}
 
 	switch answered, err := e.Probe(ctx, hostID, e.Plan(n).Encrypted); {
 	case err != nil:
-		rc.trace.doubt(betweenHosts, fmt.Sprintf("no probe could be sent to host %q: %v", host, err), next)
+		rc.trace.doubt(betweenHosts, fmt.Sprintf("no probe could be sent to host %q: %v", host, err), advice)
 	case !answered:
-		rc.silent = tunnel{host: hostID, network: n}
-		rc.trace.doubt(betweenHosts, fmt.Sprintf("host %q did not answer a probe through the tunnel just now", host), next)
+		rc.silentTunnel = tunnel{host: hostID, network: n}
+		rc.trace.doubt(betweenHosts, fmt.Sprintf("host %q did not answer a probe through the tunnel just now", host),
+			advice)
 	default:
 		rc.trace.addStep(betweenHosts, fmt.Sprintf("host %q answers a probe through the tunnel", host), "", pass)
 	}
@@ -243,10 +244,10 @@ func (rc *remoteCheck) mergeOutcome(there *diag.Arrival) {
 		rc.trace.outcome.weaken(doubtful)
 	}
 	if there.Full {
-		rc.trace.next = fixFullQueue
+		rc.trace.advice = fixFullQueue
 	}
 	if there.Unheard && rc.trace.outcome.passes() {
-		rc.trace.outcome.end = unheard
+		rc.trace.outcome.end = closedContainerPort
 	}
 }
 
@@ -257,11 +258,11 @@ func (rc *remoteCheck) finishWithReport(name string, there *diag.Arrival) {
 	if there.Gone {
 		verdict = drop
 		rc.trace.outcome.end = stopped
-		rc.trace.next = askAgain
+		rc.trace.advice = adviceRetry
 	} else if there.Refused {
 		verdict = drop
 		rc.trace.outcome.end = stopped
-		rc.trace.next = relayedAdvice(there.Next)
+		rc.trace.advice = relayedAdvice(there.Next)
 	}
 	rc.addRemoteSteps(name, there.Steps, verdict)
 }
@@ -279,8 +280,9 @@ func (rc *remoteCheck) finishWithoutReport(host string, err error) {
 	}
 
 	if !rc.trace.outcome.passes() {
-		rc.silent = tunnel{host: rc.trace.remote.Host, network: rc.Networks[rc.trace.remote.Network]}
-		rc.trace.drop(betweenHosts, "no answer: the other host is down, or its tunnel's UDP port is blocked for this host",
+		rc.silentTunnel = tunnel{host: rc.trace.remote.Host, network: rc.Networks[rc.trace.remote.Network]}
+		rc.trace.drop(betweenHosts,
+			"no answer: the other host is down, or its tunnel's UDP port is blocked for this host",
 			"check that it is running: dnet cluster ls")
 	}
 	rc.trace.note(fmt.Sprintf("host %q", host), what)
@@ -328,16 +330,18 @@ func askReceiver(
 	return r, there, nil
 }
 
-// explainSilence adds the cause to a trace in which another host did not answer through the tunnel.
-func (rc *remoteCheck) explainSilence(ctx context.Context, o diag.Options) {
-	if rc.silent.host == "" || rc.SharedOnly {
+// explainSilentTunnel adds the cause to a trace in which another host did not answer through the tunnel.
+func (rc *remoteCheck) explainSilentTunnel(ctx context.Context, o diag.Options) {
+	if rc.silentTunnel.host == "" || rc.SharedOnly {
 		return
 	}
-	if found := rc.ObstacleTo(ctx, o, rc.silent.host, o.Engine.Plan(rc.silent.network).Encrypted); found.What != "" {
+	if found := rc.ObstacleTo(ctx, o, rc.silentTunnel.host,
+		o.Engine.Plan(rc.silentTunnel.network).Encrypted); found.What != "" {
 		at := slices.IndexFunc(rc.trace.steps, func(s httpapi.Step) bool {
 			return s.Where == betweenHosts && s.Verdict != pass
 		})
-		rc.trace.steps = slices.Insert(rc.trace.steps, max(at, 0), httpapi.Step{Where: diag.PlaceHost, What: found.What})
-		rc.trace.next = cmp.Or(found.Fix, rc.trace.next)
+		rc.trace.steps = slices.Insert(rc.trace.steps, max(at, 0),
+			httpapi.Step{Where: diag.PlaceHost, What: found.What})
+		rc.trace.advice = cmp.Or(found.Fix, rc.trace.advice)
 	}
 }

@@ -17,42 +17,42 @@ import (
 )
 
 // hostRoute returns the host's route for the packet. If the packet leaves the host, hostRoute asks the kernel, which
-// also knows the routing rules, the other tables and the blackholes. followsRoutes does the same for packets to
+// also knows the routing rules, the other tables and the blackholes. checkKernelRoutes does the same for packets to
 // containers.
 func (w *walk) hostRoute() (survey.Route, bool) {
-	way, found := w.Machine.Host.Way(w.packet.destination)
+	route, found := w.Machine.Host.Way(w.packet.destination)
 	_, managed := w.networkContaining(w.packet.destination)
-	in, _ := w.Machine.Host.Link(w.packet.in)
-	if managed || w.behindUplink() != nil || w.packet.from == diag.PlaceOutside || in.NoForwarding ||
+	in, _ := w.Machine.Host.Link(w.packet.inLink)
+	if managed || w.receiverOnRuntimeBridge() != nil || w.packet.from == diag.PlaceOutside || in.NoForwarding ||
 		!w.packet.destination.IsGlobalUnicast() {
-		return way, found
+		return route, found
 	}
 
 	source := w.packet.source
-	if w.packet.in == "" {
+	if w.packet.inLink == "" {
 		source = netip.Addr{}
 	}
 
-	asked, err := survey.RouteOf(w.options.Engine.HostNamespace(), w.packet.in, source, w.packet.destination)
+	asked, err := survey.RouteOf(w.options.Engine.HostNamespace(), w.packet.inLink, source, w.packet.destination)
 	if err == nil {
 		return asked, asked.Link != ""
 	}
-	return way, found
+	return route, found
 }
 
 func (w *walk) dropUnrouted() {
 	what := fmt.Sprintf("it has no route to %s%s", w.packet.destination, w.describeMissingAddress())
-	next := w.packet.adviseHostRoutes()
+	advice := w.packet.adviseHostRoutes()
 	if _, inMain := w.Machine.Host.Way(w.packet.destination); inMain {
 		what += ": a routing rule or a blackhole route discards the packet"
-		next = "check the host's rules and routes: ip rule; ip route show table all"
+		advice = "check the host's rules and routes: ip rule; ip route show table all"
 	}
-	w.trace.drop(diag.PlaceHost, what, next)
+	w.trace.drop(diag.PlaceHost, what, advice)
 }
 
-// onItsBridge reports whether the runtime's own bridge for a container, such as docker0, is up and has an address in
-// the container's subnet. If not, it ends the trace. It returns true if sb is nil.
-func (w *walk) onItsBridge(sb *cnm.Sandbox) bool {
+// checkRuntimeBridge reports whether the runtime's own bridge for a container, such as docker0, is up and has an
+// address in the container's subnet. If not, it ends the trace. It returns true if sb is nil.
+func (w *walk) checkRuntimeBridge(sb *cnm.Sandbox) bool {
 	if sb == nil {
 		return true
 	}
@@ -82,14 +82,14 @@ func (w *walk) onItsBridge(sb *cnm.Sandbox) bool {
 	return false
 }
 
-// dropIfCaptured ends the trace if the packet is routed to another program's bridge whose subnet covers the
+// dropIfOnForeignBridge ends the trace if the packet is routed to another program's bridge whose subnet covers the
 // destination, but nothing on that bridge answers for the address.
-func (w *walk) dropIfCaptured(way survey.Route) bool {
-	link, _ := w.Machine.Host.Link(way.Link)
+func (w *walk) dropIfOnForeignBridge(route survey.Route) bool {
+	link, _ := w.Machine.Host.Link(route.Link)
 	i := slices.IndexFunc(link.Addresses, func(p netip.Prefix) bool { return p.Contains(w.packet.destination) })
 	known := w.Bridges[link.Name] != nil || link.Name == cnm.GatewayNetwork || link.Name == w.DefaultLink(false) ||
-		w.behindUplink() != nil || w.Holder(w.packet.destination) != nil
-	if link.Kind != string(netstate.Bridge) || i < 0 || known || w.packet.translated || w.SharedOnly {
+		w.receiverOnRuntimeBridge() != nil || w.Holder(w.packet.destination) != nil
+	if link.Kind != string(netstate.Bridge) || i < 0 || known || w.packet.afterDNAT || w.SharedOnly {
 		return false
 	}
 
@@ -113,8 +113,8 @@ func (w *walk) doubtReversePath(back survey.Route) {
 	if link == "" || link == "lo" || link == back.Link || !back.Gateway.Is4() {
 		return
 	}
-	way, err := survey.RouteOf(w.options.Engine.HostNamespace(), link, w.packet.source, w.packet.destination)
-	if errors.Is(err, syscall.EXDEV) || (err == nil && way.Link == "") {
+	route, err := survey.RouteOf(w.options.Engine.HostNamespace(), link, w.packet.source, w.packet.destination)
+	if errors.Is(err, syscall.EXDEV) || (err == nil && route.Link == "") {
 		what := fmt.Sprintf("if it arrives on link %q, the strict rp_filter drops it, "+
 			"because the route back to %s is on %q", link, w.packet.source, back.Link)
 		w.trace.doubt(diag.PlaceHost, what,
@@ -122,15 +122,15 @@ func (w *walk) doubtReversePath(back survey.Route) {
 	}
 }
 
-// followsRoutes reports whether the kernel routes the packet to the container that the trace has reached, and the
+// checkKernelRoutes reports whether the kernel routes the packet to the container that the trace has reached, and the
 // replies to the container that sent it. The trace itself knows only the main routing table.
-func (w *walk) followsRoutes(ctx context.Context, e engine.Inside) bool {
-	if len(w.trace.routed) == 0 {
+func (w *walk) checkKernelRoutes(ctx context.Context, e engine.Inside) bool {
+	if len(w.trace.routesToCheck) == 0 {
 		return true
 	}
-	all, err := w.Detours(ctx, e, w.trace.routed...)
+	all, err := w.Detours(ctx, e, w.trace.routesToCheck...)
 	if err != nil {
-		w.trace.doubt(diag.PlaceHost, err.Error(), askAgain)
+		w.trace.doubt(diag.PlaceHost, err.Error(), adviceRetry)
 	}
 	for _, d := range all {
 		w.trace.drop(diag.PlaceHost, d.String(), w.DetourAdvice(d))

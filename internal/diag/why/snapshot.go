@@ -20,18 +20,19 @@ type snapshot struct {
 
 	// names returns the DNS names of a network's containers and services, on all hosts.
 	names func(networkID string) cnm.Names
-	// elsewhere returns the endpoints that other hosts have in a network. It is nil if the trace does not need them.
-	elsewhere func(networkID string) []*cluster.RemoteEndpoint
-	// service returns the service published at a host port, if there is one.
-	service func(protocol netstate.Protocol, port uint16, address netip.Addr) (engine.PublishedService, bool)
-	// refused names the cluster networks that this host cannot use.
-	refused  []string
-	floating []engine.FloatingAddress
+	// remoteEndpoints returns the endpoints that other hosts have in a network. It is nil if the trace does not need
+	// them.
+	remoteEndpoints func(networkID string) []*cluster.RemoteEndpoint
+	// serviceAt returns the service published at a host port, if there is one.
+	serviceAt func(protocol netstate.Protocol, port uint16, address netip.Addr) (engine.PublishedService, bool)
+	// unusableNetworks names the cluster networks that this host cannot use.
+	unusableNetworks []string
+	floating         []engine.FloatingAddress
 	// hostID is this host's ID.
 	hostID string
 
-	// everyone caches the result of allContainers.
-	everyone []container
+	// containerCache caches the result of allContainers.
+	containerCache []container
 }
 
 func (s *snapshot) inNetworksOf(sb *cnm.Sandbox, address netip.Addr) bool {
@@ -53,8 +54,8 @@ func (s *snapshot) mtuOf(link string) int {
 	return l.MTU
 }
 
-// uplinkOwner is behindUplink for any address.
-func (s *snapshot) uplinkOwner(address netip.Addr) *cnm.Sandbox {
+// runtimeBridgeSandboxAt is receiverOnRuntimeBridge for any address.
+func (s *snapshot) runtimeBridgeSandboxAt(address netip.Addr) *cnm.Sandbox {
 	for _, sb := range s.Records.Sandboxes {
 		if slices.Contains(sb.Runtime.Uplink.Addresses(), address) && len(s.Members[sb.ID]) > 0 {
 			return sb
@@ -79,7 +80,7 @@ func (s *snapshot) sandboxAt(address netip.Addr) *cnm.Sandbox {
 	if ep := s.Holder(address); ep != nil {
 		return s.Sandboxes[ep.SandboxID]
 	}
-	return s.uplinkOwner(address)
+	return s.runtimeBridgeSandboxAt(address)
 }
 
 func (s *snapshot) attachmentsOf(sandboxID string) cnm.Attached {
@@ -113,7 +114,7 @@ func (s *snapshot) shimOf(n *cnm.Network) string {
 	return ""
 }
 
-func (s *snapshot) hasLocal(link string, address netip.Addr) bool {
+func (s *snapshot) linkHasAddress(link string, address netip.Addr) bool {
 	l, found := s.Machine.Host.Link(link)
 	if !found {
 		return false
@@ -178,7 +179,7 @@ func (s *snapshot) reachedByLoopback(target netip.Addr) bool {
 	return ok
 }
 
-// networkPlace names a network as the place of a step.
-func (s *snapshot) networkPlace(id string) string {
+// describeNetwork names a network as the place of a step.
+func (s *snapshot) describeNetwork(id string) string {
 	return fmt.Sprintf("network %q", s.NetworkName(id))
 }

@@ -45,21 +45,21 @@ func localContainer(sb *cnm.Sandbox) container {
 // allContainers returns the connected containers that the asker may see, with this host's first. A container on another
 // host occurs once for each of its networks.
 func (s *snapshot) allContainers() []container {
-	if s.everyone != nil {
-		return s.everyone
+	if s.containerCache != nil {
+		return s.containerCache
 	}
 
 	for _, sb := range s.Records.Sandboxes {
 		if len(s.Members[sb.ID]) > 0 && !s.isHidden(sb.ID) {
-			s.everyone = append(s.everyone, localContainer(sb))
+			s.containerCache = append(s.containerCache, localContainer(sb))
 		}
 	}
 
-	local := len(s.everyone)
+	local := len(s.containerCache)
 	for _, n := range s.Records.Networks {
-		for _, r := range s.elsewhere(n.ID) {
+		for _, r := range s.remoteEndpoints(n.ID) {
 			if !r.Service && len(r.Names) > 0 {
-				s.everyone = append(s.everyone, container{
+				s.containerCache = append(s.containerCache, container{
 					id: r.Container, name: diag.Plain(cmp.Or(cnm.RemoteName(r), r.Names[0])), host: r.Node,
 					project:   diag.Plain(r.Labels[labelProject]),
 					service:   r.Labels[labelService],
@@ -70,10 +70,10 @@ func (s *snapshot) allContainers() []container {
 		}
 	}
 
-	slices.SortStableFunc(s.everyone[local:], func(a, b container) int {
+	slices.SortStableFunc(s.containerCache[local:], func(a, b container) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.host, b.host))
 	})
-	return s.everyone
+	return s.containerCache
 }
 
 // containerAt returns the container that has an address, if the asker may see it.
@@ -100,8 +100,8 @@ func (s *snapshot) hostName(id string) string {
 	}
 }
 
-// onHost returns the words that follow a container's name to say where it runs.
-func (s *snapshot) onHost(id string) string {
+// onHostSuffix returns the words that follow a container's name to say where it runs.
+func (s *snapshot) onHostSuffix(id string) string {
 	if name := s.hostName(id); name != "" {
 		return fmt.Sprintf(" on host %q", name)
 	}
@@ -109,7 +109,7 @@ func (s *snapshot) onHost(id string) string {
 }
 
 func (s *snapshot) describeContainer(c container) string {
-	return fmt.Sprintf("%q%s", c.name, s.onHost(c.host))
+	return fmt.Sprintf("%q%s", c.name, s.onHostSuffix(c.host))
 }
 
 // describeAll lists the first few containers, with their projects if they differ.
@@ -142,7 +142,7 @@ func projectsOf(all []container) (projects []string) {
 // findContainers returns the containers that a name may mean, with this host's first. If a local container has exactly
 // that name or ID, it is the only result.
 func (s *snapshot) findContainers(name string) (out []container) {
-	for _, sb := range s.findSandboxes(name, !s.namesOther(name)) {
+	for _, sb := range s.findSandboxes(name, !s.isServiceOrRemoteName(name)) {
 		out = append(out, localContainer(sb))
 	}
 	if len(out) == 1 && (out[0].name == name || out[0].id == name) {
@@ -161,7 +161,7 @@ func (s *snapshot) findContainers(name string) (out []container) {
 	return out
 }
 
-func (s *snapshot) notFound(ctx context.Context, name string) error {
+func (s *snapshot) notFoundError(ctx context.Context, name string) error {
 	if d, found := s.findDeparture(func(d cnm.Departure) bool { return containsName(d.Names, name) }); found {
 		what, advice := s.describeGone(ctx, d)
 		return cnm.E("", cnm.NotFound, fmt.Errorf("container %q: not found: %s; %s", name, what, advice))

@@ -31,18 +31,19 @@ func (s state) fastPath() fastPathCheck { return fastPathCheck{state: s} }
 func (s state) outbound() outboundCheck { return outboundCheck{state: s} }
 func (s state) annotate() annotator     { return annotator{state: s} }
 
-// clientOf returns the namespace and address from which to open test connections. It returns the zero client unless the
-// source is this host or a local container with a usable namespace.
-func (s state) clientOf() client {
+// testClient returns the namespace and address from which to open test connections. It returns the zero client unless
+// the source is this host or a local container with a usable namespace.
+func (s state) testClient() client {
 	switch {
 	case s.packet.from == diag.PlaceHost:
-		return client{namespace: s.options.Engine.HostNamespace(), address: s.packet.source, where: s.packet.senderPlace()}
+		return client{namespace: s.options.Engine.HostNamespace(), address: s.packet.source,
+			where: s.packet.describeSender()}
 	case s.packet.from == placeContainer && s.packet.container.Access.Kind == "" &&
 		s.packet.container.NamespacePath() != "":
 		return client{
 			namespace: s.packet.container.NamespacePath(),
 			address:   s.packet.source,
-			where:     s.packet.senderPlace(),
+			where:     s.packet.describeSender(),
 		}
 	}
 	return client{}
@@ -52,7 +53,7 @@ func (s state) clientOf() client {
 // out parameters name its input and output links; an empty name means the host itself.
 func (s state) chainPacket(in, out string) survey.Packet {
 	if in == diag.OtherLink {
-		in = s.likelyUplink()
+		in = s.likelyExternalLink()
 	}
 
 	managed := func(link string) bool { return s.Bridges[link] != nil || strings.HasPrefix(link, netstate.IngressLink) }
@@ -65,8 +66,8 @@ func (s state) chainPacket(in, out string) survey.Packet {
 		Source:      s.packet.source,
 		Destination: s.packet.destination,
 		Local:       out == "",
-		Translated:  s.packet.translated,
-		Service:     s.packet.translated && s.packet.mesh != nil,
+		Translated:  s.packet.afterDNAT,
+		Service:     s.packet.afterDNAT && s.packet.servicePacket != nil,
 		Managed:     managed(in) || managed(out),
 	}
 
@@ -76,8 +77,8 @@ func (s state) chainPacket(in, out string) survey.Packet {
 	return p
 }
 
-// likelyUplink returns the link on which a client from outside most likely arrives, when its address is unknown.
-func (s state) likelyUplink() string {
+// likelyExternalLink returns the link on which a client from outside most likely arrives, when its address is unknown.
+func (s state) likelyExternalLink() string {
 	ipv6 := s.packet.destination.Is6()
 	return cmp.Or(s.DefaultLink(ipv6), diag.LinkWith(s.Machine.Host, s.HostAddress("", ipv6)), diag.OtherLink)
 }
@@ -90,19 +91,22 @@ func (s state) hasBridgeNetfilter() bool {
 	return s.Machine.Sysctls[diag.KeyBridged4] == "1"
 }
 
-// needsHairpin reports whether a packet for a published service is routed back to the runtime's bridge that it came
+// needsHairpinNAT reports whether a packet for a published service is routed back to the runtime's bridge that it came
 // from.
-func (s state) needsHairpin(bridge string) bool {
-	return s.packet.mesh != nil && s.packet.translated && s.packet.in == bridge && s.behindUplink() != nil
+func (s state) needsHairpinNAT(bridge string) bool {
+	return s.packet.servicePacket != nil && s.packet.afterDNAT && s.packet.inLink == bridge &&
+		s.receiverOnRuntimeBridge() != nil
 }
 
-// behindUplink returns the container that has the packet's destination address on a container runtime's own bridge,
-// such as docker0. It returns nil if there is no such container.
-func (s state) behindUplink() *cnm.Sandbox { return s.uplinkOwner(s.packet.destination) }
+// receiverOnRuntimeBridge returns the container that has the packet's destination address on a container runtime's own
+// bridge, such as docker0. It returns nil if there is no such container.
+func (s state) receiverOnRuntimeBridge() *cnm.Sandbox {
+	return s.runtimeBridgeSandboxAt(s.packet.destination)
+}
 
-// publishedByRuntime returns the container whose runtime publishes the packet's destination port, or nil if there is
+// findRuntimePublisher returns the container whose runtime publishes the packet's destination port, or nil if there is
 // none, and the container's own port. The destination must be a host address.
-func (s state) publishedByRuntime() (*cnm.Sandbox, uint16) {
+func (s state) findRuntimePublisher() (*cnm.Sandbox, uint16) {
 	for _, sb := range s.Records.Sandboxes {
 		for _, b := range diag.RuntimePorts(sb) {
 			at := !b.HostIP.IsValid() || (b.HostIP.IsUnspecified() && b.HostIP.Is4() == s.packet.destination.Is4()) ||
@@ -202,7 +206,7 @@ func (s state) advisePublishedPort() string {
 	return ""
 }
 
-func (s state) isOn(networkID string) bool {
+func (s state) isSenderOn(networkID string) bool {
 	return slices.ContainsFunc(s.Members[s.packet.container.ID], func(ep *cnm.Endpoint) bool {
 		return ep.NetworkID == networkID
 	})
@@ -210,7 +214,7 @@ func (s state) isOn(networkID string) bool {
 
 // hadName reports whether a departed container had a name, or NAME.NETWORK, on one of the sender's networks.
 func (s state) hadName(d cnm.Departure, name string) bool {
-	return s.isOn(d.NetworkID) && containsName(d.Names, withoutNetwork(name, s.Networks[d.NetworkID]))
+	return s.isSenderOn(d.NetworkID) && containsName(d.Names, withoutNetwork(name, s.Networks[d.NetworkID]))
 }
 
 // suggestNames returns a message suffix with the names on the sender's networks that resemble a name, or "".
@@ -231,9 +235,9 @@ func (s state) suggestNames(name string) string {
 	return ""
 }
 
-// noteGone finds the matching container that most recently left a network, and saves it for explainGone. It reports
-// whether there is one.
-func (s state) noteGone(matches func(cnm.Departure) bool) bool {
+// saveDeparture finds the matching container that most recently left a network, and saves it for explainGone. It
+// reports whether there is one.
+func (s state) saveDeparture(matches func(cnm.Departure) bool) bool {
 	d, found := s.findDeparture(matches)
 	if found {
 		s.trace.gone = &d
@@ -241,12 +245,12 @@ func (s state) noteGone(matches func(cnm.Departure) bool) bool {
 	return found
 }
 
-// dropUnowned ends the trace at an address of a network that no container has.
-func (s state) dropUnowned(networkID string) {
+// dropAtUnusedAddress ends the trace at an address of a network that no container has.
+func (s state) dropAtUnusedAddress(networkID string) {
 	what := fmt.Sprintf("no known container has the address %s", s.packet.destination)
-	s.trace.drop(s.networkPlace(networkID), what, whoHas)
+	s.trace.drop(s.describeNetwork(networkID), what, adviceListContainers)
 	s.trace.outcome.end = stopped
-	s.noteGone(func(d cnm.Departure) bool {
+	s.saveDeparture(func(d cnm.Departure) bool {
 		return d.NetworkID == networkID && slices.Contains(d.Addresses, s.packet.destination)
 	})
 }

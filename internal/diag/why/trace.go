@@ -15,30 +15,30 @@ import (
 type trace struct {
 	steps   []httpapi.Step
 	outcome outcome
-	// next is the advice shown to the user.
-	next string
+	// advice is the advice shown to the user.
+	advice string
 
 	// firstBackend is the address of the backend that the trace follows, if the destination is a VIP.
 	firstBackend netip.Addr
-	// others are the further addresses of the destination's name, or the further backends of its VIP.
-	others []netip.Addr
-	// unrouted is true if the sending container's main routing table has no route to the destination, whatever the
-	// records say.
-	unrouted bool
-	// wayTaken is the host's route, if the host has routed the packet.
-	wayTaken survey.Route
-	// routed has the addresses of containers to which the host must route the packet or its replies.
-	routed []netip.Addr
-	// overBridge is set if the packet goes from a container over its bridge, without NAT.
-	overBridge *overBridge
+	// otherAddresses are the further addresses of the destination's name, or the further backends of its VIP.
+	otherAddresses []netip.Addr
+	// senderLacksRoute is true if the sending container's main routing table has no route to the destination, whatever
+	// the records say.
+	senderLacksRoute bool
+	// routeTaken is the host's route, if the host has routed the packet.
+	routeTaken survey.Route
+	// routesToCheck has the addresses of containers to which the host must route the packet or its replies.
+	routesToCheck []netip.Addr
+	// bridgeCrossing is set if the packet goes from a container over its bridge, without NAT.
+	bridgeCrossing *bridgeCrossing
 
-	// reached is the container that the packet arrives at, or nil if it arrives at none.
-	reached *cnm.Sandbox
+	// receiver is the container that the packet arrives at, or nil if it arrives at none.
+	receiver *cnm.Sandbox
 	// remote describes the traced packet if its destination is a container on another host. Otherwise it is nil.
 	remote *diag.RemotePacket
-	// The "by" field is the local endpoint that sends the traced packet, if the destination is a container on another
+	// senderEndpoint is the local endpoint that sends the traced packet, if the destination is a container on another
 	// host.
-	by *cnm.Endpoint
+	senderEndpoint *cnm.Endpoint
 	// gone is the container that last had the name or address at which the trace has ended, if one is known.
 	gone *cnm.Departure
 	// unready has the backends that are not ready, if the trace has ended for lack of a ready one.
@@ -60,36 +60,36 @@ func (t *trace) arrive(where, what string) {
 // exitHost ends the trace where the packet leaves the host.
 func (t *trace) exitHost(where, what string) {
 	t.addStep(where, what, "", pass)
-	t.outcome.end = left
+	t.outcome.end = leftHost
 }
 
-// drop adds a trace step at which the packet is dropped. The "next" parameter is advice on what the user should do.
-func (t *trace) drop(where, what, next string) { t.dropByRule(where, what, "", next) }
+// drop adds a trace step at which the packet is dropped. The advice says what the user should do.
+func (t *trace) drop(where, what, advice string) { t.dropByRule(where, what, "", advice) }
 
 // dropByRule is drop for a step that names the rule or policy that drops the packet.
-func (t *trace) dropByRule(where, what, rule, next string) {
+func (t *trace) dropByRule(where, what, rule, advice string) {
 	t.addStep(where, what, rule, drop)
-	t.next = next
+	t.advice = advice
 }
 
 // doubt adds a trace step at which the packet may or may not be dropped. The trace's outcome is then unknown, unless a
 // later step certainly drops the packet.
-func (t *trace) doubt(where, what, next string) {
+func (t *trace) doubt(where, what, advice string) {
 	t.note(where, "cannot tell: "+what)
 	t.outcome.weaken(doubtful)
-	t.next = cmp.Or(next, t.next)
+	t.advice = cmp.Or(advice, t.advice)
 }
 
-// loseSight records a step after which the packet's path is not modelled. The outcome is unknown.
-func (t *trace) loseSight(where, what, next string) {
-	t.doubt(where, what, next)
+// markUntraceable records a step after which the packet's path is not modelled. The outcome is unknown.
+func (t *trace) markUntraceable(where, what, advice string) {
+	t.doubt(where, what, advice)
 	t.outcome.certainty = untraceable
 }
 
-// stoppedBy returns the step of a trace that drops the packet, if there is one.
-func (t *trace) stoppedBy() diag.Obstacle {
+// firstObstacle returns the step of a trace that drops the packet, if there is one.
+func (t *trace) firstObstacle() diag.Obstacle {
 	if i := slices.IndexFunc(t.steps, func(s httpapi.Step) bool { return s.Verdict == drop }); i >= 0 {
-		return diag.Obstacle{What: t.steps[i].Where + ": " + t.steps[i].What, Fix: t.next}
+		return diag.Obstacle{What: t.steps[i].Where + ": " + t.steps[i].What, Fix: t.advice}
 	}
 	return diag.Obstacle{}
 }

@@ -21,13 +21,13 @@ import (
 // annotator adds the causes and doubts that do not follow from the first packet's path.
 type annotator struct{ state }
 
-// traceOthers repeats the trace for a few of the name's other addresses, or the VIP's other backends, since a client
-// may get any of them. It adds a step for each fault found. If test connections have failed, it traces only the failed
-// addresses.
-func (an annotator) traceOthers(ctx context.Context, q question, failed []attempt) {
+// traceOtherAddresses repeats the trace for a few of the name's other addresses, or the VIP's other backends, since a
+// client may get any of them. It adds a step for each fault found. If test connections have failed, it traces only the
+// failed addresses.
+func (an annotator) traceOtherAddresses(ctx context.Context, q question, failed []attempt) {
 	const most = 4
 	var addresses []netip.Addr
-	for _, address := range an.trace.others {
+	for _, address := range an.trace.otherAddresses {
 		if len(failed) == 0 || slices.ContainsFunc(failed, func(a attempt) bool { return a.to.Addr() == address }) {
 			addresses = append(addresses, address)
 		}
@@ -60,14 +60,14 @@ func (an annotator) traceOthers(ctx context.Context, q question, failed []attemp
 
 		an.trace.note(other.Steps[i].Where, what)
 		an.trace.outcome.weaken(doubtful)
-		an.trace.next = cmp.Or(other.Next, whoHas)
+		an.trace.advice = cmp.Or(other.Next, adviceListContainers)
 	}
 }
 
 func (an annotator) noteIdleTimeout() {
 	if an.trace.outcome.passes() && an.packet.protocol == netstate.TCP {
 		for _, c := range diag.ShortTimeouts(an.options.Engine, an.packet.container) {
-			an.trace.note(an.packet.senderPlace(), c.Message)
+			an.trace.note(an.packet.describeSender(), c.Message)
 		}
 	}
 }
@@ -75,13 +75,13 @@ func (an annotator) noteIdleTimeout() {
 // doubtSharedMAC adds a step if either end of a packet on an overlay network shares its MAC address with another
 // container.
 func (an annotator) doubtSharedMAC(v *cnm.View) {
-	if an.trace.overBridge == nil {
+	if an.trace.bridgeCrossing == nil {
 		return
 	}
 
-	id := an.trace.overBridge.from.NetworkID
+	id := an.trace.bridgeCrossing.from.NetworkID
 	names := make(map[netstate.MAC][]string)
-	ends := []netstate.MAC{an.trace.overBridge.from.MAC}
+	ends := []netstate.MAC{an.trace.bridgeCrossing.from.MAC}
 	twice := diag.HeldTwice(v, id)
 	shared := make(map[netstate.MAC]netip.Addr)
 	add := func(mac netstate.MAC, name string, addresses []netip.Addr) {
@@ -89,7 +89,7 @@ func (an annotator) doubtSharedMAC(v *cnm.View) {
 		if i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return twice[a] }); i >= 0 {
 			shared[mac] = addresses[i]
 		}
-		if slices.Contains(addresses, an.trace.overBridge.destination) {
+		if slices.Contains(addresses, an.trace.bridgeCrossing.destination) {
 			ends = append(ends, mac)
 		}
 	}
@@ -113,12 +113,12 @@ func (an annotator) doubtSharedMAC(v *cnm.View) {
 		if shared[mac].IsValid() { // the MAC address follows from it
 			what := fmt.Sprintf("%q and %q both have the address %s, so either may get the other's packets",
 				both[0], both[1], shared[mac])
-			an.trace.doubt(an.networkPlace(id), what,
+			an.trace.doubt(an.describeNetwork(id), what,
 				"this says which one to restart: dnet doctor")
 		} else {
 			what := fmt.Sprintf("%q and %q share the MAC address %s, so either may get the other's frames",
 				both[0], both[1], mac)
-			an.trace.doubt(an.networkPlace(id), what, diag.FixSharedMAC)
+			an.trace.doubt(an.describeNetwork(id), what, diag.FixSharedMAC)
 		}
 	}
 }
@@ -126,24 +126,24 @@ func (an annotator) doubtSharedMAC(v *cnm.View) {
 // doubtSourceRule warns if source-based routing may divert a connection from the host to a published port at its own
 // address. That address is also the connection's source. After DNAT, a routing rule for that source selects a table
 // that usually lacks the routes to containers and tunnels.
-func (an annotator) doubtSourceRule(entrance netip.Addr) {
-	relayed := an.packet.mesh != nil && an.packet.mesh.Address.Is4() && entrance.Is6()
+func (an annotator) doubtSourceRule(dialed netip.Addr) {
+	relayed := an.packet.servicePacket != nil && an.packet.servicePacket.Address.Is4() && dialed.Is6()
 	if relayed { // the userland proxy makes such a connection
-		entrance = an.packet.mesh.Address
+		dialed = an.packet.servicePacket.Address
 	}
 
-	fromHost := an.packet.from == diag.PlaceHost || relayed
-	toPublishedPort := an.packet.mesh != nil || an.trace.reached != nil
-	if !fromHost || !an.trace.outcome.passes() || !toPublishedPort || !an.Machine.Host.Local(entrance) {
+	sentByHost := an.packet.from == diag.PlaceHost || relayed
+	toPublishedPort := an.packet.servicePacket != nil || an.trace.receiver != nil
+	if !sentByHost || !an.trace.outcome.passes() || !toPublishedPort || !an.Machine.Host.Local(dialed) {
 		return
 	}
 
-	if slices.ContainsFunc(an.Machine.Host.RoutedSources, func(p netip.Prefix) bool { return p.Contains(entrance) }) {
+	if slices.ContainsFunc(an.Machine.Host.RoutedSources, func(p netip.Prefix) bool { return p.Contains(dialed) }) {
 		family := "-4"
-		if entrance.Is6() {
+		if dialed.Is6() {
 			family = "-6"
 		}
-		what := fmt.Sprintf("a routing rule for the source %s may send it out of an uplink", entrance)
+		what := fmt.Sprintf("a routing rule for the source %s may send it out of an uplink", dialed)
 		an.trace.doubt(diag.PlaceHost, what,
 			"connect to another address of this host, or let the main table's routes win: ip "+family+
 				" rule add pref 100 lookup main suppress_prefixlength 0")
@@ -161,7 +161,7 @@ func (an annotator) doubtUnread() {
 // intended.
 func (an annotator) noteProjects(name string, first netip.Addr) {
 	var all []container
-	for _, address := range append([]netip.Addr{first}, an.trace.others...) {
+	for _, address := range append([]netip.Addr{first}, an.trace.otherAddresses...) {
 		if c, known := an.containerAt(address); known {
 			all = append(all, c)
 		}
@@ -170,15 +170,16 @@ func (an annotator) noteProjects(name string, first netip.Addr) {
 	if len(projectsOf(all)) > 1 {
 		what := fmt.Sprintf("%q belongs to several projects, and a client may get any of its containers: %s",
 			name, an.describeAll(all))
-		an.trace.note(an.packet.senderPlace(), what)
-		an.trace.next = cmp.Or(an.trace.next, "give the service an alias that only one project has, and connect to that")
+		an.trace.note(an.packet.describeSender(), what)
+		an.trace.advice = cmp.Or(an.trace.advice,
+			"give the service an alias that only one project has, and connect to that")
 	}
 }
 
 // explainGatewayAddress adds to the trace of a connection from an overlay network to an address on the default gateway
 // network. Such an address usually comes from a program that announces the address of its default route to its peers.
 func (an annotator) explainGatewayAddress() {
-	if an.packet.container == nil || !an.packet.destination.IsValid() || !an.onGatewayNetwork() {
+	if an.packet.container == nil || !an.packet.destination.IsValid() || !an.isForGatewayNetwork() {
 		return
 	}
 
@@ -192,7 +193,7 @@ func (an annotator) explainGatewayAddress() {
 
 	name := an.NetworkName(an.Members[an.packet.container.ID][i].NetworkID)
 	verdict := ""
-	if an.trace.outcome.passes() && an.trace.reached == nil {
+	if an.trace.outcome.passes() && an.trace.receiver == nil {
 		// The address is on Docker's bridge, but no known container has it.
 		an.trace.outcome.end = stopped
 		verdict = drop
@@ -205,19 +206,19 @@ func (an annotator) explainGatewayAddress() {
 			an.packet.destination, cnm.OptOneInterface), "", verdict)
 
 	if !an.trace.outcome.passes() && an.advisePublishedPort() == "" {
-		an.trace.next = "connect by name; or re-create the network with one interface: " +
+		an.trace.advice = "connect by name; or re-create the network with one interface: " +
 			shellcmd.Line("dnet network create --driver overlay --opt one_interface=true", name)
 	}
 }
 
-// onGatewayNetwork reports whether the destination is a container's address on dnet's or Docker's gateway network.
-func (an annotator) onGatewayNetwork() bool {
-	if an.packet.translated || an.packet.dockerPort || an.Machine.Host.Local(an.packet.destination) {
+// isForGatewayNetwork reports whether the destination is a container's address on dnet's or Docker's gateway network.
+func (an annotator) isForGatewayNetwork() bool {
+	if an.packet.afterDNAT || an.packet.viaDockerPort || an.Machine.Host.Local(an.packet.destination) {
 		return false
 	}
 	if n, found := an.networkContaining(an.packet.destination); found {
 		return n.IsGateway()
 	}
-	way, found := an.Machine.Host.Way(an.packet.destination)
-	return found && way.Link == cnm.GatewayNetwork
+	route, found := an.Machine.Host.Way(an.packet.destination)
+	return found && route.Link == cnm.GatewayNetwork
 }

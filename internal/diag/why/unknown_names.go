@@ -13,40 +13,41 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// askOutside ends the trace for a name that the sender's networks do not have.
-func (l nameLookup) askOutside(ctx context.Context, name string, resolvConf []byte, hasServers bool) {
-	if l.nameIsWithheld(name) || l.nameIsGone(name) || l.onOtherNetwork(name) {
+// explainUnknownName ends the trace for a name that the sender's networks do not have.
+func (l nameLookup) explainUnknownName(ctx context.Context, name string, resolvConf []byte, hasServers bool) {
+	if l.dropIfNameIsWithheld(name) || l.dropIfNameIsGone(name) || l.dropIfNameOnOtherNetwork(name) {
 		return
 	}
-	if strings.Contains(name, ".") && l.onlyInternal(name, ownServers(resolvConf)) {
+	if strings.Contains(name, ".") && l.dropIfOnlyInternal(name, customServers(resolvConf)) {
 		return
 	}
 
 	if !hasServers {
 		what := fmt.Sprintf("no container on its networks is named %q, and it has no upstream name server: "+
 			"the name does not resolve%s", name, l.suggestNames(name))
-		l.trace.drop(l.packet.senderPlace(), what,
+		l.trace.drop(l.packet.describeSender(), what,
 			"list the container names: dnet ps; for external names, set a name server: dnet run --dns ADDRESS")
 		return
 	}
 
-	if !l.policies().mayResolve(name) || !l.mayAskUpstream(ctx, name) {
+	if !l.policies().checkEgressForName(name) || !l.checkKillSwitch(ctx, name) {
 		return
 	}
-	if l.unknownBareName(ctx, name, resolvConf) || !l.reachesUpstream(ctx, resolvConf) {
+	if l.dropIfUnknownBareName(ctx, name, resolvConf) || !l.checkUpstreamServers(ctx, resolvConf) {
 		return
 	}
 
 	l.trace.outcome.certainty = untraceable
-	what := fmt.Sprintf("no container on its networks is named %q, and this command does not look up outside names", name)
-	l.trace.note(l.packet.senderPlace(), what)
-	l.trace.next = l.lookUpAdvice(name)
+	what := fmt.Sprintf("no container on its networks is named %q, and this command does not look up outside names",
+		name)
+	l.trace.note(l.packet.describeSender(), what)
+	l.trace.advice = l.lookUpAdvice(name)
 }
 
-// onOtherNetwork ends the trace if a name exists only on a network that the sender is not on.
-func (l nameLookup) onOtherNetwork(name string) bool {
+// dropIfNameOnOtherNetwork ends the trace if a name exists only on a network that the sender is not on.
+func (l nameLookup) dropIfNameOnOtherNetwork(name string) bool {
 	for _, n := range l.Records.Networks {
-		joined := l.isOn(n.ID)
+		joined := l.isSenderOn(n.ID)
 		short := withoutNetwork(name, n)
 		hidden := n.IsGateway() || (l.SharedOnly && n.Scope != cnm.Global)
 		if joined || hidden || strings.Contains(short, ".") { // a dotted alias may be a public name too
@@ -63,7 +64,7 @@ func (l nameLookup) onOtherNetwork(name string) bool {
 			}
 			what := fmt.Sprintf("no container on its networks is named %q: that name is on network %q, "+
 				"to which it is not connected", name, n.Name)
-			l.trace.drop(l.packet.senderPlace(), what,
+			l.trace.drop(l.packet.describeSender(), what,
 				"connect both to one network: "+connect)
 			return true
 		}
@@ -76,33 +77,35 @@ func withoutNetwork(name string, n *cnm.Network) string {
 	return strings.TrimSuffix(strings.ToLower(strings.TrimSuffix(name, ".")), "."+strings.ToLower(n.Name))
 }
 
-// nameIsGone ends the trace if a container had the name on one of the sender's networks, and is now on no network.
-func (l nameLookup) nameIsGone(name string) bool {
-	if !l.noteGone(func(d cnm.Departure) bool { return l.hadName(d, name) }) {
+// dropIfNameIsGone ends the trace if a container had the name on one of the sender's networks, and is now on no
+// network.
+func (l nameLookup) dropIfNameIsGone(name string) bool {
+	if !l.saveDeparture(func(d cnm.Departure) bool { return l.hadName(d, name) }) {
 		return false
 	}
 
 	stillRuns := slices.ContainsFunc(l.allContainers(), func(c container) bool {
 		return c.id == l.trace.gone.ContainerID && c.host == l.trace.gone.Host
 	})
-	if stillRuns && l.onOtherNetwork(name) {
+	if stillRuns && l.dropIfNameOnOtherNetwork(name) {
 		l.trace.gone = nil
 		return true
 	}
 
 	what := fmt.Sprintf("no container on its networks is named %q any more", name)
-	l.trace.drop(l.packet.senderPlace(), what, listStopped)
+	l.trace.drop(l.packet.describeSender(), what, adviceListStopped)
 	return true
 }
 
-// nameIsWithheld ends the trace if a container has the name, but DNS leaves it out because the container is not ready.
-func (l nameLookup) nameIsWithheld(name string) bool {
+// dropIfNameIsWithheld ends the trace if a container has the name, but DNS leaves it out because the container is not
+// ready.
+func (l nameLookup) dropIfNameIsWithheld(name string) bool {
 	for _, ep := range l.Members[l.packet.container.ID] {
 		for one := range cnm.DirectoryOf(l.options.Engine.View(), ep.NetworkID).ContainersCalled(name) {
 			if reason := one.Withheld[name]; reason != "" && (!l.SharedOnly || l.onClusterNetwork(ep)) {
 				what := fmt.Sprintf("%q does not resolve, because container %q%s is not ready: %s",
-					name, diag.Plain(one.Names[0]), l.onHost(one.Host), diag.Plain(reason))
-				l.trace.drop(l.packet.senderPlace(), what, listStopped)
+					name, diag.Plain(one.Names[0]), l.onHostSuffix(one.Host), diag.Plain(reason))
+				l.trace.drop(l.packet.describeSender(), what, adviceListStopped)
 				l.trace.unready = append(l.trace.unready, cnm.Backend{Named: *one, Reason: reason})
 				return true
 			}
@@ -111,9 +114,9 @@ func (l nameLookup) nameIsWithheld(name string) bool {
 	return false
 }
 
-// onlyInternal ends the trace for an outside name if the sender has only internal networks, and no name server on one
-// of them.
-func (l nameLookup) onlyInternal(name string, own []netip.Addr) bool {
+// dropIfOnlyInternal ends the trace for an outside name if the sender has only internal networks, and no name server on
+// one of them.
+func (l nameLookup) dropIfOnlyInternal(name string, own []netip.Addr) bool {
 	var networks []string
 	for _, ep := range l.Members[l.packet.container.ID] {
 		n := l.Networks[ep.NetworkID]
@@ -132,16 +135,16 @@ func (l nameLookup) onlyInternal(name string, own []netip.Addr) bool {
 		return false
 	}
 
-	l.trace.drop(l.packet.senderPlace(),
+	l.trace.drop(l.packet.describeSender(),
 		fmt.Sprintf("no container on its networks is named %q, and it is on internal networks only (%s), "+
 			"which reach no outside address",
 			name, strings.Join(networks, ", ")), l.packet.adviseRoutedNetwork())
 	return true
 }
 
-// unknownBareName ends the trace for a name without a dot, unless the sender's name servers resolve it, for example
-// through a search domain.
-func (l nameLookup) unknownBareName(ctx context.Context, name string, resolvConf []byte) bool {
+// dropIfUnknownBareName ends the trace for a name without a dot, unless the sender's name servers resolve it, for
+// example through a search domain.
+func (l nameLookup) dropIfUnknownBareName(ctx context.Context, name string, resolvConf []byte) bool {
 	if strings.Contains(name, ".") || cnm.EgressOf(l.options.Engine.View(), l.packet.container).Selected() {
 		// An answer would open the egress policy.
 		return false
@@ -156,6 +159,6 @@ func (l nameLookup) unknownBareName(ctx context.Context, name string, resolvConf
 	}
 
 	what := fmt.Sprintf("no container on its networks is named %q%s", name, l.suggestNames(name))
-	l.trace.drop(l.packet.senderPlace(), what, listStopped)
+	l.trace.drop(l.packet.describeSender(), what, adviceListStopped)
 	return true
 }

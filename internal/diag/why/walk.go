@@ -24,25 +24,25 @@ func newWalk(scene *diag.Scene, o diag.Options, p packet) *walk {
 func (w *walk) sendPacket() {
 	switch w.packet.from {
 	case placeContainer:
-		w.fromContainer()
+		w.sendFromContainer()
 	case diag.PlaceHost:
-		w.fromHost()
+		w.sendFromHost()
 	default:
-		w.fromOutside()
+		w.sendFromOutside()
 	}
 }
 
-func (w *walk) fromContainer() {
+func (w *walk) sendFromContainer() {
 	if w.packet.destination.IsLoopback() || w.hasAddress(w.packet.container, w.packet.destination) {
 		w.packet.source = w.packet.destination
-		w.trace.reached = w.packet.container
+		w.trace.receiver = w.packet.container
 		what := fmt.Sprintf("%s is the container itself: the packet does not leave it", w.packet.destination)
-		w.trace.arrive(w.packet.senderPlace(), what)
+		w.trace.arrive(w.packet.describeSender(), what)
 		return
 	}
 
 	ep, hop, found := w.senderRoute(w.packet.destination)
-	if !found && (!w.onItsBridge(w.packet.container) || w.byRuntimeBridge()) {
+	if !found && (!w.checkRuntimeBridge(w.packet.container) || w.tryRuntimeBridge()) {
 		return
 	}
 
@@ -52,7 +52,8 @@ func (w *walk) fromContainer() {
 		if w.packet.destination.Is6() && slices.ContainsFunc(w.Members[w.packet.container.ID], w.LacksGateway6) {
 			cause, cure = w.GatewayWithoutIPv6(w.packet.container)
 		}
-		w.trace.drop(w.packet.senderPlace(), fmt.Sprintf("it has no route to %s: %s", w.packet.destination, cause), cure)
+		w.trace.drop(w.packet.describeSender(), fmt.Sprintf("it has no route to %s: %s", w.packet.destination, cause),
+			cure)
 		return
 	}
 
@@ -62,43 +63,43 @@ func (w *walk) fromContainer() {
 		}
 	}
 	if link := w.macvlanLink(ep); link.Name != "" {
-		w.byParent(ep, link, hop)
+		w.sendThroughParent(ep, link, hop)
 		return
 	}
 
-	if !w.policies().mayLeave() {
+	if !w.policies().checkEgress() {
 		return
 	}
 	if !hop.IsValid() {
-		w.onLink(ep)
+		w.sendWithinNetwork(ep)
 		return
 	}
 
 	what := fmt.Sprintf("sends from %s through its interface %q on network %q to the gateway %s",
 		w.packet.source, w.packet.interfaceOf(ep), w.NetworkName(ep.NetworkID), hop)
-	w.trace.note(w.packet.senderPlace(), what)
+	w.trace.note(w.packet.describeSender(), what)
 	if !w.Machine.Host.Local(hop) {
-		w.trace.exitHost(w.packet.senderPlace(),
+		w.trace.exitHost(w.packet.describeSender(),
 			fmt.Sprintf("the gateway %s is not this host: the rest of the path depends on it", hop))
 		return
 	}
 
-	w.packet.in = w.bridgeOf(ep)
-	w.atHost()
+	w.packet.inLink = w.bridgeOf(ep)
+	w.enterHostStack()
 }
 
-// byRuntimeBridge traces the packet along the default route that Docker gives a container on one of Docker's own
+// tryRuntimeBridge traces the packet along the default route that Docker gives a container on one of Docker's own
 // bridges. It reports whether there is such a route.
-func (w *walk) byRuntimeBridge() bool {
+func (w *walk) tryRuntimeBridge() bool {
 	for _, own := range w.packet.container.Runtime.Uplink.Addresses() {
-		if way, found := w.Machine.Host.Way(own); found && own.Is4() == w.packet.destination.Is4() {
+		if route, found := w.Machine.Host.Way(own); found && own.Is4() == w.packet.destination.Is4() {
 			w.packet.source = own
-			w.packet.in = way.Link
+			w.packet.inLink = route.Link
 			what := fmt.Sprintf("sends from %s through its runtime's bridge %q, for which the runtime provides NAT",
-				own, way.Link)
-			w.trace.note(w.packet.senderPlace(), what)
-			if w.packet.container.Runtime.Uplink.Gateway == "" || w.policies().mayLeave() {
-				w.atHost()
+				own, route.Link)
+			w.trace.note(w.packet.describeSender(), what)
+			if w.packet.container.Runtime.Uplink.Gateway == "" || w.policies().checkEgress() {
+				w.enterHostStack()
 			}
 			return true
 		}
@@ -128,27 +129,27 @@ func (w *walk) whyNoRoute() string {
 	return "none of its networks has a gateway for " + family
 }
 
-// onLink follows a packet to a destination on the sender's own network.
-func (w *walk) onLink(ep *cnm.Endpoint) {
+// sendWithinNetwork follows a packet to a destination on the sender's own network.
+func (w *walk) sendWithinNetwork(ep *cnm.Endpoint) {
 	n := w.Networks[ep.NetworkID]
 	bridge := w.bridgeOf(ep)
-	network := w.networkPlace(ep.NetworkID)
+	network := w.describeNetwork(ep.NetworkID)
 	what := fmt.Sprintf("%s is on its own %s: it sends from %s through its interface %q",
 		w.packet.destination, network, w.packet.source, w.packet.interfaceOf(ep))
-	w.trace.note(w.packet.senderPlace(), what)
+	w.trace.note(w.packet.describeSender(), what)
 
 	if bridge != "" && w.Machine.Host.Local(w.packet.destination) {
-		w.packet.in = bridge
-		w.atHost()
+		w.packet.inLink = bridge
+		w.enterHostStack()
 		return
 	}
-	if !w.firewall().passesBridge(bridge) {
+	if !w.firewall().checkBridge(bridge) {
 		return
 	}
 
 	to := w.Holder(w.packet.destination)
 	if bridge != "" {
-		w.trace.overBridge = &overBridge{
+		w.trace.bridgeCrossing = &bridgeCrossing{
 			from:        ep,
 			source:      w.packet.source,
 			destination: w.packet.destination,
@@ -166,12 +167,12 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 			Port:     w.packet.port,
 			Protocol: w.packet.protocol,
 		}
-		w.trace.by = ep
+		w.trace.senderEndpoint = ep
 		return
 	}
 
 	if to == nil || to.NetworkID != ep.NetworkID {
-		w.dropUnowned(ep.NetworkID)
+		w.dropAtUnusedAddress(ep.NetworkID)
 		return
 	}
 	if isolate, is := w.LinkIntent(netstate.Isolate, w.PortOf(to).Name, false); is {
@@ -183,8 +184,9 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 	if w.PortOf(ep).Isolated && w.PortOf(to).Isolated {
 		rule := netstate.Intent{Kind: netstate.Separate, Link: bridge}
 		w.trace.dropByRule(network,
-			"its containers are isolated from each other (com.docker.network.bridge.enable_icc is false)", rule.String(),
-			letTalk)
+			"its containers are isolated from each other (com.docker.network.bridge.enable_icc is false)",
+			rule.String(),
+			adviceEnableICC)
 		return
 	}
 
@@ -198,14 +200,14 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 	w.reachEndpoint(to, sender{address: w.packet.source, neighbour: true})
 }
 
-func (w *walk) fromHost() {
+func (w *walk) sendFromHost() {
 	local := w.Machine.Host.Local(w.packet.destination)
 	switch {
 	case local && !w.packet.source.IsValid():
 		w.packet.source = w.packet.destination
 	case !local:
-		way, found := w.hostRoute()
-		if w.dropIfClosedOverlay(way.Link) {
+		route, found := w.hostRoute()
+		if w.dropIfUnreachableOverlay(route.Link) {
 			return
 		}
 		if !found {
@@ -213,44 +215,44 @@ func (w *walk) fromHost() {
 			return
 		}
 		if !w.packet.source.IsValid() {
-			w.packet.source = w.HostAddress(way.Link, w.packet.destination.Is6())
+			w.packet.source = w.HostAddress(route.Link, w.packet.destination.Is6())
 		}
 	}
-	w.atHost()
+	w.enterHostStack()
 }
 
-func (w *walk) fromOutside() {
+func (w *walk) sendFromOutside() {
 	if ep := w.Holder(w.packet.destination); ep != nil {
 		if link := w.macvlanLink(ep); link.Name != "" {
-			w.toParent(ep, link)
+			w.receiveThroughParent(ep, link)
 			return
 		}
 	}
 
-	w.packet.in = diag.OtherLink
+	w.packet.inLink = diag.OtherLink
 	target := w.packet.destination
 	if w.packet.source.IsValid() {
 		target = w.packet.source
 	}
-	if way, found := w.Machine.Host.Way(target); found && w.packet.source.IsValid() {
-		w.packet.in = way.Link
-		w.doubtReversePath(way)
+	if route, found := w.Machine.Host.Way(target); found && w.packet.source.IsValid() {
+		w.packet.inLink = route.Link
+		w.doubtReversePath(route)
 	}
 
 	what := "sends to the host"
 	if w.packet.source.IsValid() {
-		what = fmt.Sprintf("%s sends to the host, arriving on link %q", w.packet.source, w.packet.in)
+		what = fmt.Sprintf("%s sends to the host, arriving on link %q", w.packet.source, w.packet.inLink)
 	}
 
 	w.trace.note(diag.PlaceOutside, what)
-	w.atHost()
+	w.enterHostStack()
 }
 
-// atHost follows a packet that has reached the host's IP stack, or that the host itself sends.
-func (w *walk) atHost() {
-	if w.packet.in != "" && w.packet.destination.IsLoopback() {
+// enterHostStack follows a packet that has reached the host's IP stack, or that the host itself sends.
+func (w *walk) enterHostStack() {
+	if w.packet.inLink != "" && w.packet.destination.IsLoopback() {
 		rule := ""
-		if i, ok := w.LinkIntent(netstate.Loopback, w.packet.in, false); ok && w.packet.destination.Is4() {
+		if i, ok := w.LinkIntent(netstate.Loopback, w.packet.inLink, false); ok && w.packet.destination.Is4() {
 			rule = i.String()
 		}
 		w.trace.dropByRule(diag.PlaceHost, "only the host itself can reach its loopback", rule,
@@ -258,10 +260,11 @@ func (w *walk) atHost() {
 		return
 	}
 
-	if w.packet.from == placeContainer && w.packet.in != "" && w.packet.source.IsValid() {
-		w.trace.routed = append(w.trace.routed, w.packet.source)
+	if w.packet.from == placeContainer && w.packet.inLink != "" && w.packet.source.IsValid() {
+		w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.source)
 	}
-	if !w.firewall().withinLimit(w.packet.in) || !w.firewall().passesBeforeDNAT() || !w.toFloating() {
+	if !w.firewall().checkConnectionLimit(w.packet.inLink) || !w.firewall().checkHostBeforeDNAT() ||
+		!w.checkFloatingAddress() {
 		return
 	}
 	if !w.Machine.Host.Local(w.packet.destination) {
@@ -269,11 +272,11 @@ func (w *walk) atHost() {
 		return
 	}
 
-	if w.packet.dockerPort {
-		w.toDockerPort(false)
+	if w.packet.viaDockerPort {
+		w.followDockerPort(false)
 		return
 	}
-	if w.service != nil && w.atServicePort() {
+	if w.serviceAt != nil && w.tryServicePort() {
 		return
 	}
 
@@ -284,7 +287,7 @@ func (w *walk) atHost() {
 		before := netip.AddrPortFrom(w.packet.destination, w.packet.port)
 		w.packet.destination = publish.Target
 		w.packet.port = publish.TargetPort + offset
-		w.packet.translated = true
+		w.packet.afterDNAT = true
 		what := fmt.Sprintf("%s is a published port: the destination becomes %s",
 			before, netip.AddrPortFrom(w.packet.destination, w.packet.port))
 		w.trace.addStep(diag.PlaceHost, what, publish.String(), translate)
@@ -297,7 +300,7 @@ func (w *walk) atHost() {
 // findDNATRule returns the DNAT rule that matches the packet. A rule for the exact host address takes precedence over a
 // wildcard.
 func (w *walk) findDNATRule() (netstate.Intent, bool) {
-	if w.packet.in != "" && w.packet.source.IsValid() && w.packet.source.IsLinkLocalUnicast() {
+	if w.packet.inLink != "" && w.packet.source.IsValid() && w.packet.source.IsLinkLocalUnicast() {
 		// The host does not forward from a link-local source; only the userland proxy can serve it.
 		return netstate.Intent{}, false
 	}
@@ -321,18 +324,18 @@ func (w *walk) findDNATRule() (netstate.Intent, bool) {
 		}
 	}
 
-	for _, way := range []struct{ single, exact bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
-		if i, ok := w.Intent(fits(way.single, way.exact)); ok {
+	for _, route := range []struct{ single, exact bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
+		if i, ok := w.Intent(fits(route.single, route.exact)); ok {
 			return i, true
 		}
 	}
 	return netstate.Intent{}, false
 }
 
-// withinAccess checks a packet that is sent through an access sandbox, which connects the host or a WireGuard peer to
-// container networks. Such a sandbox forwards only to its own networks. For any other destination, withinAccess records
-// a drop. It reports whether the trace continues.
-func (w *walk) withinAccess() bool {
+// checkAccessSandbox checks a packet that is sent through an access sandbox, which connects the host or a WireGuard
+// peer to container networks. Such a sandbox forwards only to its own networks. For any other destination,
+// checkAccessSandbox records a drop. It reports whether the trace continues.
+func (w *walk) checkAccessSandbox() bool {
 	if w.packet.from != placeContainer || w.packet.container.Access.Kind == "" {
 		return true
 	}
@@ -340,8 +343,9 @@ func (w *walk) withinAccess() bool {
 	if slices.ContainsFunc(w.Records.Networks, func(n *cnm.Network) bool {
 		return slices.Contains(n.HostAddresses(), w.packet.destination)
 	}) {
-		what := fmt.Sprintf("it forwards to containers and VIPs, and %s is the host's own address", w.packet.destination)
-		w.trace.drop(w.packet.senderPlace(), what, "")
+		what := fmt.Sprintf("it forwards to containers and VIPs, and %s is the host's own address",
+			w.packet.destination)
+		w.trace.drop(w.packet.describeSender(), what, "")
 		return false
 	}
 
@@ -350,7 +354,7 @@ func (w *walk) withinAccess() bool {
 	}
 
 	what := fmt.Sprintf("it forwards only to its own networks, and %s is in none of them", w.packet.destination)
-	w.trace.drop(w.packet.senderPlace(), what, "see the networks of each peer: dnet peer ls")
+	w.trace.drop(w.packet.describeSender(), what, "see the networks of each peer: dnet peer ls")
 	return false
 }
 
@@ -359,16 +363,17 @@ func (w *walk) withinAccess() bool {
 func (w *walk) describeTunnel(end netip.AddrPort) string {
 	host := end.Addr().String()
 	port := strconv.Itoa(int(end.Port()))
-	way := ""
+	encryption := ""
 	if c, known := w.containerAt(w.packet.destination); known && w.hostName(c.host) != "" {
 		host = fmt.Sprintf("host %q", w.hostName(c.host))
 	}
 	if netstate.EncryptedHosts().Contains(end.Addr()) {
 		route, _ := w.Machine.Host.Way(end.Addr())
 		port = fmt.Sprintf("%d or %d", cluster.OtherPort, cluster.EncryptedPort)
-		way = fmt.Sprintf(" encrypted by the link %q,", route.Link)
+		encryption = fmt.Sprintf(" encrypted by the link %q,", route.Link)
 	}
 
 	return fmt.Sprintf("the address belongs to a container on another host: "+
-		"the frame is tunnelled to %s,%s over UDP port %s, which firewalls on the path must allow", host, way, port)
+		"the frame is tunnelled to %s,%s over UDP port %s, which firewalls on the path must allow", host, encryption,
+		port)
 }
