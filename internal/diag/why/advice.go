@@ -28,11 +28,18 @@ func connectCommand(network, container string) string {
 // accepts only the dnet subcommands "policy create", "why", "doctor" and "setup docker", with every argument safely
 // quoted. It replaces anything else with generic advice.
 func relayedAdvice(advice string) string {
-	const word = `([\pL\pN_.,:/@+=-]|'[^'\\]*'|\\['\\])+`
-	harmless := regexp.MustCompile(`^([a-z ,]+: )?dnet (policy create|why|doctor|setup docker)( ` + word +
-		`)*( # [\w /-]+)?$`)
-	if advice != "" && (diag.Plain(advice) != advice || !harmless.MatchString(advice)) {
-		return diag.DoctorThere
+	const (
+		introduction = `([a-z ,]+: )?` // such as "to allow it: "
+		command      = `dnet (policy create|why|doctor|setup docker)`
+		// An argument consists of safe characters, single-quoted text, and escaped quotes or backslashes.
+		argument = `([\pL\pN_.,:/@+=-]|'[^'\\]*'|\\['\\])+`
+		comment  = `( # [\w /-]+)?`
+	)
+	harmless := regexp.MustCompile(`^` + introduction + command + `( ` + argument + `)*` + comment + `$`)
+
+	isPlainText := diag.Plain(advice) == advice
+	if advice == "" || (isPlainText && harmless.MatchString(advice)) {
+		return advice
 	}
-	return advice
+	return diag.DoctorThere
 }

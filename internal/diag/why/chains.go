@@ -14,7 +14,8 @@ import (
 // firewallCheck evaluates other programs' firewall chains, our forwarding rules and the connection limit.
 type firewallCheck struct{ state }
 
-// packetAtHook returns p with the input and output links that chains at the given hook see.
+// packetAtHook returns p with the input and output links that chains at the given hook see. An empty link in p stands
+// for the host itself, which chains see as "lo".
 func (fw firewallCheck) packetAtHook(p survey.Packet, hook string) survey.Packet {
 	switch hook {
 	case "prerouting", "input":
@@ -45,7 +46,7 @@ type filter struct {
 }
 
 // checkHostBeforeDNAT runs the packet through the host's firewall chains that come before DNAT, and reports whether it
-// passes.
+// passes. It first saves the packet's source and output link, which later steps need as they were before NAT.
 func (fw firewallCheck) checkHostBeforeDNAT() bool {
 	fw.packet.outLinkBeforeDNAT = ""
 	fw.packet.sourceBeforeSNAT = fw.packet.source
@@ -56,12 +57,19 @@ func (fw firewallCheck) checkHostBeforeDNAT() bool {
 	return fw.checkBeforeDNAT(fw.hostFilter(), fw.chainPacket(fw.packet.inLink, fw.packet.outLinkBeforeDNAT))
 }
 
-// checkHostAfterDNAT reports whether other programs' firewall chains on the host accept both the traced packet and its
-// reply. The parameters name the packet's input and output links.
+// checkHostAfterDNAT runs the packet and its reply through other programs' host chains that come after DNAT, and
+// reports whether both pass. in and out name the packet's links; an empty name means the host itself.
 func (fw firewallCheck) checkHostAfterDNAT(in, out string) bool {
 	return fw.checkAfterDNAT(fw.hostFilter(), fw.chainPacket(in, out))
 }
 
+// checkHostInput reports whether the host's chains after DNAT let the packet reach a host process, and its reply leave.
+func (fw firewallCheck) checkHostInput() bool {
+	const noOutLink = ""
+	return fw.checkHostAfterDNAT(fw.packet.inLink, noOutLink)
+}
+
+// checkBeforeDNAT runs packet p through the chains of f that come before DNAT, and reports whether the trace continues.
 func (fw firewallCheck) checkBeforeDNAT(f filter, p survey.Packet) bool {
 	return fw.checkChains(f, p, runsBeforeDNAT)
 }
@@ -70,18 +78,20 @@ func (fw firewallCheck) checkBeforeDNAT(f filter, p survey.Packet) bool {
 // run before DNAT are skipped, because conntrack has not yet classified the reply packet there. NAT chains are skipped
 // too, because they see only a connection's first packet.
 func (fw firewallCheck) checkAfterDNAT(f filter, p survey.Packet) bool {
-	late := func(c survey.Chain) bool { return !c.NAT && !runsBeforeDNAT(c) }
-	return fw.checkChains(f, p, late) && fw.checkChains(f, diag.ReplyTo(p), late)
+	runsAfterDNAT := func(c survey.Chain) bool { return !c.NAT && !runsBeforeDNAT(c) }
+	return fw.checkChains(f, p, runsAfterDNAT) && fw.checkChains(f, diag.ReplyTo(p), runsAfterDNAT)
 }
 
 // checkChains runs packet p through other programs' firewall chains, and reports whether the trace continues. It
 // considers only the chains that the callback "selected" accepts.
 func (fw firewallCheck) checkChains(f filter, p survey.Packet, selected func(survey.Chain) bool) bool {
 	for _, hook := range diag.HooksOf(p) {
-		for _, c := range f.chains {
-			applies := c.Hook == hook && selected(c) && !diag.IsOurChain(c) &&
-				diag.CoversFamily(c.Family, fw.packet.destination)
-			if applies && !fw.checkChain(f, c, fw.packetAtHook(p, hook)) {
+		for _, chain := range f.chains {
+			seesPacket := chain.Hook == hook && diag.CoversFamily(chain.Family, fw.packet.destination)
+			if !seesPacket || !selected(chain) || diag.IsOurChain(chain) {
+				continue
+			}
+			if !fw.checkChain(f, chain, fw.packetAtHook(p, hook)) {
 				return false
 			}
 		}
@@ -89,71 +99,84 @@ func (fw firewallCheck) checkChains(f filter, p survey.Packet, selected func(sur
 	return true
 }
 
+// checkChain runs packet p through base chain c of another program, and reports whether the trace continues. It adds a
+// step if the chain drops or diverts the packet, or may do so. If Docker's DNAT rule diverts it, checkChain only sets
+// packet.viaDockerPort, so that the walk follows that rule later.
 func (fw firewallCheck) checkChain(f filter, c survey.Chain, p survey.Packet) bool {
-	verdict, by := c.Trace(p)
-	what := "it"
-	why := diag.WhyDropped(c)
+	verdict, decidingChain := c.Trace(p) // a bit set of all possible results
+	mayDivert := verdict&survey.Diverted != 0
+	mayDrop := verdict&survey.Dropped != 0
+
+	subject := "it"
 	if p.Reply {
-		what = "the reply"
+		subject = "the reply"
 	}
-	if by != c.Name {
-		why = fmt.Sprintf("its rules lead to chain %q", by)
+	reason := diag.WhyDropped(c)
+	if decidingChain != c.Name {
+		reason = fmt.Sprintf("its rules lead to chain %q", decidingChain)
 	}
 
-	advice := "see the rules: " + f.listCommand(c, by)
+	advice := "see the rules: " + f.listCommand(c, decidingChain)
 	switch {
 	case verdict == survey.Dropped:
-		fw.trace.drop(f.where, fmt.Sprintf("%s drops %s: %s", diag.ChainName(c), what, why),
-			cmp.Or(fw.adviseOpening(f, c, by, p), "accept it there; "+advice))
+		fw.trace.drop(f.where, fmt.Sprintf("%s drops %s: %s", diag.ChainName(c), subject, reason),
+			cmp.Or(fw.adviseOpening(f, c, decidingChain, p), "accept it there; "+advice))
 		return false
-	case verdict&survey.Diverted != 0 && f.container == "" && fw.isDockerNAT(c, by):
+	case mayDivert && f.isHost() && fw.isDockerNAT(c, decidingChain):
 		fw.packet.viaDockerPort = true
 	case verdict == survey.Diverted:
 		fw.trace.markUntraceable(f.where,
 			fmt.Sprintf("%s translates its destination or hands it to a program, in chain %q%s",
-				diag.ChainName(c), by, fw.describePublisher(f)), advice)
+				diag.ChainName(c), decidingChain, fw.describePublisher(f)), advice)
 		return false
-	case verdict&survey.Diverted != 0:
-		fw.trace.markUntraceable(f.where,
-			fmt.Sprintf("%s may translate its destination or hand it to a program, in chain %q", diag.ChainName(c), by),
-			advice)
-	case verdict&survey.Dropped != 0:
+	case mayDivert:
+		what := fmt.Sprintf("%s may translate its destination or hand it to a program, in chain %q",
+			diag.ChainName(c), decidingChain)
+		fw.trace.markUntraceable(f.where, what, advice)
+	case mayDrop:
 		if !fw.packet.source.IsValid() {
 			advice = "retry with the client's address as the source, or " + advice
 		}
-		fw.trace.doubt(f.where,
-			fmt.Sprintf("%s may drop %s, by a condition that is not evaluated here: %s", diag.ChainName(c), what, why),
-			advice)
+		what := fmt.Sprintf("%s may drop %s, by a condition that is not evaluated here: %s",
+			diag.ChainName(c), subject, reason)
+		fw.trace.doubt(f.where, what, advice)
 	}
 	return true
 }
 
-// listCommand returns a shell command that prints the named chain in the filter's namespace.
-func (f filter) listCommand(c survey.Chain, chain string) string {
-	if f.container != "" && !strings.HasSuffix(c.Table, " (legacy)") {
+func (f filter) isHost() bool { return f.container == "" }
+
+// listCommand returns a shell command that prints the named chain, which is in the same table as base. For a
+// container's nftables, the command prints the whole ruleset.
+func (f filter) listCommand(base survey.Chain, chain string) string {
+	legacyIPTables := strings.HasSuffix(base.Table, " (legacy)")
+	if !f.isHost() && !legacyIPTables {
 		// nft parses its arguments, so never pass it names that a container chose.
 		return shellcmd.New("dnet exec", f.container).Program("nft", "list", "ruleset").String()
 	}
-	return diag.ListCommand(c, chain)
+	return diag.ListCommand(base, chain)
 }
 
 // adviseOpening returns advice on how to change a host firewall chain so that it accepts packet p, which it now drops.
-// It returns "" if it has no advice.
-func (fw firewallCheck) adviseOpening(f filter, c survey.Chain, by string, p survey.Packet) string {
-	switch {
-	case f.container != "":
+// It returns "" if it has no advice. c is the base chain, and decidingChain names the chain with the dropping rule.
+func (fw firewallCheck) adviseOpening(f filter, c survey.Chain, decidingChain string, p survey.Packet) string {
+	if !f.isHost() {
 		return ""
-	case p.Service && by == "DOCKER":
+	}
+
+	ownedByTool := strings.HasPrefix(decidingChain, "DOCKER") || fw.OfFirewalld(c) // the tool would overwrite a change
+	switch {
+	case p.Service && decidingChain == "DOCKER":
 		return "dnet's rule in DOCKER-USER must accept it first; look for an earlier rule that returns: " +
 			"iptables -S DOCKER-USER"
-	case strings.HasPrefix(by, "DOCKER") || !fw.Advisable(c) || fw.OfFirewalld(c):
+	case ownedByTool || !fw.Advisable(c):
 		return ""
 	case c.Hook == "input" && !p.Reply && p.Port != 0:
-		o := diag.Opening{Protocol: p.Protocol, Ports: netstate.PortRange{First: p.Port, Last: p.Port}}
+		opening := diag.Opening{Protocol: p.Protocol, Ports: netstate.PortRange{First: p.Port, Last: p.Port}}
 		if fw.packet.inLink != diag.OtherLink && fw.packet.from != diag.PlaceOutside {
-			o.Link = p.In
+			opening.Link = p.In // open the port only on the sender's link
 		}
-		return fw.OpenCommand(c, c.Blocker(p), []diag.Opening{o})
+		return fw.OpenCommand(c, c.Blocker(p), []diag.Opening{opening})
 	case c.Hook == "forward":
 		if links, _ := fw.BlockedLinks(c); links.Match(p.In) || links.Match(p.Out) {
 			return fw.AcceptCommand(c)
@@ -162,17 +185,19 @@ func (fw firewallCheck) adviseOpening(f filter, c survey.Chain, by string, p sur
 	return ""
 }
 
-// checkBridge reports whether other programs' firewall chains accept a packet that travels between two ports of one
-// bridge. The IP chains see such a packet only if br_netfilter is enabled.
+// checkBridge runs a packet that travels between two ports of one bridge through other programs' firewall chains and
+// the connection limit, and reports whether it passes. The IP chains and the limit apply only if br_netfilter is
+// enabled. bridge is "" for a network without one.
 func (fw firewallCheck) checkBridge(bridge string) bool {
 	if bridge == "" {
 		return true
 	}
 
-	for _, c := range fw.Machine.Chains {
-		if c.Family == "bridge" && !diag.IsOurChain(c) && c.Hook != "input" && c.Hook != "output" && c.MayDrop() {
-			fw.trace.doubt(diag.PlaceHost, diag.ChainName(c)+" may drop it: bridge rules are not evaluated here",
-				"see the rules: "+fw.hostFilter().listCommand(c, c.Name))
+	for _, chain := range fw.Machine.Chains {
+		seesBridgedFrames := chain.Family == "bridge" && chain.Hook != "input" && chain.Hook != "output"
+		if seesBridgedFrames && !diag.IsOurChain(chain) && chain.MayDrop() {
+			fw.trace.doubt(diag.PlaceHost, diag.ChainName(chain)+" may drop it: bridge rules are not evaluated here",
+				"see the rules: "+fw.hostFilter().listCommand(chain, chain.Name))
 		}
 	}
 	if !fw.hasBridgeNetfilter() {
@@ -186,6 +211,7 @@ func (fw firewallCheck) checkBridge(bridge string) bool {
 }
 
 // checkDockerRules reports whether Docker's nftables rules let a connection to a published service reach its backend.
+// If not, it records the drop.
 func (fw firewallCheck) checkDockerRules() bool {
 	bridge, drops := fw.DockerDropsServices(fw.packet.destination)
 	if drops {
@@ -199,7 +225,7 @@ func (fw firewallCheck) checkDockerRules() bool {
 // describePublisher returns a message suffix that names the container for which Docker publishes the packet's host
 // port, or "" if none is known.
 func (fw firewallCheck) describePublisher(f filter) string {
-	if f.container != "" || !fw.Machine.Host.Local(fw.packet.destination) {
+	if !f.isHost() || !fw.Machine.Host.Local(fw.packet.destination) {
 		return ""
 	}
 	if sb, _ := fw.findRuntimePublisher(); sb != nil {
@@ -209,9 +235,10 @@ func (fw firewallCheck) describePublisher(f filter) string {
 }
 
 // isDockerNAT reports whether a chain that translates the packet does so for a port that Docker publishes for a known
-// container.
-func (fw firewallCheck) isDockerNAT(c survey.Chain, by string) bool {
-	sb, _ := fw.findRuntimePublisher()
-	ofDocker := by == "DOCKER" || c.Table == "docker-bridges"
-	return c.NAT && ofDocker && sb != nil && fw.Machine.Host.Local(fw.packet.destination)
+// container. c is the base chain, and decidingChain names the chain with the NAT rule.
+func (fw firewallCheck) isDockerNAT(c survey.Chain, decidingChain string) bool {
+	publisher, _ := fw.findRuntimePublisher()
+	toPublishedPort := publisher != nil && fw.Machine.Host.Local(fw.packet.destination)
+	ownedByDocker := decidingChain == "DOCKER" || c.Table == "docker-bridges" // with iptables, or with nftables
+	return c.NAT && ownedByDocker && toPublishedPort
 }

@@ -54,60 +54,65 @@ type attempt struct {
 // chooseTargets returns where to connect after a trace that began at the given address and port. A connection goes only
 // where the rules allow one, and only to the cluster's containers, VIPs and published ports: never to a process of the
 // host, or to an outside address.
-func (ct connectionTest) chooseTargets(dialed netip.AddrPort) (out []netip.AddrPort) {
-	ours := ct.trace.receiver != nil || ct.trace.remote != nil || ct.packet.servicePacket != nil
-	if ct.packet.protocol != netstate.TCP || !ours || !ct.trace.outcome.passes() {
+func (ct connectionTest) chooseTargets(dialed netip.AddrPort) (targets []netip.AddrPort) {
+	endsInCluster := ct.trace.receiver != nil || ct.trace.remote != nil || ct.packet.isForServicePort()
+	if ct.packet.protocol != netstate.TCP || !endsInCluster || !ct.trace.outcome.passes() {
 		return nil
 	}
-	if ct.packet.servicePacket != nil {
-		return slices.Repeat([]netip.AddrPort{dialed},
-			max(1, min(2*diag.ReadyBackends(ct.packet.servicePacket.service)-1, maxServicePortTests)))
+	if ct.packet.isForServicePort() {
+		// The load balancer picks the backend, so connect about twice per backend to reach most of them.
+		backends := diag.ReadyBackends(ct.packet.servicePacket.service)
+		count := max(1, min(2*backends-1, maxServicePortTests))
+		return slices.Repeat([]netip.AddrPort{dialed}, count)
 	}
 
-	out = append(out, netip.AddrPortFrom(cmp.Or(ct.trace.firstBackend, dialed.Addr()), dialed.Port()))
+	targets = append(targets, netip.AddrPortFrom(cmp.Or(ct.trace.firstBackend, dialed.Addr()), dialed.Port()))
 	for _, address := range ct.trace.otherAddresses {
-		if _, known := ct.containerAt(address); known && len(out) < maxTargets {
-			out = append(out, netip.AddrPortFrom(address, dialed.Port()))
+		if _, isContainer := ct.containerAt(address); isContainer && len(targets) < maxTargets {
+			targets = append(targets, netip.AddrPortFrom(address, dialed.Port()))
 		}
 	}
-	return out
+	return targets
 }
 
-// connectAll opens a connection to each target at once, and closes it without sending data. For a VIP, it connects to
-// the backends, and if they all accept, to the VIP itself. If only that connection fails, it alone is returned, because
-// every real one goes to the VIP.
+// connectAll makes the test connections for the address and port that the client dials. For a VIP, it connects to the
+// backends first, and if they all accept, to the VIP itself. If the VIP then fails, only that attempt is returned,
+// because real clients all use the VIP.
 func (ct connectionTest) connectAll(ctx context.Context, dialed netip.AddrPort) []attempt {
-	if ct.from.where == "" {
+	if ct.from.where == "" { // this host cannot connect on the source's behalf
 		return nil
 	}
 
-	try := func(targets ...netip.AddrPort) []attempt {
-		ctx, cancel := context.WithTimeout(ctx, diag.ConnectTime)
-		defer cancel()
-		out := make([]attempt, len(targets))
-		var group sync.WaitGroup
-		for i, to := range targets {
-			group.Go(func() {
-				out[i] = attempt{to: to,
-					err: survey.Connect(ctx, ct.from.namespace, ct.from.address, to)}
-			})
-		}
-		group.Wait()
-		return out
+	attempts := ct.connectEach(ctx, ct.chooseTargets(dialed)...)
+	isVIP := ct.trace.firstBackend.IsValid()
+	allSucceeded := len(attempts) > 0 && len(failedAttempts(attempts)) == 0
+	if !isVIP || !allSucceeded {
+		return attempts
 	}
 
-	all := try(ct.chooseTargets(dialed)...)
-	if !ct.trace.firstBackend.IsValid() || len(all) == 0 || len(failedAttempts(all)) > 0 {
-		return all
-	}
-
-	toVIP := try(dialed)
+	toVIP := ct.connectEach(ctx, dialed)
 	if len(failedAttempts(toVIP)) == 0 {
-		return append(all, toVIP...)
+		return append(attempts, toVIP...)
 	}
 
-	ct.trace.addStep(ct.from.where, "test connections to the backends' own addresses succeed", "", pass)
+	ct.trace.pass(ct.from.where, "test connections to the backends' own addresses succeed")
 	return toVIP
+}
+
+// connectEach connects to all targets concurrently, and closes each connection without sending data.
+func (ct connectionTest) connectEach(ctx context.Context, targets ...netip.AddrPort) []attempt {
+	ctx, cancel := context.WithTimeout(ctx, diag.ConnectTime)
+	defer cancel()
+	out := make([]attempt, len(targets))
+	var group sync.WaitGroup
+	for i, to := range targets {
+		group.Go(func() {
+			err := survey.Connect(ctx, ct.from.namespace, ct.from.address, to)
+			out[i] = attempt{to: to, err: err}
+		})
+	}
+	group.Wait()
+	return out
 }
 
 func failedAttempts(all []attempt) []attempt {
@@ -128,22 +133,23 @@ func (ct connectionTest) addResults(all []attempt) {
 	case len(all) == 0:
 		return
 	case len(all) == 1 && len(failed) == 0:
-		ct.trace.addStep(ct.from.where, fmt.Sprintf("a test connection to %s succeeds", ct.describeTarget(all[0].to)),
-			"",
-			pass)
+		ct.trace.pass(ct.from.where, fmt.Sprintf("a test connection to %s succeeds", ct.describeTarget(all[0].to)))
 	case len(all) > len(failed):
-		ct.trace.addStep(ct.from.where,
-			fmt.Sprintf("%d of %d test connections succeed", len(all)-len(failed), len(all)),
-			"", pass)
+		ct.trace.pass(ct.from.where, fmt.Sprintf("%d of %d test connections succeed", len(all)-len(failed), len(all)))
 	}
 
-	if untried := len(ct.trace.otherAddresses) + 1 - maxTargets; untried > 0 {
+	addresses := 1 + len(ct.trace.otherAddresses) // the traced address, and the rest
+	if untried := addresses - maxTargets; untried > 0 {
 		ct.trace.note(ct.from.where, fmt.Sprintf("%d further addresses got no test connection", untried))
 	}
-	if len(failed) == 0 {
-		return
+	if len(failed) > 0 {
+		ct.overruleTrace(failed)
 	}
+}
 
+// overruleTrace adds steps for the first few failed test connections, and makes their failure the trace's outcome: a
+// closed port if all were refused, and otherwise a drop.
+func (ct connectionTest) overruleTrace(failed []attempt) {
 	advice := ""
 	end := closedContainerPort
 	shown := make(map[string]bool)
@@ -160,13 +166,12 @@ func (ct connectionTest) addResults(all []attempt) {
 		}
 	}
 
-	if ct.trace.outcome.end != closedContainerPort && ct.trace.outcome.certainty == certain {
-		// The trace has found no cause, so its advice is for something else.
-		ct.trace.advice = ""
+	// Keep the trace's own advice only if the trace has found a possible cause.
+	foundCause := ct.trace.outcome.end == closedContainerPort || ct.trace.outcome.certainty != certain
+	if !foundCause || ct.trace.advice == "" {
+		ct.trace.advice = advice
 	}
-
 	ct.trace.outcome = outcome{end: end, certainty: certain}
-	ct.trace.advice = cmp.Or(ct.trace.advice, advice)
 }
 
 // describeFailure says why a test connection has failed, and returns the advice for that.
@@ -191,7 +196,7 @@ func describeFailure(err error) (what, advice string) {
 }
 
 func (ct connectionTest) describeTarget(to netip.AddrPort) string {
-	if c, known := ct.containerAt(to.Addr()); known {
+	if c, found := ct.containerAt(to.Addr()); found {
 		return fmt.Sprintf("%s (%s)", ct.describeContainer(c), to)
 	}
 	return to.String()

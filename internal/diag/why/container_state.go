@@ -11,7 +11,6 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
-	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/runtimes/containerstate"
 )
 
@@ -20,7 +19,8 @@ import (
 // maxInspected is the number of a service's backends whose state is shown.
 const maxInspected = 3
 
-// explainUnready adds a step for each of the first few backends that are not ready.
+// explainUnready asks the runtimes about the first few backends that are not ready, and adds a step and advice for
+// each.
 func (an annotator) explainUnready(ctx context.Context) {
 	backends := an.trace.unready[:min(len(an.trace.unready), maxInspected)]
 	states := make([]containerstate.Description, len(backends))
@@ -32,45 +32,54 @@ func (an annotator) explainUnready(ctx context.Context) {
 
 	for i, b := range backends {
 		name := an.backendName(b)
-		what := diag.Plain(b.Reason)
-		if state := states[i]; state.Cause != "" || what == "" {
-			what = cmp.Or(state.Text, "its host does not answer")
-		} else if state.Text != "" {
-			what += "; " + state.Text
-		}
-
+		what := describeUnready(diag.Plain(b.Reason), states[i])
 		an.trace.note(fmt.Sprintf("container %q%s", name, an.onHostSuffix(b.Host)), what)
 		an.trace.advice = cmp.Or(an.adviceForState(states[i].Cause, name, b.Host), an.trace.advice)
 	}
 }
 
+// describeUnready combines dnet's reason why a backend is not ready with the state that its runtime reports. Either may
+// be empty. If the runtime knows the cause, its text replaces the reason.
+func describeUnready(reason string, reported containerstate.Description) string {
+	switch {
+	case reported.Cause != "" || reason == "":
+		return cmp.Or(reported.Text, "its host does not answer")
+	case reported.Text != "":
+		return reason + "; " + reported.Text
+	}
+	return reason
+}
+
 // backendName returns the name of a backend's container.
 func (an annotator) backendName(b cnm.Backend) string {
 	for _, address := range b.Addresses {
-		if c, known := an.containerAt(address); known {
+		if c, found := an.containerAt(address); found {
 			return c.name
 		}
 	}
 	return engine.ShortID(b.ID)
 }
 
-// explainGone adds a step about the container that last had the name or address at which the trace has ended.
+// explainGone adds a step about the container that last had the name or address at which the trace has ended. If a new
+// container has taken over the name with another address, the step says so instead of why the old one left.
 func (an annotator) explainGone(ctx context.Context) {
 	if an.trace.gone == nil {
 		return
 	}
 
-	d := *an.trace.gone
-	what, advice := an.describeGone(ctx, d)
+	departure := *an.trace.gone
+	what, advice := an.describeGone(ctx, departure)
 	an.trace.advice = advice
-	for successor := range cnm.DirectoryOf(an.options.Engine.View(), d.NetworkID).ContainersCalled(d.Name) {
+
+	directory := cnm.DirectoryOf(an.options.Engine.View(), departure.NetworkID)
+	for successor := range directory.ContainersCalled(departure.Name) {
 		if len(successor.Addresses) > 0 && !slices.Contains(successor.Addresses, an.packet.destination) {
 			what = fmt.Sprintf("%s; that name now has the address %s%s",
-				an.departureText(d), successor.Addresses[0], an.onHostSuffix(successor.Host))
+				an.departureText(departure), successor.Addresses[0], an.onHostSuffix(successor.Host))
 			an.trace.advice = fixStaleAddress
 		}
 	}
-	an.trace.note(an.describeNetwork(d.NetworkID), what)
+	an.trace.note(an.describeNetwork(departure.NetworkID), what)
 }
 
 const fixStaleAddress = "if the client keeps an address that it has resolved once, as nginx does, reload it"
@@ -82,22 +91,29 @@ func (an annotator) noteStaleAddress(name string) {
 		return
 	}
 
-	var stale netip.Addr
-	d, found := an.findDeparture(func(d cnm.Departure) bool {
-		i := slices.IndexFunc(an.packet.senderNamespace.Neighbors, func(n survey.Neighbor) bool {
-			return slices.Contains(d.Addresses, n.Address)
-		})
-		if i < 0 || !an.hadName(d, name) {
+	departure, found := an.findDeparture(func(d cnm.Departure) bool {
+		address, contacted := an.findSenderNeighbor(d.Addresses)
+		if !contacted || !an.hadName(d, name) {
 			return false
 		}
-		stale = an.packet.senderNamespace.Neighbors[i].Address
-		_, taken := an.containerAt(stale)
-		return !taken
+		_, reassigned := an.containerAt(address)
+		return !reassigned
 	})
 
 	if found {
+		stale, _ := an.findSenderNeighbor(departure.Addresses)
 		what := fmt.Sprintf("it has also used %s, which %q had until %s; %s",
-			stale, name, an.departureText(d), fixStaleAddress)
+			stale, name, an.departureText(departure), fixStaleAddress)
 		an.trace.note(an.packet.describeSender(), what)
 	}
+}
+
+// findSenderNeighbor returns the first address in the sender's neighbour table that is one of the given addresses.
+func (an annotator) findSenderNeighbor(addresses []netip.Addr) (netip.Addr, bool) {
+	for _, neighbor := range an.packet.senderNamespace.Neighbors {
+		if slices.Contains(addresses, neighbor.Address) {
+			return neighbor.Address, true
+		}
+	}
+	return netip.Addr{}, false
 }

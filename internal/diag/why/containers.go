@@ -16,40 +16,42 @@ import (
 // address. It omits the container's endpoint on the default gateway network, endpoints without an address and, for
 // another host, endpoints on single-host networks. If that would leave none, it returns all the container's endpoints.
 func (s *snapshot) usableEndpoints(sb *cnm.Sandbox) []*cnm.Endpoint {
-	var own []*cnm.Endpoint
+	var usable []*cnm.Endpoint
 	for _, ep := range s.Members[sb.ID] {
 		n := s.Networks[ep.NetworkID]
 		onGateway := n != nil && n.IsGateway()
 		addressed := ep.IPv4.IsValid() || ep.IPv6.IsValid()
-		visible := !s.SharedOnly || s.onClusterNetwork(ep)
+		visible := s.mayReveal(ep.NetworkID)
 		if addressed && visible && !onGateway {
-			own = append(own, ep)
+			usable = append(usable, ep)
 		}
 	}
 
-	if len(own) == 0 {
+	if len(usable) == 0 {
 		return s.Members[sb.ID]
 	}
-	return own
+	return usable
 }
 
 // findSandboxes returns the sandboxes that match name, trying in turn an ID or runtime name, an endpoint's name or
 // alias, and, if byPrefix is set, an ID prefix.
 func (s *snapshot) findSandboxes(name string, byPrefix bool) []*cnm.Sandbox {
-	for _, fits := range []func(*cnm.Sandbox) bool{
-		func(sb *cnm.Sandbox) bool { return sb.ContainerID == name || sb.ID == name || sb.Runtime.Name == name },
-		func(sb *cnm.Sandbox) bool {
-			return slices.ContainsFunc(s.Members[sb.ID], func(ep *cnm.Endpoint) bool {
-				return strings.EqualFold(ep.Name, name) || slices.Contains(ep.MyAliases, name)
-			})
-		},
-		func(sb *cnm.Sandbox) bool {
-			return byPrefix && (strings.HasPrefix(sb.ContainerID, name) || strings.HasPrefix(sb.ID, name))
-		},
-	} {
+	hasIDOrName := func(sb *cnm.Sandbox) bool {
+		return sb.ContainerID == name || sb.ID == name || sb.Runtime.Name == name
+	}
+	hasEndpointName := func(sb *cnm.Sandbox) bool {
+		return slices.ContainsFunc(s.Members[sb.ID], func(ep *cnm.Endpoint) bool {
+			return strings.EqualFold(ep.Name, name) || slices.Contains(ep.MyAliases, name)
+		})
+	}
+	hasIDPrefix := func(sb *cnm.Sandbox) bool {
+		return byPrefix && (strings.HasPrefix(sb.ContainerID, name) || strings.HasPrefix(sb.ID, name))
+	}
+
+	for _, matches := range []func(*cnm.Sandbox) bool{hasIDOrName, hasEndpointName, hasIDPrefix} {
 		var found []*cnm.Sandbox
 		for _, sb := range s.Records.Sandboxes {
-			if name != "" && !s.isHidden(sb.ID) && fits(sb) {
+			if name != "" && !s.isHidden(sb.ID) && matches(sb) {
 				found = append(found, sb)
 			}
 		}
@@ -60,14 +62,12 @@ func (s *snapshot) findSandboxes(name string, byPrefix bool) []*cnm.Sandbox {
 	return nil
 }
 
-// isServiceOrRemoteName reports whether a service or another host's container has the name. Such a name is never taken
-// for the ID prefix of a local container, although "db" could be one.
+// isServiceOrRemoteName reports whether a service, or a container on another host, has the name.
 func (s *snapshot) isServiceOrRemoteName(name string) bool {
 	for _, n := range s.Records.Networks {
-		for _, one := range s.names(n.ID) {
-			if (one.Service || one.Host != "") && slices.ContainsFunc(one.Names, func(other string) bool {
-				return strings.EqualFold(other, name)
-			}) {
+		for _, named := range s.names(n.ID) {
+			remote := named.Host != ""
+			if (named.Service || remote) && containsName(named.Names, name) {
 				return true
 			}
 		}
@@ -77,14 +77,15 @@ func (s *snapshot) isServiceOrRemoteName(name string) bool {
 
 const adviceListStopped = "list the stopped containers too: dnet compose ps --all, or docker ps --all on each host"
 
-// findDeparture returns the latest matching departure. For another host's request, it considers only cluster networks.
+// findDeparture returns the latest matching record of a container that left a network. For another host's request, it
+// considers only cluster networks.
 func (s *snapshot) findDeparture(matches func(cnm.Departure) bool) (cnm.Departure, bool) {
 	if s.options.Engine == nil {
 		return cnm.Departure{}, false
 	}
-	for _, d := range s.options.Engine.Inside().Departures() {
-		if n := s.Networks[d.NetworkID]; n != nil && (!s.SharedOnly || n.Scope == cnm.Global) && matches(d) {
-			return d, true
+	for _, departure := range s.options.Engine.Inside().Departures() {
+		if s.Networks[departure.NetworkID] != nil && s.mayReveal(departure.NetworkID) && matches(departure) {
+			return departure, true
 		}
 	}
 	return cnm.Departure{}, false

@@ -19,14 +19,16 @@ func (an annotator) noteLongDatagrams(e engine.Inside) {
 		return
 	}
 
-	var mtu int
-	var fate string
+	published := an.packet.servicePacket
+	hasRemoteBackends := published != nil && diag.ReadyBackends(published.service) > len(published.service.Own)
+
+	var mtu int // stays zero if no limit is known
+	var consequence string
 	switch {
-	case an.packet.servicePacket != nil &&
-		diag.ReadyBackends(an.packet.servicePacket.service) > len(an.packet.servicePacket.service.Own):
-		mtu, fate = an.datagramLimitToService(e)
+	case hasRemoteBackends:
+		mtu, consequence = an.datagramLimitToService(e)
 	case an.trace.outcome.end == leftHost:
-		mtu, fate = an.datagramLimitToOutside(e)
+		mtu, consequence = an.datagramLimitToOutside(e)
 	}
 
 	headers := 28 // IP and UDP
@@ -35,7 +37,7 @@ func (an annotator) noteLongDatagrams(e engine.Inside) {
 	}
 	if mtu > headers {
 		what := fmt.Sprintf("a datagram with more than %d bytes of data is too long for this path (MTU %d): %s",
-			mtu-headers, mtu, fate)
+			mtu-headers, mtu, consequence)
 		an.trace.note(diag.PlaceHost, what)
 	}
 }
@@ -54,40 +56,46 @@ func hostAt(e engine.Inside, address netip.Addr) string {
 
 // datagramLimitToService returns the path MTU to a published service's backends on other hosts, and a clause that says
 // what happens to larger datagrams.
-func (an annotator) datagramLimitToService(e engine.Inside) (mtu int, fate string) {
-	m := an.packet.servicePacket
-	gatewayMTU := overlay.GatewayMTU(e.View(), m.service.Network)
-	encrypted := e.Plan(m.service.Network).Encrypted
-	narrow := gatewayMTU != 0 && m.Address.Is4()
+func (an annotator) datagramLimitToService(e engine.Inside) (mtu int, consequence string) {
+	original := an.packet.servicePacket
+	gatewayMTU := overlay.GatewayMTU(e.View(), original.service.Network) // zero if the network's gateway sets no limit
+	encrypted := e.Plan(original.service.Network).Encrypted
+	limitedByGateway := gatewayMTU != 0 && original.Address.Is4()
 	mtu = overlay.IngressMTU(e.View().Self())
 
-	switch sender := hostAt(e, m.Source); {
+	senderHost := hostAt(e, original.Source)
+	senderHasBackend := senderHost != "" && original.service.Ready[senderHost] > 0
+	switch {
 	case !encrypted && e.Self().Address.Is6():
 		return mtu, "it is lost between hosts that use IPv6 without encryption"
-	case narrow && an.packet.from == placeContainer:
+	case limitedByGateway && an.packet.from == placeContainer:
 		return gatewayMTU,
 			"with one_interface, a reply of that length from another host is lost; use the service's name"
-	case narrow && sender != "" && m.service.Ready[sender] > 0:
+	case limitedByGateway && senderHasBackend:
 		return gatewayMTU, lostToOwnBackend
 	}
 	return mtu, "it needs fragments on its way to another host, and may be lost where those or ICMP errors are dropped"
 }
 
-// datagramLimitToOutside is datagramLimitToService for a packet that leaves the host. The MTU is zero if no loss is
-// known.
-func (an annotator) datagramLimitToOutside(e engine.Inside) (mtu int, fate string) {
-	uplink := an.mtuOf(an.trace.routeTaken.Link)
-	switch service, published := an.serviceAt(an.packet.protocol, an.packet.port, an.packet.destination); {
-	case an.packet.from == diag.PlaceHost && published && an.packet.destination.Is4() && len(service.Own) > 0 &&
-		hostAt(e, an.packet.destination) != "":
+// datagramLimitToOutside returns the path MTU for a packet that leaves the host, and a clause that says what happens to
+// larger datagrams. The MTU is zero if no loss is known.
+func (an annotator) datagramLimitToOutside(e engine.Inside) (mtu int, consequence string) {
+	outMTU := an.mtuOf(an.trace.routeTaken.Link)
+	service, published := an.serviceAt(an.packet.protocol, an.packet.port, an.packet.destination)
+	hasLocalBackend := published && len(service.Own) > 0
+	fromHostByIPv4 := an.packet.from == diag.PlaceHost && an.packet.destination.Is4()
+
+	switch {
+	case fromHostByIPv4 && hasLocalBackend && hostAt(e, an.packet.destination) != "":
+		// The destination is another cluster host, which may send the datagram back to the backend here.
 		return overlay.GatewayMTU(e.View(), service.Network), lostToOwnBackend
 	case an.packet.from != placeContainer:
 		return 0, ""
-	case an.packet.destination.Is6() && an.Machine.Sysctls[diag.KeyBridged6] == "1":
-		return min(uplink, an.mtuOf(an.packet.inLink)),
+	case an.packet.destination.Is6() && an.hasBridgeNetfilter():
+		return min(outMTU, an.mtuOf(an.packet.inLink)),
 			"with br_netfilter, its fragments are lost if a later link is narrower than the host's"
-	case an.mtuOf(an.packet.inLink) > uplink:
-		return uplink,
+	case an.mtuOf(an.packet.inLink) > outMTU:
+		return outMTU,
 			"the container's link is wider, so it is lost unless the sender allows fragments, " +
 				"or sends it again after the ICMP error"
 	}

@@ -12,24 +12,25 @@ import (
 )
 
 // followDockerPort follows the packet through Docker's NAT, or through docker-proxy, to the container that publishes
-// its port.
-func (w *walk) followDockerPort(proxied bool) {
+// its port. The caller must know that there is such a container.
+func (w *walk) followDockerPort(mechanism portMechanism) {
+	proxied := mechanism == viaProxy
 	sb, port := w.findRuntimePublisher()
-	to := sb.Runtime.Uplink.IPv4
+	containerIP := sb.Runtime.Uplink.IPv4
 	if w.packet.destination.Is6() {
-		to = cmp.Or(sb.Runtime.Uplink.IPv6, to)
+		containerIP = cmp.Or(sb.Runtime.Uplink.IPv6, containerIP) // docker-proxy can relay IPv6 to IPv4
 	}
 
 	what := fmt.Sprintf("Docker publishes the port for container %q", sb.Called())
-	guarded := slices.ContainsFunc(w.Members[sb.ID], func(ep *cnm.Endpoint) bool {
+	hasPolicies := slices.ContainsFunc(w.Members[sb.ID], func(ep *cnm.Endpoint) bool {
 		return len(cnm.Selecting(w.Networks[ep.NetworkID], cnm.LabelsOf(ep, sb))) > 0
 	})
 
 	switch {
-	case !to.IsValid():
+	case !containerIP.IsValid():
 		w.trace.markUntraceable(diag.PlaceHost, what+", whose address on Docker's bridge is not known", adviceRetry)
 		return
-	case guarded && !proxied && w.packet.from != diag.PlaceOutside:
+	case hasPolicies && !proxied && w.packet.from != diag.PlaceOutside:
 		w.trace.markUntraceable(diag.PlaceHost, what+", and its NAT decides which source the container's policies see",
 			diag.ListPolicies)
 		return
@@ -38,19 +39,19 @@ func (w *walk) followDockerPort(proxied bool) {
 	how := "the destination becomes"
 	if proxied {
 		how = "docker-proxy relays it from the host's address to"
-		w.packet.inLink = ""
+		w.packet.inLink = "" // the proxy is a host process
 	}
 
-	route, _ := w.Machine.Host.Way(to)
+	route, _ := w.Machine.Host.Way(containerIP)
 	if proxied || w.packet.source.IsLoopback() {
-		w.packet.source = w.HostAddress(route.Link, to.Is6())
+		w.packet.source = w.HostAddress(route.Link, containerIP.Is6())
 	}
 
-	w.packet.destination = to
+	w.packet.destination = containerIP
 	w.packet.port = port
 	w.packet.afterDNAT = !proxied
 	w.packet.viaDockerPort = true
-	w.trace.addStep(diag.PlaceHost, fmt.Sprintf("%s: %s %s", what, how, netip.AddrPortFrom(to, port)), "", translate)
+	w.trace.translate(diag.PlaceHost, fmt.Sprintf("%s: %s %s", what, how, netip.AddrPortFrom(containerIP, port)))
 	w.routePacket()
 }
 
@@ -59,22 +60,24 @@ func (w *walk) followDockerPort(proxied bool) {
 // publishes a port with IPv4 DNAT uses such a proxy to serve loopback and IPv6 clients.
 func (w *walk) tryRuntimeProxy() bool {
 	if sb, _ := w.findRuntimePublisher(); sb != nil {
-		w.followDockerPort(true)
+		w.followDockerPort(viaProxy)
 		return true
 	}
 
-	outside := survey.Packet{
+	// Would another program's DNAT take an outside IPv4 client's packet for this port?
+	probe := survey.Packet{
 		In:          diag.OtherLink,
 		Protocol:    w.packet.protocol,
 		Port:        w.packet.port,
-		Destination: w.HostAddress("", false),
+		Destination: w.HostAddress(anyExternalLink, forIPv4),
 		Local:       true,
 	}
-	if !slices.ContainsFunc(w.Machine.Chains, func(c survey.Chain) bool {
-		verdict, _ := c.Trace(outside)
-		return c.NAT && c.Hook == "prerouting" && diag.CoversFamily(c.Family, outside.Destination) &&
-			verdict == survey.Diverted
-	}) {
+	hasForeignDNAT := slices.ContainsFunc(w.Machine.Chains, func(c survey.Chain) bool {
+		verdict, _ := c.Trace(probe)
+		isDNATChain := c.NAT && c.Hook == "prerouting"
+		return isDNATChain && diag.CoversFamily(c.Family, probe.Destination) && verdict == survey.Diverted
+	})
+	if !hasForeignDNAT {
 		return false
 	}
 

@@ -8,38 +8,43 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// checkEgress reports whether the sender's egress policies let the packet out.
+// checkEgress reports whether the sender's egress policies let the packet out. If any policy applies to the sender, it
+// adds a step with their verdict.
 func (pc policyCheck) checkEgress() bool {
-	v := pc.options.Engine.Inside().Egress.Judge(pc.packet.container.ID, pc.packet.protocol,
+	verdict := pc.options.Engine.Inside().Egress.Judge(pc.packet.container.ID, pc.packet.protocol,
 		netip.AddrPortFrom(pc.packet.destination, pc.packet.port))
-	if !v.Selected() {
+	if !verdict.Selected() {
 		return true
 	}
 
+	where := pc.packet.describeSender()
+	rule := fmt.Sprintf("policy %q", verdict.By)
 	switch {
-	case v.Allowed && v.Name != "":
-		pc.trace.addStep(pc.packet.describeSender(),
-			fmt.Sprintf("its egress policies allow the packet, because it has resolved %q to that address", v.Name),
-			fmt.Sprintf("policy %q", v.By), pass)
-	case v.Allowed && v.By != "":
-		pc.trace.addStep(pc.packet.describeSender(), "its egress policies allow the packet",
-			fmt.Sprintf("policy %q", v.By),
-			pass)
-	case v.Allowed:
-		pc.trace.addStep(pc.packet.describeSender(), "egress policies always allow the daemon's DNS server", "", pass)
+	case verdict.Allowed && verdict.Name != "":
+		what := fmt.Sprintf("its egress policies allow the packet, because it has resolved %q to that address",
+			verdict.Name)
+		pc.trace.addStep(where, what, rule, pass)
+	case verdict.Allowed && verdict.By != "":
+		pc.trace.addStep(where, "its egress policies allow the packet", rule, pass)
+	case verdict.Allowed:
+		pc.trace.pass(where, "egress policies always allow the daemon's DNS server")
 	default:
 		what := fmt.Sprintf("no egress policy allows %s on %s, and it has not resolved an allowed name to that address",
 			pc.packet.destination, pc.packet.portText())
-		return pc.handleEgressDenial(v, what, pc.destinationFor)
+		return pc.handleEgressDenial(verdict, what, pc.destinationFor)
 	}
 	return true
 }
 
-// checkEgressForName reports whether the sender's egress policies allow a DNS query for an external name.
+// hasEgressPolicy reports whether egress policies restrict a container.
+func hasEgressPolicy(v *cnm.View, sb *cnm.Sandbox) bool { return cnm.EgressOf(v, sb).Selected() }
+
+// checkEgressForName reports whether the sender's egress policies allow a DNS query for an external name. If any policy
+// applies to the sender, it adds a step with their verdict.
 func (pc policyCheck) checkEgressForName(name string) bool {
-	resolves, v := pc.options.Engine.Inside().Egress.JudgeName(pc.packet.container.ID, name, uint8(pc.packet.protocol),
-		pc.packet.port)
-	if !v.Selected() {
+	resolves, verdict := pc.options.Engine.Inside().Egress.JudgeName(pc.packet.container.ID, name,
+		uint8(pc.packet.protocol), pc.packet.port)
+	if !verdict.Selected() {
 		return true
 	}
 
@@ -47,11 +52,12 @@ func (pc policyCheck) checkEgressForName(name string) bool {
 	case !resolves:
 		what := fmt.Sprintf("no container on its networks is named %q, and no egress policy allows that name: "+
 			"it does not resolve%s", name, pc.suggestNames(name))
-		return pc.handleEgressDenial(v, what, func(cnm.EgressPolicy) (string, bool) { return name, true })
-	case v.Allowed:
+		allowByName := func(cnm.EgressPolicy) (destination string, preferred bool) { return name, true }
+		return pc.handleEgressDenial(verdict, what, allowByName)
+	case verdict.Allowed:
 		pc.trace.addStep(pc.packet.describeSender(),
 			fmt.Sprintf("its egress policies allow %s at the public addresses of %q", pc.packet.portText(), name),
-			fmt.Sprintf("policy %q", v.By), pass)
+			fmt.Sprintf("policy %q", verdict.By), pass)
 	default:
 		pc.trace.note(pc.packet.describeSender(),
 			fmt.Sprintf("its egress policies let %q resolve, but open no %s for it: only a rule for the address would",
@@ -60,51 +66,57 @@ func (pc policyCheck) checkEgressForName(name string) bool {
 	return true
 }
 
-// handleEgressDenial adds a trace step for a packet that no egress policy allows. It returns true if the packet passes
-// anyway, because the policies are in audit mode.
-//
-// For a dropped packet, handleEgressDenial suggests a command that creates a policy to allow the packet. The command
-// copies its network and selector from an existing policy. For each policy, the nameFor callback returns the
-// destination to put in the command, and whether the policy is a good one to copy. The first good policy is used, or
-// else the first policy.
+// handleEgressDenial adds the step "what" for a packet that no egress policy allows. It returns true if the packet
+// passes anyway, because the policies are in audit mode. formatDestination is used for the advice on how to allow the
+// packet.
 func (pc policyCheck) handleEgressDenial(
-	v cnm.EgressVerdict, what string, nameFor func(cnm.EgressPolicy) (destination string, good bool),
+	verdict cnm.EgressVerdict, what string, formatDestination destinationFormatter,
 ) bool {
-	if len(v.Policies) == 0 {
+	if len(verdict.Policies) == 0 {
 		pc.trace.drop(pc.packet.describeSender(), "it connects nowhere until its runtime reports its labels",
 			"if this persists, find the cause: dnet doctor")
 		return false
 	}
 
 	var titles []string
-	for _, p := range v.Policies {
-		titles = append(titles, fmt.Sprintf("policy %q", p.Title()))
+	for _, policy := range verdict.Policies {
+		titles = append(titles, fmt.Sprintf("policy %q", policy.Title()))
 	}
-	if v.Audit {
+	if verdict.Audit {
 		pc.trace.addStep(pc.packet.describeSender(), "only audited, and dropped once the policy is enforced: "+what,
 			strings.Join(titles, ", "), pass)
 		return true
 	}
 
-	p := v.Policies[0]
-	for _, candidate := range v.Policies {
-		if _, good := nameFor(candidate); good {
-			p = candidate
+	advice := pc.adviseEgressPolicy(verdict.Policies, formatDestination)
+	pc.trace.dropByRule(pc.packet.describeSender(), what, strings.Join(titles, ", "), advice)
+	return false
+}
+
+// destinationFormatter writes a destination for a new egress policy that is modelled on an existing one. It also
+// reports whether that policy is a preferred model.
+type destinationFormatter func(model cnm.EgressPolicy) (destination string, preferred bool)
+
+// adviseEgressPolicy returns advice with a command that creates a policy to allow the packet. The command copies its
+// network and selector from one of the sender's policies: the first that formatDestination prefers, or else the first.
+func (pc policyCheck) adviseEgressPolicy(policies []cnm.EgressPolicy, formatDestination destinationFormatter) string {
+	model := policies[0]
+	for _, candidate := range policies {
+		if _, preferred := formatDestination(candidate); preferred {
+			model = candidate
 			break
 		}
 	}
 
-	destination, _ := nameFor(p)
-	advice := "to allow it: " +
-		createPolicyCommand(p.Network).Switch("--egress").Flag("--for", cnm.FormatSelector(p.To)).
-			Flag("--allow", destination+":"+pc.packet.portText()).String()
-	if _, err := cnm.ParseDestination(destination + ":" + pc.packet.portText()); err != nil {
+	destination, _ := formatDestination(model)
+	allowed := destination + ":" + pc.packet.portText()
+	if _, err := cnm.ParseDestination(allowed); err != nil {
 		// A policy cannot name it, for example because it has no dot.
-		advice = adviceListContainers
+		return adviceListContainers
 	}
 
-	pc.trace.dropByRule(pc.packet.describeSender(), what, strings.Join(titles, ", "), advice)
-	return false
+	command := createPolicyCommand(model.Network).Switch("--egress").Flag("--for", cnm.FormatSelector(model.To))
+	return "to allow it: " + command.Flag("--allow", allowed).String()
 }
 
 // destinationFor returns the packet's destination in the syntax of an egress policy: as labels if it is a container
@@ -114,10 +126,11 @@ func (pc policyCheck) destinationFor(p cnm.EgressPolicy) (text string, byLabels 
 		return cnm.FormatSelector(labels), true
 	}
 
+	// A container on another network than the policy's needs that network's name too.
 	for _, n := range pc.Records.Networks {
-		d := cnm.Destination{Network: n.Name, Labels: pc.labelsAt(n, pc.packet.destination)}
-		if len(d.Labels) > 0 && !n.IsGateway() && p.SelectsIn(&d, n) {
-			return "network:" + n.Name + "," + cnm.FormatSelector(d.Labels), true
+		target := cnm.Destination{Network: n.Name, Labels: pc.labelsAt(n, pc.packet.destination)}
+		if len(target.Labels) > 0 && !n.IsGateway() && p.SelectsIn(&target, n) {
+			return "network:" + n.Name + "," + cnm.FormatSelector(target.Labels), true
 		}
 	}
 	if pc.packet.destination.Is6() {

@@ -1,4 +1,13 @@
 // Package why traces the first packet of a connection, and says why it does or does not arrive.
+//
+// The trace is a simulation: methods change a [packet] as the kernel would, and record each step in a [trace]. A method
+// that records steps and returns a bool tells by its name what true means:
+//   - checkX: the packet passes, and the trace continues.
+//   - dropIfX, stopIfX: the method has ended the trace.
+//   - tryX: the case applies, and the method has handled it.
+//
+// A runtime bridge is a bridge that the container runtime manages itself, such as docker0. A container's interface on
+// it is described by Sandbox.Runtime.Uplink.
 package why
 
 import (
@@ -12,6 +21,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
@@ -23,6 +33,7 @@ const (
 	pass      = "pass"
 	translate = "translate"
 	drop      = "drop"
+	noVerdict = ""
 )
 
 // Forward sends a question to the cluster host whose ID is q.Host, and returns that host's answer.
@@ -63,6 +74,8 @@ type question struct {
 	sharedOnly bool
 }
 
+// walkForQuestion takes a snapshot of this host, and returns a walk whose packet has the question's protocol and port.
+// The source and destination are not resolved yet.
 func walkForQuestion(ctx context.Context, o diag.Options, q question, protocol netstate.Protocol) (*walk, error) {
 	e := o.Engine.Inside()
 	records := e.Records()
@@ -84,6 +97,8 @@ func walkForQuestion(ctx context.Context, o diag.Options, q question, protocol n
 	return w, nil
 }
 
+// explain answers a question, and prepares the result for display: it shortens IDs, and adds the question to any error
+// but errLocalOnly.
 func explain(ctx context.Context, o diag.Options, q question) (httpapi.Explanation, error) {
 	out, err := answer(ctx, o, q)
 	if errors.Is(err, errLocalOnly) {
@@ -98,13 +113,14 @@ func explain(ctx context.Context, o diag.Options, q question) (httpapi.Explanati
 	return out, cnm.Wrap(fmt.Sprintf("explain the path from %q to %q", q.From, q.To), err)
 }
 
+// answer resolves the question's source and destination, traces the packet, and opens test connections if asked to.
 func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanation, error) {
-	protocol, number, err := parseProtocolAndPort(q.Port, q.Protocol)
+	protocolName, protocol, err := parseProtocolAndPort(q.Port, q.Protocol)
 	if err != nil {
 		return httpapi.Explanation{}, err
 	}
 
-	w, err := walkForQuestion(ctx, o, q, number)
+	w, err := walkForQuestion(ctx, o, q, protocol)
 	if err != nil {
 		return httpapi.Explanation{}, err
 	}
@@ -113,7 +129,7 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 	if err != nil {
 		return httpapi.Explanation{}, err
 	}
-	if source.host != "" {
+	if source.isRemote() {
 		return w.traceOnSourceHost(ctx, q, source)
 	}
 
@@ -121,17 +137,18 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 		w.packet.connectionUse = diag.ConnectionUseOf(ctx, o.Engine.Inside())
 	}
 
+	// Choose the client now, because the trace rewrites the packet's source.
 	test := connectionTest{state: w.state, from: w.testClient()}
 	w.annotate().doubtUnread()
 	w.lookup().applyHostAccess(q.To)
-	known, err := w.lookup().resolveDestination(ctx, q.To)
+	resolved, err := w.lookup().resolveDestination(ctx, q.To)
 	if err != nil {
 		return httpapi.Explanation{}, err
 	}
 
-	out := httpapi.Explanation{From: q.From, To: q.To, Port: q.Port, Protocol: protocol}
-	dialed := netip.AddrPortFrom(w.packet.destination, w.packet.port)
-	if known {
+	out := httpapi.Explanation{From: q.From, To: q.To, Port: q.Port, Protocol: protocolName}
+	dialed := netip.AddrPortFrom(w.packet.destination, w.packet.port) // before any DNAT
+	if resolved {
 		out.Address = w.packet.destination.String()
 		testFromOutside := !q.sharedOnly && (q.Connect == nil || *q.Connect)
 		w.tracePath(ctx, o, testFromOutside)
@@ -144,7 +161,7 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 
 	w.annotate().explainGone(ctx)
 	w.annotate().explainUnready(ctx)
-	if known {
+	if resolved {
 		var attempts []attempt
 		if q.Connect != nil && *q.Connect {
 			attempts = test.connectAll(ctx, dialed)
@@ -169,11 +186,12 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 	return out, nil
 }
 
-// tracePath follows the packet to its resolved destination. If testFromOutside is true, another host may connect to a
-// published port, as an outside client.
+// tracePath follows the packet to its resolved destination, checks an arrival against the kernel, the receiver and
+// other hosts, and adds notes on the path. If testFromOutside is true, another host may connect to a published port, as
+// an outside client.
 func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bool) {
 	e := o.Engine.Inside()
-	client := w.packet.source
+	originalSource := w.packet.source
 	dialed := netip.AddrPortFrom(w.packet.destination, w.packet.port)
 	w.serviceAt = e.PublishedAtAddress
 	w.floating = e.FloatingAddresses()
@@ -183,9 +201,38 @@ func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bo
 		w.sendPacket()
 	}
 
-	last := len(w.trace.steps) - 1
+	w.verifyArrival(ctx, e)
+	w.annotate().doubtSourceRule(dialed.Addr())
+	w.inside().checkListeners(ctx)
+	remote := &remoteCheck{state: w.state}
+	if w.trace.remote != nil {
+		remote.followToHost(ctx, o)
+	}
+	if w.packet.isForServicePort() && w.trace.outcome.passes() {
+		remote.followToRemoteBackends(ctx, o)
+	}
+
+	toPublishedPort := w.packet.isForServicePort() || w.trace.receiver != nil
+	arrivesFromOutside := w.packet.from == diag.PlaceOutside && w.trace.outcome.String() == httpapi.OutcomeArrives
+	if testFromOutside && toPublishedPort && arrivesFromOutside {
+		remote.connectFromOutside(ctx, e, originalSource, dialed)
+	}
+
+	w.outbound().confirmOutbound(ctx, o)
+	w.fastPath().noteBridgedPath(ctx, o)
+	w.fastPath().noteRoutedPath(ctx, e)
+	remote.explainSilentTunnel(ctx, o)
+	w.annotate().doubtSharedMAC(e.View())
+	w.annotate().noteLongDatagrams(e)
+	w.annotate().noteIdleTimeout()
+}
+
+// verifyArrival checks a packet that the simulation has let pass against the live routes and the receiver's own
+// firewall. If they stop the packet, it takes the arrival back.
+func (w *walk) verifyArrival(ctx context.Context, e engine.Inside) {
+	arrivalStep := len(w.trace.steps) - 1
 	if w.trace.outcome.passes() && !w.checkKernelRoutes(ctx, e) {
-		w.trace.steps = slices.Delete(w.trace.steps, last, last+1) // that step was the arrival
+		w.trace.steps = slices.Delete(w.trace.steps, arrivalStep, arrivalStep+1)
 		w.trace.receiver = nil
 		w.trace.outcome.end = stopped
 	}
@@ -199,30 +246,6 @@ func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bo
 		w.trace.receiver = nil
 		w.trace.outcome.end = stopped
 	}
-
-	w.annotate().doubtSourceRule(dialed.Addr())
-	w.inside().checkListeners(ctx)
-	remote := &remoteCheck{state: w.state}
-	if w.trace.remote != nil {
-		remote.followToHost(ctx, o)
-	}
-	if w.packet.servicePacket != nil && w.trace.outcome.passes() {
-		remote.followToRemoteBackends(ctx, o)
-	}
-
-	toPublishedPort := w.packet.servicePacket != nil || w.trace.receiver != nil
-	if toPublishedPort && w.packet.from == diag.PlaceOutside && w.trace.outcome.String() == httpapi.OutcomeArrives &&
-		testFromOutside {
-		remote.connectFromOutside(ctx, e, client, dialed)
-	}
-
-	w.outbound().confirmOutbound(ctx, o)
-	w.fastPath().noteBridgedPath(ctx, o)
-	w.fastPath().noteRoutedPath(ctx, e)
-	remote.explainSilentTunnel(ctx, o)
-	w.annotate().doubtSharedMAC(e.View())
-	w.annotate().noteLongDatagrams(e)
-	w.annotate().noteIdleTimeout()
 }
 
 // targetText returns a destination in the syntax of dnet why.
@@ -237,6 +260,8 @@ func targetText(to string, port uint16, protocol netstate.Protocol) string {
 	return text
 }
 
+// parseProtocolAndPort returns a protocol's lower-case name and its number; the default is TCP. It returns an Invalid
+// error if the protocol is unknown, or the port does not suit it.
 func parseProtocolAndPort(port int, protocol string) (name string, number netstate.Protocol, err error) {
 	name = strings.ToLower(protocol)
 	switch name {
@@ -265,17 +290,18 @@ func parseProtocolAndPort(port int, protocol string) (name string, number netsta
 // traceOnSourceHost has the host of a source container trace the packet, since only that host has the routes and rules
 // that apply.
 func (w *walk) traceOnSourceHost(ctx context.Context, q question, source container) (httpapi.Explanation, error) {
-	shared := w.options.Engine.Inside().Shared
-	if q.forward == nil || shared == nil || shared.Restricted(w.options.Engine.ID()) {
-		// A worker may not send that request.
+	clusterStore := w.options.Engine.Inside().Shared
+	// Only a cluster member that is not a worker (a restricted host) may forward a question.
+	canForward := q.forward != nil && clusterStore != nil && !clusterStore.Restricted(w.options.Engine.ID())
+	if !canForward {
 		cause := fmt.Errorf("container %s: not on this host; run dnet why there", w.describeContainer(source))
 		return httpapi.Explanation{}, cnm.E("", cnm.NotFound, cause)
 	}
 
-	asked := q.Question
-	asked.From = source.id
-	asked.Host = source.host
-	out, err := q.forward(ctx, asked)
+	forwarded := q.Question
+	forwarded.From = source.id
+	forwarded.Host = source.host
+	out, err := q.forward(ctx, forwarded)
 	if err != nil {
 		return out, fmt.Errorf("container %s: %w", w.describeContainer(source), err)
 	}
@@ -285,7 +311,7 @@ func (w *walk) traceOnSourceHost(ctx context.Context, q question, source contain
 	out.From = q.From
 	out.Steps = append(w.trace.steps, out.Steps...)
 
-	if shared.Restricted(source.host) { // the user may paste the advice into a shell
+	if clusterStore.Restricted(source.host) { // a worker is not trusted, and the user may paste the advice into a shell
 		out.Next = relayedAdvice(out.Next)
 	}
 	if out.Next != "" && out.Next != diag.DoctorThere {
@@ -294,16 +320,17 @@ func (w *walk) traceOnSourceHost(ctx context.Context, q question, source contain
 	return out, nil
 }
 
-// isDestinationHidden reports whether a finished trace ended at something that another host must not learn about: a
-// hidden container, a host port that such a container publishes, or another address of a single-host network.
+// isDestinationHidden reports whether another host has asked, and the trace ended at something that it must not learn
+// about: a container that is on no cluster network, a host port that such a container publishes, or another address of
+// a single-host network.
 func (w *walk) isDestinationHidden() bool {
 	if !w.SharedOnly {
 		return false
 	}
 
 	if w.Machine.Host.Local(w.packet.destination) {
-		for _, proxied := range []bool{false, true} {
-			if _, ep := w.findBinding(proxied); ep != nil && w.isHidden(ep.SandboxID) {
+		for _, mechanism := range []portMechanism{viaDNAT, viaProxy} {
+			if _, ep := w.findBinding(mechanism); ep != nil && w.isHidden(ep.SandboxID) {
 				return true
 			}
 		}

@@ -29,8 +29,13 @@ func (s *snapshot) isClusterNetwork(id string) bool {
 	return n != nil && n.Scope == cnm.Global
 }
 
-// isHidden reports whether the sandbox must be left out, because the scene is for another host and the sandbox is on no
-// cluster network.
+// mayReveal reports whether the answer may mention a network. Another host may learn only about cluster networks.
+func (s *snapshot) mayReveal(networkID string) bool {
+	return !s.SharedOnly || s.isClusterNetwork(networkID)
+}
+
+// isHidden reports whether the answer must not mention a sandbox, because another host has asked and the sandbox is on
+// no cluster network.
 func (s *snapshot) isHidden(sandboxID string) bool {
 	return s.SharedOnly && !slices.ContainsFunc(s.Members[sandboxID], s.onClusterNetwork)
 }

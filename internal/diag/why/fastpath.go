@@ -24,10 +24,11 @@ type bridgeCrossing struct {
 	step int
 }
 
-// noteBridgedPath adds a step that says whether the flow's later packets take the eBPF fast path on this host.
+// noteBridgedPath adds a step that says whether the later packets of a flow that crosses a bridge take the eBPF fast
+// path on this host, and if not, why.
 func (fp fastPathCheck) noteBridgedPath(ctx context.Context, o diag.Options) {
-	if fp.trace.bridgeCrossing == nil || !fp.trace.outcome.passes() ||
-		(fp.packet.protocol != netstate.TCP && fp.packet.protocol != netstate.UDP) {
+	crossing := fp.trace.bridgeCrossing
+	if crossing == nil || !fp.trace.outcome.passes() || !fp.packet.isTCPOrUDP() {
 		return
 	}
 
@@ -36,137 +37,152 @@ func (fp fastPathCheck) noteBridgedPath(ctx context.Context, o diag.Options) {
 		what = "the flow takes the fast path on this host; one datagram a second passes the bridge and the firewall"
 	}
 
-	fast, err := o.Engine.Inside().FastPaths(ctx)
-	if err == nil {
-		err = fp.whyNoFastPath(*fp.trace.bridgeCrossing, fast)
+	fastPaths, obstacle := o.Engine.Inside().FastPaths(ctx)
+	if obstacle == nil {
+		obstacle = fp.whyNoFastPath(*crossing, fastPaths)
 	}
-	if err != nil {
-		what = "all packets take the full path on this host, through the bridge and the firewall: " + err.Error()
+	if obstacle != nil {
+		what = "all packets take the full path on this host, through the bridge and the firewall: " + obstacle.Error()
 	} else {
-		what += fp.describeTunnelCache(o.Engine.Inside(), *fp.trace.bridgeCrossing)
+		what += fp.describeTunnelCache(o.Engine.Inside(), *crossing)
 	}
 
-	where := fp.describeNetwork(fp.trace.bridgeCrossing.from.NetworkID)
-	fp.trace.steps = slices.Insert(fp.trace.steps, fp.trace.bridgeCrossing.step, httpapi.Step{Where: where, What: what})
+	where := fp.describeNetwork(crossing.from.NetworkID)
+	fp.trace.steps = slices.Insert(fp.trace.steps, crossing.step, httpapi.Step{Where: where, What: what})
 }
 
-// noteRoutedPath adds a step if a connection between a container and an uplink takes the fast path after its first
-// packet. If the "flowcache" setting is on, the step describes the flow cache instead.
+// noteRoutedPath adds a step if a connection between a container and an outside machine takes the fast path after its
+// first packet. If the "flowcache" setting is on, the step describes the flow cache instead.
 func (fp fastPathCheck) noteRoutedPath(ctx context.Context, e engine.Inside) {
-	var uplink string
-	container := fp.packet.destination
-	switch {
-	case !fp.trace.outcome.passes():
+	if !fp.trace.outcome.passes() {
 		return
-	case fp.packet.from == diag.PlaceOutside && (fp.trace.receiver != nil || fp.packet.servicePacket != nil):
-		uplink = fp.chainPacket(fp.packet.inLink, "").In
-	case fp.packet.from == placeContainer && fp.trace.receiver == nil && fp.packet.servicePacket == nil &&
-		fp.trace.remote == nil &&
-		fp.packet.outLinkBeforeDNAT != "":
-		uplink = fp.packet.outLinkBeforeDNAT
-		container = fp.packet.sourceBeforeSNAT
+	}
+
+	toContainerOrService := fp.trace.receiver != nil || fp.packet.isForServicePort()
+	toOutside := !toContainerOrService && fp.trace.remote == nil && fp.packet.outLinkBeforeDNAT != ""
+
+	var externalLink string
+	var containerIP netip.Addr
+	switch {
+	case fp.packet.from == diag.PlaceOutside && toContainerOrService:
+		externalLink = fp.resolveInLink(fp.packet.inLink)
+		containerIP = fp.packet.destination
+	case fp.packet.from == placeContainer && toOutside:
+		externalLink = fp.packet.outLinkBeforeDNAT
+		containerIP = fp.packet.sourceBeforeSNAT
 	default:
 		return
 	}
 
 	if e.Config.FlowCache {
-		fp.noteFlowCache(ctx, e, uplink, container)
-	} else if fp.skipsBridge(ctx, e, container) {
+		fp.noteFlowCache(ctx, e, externalLink, containerIP)
+	} else if fp.skipsBridge(ctx, e, containerIP) {
 		const what = "later packets take the fast path past the bridge; conntrack and the IP firewall see them all"
-		fp.trace.steps = slices.Insert(fp.trace.steps, max(len(fp.trace.steps)-1, 0),
-			httpapi.Step{Where: diag.PlaceHost, What: what})
+		fp.trace.noteBeforeLastStep(diag.PlaceHost, what)
 	}
 }
 
 // skipsBridge reports whether the flow takes the fast path between a container's port and its gateway.
-func (fp fastPathCheck) skipsBridge(ctx context.Context, e engine.Inside, container netip.Addr) bool {
-	ep := fp.Holder(container)
-	if ep == nil || (fp.packet.protocol != netstate.TCP && fp.packet.protocol != netstate.UDP) {
+func (fp fastPathCheck) skipsBridge(ctx context.Context, e engine.Inside, containerIP netip.Addr) bool {
+	ep := fp.Holder(containerIP)
+	if ep == nil || !fp.packet.isTCPOrUDP() {
 		return false
 	}
-	fast, err := e.FastPaths(ctx)
-	gateway := fast[fp.bridgeOf(ep)]
-	return err == nil && gateway.Direct && !gateway.Damaged &&
-		fp.whyEndpointIsSlow("the container", fast, ep, container) == nil
+	fastPaths, err := e.FastPaths(ctx)
+	if err != nil {
+		return false
+	}
+
+	bridge := fastPaths[fp.bridgeOf(ep)]
+	bridgeIsFast := bridge.Direct && !bridge.Damaged
+	return bridgeIsFast && fp.whyEndpointIsSlow("the container", fastPaths, ep, containerIP) == nil
 }
 
-// whyNoFastPath returns an error that says why a packet cannot take the eBPF fast path, or nil if it can.
-func (fp fastPathCheck) whyNoFastPath(c bridgeCrossing, fast map[string]netstate.FastPath) error {
-	family := netip.IPv6Unspecified()
-	if c.destination.Is4() {
-		family = netip.IPv4Unspecified()
+// whyNoFastPath returns an error that says why a packet cannot take the eBPF fast path, or nil if it can. The bridge,
+// the sender, and the receiver or else the tunnel must each have a fast path. fastPaths is keyed by link name.
+func (fp fastPathCheck) whyNoFastPath(crossing bridgeCrossing, fastPaths map[string]netstate.FastPath) error {
+	// A bridge's fast path lists the wildcard address of each IP family that it serves.
+	wildcard := netip.IPv6Unspecified()
+	if crossing.destination.Is4() {
+		wildcard = netip.IPv4Unspecified()
 	}
 
-	n := fp.Networks[c.from.NetworkID]
-	if err := fp.whyLinkIsSlow("the network", fast, fp.bridgeOf(c.from), family, n.Owner()); err != nil {
+	n := fp.Networks[crossing.from.NetworkID]
+	if err := fp.whyLinkIsSlow("the network", fastPaths, fp.bridgeOf(crossing.from), wildcard, n.Owner()); err != nil {
 		return err
 	}
-	if err := fp.whyEndpointIsSlow("the sender", fast, c.from, c.source); err != nil {
+	if err := fp.whyEndpointIsSlow("the sender", fastPaths, crossing.from, crossing.source); err != nil {
 		return err
 	}
 
-	if to := fp.Holder(c.destination); to != nil && to.NetworkID == n.ID {
-		return fp.whyEndpointIsSlow("the receiver", fast, to, c.destination)
+	if receiver := fp.Holder(crossing.destination); receiver != nil && receiver.NetworkID == n.ID {
+		return fp.whyEndpointIsSlow("the receiver", fastPaths, receiver, crossing.destination)
 	}
 
-	for _, p := range fp.Records.Parts(n.Owner()) {
-		if i := slices.IndexFunc(p.Links, func(l netstate.Link) bool { return l.Kind == netstate.VXLAN }); i >= 0 {
-			return fp.whyLinkIsSlow("the tunnel", fast, p.Links[i].Name, netip.Addr{})
+	for _, part := range fp.Records.Parts(n.Owner()) {
+		if i := slices.IndexFunc(part.Links, func(l netstate.Link) bool { return l.Kind == netstate.VXLAN }); i >= 0 {
+			return fp.whyLinkIsSlow("the tunnel", fastPaths, part.Links[i].Name, netip.Addr{})
 		}
 	}
 	return nil
 }
 
+// whyEndpointIsSlow returns the reason why an endpoint's packets with the given address cannot take the fast path, or
+// nil if they can. who names the endpoint in the reason, such as "the sender".
 func (fp fastPathCheck) whyEndpointIsSlow(
-	who string, fast map[string]netstate.FastPath, ep *cnm.Endpoint, address netip.Addr,
+	who string, fastPaths map[string]netstate.FastPath, ep *cnm.Endpoint, address netip.Addr,
 ) error {
-	if cnm.WantsFullPath(ep, nil) {
+	sb := fp.Sandboxes[ep.SandboxID]
+	if cnm.WantsFullPath(ep, nil) { // the endpoint's own labels, without the container's
 		return fmt.Errorf("%s has the label %s, which CNI sets unless the plugin has the capability bandwidth",
 			who, cnm.LabelFullPath)
 	}
-	if cnm.WantsFullPath(ep, fp.Sandboxes[ep.SandboxID]) {
+	if cnm.WantsFullPath(ep, sb) {
 		return fmt.Errorf("%s has the label %s", who, cnm.LabelFullPath)
 	}
 
 	link := fp.PortOf(ep).Name
-	_, there := fast[link]
-	if !there && fp.Sandboxes[ep.SandboxID] != nil && fp.Sandboxes[ep.SandboxID].Access.Kind != "" {
+	_, installed := fastPaths[link]
+	if !installed && sb != nil && isAccessSandbox(sb) {
 		return fmt.Errorf("%s is the sandbox of host access or a peer, whose rules need the firewall", who)
 	}
-	return fp.whyLinkIsSlow(who, fast, link, address, ep.Owner())
+	return fp.whyLinkIsSlow(who, fastPaths, link, address, ep.Owner())
 }
 
-// whyLinkIsSlow checks that a link's eBPF fast path handles packets for the given address. It returns nil if so, and
-// otherwise an error that gives the reason. For a tunnel link, pass the zero Addr. The "who" parameter names the link's
-// owner, such as a container, in error messages.
+// whyLinkIsSlow returns the reason why a link's eBPF fast path does not handle packets for an address, or nil if it
+// does. For a tunnel link, pass the zero Addr. who names the link's user in the reason, such as "the sender". owners
+// identify the network or endpoint whose desired state may explain a missing fast path.
 func (fp fastPathCheck) whyLinkIsSlow(
-	who string, fast map[string]netstate.FastPath, link string, address netip.Addr, owners ...string,
+	who string, fastPaths map[string]netstate.FastPath, link string, address netip.Addr, owners ...string,
 ) error {
-	f, there := fast[link]
+	path, installed := fastPaths[link]
 	switch {
-	case f.Blocked:
+	case path.Blocked:
 		return fmt.Errorf("another program has put a qdisc on %q", link)
-	case f.Damaged:
+	case path.Damaged:
 		return fmt.Errorf("the fast path of %q is incomplete; run dnet repair", link)
-	case f.TCPOnly && fp.packet.protocol == netstate.UDP:
+	case path.TCPOnly && fp.packet.protocol == netstate.UDP:
 		return fmt.Errorf("a policy selects %s, and checks all UDP", who)
-	case there && (!address.IsValid() || slices.Contains(f.Addresses, address)):
+	case installed && (!address.IsValid() || slices.Contains(path.Addresses, address)):
 		return nil
 	}
 
+	forbidsFastPath := func(rule netstate.Intent) bool { return rule.Clearance() == netstate.ClearNothing }
 	for _, owner := range owners {
-		for _, p := range fp.Records.Parts(owner) {
-			i := slices.IndexFunc(p.Intents,
-				func(i netstate.Intent) bool { return i.Clearance() == netstate.ClearNothing })
-			if i >= 0 {
-				return fmt.Errorf("%s has the rule %q", who, p.Intents[i])
+		for _, part := range fp.Records.Parts(owner) {
+			if i := slices.IndexFunc(part.Intents, forbidsFastPath); i >= 0 {
+				return fmt.Errorf("%s has the rule %q", who, part.Intents[i])
 			}
 		}
-		if !there &&
-			len(netstate.FastPaths(fp.Records.Parts(owner),
-				func(string) netstate.Clearance { return netstate.ClearAll })) > 0 {
+		if !installed && fp.wantsFastPath(owner) {
 			return fmt.Errorf("the fast path of %q was removed; run dnet repair", link)
 		}
 	}
 	return fmt.Errorf("%s has none for this address; it needs source checks, and NAT or an internal network", who)
+}
+
+// wantsFastPath reports whether the desired state of a network or endpoint has a fast path, firewall rules aside.
+func (fp fastPathCheck) wantsFastPath(owner string) bool {
+	ignoreRules := func(string) netstate.Clearance { return netstate.ClearAll }
+	return len(netstate.FastPaths(fp.Records.Parts(owner), ignoreRules)) > 0
 }

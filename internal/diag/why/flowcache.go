@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -27,13 +26,15 @@ func whyNotCached(cache kernel.FlowCache, link string) error {
 }
 
 // describeTunnelCache returns a message suffix that says whether the flow cache encapsulates the frames to another
-// host.
-func (fp fastPathCheck) describeTunnelCache(e engine.Inside, c bridgeCrossing) string {
-	host := fp.tunnelTo(c.from.NetworkID, c.destination).Addr()
-	if !host.IsValid() || fp.Holder(c.destination) != nil ||
-		(!e.Config.FlowCache && !netstate.EncryptedHosts().Contains(host)) {
+// host. It returns "" if the destination is local, or the cache is not meant to serve the tunnel.
+func (fp fastPathCheck) describeTunnelCache(e engine.Inside, crossing bridgeCrossing) string {
+	host := fp.tunnelTo(crossing.from.NetworkID, crossing.destination).Addr()
+	toOtherHost := host.IsValid() && fp.Holder(crossing.destination) == nil
+	cacheWanted := e.Config.FlowCache || netstate.EncryptedHosts().Contains(host) // encrypted tunnels need no setting
+	if !toOtherHost || !cacheWanted {
 		return ""
 	}
+
 	route, _ := fp.Machine.Host.Way(host)
 	if err := whyNotCached(e.FlowCache(), route.Link); err != nil {
 		return "; the flow cache does not serve its tunnel: " + err.Error()
@@ -41,28 +42,41 @@ func (fp fastPathCheck) describeTunnelCache(e engine.Inside, c bridgeCrossing) s
 	return "; the flow cache wraps its short packets, and the firewall sees one VXLAN packet a second"
 }
 
-// noteFlowCache adds a step that says whether the flow cache translates a connection between a container and an uplink.
-func (fp fastPathCheck) noteFlowCache(ctx context.Context, e engine.Inside, uplink string, container netip.Addr) {
-	err := whyNotCached(e.FlowCache(), uplink)
-	if fp.packet.protocol != netstate.TCP {
-		err = errors.New("it translates only TCP")
-	}
-
-	if ep := fp.Holder(container); err == nil && ep != nil {
-		var fast map[string]netstate.FastPath
-		if fast, err = e.FastPaths(ctx); err == nil {
-			err = fp.whyEndpointIsSlow("the container", fast, ep, container)
-		}
-	} else if err == nil && (fp.packet.servicePacket == nil || fp.trace.receiver != nil) {
-		err = errors.New("the container's traffic passes another program's bridge")
-	}
-
+// noteFlowCache adds a step that says whether the flow cache forwards a connection between a container and the given
+// external link of the host.
+func (fp fastPathCheck) noteFlowCache(ctx context.Context, e engine.Inside, link string, containerIP netip.Addr) {
 	what := fmt.Sprintf("while the connection is busy, the flow cache on %q forwards it, "+
-		"and the firewall sees one segment a second", uplink)
-	if err != nil {
+		"and the firewall sees one segment a second", link)
+	if err := fp.whyFlowIsNotCached(ctx, e, link, containerIP); err != nil {
 		what = "the flow cache does not serve it, so the firewall sees all packets: " + err.Error()
 	}
 
-	fp.trace.steps = slices.Insert(fp.trace.steps, max(len(fp.trace.steps)-1, 0),
-		httpapi.Step{Where: diag.PlaceHost, What: what})
+	fp.trace.noteBeforeLastStep(diag.PlaceHost, what)
+}
+
+// whyFlowIsNotCached returns the reason why the flow cache does not forward the connection between a container and an
+// external link, or nil if it does.
+func (fp fastPathCheck) whyFlowIsNotCached(
+	ctx context.Context, e engine.Inside, link string, containerIP netip.Addr,
+) error {
+	if fp.packet.protocol != netstate.TCP {
+		return errors.New("it translates only TCP")
+	}
+	if err := whyNotCached(e.FlowCache(), link); err != nil {
+		return err
+	}
+
+	if ep := fp.Holder(containerIP); ep != nil {
+		fastPaths, err := e.FastPaths(ctx)
+		if err != nil {
+			return err
+		}
+		return fp.whyEndpointIsSlow("the container", fastPaths, ep, containerIP)
+	}
+
+	toRemoteBackend := fp.packet.isForServicePort() && fp.trace.receiver == nil
+	if toRemoteBackend {
+		return nil
+	}
+	return errors.New("the container's traffic passes another program's bridge")
 }

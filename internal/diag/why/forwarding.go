@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// checkIPForwarding reports whether forwarding is enabled for the packet's family, also on the links on which it and
-// its reply arrive.
+// checkIPForwarding reports whether the host forwards the packet's IP family, and records a drop if not. For IPv4,
+// forwarding must also be enabled on the links in and out, on which the packet and its reply arrive.
 func (fw firewallCheck) checkIPForwarding(in, out string) bool {
 	key := fw.packet.forwardingSysctl()
 	if fw.Machine.Sysctls[key] == "0" {
@@ -19,46 +19,48 @@ func (fw firewallCheck) checkIPForwarding(in, out string) bool {
 		fw.trace.drop(diag.PlaceHost, what, "enable forwarding: "+fw.EnableForwarding(key))
 		return false
 	}
-	if found := fw.NotForwarding(fw.chainPacket(in, out).In, out); found.What != "" && fw.packet.destination.Is4() {
-		fw.trace.drop(diag.PlaceHost, found.What, "enable forwarding: "+found.Fix)
+
+	obstacle := fw.NotForwarding(fw.resolveInLink(in), out)
+	if obstacle.What != "" && fw.packet.destination.Is4() {
+		fw.trace.drop(diag.PlaceHost, obstacle.What, "enable forwarding: "+obstacle.Fix)
 		return false
 	}
 	return true
 }
 
-// checkForwardRules reports whether our firewall rules allow forwarding the traced packet to the output link named by
-// "out".
+// checkForwardRules evaluates our firewall rules for forwarding the packet to the link out. It adds a step with their
+// verdict, and reports whether the packet passes.
 func (fw firewallCheck) checkForwardRules(out string) bool {
 	ipv6 := fw.packet.destination.Is6()
-	if i, ok := fw.LinkIntent(netstate.Separate, out, ipv6); ok && fw.packet.inLink == out {
+	if rule, ok := fw.LinkIntent(netstate.Separate, out, ipv6); ok && fw.packet.inLink == out {
 		fw.trace.dropByRule(diag.PlaceHost,
-			"the network's containers are isolated from each other, even through published ports", i.String(),
+			"the network's containers are isolated from each other, even through published ports", rule.String(),
 			adviceEnableICC)
 		return false
 	}
 
-	allow, allowed := fw.findAllowRule(fw.packet.inLink, out)
-	if i, ok := fw.LinkIntent(netstate.Confine, fw.packet.inLink, ipv6); ok && !allowed {
-		fw.trace.dropByRule(diag.PlaceHost, "the source network allows no egress", i.String(),
+	allowRule, linkIsAllowed := fw.findAllowRule(fw.packet.inLink, out)
+	if rule, ok := fw.LinkIntent(netstate.Confine, fw.packet.inLink, ipv6); ok && !linkIsAllowed {
+		fw.trace.dropByRule(diag.PlaceHost, "the source network allows no egress", rule.String(),
 			fw.packet.adviseRoutedNetwork())
 		return false
 	}
 
-	inbound, filtered := fw.LinkIntent(netstate.Inbound, out, ipv6)
-	if !filtered && fw.dropIfTransit(out) {
-		return false
-	}
+	inbound, hasInboundRule := fw.LinkIntent(netstate.Inbound, out, ipv6)
+	if !hasInboundRule {
+		if fw.dropIfTransit(out) {
+			return false
+		}
 
-	if !filtered {
 		what := "the destination is outside the managed networks, so the packet is forwarded"
 		if fw.Bridges[out] != nil {
 			what = "the network is not filtered: it accepts all forwarded traffic"
 		}
-		fw.trace.addStep(diag.PlaceHost, what, "", pass)
+		fw.trace.pass(diag.PlaceHost, what)
 		return true
 	}
 
-	open, opened := fw.findOpenRule()
+	openRule, portIsOpen := fw.findOpenRule()
 	switch {
 	case inbound.Policy == netstate.Everything:
 		fw.trace.addStep(diag.PlaceHost, "the network allows all inbound traffic", inbound.String(), pass)
@@ -66,10 +68,10 @@ func (fw firewallCheck) checkForwardRules(out string) bool {
 		fw.trace.addStep(diag.PlaceHost, "the network allows traffic to published ports", inbound.String(), pass)
 	case inbound.Policy == netstate.Opened && fw.packet.protocol == diag.AnyICMP:
 		fw.trace.addStep(diag.PlaceHost, "the network allows pings", inbound.String(), pass)
-	case inbound.Policy == netstate.Opened && opened:
-		fw.trace.addStep(diag.PlaceHost, "the port is open", open.String(), pass)
-	case allowed:
-		fw.trace.addStep(diag.PlaceHost, "all traffic from the incoming interface is allowed", allow.String(), pass)
+	case inbound.Policy == netstate.Opened && portIsOpen:
+		fw.trace.addStep(diag.PlaceHost, "the port is open", openRule.String(), pass)
+	case linkIsAllowed:
+		fw.trace.addStep(diag.PlaceHost, "all traffic from the incoming interface is allowed", allowRule.String(), pass)
 	default:
 		fw.trace.dropByRule(diag.PlaceHost, describeRefusal(inbound.Policy), inbound.String(),
 			cmp.Or(fw.advisePublishedPort(), fw.accessAdvice(inbound.Policy), adviceListContainers))
@@ -83,17 +85,20 @@ func (fw firewallCheck) checkForwardRules(out string) bool {
 // only.
 func (fw firewallCheck) dropIfTransit(out string) bool {
 	key := fw.packet.forwardingSysctl()
-	if fw.Machine.Sysctls[key] != netstate.ForwardingForContainers || fw.packet.afterDNAT ||
-		fw.packet.container != nil || fw.Bridges[fw.packet.inLink] != nil || fw.Bridges[out] != nil {
+	forContainersOnly := fw.Machine.Sysctls[key] == netstate.ForwardingForContainers
+	involvesContainer := fw.packet.container != nil || fw.Bridges[fw.packet.inLink] != nil || fw.Bridges[out] != nil
+	if !forContainersOnly || involvesContainer || fw.packet.afterDNAT {
 		return false
 	}
+
 	what := fmt.Sprintf("it forwards only for containers and for connections that another program translates: %s is %s",
 		key, netstate.ForwardingForContainers)
 	fw.trace.drop(diag.PlaceHost, what, "forward all traffic: "+fw.ForwardCommand(key))
 	return true
 }
 
-// accessAdvice returns advice on how to make the destination container's port reachable.
+// accessAdvice returns advice on how to make the destination container's port reachable. policy is the inbound policy
+// of the container's network. The result is "" if there is no advice.
 func (fw firewallCheck) accessAdvice(policy netstate.Policy) string {
 	ep := fw.Holder(fw.packet.destination)
 	if ep == nil || fw.packet.port == 0 {
@@ -101,9 +106,9 @@ func (fw firewallCheck) accessAdvice(policy netstate.Policy) string {
 	}
 
 	n := fw.Networks[ep.NetworkID]
-	to := fw.Sandboxes[ep.SandboxID]
+	receiver := fw.Sandboxes[ep.SandboxID]
 	switch {
-	case n == nil || to == nil:
+	case n == nil || receiver == nil:
 		return ""
 	case fw.packet.container != nil:
 		return "connect both to one network: " + connectCommand(n.Name, fw.packet.container.Called())
@@ -123,12 +128,12 @@ func (fw firewallCheck) accessAdvice(policy netstate.Policy) string {
 // findOpenRule returns the firewall rule that allows traffic to the traced packet's destination address and port. The
 // boolean result is false if there is no such rule.
 func (fw firewallCheck) findOpenRule() (netstate.Intent, bool) {
-	return fw.Intent(func(i netstate.Intent) bool {
-		return i.Kind == netstate.Open && i.Protocol == fw.packet.protocol && i.Target == fw.packet.destination &&
-			i.Port <= fw.packet.port && fw.packet.port <= i.PortEnd
+	return fw.Intent(func(rule netstate.Intent) bool {
+		return rule.Kind == netstate.Open && rule.Target == fw.packet.destination && fw.packet.matchesPorts(rule)
 	})
 }
 
+// describeRefusal says why a network with the given inbound policy drops a forwarded packet.
 func describeRefusal(policy netstate.Policy) string {
 	switch policy {
 	case netstate.Nothing:

@@ -15,61 +15,64 @@ import (
 // deliverToHost handles a packet addressed to the host itself, which the userland proxy or a host process receives.
 func (w *walk) deliverToHost() {
 	if w.packet.protocol == diag.AnyICMP {
-		if w.firewall().checkHostAfterDNAT(w.packet.inLink, "") {
+		if w.firewall().checkHostInput() {
 			w.trace.arrive(diag.PlaceHost, fmt.Sprintf("%s is the host's own address", w.packet.destination))
 		}
 		return
 	}
-	if b, ep := w.findBinding(true); b != nil {
-		w.followUserlandProxy(b, ep)
+	if binding, ep := w.findBinding(viaProxy); binding != nil {
+		w.followUserlandProxy(binding, ep)
 		return
 	}
 
-	at := netip.AddrPortFrom(w.packet.destination, w.packet.port)
-	if b, ep := w.findBinding(false); b != nil {
+	target := netip.AddrPortFrom(w.packet.destination, w.packet.port)
+	if binding, ep := w.findBinding(viaDNAT); binding != nil { // its DNAT rule has not matched the packet
 		what := fmt.Sprintf("%s is published for endpoint %q, but is not reachable on this path: nothing answers",
-			at, ep.Name)
+			target, ep.Name)
 		w.trace.drop(diag.PlaceHost, what,
-			"list the addresses on which it is published: "+shellcmd.Line("dnet port",
-				w.Sandboxes[ep.SandboxID].Called()))
+			"list the addresses on which it is published: "+
+				shellcmd.Line("dnet port", w.Sandboxes[ep.SandboxID].Called()))
 		return
 	}
 
-	if !slices.ContainsFunc(w.Machine.Sockets, w.packet.socketMatcher(at)) {
-		w.dropAtClosedPort(at)
+	if !slices.ContainsFunc(w.Machine.Sockets, w.packet.socketMatcher(target)) {
+		w.dropAtClosedPort(target)
 		return
 	}
-	if !w.firewall().checkHostAfterDNAT(w.packet.inLink, "") || !w.policies().checkProxyFilter() ||
-		w.tryRuntimeProxy() {
+	if !w.firewall().checkHostInput() || !w.policies().checkProxyFilter() {
 		return
 	}
-	w.trace.arrive(diag.PlaceHost, fmt.Sprintf("a host process listens on %s; it sees %s", at, w.packet.sourceText()))
+	if w.tryRuntimeProxy() {
+		return
+	}
+	w.trace.arrive(diag.PlaceHost,
+		fmt.Sprintf("a host process listens on %s; it sees %s", target, w.packet.sourceText()))
 }
 
 // followUserlandProxy follows a connection that the userland proxy relays to a container.
-func (w *walk) followUserlandProxy(b *cnm.PortBinding, ep *cnm.Endpoint) {
-	if !w.firewall().checkHostAfterDNAT(w.packet.inLink, "") {
+func (w *walk) followUserlandProxy(binding *cnm.PortBinding, ep *cnm.Endpoint) {
+	if !w.firewall().checkHostInput() {
 		return
 	}
 
-	target := netip.AddrPortFrom(b.IP, b.Port+(w.packet.port-b.HostPort))
+	target := netip.AddrPortFrom(binding.IP, binding.Port+(w.packet.port-binding.HostPort))
 	what := fmt.Sprintf("the userland proxy accepts it and relays it to %s from the host's address", target)
-	w.trace.addStep(diag.PlaceHost, what, "", translate)
-	w.policies().inheritForBinding(b, ep)
+	w.trace.translate(diag.PlaceHost, what)
+	w.policies().inheritForBinding(binding, ep)
 
-	if !w.packet.source.IsLoopback() {
+	if !w.packet.source.IsLoopback() { // policies judge the original client, not the proxy
 		w.packet.proxyClient = &sender{address: w.packet.source}
 	}
 
-	w.packet.source = w.HostAddress(w.bridgeOf(ep), b.IP.Is6())
-	w.packet.inLink = ""
+	w.packet.source = w.HostAddress(w.bridgeOf(ep), binding.IP.Is6())
+	w.packet.inLink = "" // the proxy is a host process
 	w.packet.destination = target.Addr()
 	w.packet.port = target.Port()
 	w.routePacket()
 }
 
 // dropAtClosedPort ends the trace at a host port on which no process listens.
-func (w *walk) dropAtClosedPort(at netip.AddrPort) {
+func (w *walk) dropAtClosedPort(target netip.AddrPort) {
 	w.trace.outcome.end = closedHostPort
 	if w.dropIfPublishedDifferently() {
 		return
@@ -78,12 +81,12 @@ func (w *walk) dropAtClosedPort(at netip.AddrPort) {
 	if len(w.unusableNetworks) > 0 {
 		w.trace.drop(diag.PlaceHost,
 			fmt.Sprintf("nothing listens on %s; this host cannot use these networks, "+
-				"and does not serve their published ports: %s", at, strings.Join(w.unusableNetworks, ", ")),
+				"and does not serve their published ports: %s", target, strings.Join(w.unusableNetworks, ", ")),
 			"find the cause: dnet doctor")
 		return
 	}
 
-	what := fmt.Sprintf("%s is a host address, but the port is not published and no process listens on it", at)
+	what := fmt.Sprintf("%s is a host address, but the port is not published and no process listens on it", target)
 	if other, found := w.packet.findSocketOnPort(w.Machine.Sockets, w.packet.port); found {
 		what += fmt.Sprintf("; the port is bound only on %s", other)
 	}
@@ -93,7 +96,8 @@ func (w *walk) dropAtClosedPort(at netip.AddrPort) {
 			"dnet run --publish %d:PORT", w.packet.listenerFlags(), w.packet.port))
 }
 
-// routePacket decides by which link the packet leaves the host.
+// routePacket looks up the host's route for the packet, and follows the packet along it. It records a drop if there is
+// no route, or if the route does not lead to the destination.
 func (w *walk) routePacket() {
 	route, found := w.hostRoute()
 	w.trace.routeTaken = route
@@ -105,38 +109,57 @@ func (w *walk) routePacket() {
 		return
 	}
 
-	ep := w.Holder(w.packet.destination)
-	if ep != nil && w.macvlanLink(ep).Name != "" {
-		if why := w.whyParentBlocks(ep, route.Link); why != "" {
-			w.trace.drop(diag.PlaceHost, why, adviseContainerSource(w.NetworkName(ep.NetworkID)))
-			return
-		}
-	} else if ep != nil && w.bridgeOf(ep) != route.Link {
-		advice := adviseContainerSource(w.NetworkName(ep.NetworkID))
-		if w.describeMissingAddress() == "" {
-			advice = "check the network's bridge and routes: dnet doctor"
-		}
-		what := fmt.Sprintf("its route to %s goes through link %q, not to network %q%s",
-			w.packet.destination, route.Link, w.NetworkName(ep.NetworkID), w.describeMissingAddress())
-		w.trace.drop(diag.PlaceHost, what, advice)
+	if w.dropIfRouteMissesContainer(route.Link) || w.dropIfOnForeignBridge(route) {
 		return
 	}
-
-	if !w.dropIfOnForeignBridge(route) {
-		w.filterAndSend(route.Link)
-	}
+	w.filterAndSend(route.Link)
 }
 
-// filterAndSend follows a packet through the host's firewall to a link.
+// dropIfRouteMissesContainer ends the trace if the destination is a local container that cannot be reached through the
+// link out. It reports whether it did.
+func (w *walk) dropIfRouteMissesContainer(out string) bool {
+	ep := w.Holder(w.packet.destination)
+	if ep == nil {
+		return false
+	}
+
+	network := w.NetworkName(ep.NetworkID)
+	if w.macvlanLink(ep).Name != "" {
+		reason := w.whyParentBlocks(ep, out)
+		if reason == "" {
+			return false
+		}
+		w.trace.drop(diag.PlaceHost, reason, adviseContainerSource(network))
+		return true
+	}
+	if w.bridgeOf(ep) == out {
+		return false
+	}
+
+	missingAddress := w.describeMissingAddress()
+	advice := adviseContainerSource(network)
+	if missingAddress == "" {
+		advice = "check the network's bridge and routes: dnet doctor"
+	}
+	what := fmt.Sprintf("its route to %s goes through link %q, not to network %q%s",
+		w.packet.destination, out, network, missingAddress)
+	w.trace.drop(diag.PlaceHost, what, advice)
+	return true
+}
+
+// filterAndSend runs a routed packet through the host's firewall and, if it passes, sends it on the link out.
 func (w *walk) filterAndSend(out string) {
-	if w.packet.inLink != "" &&
-		(!w.firewall().checkIPForwarding(w.packet.inLink, out) || !w.firewall().checkForwardRules(out)) {
-		return
+	firewall := w.firewall()
+	if !w.packet.isSentByHost() { // the host forwards it
+		if !firewall.checkIPForwarding(w.packet.inLink, out) || !firewall.checkForwardRules(out) {
+			return
+		}
+		if w.packet.isForServicePort() && !firewall.checkDockerRules() {
+			return
+		}
 	}
-	if w.packet.inLink != "" && w.packet.servicePacket != nil && !w.firewall().checkDockerRules() {
-		return
-	}
-	if w.firewall().checkHostAfterDNAT(w.packet.inLink, out) {
+
+	if firewall.checkHostAfterDNAT(w.packet.inLink, out) {
 		w.sendOnLink(out)
 	}
 }
@@ -144,10 +167,14 @@ func (w *walk) filterAndSend(out string) {
 // dropIfUnreachableOverlay reports whether the packet's destination is in an overlay network and cannot be reached
 // through the given link. If so, it records the packet as dropped.
 func (w *walk) dropIfUnreachableOverlay(link string) bool {
-	n, inside := w.networkContaining(w.packet.destination)
-	if ep := w.Holder(w.packet.destination); !inside || n.TunnelID == 0 || (ep != nil && w.bridgeOf(ep) == link) {
+	n, found := w.networkContaining(w.packet.destination)
+	inOverlay := found && n.TunnelID != 0
+	ep := w.Holder(w.packet.destination)
+	linkLeadsToContainer := ep != nil && w.bridgeOf(ep) == link
+	if !inOverlay || linkLeadsToContainer {
 		return false
 	}
+
 	if n.OneInterface() {
 		w.dropAtOneInterfaceNetwork(n)
 		return true
@@ -175,23 +202,23 @@ func (w *walk) describeMissingAddress() string {
 	return ""
 }
 
-// sendOnLink traces a packet that the host sends out of the given link, and applies any masquerading.
+// sendOnLink applies any SNAT to a packet that the host sends on the link out, and follows it to its end: a container
+// on a dnet network, an unused address there, a container on a runtime's bridge, or the outside.
 func (w *walk) sendOnLink(out string) {
-	from := sender{address: w.packet.source}
+	policySource := sender{address: w.packet.source}
 	w.applySNAT(out)
 	if w.packet.inLink == out && w.hasBridgeNetfilter() {
 		// A bridged hairpin packet is masqueraded after the policy check, so policies see its original source.
-		from.neighbour = true
+		policySource.neighbour = true
 	} else {
-		from.address = w.packet.source
+		policySource.address = w.packet.source
 	}
 
-	ep := w.Holder(w.packet.destination)
 	if w.Bridges[out] != nil || w.receiverOnRuntimeBridge() != nil {
 		w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.destination)
 	}
-	if ep != nil {
-		w.reachEndpoint(ep, from)
+	if ep := w.Holder(w.packet.destination); ep != nil {
+		w.reachEndpoint(ep, policySource)
 		return
 	}
 
@@ -201,7 +228,7 @@ func (w *walk) sendOnLink(out string) {
 	}
 
 	if sb := w.receiverOnRuntimeBridge(); sb != nil {
-		if w.policies().checkRuntimeBridgeIngress(from) {
+		if w.policies().checkRuntimeBridgeIngress(policySource) {
 			w.trace.receiver = sb
 			w.trace.arrive(fmt.Sprintf("container %q", sb.Called()),
 				fmt.Sprintf("it is reached at %s, through its runtime's bridge %q", w.packet.destination, out))
@@ -209,10 +236,18 @@ func (w *walk) sendOnLink(out string) {
 		return
 	}
 
+	w.exitThrough(out)
+}
+
+// exitThrough ends the trace where the packet leaves the host on the link out, and says which source it then has.
+func (w *walk) exitThrough(out string) {
+	sb := w.packet.container
+	fromRuntimeBridge := sb != nil && slices.Contains(sb.Runtime.Uplink.Addresses(), w.packet.source)
+
 	what := fmt.Sprintf("it leaves the host through link %q; the destination sees %s", out, w.packet.sourceText())
-	if w.packet.container != nil && slices.Contains(w.packet.container.Runtime.Uplink.Addresses(), w.packet.source) {
+	if fromRuntimeBridge {
 		what = fmt.Sprintf("it leaves the host through link %q, with the source that its runtime's NAT gives it", out)
-	} else if _, hidden := w.networkContaining(w.packet.source); hidden {
+	} else if _, hasContainerSource := w.networkContaining(w.packet.source); hasContainerSource {
 		what += ", and needs a return route through this host"
 	}
 	w.trace.exitHost(diag.PlaceHost, what)
@@ -225,107 +260,109 @@ func (w *walk) reachEndpoint(ep *cnm.Endpoint, from sender) {
 		return
 	}
 	w.trace.receiver = w.Sandboxes[ep.SandboxID]
-	at := w.packet.destination.String()
+	target := w.packet.destination.String()
 	if w.packet.port != 0 {
-		at = netip.AddrPortFrom(w.packet.destination, w.packet.port).String()
+		target = netip.AddrPortFrom(w.packet.destination, w.packet.port).String()
 	}
-	what := fmt.Sprintf("it is reached at %s, and sees %s", at, w.packet.sourceText())
+	what := fmt.Sprintf("it is reached at %s, and sees %s", target, w.packet.sourceText())
 	w.trace.arrive(fmt.Sprintf("container %q", w.trace.receiver.Called()), what)
 }
 
-// applySNAT applies source NAT to the traced packet, as our postrouting rules would.
+// applySNAT applies source NAT to a packet that leaves on the link out, as our postrouting rules would. The first case
+// that matches wins: a loopback source, hairpin NAT on a runtime's bridge or on ours, and the network's masquerading.
 func (w *walk) applySNAT(out string) {
 	if !w.packet.source.IsValid() {
 		return
 	}
 
-	change := func(to netip.Addr, what string, i netstate.Intent) {
+	rewriteSource := func(to netip.Addr, what string, rule netstate.Intent) {
 		if to.IsValid() && to != w.packet.source {
 			w.trace.addStep(diag.PlaceHost,
 				fmt.Sprintf("%s: the source becomes %s instead of %s", what, to, w.packet.source),
-				i.String(), translate)
+				rule.String(), translate)
 			w.packet.source = to
 		}
 	}
-	ipv6 := w.packet.source.Is6()
-	if i, ok := w.LinkIntent(netstate.Loopback, out, false); ok && w.packet.source.Is4() &&
-		w.packet.source.IsLoopback() {
-		change(w.HostAddress(out, ipv6), "it comes from the host's loopback", i)
+	linkAddress := w.HostAddress(out, w.packet.source.Is6())
+
+	fromLoopback := w.packet.source.Is4() && w.packet.source.IsLoopback()
+	if rule, ok := w.findLoopbackRule(out); ok && fromLoopback {
+		rewriteSource(linkAddress, "it comes from the host's loopback", rule)
 		return
 	}
 
 	if w.needsHairpinNAT(out) {
-		to := w.HostAddress(out, ipv6)
-		w.trace.addStep(diag.PlaceHost,
+		w.trace.translate(diag.PlaceHost,
 			fmt.Sprintf("it returns to its runtime's bridge (hairpin NAT): the source becomes %s instead of %s",
-				to, w.packet.source), "", translate)
-		w.packet.source = to
+				linkAddress, w.packet.source))
+		w.packet.source = linkAddress
 		return
 	}
 
-	own, isOwn := w.Intent(func(i netstate.Intent) bool {
-		return i.Kind == netstate.Hairpin && i.Link == out && i.Prefix.Contains(w.packet.source)
+	hairpin, returnsToSourceNetwork := w.Intent(func(rule netstate.Intent) bool {
+		return rule.Kind == netstate.Hairpin && rule.Link == out && rule.Prefix.Contains(w.packet.source)
 	})
-	if isOwn && w.packet.afterDNAT {
-		change(w.HostAddress(out, ipv6),
-			"it returns to its source network, so replies must pass through the host (hairpin NAT)", own)
-	}
-
-	if isOwn {
+	if returnsToSourceNetwork {
+		if w.packet.afterDNAT {
+			rewriteSource(linkAddress,
+				"it returns to its source network, so replies must pass through the host (hairpin NAT)", hairpin)
+		}
 		return
 	}
 
-	masquerade, ok := w.Intent(func(i netstate.Intent) bool {
-		return i.Kind == netstate.Masquerade && i.Prefix.Contains(w.packet.source)
+	masquerade, ok := w.Intent(func(rule netstate.Intent) bool {
+		return rule.Kind == netstate.Masquerade && rule.Prefix.Contains(w.packet.source)
 	})
 	if !ok {
 		return
 	}
 	if masquerade.Source.IsValid() {
-		change(masquerade.Source, "the network uses SNAT with a fixed address", masquerade)
+		rewriteSource(masquerade.Source, "the network uses SNAT with a fixed address", masquerade)
 		return
 	}
-	change(w.HostAddress(out, ipv6), "the network is masqueraded", masquerade)
+	rewriteSource(linkAddress, "the network is masqueraded", masquerade)
 }
 
 // dropIfPublishedDifferently ends the trace if a container publishes the packet's port, but for another protocol or
-// address.
+// address. It reports whether it did.
 func (w *walk) dropIfPublishedDifferently() bool {
+	if publisher, _ := w.findRuntimePublisher(); publisher != nil {
+		return false // the port is published for this very protocol and address
+	}
+
 	for _, sb := range w.Records.Sandboxes {
-		var same []cnm.PortBinding
+		var samePort []cnm.PortBinding
 		for _, b := range w.PublishedBy(sb) {
 			if b.HostPorts().Contains(w.packet.port) {
-				same = append(same, b)
+				samePort = append(samePort, b)
 			}
 		}
-		if len(same) == 0 || w.isHidden(sb.ID) {
+		if len(samePort) == 0 || w.isHidden(sb.ID) {
 			continue
 		}
 
-		only := "for " + netstate.Protocol(same[0].Protocol).String()
-		i := slices.IndexFunc(same, func(b cnm.PortBinding) bool {
+		// If a binding has the right protocol, its address must be the wrong one.
+		restriction := "for " + netstate.Protocol(samePort[0].Protocol).String()
+		i := slices.IndexFunc(samePort, func(b cnm.PortBinding) bool {
 			return netstate.Protocol(b.Protocol) == w.packet.protocol
 		})
 		if i >= 0 {
-			only = "on " + netip.AddrPortFrom(same[i].HostIP, w.packet.port).String()
+			restriction = "on " + netip.AddrPortFrom(samePort[i].HostIP, w.packet.port).String()
 		}
 
-		if publisher, _ := w.findRuntimePublisher(); publisher == nil {
-			what := fmt.Sprintf("no process listens on %s, and container %q publishes that port only %s",
-				netip.AddrPortFrom(w.packet.destination, w.packet.port), sb.Called(), only)
-			w.trace.drop(diag.PlaceHost, what,
-				fmt.Sprintf("publish the port for %s on that address, or on all", w.packet.protocol))
-			return true
-		}
+		what := fmt.Sprintf("no process listens on %s, and container %q publishes that port only %s",
+			netip.AddrPortFrom(w.packet.destination, w.packet.port), sb.Called(), restriction)
+		w.trace.drop(diag.PlaceHost, what,
+			fmt.Sprintf("publish the port for %s on that address, or on all", w.packet.protocol))
+		return true
 	}
 	return false
 }
 
-// dropAtOneInterfaceNetwork ends the trace of a packet that the host routes to a network with one_interface, at an
-// address that none of its own containers has.
+// dropAtOneInterfaceNetwork ends the trace of a packet that the host routes to an overlay with the option
+// one_interface. On such a network the host reaches only its local containers, and the destination is none of them.
 func (w *walk) dropAtOneInterfaceNetwork(n *cnm.Network) {
 	what := fmt.Sprintf("%s is an address of network %q, on which each host reaches only its own containers",
 		w.packet.destination, n.Name)
-	w.trace.drop(diag.PlaceHost, what,
-		adviseContainerSource(n.Name)+"; or publish the port")
+	w.trace.drop(diag.PlaceHost, what, adviseContainerSource(n.Name)+"; or publish the port")
 }

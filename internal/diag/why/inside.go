@@ -17,44 +17,58 @@ import (
 // containerCheck examines the routes, firewall and sockets inside the sending and the receiving container.
 type containerCheck struct{ state }
 
-// readNamespace reads a container's links and firewall. It returns false if the sandbox is not a container but serves
-// host access or a WireGuard peer. It also does if the namespace cannot be read, and then leaves the trace undecided.
-func (c containerCheck) readNamespace(ctx context.Context, sb *cnm.Sandbox) (f filter, space survey.Space, ok bool) {
-	if sb.Access.Kind != "" {
-		return f, space, false
+// readNamespace reads a container's firewall chains, and its links and routes. ok is false for an access sandbox,
+// which is not examined. It is also false if the namespace cannot be read, and a "cannot tell" step is then added.
+func (c containerCheck) readNamespace(
+	ctx context.Context, sb *cnm.Sandbox,
+) (f filter, namespace survey.Space, ok bool) {
+	if isAccessSandbox(sb) {
+		return f, namespace, false
 	}
 
 	f = filter{where: fmt.Sprintf("container %q", sb.Called()), container: sb.Called()}
-	err := diag.ErrNoNamespace
-	if sb.NamespacePath() != "" {
-		space, err = survey.Look(ctx, sb.NamespacePath())
-	}
-	if err == nil {
-		f.chains, err = survey.Chains(ctx, sb.NamespacePath())
-	}
-
+	namespace, chains, err := surveyNamespace(ctx, sb.NamespacePath())
+	f.chains = chains
 	if err != nil {
 		c.trace.doubt(f.where, "its routes and firewall cannot be read: "+err.Error(), "find the cause: dnet doctor")
 	}
-	return f, space, err == nil
+	return f, namespace, err == nil
+}
+
+// surveyNamespace reads the links, routes and firewall chains of the network namespace at path. On error, it returns
+// what it has read so far.
+func surveyNamespace(ctx context.Context, path string) (survey.Space, []survey.Chain, error) {
+	if path == "" {
+		return survey.Space{}, nil, diag.ErrNoNamespace
+	}
+	namespace, err := survey.Look(ctx, path)
+	if err != nil {
+		return namespace, nil, err
+	}
+	chains, err := survey.Chains(ctx, path)
+	return namespace, chains, err
 }
 
 // checkSender evaluates the routes and firewall rules that the sending container has set up itself, and reports
-// whether the trace continues.
+// whether the trace continues. It saves the container's links and routes in the packet, for later steps.
 func (c containerCheck) checkSender(ctx context.Context) bool {
 	if c.packet.from != placeContainer {
 		return true
 	}
 
-	f, space, ok := c.readNamespace(ctx, c.packet.container)
-	c.packet.senderNamespace = space
-	route, routed := space.Way(c.packet.destination)
-	if !ok || !routed || space.Local(c.packet.destination) {
-		c.trace.senderLacksRoute = ok && !routed && !space.Local(c.packet.destination)
+	f, namespace, ok := c.readNamespace(ctx, c.packet.container)
+	c.packet.senderNamespace = namespace
+	if !ok || namespace.Local(c.packet.destination) {
 		return true
 	}
 
-	link, _ := space.Link(route.Link)
+	route, hasRoute := namespace.Way(c.packet.destination)
+	if !hasRoute {
+		c.trace.senderLacksRoute = true // verifyArrival reports it, unless the walk finds a better cause
+		return true
+	}
+
+	link, _ := namespace.Link(route.Link)
 	if link.Kind == "tun" || link.Kind == "wireguard" {
 		what := fmt.Sprintf("its route to %s leads into its own tunnel %q", c.packet.destination, link.Name)
 		c.trace.markUntraceable(f.where, what,
@@ -63,63 +77,67 @@ func (c containerCheck) checkSender(ctx context.Context) bool {
 	}
 
 	p := c.chainPacket("", link.Name)
-	if i := slices.IndexFunc(link.Addresses, func(a netip.Prefix) bool {
+	isUsableSource := func(a netip.Prefix) bool {
 		return a.Addr().Is6() == p.IPv6 && a.Addr().IsGlobalUnicast()
-	}); i >= 0 {
+	}
+	if i := slices.IndexFunc(link.Addresses, isUsableSource); i >= 0 {
 		p.Source = cmp.Or(p.Source, link.Addresses[i].Addr())
 	}
 	return c.firewall().checkBeforeDNAT(f, p) && c.firewall().checkAfterDNAT(f, p)
 }
 
-// checkReceiver evaluates the firewall rules inside the destination container, and reports whether the trace
-// continues.
+// checkReceiver checks the interface, the reply route and the firewall rules inside the destination container, and
+// reports whether the trace continues.
 func (c containerCheck) checkReceiver(ctx context.Context) bool {
-	f, space, ok := c.readNamespace(ctx, c.trace.receiver)
+	f, namespace, ok := c.readNamespace(ctx, c.trace.receiver)
 	if !ok {
 		return true
 	}
 
-	link, found := space.Link(diag.LinkWith(space, c.packet.destination))
+	link, found := namespace.Link(diag.LinkWith(namespace, c.packet.destination))
 	if !c.packet.destination.IsLoopback() && (!found || !link.Up) {
 		what := fmt.Sprintf("its interface with the address %s is down, or has lost that address", c.packet.destination)
 		c.trace.drop(f.where, what, "restore it on the container's host: dnet repair")
 		return false
 	}
 
-	c.doubtReplyRoute(f, space)
+	c.doubtReplyRoute(f, namespace)
+
+	// The container's own conntrack knows nothing of the host's DNAT.
 	p := c.chainPacket(link.Name, "")
 	p.Translated = false
 	p.Service = false
 
 	if c.packet.destination.IsLoopback() || c.packet.source == c.packet.destination {
-		p.In = ""
+		p.In = "" // the container talks to itself, over loopback
 	}
 	return c.firewall().checkBeforeDNAT(f, p) && c.firewall().checkAfterDNAT(f, p)
 }
 
 // doubtReplyRoute adds a step if the destination container routes its replies through a link that it has created
 // itself, such as a VPN's. For a port that Docker publishes, it also reports a missing route for replies.
-func (c containerCheck) doubtReplyRoute(f filter, space survey.Space) {
-	client := cmp.Or(c.packet.source, diag.Anywhere())
-	if client.Is4() != c.packet.destination.Is4() || space.Local(client) {
+func (c containerCheck) doubtReplyRoute(f filter, namespace survey.Space) {
+	client := cmp.Or(c.packet.source, diag.Anywhere()) // an arbitrary outside address, if the source is unknown
+	if client.Is4() != c.packet.destination.Is4() || namespace.Local(client) {
 		return
 	}
 
-	back, err := survey.RouteOf(c.trace.receiver.NamespacePath(), "", c.packet.destination, client)
-	if err != nil || back.Link == diag.LinkWith(space, c.packet.destination) {
+	replyRoute, err := survey.RouteOf(c.trace.receiver.NamespacePath(), "", c.packet.destination, client)
+	if err != nil || replyRoute.Link == diag.LinkWith(namespace, c.packet.destination) {
 		return
 	}
 
-	link, routed := space.Link(back.Link)
+	link, hasRoute := namespace.Link(replyRoute.Link)
 	addressed := slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() })
-	advice := "see its routes: " + shellcmd.New("dnet exec", f.container).Program("ip", "route").String()
-	ofNetwork := (link.Kind == string(netstate.Veth) && addressed) || link.Kind == string(netstate.Macvlan) ||
+	// Container networks provide these kinds of link. Any other is the container's own creation.
+	isNetworkInterface := (link.Kind == string(netstate.Veth) && addressed) || link.Kind == string(netstate.Macvlan) ||
 		link.Kind == string(netstate.IPvlan)
+	advice := "see its routes: " + shellcmd.New("dnet exec", f.container).Program("ip", "route").String()
 
 	switch {
-	case !routed && c.packet.viaDockerPort:
+	case !hasRoute && c.packet.viaDockerPort:
 		c.trace.doubt(f.where, "it has no route for the replies", advice)
-	case routed && !ofNetwork && !link.Loop:
+	case hasRoute && !isNetworkInterface && !link.Loop:
 		what := fmt.Sprintf("its routes send the replies by its link %q, as a VPN's do, "+
 			"and not back the way the packet came", link.Name)
 		c.trace.doubt(f.where, what, advice)

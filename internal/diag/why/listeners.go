@@ -9,7 +9,6 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/survey"
-	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -24,31 +23,32 @@ const fixFullQueue = "look at that server: it hangs, is overloaded, or has run o
 // checkListeners checks the sockets of the destination container. For a published service it checks the other backends
 // on this host too, since a connection may go to any of them.
 func (c containerCheck) checkListeners(ctx context.Context) {
-	if c.trace.receiver == nil || (c.packet.protocol != netstate.TCP && c.packet.protocol != netstate.UDP) {
+	if c.trace.receiver == nil || !c.packet.isTCPOrUDP() {
 		return
 	}
 
 	c.checkListenersIn(ctx, c.trace.receiver, netip.AddrPortFrom(c.packet.destination, c.packet.port))
-	if c.packet.servicePacket == nil {
+	if !c.packet.isForServicePort() {
 		return
 	}
 
-	for _, at := range c.packet.servicePacket.service.Own[:min(len(c.packet.servicePacket.service.Own), maxTargets)] {
-		if sb := c.sandboxAt(at.Addr()); sb != nil && sb != c.trace.receiver {
-			c.checkListenersIn(ctx, sb, at)
+	localBackends := c.packet.servicePacket.service.Own
+	for _, backend := range localBackends[:min(len(localBackends), maxTargets)] {
+		if sb := c.sandboxAt(backend.Addr()); sb != nil && sb != c.trace.receiver {
+			c.checkListenersIn(ctx, sb, backend)
 		}
 	}
 }
 
 // checkListenersIn adds a step if no process in a container listens at an address, or if its server does not accept its
 // connections.
-func (c containerCheck) checkListenersIn(ctx context.Context, sb *cnm.Sandbox, at netip.AddrPort) {
+func (c containerCheck) checkListenersIn(ctx context.Context, sb *cnm.Sandbox, target netip.AddrPort) {
 	where := fmt.Sprintf("container %q", sb.Called())
-	for _, t := range sb.Runtime.Translations {
-		if t.Protocol == c.packet.protocol && t.From == at {
-			at = netip.AddrPortFrom(t.To, at.Port())
-			c.trace.addStep(where,
-				fmt.Sprintf("its server listens only at %s, so the port is DNATed to that address", t.To), "", translate)
+	for _, dnat := range sb.Runtime.Translations {
+		if dnat.Protocol == c.packet.protocol && dnat.From == target {
+			target = netip.AddrPortFrom(dnat.To, target.Port())
+			c.trace.translate(where,
+				fmt.Sprintf("its server listens only at %s, so the port is DNATed to that address", dnat.To))
 		}
 	}
 
@@ -58,7 +58,7 @@ func (c containerCheck) checkListenersIn(ctx context.Context, sb *cnm.Sandbox, a
 		return
 	}
 
-	receives := c.packet.socketMatcher(at)
+	receives := c.packet.socketMatcher(target)
 	var listeners []survey.Port
 	for _, socket := range sockets {
 		if receives(socket) {
@@ -71,12 +71,18 @@ func (c containerCheck) checkListenersIn(ctx context.Context, sb *cnm.Sandbox, a
 		return
 	}
 
-	what := noProcess + at.String()
+	c.reportClosedPort(sb, target, sockets)
+}
+
+// reportClosedPort records that none of a container's sockets listens at target, and says where they listen instead.
+func (c containerCheck) reportClosedPort(sb *cnm.Sandbox, target netip.AddrPort, sockets []survey.Port) {
+	where := fmt.Sprintf("container %q", sb.Called())
+	what := noProcess + target.String()
 	c.trace.outcome.end = closedContainerPort
 	c.trace.advice = "list its listening sockets: " +
 		shellcmd.New("dnet exec", sb.Called()).Program("ss", c.packet.listenerFlags()).String()
 
-	if other, found := c.packet.findSocketOnPort(sockets, at.Port()); found {
+	if other, found := c.packet.findSocketOnPort(sockets, target.Port()); found {
 		what = fmt.Sprintf("%s; one listens only on %s", what, other)
 		c.trace.advice = diag.FixLoopback
 	} else if _, ports := diag.TCPListeners(sockets); len(ports) > 0 {

@@ -15,18 +15,20 @@ import (
 // nameLookup resolves the source and the destination that the user has given, and sets the packet's addresses.
 type nameLookup struct{ state }
 
-// resolveSource resolves the source given by the user, and sets the packet's origin. If the source is a container on
-// another host, it only returns that container.
-func (l nameLookup) resolveSource(ctx context.Context, from string) (source container, err error) {
+// resolveSource resolves the source given by the user, and makes it the packet's sender. If the source is a container
+// on another host, the result is that container, and the caller must have its host do the trace. Otherwise the result's
+// isRemote is false.
+func (l nameLookup) resolveSource(ctx context.Context, from string) (container, error) {
 	if from == diag.PlaceHost || from == diag.PlaceOutside {
 		l.packet.from = from
-		return source, nil
+		return container{}, nil
 	}
-	if address, notAddress := netip.ParseAddr(from); notAddress == nil {
+	if address, err := netip.ParseAddr(from); err == nil {
 		return l.resolveSourceAddress(address.Unmap().WithZone("")), nil
 	}
 
-	if source, err = l.chooseContainer(ctx, from); err != nil || source.host != "" {
+	source, err := l.chooseContainer(ctx, from)
+	if err != nil || source.isRemote() {
 		return source, err
 	}
 
@@ -38,8 +40,10 @@ func (l nameLookup) resolveSource(ctx context.Context, from string) (source cont
 	return source, nil
 }
 
-// resolveSourceAddress is like resolveSource, for a source that is given as an IP address.
-func (l nameLookup) resolveSourceAddress(address netip.Addr) (source container) {
+// resolveSourceAddress makes the owner of an address the packet's sender: a local container, this host, or else an
+// outside machine. If a container on another host has the address, it returns that container, and otherwise the zero
+// container.
+func (l nameLookup) resolveSourceAddress(address netip.Addr) (remote container) {
 	l.packet.source = address
 	switch ep := l.Holder(address); {
 	case ep != nil:
@@ -49,30 +53,30 @@ func (l nameLookup) resolveSourceAddress(address netip.Addr) (source container) 
 		l.packet.from = diag.PlaceHost
 	default:
 		l.packet.from = diag.PlaceOutside
-		if n, found := l.networkContaining(address); found && n.TunnelID != 0 && !n.Dynamic {
+		if n, found := l.networkContaining(address); found && isDnetOverlay(n) {
 			// No outside machine has an overlay's address.
-			source, _ = l.containerAt(address)
+			remote, _ = l.containerAt(address)
 		}
 	}
-	return source
+	return remote
 }
 
 // chooseContainer returns the container that a name means. Among the replicas of a Compose service it prefers one on
-// this host, and says so in a step.
+// this host, or else one whose host is up, and adds a step that names its choice. Any other ambiguity is an error.
 func (l nameLookup) chooseContainer(ctx context.Context, name string) (container, error) {
-	all := l.findContainers(name)
-	if len(all) == 0 {
+	matches := l.findContainers(name)
+	if len(matches) == 0 {
 		return container{}, l.notFoundError(ctx, name)
 	}
 
 	var candidates []container
-	for _, c := range all {
-		if c.host == "" {
+	for _, c := range matches {
+		if !c.isRemote() {
 			candidates = append(candidates, c)
 		}
 	}
 	if len(candidates) == 0 {
-		candidates = all
+		candidates = matches
 	}
 
 	first := candidates[0]
@@ -91,52 +95,65 @@ func (l nameLookup) chooseContainer(ctx context.Context, name string) (container
 		return first, cnm.E("", cnm.Invalid, cause)
 	}
 
-	peers := diag.ClusterStateOf(l.options.Engine.Inside()).Peers
-	chosen := first
-	for _, c := range candidates {
-		if i := slices.IndexFunc(peers, diag.WithID(c.host)); i < 0 || !peers[i].Down() {
-			chosen = c
-			break
-		}
-	}
-
-	if len(all) > 1 {
+	chosen := l.firstOnLiveHost(candidates)
+	if len(matches) > 1 {
 		what := fmt.Sprintf("%d containers have it: %s; the trace is for %s",
-			len(all), l.describeAll(all), l.describeContainer(chosen))
+			len(matches), l.describeAll(matches), l.describeContainer(chosen))
 		l.trace.note(fmt.Sprintf("name %q", name), what)
 	}
 	return chosen, nil
+}
+
+// firstOnLiveHost returns the first candidate whose host is not known to be down, or else the first of all.
+func (l nameLookup) firstOnLiveHost(candidates []container) container {
+	peers := diag.ClusterStateOf(l.options.Engine.Inside()).Peers
+	for _, c := range candidates {
+		i := slices.IndexFunc(peers, diag.WithID(c.host))
+		hostIsDown := i >= 0 && peers[i].Down()
+		if !hostIsDown {
+			return c
+		}
+	}
+	return candidates[0]
 }
 
 // applyHostAccess handles a traced packet that the host sends to a network with host access enabled. The host reaches
 // such a network through a dedicated sandbox, so applyHostAccess makes that sandbox the packet's sender for the rest of
 // the trace.
 func (l nameLookup) applyHostAccess(to string) {
-	i := slices.IndexFunc(l.Records.Sandboxes, func(sb *cnm.Sandbox) bool { return sb.Access.Kind == cnm.AccessHost })
-	if l.packet.from != diag.PlaceHost || to == diag.PlaceHost || i < 0 {
+	if l.packet.from != diag.PlaceHost || to == diag.PlaceHost {
 		return
 	}
 
+	i := slices.IndexFunc(l.Records.Sandboxes, func(sb *cnm.Sandbox) bool { return sb.Access.Kind == cnm.AccessHost })
+	if i < 0 {
+		return
+	}
 	sb := l.Records.Sandboxes[i]
-	if address, err := netip.ParseAddr(strings.Trim(to, "[]")); err == nil {
-		if !l.inNetworksOf(sb, address.Unmap()) {
-			return
-		}
-	} else if answer, err := l.options.Engine.Resolve(sb.ID, to); err != nil || !answer.Known {
+	if !l.isOnNetworksOf(sb, to) {
 		return
 	}
 
 	what := fmt.Sprintf("the network has host access: the host's connections enter it through sandbox %q, "+
 		"with that sandbox's address", sb.ContainerID)
-	l.trace.addStep(diag.PlaceHost, what, "", translate)
+	l.trace.translate(diag.PlaceHost, what)
 	l.packet.from = placeContainer
 	l.packet.container = sb
 	l.packet.source = netip.Addr{}
 }
 
+// isOnNetworksOf reports whether a destination, given as an address or a name, is on one of the sandbox's networks.
+func (l nameLookup) isOnNetworksOf(sb *cnm.Sandbox, to string) bool {
+	if address, err := netip.ParseAddr(strings.Trim(to, "[]")); err == nil {
+		return l.inNetworksOf(sb, address.Unmap())
+	}
+	answer, err := l.options.Engine.Resolve(sb.ID, to)
+	return err == nil && answer.Known
+}
+
 // resolveDestination resolves the destination given by the user, and sets the packet's destination address. If the name
 // does not resolve, it adds a step that says so and returns false.
-func (l nameLookup) resolveDestination(ctx context.Context, to string) (known bool, err error) {
+func (l nameLookup) resolveDestination(ctx context.Context, to string) (resolved bool, err error) {
 	if to == diag.PlaceOutside || to == "" {
 		return false, cnm.E("", cnm.Invalid, errors.New(`destination: want a name, "host" or an address`))
 	}
@@ -152,11 +169,18 @@ func (l nameLookup) resolveDestination(ctx context.Context, to string) (known bo
 		return l.resolveName(ctx, to)
 	}
 
+	return l.resolveLocalContainer(ctx, to)
+}
+
+// resolveLocalContainer sets the packet's destination to an address of the local container named "to". It is for the
+// host and outside senders, which have no DNS for containers. If no address is usable, it records a drop and returns
+// false.
+func (l nameLookup) resolveLocalContainer(ctx context.Context, to string) (resolved bool, err error) {
 	c, err := l.chooseContainer(ctx, to)
 	if err != nil {
 		return false, err
 	}
-	if c.host != "" {
+	if c.isRemote() {
 		cause := fmt.Errorf("container %s: not on this host; run dnet why there, or give its address",
 			l.describeContainer(c))
 		return false, cnm.E("", cnm.NotFound, cause)
@@ -184,6 +208,7 @@ func (l nameLookup) resolveDestination(ctx context.Context, to string) (known bo
 	return false, nil
 }
 
+// checkSameFamily reports whether the packet's source and destination are in one IP family, and records a drop if not.
 func (l nameLookup) checkSameFamily() bool {
 	if l.packet.matchesFamily(l.packet.destination) {
 		return true
@@ -193,7 +218,8 @@ func (l nameLookup) checkSameFamily() bool {
 	return false
 }
 
-// resolveHost chooses the address at which the sender reaches the host.
+// resolveHost sets the packet's destination to the address at which the sender reaches the host. If there is no such
+// address, it records a drop and returns false.
 func (l nameLookup) resolveHost() bool {
 	ipv6 := l.packet.source.Is6()
 	switch l.packet.from {
@@ -204,9 +230,9 @@ func (l nameLookup) resolveHost() bool {
 		}
 		return true
 	case diag.PlaceOutside:
-		l.packet.destination = l.HostAddress("", ipv6)
+		l.packet.destination = l.HostAddress(anyExternalLink, ipv6)
 		if !l.packet.destination.IsValid() {
-			l.packet.destination = l.HostAddress("", !ipv6)
+			l.packet.destination = l.HostAddress(anyExternalLink, !ipv6)
 		}
 	default:
 		l.packet.destination = l.hostAddressFor(l.packet.container)
@@ -221,8 +247,9 @@ func (l nameLookup) resolveHost() bool {
 	return l.checkSameFamily()
 }
 
-// hostAddressFor returns the address that a container should use to reach the host. It prefers the gateway of the
-// container's default route, and falls back to the host's address on one of the container's networks.
+// hostAddressFor returns the address that a container should use to reach the host, or the zero Addr. It tries in turn
+// the container's gateways, the host's address on the runtime's own bridge, and the host's address on one of the
+// container's networks.
 func (l nameLookup) hostAddressFor(sb *cnm.Sandbox) netip.Addr {
 	for _, ep := range l.Members[sb.ID] {
 		for _, gateway := range []netip.Addr{ep.Gateway4, ep.Gateway6} {
@@ -232,19 +259,19 @@ func (l nameLookup) hostAddressFor(sb *cnm.Sandbox) netip.Addr {
 		}
 	}
 
-	for _, own := range sb.Runtime.Uplink.Addresses() {
-		if route, found := l.Machine.Host.Way(own); found && l.packet.matchesFamily(own) {
-			return l.HostAddress(route.Link, own.Is6())
+	for _, containerAddress := range sb.Runtime.Uplink.Addresses() {
+		if route, found := l.Machine.Host.Way(containerAddress); found && l.packet.matchesFamily(containerAddress) {
+			return l.HostAddress(route.Link, containerAddress.Is6())
 		}
 	}
 
 	for _, ep := range l.Members[sb.ID] {
-		for _, own := range diag.AddressesOf(ep) {
+		for _, containerAddress := range diag.AddressesOf(ep) {
 			link := l.bridgeOf(ep)
 			if n := l.Networks[ep.NetworkID]; n != nil && link == "" {
 				link = l.shimOf(n)
 			}
-			address := l.HostAddress(link, own.Addr().Is6())
+			address := l.HostAddress(link, containerAddress.Addr().Is6())
 			if address.IsValid() && l.packet.matchesFamily(address) {
 				return address
 			}

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// servicePacket is a packet for a published service, as it enters this host.
+// servicePacket is a packet for a service's published port, as it enters this host, before any NAT.
 type servicePacket struct {
 	diag.RemotePacket
 	inLink  string
@@ -24,62 +24,86 @@ type servicePacket struct {
 // followToRemoteBackends traces a packet for a published service to the backends on other hosts, and checks the
 // firewalls and policies on the way.
 func (rc *remoteCheck) followToRemoteBackends(ctx context.Context, o diag.Options) {
-	m := *rc.packet.servicePacket
-	m.Ingress = cnm.IngressTunnel{Encrypted: o.Engine.Plan(m.service.Network).Encrypted}.Link()
-	var ids []string
-	for id, ready := range m.service.Ready {
-		if id != "" && ready > 0 {
-			ids = append(ids, id)
+	original := *rc.packet.servicePacket
+	encrypted := o.Engine.Plan(original.service.Network).Encrypted
+	original.Ingress = cnm.IngressTunnel{Encrypted: encrypted}.Link()
+
+	var hostIDs []string
+	for id, ready := range original.service.Ready {
+		if id != "" && ready > 0 { // the empty ID is this host
+			hostIDs = append(hostIDs, id)
 		}
 	}
 
-	if len(ids) == 0 || o.Engine.Inside().Shared == nil {
+	slices.Sort(hostIDs)
+
+	inCluster := o.Engine.Inside().Shared != nil
+	if len(hostIDs) == 0 || !inCluster {
 		return
 	}
 
-	p := rc.chainPacket(m.inLink, m.Ingress) // rebuild the packet as it was before DNAT to a local backend
-	p.Source = m.Source
-	p.Destination = m.Address
-	p.Port = m.Port
-	p.Translated = false
-	p.Service = false
-
-	forwarded := m.inLink == "" ||
-		(rc.firewall().checkIPForwarding(m.inLink, m.Ingress) && rc.firewall().checkAfterDNAT(rc.hostFilter(), p))
-	if !forwarded {
+	if !rc.checkForwardingToTunnel(original) {
 		rc.trace.outcome.end = stopped
 		return
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, diag.AnswerTime)
 	defer cancel()
-	slices.Sort(ids)
-	if _, masqueraded := rc.networkContaining(m.Source); masqueraded && m.Source.Is4() {
-		m.Source = rc.HostAddress(rc.likelyExternalLink(), false)
-	} else if masqueraded {
-		// IPv6: the next hop has a unique local address, so the kernel prefers a unique local source too.
-		m.Source = rc.HostAddress(m.inLink, true)
-	}
+	original.Source = rc.sourceSeenByBackendHost(original)
 
 	var answers map[string]diag.Measurement
-	hosts, err := hostsOf(ctx, o, ids...)
+	hosts, err := hostsOf(ctx, o, hostIDs...)
 	if err == nil {
 		// On error, no host has an answer.
-		_, answers, _ = o.Gather(ctx, diag.HostQuestion{Packet: &m.RemotePacket}, hosts, ids)
+		_, answers, _ = o.Gather(ctx, diag.HostQuestion{Packet: &original.RemotePacket}, hosts, hostIDs)
 	}
 
-	for _, id := range ids {
+	for _, id := range hostIDs {
 		rc.followToBackendHost(ctx, o.Engine.Inside(), id, hostNameIn(hosts, id), answers[id].Packet)
 	}
 }
 
+// checkForwardingToTunnel reports whether this host forwards a service's packet into its ingress tunnel, which leads to
+// the backends on other hosts. If not, a step says why.
+func (rc *remoteCheck) checkForwardingToTunnel(original servicePacket) bool {
+	if original.inLink == "" { // the host's own packets need no forwarding
+		return true
+	}
+
+	// Rebuild the packet as it was before DNAT to a local backend.
+	p := rc.chainPacket(original.inLink, original.Ingress)
+	p.Source = original.Source
+	p.Destination = original.Address
+	p.Port = original.Port
+	p.Translated = false
+	p.Service = false
+
+	return rc.firewall().checkIPForwarding(original.inLink, original.Ingress) &&
+		rc.firewall().checkAfterDNAT(rc.hostFilter(), p)
+}
+
+// sourceSeenByBackendHost returns the source address with which a service's packet reaches another host. A container's
+// address is masqueraded, and any other is kept.
+func (rc *remoteCheck) sourceSeenByBackendHost(original servicePacket) netip.Addr {
+	if _, isContainer := rc.networkContaining(original.Source); !isContainer {
+		return original.Source
+	}
+	if original.Source.Is4() {
+		return rc.HostAddress(rc.likelyExternalLink(), forIPv4)
+	}
+	// IPv6: the next hop has a unique local address, so the kernel prefers a unique local source too.
+	return rc.HostAddress(original.inLink, forIPv6)
+}
+
 // followToBackendHost traces a published service's packet through the tunnel to a backend's host, and adds that host's
 // report. The report is nil if that host did not answer.
-func (rc *remoteCheck) followToBackendHost(ctx context.Context, e engine.Inside, id, name string, there *diag.Arrival) {
-	if there != nil && there.Refused {
-		rc.addRemoteSteps(name, there.Steps[:min(len(there.Steps), maxSteps)], drop)
+func (rc *remoteCheck) followToBackendHost(
+	ctx context.Context, e engine.Inside, hostID, hostName string, report *diag.Arrival,
+) {
+	if report != nil && report.Refused {
+		rc.addRemoteSteps(hostName, report.Steps[:min(len(report.Steps), maxSteps)], drop)
 		rc.trace.outcome.end = stopped
-		rc.trace.advice = relayedAdvice(there.Next)
+		rc.trace.advice = relayedAdvice(report.Next)
 		return
 	}
 	if !rc.trace.outcome.passes() {
@@ -87,45 +111,51 @@ func (rc *remoteCheck) followToBackendHost(ctx context.Context, e engine.Inside,
 		return
 	}
 
-	if there == nil && rc.dropIfHostIsOff(rc.packet.servicePacket.service.Network, id) {
+	if report == nil && rc.dropIfHostIsOff(rc.packet.servicePacket.service.Network, hostID) {
 		return
 	}
-	if !rc.checkTunnel(ctx, e, rc.packet.servicePacket.service.Network, id) {
+	if !rc.checkTunnel(ctx, e, rc.packet.servicePacket.service.Network, hostID) {
 		rc.trace.outcome.end = stopped
 		return
 	}
 
 	switch {
-	case there == nil:
-		rc.trace.doubt(fmt.Sprintf("host %q", name),
+	case report == nil:
+		rc.trace.doubt(fmt.Sprintf("host %q", hostName),
 			"its daemon did not report whether its firewall and policies allow the packet", "")
-	case there.Unsure || there.Unheard:
-		rc.addRemoteSteps(name, there.Steps[:min(len(there.Steps), maxSteps)], "")
+	case report.Unsure || report.Unheard:
+		rc.addRemoteSteps(hostName, report.Steps[:min(len(report.Steps), maxSteps)], noVerdict)
 		rc.trace.advice = diag.DoctorThere
-		rc.mergeOutcome(there)
+		rc.mergeOutcome(report)
 	}
 }
 
-// connectFromOutside has another host connect to the published TCP port, because no rule on this host shows a firewall
-// in front of it. The result is certain only if that host is the packet's source: a firewall may treat other clients
-// differently.
-func (rc *remoteCheck) connectFromOutside(ctx context.Context, e engine.Inside, client netip.Addr, at netip.AddrPort) {
-	h := diag.ClusterStateOf(e)
-	if len(h.Peers) == 0 || rc.packet.protocol != netstate.TCP || at.Addr() != e.Self().Address {
+// connectFromOutside has another cluster host connect to the published TCP port at target. That finds a firewall in
+// front of this host, which no local rule shows. client is the source address that the user gave, if any. A failure is
+// certain only if the connecting host has that address, since a firewall may treat other clients differently.
+func (rc *remoteCheck) connectFromOutside(
+	ctx context.Context, e engine.Inside, client netip.Addr, target netip.AddrPort,
+) {
+	clusterState := diag.ClusterStateOf(e)
+	if len(clusterState.Peers) == 0 || rc.packet.protocol != netstate.TCP || target.Addr() != e.Self().Address {
 		return
 	}
 
-	i := slices.IndexFunc(h.Peers, func(p agent.Peer) bool { return p.Address.IsValid() && p.Address == client })
-	if i >= 0 {
-		h.Peers = h.Peers[i : i+1]
+	isClient := func(p agent.Peer) bool { return p.Address.IsValid() && p.Address == client }
+	i := slices.IndexFunc(clusterState.Peers, isClient)
+	clientIsPeer := i >= 0
+	if clientIsPeer {
+		clusterState.Peers = clusterState.Peers[i : i+1] // ask only that host
 	}
 
+	const hostsToAsk = 1
 	var attempts []diag.Attempt
-	if rc.packet.servicePacket != nil {
-		attempts = h.AskClients(ctx, e, at.Addr(), diag.HostQuestion{Connect: []uint16{at.Port()}}, 1)
-	} else if i >= 0 || len(cnm.RulesOf(e.View(), e.View().Members(rc.trace.receiver.ID)...)) == 0 {
-		// A policy that allows the client may refuse the other host.
-		attempts = h.AskClients(ctx, e, at.Addr(), diag.HostQuestion{Port: at.Port()}, 1)
+	if rc.packet.isForServicePort() {
+		attempts = clusterState.AskClients(ctx, e, target.Addr(), diag.HostQuestion{Connect: []uint16{target.Port()}},
+			hostsToAsk)
+	} else if clientIsPeer || !hasPolicyRules(e.View(), rc.trace.receiver) {
+		// With policies, no host can stand in for the client: they may allow the one and refuse the other.
+		attempts = clusterState.AskClients(ctx, e, target.Addr(), diag.HostQuestion{Port: target.Port()}, hostsToAsk)
 	}
 
 	if len(attempts) == 0 || attempts[0].Tried == 0 {
@@ -134,24 +164,32 @@ func (rc *remoteCheck) connectFromOutside(ctx context.Context, e engine.Inside, 
 		return
 	}
 
+	rc.addOutsideResult(attempts[0], target, clientIsPeer)
+}
+
+func hasPolicyRules(v *cnm.View, sb *cnm.Sandbox) bool {
+	return len(cnm.RulesOf(v, v.Members(sb.ID)...)) > 0
+}
+
+// addOutsideResult adds a step for another host's test connections to target. Their total loss is a certain drop only
+// if that host is the client that the user asked about.
+func (rc *remoteCheck) addOutsideResult(result diag.Attempt, target netip.AddrPort, fromRealClient bool) {
 	const advice = "allow the port in the firewalls in front of this host, such as a provider's security group"
-	a := attempts[0]
 	what := fmt.Sprintf("%d of %d test connections from host %q to %s got no answer",
-		a.Lost, a.Tried, diag.Plain(a.Client.Name), at)
+		result.Lost, result.Tried, diag.Plain(result.Client.Name), target)
 
 	switch {
-	case a.Lost == a.Tried && i >= 0:
+	case result.Lost == result.Tried && fromRealClient:
 		rc.trace.drop(diag.PlaceOutside, what, advice)
 		rc.trace.outcome.end = stopped
-	case a.Lost > 0:
+	case result.Lost > 0:
 		rc.trace.doubt(diag.PlaceOutside, what, advice)
-	case a.Refused > 0:
+	case result.Refused > 0:
 		rc.trace.doubt(diag.PlaceOutside,
 			fmt.Sprintf("%d of %d test connections from host %q to %s were refused",
-				a.Refused, a.Tried, diag.Plain(a.Client.Name), at), "find the cause: dnet doctor")
+				result.Refused, result.Tried, diag.Plain(result.Client.Name), target), "find the cause: dnet doctor")
 	default:
-		rc.trace.addStep(diag.PlaceOutside, fmt.Sprintf("host %q connects to %s", diag.Plain(a.Client.Name), at), "",
-			pass)
+		rc.trace.pass(diag.PlaceOutside, fmt.Sprintf("host %q connects to %s", diag.Plain(result.Client.Name), target))
 	}
 }
 

@@ -16,18 +16,20 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// stopIfDockerAnswers ends the trace if a Docker container's name lookup leads to one of Docker's own networks, or may
-// do so.
+// stopIfDockerAnswers ends the trace with an unknown outcome if a Docker container's lookup of a name leads to one of
+// Docker's own networks, or may do so. It reports whether it did. addresses are what the name resolves to.
 func (l nameLookup) stopIfDockerAnswers(name string, addresses []netip.Addr) bool {
-	switch network, known := l.options.Engine.Inside().Naming.AnsweredByDocker(l.packet.container.ID, name); {
-	case !known:
+	dockerNetwork, dockerHasReported := l.options.Engine.Inside().Naming.AnsweredByDocker(l.packet.container.ID, name)
+	resolvesOutsideDnet := len(addresses) > 0 && l.Holder(addresses[0]) == nil
+
+	switch {
+	case !dockerHasReported:
 		what := fmt.Sprintf("Docker's DNS server is asked for %q first, "+
 			"and Docker has not reported the container's networks", name)
-		l.trace.markUntraceable(l.packet.describeSender(), what,
-			l.lookUpAdvice(name))
-	case network != "" && len(addresses) > 0 && l.Holder(addresses[0]) == nil:
+		l.trace.markUntraceable(l.packet.describeSender(), what, l.lookUpAdvice(name))
+	case dockerNetwork != "" && resolvesOutsideDnet:
 		what := fmt.Sprintf("%q resolves to %s on Docker's own network %q, where packets are not followed",
-			name, addresses[0], network)
+			name, addresses[0], dockerNetwork)
 		l.trace.markUntraceable(l.packet.describeSender(), what,
 			"for that name on one of dnet's networks, ask for "+name+".NETWORK")
 	default:
@@ -36,8 +38,10 @@ func (l nameLookup) stopIfDockerAnswers(name string, addresses []netip.Addr) boo
 	return true
 }
 
-// resolveName resolves a name as the sending container would, and sets the packet's destination address.
-func (l nameLookup) resolveName(ctx context.Context, name string) (known bool, err error) {
+// resolveName resolves a name as the sending container would: by its hosts file, and then by DNS. It sets the packet's
+// destination, and saves the name's other addresses in the trace. If resolved is false, the trace has ended, and a step
+// says why.
+func (l nameLookup) resolveName(ctx context.Context, name string) (resolved bool, err error) {
 	if l.tryExtraHosts(name) {
 		return true, nil
 	}
@@ -47,24 +51,26 @@ func (l nameLookup) resolveName(ctx context.Context, name string) (known bool, e
 		return false, err
 	}
 
-	client := survey.ClientIn(l.packet.container.NamespacePath())
-	usual := answer.Addresses
-	own := customServers(client.ResolvConf)
-	if own != nil {
-		usual = nil
+	config := survey.ClientIn(l.packet.container.NamespacePath())
+	dnsAddresses := answer.Addresses
+	custom := customServers(config.ResolvConf)
+	if custom != nil {
+		dnsAddresses = nil // the container does not ask dnet's DNS server
 	}
 
-	switch {
-	case l.tryHostsFile(client.Hosts, name, usual):
+	if l.tryHostsFile(config.Hosts, name, dnsAddresses) {
 		return true, nil
-	case l.stopIfDockerAnswers(name, answer.Addresses):
+	}
+	if l.stopIfDockerAnswers(name, answer.Addresses) {
 		return false, nil
-	case !answer.Known:
-		l.explainUnknownName(ctx, name, client.ResolvConf, len(answer.Servers)+len(own) > 0)
+	}
+	if !answer.Known {
+		hasServers := len(answer.Servers)+len(custom) > 0
+		l.explainUnknownName(ctx, name, config.ResolvConf, hasServers)
 		return false, nil
 	}
 
-	if !l.takeAnswer(ctx, name, answer, client.ResolvConf) {
+	if !l.takeAnswer(ctx, name, answer, config.ResolvConf) {
 		return false, nil
 	}
 
@@ -74,7 +80,7 @@ func (l nameLookup) resolveName(ctx context.Context, name string) (known bool, e
 		}
 	}
 
-	l.noteProxy(client, name)
+	l.noteProxy(config, name)
 	return true, nil
 }
 
@@ -82,16 +88,7 @@ func (l nameLookup) resolveName(ctx context.Context, name string) (known bool, e
 // none of the addresses, or if the DNS server that the sender really asks does not resolve the name.
 func (l nameLookup) takeAnswer(ctx context.Context, name string, answer engine.Resolution, resolvConf []byte) bool {
 	where := l.packet.describeSender()
-	var texts []string
-	for _, address := range answer.Addresses {
-		texts = append(texts, address.String())
-		first := !l.packet.destination.IsValid() || (l.packet.destination.Is6() && address.Is4())
-		_, _, routed := l.senderRoute(address)
-		if l.packet.matchesFamily(address) && first && (routed || !l.packet.destination.IsValid()) {
-			l.packet.destination = address
-		}
-	}
-
+	l.packet.destination = l.preferredAddress(answer.Addresses)
 	if !l.packet.destination.IsValid() {
 		l.trace.drop(where, fmt.Sprintf("%q resolves, but to no address that the source can use", name),
 			"connect both to a network on which they share an IP family: "+
@@ -102,20 +99,43 @@ func (l nameLookup) takeAnswer(ctx context.Context, name string, answer engine.R
 		return l.confirmWithCustomServers(ctx, resolvConf, name)
 	}
 
-	if l.packet.container.Namespace.Kind == cnm.Handover && l.packet.container.Runtime.Namespace != "" &&
-		!answer.Serving {
+	sb := l.packet.container
+	asksDockerDNS := isDockerContainer(sb) && sb.Runtime.Namespace != "" && !answer.Serving
+	if asksDockerDNS {
 		return l.confirmWithDocker(ctx, name)
 	}
 
+	var texts []string
+	for _, address := range answer.Addresses {
+		texts = append(texts, address.String())
+	}
 	what := fmt.Sprintf("its DNS server answers %q with %s, from network %s",
 		name, strings.Join(texts, ", "), strings.Join(answer.Networks, ", "))
 	l.trace.note(where, what)
 	return true
 }
 
-// tryHostsFile reports whether the sender's /etc/hosts overrides a name, and if so makes that address the destination.
-// An address in usual, which holds the DNS answer, does not count as an override.
-func (l nameLookup) tryHostsFile(hosts []byte, name string, usual []netip.Addr) bool {
+// preferredAddress returns the first address that suits the source's IP family, or the zero Addr. An IPv6 address gives
+// way to a later IPv4 address to which the sender has a route.
+func (l nameLookup) preferredAddress(addresses []netip.Addr) netip.Addr {
+	var chosen netip.Addr
+	for _, address := range addresses {
+		if !l.packet.matchesFamily(address) {
+			continue
+		}
+
+		_, _, hasRoute := l.senderRoute(address)
+		replacesIPv6 := chosen.Is6() && address.Is4() && hasRoute
+		if !chosen.IsValid() || replacesIPv6 {
+			chosen = address
+		}
+	}
+	return chosen
+}
+
+// tryHostsFile looks up a name in hosts, the content of the sender's /etc/hosts. If the file gives an address that is
+// not among dnsAddresses, tryHostsFile makes it the packet's destination, adds a step, and returns true.
+func (l nameLookup) tryHostsFile(hosts []byte, name string, dnsAddresses []netip.Addr) bool {
 	var found netip.Addr
 	for line := range strings.Lines(string(hosts)) {
 		line, _, _ = strings.Cut(line, "#")
@@ -124,18 +144,18 @@ func (l nameLookup) tryHostsFile(hosts []byte, name string, usual []netip.Addr) 
 			continue
 		}
 		address, err := netip.ParseAddr(fields[0])
-		if err == nil && l.packet.matchesFamily(address.Unmap()) && !found.Is4() {
+		if err == nil && l.packet.matchesFamily(address.Unmap()) && !found.Is4() { // the first IPv4 entry wins
 			found = address.Unmap().WithZone("")
 		}
 	}
 
-	if !found.IsValid() || slices.Contains(usual, found) {
+	if !found.IsValid() || slices.Contains(dnsAddresses, found) {
 		return false
 	}
 
 	what := fmt.Sprintf("its hosts file gives %q the address %s", name, found)
-	if len(usual) > 0 {
-		what += fmt.Sprintf(", and hides the address %s that DNS has", usual[0])
+	if len(dnsAddresses) > 0 {
+		what += fmt.Sprintf(", and hides the address %s that DNS has", dnsAddresses[0])
 	}
 
 	l.packet.destination = found
@@ -147,7 +167,8 @@ func containsName(names []string, name string) bool {
 	return slices.ContainsFunc(names, func(other string) bool { return strings.EqualFold(other, name) })
 }
 
-// customServers returns the name servers in a container's resolv.conf, or nil if it asks the embedded one first.
+// customServers returns the name servers in a container's resolv.conf if they bypass the embedded DNS server. It
+// returns nil if the file names the embedded server first.
 func customServers(resolvConf []byte) []netip.Addr {
 	if servers := diag.ServersIn(resolvConf); len(servers) > 0 && servers[0] != diag.EmbeddedServer() {
 		return servers
@@ -167,20 +188,25 @@ func (l nameLookup) lookUp(ctx context.Context, server netip.Addr, name string) 
 	return resolver.Query(ctx, conn, name, l.packet.destination.Is6())
 }
 
-// lookUpInDomains is lookUp for the name itself, and then for the name in each search domain.
+// lookUpInDomains asks a server for the name itself, and then for the name in each search domain. It stops at the first
+// error or address.
 func (l nameLookup) lookUpInDomains(
 	ctx context.Context, server netip.Addr, name string, domains []string,
 ) ([]netip.Addr, error) {
 	const maxSearch = 6 // the C library's traditional limit
 	addresses, err := l.lookUp(ctx, server, name)
-	for i := 0; err == nil && len(addresses) == 0 && i < min(len(domains), maxSearch); i++ {
-		addresses, err = l.lookUp(ctx, server, name+"."+domains[i])
+	for _, domain := range domains[:min(len(domains), maxSearch)] {
+		if err != nil || len(addresses) > 0 {
+			break
+		}
+		addresses, err = l.lookUp(ctx, server, name+"."+domain)
 	}
 	return addresses, err
 }
 
 // confirmWithCustomServers checks that a name which dnet resolves also resolves at the servers in the sender's own
-// resolv.conf. It reports whether the trace continues.
+// resolv.conf. It reports whether the trace continues. If their answer differs from dnet's, it becomes the packet's
+// destination.
 func (l nameLookup) confirmWithCustomServers(ctx context.Context, resolvConf []byte, name string) bool {
 	servers := customServers(resolvConf)
 	search := resolvconf.Parse(resolvConf).Search
@@ -228,7 +254,8 @@ func (l nameLookup) tryExtraHosts(name string) bool {
 }
 
 // confirmWithDocker checks that a name which dnet resolves also resolves at Docker's DNS server, which the sending
-// container asks. It reports whether the trace continues.
+// container asks. It reports whether the trace continues. If Docker's answer differs from dnet's, it becomes the
+// packet's destination.
 func (l nameLookup) confirmWithDocker(ctx context.Context, name string) bool {
 	addresses, err := l.options.Engine.Inside().Naming.AskDocker(ctx, l.packet.container, name,
 		l.packet.destination.Is6())
@@ -253,24 +280,34 @@ func (l nameLookup) confirmWithDocker(ctx context.Context, name string) bool {
 
 // noteProxy adds a step if the sender has an HTTP proxy variable, and no_proxy does not exempt the destination's name.
 // It marks the outcome as doubtful only for common HTTP ports.
-func (l nameLookup) noteProxy(c survey.Client, name string) {
-	if c.Proxy == "" || l.packet.protocol != netstate.TCP {
+func (l nameLookup) noteProxy(config survey.Client, name string) {
+	if config.Proxy == "" || l.packet.protocol != netstate.TCP {
 		return
 	}
 
-	for exception := range strings.SplitSeq(strings.ToLower(c.NoProxy), ",") {
-		exception = strings.TrimSuffix(strings.TrimSpace(exception), fmt.Sprint(":", l.packet.port))
-		if exception == "*" ||
-			(exception != "" && strings.HasSuffix("."+strings.ToLower(name), "."+strings.TrimLeft(exception, "*."))) {
-			return
-		}
+	if matchesNoProxy(config.NoProxy, name, l.packet.port) {
+		return
 	}
 
 	what := fmt.Sprintf("it has the variable %s, and no_proxy lacks %q, "+
-		"so its HTTP clients may connect to that proxy instead", c.Proxy, name)
+		"so its HTTP clients may connect to that proxy instead", config.Proxy, name)
 	if slices.Contains([]uint16{80, 443, 8000, 8080, 8443}, l.packet.port) {
 		l.trace.doubt(l.packet.describeSender(), what, "add that name to the container's variable no_proxy")
 	} else {
 		l.trace.note(l.packet.describeSender(), what)
 	}
+}
+
+// matchesNoProxy reports whether a no_proxy list exempts a name and port. An entry is "*", or a domain with an optional
+// port. A domain covers its subdomains too.
+func matchesNoProxy(noProxy, name string, port uint16) bool {
+	for entry := range strings.SplitSeq(strings.ToLower(noProxy), ",") {
+		entry = strings.TrimSuffix(strings.TrimSpace(entry), fmt.Sprint(":", port))
+		domain := strings.TrimLeft(entry, "*.")
+		inDomain := entry != "" && strings.HasSuffix("."+strings.ToLower(name), "."+domain)
+		if entry == "*" || inDomain {
+			return true
+		}
+	}
+	return false
 }

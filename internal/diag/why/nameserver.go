@@ -5,49 +5,49 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// checkUpstreamServers queries the servers that resolve outside names for the sender: those in its own resolv.conf,
-// those set with --dns, or else the host's, as they were when Docker started the container. It returns false if they
-// are silent for a known reason.
+// checkUpstreamServers sends a test query to the servers that resolve outside names for the sender: those in its own
+// resolv.conf, those set with --dns, or else the host's. If they fail for a known reason, it records a drop and returns
+// false. If they are only silent, it adds a note.
 func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte) bool {
 	e := l.options.Engine.Inside()
 	namespace := l.packet.container.NamespacePath()
-	if namespace == "" || cnm.EgressOf(e.View(), l.packet.container).Selected() {
+	if namespace == "" || hasEgressPolicy(e.View(), l.packet.container) {
 		return true
 	}
-	if found := l.options.StaleServers(ctx, l.packet.container, resolvConf); found.What != "" {
-		l.trace.drop(l.packet.describeSender(), found.What, found.Fix)
+	if obstacle := l.options.StaleServers(ctx, l.packet.container, resolvConf); obstacle.What != "" {
+		l.trace.drop(l.packet.describeSender(), obstacle.What, obstacle.Fix)
 		return false
 	}
-	if l.SharedOnly {
+	if l.SharedOnly { // skip the test for another host's question
 		return true
 	}
 
-	own := customServers(resolvConf)
-	if own == nil {
-		own = l.ChosenServers(e, l.packet.container)
+	containerServers := customServers(resolvConf)
+	if containerServers == nil {
+		containerServers = l.ChosenServers(e, l.packet.container)
 	}
-	servers := own
-	if len(own) == 0 {
+	servers := containerServers
+	usesHostServers := len(containerServers) == 0
+	if usesHostServers {
 		namespace = e.HostNamespace()
 		servers, _ = l.options.NameServers() // doctor reports the error
 	}
 
 	queries := diag.QueryServers(ctx, namespace, servers...)
-	if len(own) == 0 && slices.ContainsFunc(queries, func(q diag.Query) bool { return q.Resolves }) {
+	if usesHostServers && slices.ContainsFunc(queries, func(q diag.Query) bool { return q.Resolves }) {
 		l.testDockerResolver(ctx, resolvConf)
 	}
 	if len(servers) == 0 || slices.ContainsFunc(queries, diag.Query.Answered) {
 		return true
 	}
 
-	if found := BlockedServers(l.Scene, l.options, l.packet.container, own); found.What != "" {
-		l.trace.drop(l.packet.describeSender(), found.What, found.Fix)
+	if obstacle := BlockedServers(l.Scene, l.options, l.packet.container, containerServers); obstacle.What != "" {
+		l.trace.drop(l.packet.describeSender(), obstacle.What, obstacle.Fix)
 		return false
 	}
 	what := fmt.Sprintf("its upstream name server %s does not answer a test query, "+
@@ -59,10 +59,13 @@ func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte)
 // testDockerResolver adds a step if a Docker container, whose upstream servers are unknown, cannot resolve the test
 // query that the host has resolved.
 func (l nameLookup) testDockerResolver(ctx context.Context, resolvConf []byte) {
-	if l.packet.container.Namespace.Kind != cnm.Handover || len(diag.InheritedServers(resolvConf)) > 0 {
+	upstreamIsKnown := len(diag.InheritedServers(resolvConf)) > 0
+	if !isDockerContainer(l.packet.container) || upstreamIsKnown {
 		return
 	}
-	if !diag.QueryServers(ctx, l.packet.container.NamespacePath(), diag.EmbeddedServer())[0].Resolves {
+
+	query := diag.QueryServers(ctx, l.packet.container.NamespacePath(), diag.EmbeddedServer())[0]
+	if !query.Resolves {
 		l.trace.note(l.packet.describeSender(),
 			"its DNS server does not resolve a test query, although the host's does; "+
 				"Docker keeps a container's upstream servers until the container restarts")
@@ -73,14 +76,15 @@ func (l nameLookup) testDockerResolver(ctx context.Context, resolvConf []byte) {
 // Docker container's own resolv.conf.
 func (l nameLookup) lookUpAdvice(name string) string {
 	command := shellcmd.New("dnet exec", l.packet.container.Called()).Program("getent", "ahosts", name).String()
-	if l.packet.container.Namespace.Kind == cnm.Handover {
+	if isDockerContainer(l.packet.container) {
 		command = shellcmd.Line("docker exec", l.packet.container.Called(), "getent", "ahosts", name)
 	}
 	return "retry with an address of that name; to look it up: " + command
 }
 
-// checkKillSwitch reports whether the host forwards the sending container's DNS queries to upstream servers. The host
-// refuses if the container's own firewall or VPN would block such queries.
+// checkKillSwitch reports whether the host forwards the sending container's DNS queries to upstream servers, and
+// records a drop if not. The host holds the queries back ("detains" them) if the container's own firewall or VPN would
+// block them, as a kill switch does.
 func (l nameLookup) checkKillSwitch(ctx context.Context, name string) bool {
 	switch l.options.Engine.Inside().Naming.Detention(ctx, l.packet.container.ID) {
 	case resolver.Detained:

@@ -15,23 +15,24 @@ import (
 // outboundCheck tests whether packets really leave the host, and whether replies come back.
 type outboundCheck struct{ state }
 
-// locateQueryLoss uses the neighbour table and conntrack to find how far a container's unanswered DNS query got, when
-// no rule explains the loss. general is true if the cause affects other destinations too.
+// locateQueryLoss uses the container's neighbour table and the host's conntrack table to find how far an unanswered DNS
+// query got, when no rule explains the loss. affectsAll is true if the cause affects other destinations too.
 func (oc outboundCheck) locateQueryLoss(
-	ctx context.Context, e engine.Inside, q diag.Query,
-) (_ diag.Obstacle, general bool) {
+	ctx context.Context, e engine.Inside, query diag.Query,
+) (_ diag.Obstacle, affectsAll bool) {
 	const restart = "restart the container, or run: dnet repair"
-	if !q.From.IsValid() {
+	if !query.From.IsValid() { // the query's socket got no source address
 		return diag.Obstacle{What: "the container has no route to it", Fix: restart}, true
 	}
 
-	// Without it, the host's conntrack still tells something.
-	space, _ := survey.Look(ctx, oc.packet.container.NamespacePath())
-	route, _ := space.Way(q.To.Addr())
-	hop := cmp.Or(route.Gateway, q.To.Addr())
-	if slices.ContainsFunc(space.Neighbors, func(n survey.Neighbor) bool {
+	// If the namespace cannot be read, no neighbour matches, and conntrack decides below.
+	namespace, _ := survey.Look(ctx, oc.packet.container.NamespacePath())
+	route, _ := namespace.Way(query.To.Addr())
+	hop := cmp.Or(route.Gateway, query.To.Addr())
+	hopIsSilent := slices.ContainsFunc(namespace.Neighbors, func(n survey.Neighbor) bool {
 		return n.Address == hop && (n.State == "INCOMPLETE" || n.State == "FAILED")
-	}) {
+	})
+	if hopIsSilent {
 		return diag.Obstacle{
 			What: fmt.Sprintf("the container's next hop %s does not answer ARP or neighbour discovery on %s", hop,
 				route.Link),
@@ -39,13 +40,19 @@ func (oc outboundCheck) locateQueryLoss(
 		}, true
 	}
 
-	switch to, replied, err := survey.ReplyTo(ctx, e.HostNamespace(), q.From, q.To); {
-	case err != nil || oc.packet.inLink == "":
+	replyAddress, replied, err := survey.ReplyTo(ctx, e.HostNamespace(), query.From, query.To)
+	bypassesHost := oc.packet.inLink == "" // as on a macvlan network
+	tracked := replyAddress.IsValid()
+	lacksSNAT := replyAddress == query.From.Addr()
+	fromDockerBridge := oc.Bridges[oc.packet.inLink] == nil
+
+	switch {
+	case err != nil || bypassesHost:
 		return diag.Obstacle{
 			What: "the query leaves the container, and no reply comes",
 			Fix:  "check the routers and firewalls on its way",
 		}, false
-	case !to.IsValid():
+	case !tracked:
 		return diag.Obstacle{
 			What: fmt.Sprintf("the query leaves the container, but the host does not forward it from link %q, "+
 				"or does not track it, which NAT needs", oc.packet.inLink),
@@ -56,37 +63,39 @@ func (oc outboundCheck) locateQueryLoss(
 			What: "the reply reaches the host, which does not forward it to the container",
 			Fix:  "check the uplink's rp_filter, and the forward chains: nft list ruleset",
 		}, false
-	case to == q.From.Addr() && oc.Bridges[oc.packet.inLink] == nil:
+	case lacksSNAT && fromDockerBridge:
 		return diag.Obstacle{
 			What: fmt.Sprintf("packets leave the host without NAT, from %s: "+
-				"Docker's masquerading rule for bridge %q is missing, as after a flush of the ruleset", to,
+				"Docker's masquerading rule for bridge %q is missing, as after a flush of the ruleset", replyAddress,
 				oc.packet.inLink),
 			Fix: "restart Docker, which writes its rules again: systemctl restart docker",
 		}, true
-	case to == q.From.Addr():
+	case lacksSNAT:
 		return diag.Obstacle{
-			What: fmt.Sprintf("packets leave the host without NAT, from %s, and no reply comes", to),
+			What: fmt.Sprintf("packets leave the host without NAT, from %s, and no reply comes", replyAddress),
 			Fix:  "route that subnet to this host, or let the network masquerade",
 		}, false
 	default:
 		return diag.Obstacle{
-			What: fmt.Sprintf("the query leaves the host from %s, and no reply comes", to),
+			What: fmt.Sprintf("the query leaves the host from %s, and no reply comes", replyAddress),
 			Fix:  "check that this address is the host's, and the firewalls on the way",
 		}, false
 	}
 }
 
-// checkGatewayARP reports whether the router that gets the packet from the host answers ARP, or cannot be asked.
+// checkGatewayARP sends ARP requests to the gateway of the host's route. If none is answered, it records a drop and
+// returns false. It returns true if the test is needless or impossible.
 func (oc outboundCheck) checkGatewayARP(e engine.Inside) bool {
 	route := oc.trace.routeTaken
-	if !route.Gateway.IsValid() || slices.ContainsFunc(oc.Machine.Host.Neighbors, func(n survey.Neighbor) bool {
+	hasStaticEntry := slices.ContainsFunc(oc.Machine.Host.Neighbors, func(n survey.Neighbor) bool {
 		return n.Address == route.Gateway && n.State == "PERMANENT"
-	}) {
+	})
+	if !route.Gateway.IsValid() || hasStaticEntry {
 		return true
 	}
 
-	mac, err := survey.Claimant(e.HostNamespace(), route.Link, oc.HostAddress(route.Link, false), route.Gateway, nil,
-		diag.ProbeTime)
+	source := oc.HostAddress(route.Link, forIPv4)
+	mac, err := survey.Claimant(e.HostNamespace(), route.Link, source, route.Gateway, nil, diag.ProbeTime)
 	if err != nil || !mac.IsZero() {
 		return true
 	}
@@ -96,7 +105,8 @@ func (oc outboundCheck) checkGatewayARP(e engine.Inside) bool {
 	return false
 }
 
-// confirmOutbound looks for evidence that a packet which no rule stops does leave the host, and that replies come back.
+// confirmOutbound tests the path of a packet that leaves the host, without contacting its destination. The host's
+// gateway must answer ARP. A sending container must also get a reply from an outside name server that answers the host.
 func (oc outboundCheck) confirmOutbound(ctx context.Context, o diag.Options) {
 	e := o.Engine.Inside()
 	if oc.trace.outcome.end != leftHost || oc.SharedOnly {
@@ -111,39 +121,46 @@ func (oc outboundCheck) confirmOutbound(ctx context.Context, o diag.Options) {
 		return
 	}
 
-	traces := make(map[netip.Addr]*walk)
-	var servers []netip.Addr
-	for _, server := range oc.OutsideServers(o) {
-		t := newQueryWalk(oc.Scene, o, oc.packet.container, server)
-		traces[server] = t
-		if oc.packet.matchesFamily(server) && t.exitKey(e.View()) != "" && t.inside().checkSender(ctx) {
-			t.sendPacket()
-		}
-		// A query must be allowed, and take the same path as the packet.
-		if t.trace.outcome.end == leftHost && t.packet.inLink == oc.packet.inLink &&
-			t.trace.routeTaken.Link == oc.trace.routeTaken.Link {
-			servers = append(servers, server)
-		}
-	}
-
+	servers, walks := oc.serversOnSamePath(ctx, o)
 	server := diag.FirstAnswering(ctx, e, servers)
 	if !server.IsValid() {
 		return
 	}
 
-	q := diag.QueryServers(ctx, oc.packet.container.NamespacePath(), server)[0]
-	if q.Answered() {
-		oc.trace.addStep(oc.packet.describeSender(),
-			fmt.Sprintf("the host's name server %s answers it by the same route", server), "", pass)
+	query := diag.QueryServers(ctx, oc.packet.container.NamespacePath(), server)[0]
+	if query.Answered() {
+		oc.trace.pass(oc.packet.describeSender(),
+			fmt.Sprintf("the host's name server %s answers it by the same route", server))
 		return
 	}
 
-	cause, general := traces[server].outbound().locateQueryLoss(ctx, e, q)
+	cause, affectsAll := walks[server].outbound().locateQueryLoss(ctx, e, query)
 	what := fmt.Sprintf("the name server %s answers the host, but not this container: %s", server, cause.What)
-	if general {
+	if affectsAll {
 		oc.trace.outcome.end = stopped
 		oc.trace.drop(oc.packet.describeSender(), what, cause.Fix)
 	} else {
 		oc.trace.doubt(oc.packet.describeSender(), what, cause.Fix)
 	}
+}
+
+// serversOnSamePath returns the outside name servers that the sending container may query over the same host links as
+// the traced packet takes. It also returns the simulated query to each server.
+func (oc outboundCheck) serversOnSamePath(ctx context.Context, o diag.Options) ([]netip.Addr, map[netip.Addr]*walk) {
+	var servers []netip.Addr
+	walks := make(map[netip.Addr]*walk)
+	for _, server := range oc.OutsideServers(o) {
+		w := newQueryWalk(oc.Scene, o, oc.packet.container, server)
+		walks[server] = w
+		meantToReach := oc.packet.matchesFamily(server) && w.exitKey(o.Engine.View()) != ""
+		if meantToReach && w.inside().checkSender(ctx) {
+			w.sendPacket()
+		}
+
+		sameLinks := w.packet.inLink == oc.packet.inLink && w.trace.routeTaken.Link == oc.trace.routeTaken.Link
+		if w.trace.outcome.end == leftHost && sameLinks {
+			servers = append(servers, server)
+		}
+	}
+	return servers, walks
 }

@@ -45,6 +45,7 @@ func (o outcome) passes() bool { return o.end >= closedContainerPort }
 // noListener reports whether the packet ends at a port on which no process listens.
 func (o outcome) noListener() bool { return o.end == closedContainerPort || o.end == closedHostPort }
 
+// weaken makes the outcome less certain. It never makes it more certain.
 func (o *outcome) weaken(to certainty) { o.certainty = max(o.certainty, to) }
 
 // String returns the value for httpapi.Explanation.Outcome.

@@ -51,11 +51,25 @@ type packet struct {
 	servicePacket *servicePacket
 }
 
+// describeSender names the sender for a step's Where field: `container "web"`, "host" or "outside".
 func (p *packet) describeSender() string {
 	if p.from == placeContainer {
 		return fmt.Sprintf("container %q", p.container.Called())
 	}
 	return p.from
+}
+
+// isForServicePort reports whether the packet was addressed to a port that a service publishes on this host.
+func (p *packet) isForServicePort() bool { return p.servicePacket != nil }
+
+// isSentByHost reports whether a host process, such as a proxy, sends the packet. Such a packet has no input link.
+func (p *packet) isSentByHost() bool { return p.inLink == "" }
+
+func (p *packet) isTCPOrUDP() bool { return p.protocol == netstate.TCP || p.protocol == netstate.UDP }
+
+// matchesPorts reports whether the packet has a firewall rule's protocol, and a port in the rule's range.
+func (p *packet) matchesPorts(rule netstate.Intent) bool {
+	return rule.Protocol == p.protocol && rule.Port <= p.port && p.port <= rule.PortEnd
 }
 
 // matchesFamily reports whether an address is in the same IP family as the packet's source. It returns true if the
@@ -64,6 +78,7 @@ func (p *packet) matchesFamily(address netip.Addr) bool {
 	return !p.source.IsValid() || p.source.Is4() == address.Is4()
 }
 
+// sourceText returns the source address for a message, or a phrase in its stead if the address is not known.
 func (p *packet) sourceText() string {
 	if p.source.IsValid() {
 		return p.source.String()
@@ -79,7 +94,8 @@ func (p *packet) portText() string {
 	return strconv.Itoa(int(p.port)) + "/" + p.protocol.String()
 }
 
-// interfaceOf returns the name of the sender's interface, which its runtime may have changed.
+// interfaceOf returns the name of the sender's interface for an endpoint. It prefers the live link with the source
+// address to the recorded name, because the runtime may have renamed the interface.
 func (p *packet) interfaceOf(ep *cnm.Endpoint) string {
 	return cmp.Or(diag.LinkWith(p.senderNamespace, p.source), ep.Interface)
 }
@@ -96,12 +112,17 @@ func (p *packet) findSocketOnPort(sockets []survey.Port, port uint16) (netip.Add
 }
 
 // socketMatcher returns a predicate for the sockets that would receive the packet at an address.
-func (p *packet) socketMatcher(at netip.AddrPort) func(survey.Port) bool {
-	return func(s survey.Port) bool {
-		address := s.Address.Addr()
-		same := address == at.Addr() || (address.IsUnspecified() && address.Is4() == at.Addr().Is4())
-		return same && s.Protocol == p.protocol && s.Address.Port() == at.Port()
+func (p *packet) socketMatcher(target netip.AddrPort) func(survey.Port) bool {
+	return func(socket survey.Port) bool {
+		samePort := socket.Protocol == p.protocol && socket.Address.Port() == target.Port()
+		return samePort && bindCovers(socket.Address.Addr(), target.Addr())
 	}
+}
+
+// bindCovers reports whether a port that is bound to an address receives packets for destination: the address is either
+// the destination itself or the wildcard of its IP family.
+func bindCovers(bound, destination netip.Addr) bool {
+	return bound == destination || (bound.IsUnspecified() && bound.Is4() == destination.Is4())
 }
 
 // listenerFlags returns the ss(8) flags that list the listening sockets of the packet's protocol, with their processes.

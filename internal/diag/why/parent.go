@@ -12,7 +12,7 @@ import (
 // isolationOf reports whether the mode of a macvlan or ipvlan link isolates it from other links on the same parent. The
 // first result is true in private mode, where the links cannot communicate at all. The second is true in VEPA mode,
 // where they communicate only through an external switch.
-func isolationOf(l netstate.Link) (never, bySwitch bool) {
+func isolationOf(l netstate.Link) (private, vepa bool) {
 	mode := l.Mode
 	if l.Kind == netstate.IPvlan {
 		mode = l.Flag
@@ -25,33 +25,34 @@ func describeParent(l netstate.Link) string {
 }
 
 // sendThroughParent follows a packet sent through a macvlan or ipvlan interface. Such packets bypass the host's IP
-// stack and firewall.
-func (w *walk) sendThroughParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
+// stack and firewall. gateway is that of the sender's route, if the route has one.
+func (w *walk) sendThroughParent(ep *cnm.Endpoint, link netstate.Link, gateway netip.Addr) {
 	w.trace.note(w.packet.describeSender(),
 		fmt.Sprintf("sends from %s through its interface %q on network %q, attached to %s",
 			w.packet.source, w.packet.interfaceOf(ep), w.NetworkName(ep.NetworkID), describeParent(link)))
 	nextHop := w.packet.destination
 	n := w.Networks[ep.NetworkID]
-	if hop.IsValid() && !hop.IsUnspecified() { // an unspecified hop means an on-link route
-		nextHop = hop
+	if gateway.IsValid() && !gateway.IsUnspecified() { // an unspecified gateway means an on-link route
+		nextHop = gateway
 	}
 
 	network := w.describeNetwork(ep.NetworkID)
-	to := w.Holder(nextHop)
+	receiver := w.Holder(nextHop)
+	toLocalSibling := receiver != nil && receiver.NetworkID == ep.NetworkID && nextHop == w.packet.destination
 	switch {
-	case to != nil && to.NetworkID == ep.NetworkID && nextHop == w.packet.destination:
-		never, bySwitch := isolationOf(link)
-		if never {
+	case toLocalSibling:
+		private, vepa := isolationOf(link)
+		if private {
 			w.trace.drop(network, "its containers are isolated from each other (mode private)",
 				"re-create the network in bridge mode")
 			return
 		}
-		if bySwitch {
+		if vepa {
 			w.trace.note(network,
 				"its containers reach each other only through an external switch, "+
 					"which must support hairpin forwarding (mode vepa)")
 		}
-		w.reachEndpoint(to, sender{address: w.packet.source})
+		w.reachEndpoint(receiver, sender{address: w.packet.source})
 	case w.Machine.Host.Local(nextHop):
 		// The packet reaches the host through the shim link if the host answers the neighbour request for the next hop
 		// on that link. For IPv4, Linux answers ARP for all of its addresses on any link (arp_ignore). For IPv6, it
@@ -99,14 +100,16 @@ func (w *walk) receiveThroughParent(ep *cnm.Endpoint, link netstate.Link) {
 	w.reachEndpoint(ep, sender{address: w.packet.source})
 }
 
-// whyParentBlocks returns the reason why the host cannot reach a macvlan or ipvlan container, or "" if the host can.
-// The "by" parameter names the output link of the host's route to the container.
-func (w *walk) whyParentBlocks(ep *cnm.Endpoint, by string) string {
+// whyParentBlocks returns the reason why the host cannot reach a macvlan or ipvlan container, or "" if it can. outLink
+// is the link of the host's route to the container, and must be the network's shim link.
+func (w *walk) whyParentBlocks(ep *cnm.Endpoint, outLink string) string {
 	link := w.macvlanLink(ep)
-	if n := w.Networks[ep.NetworkID]; link.Name == "" || (n != nil && w.shimOf(n) == by) {
+	n := w.Networks[ep.NetworkID]
+	throughShim := n != nil && w.shimOf(n) == outLink
+	if link.Name == "" || throughShim {
 		return ""
 	}
 	return fmt.Sprintf("its route to %s goes through link %q, "+
 		"and the host cannot reach containers through their parent interface; "+
-		"for macvlan, use the option com.docker.network.macvlan.host_shim", w.packet.destination, by)
+		"for macvlan, use the option com.docker.network.macvlan.host_shim", w.packet.destination, outLink)
 }

@@ -28,21 +28,23 @@ type sender struct {
 // checkIngress reports whether an endpoint's policies allow the traced packet. If they do not, it adds a trace step
 // that names the policies, and advice on how to allow the packet.
 func (pc policyCheck) checkIngress(ep *cnm.Endpoint, from sender) bool {
-	var selecting []uint32
+	var policyNumbers []uint32
 	for _, part := range pc.Records.Parts(ep.Owner()) {
-		for _, i := range part.Intents {
-			if i.Kind == netstate.Restrict {
-				selecting = append(selecting, i.PolicyNumber)
+		for _, rule := range part.Intents {
+			if rule.Kind == netstate.Restrict { // attaches a policy to the endpoint
+				policyNumbers = append(policyNumbers, rule.PolicyNumber)
 			}
 		}
 	}
 
+	// The policies that a published port inherits from the container's other networks see only an address, never a
+	// neighbour. Behind the userland proxy, all policies judge the proxy's client.
 	client := sender{address: pc.packet.source}
 	if pc.packet.proxyClient != nil {
 		from = *pc.packet.proxyClient
 		client = *pc.packet.proxyClient
 	}
-	return pc.checkPolicies(selecting, ep, from) && pc.checkInheritedPolicies(selecting, ep, client)
+	return pc.checkPolicies(policyNumbers, ep, from) && pc.checkInheritedPolicies(policyNumbers, ep, client)
 }
 
 // inheritForBinding records which additional policies apply to a published port. A port that was published for a whole
@@ -55,95 +57,111 @@ func (pc policyCheck) inheritForBinding(b *cnm.PortBinding, entry *cnm.Endpoint)
 	}
 }
 
-// checkPolicies reports whether one of the given policies allows the traced packet to reach endpoint ep. The
-// "selecting" parameter lists the policies by their numbers in the firewall rules. If no policy allows the packet,
-// checkPolicies adds a trace step that names the policies, and advice on how to allow the packet.
-func (pc policyCheck) checkPolicies(selecting []uint32, ep *cnm.Endpoint, from sender) bool {
-	if len(selecting) == 0 || !pc.Filtered {
+// checkPolicies reports whether one of the given ingress policies allows the packet to reach endpoint ep, and adds a
+// step with the verdict. Policies are given by their numbers in the firewall rules. Without policies, or without a
+// firewall to enforce them, everything is allowed.
+func (pc policyCheck) checkPolicies(policyNumbers []uint32, ep *cnm.Endpoint, from sender) bool {
+	if len(policyNumbers) == 0 || !pc.Filtered {
 		return true
 	}
 
 	where := fmt.Sprintf("container %q", pc.Sandboxes[ep.SandboxID].Called())
-	var sends []string
-	for _, number := range selecting {
-		mayPort := pc.hasPolicyRule(number, func(i netstate.Intent) bool {
-			return i.Kind == netstate.PermitPorts && pc.coversPort(i)
+	var allowSourceOnly []string
+	for _, number := range policyNumbers {
+		allowsPort := pc.hasPolicyRule(number, func(rule netstate.Intent) bool {
+			return rule.Kind == netstate.PermitPorts && pc.coversPort(rule)
 		})
-		maySend := pc.permitsSource(number, from)
-		if mayPort && maySend {
+		allowsSource := pc.permitsSource(number, from)
+		if allowsPort && allowsSource {
 			pc.trace.addStep(where, "its policies allow the packet", pc.policyName(number), pass)
 			return true
 		}
-		if maySend {
-			sends = append(sends, pc.policyName(number))
+		if allowsSource {
+			allowSourceOnly = append(allowSourceOnly, pc.policyName(number))
 		}
 	}
 
-	if selecting[0] == 0 {
-		pc.trace.addStep(where, "it accepts no connections until its runtime reports its labels", "", drop)
-		pc.trace.advice = "if this persists, find the cause: dnet doctor"
+	if policyNumbers[0] == labelsPendingPolicy {
+		pc.trace.drop(where, "it accepts no connections until its runtime reports its labels",
+			"if this persists, find the cause: dnet doctor")
 		return false
 	}
 
-	var names []string
-	for _, number := range selecting {
-		names = append(names, pc.policyName(number))
-	}
-
-	who := "an unspecified source address"
-	if from.address.IsValid() {
-		who = from.address.String()
-	}
-
-	what := fmt.Sprintf("it accepts only traffic that its policies allow, and none allows %s on %s",
-		who, pc.packet.portText())
-	if len(sends) > 0 {
-		what = fmt.Sprintf("%s allows %s, but not on %s", strings.Join(sends, " and "), who, pc.packet.portText())
-	}
-
-	pc.trace.addStep(where, what, strings.Join(names, ", "), drop)
-	pc.trace.advice = pc.advisePolicy(selecting[0], from)
-	if !from.address.IsValid() {
-		pc.trace.advice = "retry with the source address: " +
-			shellcmd.Line("dnet why ADDRESS",
-				cmp.Or(pc.packet.asked, targetText(pc.packet.destination.String(), pc.packet.port, pc.packet.protocol)))
-	}
+	pc.dropByPolicies(where, policyNumbers, allowSourceOnly, from)
 	return false
 }
 
-// permitsSource reports whether a policy allows a sender. Its containers may be listed under another policy's number.
-func (pc policyCheck) permitsSource(number uint32, from sender) bool {
-	list := number
-	share, is := pc.Intent(func(i netstate.Intent) bool { return i.Kind == netstate.Share && i.PolicyNumber == number })
-	if is {
-		list = share.Sources
+// labelsPendingPolicy is the number of the placeholder policy that blocks a container until its labels are known.
+const labelsPendingPolicy = 0
+
+// dropByPolicies records that none of the given policies allows the packet, with advice on how to allow it.
+// allowSourceOnly names the policies among them that allow the sender, but not the port.
+func (pc policyCheck) dropByPolicies(where string, policyNumbers []uint32, allowSourceOnly []string, from sender) {
+	var names []string
+	for _, number := range policyNumbers {
+		names = append(names, pc.policyName(number))
 	}
 
-	byPrefix := func(i netstate.Intent) bool {
-		return i.Kind == netstate.Permit && i.Prefix.IsValid() && from.matchesRule(i)
+	source := "an unspecified source address"
+	if from.address.IsValid() {
+		source = from.address.String()
 	}
-	byAddress := func(i netstate.Intent) bool {
-		return i.Kind == netstate.Permit && i.Source.IsValid() && from.matchesRule(i)
+
+	what := fmt.Sprintf("it accepts only traffic that its policies allow, and none allows %s on %s",
+		source, pc.packet.portText())
+	if len(allowSourceOnly) > 0 {
+		what = fmt.Sprintf("%s allows %s, but not on %s", strings.Join(allowSourceOnly, " and "), source,
+			pc.packet.portText())
 	}
-	return pc.hasPolicyRule(number, byPrefix) || pc.hasPolicyRule(list, byAddress)
+
+	pc.trace.addStep(where, what, strings.Join(names, ", "), drop)
+	pc.trace.advice = pc.advisePolicy(policyNumbers[0], from)
+	if !from.address.IsValid() {
+		target := cmp.Or(pc.packet.asked,
+			targetText(pc.packet.destination.String(), pc.packet.port, pc.packet.protocol))
+		pc.trace.advice = "retry with the source address: " + shellcmd.Line("dnet why ADDRESS", target)
+	}
 }
 
-func (pc policyCheck) hasPolicyRule(number uint32, fits func(netstate.Intent) bool) bool {
-	_, is := pc.Intent(func(i netstate.Intent) bool { return i.PolicyNumber == number && fits(i) })
-	return is
+// permitsSource reports whether the policy with the given number allows a sender, by a subnet or by a container's
+// address. Policies can share one list of container addresses; a Share rule then names the policy that owns the list.
+func (pc policyCheck) permitsSource(number uint32, from sender) bool {
+	listOwner := number
+	share, isShared := pc.Intent(func(rule netstate.Intent) bool {
+		return rule.Kind == netstate.Share && rule.PolicyNumber == number
+	})
+	if isShared {
+		listOwner = share.Sources
+	}
+
+	byPrefix := func(rule netstate.Intent) bool {
+		return rule.Kind == netstate.Permit && rule.Prefix.IsValid() && from.matchesRule(rule)
+	}
+	byAddress := func(rule netstate.Intent) bool {
+		return rule.Kind == netstate.Permit && rule.Source.IsValid() && from.matchesRule(rule)
+	}
+	return pc.hasPolicyRule(number, byPrefix) || pc.hasPolicyRule(listOwner, byAddress)
+}
+
+// hasPolicyRule reports whether the policy with the given number has a matching firewall rule.
+func (pc policyCheck) hasPolicyRule(number uint32, matches func(netstate.Intent) bool) bool {
+	_, found := pc.Intent(func(rule netstate.Intent) bool { return rule.PolicyNumber == number && matches(rule) })
+	return found
 }
 
 // coversPort reports whether a firewall rule of kind PermitPorts covers the packet's protocol and port.
-func (pc policyCheck) coversPort(i netstate.Intent) bool {
-	return i.Protocol == 0 ||
-		(i.Protocol == pc.packet.protocol && i.Port <= pc.packet.port && pc.packet.port <= i.PortEnd)
+func (pc policyCheck) coversPort(rule netstate.Intent) bool {
+	allowsAllProtocols := rule.Protocol == 0
+	return allowsAllProtocols || pc.packet.matchesPorts(rule)
 }
 
-func (s sender) matchesRule(i netstate.Intent) bool {
+// matchesRule reports whether a Permit rule covers the sender. A rule for one container's address counts only within
+// the network. An unknown sender matches only a rule for all addresses.
+func (s sender) matchesRule(rule netstate.Intent) bool {
 	if !s.address.IsValid() {
-		return i.Prefix.IsValid() && i.Prefix.Bits() == 0
+		return rule.Prefix.IsValid() && rule.Prefix.Bits() == 0
 	}
-	return (i.Source == s.address && s.neighbour) || (i.Prefix.IsValid() && i.Prefix.Contains(s.address))
+	return (rule.Source == s.address && s.neighbour) || (rule.Prefix.IsValid() && rule.Prefix.Contains(s.address))
 }
 
 // policyOf returns the policy that firewall rules refer to by the given number, and its network, or two nils.
@@ -185,7 +203,8 @@ func (pc policyCheck) advisePolicy(number uint32, from sender) string {
 			Flag("--port", pc.packet.portText()).String()
 }
 
-// labelsAt returns the user-assigned labels of the container that has an address in a network.
+// labelsAt returns labels by which a suggested policy can select the container, on any host, that has an address in a
+// network.
 func (pc policyCheck) labelsAt(n *cnm.Network, address netip.Addr) map[string]string {
 	var all map[string]string
 	for _, ep := range pc.Records.Endpoints {
@@ -195,20 +214,28 @@ func (pc policyCheck) labelsAt(n *cnm.Network, address netip.Addr) map[string]st
 	}
 
 	if pc.remoteEndpoints != nil {
-		for _, p := range pc.remoteEndpoints(n.ID) {
-			if slices.Contains(p.Addresses, address) {
-				all = p.Labels
+		for _, remote := range pc.remoteEndpoints(n.ID) {
+			if slices.Contains(remote.Addresses, address) {
+				all = remote.Labels
 			}
 		}
 	}
 
+	return selectorLabels(all)
+}
+
+// selectorLabels returns those of a container's labels that suit a policy's selector. The name label is kept only if no
+// other label remains, because the others describe the container's role.
+func selectorLabels(all map[string]string) map[string]string {
 	out := maps.Clone(all)
-	// Drop labels with dotted keys, which container runtimes and tools set.
+	// Runtimes and tools set the dotted keys, and a comma would split the selector.
 	maps.DeleteFunc(out, func(key, value string) bool {
 		return strings.Contains(key, ".") || strings.Contains(value, ",")
 	})
-	if name, _, _ := strings.Cut(out[cnm.LabelName], "\n"); len(out) > 1 || name == "" {
-		delete(out, cnm.LabelName) // prefer labels that describe the container's role
+
+	name, _, _ := strings.Cut(out[cnm.LabelName], "\n") // the label has one name per line
+	if len(out) > 1 || name == "" {
+		delete(out, cnm.LabelName)
 	} else {
 		out[cnm.LabelName] = name
 	}
@@ -235,71 +262,86 @@ func (pc policyCheck) checkRuntimeBridgeIngress(from sender) bool {
 		return true
 	}
 
-	var atGateway, ofService []uint32
+	onGatewayBridge := sb.Runtime.Uplink.Gateway != ""
+	throughDockerNAT := pc.packet.viaDockerPort && pc.packet.afterDNAT
+	var containerPolicies, servicePolicies []uint32
 	for _, ep := range pc.Members[sb.ID] {
-		for _, p := range cnm.Selecting(pc.Networks[ep.NetworkID], cnm.LabelsOf(ep, sb)) {
-			if sb.Runtime.Uplink.Gateway != "" || (pc.packet.viaDockerPort && pc.packet.afterDNAT) {
-				atGateway = append(atGateway, p.Number)
+		for _, policy := range cnm.Selecting(pc.Networks[ep.NetworkID], cnm.LabelsOf(ep, sb)) {
+			if onGatewayBridge || throughDockerNAT {
+				containerPolicies = append(containerPolicies, policy.Number)
 			}
-			if pc.packet.servicePacket != nil && pc.packet.servicePacket.service.Network.ID == ep.NetworkID {
-				ofService = append(ofService, p.Number)
+			if pc.packet.isForServicePort() && pc.packet.servicePacket.service.Network.ID == ep.NetworkID {
+				servicePolicies = append(servicePolicies, policy.Number)
 			}
 		}
 	}
 
-	ep := pc.Members[sb.ID][0]
-	from = sender{address: cmp.Or(pc.packet.proxyClient, &from).address}
-	client := from
+	if pc.packet.proxyClient != nil {
+		from = *pc.packet.proxyClient
+	}
+	from.neighbour = false // a runtime's bridge is outside the policies' networks
+	serviceClient := from
 	if pc.needsHairpinNAT(sb.Runtime.Uplink.Bridge) { // the service's own filter comes before the masquerade
-		client.address = pc.packet.servicePacket.Source
+		serviceClient.address = pc.packet.servicePacket.Source
 	}
 
-	judged := slices.Equal(atGateway, ofService) && client.address == from.address
-	return pc.checkPolicies(atGateway, ep, from) && (judged || pc.checkPolicies(ofService, ep, client))
+	ep := pc.Members[sb.ID][0] // any endpoint will do: it only names the container
+	if !pc.checkPolicies(containerPolicies, ep, from) {
+		return false
+	}
+	sameCheck := slices.Equal(containerPolicies, servicePolicies) && serviceClient.address == from.address
+	return sameCheck || pc.checkPolicies(servicePolicies, ep, serviceClient)
 }
 
-// inheritForService records which additional policies apply to a published service's port, whose traffic enters a
-// backend through the given endpoint.
-func (pc policyCheck) inheritForService(entry *cnm.Endpoint, networkID string) {
-	pc.packet.inherited = [][]*cnm.Endpoint{pc.attachmentsOf(entry.SandboxID).Displaced(entry)}
-	if entry.NetworkID != networkID {
-		var own []*cnm.Endpoint
+// inheritForService stores in packet.inherited the backend's other endpoints whose policies also guard a service's
+// published port. entry is the endpoint through which the traffic enters the backend.
+func (pc policyCheck) inheritForService(entry *cnm.Endpoint, serviceNetworkID string) {
+	// These endpoints would carry outside traffic if entry's network lacked the option one_interface.
+	displaced := pc.attachmentsOf(entry.SandboxID).Displaced(entry)
+	pc.packet.inherited = [][]*cnm.Endpoint{displaced}
+
+	if entry.NetworkID != serviceNetworkID {
+		var onServiceNetwork []*cnm.Endpoint
 		for _, ep := range pc.Members[entry.SandboxID] {
-			if ep.NetworkID == networkID {
-				own = append(own, ep)
+			if ep.NetworkID == serviceNetworkID {
+				onServiceNetwork = append(onServiceNetwork, ep)
 			}
 		}
-		pc.packet.inherited = append(pc.packet.inherited, own)
+		pc.packet.inherited = append(pc.packet.inherited, onServiceNetwork)
 	}
 }
 
-// checkInheritedPolicies reports whether each group of inherited policies allows the client. The bridge has already
-// applied the policies in "applied".
-func (pc policyCheck) checkInheritedPolicies(applied []uint32, ep *cnm.Endpoint, client sender) bool {
+// checkInheritedPolicies evaluates the policies that a published port inherits from the container's other endpoints,
+// and reports whether each group of them allows the client. checkedNumbers are the policies of ep itself, which the
+// caller has evaluated.
+func (pc policyCheck) checkInheritedPolicies(checkedNumbers []uint32, ep *cnm.Endpoint, client sender) bool {
 	for _, group := range pc.packet.inherited {
 		var numbers []uint32
 		for _, other := range group {
-			for _, p := range cnm.Selecting(pc.Networks[other.NetworkID],
-				cnm.LabelsOf(other, pc.Sandboxes[other.SandboxID])) {
-				numbers = append(numbers, p.Number)
+			labels := cnm.LabelsOf(other, pc.Sandboxes[other.SandboxID])
+			for _, policy := range cnm.Selecting(pc.Networks[other.NetworkID], labels) {
+				numbers = append(numbers, policy.Number)
 			}
 		}
-		// The bridge may know a neighbour by its labels, which count for nothing at a published port's filter.
-		repeats := slices.Equal(numbers, applied) && !pc.Networks[ep.NetworkID].OneInterface()
-		if !repeats && !pc.checkPolicies(numbers, ep, client) {
+
+		// With one_interface, even the same policies need a second check: the first may have allowed a neighbour by its
+		// labels, but a published port's filter goes by subnets alone.
+		alreadyChecked := slices.Equal(numbers, checkedNumbers) && !pc.Networks[ep.NetworkID].OneInterface()
+		if !alreadyChecked && !pc.checkPolicies(numbers, ep, client) {
 			return false
 		}
 	}
 	return true
 }
 
-// checkProxyFilter reports whether policies let the packet reach docker-proxy. It returns true if no proxy filter
-// covers the port.
+// checkProxyFilter reports whether ingress policies let the packet reach docker-proxy, and records a drop if not. A
+// FilterProxy rule closes the proxy's host port, and AllowProxy rules open it for some clients.
 func (pc policyCheck) checkProxyFilter() bool {
-	covers := func(i netstate.Intent) bool {
-		at := i.Target == pc.packet.destination || (i.Target.IsUnspecified() && i.Is6() == pc.packet.destination.Is6())
-		return at && i.Protocol == pc.packet.protocol && i.Port <= pc.packet.port && pc.packet.port <= i.PortEnd
+	covers := func(rule netstate.Intent) bool {
+		isWildcard := rule.Target.IsUnspecified() && rule.Is6() == pc.packet.destination.Is6()
+		return (isWildcard || rule.Target == pc.packet.destination) && pc.packet.matchesPorts(rule)
 	}
+
 	var rules []netstate.Intent
 	for _, sb := range pc.Records.Sandboxes {
 		if len(sb.Runtime.Published) > 0 && pc.Filtered {
@@ -309,16 +351,18 @@ func (pc policyCheck) checkProxyFilter() bool {
 		}
 	}
 
-	at := slices.IndexFunc(rules, func(i netstate.Intent) bool { return i.Kind == netstate.FilterProxy && covers(i) })
-	allows := func(i netstate.Intent) bool {
-		return i.Kind == netstate.AllowProxy && covers(i) && i.Prefix.Contains(pc.packet.source)
+	filterIndex := slices.IndexFunc(rules, func(rule netstate.Intent) bool {
+		return rule.Kind == netstate.FilterProxy && covers(rule)
+	})
+	allows := func(rule netstate.Intent) bool {
+		return rule.Kind == netstate.AllowProxy && covers(rule) && rule.Prefix.Contains(pc.packet.source)
 	}
-	if at < 0 || slices.ContainsFunc(rules, allows) {
+	if filterIndex < 0 || slices.ContainsFunc(rules, allows) {
 		return true
 	}
 
 	pc.trace.dropByRule(diag.PlaceHost,
 		"Docker publishes the port for a container whose policies do not allow the client, so docker-proxy does not get it",
-		rules[at].String(), pc.packet.adviseAfterDenial())
+		rules[filterIndex].String(), pc.packet.adviseAfterDenial())
 	return false
 }

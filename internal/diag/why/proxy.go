@@ -10,38 +10,40 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 )
 
-// followServiceProxy follows an IPv6 client of a published service through the userland proxy.
-func (w *walk) followServiceProxy(a engine.PublishedService) {
-	if !w.firewall().checkHostAfterDNAT(w.packet.inLink, "") {
+// followServiceProxy follows an IPv6 client of a published service through the userland proxy. The proxy opens an IPv4
+// connection, either directly to a local backend or to the service's port on this host.
+func (w *walk) followServiceProxy(service engine.PublishedService) {
+	if !w.firewall().checkHostInput() {
 		return
 	}
 
-	r := a.Relay(cmp.Or(w.packet.source, netip.IPv6Unspecified()))
-	if r.Refusal != 0 {
-		reason, advice := diag.ProxyRefusal(r.Refusal, a)
-		if r.Refusal == cnm.RelayDenied {
+	relay := service.Relay(cmp.Or(w.packet.source, netip.IPv6Unspecified()))
+	if relay.Refusal != 0 {
+		reason, advice := diag.ProxyRefusal(relay.Refusal, service)
+		if relay.Refusal == cnm.RelayDenied {
 			advice = w.packet.adviseAfterDenial()
 		}
-		what := fmt.Sprintf("the userland proxy of service %q refuses it: %s", a.Service, reason)
+		what := fmt.Sprintf("the userland proxy of service %q refuses it: %s", service.Service, reason)
 		w.trace.drop(diag.PlaceHost, what, advice)
 		return
 	}
 
 	what := fmt.Sprintf("the userland proxy of service %q accepts it and relays it to %s from the host's address",
-		a.Service, r.Target)
-	w.trace.addStep(diag.PlaceHost, what, "", translate)
-	w.packet.inLink = ""
-	w.packet.destination = r.Target.Addr()
-	w.packet.port = r.Target.Port()
+		service.Service, relay.Target)
+	w.trace.translate(diag.PlaceHost, what)
+	w.packet.inLink = "" // the proxy is a host process
+	w.packet.destination = relay.Target.Addr()
+	w.packet.port = relay.Target.Port()
 
-	if r.Direct {
+	if relay.Direct {
 		route, _ := w.Machine.Host.Way(w.packet.destination)
 		w.packet.proxyClient = &sender{address: w.packet.source}
-		w.packet.source = w.HostAddress(route.Link, false)
+		w.packet.source = w.HostAddress(route.Link, forIPv4)
 		w.routePacket()
 		return
 	}
 
+	// The host connects to its own IPv4 address, where the load balancer takes over.
 	w.packet.source = w.packet.destination
 	w.enterHostStack()
 }

@@ -16,17 +16,21 @@ import (
 func BlockedServers(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, servers []netip.Addr) (first diag.Obstacle) {
 	for _, server := range servers {
 		w := newQueryWalk(s, o, sb, server)
-		_, managed := w.networkContaining(server)
-		if !managed && server.IsGlobalUnicast() && w.exitKey(o.Engine.View()) != "" {
+		_, onDnetNetwork := w.networkContaining(server)
+		isOutside := !onDnetNetwork && server.IsGlobalUnicast()
+		meantToReach := isOutside && w.exitKey(o.Engine.View()) != ""
+		if meantToReach {
 			w.sendPacket()
 		}
-		found := w.trace.firstObstacle()
-		if found.What == "" || w.trace.outcome.noListener() { // this trace does not know published services
+
+		// A closed host port proves nothing: this walk does not know the ports that services publish.
+		obstacle := w.trace.firstObstacle()
+		if obstacle.What == "" || w.trace.outcome.noListener() {
 			return diag.Obstacle{}
 		}
 		first = cmp.Or(first, diag.Obstacle{
-			What: fmt.Sprintf("its queries do not reach its name server %s: %s", server, found.What),
-			Fix:  found.Fix,
+			What: fmt.Sprintf("its queries do not reach its name server %s: %s", server, obstacle.What),
+			Fix:  obstacle.Fix,
 		})
 	}
 	return first
@@ -42,11 +46,13 @@ func newQueryWalk(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, server netip.A
 	return w
 }
 
-// exitKey returns the key for [ExitOf], made of the sender's namespace kind and its outgoing network or bridge. It
-// returns "" if the sender may be cut off on purpose, as by an internal network or an egress policy.
+// exitKey returns a key that is equal for containers whose packets to the destination leave the host in the same way:
+// by the same network or runtime bridge. It returns "" if the sender may be cut off on purpose, as by an internal
+// network or an egress policy.
 func (w *walk) exitKey(v *cnm.View) string {
 	sb := w.packet.container
-	if sb.Access.Kind != "" || sb.Ingress || !cnm.IsConfigured(sb) || cnm.EgressOf(v, sb).Selected() {
+	isInfrastructure := isAccessSandbox(sb) || sb.Ingress
+	if isInfrastructure || !cnm.IsConfigured(sb) || hasEgressPolicy(v, sb) {
 		return ""
 	}
 
@@ -57,9 +63,9 @@ func (w *walk) exitKey(v *cnm.View) string {
 		return fmt.Sprint(sb.Namespace.Kind, " ", ep.NetworkID)
 	}
 
-	for _, own := range sb.Runtime.Uplink.Addresses() {
-		route, _ := w.Machine.Host.Way(own)
-		if own.Is4() == w.packet.destination.Is4() {
+	for _, address := range sb.Runtime.Uplink.Addresses() {
+		route, _ := w.Machine.Host.Way(address)
+		if address.Is4() == w.packet.destination.Is4() {
 			return "runtime " + route.Link
 		}
 	}
@@ -88,9 +94,9 @@ func BlockedOnHost(s *diag.Scene, o diag.Options, server netip.Addr) diag.Obstac
 	w := newQueryWalk(s, o, nil, server)
 	w.sendFromHost()
 	if w.trace.outcome.end == leftHost {
-		w.outbound().checkGatewayARP(o.Engine.Inside())
+		w.outbound().checkGatewayARP(o.Engine.Inside()) // records a drop if the gateway is silent
 	}
-	if w.trace.outcome.noListener() {
+	if w.trace.outcome.noListener() { // the query gets through, to a closed port
 		return diag.Obstacle{}
 	}
 	return w.trace.firstObstacle()
@@ -99,7 +105,7 @@ func BlockedOnHost(s *diag.Scene, o diag.Options, server netip.Addr) diag.Obstac
 // BrokenBridge returns an obstacle if the runtime's bridge by which a container reaches a destination is down.
 func BrokenBridge(s *diag.Scene, sb *cnm.Sandbox, to netip.Addr) diag.Obstacle {
 	w := newWalk(s, diag.Options{}, packet{destination: to})
-	w.checkRuntimeBridge(sb)
+	w.checkRuntimeBridge(sb) // records a drop if the bridge is down
 	return w.trace.firstObstacle()
 }
 
@@ -115,11 +121,13 @@ func LostQuery(
 		return diag.Obstacle{}, false
 	}
 
-	q := diag.QueryServers(ctx, sb.NamespacePath(), server)[0]
-	if q.Answered() || e.View().Sandbox(sb.ID) == nil {
+	query := diag.QueryServers(ctx, sb.NamespacePath(), server)[0]
+	removedMeanwhile := e.View().Sandbox(sb.ID) == nil
+	if query.Answered() || removedMeanwhile {
 		return diag.Obstacle{}, false
 	}
 
+	// Simulate the query, to find a rule or route that drops it.
 	w.sendPacket()
 	if w.trace.outcome.passes() {
 		w.checkKernelRoutes(ctx, e)
@@ -128,6 +136,7 @@ func LostQuery(
 		return cause, false
 	}
 
-	cause, general := w.outbound().locateQueryLoss(ctx, e, q)
-	return cause, !general && w.packet.inLink == ""
+	cause, affectsAll := w.outbound().locateQueryLoss(ctx, e, query)
+	bypassesHost := w.packet.inLink == ""
+	return cause, !affectsAll && bypassesHost
 }

@@ -6,32 +6,36 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
-// Receive traces a packet that another host sends to this host, starting at its arrival here.
+// Receive traces a packet that another host sends to this host, starting at its arrival here. It returns the report for
+// that host.
 func Receive(ctx context.Context, o diag.Options, p diag.RemotePacket) diag.Arrival {
-	forwarded := receiveForwarded(ctx, o, p)
-	if forwarded.Refused || p.Ingress != "" {
-		return forwarded
+	hostReport := receiveForwarded(ctx, o, p)
+	forPublishedService := p.Ingress != "" // then receiveForwarded has checked the backend too
+	if hostReport.Refused || forPublishedService {
+		return hostReport
 	}
 
 	v := o.Engine.View()
+	// From here on only the container is examined, so the scene has no survey of the host: its Machine is nil.
 	scene := diag.NewScene(o.Engine.Inside().Records(), nil, "")
 	w := newWalk(scene, diag.Options{}, receivedPacket(p))
 	w.remoteEndpoints = o.Engine.Inside().Elsewhere
-	w.trace.steps = forwarded.Steps
+	w.trace.steps = hostReport.Steps
 
 	for _, ep := range v.EndpointsOf(p.Network) {
 		if ep.SandboxID == "" || !diag.HasAddress(ep, p.Address) {
 			continue
 		}
 		w.trace.receiver = v.Sandbox(ep.SandboxID)
-		if p.Source.IsValid() && w.trace.receiver != nil &&
-			!w.policies().checkIngress(ep, sender{address: p.Source, neighbour: true}) {
+		canCheckPolicies := p.Source.IsValid() && w.trace.receiver != nil
+		if canCheckPolicies && !w.policies().checkIngress(ep, sender{address: p.Source, neighbour: true}) {
 			return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.advice}
 		}
 	}
@@ -42,28 +46,35 @@ func Receive(ctx context.Context, o diag.Options, p diag.RemotePacket) diag.Arri
 		return diag.Arrival{Steps: w.trace.steps, Gone: true}
 	}
 
+	return w.inspectReceiver(ctx, o, hostReport)
+}
+
+// inspectReceiver examines the firewall and sockets of the container that another host's packet has reached, and
+// returns the report for that host. hostReport is the result of this host's own firewall.
+func (w *walk) inspectReceiver(ctx context.Context, o diag.Options, hostReport diag.Arrival) diag.Arrival {
 	where := fmt.Sprintf("container %q", w.trace.receiver.Called())
-	inside, err := survey.Chains(ctx, w.trace.receiver.NamespacePath())
+	containerChains, err := survey.Chains(ctx, w.trace.receiver.NamespacePath())
 	if err != nil {
 		w.trace.drop(where, "it cannot be inspected, and may have exited: "+err.Error(), adviceRetry)
 		return diag.Arrival{Steps: w.trace.steps, Gone: true}
 	}
 	if w.inside().checkReceiver(ctx) {
 		w.inside().checkListeners(ctx)
-	} else if w.trace.outcome.certainty != untraceable {
+	} else if w.trace.outcome.certainty != untraceable { // dropped, rather than diverted
 		return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.advice}
 	}
 
-	out := diag.Arrival{
+	report := diag.Arrival{
 		Steps:   w.trace.steps,
 		Unheard: w.trace.outcome.noListener(),
 		Full:    w.trace.advice == fixFullQueue,
-		Unsure:  forwarded.Unsure || w.trace.outcome.certainty != certain,
+		Unsure:  hostReport.Unsure || w.trace.outcome.certainty != certain,
 	}
-	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains
-	out.Filters = slices.Concat(droppingChains(where, inside, p.Address),
-		droppingChains(diag.PlaceHost, host, p.Address))
-	return out
+	hostChains, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains
+	report.Filters = slices.Concat(
+		droppingChains(where, containerChains, w.packet.destination),
+		droppingChains(diag.PlaceHost, hostChains, w.packet.destination))
+	return report
 }
 
 func receivedPacket(p diag.RemotePacket) packet {
@@ -84,33 +95,51 @@ func receiveForwarded(ctx context.Context, o diag.Options, p diag.RemotePacket) 
 	scene := diag.NewScene(o.Engine.Inside().Records(), machine, o.Engine.Statistics().Firewall)
 	w := newWalk(scene, diag.Options{}, receivedPacket(p))
 	w.annotate().doubtUnread()
-	if n := w.Networks[p.Network]; n != nil {
-		return w.reportForwarding(w.firewall().checkBridge(diag.BridgeOf(w.Records, n).Name))
+	if n := w.Networks[p.Network]; n != nil { // from container to container, over the network's bridge
+		passes := w.firewall().checkBridge(diag.BridgeOf(w.Records, n).Name)
+		return w.reportForwarding(passes)
 	}
 
 	service, published := o.Engine.Inside().PublishedAtAddress(p.Protocol, p.Port, p.Address)
-	if !published || p.Ingress == "" || len(service.Own) == 0 {
-		return w.reportForwarding(true)
+	forLocalBackend := published && p.Ingress != "" && len(service.Own) > 0
+	if !forLocalBackend {
+		const passes = true // there is nothing to check
+		return w.reportForwarding(passes)
 	}
 
 	w.packet.servicePacket = &servicePacket{RemotePacket: p, inLink: p.Ingress, service: service}
 	entry := w.translateToLocalBackend(service)
-	from := sender{address: p.Source}
-	if !w.firewall().checkDockerRules() || (entry != nil && !w.policies().checkIngress(entry, from)) ||
-		!w.policies().checkRuntimeBridgeIngress(from) {
+	if !w.firewall().checkDockerRules() || !w.checkBackendPolicies(entry, sender{address: p.Source}) {
 		return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.advice}
 	}
 
-	route, _ := machine.Host.Way(w.packet.destination)
-	w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.destination)
-	passes := w.checkRuntimeBridge(w.receiverOnRuntimeBridge()) &&
-		w.firewall().checkIPForwarding(p.Ingress, route.Link) &&
-		w.checkKernelRoutes(ctx, o.Engine.Inside()) && w.firewall().checkHostAfterDNAT(p.Ingress, route.Link) &&
-		w.checkBackend(ctx, entry)
+	passes := w.checkPathToBackend(ctx, o.Engine.Inside(), p.Ingress) && w.checkBackend(ctx, entry)
 	return w.reportForwarding(passes)
 }
 
-// reportForwarding returns the trace as an answer to the host that has sent the packet.
+// checkBackendPolicies reports whether a local backend's ingress policies allow the packet. entry is the backend's
+// endpoint, or nil if the packet enters through a runtime's own bridge.
+func (w *walk) checkBackendPolicies(entry *cnm.Endpoint, from sender) bool {
+	if entry != nil && !w.policies().checkIngress(entry, from) {
+		return false
+	}
+	return w.policies().checkRuntimeBridgeIngress(from)
+}
+
+// checkPathToBackend reports whether the host forwards the packet from the link inLink to the local backend that is its
+// destination. The first check that fails records the drop.
+func (w *walk) checkPathToBackend(ctx context.Context, e engine.Inside, inLink string) bool {
+	route, _ := w.Machine.Host.Way(w.packet.destination)
+	w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.destination)
+
+	return w.checkRuntimeBridge(w.receiverOnRuntimeBridge()) &&
+		w.firewall().checkIPForwarding(inLink, route.Link) &&
+		w.checkKernelRoutes(ctx, e) &&
+		w.firewall().checkHostAfterDNAT(inLink, route.Link)
+}
+
+// reportForwarding returns the trace as an answer to the host that has sent the packet. passes is false if a check has
+// ended the trace. That counts as a refusal, unless the packet only took a path that cannot be traced.
 func (w *walk) reportForwarding(passes bool) diag.Arrival {
 	return diag.Arrival{
 		Steps:   w.trace.steps,
@@ -144,17 +173,18 @@ func (w *walk) checkBackend(ctx context.Context, entry *cnm.Endpoint) bool {
 
 // droppingChains returns a trace step for each prerouting or input chain that belongs to another program and drops
 // packets by default. It considers only the chains that can see traffic for the given address.
-func droppingChains(where string, chains []survey.Chain, address netip.Addr) (out []httpapi.Step) {
+func droppingChains(where string, chains []survey.Chain, address netip.Addr) (steps []httpapi.Step) {
 	for _, c := range chains {
 		// On the host, the tunnel's outer packets may be of either IP family.
-		family := diag.CoversFamily(c.Family, address) || (where == diag.PlaceHost && c.Family != "arp")
-		if c.Drops && !diag.IsOurChain(c) && family && slices.Contains([]string{"prerouting", "input"}, c.Hook) {
-			out = append(out, httpapi.Step{
+		seesFamily := diag.CoversFamily(c.Family, address) || (where == diag.PlaceHost && c.Family != "arp")
+		seesInbound := seesFamily && (c.Hook == "prerouting" || c.Hook == "input")
+		if seesInbound && c.Drops && !diag.IsOurChain(c) {
+			steps = append(steps, httpapi.Step{
 				Where: where,
 				What: fmt.Sprintf("chain %q of table \"%s %s\" drops traffic by default: %s",
 					c.Name, c.Family, c.Table, c.Why),
 			})
 		}
 	}
-	return out
+	return steps
 }

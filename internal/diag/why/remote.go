@@ -41,89 +41,105 @@ func hostNameIn(hosts []httpapi.ReachHost, id string) string {
 func (rc *remoteCheck) followToHost(ctx context.Context, o diag.Options) {
 	p := *rc.trace.remote
 	network := rc.describeNetwork(rc.trace.remote.Network)
-	size := diag.PathMTU(o.Engine, rc.trace.senderEndpoint)
-	place := diag.PlaceOf(o.Engine, p.Network, p.Address)
-	if place == nil {
+	mtu := diag.PathMTU(o.Engine, rc.trace.senderEndpoint)
+	receiver := diag.PlaceOf(o.Engine, p.Network, p.Address)
+	if receiver == nil {
 		rc.dropAtUnusedAddress(p.Network)
 		return
 	}
 
-	p.Host = place.Node
-	rc.trace.remote.Host = place.Node
-	if !diag.Pingable(o.Engine, rc.trace.senderEndpoint, place, p.Address) {
+	p.Host = receiver.Node
+	rc.trace.remote.Host = receiver.Node
+	if !diag.Pingable(o.Engine, rc.trace.senderEndpoint, receiver, p.Address) {
 		rc.followWithoutPing(ctx, o, p)
 		return
 	}
 
 	pings := make(chan diag.PingTest, 1)
-	go func() {
-		ctx, cancel := context.WithTimeout(ctx, pingTime)
-		defer cancel()
-		one := []diag.PingTest{{From: rc.packet.container.NamespacePath(), Asked: []netip.Addr{p.Address}, Size: size}}
-		diag.RunPings(ctx, one, true)
-		pings <- one[0]
-	}()
-
-	r, there, err := askReceiver(ctx, o, p)
+	go func() { pings <- rc.pingFromSender(ctx, p.Address, mtu) }()
+	reply := askReceiver(ctx, o, p)
 	ping := <-pings
-	name := hostNameIn(r.Hosts, p.Host)
 	rc.addPingResult(network, ping)
 
-	if ping.Trip != 0 && !rc.trace.outcome.passes() { // the path is too narrow
-		if there != nil {
-			rc.finishWithReport(name, there)
-		}
-		return
+	pingAnswered := ping.Trip != 0
+	switch {
+	case !pingAnswered:
+		rc.explainUnansweredPing(ctx, o.Engine.Inside(), p, reply)
+	case reply.report != nil:
+		rc.finishWithReport(reply.hostName, reply.report)
+	case rc.trace.outcome.passes(): // otherwise full-size pings are lost, which is explanation enough
+		rc.finishWithoutReport(reply.hostName, reply.err)
 	}
-	if there == nil && !rc.trace.outcome.passes() && rc.dropIfHostIsOff(rc.Networks[p.Network], p.Host) {
-		return
-	}
+}
 
-	explained := there != nil && (there.Gone || there.Refused)
-	if !rc.trace.outcome.passes() && !explained && isDisconnected(r) {
-		rc.dropAtBrokenTunnel(r)
-		if there != nil {
-			rc.addRemoteSteps(name, there.Filters, "")
-		}
-		return
-	}
+// pingFromSender pings an address from the sending container, with small packets and with packets of mtu bytes.
+func (rc *remoteCheck) pingFromSender(ctx context.Context, address netip.Addr, mtu int) diag.PingTest {
+	ctx, cancel := context.WithTimeout(ctx, pingTime)
+	defer cancel()
 
-	if there == nil {
-		rc.finishWithoutReport(name, err)
-		return
-	}
+	const measureLoss = true
+	tests := []diag.PingTest{{From: rc.packet.container.NamespacePath(), Asked: []netip.Addr{address}, Size: mtu}}
+	diag.RunPings(ctx, tests, measureLoss)
+	return tests[0]
+}
 
-	if !rc.trace.outcome.passes() && !explained {
-		rc.trace.note(network, "the container answers no pings")
-		if rc.checkTunnel(ctx, o.Engine.Inside(), rc.Networks[p.Network], p.Host) {
+// explainUnansweredPing finishes the trace to a remote container that answers no pings, with the cause that its host's
+// reply suggests.
+func (rc *remoteCheck) explainUnansweredPing(
+	ctx context.Context, e engine.Inside, p diag.RemotePacket, reply hostReply,
+) {
+	switch {
+	case reply.report == nil:
+		rc.explainSilentHost(p, reply)
+	case reply.rejectsPacket():
+		rc.finishWithReport(reply.hostName, reply.report)
+	case isDisconnected(reply.reach):
+		rc.dropAtBrokenTunnel(reply.reach)
+		rc.addRemoteSteps(reply.hostName, reply.report.Filters, noVerdict)
+	default:
+		rc.trace.note(rc.describeNetwork(p.Network), "the container answers no pings")
+		if rc.checkTunnel(ctx, e, rc.Networks[p.Network], p.Host) {
 			// A container may ignore pings and still accept the traced packet.
 			rc.trace.outcome.end = arrived
 		}
-		if len(there.Filters) > 0 {
-			rc.addRemoteSteps(name, there.Filters, drop)
+		if suspectChains := reply.report.Filters; len(suspectChains) > 0 {
+			rc.addRemoteSteps(reply.hostName, suspectChains, drop)
 			rc.trace.outcome.end = stopped
 			rc.trace.advice = diag.DoctorThere
 		}
+		rc.finishWithReport(reply.hostName, reply.report)
 	}
-	rc.finishWithReport(name, there)
 }
 
-// addPingResult adds the result of pinging the destination to the trace.
-func (rc *remoteCheck) addPingResult(network string, ping diag.PingTest) {
+// explainSilentHost finishes the trace when neither the remote container nor its host's daemon has answered.
+func (rc *remoteCheck) explainSilentHost(p diag.RemotePacket, reply hostReply) {
+	if rc.dropIfHostIsOff(rc.Networks[p.Network], p.Host) {
+		return
+	}
+	if isDisconnected(reply.reach) {
+		rc.dropAtBrokenTunnel(reply.reach)
+		return
+	}
+	rc.finishWithoutReport(reply.hostName, reply.err)
+}
+
+// addPingResult adds the result of pinging the destination to the trace. It marks the packet as stopped if all pings
+// are lost, or the full-size ones.
+func (rc *remoteCheck) addPingResult(where string, ping diag.PingTest) {
 	switch {
-	case ping.Trip == 0:
+	case ping.Trip == 0: // no answer; the caller adds the step with the cause
 		rc.trace.outcome.end = stopped
 	case ping.Loss() != "":
-		rc.trace.note(network, "pings are answered, but with "+ping.Loss())
+		rc.trace.note(where, "pings are answered, but with "+ping.Loss())
 		rc.trace.advice = diag.FixLoss
-	case ping.Whole:
-		rc.trace.addStep(network, fmt.Sprintf("pings are answered in %s", ping.Trip.Round(time.Microsecond)), "", pass)
+	case ping.Whole: // full-size pings are answered too
+		rc.trace.pass(where, fmt.Sprintf("pings are answered in %s", ping.Trip.Round(time.Microsecond)))
 	case ping.Err != nil:
-		rc.trace.doubt(network, "a small ping is answered, but a full-size one could not be sent: "+ping.Err.Error(),
+		rc.trace.doubt(where, "a small ping is answered, but a full-size one could not be sent: "+ping.Err.Error(),
 			adviceRetry)
 	default:
 		what := fmt.Sprintf("a small ping is answered, but one of %d bytes is not: connections will stall", ping.Size)
-		rc.trace.drop(network, what, diag.FixNarrow)
+		rc.trace.drop(where, what, diag.FixNarrow)
 		rc.trace.outcome.end = stopped
 	}
 }
@@ -132,18 +148,17 @@ func (rc *remoteCheck) addPingResult(network string, ping diag.PingTest) {
 // tests the tunnel with a probe, and with pings between other containers.
 func (rc *remoteCheck) followWithoutPing(ctx context.Context, o diag.Options, p diag.RemotePacket) {
 	rc.trace.note(rc.describeNetwork(p.Network), "policies do not allow pings to the container, so none is sent")
-	r, there, err := askReceiver(ctx, o, p)
-	name := hostNameIn(r.Hosts, p.Host)
-	if there != nil && (there.Gone || there.Refused) {
-		rc.finishWithReport(name, there)
+	reply := askReceiver(ctx, o, p)
+	if reply.rejectsPacket() {
+		rc.finishWithReport(reply.hostName, reply.report)
 		return
 	}
 
-	if there == nil && rc.dropIfHostIsOff(rc.Networks[p.Network], p.Host) {
+	if reply.report == nil && rc.dropIfHostIsOff(rc.Networks[p.Network], p.Host) {
 		return
 	}
-	if there != nil && isDisconnected(r) {
-		rc.dropAtBrokenTunnel(r)
+	if reply.report != nil && isDisconnected(reply.reach) {
+		rc.dropAtBrokenTunnel(reply.reach)
 		return
 	}
 
@@ -151,33 +166,36 @@ func (rc *remoteCheck) followWithoutPing(ctx context.Context, o diag.Options, p 
 		rc.trace.outcome.end = stopped
 		return
 	}
-	if there == nil {
-		rc.finishWithoutReport(name, err)
+	if reply.report == nil {
+		rc.finishWithoutReport(reply.hostName, reply.err)
 		return
 	}
 
-	rc.dropIfPathMTUTooSmall(r, diag.PathMTU(o.Engine, rc.trace.senderEndpoint))
-	rc.finishWithReport(name, there)
+	rc.dropIfPathMTUTooSmall(reply.reach, diag.PathMTU(o.Engine, rc.trace.senderEndpoint))
+	rc.finishWithReport(reply.hostName, reply.report)
 }
 
-// dropIfPathMTUTooSmall adds a step if pings between other containers of the two hosts show that packets of the given
-// size are lost.
-func (rc *remoteCheck) dropIfPathMTUTooSmall(r httpapi.ClusterReach, size int) {
-	i := slices.IndexFunc(r.Pairs, func(p httpapi.ReachPair) bool {
-		return p.Microseconds != 0 && !p.Whole && p.Size <= size
+// dropIfPathMTUTooSmall records a drop if pings between other containers of the two hosts show that packets of the
+// given size are lost.
+func (rc *remoteCheck) dropIfPathMTUTooSmall(reach httpapi.ClusterReach, size int) {
+	i := slices.IndexFunc(reach.Pairs, func(pair httpapi.ReachPair) bool {
+		losesOnlyLargePings := pair.Microseconds != 0 && !pair.Whole
+		return losesOnlyLargePings && pair.Size <= size
 	})
 	if i >= 0 {
 		what := fmt.Sprintf("between other containers, a small ping is answered, but one of %d bytes is not: "+
-			"connections will stall", r.Pairs[i].Size)
+			"connections will stall", reach.Pairs[i].Size)
 		rc.trace.drop(betweenHosts, what, diag.FixNarrow)
 		rc.trace.outcome.end = stopped
 	}
 }
 
-func (rc *remoteCheck) dropAtBrokenTunnel(r httpapi.ClusterReach) {
+// dropAtBrokenTunnel ends the trace with a drop for each problem that the tests between the two hosts have found. It
+// saves the tunnel for explainSilentTunnel.
+func (rc *remoteCheck) dropAtBrokenTunnel(reach httpapi.ClusterReach) {
 	rc.trace.outcome.end = stopped
 	rc.silentTunnel = tunnel{host: rc.trace.remote.Host, network: rc.Networks[rc.trace.remote.Network]}
-	for _, problem := range r.Problems {
+	for _, problem := range reach.Problems {
 		rc.trace.drop(betweenHosts, problem.Message, problem.Fix)
 	}
 }
@@ -191,8 +209,8 @@ type tunnel struct {
 // betweenHosts is the place of the steps that concern a tunnel.
 const betweenHosts = "between the hosts"
 
-// dropIfHostIsOff ends the trace if a host is off, by the rule that doctor and the list of hosts use. Call it only if
-// that host's daemon has not answered this trace.
+// dropIfHostIsOff ends the trace if the cluster considers a host off, and network n's tunnel to it is down too. It
+// reports whether it did. Call it only if that host's daemon has not answered this trace.
 func (rc *remoteCheck) dropIfHostIsOff(n *cnm.Network, hostID string) bool {
 	e := rc.options.Engine.Inside()
 	if !diag.HostState(e, hostID).Off() || !e.Agent.Down(n, hostID) {
@@ -207,12 +225,12 @@ func (rc *remoteCheck) dropIfHostIsOff(n *cnm.Network, hostID string) bool {
 	return true
 }
 
-// checkTunnel looks for evidence that a network's tunnel to a host carries packets. It returns false if the host is
-// known to be down, by the liveness that services and the list of hosts use. Otherwise a probe must be answered now, or
-// the trace is undecided.
+// checkTunnel tests a network's tunnel to a host, and adds a step with the result. It returns false only if the
+// agent's regular probes already show the host as down. Otherwise it sends one probe, whose loss only makes the outcome
+// doubtful. A tunnel that does not answer is saved for explainSilentTunnel.
 func (rc *remoteCheck) checkTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) bool {
 	const advice = "run on both hosts: dnet doctor"
-	if e.Shared == nil {
+	if e.Shared == nil { // no dnet cluster, so the overlay is a swarm's
 		rc.trace.doubt(betweenHosts, "the hosts of a swarm answer no probes", advice)
 		return true
 	}
@@ -232,46 +250,49 @@ func (rc *remoteCheck) checkTunnel(ctx context.Context, e engine.Inside, n *cnm.
 		rc.trace.doubt(betweenHosts, fmt.Sprintf("host %q did not answer a probe through the tunnel just now", host),
 			advice)
 	default:
-		rc.trace.addStep(betweenHosts, fmt.Sprintf("host %q answers a probe through the tunnel", host), "", pass)
+		rc.trace.pass(betweenHosts, fmt.Sprintf("host %q answers a probe through the tunnel", host))
 	}
 	return true
 }
 
 // mergeOutcome merges the destination host's report into the outcome: a possible drop, a full accept queue, or a
 // missing listener.
-func (rc *remoteCheck) mergeOutcome(there *diag.Arrival) {
-	if there.Unsure {
+func (rc *remoteCheck) mergeOutcome(report *diag.Arrival) {
+	if report.Unsure {
 		rc.trace.outcome.weaken(doubtful)
 	}
-	if there.Full {
+	if report.Full {
 		rc.trace.advice = fixFullQueue
 	}
-	if there.Unheard && rc.trace.outcome.passes() {
+	if report.Unheard && rc.trace.outcome.passes() {
 		rc.trace.outcome.end = closedContainerPort
 	}
 }
 
 // finishWithReport finishes the trace with the destination host's answer.
-func (rc *remoteCheck) finishWithReport(name string, there *diag.Arrival) {
-	rc.mergeOutcome(there)
-	verdict := ""
-	if there.Gone {
+func (rc *remoteCheck) finishWithReport(hostName string, report *diag.Arrival) {
+	rc.mergeOutcome(report)
+	verdict := noVerdict
+	if report.Gone {
 		verdict = drop
 		rc.trace.outcome.end = stopped
 		rc.trace.advice = adviceRetry
-	} else if there.Refused {
+	} else if report.Refused {
 		verdict = drop
 		rc.trace.outcome.end = stopped
-		rc.trace.advice = relayedAdvice(there.Next)
+		rc.trace.advice = relayedAdvice(report.Next)
 	}
-	rc.addRemoteSteps(name, there.Steps, verdict)
+	rc.addRemoteSteps(hostName, report.Steps, verdict)
 }
 
-// finishWithoutReport finishes the trace when the destination host did not answer. err is the reason, if known.
+// finishWithoutReport finishes the trace when the destination host did not answer. err is the reason, if known. A
+// packet that has passed so far gets an unknown outcome if policies may apply to it. A packet that has not is blamed on
+// the host or its tunnel.
 func (rc *remoteCheck) finishWithoutReport(host string, err error) {
 	what := "its daemon did not report whether a process listens"
 	n := rc.Networks[rc.trace.remote.Network]
-	if rc.trace.outcome.passes() && (len(n.Policies) > 0 || n.PolicyRevision > 0) {
+	mayHavePolicies := len(n.Policies) > 0 || n.PolicyRevision > 0 // that host may still enforce a deleted one
+	if rc.trace.outcome.passes() && mayHavePolicies {
 		rc.trace.outcome.certainty = untraceable
 		what += ", nor which policies it enforces"
 	}
@@ -280,7 +301,7 @@ func (rc *remoteCheck) finishWithoutReport(host string, err error) {
 	}
 
 	if !rc.trace.outcome.passes() {
-		rc.silentTunnel = tunnel{host: rc.trace.remote.Host, network: rc.Networks[rc.trace.remote.Network]}
+		rc.silentTunnel = tunnel{host: rc.trace.remote.Host, network: n}
 		rc.trace.drop(betweenHosts,
 			"no answer: the other host is down, or its tunnel's UDP port is blocked for this host",
 			"check that it is running: dnet cluster ls")
@@ -288,60 +309,82 @@ func (rc *remoteCheck) finishWithoutReport(host string, err error) {
 	rc.trace.note(fmt.Sprintf("host %q", host), what)
 }
 
-// addRemoteSteps appends steps reported by another host.
+// addRemoteSteps appends the steps that another host has reported, with their text sanitized, and gives each the same
+// verdict.
 func (rc *remoteCheck) addRemoteSteps(host string, steps []httpapi.Step, verdict string) {
 	for _, s := range steps {
-		rc.trace.addStep(fmt.Sprintf("host %q, %s", host, diag.Plain(s.Where)), diag.Plain(s.What), diag.Plain(s.Rule),
-			verdict)
+		where := fmt.Sprintf("host %q, %s", host, diag.Plain(s.Where))
+		rc.trace.addStep(where, diag.Plain(s.What), diag.Plain(s.Rule), verdict)
 	}
 }
 
-// isDisconnected reports whether the tunnel between the two hosts in r loses all packets in at least one direction.
-func isDisconnected(r httpapi.ClusterReach) bool {
-	answered := slices.ContainsFunc(r.Pairs, func(p httpapi.ReachPair) bool { return p.Microseconds != 0 })
-	deaf := slices.ContainsFunc(r.Pairs, func(p httpapi.ReachPair) bool { return !p.Arrives })
-	return len(r.Problems) > 0 && !answered && (deaf || len(r.Pairs) < 2)
+// isDisconnected reports whether the tests between two hosts show that their tunnel loses all packets in at least one
+// direction. reach has one pair for each direction that was tested.
+func isDisconnected(reach httpapi.ClusterReach) bool {
+	anyAnswered := slices.ContainsFunc(reach.Pairs, func(p httpapi.ReachPair) bool { return p.Microseconds != 0 })
+	directionLost := slices.ContainsFunc(reach.Pairs, func(p httpapi.ReachPair) bool { return !p.Arrives })
+	directionUntested := len(reach.Pairs) < 2
+	return len(reach.Problems) > 0 && !anyAnswered && (directionLost || directionUntested)
 }
 
-// askReceiver asks the destination host what happens to a packet there. It returns the results of connectivity tests
-// between that host and this one, and that host's report on the packet. The report is nil if the host did not answer.
-func askReceiver(
-	ctx context.Context, o diag.Options, p diag.RemotePacket,
-) (httpapi.ClusterReach, *diag.Arrival, error) {
+// hostReply is the result of asking the destination host about a packet.
+type hostReply struct {
+	hostName string
+	// reach has the results of connectivity tests between that host and this one.
+	reach httpapi.ClusterReach
+	// report says what happens to the packet there. It is nil if the host did not answer, and err may then say why.
+	report *diag.Arrival
+	err    error
+}
+
+// rejectsPacket reports whether the host has answered that the container is gone, or that a rule drops the packet.
+func (r hostReply) rejectsPacket() bool {
+	return r.report != nil && (r.report.Gone || r.report.Refused)
+}
+
+// askReceiver asks the destination host what happens to a packet there. A failure to get an answer is part of the
+// diagnosis, so it is returned in the reply.
+func askReceiver(ctx context.Context, o diag.Options, p diag.RemotePacket) hostReply {
 	if o.Engine.Inside().Shared == nil { // swarm hosts cannot be queried
-		return httpapi.ClusterReach{}, nil, nil
+		return hostReply{hostName: cluster.ShortNode(p.Host)}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, diag.AnswerTime)
 	defer cancel()
 	hosts, err := hostsOf(ctx, o, p.Host, o.Engine.ID())
 	if err != nil {
-		return httpapi.ClusterReach{}, nil, err
+		return hostReply{hostName: cluster.ShortNode(p.Host), err: err}
 	}
 
-	r, answers, err := o.Gather(ctx, diag.HostQuestion{Packet: &p}, hosts, []string{o.Engine.ID(), p.Host})
-	there := answers[p.Host].Packet
-	if err != nil || there == nil {
-		return r, nil, err
+	reach, answers, err := o.Gather(ctx, diag.HostQuestion{Packet: &p}, hosts, []string{o.Engine.ID(), p.Host})
+	hostName := hostNameIn(reach.Hosts, p.Host)
+	report := answers[p.Host].Packet
+	if err != nil || report == nil {
+		return hostReply{hostName: hostName, reach: reach, err: err}
 	}
 
-	there.Steps = there.Steps[:min(len(there.Steps), maxSteps)]
-	there.Filters = there.Filters[:min(len(there.Filters), maxSteps)]
-	return r, there, nil
+	report.Steps = report.Steps[:min(len(report.Steps), maxSteps)]
+	report.Filters = report.Filters[:min(len(report.Filters), maxSteps)]
+	return hostReply{hostName: hostName, reach: reach, report: report}
 }
 
-// explainSilentTunnel adds the cause to a trace in which another host did not answer through the tunnel.
+// explainSilentTunnel looks for the reason why another host did not answer through the tunnel, if that has happened. It
+// inserts the reason before the first tunnel step that failed.
 func (rc *remoteCheck) explainSilentTunnel(ctx context.Context, o diag.Options) {
 	if rc.silentTunnel.host == "" || rc.SharedOnly {
 		return
 	}
-	if found := rc.ObstacleTo(ctx, o, rc.silentTunnel.host,
-		o.Engine.Plan(rc.silentTunnel.network).Encrypted); found.What != "" {
-		at := slices.IndexFunc(rc.trace.steps, func(s httpapi.Step) bool {
-			return s.Where == betweenHosts && s.Verdict != pass
-		})
-		rc.trace.steps = slices.Insert(rc.trace.steps, max(at, 0),
-			httpapi.Step{Where: diag.PlaceHost, What: found.What})
-		rc.trace.advice = cmp.Or(found.Fix, rc.trace.advice)
+
+	encrypted := o.Engine.Plan(rc.silentTunnel.network).Encrypted
+	obstacle := rc.ObstacleTo(ctx, o, rc.silentTunnel.host, encrypted)
+	if obstacle.What == "" {
+		return
 	}
+
+	failedStep := slices.IndexFunc(rc.trace.steps, func(s httpapi.Step) bool {
+		return s.Where == betweenHosts && s.Verdict != pass
+	})
+	cause := httpapi.Step{Where: diag.PlaceHost, What: obstacle.What}
+	rc.trace.steps = slices.Insert(rc.trace.steps, max(failedStep, 0), cause)
+	rc.trace.advice = cmp.Or(obstacle.Fix, rc.trace.advice)
 }

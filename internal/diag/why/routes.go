@@ -16,34 +16,39 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// hostRoute returns the host's route for the packet. If the packet leaves the host, hostRoute asks the kernel, which
-// also knows the routing rules, the other tables and the blackholes. checkKernelRoutes does the same for packets to
-// containers.
+// hostRoute returns the host's route for the packet, and whether there is one. For a local sender's packet to the
+// outside it asks the kernel, which also knows the routing rules, the other tables and the blackholes. Otherwise it
+// uses the snapshot of the main table.
 func (w *walk) hostRoute() (survey.Route, bool) {
-	route, found := w.Machine.Host.Way(w.packet.destination)
-	_, managed := w.networkContaining(w.packet.destination)
-	in, _ := w.Machine.Host.Link(w.packet.inLink)
-	if managed || w.receiverOnRuntimeBridge() != nil || w.packet.from == diag.PlaceOutside || in.NoForwarding ||
-		!w.packet.destination.IsGlobalUnicast() {
-		return route, found
+	mainRoute, found := w.Machine.Host.Way(w.packet.destination)
+	_, onDnetNetwork := w.networkContaining(w.packet.destination)
+	toContainer := onDnetNetwork || w.receiverOnRuntimeBridge() != nil
+	toOutside := !toContainer && w.packet.destination.IsGlobalUnicast()
+	if !toOutside || w.packet.from == diag.PlaceOutside {
+		return mainRoute, found
+	}
+	if inLink, _ := w.Machine.Host.Link(w.packet.inLink); inLink.NoForwarding {
+		// The kernel would find no route, and so hide the real cause, which checkIPForwarding reports.
+		return mainRoute, found
 	}
 
 	source := w.packet.source
-	if w.packet.inLink == "" {
-		source = netip.Addr{}
+	if w.packet.isSentByHost() {
+		source = netip.Addr{} // let the kernel choose
 	}
 
-	asked, err := survey.RouteOf(w.options.Engine.HostNamespace(), w.packet.inLink, source, w.packet.destination)
+	kernelRoute, err := survey.RouteOf(w.options.Engine.HostNamespace(), w.packet.inLink, source, w.packet.destination)
 	if err == nil {
-		return asked, asked.Link != ""
+		return kernelRoute, kernelRoute.Link != ""
 	}
-	return route, found
+	return mainRoute, found
 }
 
+// dropUnrouted ends the trace because the host has no route for the packet.
 func (w *walk) dropUnrouted() {
 	what := fmt.Sprintf("it has no route to %s%s", w.packet.destination, w.describeMissingAddress())
 	advice := w.packet.adviseHostRoutes()
-	if _, inMain := w.Machine.Host.Way(w.packet.destination); inMain {
+	if _, inMainTable := w.Machine.Host.Way(w.packet.destination); inMainTable {
 		what += ": a routing rule or a blackhole route discards the packet"
 		advice = "check the host's rules and routes: ip rule; ip route show table all"
 	}
@@ -62,16 +67,17 @@ func (w *walk) checkRuntimeBridge(sb *cnm.Sandbox) bool {
 		address = sb.Runtime.Uplink.IPv6
 	}
 
-	if !address.IsValid() || slices.ContainsFunc(w.Machine.Host.Links, func(l survey.Link) bool {
-		return l.Up && l.Kind == string(netstate.Bridge) && slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool {
-			return p.Contains(address)
-		})
-	}) {
+	servesAddress := func(link survey.Link) bool {
+		inSubnet := slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Contains(address) })
+		return link.Up && link.Kind == string(netstate.Bridge) && inSubnet
+	}
+	if !address.IsValid() || slices.ContainsFunc(w.Machine.Host.Links, servesAddress) {
 		return true
 	}
 
 	bridge := "Docker's bridge"
-	if port, _ := w.Machine.Host.Link(sb.Runtime.Uplink.Gateway); port.Master != "" {
+	hostVeth := sb.Runtime.Uplink.Gateway
+	if port, _ := w.Machine.Host.Link(hostVeth); port.Master != "" {
 		bridge += fmt.Sprintf(" %q", port.Master)
 	}
 
@@ -83,13 +89,19 @@ func (w *walk) checkRuntimeBridge(sb *cnm.Sandbox) bool {
 }
 
 // dropIfOnForeignBridge ends the trace if the packet is routed to another program's bridge whose subnet covers the
-// destination, but nothing on that bridge answers for the address.
+// destination, but nothing on that bridge answers ARP for the address. It reports whether it did.
 func (w *walk) dropIfOnForeignBridge(route survey.Route) bool {
 	link, _ := w.Machine.Host.Link(route.Link)
 	i := slices.IndexFunc(link.Addresses, func(p netip.Prefix) bool { return p.Contains(w.packet.destination) })
-	known := w.Bridges[link.Name] != nil || link.Name == cnm.GatewayNetwork || link.Name == w.DefaultLink(false) ||
-		w.receiverOnRuntimeBridge() != nil || w.Holder(w.packet.destination) != nil
-	if link.Kind != string(netstate.Bridge) || i < 0 || known || w.packet.afterDNAT || w.SharedOnly {
+	inBridgeSubnet := link.Kind == string(netstate.Bridge) && i >= 0
+	if !inBridgeSubnet || w.SharedOnly { // another host's question gets no ARP probe
+		return false
+	}
+
+	isExpectedLink := w.Bridges[link.Name] != nil || link.Name == cnm.GatewayNetwork ||
+		link.Name == w.DefaultLink(forIPv4)
+	toKnownContainer := w.receiverOnRuntimeBridge() != nil || w.Holder(w.packet.destination) != nil
+	if isExpectedLink || toKnownContainer || w.packet.afterDNAT {
 		return false
 	}
 
@@ -108,32 +120,36 @@ func (w *walk) dropIfOnForeignBridge(route survey.Route) bool {
 
 // doubtReversePath adds a step if strict rp_filter would drop an outside client's packet. That happens if the packet
 // arrives on the link with the destination address, while the route back to the client uses another link.
-func (w *walk) doubtReversePath(back survey.Route) {
+func (w *walk) doubtReversePath(returnRoute survey.Route) {
 	link := diag.LinkWith(w.Machine.Host, w.packet.destination)
-	if link == "" || link == "lo" || link == back.Link || !back.Gateway.Is4() {
+	asymmetric := link != "" && link != "lo" && link != returnRoute.Link
+	if !asymmetric || !returnRoute.Gateway.Is4() { // rp_filter exists only for IPv4
 		return
 	}
+
+	// Ask the kernel to route the packet as if it had arrived on that link. rp_filter's refusal is EXDEV.
 	route, err := survey.RouteOf(w.options.Engine.HostNamespace(), link, w.packet.source, w.packet.destination)
 	if errors.Is(err, syscall.EXDEV) || (err == nil && route.Link == "") {
 		what := fmt.Sprintf("if it arrives on link %q, the strict rp_filter drops it, "+
-			"because the route back to %s is on %q", link, w.packet.source, back.Link)
+			"because the route back to %s is on %q", link, w.packet.source, returnRoute.Link)
 		w.trace.doubt(diag.PlaceHost, what,
 			"allow asymmetric routes: sysctl -w "+shellcmd.Word("net/ipv4/conf/"+link+"/rp_filter=2"))
 	}
 }
 
-// checkKernelRoutes reports whether the kernel routes the packet to the container that the trace has reached, and the
-// replies to the container that sent it. The trace itself knows only the main routing table.
+// checkKernelRoutes asks the kernel whether it really routes the containers' addresses in trace.routesToCheck to their
+// bridges, since the simulation knows only the main routing table. It records a drop for each route that leads
+// elsewhere, and returns true if there is none.
 func (w *walk) checkKernelRoutes(ctx context.Context, e engine.Inside) bool {
 	if len(w.trace.routesToCheck) == 0 {
 		return true
 	}
-	all, err := w.Detours(ctx, e, w.trace.routesToCheck...)
+	detours, err := w.Detours(ctx, e, w.trace.routesToCheck...)
 	if err != nil {
 		w.trace.doubt(diag.PlaceHost, err.Error(), adviceRetry)
 	}
-	for _, d := range all {
-		w.trace.drop(diag.PlaceHost, d.String(), w.DetourAdvice(d))
+	for _, detour := range detours {
+		w.trace.drop(diag.PlaceHost, detour.String(), w.DetourAdvice(detour))
 	}
-	return len(all) == 0
+	return len(detours) == 0
 }

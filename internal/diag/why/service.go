@@ -17,24 +17,23 @@ import (
 // translateIfVIP follows a packet addressed to a service's VIP to the service's first backend, which may be on any
 // host. It reports whether the trace continues. If the destination is not a VIP, it does nothing and returns true.
 func (w *walk) translateIfVIP(e engine.Inside) bool {
-	for id := range w.Networks {
-		for one := range cnm.DirectoryOf(e.View(), id).At(w.packet.destination) {
-			if one.Service {
-				return w.translateVIP(e, id, one.Names[0])
+	for networkID := range w.Networks {
+		for named := range cnm.DirectoryOf(e.View(), networkID).At(w.packet.destination) {
+			if named.Service {
+				return w.translateVIP(e, networkID, named.Names[0])
 			}
 		}
 	}
 	return true
 }
 
+// translateVIP rewrites the packet's destination from a service's VIP to its first backend, and saves the other
+// backends in the trace. If the sender is not on the service's network, or no backend is ready, it records a drop and
+// returns false.
 func (w *walk) translateVIP(e engine.Inside, networkID, service string) bool {
-	place := fmt.Sprintf("service %q", service)
-	inside := w.packet.container != nil &&
-		slices.ContainsFunc(w.Members[w.packet.container.ID], func(ep *cnm.Endpoint) bool {
-			return ep.NetworkID == networkID
-		})
-	if w.packet.from != placeContainer || !inside {
-		w.trace.drop(place, fmt.Sprintf("only containers on network %q can reach it", w.NetworkName(networkID)),
+	where := fmt.Sprintf("service %q", service)
+	if w.packet.from != placeContainer || !w.isSenderOn(networkID) {
+		w.trace.drop(where, fmt.Sprintf("only containers on network %q can reach it", w.NetworkName(networkID)),
 			adviseContainerSource(w.NetworkName(networkID))+"; or publish the service's port: "+
 				shellcmd.New("dnet run").Flag("--service", service).Flag("--publish-service", "PORT").String())
 		return false
@@ -47,14 +46,14 @@ func (w *walk) translateVIP(e engine.Inside, networkID, service string) bool {
 		if what == noBackends {
 			advice = diag.AddBackend(w.NetworkName(networkID), service)
 		}
-		w.trace.drop(place, what, advice)
+		w.trace.drop(where, what, advice)
 		return false
 	}
 
 	w.packet.destination = backends[0]
 	w.trace.firstBackend = backends[0]
 	w.trace.otherAddresses = backends[1:]
-	w.trace.addStep(place, what, "", translate)
+	w.trace.translate(where, what)
 	return true
 }
 
@@ -64,29 +63,29 @@ const noBackends = "it has no backends"
 // backends that may get it. The onHostSuffix function returns the words that name a backend's host.
 func AtVIP(
 	v *cnm.View, networkID, service string, ipv4 bool, onHostSuffix func(id string) string,
-) (what string, to []netip.Addr) {
+) (what string, targets []netip.Addr) {
 	directory := cnm.DirectoryOf(v, networkID)
 	chosen, rank := directory.BehindVIP(directory.Service(service), ipv4)
 	var names []string
-	for _, b := range chosen {
-		names = append(names, fmt.Sprintf("%q%s", b.Names[0], onHostSuffix(b.Host)))
-		to = append(to, cnm.TargetOf(b, ipv4))
+	for _, backend := range chosen {
+		names = append(names, fmt.Sprintf("%q%s", backend.Names[0], onHostSuffix(backend.Host)))
+		targets = append(targets, cnm.TargetOf(backend, ipv4))
 	}
 
 	if chosen != nil {
 		return fmt.Sprintf("each connection goes to one of its backends%s, %s; the path to the first follows",
-			describeRank(rank), strings.Join(names, ", ")), to
+			describeRank(rank), strings.Join(names, ", ")), targets
 	}
 
-	for _, b := range directory.Backends(directory.Service(service)) {
-		names = append(names,
-			fmt.Sprintf("%q%s: %s", b.Names[0], onHostSuffix(b.Host),
-				cmp.Or(b.Reason, "it has no address in that IP family")))
+	var reasons []string
+	for _, backend := range directory.Backends(directory.Service(service)) {
+		reason := cmp.Or(backend.Reason, "it has no address in that IP family")
+		reasons = append(reasons, fmt.Sprintf("%q%s: %s", backend.Names[0], onHostSuffix(backend.Host), reason))
 	}
-	if names == nil {
+	if reasons == nil {
 		return noBackends, nil
 	}
-	return "none of its backends accepts new connections: " + strings.Join(names, "; "), nil
+	return "none of its backends accepts new connections: " + strings.Join(reasons, "; "), nil
 }
 
 // describeRank returns a message suffix that explains why backends of this rank get the connections, such as "
@@ -101,42 +100,45 @@ func describeRank(rank cnm.Rank) string {
 	}[rank]
 }
 
-// dropWithoutBackend ends the trace at a published service that has no ready backend in the packet's IP family.
-func (w *walk) dropWithoutBackend(place, what string, a engine.PublishedService) {
+// dropWithoutBackend ends the trace at a published service that has no ready backend in the packet's IP family. what is
+// the start of the step's text, and names the service.
+func (w *walk) dropWithoutBackend(where, what string, service engine.PublishedService) {
 	what += ", which has no ready backend"
-	advice := diag.AddBackend(a.Network.Name, a.Service)
-	w.saveMissingBackends(a.Network.ID, a.Service)
+	advice := diag.AddBackend(service.Network.Name, service.Service)
+	w.saveMissingBackends(service.Network.ID, service.Service)
 	if len(w.trace.unready) > 0 {
-		advice = "list its backends: " + shellcmd.Line("dnet service inspect", a.Service+"."+a.Network.Name)
+		advice = "list its backends: " + shellcmd.Line("dnet service inspect", service.Service+"."+service.Network.Name)
 	}
 
-	four, _ := w.serviceAt(w.packet.protocol, w.packet.port, netip.IPv4Unspecified())
-	if w.packet.destination.Is6() && (!a.Network.EnableIPv6 || diag.ReadyBackends(four) > 0) {
+	overIPv4, _ := w.serviceAt(w.packet.protocol, w.packet.port, netip.IPv4Unspecified())
+	onlyIPv4 := !service.Network.EnableIPv6 || diag.ReadyBackends(overIPv4) > 0
+	if w.packet.destination.Is6() && onlyIPv4 {
 		w.trace.unready = nil // they would not help this client
 		what += " with IPv6"
-		advice = "connect by IPv4, or " + diag.GiveIPv6(a.Network)
-		if !w.isForFloatingAddress() && !a.NoLoopback && w.packet.protocol != netstate.SCTP {
+		advice = "connect by IPv4, or " + diag.GiveIPv6(service.Network)
+		proxyCouldRelay := !w.isForFloatingAddress() && !service.NoLoopback && w.packet.protocol != netstate.SCTP
+		if proxyCouldRelay {
 			advice += fmt.Sprintf("; or publish the port at [::]:%d too, for the userland proxy", w.packet.port)
 		}
 	}
-	w.trace.drop(place, what, advice)
+	w.trace.drop(where, what, advice)
 }
 
 // tryServicePort reports whether a service is published at the packet's destination, a host address and port. If so, it
 // traces the packet to that service.
 func (w *walk) tryServicePort() bool {
-	a, ok := w.serviceAt(w.packet.protocol, w.packet.port, w.packet.destination)
+	service, published := w.serviceAt(w.packet.protocol, w.packet.port, w.packet.destination)
 	switch {
-	case !ok || !a.Serves(w.packet.destination, w.packet.inLink == ""):
+	case !published || !service.Serves(w.packet.destination, w.packet.isSentByHost()):
 		return false
-	case a.Relay != nil && !w.isForFloatingAddress():
-		w.followServiceProxy(a)
+	case service.Relay != nil && !w.isForFloatingAddress(): // the userland proxy serves this address
+		w.followServiceProxy(service)
 		return true
-	case w.packet.destination == netip.IPv6Loopback():
+	case w.packet.destination == netip.IPv6Loopback(): // only that proxy could serve ::1
 		return false
 	case w.packet.destination.IsLoopback():
 		// The userland proxy relays loopback connections, using the host's own address.
-		w.packet.source = w.HostAddress(w.likelyExternalLink(), false)
+		w.packet.source = w.HostAddress(w.likelyExternalLink(), forIPv4)
 	}
 
 	w.packet.servicePacket = &servicePacket{
@@ -147,10 +149,10 @@ func (w *walk) tryServicePort() bool {
 			Protocol: w.packet.protocol,
 		},
 		inLink:  w.packet.inLink,
-		service: a,
+		service: service,
 	}
 
-	w.followPublishedService(a)
+	w.followPublishedService(service)
 	return true
 }
 
@@ -162,64 +164,65 @@ func (w *walk) isForFloatingAddress() bool {
 
 // followPublishedService traces a packet for a published service to a backend on this host. If all backends are on
 // other hosts, it records that this host forwards the packet without NAT.
-func (w *walk) followPublishedService(a engine.PublishedService) {
-	for _, c := range a.Conflicts {
-		w.trace.note(diag.PlaceHost, c.String())
+func (w *walk) followPublishedService(service engine.PublishedService) {
+	for _, conflict := range service.Conflicts {
+		w.trace.note(diag.PlaceHost, conflict.String())
 	}
 
-	total := diag.ReadyBackends(a)
-	where := "all hosts"
-	if a.Local {
-		where = "this host"
+	readyBackends := diag.ReadyBackends(service)
+	scope := "all hosts"
+	if service.Local {
+		scope = "this host"
 	}
 
 	what := fmt.Sprintf("port %d is published on %s for service %q of network %q",
-		w.packet.port, where, a.Service, a.Network.Name)
+		w.packet.port, scope, service.Service, service.Network.Name)
 	switch {
-	case a.Network.Ingress:
+	case service.Network.Ingress: // a swarm's routing mesh
 		w.trace.outcome.certainty = untraceable
-		w.trace.advice = "check on a manager that its tasks are running: " + shellcmd.Line("docker service ps",
-			a.Service)
-		w.trace.addStep(diag.PlaceHost,
+		w.trace.advice = "check on a manager that its tasks are running: " +
+			shellcmd.Line("docker service ps", service.Service)
+		w.trace.translate(diag.PlaceHost,
 			what+": this host's load balancer sends each connection to one of the swarm's tasks, "+
-				"which this command does not check", "", translate)
-	case total == 0:
-		w.dropWithoutBackend(diag.PlaceHost, what, a)
-	case len(a.Own) == 0:
+				"which this command does not check")
+	case readyBackends == 0:
+		w.dropWithoutBackend(diag.PlaceHost, what, service)
+	case len(service.Own) == 0: // no backend on this host
 		w.trace.arrive(diag.PlaceHost,
 			fmt.Sprintf("%s: this host forwards it to one of %d backends on other hosts%s, which see %s",
-				what, total, describeRank(a.Rank), w.packet.sourceText()))
-	case a.PreferLocal:
-		w.translateToLocalBackend(a)
-		w.trace.addStep(diag.PlaceHost,
+				what, readyBackends, describeRank(service.Rank), w.packet.sourceText()))
+	case service.PreferLocal:
+		w.translateToLocalBackend(service)
+		w.trace.translate(diag.PlaceHost,
 			fmt.Sprintf("%s: each connection goes to one of its %d backends%s; the path to one follows",
-				what, total, describeRank(a.Rank)), "", translate)
+				what, readyBackends, describeRank(service.Rank)))
 		w.routePacket()
 	default:
-		w.translateToLocalBackend(a)
-		w.trace.addStep(diag.PlaceHost,
+		w.translateToLocalBackend(service)
+		w.trace.translate(diag.PlaceHost,
 			fmt.Sprintf("%s: each connection goes to one of its %d backends%s, %d of which are on this host; "+
 				"the path to a local one follows",
-				what, total, describeRank(a.Rank), len(a.Own)), "", translate)
+				what, readyBackends, describeRank(service.Rank), len(service.Own)))
 		w.routePacket()
 	}
 }
 
-// translateToLocalBackend rewrites the packet's destination to the service's first backend on this host. It returns the
-// endpoint through which the packet enters that container, or nil if that endpoint has just been deleted.
-func (w *walk) translateToLocalBackend(a engine.PublishedService) *cnm.Endpoint {
-	w.packet.destination = a.Own[0].Addr()
-	w.packet.port = a.Own[0].Port()
+// translateToLocalBackend rewrites the packet's destination to the service's first backend on this host, and records
+// the policies that guard the port. It returns the endpoint through which the packet enters that container. That is nil
+// if the address is on a runtime's own bridge, or the endpoint has just been deleted.
+func (w *walk) translateToLocalBackend(service engine.PublishedService) *cnm.Endpoint {
+	w.packet.destination = service.Own[0].Addr()
+	w.packet.port = service.Own[0].Port()
 	w.packet.afterDNAT = true
 	entry := w.Holder(w.packet.destination)
 	if entry != nil {
-		w.policies().inheritForService(entry, a.Network.ID)
+		w.policies().inheritForService(entry, service.Network.ID)
 	}
 	return entry
 }
 
-// saveMissingBackends saves what explains that a service has no ready backend: the backends that are not ready or, if
-// it has no backends at all, the one that left last.
+// saveMissingBackends saves in the trace why a service has no ready backend: the backends that are not ready or, if it
+// has none at all, the one that left last. explainUnready and explainGone later turn these into steps.
 func (w *walk) saveMissingBackends(networkID, service string) {
 	if w.options.Engine == nil {
 		return
@@ -232,9 +235,10 @@ func (w *walk) saveMissingBackends(networkID, service string) {
 				containsName(d.Names, service)
 		})
 	}
-	for _, b := range backends {
-		if (b.Reason != "" || b.Down) && (!w.SharedOnly || w.isClusterNetwork(networkID)) {
-			w.trace.unready = append(w.trace.unready, b)
+	for _, backend := range backends {
+		notReady := backend.Reason != "" || backend.Down
+		if notReady && w.mayReveal(networkID) {
+			w.trace.unready = append(w.trace.unready, backend)
 		}
 	}
 }

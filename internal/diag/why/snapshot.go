@@ -12,6 +12,15 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
+// Values for the ipv6 parameter of diag.Scene's methods.
+const (
+	forIPv4 = false
+	forIPv6 = true
+)
+
+// anyExternalLink makes Scene.HostAddress search all links other than loopback and dnet's bridges.
+const anyExternalLink = ""
+
 // snapshot is what a trace reads about this host and its cluster. Following a packet does not change it.
 type snapshot struct {
 	*diag.Scene
@@ -35,18 +44,34 @@ type snapshot struct {
 	containerCache []container
 }
 
+// inNetworksOf reports whether an address is in the subnet of one of the sandbox's endpoints.
 func (s *snapshot) inNetworksOf(sb *cnm.Sandbox, address netip.Addr) bool {
 	return slices.ContainsFunc(s.Members[sb.ID], func(ep *cnm.Endpoint) bool {
 		return ep.IPv4.Contains(address) || ep.IPv6.Contains(address)
 	})
 }
 
+// isAccessSandbox reports whether a sandbox is not a container, but the router through which the host or a WireGuard
+// peer reaches container networks.
+func isAccessSandbox(sb *cnm.Sandbox) bool { return sb.Access.Kind != "" }
+
+// isDockerContainer reports whether dnet hands the sandbox's interfaces over to another engine, which is taken to be
+// Docker.
+func isDockerContainer(sb *cnm.Sandbox) bool { return sb.Namespace.Kind == cnm.Handover }
+
+// isDnetOverlay reports whether a network is an overlay that dnet manages, rather than a swarm manager.
+func isDnetOverlay(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic }
+
+// hostFilter returns the firewall chains of the host's network namespace.
 func (s *snapshot) hostFilter() filter {
 	return filter{where: diag.PlaceHost, chains: s.Machine.Chains}
 }
 
-func (s *snapshot) findAllowRule(from, to string) (netstate.Intent, bool) {
-	return s.Intent(func(i netstate.Intent) bool { return i.Kind == netstate.Allow && i.From == from && i.Link == to })
+// findAllowRule returns our firewall rule that allows all forwarding from one link to another, if there is one.
+func (s *snapshot) findAllowRule(inLink, outLink string) (netstate.Intent, bool) {
+	return s.Intent(func(rule netstate.Intent) bool {
+		return rule.Kind == netstate.Allow && rule.From == inLink && rule.Link == outLink
+	})
 }
 
 func (s *snapshot) mtuOf(link string) int {
@@ -54,7 +79,8 @@ func (s *snapshot) mtuOf(link string) int {
 	return l.MTU
 }
 
-// runtimeBridgeSandboxAt is receiverOnRuntimeBridge for any address.
+// runtimeBridgeSandboxAt returns the container that has an address on a runtime's own bridge, such as docker0, or nil.
+// Only containers that also have an endpoint on one of dnet's networks count.
 func (s *snapshot) runtimeBridgeSandboxAt(address netip.Addr) *cnm.Sandbox {
 	for _, sb := range s.Records.Sandboxes {
 		if slices.Contains(sb.Runtime.Uplink.Addresses(), address) && len(s.Members[sb.ID]) > 0 {
@@ -64,6 +90,7 @@ func (s *snapshot) runtimeBridgeSandboxAt(address netip.Addr) *cnm.Sandbox {
 	return nil
 }
 
+// networkContaining returns the dnet network that has the address in one of its subnets, if there is one.
 func (s *snapshot) networkContaining(address netip.Addr) (*cnm.Network, bool) {
 	for _, n := range s.Records.Networks {
 		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
@@ -83,44 +110,49 @@ func (s *snapshot) sandboxAt(address netip.Addr) *cnm.Sandbox {
 	return s.runtimeBridgeSandboxAt(address)
 }
 
+// attachmentsOf returns a sandbox's endpoints, in order of priority, with a function that looks up their networks.
 func (s *snapshot) attachmentsOf(sandboxID string) cnm.Attached {
 	return cnm.Attached{Ranked: s.Members[sandboxID], Network: func(id string) *cnm.Network { return s.Networks[id] }}
 }
 
 // macvlanLink returns an endpoint's macvlan or ipvlan link, or the zero Link if it has none.
 func (s *snapshot) macvlanLink(ep *cnm.Endpoint) netstate.Link {
-	for _, p := range s.Records.Parts(ep.Owner()) {
-		for _, l := range p.Links {
-			if p.Namespace != "" && (l.Kind == netstate.Macvlan || l.Kind == netstate.IPvlan) {
-				return l
+	for _, part := range s.Records.Parts(ep.Owner()) {
+		inContainer := part.Namespace != ""
+		for _, link := range part.Links {
+			if inContainer && (link.Kind == netstate.Macvlan || link.Kind == netstate.IPvlan) {
+				return link
 			}
 		}
 	}
 	return netstate.Link{}
 }
 
-// shimOf returns the name of the host's shim link to a macvlan or ipvlan network, or "" if there is none.
+// shimOf returns the name of the host's shim link to a macvlan or ipvlan network, or "" if there is none. A shim is the
+// host's own macvlan or ipvlan link on the network's parent; without it, host and containers cannot reach each other.
 func (s *snapshot) shimOf(n *cnm.Network) string {
 	if n == nil {
 		return ""
 	}
-	for _, p := range s.Records.Parts(n.Owner()) {
-		for _, l := range p.Links {
-			if p.Namespace == "" && (l.Kind == netstate.Macvlan || l.Kind == netstate.IPvlan) {
-				return l.Name
+	for _, part := range s.Records.Parts(n.Owner()) {
+		inHostNamespace := part.Namespace == ""
+		for _, link := range part.Links {
+			if inHostNamespace && (link.Kind == netstate.Macvlan || link.Kind == netstate.IPvlan) {
+				return link.Name
 			}
 		}
 	}
 	return ""
 }
 
+// linkHasAddress reports whether an address is assigned to the named link of the host.
 func (s *snapshot) linkHasAddress(link string, address netip.Addr) bool {
 	l, found := s.Machine.Host.Link(link)
 	if !found {
 		return false
 	}
-	for _, own := range l.Addresses {
-		if own.Addr() == address {
+	for _, prefix := range l.Addresses {
+		if prefix.Addr() == address {
 			return true
 		}
 	}
@@ -129,29 +161,30 @@ func (s *snapshot) linkHasAddress(link string, address netip.Addr) bool {
 
 // tunnelTo looks up which remote host has a container address in an overlay network. It returns the IP address and UDP
 // port of that host's end of the tunnel. The result is invalid if no remote host has the container address.
-func (s *snapshot) tunnelTo(networkID string, address netip.Addr) (host netip.AddrPort) {
+func (s *snapshot) tunnelTo(networkID string, address netip.Addr) netip.AddrPort {
 	n := s.Networks[networkID]
 	if n == nil {
-		return host
+		return netip.AddrPort{}
 	}
 
 	var port uint16
-	hosts := make(map[netstate.MAC]netip.Addr)
-	macs := make(map[netip.Addr]netstate.MAC)
-	for _, p := range s.Records.Parts(n.Owner()) {
-		for _, link := range p.Links {
-			port = max(port, link.Tunnel.Port)
+	hostByMAC := make(map[netstate.MAC]netip.Addr)
+	macByIP := make(map[netip.Addr]netstate.MAC)
+	for _, part := range s.Records.Parts(n.Owner()) {
+		for _, link := range part.Links {
+			port = max(port, link.Tunnel.Port) // zero for all links but the tunnel
 		}
-		for _, forward := range p.Forwards {
-			hosts[forward.MAC] = forward.Host
+		for _, forward := range part.Forwards {
+			hostByMAC[forward.MAC] = forward.Host
 		}
-		for _, neighbor := range p.Neighbors {
-			macs[neighbor.IP] = neighbor.MAC
+		for _, neighbor := range part.Neighbors {
+			macByIP[neighbor.IP] = neighbor.MAC
 		}
 	}
-	return netip.AddrPortFrom(hosts[macs[address]], port)
+	return netip.AddrPortFrom(hostByMAC[macByIP[address]], port)
 }
 
+// bridgeOf returns the name of the bridge of an endpoint's network, or "" if it has none.
 func (s *snapshot) bridgeOf(ep *cnm.Endpoint) string {
 	if n := s.Networks[ep.NetworkID]; n != nil {
 		return diag.BridgeOf(s.Records, n).Name
@@ -169,17 +202,22 @@ func (s *snapshot) hasAddress(sb *cnm.Sandbox, address netip.Addr) bool {
 }
 
 // reachedByLoopback reports whether packets sent to the host's IPv4 loopback address can be DNATed to the given
-// container address.
+// container address. That needs a Loopback rule on the container's bridge.
 func (s *snapshot) reachedByLoopback(target netip.Addr) bool {
 	ep := s.Holder(target)
 	if ep == nil {
 		return false
 	}
-	_, ok := s.LinkIntent(netstate.Loopback, s.bridgeOf(ep), false)
-	return ok
+	_, hasRule := s.findLoopbackRule(s.bridgeOf(ep))
+	return hasRule
 }
 
-// describeNetwork names a network as the place of a step.
+// findLoopbackRule returns our firewall rule for traffic between 127.0.0.0/8 and a bridge, if there is one.
+func (s *snapshot) findLoopbackRule(bridge string) (netstate.Intent, bool) {
+	return s.LinkIntent(netstate.Loopback, bridge, forIPv4)
+}
+
+// describeNetwork names a network for a step's Where field, such as `network "shop"`.
 func (s *snapshot) describeNetwork(id string) string {
 	return fmt.Sprintf("network %q", s.NetworkName(id))
 }

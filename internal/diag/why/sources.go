@@ -42,6 +42,9 @@ func localContainer(sb *cnm.Sandbox) container {
 	}
 }
 
+// isRemote reports whether the container runs on another host.
+func (c container) isRemote() bool { return c.host != "" }
+
 // allContainers returns the connected containers that the asker may see, with this host's first. A container on another
 // host occurs once for each of its networks.
 func (s *snapshot) allContainers() []container {
@@ -55,22 +58,24 @@ func (s *snapshot) allContainers() []container {
 		}
 	}
 
-	local := len(s.containerCache)
+	localCount := len(s.containerCache)
 	for _, n := range s.Records.Networks {
-		for _, r := range s.remoteEndpoints(n.ID) {
-			if !r.Service && len(r.Names) > 0 {
+		for _, remote := range s.remoteEndpoints(n.ID) {
+			if !remote.Service && len(remote.Names) > 0 {
 				s.containerCache = append(s.containerCache, container{
-					id: r.Container, name: diag.Plain(cmp.Or(cnm.RemoteName(r), r.Names[0])), host: r.Node,
-					project:   diag.Plain(r.Labels[labelProject]),
-					service:   r.Labels[labelService],
-					aliases:   r.Names,
-					addresses: r.Addresses,
+					id:        remote.Container,
+					name:      diag.Plain(cmp.Or(cnm.RemoteName(remote), remote.Names[0])),
+					host:      remote.Node,
+					project:   diag.Plain(remote.Labels[labelProject]),
+					service:   remote.Labels[labelService],
+					aliases:   remote.Names,
+					addresses: remote.Addresses,
 				})
 			}
 		}
 	}
 
-	slices.SortStableFunc(s.containerCache[local:], func(a, b container) int {
+	slices.SortStableFunc(s.containerCache[localCount:], func(a, b container) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.host, b.host))
 	})
 	return s.containerCache
@@ -100,7 +105,7 @@ func (s *snapshot) hostName(id string) string {
 	}
 }
 
-// onHostSuffix returns the words that follow a container's name to say where it runs.
+// onHostSuffix returns ` on host "NAME"` for a host ID, to follow a container's name. It returns "" outside a cluster.
 func (s *snapshot) onHostSuffix(id string) string {
 	if name := s.hostName(id); name != "" {
 		return fmt.Sprintf(" on host %q", name)
@@ -114,9 +119,9 @@ func (s *snapshot) describeContainer(c container) string {
 
 // describeAll lists the first few containers, with their projects if they differ.
 func (s *snapshot) describeAll(all []container) string {
-	const most = 8
+	const maxListed = 8
 	var texts []string
-	for _, c := range all[:min(len(all), most)] {
+	for _, c := range all[:min(len(all), maxListed)] {
 		text := s.describeContainer(c)
 		if c.project != "" && len(projectsOf(all)) > 1 {
 			text += fmt.Sprintf(" (project %q)", c.project)
@@ -124,8 +129,8 @@ func (s *snapshot) describeAll(all []container) string {
 		texts = append(texts, text)
 	}
 
-	if len(all) > most {
-		texts = append(texts, fmt.Sprintf("and %d more", len(all)-most))
+	if len(all) > maxListed {
+		texts = append(texts, fmt.Sprintf("and %d more", len(all)-maxListed))
 	}
 	return strings.Join(texts, ", ")
 }
@@ -141,40 +146,50 @@ func projectsOf(all []container) (projects []string) {
 
 // findContainers returns the containers that a name may mean, with this host's first. If a local container has exactly
 // that name or ID, it is the only result.
-func (s *snapshot) findContainers(name string) (out []container) {
-	for _, sb := range s.findSandboxes(name, !s.isServiceOrRemoteName(name)) {
-		out = append(out, localContainer(sb))
+func (s *snapshot) findContainers(name string) (found []container) {
+	// A name such as "db" is also a valid ID prefix. It counts as one only if nothing else has that name.
+	byPrefix := !s.isServiceOrRemoteName(name)
+	for _, sb := range s.findSandboxes(name, byPrefix) {
+		found = append(found, localContainer(sb))
 	}
-	if len(out) == 1 && (out[0].name == name || out[0].id == name) {
-		return out
+	if len(found) == 1 && (found[0].name == name || found[0].id == name) {
+		return found
 	}
 
 	for _, c := range s.allContainers() {
-		matches := c.name == name || cnm.ShortenID(c.id) == cnm.ShortenID(name) || c.service == name ||
-			containsName(c.aliases, name)
-		if matches && c.id != "" && name != "" && !slices.ContainsFunc(out, func(o container) bool {
-			return o.id == c.id && o.host == c.host
-		}) {
-			out = append(out, c)
+		isSame := func(other container) bool { return other.id == c.id && other.host == c.host }
+		if c.isCalled(name) && !slices.ContainsFunc(found, isSame) {
+			found = append(found, c)
 		}
 	}
-	return out
+	return found
 }
 
+// isCalled reports whether name is the container's name, ID, Compose service or alias.
+func (c container) isCalled(name string) bool {
+	if c.id == "" || name == "" {
+		return false
+	}
+	sameID := cnm.ShortenID(c.id) == cnm.ShortenID(name)
+	return c.name == name || sameID || c.service == name || containsName(c.aliases, name)
+}
+
+// notFoundError returns the error for a name that no container has. It says what became of the container that last had
+// the name, or else suggests similar names.
 func (s *snapshot) notFoundError(ctx context.Context, name string) error {
 	if d, found := s.findDeparture(func(d cnm.Departure) bool { return containsName(d.Names, name) }); found {
 		what, advice := s.describeGone(ctx, d)
 		return cnm.E("", cnm.NotFound, fmt.Errorf("container %q: not found: %s; %s", name, what, advice))
 	}
 
-	known := []string{diag.PlaceHost, diag.PlaceOutside}
+	validNames := []string{diag.PlaceHost, diag.PlaceOutside}
 	for _, c := range s.allContainers() {
-		known = append(known, cnm.ShortenID(c.name))
+		validNames = append(validNames, cnm.ShortenID(c.name))
 		if c.service != "" {
-			known = append(known, diag.Plain(c.service))
+			validNames = append(validNames, diag.Plain(c.service))
 		}
 	}
 
 	return cnm.E("", cnm.NotFound,
-		fmt.Errorf("container %q: not found, and not an IP address; %s", name, spelling.Advice(name, known)))
+		fmt.Errorf("container %q: not found, and not an IP address; %s", name, spelling.Advice(name, validNames)))
 }

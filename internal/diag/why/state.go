@@ -23,6 +23,8 @@ type state struct {
 	trace  *trace
 }
 
+// Each of these methods returns one part of the tracer. All parts work on the same packet and trace.
+
 func (s state) lookup() nameLookup      { return nameLookup{state: s} }
 func (s state) firewall() firewallCheck { return firewallCheck{state: s} }
 func (s state) policies() policyCheck   { return policyCheck{state: s} }
@@ -36,9 +38,12 @@ func (s state) annotate() annotator     { return annotator{state: s} }
 func (s state) testClient() client {
 	switch {
 	case s.packet.from == diag.PlaceHost:
-		return client{namespace: s.options.Engine.HostNamespace(), address: s.packet.source,
-			where: s.packet.describeSender()}
-	case s.packet.from == placeContainer && s.packet.container.Access.Kind == "" &&
+		return client{
+			namespace: s.options.Engine.HostNamespace(),
+			address:   s.packet.source,
+			where:     s.packet.describeSender(),
+		}
+	case s.packet.from == placeContainer && !isAccessSandbox(s.packet.container) &&
 		s.packet.container.NamespacePath() != "":
 		return client{
 			namespace: s.packet.container.NamespacePath(),
@@ -52,11 +57,11 @@ func (s state) testClient() client {
 // chainPacket describes the traced packet in the form needed to evaluate other programs' firewall chains. The in and
 // out parameters name its input and output links; an empty name means the host itself.
 func (s state) chainPacket(in, out string) survey.Packet {
-	if in == diag.OtherLink {
-		in = s.likelyExternalLink()
+	in = s.resolveInLink(in)
+	isDnetLink := func(link string) bool {
+		return s.Bridges[link] != nil || strings.HasPrefix(link, netstate.IngressLink)
 	}
 
-	managed := func(link string) bool { return s.Bridges[link] != nil || strings.HasPrefix(link, netstate.IngressLink) }
 	p := survey.Packet{
 		In:          in,
 		Out:         out,
@@ -67,8 +72,8 @@ func (s state) chainPacket(in, out string) survey.Packet {
 		Destination: s.packet.destination,
 		Local:       out == "",
 		Translated:  s.packet.afterDNAT,
-		Service:     s.packet.afterDNAT && s.packet.servicePacket != nil,
-		Managed:     managed(in) || managed(out),
+		Service:     s.packet.afterDNAT && s.packet.isForServicePort(),
+		Managed:     isDnetLink(in) || isDnetLink(out),
 	}
 
 	if p.IPv6 && p.Protocol == diag.AnyICMP {
@@ -77,10 +82,21 @@ func (s state) chainPacket(in, out string) survey.Packet {
 	return p
 }
 
+// resolveInLink returns the name of an input link. It replaces diag.OtherLink, the placeholder for an unknown external
+// link, with the most likely one.
+func (s state) resolveInLink(link string) string {
+	if link == diag.OtherLink {
+		return s.likelyExternalLink()
+	}
+	return link
+}
+
 // likelyExternalLink returns the link on which a client from outside most likely arrives, when its address is unknown.
+// That is the link of the default route, or else a link with a host address, or else the placeholder diag.OtherLink.
 func (s state) likelyExternalLink() string {
 	ipv6 := s.packet.destination.Is6()
-	return cmp.Or(s.DefaultLink(ipv6), diag.LinkWith(s.Machine.Host, s.HostAddress("", ipv6)), diag.OtherLink)
+	hostAddress := s.HostAddress(anyExternalLink, ipv6)
+	return cmp.Or(s.DefaultLink(ipv6), diag.LinkWith(s.Machine.Host, hostAddress), diag.OtherLink)
 }
 
 // hasBridgeNetfilter reports whether the IP firewall sees bridged packets of the packet's IP family.
@@ -91,11 +107,13 @@ func (s state) hasBridgeNetfilter() bool {
 	return s.Machine.Sysctls[diag.KeyBridged4] == "1"
 }
 
-// needsHairpinNAT reports whether a packet for a published service is routed back to the runtime's bridge that it came
-// from.
+// needsHairpinNAT reports whether a connection to a service's published port comes from the given runtime bridge, such
+// as docker0, and DNAT sends it back to a backend there. The host must then masquerade it, or the backend's replies
+// would bypass the host's NAT.
 func (s state) needsHairpinNAT(bridge string) bool {
-	return s.packet.servicePacket != nil && s.packet.afterDNAT && s.packet.inLink == bridge &&
-		s.receiverOnRuntimeBridge() != nil
+	sentToBackend := s.packet.isForServicePort() && s.packet.afterDNAT
+	cameFromBridge := s.packet.inLink == bridge
+	return sentToBackend && cameFromBridge && s.receiverOnRuntimeBridge() != nil
 }
 
 // receiverOnRuntimeBridge returns the container that has the packet's destination address on a container runtime's own
@@ -104,34 +122,53 @@ func (s state) receiverOnRuntimeBridge() *cnm.Sandbox {
 	return s.runtimeBridgeSandboxAt(s.packet.destination)
 }
 
-// findRuntimePublisher returns the container whose runtime publishes the packet's destination port, or nil if there is
-// none, and the container's own port. The destination must be a host address.
+// findRuntimePublisher returns the container for which a runtime such as Docker publishes the packet's destination
+// port, and the container port to which that maps. It returns nil if there is none. The destination must be a host
+// address.
 func (s state) findRuntimePublisher() (*cnm.Sandbox, uint16) {
 	for _, sb := range s.Records.Sandboxes {
-		for _, b := range diag.RuntimePorts(sb) {
-			at := !b.HostIP.IsValid() || (b.HostIP.IsUnspecified() && b.HostIP.Is4() == s.packet.destination.Is4()) ||
-				b.HostIP == s.packet.destination
-			if at && netstate.Protocol(b.Protocol) == s.packet.protocol && b.HostPorts().Contains(s.packet.port) &&
-				len(s.Members[sb.ID]) > 0 {
-				return sb, b.Port + s.packet.port - b.HostPort
+		for _, binding := range diag.RuntimePorts(sb) {
+			matchesAddress := !binding.HostIP.IsValid() || bindCovers(binding.HostIP, s.packet.destination)
+			matchesPort := netstate.Protocol(binding.Protocol) == s.packet.protocol &&
+				binding.HostPorts().Contains(s.packet.port)
+			hasEndpoints := len(s.Members[sb.ID]) > 0
+			if matchesAddress && matchesPort && hasEndpoints {
+				return sb, binding.Port + s.packet.port - binding.HostPort
 			}
 		}
 	}
 	return nil, 0
 }
 
-// findBinding returns the port binding that matches the packet's destination on the host, and the endpoint that owns
-// the binding. It returns nils if there is none. If proxied is true, it searches only the bindings served by the
-// userland proxy; otherwise it searches only the others.
-func (s state) findBinding(proxied bool) (*cnm.PortBinding, *cnm.Endpoint) {
+// portMechanism is the means by which a published port's traffic gets to its container.
+type portMechanism int
+
+const (
+	viaDNAT portMechanism = iota
+	viaProxy
+)
+
+// mechanismOf returns viaProxy if dnet's userland proxy serves a port binding, and otherwise viaDNAT.
+func mechanismOf(binding cnm.PortBinding) portMechanism {
+	if binding.Proxy && !binding.Held { // Held means that another program has bound the host port
+		return viaProxy
+	}
+	return viaDNAT
+}
+
+// findBinding returns the port binding that publishes the packet's destination address and port by the given mechanism,
+// and the endpoint that owns the binding. It returns nils if there is none.
+func (s state) findBinding(mechanism portMechanism) (*cnm.PortBinding, *cnm.Endpoint) {
 	for _, ep := range s.Records.Endpoints {
-		for _, b := range ep.Published {
-			at := b.HostIP == s.packet.destination ||
-				(b.HostIP.IsValid() && b.HostIP.IsUnspecified() && b.HostIP.Is4() == s.packet.destination.Is4())
-			in := b.HostPort <= s.packet.port && int(s.packet.port) < int(b.HostPort)+b.Count()
-			if at && in && netstate.Protocol(b.Protocol) == s.packet.protocol && (b.Proxy && !b.Held) == proxied &&
-				ep.SandboxID != "" {
-				return &b, ep
+		if ep.SandboxID == "" {
+			continue
+		}
+
+		for _, binding := range ep.Published {
+			inRange := binding.HostPort <= s.packet.port && int(s.packet.port) < int(binding.HostPort)+binding.Count()
+			matchesPort := inRange && netstate.Protocol(binding.Protocol) == s.packet.protocol
+			if matchesPort && bindCovers(binding.HostIP, s.packet.destination) && mechanismOf(binding) == mechanism {
+				return &binding, ep
 			}
 		}
 	}
@@ -139,16 +176,16 @@ func (s state) findBinding(proxied bool) (*cnm.PortBinding, *cnm.Endpoint) {
 }
 
 // senderRoute looks up an address in the sending container's routes. It returns the outgoing endpoint and the next hop,
-// which is zero for an on-link destination.
+// which is zero for an on-link destination. The longest prefix wins, and then the lowest metric.
 func (s state) senderRoute(address netip.Addr) (ep *cnm.Endpoint, hop netip.Addr, found bool) {
-	best := -1
+	bestBits := -1
 	var bestMetric uint32
-	try := func(by *cnm.Endpoint, to netip.Prefix, via netip.Addr, metric uint32) {
-		better := to.Bits() > best || (to.Bits() == best && metric < bestMetric)
+	considerRoute := func(through *cnm.Endpoint, to netip.Prefix, via netip.Addr, metric uint32) {
+		better := to.Bits() > bestBits || (to.Bits() == bestBits && metric < bestMetric)
 		if to.Contains(address) && better {
-			best = to.Bits()
+			bestBits = to.Bits()
 			bestMetric = metric
-			ep = by
+			ep = through
 			hop = via
 			found = true
 		}
@@ -157,19 +194,19 @@ func (s state) senderRoute(address netip.Addr) (ep *cnm.Endpoint, hop netip.Addr
 	// The container's own subnets come first, because no static route replaces them.
 	members := s.Members[s.packet.container.ID]
 	for _, member := range members {
-		for _, own := range diag.AddressesOf(member) {
-			try(member, own.Masked(), netip.Addr{}, 0)
+		for _, prefix := range diag.AddressesOf(member) {
+			considerRoute(member, prefix.Masked(), netip.Addr{}, 0)
 		}
 	}
 
 	for _, member := range members {
-		for _, r := range member.Routes {
-			try(member, r.Destination, r.NextHop, netconfig.Metric(r))
+		for _, static := range member.Routes {
+			considerRoute(member, static.Destination, static.NextHop, netconfig.Metric(static))
 		}
 		// The endpoints are sorted by priority, so the first with a gateway provides the default route.
 		for _, gateway := range []netip.Addr{member.Gateway4, member.Gateway6} {
 			if gateway.IsValid() && gateway.Is4() == address.Is4() {
-				try(member, netip.PrefixFrom(gateway, 0).Masked(), gateway, 0)
+				considerRoute(member, netip.PrefixFrom(gateway, 0).Masked(), gateway, 0)
 			}
 		}
 	}
@@ -184,28 +221,30 @@ func (s state) advisePublishedPort() string {
 		return ""
 	}
 
-	for _, b := range ep.Published {
-		last := max(b.Port, b.PortEnd)
-		if netstate.Protocol(b.Protocol) != s.packet.protocol || s.packet.port < b.Port || s.packet.port > last ||
-			b.HostIP.IsLoopback() {
+	for _, binding := range ep.Published {
+		inRange := binding.Port <= s.packet.port && s.packet.port <= max(binding.Port, binding.PortEnd)
+		matchesPort := inRange && netstate.Protocol(binding.Protocol) == s.packet.protocol
+		if !matchesPort || binding.HostIP.IsLoopback() {
 			continue
 		}
 
 		to := diag.PlaceHost
-		from := s.packet.from
-		if b.HostIP.IsValid() && !b.HostIP.IsUnspecified() {
-			to = b.HostIP.String()
+		if binding.HostIP.IsValid() && !binding.HostIP.IsUnspecified() {
+			to = binding.HostIP.String()
 		}
+		from := s.packet.from
 		if s.packet.container != nil {
 			from = s.packet.container.Called()
 		}
 
+		hostPort := binding.HostPort + s.packet.port - binding.Port
 		return "the port is published; use the host's address: " +
-			shellcmd.Line("dnet why", from, targetText(to, b.HostPort+s.packet.port-b.Port, s.packet.protocol))
+			shellcmd.Line("dnet why", from, targetText(to, hostPort, s.packet.protocol))
 	}
 	return ""
 }
 
+// isSenderOn reports whether the sending container is connected to a network.
 func (s state) isSenderOn(networkID string) bool {
 	return slices.ContainsFunc(s.Members[s.packet.container.ID], func(ep *cnm.Endpoint) bool {
 		return ep.NetworkID == networkID
@@ -219,33 +258,32 @@ func (s state) hadName(d cnm.Departure, name string) bool {
 
 // suggestNames returns a message suffix with the names on the sender's networks that resemble a name, or "".
 func (s state) suggestNames(name string) string {
-	var known []string
+	var candidates []string
 	for _, ep := range s.Members[s.packet.container.ID] {
-		if !s.SharedOnly || s.onClusterNetwork(ep) {
-			for _, one := range s.names(ep.NetworkID) {
-				known = append(known, one.Names...)
+		if s.mayReveal(ep.NetworkID) {
+			for _, named := range s.names(ep.NetworkID) {
+				candidates = append(candidates, named.Names...)
 			}
 		}
 	}
 
-	slices.Sort(known)
-	if near := spelling.Near(name, known); len(near) > 0 {
+	slices.Sort(candidates)
+	if near := spelling.Near(name, candidates); len(near) > 0 {
 		return "; " + spelling.Meant(near)
 	}
 	return ""
 }
 
-// saveDeparture finds the matching container that most recently left a network, and saves it for explainGone. It
-// reports whether there is one.
-func (s state) saveDeparture(matches func(cnm.Departure) bool) bool {
-	d, found := s.findDeparture(matches)
-	if found {
-		s.trace.gone = &d
+// saveDeparture finds the matching container that most recently left a network, if any, and saves it in trace.gone,
+// from which explainGone later adds a step.
+func (s state) saveDeparture(matches func(cnm.Departure) bool) {
+	if departure, found := s.findDeparture(matches); found {
+		s.trace.gone = &departure
 	}
-	return found
 }
 
-// dropAtUnusedAddress ends the trace at an address of a network that no container has.
+// dropAtUnusedAddress ends the trace because no container on the network has the destination address. It saves the
+// container that last had the address, for explainGone.
 func (s state) dropAtUnusedAddress(networkID string) {
 	what := fmt.Sprintf("no known container has the address %s", s.packet.destination)
 	s.trace.drop(s.describeNetwork(networkID), what, adviceListContainers)

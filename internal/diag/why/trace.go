@@ -15,7 +15,7 @@ import (
 type trace struct {
 	steps   []httpapi.Step
 	outcome outcome
-	// advice is the advice shown to the user.
+	// advice tells the user what to do next.
 	advice string
 
 	// firstBackend is the address of the backend that the trace follows, if the destination is a VIP.
@@ -45,13 +45,28 @@ type trace struct {
 	unready []cnm.Backend
 }
 
+// addStep appends a step: where the packet is, what happens to it, the responsible rule, and the verdict (pass,
+// translate or drop). The rule and the verdict may be empty.
 func (t *trace) addStep(where, what, rule, verdict string) {
 	t.steps = append(t.steps, httpapi.Step{Where: where, What: what, Rule: rule, Verdict: verdict})
+}
+
+// pass adds a step that lets the packet pass, and names no rule.
+func (t *trace) pass(where, what string) { t.addStep(where, what, "", pass) }
+
+// translate adds a step that changes the packet's addresses, and names no rule.
+func (t *trace) translate(where, what string) { t.addStep(where, what, "", translate) }
+
+// noteBeforeLastStep inserts a step without a verdict, so that the arrival stays the last step.
+func (t *trace) noteBeforeLastStep(where, what string) {
+	last := max(len(t.steps)-1, 0)
+	t.steps = slices.Insert(t.steps, last, httpapi.Step{Where: where, What: what})
 }
 
 // note adds a step that has no verdict.
 func (t *trace) note(where, what string) { t.addStep(where, what, "", "") }
 
+// arrive records that the packet reaches its destination.
 func (t *trace) arrive(where, what string) {
 	t.addStep(where, what, "", pass)
 	t.outcome.end = arrived
@@ -63,7 +78,8 @@ func (t *trace) exitHost(where, what string) {
 	t.outcome.end = leftHost
 }
 
-// drop adds a trace step at which the packet is dropped. The advice says what the user should do.
+// drop adds a trace step at which the packet is dropped. The advice says what the user should do. It
+// leaves the outcome alone, which starts as stopped: a caller that overrules an arrival must reset outcome.end.
 func (t *trace) drop(where, what, advice string) { t.dropByRule(where, what, "", advice) }
 
 // dropByRule is drop for a step that names the rule or policy that drops the packet.
@@ -86,7 +102,8 @@ func (t *trace) markUntraceable(where, what, advice string) {
 	t.outcome.certainty = untraceable
 }
 
-// firstObstacle returns the step of a trace that drops the packet, if there is one.
+// firstObstacle returns the first step that drops the packet, with the trace's advice. It returns the zero Obstacle if
+// no step does.
 func (t *trace) firstObstacle() diag.Obstacle {
 	if i := slices.IndexFunc(t.steps, func(s httpapi.Step) bool { return s.Verdict == drop }); i >= 0 {
 		return diag.Obstacle{What: t.steps[i].Where + ": " + t.steps[i].What, Fix: t.advice}

@@ -25,10 +25,12 @@ type annotator struct{ state }
 // client may get any of them. It adds a step for each fault found. If test connections have failed, it traces only the
 // failed addresses.
 func (an annotator) traceOtherAddresses(ctx context.Context, q question, failed []attempt) {
-	const most = 4
+	const maxTraces = 4
+	testsFailed := len(failed) > 0
 	var addresses []netip.Addr
 	for _, address := range an.trace.otherAddresses {
-		if len(failed) == 0 || slices.ContainsFunc(failed, func(a attempt) bool { return a.to.Addr() == address }) {
+		addressFailed := slices.ContainsFunc(failed, func(a attempt) bool { return a.to.Addr() == address })
+		if !testsFailed || addressFailed {
 			addresses = append(addresses, address)
 		}
 	}
@@ -36,11 +38,11 @@ func (an annotator) traceOtherAddresses(ctx context.Context, q question, failed 
 	isFault := func(s httpapi.Step) bool {
 		return s.Verdict == drop || strings.HasPrefix(s.What, noProcess) || strings.HasPrefix(s.What, fullQueue)
 	}
-	q.Connect = new(false)
+	q.Connect = new(false) // no further test connections
 
-	for _, address := range addresses[:min(len(addresses), most)] {
-		if len(failed) == 0 && an.trace.outcome.String() != httpapi.OutcomeArrives {
-			return
+	for _, address := range addresses[:min(len(addresses), maxTraces)] {
+		if !testsFailed && an.trace.outcome.String() != httpapi.OutcomeArrives {
+			return // one fault is enough, whether of the first address or of an earlier round
 		}
 
 		q.To = address.String()
@@ -54,7 +56,7 @@ func (an annotator) traceOtherAddresses(ctx context.Context, q question, failed 
 		if an.trace.firstBackend.IsValid() {
 			what = fmt.Sprintf("the backend at %s fails: %s", address, other.Steps[i].What)
 		}
-		if len(failed) == 0 {
+		if !testsFailed {
 			what = "cannot tell: " + what
 		}
 
@@ -64,10 +66,12 @@ func (an annotator) traceOtherAddresses(ctx context.Context, q question, failed 
 	}
 }
 
+// noteIdleTimeout adds a step for each short conntrack timeout, on the host or in the sender, that may cut an idle TCP
+// connection.
 func (an annotator) noteIdleTimeout() {
 	if an.trace.outcome.passes() && an.packet.protocol == netstate.TCP {
-		for _, c := range diag.ShortTimeouts(an.options.Engine, an.packet.container) {
-			an.trace.note(an.packet.describeSender(), c.Message)
+		for _, timeout := range diag.ShortTimeouts(an.options.Engine, an.packet.container) {
+			an.trace.note(an.packet.describeSender(), timeout.Message)
 		}
 	}
 }
@@ -75,66 +79,80 @@ func (an annotator) noteIdleTimeout() {
 // doubtSharedMAC adds a step if either end of a packet on an overlay network shares its MAC address with another
 // container.
 func (an annotator) doubtSharedMAC(v *cnm.View) {
-	if an.trace.bridgeCrossing == nil {
+	crossing := an.trace.bridgeCrossing
+	if crossing == nil {
 		return
 	}
 
-	id := an.trace.bridgeCrossing.from.NetworkID
-	names := make(map[netstate.MAC][]string)
-	ends := []netstate.MAC{an.trace.bridgeCrossing.from.MAC}
-	twice := diag.HeldTwice(v, id)
-	shared := make(map[netstate.MAC]netip.Addr)
-	add := func(mac netstate.MAC, name string, addresses []netip.Addr) {
-		names[mac] = append(names[mac], diag.Plain(name))
-		if i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return twice[a] }); i >= 0 {
-			shared[mac] = addresses[i]
+	networkID := crossing.from.NetworkID
+	isDuplicateIP := diag.HeldTwice(v, networkID)
+	namesByMAC := make(map[netstate.MAC][]string)
+	duplicateIPByMAC := make(map[netstate.MAC]netip.Addr)
+	packetMACs := []netstate.MAC{crossing.from.MAC} // the sender's, and then the receiver's
+	for _, nic := range interfacesOn(v, networkID) {
+		namesByMAC[nic.mac] = append(namesByMAC[nic.mac], diag.Plain(nic.container))
+		if i := slices.IndexFunc(nic.addresses, func(a netip.Addr) bool { return isDuplicateIP[a] }); i >= 0 {
+			duplicateIPByMAC[nic.mac] = nic.addresses[i]
 		}
-		if slices.Contains(addresses, an.trace.bridgeCrossing.destination) {
-			ends = append(ends, mac)
-		}
-	}
-
-	for _, ep := range v.EndpointsOf(id) {
-		if sb := v.Sandbox(ep.SandboxID); sb != nil {
-			add(ep.MAC, sb.Called(), cnm.Addresses(ep))
+		if slices.Contains(nic.addresses, crossing.destination) {
+			packetMACs = append(packetMACs, nic.mac)
 		}
 	}
 
-	for _, other := range cnm.RemotesOf(v, id).All() {
-		add(other.MAC, cmp.Or(cnm.RemoteName(other), other.Name), other.Addresses)
-	}
-
-	for _, mac := range slices.Compact(ends) {
-		both := names[mac]
-		if len(both) < 2 || mac.IsZero() {
+	for _, mac := range slices.Compact(packetMACs) {
+		names := namesByMAC[mac]
+		if len(names) < 2 || mac.IsZero() {
 			continue
 		}
 
-		if shared[mac].IsValid() { // the MAC address follows from it
+		if ip := duplicateIPByMAC[mac]; ip.IsValid() { // the root cause: the MAC address is derived from the IP address
 			what := fmt.Sprintf("%q and %q both have the address %s, so either may get the other's packets",
-				both[0], both[1], shared[mac])
-			an.trace.doubt(an.describeNetwork(id), what,
-				"this says which one to restart: dnet doctor")
+				names[0], names[1], ip)
+			an.trace.doubt(an.describeNetwork(networkID), what, "this says which one to restart: dnet doctor")
 		} else {
 			what := fmt.Sprintf("%q and %q share the MAC address %s, so either may get the other's frames",
-				both[0], both[1], mac)
-			an.trace.doubt(an.describeNetwork(id), what, diag.FixSharedMAC)
+				names[0], names[1], mac)
+			an.trace.doubt(an.describeNetwork(networkID), what, diag.FixSharedMAC)
 		}
 	}
 }
 
+// containerInterface is a container's interface on one network.
+type containerInterface struct {
+	container string
+	mac       netstate.MAC
+	addresses []netip.Addr
+}
+
+// interfacesOn returns the interfaces on a network, first those of this host's containers and then the remote ones.
+func interfacesOn(v *cnm.View, networkID string) []containerInterface {
+	var all []containerInterface
+	for _, ep := range v.EndpointsOf(networkID) {
+		if sb := v.Sandbox(ep.SandboxID); sb != nil {
+			all = append(all, containerInterface{container: sb.Called(), mac: ep.MAC, addresses: cnm.Addresses(ep)})
+		}
+	}
+	for _, remote := range cnm.RemotesOf(v, networkID).All() {
+		name := cmp.Or(cnm.RemoteName(remote), remote.Name)
+		all = append(all, containerInterface{container: name, mac: remote.MAC, addresses: remote.Addresses})
+	}
+	return all
+}
+
 // doubtSourceRule warns if source-based routing may divert a connection from the host to a published port at its own
 // address. That address is also the connection's source. After DNAT, a routing rule for that source selects a table
-// that usually lacks the routes to containers and tunnels.
+// that usually lacks the routes to containers and tunnels. dialed is the destination before DNAT.
 func (an annotator) doubtSourceRule(dialed netip.Addr) {
-	relayed := an.packet.servicePacket != nil && an.packet.servicePacket.Address.Is4() && dialed.Is6()
-	if relayed { // the userland proxy makes such a connection
+	// The userland proxy relays an IPv6 client by connecting to the host's own IPv4 address.
+	relayed := an.packet.isForServicePort() && an.packet.servicePacket.Address.Is4() && dialed.Is6()
+	if relayed {
 		dialed = an.packet.servicePacket.Address
 	}
 
 	sentByHost := an.packet.from == diag.PlaceHost || relayed
-	toPublishedPort := an.packet.servicePacket != nil || an.trace.receiver != nil
-	if !sentByHost || !an.trace.outcome.passes() || !toPublishedPort || !an.Machine.Host.Local(dialed) {
+	toContainerOrService := an.packet.isForServicePort() || an.trace.receiver != nil
+	toPublishedPort := toContainerOrService && an.Machine.Host.Local(dialed)
+	if !sentByHost || !toPublishedPort || !an.trace.outcome.passes() {
 		return
 	}
 
@@ -159,10 +177,10 @@ func (an annotator) doubtUnread() {
 
 // noteProjects adds a step if the destination's name leads to containers of several Compose projects, which is rarely
 // intended.
-func (an annotator) noteProjects(name string, first netip.Addr) {
+func (an annotator) noteProjects(name string, tracedAddress netip.Addr) {
 	var all []container
-	for _, address := range append([]netip.Addr{first}, an.trace.otherAddresses...) {
-		if c, known := an.containerAt(address); known {
+	for _, address := range append([]netip.Addr{tracedAddress}, an.trace.otherAddresses...) {
+		if c, found := an.containerAt(address); found {
 			all = append(all, c)
 		}
 	}
@@ -176,42 +194,47 @@ func (an annotator) noteProjects(name string, first netip.Addr) {
 	}
 }
 
-// explainGatewayAddress adds to the trace of a connection from an overlay network to an address on the default gateway
-// network. Such an address usually comes from a program that announces the address of its default route to its peers.
+// explainGatewayAddress adds a step if a container on an overlay connects to an address on the default gateway network,
+// which exists on each host only to give overlay containers a route to the outside. Such an address usually comes from
+// a program that announces the address of its default route to its peers.
 func (an annotator) explainGatewayAddress() {
 	if an.packet.container == nil || !an.packet.destination.IsValid() || !an.isForGatewayNetwork() {
 		return
 	}
 
-	i := slices.IndexFunc(an.Members[an.packet.container.ID], func(ep *cnm.Endpoint) bool {
+	endpoints := an.Members[an.packet.container.ID]
+	isOverlayWithoutGateway := func(ep *cnm.Endpoint) bool {
 		n := an.Networks[ep.NetworkID]
-		return ep.SeeksGateway && n != nil && n.TunnelID != 0 && !n.Dynamic
-	})
-	if i < 0 || an.packet.container.Access.Kind != "" {
+		return ep.SeeksGateway && n != nil && isDnetOverlay(n)
+	}
+	i := slices.IndexFunc(endpoints, isOverlayWithoutGateway)
+	if i < 0 || isAccessSandbox(an.packet.container) {
 		return
 	}
 
-	name := an.NetworkName(an.Members[an.packet.container.ID][i].NetworkID)
-	verdict := ""
+	overlayName := an.NetworkName(endpoints[i].NetworkID)
+	verdict := noVerdict
 	if an.trace.outcome.passes() && an.trace.receiver == nil {
 		// The address is on Docker's bridge, but no known container has it.
 		an.trace.outcome.end = stopped
 		verdict = drop
 	}
 
-	an.trace.addStep(fmt.Sprintf("network %q", name),
+	an.trace.addStep(fmt.Sprintf("network %q", overlayName),
 		fmt.Sprintf("%s is on this host's gateway network, which only leads outside: "+
 			"each host gives out the same addresses there, "+
 			"and peers cannot use them; a program that announces the address of its default route needs the option %s",
 			an.packet.destination, cnm.OptOneInterface), "", verdict)
 
-	if !an.trace.outcome.passes() && an.advisePublishedPort() == "" {
+	portIsPublished := an.advisePublishedPort() != "" // then the trace has better advice already
+	if !an.trace.outcome.passes() && !portIsPublished {
 		an.trace.advice = "connect by name; or re-create the network with one interface: " +
-			shellcmd.Line("dnet network create --driver overlay --opt one_interface=true", name)
+			shellcmd.Line("dnet network create --driver overlay --opt one_interface=true", overlayName)
 	}
 }
 
-// isForGatewayNetwork reports whether the destination is a container's address on dnet's or Docker's gateway network.
+// isForGatewayNetwork reports whether the sender has directly addressed a container on dnet's or Docker's gateway
+// network, rather than a published port or the host.
 func (an annotator) isForGatewayNetwork() bool {
 	if an.packet.afterDNAT || an.packet.viaDockerPort || an.Machine.Host.Local(an.packet.destination) {
 		return false

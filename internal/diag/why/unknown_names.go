@@ -13,7 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// explainUnknownName ends the trace for a name that the sender's networks do not have.
+// explainUnknownName ends the trace for a name that the sender's networks do not have. It records the first reason that
+// it finds why the name cannot resolve. Without one, the name is taken for an outside name, and the outcome is unknown.
+// hasServers says whether the sender has any upstream name server.
 func (l nameLookup) explainUnknownName(ctx context.Context, name string, resolvConf []byte, hasServers bool) {
 	if l.dropIfNameIsWithheld(name) || l.dropIfNameIsGone(name) || l.dropIfNameOnOtherNetwork(name) {
 		return
@@ -33,7 +35,10 @@ func (l nameLookup) explainUnknownName(ctx context.Context, name string, resolvC
 	if !l.policies().checkEgressForName(name) || !l.checkKillSwitch(ctx, name) {
 		return
 	}
-	if l.dropIfUnknownBareName(ctx, name, resolvConf) || !l.checkUpstreamServers(ctx, resolvConf) {
+	if l.dropIfUnknownBareName(ctx, name, resolvConf) {
+		return
+	}
+	if !l.checkUpstreamServers(ctx, resolvConf) {
 		return
 	}
 
@@ -44,28 +49,28 @@ func (l nameLookup) explainUnknownName(ctx context.Context, name string, resolvC
 	l.trace.advice = l.lookUpAdvice(name)
 }
 
-// dropIfNameOnOtherNetwork ends the trace if a name exists only on a network that the sender is not on.
+// dropIfNameOnOtherNetwork ends the trace if a name exists only on a network that the sender is not on. It reports
+// whether it did.
 func (l nameLookup) dropIfNameOnOtherNetwork(name string) bool {
 	for _, n := range l.Records.Networks {
 		joined := l.isSenderOn(n.ID)
-		short := withoutNetwork(name, n)
-		hidden := n.IsGateway() || (l.SharedOnly && n.Scope != cnm.Global)
-		if joined || hidden || strings.Contains(short, ".") { // a dotted alias may be a public name too
+		bareName := withoutNetwork(name, n)
+		hidden := n.IsGateway() || !l.mayReveal(n.ID)
+		if joined || hidden || strings.Contains(bareName, ".") { // a dotted alias may be a public name too
 			continue
 		}
 
-		for _, one := range l.names(n.ID) {
-			if !containsName(one.Names, short) {
+		for _, named := range l.names(n.ID) {
+			if !containsName(named.Names, bareName) {
 				continue
 			}
 			connect := connectCommand(n.Name, l.packet.container.Called())
-			if l.packet.container.Namespace.Kind == cnm.Handover {
+			if isDockerContainer(l.packet.container) {
 				connect = shellcmd.Line("docker network connect", n.Name, l.packet.container.Called())
 			}
 			what := fmt.Sprintf("no container on its networks is named %q: that name is on network %q, "+
 				"to which it is not connected", name, n.Name)
-			l.trace.drop(l.packet.describeSender(), what,
-				"connect both to one network: "+connect)
+			l.trace.drop(l.packet.describeSender(), what, "connect both to one network: "+connect)
 			return true
 		}
 	}
@@ -77,36 +82,37 @@ func withoutNetwork(name string, n *cnm.Network) string {
 	return strings.TrimSuffix(strings.ToLower(strings.TrimSuffix(name, ".")), "."+strings.ToLower(n.Name))
 }
 
-// dropIfNameIsGone ends the trace if a container had the name on one of the sender's networks, and is now on no
-// network.
+// dropIfNameIsGone ends the trace if a container with that name has left one of the sender's networks, and reports
+// whether it did. If the container has only moved to another network, the step says that instead.
 func (l nameLookup) dropIfNameIsGone(name string) bool {
-	if !l.saveDeparture(func(d cnm.Departure) bool { return l.hadName(d, name) }) {
+	departure, found := l.findDeparture(func(d cnm.Departure) bool { return l.hadName(d, name) })
+	if !found {
 		return false
 	}
 
 	stillRuns := slices.ContainsFunc(l.allContainers(), func(c container) bool {
-		return c.id == l.trace.gone.ContainerID && c.host == l.trace.gone.Host
+		return c.id == departure.ContainerID && c.host == departure.Host
 	})
 	if stillRuns && l.dropIfNameOnOtherNetwork(name) {
-		l.trace.gone = nil
 		return true
 	}
 
+	l.trace.gone = &departure
 	what := fmt.Sprintf("no container on its networks is named %q any more", name)
 	l.trace.drop(l.packet.describeSender(), what, adviceListStopped)
 	return true
 }
 
 // dropIfNameIsWithheld ends the trace if a container has the name, but DNS leaves it out because the container is not
-// ready.
+// ready. It reports whether it did.
 func (l nameLookup) dropIfNameIsWithheld(name string) bool {
 	for _, ep := range l.Members[l.packet.container.ID] {
-		for one := range cnm.DirectoryOf(l.options.Engine.View(), ep.NetworkID).ContainersCalled(name) {
-			if reason := one.Withheld[name]; reason != "" && (!l.SharedOnly || l.onClusterNetwork(ep)) {
+		for named := range cnm.DirectoryOf(l.options.Engine.View(), ep.NetworkID).ContainersCalled(name) {
+			if reason := named.Withheld[name]; reason != "" && l.mayReveal(ep.NetworkID) {
 				what := fmt.Sprintf("%q does not resolve, because container %q%s is not ready: %s",
-					name, diag.Plain(one.Names[0]), l.onHostSuffix(one.Host), diag.Plain(reason))
+					name, diag.Plain(named.Names[0]), l.onHostSuffix(named.Host), diag.Plain(reason))
 				l.trace.drop(l.packet.describeSender(), what, adviceListStopped)
-				l.trace.unready = append(l.trace.unready, cnm.Backend{Named: *one, Reason: reason})
+				l.trace.unready = append(l.trace.unready, cnm.Backend{Named: *named, Reason: reason})
 				return true
 			}
 		}
@@ -115,45 +121,50 @@ func (l nameLookup) dropIfNameIsWithheld(name string) bool {
 }
 
 // dropIfOnlyInternal ends the trace for an outside name if the sender has only internal networks, and no name server on
-// one of them.
-func (l nameLookup) dropIfOnlyInternal(name string, own []netip.Addr) bool {
-	var networks []string
+// one of them. It reports whether it did.
+func (l nameLookup) dropIfOnlyInternal(name string, resolvConfServers []netip.Addr) bool {
+	var networkNames []string
 	for _, ep := range l.Members[l.packet.container.ID] {
 		n := l.Networks[ep.NetworkID]
 		if n == nil || !n.Internal {
 			return false
 		}
-		if !l.SharedOnly || n.Scope == cnm.Global {
-			networks = append(networks, fmt.Sprintf("%q", n.Name))
+		if l.mayReveal(n.ID) {
+			networkNames = append(networkNames, fmt.Sprintf("%q", n.Name))
 		}
 	}
 
-	inside := func(server netip.Addr) bool { return server.IsLoopback() || l.inNetworksOf(l.packet.container, server) }
-	servers := slices.Concat(own, l.ChosenServers(l.options.Engine.Inside(), l.packet.container))
-	if len(networks) == 0 || len(l.packet.container.Runtime.Uplink.Addresses()) > 0 ||
-		slices.ContainsFunc(servers, inside) {
+	isReachable := func(server netip.Addr) bool {
+		return server.IsLoopback() || l.inNetworksOf(l.packet.container, server)
+	}
+	servers := slices.Concat(resolvConfServers, l.ChosenServers(l.options.Engine.Inside(), l.packet.container))
+	onRuntimeBridge := len(l.packet.container.Runtime.Uplink.Addresses()) > 0 // which may lead outside
+	if len(networkNames) == 0 || onRuntimeBridge || slices.ContainsFunc(servers, isReachable) {
 		return false
 	}
 
 	l.trace.drop(l.packet.describeSender(),
 		fmt.Sprintf("no container on its networks is named %q, and it is on internal networks only (%s), "+
 			"which reach no outside address",
-			name, strings.Join(networks, ", ")), l.packet.adviseRoutedNetwork())
+			name, strings.Join(networkNames, ", ")), l.packet.adviseRoutedNetwork())
 	return true
 }
 
 // dropIfUnknownBareName ends the trace for a name without a dot, unless the sender's name servers resolve it, for
-// example through a search domain.
+// example through a search domain. It reports whether it ended the trace.
 func (l nameLookup) dropIfUnknownBareName(ctx context.Context, name string, resolvConf []byte) bool {
-	if strings.Contains(name, ".") || cnm.EgressOf(l.options.Engine.View(), l.packet.container).Selected() {
-		// An answer would open the egress policy.
+	if strings.Contains(name, ".") {
+		return false
+	}
+	if hasEgressPolicy(l.options.Engine.View(), l.packet.container) {
+		// Send no query: the policy would start to allow the addresses in the answer.
 		return false
 	}
 
 	if servers := diag.ServersIn(resolvConf); len(servers) > 0 && !l.SharedOnly {
+		// An error gives the client no address either.
 		addresses, _ := l.lookUpInDomains(ctx, servers[0], name, resolvconf.Parse(resolvConf).Search)
 		if len(addresses) > 0 {
-			// An error gives the client no address either.
 			return false
 		}
 	}

@@ -21,6 +21,8 @@ func newWalk(scene *diag.Scene, o diag.Options, p packet) *walk {
 	return &walk{state: state{snapshot: &snapshot{Scene: scene, options: o}, packet: &p, trace: new(trace)}}
 }
 
+// sendPacket follows the packet from its sender until it arrives, is dropped or leaves the host. No real packet is
+// sent.
 func (w *walk) sendPacket() {
 	switch w.packet.from {
 	case placeContainer:
@@ -32,6 +34,7 @@ func (w *walk) sendPacket() {
 	}
 }
 
+// sendFromContainer follows the packet out of the sending container, along the container's route to the destination.
 func (w *walk) sendFromContainer() {
 	if w.packet.destination.IsLoopback() || w.hasAddress(w.packet.container, w.packet.destination) {
 		w.packet.source = w.packet.destination
@@ -42,24 +45,14 @@ func (w *walk) sendFromContainer() {
 	}
 
 	ep, hop, found := w.senderRoute(w.packet.destination)
-	if !found && (!w.checkRuntimeBridge(w.packet.container) || w.tryRuntimeBridge()) {
-		return
-	}
-
 	if !found {
-		cause := w.whyNoRoute()
-		cure := w.packet.adviseRoutedNetwork()
-		if w.packet.destination.Is6() && slices.ContainsFunc(w.Members[w.packet.container.ID], w.LacksGateway6) {
-			cause, cure = w.GatewayWithoutIPv6(w.packet.container)
-		}
-		w.trace.drop(w.packet.describeSender(), fmt.Sprintf("it has no route to %s: %s", w.packet.destination, cause),
-			cure)
+		w.sendWithoutNetworkRoute()
 		return
 	}
 
-	for _, own := range diag.AddressesOf(ep) {
-		if !w.packet.source.IsValid() && own.Addr().Is4() == w.packet.destination.Is4() {
-			w.packet.source = own.Addr()
+	for _, prefix := range diag.AddressesOf(ep) {
+		if !w.packet.source.IsValid() && prefix.Addr().Is4() == w.packet.destination.Is4() {
+			w.packet.source = prefix.Addr()
 		}
 	}
 	if link := w.macvlanLink(ep); link.Name != "" {
@@ -88,50 +81,76 @@ func (w *walk) sendFromContainer() {
 	w.enterHostStack()
 }
 
+// sendWithoutNetworkRoute handles a destination to which none of the sender's dnet networks has a route. The packet
+// leaves through the runtime's own bridge if the container is on one, and is dropped otherwise.
+func (w *walk) sendWithoutNetworkRoute() {
+	if !w.checkRuntimeBridge(w.packet.container) {
+		return
+	}
+	if w.tryRuntimeBridge() {
+		return
+	}
+
+	cause := w.whyNoRoute()
+	advice := w.packet.adviseRoutedNetwork()
+	if w.packet.destination.Is6() && slices.ContainsFunc(w.Members[w.packet.container.ID], w.LacksGateway6) {
+		cause, advice = w.GatewayWithoutIPv6(w.packet.container)
+	}
+	what := fmt.Sprintf("it has no route to %s: %s", w.packet.destination, cause)
+	w.trace.drop(w.packet.describeSender(), what, advice)
+}
+
 // tryRuntimeBridge traces the packet along the default route that Docker gives a container on one of Docker's own
 // bridges. It reports whether there is such a route.
 func (w *walk) tryRuntimeBridge() bool {
-	for _, own := range w.packet.container.Runtime.Uplink.Addresses() {
-		if route, found := w.Machine.Host.Way(own); found && own.Is4() == w.packet.destination.Is4() {
-			w.packet.source = own
-			w.packet.inLink = route.Link
-			what := fmt.Sprintf("sends from %s through its runtime's bridge %q, for which the runtime provides NAT",
-				own, route.Link)
-			w.trace.note(w.packet.describeSender(), what)
-			if w.packet.container.Runtime.Uplink.Gateway == "" || w.policies().checkEgress() {
-				w.enterHostStack()
-			}
-			return true
+	for _, address := range w.packet.container.Runtime.Uplink.Addresses() {
+		route, found := w.Machine.Host.Way(address)
+		if !found || address.Is4() != w.packet.destination.Is4() {
+			continue
 		}
+
+		w.packet.source = address
+		w.packet.inLink = route.Link
+		what := fmt.Sprintf("sends from %s through its runtime's bridge %q, for which the runtime provides NAT",
+			address, route.Link)
+		w.trace.note(w.packet.describeSender(), what)
+
+		// Egress policies are enforced on Docker's gateway bridge, but not on its other bridges.
+		onGatewayBridge := w.packet.container.Runtime.Uplink.Gateway != ""
+		if !onGatewayBridge || w.policies().checkEgress() {
+			w.enterHostStack()
+		}
+		return true
 	}
 	return false
 }
 
+// whyNoRoute returns the reason why the sending container has no default route in the destination's IP family.
 func (w *walk) whyNoRoute() string {
-	members := w.Members[w.packet.container.ID]
-	if len(members) == 0 {
+	endpoints := w.Members[w.packet.container.ID]
+	if len(endpoints) == 0 {
 		return "it is not connected to any network"
 	}
 
 	family := "IPv4"
-	internal := true
 	if w.packet.destination.Is6() {
 		family = "IPv6"
 	}
 
-	for _, ep := range members {
+	allInternal := true
+	for _, ep := range endpoints {
 		n := w.Networks[ep.NetworkID]
-		internal = internal && n != nil && n.Internal
+		allInternal = allInternal && n != nil && n.Internal
 	}
-	if internal {
+	if allInternal {
 		return "it is on internal networks only, which have no default route"
 	}
 	return "none of its networks has a gateway for " + family
 }
 
-// sendWithinNetwork follows a packet to a destination on the sender's own network.
+// sendWithinNetwork follows a packet from the sender's endpoint ep to a destination in the same subnet: the host, a
+// container on another host, or a local container.
 func (w *walk) sendWithinNetwork(ep *cnm.Endpoint) {
-	n := w.Networks[ep.NetworkID]
 	bridge := w.bridgeOf(ep)
 	network := w.describeNetwork(ep.NetworkID)
 	what := fmt.Sprintf("%s is on its own %s: it sends from %s through its interface %q",
@@ -147,7 +166,6 @@ func (w *walk) sendWithinNetwork(ep *cnm.Endpoint) {
 		return
 	}
 
-	to := w.Holder(w.packet.destination)
 	if bridge != "" {
 		w.trace.bridgeCrossing = &bridgeCrossing{
 			from:        ep,
@@ -157,9 +175,13 @@ func (w *walk) sendWithinNetwork(ep *cnm.Endpoint) {
 		}
 	}
 
-	host := w.tunnelTo(ep.NetworkID, w.packet.destination)
-	if to == nil && host.IsValid() && diag.PlaceOf(w.options.Engine, ep.NetworkID, w.packet.destination) != nil {
-		w.trace.arrive(network, w.describeTunnel(host))
+	receiver := w.Holder(w.packet.destination)
+	tunnelEnd := w.tunnelTo(ep.NetworkID, w.packet.destination)
+	onOtherHost := receiver == nil && tunnelEnd.IsValid() &&
+		diag.PlaceOf(w.options.Engine, ep.NetworkID, w.packet.destination) != nil
+	if onOtherHost {
+		// The arrival is provisional: tracePath checks trace.remote with the other host.
+		w.trace.arrive(network, w.describeTunnel(tunnelEnd))
 		w.trace.remote = &diag.RemotePacket{
 			Network:  ep.NetworkID,
 			Address:  w.packet.destination,
@@ -171,17 +193,24 @@ func (w *walk) sendWithinNetwork(ep *cnm.Endpoint) {
 		return
 	}
 
-	if to == nil || to.NetworkID != ep.NetworkID {
+	if receiver == nil || receiver.NetworkID != ep.NetworkID {
 		w.dropAtUnusedAddress(ep.NetworkID)
 		return
 	}
-	if isolate, is := w.LinkIntent(netstate.Isolate, w.PortOf(to).Name, false); is {
+	w.crossBridge(ep, receiver)
+}
+
+// crossBridge follows a packet from endpoint ep to another local endpoint of its network, unless they are isolated.
+func (w *walk) crossBridge(ep, receiver *cnm.Endpoint) {
+	bridge := w.bridgeOf(ep)
+	network := w.describeNetwork(ep.NetworkID)
+	if isolate, found := w.LinkIntent(netstate.Isolate, w.PortOf(receiver).Name, forIPv4); found {
 		w.trace.dropByRule(network, "its containers can reach only each other's published ports", isolate.String(),
 			cmp.Or(w.advisePublishedPort(), "connect both to another network"))
 		return
 	}
 
-	if w.PortOf(ep).Isolated && w.PortOf(to).Isolated {
+	if w.PortOf(ep).Isolated && w.PortOf(receiver).Isolated {
 		rule := netstate.Intent{Kind: netstate.Separate, Link: bridge}
 		w.trace.dropByRule(network,
 			"its containers are isolated from each other (com.docker.network.bridge.enable_icc is false)",
@@ -191,21 +220,23 @@ func (w *walk) sendWithinNetwork(ep *cnm.Endpoint) {
 	}
 
 	rule := ""
-	if i, ok := w.findAllowRule(bridge, bridge); ok {
-		rule = i.String()
+	if allow, ok := w.findAllowRule(bridge, bridge); ok {
+		rule = allow.String()
 	}
-	if n != nil && bridge != "" {
+	if w.Networks[ep.NetworkID] != nil && bridge != "" {
 		w.trace.addStep(network, "its containers can reach each other over the bridge, on all ports", rule, pass)
 	}
-	w.reachEndpoint(to, sender{address: w.packet.source, neighbour: true})
+	w.reachEndpoint(receiver, sender{address: w.packet.source, neighbour: true})
 }
 
+// sendFromHost follows a packet that a host process sends. If the user gave no source address, it picks one as the
+// kernel would.
 func (w *walk) sendFromHost() {
-	local := w.Machine.Host.Local(w.packet.destination)
+	toItself := w.Machine.Host.Local(w.packet.destination)
 	switch {
-	case local && !w.packet.source.IsValid():
+	case toItself && !w.packet.source.IsValid():
 		w.packet.source = w.packet.destination
-	case !local:
+	case !toItself:
 		route, found := w.hostRoute()
 		if w.dropIfUnreachableOverlay(route.Link) {
 			return
@@ -221,6 +252,8 @@ func (w *walk) sendFromHost() {
 	w.enterHostStack()
 }
 
+// sendFromOutside follows a packet that another machine sends. If the source address is known, the packet is assumed to
+// arrive on the link of the host's route back to that address.
 func (w *walk) sendFromOutside() {
 	if ep := w.Holder(w.packet.destination); ep != nil {
 		if link := w.macvlanLink(ep); link.Name != "" {
@@ -230,17 +263,12 @@ func (w *walk) sendFromOutside() {
 	}
 
 	w.packet.inLink = diag.OtherLink
-	target := w.packet.destination
-	if w.packet.source.IsValid() {
-		target = w.packet.source
-	}
-	if route, found := w.Machine.Host.Way(target); found && w.packet.source.IsValid() {
-		w.packet.inLink = route.Link
-		w.doubtReversePath(route)
-	}
-
 	what := "sends to the host"
 	if w.packet.source.IsValid() {
+		if returnRoute, found := w.Machine.Host.Way(w.packet.source); found {
+			w.packet.inLink = returnRoute.Link
+			w.doubtReversePath(returnRoute)
+		}
 		what = fmt.Sprintf("%s sends to the host, arriving on link %q", w.packet.source, w.packet.inLink)
 	}
 
@@ -248,23 +276,27 @@ func (w *walk) sendFromOutside() {
 	w.enterHostStack()
 }
 
-// enterHostStack follows a packet that has reached the host's IP stack, or that the host itself sends.
+// enterHostStack follows a packet that has reached the host's IP stack, or that the host itself sends. The packet is
+// routed on, translated for a published port, or delivered to a host process.
 func (w *walk) enterHostStack() {
-	if w.packet.inLink != "" && w.packet.destination.IsLoopback() {
+	if !w.packet.isSentByHost() && w.packet.destination.IsLoopback() {
 		rule := ""
-		if i, ok := w.LinkIntent(netstate.Loopback, w.packet.inLink, false); ok && w.packet.destination.Is4() {
-			rule = i.String()
+		if loopback, ok := w.findLoopbackRule(w.packet.inLink); ok && w.packet.destination.Is4() {
+			rule = loopback.String()
 		}
 		w.trace.dropByRule(diag.PlaceHost, "only the host itself can reach its loopback", rule,
 			"use an address that is reachable from the source: dnet why FROM host:PORT")
 		return
 	}
 
-	if w.packet.from == placeContainer && w.packet.inLink != "" && w.packet.source.IsValid() {
+	if w.packet.from == placeContainer && !w.packet.isSentByHost() && w.packet.source.IsValid() {
+		// The host must route the replies back to the container.
 		w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.source)
 	}
-	if !w.firewall().checkConnectionLimit(w.packet.inLink) || !w.firewall().checkHostBeforeDNAT() ||
-		!w.checkFloatingAddress() {
+	if !w.firewall().checkConnectionLimit(w.packet.inLink) || !w.firewall().checkHostBeforeDNAT() {
+		return
+	}
+	if !w.checkFloatingAddress() {
 		return
 	}
 	if !w.Machine.Host.Local(w.packet.destination) {
@@ -272,35 +304,42 @@ func (w *walk) enterHostStack() {
 		return
 	}
 
-	if w.packet.viaDockerPort {
-		w.followDockerPort(false)
+	if w.packet.viaDockerPort { // checkHostBeforeDNAT has met Docker's DNAT rule
+		w.followDockerPort(viaDNAT)
 		return
 	}
-	if w.serviceAt != nil && w.tryServicePort() {
+	if w.serviceAt != nil && w.tryServicePort() { // serviceAt is nil in the walk of a DNS query
 		return
 	}
 
 	if publish, ok := w.findDNATRule(); ok {
-		w.policies().inheritForBinding(w.findBinding(false))
-		w.policies().inheritForBinding(w.findBinding(true)) // a port may have both DNAT and a proxy
-		offset := w.packet.port - publish.Port
-		before := netip.AddrPortFrom(w.packet.destination, w.packet.port)
-		w.packet.destination = publish.Target
-		w.packet.port = publish.TargetPort + offset
-		w.packet.afterDNAT = true
-		what := fmt.Sprintf("%s is a published port: the destination becomes %s",
-			before, netip.AddrPortFrom(w.packet.destination, w.packet.port))
-		w.trace.addStep(diag.PlaceHost, what, publish.String(), translate)
+		w.applyDNAT(publish)
 		w.routePacket()
 		return
 	}
 	w.deliverToHost()
 }
 
-// findDNATRule returns the DNAT rule that matches the packet. A rule for the exact host address takes precedence over a
-// wildcard.
+// applyDNAT rewrites the packet's destination by a published port's rule, and records the policies that guard the port.
+func (w *walk) applyDNAT(publish netstate.Intent) {
+	w.policies().inheritForBinding(w.findBinding(viaDNAT))
+	w.policies().inheritForBinding(w.findBinding(viaProxy)) // a port may have both DNAT and a proxy
+
+	offset := w.packet.port - publish.Port
+	before := netip.AddrPortFrom(w.packet.destination, w.packet.port)
+	w.packet.destination = publish.Target
+	w.packet.port = publish.TargetPort + offset
+	w.packet.afterDNAT = true
+
+	what := fmt.Sprintf("%s is a published port: the destination becomes %s",
+		before, netip.AddrPortFrom(w.packet.destination, w.packet.port))
+	w.trace.addStep(diag.PlaceHost, what, publish.String(), translate)
+}
+
+// findDNATRule returns the DNAT rule that matches the packet. A rule for a single port takes precedence over one for a
+// range. After that, a rule for the exact host address takes precedence over a wildcard.
 func (w *walk) findDNATRule() (netstate.Intent, bool) {
-	if w.packet.inLink != "" && w.packet.source.IsValid() && w.packet.source.IsLinkLocalUnicast() {
+	if !w.packet.isSentByHost() && w.packet.source.IsValid() && w.packet.source.IsLinkLocalUnicast() {
 		// The host does not forward from a link-local source; only the userland proxy can serve it.
 		return netstate.Intent{}, false
 	}
@@ -308,41 +347,55 @@ func (w *walk) findDNATRule() (netstate.Intent, bool) {
 		return netstate.Intent{}, false // Linux routes nothing from ::1 to another link
 	}
 
-	fits := func(single, exact bool) func(netstate.Intent) bool {
-		return func(i netstate.Intent) bool {
-			if i.Kind != netstate.Publish || i.Protocol != w.packet.protocol || w.packet.port < i.Port ||
-				w.packet.port > i.PortEnd {
-				return false
-			}
-			if (i.Port == i.PortEnd) != single || i.Is6() != w.packet.destination.Is6() {
-				return false
-			}
-			if w.packet.destination.IsLoopback() && !w.reachedByLoopback(i.Target) {
-				return false
-			}
-			return (exact && i.Host == w.packet.destination) || (!exact && i.Wildcard())
-		}
+	precedence := []dnatRuleShape{
+		{singlePort: true, exactAddress: true},
+		{singlePort: true, exactAddress: false},
+		{singlePort: false, exactAddress: true},
+		{singlePort: false, exactAddress: false},
 	}
-
-	for _, route := range []struct{ single, exact bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
-		if i, ok := w.Intent(fits(route.single, route.exact)); ok {
-			return i, true
+	for _, shape := range precedence {
+		matches := func(rule netstate.Intent) bool { return w.matchesDNATRule(rule, shape) }
+		if rule, found := w.Intent(matches); found {
+			return rule, true
 		}
 	}
 	return netstate.Intent{}, false
+}
+
+// dnatRuleShape says how specific a DNAT rule is: for one port or a range, and for one host address or all.
+type dnatRuleShape struct{ singlePort, exactAddress bool }
+
+// matchesDNATRule reports whether a rule is a DNAT rule of the given shape that applies to the packet.
+func (w *walk) matchesDNATRule(rule netstate.Intent, shape dnatRuleShape) bool {
+	if rule.Kind != netstate.Publish || !w.packet.matchesPorts(rule) {
+		return false
+	}
+	singlePort := rule.Port == rule.PortEnd
+	if singlePort != shape.singlePort || rule.Is6() != w.packet.destination.Is6() {
+		return false
+	}
+	if w.packet.destination.IsLoopback() && !w.reachedByLoopback(rule.Target) {
+		return false
+	}
+
+	if shape.exactAddress {
+		return rule.Host == w.packet.destination
+	}
+	return rule.Wildcard()
 }
 
 // checkAccessSandbox checks a packet that is sent through an access sandbox, which connects the host or a WireGuard
 // peer to container networks. Such a sandbox forwards only to its own networks. For any other destination,
 // checkAccessSandbox records a drop. It reports whether the trace continues.
 func (w *walk) checkAccessSandbox() bool {
-	if w.packet.from != placeContainer || w.packet.container.Access.Kind == "" {
+	if w.packet.from != placeContainer || !isAccessSandbox(w.packet.container) {
 		return true
 	}
 
-	if slices.ContainsFunc(w.Records.Networks, func(n *cnm.Network) bool {
+	toHostAddress := slices.ContainsFunc(w.Records.Networks, func(n *cnm.Network) bool {
 		return slices.Contains(n.HostAddresses(), w.packet.destination)
-	}) {
+	})
+	if toHostAddress {
 		what := fmt.Sprintf("it forwards to containers and VIPs, and %s is the host's own address",
 			w.packet.destination)
 		w.trace.drop(w.packet.describeSender(), what, "")
@@ -358,17 +411,18 @@ func (w *walk) checkAccessSandbox() bool {
 	return false
 }
 
-// describeTunnel says how a frame gets to the destination container. end is the tunnel's address and port on that
+// describeTunnel says how a frame gets to the destination container. tunnelEnd is the tunnel's address and port on that
 // container's host.
-func (w *walk) describeTunnel(end netip.AddrPort) string {
-	host := end.Addr().String()
-	port := strconv.Itoa(int(end.Port()))
-	encryption := ""
-	if c, known := w.containerAt(w.packet.destination); known && w.hostName(c.host) != "" {
+func (w *walk) describeTunnel(tunnelEnd netip.AddrPort) string {
+	host := tunnelEnd.Addr().String()
+	if c, found := w.containerAt(w.packet.destination); found && w.hostName(c.host) != "" {
 		host = fmt.Sprintf("host %q", w.hostName(c.host))
 	}
-	if netstate.EncryptedHosts().Contains(end.Addr()) {
-		route, _ := w.Machine.Host.Way(end.Addr())
+
+	port := strconv.Itoa(int(tunnelEnd.Port()))
+	encryption := ""
+	if netstate.EncryptedHosts().Contains(tunnelEnd.Addr()) {
+		route, _ := w.Machine.Host.Way(tunnelEnd.Addr())
 		port = fmt.Sprintf("%d or %d", cluster.OtherPort, cluster.EncryptedPort)
 		encryption = fmt.Sprintf(" encrypted by the link %q,", route.Link)
 	}
