@@ -44,3 +44,22 @@ func TestWhyRepeatsWhatTheRuntimeKnows(t *testing.T) {
 	wantAdvice(containerstate.Rebooted, "db", "jobs", "restart policy")
 	wantAdvice(containerstate.Removed, "db", "jobs", "dnet compose up")
 }
+
+func TestUnreadyNameInEverySpelling(t *testing.T) {
+	h := town(t)
+	// Without a VIP, the name resolves only while a backend is ready.
+	service := engine.Endpoint{Name: "Jobs", NetworkID: h.Network.ID, Balanced: true}
+	service.RoundRobin = true
+	fixture.Must[*engine.Endpoint](t)(h.Engine.CreateEndpoint(t.Context(), service))
+	h.Join(t,
+		engine.Sandbox{ContainerID: "worker", Runtime: cnm.Runtime{ID: "1234", Name: "worker", Health: "unhealthy"}},
+		engine.Endpoint{Name: "worker", NetworkID: h.Network.ID, Service: "Jobs"})
+
+	for _, name := range []string{"Jobs", "jobs", "JOBS", "Jobs.", "Jobs." + h.Network.Name} {
+		e, err := why.Explain(t.Context(), h.Options(), "db", name, diagtest.PortWeb, "tcp")
+		fixture.OK(t, err)
+		if got := diagtest.FormatSteps(e); !strings.Contains(got, `container "worker" is not ready`) {
+			t.Errorf("%s: want the container that is not ready, got:\n%s", name, got)
+		}
+	}
+}

@@ -107,17 +107,38 @@ func (l nameLookup) dropIfNameIsGone(name string) bool {
 // ready. It reports whether it did.
 func (l nameLookup) dropIfNameIsWithheld(name string) bool {
 	for _, ep := range l.Members[l.packet.container.ID] {
-		for named := range cnm.DirectoryOf(l.options.Engine.View(), ep.NetworkID).ContainersCalled(name) {
-			if reason := named.Withheld[name]; reason != "" && l.mayReveal(ep.NetworkID) {
-				what := fmt.Sprintf("%q does not resolve, because container %q%s is not ready: %s",
-					name, diag.Plain(named.Names[0]), l.onHostSuffix(named.Host), diag.Plain(reason))
-				l.trace.drop(l.packet.describeSender(), what, adviceListStopped)
-				l.trace.unready = append(l.trace.unready, cnm.Backend{Named: *named, Reason: reason})
-				return true
+		if !l.mayReveal(ep.NetworkID) {
+			continue
+		}
+
+		directory := cnm.DirectoryOf(l.options.Engine.View(), ep.NetworkID)
+		backend, found := findWithheld(directory, strings.TrimSuffix(name, "."))
+		if n := l.Networks[ep.NetworkID]; !found && n != nil { // the name may be NAME.NETWORK
+			backend, found = findWithheld(directory, withoutNetwork(name, n))
+		}
+		if !found {
+			continue
+		}
+
+		what := fmt.Sprintf("%q does not resolve, because container %q%s is not ready: %s",
+			name, diag.Plain(backend.Names[0]), l.onHostSuffix(backend.Host), diag.Plain(backend.Reason))
+		l.trace.drop(l.packet.describeSender(), what, adviceListStopped)
+		l.trace.unready = append(l.trace.unready, backend)
+		return true
+	}
+	return false
+}
+
+// findWithheld returns a container that would have a DNS name if it were ready. As in DNS, letter case is ignored.
+func findWithheld(directory cnm.Directory, name string) (cnm.Backend, bool) {
+	for named := range directory.ContainersCalled(name) {
+		for withheldName, reason := range named.Withheld {
+			if reason != "" && strings.EqualFold(withheldName, name) {
+				return cnm.Backend{Named: *named, Reason: reason}, true
 			}
 		}
 	}
-	return false
+	return cnm.Backend{}, false
 }
 
 // dropIfOnlyInternal ends the trace for an outside name if the sender has only internal networks, and no name server on
