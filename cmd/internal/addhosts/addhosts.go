@@ -42,7 +42,7 @@ type Options struct {
 	Printf, Notef func(format string, args ...any)
 }
 
-// Run adds the hosts.
+// Run surveys the hosts, prints a plan, asks for consent if a step needs it, runs the steps, and tests the tunnels.
 func Run(ctx context.Context, o Options) error {
 	f, err := newFleet(o.Hosts, o.Addresses)
 	if err != nil {
@@ -54,12 +54,14 @@ func Run(ctx context.Context, o Options) error {
 	}
 
 	f.surveyHosts(ctx, o.Shell)
-	r := request{version: o.Version, packages: packages, dockerAPI: o.DockerAPI}
-	// Firewall rules can be judged only for known addresses, which a first plan chooses.
-	draft := makePlan(f, r)
+	wanted := request{version: o.Version, packages: packages, dockerAPI: o.DockerAPI}
+
+	// Plan twice. The draft chooses the hosts' addresses. Each firewall is then tested against its peers' addresses,
+	// and the final plan opens the firewalls that block them.
+	draft := makePlan(f, wanted)
 	forEachHost(f.allHosts(), func(h *host) { h.surveyPorts(ctx, o.Shell, draft.peers[h]) })
 
-	p := makePlan(f, r)
+	p := makePlan(f, wanted)
 	if len(p.refusals) > 0 {
 		advice := errors.New("nothing was changed; correct that, and run this command again")
 		return cnm.E("", cnm.Invalid, errors.Join(append(p.refusals, advice)...))
@@ -69,7 +71,7 @@ func Run(ctx context.Context, o Options) error {
 	if o.DryRun {
 		return nil
 	}
-	if slices.ContainsFunc(p.steps, func(s step) bool { return s.asks }) {
+	if slices.ContainsFunc(p.steps, func(s step) bool { return s.needsConsent }) {
 		if err := o.Confirm(); err != nil {
 			return err
 		}
@@ -103,7 +105,7 @@ func (o Options) printPlan(f *fleet, p plan) {
 	}
 }
 
-// runStep carries out a step of a plan.
+// runStep runs a step's script on its host, with the package or join token that it needs, and prints its warnings.
 func (o Options) runStep(ctx context.Context, p plan, s step) error {
 	o.Notef("%s: %s\n", s.host.name, s.text)
 
@@ -133,25 +135,25 @@ func (o Options) runStep(ctx context.Context, p plan, s step) error {
 		s.script = variables + s.script
 	}
 
-	_, said, err := runScript(ctx, o.Shell, s.host.target, s.script, input)
+	_, stderr, err := runScript(ctx, o.Shell, s.host.target, s.script, input)
 	if err != nil {
 		// Report only dnet's final error. The output before it may advise opening the firewall to everyone.
-		if _, own, found := strings.Cut("\n"+said, "\ndnet: "); found {
-			err = errors.New(lastLines(own))
+		if _, finalError, found := strings.Cut("\n"+stderr, "\ndnet: "); found {
+			err = errors.New(lastLines(finalError))
 		}
 		return err
 	}
 
-	for line := range strings.Lines(said) {
-		if warning, is := strings.CutPrefix(strings.TrimSpace(line), "warning: "); is && !s.quiet {
+	for line := range strings.Lines(stderr) {
+		if warning, isWarning := strings.CutPrefix(strings.TrimSpace(line), "warning: "); isWarning && !s.quiet {
 			o.Notef("warning: %s: %s\n", s.host.name, warning)
 		}
 	}
 	return nil
 }
 
-// createToken creates a join token, and returns it as shell variables. The token is left to expire, because revoking it
-// would also revoke those that the operator has issued.
+// createToken creates a join token on the inviter, and returns a line of shell that sets $server and $token. The token
+// is left to expire, because revoking it would also revoke the tokens that the operator has issued.
 func (o Options) createToken(ctx context.Context, inviter *host, forWorker bool) (string, error) {
 	command := "dnet cluster token --ttl 5m"
 	if forWorker {
@@ -162,6 +164,7 @@ func (o Options) createToken(ctx context.Context, inviter *host, forWorker bool)
 		return "", fmt.Errorf("create a token: %w", err)
 	}
 
+	// The output is "dnet cluster join SERVER TOKEN".
 	words := strings.Fields(strings.TrimPrefix(line, "dnet cluster join "))
 	if len(words) != 2 {
 		return "", errors.New("create a token: the join command cannot be read")

@@ -34,8 +34,8 @@ type facts struct {
 	sshPort string
 	// source is the source address of the host's route to the cluster.
 	source netip.Addr
-	// uplink is the interface of the default route.
-	uplink string
+	// defaultLink is the interface of the default route.
+	defaultLink string
 
 	// version is empty if dnet is not installed, and id if its daemon does not answer.
 	version        string
@@ -97,7 +97,7 @@ func parseFacts(text string) facts {
 		hasSystemd:      has("systemd"),
 		sshClient:       parseAddress(first("client")),
 		source:          parseAddress(first("source")),
-		uplink:          first("uplink"),
+		defaultLink:     first("uplink"),
 		version:         first("version"),
 		id:              first("id"),
 		halfInstalled:   has("unfinished"),

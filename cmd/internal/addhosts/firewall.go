@@ -60,38 +60,43 @@ func (p *planner) planFirewalls() {
 	}
 }
 
-// planPlainFirewall opens a firewall of plain iptables or nftables rules. Only the host's daemon can evaluate those, so
-// before that runs, any rule that drops packets is a reason to ask.
+// planPlainFirewall plans to open the cluster's ports in a firewall of plain iptables or nftables rules. Only the
+// host's daemon can evaluate such rules. If it does not run yet, any rule that drops packets is assumed to block the
+// ports. If it runs but gave no verdict, the user only gets a note.
 func (p *planner) planPlainFirewall(h *host, peers []netip.Addr) {
-	unknown := h.facts.hasInputRules && !h.portsChecked
-	if unknown && h.facts.daemonRuns() {
+	hasUncheckedRules := h.facts.hasInputRules && !h.portsChecked
+	if hasUncheckedRules && h.facts.daemonRuns() {
 		p.notef("%s: its firewall was not checked. It must open %s to %s", h.name, portsText(), describePeers(peers))
 		return
 	}
-	if !unknown && !h.portsClosed {
+	mayBeClosed := hasUncheckedRules || h.portsClosed
+	if !mayBeClosed {
 		return
 	}
 
 	p.addStep(step{
-		host:   h,
-		asks:   true,
-		text:   fmt.Sprintf("open %s in its firewall rules to %s", portsText(), describePeers(peers)),
-		script: "peers=" + joinAddresses(peers, ",") + "\n" + openPortsScript,
+		host:         h,
+		needsConsent: true,
+		text:         fmt.Sprintf("open %s in its firewall rules to %s", portsText(), describePeers(peers)),
+		script:       "peers=" + joinAddresses(peers, ",") + "\n" + openPortsScript,
 	})
 }
 
-// peersOf returns the addresses that a host must admit for this command.
+// peersOf returns the addresses that h's firewall must admit: every other host's if h is being added, and otherwise
+// only the addresses of the added hosts.
 func (p *planner) peersOf(h *host) []netip.Addr {
 	var peers []netip.Addr
 	for _, peer := range p.allHosts() {
-		concerned := slices.Contains(p.added, h) || slices.Contains(p.added, peer)
-		if address := p.addresses[peer]; peer != h && address.IsValid() && concerned {
+		eitherIsAdded := slices.Contains(p.added, h) || slices.Contains(p.added, peer)
+		if address := p.addresses[peer]; peer != h && address.IsValid() && eitherIsAdded {
 			peers = append(peers, address)
 		}
 	}
 	return peers
 }
 
+// describePeers names, for a message, the sources that a firewall must admit. Without peers, only the rule for traffic
+// from the WireGuard tunnels remains.
 func describePeers(peers []netip.Addr) string {
 	return cmp.Or(joinAddresses(peers, ", "), "the tunnels")
 }
@@ -99,7 +104,7 @@ func describePeers(peers []netip.Addr) string {
 func joinAddresses(addresses []netip.Addr, separator string) string {
 	var texts []string
 	for _, address := range addresses {
-		texts = append(texts, address.WithZone("").String()) // a zone may be any text, and this goes into scripts
+		texts = append(texts, address.WithZone("").String()) // an IPv6 zone could inject text into a script
 	}
 	return strings.Join(texts, separator)
 }
@@ -112,30 +117,30 @@ func (p *planner) planManagedFirewall(h *host, peers []netip.Addr) {
 		var missing []string
 		switch h.facts.firewall {
 		case "ufw":
-			missing = ufwOpenings(h.facts, peer)
+			missing = missingUFWCommands(h.facts, peer)
 		case "firewalld":
-			missing = firewalldOpenings(h.facts, zoneOf(h.facts, p.addresses[h]), peer)
+			missing = missingFirewalldCommands(h.facts, zoneOf(h.facts, p.addresses[h]), peer)
 		}
 		if len(missing) > 0 {
 			commands = append(commands, missing...)
 			blocked = append(blocked, peer)
 		}
 	}
-	commands = append(commands, tunnelOpenings(h.facts)...)
+	commands = append(commands, missingTunnelCommands(h.facts)...)
 	if len(commands) == 0 {
 		return
 	}
 
 	p.addStep(step{
-		host:   h,
-		asks:   true,
-		text:   fmt.Sprintf("open %s in %s to %s", portsText(), h.facts.firewall, describePeers(blocked)),
-		script: strings.Join(commands, "\n"),
+		host:         h,
+		needsConsent: true,
+		text:         fmt.Sprintf("open %s in %s to %s", portsText(), h.facts.firewall, describePeers(blocked)),
+		script:       strings.Join(commands, "\n"),
 	})
 }
 
-// ufwOpenings returns the commands still needed to open the cluster's ports to a peer in ufw.
-func ufwOpenings(f facts, peer netip.Addr) (commands []string) {
+// missingUFWCommands returns the commands still needed to open the cluster's ports to a peer in ufw.
+func missingUFWCommands(f facts, peer netip.Addr) (commands []string) {
 	for _, ports := range clusterPorts() {
 		rule := fmt.Sprintf("allow from %s to any port %d:%d proto %s", peer, ports.first, ports.last, ports.protocol)
 		toAll := fmt.Sprintf("ufw allow %d:%d/%s", ports.first, ports.last, ports.protocol)
@@ -146,9 +151,9 @@ func ufwOpenings(f facts, peer netip.Addr) (commands []string) {
 	return commands
 }
 
-// firewalldOpenings is like ufwOpenings, for a zone of firewalld. It adds both a runtime and a permanent rule, because
-// loading the permanent rule with a reload would drop other programs' runtime rules.
-func firewalldOpenings(f facts, zone string, peer netip.Addr) (commands []string) {
+// missingFirewalldCommands returns the commands still needed to open the cluster's ports to a peer in a firewalld zone.
+// Each rule is added both at runtime and permanently, because a reload would drop other programs' runtime rules.
+func missingFirewalldCommands(f facts, zone string, peer netip.Addr) (commands []string) {
 	family := "ipv4"
 	if peer.Is6() {
 		family = "ipv6"
@@ -168,9 +173,10 @@ func firewalldOpenings(f facts, zone string, peer netip.Addr) (commands []string
 	return commands
 }
 
-// tunnelOpenings returns the commands that let decrypted traffic in. With firewalld, the daemon's own zone does that.
-func tunnelOpenings(f facts) []string {
-	link := netstate.WireGuardPrefix + "+"
+// missingTunnelCommands returns the ufw command, if still needed, that admits VXLAN traffic from the WireGuard links.
+// firewalld needs none, because the daemon's own zone admits that traffic.
+func missingTunnelCommands(f facts) []string {
+	link := netstate.WireGuardPrefix + "+" // "+" is the wildcard of ufw
 	rule := fmt.Sprintf("ufw allow in on %s to any port %d proto udp", link, vxlanPort)
 	if f.firewall != "ufw" || hasUFWRule(f, rule) {
 		return nil
@@ -178,16 +184,17 @@ func tunnelOpenings(f facts) []string {
 	return []string{rule}
 }
 
+// hasUFWRule reports whether the host has a ufw rule, with or without a comment.
 func hasUFWRule(f facts, rule string) bool {
-	return slices.ContainsFunc(f.firewallRules, func(has string) bool {
-		return has == rule || strings.HasPrefix(has, rule+" comment ")
+	return slices.ContainsFunc(f.firewallRules, func(existing string) bool {
+		return existing == rule || strings.HasPrefix(existing, rule+" comment ")
 	})
 }
 
 // zoneOf returns the firewalld zone in which packets for an address arrive. Behind 1:1 NAT no interface has the address,
-// so the uplink's zone is used.
+// so the zone of the default route's interface is used.
 func zoneOf(f facts, own netip.Addr) string {
-	link := cmp.Or(f.linkOf(own), f.uplink)
+	link := cmp.Or(f.linkOf(own), f.defaultLink)
 	for _, line := range f.zones {
 		if words := strings.Fields(line); len(words) > 1 && slices.Contains(words[1:], link) {
 			return words[0]

@@ -19,8 +19,8 @@ type host struct {
 	// name is the host's name in messages. target is its SSH destination, which is zero for the local machine.
 	name   string
 	target sshlogin.Target
-	// chosen is the host's value of --address.
-	chosen string
+	// addressFlag is the host's value of --address.
+	addressFlag string
 	// user is the account that will use dnet there, if it differs from the login user.
 	user  string
 	facts facts
@@ -37,6 +37,7 @@ type host struct {
 
 func (h *host) inCluster() bool { return len(h.cluster) > 0 }
 
+// hasQuorum is false only if the host is in a cluster, and reports that this has no quorum.
 func (h *host) hasQuorum() bool { return h.ownEntry().Status != httpapi.HostNoQuorum }
 
 // ownEntry returns the host's entry in its cluster, or the zero Host.
@@ -56,7 +57,8 @@ func (h *host) listsHost(other *host) bool {
 
 // fleet is all that a plan depends on, apart from the options.
 type fleet struct {
-	here *host
+	// local is the host on which the command runs.
+	local *host
 	// named are the other hosts of the command line.
 	named []*host
 	// others are the cluster's remaining hosts. Only their firewalls change, and on request their setting dockerapi.
@@ -64,21 +66,21 @@ type fleet struct {
 }
 
 // hostsToSetUp returns this host and the named ones.
-func (f *fleet) hostsToSetUp() []*host { return append([]*host{f.here}, f.named...) }
+func (f *fleet) hostsToSetUp() []*host { return append([]*host{f.local}, f.named...) }
 
 func (f *fleet) allHosts() []*host { return append(f.hostsToSetUp(), f.others...) }
 
-// setsUp reports whether an entry of a cluster has the ID of this host or of a named one.
-func (f *fleet) setsUp(entry httpapi.Host) bool {
+// isHostToSetUp reports whether a cluster entry belongs to the local host or to a host on the command line.
+func (f *fleet) isHostToSetUp(entry httpapi.Host) bool {
 	return slices.ContainsFunc(f.hostsToSetUp(), func(h *host) bool { return h.facts.id == entry.ID })
 }
 
 // newFleet parses the command's arguments and its values of --address.
 func newFleet(hosts, addresses []string) (*fleet, error) {
 	name, _ := os.Hostname() // only for messages
-	f := &fleet{here: &host{name: cmp.Or(name, "this host")}}
-	byName := map[string][]*host{"": {f.here}}
-	seenMachines := make(map[sshlogin.Target]bool)
+	f := &fleet{local: &host{name: cmp.Or(name, "this host")}}
+	byName := map[string][]*host{"": {f.local}}    // an --address without "HOST=" is for the local host
+	seenMachines := make(map[sshlogin.Target]bool) // the keys have no user; the zero key is the local host
 
 	for i, text := range hosts {
 		target, err := sshlogin.Parse(text)
@@ -89,7 +91,7 @@ func newFleet(hosts, addresses []string) (*fleet, error) {
 		h := &host{name: target.String(), target: target}
 		machine := sshlogin.Target{Host: strings.ToLower(target.Host), Port: target.Port}
 		if target.Port == "" && sshlogin.IsHere(target.Host) { // with a port it may be a virtual machine
-			h = f.here
+			h = f.local
 			h.user = target.User
 			machine = sshlogin.Target{}
 		} else {
@@ -100,6 +102,8 @@ func newFleet(hosts, addresses []string) (*fleet, error) {
 			return nil, fmt.Errorf("%s is named twice; give each host one login", target.Host)
 		}
 		seenMachines[machine] = true
+
+		// --address may name the host in any of these spellings.
 		for _, name := range slices.Compact([]string{text, target.String(), target.Host}) {
 			byName[name] = append(byName[name], h)
 		}
@@ -116,7 +120,8 @@ func newFleet(hosts, addresses []string) (*fleet, error) {
 	return f, nil
 }
 
-// assignAddress gives a value of --address to its host. byName has the hosts that each HOST can mean.
+// assignAddress parses a value of --address, [HOST=]ADDRESS, and sets that host's addressFlag. byName maps each
+// spelling of HOST to the hosts that match it, and "" to the local host.
 func assignAddress(text string, byName map[string][]*host) error {
 	name, address, found := strings.Cut(text, "=")
 	if !found {
@@ -124,15 +129,15 @@ func assignAddress(text string, byName map[string][]*host) error {
 		address = text
 	}
 
-	meant := byName[name]
-	if len(meant) > 1 {
-		return fmt.Errorf("both %s and %s match; give the user or the port too", meant[0].name, meant[1].name)
+	matches := byName[name]
+	if len(matches) > 1 {
+		return fmt.Errorf("both %s and %s match; give the user or the port too", matches[0].name, matches[1].name)
 	}
-	if len(meant) == 0 || address == "" || meant[0].chosen != "" {
+	if len(matches) == 0 || address == "" || matches[0].addressFlag != "" {
 		return errors.New("want ADDRESS for this host or HOST=ADDRESS for a named one, once for each")
 	}
 
-	meant[0].chosen = address
+	matches[0].addressFlag = address
 	return nil
 }
 

@@ -38,13 +38,15 @@ func goArchitecture(name string) string {
 	return cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[name], name)
 }
 
-// parsePackage reads the name that scripts/package gives a file. The format is empty if the file is no package.
+// parsePackage derives a package's format, version and architecture from the file name that scripts/package gives it. A
+// renamed package has only a format, from its suffix. The format is empty if the file is no package.
 func parsePackage(path string) packageFile {
 	for _, kind := range []struct{ format, name, suffix string }{
 		{format: deb, name: `libnetwork-dnet_(.+)_(\w+)`, suffix: `\.deb`},
 		{format: rpm, name: `libnetwork-dnet-([^-]+)(?:-\d+)?\.(\w+)`, suffix: `\.rpm`},
 		{format: tarball, name: `dnet-(.+)-linux-(\w+)`, suffix: `\.(?:tar|tar\.gz|tgz)`},
 	} {
+		// The two groups of kind.name are the version and the architecture. A renamed file matches ".*" instead.
 		pattern := regexp.MustCompile(`^(?:` + kind.name + `|.*)` + kind.suffix + `$`)
 		if match := pattern.FindStringSubmatch(filepath.Base(path)); match != nil {
 			return packageFile{path: path, format: kind.format, version: match[1], architecture: goArchitecture(match[2])}
@@ -53,7 +55,8 @@ func parsePackage(path string) packageFile {
 	return packageFile{path: path}
 }
 
-// findPackages returns the packages that --package names: one file, or dnet's in a directory.
+// findPackages returns the packages that --package names: one file, or all files in a directory that are named like a
+// package of dnet.
 func findPackages(path string) ([]packageFile, error) {
 	if path == "" {
 		return nil, nil
@@ -72,25 +75,29 @@ func findPackages(path string) ([]packageFile, error) {
 	}
 
 	entries, err := os.ReadDir(path)
-	var out []packageFile
+	if err != nil {
+		return nil, err
+	}
+
+	var packages []packageFile
 	for _, entry := range entries {
 		if file := parsePackage(filepath.Join(path, entry.Name())); file.version != "" && !entry.IsDir() {
-			out = append(out, file)
+			packages = append(packages, file)
 		}
 	}
-	if err == nil && len(out) == 0 {
-		err = fmt.Errorf("%s has no package of dnet; build one with: make deb", path)
+	if len(packages) == 0 {
+		return nil, fmt.Errorf("%s has no package of dnet; build one with: make deb", path)
 	}
-	return out, err
+	return packages, nil
 }
 
-// pickPackage chooses a host's package: one in the host's own format before a tarball, and of several builds of the
-// release the one with exactly this version.
+// pickPackage chooses the package to install on a host. It prefers the host's own format to a tarball. Any build of
+// version's release fits, but an exact match wins. A renamed file is assumed to fit; install.sh checks its release.
 func pickPackage(files []packageFile, version string, f facts) (packageFile, error) {
 	architecture := goArchitecture(f.machine)
 	formats := []string{f.packageFormat, tarball}
 	if f.halfInstalled {
-		formats = formats[:1] // only its package manager can finish that
+		formats = []string{f.packageFormat} // only the package manager can finish an interrupted installation
 	}
 
 	build := "make " + cmp.Or(f.packageFormat, deb) + " ARCHITECTURE=" + architecture // "make deb" builds the tarball too
@@ -120,8 +127,10 @@ func pickPackage(files []packageFile, version string, f facts) (packageFile, err
 			return fitting[0], nil
 		}
 	}
+
+	formatNames := strings.TrimPrefix(strings.Join(formats, " or "), " or ") // f.packageFormat may be empty
 	return packageFile{}, fmt.Errorf("--package has no %s of dnet %s for %s; build one with: %s",
-		strings.TrimPrefix(strings.Join(formats, " or "), " or "), releaseOf(version), architecture, build)
+		formatNames, releaseOf(version), architecture, build)
 }
 
 // fileChecksum returns the SHA-256 of a file, by which a host recognises a transfer that was cut off.

@@ -11,8 +11,8 @@ import (
 type step struct {
 	host *host
 	// text tells the user what the step does, and asks is true if that needs consent.
-	text string
-	asks bool
+	text         string
+	needsConsent bool
 	// script runs as root.
 	script string
 	// quiet is true if the script's warnings are not shown.
@@ -67,14 +67,15 @@ type planner struct {
 	oldEntries map[*host]httpapi.Host
 }
 
-// makePlan derives each step from the hosts' state, so after an interruption it has exactly the remaining ones.
+// makePlan returns the steps that the surveyed hosts still need, or the reasons to refuse. It changes no host. After an
+// interrupted run, the plan therefore has exactly the remaining steps.
 func makePlan(f *fleet, r request) plan {
 	p := &planner{fleet: *f, request: r}
 	p.addresses = make(map[*host]netip.Addr)
 	p.peers = make(map[*host][]netip.Addr)
 	p.inviter = f.chooseInviter()
 	p.added = f.named
-	if p.inviter != f.here {
+	if p.inviter != f.local { // the local host was reinstalled, and joins too
 		p.added = f.hostsToSetUp()
 	}
 	p.findReinstalledHosts()
@@ -95,7 +96,7 @@ func makePlan(f *fleet, r request) plan {
 	if len(p.refusals) == 0 {
 		p.chooseAddresses()
 	}
-	if len(p.refusals) == 0 {
+	if len(p.refusals) == 0 { // chooseAddresses may have added some
 		p.planFirewalls()
 		p.planRecovery()
 		p.planJoins()

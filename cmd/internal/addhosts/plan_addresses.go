@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// chooseAddresses finds the address at which the others reach each host. The firewalls need them before the first join.
+// chooseAddresses fills p.addresses with the address at which the others reach each host, and adds a refusal for a host
+// without a usable one. The firewall rules need the addresses before the first join.
 func (p *planner) chooseAddresses() {
 	for _, h := range p.allHosts() {
 		if address := h.ownEntry().Address; address.IsValid() {
@@ -17,14 +18,14 @@ func (p *planner) chooseAddresses() {
 	}
 
 	for _, h := range p.hostsToSetUp() {
-		address, err := p.addressOf(h)
+		address, err := p.chooseAddress(h)
 		if err == nil && !h.inCluster() {
 			err = p.checkAddressFree(address)
 		}
 
 		p.refuseOnError(h, err)
 		if err != nil && h == p.inviter {
-			return // the others' addresses follow from this one
+			return // the other hosts' addresses depend on their routes to the inviter
 		}
 		if address.IsValid() {
 			p.addresses[h] = address
@@ -32,12 +33,13 @@ func (p *planner) chooseAddresses() {
 	}
 }
 
+// checkAddressFree returns an error if p.addresses already gives the address to a host.
 func (p *planner) checkAddressFree(address netip.Addr) error {
 	for _, other := range p.allHosts() {
 		if p.addresses[other] != address {
 			continue
 		}
-		if other.facts.complete {
+		if answeredSurvey := other.facts.complete; answeredSurvey {
 			return fmt.Errorf("%s has the address %s too; name each host once, and give each its own address", other.name, address)
 		}
 		return fmt.Errorf("the cluster's host %s has the address %s, and seems to be running; only if it is gone, run: %s",
@@ -46,9 +48,11 @@ func (p *planner) checkAddressFree(address netip.Addr) error {
 	return nil
 }
 
-func (p *planner) addressOf(h *host) (netip.Addr, error) {
-	if h.chosen != "" {
-		address, err := h.facts.resolveAddress(h.chosen)
+// chooseAddress returns a host's cluster address. In order of preference, that is its --address, its current address in
+// the cluster, its address before a reinstall, or the address that SSH or its routes show.
+func (p *planner) chooseAddress(h *host) (netip.Addr, error) {
+	if h.addressFlag != "" {
+		address, err := h.facts.resolveAddress(h.addressFlag)
 		if err == nil && h.inCluster() && address != h.ownEntry().Address {
 			err = errors.New("--address: it is in the cluster already, with another address")
 		}
@@ -61,26 +65,29 @@ func (p *planner) addressOf(h *host) (netip.Addr, error) {
 		return old.Address, nil
 	}
 
-	if h == p.here {
-		if seen := p.commonSSHClient(); h.facts.linkOf(seen) != "" || h.natAddress.IsValid() {
-			return seen, nil
+	if h == p.local {
+		sshSource := p.commonSSHClient()
+		isOnInterface := h.facts.linkOf(sshSource) != ""
+		if isOnInterface || h.natAddress.IsValid() {
+			return sshSource, nil
 		}
 		return netip.Addr{}, errors.New("SSH does not show at which address the other hosts reach it; give that with --address")
 	}
 	return h.addressTowards(p.addresses[p.inviter])
 }
 
-// addressTowards returns the address at which the host at first reaches h.
-func (h *host) addressTowards(first netip.Addr) (netip.Addr, error) {
+// addressTowards returns the address at which the inviter can reach h: normally the source address of h's route to the
+// inviter. An inviter with a public address cannot reach a private one, so h then needs a 1:1 NAT address.
+func (h *host) addressTowards(inviter netip.Addr) (netip.Addr, error) {
 	source := h.facts.source
 	switch {
 	case !source.IsValid():
-		return source, fmt.Errorf("it has no route to %s", first)
-	case !source.IsPrivate() || first.IsPrivate():
+		return source, fmt.Errorf("it has no route to %s", inviter)
+	case !source.IsPrivate() || inviter.IsPrivate():
 		return source, nil
-	case h.natAddress.IsValid() && h.natAddress.Is6() == first.Is6():
+	case h.natAddress.IsValid() && h.natAddress.Is6() == inviter.Is6():
 		return h.natAddress, nil
 	}
 	return netip.Addr{}, fmt.Errorf("it reaches %s from the private address %s; give the address at which the others "+
-		`reach it with --address %s=ADDRESS. If it has none, use "dnet cluster join" there`, first, source, h.name)
+		`reach it with --address %s=ADDRESS. If it has none, use "dnet cluster join" there`, inviter, source, h.name)
 }

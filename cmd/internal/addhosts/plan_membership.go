@@ -9,43 +9,50 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
+// checkMembership returns an error if a host's ID or current cluster keeps it from being in the inviter's cluster.
 func (p *planner) checkMembership(h *host) error {
 	id := h.facts.id
-	for _, other := range p.hostsToSetUp()[:slices.Index(p.hostsToSetUp(), h)] {
+	hosts := p.hostsToSetUp()
+	earlierHosts := hosts[:slices.Index(hosts, h)] // so that a duplicate is reported once
+	for _, other := range earlierHosts {
 		if id != "" && id == other.facts.id {
 			return fmt.Errorf("it has the ID of %s; name each host once, and on a cloned machine purge dnet first", other.name)
 		}
 	}
 
 	switch {
-	case id == "" && h.facts.hasCredentials:
+	case !h.facts.daemonRuns() && h.facts.hasCredentials:
 		return errors.New("it has been in a cluster, and its daemon does not answer; start that, and run this command again")
 	case h == p.inviter:
 		return p.checkInviter()
-	case h.inCluster() && p.inviter.err == nil && !p.inviter.listsHost(h):
+	case !h.inCluster() || p.inviter.err != nil:
+		return nil // there are no two lists of hosts to compare
+	case !p.inviter.listsHost(h):
 		return p.explainOtherCluster(h)
-	case h.inCluster() && p.inviter.err == nil && h.hasQuorum() && !h.listsHost(p.inviter):
+	case h.hasQuorum() && !h.listsHost(p.inviter):
 		return fmt.Errorf("its cluster has removed %s; for the steps to join again, run on %[1]s: dnet doctor", p.inviter.name)
 	}
 	return nil
 }
 
-// explainOtherCluster returns the refusal for a host of a cluster that is not the inviter's. It advises that host to
-// leave only if nothing suggests that it is a survivor, whose containers and data may be the last.
+// explainOtherCluster returns the refusal for a host that is in a cluster, but that the inviter does not list. Advising
+// it to leave is the last resort, because it may hold the only remaining containers and data of its cluster.
 func (p *planner) explainOtherCluster(h *host) error {
-	_, listsHere := p.findOldEntry(h.cluster, p.here)
+	_, listsLocalHost := p.findOldEntry(h.cluster, p.local)
+	localClusterIsUnused := len(p.local.cluster) == 1 && p.local.ownEntry().Endpoints == 0
+
 	switch {
 	case h.listsHost(p.inviter):
 		return errors.New("it was removed from this cluster; for the steps to join again, run there: dnet doctor")
-	case listsHere && p.here.inCluster() && p.here.ownEntry().Endpoints == 0 && len(p.here.cluster) == 1:
+	case listsLocalHost && localClusterIsUnused:
 		return errors.New("its cluster lists this host from before a reinstall, and this host has created another since; " +
 			"to give up that new cluster, run on this host: dnet cluster leave")
 	case !h.hasQuorum():
 		return errors.New("it is in another cluster, which has no quorum; to repair that first, run there: dnet doctor")
 	case !p.inviter.inCluster():
 		return errors.New("it is in another cluster, and this host is in none; to add this host to that cluster, run there: " +
-			shellcmd.Line("dnet cluster add", p.here.name))
-	case listsHere || h.ownEntry().Endpoints > 0:
+			shellcmd.Line("dnet cluster add", p.local.name))
+	case listsLocalHost || h.ownEntry().Endpoints > 0:
 		return errors.New(`it is in another cluster, which is in use; to retire it from that, see docs/guides/hosts.md`)
 	}
 	return errors.New("it is in another cluster; to take it out, run there: dnet cluster leave")
@@ -66,10 +73,15 @@ func (p *planner) checkInviter() error {
 	}
 
 	anyJoins := slices.ContainsFunc(p.added, func(h *host) bool { return !h.inCluster() })
-	if !p.inviter.inCluster() || self.Store || !anyJoins {
+	willBeEtcdMember := self.Store || !p.inviter.inCluster() // a host in no cluster creates one
+	if willBeEtcdMember || !anyJoins {
 		return nil
 	}
+	return p.explainInviterIsNoMember()
+}
 
+// explainInviterIsNoMember returns the refusal for an inviter that is no etcd member, with the hosts to use instead.
+func (p *planner) explainInviterIsNoMember() error {
 	var members []string
 	for _, entry := range p.inviter.cluster {
 		if entry.Store && !p.isOldEntry(entry) {
@@ -79,12 +91,14 @@ func (p *planner) checkInviter() error {
 	if len(members) == 0 {
 		return errors.New("its cluster uses an external store; give the new hosts the same store in their configuration")
 	}
-	if p.inviter != p.here {
+	if p.inviter != p.local {
 		return errors.New("only an etcd member can add hosts; also name " + strings.Join(members, " or "))
 	}
 	return errors.New("only an etcd member can add hosts; run this command on " + strings.Join(members, " or "))
 }
 
+// planJoins plans to create the cluster if there is none, to remove reinstalled hosts' old entries, and to join each
+// added host.
 func (p *planner) planJoins() {
 	if !p.inviter.inCluster() {
 		p.planInit()
@@ -100,19 +114,23 @@ func (p *planner) planJoins() {
 	}
 }
 
+// planInit plans "dnet cluster init" on the local host.
 func (p *planner) planInit() {
-	address := p.addresses[p.here]
+	address := p.addresses[p.local]
 	command := shellcmd.New("dnet cluster init").Flag("--address", address.String())
-	s := step{host: p.here, text: "create the cluster as " + address.String(), script: command.String() + " >/dev/null"}
+	s := step{host: p.local, text: "create the cluster as " + address.String(), script: command.String() + " >/dev/null"}
 
-	// An outgoing connection looks the same behind a router that forwards nothing.
-	if p.here.chosen == "" && address == p.here.natAddress {
+	// The NAT address is a guess from outgoing SSH connections. They do not prove that the router forwards incoming
+	// connections too, so the user must confirm it.
+	if p.local.addressFlag == "" && address == p.local.natAddress {
 		s.text += ", which 1:1 NAT must forward to this host"
-		s.asks = true
+		s.needsConsent = true
 	}
 	p.addStep(s)
 }
 
+// planJoin plans "dnet cluster join" on a host. runStep supplies $server and $token. A reinstalled worker joins as a
+// worker again, and then deletes the file that recorded its role.
 func (p *planner) planJoin(h *host) {
 	address := p.addresses[h].String()
 	command := shellcmd.New("dnet cluster join").Flag("--address", address)

@@ -13,6 +13,9 @@ import (
 // defaultGroup is the socketgroup of a host that has none.
 const defaultGroup = "dnet"
 
+// keepSocketGroup tells planDockerSetup to leave the setting socketgroup as it is.
+const keepSocketGroup = ""
+
 const startDaemon = `systemctl daemon-reload
 systemctl --quiet enable dnet.socket dnet.service
 systemctl is-active --quiet dnet.service || systemctl start dnet.socket dnet.service`
@@ -26,14 +29,17 @@ func (p *planner) checkRelease(h *host) error {
 		"as with: apt install ./libnetwork-dnet_*.deb", h.facts.version, p.version)
 }
 
-// planInstall installs dnet and starts its daemon.
+// planInstall plans to install dnet on a host and to start its daemon, as far as that is still needed.
 func (p *planner) planInstall(h *host) error {
 	if err := p.checkRelease(h); err != nil {
 		return err
 	}
 
 	f := h.facts
-	installed := f.version != "" && !f.halfInstalled && (f.daemonRuns() || f.hasUnit)
+	hasProgram := f.version != "" && !f.halfInstalled
+	hasDaemon := f.daemonRuns() || f.hasUnit
+	installed := hasProgram && hasDaemon
+
 	// If the daemon runs without a systemd unit, or a cluster member's unit is disabled, assume that the operator wants
 	// it that way.
 	startsAsWanted := f.unitEnabled || !f.hasUnit || h.inCluster()
@@ -63,17 +69,18 @@ func (p *planner) planInstall(h *host) error {
 
 // chooseSocketGroup returns the group that should have access to the daemon's socket, and whether the socket already
 // belongs to that group.
-func chooseSocketGroup(f facts) (group string, inForce bool) {
+func chooseSocketGroup(f facts) (group string, ownsSocket bool) {
 	if f.configuredGroup != "" {
 		return f.configuredGroup, f.configuredGroup == f.socketGroup || f.configuredGroup == f.socketGID
 	}
-	if f.socketGID != "" && f.socketGID != "0" {
+	if f.socketGID != "" && f.socketGID != "0" { // keep any group but root
 		return f.socketGroup, true
 	}
 	return defaultGroup, false
 }
 
-// planSetup connects Docker to dnet, and admits a login other than root to both.
+// planSetup plans to connect a host's Docker to dnet. If the host's user is not root, it also plans to give that user
+// access to the sockets of both.
 func (p *planner) planSetup(h *host) error {
 	f := h.facts
 	switch {
@@ -88,16 +95,16 @@ func (p *planner) planSetup(h *host) error {
 	}
 
 	if f.isRoot {
-		return p.planDockerSetup(h, "")
+		return p.planDockerSetup(h, keepSocketGroup)
 	}
 	if f.dockerGroup == "" || f.dockerGroup == "root" {
 		return errors.New(`only root can use its Docker; create the group "docker" and restart Docker, or log in as root`)
 	}
 
-	group, inForce := chooseSocketGroup(f)
+	group, ownsSocket := chooseSocketGroup(f)
 	p.planGroups(h, group)
-	if inForce {
-		return p.planDockerSetup(h, "")
+	if ownsSocket {
+		return p.planDockerSetup(h, keepSocketGroup)
 	}
 	return p.planDockerSetup(h, group)
 }
@@ -118,17 +125,18 @@ func (p *planner) planGroups(h *host, socketGroup string) {
 	const script = "getent group %[1]s >/dev/null || groupadd --system %[1]s\nusermod --append --groups %s -- %s"
 	groups := shellcmd.Word(strings.Join(missing, ","))
 	p.addStep(step{
-		host:   h,
-		asks:   true,
-		text:   fmt.Sprintf(text, h.facts.user, strings.Join(missing, " and ")),
-		script: fmt.Sprintf(script, shellcmd.Word(socketGroup), groups, shellcmd.Word(h.facts.user)),
+		host:         h,
+		needsConsent: true,
+		text:         fmt.Sprintf(text, h.facts.user, strings.Join(missing, " and ")),
+		script:       fmt.Sprintf(script, shellcmd.Word(socketGroup), groups, shellcmd.Word(h.facts.user)),
 	})
-	if h == p.here {
+	if h == p.local {
 		p.notef("%s: log in again afterwards, so that the new groups take effect", h.name)
 	}
 }
 
-// planDockerSetup plans "dnet setup docker", which also sets socketgroup unless the group is empty.
+// planDockerSetup plans "dnet setup docker" on a host, unless it would change nothing. group is the new value of the
+// setting socketgroup, or keepSocketGroup.
 func (p *planner) planDockerSetup(h *host, group string) error {
 	f := h.facts
 	if f.setupErr != nil {
@@ -138,7 +146,10 @@ func (p *planner) planDockerSetup(h *host, group string) error {
 	if err != nil {
 		return err
 	}
-	if group == "" && dockerAPI == "" && f.setup != nil && f.setup.UpToDate() {
+
+	keepsSettings := group == keepSocketGroup && dockerAPI == ""
+	upToDate := f.setup != nil && f.setup.UpToDate()
+	if keepsSettings && upToDate {
 		return nil
 	}
 
@@ -149,19 +160,21 @@ func (p *planner) planDockerSetup(h *host, group string) error {
 	}
 
 	s := step{host: h, text: "set up Docker", script: command.Switch("--restart").String() + " >/dev/null"}
-	if group != "" {
+	if group != keepSocketGroup {
 		s.text += ", and set socketgroup to " + group
-		s.asks = true
+		s.needsConsent = true
 	}
 	if dockerAPI != "" {
 		s.text += ", and set dockerapi to " + dockerAPI
 	}
 
-	// Without dnet, the host cannot say whether Docker must restart.
+	// Without dnet, the host cannot say whether Docker must restart. An old Docker, or one that uses nftables,
+	// usually needs new settings.
 	restartLikely := f.version == "" && (f.hasOldDocker() || strings.HasPrefix(f.dockerFirewall, "nftables"))
-	if restartLikely || (f.setup != nil && f.setup.RestartDocker) {
+	restartCertain := f.setup != nil && f.setup.RestartDocker
+	if restartLikely || restartCertain {
 		s.text += "; this restarts Docker and its containers"
-		s.asks = true
+		s.needsConsent = true
 	} else {
 		s.script = refuseDockerRestart + s.script
 	}
@@ -181,17 +194,19 @@ func isDockerAPIOn(setting string) bool { return setting == "true" || setting ==
 // chooseDockerAPI returns the value that a host's setting dockerapi must get, or "" to leave it. A new host gets the
 // inviter's value, because a proxy does not see the containers of a host without the setting.
 func (p *planner) chooseDockerAPI(h *host) (string, error) {
-	own := h.facts.dockerAPI()
+	current := h.facts.dockerAPI()
 	inherited := p.inviter.facts.dockerAPI()
-	wanted := p.dockerAPI || (isDockerAPIOn(inherited) && !h.inCluster())
+	flagGiven := p.dockerAPI
+	wanted := flagGiven || (isDockerAPIOn(inherited) && !h.inCluster())
+	explicitlyOff := current != "" && !isDockerAPIOn(current)
 
 	switch {
-	case !wanted || isDockerAPIOn(own):
+	case !wanted || isDockerAPIOn(current):
 		return "", nil
-	case own != "" && p.dockerAPI:
-		return "", fmt.Errorf("its configuration file sets dockerapi to %s; delete that line, or omit --docker-api", own)
-	case own != "":
-		p.notef("%s: it keeps dockerapi = %s, so a proxy on another host will not see its containers", h.name, own)
+	case explicitlyOff && flagGiven:
+		return "", fmt.Errorf("its configuration file sets dockerapi to %s; delete that line, or omit --docker-api", current)
+	case explicitlyOff:
+		p.notef("%s: it keeps dockerapi = %s, so a proxy on another host will not see its containers", h.name, current)
 		return "", nil
 	case isDockerAPIOn(inherited):
 		return inherited, nil
@@ -210,12 +225,12 @@ func (p *planner) planDockerAPIOnOthers() {
 		case h.facts.dockerVersion == "":
 			p.notef("%s: Docker does not run there, so dockerapi is not set", h.name)
 		case !isDockerAPIOn(h.facts.dockerAPI()):
-			p.refuseOnError(h, p.planDockerSetup(h, ""))
+			p.refuseOnError(h, p.planDockerSetup(h, keepSocketGroup))
 		}
 	}
 
 	for _, entry := range p.inviter.cluster {
-		if entry.NAT && !p.setsUp(entry) {
+		if entry.NAT && !p.isHostToSetUp(entry) {
 			p.notef("%s: it is behind NAT, so run there: dnet setup docker --docker-api true --restart", entry.Name)
 		}
 	}

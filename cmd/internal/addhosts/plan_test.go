@@ -54,14 +54,14 @@ func TestPlan(t *testing.T) {
 	const install, join = "host2: install libnetwork-dnet_" + version + "_amd64.deb\nhost2: enable and start the daemon\n", "host2: join as 192.0.2.2\n"
 	const ports = "open TCP 2386-2388 and UDP 4786-4787 in ufw to "
 	for name, test := range map[string]struct {
-		here, named, other *host
+		local, named, other *host
 		// want lists all steps, with "?" after each step that needs consent, and then the notes. refusal is a substring of
 		// the expected error.
 		want, refusal string
 	}{
 		"a fresh host":           {named: newHost(2, fresh), want: install + "host2: set up Docker\n" + join},
-		"no cluster yet":         {here: newHost(1, ready), named: newHost(2, ready), want: "host1: create the cluster as 192.0.2.1\n" + join},
-		"a member":               {here: newHost(1, ready, 1, 2), named: newHost(2, ready, 1, 2)},
+		"no cluster yet":         {local: newHost(1, ready), named: newHost(2, ready), want: "host1: create the cluster as 192.0.2.1\n" + join},
+		"a member":               {local: newHost(1, ready, 1, 2), named: newHost(2, ready, 1, 2)},
 		"an unpacked package":    {named: newHost(2, "unfinished\n"+ready), want: install + join},
 		"a stopped daemon":       {named: newHost(2, strings.Replace(ready, "enabled\n", "", 1)), want: "host2: enable and start the daemon\n" + join},
 		"only go install":        {named: newHost(2, fresh+"version 0.7.0~dev\n"), want: install + "host2: set up Docker\n" + join},
@@ -84,30 +84,30 @@ func TestPlan(t *testing.T) {
 		},
 		"a login and a numeric setting": {named: newHost(2, login+"groups docker ops 7\nconfigured-group 7\nsocket-group ops 7\n"+ready), want: join},
 		"ufw on all": {
-			here: newHost(1, "firewall ufw\n"+ready, 1, 3), named: newHost(2, "firewall ufw\n"+ready), other: newHost(3, "firewall ufw\n"+ready, 1, 3),
+			local: newHost(1, "firewall ufw\n"+ready, 1, 3), named: newHost(2, "firewall ufw\n"+ready), other: newHost(3, "firewall ufw\n"+ready, 1, 3),
 			want: "host1: " + ports + "192.0.2.2?\nhost2: " + ports + "192.0.2.1, 192.0.2.3?\nhost3: " + ports + "192.0.2.2?\n" + join,
 		},
 		"ufw that is open": {
 			named: newHost(2, "firewall ufw\nrule ufw allow 2386:2388/tcp\nrule ufw allow 4786:4787/udp comment 'x'\nrule ufw allow in on wg-+ to any port 4788 proto udp\n"+ready), want: join,
 		},
 		"a member without a login": {
-			here: newHost(1, ready, 1, 3), named: newHost(2, ready), other: with(newHost(3, "", 1, 3), func(h *host) { h.err = errors.New("denied") }),
+			local: newHost(1, ready, 1, 3), named: newHost(2, ready), other: with(newHost(3, "", 1, 3), func(h *host) { h.err = errors.New("denied") }),
 			want: join + "host3: its firewall was not checked: denied. If it has one, open TCP 2386-2388 and UDP 4786-4787 to 192.0.2.2, or name its login in this command too\n",
 		},
 		"a private network": {
-			here: with(newHost(1, ready), func(h *host) { h.chosen = "eth1" }), named: newHost(2, "source 10.0.0.2\n"+ready),
+			local: with(newHost(1, ready), func(h *host) { h.addressFlag = "eth1" }), named: newHost(2, "source 10.0.0.2\n"+ready),
 			want: "host1: create the cluster as 10.0.0.1\nhost2: join as 10.0.0.2\n",
 		},
-		"1:1 NAT": {named: with(newHost(2, "source 10.0.0.2\n"+ready), func(h *host) { h.chosen = "203.0.113.2" }), want: "host2: join as 203.0.113.2\n"},
+		"1:1 NAT": {named: with(newHost(2, "source 10.0.0.2\n"+ready), func(h *host) { h.addressFlag = "203.0.113.2" }), want: "host2: join as 203.0.113.2\n"},
 
 		"NAT without an address":   {named: newHost(2, "source 10.0.0.2\n"+ready), refusal: "--address host2=ADDRESS"},
-		"a jump host":              {here: newHost(1, ready), named: newHost(2, "client 198.51.100.1\n"+ready), refusal: "host1: SSH does not show"},
-		"a wrong interface":        {named: with(newHost(2, ready), func(h *host) { h.chosen = "eth7" }), refusal: `"eth7" is neither`},
-		"a loopback address":       {named: with(newHost(2, ready), func(h *host) { h.chosen = "127.0.0.1" }), refusal: "cannot reach 127.0.0.1"},
-		"a member's new address":   {here: with(newHost(1, ready, 1), func(h *host) { h.chosen = "eth1" }), named: newHost(2, ready), refusal: "with another address"},
-		"a lost host's address":    {here: newHost(1, ready, 1, 3), named: newHost(2, "source 192.0.2.3\n"+ready), other: newHost(3, "", 1, 3), refusal: "dnet cluster rm"},
+		"a jump host":              {local: newHost(1, ready), named: newHost(2, "client 198.51.100.1\n"+ready), refusal: "host1: SSH does not show"},
+		"a wrong interface":        {named: with(newHost(2, ready), func(h *host) { h.addressFlag = "eth7" }), refusal: `"eth7" is neither`},
+		"a loopback address":       {named: with(newHost(2, ready), func(h *host) { h.addressFlag = "127.0.0.1" }), refusal: "cannot reach 127.0.0.1"},
+		"a member's new address":   {local: with(newHost(1, ready, 1), func(h *host) { h.addressFlag = "eth1" }), named: newHost(2, ready), refusal: "with another address"},
+		"a lost host's address":    {local: newHost(1, ready, 1, 3), named: newHost(2, "source 192.0.2.3\n"+ready), other: newHost(3, "", 1, 3), refusal: "dnet cluster rm"},
 		"another cluster":          {named: newHost(2, ready, 2), refusal: "another cluster"},
-		"a cluster, and none here": {here: newHost(1, ready), named: newHost(2, ready, 2), refusal: "another cluster"},
+		"a cluster, and none here": {local: newHost(1, ready), named: newHost(2, ready, 2), refusal: "another cluster"},
 		"a stopped member":         {named: newHost(2, "credentials\n"+fresh), refusal: "has been in a cluster"},
 		"a clone":                  {named: newHost(2, "id host1\n"+ready), refusal: "the ID of host1"},
 		"another release":          {named: newHost(2, "version 0.6.0\n"+ready), refusal: "upgrade the older one first"},
@@ -116,12 +116,12 @@ func TestPlan(t *testing.T) {
 		"another architecture":     {named: newHost(2, "machine aarch64\n"+fresh), refusal: "make deb ARCHITECTURE=arm64"},
 		"no group of Docker":       {named: newHost(2, login+"docker-group root\n"+ready), refusal: "only root can use its Docker"},
 		"a broken daemon.json":     {named: newHost(2, ready+"setup-error dnet: set up Docker: bad JSON\n"), refusal: "host2: set up Docker: bad JSON"},
-		"no quorum":                {here: with(newHost(1, ready, 1), func(h *host) { h.cluster[0].Status = httpapi.HostNoQuorum }), named: newHost(2, ready), refusal: "no quorum"},
-		"no etcd member":           {here: with(newHost(1, ready, 1, 3), func(h *host) { h.cluster[0].Store = false }), named: newHost(2, ready), refusal: "run this command on host3"},
+		"no quorum":                {local: with(newHost(1, ready, 1), func(h *host) { h.cluster[0].Status = httpapi.HostNoQuorum }), named: newHost(2, ready), refusal: "no quorum"},
+		"no etcd member":           {local: with(newHost(1, ready, 1, 3), func(h *host) { h.cluster[0].Store = false }), named: newHost(2, ready), refusal: "run this command on host3"},
 	} {
-		f := &fleet{here: test.here, named: []*host{test.named}}
-		if f.here == nil {
-			f.here = newHost(1, ready, 1)
+		f := &fleet{local: test.local, named: []*host{test.named}}
+		if f.local == nil {
+			f.local = newHost(1, ready, 1)
 		}
 		if test.other != nil {
 			f.others = []*host{test.other}
@@ -135,7 +135,7 @@ func TestPlan(t *testing.T) {
 		}
 		got := ""
 		for _, s := range p.steps {
-			got += s.host.name + ": " + s.text + map[bool]string{true: "?"}[s.asks] + "\n"
+			got += s.host.name + ": " + s.text + map[bool]string{true: "?"}[s.needsConsent] + "\n"
 		}
 		for _, note := range p.notes {
 			got += note + "\n"
@@ -147,7 +147,7 @@ func TestPlan(t *testing.T) {
 }
 
 func TestAllRefusalsAtOnce(t *testing.T) {
-	f := &fleet{here: newHost(1, ready), named: []*host{newHost(2, bare), {name: "host3", err: errors.New("denied")}, newHost(4, fresh)}}
+	f := &fleet{local: newHost(1, ready), named: []*host{newHost(2, bare), {name: "host3", err: errors.New("denied")}, newHost(4, fresh)}}
 	got := errors.Join(makePlan(f, request{version: version}).refusals...).Error()
 	for _, want := range []string{"host2: it has no systemd", "host2: Docker does not run", "host3: denied", "host4: dnet is not installed; name its package with --package"} {
 		if !strings.Contains(got, want) {

@@ -16,18 +16,22 @@ import (
 // its role. survey.sh reads it.
 const workerMark = "/var/lib/libnetwork/was-worker"
 
-// findOldEntry returns the entry that a cluster has at h's address, unless a running host accounts for that entry.
+// findOldEntry returns the entry that h had in a cluster before it was reinstalled: one that has an address of h, and
+// does not belong to a running host. If h has an --address, only that address counts.
 func (f *fleet) findOldEntry(cluster []httpapi.Host, h *host) (httpapi.Host, bool) {
-	chosen, _ := h.facts.resolveAddress(h.chosen) // the plan reports the error
+	requested, _ := h.facts.resolveAddress(h.addressFlag) // the plan reports the error
 	for _, entry := range cluster {
-		if !entry.Address.IsValid() || f.isAlive(entry) || (h.chosen != "" && entry.Address != chosen) {
+		otherAddressRequested := h.addressFlag != "" && entry.Address != requested
+		if !entry.Address.IsValid() || f.isAlive(entry) || otherAddressRequested {
 			continue
 		}
 		if h.facts.linkOf(entry.Address) != "" {
 			return entry, true
 		}
-		// An address that is on no interface may be mistyped, or be that of a host which routes for this one.
-		if entry.Address == cmp.Or(chosen, h.natAddress) && entry.Daemon != httpapi.DaemonRunning {
+
+		// Behind 1:1 NAT the address is on no interface. But it could also be mistyped, or belong to a host that routes
+		// for h, so the entry's daemon must not be running either.
+		if entry.Address == cmp.Or(requested, h.natAddress) && entry.Daemon != httpapi.DaemonRunning {
 			return entry, true
 		}
 	}
@@ -41,22 +45,22 @@ func (f *fleet) isAlive(entry httpapi.Host) bool {
 	})
 }
 
-// chooseInviter returns this host, unless it was reinstalled. Then it returns a named host of its former cluster, if
-// possible an etcd member.
+// chooseInviter returns the host whose cluster the others join. That is the local host, unless it was reinstalled. Then
+// it is a named host of its former cluster: preferably an etcd member, and a worker only as a last resort.
 func (f *fleet) chooseInviter() *host {
-	inviter := f.here
-	if f.here.inCluster() {
+	inviter := f.local
+	if f.local.inCluster() {
 		return inviter
 	}
 
 	for _, h := range f.named {
-		if _, listsHere := f.findOldEntry(h.cluster, f.here); !listsHere {
+		if _, listsLocalHost := f.findOldEntry(h.cluster, f.local); !listsLocalHost {
 			continue
 		}
-		if h.ownEntry().Store {
+		if isEtcdMember := h.ownEntry().Store; isEtcdMember {
 			return h
 		}
-		if inviter == f.here || inviter.ownEntry().Worker {
+		if inviter == f.local || inviter.ownEntry().Worker {
 			inviter = h
 		}
 	}
@@ -84,6 +88,7 @@ func (p *planner) findReinstalledHosts() {
 	p.others = remaining
 }
 
+// isOldEntry reports whether a cluster entry was left behind by a host that has been reinstalled.
 func (p *planner) isOldEntry(entry httpapi.Host) bool {
 	for _, old := range p.oldEntries {
 		if old.ID == entry.ID {
@@ -96,32 +101,34 @@ func (p *planner) isOldEntry(entry httpapi.Host) bool {
 // needsRecovery reports whether all etcd members other than the inviter were reinstalled. Only then is a recovery both
 // necessary and safe: a member that is merely unreachable may have newer data.
 func (p *planner) needsRecovery() bool {
-	lost := false
+	anyMemberLost := false
 	for _, entry := range p.inviter.cluster {
-		if !entry.Store || entry.Self {
+		isOtherEtcdMember := entry.Store && !entry.Self
+		if !isOtherEtcdMember {
 			continue
 		}
 		if !p.isOldEntry(entry) {
 			return false
 		}
-		lost = true
+		anyMemberLost = true
 	}
-	return lost
+	return anyMemberLost
 }
 
+// planRecovery plans "dnet cluster recover" on the inviter, if all other etcd members were reinstalled.
 func (p *planner) planRecovery() {
 	if !p.needsRecovery() {
 		return
 	}
 	p.addStep(step{
-		host:   p.inviter,
-		asks:   true,
-		text:   "recover the cluster, which has lost quorum; changes that this host never received are rolled back",
-		script: "dnet cluster recover",
+		host:         p.inviter,
+		needsConsent: true,
+		text:         "recover the cluster, which has lost quorum; changes that this host never received are rolled back",
+		script:       "dnet cluster recover",
 	})
 
 	if p.inviter.ownEntry().Store {
-		return // the remaining hosts know this member, and reconnect
+		return // the inviter was an etcd member already, so the remaining hosts reconnect by themselves
 	}
 	for _, entry := range p.inviter.cluster {
 		if !entry.Self && !p.isOldEntry(entry) {
@@ -131,11 +138,15 @@ func (p *planner) planRecovery() {
 	}
 }
 
-// planRemoval removes the old entry of a host, if it was reinstalled.
+// planRemoval plans the removal of a reinstalled host's old entry from the cluster.
 func (p *planner) planRemoval(h *host) {
 	old, found := p.oldEntries[h]
-	interruptedJoin := old.ID == h.facts.id && !old.Store // the next join takes over such an entry
-	if !found || interruptedJoin {
+	if !found {
+		return
+	}
+	// An entry with the host's current ID was left by an interrupted join. The next join reuses it, unless it is
+	// an etcd member's.
+	if old.ID == h.facts.id && !old.Store {
 		return
 	}
 
@@ -143,11 +154,11 @@ func (p *planner) planRemoval(h *host) {
 		p.addStep(step{host: h, text: "note that it was a worker", script: ": > " + workerMark})
 	}
 	p.addStep(step{
-		host:   p.inviter,
-		asks:   true,
-		text:   fmt.Sprintf("remove the old entry of %s (%.12s at %s), which was reinstalled", h.name, old.ID, old.Address),
-		script: shellcmd.Line("dnet cluster rm --force", old.ID),
-		quiet:  true, // it warns of too few hosts, which the join corrects
+		host:         p.inviter,
+		needsConsent: true,
+		text:         fmt.Sprintf("remove the old entry of %s (%.12s at %s), which was reinstalled", h.name, old.ID, old.Address),
+		script:       shellcmd.Line("dnet cluster rm --force", old.ID),
+		quiet:        true, // it warns of too few hosts, which the join corrects
 	})
 	p.notef("%s: if it was not reinstalled, mount its data directory instead, and restart its daemon", h.name)
 }

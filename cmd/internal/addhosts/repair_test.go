@@ -24,7 +24,7 @@ func standby() *host {
 	return h
 }
 
-func fleetOf(here *host, named ...*host) *fleet { return &fleet{here: here, named: named} }
+func fleetOf(local *host, named ...*host) *fleet { return &fleet{local: local, named: named} }
 
 // wantPlan checks a plan's refusals, or without any, its steps. Each must begin with the wanted text. A step that needs
 // consent has "?" after its host.
@@ -33,7 +33,7 @@ func wantPlan(t *testing.T, p plan, want ...string) {
 	var got []string
 	for _, s := range p.steps {
 		separator := ": "
-		if s.asks {
+		if s.needsConsent {
 			separator = "? "
 		}
 		got = append(got, s.host.name+separator+s.text)
@@ -82,7 +82,7 @@ func TestPlanForReinstalledHosts(t *testing.T) {
 		},
 		"the listed host still answers": {
 			fleet: &fleet{
-				here:   member(func(h *host) { h.cluster[0].Status = httpapi.HostUp }),
+				local:  member(func(h *host) { h.cluster[0].Status = httpapi.HostUp }),
 				named:  []*host{reinstalled(1)},
 				others: []*host{newHost(1, "", 1)},
 			},
@@ -123,7 +123,7 @@ func TestPlanForDockerAPI(t *testing.T) {
 	wantPlan(t, makePlan(f, usual), "host2: join")
 	wantPlan(t, makePlan(f, onAll), "host2: its configuration file sets dockerapi to false")
 
-	f.here = newHost(1, ready, 1, 3)
+	f.local = newHost(1, ready, 1, 3)
 	f.named[0] = newHost(2, ready)
 	wantPlan(t, makePlan(f, onAll), "host1"+sets+"true", "host2"+sets+"true", "host3"+sets+"true", "host2: join")
 

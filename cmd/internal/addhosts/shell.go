@@ -30,12 +30,12 @@ const asRoot = `[ "$(id -u)" = 0 ] || set -- sudo -n; ` +
 	`read -r s && eval "$(echo "$s" | base64 -d)"' ` +
 	`sh "$(id -un)" "${SSH_CONNECTION:-}"`
 
-// begin precedes a script's output, which a login's startup files may add to.
-const begin = "dnet-cluster-add:begin\n"
+// startMarker precedes a script's output, which a login's startup files may add to.
+const startMarker = "dnet-cluster-add:begin\n"
 
 // prelude starts each script. A script outlives an interrupted command, so the lock makes the next run wait for it.
 const prelude = `set -eu
-echo ` + begin + `export LC_ALL=C
+echo ` + startMarker + `export LC_ALL=C
 unset DNET_HOST DOCKER_HOST DOCKER_CONTEXT
 exec 9>/run/dnet-cluster-add.lock
 flock -w 600 9 || { echo 'another "dnet cluster add" is still at work there' >&2; exit 1; }
@@ -71,10 +71,12 @@ func (s *SSH) Close() {
 	_ = os.RemoveAll(s.directory) // nothing of value is left in it
 }
 
-func (s *SSH) buildCommand(ctx context.Context, on sshlogin.Target) *exec.Cmd {
-	if on == (sshlogin.Target{}) {
+// buildCommand returns the command that runs asRoot on a host: through sh for the zero target, which is this machine,
+// and otherwise through ssh. All commands for one host share a connection, by its control socket.
+func (s *SSH) buildCommand(ctx context.Context, target sshlogin.Target) *exec.Cmd {
+	if target == (sshlogin.Target{}) {
 		cmd := exec.CommandContext(ctx, "sh", "-c", asRoot)
-		if self, err := os.Executable(); err == nil { // dnet may have been started by its path
+		if self, err := os.Executable(); err == nil { // the scripts call dnet, which may not be in $PATH
 			cmd.Env = append(os.Environ(), "PATH="+os.Getenv("PATH")+":"+filepath.Dir(self))
 		}
 		return cmd
@@ -82,32 +84,34 @@ func (s *SSH) buildCommand(ctx context.Context, on sshlogin.Target) *exec.Cmd {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.sockets[on] = cmp.Or(s.sockets[on], filepath.Join(s.directory, strconv.Itoa(len(s.sockets))))
-	return on.Command(ctx, asRoot, "-o", "BatchMode=yes", "-o", "StrictHostKeyChecking=yes",
-		"-o", "ControlMaster=auto", "-o", "ControlPersist=60", "-S", s.sockets[on])
+	if s.sockets[target] == "" {
+		s.sockets[target] = filepath.Join(s.directory, strconv.Itoa(len(s.sockets)))
+	}
+	return target.Command(ctx, asRoot, "-o", "BatchMode=yes", "-o", "StrictHostKeyChecking=yes",
+		"-o", "ControlMaster=auto", "-o", "ControlPersist=60", "-S", s.sockets[target])
 }
 
-// Run implements Shell.
+// Run implements Shell. It sends the script in base64 as the first line of the standard input, where asRoot reads it.
 func (s *SSH) Run(ctx context.Context, on sshlogin.Target, script string, input io.Reader) (stdout, stderr string, err error) {
-	var out, complaints bytes.Buffer
+	var out, errOut bytes.Buffer
 	cmd := s.buildCommand(ctx, on)
 	cmd.Stdin = strings.NewReader(base64.StdEncoding.EncodeToString([]byte(script)) + "\n")
 	if input != nil {
 		cmd.Stdin = io.MultiReader(cmd.Stdin, input)
 	}
 	cmd.Stdout = &out
-	cmd.Stderr = &complaints
+	cmd.Stderr = &errOut
 	cmd.WaitDelay = 2 * time.Second
 
 	if err = cmd.Run(); errors.Is(err, exec.ErrWaitDelay) { // an old ssh's shared connection keeps the pipes open
 		err = nil
 	}
-	return out.String(), complaints.String(), err
+	return out.String(), errOut.String(), err
 }
 
 // Resolve implements Shell. It asks ssh, whose configuration may give the host another name or port.
-func (*SSH) Resolve(ctx context.Context, on sshlogin.Target) []netip.AddrPort {
-	out, err := exec.CommandContext(ctx, "ssh", append([]string{"-G"}, on.Words()...)...).Output()
+func (*SSH) Resolve(ctx context.Context, target sshlogin.Target) []netip.AddrPort {
+	out, err := exec.CommandContext(ctx, "ssh", append([]string{"-G"}, target.Words()...)...).Output()
 	if err != nil {
 		return nil
 	}
@@ -130,11 +134,12 @@ func (*SSH) Resolve(ctx context.Context, on sshlogin.Target) []netip.AddrPort {
 	return endpoints
 }
 
-// runScript runs a script on a host. Its error is what the host has said, with advice if the login has failed.
+// runScript runs a script as root on a host, and returns its output without any login banner. On failure, the error has
+// the last lines of stderr, with advice if the script could not even start.
 func runScript(ctx context.Context, shell Shell, on sshlogin.Target, script string, input io.Reader) (stdout, stderr string, err error) {
 	stdout, stderr, err = shell.Run(ctx, on, prelude+script, input)
-	_, stdout, began := strings.Cut(stdout, begin)
-	if err == nil && began {
+	_, stdout, started := strings.Cut(stdout, startMarker)
+	if err == nil && started {
 		return stdout, stderr, nil
 	}
 
@@ -142,16 +147,16 @@ func runScript(ctx context.Context, shell Shell, on sshlogin.Target, script stri
 		err = errors.New("the login runs no commands")
 	}
 	message := cmp.Or(lastLines(stderr), err.Error())
-	if !began {
+	if !started {
 		message = explainLoginFailure(on, stderr, message)
 	}
 	return "", stderr, errors.New(message)
 }
 
 // explainLoginFailure adds advice to the message of a script that could not start.
-func explainLoginFailure(on sshlogin.Target, stderr, message string) string {
+func explainLoginFailure(target sshlogin.Target, stderr, message string) string {
 	login := "ssh"
-	for _, word := range on.Words() {
+	for _, word := range target.Words() {
 		login += " " + shellcmd.Word(word)
 	}
 
@@ -160,7 +165,7 @@ func explainLoginFailure(on sshlogin.Target, stderr, message string) string {
 		return "its host key is unknown or has changed; compare its fingerprint in: " + login
 	case strings.Contains(stderr, "sudo"):
 		return message + "; log in as root, or as a user with passwordless sudo"
-	case on != (sshlogin.Target{}):
+	case target != (sshlogin.Target{}):
 		return message + "; set up passwordless SSH, and test it with: " + login
 	}
 	return message

@@ -19,67 +19,85 @@ import (
 //go:embed survey.sh
 var surveyScript string //nolint:gochecknoglobals // embed needs a variable
 
-// readFacts reads the host's state. first is the address at which it would join, or zero if that is not known yet.
-func (h *host) readFacts(ctx context.Context, shell Shell, first netip.Addr) {
-	script := "user=" + shellcmd.Word(h.user) + " first=\n"
-	if first.IsValid() {
-		script += "first=" + first.String() + "\n"
+// readFacts runs survey.sh on the host, and sets h.facts, h.cluster and h.err. inviterAddress is the address of the
+// host whose cluster h will join: the script looks up h's route to it, for facts.source. If inviterAddress is zero, the
+// script uses the route to the SSH client.
+func (h *host) readFacts(ctx context.Context, shell Shell, inviterAddress netip.Addr) {
+	variables := "user=" + shellcmd.Word(h.user) + " inviter=\n"
+	if inviterAddress.IsValid() {
+		variables += "inviter=" + inviterAddress.String() + "\n"
 	}
 
-	text, _, err := runScript(ctx, shell, h.target, script+surveyScript, nil)
+	text, _, err := runScript(ctx, shell, h.target, variables+surveyScript, nil)
 	h.facts = parseFacts(text)
+	h.cluster = nil
 	h.err = err
-	if err == nil && !h.facts.complete {
+	if err != nil {
+		return
+	}
+	if !h.facts.complete {
 		h.err = errors.New("its answer is incomplete")
 	}
 
-	h.cluster = nil
 	for _, line := range h.facts.hostsJSON {
 		var entry httpapi.Host
 		if err := json.Unmarshal([]byte(line), &entry); err != nil {
 			h.err = fmt.Errorf("its list of hosts cannot be read: %w", err)
 		}
-		h.cluster = append(h.cluster, entry)
+		h.cluster = append(h.cluster, entry) // even an unreadable entry shows that the host is in a cluster
 	}
 }
 
-// surveyHosts reads the state of all hosts.
+// surveyHosts reads the state of the local host, of the named hosts, and of the cluster's remaining hosts.
 func (f *fleet) surveyHosts(ctx context.Context, shell Shell) {
-	f.here.readFacts(ctx, shell, netip.Addr{})
-	first := f.here.ownEntry().Address
-	if !first.IsValid() {
-		first, _ = f.here.facts.resolveAddress(f.here.chosen) // the plan reports the error
+	// Assume at first that the local host is the inviter, whose cluster the others join.
+	f.local.readFacts(ctx, shell, netip.Addr{})
+	inviterAddress := f.local.ownEntry().Address
+	if !inviterAddress.IsValid() {
+		inviterAddress, _ = f.local.facts.resolveAddress(f.local.addressFlag) // the plan reports the error
 	}
 
-	forEachHost(f.named, func(h *host) { h.readFacts(ctx, shell, first) })
-	if slices.ContainsFunc(f.named, func(h *host) bool { return h.inCluster() && !f.here.listsHost(h) }) {
-		f.here.readFacts(ctx, shell, netip.Addr{}) // an interrupted run's join may have ended meanwhile
+	forEachHost(f.named, func(h *host) { h.readFacts(ctx, shell, inviterAddress) })
+
+	// A join that an interrupted run had started may have finished since the local host listed its cluster.
+	isUnlistedMember := func(h *host) bool { return h.inCluster() && !f.local.listsHost(h) }
+	if slices.ContainsFunc(f.named, isUnlistedMember) {
+		f.local.readFacts(ctx, shell, netip.Addr{})
 	}
 
 	f.findNATAddresses(ctx, shell)
 
+	// If the local host was reinstalled, another host invites, and the joining hosts need their routes to that one.
 	inviter := f.chooseInviter()
-	if inviter != f.here {
-		first = inviter.ownEntry().Address
+	if inviter != f.local {
+		inviterAddress = inviter.ownEntry().Address
 		forEachHost(f.named, func(h *host) {
 			if h.err == nil && !h.inCluster() {
-				h.readFacts(ctx, shell, first)
+				h.readFacts(ctx, shell, inviterAddress)
 			}
 		})
 	}
 
-	for _, entry := range inviter.cluster {
-		if entry.NAT || f.setsUp(entry) {
+	f.surveyOtherHosts(ctx, shell, inviter.cluster)
+}
+
+// surveyOtherHosts sets f.others to the cluster's hosts that the command does not set up, and reads their state. It
+// skips hosts behind NAT, which accept no connections.
+func (f *fleet) surveyOtherHosts(ctx context.Context, shell Shell, cluster []httpapi.Host) {
+	for _, entry := range cluster {
+		if entry.NAT || f.isHostToSetUp(entry) {
 			continue
 		}
-		entry.Self = true
+		entry.Self = true // so that ownEntry finds it even if the host cannot be surveyed
 		name := cmp.Or(entry.Name, entry.Address.String())
 		f.others = append(f.others, &host{name: name, cluster: []httpapi.Host{entry}})
 	}
-	forEachHost(f.others, func(h *host) { h.findLogin(ctx, shell) })
+	forEachHost(f.others, func(h *host) { h.surveyByNameOrAddress(ctx, shell) })
 }
 
-// findNATAddresses sets natAddress for each host that seems to be behind 1:1 NAT, from the ends of the SSH connections.
+// findNATAddresses sets natAddress for each host that seems to be behind 1:1 NAT. For a named host, the candidate is
+// the address that SSH dials. For the local host, it is the address from which the named hosts see SSH connect, which
+// is meaningful only if no connection goes through a proxy.
 func (f *fleet) findNATAddresses(ctx context.Context, shell Shell) {
 	allDirect := true
 	for _, h := range f.named {
@@ -88,25 +106,27 @@ func (f *fleet) findNATAddresses(ctx context.Context, shell Shell) {
 		}
 
 		var dialled []netip.AddrPort
-		for _, at := range shell.Resolve(ctx, h.target) {
-			if at.Addr().Is6() == h.facts.sshClient.Is6() {
-				dialled = append(dialled, at)
+		for _, endpoint := range shell.Resolve(ctx, h.target) {
+			if endpoint.Addr().Is6() == h.facts.sshClient.Is6() {
+				dialled = append(dialled, endpoint)
 			}
 		}
-		allDirect = allDirect && len(dialled) > 0
+		allDirect = allDirect && len(dialled) > 0 // Resolve returns nothing for a login through a proxy
 
-		// If the port is translated too, a router forwards only single ports.
+		// A connection that arrives at another port than was dialled shows port forwarding, not 1:1 NAT.
 		if len(dialled) == 1 && strconv.Itoa(int(dialled[0].Port())) == h.facts.sshPort {
-			h.setNATAddress(dialled[0].Addr())
+			h.setNATAddressIfTranslated(dialled[0].Addr())
 		}
 	}
 
 	if allDirect {
-		f.here.setNATAddress(f.commonSSHClient())
+		f.local.setNATAddressIfTranslated(f.commonSSHClient())
 	}
 }
 
-func (h *host) setNATAddress(address netip.Addr) {
+// setNATAddressIfTranslated records an address under which others see the host, if it is public and on none of the
+// host's interfaces.
+func (h *host) setNATAddressIfTranslated(address netip.Addr) {
 	if address.IsGlobalUnicast() && !address.IsPrivate() && h.facts.linkOf(address) == "" {
 		h.natAddress = address
 	}
@@ -121,9 +141,12 @@ func (f *fleet) commonSSHClient() netip.Addr {
 	return seen
 }
 
-// surveyPorts asks the host's daemon whether plain iptables or nftables rules block the given peers.
+// surveyPorts asks the host's daemon whether plain iptables or nftables rules block the given peers, and sets
+// h.portsChecked and h.portsClosed. The plan itself evaluates the rules of ufw and firewalld.
 func (h *host) surveyPorts(ctx context.Context, shell Shell, peers []netip.Addr) {
-	if h.err != nil || !h.facts.daemonRuns() || h.facts.firewall != "" || len(peers) == 0 {
+	canAskDaemon := h.err == nil && h.facts.daemonRuns()
+	hasManagedFirewall := h.facts.firewall != ""
+	if !canAskDaemon || hasManagedFirewall || len(peers) == 0 {
 		return
 	}
 
@@ -138,16 +161,17 @@ func (h *host) surveyPorts(ctx context.Context, shell Shell, peers []netip.Addr)
 	h.portsClosed = slices.ContainsFunc(findings, func(f httpapi.Finding) bool { return f.Level == httpapi.LevelWarning })
 }
 
-// findLogin surveys a cluster host whose SSH destination is unknown. It tries the host's name, which the configuration
-// of ssh may know, and then its address. Both are self-reported and could lead to another machine, so the answer must
-// have the expected host ID.
-func (h *host) findLogin(ctx context.Context, shell Shell) {
+// surveyByNameOrAddress surveys a cluster host whose SSH destination is unknown, and replaces *h with the result, or
+// sets h.err. It tries the host's name, which the configuration of ssh may know, and then its address. Both are
+// self-reported and could lead to another machine, so the answer must have the expected host ID.
+func (h *host) surveyByNameOrAddress(ctx context.Context, shell Shell) {
 	entry := h.ownEntry()
-	h.err = errors.New("another machine answers at its name or address")
+	h.err = errors.New("another machine answers at its name or address") // an attempt below may replace it
 
 	for _, name := range []string{entry.Name, entry.Address.String()} {
 		target, err := sshlogin.Parse(name)
-		if err != nil || target != (sshlogin.Target{Host: name}) {
+		isBareHost := target == sshlogin.Target{Host: name} // a self-reported name must not choose a user or port
+		if err != nil || !isBareHost {
 			continue
 		}
 

@@ -1,5 +1,5 @@
 # Prints a host's state as lines of a key and its value, and changes nothing. $1 is the login's name and $2 its
-# $SSH_CONNECTION. The caller sets $user, to ask about another user, and $first, the address of the host that adds this one.
+# $SSH_CONNECTION. The caller sets $user, to ask about another user, and $inviter, the address of the host that adds this one.
 # shellcheck shell=sh disable=SC2154
 has() { command -v "$1" >/dev/null; }
 each() { sed "s|^|$1 |"; }
@@ -17,7 +17,7 @@ has ip || { echo "it lacks the program ip; install iproute2" >&2; exit 1; }
 echo "client ${2%% *}"
 echo "ssh-port ${2##* }"
 ip -o address show scope global | while read -r _ link _ address _; do echo "address ${address%/*} $link"; done
-[ -z "${first:-$2}" ] || ip -o route get "${first:-${2%% *}}" 2>/dev/null | sed -n 's/.* src \([^ ]*\).*/source \1/p'
+[ -z "${inviter:-$2}" ] || ip -o route get "${inviter:-${2%% *}}" 2>/dev/null | sed -n 's/.* src \([^ ]*\).*/source \1/p'
 ip -o route show default | sed -n 's/.* dev \([^ ]*\).*/uplink \1/p'
 
 if dpkg-query -W dpkg >/dev/null 2>&1; then

@@ -58,13 +58,13 @@ func (o Options) checkPorts(ctx context.Context, h *host, address netip.Addr) er
 // verifyTunnels checks that the tunnels between the added hosts and all others carry traffic.
 func (o Options) verifyTunnels(ctx context.Context, f *fleet, p plan) error {
 	o.Notef("checking the tunnels\n")
-	var ours []netip.Addr
+	var addedAddresses []netip.Addr
 	for _, h := range p.added {
-		ours = append(ours, p.addresses[h])
+		addedAddresses = append(addedAddresses, p.addresses[h])
 	}
 
-	v, err := o.awaitTunnels(ctx, p.inviter, ours)
-	_, _, removeErr := runScript(ctx, o.Shell, p.inviter.target, removeNetwork, nil)
+	v, err := o.awaitTunnels(ctx, p.inviter, addedAddresses)
+	_, _, removeErr := runScript(ctx, o.Shell, p.inviter.target, removeNetwork, nil) // awaitTunnels may have created it
 	if err := errors.Join(err, removeErr); err != nil {
 		return cnm.E("check the tunnels", cnm.Unavailable, err)
 	}
@@ -85,8 +85,11 @@ func (o Options) verifyTunnels(ctx context.Context, f *fleet, p plan) error {
 	return nil
 }
 
-func (o Options) awaitTunnels(ctx context.Context, inviter *host, ours []netip.Addr) (verdict, error) {
-	end := time.Now().Add(o.Patience)
+// awaitTunnels measures the added hosts' tunnels until all carry traffic or o.Patience has passed, and returns the last
+// result. If the first measurement does not pass, it creates an overlay network, because tunnels exist only while there
+// is one. The caller must remove that network.
+func (o Options) awaitTunnels(ctx context.Context, inviter *host, addedAddresses []netip.Addr) (verdict, error) {
+	deadline := time.Now().Add(o.Patience)
 	for round := 0; ; round++ {
 		var reach httpapi.ClusterReach
 		text, _, err := runScript(ctx, o.Shell, inviter.target, "dnet cluster top --once --format json", nil)
@@ -94,9 +97,10 @@ func (o Options) awaitTunnels(ctx context.Context, inviter *host, ours []netip.A
 			err = json.Unmarshal([]byte(text), &reach)
 		}
 
-		v := judgeTunnels(reach, ours)
-		good := err == nil && len(v.faults) == 0 && v.untested == 0
-		if good || (round > 0 && time.Now().After(end)) {
+		v := judgeTunnels(reach, addedAddresses)
+		allWork := err == nil && len(v.faults) == 0 && v.untested == 0
+		timedOut := round > 0 && time.Now().After(deadline) // measure at least once with the network
+		if allWork || timedOut {
 			return v, err
 		}
 
@@ -118,27 +122,29 @@ type verdict struct {
 	hosts, untested int
 }
 
-// judgeTunnels evaluates a reachability report for the hosts whose addresses are in ours. It ignores faults
-// between two other hosts.
-func judgeTunnels(reach httpapi.ClusterReach, ours []netip.Addr) verdict {
+// judgeTunnels evaluates a reachability report for the added hosts. It ignores faults between two other hosts.
+func judgeTunnels(reach httpapi.ClusterReach, addedAddresses []netip.Addr) verdict {
+	const etcdClientPort = firstTCP + 1
+
 	v := verdict{hosts: len(reach.Hosts)}
-	for _, address := range ours {
+	for _, address := range addedAddresses {
 		answered := func(h httpapi.ReachHost) bool { return h.Address == address && h.Measured }
 		if !slices.ContainsFunc(reach.Hosts, answered) {
 			v.faults = append(v.faults,
-				fmt.Sprintf("the host at %s does not answer through etcd, on TCP port %d", address, firstTCP+1))
+				fmt.Sprintf("the host at %s does not answer through etcd, on TCP port %d", address, etcdClientPort))
 		}
 	}
 
 	for i, a := range reach.Hosts {
-		if a.Path == httpapi.PathRelayed && !a.NAT && slices.Contains(ours, a.Address) {
+		unexpectedlyRelayed := a.Path == httpapi.PathRelayed && !a.NAT
+		if unexpectedlyRelayed && slices.Contains(addedAddresses, a.Address) {
 			v.warnings = append(v.warnings,
 				fmt.Sprintf("UDP ports %d-%d of %s are blocked, so its traffic takes a relay, which is slower",
 					firstUDP, lastUDP, a.Name))
 		}
 		for _, b := range reach.Hosts[i+1:] {
-			concerned := slices.Contains(ours, a.Address) || slices.Contains(ours, b.Address)
-			if concerned && a.Measured && b.Measured {
+			eitherIsAdded := slices.Contains(addedAddresses, a.Address) || slices.Contains(addedAddresses, b.Address)
+			if eitherIsAdded && a.Measured && b.Measured {
 				v.judgePair(reach.Pairs, a, b)
 			}
 		}
@@ -146,17 +152,19 @@ func judgeTunnels(reach httpapi.ClusterReach, ours []netip.Addr) verdict {
 	return v
 }
 
+// judgePair adds a fault for each direction between two hosts in which packets are lost. It counts the pair as untested
+// unless both directions have a result.
 func (v *verdict) judgePair(pairs []httpapi.ReachPair, a, b httpapi.ReachHost) {
 	tested := 0
-	for _, way := range [][2]httpapi.ReachHost{{a, b}, {b, a}} {
-		i := slices.IndexFunc(pairs, func(p httpapi.ReachPair) bool { return p.From == way[0].ID && p.To == way[1].ID })
+	for _, way := range []struct{ from, to httpapi.ReachHost }{{from: a, to: b}, {from: b, to: a}} {
+		i := slices.IndexFunc(pairs, func(p httpapi.ReachPair) bool { return p.From == way.from.ID && p.To == way.to.ID })
 		if i < 0 {
 			continue
 		}
 		tested++
 		if !pairs[i].Arrives {
 			v.faults = append(v.faults,
-				fmt.Sprintf("UDP port %d of %s receives nothing from %s", pairs[i].Port, way[1].Name, way[0].Name))
+				fmt.Sprintf("UDP port %d of %s receives nothing from %s", pairs[i].Port, way.to.Name, way.from.Name))
 		}
 	}
 
@@ -165,22 +173,24 @@ func (v *verdict) judgePair(pairs []httpapi.ReachPair, a, b httpapi.ReachHost) {
 	}
 }
 
-// firewallWarnings returns what each host's doctor says about firewall rules that this command does not know.
+// firewallWarnings runs "dnet doctor" on the local and the named hosts, and returns its warnings about firewall rules
+// that still drop traffic. They are only advice, so a host that fails to answer is skipped.
 func (o Options) firewallWarnings(ctx context.Context, f *fleet) []string {
 	hosts := f.hostsToSetUp()
-	found := make([][]string, len(hosts))
+	warningsByHost := make([][]string, len(hosts))
 	forEachHost(hosts, func(h *host) {
 		var findings []httpapi.Finding
-		text, _, _ := runScript(ctx, o.Shell, h.target, "dnet doctor --format json || true", nil) // only advice depends on it
+		text, _, _ := runScript(ctx, o.Shell, h.target, "dnet doctor --format json || true", nil)
 		_ = json.Unmarshal([]byte(text), &findings)
 
 		i := slices.Index(hosts, h)
 		for _, finding := range findings {
-			if finding.Level == httpapi.LevelWarning && finding.RunIn != "" {
-				found[i] = append(found[i],
+			hasFirewallFix := finding.RunIn != "" // set only for the fixes that "doctor --fix" runs
+			if finding.Level == httpapi.LevelWarning && hasFirewallFix {
+				warningsByHost[i] = append(warningsByHost[i],
 					fmt.Sprintf("%s: %s; to allow that, run there: dnet doctor --fix", h.name, finding.Message))
 			}
 		}
 	})
-	return slices.Concat(found...)
+	return slices.Concat(warningsByHost...)
 }
