@@ -95,12 +95,14 @@ With --rollback, list instead what stands in the way of installing the previous 
 		Example: "  dnet doctor\n  dnet doctor --all\n  sudo dnet doctor --fix\n  dnet doctor --rollback",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
+
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show the checks that passed and, on a terminal, all notes")
 	cmd.Flags().BoolVar(&fix, "fix", false, "first run the commands that open this host's firewall")
 	cmd.Flags().BoolVar(&rollback, "rollback", false, "list what stands in the way of a rollback to the previous release")
 	cmd.Flags().StringSliceVar(&from, "from", nil, "only check that the firewall admits a new host at this IP `address`; repeatable")
 	cmd.MarkFlagsMutuallyExclusive("from", "rollback")
 	addFormat[httpapi.Finding](a, cmd, &form, "table")
+
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		var findings []httpapi.Finding
 		var err error
@@ -112,16 +114,15 @@ With --rollback, list instead what stands in the way of installing the previous 
 		if err != nil {
 			return err
 		}
-		bad := false
-		for _, f := range findings {
-			bad = bad || f.Level == httpapi.LevelError
-		}
+
 		if form.text == "table" {
-			a.showFindings(findings, all || rollback || len(from) > 0)
+			showPassed := all || rollback || len(from) > 0
+			a.showFindings(findings, showPassed)
 		} else if err := printList(&form, findings); err != nil {
 			return err
 		}
-		if bad {
+
+		if slices.ContainsFunc(findings, func(f httpapi.Finding) bool { return f.Level == httpapi.LevelError }) {
 			return exitCode(1)
 		}
 		return nil
@@ -129,6 +130,8 @@ With --rollback, list instead what stands in the way of installing the previous 
 	return cmd
 }
 
+// examine returns the findings of "dnet doctor". With fix, it opens the firewall where a finding asks for that, and
+// checks again. With rollback, it returns only the obstacles to a downgrade.
 func (a *app) examine(ctx context.Context, c *client.Client, fix, rollback bool) ([]httpapi.Finding, error) {
 	switch {
 	case rollback && fix:
@@ -136,31 +139,43 @@ func (a *app) examine(ctx context.Context, c *client.Client, fix, rollback bool)
 	case rollback:
 		return c.CheckRollback(ctx)
 	}
+
 	findings, err := c.Doctor(ctx)
-	if err == nil && fix && slices.ContainsFunc(findings, needsOpening) {
-		if err := a.fixFirewall(ctx, c, findings); err != nil {
-			return nil, err
-		}
-		findings, err = a.doctorAfterFix(ctx, c)
-	}
 	if err != nil {
 		return nil, err
 	}
-	daemon, err := c.Version(ctx)
-	if err != nil || daemon == a.Version {
+	if fix && slices.ContainsFunc(findings, needsOpening) {
+		if err := a.fixFirewall(ctx, c, findings); err != nil {
+			return nil, err
+		}
+		if findings, err = a.doctorAfterFix(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	return a.addVersionWarning(ctx, c, findings)
+}
+
+// addVersionWarning adds a warning after the other problems if the daemon's version differs from this program's. The
+// client makes this check, because an old daemon does not have it.
+func (a *app) addVersionWarning(ctx context.Context, c *client.Client, findings []httpapi.Finding) ([]httpapi.Finding, error) {
+	daemonVersion, err := c.Version(ctx)
+	if err != nil || daemonVersion == a.Version {
 		return findings, err
 	}
-	// Compare the releases here in the client, because an old daemon does not have this check.
-	differ := httpapi.Finding{
-		Check: "release", Level: httpapi.LevelWarning, Message: fmt.Sprintf("this command has the version %q, and the daemon %q", a.Version, daemon),
-		Fix: "install one release, and restart the daemon; programs in /usr/local hide those of the package until you run: make uninstall",
+
+	warning := httpapi.Finding{
+		Check:   "release",
+		Level:   httpapi.LevelWarning,
+		Message: fmt.Sprintf("this command has the version %q, and the daemon %q", a.Version, daemonVersion),
+		Fix:     "install one release, and restart the daemon; programs in /usr/local hide those of the package until you run: make uninstall",
 	}
-	findings = slices.DeleteFunc(findings, func(f httpapi.Finding) bool { return f.Check == differ.Check && f.Level == httpapi.LevelOK })
+	findings = slices.DeleteFunc(findings, func(f httpapi.Finding) bool { return f.Check == warning.Check && f.Level == httpapi.LevelOK })
+
 	problems := 0
 	for problems < len(findings) && isProblem(findings[problems]) {
 		problems++
 	}
-	return slices.Insert(findings, problems, differ), nil
+	return slices.Insert(findings, problems, warning), nil
 }
 
 func isProblem(f httpapi.Finding) bool {

@@ -13,7 +13,8 @@ import (
 )
 
 func (a *app) clusterAddCommand() *cobra.Command {
-	// Allow for a retry: WireGuard handshakes fail if both sides start at once, and are repeated after 5 s.
+	// Patience allows for a retry: WireGuard handshakes fail if both sides start at once, and are repeated
+	// after 5 s.
 	o := addhosts.Options{Version: a.Version, Dial: addhosts.Dial, Patience: 45 * time.Second, Printf: a.printf, Notef: a.notef}
 	var yes bool
 	cmd := &cobra.Command{
@@ -31,15 +32,18 @@ cluster, and to recover the cluster first if that host's loss has cost quorum.`,
 		Example: "  dnet cluster add --package bin host2 deploy@host3\n  dnet cluster add --package bin --address eth1 host4",
 		Args:    atLeast("HOST"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
+
 	flags := cmd.Flags()
 	flags.StringVar(&o.Package, "package", "", "`path` of a deb, an rpm or a tarball, or a directory of them, for hosts without dnet")
 	flags.StringArrayVar(&o.Addresses, "address", nil, "IP `address` or interface at which the others reach this host, or HOST=ADDRESS for another; repeatable")
 	flags.BoolVar(&o.DockerAPI, "docker-api", false, "turn on the read-only Docker API on all hosts of the cluster")
 	flags.BoolVar(&o.DryRun, "dry-run", false, "check the hosts, and only show the plan")
 	flags.BoolVarP(&yes, "yes", "y", false, "answer yes to the question")
+
 	o.Confirm = func() error {
 		switch {
 		case yes:
+			return nil
 		case !a.interactive():
 			return cnm.E("", cnm.Invalid, errors.New("the plan needs your consent; to agree without a terminal, add --yes"))
 		case !a.confirm("Make these changes?"):
@@ -48,16 +52,19 @@ cluster, and to recover the cluster first if that host's loss has cost quorum.`,
 		}
 		return nil
 	}
+
 	cmd.RunE = func(cmd *cobra.Command, hosts []string) error {
 		if address := cmp.Or(a.host, a.Getenv("DNET_HOST")); address != "" && address != client.DefaultAddress {
 			return invalid("host", address, "this command sets up the machine that it runs on; run it there, without --host and $DNET_HOST")
 		}
+
 		shell, err := addhosts.NewSSH()
 		if err != nil {
 			return err
 		}
 		defer shell.Close()
-		o.Hosts, o.Shell = hosts, shell
+		o.Hosts = hosts
+		o.Shell = shell
 		return addhosts.Run(cmd.Context(), o)
 	}
 	return cmd

@@ -51,11 +51,13 @@ member that returns keeps them in cluster-copies/. FILE may also be one of these
 		Example: "  dnet cluster restore --dry-run cluster.json\n  dnet cluster restore cluster.json",
 		Args:    exactly("FILE"),
 	}
+
 	bindAddress(cmd, &address, "from the default route")
 	cmd.Flags().BoolVar(&force, "force", false, "set this host's etcd data aside, and roll back policies too")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check and describe the backup without restoring it")
+
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
-		own, name, err := parseOwnAddress(address)
+		ownIP, ownName, err := parseOwnAddress(address)
 		if err != nil {
 			return err
 		}
@@ -63,21 +65,26 @@ member that returns keeps them in cluster-copies/. FILE may also be one of these
 		if err != nil {
 			return cnm.E("find "+args[0], cnm.Invalid, err)
 		}
+
 		backup, err := c.InspectClusterBackup(ctx, path)
-		switch {
-		case dryRun && err == nil:
+		if dryRun {
+			if err != nil {
+				return adviseBackupPath(err)
+			}
 			showBackup(a.printf, backup)
 			return nil
-		case dryRun:
-			return adviseBackupPath(err)
-		case err == nil: // after an error the restore reports the fault itself, or works if the daemon is only older
+		}
+		// Go on after an error: an older daemon can restore but not inspect, and the restore reports a bad file itself.
+		if err == nil {
 			showBackup(a.notef, backup)
 			a.notef("\n")
 		}
-		invitation, err := c.CreateCluster(ctx, httpapi.ClusterCreate{Address: own, AddressName: name, Backup: path, Force: force})
+
+		invitation, err := c.CreateCluster(ctx, httpapi.ClusterCreate{Address: ownIP, AddressName: ownName, Backup: path, Force: force})
 		if err != nil {
 			return adviseBackupPath(err)
 		}
+
 		a.notef("Restored the backup; this host is the cluster's only etcd member. Later changes are rolled back.\n")
 		a.notef("A former member that returns keeps them in cluster-copies/, and \"dnet doctor\" on that host lists them.\n")
 		if !force {

@@ -87,8 +87,9 @@ it is read from the standard input, which keeps it out of the process list and s
 		Args:    exactly("HOST[:PORT]", "TOKEN"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	bindAddress(cmd, &address, "from the route to HOST")
+
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
-		own, name, err := parseOwnAddress(address)
+		ownIP, ownName, err := parseOwnAddress(address)
 		if err != nil {
 			return err
 		}
@@ -98,11 +99,13 @@ it is read from the standard input, which keeps it out of the process list and s
 				return invalid("token", "-", "the standard input has none")
 			}
 		}
-		joined, err := c.JoinCluster(ctx, httpapi.ClusterJoin{Host: args[0], Token: token, Address: own, AddressName: name})
+
+		joined, err := c.JoinCluster(ctx, httpapi.ClusterJoin{Host: args[0], Token: token, Address: ownIP, AddressName: ownName})
 		if err != nil {
 			a.adviseFirewall(ctx, c)
 			return err
 		}
+
 		a.printf("joined the cluster of host %q as %s\n", joined.Name, joined.Address)
 		if joined.NAT {
 			a.notef("This host is behind NAT: it takes part in encrypted networks only, and runs no etcd member.\n")
@@ -173,7 +176,9 @@ keeps a copy, and says where.`,
 			if err != nil {
 				return err
 			}
-			a.noteOneMember(before, slices.DeleteFunc(slices.Clone(before), func(h httpapi.Host) bool { return h.Self }))
+
+			remaining := slices.DeleteFunc(slices.Clone(before), func(h httpapi.Host) bool { return h.Self })
+			a.noteOneMember(before, remaining) // warns if too few hosts remain for three etcd members
 			if left.Ended {
 				a.notef("This host was the last etcd member: the cluster no longer exists.\n")
 			}

@@ -71,6 +71,7 @@ type composeVerb struct {
 	switches, values string
 }
 
+// composeVerbs returns the subcommands of dnet compose whose flags dnet parses itself. passedVerbs has the others.
 func composeVerbs() []composeVerb {
 	return []composeVerb{
 		{
@@ -134,6 +135,7 @@ Each line of compose.hosts is a host and its services. The first host also runs 
 A host that runs nothing needs no line. To retire one, leave its line without services for one "up".`,
 		Example: "  dnet compose up\n  dnet compose --profile tools run --rm migrate\n  dnet compose logs -f web",
 	}
+
 	call := &ComposeCall{Stdin: a.Stdin, Stdout: a.Stdout, Stderr: a.Stderr, Notef: a.notef, Table: a.table, Confirm: a.askYesNo}
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&call.Files, "file", "f", nil, "Compose `file`; repeatable")
@@ -143,6 +145,7 @@ A host that runs nothing needs no line. To retire one, leave its line without se
 	flags.StringArrayVar(&call.Project.Profiles, "profile", nil, "`profile` to enable; repeatable")
 	cmd.PersistentFlags().BoolVar(&call.DryRun, "dry-run", false, "check the hosts, and only show the plan and what Compose would do")
 	acceptComposeFlags(cmd, "all-resources compatibility verbose", "ansi parallel progress")
+
 	for _, verb := range composeVerbs() {
 		cmd.AddCommand(a.composeVerbCommand(verb, call))
 	}
@@ -153,10 +156,33 @@ A host that runs nothing needs no line. To retire one, leave its line without se
 	return cmd
 }
 
+// composeVerbCommand builds a subcommand of dnet compose. All subcommands share call, into which the parent command
+// parses the flags before the verb.
 func (a *app) composeVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Command {
 	cmd := &cobra.Command{Use: verb.use, Short: verb.short, Long: verb.short + ".", Args: verb.args, ValidArgsFunction: cobra.NoFileCompletions}
 	acceptComposeFlags(cmd, verb.switches, verb.values)
-	flags, name := cmd.Flags(), cmd.Name()
+	configureVerb(cmd)
+
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
+		// A user who gives a remote --host to a verb that has --on has probably confused the two.
+		hasRemoteHostFlag := a.host != "" && !c.Local()
+		if hasRemoteHostFlag && cmd.Flags().Lookup("on") != nil {
+			return invalid("--host", a.host, "that is the address of dnet's daemon; to choose a replica, use --on")
+		}
+
+		call.Verb = cmd.Name()
+		call.Args = args
+		call.Flags = givenFlags(cmd, func(*pflag.Flag) bool { return true })
+		return a.deploy(ctx, c, cmd.Parent(), call)
+	})
+	return cmd
+}
+
+// configureVerb gives a subcommand of dnet compose the flags that dnet itself interprets, and its parsing rules.
+func configureVerb(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	name := cmd.Name()
+
 	if name == "up" || name == "start" || name == "restart" {
 		flags.Bool("wait", true, "wait until new containers are healthy before stopping their replicas, and at the end")
 		flags.Uint32("wait-timeout", 0, "`seconds` to wait for each host; 0 leaves that to the health checks")
@@ -166,12 +192,13 @@ func (a *app) composeVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Com
 	}
 	if slices.Contains([]string{"up", "create", "scale", "rollback", "down"}, name) {
 		flags.BoolP("yes", "y", false, "answer yes to dnet's questions; this never deletes a volume")
-		flags.SetNormalizeFunc(acceptSpellings(map[string]string{"y": "yes"}))
+		flags.SetNormalizeFunc(normalizeFlagAliases(map[string]string{"y": "yes"}))
 	}
 	if name == "up" {
 		cmd.Example = "  dnet compose up --dry-run\n  dnet compose up --build web\n  dnet compose up --move-data db"
 		flags.Bool("follow", false, "then show the logs of all hosts, until the services have ended or you interrupt it")
 	}
+
 	switch name {
 	case "up", "create", "scale":
 		flags.StringArray("move-data", nil, "stop this `service`, and copy its data to its new host; repeatable")
@@ -192,24 +219,15 @@ func (a *app) composeVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Com
 		flags.String("on", "", "`host` of compose.hosts to use (default this one if it has the service, or else the first)")
 		cmd.Annotations = map[string]string{program: "true"}
 		flags.SetInterspersed(false)
-		flags.SetNormalizeFunc(acceptSpellings(map[string]string{"volumes": "volume", "labels": "label"}))
+		flags.SetNormalizeFunc(normalizeFlagAliases(map[string]string{"volumes": "volume", "labels": "label"}))
 	}
-	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
-		if a.host != "" && !c.Local() && flags.Lookup("on") != nil {
-			return invalid("--host", a.host, "that is the address of dnet's daemon; to choose a replica, use --on")
-		}
-		call.Verb = name
-		call.Args = args
-		call.Flags = givenFlags(cmd, func(*pflag.Flag) bool { return true })
-		return a.deploy(ctx, c, cmd.Parent(), call)
-	})
-	return cmd
 }
 
 // deploy completes a call with the daemon and the flags before the verb, and runs it.
 func (a *app) deploy(ctx context.Context, c *client.Client, compose *cobra.Command, call *ComposeCall) error {
 	call.Daemon = c
-	call.Global = givenFlags(compose, func(f *pflag.Flag) bool { return f.Hidden })
+	isDockerComposeFlag := func(f *pflag.Flag) bool { return f.Hidden } // acceptComposeFlags hides them
+	call.Global = givenFlags(compose, isDockerComposeFlag)
 
 	code, err := a.Deployer.Deploy(ctx, *call)
 	if code != 0 {
@@ -218,11 +236,12 @@ func (a *app) deploy(ctx context.Context, c *client.Client, compose *cobra.Comma
 	return err
 }
 
-// acceptSpellings returns a function that translates the names that older releases of Compose have for some flags.
-func acceptSpellings(current map[string]string) func(*pflag.FlagSet, string) pflag.NormalizedName {
+// normalizeFlagAliases returns a pflag normalizer that accepts the flag names of older Compose releases. aliases maps
+// each old name to the current one.
+func normalizeFlagAliases(aliases map[string]string) func(*pflag.FlagSet, string) pflag.NormalizedName {
 	return func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if translated, known := current[name]; known {
-			name = translated
+		if currentName, isAlias := aliases[name]; isAlias {
+			name = currentName
 		}
 		return pflag.NormalizedName(name)
 	}
@@ -265,15 +284,17 @@ func givenFlags(cmd *cobra.Command, wanted func(*pflag.Flag) bool) ComposeFlags 
 
 // composeHabits returns the hints to print when a user gives a Docker Compose flag that dnet compose does not support.
 func composeHabits() map[string]string {
-	out := map[string]string{}
-	for why, flags := range map[string]string{
+	flagsByHint := map[string]string{
 		"containers always run in the background; to see their logs, use up with --follow": "abort-on-container-exit abort-on-container-failure " +
 			"attach attach-dependencies exit-code-from menu no-attach no-log-prefix timestamps w watch",
 		"put it before the command, as in: dnet compose -f prod.yaml up": "f file p project-name project-directory profile env-file",
-	} {
+	}
+
+	hintByFlag := map[string]string{}
+	for hint, flags := range flagsByHint {
 		for flag := range strings.FieldsSeq(flags) {
-			out[flag] = why
+			hintByFlag[flag] = hint
 		}
 	}
-	return out
+	return hintByFlag
 }

@@ -42,10 +42,12 @@ func passedVerbs() []composeVerb {
 	}
 }
 
+// passedVerbCommand builds a subcommand whose arguments go to Docker Compose unparsed. Cobra's flag parsing is off, so
+// the command itself looks for --help and for dnet's global flags, before it connects to the daemon.
 func (a *app) passedVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Command {
 	cmd := &cobra.Command{Use: verb.use, Short: verb.short, DisableFlagParsing: true, ValidArgsFunction: cobra.NoFileCompletions}
 	cmd.Long = fmt.Sprintf("%s.\n\nThe flags are Docker Compose's own; see: docker compose %s --help", verb.short, cmd.Name())
-	cmd.Hidden = cmd.Name() == "watch"
+	cmd.Hidden = cmd.Name() == "watch" // exists only to explain why it is not supported
 
 	run := a.asking(func(ctx context.Context, c *client.Client, words []string) error {
 		call.Verb = cmd.Name()
@@ -57,7 +59,7 @@ func (a *app) passedVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Comm
 		if slices.Contains(words, "--help") || slices.Contains(words, "-h") {
 			return cmd.Help()
 		}
-		if err := checkPassed(cmd.Name(), words); err != nil {
+		if err := checkPassedArguments(cmd.Name(), words); err != nil {
 			return cnm.E("", cnm.Invalid, err)
 		}
 		return run(cmd, takeInheritedFlags(cmd, words))
@@ -65,8 +67,8 @@ func (a *app) passedVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Comm
 	return cmd
 }
 
-// checkPassed refuses the command lines that cannot work across hosts.
-func checkPassed(verb string, words []string) error {
+// checkPassedArguments refuses the command lines that cannot work across hosts.
+func checkPassedArguments(verb string, words []string) error {
 	if verb == "watch" {
 		return errors.New("watch would rebuild and replace containers on this host only; after a change, use up with --build")
 	}
@@ -83,8 +85,8 @@ func checkPassed(verb string, words []string) error {
 	return nil
 }
 
-// takeInheritedFlags applies dnet's own flags, such as --host, and returns the other words. If there are flags of
-// Compose too, it returns all words, because it cannot tell these flags from their values.
+// takeInheritedFlags sets dnet's global flags, such as --host, from words, and returns the remaining words. If words
+// has any other flag, it returns them all: without knowing Compose's flags, it cannot tell a flag from a flag's value.
 func takeInheritedFlags(cmd *cobra.Command, words []string) []string {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
@@ -99,11 +101,11 @@ func takeInheritedFlags(cmd *cobra.Command, words []string) []string {
 
 // acceptVersionFlag makes "dnet compose --version" a spelling of "dnet compose version", as in Docker Compose.
 func acceptVersionFlag(compose *cobra.Command) {
-	asked := compose.Flags().BoolP("version", "v", false, "print the version of Docker Compose")
-	otherwise := compose.RunE
+	wantsVersion := compose.Flags().BoolP("version", "v", false, "print the version of Docker Compose")
+	originalRun := compose.RunE
 	compose.RunE = func(_ *cobra.Command, args []string) error {
-		if !*asked {
-			return otherwise(compose, args)
+		if !*wantsVersion {
+			return originalRun(compose, args)
 		}
 		version, _, err := compose.Find([]string{"version"})
 		if err != nil {

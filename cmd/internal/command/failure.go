@@ -59,23 +59,24 @@ func (a *app) end(ran *cobra.Command, err error) int {
 	return httpapi.ExitCode(cnm.KindOf(err))
 }
 
-// adviceFor returns the advice attached to an error, or else the default for its kind. It returns "" if the message already has advice
-// after a semicolon, or on indented lines.
-func adviceFor(ran *cobra.Command, err error) string {
+// adviceFor returns the advice attached to an error, or else the default for its kind. It returns "" if the message
+// already has advice after a semicolon, or on indented lines. cmd is the command that failed, and may be nil.
+func adviceFor(cmd *cobra.Command, err error) string {
 	var advice *advised
 	if errors.As(err, &advice) {
 		return advice.advice
 	}
-	var report *httpapi.Error
-	if errors.As(err, &report) && report.Detail != "" {
-		return report.Detail
+	var daemonErr *httpapi.Error
+	if errors.As(err, &daemonErr) && daemonErr.Detail != "" {
+		return daemonErr.Detail
 	}
 	if strings.Contains(err.Error(), "; ") || strings.Contains(err.Error(), "\n  ") {
 		return ""
 	}
+
 	switch kind := cnm.KindOf(err); {
-	case kind == cnm.Invalid && report == nil && ran != nil:
-		return "for usage, run: " + ran.CommandPath() + " --help"
+	case kind == cnm.Invalid && daemonErr == nil && cmd != nil:
+		return "for usage, run: " + cmd.CommandPath() + " --help"
 	case kind == cnm.NotFound:
 		return "to list resources, run: dnet network ls, dnet endpoint ls, dnet sandbox ls"
 	case kind == cnm.Exists:
@@ -86,7 +87,7 @@ func adviceFor(ran *cobra.Command, err error) string {
 		return "the daemon's log may show what it is waiting for"
 	case kind == cnm.Internal && strings.Contains(err.Error(), `plugin "`):
 		return "the plugin has failed or sent an invalid reply; its own log may show why"
-	case kind == cnm.Internal && report != nil:
+	case kind == cnm.Internal && daemonErr != nil:
 		return "this should not happen; dnet doctor may find the cause, and dnet dump writes a support bundle for a bug report"
 	}
 	return ""

@@ -30,12 +30,15 @@ func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []http
 		if !needsOpening(f) || slices.Contains(commands, f.Fix) { // skip duplicates: ufw uses the same command for IPv4 and IPv6
 			continue
 		}
-		if !strings.HasPrefix(c.Address(), "unix://") || f.RunIn == "" || f.RunIn != apiconn.Namespace() {
+		daemonIsLocal := strings.HasPrefix(c.Address(), "unix://")
+		sameNamespace := daemonIsLocal && f.RunIn != "" && f.RunIn == apiconn.Namespace()
+		if !sameNamespace {
 			return errors.New("fix the firewall: the daemon is remote, in another network namespace or of an earlier release; " +
 				`run the commands that "dnet doctor" prints on its host`)
 		}
 		commands = append(commands, f.Fix)
 	}
+
 	for _, command := range commands {
 		a.notef("+ %s\n", command)
 		if out, err := exec.CommandContext(ctx, "/bin/sh", "-ec", command).CombinedOutput(); err != nil {
@@ -46,7 +49,8 @@ func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []http
 	return nil
 }
 
-// checkClusterPorts implements "dnet doctor --from".
+// checkClusterPorts implements "dnet doctor --from": it checks that the firewall admits cluster traffic from the given
+// addresses. With fix, it opens the closed ports, and returns the findings of a second check.
 func (a *app) checkClusterPorts(ctx context.Context, c *client.Client, from []string, fix bool) ([]httpapi.Finding, error) {
 	var addresses []netip.Addr
 	for _, text := range from {

@@ -50,35 +50,70 @@ func flagHabits(cmd *cobra.Command) map[string]string {
 		return composeHabits()
 	}
 
-	switch own := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" "); own {
+	switch subcommand := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" "); subcommand {
 	case "run":
 		return programHabits()
 	case "exec":
 		out := programHabits()
-		out["detach"], out["d"] = "run it in the background: dnet exec ... &", "run it in the background: dnet exec ... &"
+		out["detach"] = "run it in the background: dnet exec ... &"
+		out["d"] = out["detach"]
 		return out
 	case "network create":
 		return networkHabits()
 	case "events":
-		const end = "use --count, or set a time limit: timeout 10 dnet events"
-		return map[string]string{"until": end, "stream": end, "no-trunc": "JSON output is not truncated: --format json"}
+		const useLimit = "use --count, or set a time limit: timeout 10 dnet events"
+		return map[string]string{"until": useLimit, "stream": useLimit, "no-trunc": "JSON output is not truncated: --format json"}
 	case "ps", "container ls", "network ls":
-		const cut = "use tail: dnet ps | tail -n 1"
-		return map[string]string{
-			"last": cut, "n": cut, "latest": cut, "l": cut, "sort": "use sort: dnet ps | sort", "size": "containers use the host's filesystem", "s": "containers use the host's filesystem",
-			"noheading": "templates print no header: --format '{{.Name}}'", "watch": "for live updates, use dnet top or dnet events", "w": "for live updates, use dnet top or dnet events",
-			"external": "all of the daemon's containers are always listed", "sync": "all of the daemon's containers are always listed", "ns": "dnet sandbox ls shows namespaces",
-			"pod": "to share a container's network, use: dnet exec NAME -- PROGRAM", "p": "to share a container's network, use: dnet exec NAME -- PROGRAM",
-		}
+		return listHabits()
 	default:
-		const named, chosen = "specify the containers by name", "select them with dnet ps: dnet COMMAND $(dnet ps -q --filter KEY=VALUE)"
-		all := "to select all containers, use: dnet " + own + " $(dnet ps -q)"
-		return map[string]string{
-			"latest": named, "l": named, "link": named, "cidfile": named, "all": all, "a": all, "filter": chosen, "f": chosen, "depend": named,
-			"ignore": "a missing name is an error, but the others are still processed", "i": "a missing name is an error, but the others are still processed",
-			"signal": "to send a signal, use: dnet kill --signal", "s": "to send a signal, use: dnet kill --signal", "time": "for a grace period, use: dnet stop -t", "t": "for a grace period, use: dnet stop -t",
-			"timeout": "for a grace period, use: dnet stop -t",
-		}
+		return containerHabits(subcommand)
+	}
+}
+
+// listHabits returns advice, by flag name, for the commands that list containers or networks.
+func listHabits() map[string]string {
+	const useTail = "use tail: dnet ps | tail -n 1"
+	return map[string]string{
+		"last":      useTail,
+		"n":         useTail,
+		"latest":    useTail,
+		"l":         useTail,
+		"sort":      "use sort: dnet ps | sort",
+		"size":      "containers use the host's filesystem",
+		"s":         "containers use the host's filesystem",
+		"noheading": "templates print no header: --format '{{.Name}}'",
+		"watch":     "for live updates, use dnet top or dnet events",
+		"w":         "for live updates, use dnet top or dnet events",
+		"external":  "all of the daemon's containers are always listed",
+		"sync":      "all of the daemon's containers are always listed",
+		"ns":        "dnet sandbox ls shows namespaces",
+		"pod":       "to share a container's network, use: dnet exec NAME -- PROGRAM",
+		"p":         "to share a container's network, use: dnet exec NAME -- PROGRAM",
+	}
+}
+
+// containerHabits returns advice, by flag name, for a command that acts on containers, such as "stop".
+func containerHabits(subcommand string) map[string]string {
+	const useNames = "specify the containers by name"
+	const useFilter = "select them with dnet ps: dnet COMMAND $(dnet ps -q --filter KEY=VALUE)"
+	selectAll := "to select all containers, use: dnet " + subcommand + " $(dnet ps -q)"
+	return map[string]string{
+		"latest":  useNames,
+		"l":       useNames,
+		"link":    useNames,
+		"cidfile": useNames,
+		"all":     selectAll,
+		"a":       selectAll,
+		"filter":  useFilter,
+		"f":       useFilter,
+		"depend":  useNames,
+		"ignore":  "a missing name is an error, but the others are still processed",
+		"i":       "a missing name is an error, but the others are still processed",
+		"signal":  "to send a signal, use: dnet kill --signal",
+		"s":       "to send a signal, use: dnet kill --signal",
+		"time":    "for a grace period, use: dnet stop -t",
+		"t":       "for a grace period, use: dnet stop -t",
+		"timeout": "for a grace period, use: dnet stop -t",
 	}
 }
 

@@ -18,29 +18,30 @@ import (
 func notCommand(cmd *cobra.Command, word string) error {
 	hint := commandHabits()[strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())+" "+word)]
 	if hint == "" {
-		hint = otherCommand(cmd, word)
+		hint = suggestCommand(cmd, word)
 	}
 	return cnm.E("", cnm.Invalid, fmt.Errorf("%q is not a command of %q; %s", word, cmd.CommandPath(), hint))
 }
 
-// otherCommand returns a hint for an unknown subcommand of cmd. It prefers commands of the same name elsewhere in the
+// suggestCommand returns a hint for an unknown subcommand of cmd. It prefers commands of the same name elsewhere in the
 // command tree, then similarly spelled subcommands. If there are neither, it lists all subcommands.
-func otherCommand(cmd *cobra.Command, word string) string {
-	var here []string
-	for _, below := range cmd.Commands() {
-		if below.IsAvailableCommand() {
-			here = append(here, below.Name())
+func suggestCommand(cmd *cobra.Command, word string) string {
+	var subcommands []string
+	for _, child := range cmd.Commands() {
+		if child.IsAvailableCommand() {
+			subcommands = append(subcommands, child.Name())
 		}
 	}
-	elsewhere := commandsCalled(cmd.Root(), word)
-	near := spelling.Near(word, here)
-	if len(elsewhere) > 0 && cmd.Name() != "compose" { // dnet's other commands do not act on a project
-		return spelling.Meant(elsewhere[:min(len(elsewhere), maxCommands)])
+
+	sameName := commandsCalled(cmd.Root(), word)
+	similar := spelling.Near(word, subcommands)
+	if len(sameName) > 0 && cmd.Name() != "compose" { // dnet's other commands do not act on a project
+		return spelling.Meant(sameName[:min(len(sameName), maxCommands)])
 	}
-	if len(near) > 0 {
-		return spelling.Meant(near)
+	if len(similar) > 0 {
+		return spelling.Meant(similar)
 	}
-	return "available: " + strings.Join(here, ", ")
+	return "available: " + strings.Join(subcommands, ", ")
 }
 
 // maxCommands is the maximum number of suggestions when several commands have the name that the user typed.

@@ -48,6 +48,7 @@ func (a *app) networkCreateCommand() *cobra.Command {
   dnet network create --driver macvlan -o parent=eth0 --ipam-driver dhcp lan`,
 		Args: exactly("NETWORK"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
+
 	flags := cmd.Flags()
 	flags.StringVarP(&f.driver, "driver", "d", "", "network driver `name` (default: the daemon's default driver)")
 	flags.StringVar(&f.id, "id", "", "network `id` (default: random)")
@@ -70,8 +71,10 @@ func (a *app) networkCreateCommand() *cobra.Command {
 	flags.BoolVar(&f.attachable, "attachable", false, "mark the network as attachable by standalone containers")
 	flags.BoolVar(&f.hostAccess, "host-access", false, hostAccessUsage)
 	flags.StringArrayVar(&f.dns, "dns", nil, "default upstream DNS server `address` for containers; repeatable")
+
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
-		f.ipv6Given, f.encryptGiven = flags.Changed("ipv6"), flags.Changed("encrypt")
+		f.ipv6Given = flags.Changed("ipv6")
+		f.encryptGiven = flags.Changed("encrypt")
 		body, err := f.body(args[0])
 		if err != nil {
 			return err
@@ -92,20 +95,36 @@ func (a *app) networkCreateCommand() *cobra.Command {
 // body validates the flags and returns the request.
 func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 	n = httpapi.NetworkCreate{
-		Name: name, ID: f.id, NetworkType: f.driver, IPAMDriver: f.ipamDriver, AddressSpace: f.addressSpace,
-		EnableIPv6: f.ipv6, Internal: f.internal, Attachable: f.attachable, HostAccess: f.hostAccess, Scope: f.scope, DNS: f.dns,
+		Name:         name,
+		ID:           f.id,
+		NetworkType:  f.driver,
+		IPAMDriver:   f.ipamDriver,
+		AddressSpace: f.addressSpace,
+		EnableIPv6:   f.ipv6,
+		Internal:     f.internal,
+		Attachable:   f.attachable,
+		HostAccess:   f.hostAccess,
+		Scope:        f.scope,
+		DNS:          f.dns,
 	}
+
 	if err := checkNewNames("network", name); err != nil {
 		return n, err
 	}
-	for _, word := range [][2]string{{"network ID", f.id}, {"driver", f.driver}, {"IPAM driver", f.ipamDriver}} {
-		if word[1] == "" {
+	optionalNames := []struct{ kind, name string }{
+		{kind: "network ID", name: f.id},
+		{kind: "driver", name: f.driver},
+		{kind: "IPAM driver", name: f.ipamDriver},
+	}
+	for _, given := range optionalNames {
+		if given.name == "" {
 			continue
 		}
-		if err := checkNewNames(word[0], word[1]); err != nil {
+		if err := checkNewNames(given.kind, given.name); err != nil {
 			return n, err
 		}
 	}
+
 	if n.DriverOpts, err = f.driverOptions(); err != nil {
 		return n, err
 	}
@@ -118,8 +137,9 @@ func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 	if err := checkServers(f.dns); err != nil {
 		return n, err
 	}
+
 	if !f.ipv4 {
-		n.EnableIPv4 = new(bool)
+		n.EnableIPv4 = new(false)
 	}
 	pools, err := f.pools()
 	if err != nil {
@@ -132,7 +152,7 @@ func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 			n.IPv6Conf = append(n.IPv6Conf, p.body)
 		}
 	}
-	return n, f.families(&n)
+	return n, f.resolveIPFamilies(&n)
 }
 
 // driverOptions merges --opt with the flags that stand for a driver option.
@@ -162,8 +182,8 @@ func (f *networkFlags) driverOptions() (map[string]string, error) {
 	return netconfig.AddRoutes(options, f.routes...)
 }
 
-// families refuses subnets of a disabled IP family, and enables IPv6 if there is an IPv6 subnet.
-func (f *networkFlags) families(n *httpapi.NetworkCreate) error {
+// resolveIPFamilies refuses subnets of a disabled IP family, and enables IPv6 if there is an IPv6 subnet.
+func (f *networkFlags) resolveIPFamilies(n *httpapi.NetworkCreate) error {
 	switch {
 	case len(n.IPv4Conf) > 0 && !f.ipv4:
 		return invalid("subnet", n.IPv4Conf[0].PreferredPool, "is IPv4, but --ipv4=false is set")

@@ -58,6 +58,7 @@ func (a *app) setupDockerCommand() *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("docker-api", "no-dns", "undo")
 	cmd.MarkFlagsMutuallyExclusive("dns", "no-dns", "undo")
 	cmd.MarkFlagsMutuallyExclusive("socket-group", "no-dns", "undo")
+
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if cmd.Flags().Changed("docker-api") && f.SetDockerAPI != "true" && f.SetDockerAPI != "workers" {
 			return invalid("docker-api", f.SetDockerAPI, "want true or workers")
@@ -67,15 +68,21 @@ func (a *app) setupDockerCommand() *cobra.Command {
 				return invalid("dns", dns, "want a private address of this host that containers can reach")
 			}
 		}
+
 		f.Config = cmp.Or(a.configFile, a.Getenv(settings.ConfigVariable), settings.DefaultConfigFile)
 		f.DockerSocket = "/var/run/docker.sock"
-		if path, is := strings.CutPrefix(a.Getenv("DOCKER_HOST"), "unix://"); is {
+		if path, isUnix := strings.CutPrefix(a.Getenv("DOCKER_HOST"), "unix://"); isUnix {
 			f.DockerSocket = path
 		}
+
 		plan, err := setup.Docker(cmd.Context(), f.Options)
-		if err := a.carryOut(cmd.Context(), f, plan, err); err != nil {
+		if err != nil {
 			return cnm.Wrap("set up Docker", err)
 		}
+		if err := a.applySetupPlan(cmd.Context(), f, plan); err != nil {
+			return cnm.Wrap("set up Docker", err)
+		}
+
 		if plan.ServesDNS && f.restart && !f.dryRun { // only the restarted daemon knows its DNS address
 			if c, err := a.client(); err == nil {
 				defer c.Close()
@@ -94,7 +101,10 @@ func (a *app) setupPodmanCommand() *cobra.Command {
 	f.bindRestart(cmd, "reload systemd and start podman.socket")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		plan, err := setup.Podman(f.Options)
-		return cnm.Wrap("set up podman", a.carryOut(cmd.Context(), f, plan, err))
+		if err != nil {
+			return cnm.Wrap("set up podman", err)
+		}
+		return cnm.Wrap("set up podman", a.applySetupPlan(cmd.Context(), f, plan))
 	}
 	return cmd
 }
@@ -124,17 +134,17 @@ func (a *app) setupContainerdCommand() *cobra.Command {
 			networks = append(networks, setup.Network{Name: n.Name, Driver: n.Type, Socket: socket})
 		}
 		plan, err := setup.Containerd(f.Options, networks)
-		return cnm.Wrap("set up containerd", a.carryOut(ctx, f, plan, err))
+		if err != nil {
+			return cnm.Wrap("set up containerd", err)
+		}
+		return cnm.Wrap("set up containerd", a.applySetupPlan(ctx, f, plan))
 	})
 	return cmd
 }
 
-// carryOut prints a setup plan, and applies it unless this is a dry run. The "failed" parameter is the error from
-// building the plan. If it is not nil, carryOut only returns it.
-func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, failed error) error {
-	if failed != nil {
-		return failed
-	}
+// applySetupPlan prints a setup plan, and applies it unless this is a dry run. With --restart it then runs the commands
+// that activate the changes; otherwise it only prints them.
+func (a *app) applySetupPlan(ctx context.Context, f setupFlags, plan *setup.Plan) error {
 	if f.form.text == "" || f.form.text == "table" {
 		for _, change := range plan.Changes {
 			a.printf("%s", change)
@@ -148,11 +158,14 @@ func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, fail
 	if len(plan.Changes) == 0 {
 		a.notef("nothing to change\n")
 	}
+
 	if !f.dryRun {
 		if err := plan.Apply(); err != nil {
 			return err
 		}
 	}
+
+	needsActivation := len(plan.Changes) > 0 || (f.dryRun && plan.AlwaysDue)
 	for _, words := range plan.Activate {
 		line := strings.Join(words, " ")
 		if f.restart {
@@ -160,7 +173,7 @@ func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, fail
 			if out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput(); err != nil {
 				return fmt.Errorf("%s: %w: %s", line, err, strings.TrimSpace(string(out)))
 			}
-		} else if len(plan.Changes) > 0 || (f.dryRun && plan.AlwaysDue) {
+		} else if needsActivation {
 			a.notef("to take effect: %s\n", line)
 		}
 	}

@@ -63,6 +63,7 @@ func Find(files []string, directory string, options declaration.ComposeOptions) 
 	return s.find(files)
 }
 
+// newSources prepares the loading of a project. It refuses a Compose file or an environment file that is a pipe.
 func newSources(files []string, directory string, options declaration.ComposeOptions) (*sources, error) {
 	s := &sources{workingDir: directory, places: make(map[string]string), environment: types.NewMapping(os.Environ())}
 	s.ComposeOptions = options
@@ -81,27 +82,33 @@ func Load(ctx context.Context, files []string, directory string, options declara
 		return nil, err
 	}
 	out, err := s.find(files)
-	if err == nil {
-		err = s.inspectAll()
-	}
 	if err != nil {
 		return nil, err
 	}
-	if out.Project, err = s.load(ctx); err == nil {
-		err = checkLabelFiles(out.Project)
+	if err := s.inspectAll(); err != nil {
+		return nil, err
 	}
-	if err == nil {
-		out.Project, err = out.WithServicesLabelsResolved(false)
-	}
-	if err != nil {
+
+	if out.Project, err = s.load(ctx); err != nil {
 		return nil, s.loadError(err)
 	}
+	if err := checkLabelFiles(out.Project); err != nil {
+		return nil, s.loadError(err)
+	}
+	const discardLabelFiles = false
+	if out.Project, err = out.WithServicesLabelsResolved(discardLabelFiles); err != nil {
+		return nil, s.loadError(err)
+	}
+
 	out.Sources = slices.Concat(s.paths, s.envFiles, s.includedEnvFiles)
 	if len(s.envFiles) == 0 {
 		out.Sources = append(out.Sources, filepath.Join(out.WorkingDir, ".env"))
 	}
-	out.Sources = append(out.Sources, out.Files...) // a link in the working directory's path may be switched
-	out.PlainName, out.strayExtensions = plainName(out), s.strayExtensions
+	// Add the Compose files by these paths too, because a symbolic link in them may later point elsewhere.
+	out.Sources = append(out.Sources, out.Files...)
+
+	out.PlainName = plainName(out)
+	out.strayExtensions = s.strayExtensions
 	return out, nil
 }
 

@@ -211,21 +211,10 @@ func (s *sources) expand(path string) string {
 	return path
 }
 
-// checkIncludedEnvironment returns an error if an environment file of an included Compose project exceeds
-// inputfile.MaxSize. The check is needed because the Compose loader reads those files directly.
+// checkIncludedEnvironment adds the environment files of an included Compose project to s.includedEnvFiles, and returns
+// an error if one exceeds inputfile.MaxSize. The Compose loader reads those files directly, without that limit.
 func (s *sources) checkIncludedEnvironment(directory string, include *yaml.Node) error {
-	fields := inputfile.Fields(include)
-	var paths []string
-	for _, node := range inputfile.Items(fields["env_file"]) {
-		paths = append(paths, s.expand(inputfile.Resolved(node).Value))
-	}
-	if own := fields["project_directory"]; paths == nil && own != nil {
-		paths = []string{filepath.Join(s.expand(own.Value), ".env")}
-	}
-	if files := inputfile.Items(cmp.Or(fields["path"], include)); paths == nil && len(files) > 0 {
-		paths = []string{filepath.Join(filepath.Dir(s.expand(inputfile.Resolved(files[0]).Value)), ".env")}
-	}
-	for _, path := range paths {
+	for _, path := range s.envFilesOfInclude(include) {
 		path = within(directory, path)
 		s.includedEnvFiles = append(s.includedEnvFiles, path)
 		if info, err := os.Stat(path); err == nil && info.Size() > inputfile.MaxSize {
@@ -233,6 +222,24 @@ func (s *sources) checkIncludedEnvironment(directory string, include *yaml.Node)
 		}
 	}
 	return nil
+}
+
+// envFilesOfInclude returns the environment files of an entry of "include": its env_file, or else the .env in its
+// project_directory, or else the .env beside its first Compose file.
+func (s *sources) envFilesOfInclude(include *yaml.Node) []string {
+	fields := inputfile.Fields(include)
+	var paths []string
+	for _, node := range inputfile.Items(fields["env_file"]) {
+		paths = append(paths, s.expand(inputfile.Resolved(node).Value))
+	}
+	if directory := fields["project_directory"]; paths == nil && directory != nil {
+		paths = []string{filepath.Join(s.expand(directory.Value), ".env")}
+	}
+	// In the short syntax, the entry itself is the path.
+	if files := inputfile.Items(cmp.Or(fields["path"], include)); paths == nil && len(files) > 0 {
+		paths = []string{filepath.Join(filepath.Dir(s.expand(inputfile.Resolved(files[0]).Value)), ".env")}
+	}
+	return paths
 }
 
 // follow reads and inspects a file that a Compose file includes or extends. It ignores malformed references and missing

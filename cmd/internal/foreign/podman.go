@@ -49,7 +49,7 @@ func (n *network) netavark(text []byte) error {
 	}
 	n.families(in.IPv6)
 	n.Internal, n.DNS, n.Labels = in.Internal, in.DNSServers, withoutOwn(in.Labels)
-	n.podmanRoutes(in.Routes)
+	n.importPodmanRoutes(in.Routes)
 	if in.DNS != nil && !*in.DNS && in.Driver == "bridge" {
 		n.note("its containers will resolve each other by name, although dns_enabled is false")
 	}
@@ -66,14 +66,19 @@ func (n *network) netavark(text []byte) error {
 	return nil
 }
 
-func (n *network) podmanRoutes(all []setting.PodmanRoute) {
+// importPodmanRoutes imports a podman network's static routes. A subnet without a gateway first gets the one that the
+// routes imply. Each route's verdict then says whether it is imported, is ignored with a note, or rules the network
+// out.
+func (n *network) importPodmanRoutes(all []setting.PodmanRoute) {
 	var routes []setting.Route
 	for _, r := range all {
 		routes = append(routes, r.Route())
 	}
+
 	gateways := n.gateways(routes)
 	for _, r := range all {
-		n.follow("route to "+r.Destination.String(), r.Judge(gateways, n.Internal, n.DriverOpts))
+		verdict := r.Judge(gateways, n.Internal, n.DriverOpts)
+		n.follow("route to "+r.Destination.String(), verdict)
 	}
 }
 

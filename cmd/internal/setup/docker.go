@@ -58,12 +58,12 @@ type dockerSetup struct {
 	settings daemonJSON
 	// servers is the "dns" entry of daemon.json.
 	servers []string
-	// address is the IP address of dnetd's DNS server, or empty if none is configured.
-	address string
-	// former is the DNS address that this plan replaces, or empty.
-	former string
-	// theirs is true if the user, and not setup, configured Docker to use the dnet daemon's DNS server.
-	theirs bool
+	// dnsAddress is the IP address of dnetd's DNS server, or empty if none is configured.
+	dnsAddress string
+	// formerDNS is the DNS address that this plan replaces, or empty.
+	formerDNS string
+	// userSetDNS is true if the user, and not setup, configured Docker to use the dnet daemon's DNS server.
+	userSetDNS bool
 }
 
 // Docker returns the plan for "dnet setup docker". The plan makes dnetd serve the Docker plugin, and makes Docker
@@ -111,7 +111,7 @@ func planDocker(o Options, d dockerd, h host) (*Plan, error) {
 // that file.
 func (s *dockerSetup) needsSettings() bool {
 	if s.NoDNS {
-		return s.address != "" && len(s.servers) == 0
+		return s.dnsAddress != "" && len(s.servers) == 0
 	}
 	return !s.Undo && (s.usesDaemon() || (s.settings[markOption] != nil && s.usesNFTables()))
 }
@@ -127,26 +127,32 @@ func (s *dockerSetup) read(text string) (err error) {
 func (s *dockerSetup) wantsDNS() bool { return s.DNS.IsValid() || !s.dockerd.current }
 
 // usesDaemon reports whether Docker's daemon.json lists dnetd as the only DNS server.
-func (s *dockerSetup) usesDaemon() bool { return slices.Equal(s.servers, []string{s.address}) }
+func (s *dockerSetup) usesDaemon() bool { return slices.Equal(s.servers, []string{s.dnsAddress}) }
 
+// editConfig returns the text of dnetd's configuration file with the settings that Docker needs, or for Undo without
+// them. It also records the file's DNS, Docker API and firewall settings in s, for the later steps of the plan.
 func (s *dockerSetup) editConfig(text string) (string, error) {
 	table, err := readTable(text)
 	if err != nil {
 		return "", err
 	}
-	s.address, s.theirs = table.value("dns"), slices.Contains(table.lines, usersDNS)
+	s.dnsAddress = table.value("dns")
+	s.userSetDNS = slices.Contains(table.lines, usersDNS)
 	s.DockerAPI = table.value("dockerapi")
+
 	switch {
 	case s.Undo:
 		return table.withoutOurs(), nil
 	case s.NoDNS:
 		return text, nil
-	case table.ours("dns") && s.moved():
-		s.former, s.address = s.address, ""
+	case table.ours("dns") && s.dnsAddressMoved(): // an earlier setup wrote an address that is now stale
+		s.formerDNS = s.dnsAddress
+		s.dnsAddress = ""
 		table.remove("dns")
-	case s.address != "" && s.DNS.IsValid() && s.address != s.DNS.String():
-		return "", fmt.Errorf("dns is already %q; change it there, or omit --dns", s.address)
+	case s.dnsAddress != "" && s.DNS.IsValid() && s.dnsAddress != s.DNS.String():
+		return "", fmt.Errorf("dns is already %q; change it there, or omit --dns", s.dnsAddress)
 	}
+
 	if name := table.value("plugin"); name != "" && name != "dnet" {
 		s.note("the plugin is called %q: use that as the driver", name)
 	}
@@ -160,12 +166,16 @@ func (s *dockerSetup) editConfig(text string) (string, error) {
 		return "", err
 	}
 	s.legacy = s.usesLegacy(table)
-	if s.former != "" || (s.address == "" && s.wantsDNS()) {
+
+	replacesDNS := s.formerDNS != ""
+	lacksDNS := s.dnsAddress == "" && s.wantsDNS()
+	if replacesDNS || lacksDNS {
 		if err := s.addDNS(table); err != nil {
 			return "", err
 		}
 	}
-	_, err = readTable(table.String())
+
+	_, err = readTable(table.String()) // the edited file must still parse
 	return table.String(), err
 }
 
@@ -184,6 +194,7 @@ func (s *dockerSetup) addSocketGroup(table *table) error {
 	return table.add("socketgroup", s.SocketGroup)
 }
 
+// addDockerAPI writes the value of --docker-api, if given, to the table. It refuses to replace a different value.
 func (s *dockerSetup) addDockerAPI(table *table) error {
 	if s.SetDockerAPI == "" {
 		return nil
@@ -203,12 +214,12 @@ func (s *dockerSetup) addDNS(table *table) error {
 		return fmt.Errorf("dns: another program uses port 53 of %s, such as a resolver or a container that publishes it; "+
 			"bind that to other addresses, give another address with --dns, or use Docker 28 or later, which needs none", address)
 	}
-	s.address = address.String()
-	if err := table.add("dns", s.address); err != nil {
+	s.dnsAddress = address.String()
+	if err := table.add("dns", s.dnsAddress); err != nil {
 		return err
 	}
-	if s.former == "" && !s.theirs && s.usesDaemon() {
-		s.theirs = true
+	if s.formerDNS == "" && !s.userSetDNS && s.usesDaemon() {
+		s.userSetDNS = true
 		table.insert(usersDNS)
 	}
 	return nil
@@ -227,10 +238,10 @@ func (s *dockerSetup) bridgeAddress() netip.Addr {
 	return cmp.Or(s.host.bridge...)
 }
 
-// moved reports whether the configured DNS address must be replaced, and a replacement is known. An address must be replaced
-// if the host no longer has it, or will lose it when Docker restarts with a new "bip".
-func (s *dockerSetup) moved() bool {
-	was, err := netip.ParseAddr(s.address)
+// dnsAddressMoved reports whether the configured DNS address must be replaced, and a replacement is known. An address
+// must be replaced if the host no longer has it, or will lose it when Docker restarts with a new "bip".
+func (s *dockerSetup) dnsAddressMoved() bool {
+	was, err := netip.ParseAddr(s.dnsAddress)
 	if is := cmp.Or(s.DNS, s.bridgeAddress()); err != nil || !was.Is4() || !is.IsValid() || is == was || len(s.host.addresses) == 0 {
 		return false
 	}
@@ -241,15 +252,15 @@ func (s *dockerSetup) moved() bool {
 // renewDNS replaces the old DNS address in Docker's settings. It leaves the address alone if the user wrote it, rather than
 // setup.
 func (s *dockerSetup) renewDNS() (changed bool) {
-	i := slices.Index(s.servers, s.former)
+	i := slices.Index(s.servers, s.formerDNS)
 	switch {
-	case s.former == "":
-	case i >= 0 && !s.theirs:
-		s.servers[i] = s.address
+	case s.formerDNS == "":
+	case i >= 0 && !s.userSetDNS:
+		s.servers[i] = s.dnsAddress
 		s.settings["dns"], _ = json.Marshal(s.servers) // encoding strings cannot fail
 		return true
 	default:
-		s.note("the daemon's DNS server moves from %s to %s; change that wherever you have set it", s.former, s.address)
+		s.note("the daemon's DNS server moves from %s to %s; change that wherever you have set it", s.formerDNS, s.dnsAddress)
 	}
 	return false
 }
@@ -271,12 +282,12 @@ func (s *dockerSetup) editSettings(text string) (string, error) {
 }
 
 func (s *dockerSetup) setDNS() (changed bool) {
-	ours := s.usesDaemon() && !s.theirs
+	ours := s.usesDaemon() && !s.userSetDNS
 	switch flag := dockerapi.FlagValue(s.dockerd.arguments, "dns"); {
 	case s.Undo || s.NoDNS:
 		if ours {
 			delete(s.settings, "dns")
-			s.note("Docker's containers ask the daemon at %s until Docker restarts", s.address)
+			s.note("Docker's containers ask the daemon at %s until Docker restarts", s.dnsAddress)
 		}
 		return ours
 	case !s.wantsDNS():
@@ -286,17 +297,17 @@ func (s *dockerSetup) setDNS() (changed bool) {
 		}
 		return false
 	case len(s.servers) == 0 && flag == "": // Docker refuses to start if an option is set both by flag and in daemon.json
-		s.settings["dns"], changed = fmt.Appendf(nil, "[%q]", s.address), true
-	case flag != s.address && (len(s.servers) == 0 || s.servers[0] != s.address):
-		s.note("Docker has its own DNS servers, which are kept: give containers on dnet networks --dns %s", s.address)
+		s.settings["dns"], changed = fmt.Appendf(nil, "[%q]", s.dnsAddress), true
+	case flag != s.dnsAddress && (len(s.servers) == 0 || s.servers[0] != s.dnsAddress):
+		s.note("Docker has its own DNS servers, which are kept: give containers on dnet networks --dns %s", s.dnsAddress)
 		return false
 	}
 	if len(s.dockerd.detached) > 0 {
-		s.note("containers on the macvlan or ipvlan networks %s cannot reach %s, and need their own --dns", strings.Join(s.dockerd.detached, ", "), s.address)
+		s.note("containers on the macvlan or ipvlan networks %s cannot reach %s, and need their own --dns", strings.Join(s.dockerd.detached, ", "), s.dnsAddress)
 	}
 	s.ServesDNS = true
 	if changed {
-		s.note("all of Docker's containers will ask %s; if this host has a firewall, open port 53 for them with: dnet doctor --fix", s.address)
+		s.note("all of Docker's containers will ask %s; if this host has a firewall, open port 53 for them with: dnet doctor --fix", s.dnsAddress)
 		s.note(`an nftables input chain of your own needs this rule for each of docker0, docker_gwbridge and br-*: iifname "docker0" meta l4proto { tcp, udp } th dport 53 accept`)
 	}
 	return changed
