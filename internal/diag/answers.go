@@ -90,13 +90,14 @@ type meter struct {
 	heard, failing map[cluster.PublicKey]time.Time
 }
 
-// AnswerTests registers the handlers for other hosts' requests to measure connectivity, open test connections and trace a packet.
-// The receive function does the tracing.
-func AnswerTests(o Options, receive func(context.Context, Options, RemotePacket) Arrival) {
+// AnswerTests registers the handlers for other hosts' diagnostic requests. Each handler is named after the JSON field
+// of HostQuestion that it answers. tracePacket reports what would happen to a packet that arrives on this host.
+func AnswerTests(o Options, tracePacket func(context.Context, Options, RemotePacket) Arrival) {
 	shared := o.Engine.Inside().Shared
 	if shared == nil {
 		return
 	}
+
 	m := &meter{Options: o, heard: make(map[cluster.PublicKey]time.Time), failing: make(map[cluster.PublicKey]time.Time)}
 	store.Handle(shared.Requests, "connect", func(ctx context.Context, from string, ports []uint16) Measurement {
 		return m.connectToServices(ctx, from, ports[:min(len(ports), MaxConnections)])
@@ -106,18 +107,24 @@ func AnswerTests(o Options, receive func(context.Context, Options, RemotePacket)
 		return o.answerContainerState(ctx, from, ContainerRef{EndpointID: endpointID})
 	})
 	store.Handle(shared.Requests, "port", m.connectToPort)
+
 	store.Handle(shared.Requests, "packet", func(ctx context.Context, _ string, p RemotePacket) (out Measurement) {
-		if p.Ingress == "" {
-			out = m.measure(ctx, false)
+		forPublishedService := p.Ingress != ""
+		if !forPublishedService {
+			const clusterWide = false
+			out = m.measure(ctx, clusterWide)
 		}
 		out.Containers = len(o.Engine.View().Sandboxes())
-		if p.Host == o.Engine.ID() || p.Ingress != "" {
-			out.Packet = new(receive(ctx, o, p))
+		if p.Host == o.Engine.ID() || forPublishedService {
+			out.Packet = new(tracePacket(ctx, o, p))
 		}
 		return out
 	})
+
+	// A request that matches no other handler asks for the connectivity test that all hosts run together.
 	store.Handle(shared.Requests, "", func(ctx context.Context, _ string, _ struct{}) Measurement {
-		out := m.measure(ctx, true)
+		const clusterWide = true
+		out := m.measure(ctx, clusterWide)
 		out.Containers = len(o.Engine.View().Sandboxes())
 		return out
 	})

@@ -52,8 +52,8 @@ const FixHostOff = "start the host; if it is up, check the firewalls between the
 
 // HostState returns the state of the other host with the given ID, or the zero State if there is no such host.
 func HostState(e engine.Inside, id string) hoststate.State {
-	h := ClusterStateOf(e)
-	return h.stateByID(id)
+	state := ClusterStateOf(e)
+	return state.stateByID(id)
 }
 
 func (h *ClusterState) stateByID(id string) hoststate.State {
@@ -92,12 +92,13 @@ func (h *ClusterState) NeedsRelayPort() bool {
 	}
 
 	return slices.ContainsFunc(h.Peers, func(p agent.Peer) bool {
-		if !cluster.Steered(self, p.Host) {
+		if needsNATTraversal := cluster.Steered(self, p.Host); !needsNATTraversal {
 			return false
 		}
 
 		lacksDirectPath := p.Reach.NAT || p.Reach.Blocked || self.Reach.Blocked || p.UsesIPv6() != self.UsesIPv6()
-		return lacksDirectPath || h.Paths.Paths[p.ID].Relay != ""
+		isRelayedNow := h.Paths.Paths[p.ID].Relay != ""
+		return lacksDirectPath || isRelayedNow
 	})
 }
 

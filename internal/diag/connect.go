@@ -93,8 +93,8 @@ func ReadyBackends(service engine.PublishedService) (total int) {
 // every backend must allow the client.
 func admits(e engine.Inside, service engine.PublishedService, client netip.Addr) bool {
 	packet := cnm.Packet{Protocol: uint8(netstate.TCP), Port: service.Port, Source: client}
-	for _, member := range cnm.PublishedBackends(e.View(), service.Network.ID, service.Service) {
-		for n, labels := range labelsByNetwork(e, service.Network, member.ID, member.Addresses) {
+	for _, backend := range cnm.PublishedBackends(e.View(), service.Network.ID, service.Service) {
+		for n, labels := range labelsByNetwork(e, service.Network, backend.ID, backend.Addresses) {
 			if !cnm.RulesFor(n, labels).Verdict(e.View(), packet).Allowed() {
 				return false
 			}

@@ -30,22 +30,22 @@ func (o Options) ContainerState(ctx context.Context, hostID string, ref Containe
 	if state.Off() {
 		return containerstate.Description{Text: "its host is off or cut off", Cause: containerstate.HostOff}
 	}
-	known := slices.ContainsFunc(ClusterStateOf(e).Peers, WithID(hostID))
-	if !known || e.Shared.Restricted(e.ID()) { // a worker may not send the request
+	isPeer := slices.ContainsFunc(ClusterStateOf(e).Peers, WithID(hostID))
+	if !isPeer || e.Shared.Restricted(e.ID()) { // a worker may not send the request
 		return containerstate.Description{}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, AnswerTime)
 	defer cancel()
 	hosts := []string{hostID}
-	question := HostQuestion{Container: &ref, Departed: ref.EndpointID}
-	answers, _ := e.Shared.Requests.Ask(ctx, hosts, question, hosts) // without an answer, the state is unknown
+	question := HostQuestion{Container: &ref, Departed: ref.EndpointID} // release 0.7.0 knows only Departed
+	answers, _ := e.Shared.Requests.Ask(ctx, hosts, question, hosts)    // without an answer, the state is unknown
 
-	var m Measurement
-	if json.Unmarshal(answers[hostID], &m) != nil {
+	var answer Measurement
+	if json.Unmarshal(answers[hostID], &answer) != nil {
 		return containerstate.Description{}
 	}
-	return containerstate.Description{Text: Plain(m.Fate), Cause: m.Cause}
+	return containerstate.Description{Text: Plain(answer.Fate), Cause: answer.Cause}
 }
 
 // answerContainerState answers HostQuestion.Container. Other hosts learn only about the containers of cluster networks.
@@ -58,18 +58,22 @@ func (o Options) answerContainerState(ctx context.Context, _ string, ref Contain
 	return Measurement{Fate: state.Text, Cause: state.Cause}
 }
 
-// findContainer returns how the runtime knows a container of this host, and the endpoint's network, which may be nil.
+// findContainer returns the query with which the runtime can look up a container of this host, and the container's
+// network, which may be nil. It tries the current endpoints, then the endpoints that have left their network, and last
+// the container's name in Docker.
 func (o Options) findContainer(ref ContainerRef) (containerstate.Query, *cnm.Network) {
 	v := o.Engine.View()
 	if ep := v.Endpoint(ref.EndpointID); ep != nil {
 		if sb := v.Sandbox(ep.SandboxID); sb != nil {
-			query := containerstate.Query{Key: sb.Runtime.ID, Docker: sb.Namespace.Kind == cnm.Handover}
+			isDocker := sb.Namespace.Kind == cnm.Handover
+			query := containerstate.Query{Key: sb.Runtime.ID, Docker: isDocker}
 			return query, v.Network(ep.NetworkID)
 		}
 	}
 
 	for _, d := range o.Engine.Inside().Departures() {
-		if d.EndpointID == ref.EndpointID && d.Host == "" {
+		wasLocal := d.Host == ""
+		if d.EndpointID == ref.EndpointID && wasLocal {
 			return containerstate.Query{Key: d.RuntimeKey, Docker: d.Docker}, v.Network(d.NetworkID)
 		}
 	}

@@ -39,23 +39,24 @@ func InheritedServers(resolvConf []byte) []netip.Addr {
 // longer uses, and that do not answer.
 func (o Options) StaleServers(ctx context.Context, sb *cnm.Sandbox, resolvConf []byte) Obstacle {
 	inherited := InheritedServers(resolvConf)
-	current, _ := o.NameServers() // the check resolv-conf reports the error
+	hostServers, _ := o.NameServers() // the check resolv-conf reports the error
 	isInherited := func(server netip.Addr) bool { return slices.Contains(inherited, server.WithZone("")) }
-	if len(inherited) == 0 || len(current) == 0 || slices.ContainsFunc(current, isInherited) {
+	if len(inherited) == 0 || len(hostServers) == 0 || slices.ContainsFunc(hostServers, isInherited) {
 		return Obstacle{}
 	}
 
 	// The container can write its resolv.conf, so these addresses are never queried from the host's namespace.
-	configured := ServersIn(resolvConf)
-	queries := QueryServers(ctx, sb.NamespacePath(), slices.Concat(configured, inherited)...)
+	containerServers := ServersIn(resolvConf)
+	queries := QueryServers(ctx, sb.NamespacePath(), slices.Concat(containerServers, inherited)...)
+	inheritedQueries := queries[len(containerServers):]
 	resolves := slices.ContainsFunc(queries, func(q Query) bool { return q.Resolves })
-	if resolves || slices.ContainsFunc(queries[len(configured):], Query.Answered) {
+	if resolves || slices.ContainsFunc(inheritedQueries, Query.Answered) {
 		return Obstacle{}
 	}
 
 	return Obstacle{
 		What: fmt.Sprintf("Docker still forwards its DNS queries to %s, which does not answer; the host now uses %s",
-			inherited[0], current[0]),
+			inherited[0], hostServers[0]),
 		Fix: "restart the containers that started before the name server changed: " +
 			shellcmd.Line("docker restart", sb.Called()),
 	}

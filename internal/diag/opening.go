@@ -48,8 +48,9 @@ func (o Opening) interfaceWord() string {
 	return shellcmd.Word(o.Link)
 }
 
+// ufw returns the ufw command that accepts the traffic. A rule for one source is prepended, so that it precedes a ban.
 func (o Opening) ufw() string {
-	from := "from " + o.Source.String()
+	from := "from " + o.Source.String() // used only if there is a source
 	if o.Link != "" {
 		from = "in on " + o.interfaceWord() + " " + from
 	}
@@ -59,18 +60,19 @@ func (o Opening) ufw() string {
 		return fmt.Sprintf("ufw prepend allow %s port %s proto %s", from, o.PortText(":"), o.Protocol)
 	case o.Source.IsValid():
 		return fmt.Sprintf("ufw prepend allow %s to any port %s proto %s", from, o.PortText(":"), o.Protocol)
-	case o.Link == "":
+	case o.Link == "": // some ports, on any link
 		return fmt.Sprintf("ufw allow %s/%s", o.PortText(":"), o.Protocol)
-	case o.Protocol != 0:
+	case o.Protocol != 0: // some ports, on one link
 		return fmt.Sprintf("ufw allow in on %s to any port %s proto %s", o.interfaceWord(), o.PortText(":"), o.Protocol)
-	case o.out:
+	case o.out: // all traffic that leaves through the link
 		return "ufw route allow out on " + o.interfaceWord()
 	}
 	return "ufw route allow in on " + o.interfaceWord()
 }
 
+// iptables returns the matches and the target of an iptables rule that accepts the traffic.
 func (o Opening) iptables() string {
-	from := "-s " + o.Source.String()
+	from := "-s " + o.Source.String() // used only if there is a source
 	if o.Link != "" {
 		from = "-i " + o.interfaceWord() + " " + from
 	}
@@ -80,20 +82,24 @@ func (o Opening) iptables() string {
 		return fmt.Sprintf("%s -m conntrack --ctstate ESTABLISHED -j ACCEPT", from)
 	case o.Source.IsValid():
 		return fmt.Sprintf("%s -p %s --dport %s -j ACCEPT", from, o.Protocol, o.PortText(":"))
-	case o.Link == "":
+	case o.Link == "": // some ports, on any link
 		return fmt.Sprintf("-p %s --dport %s -j ACCEPT", o.Protocol, o.PortText(":"))
-	case o.Protocol != 0:
+	case o.Protocol != 0: // some ports, on one link
 		return fmt.Sprintf("-i %s -p %s --dport %s -j ACCEPT", o.interfaceWord(), o.Protocol, o.PortText(":"))
-	case o.out:
+	case o.out: // all traffic that leaves through the link
 		return "-o " + o.interfaceWord() + " -j ACCEPT"
 	}
 	return "-i " + o.interfaceWord() + " -j ACCEPT"
 }
 
+// nft returns the nftables rules that accept the traffic.
 func (o Opening) nft() []string {
 	switch {
 	case o.Source.IsValid():
-		family := map[bool]string{false: "ip", true: "ip6"}[o.Source.Is6()]
+		family := "ip"
+		if o.Source.Is6() {
+			family = "ip6"
+		}
 		from := fmt.Sprintf("%s saddr %s", family, o.Source)
 		if o.Link != "" {
 			from = fmt.Sprintf("iifname %q %s", o.Link, from)
@@ -102,11 +108,11 @@ func (o Opening) nft() []string {
 			return []string{from + " ct state established accept"}
 		}
 		return []string{fmt.Sprintf("%s %s dport %s accept", from, o.Protocol, o.PortText("-"))}
-	case o.Link == "":
+	case o.Link == "": // some ports, on any link
 		return []string{fmt.Sprintf("%s dport %s accept", o.Protocol, o.PortText("-"))}
-	case o.Protocol != 0:
+	case o.Protocol != 0: // some ports, on one link
 		return []string{fmt.Sprintf("iifname %q %s dport %s accept", o.Link, o.Protocol, o.PortText("-"))}
-	case o.out:
+	case o.out: // all traffic that leaves through the link
 		return netstate.LinkPatterns{o.Link}.NFTRules("oifname")
 	}
 	return netstate.LinkPatterns{o.Link}.NFTRules("iifname")

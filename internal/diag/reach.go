@@ -35,24 +35,35 @@ func Reach(ctx context.Context, o Options, hosts []httpapi.ReachHost) (httpapi.C
 	return out, cnm.Wrap("query other hosts", err)
 }
 
-// Gather sends the question q to cluster hosts, and returns both the combined result and each answer by host ID. The
-// "to" parameter lists the IDs of the hosts to ask; an empty list means all hosts.
+// Gather sends the question q to the hosts whose IDs are in "to", or to all if that is empty. It returns a report on
+// the given hosts, whose entries it updates in place, and each answer by host ID. It does not wait for a silent daemon.
 func (o Options) Gather(ctx context.Context, q HostQuestion, hosts []httpapi.ReachHost, to []string) (httpapi.ClusterReach, map[string]Measurement, error) {
 	out := httpapi.ClusterReach{Hosts: hosts, Pairs: []httpapi.ReachPair{}, Problems: []httpapi.ReachProblem{}}
 	var expected []string
 	for _, h := range hosts {
-		if !quiet(h) {
+		if !daemonIsSilent(h) {
 			expected = append(expected, h.ID)
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, AnswerTime)
 	defer cancel()
 	texts, err := o.Engine.Inside().Shared.Requests.Ask(ctx, to, q, expected)
 	if err != nil {
 		return out, nil, err
 	}
-	v, answers := o.Engine.View(), make(map[string]Measurement)
-	hears := make(map[[2]string]bool)
+	answers := mergeAnswers(o.Engine.View(), &out, texts)
+
+	cluster := ClusterStateOf(o.Engine.Inside()) // read now, because a host may have gone down during the wait
+	out.Problems = append(out.Problems, findProblems(out, cluster.stateByID)...)
+	return out, answers, nil
+}
+
+// mergeAnswers decodes the hosts' answers, and returns them by host ID. In out, it marks the hosts that have answered,
+// and adds their test results.
+func mergeAnswers(v *cnm.View, out *httpapi.ClusterReach, texts map[string]json.RawMessage) map[string]Measurement {
+	answers := make(map[string]Measurement)
+	hears := make(map[[2]string]bool) // hears[{a, b}] is true if host a receives packets from host b
 	for i := range out.Hosts {
 		h := &out.Hosts[i]
 		var m Measurement
@@ -60,12 +71,14 @@ func (o Options) Gather(ctx context.Context, q HostQuestion, hosts []httpapi.Rea
 			continue
 		}
 		answers[h.ID] = m
-		h.Measured, h.Containers = true, max(m.Containers, 0)
+		h.Measured = true
+		h.Containers = max(m.Containers, 0)
+
 		for _, p := range m.Pairs {
 			n := v.Network(p.Network)
-			known := slices.ContainsFunc(out.Hosts, func(other httpapi.ReachHost) bool { return other.ID == p.To && p.To != h.ID })
+			toOtherHost := slices.ContainsFunc(out.Hosts, func(other httpapi.ReachHost) bool { return other.ID == p.To && p.To != h.ID })
 			deleted := n == nil && p.Network != ""
-			if deleted || !known || p.Microseconds < 0 || p.Size < 0 {
+			if deleted || !toOtherHost || p.Microseconds < 0 || p.Size < 0 {
 				continue // the network was deleted, or the answer is implausible
 			}
 			p.From = h.ID
@@ -76,50 +89,65 @@ func (o Options) Gather(ctx context.Context, q HostQuestion, hosts []httpapi.Rea
 			out.Pairs = append(out.Pairs, p.ReachPair)
 		}
 	}
+
 	// Drop the result of a one-way probe if the receiving host did not report on it, because only the receiver knows
 	// whether the probe arrived. One-way probes are the results whose Network field is empty.
 	out.Pairs = slices.DeleteFunc(out.Pairs, func(p httpapi.ReachPair) bool {
-		_, known := hears[[2]string{p.To, p.From}]
-		return p.Network == "" && !known
+		_, receiverReported := hears[[2]string{p.To, p.From}]
+		return p.Network == "" && !receiverReported
 	})
 	for i, p := range out.Pairs {
-		out.Pairs[i].Arrives = p.Microseconds != 0 || hears[[2]string{p.To, p.From}]
+		out.Pairs[i].Arrives = gotReply(p) || hears[[2]string{p.To, p.From}]
 	}
-
-	cluster := ClusterStateOf(o.Engine.Inside()) // read now, because a host may have gone down during the wait
-	out.Problems = append(out.Problems, problems(out, cluster.stateByID)...)
-	return out, answers, nil
+	return answers
 }
 
-func quiet(h httpapi.ReachHost) bool { return hoststate.Silent(h.Seen) }
+func daemonIsSilent(h httpapi.ReachHost) bool { return hoststate.Silent(h.Seen) }
 
-// problems derives per-host and per-pair problems from a reachability result.
-func problems(r httpapi.ClusterReach, stateOf func(hostID string) hoststate.State) []httpapi.ReachProblem {
+// findProblems derives per-host and per-pair problems from a reachability result.
+func findProblems(r httpapi.ClusterReach, stateOf func(hostID string) hoststate.State) []httpapi.ReachProblem {
 	f := &faults{names: make(map[string]string), pairs: make(map[[2]string]httpapi.ReachPair)}
 	for _, h := range r.Hosts {
 		f.names[h.ID] = h.Name
-		if h.Name == "" || slices.ContainsFunc(r.Hosts, func(o httpapi.ReachHost) bool { return o.ID != h.ID && o.Name == h.Name }) {
+		hasSameName := func(other httpapi.ReachHost) bool { return other.ID != h.ID && other.Name == h.Name }
+		if h.Name == "" || slices.ContainsFunc(r.Hosts, hasSameName) {
 			f.names[h.ID] = strings.TrimSpace(h.Name + " " + engine.ShortID(h.ID))
 		}
 
-		answersPings := slices.ContainsFunc(r.Pairs, func(p httpapi.ReachPair) bool { return p.To == h.ID && p.Microseconds != 0 })
+		answersPings := slices.ContainsFunc(r.Pairs, func(p httpapi.ReachPair) bool { return p.To == h.ID && gotReply(p) })
 		if stateOf(h.ID).Off() && !h.Measured && !answersPings {
-			f.add(h.ID, "", startOrRemove(h), "%s: it answers no probes, and its daemon is not heard, so it is off or cut off", f.names[h.ID])
+			f.add(h.ID, "", lostHostAdvice(h), "%s: it answers no probes, and its daemon is not heard, so it is off or cut off", f.names[h.ID])
 			continue // that explains all failed tests with this host
 		}
 		f.hosts = append(f.hosts, h.ID)
 		f.checkDaemon(h)
 	}
+
 	for _, p := range r.Pairs {
 		between := [2]string{p.From, p.To}
-		if before, is := f.pairs[between]; !is || (before.Microseconds != 0 && (p.Microseconds == 0 || !p.Whole)) {
+		earlier, testedBefore := f.pairs[between]
+		isWorse := gotReply(earlier) && (!gotReply(p) || losesLargePackets(p))
+		if !testedBefore || isWorse {
 			f.pairs[between] = p
 		}
 	}
-	f.find(func(p httpapi.ReachPair) bool { return p.Microseconds == 0 && (p.Network != "" || !p.Arrives) }, f.silentHost, f.silentPair)
-	f.find(func(p httpapi.ReachPair) bool { return p.Microseconds != 0 && !p.Whole }, f.narrowHost, f.narrowPair)
+
+	f.find(losesAllPackets, f.silentHost, f.silentPair)
+	f.find(losesLargePackets, f.narrowHost, f.narrowPair)
 	return f.found
 }
+
+// gotReply reports whether a test has measured a round-trip time.
+func gotReply(p httpapi.ReachPair) bool { return p.Microseconds != 0 }
+
+// losesAllPackets reports whether a ping got no reply, or a one-way probe did not arrive.
+func losesAllPackets(p httpapi.ReachPair) bool {
+	isPing := p.Network != ""
+	return !gotReply(p) && (isPing || !p.Arrives)
+}
+
+// losesLargePackets reports whether a small ping got a reply, but one of the full MTU did not.
+func losesLargePackets(p httpapi.ReachPair) bool { return gotReply(p) && !p.Whole }
 
 // faults collects the problems found in a reachability result.
 type faults struct {
@@ -135,18 +163,19 @@ func (f *faults) add(from, to, fix, format string, values ...any) {
 	f.found = append(f.found, httpapi.ReachProblem{From: from, To: to, Message: fmt.Sprintf(format, values...), Fix: fix})
 }
 
-func startOrRemove(h httpapi.ReachHost) string {
+func lostHostAdvice(h httpapi.ReachHost) string {
 	return "start it; if the host is permanently lost: " + shellcmd.Line("dnet cluster rm", engine.ShortID(h.ID))
 }
 
+// checkDaemon adds a problem if a host's daemon sends no heartbeats, or has returned no measurements.
 func (f *faults) checkDaemon(h httpapi.ReachHost) {
 	name := f.names[h.ID]
-	remove := startOrRemove(h)
+	advice := lostHostAdvice(h)
 	switch {
 	case h.Seen.IsZero():
-		f.add(h.ID, "", remove, "%s: it has containers, but its daemon has never reported", name)
-	case quiet(h):
-		f.add(h.ID, "", remove, "%s: its daemon has not reported for %s", name, time.Since(h.Seen).Round(time.Second))
+		f.add(h.ID, "", advice, "%s: it has containers, but its daemon has never reported", name)
+	case daemonIsSilent(h):
+		f.add(h.ID, "", advice, "%s: its daemon has not reported for %s", name, time.Since(h.Seen).Round(time.Second))
 	case !h.Measured:
 		f.add(h.ID, "", "check that its daemon is running, and that its version is not older than this one", "%s: its daemon returned no measurements in time", name)
 	}

@@ -67,7 +67,7 @@ func TestProblems(t *testing.T) {
 		"a host on a narrow wire": {func(from, to int, p *httpapi.ReachPair) { p.Whole = from != 7 && to != 7 }, []string{"rack7: small packets pass between it and all 63 other hosts"}},
 	} {
 		var got []string
-		for _, p := range problems(measured(64, c.change), unknownState) {
+		for _, p := range findProblems(measured(64, c.change), unknownState) {
 			got = append(got, p.Message)
 		}
 		if !slices.EqualFunc(got, c.want, strings.Contains) {
@@ -83,7 +83,7 @@ func TestProblemsOfDaemons(t *testing.T) {
 	r.Hosts[1].Seen, r.Hosts[1].Name = time.Time{}, ""
 	r.Hosts[2].Measured, r.Hosts[2].Name = false, "rack3"
 	var got []string
-	for _, p := range problems(r, unknownState) {
+	for _, p := range findProblems(r, unknownState) {
 		got = append(got, p.Message)
 	}
 	want := []string{"rack0: its daemon has not reported for 5m0s", "id1: it has containers, but its daemon has never reported", "rack3 id2: its daemon returned no measurements in time"}
@@ -109,7 +109,7 @@ func TestProblemsOfAHostThatIsDown(t *testing.T) {
 
 	for answers, want := range map[bool]string{false: "it is off or cut off", true: "UDP port 4787 is blocked"} {
 		r.Hosts[1].Measured = answers
-		if got := problems(r, stateOf); len(got) != 1 || !strings.Contains(got[0].Message, want) {
+		if got := findProblems(r, stateOf); len(got) != 1 || !strings.Contains(got[0].Message, want) {
 			t.Errorf("with a daemon that answers (%t): got %+v, want only %q", answers, got, want)
 		}
 	}

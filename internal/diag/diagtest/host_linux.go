@@ -33,46 +33,59 @@ type Host struct {
 func NewHost(t *testing.T) *Host {
 	t.Helper()
 	lan := kerneltest.NewLan(t)
-	p := &Host{Machine: NewMachine(t, lan.Host, engine.Config{}), LAN: lan}
+	h := &Host{Machine: NewMachine(t, lan.Host, engine.Config{}), LAN: lan}
 	lan.Route(t, "", "0.0.0.0/0", kerneltest.NeighborIPv4, kerneltest.LanLink)
-	p.Network = p.CreateNetwork(t, engine.Network{Name: "web", EnableIPv6: true})
-	p.Sandbox, _ = p.Attach(t, p.Network, "web", Binding(netstate.TCP, "", PortWeb, PortPublished), Binding(netstate.UDP, "", PortWeb, PortPublished))
+
+	h.Network = h.CreateNetwork(t, engine.Network{Name: "web", EnableIPv6: true})
+	h.Sandbox, _ = h.Attach(t, h.Network, "web",
+		Binding(netstate.TCP, "", PortWeb, PortPublished), Binding(netstate.UDP, "", PortWeb, PortPublished))
+
 	ServeNames(t, lan.Neighbor, kerneltest.NeighborIPv4)
-	p.WriteResolvConf(t, "nameserver "+kerneltest.NeighborIPv4+"\n")
-	// The machine around has a mark of its own, and may have the module br_netfilter.
-	Shell(t, p.Namespace, "ip link set lan0 alias ''; for f in /proc/sys/net/bridge/bridge-nf-call-ip*tables; do [ ! -e $f ] || echo 0 > $f; done")
-	return p
+	h.WriteResolvConf(t, "nameserver "+kerneltest.NeighborIPv4+"\n")
+
+	// Remove two traces of the test environment that the doctor would notice: the owner's mark in the LAN link's
+	// alias, and the filtering of bridged traffic if the machine has loaded br_netfilter.
+	Shell(t, h.Namespace, "ip link set lan0 alias ''; for f in /proc/sys/net/bridge/bridge-nf-call-ip*tables; do [ ! -e $f ] || echo 0 > $f; done")
+	return h
 }
 
 // ServeNames starts a name server that gives an empty answer to every query.
 func ServeNames(t testing.TB, namespace, address string) {
 	t.Helper()
 	var conn net.PacketConn
-	fixture.OK(t, kerneltest.Do(namespace, func() (err error) { conn, err = net.ListenPacket("udp", address+":53"); return err }))
+	fixture.OK(t, kerneltest.Do(namespace, func() (err error) {
+		conn, err = net.ListenPacket("udp", address+":53")
+		return err
+	}))
+
 	var group sync.WaitGroup
-	t.Cleanup(func() { fixture.OK(t, conn.Close()); group.Wait() })
+	t.Cleanup(func() {
+		fixture.OK(t, conn.Close())
+		group.Wait()
+	})
 	group.Go(func() {
-		for message := make([]byte, 512); ; {
+		message := make([]byte, 512)
+		for {
 			n, from, err := conn.ReadFrom(message)
 			if err != nil {
 				return
 			}
-			message[2] |= 0x80 // the bit QR
+			message[2] |= 0x80 // the header's QR bit turns the query into a response
 			_, _ = conn.WriteTo(message[:n], from)
 		}
 	})
 }
 
 // WriteResolvConf replaces the host's resolv.conf.
-func (p *Host) WriteResolvConf(t testing.TB, text string) {
+func (h *Host) WriteResolvConf(t testing.TB, text string) {
 	t.Helper()
-	fixture.OK(t, os.WriteFile(filepath.Join(p.RunDir, "resolv.conf"), []byte(text), 0o644))
+	fixture.OK(t, os.WriteFile(filepath.Join(h.RunDir, "resolv.conf"), []byte(text), 0o644))
 }
 
 // Bridge returns the name of the network's bridge.
-func (p *Host) Bridge() string { return "br-" + p.Network.ID[:12] }
+func (h *Host) Bridge() string { return "br-" + h.Network.ID[:12] }
 
 // Pool returns the network's IPv4 subnet.
-func (p *Host) Pool() netip.Prefix {
-	return p.Network.Subnets4[0].Pool.Prefix
+func (h *Host) Pool() netip.Prefix {
+	return h.Network.Subnets4[0].Pool.Prefix
 }

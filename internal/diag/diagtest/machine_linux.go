@@ -27,20 +27,24 @@ type Machine struct {
 }
 
 // NewMachine opens an engine in the given network namespace.
-func NewMachine(t testing.TB, host string, config engine.Config) *Machine {
+func NewMachine(t testing.TB, namespace string, config engine.Config) *Machine {
 	t.Helper()
 	kerneltest.RequireRoot(t)
-	// Paths of sockets and namespaces are short: the kernel wants them so.
-	run := fixture.Must[string](t)(os.MkdirTemp("/run", "diag"))
-	m := &Machine{Namespace: host, DataDir: filepath.Join(t.TempDir(), "data"), RunDir: run}
+
+	// The path of t.TempDir can be too long for a Unix socket.
+	runDir := fixture.Must[string](t)(os.MkdirTemp("/run", "diag"))
+	m := &Machine{Namespace: namespace, DataDir: filepath.Join(t.TempDir(), "data"), RunDir: runDir}
 	m.Open(t, config)
 	return m
 }
 
-// Open opens the engine, also again after it was closed.
+// Open opens an engine in the machine's namespace and directories, until the test ends. A test that has closed the
+// engine can call it again.
 func (m *Machine) Open(t testing.TB, config engine.Config) {
 	t.Helper()
-	config.HostNamespace, config.DataDir, config.ExecRoot = m.Namespace, m.DataDir, m.RunDir
+	config.HostNamespace = m.Namespace
+	config.DataDir = m.DataDir
+	config.ExecRoot = m.RunDir
 	m.Engine = fixture.Must[*engine.Engine](t)(engine.Open(t.Context(), config)).Inside()
 	t.Cleanup(m.Engine.Close)
 }
@@ -53,10 +57,11 @@ func (m *Machine) Options() diag.Options {
 	}
 }
 
-// CreateNetwork makes one of a draft, on a bridge if that names no driver.
+// CreateNetwork creates a network with IPv4 enabled. The driver defaults to bridge.
 func (m *Machine) CreateNetwork(t testing.TB, draft engine.Network) *engine.Network {
 	t.Helper()
-	draft.Driver, draft.EnableIPv4 = cmp.Or(draft.Driver, "bridge"), true
+	draft.Driver = cmp.Or(draft.Driver, "bridge")
+	draft.EnableIPv4 = true
 	return fixture.Must[*engine.Network](t)(m.Engine.CreateNetwork(t.Context(), draft))
 }
 

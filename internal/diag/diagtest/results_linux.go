@@ -12,10 +12,10 @@ import (
 )
 
 // Examine returns what Doctor finds, by check.
-func (p *Host) Examine(t testing.TB) map[string][]httpapi.Finding {
+func (h *Host) Examine(t testing.TB) map[string][]httpapi.Finding {
 	t.Helper()
 	found := make(map[string][]httpapi.Finding)
-	for _, f := range fixture.Must[[]httpapi.Finding](t)(doctor.Doctor(t.Context(), p.Options())) {
+	for _, f := range fixture.Must[[]httpapi.Finding](t)(doctor.Doctor(t.Context(), h.Options())) {
 		found[f.Check] = append(found[f.Check], f)
 	}
 	return found

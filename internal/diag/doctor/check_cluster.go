@@ -57,7 +57,7 @@ func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
 
 func (x *examination) checkPeers() (out []complaint) {
 	for _, p := range x.cluster.Peers {
-		if found := x.absence(p); found != nil {
+		if found := x.checkPeerAnswers(p); found != nil {
 			if x.isOff(p) {
 				*found = x.symptom(*found)
 			}
@@ -92,30 +92,42 @@ func (x *examination) onlyTunnelIsDown(p agent.Peer) bool {
 	return state.Status == httpapi.HostDown && state.Daemon == httpapi.DaemonRunning
 }
 
-// absence returns the finding about a host whose tunnel or daemon does not answer, or nil if both do.
-func (x *examination) absence(p agent.Peer) *complaint {
-	const noProbes = "host %q answers no probes through %s%s: its backends get no new connections"
-	name, state, found := diag.Plain(p.Name), x.cluster.StateOf(p), x.cluster.inquiries[p.ID]
-	remove := "" // without quorum no host can be removed, and this one may be the host that is cut off
+// checkPeerAnswers returns the finding about a host whose tunnel or daemon does not answer, or nil if both do.
+func (x *examination) checkPeerAnswers(p agent.Peer) *complaint {
+	name := diag.Plain(p.Name)
+	state := x.cluster.StateOf(p)
+	query := x.cluster.inquiries[p.ID]
+	removalAdvice := "" // without quorum no host can be removed, and this one may be the host that is cut off
 	if x.cluster.Quorum() {
-		remove = "; if it is lost: " + shellcmd.Line("dnet cluster rm", p.Name)
+		removalAdvice = "; if it is lost: " + shellcmd.Line("dnet cluster rm", p.Name)
 	}
-	switch cause := x.obstacles[p.ID]; {
-	case cause.What != "" && x.onlyTunnelIsDown(p):
-		return new(warn(x.tunnelAdvice(cause.Fix), noProbes+"; %s", name, downTunnels(p), ", although its daemon runs", cause.What))
-	case cause.What != "":
-		return new(warn(x.tunnelAdvice("if its daemon runs, "+cause.Fix+remove), noProbes+"; %s", name, downTunnels(p), ", and its daemon is not heard", cause.What))
+
+	// tunnelWarning reports unanswered probes. diagnosis continues the first clause, and suffix ends the message.
+	tunnelWarning := func(fix, diagnosis, suffix string) *complaint {
+		return new(warn(x.tunnelAdvice(fix),
+			"host %q answers no probes through %s%s: its backends get no new connections%s",
+			name, downTunnels(p), diagnosis, suffix))
+	}
+
+	cause := x.obstacles[p.ID]
+	causeIsKnown := cause.What != ""
+	switch {
+	case causeIsKnown && x.onlyTunnelIsDown(p):
+		return tunnelWarning(cause.Fix, ", although its daemon runs", "; "+cause.What)
+	case causeIsKnown:
+		fix := "if its daemon runs, " + cause.Fix + removalAdvice
+		return tunnelWarning(fix, ", and its daemon is not heard", "; "+cause.What)
 	case x.onlyTunnelIsDown(p):
-		return new(warn(x.tunnelAdvice(fixTunnel),
-			noProbes, name, downTunnels(p), ", although its daemon runs, so a firewall or a route blocks the tunnel"))
+		return tunnelWarning(fixTunnel, ", although its daemon runs, so a firewall or a route blocks the tunnel", "")
 	case state.Off():
-		return new(warn(x.tunnelAdvice(fixHost+remove),
-			noProbes, name, downTunnels(p), ", and its daemon is not heard, so it is off or cut off"))
+		return tunnelWarning(fixHost+removalAdvice, ", and its daemon is not heard, so it is off or cut off", "")
 	case state.Daemon == httpapi.DaemonSilent:
-		return new(warn(fixDaemon+remove, "the daemon of host %q has sent no heartbeat for %s: it is stopped, or does not reach the cluster store",
+		return new(warn(fixDaemon+removalAdvice,
+			"the daemon of host %q has sent no heartbeat for %s: it is stopped, or does not reach the cluster store",
 			name, time.Since(p.Seen).Round(time.Second)))
-	case found.asked && !found.answered:
-		return new(warn(fixDaemon, "the daemon of host %q did not answer within %s: it is stopped, or does not reach the cluster store", name, inquiryTime))
+	case query.asked && !query.answered:
+		return new(warn(fixDaemon,
+			"the daemon of host %q did not answer within %s: it is stopped, or does not reach the cluster store", name, inquiryTime))
 	}
 	return nil
 }

@@ -81,22 +81,36 @@ func unservedServices(e engine.Inside) (out []complaint) {
 	for _, n := range v.Networks() {
 		published := e.DeclaredPorts(n.ID)
 		for _, service := range slices.Sorted(maps.Keys(published)) {
-			all, name := cnm.PublishedBackends(v, n.ID, service), service+"."+n.Name
-			if warning := cnm.AffinityWarning(v, n, service); warning != "" && len(published[service]) > 0 {
+			if len(published[service]) == 0 {
+				continue
+			}
+
+			backends := cnm.PublishedBackends(v, n.ID, service)
+			name := service + "." + n.Name
+			if warning := cnm.AffinityWarning(v, n, service); warning != "" {
 				out = append(out, warn("upgrade those hosts, or remove them", "%s", diag.Plain(warning)))
 			}
+
 			switch {
-			case len(published[service]) == 0 || slices.ContainsFunc(all, func(b cnm.Backend) bool { return cnm.RankOf(b, false) != cnm.Unranked }):
-			case len(all) == 0:
+			case slices.ContainsFunc(backends, isUsableBackend):
+				continue
+			case len(backends) == 0:
 				out = append(out, warn("start a container on that network with the label dnet.service="+diag.Plain(service)+", or "+diag.AddBackend(n.Name, service),
 					"service %q is published, but has no backends", name))
 			default:
 				out = append(out, warn("list its backends: "+shellcmd.Line("dnet service inspect", name),
-					"service %q is published, but none of its %d backends is ready, such as %q: %s", name, len(all), all[0].Names[0], diag.Plain(all[0].Reason)))
+					"service %q is published, but none of its %d backends is ready, such as %q: %s",
+					name, len(backends), backends[0].Names[0], diag.Plain(backends[0].Reason)))
 			}
 		}
 	}
 	return out
+}
+
+// isUsableBackend reports whether a backend can get connections, if only as a fallback.
+func isUsableBackend(b cnm.Backend) bool {
+	const preferLocal = false
+	return cnm.RankOf(b, preferLocal) != cnm.Unranked
 }
 
 // checkServiceConnections reports each published port at which test connections failed, and lists the ports that were

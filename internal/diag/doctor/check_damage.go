@@ -13,29 +13,30 @@ import (
 // that does not run, and data that has diverged from the cluster's.
 func (x *examination) checkStoredData() []complaint {
 	out := slices.Concat(x.replaced, x.checkForks(), x.restored)
-	if h := x.etcd; h != nil {
-		for _, d := range h.Damage {
+	if health := x.etcd; health != nil {
+		for _, d := range health.Damage {
 			out = append(out, damagedFile(d))
 		}
-		if h.Failure != nil {
-			out = append(out, failingMember(h))
+		if health.Failure != nil {
+			out = append(out, failingMember(health))
 		}
-		if h.FormerID != "" {
+		if health.FormerID != "" {
 			out = append(out, wrong(shellcmd.Steps("On this host, run:", "  dnet cluster leave --force",
 				"On an etcd member, remove both of this host's entries:", "  dnet cluster ls", "  dnet cluster rm HOST-ID", joinSteps("that member", thisHost),
 				"If this host is a worker, create the token with --role worker."),
-				"this host has lost its identity: the cluster admitted it as %.12s, but its local database has the ID %s", h.FormerID, x.instance))
+				"this host has lost its identity: the cluster admitted it as %.12s, but its local database has the ID %s", health.FormerID, x.instance))
 		}
 	}
+
 	const acknowledge = `; then "dnet repair" ends this report`
-	for _, l := range x.losses {
-		found := l.Noticed.Local().Format(time.DateTime)
-		if l.Record == "" {
+	for _, loss := range x.losses {
+		noticedAt := loss.Noticed.Local().Format(time.DateTime)
+		if allLost := loss.Record == ""; allLost {
 			out = append(out, warn("create the local networks again, and restart the containers"+acknowledge,
-				"this host's records were lost: %s at %s (%s)", l.Cause, found, x.storePath))
+				"this host's records were lost: %s at %s (%s)", loss.Cause, noticedAt, x.storePath))
 		} else {
 			out = append(out, warn("check the disk, and create again what is missing"+acknowledge,
-				"the record %q was found damaged at %s, and is lost: %s (%s)", l.Record, found, diag.Plain(l.Cause), x.storePath))
+				"the record %q was found damaged at %s, and is lost: %s (%s)", loss.Record, noticedAt, diag.Plain(loss.Cause), x.storePath))
 		}
 	}
 	return out

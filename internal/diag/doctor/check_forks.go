@@ -49,8 +49,8 @@ func (x *examination) checkForks() (out []complaint) {
 // member of this host's cluster. Advising a join is safe, because the joining host sets its etcd data aside instead of deleting it.
 func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) complaint {
 	other := rival.Address.String()
-	joinOther := shellcmd.Steps(joinSteps(other, thisHost), rollsBack(rival, rival.OnlyHere, thisHost))
-	otherJoins := shellcmd.Steps(joinSteps(obeyed, other), rollsBack(rival, rival.OnlyThere, other))
+	joinOther := shellcmd.Steps(joinSteps(other, thisHost), describeRollback(rival, rival.OnlyHere, thisHost))
+	otherJoins := shellcmd.Steps(joinSteps(obeyed, other), describeRollback(rival, rival.OnlyThere, other))
 	switch {
 	case rival.Newer:
 		return wrong(shellcmd.Steps(joinOther,
@@ -74,18 +74,20 @@ func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) 
 // ownMemberApart returns the finding for a local etcd member that has quorum, but that the daemon does not use.
 func ownMemberApart(own membership.Rival, obeyed string) complaint {
 	if own.Older {
-		return wrong(shellcmd.Steps(joinSteps(obeyed, thisHost), rollsBack(own, own.OnlyThere, thisHost)),
+		return wrong(shellcmd.Steps(joinSteps(obeyed, thisHost), describeRollback(own, own.OnlyThere, thisHost)),
 			"this host's etcd member was reverted to older data, and runs a cluster of its own")
 	}
 	return warn("The daemon follows within seconds, once it can save the new member list. If this lasts, check that the disk has room, and read the daemon's log.",
 		"this host's etcd member has quorum, but the daemon still uses an earlier list of members")
 }
 
-// rollsBack returns a sentence that tells the operator which changes are rolled back when a host joins the other side of a split brain.
-func rollsBack(rival membership.Rival, changes []string, joining string) string {
+// describeRollback tells the operator what is lost when a host joins the other side of a split brain. changes describes
+// the changes that only joiningHost's side has; they are known only if the two sides' data could be compared. Policies
+// are listed separately, because the later change wins, whichever side made it.
+func describeRollback(rival membership.Rival, changes []string, joiningHost string) string {
 	switch {
 	case !rival.Compared:
-		return fmt.Sprintf(`The join rolls back the changes that only %[1]s's side has. Its etcd data moves to cluster-copies/, and "dnet doctor" on %[1]s then lists them.`, joining)
+		return fmt.Sprintf(`The join rolls back the changes that only %[1]s's side has. Its etcd data moves to cluster-copies/, and "dnet doctor" on %[1]s then lists them.`, joiningHost)
 	case len(changes) == 0:
 		return "The join rolls back no network, service, policy or host."
 	}

@@ -69,11 +69,12 @@ func (x *examination) unheardPorts(sb *cnm.Sandbox, sockets []survey.Port) []com
 
 // servedPorts returns the TCP ports to which published services forward, by the backend's endpoint ID.
 func servedPorts(e engine.Inside) map[string][]uint16 {
-	v, out := e.View(), make(map[string][]uint16)
+	v := e.View()
+	out := make(map[string][]uint16)
 	for _, n := range v.Networks() {
 		for service := range e.DeclaredPorts(n.ID) {
-			for id, bindings := range cnm.PortsByBackend(v, n.ID, cnm.DirectoryOf(v, n.ID).Service(service)) {
-				out[id] = append(out[id], tcpPorts(bindings)...)
+			for endpointID, bindings := range cnm.PortsByBackend(v, n.ID, cnm.DirectoryOf(v, n.ID).Service(service)) {
+				out[endpointID] = append(out[endpointID], tcpPorts(bindings)...)
 			}
 		}
 	}

@@ -25,8 +25,14 @@ const (
 	fixDefaultRoute   = "if the host should reach the outside, restore its default route: ip route add default via GATEWAY"
 )
 
+// hasDefaultRoute reports whether the host has an IPv4 default route, in any routing table. An IPv6 default route
+// counts only if the host's own address is not IPv4.
 func (x *examination) hasDefaultRoute() bool {
-	return x.DefaultLink(false) != "" || x.options.RoutesAnywhere() || (x.DefaultLink(true) != "" && !x.underlay.defaultSource.Is4())
+	const ipv4, ipv6 = false, true
+	if x.DefaultLink(ipv4) != "" || x.options.RoutesAnywhere() {
+		return true
+	}
+	return x.DefaultLink(ipv6) != "" && !x.underlay.defaultSource.Is4()
 }
 
 // sampleExits groups the containers by their exit: the network or bridge through which they reach the destination. It returns up to
@@ -77,16 +83,19 @@ func (x *examination) checkOutbound(ctx context.Context, e engine.Inside) (out [
 	return out
 }
 
-// tryOutbound returns the finding about one container. If server is zero, it looks only at the container's bridge and name servers.
+// tryOutbound reports the first obstacle to a container's outbound traffic: a broken bridge, stale name servers in
+// Docker, or a lost DNS query to server. server is a name server that answers the host; if it is zero, that last test
+// is skipped.
 func (x *examination) tryOutbound(ctx context.Context, sb *cnm.Sandbox, server netip.Addr) []complaint {
-	if found := why.BrokenBridge(x.Scene, sb, cmp.Or(server, diag.Anywhere())); found.What != "" {
-		return []complaint{warn(found.Fix, "container %q has no outbound connectivity: %s", sb.Called(), found.What)}
+	if obstacle := why.BrokenBridge(x.Scene, sb, cmp.Or(server, diag.Anywhere())); obstacle.What != "" {
+		return []complaint{warn(obstacle.Fix, "container %q has no outbound connectivity: %s", sb.Called(), obstacle.What)}
 	}
-	if sb.Namespace.Kind == cnm.Handover {
-		if found := x.options.StaleServers(ctx, sb, survey.ClientIn(sb.NamespacePath()).ResolvConf); found.What != "" {
-			return []complaint{warn(found.Fix, "container %q: %s", sb.Called(), found.What)}
+	if isDocker := sb.Namespace.Kind == cnm.Handover; isDocker {
+		if obstacle := x.options.StaleServers(ctx, sb, survey.ClientIn(sb.NamespacePath()).ResolvConf); obstacle.What != "" {
+			return []complaint{warn(obstacle.Fix, "container %q: %s", sb.Called(), obstacle.What)}
 		}
 	}
+
 	if !server.IsValid() {
 		return nil
 	}
@@ -94,11 +103,12 @@ func (x *examination) tryOutbound(ctx context.Context, sb *cnm.Sandbox, server n
 	if cause.What == "" {
 		return nil
 	}
-	say := warn
+
+	report := warn
 	if harmless {
-		say = inform
+		report = inform
 	}
-	return []complaint{say(cause.Fix, "the name server %s answers the host, but not container %q: %s", server, sb.Called(), cause.What)}
+	return []complaint{report(cause.Fix, "the name server %s answers the host, but not container %q: %s", server, sb.Called(), cause.What)}
 }
 
 // checkDefaultRoute reports that the host has no default route, although its containers have one. A site may be offline on purpose, so

@@ -26,7 +26,7 @@ func (x *examination) unservedIPv6(e engine.Inside) (out []complaint) {
 				four, _ := e.PublishedAt(protocol, b.HostPort, false)
 				six, ok := e.PublishedAt(protocol, b.HostPort, true)
 				if ok && six.Network.ID == n.ID && six.Service == service && !six.Closed && diag.ReadyBackends(four) > 0 && diag.ReadyBackends(six) == 0 {
-					found = append(found, x.withoutIPv6Backend(six, b)...)
+					found = append(found, x.explainUnservedIPv6(six, b)...)
 				}
 			}
 			if len(found) > 0 {
@@ -45,28 +45,37 @@ func (x *examination) hasGlobalIPv6() bool {
 	return slices.ContainsFunc(x.Machine.Host.Links, func(l survey.Link) bool { return x.Bridges[l.Name] == nil && slices.ContainsFunc(l.Addresses, global) })
 }
 
-// withoutIPv6Backend reports why the userland proxy does not serve the IPv6 clients of a port.
-func (x *examination) withoutIPv6Backend(a engine.PublishedService, b cnm.PortBinding) (out []complaint) {
-	protocol, uplink := netstate.Protocol(b.Protocol), x.DefaultLink(true)
-	what := fmt.Sprintf("service %q serves no IPv6 clients at port %d/%s: no backend has IPv6", a.Service+"."+a.Network.Name, b.HostPort, protocol)
+// explainUnservedIPv6 reports why IPv6 clients cannot use a published port whose backends have only IPv4. The userland
+// proxy can relay such clients, but only if the port is published at [::], and the firewall admits them.
+func (x *examination) explainUnservedIPv6(service engine.PublishedService, binding cnm.PortBinding) (out []complaint) {
+	protocol := netstate.Protocol(binding.Protocol)
+	defaultLink6 := x.DefaultLink(true)
+	problem := fmt.Sprintf("service %q serves no IPv6 clients at port %d/%s: no backend has IPv6",
+		service.Service+"."+service.Network.Name, binding.HostPort, protocol)
+
+	hasProxy := service.Relay != nil
+	hasHostIP := binding.HostIP.IsValid()
 	switch {
-	case a.Relay == nil && !b.HostIP.IsValid() && (uplink != "" || x.hasGlobalIPv6()):
-		return []complaint{inform("publish the port at [::] too, or "+diag.GiveIPv6(a.Network), "%s", what)}
-	case !b.HostIP.IsUnspecified():
-		return nil
-	case a.Relay == nil:
-		return []complaint{warn(diag.GiveIPv6(a.Network), "%s, and the userland proxy relays neither SCTP nor ranges of more than %d ports", what, cnm.MostProxiedPorts)}
+	case !hasProxy && !hasHostIP && (defaultLink6 != "" || x.hasGlobalIPv6()):
+		return []complaint{inform("publish the port at [::] too, or "+diag.GiveIPv6(service.Network), "%s", problem)}
+	case !binding.HostIP.IsUnspecified():
+		return nil // not published at [::], so no proxy is expected
+	case !hasProxy:
+		return []complaint{warn(diag.GiveIPv6(service.Network),
+			"%s, and the userland proxy relays neither SCTP nor ranges of more than %d ports", problem, cnm.MostProxiedPorts)}
 	}
-	if r := a.Relay(netip.IPv6Unspecified()).Refusal; r == cnm.RelayNoIPv4 || r == cnm.RelayUnknownPolicies {
-		reason, next := diag.ProxyRefusal(r, a)
-		return []complaint{warn(next, "%s, and the userland proxy refuses them: %s", what, reason)}
+
+	if refusal := service.Relay(netip.IPv6Unspecified()).Refusal; refusal == cnm.RelayNoIPv4 || refusal == cnm.RelayUnknownPolicies {
+		reason, fix := diag.ProxyRefusal(refusal, service)
+		return []complaint{warn(fix, "%s, and the userland proxy refuses them: %s", problem, reason)}
 	}
-	p := survey.Packet{In: uplink, IPv6: true, Protocol: protocol, Port: b.HostPort, Local: true}
+
+	p := survey.Packet{In: defaultLink6, IPv6: true, Protocol: protocol, Port: binding.HostPort, Local: true}
 	for _, c := range x.foreignChains("input") {
-		if uplink != "" && diag.CoversFamily(c.Family, b.HostIP) && c.Verdict(p) == survey.Dropped {
-			closed := inbound{Opening: diag.Opening{Protocol: protocol, Ports: b.HostPorts()}, packet: p}
-			fix := x.openInput(c, c.Blocker(p), []inbound{closed})
-			out = append(out, warn(fix, "%s, and %s drops them before the userland proxy", what, diag.ChainName(c)))
+		if defaultLink6 != "" && diag.CoversFamily(c.Family, binding.HostIP) && c.Verdict(p) == survey.Dropped {
+			closed := inbound{Opening: diag.Opening{Protocol: protocol, Ports: binding.HostPorts()}, packet: p}
+			fix := x.commandToAdmit(c, c.Blocker(p), []inbound{closed})
+			out = append(out, warn(fix, "%s, and %s drops them before the userland proxy", problem, diag.ChainName(c)))
 		}
 	}
 	return out

@@ -69,35 +69,46 @@ func (x *examination) checkQuorum() []complaint {
 	return nil
 }
 
-// lostQuorum returns the one finding about a lost quorum.
+// lostQuorum returns the finding about a lost quorum, with its likeliest cause: this host alone is cut off, an external
+// store is down, the etcd members cannot reach each other, or some members are unavailable.
 func (x *examination) lostQuorum() complaint {
-	h, what := x.cluster, "this host has no quorum"
-	if h.Outage != nil {
-		what += fmt.Sprintf(" (for %s)", time.Since(h.Outage.Since).Round(time.Second))
+	health := x.cluster
+	problem := "this host has no quorum"
+	if health.Outage != nil {
+		problem += fmt.Sprintf(" (for %s)", time.Since(health.Outage.Since).Round(time.Second))
 	}
-	if i := slices.IndexFunc(h.Peers, func(p agent.Peer) bool { return h.Outage != nil && h.StateOf(p).Daemon == httpapi.DaemonRunning }); i >= 0 {
+
+	stillReachesStore := func(p agent.Peer) bool {
+		return health.Outage != nil && health.StateOf(p).Daemon == httpapi.DaemonRunning
+	}
+	if i := slices.IndexFunc(health.Peers, stillReachesStore); i >= 0 {
 		return wrong("restore this host's path to the etcd members, at TCP ports 2386 to 2388; then run: dnet cluster wait",
-			"%s, but host %q reaches the store, so the others have quorum; on this host, %s", what, diag.Plain(h.Peers[i].Name), withoutQuorum)
+			"%s, but host %q reaches the store, so the others have quorum; on this host, %s",
+			problem, diag.Plain(health.Peers[i].Name), withoutQuorum)
 	}
-	if x.etcd == nil || len(x.etcd.Members) == 0 {
-		cause, _, _ := strings.Cut(diag.Plain(h.Outage.Err.Error()), "; ") // the rest is advice
-		return wrong("start the servers of the cluster store, or restore the path to them; then run: dnet cluster wait", "%s: %s; %s", what, cause, withoutQuorum)
+
+	if x.etcd == nil || len(x.etcd.Members) == 0 { // quorumLost then implies that Outage is set
+		cause, _, _ := strings.Cut(diag.Plain(health.Outage.Err.Error()), "; ") // the rest is advice
+		return wrong("start the servers of the cluster store, or restore the path to them; then run: dnet cluster wait",
+			"%s: %s; %s", problem, cause, withoutQuorum)
 	}
-	var states, steps []string
+
+	var faults, steps []string
 	for _, m := range x.etcd.Members {
-		if state, step := x.memberFault(m); state != "" {
-			states = append(states, state)
+		if fault, step := x.memberFault(m); fault != "" {
+			faults = append(faults, fault)
 			if !slices.Contains(steps, step) {
 				steps = append(steps, step)
 			}
 		}
 	}
-	if len(states) == 0 {
+	if len(faults) == 0 {
 		return wrong("check that the etcd members reach each other at TCP port 2388, and read their logs; then run: dnet cluster wait",
-			"%s: all %d etcd members run, but none serves requests; %s", what, len(x.etcd.Members), withoutQuorum)
+			"%s: all %d etcd members run, but none serves requests; %s", problem, len(x.etcd.Members), withoutQuorum)
 	}
 	return wrong(x.quorumAdvice(steps),
-		"%s: %d of %d etcd members are unavailable: %s%s; %s", what, len(states), len(x.etcd.Members), strings.Join(states, ", "), x.otherHostsDown(), withoutQuorum)
+		"%s: %d of %d etcd members are unavailable: %s%s; %s",
+		problem, len(faults), len(x.etcd.Members), strings.Join(faults, ", "), x.otherHostsDown(), withoutQuorum)
 }
 
 // quorumAdvice returns the steps that bring the etcd members back, and what to do if they cannot come back.

@@ -39,8 +39,8 @@ func replacedNetworks(ctx context.Context, e engine.Inside) (out []complaint) {
 	return out
 }
 
-// unpublishedPolicies reports the policy changes that a recovery has rolled back, and that this host has not published again.
-// That lasts only on a worker.
+// unpublishedPolicies reports the policy changes that this host still enforces, although a recovery has rolled them
+// back in the cluster store. An administrator host soon publishes them again, so the finding persists only on a worker.
 func unpublishedPolicies(ctx context.Context, e engine.Inside) []complaint {
 	if e.Shared == nil || e.Shared.Failing() {
 		return nil

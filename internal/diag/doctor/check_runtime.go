@@ -14,7 +14,7 @@ import (
 
 func (x *examination) checkRuntimes(ctx context.Context, e engine.Inside) []complaint {
 	return slices.Concat(runtimeComplaints(e.Engine), x.checkGatewayIPv6(), x.checkProxiedClients(e.View()),
-		x.checkDNSAddress(e.Naming.OutsideError()), lostWithParent(ctx, e.View()), strayComplaints(ctx, x.options))
+		x.checkDNSAddress(e.Naming.OutsideError()), checkLostInterfaces(ctx, e.View()), strayComplaints(ctx, x.options))
 }
 
 // runtimeComplaints reports features that do not work because of a container runtime's behaviour or settings.
@@ -146,15 +146,18 @@ func ignoredOptions(v *cnm.View) (out []complaint) {
 	return out
 }
 
-// lostWithParent reports Docker containers that have lost a macvlan or ipvlan interface. No repair restores it, because
-// Docker configures it.
-func lostWithParent(ctx context.Context, v *cnm.View) (out []complaint) {
+// checkLostInterfaces reports Docker containers that have lost a macvlan or ipvlan interface, which the kernel deletes
+// with its parent link. No repair restores it, because Docker configures it.
+func checkLostInterfaces(ctx context.Context, v *cnm.View) (out []complaint) {
 	for _, ep := range v.Endpoints() {
-		n, sb := v.Network(ep.NetworkID), v.Sandbox(ep.SandboxID)
+		n := v.Network(ep.NetworkID)
+		sb := v.Sandbox(ep.SandboxID)
 		hasParent := n != nil && (n.Driver == string(netstate.Macvlan) || n.Driver == string(netstate.IPvlan))
-		if !hasParent || sb == nil || sb.Namespace.Kind != cnm.Handover {
+		isDocker := sb != nil && sb.Namespace.Kind == cnm.Handover
+		if !hasParent || !isDocker {
 			continue
 		}
+
 		path := sb.NamespacePath()
 		if path == "" {
 			continue

@@ -31,7 +31,7 @@ func unpingedNetworks(e *engine.Engine, tests []diag.PingTest) (out []string) {
 }
 
 func (x *examination) checkTunnels() (out []complaint) {
-	for _, c := range x.crossings {
+	for _, c := range x.pingTests {
 		host := x.pingedHost(c)
 		switch {
 		case c.Err != nil:
@@ -61,7 +61,7 @@ func (x *examination) checkTunnels() (out []complaint) {
 // that finding's advice.
 func (x *examination) silenceAdvice(c diag.PingTest) string {
 	if i := slices.IndexFunc(x.cluster.Peers, diag.WithID(c.Node)); i >= 0 {
-		if found := x.absence(x.cluster.Peers[i]); found != nil {
+		if found := x.checkPeerAnswers(x.cluster.Peers[i]); found != nil {
 			return found.fix
 		}
 	}

@@ -23,25 +23,33 @@ const claimTime = 160 * time.Millisecond
 
 // checkOwnAddress reports another machine that answers ARP for this host's address.
 func (x *examination) checkOwnAddress(_ context.Context, e engine.Inside) []complaint {
-	address, host := x.linkAddress(), x.Machine.Host
+	address := x.linkAddress()
+	host := x.Machine.Host
 	link := diag.LinkWith(host, address)
 	if link == "" || !x.cluster.Member {
 		return nil
 	}
-	var ignored []string // this host's other links on the segment, and a provider's router that answers for every address
+
+	// Two kinds of ARP reply are no conflict: from this host's other links on the segment, and from a gateway, since
+	// some providers' routers answer for every address.
+	var ignoredMACs []string
 	for _, l := range host.Links {
-		ignored = append(ignored, l.MAC.String())
+		ignoredMACs = append(ignoredMACs, l.MAC.String())
 	}
 	for _, n := range host.Neighbors {
 		if slices.ContainsFunc(host.Routes, func(r survey.Route) bool { return r.Gateway == n.Address }) {
-			ignored = append(ignored, n.MAC)
+			ignoredMACs = append(ignoredMACs, n.MAC)
 		}
 	}
-	switch mac, err := survey.Claimant(e.HostNamespace(), link, netip.IPv4Unspecified(), address, ignored, claimTime); {
+
+	probeSource := netip.IPv4Unspecified() // changes no ARP cache
+	mac, err := survey.Claimant(e.HostNamespace(), link, probeSource, address, ignoredMACs, claimTime)
+	switch {
 	case err != nil && !errors.Is(err, errors.ErrUnsupported):
 		return []complaint{unchecked("whether another machine has the address %s: %v", address, err)}
 	case !mac.IsZero():
-		return []complaint{warn("give one of the two another address", "another machine (%s) answers for this host's address %s on link %q", mac, address, link)}
+		return []complaint{warn("give one of the two another address",
+			"another machine (%s) answers for this host's address %s on link %q", mac, address, link)}
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ type examination struct {
 	// defaultNetwork is the name of the configured default network, or empty.
 	defaultNetwork string
 	features       []kernel.FeatureStatus
-	crossings      []diag.PingTest
+	pingTests      []diag.PingTest
 	// obstacles has the known causes of silent tunnels, by host ID.
 	obstacles map[string]diag.Obstacle
 	// unpinged names the overlay networks in which some other host's containers were not pinged.
@@ -137,7 +137,7 @@ func Doctor(ctx context.Context, o diag.Options) ([]httpapi.Finding, error) {
 	note("features", err)
 	x.replaced = replacedDatabase(e.Config.StorePath, o.Database)
 	x.readEngine(ctx, e)
-	x.placeInCluster(ctx, o)
+	x.readClusterState(ctx, o)
 	var group sync.WaitGroup
 	group.Go(func() { x.measured = x.measure(ctx) })
 	x.sendProbes(ctx, o)
@@ -166,25 +166,32 @@ func (x *examination) readEngine(ctx context.Context, e engine.Inside) {
 	x.dnsAddress, x.losses, x.storePath = e.Config.DNS.Unmap(), e.Losses(), e.Config.StorePath
 }
 
-// sendProbes runs the measurements that send packets. They run concurrently, because each one times out if a host is dead.
+// sendProbes runs the measurements that send packets, and stores their results in x. They run concurrently, because
+// each one times out if a host is dead.
 func (x *examination) sendProbes(ctx context.Context, o diag.Options) {
 	e := o.Engine.Inside()
-	x.crossings = diag.PingTests(o.Engine)
-	x.crossings = x.crossings[:min(len(x.crossings), diag.MaxPingTests)]
-	x.unpinged = unpingedNetworks(o.Engine, x.crossings)
+	x.pingTests = diag.PingTests(o.Engine)
+	x.pingTests = x.pingTests[:min(len(x.pingTests), diag.MaxPingTests)]
+	x.unpinged = unpingedNetworks(o.Engine, x.pingTests)
+
 	var group sync.WaitGroup
 	group.Go(func() { x.etcd = o.Etcd(ctx) })
 	group.Go(func() { x.restored = append(replacedNetworks(ctx, e), unpublishedPolicies(ctx, e)...) })
 	if o.Forks != nil {
 		group.Go(func() { x.forks = o.Forks(ctx) })
 	}
-	group.Go(func() { diag.RunPings(ctx, x.crossings, true) })
+	const measureLossOnAllPaths = true
+	group.Go(func() { diag.RunPings(ctx, x.pingTests, measureLossOnAllPaths) })
+
 	x.cluster.findLagging(ctx, e)
 	x.cluster.inquiries = x.cluster.inquire(ctx, o)
 	x.tryServices(ctx, e) // after the inquiry, because a host keeps only its latest answer to each asker
 	group.Wait()
+
 	if x.cluster.Member {
-		x.cluster.Peers, x.cluster.Outage = e.Agent.Peers(), e.Shared.Outage() // the probes have taken time, and brought news
+		// Read these again, because they may have changed while the probes ran.
+		x.cluster.Peers = e.Agent.Peers()
+		x.cluster.Outage = e.Shared.Outage()
 		x.obstacles = x.findObstacles(ctx)
 	}
 }
@@ -212,7 +219,7 @@ func CheckClusterPorts(ctx context.Context, o diag.Options, from []netip.Addr) (
 		return nil, cnm.Wrap("examine the host", errors.Join(x.Machine.Errors...))
 	}
 
-	if !x.cluster.Member {
+	if !x.cluster.Member { // it has no cluster address yet, so assume the source address of its route to the others
 		x.underlay.address = cmp.Or(o.Engine.Inside().Source(ctx, from[0]), x.underlay.address)
 	}
 	for _, address := range from {
@@ -221,6 +228,8 @@ func CheckClusterPorts(ctx context.Context, o diag.Options, from []netip.Addr) (
 				fmt.Errorf("%s and this host's address %s are of different IP families", address, x.underlay.address))
 		}
 	}
+
+	// Check for exactly these senders, instead of the cluster's current hosts.
 	x.underlay.senders = x.findSenders(ctx, o.Engine, from)
 	x.underlay.unknownSenders = false
 
@@ -228,21 +237,25 @@ func CheckClusterPorts(ctx context.Context, o diag.Options, from []netip.Addr) (
 	return x.findings([]examine{check}), nil
 }
 
+// examineFirewall collects only the data that the firewall checks need.
 func examineFirewall(ctx context.Context, o diag.Options) (*examination, error) {
 	records := o.Engine.Inside().Records()
 	machine, err := survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Inside().Config.HostNamespace, Bus: o.Bus, PathOnly: true, Firewalld: true})
 	if err != nil {
 		return nil, cnm.Wrap("examine the host", err)
 	}
+
 	x := &examination{Scene: diag.NewScene(records, machine, o.Engine.Statistics().Firewall), dnsAddress: o.Engine.Inside().Config.DNS.Unmap()}
-	x.placeInCluster(ctx, o)
-	if len(x.foreignChains("input")) > 0 {
+	x.readClusterState(ctx, o)
+	if len(x.foreignChains("input")) > 0 { // only the check of other programs' input chains needs to know about etcd
 		x.etcd = o.Etcd(ctx)
 	}
 	return x, nil
 }
 
-func (x *examination) placeInCluster(ctx context.Context, o diag.Options) {
+// readClusterState sets x.cluster and x.underlay. It also sets x.namespace, if the engine manages this process's own
+// network namespace.
+func (x *examination) readClusterState(ctx context.Context, o diag.Options) {
 	x.cluster.ClusterState = diag.ClusterStateOf(o.Engine.Inside())
 	x.readUnderlay(ctx, o.Engine)
 	if apiconn.InNamespace(o.Engine.HostNamespace()) {

@@ -50,7 +50,7 @@ func loseQuorum(x *examination) {
 
 func TestCauseComesFirst(t *testing.T) {
 	silence := func(x *examination) {
-		x.crossings = []diag.PingTest{{Network: &cnm.Network{Name: "app"}, Node: "rack2", Asked: []netip.Addr{{}}}}
+		x.pingTests = []diag.PingTest{{Network: &cnm.Network{Name: "app"}, Node: "rack2", Asked: []netip.Addr{{}}}}
 		x.cluster.Peers[0].Encrypted, x.cluster.Peers[0].DownSince = liveness.Down, time.Now().Add(time.Second)
 	}
 	for name, c := range map[string]struct {
@@ -126,7 +126,7 @@ func TestLostQuorumIsOneFinding(t *testing.T) {
 				x.cluster.Outage = nil
 			}
 			if !others.alive {
-				x.crossings = []diag.PingTest{{Network: &cnm.Network{Name: "app"}, Node: "rack2", Asked: []netip.Addr{{}}}}
+				x.pingTests = []diag.PingTest{{Network: &cnm.Network{Name: "app"}, Node: "rack2", Asked: []netip.Addr{{}}}}
 			}
 			problems := slices.DeleteFunc(x.all(), func(f httpapi.Finding) bool { return f.Level == httpapi.LevelOK || f.Level == httpapi.LevelInfo })
 			text := fmt.Sprint(problems)
@@ -147,8 +147,8 @@ func TestNoPassWithoutEvidence(t *testing.T) {
 	for check, changes := range map[string][]func(*examination){
 		"foreign-chains": {func(x *examination) { x.Machine.Unread, x.Machine.Errors = []string{"firewall"}, []error{failed} }},
 		"other-hosts": {
-			func(x *examination) { x.crossings = []diag.PingTest{{Network: app, Err: failed}} },
-			func(x *examination) { x.crossings = []diag.PingTest{{Network: app, Trip: 1, Whole: true}} },
+			func(x *examination) { x.pingTests = []diag.PingTest{{Network: app, Err: failed}} },
+			func(x *examination) { x.pingTests = []diag.PingTest{{Network: app, Trip: 1, Whole: true}} },
 			func(x *examination) { x.unpinged = []string{"app"} },
 		},
 		"peers":       {func(x *examination) { x.cluster.laggingErr = failed }},

@@ -110,7 +110,7 @@ func ownFaults(ctx context.Context, o diag.Options) faultReport {
 		return faultReport{}
 	}
 	x.Scene = diag.NewScene(e.Records(), machine, o.Engine.Statistics().Firewall)
-	x.placeInCluster(ctx, o)
+	x.readClusterState(ctx, o)
 	ended, cancel := context.WithCancel(ctx)
 	cancel() // read this host's own state, and wait for no etcd member
 	x.etcd = o.Etcd(ended)

@@ -24,8 +24,8 @@ type underlay struct {
 	senders []sender
 	// unknownSenders is true if hosts at other addresses must get in too: hosts behind NAT, or the first that will join.
 	unknownSenders bool
-	// clear is true if any overlay network is unencrypted.
-	clear bool
+	// hasUnencryptedOverlay is true if any overlay network is unencrypted.
+	hasUnencryptedOverlay bool
 	// peerPorts are the UDP ports on which this host listens for WireGuard peers.
 	peerPorts []uint16
 }
@@ -45,32 +45,36 @@ func (x *examination) readUnderlay(ctx context.Context, e *engine.Engine) {
 		u.address = cmp.Or(e.Inside().Self().Address, u.defaultSource)
 	}
 
-	var known []netip.Addr
+	var hostAddresses []netip.Addr
 	for _, p := range x.cluster.Peers {
 		if p.Address.IsValid() && p.Address.Is6() == u.address.Is6() {
-			known = append(known, p.Address)
+			hostAddresses = append(hostAddresses, p.Address)
 		}
 	}
-	u.senders = x.findSenders(ctx, e, known)
-	u.unknownSenders = len(known) == 0 || len(known) < len(x.cluster.Peers)
+	u.senders = x.findSenders(ctx, e, hostAddresses)
+	u.unknownSenders = len(hostAddresses) == 0 || len(hostAddresses) < len(x.cluster.Peers)
 
-	u.clear = slices.ContainsFunc(e.View().Networks(), func(n *cnm.Network) bool {
-		return n.TunnelID != 0 && !n.Dynamic && !e.Plan(n).Encrypted
+	u.hasUnencryptedOverlay = slices.ContainsFunc(e.View().Networks(), func(n *cnm.Network) bool {
+		isClusterOverlay := n.TunnelID != 0 && !n.Dynamic // a dynamic network belongs to a swarm
+		return isClusterOverlay && !e.Plan(n).Encrypted
 	})
-	peers, _ := e.Inside().Access.Peers(ctx) // errors are reported as failures of the engine's background work
-	for _, p := range peers {
+
+	wireGuardPeers, _ := e.Inside().Access.Peers(ctx) // errors are reported as failures of the engine's background work
+	for _, p := range wireGuardPeers {
 		u.peerPorts = append(u.peerPorts, p.Port)
 	}
 }
 
-// findSenders finds the link of each address, by the route that leads to it.
+// findSenders pairs each address with the link on which its traffic arrives, judging by the route to it. If that route
+// is missing or wrong, it assumes the link of this host's cluster address.
 func (x *examination) findSenders(ctx context.Context, e *engine.Engine, addresses []netip.Addr) []sender {
 	links, _ := survey.OutputLinks(ctx, e.HostNamespace(), addresses) // after an error, all get the fallback below
 
 	var senders []sender
 	for _, address := range addresses {
 		link := links[address]
-		if link == "" || link == "lo" || x.Bridges[link] != nil { // other checks report such a route
+		staysOnHost := link == "lo" || x.Bridges[link] != nil // other checks report such a route
+		if link == "" || staysOnHost {
 			link = x.linkWith(x.linkAddress())
 		}
 		// The address goes into commands, and an IPv6 zone may be any text.
@@ -87,12 +91,13 @@ func (x *examination) linkAddress() netip.Addr {
 	return x.underlay.address
 }
 
+// linkWith returns the name of the link that has an address, or else diag.OtherLink, which no firewall rule names.
 func (x *examination) linkWith(address netip.Addr) string {
 	return cmp.Or(diag.LinkWith(x.Machine.Host, address), diag.OtherLink)
 }
 
-// uplink returns the link through which the outside reaches this host.
-func (x *examination) uplink() string { return x.linkWith(x.underlay.defaultSource) }
+// defaultSourceLink returns the link through which the outside reaches this host.
+func (x *examination) defaultSourceLink() string { return x.linkWith(x.underlay.defaultSource) }
 
 // packetFrom returns a packet of a sender to this host's cluster address, without a port.
 func (x *examination) packetFrom(from sender, protocol netstate.Protocol) survey.Packet {
