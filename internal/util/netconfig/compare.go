@@ -27,24 +27,25 @@ func (d Difference) String() string {
 	return fmt.Sprintf("%s %s instead of %s", d.Setting, cmp.Or(d.Has, "none"), cmp.Or(d.Wants, "none"))
 }
 
-// Differences compares a network with a complete description, in the settings that are fixed when it is created. What the
-// description leaves to the engine, such as an automatic subnet, is no difference. Neither is another spelling of a value,
-// or an option that states its default.
+// Differences compares an existing network with a complete description of it, in the settings that are fixed at
+// creation. It ignores settings that the description leaves to the engine, such as an automatic subnet, other spellings
+// of a value, and options that are set to their defaults.
 func Differences(has, wants *cnm.Network) []Difference {
 	var c comparison
 	c.compareNetworks(has, wants)
 	return c.found
 }
 
-// Conflicts is like [Differences] for a request that names only what it cares about. The options, subnets and DNS servers
-// that it omits may be anything. Build the request on [Request].
+// Conflicts returns the settings in which an existing network contradicts a partial request. Options, subnets and DNS
+// servers that the request omits match anything. Booleans cannot be omitted, so start from the result of [Request].
 func Conflicts(has, wants *cnm.Network) []Difference {
 	c := comparison{partial: true}
 	c.compareNetworks(has, wants)
 	return c.found
 }
 
-// Request returns a request that has no conflict with a network, to which the caller adds the settings that it was given.
+// Request returns the starting point of a request for [Conflicts]: a copy of the network's name, driver and boolean
+// settings, which conflicts with nothing. The caller then overwrites the settings that the user has specified.
 func Request(has *cnm.Network) *cnm.Network {
 	return &cnm.Network{
 		Name: has.Name, Driver: has.Driver, EnableIPv4: has.EnableIPv4, EnableIPv6: has.EnableIPv6, Internal: has.Internal,
@@ -57,8 +58,10 @@ type comparison struct {
 	found   []Difference
 }
 
+// compare records a difference if a setting's values differ, unless a partial request omits the setting.
 func (c *comparison) compare(setting, has, wants string) {
-	if has != wants && (wants != "" || !c.partial) {
+	omitted := c.partial && wants == ""
+	if has != wants && !omitted {
 		c.found = append(c.found, Difference{Setting: setting, Has: has, Wants: wants})
 	}
 }
@@ -78,6 +81,8 @@ func (c *comparison) compareNetworks(has, wants *cnm.Network) {
 	c.compareSubnets(allocatedPools(has.Subnets6, has.IPAM.IPv6), wants.IPAM.IPv6)
 }
 
+// compareOptions records a difference if the driver options differ in effect, ignoring spellings and defaults. For a
+// partial request, only the options that it sets are compared.
 func (c *comparison) compareOptions(has, wants *cnm.Network) {
 	relevant := maps.Clone(has.Options)
 	if c.partial {
@@ -90,6 +95,7 @@ func (c *comparison) compareOptions(has, wants *cnm.Network) {
 	}
 }
 
+// compareMaps records a difference if two maps differ. For a partial request, only the keys in wants are compared.
 func compareMaps[V comparable](c *comparison, setting string, has, wants map[string]V) {
 	relevant := maps.Clone(has)
 	maps.DeleteFunc(relevant, func(key string, _ V) bool {
@@ -99,26 +105,30 @@ func compareMaps[V comparable](c *comparison, setting string, has, wants map[str
 	c.compare(setting, FormatPairs(relevant), FormatPairs(wants))
 }
 
-// allocatedPools describes a network's subnets in the form in which they are requested.
-func allocatedPools(subnets []cnm.Subnet, asked []cnm.PoolConfig) []cnm.PoolConfig {
+// allocatedPools converts a network's subnets to PoolConfigs, so that they can be compared with a request. The IP range
+// (SubPool) of each comes from the same index of original, the pools with which the network was created.
+func allocatedPools(subnets []cnm.Subnet, original []cnm.PoolConfig) []cnm.PoolConfig {
 	pools := make([]cnm.PoolConfig, len(subnets))
 	for i, s := range subnets {
 		pools[i] = cnm.PoolConfig{Pool: s.Pool.Prefix, Gateway: s.Gateway.Addr(), Aux: s.Aux}
-		if i < len(asked) {
-			pools[i].SubPool = asked[i].SubPool
+		if i < len(original) {
+			pools[i].SubPool = original[i].SubPool
 		}
 	}
 	return pools
 }
 
-// compareSubnets pairs each requested subnet of one address family with an allocated one, in any order.
+// compareSubnets pairs each requested subnet of one address family with an allocated one, in any order, and records
+// their differences. A request without subnets matches any. It overwrites the elements of has.
 func (c *comparison) compareSubnets(has, wants []cnm.PoolConfig) {
-	if len(wants) > len(has) || (len(wants) > 0 && len(wants) < len(has) && !c.partial) {
+	mustListAll := !c.partial && len(wants) > 0
+	if len(wants) > len(has) || (mustListAll && len(wants) < len(has)) {
 		c.compare("subnets", formatPools(has), formatPools(wants))
 		return
 	}
 
-	// Named subnets sort before 0.0.0.0/26, and that before no subnet, so that a vague request takes only what is left.
+	// Match the most specific requests first, so that a vague one cannot take their subnets. Descending order of
+	// address gives: explicit subnets, then requests for only a size (0.0.0.0/26), then requests for any subnet.
 	wants = slices.Clone(wants)
 	slices.SortStableFunc(wants, func(a, b cnm.PoolConfig) int { return b.Pool.Addr().Compare(a.Pool.Addr()) })
 
@@ -141,7 +151,8 @@ func (c *comparison) compareSubnets(has, wants []cnm.PoolConfig) {
 	}
 }
 
-// satisfies reports whether a subnet is the requested one. A request such as 0.0.0.0/26 is for any subnet of that size.
+// satisfies reports whether a subnet fulfils a request. A request such as 0.0.0.0/26 is for any subnet of that size,
+// and the zero Prefix is for any subnet at all.
 func satisfies(subnet, request netip.Prefix) bool {
 	if request.Addr().IsUnspecified() {
 		return subnet.Bits() == request.Bits()

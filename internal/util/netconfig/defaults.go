@@ -7,7 +7,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// AddDefaults gives a network that is not committed yet the default options that it does not set itself.
+// AddDefaults adds to n.Options each default that n does not set, and lists its key in n.DefaultedOptions. It modifies
+// n, so call it before the network is stored.
 func AddDefaults(n *cnm.Network, defaults map[string]string) {
 	if len(defaults) == 0 {
 		return

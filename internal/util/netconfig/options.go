@@ -17,99 +17,101 @@ type option struct {
 	name string
 	// alias is the option's name in the legacy Go API, if it has one.
 	alias string
-	// normalize returns the one spelling of a value. It returns an invalid value unchanged.
+	// normalize returns the canonical spelling of a value. It returns an invalid value unchanged.
 	normalize func(string) string
-	// unset is the value that has the same effect as omitting the option. It is empty if that depends on the host.
-	unset string
+	// defaultValue has the same effect as omitting the option. It is empty if the default depends on the host.
+	defaultValue string
 }
 
 // optionsOf describes the options of a network's driver. A test compares the defaults with the drivers' behaviour.
 func optionsOf(n *cnm.Network) []option {
 	routes := option{name: cnm.OptRoutes, normalize: normalizeRoutes}
-	all := []option{
+	common := []option{
 		routes,
-		{name: prefix + "container_iface_prefix", alias: "ContainerIfacePrefix", unset: "eth"},
-		{name: prefix + "advertise_addr_nmsgs", normalize: normalizeNumber, unset: strconv.Itoa(cnm.DefaultAnnounceCount)},
+		{name: prefix + "container_iface_prefix", alias: "ContainerIfacePrefix", defaultValue: "eth"},
+		{name: prefix + "advertise_addr_nmsgs", normalize: normalizeNumber, defaultValue: strconv.Itoa(cnm.DefaultAnnounceCount)},
 		{
 			name: prefix + "advertise_addr_ms", normalize: normalizeNumber,
-			unset: strconv.FormatInt(cnm.DefaultAnnounceInterval.Milliseconds(), 10),
+			defaultValue: strconv.FormatInt(cnm.DefaultAnnounceInterval.Milliseconds(), 10),
 		},
 	}
 	mtu := option{name: prefix + "driver.mtu", alias: "Mtu", normalize: normalizeNumber}
 
 	switch n.Driver {
 	case "bridge":
-		mtu.unset = "1500"
-		return append(append(all, mtu), bridgeOptions(n)...)
+		mtu.defaultValue = "1500"
+		return append(append(common, mtu), bridgeOptions(n)...)
 	case "overlay":
 		return []option{
 			mtu,
 			routes,
-			{name: cnm.OptEncrypted, normalize: normalizeFlag, unset: "false"},
-			{name: cnm.OptOneInterface, normalize: normalizeBool, unset: "false"},
-			{name: "multicast", normalize: normalizeBool, unset: "false"},
+			{name: cnm.OptEncrypted, normalize: normalizeFlag, defaultValue: "false"},
+			{name: cnm.OptOneInterface, normalize: normalizeBool, defaultValue: "false"},
+			{name: "multicast", normalize: normalizeBool, defaultValue: "false"},
 		}
 	case "macvlan":
-		return append(all, mtu,
+		return append(common, mtu,
 			option{name: "parent"},
-			option{name: "macvlan_mode", unset: "bridge"},
-			option{name: prefix + "macvlan.host_shim", normalize: normalizeBool, unset: "false"},
+			option{name: "macvlan_mode", defaultValue: "bridge"},
+			option{name: prefix + "macvlan.host_shim", normalize: normalizeBool, defaultValue: "false"},
 		)
 	case "ipvlan":
-		return append(all, mtu,
+		return append(common, mtu,
 			option{name: "parent"},
-			option{name: "ipvlan_mode", unset: "l2"},
-			option{name: "ipvlan_flag", unset: "bridge"},
+			option{name: "ipvlan_mode", defaultValue: "l2"},
+			option{name: "ipvlan_flag", defaultValue: "bridge"},
 		)
 	}
-	return all
+	return common
 }
 
+// bridgeOptions describes the bridge driver's options. Some defaults differ for a bridge that is part of the host's
+// LAN.
 func bridgeOptions(n *cnm.Network) []option {
 	const bridge = prefix + "bridge."
 	inLAN := n.InLAN()
-	mode := "nat"
+	gatewayMode := "nat"
 	if inLAN {
-		mode = "nat-unprotected"
+		gatewayMode = "nat-unprotected"
 	}
 
 	return []option{
 		{name: bridge + "name", alias: "BridgeName"},
-		{name: bridge + "enable_icc", alias: "EnableICC", normalize: normalizeBool, unset: "true"},
-		{name: bridge + "enable_ip_masquerade", alias: "EnableIPMasquerade", normalize: normalizeBool, unset: strconv.FormatBool(!inLAN)},
-		{name: bridge + "inhibit_ipv4", alias: "InhibitIPv4", normalize: normalizeBool, unset: strconv.FormatBool(inLAN)},
-		{name: bridge + "default_bridge", alias: "DefaultBridge", normalize: normalizeBool, unset: "false"},
-		{name: bridge + "host_binding_ipv4", alias: "DefaultBindingIP", normalize: normalizeAddress, unset: "0.0.0.0"},
-		{name: bridge + "gateway_mode_ipv4", unset: mode},
-		{name: bridge + "gateway_mode_ipv6", unset: mode},
-		{name: bridge + "source_check", normalize: normalizeBool, unset: "true"},
+		{name: bridge + "enable_icc", alias: "EnableICC", normalize: normalizeBool, defaultValue: "true"},
+		{name: bridge + "enable_ip_masquerade", alias: "EnableIPMasquerade", normalize: normalizeBool, defaultValue: strconv.FormatBool(!inLAN)},
+		{name: bridge + "inhibit_ipv4", alias: "InhibitIPv4", normalize: normalizeBool, defaultValue: strconv.FormatBool(inLAN)},
+		{name: bridge + "default_bridge", alias: "DefaultBridge", normalize: normalizeBool, defaultValue: "false"},
+		{name: bridge + "host_binding_ipv4", alias: "DefaultBindingIP", normalize: normalizeAddress, defaultValue: "0.0.0.0"},
+		{name: bridge + "gateway_mode_ipv4", defaultValue: gatewayMode},
+		{name: bridge + "gateway_mode_ipv6", defaultValue: gatewayMode},
+		{name: bridge + "source_check", normalize: normalizeBool, defaultValue: "true"},
 		{name: bridge + "trusted_host_interfaces", normalize: normalizeInterfaces},
 		{name: prefix + "host_ipv4", normalize: normalizeAddress},
 		{name: prefix + "host_ipv6", normalize: normalizeAddress},
-		{name: prefix + "driver.private.no_proxy_6to4", normalize: normalizeBool, unset: "false"},
+		{name: prefix + "driver.private.no_proxy_6to4", normalize: normalizeBool, defaultValue: "false"},
 	}
 }
 
-// isCalled reports whether key names the option. As in the drivers, only names without a dot are case-insensitive.
-func (o option) isCalled(key string) bool {
+// hasName reports whether key names the option. As in the drivers, only names without a dot are case-insensitive.
+func (o option) hasName(key string) bool {
 	if key == "" || strings.Contains(key, ".") {
 		return key == o.name
 	}
 	return strings.EqualFold(key, o.name) || strings.EqualFold(key, o.alias)
 }
 
-// parseOption returns the one name of an option of n's driver, and the one spelling of its value. The last result is false if
-// the value is the default. An unknown option, such as a plugin's, is returned as it is.
-func parseOption(n *cnm.Network, key, text string) (name, value string, matters bool) {
+// parseOption returns the canonical name and value of an option of n's driver. hasEffect is false if the value is empty
+// or the default. An unknown option, such as a plugin's, is returned unchanged, and is assumed to have an effect.
+func parseOption(n *cnm.Network, key, text string) (name, value string, hasEffect bool) {
 	for _, o := range optionsOf(n) {
-		if !o.isCalled(key) {
+		if !o.hasName(key) {
 			continue
 		}
 		value = strings.TrimSpace(text)
 		if o.normalize != nil {
 			value = o.normalize(value)
 		}
-		return o.name, value, value != "" && value != o.unset
+		return o.name, value, value != "" && value != o.defaultValue
 	}
 	return key, text, true
 }
@@ -118,7 +120,7 @@ func parseOption(n *cnm.Network, key, text string) (name, value string, matters 
 func effectiveOptions(n *cnm.Network, options map[string]string) map[string]string {
 	out := make(map[string]string)
 	for key, text := range options {
-		if name, value, matters := parseOption(n, key, text); matters {
+		if name, value, hasEffect := parseOption(n, key, text); hasEffect {
 			out[name] = value
 		}
 	}
@@ -127,13 +129,19 @@ func effectiveOptions(n *cnm.Network, options map[string]string) map[string]stri
 
 // HasOption reports whether a network sets an option, under any of its names.
 func HasOption(n *cnm.Network, key string) bool {
-	wanted, _, _ := parseOption(n, key, "")
+	wanted := canonicalName(n, key)
 	for given := range n.Options {
-		if name, _, _ := parseOption(n, given, ""); name == wanted {
+		if canonicalName(n, given) == wanted {
 			return true
 		}
 	}
 	return false
+}
+
+// canonicalName returns the main name of the option that key refers to, or key itself for an unknown option.
+func canonicalName(n *cnm.Network, key string) string {
+	name, _, _ := parseOption(n, key, "")
+	return name
 }
 
 func normalizeBool(text string) string {
@@ -160,6 +168,7 @@ func normalizeAddress(text string) string {
 	return text
 }
 
+// normalizeInterfaces sorts a colon-separated list of interface names.
 func normalizeInterfaces(text string) string {
 	return strings.Join(slices.Sorted(strings.SplitSeq(text, ":")), ":")
 }

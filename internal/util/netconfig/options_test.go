@@ -53,12 +53,12 @@ func TestDefaultsAreTheDrivers(t *testing.T) {
 
 		for _, o := range optionsOf(n) {
 			for _, key := range []string{o.name, o.alias} {
-				if key == "" || o.unset == "" {
+				if key == "" || o.defaultValue == "" {
 					continue
 				}
-				n.Options = map[string]string{key: o.unset}
+				n.Options = map[string]string{key: o.defaultValue}
 				if got, err := kernelState(driver, n); err != nil || !reflect.DeepEqual(got, want) {
-					t.Errorf("%s: %s=%s is not the default (error: %v)", name, key, o.unset, err)
+					t.Errorf("%s: %s=%s is not the default (error: %v)", name, key, o.defaultValue, err)
 				}
 			}
 		}

@@ -46,7 +46,8 @@ func parseRoute(text string) (cnm.StaticRoute, error) {
 
 	gateway, err := netip.ParseAddr(fields[1])
 	unicast := gateway.IsGlobalUnicast() || gateway.IsLinkLocalUnicast()
-	if err != nil || !unicast || gateway.Zone() != "" || gateway.Is4In6() || gateway.Is4() != destination.Addr().Is4() {
+	sameFamily := gateway.Is4() == destination.Addr().Is4() && !gateway.Is4In6()
+	if err != nil || !unicast || !sameFamily || gateway.Zone() != "" {
 		return none, badRoute(text, "want a gateway that is a unicast address of the destination's family")
 	}
 
@@ -56,7 +57,8 @@ func parseRoute(text string) (cnm.StaticRoute, error) {
 		if err != nil {
 			return none, badRoute(text, "want a metric from 0 to 4294967295")
 		}
-		if uint32(metric) != Metric(route) { // the kernel's default has one spelling, which is zero
+		// Store the kernel's default as zero, so that the route equals the same route without a metric.
+		if kernelDefault := Metric(route); uint32(metric) != kernelDefault {
 			route.Metric = uint32(metric)
 		}
 	}
@@ -90,10 +92,10 @@ func ParseRoutes(value string) ([]cnm.StaticRoute, error) {
 			return nil, badRoute(text, fmt.Sprintf("a network can have at most %d routes", maxRoutes))
 		}
 
-		i, twice := slices.BinarySearchFunc(routes, route, func(a, b cnm.StaticRoute) int {
+		i, isDuplicate := slices.BinarySearchFunc(routes, route, func(a, b cnm.StaticRoute) int {
 			return cmp.Or(a.Destination.Compare(b.Destination), cmp.Compare(Metric(a), Metric(b)))
 		})
-		if twice {
+		if isDuplicate {
 			return nil, badRoute(text, "another route has the same destination and metric")
 		}
 		routes = slices.Insert(routes, i, route)
@@ -162,26 +164,31 @@ func whyNoRoutes(n *cnm.Network) string {
 		return "swarm networks have no static routes"
 	case n.Driver == "host", n.Driver == "null" && !n.ConfigOnly:
 		return "the driver gives containers no interface"
-	case n.Driver == "ipvlan" && effectiveOptions(n, n.Options)["ipvlan_mode"] != "":
+	case n.Driver == "ipvlan" && effectiveOptions(n, n.Options)["ipvlan_mode"] != "": // not the default, l2
 		return "ipvlan uses gateways only in mode l2; add the route on the host"
 	}
 	return ""
 }
 
-// checkRoute checks a route against the allocated subnets of its address family, or else against the requested pools.
-func checkRoute(route cnm.StaticRoute, enabled bool, allocated []cnm.Subnet, pools []cnm.PoolConfig) error {
-	if !enabled {
+// checkRoute checks that a route's gateway is inside one of the network's subnets, and its destination outside all. The
+// other arguments describe the route's address family. The requested pools count until subnets are allocated, and a
+// route passes if a subnet is not known yet.
+func checkRoute(route cnm.StaticRoute, familyEnabled bool, allocated []cnm.Subnet, pools []cnm.PoolConfig) error {
+	if !familyEnabled {
 		return badRoute(formatRoute(route), "the network does not have this address family enabled")
 	}
 	if len(allocated) > 0 {
 		pools = allocatedPools(allocated, nil)
 	}
+	if len(pools) == 0 {
+		return nil
+	}
 
-	reachable := len(pools) == 0
+	reachable := false
 	for _, pool := range pools {
 		subnet := pool.Pool
 		if !subnet.IsValid() || subnet.Addr().IsUnspecified() {
-			return nil
+			return nil // the engine has yet to choose this subnet
 		}
 		if subnet.Contains(route.Destination.Addr()) && route.Destination.Bits() >= subnet.Bits() {
 			return badRoute(formatRoute(route), fmt.Sprintf("the destination is in the network's own subnet %s", subnet))
@@ -199,8 +206,13 @@ func isNeighbour(subnet netip.Prefix, gateway netip.Addr) bool {
 	if gateway.Is6() {
 		return subnet.Contains(gateway) || (subnet.IsValid() && gateway.IsLinkLocalUnicast())
 	}
-	const pointToPoint = 31 // has no network or broadcast address (RFC 3021)
-	return subnet.Contains(gateway) && (subnet.Bits() >= pointToPoint || (gateway != subnet.Addr() && gateway != subnets.Last(subnet)))
+	if !subnet.Contains(gateway) {
+		return false
+	}
+
+	isPointToPoint := subnet.Bits() >= 31 // has no network or broadcast address (RFC 3021)
+	isNetworkOrBroadcast := gateway == subnet.Addr() || gateway == subnets.Last(subnet)
+	return isPointToPoint || !isNetworkOrBroadcast
 }
 
 // EndpointRoutes returns the routes of a network that one of its endpoints can use: those whose gateway is in the
@@ -212,6 +224,7 @@ func EndpointRoutes(n *cnm.Network, ep *cnm.Endpoint) []cnm.StaticRoute {
 		if route.NextHop.Is6() {
 			own = ep.IPv6
 		}
-		return ep.Interface == "" || route.NextHop == own.Addr() || !isNeighbour(own.Masked(), route.NextHop)
+		usable := ep.Interface != "" && route.NextHop != own.Addr() && isNeighbour(own.Masked(), route.NextHop)
+		return !usable
 	})
 }
