@@ -38,55 +38,87 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 		return nil, err
 	}
 	cfg.Daemon.HostNamespace = cmp.Or(cfg.Daemon.HostNamespace, testns.Path())
-	bridge, err := label.Texts(cfg.Daemon.DriverCfg["bridge"])
+
+	engineConfig, err := prepareEngineConfig(ctx, cfg)
 	if err != nil {
-		return nil, cnm.Wrap(quote("driver", "bridge"), err)
-	}
-	// The configuration has already been validated, so parsing the firewall mark, the address pools and the limit below
-	// cannot fail.
-	mark, mask, _ := config.ParseMark(cfg.Daemon.AcceptMark)
-	pools, never, _ := cfg.Daemon.Pools()
-	if err := setDefaultBridgePools(pools); err != nil {
 		return nil, err
 	}
-	given, _ := cfg.Daemon.DriverCfg[substitute.Key].(substitute.Machine)
-	if cfg.Daemon.ClusterProvider != nil && nokernel.Selected(given.Host) {
-		return nil, nokernel.Unsupported("clusters")
-	}
-	d, to := &cfg.Daemon, engine.Config{Machine: given.Host, Store: given.Store, ID: given.ID, LegacySubnets: true}
-	to.DataDir, to.ExecRoot, to.HostNamespace = d.DataDir, d.ExecRoot, d.HostNamespace
-	to.DefaultDriver, to.Bridge, to.Firewall, to.AcceptMark, to.AcceptMask = d.DefaultDriver, bridge, firewall(ctx, d.FirewallBackend, bridge), mark, mask
-	to.AnnounceCount = configfile.EngineAnnounceCount(d.Announce.Count)
-	to.AnnounceInterval = d.Announce.Interval
-	to.NeverUse = never
-	to.RotateKeys, to.GossipMTU, to.DisableFastPath = d.RotateKeys, d.NetworkControlPlaneMTU, d.DisableFastPath
-	to.Plugins, to.Transient, to.Sockets = pluginOptions(cfg), d.Transient, cfg.DNSSockets
-	to.FlowCache = d.FlowCache
-	to.ConntrackLimit, _ = configfile.ConntrackLimit(d.ConntrackLimit).Parse()
-	to.DefaultNetworkOptions, _ = configfile.ParseNetworkOptions(d.DefaultNetworkOptions) // validated too
-	to.SetAddress(cfg.Cluster.Address)
-	for _, pool := range pools {
-		to.Pools = append(to.Pools, engine.Pool{Base: pool.Base, Size: pool.Size})
-	}
-	if active := cfg.ActiveSandboxes; active != nil || inEngine {
-		to.Keep = func(id string) bool { _, is := active[id]; return is }
-	}
-	if to.Nodes, err = openDiscovery(cfg); err != nil {
+	if engineConfig.Nodes, err = openDiscovery(cfg); err != nil {
 		return nil, cnm.Wrap("node discovery", err)
 	}
-	if err := openStores(cfg, &to); err != nil {
+	if err := openStores(cfg, &engineConfig); err != nil {
 		return nil, err
 	}
-	e, err := engine.Open(ctx, to)
+
+	e, err := engine.Open(ctx, engineConfig)
 	if err != nil {
 		return nil, err
 	}
 	c := &controller{inside: e.Inside(), config: *cfg}
-	if !d.Transient {
-		c.takeOver(ctx)
+	if !cfg.Daemon.Transient {
+		c.takeOver(ctx) // migrates the networks of the legacy libnetwork
 	}
-	c.SetClusterProvider(d.ClusterProvider)
+	c.SetClusterProvider(cfg.Daemon.ClusterProvider)
 	return c, nil
+}
+
+// prepareEngineConfig translates a validated legacy configuration, except for its stores and node discovery. Inside
+// Docker Engine it also sets the address pools for docker0, and takes over the former library's iptables rules.
+func prepareEngineConfig(ctx context.Context, cfg *config.Config) (engine.Config, error) {
+	bridgeOptions, err := label.Texts(cfg.Daemon.DriverCfg["bridge"])
+	if err != nil {
+		return engine.Config{}, cnm.Wrap(quote("driver", "bridge"), err)
+	}
+
+	// The configuration has already been validated, so parsing the firewall mark, the address pools and the limit below
+	// cannot fail.
+	mark, mask, _ := config.ParseMark(cfg.Daemon.AcceptMark)
+	pools, neverUse, _ := cfg.Daemon.Pools()
+	if err := setDefaultBridgePools(pools); err != nil {
+		return engine.Config{}, err
+	}
+
+	// A test may substitute its own host, store and ID. Otherwise all are zero.
+	fake, _ := cfg.Daemon.DriverCfg[substitute.Key].(substitute.Machine)
+	if cfg.Daemon.ClusterProvider != nil && nokernel.Selected(fake.Host) {
+		return engine.Config{}, nokernel.Unsupported("clusters")
+	}
+
+	d := &cfg.Daemon
+	out := engine.Config{Machine: fake.Host, Store: fake.Store, ID: fake.ID, LegacySubnets: true}
+	out.DataDir = d.DataDir
+	out.ExecRoot = d.ExecRoot
+	out.HostNamespace = d.HostNamespace
+	out.DefaultDriver = d.DefaultDriver
+	out.Bridge = bridgeOptions
+	out.Firewall = firewall(ctx, d.FirewallBackend, bridgeOptions)
+	out.AcceptMark = mark
+	out.AcceptMask = mask
+	out.AnnounceCount = configfile.EngineAnnounceCount(d.Announce.Count)
+	out.AnnounceInterval = d.Announce.Interval
+	out.NeverUse = neverUse
+	out.RotateKeys = d.RotateKeys
+	out.GossipMTU = d.NetworkControlPlaneMTU
+	out.DisableFastPath = d.DisableFastPath
+	out.Plugins = pluginOptions(cfg)
+	out.Transient = d.Transient
+	out.Sockets = cfg.DNSSockets
+	out.FlowCache = d.FlowCache
+	out.ConntrackLimit, _ = configfile.ConntrackLimit(d.ConntrackLimit).Parse()
+	out.DefaultNetworkOptions, _ = configfile.ParseNetworkOptions(d.DefaultNetworkOptions) // validated too
+	out.SetAddress(cfg.Cluster.Address)
+	for _, pool := range pools {
+		out.Pools = append(out.Pools, engine.Pool{Base: pool.Base, Size: pool.Size})
+	}
+
+	// Keep only the sandboxes that are listed as active. For Docker Engine, no list means that none is.
+	if active := cfg.ActiveSandboxes; active != nil || inEngine {
+		out.Keep = func(id string) bool {
+			_, isActive := active[id]
+			return isActive
+		}
+	}
+	return out, nil
 }
 
 // openStores opens the configured local and global datastores, and puts them in the engine's configuration. If the

@@ -28,34 +28,57 @@ func ParseConfig(tomlCfgFile string) (*Config, error) {
 	case err != nil:
 		return nil, types.BadRequestErrorf("%w", err)
 	}
-	c, d := newConfig(), &f.Daemon
-	c.Daemon.Debug, c.Daemon.Experimental, c.Daemon.Labels = d.Debug, d.Experimental, d.Labels
-	c.Daemon.DataDir, c.Daemon.ExecRoot, c.Daemon.HostNamespace = d.DataDir, d.ExecRoot, d.HostNamespace
-	c.Daemon.DefaultNetwork, c.Daemon.DefaultDriver = d.DefaultNetwork, d.DefaultDriver
-	c.Daemon.DefaultAddressPools, c.Daemon.NeverUse = d.DefaultAddressPools, d.NeverUse
-	c.Daemon.FirewallBackend, c.Daemon.AcceptMark = d.FirewallBackend, d.AcceptMark
-	c.Daemon.Announce = AnnounceCfg{Count: d.AnnounceCount, Interval: d.AnnounceInterval}
-	c.Daemon.RotateKeys, c.Daemon.DisableFastPath, c.Daemon.ConntrackLimit = d.RotateKeys, d.DisableFastPath, string(d.ConntrackLimit)
-	c.Daemon.DefaultNetworkOptions = d.DefaultNetworkOptions
-	c.Daemon.FlowCache = d.FlowCache
-	c.Cluster.Discovery, c.Cluster.Address, c.Cluster.Heartbeat = f.Cluster.Discovery, f.Cluster.Address, f.Cluster.Heartbeat
-	c.Orchestration, c.Dnet = f.Orchestration, f.Dnet
-	local, global := f.Scopes.Local.Client, f.Scopes.Global.Client
+
+	c := newConfig()
+	c.copySettings(f)
+
+	local := f.Scopes.Local.Client
+	global := f.Scopes.Global.Client
 	c.ProcessOptions(
 		OptionLocalKVProvider(local.Provider), OptionLocalKVProviderURL(local.Address),
 		OptionKVProvider(global.Provider), OptionKVProviderURL(global.Address),
 	)
-	c.LoadDefaultScopes(d.DataDir)
+	c.LoadDefaultScopes(f.Daemon.DataDir)
+
 	for scope, client := range map[string]configfile.Client{datastore.LocalScope: local, datastore.GlobalScope: global} {
-		config, err := client.TLS()
+		tlsConfig, err := client.TLS()
 		if err != nil {
 			return nil, types.BadRequestErrorf("configuration file %q: store of scope %q: %w", tomlCfgFile, scope, err)
 		}
-		if config != nil {
-			c.scope(scope).Client.Config = &datastore.StoreConfig{TLS: config}
+		if tlsConfig != nil {
+			c.scope(scope).Client.Config = &datastore.StoreConfig{TLS: tlsConfig}
 		}
 	}
 	return c, nil
+}
+
+// copySettings copies all of a file's settings into c, except for the stores.
+func (c *Config) copySettings(f *configfile.File) {
+	d := &f.Daemon
+	c.Daemon.Debug = d.Debug
+	c.Daemon.Experimental = d.Experimental
+	c.Daemon.Labels = d.Labels
+	c.Daemon.DataDir = d.DataDir
+	c.Daemon.ExecRoot = d.ExecRoot
+	c.Daemon.HostNamespace = d.HostNamespace
+	c.Daemon.DefaultNetwork = d.DefaultNetwork
+	c.Daemon.DefaultDriver = d.DefaultDriver
+	c.Daemon.DefaultAddressPools = d.DefaultAddressPools
+	c.Daemon.NeverUse = d.NeverUse
+	c.Daemon.FirewallBackend = d.FirewallBackend
+	c.Daemon.AcceptMark = d.AcceptMark
+	c.Daemon.Announce = AnnounceCfg{Count: d.AnnounceCount, Interval: d.AnnounceInterval}
+	c.Daemon.RotateKeys = d.RotateKeys
+	c.Daemon.DisableFastPath = d.DisableFastPath
+	c.Daemon.ConntrackLimit = string(d.ConntrackLimit)
+	c.Daemon.DefaultNetworkOptions = d.DefaultNetworkOptions
+	c.Daemon.FlowCache = d.FlowCache
+
+	c.Cluster.Discovery = f.Cluster.Discovery
+	c.Cluster.Address = f.Cluster.Address
+	c.Cluster.Heartbeat = f.Cluster.Heartbeat
+	c.Orchestration = f.Orchestration
+	c.Dnet = f.Dnet
 }
 
 // Validate returns all problems in the configuration as one types.BadRequestError, or nil. It changes nothing and reads
@@ -63,21 +86,32 @@ func ParseConfig(tomlCfgFile string) (*Config, error) {
 func (c *Config) Validate() error {
 	d := &c.Daemon
 	daemon := configfile.Daemon{
-		DataDir: d.DataDir, ExecRoot: d.ExecRoot, HostNamespace: d.HostNamespace, DefaultNetwork: d.DefaultNetwork, DefaultDriver: d.DefaultDriver,
-		DefaultAddressPools: d.DefaultAddressPools, NeverUse: d.NeverUse, FirewallBackend: d.FirewallBackend, AcceptMark: d.AcceptMark,
+		DataDir:               d.DataDir,
+		ExecRoot:              d.ExecRoot,
+		HostNamespace:         d.HostNamespace,
+		DefaultNetwork:        d.DefaultNetwork,
+		DefaultDriver:         d.DefaultDriver,
+		DefaultAddressPools:   d.DefaultAddressPools,
+		NeverUse:              d.NeverUse,
+		FirewallBackend:       d.FirewallBackend,
+		AcceptMark:            d.AcceptMark,
 		DefaultNetworkOptions: d.DefaultNetworkOptions,
-		AnnounceCount:         d.Announce.Count, AnnounceInterval: d.Announce.Interval, RotateKeys: d.RotateKeys, ConntrackLimit: configfile.ConntrackLimit(d.ConntrackLimit),
+		AnnounceCount:         d.Announce.Count,
+		AnnounceInterval:      d.Announce.Interval,
+		RotateKeys:            d.RotateKeys,
+		ConntrackLimit:        configfile.ConntrackLimit(d.ConntrackLimit),
 	}
-	found := slices.Concat(c.problems, daemon.Check(), c.Dnet.Check())
+
+	problems := slices.Concat(c.problems, daemon.Check(), c.Dnet.Check())
 	for _, folder := range slices.Concat(d.Plugins.SocketFolders, d.Plugins.SpecFolders) {
-		found = append(found, configfile.CheckPath("plugin folder", folder))
+		problems = append(problems, configfile.CheckPath("plugin folder", folder))
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Scopes)) {
 		if scope := c.Scopes[name]; scope != nil && *scope != (datastore.ScopeCfg{}) {
-			found = append(found, configfile.Client{Provider: scope.Client.Provider, Address: scope.Client.Address}.Check(name))
+			problems = append(problems, configfile.Client{Provider: scope.Client.Provider, Address: scope.Client.Address}.Check(name))
 		}
 	}
-	return badRequest(found.Err())
+	return badRequest(problems.Err())
 }
 
 func badRequest(err error) error {

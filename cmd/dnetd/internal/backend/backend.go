@@ -45,22 +45,33 @@ func Open(ctx context.Context, f *configfile.File, configure func(*engine.Config
 	return e, nil
 }
 
+// engineConfig translates the configuration file into the engine's configuration. It also opens the node discovery and
+// the stores that the file names.
 func engineConfig(f *configfile.File) (engine.Config, error) {
 	d := &f.Daemon
 	out := engine.Config{
-		DataDir: d.DataDir, ExecRoot: d.ExecRoot, HostNamespace: d.HostNamespace, DefaultDriver: d.DefaultDriver,
-		Firewall:      d.FirewallBackend,
-		AnnounceCount: configfile.EngineAnnounceCount(d.AnnounceCount), AnnounceInterval: d.AnnounceInterval,
-		RotateKeys: d.RotateKeys, DisableFastPath: d.DisableFastPath, FlowCache: d.FlowCache, Bridge: bridgeOptions(&f.Dnet),
+		DataDir:          d.DataDir,
+		ExecRoot:         d.ExecRoot,
+		HostNamespace:    d.HostNamespace,
+		DefaultDriver:    d.DefaultDriver,
+		Firewall:         d.FirewallBackend,
+		AnnounceCount:    configfile.EngineAnnounceCount(d.AnnounceCount),
+		AnnounceInterval: d.AnnounceInterval,
+		RotateKeys:       d.RotateKeys,
+		DisableFastPath:  d.DisableFastPath,
+		FlowCache:        d.FlowCache,
+		Bridge:           bridgeOptions(&f.Dnet),
 	}
-	pools, never, err := configfile.ParsePools(d.DefaultAddressPools, d.NeverUse)
+
+	pools, neverUse, err := configfile.ParsePools(d.DefaultAddressPools, d.NeverUse)
 	if err != nil {
 		return out, err
 	}
 	for _, pool := range pools {
 		out.Pools = append(out.Pools, engine.Pool(pool))
 	}
-	out.NeverUse = never
+	out.NeverUse = neverUse
+
 	if out.DefaultNetworkOptions, err = configfile.ParseNetworkOptions(d.DefaultNetworkOptions); err != nil {
 		return out, err
 	}
@@ -70,6 +81,7 @@ func engineConfig(f *configfile.File) (engine.Config, error) {
 	if out.ConntrackLimit, err = d.ConntrackLimit.Parse(); err != nil {
 		return out, err
 	}
+
 	out.SetAddress(f.Cluster.Address)
 	if out.ServiceMask, err = configfile.ParseServiceMask(f.Dnet.ServiceMask); err != nil {
 		return out, err
@@ -80,24 +92,37 @@ func engineConfig(f *configfile.File) (engine.Config, error) {
 	if f.Dnet.DNS != "" {
 		out.DNS, _ = netip.ParseAddr(f.Dnet.DNS) // cannot fail: the configuration has been validated
 	}
+
 	if f.Cluster.Discovery != "" {
 		options := engine.NodeOptions{Self: f.Cluster.Address, Heartbeat: time.Duration(f.Cluster.Heartbeat) * time.Second}
 		if out.Nodes, err = engine.OpenNodes(f.Cluster.Discovery, options); err != nil {
 			return out, cnm.Wrap("node discovery", err)
 		}
 	}
-	local, global := f.Scopes.Local.Client, f.Scopes.Global.Client
-	options, err := storeOptions(local)
-	if err == nil {
-		err = out.SetStore(local.Provider, local.Address, options)
+
+	err = configureStores(&out, f.Scopes.Local.Client, f.Scopes.Global.Client)
+	return out, err
+}
+
+// configureStores sets the engine's local store, and opens the global-scope store if one is configured.
+func configureStores(config *engine.Config, local, global configfile.Client) error {
+	localOptions, err := storeOptions(local)
+	if err != nil {
+		return err
 	}
-	if err != nil || global.Provider == "" {
-		return out, err
+	if err := config.SetStore(local.Provider, local.Address, localOptions); err != nil {
+		return err
 	}
-	if options, err = storeOptions(global); err == nil {
-		out.Shared, err = engine.OpenStore(global.Provider, global.Address, options)
+	if global.Provider == "" {
+		return nil
 	}
-	return out, cnm.Wrap("global-scope store", err)
+
+	globalOptions, err := storeOptions(global)
+	if err != nil {
+		return cnm.Wrap("global-scope store", err)
+	}
+	config.Shared, err = engine.OpenStore(global.Provider, global.Address, globalOptions)
+	return cnm.Wrap("global-scope store", err)
 }
 
 // bridgeOptions translates the daemon's settings into the bridge driver's options.

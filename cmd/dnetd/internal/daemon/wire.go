@@ -19,28 +19,26 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/containerstate"
 )
 
-// handler returns the REST API handler for a session's engine.
+// handler returns the REST API handler for a session's engine. It also starts answering other hosts' requests.
 func (d *daemon) handler(s *session) *httpserver.Server {
-	o := diag.Options{Engine: s.engine, Version: d.options.Version, DefaultNetwork: d.config.Daemon.DefaultNetwork, Settings: d.config, Cluster: d.cluster.Health}
-	o.Members, o.Forks, o.Disk = d.cluster.Members, d.cluster.Forks, new(diag.DiskProbe)
-	o.Answers = d.cluster.Answers
-	o.Database, _ = os.Stat(s.engine.Inside().Config.StorePath) // nil if the records are in another store
-	o.Program, o.Started = d.program, s.started
-	containers := runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Containers: d.docker, Podman: cnm.PodmanSocket}
-	o.Strays = func(ctx context.Context) ([]string, error) { return runtimes.Strays(ctx, containers) }
-	o.Inspect = func(ctx context.Context, q containerstate.Query) containerstate.Description {
-		return runtimes.ContainerState(ctx, containers, q)
-	}
-	if catalog := d.dockerAPI.catalog; catalog != nil {
-		o.Unlisted = func() []string { return catalog.Omitted(s.engine.View()) }
-	}
+	o := d.diagOptions(s)
+	e := s.engine
+
 	server := httpserver.New(httpserver.Options{
-		Engine: s.engine, Version: d.options.Version, Started: s.started, Kernel: kernel.Release(), DockerAPI: d.dockerAPI.path,
-		DefaultNetwork: d.config.Daemon.DefaultNetwork, Labels: func() []string { return *d.labels.Load() }, Lifetimes: s.life, Membership: d.cluster, Log: d.log,
-		Describe:      d.containerd().Describe,
-		CheckRollback: func(context.Context) ([]httpapi.Finding, error) { return d.checkRollback(containers.Engine), nil },
-		Doctor:        func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.Doctor(ctx, o) },
-		CheckFirewall: func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.CheckFirewall(ctx, o) },
+		Engine:         s.engine,
+		Version:        d.options.Version,
+		Started:        s.started,
+		Kernel:         kernel.Release(),
+		DockerAPI:      d.dockerAPI.path,
+		DefaultNetwork: d.config.Daemon.DefaultNetwork,
+		Labels:         func() []string { return *d.labels.Load() },
+		Lifetimes:      s.life,
+		Membership:     d.cluster,
+		Log:            d.log,
+		Describe:       d.containerd().Describe,
+		CheckRollback:  func(context.Context) ([]httpapi.Finding, error) { return d.checkRollback(e), nil },
+		Doctor:         func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.Doctor(ctx, o) },
+		CheckFirewall:  func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.CheckFirewall(ctx, o) },
 		CheckClusterPorts: func(ctx context.Context, from []netip.Addr) ([]httpapi.Finding, error) {
 			return doctor.CheckClusterPorts(ctx, o, from)
 		},
@@ -55,9 +53,39 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		},
 		Dump:    func(ctx context.Context, to io.Writer) error { return bundle.Dump(ctx, o, to) },
 		State:   func() any { return bundle.State(s.engine) },
-		Metrics: metrics.Handler(o), Health: newHealth(s.engine).check,
+		Metrics: metrics.Handler(o),
+		Health:  newHealth(s.engine).check,
 	})
+
 	doctor.AnswerHosts(o)
 	server.AnswerHosts()
 	return server
+}
+
+// diagOptions returns the data sources that diagnostics such as "dnet doctor" use for a session's engine.
+func (d *daemon) diagOptions(s *session) diag.Options {
+	o := diag.Options{
+		Engine:         s.engine,
+		Version:        d.options.Version,
+		DefaultNetwork: d.config.Daemon.DefaultNetwork,
+		Settings:       d.config,
+		Cluster:        d.cluster.Health,
+	}
+	o.Members = d.cluster.Members
+	o.Forks = d.cluster.Forks
+	o.Disk = new(diag.DiskProbe)
+	o.Answers = d.cluster.Answers
+	o.Database, _ = os.Stat(s.engine.Inside().Config.StorePath) // nil if the records are in another store
+	o.Program = d.program
+	o.Started = s.started
+
+	containers := runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Containers: d.docker, Podman: cnm.PodmanSocket}
+	o.Strays = func(ctx context.Context) ([]string, error) { return runtimes.Strays(ctx, containers) }
+	o.Inspect = func(ctx context.Context, q containerstate.Query) containerstate.Description {
+		return runtimes.ContainerState(ctx, containers, q)
+	}
+	if catalog := d.dockerAPI.catalog; catalog != nil {
+		o.Unlisted = func() []string { return catalog.Omitted(s.engine.View()) }
+	}
+	return o
 }

@@ -35,42 +35,54 @@ func (r report) add(level, fix, format string, values ...any) {
 // CheckRollback lists the problems with downgrading this host to the previous release. It reports an error for something
 // that the previous release would refuse, or that could not be checked.
 func CheckRollback(h Host) []httpapi.Finding {
-	r := make(report)
+	findings := make(report)
 	if settings, path, err := h.Settings(); err != nil {
-		r.add(httpapi.LevelError, "correct the file", "not checked: the configuration: %v", err)
+		findings.add(httpapi.LevelError, "correct the file", "not checked: the configuration: %v", err)
 	} else if settings.Daemon.DefaultNetworkOptions != nil {
-		r.add(httpapi.LevelError, "remove it; existing networks keep their options",
+		findings.add(httpapi.LevelError, "remove it; existing networks keep their options",
 			"%s has the setting defaultnetworkoptions, with which %s does not start", path, previous)
 	}
+
 	if shared := h.Engine.Shared; shared != nil && (!shared.Synced() || shared.Failing()) {
-		r.add(httpapi.LevelError, "restore quorum first; see dnet doctor", "not checked: the cluster's current services, because its store does not answer")
+		findings.add(httpapi.LevelError, "restore quorum first; see dnet doctor",
+			"not checked: the cluster's current services, because its store does not answer")
 	}
+
 	v := h.Engine.View()
 	for _, n := range v.Networks() {
-		r.require(fmt.Sprintf("network %q", n.Name), n.Requirements())
-		if _, given := n.Options[cnm.OptRoutes]; given && n.Scope != cnm.Global { // Requirements covers cluster networks
-			r.add(httpapi.LevelError, "create the network again without them", "network %q has static routes, which %s does not support", n.Name, previous)
-		}
-		for _, ep := range v.EndpointsOf(n.ID) {
-			name := ep.Name
-			if sb := v.Sandbox(ep.SandboxID); sb != nil {
-				name = sb.Called()
-			}
-			r.service(n, name, ep.IngressPorts, ep.ServiceOptions)
-		}
-		for _, ep := range h.Engine.Elsewhere(n.ID) {
-			r.service(n, cmp.Or(cnm.RemoteName(ep), ep.Container, ep.Name), ep.IngressPorts, ep.ServiceOptions)
-		}
+		findings.checkNetwork(h.Engine, v, n)
 	}
-	if len(r) == 0 {
-		r.add(httpapi.LevelOK, "", "no setting or record stands in the way of %s", previous)
+
+	if len(findings) == 0 {
+		findings.add(httpapi.LevelOK, "", "no setting or record stands in the way of %s", previous)
 	}
-	return slices.SortedFunc(maps.Keys(r), func(a, b httpapi.Finding) int {
+	return slices.SortedFunc(maps.Keys(findings), func(a, b httpapi.Finding) int {
 		return cmp.Compare(a.Message, b.Message)
 	})
 }
 
-func (r report) require(subject string, all []cnm.Requirement) {
+// checkNetwork adds an error for each feature that the previous release lacks, and that a network or its endpoints on
+// any host use.
+func (r report) checkNetwork(e engine.Inside, v *cnm.View, n *cnm.Network) {
+	r.checkRequirements(fmt.Sprintf("network %q", n.Name), n.Requirements())
+	if _, given := n.Options[cnm.OptRoutes]; given && n.Scope != cnm.Global { // Requirements covers cluster networks
+		r.add(httpapi.LevelError, "create the network again without them",
+			"network %q has static routes, which %s does not support", n.Name, previous)
+	}
+
+	for _, ep := range v.EndpointsOf(n.ID) {
+		name := ep.Name
+		if sb := v.Sandbox(ep.SandboxID); sb != nil {
+			name = sb.Called()
+		}
+		r.checkService(n, name, ep.IngressPorts, ep.ServiceOptions)
+	}
+	for _, ep := range e.Elsewhere(n.ID) {
+		r.checkService(n, cmp.Or(cnm.RemoteName(ep), ep.Container, ep.Name), ep.IngressPorts, ep.ServiceOptions)
+	}
+}
+
+func (r report) checkRequirements(subject string, all []cnm.Requirement) {
 	for _, needed := range all {
 		if needed.Format > previousFormat {
 			r.add(httpapi.LevelError, "remove it from the service or network, and from the labels and files that ask for it",
@@ -79,8 +91,8 @@ func (r report) require(subject string, all []cnm.Requirement) {
 	}
 }
 
-// service checks a service, or a backend that publishes a service's ports.
-func (r report) service(n *cnm.Network, name string, ports []cnm.PortBinding, options cnm.ServiceOptions) {
+// checkService checks a service, or a backend that publishes a service's ports.
+func (r report) checkService(n *cnm.Network, name string, ports []cnm.PortBinding, options cnm.ServiceOptions) {
 	subject := fmt.Sprintf("%q on network %q", name, n.Name)
-	r.require(subject, append(cnm.PortRequirements(ports), cnm.ServiceRequirements(options)...))
+	r.checkRequirements(subject, append(cnm.PortRequirements(ports), cnm.ServiceRequirements(options)...))
 }

@@ -153,7 +153,7 @@ func TestCheckRollback(t *testing.T) {
 
 func TestRollbackRefusesANewerFormat(t *testing.T) {
 	r := make(report)
-	r.require("network n", []cnm.Requirement{{Format: previousFormat, Option: "old"}, {Format: previousFormat + 1, Option: "new"}})
+	r.checkRequirements("network n", []cnm.Requirement{{Format: previousFormat, Option: "old"}, {Format: previousFormat + 1, Option: "new"}})
 	got := slices.Collect(maps.Keys(r))
 	if len(got) != 1 || got[0].Level != httpapi.LevelError || !strings.Contains(got[0].Message, "network n has new") {
 		t.Errorf("got %+v, want one error about the new option", got)
