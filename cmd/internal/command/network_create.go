@@ -152,7 +152,11 @@ func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 			n.IPv6Conf = append(n.IPv6Conf, p.body)
 		}
 	}
-	return n, f.resolveIPFamilies(&n)
+
+	if err := f.resolveIPFamilies(&n); err != nil {
+		return n, err
+	}
+	return n, nil
 }
 
 // driverOptions merges --opt with the flags that stand for a driver option.
