@@ -34,19 +34,21 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 	if err := a.TransferServices(ctx); err != nil {
 		return err
 	}
+
+	const force, localOnly = true, true
 	networks, endpoints := a.clusterNetworks()
 	for _, ep := range endpoints {
-		if ep.Balanced {
+		if ep.Balanced { // the endpoint is a service
 			err = a.core.ForgetService(ctx, ep.ID)
 		} else {
-			err = a.core.DeleteEndpoint(ctx, ep, true)
+			err = a.core.DeleteEndpoint(ctx, ep, force)
 		}
 		if err != nil && !errors.Is(err, cnm.NotFound) {
 			return cnm.Wrap(fmt.Sprintf("delete endpoint %q", ep.Name), err)
 		}
 	}
 	for _, n := range networks {
-		if err := a.core.DeleteNetwork(ctx, n.ID, true); err != nil && !errors.Is(err, cnm.NotFound) {
+		if err := a.core.DeleteNetwork(ctx, n.ID, localOnly); err != nil && !errors.Is(err, cnm.NotFound) {
 			return cnm.Wrap(fmt.Sprintf("forget network %q", n.Name), err)
 		}
 	}
@@ -56,23 +58,25 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 // MayLeave returns an error if this host still has endpoints on cluster networks. A service's endpoint does not count
 // if another host can take the service over.
 func (a *Agent) MayLeave() error {
-	_, all := a.clusterNetworks()
-	var left []*cnm.Endpoint
-	for _, ep := range all {
+	_, endpoints := a.clusterNetworks()
+	var blocking []*cnm.Endpoint
+	for _, ep := range endpoints {
 		if isDeclared(ep) && a.isWorker() {
 			return errWorkerManages(ep)
 		}
-		if !ep.Balanced || !a.hasHeir() {
-			left = append(left, ep)
+		transferableService := ep.Balanced && a.hasHeir()
+		if !transferableService {
+			blocking = append(blocking, ep)
 		}
 	}
-	if len(left) > 0 {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("%d endpoints of this host are on cluster networks, such as %q; delete them first", len(left), left[0].Name))
+	if len(blocking) > 0 {
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("%d endpoints of this host are on cluster networks, such as %q; delete them first", len(blocking), blocking[0].Name))
 	}
 	return nil
 }
 
-// errWorkerManages is the refusal for a worker that has inherited a declared service from a host of an earlier release.
+// errWorkerManages returns the error for a worker host that cannot leave because it manages a declared (explicitly
+// created) service. A worker may not transfer such a service, but may have got it from a host of an earlier release.
 func errWorkerManages(service *cnm.Endpoint) error {
 	return cnm.E("", cnm.Forbidden, fmt.Errorf(
 		`this worker manages service %q, and cannot hand it over; first remove this host with "dnet cluster rm --force" on an administrator host`,
@@ -111,7 +115,7 @@ func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) erro
 			a.options.Log.Warn("cannot take over a service of a removed host; retrying", "error", err)
 		}
 	}
-	if err != nil {
+	if err != nil { // checked only now, because PassServices may have transferred some services before it failed
 		return err
 	}
 

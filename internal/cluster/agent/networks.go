@@ -18,38 +18,44 @@ import (
 func (a *Agent) syncNetworks(ctx context.Context) error {
 	a.following.Lock()
 	defer a.following.Unlock()
-	there := a.Table.Networks()
-	if a.left || there == nil || a.Table.Failing() {
+	stored := a.Table.Networks()
+	if a.left || stored == nil || a.Table.Failing() {
 		return nil // a.Table queues another sync when the cluster store is reachable again
 	}
 	defer a.markMatched()
+
+	// First resolve the changes that the daemon's previous run left incomplete.
 	for len(a.unsettled) > 0 {
-		if err := a.settle(ctx, a.unsettled[0]); errors.Is(err, cnm.Conflict) || a.Table.Failing() {
+		if err := a.resolveInterruptedChange(ctx, a.unsettled[0]); errors.Is(err, cnm.Conflict) || a.Table.Failing() {
 			return core.ErrPending
 		}
 		a.unsettled = a.unsettled[1:] // ignore other errors here: the outbox (the retry queue) reports them
 	}
+
 	var errs []error
-	var pending error
-	note := func(name string, err error) {
+	var pending error // core.ErrPending if the queue should retry without reporting a failure
+	recordResult := func(name string, err error) {
 		if errors.Is(err, cnm.Conflict) || (err != nil && a.Table.Failing()) {
 			pending = core.ErrPending
 		} else {
 			errs = append(errs, cnm.Wrap(fmt.Sprintf("network %q", name), err))
 		}
 	}
-	own, _ := a.clusterNetworks()
-	for _, n := range own { // handle deleted networks first, because a new network may reuse a deleted one's name or subnet
-		if _, exists := there[n.ID]; !exists {
-			note(n.Name, a.missing(ctx, n.ID))
+
+	localNetworks, _ := a.clusterNetworks()
+	for _, n := range localNetworks { // handle deleted networks first, because a new network may reuse a deleted one's name or subnet
+		if _, exists := stored[n.ID]; !exists {
+			recordResult(n.Name, a.missing(ctx, n.ID))
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(there)) {
-		switch n, copied := there[id], a.core.View().Network(id); {
-		case copied == nil:
-			note(cmp.Or(n, &cnm.Network{Name: id}).Name, a.copyNetwork(ctx, id))
-		case n == nil || !cnm.SamePolicies(n, copied):
-			note(copied.Name, a.syncPolicies(ctx, id))
+
+	// Copy new networks, and update changed policies. n is nil if the stored record cannot be decoded.
+	for _, id := range slices.Sorted(maps.Keys(stored)) {
+		switch n, localCopy := stored[id], a.core.View().Network(id); {
+		case localCopy == nil:
+			recordResult(cmp.Or(n, &cnm.Network{Name: id}).Name, a.copyNetwork(ctx, id))
+		case n == nil || !cnm.SamePolicies(n, localCopy):
+			recordResult(localCopy.Name, a.syncPolicies(ctx, id))
 		}
 	}
 	a.claims.Changed()
@@ -171,26 +177,35 @@ func (a *Agent) Deliver(ctx context.Context, m *cnm.Message) error {
 	}
 	a.following.Lock()
 	defer a.following.Unlock()
-	return a.settle(ctx, m)
+	return a.resolveInterruptedChange(ctx, m)
 }
 
-func (a *Agent) settle(ctx context.Context, m *cnm.Message) error {
+// resolveInterruptedChange makes the cluster store agree with this host after a network change that may have reached
+// only one of the two. The outbox message m describes the change. An interrupted creation or deletion is undone in the
+// cluster store, and an interrupted policy change is completed there.
+func (a *Agent) resolveInterruptedChange(ctx context.Context, m *cnm.Message) error {
 	id := m.Network.ID
 	if m.Claim == cnm.ClaimCreate {
 		return a.withdraw(ctx, m.Network)
 	}
 	return a.core.WithNetwork(ctx, id, func(n *cnm.Network) error {
 		stored, err := a.Table.ReadNetwork(ctx, id)
+		if err != nil {
+			return err
+		}
+
 		switch {
-		case err != nil:
 		case m.Claim == cnm.ClaimDelete && stored == nil:
-			err = a.reclaim(ctx, n)
-		case m.Claim == cnm.ClaimPolicies && stored != nil && n.PolicyRevision == m.Network.PolicyRevision && stored.PolicyRevision == n.PolicyRevision-1:
-			if cnm.IncludesPolicyChanges(n, stored) { // otherwise syncPolicies merges the two
-				err = a.Table.ChangePolicies(ctx, stored.PolicyRevision, n)
+			return a.reclaim(ctx, n)
+		case m.Claim == cnm.ClaimPolicies && stored != nil:
+			committedLocally := n.PolicyRevision == m.Network.PolicyRevision
+			storeIsOneBehind := stored.PolicyRevision == n.PolicyRevision-1
+			// If the store has changes that n lacks, syncPolicies merges the two instead.
+			if committedLocally && storeIsOneBehind && cnm.IncludesPolicyChanges(n, stored) {
+				return a.Table.ChangePolicies(ctx, stored.PolicyRevision, n)
 			}
 		}
-		return err
+		return nil
 	})
 }
 

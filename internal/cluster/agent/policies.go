@@ -27,6 +27,7 @@ func (a *Agent) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Netw
 		cnm.RecordPolicyChanges(p.Was, p.Is, time.Now())
 	}
 
+	// If the process dies before the write, this outbox message makes the next run complete it.
 	m := &cnm.Message{Claim: cnm.ClaimPolicies, Network: &cnm.Network{ID: p.Is.ID, Name: p.Is.Name, PolicyRevision: p.Is.PolicyRevision}}
 	c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})
 	c.BeforePublish(func(ctx context.Context) error {
@@ -48,29 +49,31 @@ func (a *Agent) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Netw
 // administrator host writes them to the store again.
 func (a *Agent) syncPolicies(ctx context.Context, id string) error {
 	var stored, merged *cnm.Network
-	var lost []string
+	var lostChanges []string
 	err := a.core.TakePolicies(ctx, id, func(own *cnm.Network) (_ *cnm.Network, err error) {
 		if stored, err = a.Table.ReadNetwork(ctx, id); stored == nil {
 			return nil, err
 		}
-		merged, lost = cnm.MergePolicies(own, stored)
+		merged, lostChanges = cnm.MergePolicies(own, stored)
 		return merged, nil
 	})
-	if err != nil || merged == stored || a.isWorker() {
+	storeHasAllChanges := merged == stored // MergePolicies returns stored itself if it adds nothing
+	if err != nil || storeHasAllChanges || a.isWorker() {
 		return unlessDeleted(id, err)
 	}
 
 	if err := a.Table.ChangePolicies(ctx, stored.PolicyRevision, merged); err != nil {
 		return err
 	}
-	if len(lost) > 0 {
-		a.options.Log.Warn("the cluster store had lost policy changes, which this host has published again", "changes", lost)
+	if len(lostChanges) > 0 {
+		a.options.Log.Warn("the cluster store had lost policy changes, which this host has published again", "changes", lostChanges)
 	}
 	return nil
 }
 
-// readPolicies reads a network from the cluster store, and passes it to requirePolicies.
-func (a *Agent) readPolicies(ctx context.Context, c *cnm.Change, id string) error {
+// fetchAndApplyPolicies reads a network's policies from the cluster store, and applies them on this host before the
+// change c starts a container in the network. It does nothing if the network's record is missing or cannot be decoded.
+func (a *Agent) fetchAndApplyPolicies(ctx context.Context, c *cnm.Change, id string) error {
 	own := a.core.View().Network(id)
 	stored, err := a.Table.ReadPolicies(ctx, id)
 	if stored == nil {
@@ -79,13 +82,14 @@ func (a *Agent) readPolicies(ctx context.Context, c *cnm.Change, id string) erro
 	return a.requirePolicies(ctx, c, own, stored)
 }
 
-// requirePolicies brings a network's policies up to date before the change c starts a container in it. The record stored
-// must have been read from the cluster store after own was read from this host.
+// requirePolicies brings a network's policies up to date before the change c starts a container in it. own is this
+// host's record of the network, and stored is the cluster store's. The caller must have read own first.
 func (a *Agent) requirePolicies(ctx context.Context, c *cnm.Change, own, stored *cnm.Network) error {
 	if own == nil || cnm.HasStoredPolicies(own, stored) {
 		return nil
 	}
-	if slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return p.Is != nil && p.Is.ID == own.ID }) {
+	editsNetwork := func(p cnm.Pair[cnm.Network]) bool { return p.Is != nil && p.Is.ID == own.ID }
+	if slices.ContainsFunc(c.Networks, editsNetwork) {
 		return cnm.E("", cnm.Conflict, errors.New("another host has just changed the network's policies; try again"))
 	}
 
@@ -94,7 +98,8 @@ func (a *Agent) requirePolicies(ctx context.Context, c *cnm.Change, own, stored 
 	defer cancel()
 
 	err := a.core.TakePolicies(ctx, own.ID, func(current *cnm.Network) (_ *cnm.Network, err error) {
-		if !cnm.SamePolicies(current, own) && !cnm.HasStoredPolicies(current, stored) { // either may be the newer one
+		changedMeanwhile := !cnm.SamePolicies(current, own)
+		if changedMeanwhile && !cnm.HasStoredPolicies(current, stored) { // stored may be outdated too, so reread it
 			if stored, err = a.Table.ReadNetwork(ctx, own.ID); stored == nil {
 				return nil, err
 			}

@@ -25,13 +25,14 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 		var err error
 		switch {
 		case (p.Is != nil && p.Is.Scope != cnm.Global) || (p.Was != nil && p.Was.Scope != cnm.Global):
-		case p.Was == nil:
+			// A single-host network has no record in the cluster store.
+		case p.Was == nil: // created
 			err = a.options.Outbox.Make(ctx, u, c, outbox.Call{
 				Do:   func(ctx context.Context) error { return a.Table.ClaimNetwork(ctx, p.Is) },
 				Undo: func(ctx context.Context) error { return a.Table.ReleaseNetwork(ctx, p.Is) },
 				Open: outbox.IsAway, Back: &cnm.Message{Claim: cnm.ClaimCreate, Network: p.Is},
 			})
-		case p.Is == nil:
+		case p.Is == nil: // deleted
 			err = a.options.Outbox.Make(ctx, u, c, outbox.Call{
 				Do:   func(ctx context.Context) error { return a.Table.ReleaseNetwork(ctx, p.Was) },
 				Undo: func(ctx context.Context) error { defer a.Table.SyncAll(); return a.Table.ClaimNetwork(ctx, p.Was) },
@@ -44,17 +45,18 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 			return err
 		}
 	}
+
 	after := v.With(c)
 	a.changeServices(u, v, c)
 	if err := a.checkUnused(ctx, after, c); err != nil {
 		return err
 	}
 
-	checked := make(map[string]bool)
-	if err := a.reserveEndpoints(ctx, u, after, c, checked); err != nil || a.options.Transient {
+	policiesUpdated := make(map[string]bool) // by network ID; reserveEndpoints fills it for catchUp
+	if err := a.reserveEndpoints(ctx, u, after, c, policiesUpdated); err != nil || a.options.Transient {
 		return err
 	}
-	return a.catchUp(ctx, u, after, c, checked)
+	return a.catchUp(ctx, u, after, c, policiesUpdated)
 }
 
 // catchUp waits until the local copy of the cluster store is up to date, if the change attaches this host's first
@@ -62,28 +64,37 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 // permissions of its previous container. It also waits if the copy shows the container's address on another host: the
 // other hosts reuse addresses without this host's acknowledgement while it is down.
 //
-// It also updates the network's policies, unless checked has the network's ID.
-func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change, checked map[string]bool) error {
+// It also updates the network's policies, unless policiesUpdated has the network's ID.
+func (a *Agent) catchUp(
+	ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change, policiesUpdated map[string]bool,
+) error {
 	for _, p := range c.Endpoints {
 		if !cnm.Joins(p) {
 			continue
 		}
 		n := after.Network(p.Is.NetworkID)
 		clusterOverlay := isGlobal(n) && n.TunnelID != 0 && !n.Dynamic
-		if !clusterOverlay || (a.Table.Awaited(n.ID) && !a.heldElsewhere(p.Is)) {
+		if !clusterOverlay {
 			continue
 		}
-		if p.Was != nil {
+		copyIsCurrent := a.Table.Awaited(n.ID) && !a.heldElsewhere(p.Is)
+		if copyIsCurrent {
+			continue
+		}
+
+		if p.Was != nil { // a new endpoint was marked when its name was claimed
 			var err error
-			if checked[n.ID], err = a.markStarting(ctx, u, c, p.Is); err != nil {
+			if policiesUpdated[n.ID], err = a.markStarting(ctx, u, c, p.Is); err != nil {
 				return err
 			}
 		}
+
 		err := a.Table.CatchUp(ctx, n.ID)
-		if err == nil && !checked[n.ID] { // quorum has just returned
-			err = a.readPolicies(ctx, c, n.ID)
+		if err == nil && !policiesUpdated[n.ID] { // quorum has just returned
+			err = a.fetchAndApplyPolicies(ctx, c, n.ID)
 		}
 		if errors.Is(err, cnm.Unavailable) && !a.heldElsewhere(p.Is) {
+			// Without quorum, let the container start, but block other hosts' traffic until the copy has caught up.
 			err = a.claims.Isolate(ctx, n.ID)
 		}
 		if err == nil {
@@ -96,8 +107,9 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 	return nil
 }
 
-// markStarting marks an existing endpoint as starting. It reports whether it has also brought the network's policies up to
-// date.
+// markStarting records in the cluster store that an existing endpoint's container is starting. That write also returns
+// the network's current policies, which markStarting applies. The result is false if it did not get them, as without
+// quorum.
 func (a *Agent) markStarting(ctx context.Context, u *undo.Stack, c *cnm.Change, ep *cnm.Endpoint) (bool, error) {
 	own := a.core.View().Network(ep.NetworkID)
 	stored, release, err := a.Table.MarkStarting(ctx, ep)
@@ -153,24 +165,29 @@ func (a *Agent) mayEditService(ctx context.Context, p cnm.Pair[cnm.Endpoint]) er
 	return err
 }
 
-// reserveEndpoints claims the names of new and renamed endpoints. A new endpoint's claim also returns the policies of its
-// network, which are applied. The IDs of those networks are added to checked.
-func (a *Agent) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change, checked map[string]bool) error {
-	var gone []*cnm.Endpoint
-	created := false
+// reserveEndpoints claims the names of new and renamed endpoints in the cluster store, checks that this host may edit
+// the changed services, and schedules the release of deleted endpoints' names.
+//
+// Claiming a new endpoint also updates its network's policies. The network's ID is then added to policiesUpdated.
+func (a *Agent) reserveEndpoints(
+	ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change, policiesUpdated map[string]bool,
+) error {
+	var deleted []*cnm.Endpoint
+	createdService := false
 	for _, p := range c.Endpoints {
 		if p.Is == nil {
 			if isGlobal(after.Network(p.Was.NetworkID)) {
-				gone = append(gone, p.Was)
+				deleted = append(deleted, p.Was)
 			}
 			continue
 		}
+
 		var release func()
 		var err error
 		switch n := after.Network(p.Is.NetworkID); {
-		case n.Scope != cnm.Global:
+		case n.Scope != cnm.Global: // a single-host network needs no claim
 		case p.Was == nil:
-			release, checked[n.ID], err = a.claimEndpoint(ctx, u, c, n, p.Is)
+			release, policiesUpdated[n.ID], err = a.claimEndpoint(ctx, u, c, n, p.Is)
 		case p.Was.Name != p.Is.Name:
 			release, err = a.Table.Rename(ctx, u, n.ID, p.Is.ID, p.Was.Name, p.Is.Name)
 		case p.Is.Balanced && p.Is != p.Was:
@@ -182,19 +199,28 @@ func (a *Agent) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.
 		if release != nil {
 			c.AfterPublish(release)
 		}
-		created = created || (p.Was == nil && isDeclared(p.Is) && release != nil)
+		if p.Was == nil && isDeclared(p.Is) && release != nil {
+			createdService = true
+		}
 	}
-	if len(gone) > 0 {
-		c.AfterUnlock(func(ctx context.Context) { a.Table.ReleaseEndpoints(ctx, gone) })
+
+	if len(deleted) > 0 {
+		c.AfterUnlock(func(ctx context.Context) { a.Table.ReleaseEndpoints(ctx, deleted) })
 	}
-	if created { // write the service to the cluster store now, so that it survives if this host fails right after the command; a failed write is retried
+	if createdService {
+		// Write the service to the cluster store now, so that it survives if this host fails right after the command.
+		// A failed write is retried.
 		c.AfterUnlock(func(ctx context.Context) { _ = a.Table.Flush(ctx) })
 	}
 	return nil
 }
 
-// claimEndpoint claims a new endpoint's name. It reports whether it has also brought the network's policies up to date.
-func (a *Agent) claimEndpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n *cnm.Network, ep *cnm.Endpoint) (func(), bool, error) {
+// claimEndpoint claims a new endpoint's name in the cluster store. The claim also returns the network's current
+// policies, which claimEndpoint applies unless the endpoint is a service. Call release once the endpoint is stored
+// locally.
+func (a *Agent) claimEndpoint(
+	ctx context.Context, u *undo.Stack, c *cnm.Change, n *cnm.Network, ep *cnm.Endpoint,
+) (release func(), policiesUpdated bool, err error) {
 	own := a.core.View().Network(n.ID)
 	stored, release, err := a.Table.ClaimEndpoint(ctx, u, n, ep)
 	if stored == nil || ep.Balanced {

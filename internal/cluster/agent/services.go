@@ -118,13 +118,13 @@ func (a *Agent) publishService(ctx context.Context, m *cnm.Message) error {
 	return nil
 }
 
-// checkUnused enforces cnm.Change.IfUnused. It returns core.ErrPending unless the cluster store confirms that the service
-// has no backend on another host.
+// checkUnused guards a change that deletes a service only if it is unused (cnm.Change.IfUnused). It returns
+// core.ErrPending unless the cluster store confirms that the service has no backend on another host.
 func (a *Agent) checkUnused(ctx context.Context, v *cnm.View, c *cnm.Change) error {
 	if !c.IfUnused {
 		return nil
 	}
-	service := c.Endpoints[0].Was
+	service := c.Endpoints[0].Was // such a change has no other endpoint
 	if n := v.Network(service.NetworkID); !isGlobal(n) || n.Dynamic {
 		return nil
 	}
@@ -145,7 +145,8 @@ func (a *Agent) hasHeir() bool {
 // without the permission, it does nothing. The host that later removes this one then takes them over.
 func (a *Agent) TransferServices(ctx context.Context) error {
 	_, endpoints := a.clusterNetworks()
-	if a.Table.Failing() || !slices.ContainsFunc(endpoints, func(ep *cnm.Endpoint) bool { return ep.Balanced }) {
+	isService := func(ep *cnm.Endpoint) bool { return ep.Balanced }
+	if a.Table.Failing() || !slices.ContainsFunc(endpoints, isService) {
 		return nil // store.ForgetHost passes on any service that this host has not adopted yet
 	}
 

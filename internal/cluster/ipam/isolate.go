@@ -33,21 +33,25 @@ func (k *Keeper) Isolated(networkID string) bool { return k.Fences(networkID, ""
 
 // stillNeeded reports whether this host must keep blocking other hosts' traffic in a network, as the fence f describes.
 func (k *Keeper) stillNeeded(ctx context.Context, f fence) (bool, error) {
-	if f.Host == "" {
+	if f.Host == "" { // the fence blocks all other hosts; see Isolate
 		return k.staysIsolated(ctx, f.NetworkID)
 	}
-	unaware, err := k.Table.Acks.Unaware(ctx, f.Release, false)
+
+	// The fence stays until both the blocked host and this one have acknowledged the address release.
+	const urgent = false
+	unaware, err := k.Table.Acks.Unaware(ctx, f.Release, urgent)
 	if err != nil || slices.Contains(unaware, f.Host) || slices.Contains(unaware, k.Node) {
 		return true, err
 	}
 	return k.inheritFence(ctx, f)
 }
 
-// staysIsolated reports whether a network has a container that started without quorum, while this host may still lack an
-// address release or a policy.
+// staysIsolated reports whether this host must keep blocking all other hosts in a network in which a container started
+// without quorum. It must until it has caught up with the cluster store's address releases and policies.
 func (k *Keeper) staysIsolated(ctx context.Context, networkID string) (bool, error) {
 	v := k.Core.View()
 	if !k.Table.Awaited(networkID) {
+		// This host may still lack address releases. That matters while a container is starting or running here.
 		joined := func(ep *cnm.Endpoint) bool { return ep.SandboxID != "" }
 		return k.Table.Claiming(networkID) || slices.ContainsFunc(v.EndpointsOf(networkID), joined), nil
 	}

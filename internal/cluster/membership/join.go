@@ -56,70 +56,79 @@ type Joined struct {
 	RoleKept bool
 }
 
-// Join joins a cluster, and checks that its etcd members can be reached.
-func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
-	at, err := withJoinPort(a.At)
+// Join asks a cluster's join server for this host's credentials, and checks that the cluster's etcd members can be
+// reached. If the host was admitted but a later check fails, Join returns both the result and an error.
+func Join(ctx context.Context, n Network, options JoinOptions) (*Joined, error) {
+	at, err := withJoinPort(options.At)
 	if err != nil {
 		return nil, err
 	}
 	op := "join the cluster at " + at
-	request, key, err := a.request()
+	csr, key, err := options.request()
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
 	defer cancel()
-	conn, err := dialTLS(ctx, n, at, ca.ClientTLS(a.Token.Authority))
+	conn, err := dialTLS(ctx, n, at, ca.ClientTLS(options.Token.Authority))
 	if err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
 	defer conn.Close() //nolint:errcheck // the answer was read, or is not wanted
-	own, _ := netip.ParseAddrPort(conn.LocalAddr().String())
-	other, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
-	named := a.Address.IsValid()
-	if !named {
-		a.Address = own.Addr().Unmap()
+
+	localAddr, _ := netip.ParseAddrPort(conn.LocalAddr().String())
+	serverAddr, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
+	addressGiven := options.Address.IsValid()
+	if !addressGiven {
+		options.Address = localAddr.Addr().Unmap()
 	}
-	k := joinRequest{
-		Secret: a.Token.Secret.String(), ID: a.ID, Name: a.Name, Address: a.Address, Request: request,
-		Roles: true, Worker: a.Worker, NAT: !named, Reads: cluster.Reads,
+
+	request := joinRequest{
+		Secret: options.Token.Secret.String(), ID: options.ID, Name: options.Name, Address: options.Address,
+		Request: csr, Roles: true, Worker: options.Worker, NAT: !addressGiven, Reads: cluster.Reads,
 	}
-	if err := k.check(); err != nil {
+	if err := request.check(); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
+
 	// NAT may rewrite the request's source address. So also listen at this host's claimed address, where the join
 	// server can fetch a random string as proof that this host owns the address.
-	proof, stop, err := serveProof(n, a.Address)
+	proof, stop, err := serveProof(n, options.Address)
 	if err == nil {
 		defer stop()
-		k.Proof = proof
-	} else if a.Address != own.Addr().Unmap() {
+		request.Proof = proof
+	} else if options.Address != localAddr.Addr().Unmap() {
 		return nil, cnm.Wrap(op, err)
 	}
-	w := new(joinReply)
-	if err := ask(ctx, conn, joinPath, requestTimeout, &k, w); err != nil {
+
+	answer := new(joinReply)
+	if err := ask(ctx, conn, joinPath, requestTimeout, &request, answer); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
-	if len(w.Stores) == 0 {
+	if len(answer.Stores) == 0 {
 		return nil, cnm.Wrap(op, errGarbled)
 	}
-	if a.Worker && !w.Worker {
+
+	if options.Worker && !answer.Worker {
 		return nil, cnm.Wrap(op, errWouldPromote)
 	}
 	out := &Joined{
-		By: w.Name, RoleKept: w.RoleKept,
-		Credentials: Credentials{Authority: w.Authority, Certificate: w.Certificate, Key: key},
+		By: answer.Name, RoleKept: answer.RoleKept,
+		Credentials: Credentials{Authority: answer.Authority, Certificate: answer.Certificate, Key: key},
 		Host: Host{
-			ID: a.ID, Name: a.Name, Address: a.Address, Named: named, Worker: w.Worker, Stores: w.Stores, Known: w.Known,
-			JoinServer: netip.AddrPortFrom(other.Addr().Unmap(), other.Port()),
+			ID: options.ID, Name: options.Name, Address: options.Address, Named: addressGiven,
+			Worker: answer.Worker, Stores: answer.Stores, Known: answer.Known,
+			JoinServer: netip.AddrPortFrom(serverAddr.Addr().Unmap(), serverAddr.Port()),
 		},
 	}
-	if w.StandIn.IsValid() {
-		out.Host.Address, out.Host.Local, out.Host.NAT = w.StandIn, a.Address, true
-	} else if !IsLocal(n, a.Address) {
-		out.Host.Local = own.Addr().Unmap()
+
+	if answer.StandIn.IsValid() { // this host accepts no inbound connections, so it got a placeholder address
+		out.Host.Address, out.Host.Local, out.Host.NAT = answer.StandIn, options.Address, true
+	} else if !IsLocal(n, options.Address) {
+		out.Host.Local = localAddr.Addr().Unmap()
 	}
-	if issued, err := ca.ParseCertificate(w.Certificate); err == nil && time.Until(issued.NotAfter) > ca.HostLife+ca.ClockSkew {
+	if issued, err := ca.ParseCertificate(answer.Certificate); err == nil && time.Until(issued.NotAfter) > ca.HostLife+ca.ClockSkew {
 		return out, cnm.Wrap(op, errClocksApart()) // the issuer's clock is far ahead, so this host would renew the certificate too late
 	}
 	return out, cnm.Wrap(op, out.reachStore(ctx, n))

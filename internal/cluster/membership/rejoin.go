@@ -70,21 +70,22 @@ var errWouldPromote = cnm.E("", cnm.Forbidden, errors.New(shellcmd.Steps(
 	"this host is a worker, and the other host's older release would make it an administrator",
 	"On that host, run:", "  dnet cluster token --role worker", "Then run the printed join command on this host.")))
 
-// joinsAsWorker decides the role of a joining host. It returns an error if the host must be a worker, but cannot.
-func (d *JoinServer) joinsAsWorker(ctx context.Context, k *joinRequest, workerToken bool) (bool, error) {
+// joinsAsWorker reports whether a joining host becomes a worker rather than an administrator. It does if its token is
+// for workers, or if it was a worker before. It is an error if the host must be a worker, but cannot.
+func (d *JoinServer) joinsAsWorker(ctx context.Context, request *joinRequest, workerToken bool) (bool, error) {
 	if !workerToken {
-		if was, err := d.wasWorker(ctx, k); err != nil || !was {
+		if wasWorker, err := d.wasWorker(ctx, request); err != nil || !wasWorker {
 			return false, err
 		}
 	}
-	return true, d.checkWorker(ctx, k)
+	return true, d.checkWorker(ctx, request)
 }
 
 // wasWorker reports whether a joining host has been a worker, and has not left the cluster since. Such a host stays a
 // worker whatever its token, because after a recovery one join command is run on all hosts. A reinstalled worker has
 // a new ID, and is recognised by its address.
-func (d *JoinServer) wasWorker(ctx context.Context, k *joinRequest) (bool, error) {
-	if k.Worker {
+func (d *JoinServer) wasWorker(ctx context.Context, request *joinRequest) (bool, error) {
+	if request.Worker {
 		return true, nil
 	}
 
@@ -97,11 +98,11 @@ func (d *JoinServer) wasWorker(ctx context.Context, k *joinRequest) (bool, error
 		return false, err
 	}
 
-	if own, known := admitted[k.ID]; known {
-		return own.Worker, nil
+	if admission, found := admitted[request.ID]; found {
+		return admission.Worker, nil
 	}
 	for _, other := range admitted {
-		if other.Worker && other.Address == k.Address {
+		if other.Worker && other.Address == request.Address {
 			return true, nil
 		}
 	}

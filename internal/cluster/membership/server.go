@@ -193,28 +193,31 @@ func (d *JoinServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// join handles a host's request to join the cluster. It checks the token, and replies with the host's credentials.
 func (d *JoinServer) join(w http.ResponseWriter, r *http.Request) {
-	var k joinRequest
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBodySize)).Decode(&k); err != nil {
+	var request joinRequest
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBodySize)).Decode(&request); err != nil {
 		http.Error(w, "the request cannot be read", http.StatusBadRequest)
 		return
 	}
-	ok, worker, err := d.admits(k.Secret)
+
+	validToken, workerToken, err := d.admits(request.Secret)
 	if err != nil {
 		d.log.Error("look for a token", "error", err)
 	}
-	if !ok {
+	if !validToken {
 		d.log.Warn("rejected a join request: its token is not valid", "from", r.RemoteAddr)
 		http.Error(w, `the token is not valid, or has expired; create another on that host with "dnet cluster token"`, http.StatusForbidden)
 		return
 	}
-	answer, err := d.admit(r.Context(), r.RemoteAddr, &k, worker)
+
+	answer, err := d.admit(r.Context(), r.RemoteAddr, &request, workerToken)
 	if err != nil {
-		d.log.Warn("rejected a join request", "host", k.Name, "from", r.RemoteAddr, "error", err)
+		d.log.Warn("rejected a join request", "host", request.Name, "from", r.RemoteAddr, "error", err)
 		writeError(w, err)
 		return
 	}
-	d.log.Info("admitted a host to the cluster", "host", k.Name, "address", k.Address, "worker", answer.Worker)
+	d.log.Info("admitted a host to the cluster", "host", request.Name, "address", request.Address, "worker", answer.Worker)
 	reply(w, answer)
 }
 
@@ -302,60 +305,68 @@ func (d *JoinServer) shareCAKey(with ca.Host) ([]byte, error) {
 	return key, err
 }
 
-// admit issues the credentials of a host whose token is valid.
-func (d *JoinServer) admit(ctx context.Context, from string, k *joinRequest, workerToken bool) (*joinReply, error) {
-	if err := k.check(); err != nil {
+// admit issues the credentials of a host whose token is valid, and records its admission in the cluster store. from is
+// the request's source address, and workerToken is true if the token is for workers.
+func (d *JoinServer) admit(ctx context.Context, from string, request *joinRequest, workerToken bool) (*joinReply, error) {
+	if err := request.check(); err != nil {
 		return nil, err
 	}
-	worker, err := d.joinsAsWorker(ctx, k, workerToken)
+	worker, err := d.joinsAsWorker(ctx, request, workerToken)
 	if err != nil {
 		return nil, err
 	}
-	if k.format() < cluster.Reads && d.AdmitsOlder != nil {
-		if err := d.AdmitsOlder(k.format()); err != nil {
+
+	if request.format() < cluster.Reads && d.AdmitsOlder != nil {
+		if err := d.AdmitsOlder(request.format()); err != nil {
 			return nil, err
 		}
 	}
-	var instead netip.Addr
-	if err := d.verifyAddress(ctx, from, k); err != nil {
-		if !k.NAT || d.Traverses == nil {
+
+	// A host whose address cannot be verified may be behind NAT. If the cluster supports NAT traversal, the host's
+	// certificate gets a placeholder address.
+	var placeholder netip.Addr
+	if err := d.verifyAddress(ctx, from, request); err != nil {
+		if !request.NAT || d.Traverses == nil {
 			return nil, err
 		}
 		if err := d.Traverses(); err != nil {
 			return nil, err
 		}
-		instead = placeholderAddress(k, from)
+		placeholder = placeholderAddress(request, from)
 	}
-	certificate, err := d.authority.Issue(k.Request, ca.Host{ID: k.ID, Address: cmp.Or(instead, k.Address), Worker: worker})
+
+	certificate, err := d.authority.Issue(request.Request, ca.Host{ID: request.ID, Address: cmp.Or(placeholder, request.Address), Worker: worker})
 	if err != nil {
 		return nil, err
 	}
-	own, _, err := d.authority.PEM()
+	caCertificate, _, err := d.authority.PEM()
 	if err != nil {
 		return nil, err
 	}
+
 	host, err := d.client.Load() // reload, since the member list changes
 	if err != nil {
 		return nil, err
 	}
 	err = d.withStore(ctx, func(ctx context.Context, store cnm.Store) error {
-		if d.RemoveHost != nil && !instead.IsValid() {
-			if err := d.replaceRebuilt(ctx, store, k.ID, k.Address, workerToken); err != nil {
+		if d.RemoveHost != nil && !placeholder.IsValid() {
+			if err := d.replaceRebuilt(ctx, store, request.ID, request.Address, workerToken); err != nil {
 				return err
 			}
 		}
-		most := 0
+		maxHosts := 0 // no limit
 		if d.MostHosts != nil {
-			most = d.MostHosts()
+			maxHosts = d.MostHosts()
 		}
-		return admitAmong(ctx, store, certificate, k.Name, false, most)
+		const beginsCluster = false
+		return admitAmong(ctx, store, certificate, request.Name, beginsCluster, maxHosts)
 	})
 	if err != nil {
 		return nil, err
 	}
 	return &joinReply{
-		Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores,
-		Worker: worker, RoleKept: worker && !workerToken, StandIn: instead, Known: host.Known,
+		Name: host.Name, Authority: caCertificate, Certificate: certificate, Stores: host.Stores,
+		Worker: worker, RoleKept: worker && !workerToken, StandIn: placeholder, Known: host.Known,
 	}, nil
 }
 

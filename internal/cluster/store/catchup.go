@@ -98,11 +98,13 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (stored *cnm
 	if t.NoQuorum() {
 		return nil, release, nil
 	}
+
 	unlock, err := t.lockPublishing(ctx) // a concurrent Compare would remove the "starting" mark that is written below
 	if err != nil {
 		return nil, release, err
 	}
 	defer unlock()
+
 	err = t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
 		value, err := get(tx, keyNetwork+ep.NetworkID)
 		if err != nil {
@@ -115,7 +117,9 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (stored *cnm
 			return err
 		}
 		return p.edit(tx, func(p *cluster.RemoteEndpoint) {
-			p.Schema, p.MAC, p.Published = cluster.RecordVersion, startingMAC(), 0
+			p.Schema = cluster.RecordVersion
+			p.MAC = startingMAC() // this placeholder is the "starting" mark
+			p.Published = 0
 		})
 	})
 	if errors.Is(err, cnm.Unavailable) {

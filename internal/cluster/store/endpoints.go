@@ -163,12 +163,16 @@ func errNameTaken() error {
 func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network, ep *cnm.Endpoint) (stored *cnm.Network, release func(), err error) {
 	key := endpointKey(n.ID, ep.ID)
 	release = t.hold(key)
-	place := &cluster.RemoteEndpoint{Node: t.Node, NetworkID: n.ID, Name: ep.Name}
-	if ep.SandboxID != "" && n.TunnelID != 0 {
-		place.MAC = startingMAC()
+	claim := &cluster.RemoteEndpoint{Node: t.Node, NetworkID: n.ID, Name: ep.Name}
+	startsOnOverlay := ep.SandboxID != "" && n.TunnelID != 0
+	if startsOnOverlay {
+		claim.MAC = startingMAC()
 	}
-	place.Schema = placeVersion(place)
-	offline := t.NoQuorum() && !ep.Balanced && t.RemoteEndpoints(n.ID) != nil
+	claim.Schema = placeVersion(claim)
+
+	// A service always needs quorum. A container needs at least a cached copy of the network's endpoints.
+	mayClaimOffline := func() bool { return !ep.Balanced && t.RemoteEndpoints(n.ID) != nil }
+	offline := t.NoQuorum() && mayClaimOffline()
 	if !offline {
 		err = t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
 			value, err := get(tx, keyNetwork+n.ID)
@@ -180,6 +184,7 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 			}
 			stored, _ = decodeNetwork(n.ID, value) // the sync of networks reports the error
 
+			// Only an administrator may create a service explicitly. Deleting this dummy key fails on a worker.
 			if ep.Balanced && !ep.Implied {
 				if err := tx.Delete(keyServices); err != nil {
 					return err
@@ -188,9 +193,9 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 			if err := t.claimName(tx, n.ID, ep.Name, ep.ID); err != nil {
 				return err
 			}
-			return put(tx, key, place)
+			return put(tx, key, claim)
 		})
-		offline = errors.Is(err, cnm.Unavailable) && !ep.Balanced && t.RemoteEndpoints(n.ID) != nil
+		offline = errors.Is(err, cnm.Unavailable) && mayClaimOffline()
 	}
 	if offline {
 		stored = nil
@@ -200,12 +205,13 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 		release()
 		return nil, nil, err
 	}
+
 	u.Push("withdraw the endpoint from other hosts", func(ctx context.Context) error {
 		defer release()
 		if t.Failing() {
 			return nil // the store is unreachable; Compare deletes the endpoint's record later
 		}
-		return t.remove(ctx, map[string]*cluster.RemoteEndpoint{key: place})
+		return t.remove(ctx, map[string]*cluster.RemoteEndpoint{key: claim})
 	})
 	return stored, release, nil
 }

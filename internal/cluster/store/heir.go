@@ -17,9 +17,12 @@ var ErrMayNotPass = errors.New("a worker cannot hand it to another host")
 // ServiceID identifies a service.
 type ServiceID struct{ NetworkID, ID string }
 
-// PassServices hands the services of a host that leaves or is removed to an heir, and returns them. It reads them from the
-// store, so it includes those that this host has not seen yet, or whose network it lacks. The only declared services that
-// it skips are invalid ones, and those of the cluster's last host.
+// PassServices transfers the services of the host with the ID from, which leaves or is removed, to another host (the
+// heir). It returns the services that it has transferred, even with an error. It reads them from the store, so it
+// includes services that this host has not seen yet, or whose network it lacks.
+//
+// An automatically created (implied) service may be skipped. Any other is skipped only if it is invalid, or if there is
+// no heir.
 func (t *Table) PassServices(ctx context.Context, from string) (passed []ServiceID, err error) {
 	entries, err := t.list(ctx, keyEndpoint)
 	entries = slices.DeleteFunc(entries, func(entry cnm.KeyValue) bool {
@@ -35,8 +38,8 @@ func (t *Table) PassServices(ctx context.Context, from string) (passed []Service
 	}
 
 	for _, entry := range entries {
-		p, _ := record.Decode[cluster.RemoteEndpoint](entry.Value) // isService has decoded it
-		if heir == t.Node && !t.mayInherit(entry.Key, p) {
+		service, _ := record.Decode[cluster.RemoteEndpoint](entry.Value) // isService has decoded it
+		if heir == t.Node && !t.mayInherit(entry.Key, service) {
 			continue
 		}
 
@@ -44,42 +47,45 @@ func (t *Table) PassServices(ctx context.Context, from string) (passed []Service
 		case err == nil:
 			passed = append(passed, ServiceID{NetworkID: networkOf(entry.Key), ID: idOf(entry.Key)})
 		case errors.Is(err, cnm.Invalid):
-			t.log.Warn("a removed host has an invalid service, which is deleted", "service", p.Name, "error", err)
-		case errors.Is(err, cnm.Forbidden) && p.Implied:
+			t.log.Warn("a removed host has an invalid service, which is deleted", "service", service.Name, "error", err)
+		case errors.Is(err, cnm.Forbidden) && service.Implied:
 			continue // a worker cannot hand it over, and the hosts of its backends create it again
 		case errors.Is(err, cnm.Forbidden):
-			return passed, cnm.E(fmt.Sprintf("service %q", p.Name), cnm.Conflict, ErrMayNotPass)
+			return passed, cnm.E(fmt.Sprintf("service %q", service.Name), cnm.Conflict, ErrMayNotPass)
 		default:
-			return passed, cnm.Wrap(fmt.Sprintf("hand service %q to another host", p.Name), err)
+			return passed, cnm.Wrap(fmt.Sprintf("hand service %q to another host", service.Name), err)
 		}
 	}
 	return passed, nil
 }
 
-// chooseHeir returns the ID of the host that gets another's services, or "" if there is none. A host that removes another is
-// its heir. A host that leaves chooses the administrator that was seen last.
+// chooseHeir returns the ID of the host that gets the services of the host from, or "" if there is none. If this host
+// is removing that host, it takes them itself. Otherwise it chooses the administrator that was seen most recently.
 func (t *Table) chooseHeir(ctx context.Context, from string) (string, error) {
 	if t.Node != "" && t.Node != from {
 		return t.Node, nil
 	}
 
 	hosts, err := t.Hosts(ctx)
-	hosts = slices.DeleteFunc(hosts, func(h cluster.Host) bool { return h.ID == from || h.Restricted || !h.Can(cnm.CanYield) })
+	ineligible := func(h cluster.Host) bool { return h.ID == from || h.Restricted || !h.Can(cnm.CanYield) }
+	hosts = slices.DeleteFunc(hosts, ineligible)
 	if len(hosts) == 0 {
 		return "", err
 	}
 	return slices.MaxFunc(hosts, func(a, b cluster.Host) int { return a.Seen.Compare(b.Seen) }).ID, nil
 }
 
-// mayInherit reports whether this host can become the heir of a service.
+// mayInherit reports whether this host can take over the service whose record p is stored at key.
 func (t *Table) mayInherit(key string, p *cluster.RemoteEndpoint) bool {
-	if own := t.local.Core.View().Endpoint(idOf(key)); own != nil && (!own.Balanced || own.NetworkID != networkOf(key)) {
+	own := t.local.Core.View().Endpoint(idOf(key))
+	idCollides := own != nil && (!own.Balanced || own.NetworkID != networkOf(key))
+	if idCollides {
 		return false // the other host has copied the ID of a local endpoint
 	}
 
 	// Without the network, this host could not delete an implied service after its last backend.
-	_, refused := t.notCopied.Load(networkOf(key))
-	return !refused || !p.Implied
+	_, lacksNetwork := t.notCopied.Load(networkOf(key))
+	return !lacksNetwork || !p.Implied
 }
 
 // passService hands one service to the heir, unless it has just been deleted or taken over.

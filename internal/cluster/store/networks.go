@@ -125,17 +125,23 @@ func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) e
 		if err != nil {
 			return cnm.Wrap(fmt.Sprintf("record %q", keyNetwork+to.ID), err)
 		}
-		common := *stored
-		if common.PolicyRevision != from || !cnm.IncludesPolicyChanges(to, stored) { // revisions repeat after a restore
+
+		updated := *stored
+		if updated.PolicyRevision != from || !cnm.IncludesPolicyChanges(to, stored) { // revisions repeat after a restore
 			return cnm.E("", cnm.Conflict, errors.New("another host has changed the network's policies at the same time; try again"))
 		}
-		common.Schema, common.Policies, common.Source, common.PolicyRevision = max(stored.Schema, cluster.RecordVersion), to.Policies, to.Source, from+1
-		common.HostAccess = to.HostAccess
-		common.PolicyHistory = to.PolicyHistory
+
+		updated.Schema = max(stored.Schema, cluster.RecordVersion)
+		updated.Policies = to.Policies
+		updated.Source = to.Source
+		updated.PolicyRevision = from + 1
+		updated.HostAccess = to.HostAccess
+		updated.PolicyHistory = to.PolicyHistory
 		if to.HasEgress() || stored.HasEgress() {
-			common.Schema = networkVersion(&common)
+			updated.Schema = networkVersion(&updated)
 		}
-		edited, err := rewrite(value, stored, &common)
+
+		edited, err := rewrite(value, stored, &updated)
 		if err != nil {
 			return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", keyNetwork+to.ID, err))
 		}

@@ -101,17 +101,19 @@ func (t *Table) disconnected(err error) {
 	}
 }
 
-// connected ends an outage. The store may have been restored from a backup meanwhile, so this host checks that its records are still
-// there. It reads only its own records and rewrites only missing ones, to avoid adding load to a store that was merely slow.
-func (t *Table) connected() {
+// endOutage records that the store answers. If there was an outage, the store may have been restored from a backup
+// meanwhile, so this host checks that its records are still there. It reads only its own records and rewrites only
+// missing ones, to avoid adding load to a store that was merely slow.
+func (t *Table) endOutage() {
 	t.slow.Store(false)
 	outage := t.outage.Swap(nil)
 	if outage == nil {
 		return
 	}
+
 	t.log.Info("the cluster store answers again")
 	if time.Since(outage.Since) > intervals.Get().Heartbeat { // the others have not heard from this host for that long
-		t.due.Store(true)
+		t.due.Store(true) // write this host's record at once
 	}
 	t.Acks.reread.Store(true)
 	t.local.Core.Queue.Add(local.KindResync, local.AfterOutage)
@@ -158,7 +160,7 @@ func (t *Table) CheckQuorum(ctx context.Context) {
 		t.disconnected(err)
 		return
 	}
-	t.connected()
+	t.endOutage()
 	if written != nil && written == t.reported.Load() && !bytes.Equal(stored, written.value) {
 		t.outdated.Store(true)
 		t.PublishHost()

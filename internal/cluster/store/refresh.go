@@ -31,7 +31,7 @@ const (
 // Refresh waits a few seconds at most until this host's records show the commands that have finished on other hosts. Call
 // it before listing records or checking a name. It returns at once while the store is unreachable.
 func (t *Table) Refresh(ctx context.Context, extent Extent) {
-	if t.Failing() || t.slow.Load() || t.refusal.Load() != nil { // a host that waits for room has no watches yet
+	if t.Failing() || t.slow.Load() || t.refusal.Load() != nil { // a host that a full cluster refuses has no watches yet
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTime)
@@ -52,27 +52,35 @@ func (t *Table) Refresh(ctx context.Context, extent Extent) {
 	}
 }
 
-// hasCopiedNetworks reports whether this host's cluster networks are those in the cache.
+// hasCopiedNetworks reports whether this host has exactly the cluster networks that the cached copy of the store lists,
+// each with its current policies.
 func (t *Table) hasCopiedNetworks() bool {
-	cached := t.Networks()
+	unmatched := t.Networks()
 	for _, n := range t.local.Core.View().Networks() {
-		if n.Scope == cnm.Global && (cached[n.ID] == nil || !cnm.HasStoredPolicies(n, cached[n.ID])) {
+		if n.Scope == cnm.Global && (unmatched[n.ID] == nil || !cnm.HasStoredPolicies(n, unmatched[n.ID])) {
 			return false
 		}
-		delete(cached, n.ID)
+		delete(unmatched, n.ID)
 	}
-	return len(cached) == 0
+	return len(unmatched) == 0
 }
 
+// refreshEndpoints waits until this host has received and applied the endpoint records that the store holds now. It
+// gives up silently on an error, or when ctx is done.
 func (t *Table) refreshEndpoints(ctx context.Context) {
 	if t.syncPrefix(ctx, keyEndpoints, t.listPromptly) != nil {
 		return
 	}
+
+	// A worker's endpoint is ignored until the claims of its name and addresses have arrived too, which takes a full
+	// sync.
 	awaitsClaim := func(record Ignored) bool { return isUnconfirmed(record.Err) }
 	if slices.ContainsFunc(t.Ignored(), awaitsClaim) && t.Sync(ctx) != nil {
 		return
 	}
 
+	// Wait for the queued work that applies the records, and until this host has dropped the services that other hosts
+	// have taken over.
 	queue := t.local.Core.Queue
 	learning := queue.Busy(local.KindLearn, "")
 	for id := range t.Networks() {

@@ -71,8 +71,9 @@ func (a *Acks) withContainers(networkID, except string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.table.containers[networkID])), func(node string) bool { return node == except })
 }
 
-// storedContainers is like withContainers, but reads the store instead of the cache.
-func storedContainers(tx cnm.Tx, networkID, except string) ([]string, error) {
+// readHostsWithContainers reads from the store the sorted IDs of the hosts that have containers in an overlay network,
+// other than the host given by except. An endpoint belongs to a container if its record has a MAC address.
+func readHostsWithContainers(tx cnm.Tx, networkID, except string) ([]string, error) {
 	entries, err := tx.List(endpointKey(networkID, ""))
 	nodes := make(map[string]bool)
 	for _, entry := range entries {
@@ -83,8 +84,8 @@ func storedContainers(tx cnm.Tx, networkID, except string) ([]string, error) {
 	return slices.Sorted(maps.Keys(nodes)), err
 }
 
-// cachedCount returns the cache's value of the counter that a release belongs to. Once it has reached the release, the
-// cache has every host that had a container at that time.
+// cachedCount returns how many addresses the host r.Node has released in r's network, according to the cache. Once that
+// number has reached r.Count, the cache lists every host that had a container at the time of the release.
 func (a *Acks) cachedCount(r Release) int64 {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -99,44 +100,56 @@ func (a *Acks) Unaware(ctx context.Context, r Release, urgent bool) ([]string, e
 	return nodes, err
 }
 
-// Pending is like Unaware for a release of this host, but does not query the store. Its result may therefore include hosts that
-// have just acknowledged, and an empty one must be confirmed with Progress. If polls is false, a change of the result queues
-// local.KindClaims.
-func (a *Acks) Pending(r Release) (unaware []string, polls bool) {
+// Pending returns the IDs of the hosts that have not acknowledged r, an address release of this host. It reads only the
+// cache. The result may therefore include hosts that have just acknowledged, and an empty result must be confirmed with
+// Progress.
+//
+// If mustPoll is true, the caller must ask again later. Otherwise a change of the result queues local.KindClaims.
+func (a *Acks) Pending(r Release) (unaware []string, mustPoll bool) {
 	if a.cachedCount(r) < r.Count { // the store may have been restored, which only Progress can tell
 		return nil, true
 	}
+
+	const urgent = false
 	for node, acknowledged := range a.receiptsFrom(r.NetworkID) {
-		legacy := !a.table.can(node, cnm.CanAcknowledge)
-		if (legacy && !a.table.legacyKnows(node, r.At, false)) || (!legacy && acknowledged.Released < r.Count) {
-			unaware, polls = append(unaware, node), polls || legacy
+		if a.table.can(node, cnm.CanAcknowledge) {
+			if acknowledged.Released < r.Count {
+				unaware = append(unaware, node)
+			}
+		} else if !a.table.legacyKnows(node, r.At, urgent) { // a guess, since old hosts send no acknowledgements
+			unaware = append(unaware, node)
+			mustPoll = true
 		}
 	}
 	slices.Sort(unaware)
-	return unaware, polls
+	return unaware, mustPoll
 }
 
-// Progress is like Unaware, and also reports whether the stored release counter is lower than r's, as after a restore
-// or the host's removal. The deleted endpoint may then be back in the store.
+// Progress returns the IDs of the hosts that have not acknowledged the address release r. rolledBack is true if the
+// store's release counter is lower than r.Count, as after a restore or the releasing host's removal. The deleted
+// endpoint may then be back in the store.
 //
-// While the cache is behind the release, it may lack a host. An urgent call then reads the hosts from the store. Any other
-// call lists this host as unaware, which costs less.
+// Set urgent if a request is waiting for the address. While the cache is behind the release, it may lack a host. An
+// urgent call then reads the hosts from the store. Any other call lists this host as unaware, which costs less and
+// makes the caller wait.
 func (a *Acks) Progress(ctx context.Context, r Release, urgent bool) (unaware []string, rolledBack bool, err error) {
-	cached := a.cachedCount(r)
+	cachedCount := a.cachedCount(r)
 	nodes := a.withContainers(r.NetworkID, r.Node)
-	if len(nodes) == 0 && cached >= r.Count {
+	if len(nodes) == 0 && cachedCount >= r.Count {
 		return nil, false, nil
 	}
-	var there map[string]receipt
-	var stored int64
+
+	var receipts map[string]receipt
+	var storedCount int64
+	cacheIsBehind := func() bool { return cachedCount < min(r.Count, storedCount) }
 	err = a.table.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, releasedKey(r.NetworkID, r.Node))
 		if err == nil {
-			stored = decodeCount(value)
-			there, err = a.readReceipts(tx, r.NetworkID, r.Node)
+			storedCount = decodeCount(value)
+			receipts, err = a.readReceipts(tx, r.NetworkID, r.Node)
 		}
-		if err == nil && urgent && cached < min(r.Count, stored) {
-			nodes, err = storedContainers(tx, r.NetworkID, r.Node)
+		if err == nil && urgent && cacheIsBehind() {
+			nodes, err = readHostsWithContainers(tx, r.NetworkID, r.Node)
 		}
 		return err
 	})
@@ -145,29 +158,29 @@ func (a *Acks) Progress(ctx context.Context, r Release, urgent bool) (unaware []
 		if !a.table.can(node, cnm.CanAcknowledge) {
 			return a.table.legacyKnows(node, r.At, urgent)
 		}
-		return err == nil && there[node].Released >= min(r.Count, stored)
+		return err == nil && receipts[node].Released >= min(r.Count, storedCount)
 	})
-	if !urgent && cached < min(r.Count, stored) && !slices.Contains(unaware, a.table.Node) {
+	if !urgent && cacheIsBehind() && !slices.Contains(unaware, a.table.Node) {
 		unaware = append(unaware, a.table.Node)
 	}
-	return unaware, stored < r.Count, err
+	return unaware, storedCount < r.Count, err
 }
 
 // Lagging returns the other hosts that have containers in a network and do not enforce its current policies yet.
 func (a *Acks) Lagging(ctx context.Context, n *cnm.Network) ([]string, error) {
-	if n.PolicyRevision == 0 || n.TunnelID == 0 {
+	if n.PolicyRevision == 0 || n.TunnelID == 0 { // it never had policies, or is not an overlay network
 		return nil, nil
 	}
 
 	var nodes []string
-	var there map[string]known
+	var acknowledgements map[string]known
 	err := a.table.store.View(ctx, func(tx cnm.Tx) (err error) {
-		if nodes, err = storedContainers(tx, n.ID, a.table.Node); err == nil && len(nodes) > 0 {
-			there, err = listKnown(tx, knownKey(n.ID, ""))
+		if nodes, err = readHostsWithContainers(tx, n.ID, a.table.Node); err == nil && len(nodes) > 0 {
+			acknowledgements, err = listKnown(tx, knownKey(n.ID, ""))
 		}
 		return err
 	})
-	return a.lagging(nodes, n, there), err
+	return a.lagging(nodes, n, acknowledgements), err
 }
 
 // lagging removes from nodes the hosts whose acknowledgements cover a network's policies.
@@ -188,19 +201,20 @@ func (a *Acks) AwaitPolicies(ctx context.Context, n *cnm.Network) {
 	ctx, cancel := context.WithTimeout(ctx, policiesTime)
 	defer cancel()
 
+	// The store may know of hosts with containers that the cache lacks so far. Wait for them too.
 	cached := a.withContainers(n.ID, a.table.Node)
-	unseen, _ := a.Lagging(ctx, n) // after an error, wait for the hosts in the cache
-	unseen = slices.DeleteFunc(unseen, func(node string) bool { return slices.Contains(cached, node) })
+	uncached, _ := a.Lagging(ctx, n) // after an error, wait for the hosts in the cache
+	uncached = slices.DeleteFunc(uncached, func(node string) bool { return slices.Contains(cached, node) })
 
 	_ = a.table.Await(ctx, func() bool { // the caller asks Lagging for the result
-		nodes := slices.DeleteFunc(slices.Concat(a.withContainers(n.ID, a.table.Node), unseen), a.table.Down)
+		nodes := slices.DeleteFunc(slices.Concat(a.withContainers(n.ID, a.table.Node), uncached), a.table.Down)
 		if len(nodes) == 0 || a.table.Failing() {
 			return true
 		}
 		a.table.mu.Lock()
-		there := maps.Clone(a.watched(knownKey(n.ID, "")))
+		acknowledgements := maps.Clone(a.watched(knownKey(n.ID, "")))
 		a.table.mu.Unlock()
-		return len(a.lagging(nodes, n, there)) == 0
+		return len(a.lagging(nodes, n, acknowledgements)) == 0
 	})
 }
 

@@ -50,29 +50,31 @@ func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context
 		return err
 	}
 
-	places, err := t.list(ctx, keyEndpoint)
+	entries, err := t.list(ctx, keyEndpoint)
 	if err != nil {
 		return err
 	}
-	gone := make(map[string]*cluster.RemoteEndpoint)
-	for _, entry := range places {
+	endpoints := make(map[string]*cluster.RemoteEndpoint)
+	for _, entry := range entries {
 		if p := record.Outline(entry.Key, entry.Value); p.Node == id {
-			gone[entry.Key] = p
+			endpoints[entry.Key] = p
 		}
 	}
-	if err := t.remove(ctx, gone); err != nil {
+	if err := t.remove(ctx, endpoints); err != nil {
 		return err
 	}
+
 	acknowledged, err := t.Acks.acknowledgedBy(ctx, id)
 	if err != nil {
 		return err
 	}
 	for network := range acknowledged {
-		acknowledged[network] = nil
+		acknowledged[network] = nil // makes writeKnown delete the record
 	}
 	if err := errors.Join(t.Acks.writeKnown(ctx, id, acknowledged), t.Acks.forgetReceipts(ctx, id), t.Requests.deleteAnswers(ctx, id), free(ctx, id)); err != nil {
 		return err
 	}
+
 	// Delete the host's address release counters, but keep its takeover notices (keyTaken). If the host returns, the
 	// notices stop it from publishing services that other hosts have taken over.
 	if err := t.deleteAll(ctx, keyReleased, "/"+id); err != nil {

@@ -67,6 +67,7 @@ func (t *Table) handOver(tx cnm.Tx, p *storedPlace, to string) error {
 		return err
 	}
 
+	// A takeover notice tells a host that it has lost a service. Delete this host's notice if it gets the service back.
 	if to == t.Node {
 		if err := tx.Delete(takenKey(to, idOf(p.key))); err != nil {
 			return err
@@ -114,6 +115,8 @@ func (t *Table) HasRemoteBackend(ctx context.Context, networkID, name string) (b
 		if p == nil || p.Service || p.Node == t.Node || t.hasRefused(entry.Key) {
 			continue
 		}
+
+		// A backend counts even while it is withheld from the service, and so gets no traffic.
 		if _, withheld := p.Withheld[name]; withheld || slices.Contains(p.Names, name) {
 			return true, nil
 		}

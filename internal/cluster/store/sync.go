@@ -144,25 +144,27 @@ func (t *Table) Sync(ctx context.Context) error {
 		}
 	}
 	select {
-	case <-t.claimsNeeded.done: // a worker's endpoint takes effect only with its claims
+	case <-t.claimsNeeded.done: // claims are watched too: a worker's endpoint takes effect only with them
 		return errors.Join(t.syncPrefix(ctx, shared.Keys, t.list), t.syncPrefix(ctx, record.Names, t.list))
 	default:
 		return nil
 	}
 }
 
-// syncPrefix waits until each key has once had a value that was read after the call. Other keys may change meanwhile, so
-// steady churn does not prolong the wait.
+// syncPrefix waits until the watch of a key prefix has caught up with the store, which it reads with list. A key has
+// caught up as soon as its watched value matches one of these reads. It is not compared again, so steady changes do not
+// prolong the wait.
 func (t *Table) syncPrefix(ctx context.Context, prefix string, list func(context.Context, string) ([]cnm.KeyValue, error)) error {
-	var behind map[string]bool
+	var laggingKeys map[string]bool // set by the first comparison; later ones only remove keys
 	caughtUp := func(stored []cnm.KeyValue) bool {
 		differing := t.progress.differing(prefix, stored)
-		if behind == nil {
-			behind = differing
+		if laggingKeys == nil {
+			laggingKeys = differing
 		}
-		maps.DeleteFunc(behind, func(key string, _ bool) bool { return !differing[key] })
-		return len(behind) == 0
+		maps.DeleteFunc(laggingKeys, func(key string, _ bool) bool { return !differing[key] })
+		return len(laggingKeys) == 0
 	}
+
 	for { // read again after each batch that is not enough, because a watch may skip a value
 		changed := t.progress.next()
 		stored, err := list(ctx, prefix)

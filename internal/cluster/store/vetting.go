@@ -395,13 +395,15 @@ func (t *Table) checkHandOver(tx cnm.Tx, p *storedPlace) (err error) {
 	if trusted, err := t.trusts(tx, p.Node); trusted || err != nil {
 		return err
 	}
-	verdict := record.CheckEndpoint(&record.Snapshot{Read: func(key string) []byte {
+
+	// The Read callback cannot return an error, so it keeps the first one in err. That error takes precedence.
+	violation := record.CheckEndpoint(&record.Snapshot{Read: func(key string) []byte {
 		value, getErr := get(tx, key)
 		err = cmp.Or(err, getErr)
 		return value
 	}}, p.key, &p.RemoteEndpoint, nil)
-	if err == nil && verdict != nil {
-		err = cnm.E("", cnm.Invalid, verdict)
+	if err == nil && violation != nil {
+		err = cnm.E("", cnm.Invalid, violation)
 	}
 	return err
 }
@@ -409,9 +411,9 @@ func (t *Table) checkHandOver(tx cnm.Tx, p *storedPlace) (err error) {
 // trusts reports whether a host is this one or an administrator, or was an administrator until its removal.
 func (t *Table) trusts(tx cnm.Tx, node string) (bool, error) {
 	t.mu.Lock()
-	known := node == t.Node || t.administrators[node]
+	trusted := node == t.Node || t.administrators[node]
 	t.mu.Unlock()
-	if known {
+	if trusted {
 		return true, nil
 	}
 

@@ -150,7 +150,7 @@ func (t *Table) follow(ctx context.Context, prefix string, do func(first bool, c
 			}
 			continue
 		}
-		t.connected()
+		t.endOutage()
 		do(first, changes)
 		t.Wake()
 		first = false

@@ -11,7 +11,8 @@ import (
 
 // This file has the advice for a cluster that loses its only etcd member, and for the host that survives it.
 
-// standbyHost returns the name of a host that keeps a standby backup of this host's etcd member, or "" if no host does.
+// standbyHost describes a host that keeps a standby backup of this host's etcd data, by name and address, for a
+// message. Any other administrator host with an address qualifies. The result is "" if there is none.
 func (m *Manager) standbyHost() string {
 	table, err := m.table()
 	if err != nil {

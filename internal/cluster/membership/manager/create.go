@@ -20,6 +20,8 @@ import (
 // returns a join token.
 func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out httpapi.ClusterInvitation, err error) {
 	const op = "create a cluster"
+	const defaultLifetime, forWorkers = 0, false // of the join token
+
 	if !m.changing.TryLock() {
 		return out, cnm.Wrap(op, errChanging)
 	}
@@ -27,13 +29,16 @@ func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out 
 	if asked.Force && asked.Backup == "" {
 		return out, cnm.E(op, cnm.Invalid, errors.New("force: applies only to a backup"))
 	}
+
+	// A host that is already in a cluster restores the backup in place.
 	if host, _ := m.state(); host != nil && asked.Backup != "" {
 		if err := m.restoreHere(ctx, host, asked); err != nil {
 			return out, cnm.Wrap("restore the cluster", err)
 		}
 		m.awaitNetworks(ctx)
-		return m.Invite(ctx, 0, false)
+		return m.Invite(ctx, defaultLifetime, forWorkers)
 	}
+
 	if err := m.checkOutside(); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
@@ -41,12 +46,14 @@ func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out 
 	if err != nil {
 		return out, cnm.Wrap(op, err)
 	}
+
 	var backup *membership.Backup
 	if asked.Backup != "" {
 		if backup, err = m.backupToRestore(ctx, asked); err != nil {
 			return out, cnm.Wrap(op, err)
 		}
 	}
+
 	if err := m.bootstrap(ctx, host, backup); err != nil && backup != nil {
 		return out, cnm.Wrap("restore the cluster", err)
 	} else if err != nil {
@@ -56,12 +63,13 @@ func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out 
 	if err := m.Daemon.Reopen(ctx, nil); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
+
 	if backup != nil && m.awaitNetworks(ctx) {
 		if err := m.claimAddress(ctx); err != nil {
 			m.Log.Warn("cannot remove the host whose address this one has taken; retrying", "error", err)
 		}
 	}
-	out, err = m.Invite(ctx, 0, false)
+	out, err = m.Invite(ctx, defaultLifetime, forWorkers)
 	if host.Translated() {
 		out.Warning = fmt.Sprintf("%s is on no interface of this host; other hosts can join only if NAT forwards it here", host.Address)
 	}
@@ -79,6 +87,8 @@ func (m *Manager) checkOutside() error {
 		}
 		return cnm.E("", cnm.Exists, errors.New("this host is in a cluster already; to leave it, run: dnet cluster leave"))
 	}
+
+	// A membership that was damaged when the daemon started counts as a cluster above; see holdDamaged.
 	if _, err := m.dir.Load(); err == nil {
 		return cnm.E("", cnm.Exists, errors.New("this host's data directory has a cluster membership that was not there when the daemon started, as when it is mounted late; restart the daemon"))
 	}

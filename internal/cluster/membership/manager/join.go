@@ -22,53 +22,63 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 		return out, cnm.Wrap(op, errChanging)
 	}
 	defer m.changing.Unlock()
-	was, _ := m.state()
+	previous, _ := m.state() // nil if this host is in no cluster
 	token, tokenErr := ca.ParseToken(asked.Token)
 	options := membership.JoinOptions{At: asked.Host, Token: token, ID: m.engine().ID(), Name: m.hostName()}
-	rejoins := was != nil && (tokenErr != nil || m.dir.Trusts(token))
-	if rejoins && (m.cutOff(ctx) || m.isRival(ctx, asked.Host)) {
+
+	// A malformed token counts as one for the same cluster, so that a host that may rejoin gets the token's error.
+	sameCluster := previous != nil && (tokenErr != nil || m.dir.Trusts(token))
+	if sameCluster && (m.cutOff(ctx) || m.isRival(ctx, asked.Host)) {
 		options.Key = m.dir.Key()
-		options.Worker = was.Worker
+		options.Worker = previous.Worker
 	} else if err := m.checkOutside(); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
+
 	if tokenErr != nil {
 		return out, cnm.Wrap(op, tokenErr)
 	}
 	if options.Address, err = m.chosenAddress(ctx, asked.Address, asked.AddressName); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	if was != nil && was.Named && !options.Address.IsValid() && membership.IsLocal(m.Network, was.LinkAddress()) {
-		options.Address = was.Address
+
+	// Keep the address that the operator chose at the previous join, if the host still has it.
+	hadChosenAddress := previous != nil && previous.Named
+	if hadChosenAddress && !options.Address.IsValid() && membership.IsLocal(m.Network, previous.LinkAddress()) {
+		options.Address = previous.Address
 	}
-	var in *membership.Joined
-	var kept membership.Data
-	if was == nil {
-		in, err = m.joinFirst(ctx, options)
+
+	var joined *membership.Joined
+	var oldData membership.Data
+	if previous == nil {
+		joined, err = m.joinFirst(ctx, options)
 	} else {
-		in, kept, err = m.joinAgain(ctx, was, options)
+		joined, oldData, err = m.joinAgain(ctx, previous, options)
 	}
 	if err != nil {
 		return out, err
 	}
-	m.Log.Info("joined a cluster", "by", in.By, "address", in.Host.Address)
-	out = (httpapi.ClusterJoined{Name: in.By, Address: in.Host.Address})
-	if in.Host.NAT {
-		out.Address, out.NAT = in.Host.Local, true
+
+	m.Log.Info("joined a cluster", "by", joined.By, "address", joined.Host.Address)
+	out = httpapi.ClusterJoined{Name: joined.By, Address: joined.Host.Address}
+	if joined.Host.NAT {
+		out.Address, out.NAT = joined.Host.Local, true
 	}
-	if in.RoleKept {
+	if joined.RoleKept {
 		out.Warning = "this host stays a worker, although the token is for administrators; " +
 			"to promote it, have it leave the cluster before it joins"
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, networksTimeout)
 	defer cancel()
 	if !m.awaitNetworks(ctx) {
-		silent := fmt.Sprintf("etcd does not answer this host yet; open TCP port %d on its members", membership.StorePort)
-		out.Warning = joinWarnings(silent, out.Warning)
+		noAnswer := fmt.Sprintf("etcd does not answer this host yet; open TCP port %d on its members", membership.StorePort)
+		out.Warning = joinWarnings(noAnswer, out.Warning)
 		return out, nil
 	}
-	out.Warning = joinWarnings(append(m.collisions(), m.testPath(ctx), m.displacedChanges(ctx, kept), out.Warning)...)
-	if was != nil {
+
+	out.Warning = joinWarnings(append(m.collisions(), m.testPath(ctx), m.displacedChanges(ctx, oldData), out.Warning)...)
+	if previous != nil {
 		out.Warning = joinWarnings(out.Warning, m.sharedAddresses(ctx))
 	}
 	return out, nil

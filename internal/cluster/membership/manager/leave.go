@@ -36,7 +36,8 @@ func (m *Manager) DisconnectAndLeave(ctx context.Context) (httpapi.ClusterLeft, 
 	})
 }
 
-// leave changes nothing if the check function returns an error.
+// leave takes this host out of its cluster: it removes the host's etcd member, cluster networks, records and
+// credentials. It first calls check. If check or the removal of the member fails, the host stays unless force is set.
 func (m *Manager) leave(ctx context.Context, force bool, check func() error) (out httpapi.ClusterLeft, err error) {
 	const op = "leave the cluster"
 	if !m.changing.TryLock() {
@@ -47,20 +48,21 @@ func (m *Manager) leave(ctx context.Context, force bool, check func() error) (ou
 	if host == nil {
 		return out, cnm.Wrap(op, errOutside)
 	}
+
 	onlyMember := false
 	if err = check(); err == nil {
-		onlyMember, err = m.retire(ctx)
+		onlyMember, err = m.retireMember(ctx)
 	}
 	if err != nil && !force {
 		return out, cnm.Wrap(op, m.adviseLeaving(err, onlyMember))
 	}
 
-	takeover := ""
+	takeoverAdvice := ""
 	if standby := m.standbyHost(); onlyMember && standby != "" {
-		takeover = shellcmd.Steps("This host was the only etcd member. To keep the cluster, run on "+standby+":",
+		takeoverAdvice = shellcmd.Steps("This host was the only etcd member. To keep the cluster, run on "+standby+":",
 			m.takeoverCommands())
 	}
-	out.Ended = onlyMember && takeover == ""
+	out.Ended = onlyMember && takeoverAdvice == ""
 
 	var staying *lineage.Content // the data that stays in the cluster; nil if it is not known
 	clusterRemains := err == nil && !onlyMember
@@ -70,6 +72,8 @@ func (m *Manager) leave(ctx context.Context, force bool, check func() error) (ou
 	if err := m.engine().Cluster().Leave(ctx); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
+
+	// While the engine is closed, delete the membership. Keep only the etcd data that the cluster may lack.
 	err = m.Daemon.Reopen(ctx, func(ctx context.Context) error {
 		if !onlyMember {
 			out.Warning = m.deleteRecords(ctx, host)
@@ -87,7 +91,7 @@ func (m *Manager) leave(ctx context.Context, force bool, check func() error) (ou
 		}
 		return errors.Join(m.StopRelay(), m.dir.Remove())
 	})
-	out.Warning = strings.TrimSpace(shellcmd.Steps(takeover, out.Warning))
+	out.Warning = strings.TrimSpace(shellcmd.Steps(takeoverAdvice, out.Warning))
 	m.Log.Info("left the cluster", "ended", out.Ended)
 	return out, cnm.Wrap(op, err)
 }
@@ -97,10 +101,9 @@ func (m *Manager) keepsData() bool {
 	return m.dir.HasLog() || len(m.dir.Copies()) > 0 || !m.dir.Standby().Written().IsZero()
 }
 
-// retire removes this host's etcd member, if it has one, before the host leaves. It returns true if that member is the
-// only one, in which case leaving ends the cluster. If the cluster still needs the member, retire returns an
-// error.
-func (m *Manager) retire(ctx context.Context) (last bool, err error) {
+// retireMember removes this host's etcd member, if it has one, before the host leaves. If that member is the cluster's
+// only one, it stays and onlyMember is true. It is then an error if other hosts still use the member.
+func (m *Manager) retireMember(ctx context.Context) (onlyMember bool, err error) {
 	if m.current.Held() != nil { // the listed member may belong to the host that this one is a clone of
 		return false, whyHeld(m.current)
 	}
@@ -108,15 +111,17 @@ func (m *Manager) retire(ctx context.Context) (last bool, err error) {
 	if !host.Member {
 		return false, nil
 	}
+
 	client, err := members.Open(host, access)
 	if err != nil {
 		return false, err
 	}
 	defer client.Close()
-	if last, err = client.Alone(ctx, host.Address); err != nil {
-		return len(host.Stores) < 2, err
+	if onlyMember, err = client.Alone(ctx, host.Address); err != nil {
+		return len(host.Stores) < 2, err // etcd cannot tell, so go by the last known member list
 	}
-	if !last {
+
+	if !onlyMember {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
 		// The engine uses this host's own member, and loses the store for a moment when that member is removed.
@@ -125,6 +130,7 @@ func (m *Manager) retire(ctx context.Context) (last bool, err error) {
 		}
 		return false, client.Retire(ctx, host.Address)
 	}
+
 	if table, err := m.table(); err == nil {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
@@ -173,27 +179,32 @@ func (m *Manager) Expel(ctx context.Context, address netip.Addr, remove func(con
 	if host != nil && host.Worker {
 		return cnm.E(op, cnm.Forbidden, errWorker)
 	}
+
 	if host == nil || !address.IsValid() || address == host.Address {
+		// There is no other host's etcd member to remove.
 		return remove(ctx)
 	}
-	if len(host.Stores) == 1 && host.Stores[0] == storeEndpoint(address) {
+	isOnlyMember := len(host.Stores) == 1 && host.Stores[0] == storeEndpoint(address)
+	if isOnlyMember {
 		return cnm.Wrap(op, onlyMemberError())
 	}
+
 	client, err := members.Open(host, access)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	retire := func() error {
+	removeMember := func() error {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
 		return client.Retire(ctx, address)
 	}
-	if err := retire(); err != nil {
+
+	if err := removeMember(); err != nil {
 		return cnm.E(op, cnm.Unavailable, fmt.Errorf("without it, the cluster would lose quorum: start the etcd members that are down, or remove them first: %w", err))
 	}
 	if err := remove(ctx); err != nil {
 		return err
 	}
-	return retire() // again, because the etcd leader may have re-added the member in the meantime
+	return removeMember() // again, because the etcd leader may have re-added the member in the meantime
 }

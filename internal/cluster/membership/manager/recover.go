@@ -26,26 +26,35 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 		return out, cnm.Wrap(op, errChanging)
 	}
 	defer m.changing.Unlock()
+
 	host, _ := m.state()
 	if host == nil {
 		return out, cnm.Wrap(op, m.nothingToRecoverError())
 	}
-	if failure := m.memberFailure(); (!m.hasData(host) || (failure != nil && failure.Data)) && !m.dir.Standby().Written().IsZero() {
+
+	failure := m.memberFailure()
+	dataUnusable := !m.hasData(host) || (failure != nil && failure.Data)
+	if dataUnusable && !m.dir.Standby().Written().IsZero() {
 		out, err = m.recoverFromStandby(ctx, host)
 		return out, cnm.Wrap(op, err)
 	}
-	alone, succession, err := m.checkRecovery(ctx, host)
+
+	survivor, succession, err := m.checkRecovery(ctx, host)
 	if err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	alone.Peers, alone.Stores = m.Members(), []netip.AddrPort{storeEndpoint(alone.Address)}
-	out.Dropped = slices.DeleteFunc(slices.Clone(alone.Peers), func(a netip.Addr) bool { return a == host.Address })
+	survivor.Peers = m.Members()
+	survivor.Stores = []netip.AddrPort{storeEndpoint(survivor.Address)}
+	out.Dropped = slices.DeleteFunc(slices.Clone(survivor.Peers), func(a netip.Addr) bool { return a == host.Address })
 	out.Written = m.dir.Data().Written()
+
+	// restart saves the new membership and starts etcd as the only member. On failure it restores the old membership.
 	var member *localMember
 	restart := func(ctx context.Context) (err error) {
 		m.Stop()
-		if err = m.dir.Update(alone); err == nil && !m.certifies(alone.Address) {
-			err = m.dir.Renew(ctx, true)
+		if err = m.dir.Update(survivor); err == nil && !m.certifies(survivor.Address) {
+			const addressChanged = true
+			err = m.dir.Renew(ctx, addressChanged)
 		}
 		if err == nil {
 			err = m.dir.Succeed(succession)
@@ -58,7 +67,8 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 		}
 		return nil
 	}
-	if m.current.Held() != nil || alone.Address != host.Address {
+
+	if m.current.Held() != nil || survivor.Address != host.Address {
 		err = m.Daemon.Reopen(ctx, restart)
 	} else {
 		err = restart(ctx)
@@ -69,14 +79,15 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 	if err != nil {
 		return httpapi.ClusterRecovered{}, cnm.Wrap(op, err)
 	}
+
 	m.awaitStore(ctx)
 	if _, server := m.state(); server == nil {
 		out.Warning = "this host does not have the CA key: no host can join, and no certificate can be renewed"
-	} else if alone.Address != host.Address {
-		out.Warning = shellcmd.Steps(fmt.Sprintf("The cluster has moved to %s, and the other hosts do not know that address. On this host, run:", alone.Address),
+	} else if survivor.Address != host.Address {
+		out.Warning = shellcmd.Steps(fmt.Sprintf("The cluster has moved to %s, and the other hosts do not know that address. On this host, run:", survivor.Address),
 			"  dnet cluster token", "Then run the printed join command on each other host.")
 	}
-	m.Log.Warn("recovered the cluster from this host's etcd data", "address", alone.Address, "last change", out.Written, "former members", out.Dropped)
+	m.Log.Warn("recovered the cluster from this host's etcd data", "address", survivor.Address, "last change", out.Written, "former members", out.Dropped)
 	return out, nil
 }
 
@@ -89,12 +100,14 @@ func (m *Manager) recoverFromStandby(ctx context.Context, host *membership.Host)
 	if err != nil {
 		return out, err
 	}
+
 	standby := m.dir.Standby()
 	out.Dropped = slices.DeleteFunc(m.Members(), func(a netip.Addr) bool { return a == host.Address })
 	out.Written = standby.Written()
 	if err := m.checkDown(ctx, out.Dropped); err != nil {
 		return httpapi.ClusterRecovered{}, err
 	}
+
 	backup, err := m.readBackup(ctx, string(standby))
 	if err == nil {
 		err = m.replaceStore(ctx, host, backup, backup.Succession(succession.Above))
@@ -102,8 +115,10 @@ func (m *Manager) recoverFromStandby(ctx context.Context, host *membership.Host)
 	if err != nil {
 		return httpapi.ClusterRecovered{}, err
 	}
+
 	m.awaitNetworks(ctx)
-	if others := len(backup.Hosts()) - 1 - len(out.Dropped); others > 0 {
+	remainingHosts := len(backup.Hosts()) - 1 - len(out.Dropped) // all but this host and the lost members
+	if remainingHosts > 0 {
 		out.Warning = shellcmd.Steps("The remaining hosts still look for the former etcd member. On this host, run:",
 			"  dnet cluster token",
 			"Then run the printed join command on each of them. A worker stays a worker.")

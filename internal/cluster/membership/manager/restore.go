@@ -48,16 +48,20 @@ func (m *Manager) restoreHere(ctx context.Context, host *membership.Host, asked 
 	if err == nil && asked.AddressName != "" {
 		address, err = m.chosenAddress(ctx, asked.Address, asked.AddressName)
 	}
-	switch failure := m.memberFailure(); {
+
+	failure := m.memberFailure()
+	dataDamaged := failure != nil && failure.Data
+	switch {
 	case err != nil:
 		return err
 	case address.IsValid() && address != host.Address:
 		return cnm.E("", cnm.Invalid, fmt.Errorf("this host is in the cluster at %s, and keeps that address; omit --address", host.Address))
-	case m.hasData(host) && (failure == nil || !failure.Data) && !asked.Force:
+	case m.hasData(host) && !dataDamaged && !asked.Force:
 		return refusal(cnm.Exists, "this host has etcd data, which is newer than a backup",
 			"If the cluster has lost quorum, run on this host:", "  dnet cluster recover",
 			"To go back to the backup on purpose, stop the daemons of the other etcd members, and add --force.")
 	}
+
 	if err := m.checkInPlace(host); err != nil {
 		return err
 	}

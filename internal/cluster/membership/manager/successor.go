@@ -58,7 +58,8 @@ func (c *clusterClient) removeHost(ctx context.Context, id string) error {
 	}
 	hosts, err := cluster.Hosts(ctx)
 	if i := slices.IndexFunc(hosts, func(h engine.ClusterHost) bool { return h.ID == id }); i >= 0 {
-		return cluster.RemoveHost(ctx, hosts[i], true)
+		const force = true
+		return cluster.RemoveHost(ctx, hosts[i], force)
 	}
 	return err
 }
