@@ -65,7 +65,7 @@ func placeCheckpoint(c container, restarts bool, ours map[string]networkKind) pl
 		}
 		kinds[name] = kind
 	}
-	p := place(c, kinds)
+	p := describeForDNS(c, kinds)
 	if c.State.Running && p.namespace != "" {
 		if alive, _ := netns.Alive(p.namespace); alive { // after a power cut, the file still says that it runs
 			return p

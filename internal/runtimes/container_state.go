@@ -25,17 +25,18 @@ type stateReply struct {
 // ContainerState asks the runtime for the state of a container of this host. It returns the zero value if the runtime
 // does not know. It uses o.Plugin, o.Podman and o.Containers.
 func ContainerState(ctx context.Context, o Options, q containerstate.Query) containerstate.Description {
-	if q.Key == "" || (q.Docker && o.Plugin == "") {
+	dockerDisabled := q.Docker && o.Plugin == ""
+	if q.Key == "" || dockerDisabled {
 		return containerstate.Description{}
 	}
-	from := api{dockerapi.OnDemand(o.Podman)}
+	client := api{dockerapi.OnDemand(o.Podman)}
 	if q.Docker {
-		from = o.Containers.api
+		client = o.Containers.api
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, stateTime)
 	defer cancel()
-	reply, err := get[stateReply](ctx, from, "/containers/"+url.PathEscape(q.Key)+"/json")
+	reply, err := get[stateReply](ctx, client, "/containers/"+url.PathEscape(q.Key)+"/json")
 	if _, attached := reply.NetworkSettings.Networks[q.Network]; q.Network != "" && !attached {
 		return containerstate.Description{}
 	}

@@ -59,7 +59,7 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 		d.attachments[n.EndpointID] = n
 	}
 	if r == &f.docker {
-		if err := f.locate(ctx, sb, c, &d); err != nil {
+		if err := f.describeConnectivity(ctx, sb, c, &d); err != nil {
 			return err
 		}
 		f.checkInterfaces(ctx, sb, &d)
@@ -93,7 +93,7 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 		if sb.Runtime.ID == "" { // store the labels first: policies need them now, and declareOptions may block on the cluster store
 			first := d
 			first.service = service{}
-			if err := f.record(ctx, sb, first); err != nil {
+			if err := f.storeDescription(ctx, sb, first); err != nil {
 				return err
 			}
 			if sb = f.Engine.View().Sandbox(sb.ID); sb == nil {
@@ -104,17 +104,17 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 			d.service = service{}
 			d.complain("%v", err)
 			if errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) {
-				return f.record(ctx, sb, d)
+				return f.storeDescription(ctx, sb, d)
 			}
-			return errors.Join(f.record(ctx, sb, d), errAgain)
+			return errors.Join(f.storeDescription(ctx, sb, d), errAgain)
 		}
 	}
-	err := f.record(ctx, sb, d)
+	err := f.storeDescription(ctx, sb, d)
 	rejected := errors.Is(err, cnm.Exists) || errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) || errors.Is(err, cnm.Forbidden)
 	if d.service.name != "" && rejected {
 		d.service = service{}
 		d.complain("label %s is not applied: %v", labelService, err)
-		err = f.record(ctx, sb, d)
+		err = f.storeDescription(ctx, sb, d)
 	}
 	return err
 }
@@ -228,19 +228,26 @@ func (d *description) complain(format string, values ...any) {
 	d.Problem = strings.TrimPrefix(d.Problem+". "+fmt.Sprintf(format, values...), ". ")
 }
 
-func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) error {
+// storeDescription stores d, a runtime's report on a container, in the container's sandbox and endpoints. After storing
+// it, it returns an error if the report lacks an endpoint on a network that dnet created.
+func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d description) error {
 	if err := errors.Join(f.takeUplink(ctx, sb, d.Uplink), f.takePorts(ctx, sb, d.Published)); err != nil {
 		return err
 	}
-	if sb.Runtime.Health != "" && d.Health == "" { // its ports must work before it gets connections
+	becameReady := sb.Runtime.Health != "" && d.Health == "" // Health is empty for a ready container
+	if becameReady {                                         // its ports must work before it gets connections
 		f.translator.update(ctx, sb)
 	}
+
 	before := sb.Runtime
 	err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {
+		// Skip the endpoints that have joined since the runtime was asked.
 		members = slices.DeleteFunc(slices.Clone(members), func(ep *cnm.Endpoint) bool {
 			return !slices.ContainsFunc(d.members, func(asked *cnm.Endpoint) bool { return asked.ID == ep.ID })
 		})
 		rename(members, sb.Runtime.Name, d.Name)
+
+		// Replace sb.Runtime, but keep the fields that do not come from the report.
 		d.Stopping = sb.Runtime.Stopping // Docker still reports the container as running; see returnSurvivor
 		if sb.Runtime.ID != "" {
 			d.NotListening = sb.Runtime.NotListening // only pollListener clears it
@@ -248,6 +255,7 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 		d.Published = withLaterPorts(d.Published, before, sb.Runtime)
 		d.Translations = sb.Runtime.Translations
 		sb.Runtime = d.Runtime
+
 		for _, ep := range members {
 			reported, listed := d.attachments[ep.Name]
 			if joined(ep) {
@@ -257,7 +265,7 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 			}
 			d.applyOptions(ep, reported)
 			if listed || !joined(ep) {
-				delete(ep.Labels, cnm.LabelRuntimeLabels)
+				delete(ep.Labels, cnm.LabelRuntimeLabels) // the container's labels are no longer pending
 			}
 		}
 		d.service.apply(f.Engine.View(), members)
@@ -265,6 +273,7 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 	if err != nil {
 		return err
 	}
+
 	if d.Problem != "" && d.Problem != sb.Runtime.Problem {
 		f.Log.Warn("a container's settings are not all in force", "container", d.Name, "problem", d.Problem)
 	}

@@ -136,7 +136,7 @@ func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 		"handed over before an older report": func(h bootingHost) {
 			asked := h.handOver(false)
 			f := follower{Options: Options{Engine: h.Engine}}
-			ok(h.t, f.record(h.t.Context(), asked, description{Runtime: asked.Runtime}))
+			ok(h.t, f.storeDescription(h.t.Context(), asked, description{Runtime: asked.Runtime}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -132,17 +132,24 @@ func Follow(ctx context.Context, o Options) {
 		podman:     runtime{api: api{dockerapi.OnDemand(o.Podman)}, name: "podman", advice: "run: systemctl enable --now podman.socket"},
 		containerd: runtime{api: api{dockerapi.OnDemand(o.Containerd.Socket)}, name: "containerd"},
 	}
-	f.dockerJoined, f.awaitsListener = make(chan struct{}, 1), make(map[string]bool)
+	f.dockerJoined = make(chan struct{}, 1)
+	f.awaitsListener = make(map[string]bool)
 	defer f.docker.CloseIdle()
+
+	// These directories cache which labels each container has inherited from its image.
 	directory := filepath.Join(o.Engine.Inside().Config.DataDir, "image-labels")
-	f.docker.verdicts, f.podman.verdicts = verdicts(filepath.Join(directory, "docker")), verdicts(filepath.Join(directory, "podman"))
+	f.docker.verdicts = verdicts(filepath.Join(directory, "docker"))
+	f.podman.verdicts = verdicts(filepath.Join(directory, "podman"))
 	f.applyTrust(ctx)
 	f.applyListing(ctx)
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer f.group.Wait()
 	defer cancel()
 	f.translator = translator{engine: o.Engine, group: &f.group, pollers: make(map[string]chan struct{})}
 	f.group.Go(func() { f.translator.run(ctx) })
+
+	// Inspect every container now, and each one again when it joins or leaves a network.
 	all := func(*cnm.Sandbox) bool { return true }
 	f.wakeAll(ctx, all)
 	for event := range o.Engine.Events(ctx, 0) {
@@ -150,7 +157,8 @@ func Follow(ctx context.Context, o Options) {
 		case engine.EventMissed:
 			f.wakeAll(ctx, all)
 		case engine.EventJoin:
-			if f.runtimeOf(o.Engine.View().Sandbox(event.SandboxID)) == &f.docker && len(f.dockerJoined) == 0 {
+			isDocker := f.runtimeOf(o.Engine.View().Sandbox(event.SandboxID)) == &f.docker
+			if isDocker && len(f.dockerJoined) == 0 {
 				f.dockerJoined <- struct{}{} // there is no other sender
 			}
 			f.wake(ctx, event.SandboxID)
@@ -194,16 +202,20 @@ func (f *follower) wakeAll(ctx context.Context, which func(*cnm.Sandbox) bool) {
 // wake schedules a fresh inspection of a sandbox's container, which starts after this call. It does not block.
 func (f *follower) wake(ctx context.Context, id string) { f.schedule(ctx, id, nil) }
 
-// inspected passes an inspection of a Docker container to its sandboxes. c is nil if the inspection failed. If it failed or
-// says "stopped", each sandbox inspects again, because the answer may be about an earlier run of the container.
-func (f *follower) inspected(ctx context.Context, id string, c *container) {
+// dispatchInspection passes an inspection of a Docker container to its sandboxes. c is nil if the inspection failed. If
+// it failed or says "stopped", each sandbox inspects again, because the answer may be about an earlier run of the
+// container.
+func (f *follower) dispatchInspection(ctx context.Context, id string, c *container) {
 	for _, sb := range f.Engine.View().Sandboxes() {
-		inside := c != nil && c.NetworkSettings.SandboxKey == sb.NamespacePath()
-		switch {
-		case sb.Runtime.ID != id && !inside, f.runtimeOf(sb) != &f.docker:
-		case c != nil && !stopped(sb, *c, nil):
+		sameNamespace := c != nil && c.NetworkSettings.SandboxKey == sb.NamespacePath()
+		ofContainer := sb.Runtime.ID == id || sameNamespace
+		if !ofContainer || f.runtimeOf(sb) != &f.docker {
+			continue
+		}
+
+		if c != nil && !stopped(sb, *c, nil) {
 			f.schedule(ctx, sb.ID, c)
-		default:
+		} else {
 			f.wake(ctx, sb.ID)
 		}
 	}

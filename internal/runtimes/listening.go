@@ -32,12 +32,13 @@ func listenPause(began time.Time) time.Duration {
 	return min(max(time.Since(began)/20, firstListenPause), maxListenPause)
 }
 
-// listens examines a container's server sockets, except the sockets on its loopback. "anywhere" is true if there is one.
-// "published" is true if one is at the container port of a given binding; without bindings, it equals "anywhere". Both
-// results are true if they cannot be determined.
+// listens reports whether a container has a listening socket on any port (anywhere), and on the container port of one
+// of the given bindings (published). Without bindings, published equals anywhere. Loopback sockets do not count. Both
+// results are true if they cannot be determined, as for SCTP.
 func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (anywhere, published bool) {
 	sockets, err := survey.Sockets(ctx, sb.NamespacePath())
-	if err != nil || slices.ContainsFunc(ports, func(b cnm.PortBinding) bool { return netstate.Protocol(b.Protocol) == netstate.SCTP }) {
+	isSCTP := func(b cnm.PortBinding) bool { return netstate.Protocol(b.Protocol) == netstate.SCTP }
+	if err != nil || slices.ContainsFunc(ports, isSCTP) {
 		return true, true
 	}
 	for _, s := range sockets {
@@ -49,6 +50,8 @@ func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (any
 		if slices.ContainsFunc(ports, isTarget) {
 			return true, true
 		}
+
+		// A UDP socket on an ephemeral port is probably a client's.
 		anywhere = anywhere || s.Protocol == netstate.TCP || port < firstEphemeralPort
 	}
 	return anywhere, anywhere && len(ports) == 0
@@ -57,12 +60,16 @@ func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (any
 // checkListening sets d.NotListening if the container is a service backend without a health check, and has not opened its port yet. It
 // acts only on a container's first inspection.
 func (f *follower) checkListening(ctx context.Context, sb *cnm.Sandbox, c container, d *description) {
-	if sb.Runtime.ID != "" || c.State.Health.Status != "" {
+	inspectedBefore := sb.Runtime.ID != ""
+	hasHealthCheck := c.State.Health.Status != ""
+	if inspectedBefore || hasHealthCheck {
 		return
 	}
+
+	// The aliases that Docker has just reported are not in the endpoint's record yet.
 	isBackend := func(ep *cnm.Endpoint) bool {
-		named := cnm.Endpoint{NetworkID: ep.NetworkID, Service: ep.Service, MyAliases: slices.Concat(ep.MyAliases, d.attachments[ep.Name].Aliases)}
-		return f.Engine.View().IsBackend(&named)
+		withAliases := cnm.Endpoint{NetworkID: ep.NetworkID, Service: ep.Service, MyAliases: slices.Concat(ep.MyAliases, d.attachments[ep.Name].Aliases)}
+		return f.Engine.View().IsBackend(&withAliases)
 	}
 	if d.service.name != "" || slices.ContainsFunc(d.members, isBackend) {
 		_, published := listens(ctx, sb, d.service.ports)
@@ -70,7 +77,8 @@ func (f *follower) checkListening(ctx context.Context, sb *cnm.Sandbox, c contai
 	}
 }
 
-// needsTranslations reports whether a published port would miss a container's server, until pollListener translates it.
+// needsTranslations reports whether a container's server listens at an address that its published port reaches only
+// with an extra DNAT rule. The container is not ready until pollListener has added that rule.
 func needsTranslations(ctx context.Context, sb *cnm.Sandbox, e exposure) bool {
 	if !e.isIndirect() {
 		return false
@@ -95,25 +103,31 @@ func (f *follower) awaitListener(ctx context.Context, id string) {
 	})
 }
 
+// pollListener polls a container's sockets, and clears its Runtime.NotListening once it listens on a published port, or
+// has listened on another port for otherPortTime. It also returns if the sandbox is deleted or ctx is done.
 func (f *follower) pollListener(ctx context.Context, id string) {
-	began, silent := time.Now(), time.Now() // silent is when it last had no server socket at all
+	began := time.Now()
+	lastWithoutListener := time.Now()
 	for backoff.Sleep(ctx, listenPause(began)) == nil {
 		v := f.Engine.View()
 		sb := v.Sandbox(id)
 		if sb == nil || !sb.Runtime.NotListening {
 			return
 		}
+
 		var ports []cnm.PortBinding
 		for _, ep := range v.Members(id) {
 			ports = append(ports, ep.IngressPorts...)
 		}
 		anywhere, published := listens(ctx, sb, ports)
 		if !anywhere {
-			silent = time.Now()
+			lastWithoutListener = time.Now()
 		} else {
 			f.translator.update(ctx, sb) // its ports must work before it gets connections
 		}
-		if (!published && time.Since(silent) < otherPortTime) || !hasNamespace(sb) { // one that has exited never listened
+
+		ready := published || time.Since(lastWithoutListener) >= otherPortTime
+		if !ready || !hasNamespace(sb) { // listens also returns true for a container that has exited
 			continue
 		}
 		err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.NotListening = false })

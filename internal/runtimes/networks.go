@@ -81,19 +81,22 @@ type placed struct {
 	service string
 }
 
-// place puts a container's networks in the order in which Docker searches them for a name: by gateway priority,
-// internal networks last, then by the number of IP families that have a gateway, then by name.
-func place(c container, kinds map[string]networkKind) (out placed) {
+// describeForDNS returns a container's networks, except Docker's default bridge, with its names and addresses on each.
+// The networks are in the order in which Docker searches them for a name: by gateway priority, internal networks last,
+// then by the number of IP families that have a gateway, then by name.
+func describeForDNS(c container, kinds map[string]networkKind) (out placed) {
 	out.service = c.Config.Labels[labelService]
-	all := c.NetworkSettings.Networks
-	for _, network := range slices.SortedFunc(maps.Keys(all), func(x, y string) int {
-		a, b := all[x], all[y]
+	attachments := c.NetworkSettings.Networks
+	bySearchOrder := func(x, y string) int {
+		a, b := attachments[x], attachments[y]
 		return cmp.Or(cmp.Compare(b.GwPriority, a.GwPriority), cmp.Compare(b.gateways(kinds[y]), a.gateways(kinds[x])), strings.Compare(x, y))
-	}) {
+	}
+
+	for _, network := range slices.SortedFunc(maps.Keys(attachments), bySearchOrder) {
 		if network == defaultBridge {
 			continue
 		}
-		a := all[network]
+		a := attachments[network]
 		out.namespace = c.NetworkSettings.SandboxKey
 		out.order = append(out.order, cnm.DockerEndpoint{Network: network, ID: a.EndpointID, Links: a.links()})
 		out.names = append(out.names, cnm.Named{
@@ -103,12 +106,16 @@ func place(c container, kinds map[string]networkKind) (out placed) {
 	return out
 }
 
+// dockerNetworks combines the containers into the report for the DNS server: each network's members and services, and
+// each container's network search order.
 func dockerNetworks(containers map[string]placed) cnm.DockerNetworks {
 	out := cnm.DockerNetworks{Order: make(map[string][]cnm.DockerEndpoint), Members: make(map[string]cnm.Names)}
 	out.Services = make(map[string][]string)
 	for _, p := range containers {
 		for i, ep := range p.order {
 			out.Members[ep.Network] = append(out.Members[ep.Network], p.names[i])
+
+			// The service label is NAME or NAME.NETWORK. It counts on the networks where the container has that name.
 			if name := strings.TrimSuffix(p.service, "."+ep.Network); name != "" && slices.Contains(p.names[i].Names, name) {
 				out.Services[ep.Network] = append(out.Services[ep.Network], name)
 			}

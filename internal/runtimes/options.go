@@ -30,13 +30,13 @@ func (d *description) checkLabels(labels map[string]string) {
 // checkInterfaces records a problem for each requested interface name that Docker did not apply.
 func (f *follower) checkInterfaces(ctx context.Context, sb *cnm.Sandbox, d *description) {
 	for _, ep := range d.members {
-		name := ep.Labels[server.LabelInterface]
-		if name == "" {
+		requested := ep.Labels[server.LabelInterface]
+		if requested == "" {
 			continue
 		}
-		if has, err := ifname.Of(ctx, sb.NamespacePath(), ep.Owner()); err == nil && has != "" && has != name {
+		if actual, err := ifname.Of(ctx, sb.NamespacePath(), ep.Owner()); err == nil && actual != "" && actual != requested {
 			d.complain("has no interface %q on the network that asks for it, but %q: this Docker numbers a plugin's interfaces itself; "+
-				"upgrade it, or choose a name with a prefix of its own that ends in 0, such as lan0", name, has)
+				"upgrade it, or choose a name with a prefix of its own that ends in 0, such as lan0", requested, actual)
 		}
 	}
 }

@@ -58,7 +58,7 @@ type inspection struct {
 func (f *follower) dockerEvents(following context.Context, common listener) error {
 	s := &session{
 		f: f, running: make(map[string]placed), inspecting: make(map[string]*inspection),
-		inspected: func(id string, c *container) { f.inspected(following, id, c) },
+		inspected: func(id string, c *container) { f.dispatchInspection(following, id, c) },
 	}
 	ctx, cancel := context.WithCancel(following)
 	defer f.Containers.lostEvents()
@@ -199,7 +199,7 @@ func (s *session) read(following context.Context, id string) (placed, error) {
 		return placed{}, nil
 	}
 	kinds, err := s.f.networkKinds(ctx, c)
-	return place(c, kinds), err
+	return describeForDNS(c, kinds), err
 }
 
 // note records the result of an inspection. It returns false if the container has changed meanwhile, and must be inspected again.

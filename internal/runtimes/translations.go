@@ -25,9 +25,11 @@ type exposure struct {
 	gateway, own []netip.Addr
 }
 
+// exposureOf collects a sandbox's published TCP and UDP ports, its addresses on the gateway network, and its own
+// addresses. reported is the runtime's report on the container, and servicePorts are the service ports that lead to it.
 func exposureOf(v *cnm.View, sandboxID string, reported cnm.Runtime, servicePorts []cnm.PortBinding) exposure {
 	e := exposure{ports: slices.Concat(reported.Published, servicePorts)}
-	if reported.Uplink.Gateway != "" {
+	if reported.Uplink.Gateway != "" { // Docker has attached the container to its gateway bridge
 		e.gateway = reported.Uplink.Addresses()
 	}
 
@@ -46,7 +48,8 @@ func exposureOf(v *cnm.View, sandboxID string, reported cnm.Runtime, servicePort
 	return e
 }
 
-// isIndirect reports whether published ports lead to another address than the container's own.
+// isIndirect reports whether the container has published ports that arrive at its address on the gateway network, while
+// it also has an address of its own at which a server might listen.
 func (e exposure) isIndirect() bool { return len(e.ports) > 0 && len(e.gateway) > 0 && len(e.own) > 0 }
 
 // leadsTo reports whether a port of the container is among a binding's targets.
@@ -57,6 +60,7 @@ func leadsTo(b cnm.PortBinding, protocol netstate.Protocol, port uint16) bool {
 // translations returns, sorted, the translations that the container's sockets need. A previous translation stays while
 // its port has no listener, so that a server which restarts is reachable at once.
 func (e exposure) translations(sockets []survey.Port, previous []netstate.Translation) []netstate.Translation {
+	// Each socket gives one candidate per gateway address: DNAT from that address to the socket's, at the same port.
 	bound := make(map[survey.Port]bool)
 	var candidates []netstate.Translation
 	for _, s := range sockets {
@@ -68,6 +72,7 @@ func (e exposure) translations(sockets []survey.Port, previous []netstate.Transl
 	}
 	slices.SortFunc(candidates, func(a, b netstate.Translation) int { return a.To.Compare(b.To) })
 
+	// No DNAT is needed if a server already listens at the gateway address or at the wildcard address.
 	isNeedless := func(t netstate.Translation) bool {
 		wildcard := netip.AddrPortFrom(netip.IPv6Unspecified(), t.From.Port())
 		if t.To.Is4() {
@@ -81,6 +86,7 @@ func (e exposure) translations(sockets []survey.Port, previous []netstate.Transl
 		return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), a.From.Compare(b.From))
 	}
 
+	// Keep one translation per source. The stable sort prefers the lowest current target to a previous translation.
 	out := slices.DeleteFunc(append(candidates, previous...), isNeedless)
 	slices.SortStableFunc(out, byPort)
 	out = slices.CompactFunc(out, func(a, b netstate.Translation) bool { return byPort(a, b) == 0 })
@@ -98,13 +104,13 @@ func (e exposure) permits(t netstate.Translation) bool {
 // isServed reports whether every published port has a listener that is not on loopback.
 func (e exposure) isServed(sockets []survey.Port) bool {
 	for _, b := range e.ports {
-		heard := make(map[uint16]bool)
+		listening := make(map[uint16]bool)
 		for _, s := range sockets {
 			if leadsTo(b, s.Protocol, s.Address.Port()) && !s.Address.Addr().IsLoopback() {
-				heard[s.Address.Port()] = true
+				listening[s.Address.Port()] = true
 			}
 		}
-		if len(heard) < b.Count() {
+		if len(listening) < b.Count() {
 			return false
 		}
 	}

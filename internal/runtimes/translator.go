@@ -41,14 +41,16 @@ func (t *translator) run(ctx context.Context) {
 	}
 }
 
+// setServicePorts stores the service ports that lead to each sandbox, by sandbox ID, and rechecks the sandboxes whose
+// ports have changed.
 func (t *translator) setServicePorts(ctx context.Context, ports map[string][]cnm.PortBinding) {
 	t.mu.Lock()
 	before := t.servicePorts
 	t.servicePorts = ports
 	t.mu.Unlock()
 
-	for _, ids := range []map[string][]cnm.PortBinding{before, ports} {
-		for id := range ids {
+	for _, bySandbox := range []map[string][]cnm.PortBinding{before, ports} {
+		for id := range bySandbox {
 			if !slices.Equal(before[id], ports[id]) {
 				t.wake(ctx, id)
 			}
@@ -56,13 +58,17 @@ func (t *translator) setServicePorts(ctx context.Context, ports map[string][]cnm
 	}
 }
 
-func (t *translator) exposure(sb *cnm.Sandbox) exposure {
+// currentExposure returns how published ports, including service ports, reach a sandbox now.
+//
+// Just after a daemon restart, the service ports are not known yet. The ports of the sandbox's existing translations
+// then stand in for them, so that those translations stay and the services are not interrupted.
+func (t *translator) currentExposure(sb *cnm.Sandbox) exposure {
 	t.mu.Lock()
-	known := t.servicePorts
+	portsBySandbox := t.servicePorts
 	t.mu.Unlock()
 
-	ports := known[sb.ID]
-	if known == nil { // the daemon has just restarted, and must not interrupt the services
+	ports := portsBySandbox[sb.ID]
+	if portsBySandbox == nil {
 		for _, old := range sb.Runtime.Translations {
 			ports = append(ports, cnm.PortBinding{Protocol: uint8(old.Protocol), Port: old.From.Port()})
 		}
@@ -76,40 +82,44 @@ func (t *translator) wakeAll(ctx context.Context) {
 	}
 }
 
-// wake has a sandbox checked in the background.
+// wake starts a goroutine that polls a sandbox's sockets. If one is running, wake asks it to check again.
 func (t *translator) wake(ctx context.Context, id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	again, polled := t.pollers[id]
-	if !polled {
-		again = make(chan struct{}, 1)
-		t.pollers[id] = again
-		t.group.Go(func() { t.poll(ctx, id, again) })
-	} else if len(again) == 0 {
-		again <- struct{}{}
+	recheck, running := t.pollers[id]
+	if !running {
+		recheck = make(chan struct{}, 1)
+		t.pollers[id] = recheck
+		t.group.Go(func() { t.poll(ctx, id, recheck) })
+	} else if len(recheck) == 0 {
+		recheck <- struct{}{}
 	}
 }
 
 // poll updates a sandbox's translations until its container has ended, or serves all its ports without them.
-func (t *translator) poll(ctx context.Context, id string, again chan struct{}) {
+//
+// A value on recheck requests an early update.
+func (t *translator) poll(ctx context.Context, id string, recheck chan struct{}) {
 	for {
 		sb := t.engine.View().Sandbox(id)
 		// While a backend is not listening, pollListener reads its sockets. Its commit then starts this loop again.
-		if sb == nil || sb.Runtime.NotListening || t.update(ctx, sb) {
-			if t.retire(id, again) {
+		done := sb == nil || sb.Runtime.NotListening || t.update(ctx, sb)
+		if done {
+			if t.unregisterIfIdle(id, recheck) {
 				return
 			}
 			continue
 		}
 
-		// Even a request waits a little: a commit of this loop causes one, and a container could cause commits at will.
+		// A recheck is delayed too. Each commit of this loop triggers one, so a container that keeps changing its
+		// sockets could otherwise make the loop spin.
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(listenPause(sb.Created)):
 			continue
-		case <-again:
+		case <-recheck:
 			if backoff.Sleep(ctx, requestPause) != nil {
 				return
 			}
@@ -120,25 +130,31 @@ func (t *translator) poll(ctx context.Context, id string, again chan struct{}) {
 // requestPause is the delay of a requested look at a container that is being polled.
 const requestPause = 100 * time.Millisecond
 
-// retire ends the polling of a sandbox, unless another look has been requested.
-func (t *translator) retire(id string, again chan struct{}) bool {
+// unregisterIfIdle removes a sandbox's poller from t.pollers, and returns true. If a recheck has been requested, it
+// consumes the request and returns false instead, and the poller must continue.
+func (t *translator) unregisterIfIdle(id string, recheck chan struct{}) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	if len(again) > 0 {
-		<-again
+	if len(recheck) > 0 {
+		<-recheck
 		return false
 	}
 	delete(t.pollers, id)
 	return true
 }
 
-// update reads a container's sockets, and commits the translations that they need. It reports whether the container
-// needs no further look.
+// update reads a container's sockets, and commits the translations that they need. done is true if polling can stop:
+// the container has exited, or its published ports work without translations. After a failure it is false, so that the
+// poller retries.
 func (t *translator) update(ctx context.Context, sb *cnm.Sandbox) (done bool) {
-	e := t.exposure(sb)
+	e := t.currentExposure(sb)
 	if !e.isIndirect() || sb.NamespacePath() == "" {
-		return len(sb.Runtime.Translations) == 0 || t.commit(ctx, sb, nil) == nil
+		if len(sb.Runtime.Translations) == 0 {
+			return true
+		}
+		err := t.commit(ctx, sb, nil) // remove the obsolete translations
+		return err == nil
 	}
 
 	sockets, err := survey.Sockets(ctx, sb.NamespacePath())
@@ -147,8 +163,10 @@ func (t *translator) update(ctx context.Context, sb *cnm.Sandbox) (done bool) {
 	}
 
 	wanted := e.translations(sockets, sb.Runtime.Translations)
-	if !slices.Equal(wanted, sb.Runtime.Translations) && t.commit(ctx, sb, wanted) != nil {
-		return false
+	if !slices.Equal(wanted, sb.Runtime.Translations) {
+		if err := t.commit(ctx, sb, wanted); err != nil {
+			return false
+		}
 	}
 	return len(wanted) == 0 && e.isServed(sockets)
 }

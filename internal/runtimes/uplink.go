@@ -21,9 +21,9 @@ const gatewayBridge = "docker_gwbridge"
 // interval grows with the time spent waiting.
 const gatewayPoll = 5 * time.Millisecond
 
-// locate fills in three parts of a Docker container's description d: the published ports, the network namespace and the
-// uplink. The uplink is the interface that Docker gave the container for its default route.
-func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *description) (err error) {
+// describeConnectivity fills in three parts of a Docker container's description d: the published ports, the network
+// namespace and the uplink. The uplink is the interface that Docker gave the container for its default route.
+func (f *follower) describeConnectivity(ctx context.Context, sb *cnm.Sandbox, c container, d *description) (err error) {
 	ports, err := publishedPorts(c, d.members)
 	if err != nil {
 		return err
@@ -32,7 +32,10 @@ func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *
 	for _, ep := range d.members {
 		open = append(open, ep.Published...)
 	}
-	d.Published, d.UnsettledPorts = inRanges(ports), c.unsettledPorts(open, hostHasIPv6)
+	d.Published = inRanges(ports)
+	d.UnsettledPorts = c.unsettledPorts(open, hostHasIPv6)
+
+	// The rest applies only to a container on a network that dnet created.
 	if !slices.ContainsFunc(d.members, joined) {
 		return nil
 	}
@@ -40,18 +43,23 @@ func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *
 		d.complain("was started by an earlier release on several networks; restart it to use health checks, VIPs and policies on its published ports")
 		return nil
 	}
+
 	if alive, err := netns.Alive(sb.NamespacePath()); err == nil && !alive {
 		d.complain("the daemon cannot see its namespace %s, so health checks, VIPs and policies on its published ports do not work; run both daemons in one mount namespace", sb.NamespacePath())
 		return nil
 	}
-	if d.Uplink, err = f.uplink(ctx, sb); err != nil {
+	if d.Uplink, err = f.findUplink(ctx, sb); err != nil {
 		return err
 	}
-	if was := sb.Runtime.Uplink; was.Gateway == d.Uplink.Gateway && !was.MAC.IsZero() && was.IPv4.IsValid() {
+
+	was := sb.Runtime.Uplink
+	alreadyRecorded := was.Gateway == d.Uplink.Gateway && !was.MAC.IsZero() && was.IPv4.IsValid()
+	if alreadyRecorded {
 		d.Uplink.MAC, d.Uplink.IPv4 = was.MAC, was.IPv4 // keep the recorded addresses: Docker never changes them, but the container itself might
 	}
 	d.Namespace = sb.NamespacePath()
-	if d.Uplink.Gateway != "" || len(d.Uplink.Addresses()) == 0 {
+	onGatewayBridge := d.Uplink.Gateway != ""
+	if onGatewayBridge || len(d.Uplink.Addresses()) == 0 {
 		return nil
 	}
 	d.Uplink.Ports = onUplink(ports)
@@ -82,31 +90,37 @@ func (f *follower) siblings(sb *cnm.Sandbox) (out []*cnm.Endpoint) {
 	return out
 }
 
-// uplink finds the container's interface on docker_gwbridge or, if there is none, the interface with its default route.
-// It inspects the container's network namespace, because Docker's API does not list the docker_gwbridge endpoint among
-// a container's networks.
-func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink, _ error) {
+// findUplink finds the container's interface on docker_gwbridge or, if there is none, the interface with its default
+// route. It inspects the container's network namespace, because Docker's API does not list the docker_gwbridge endpoint
+// among a container's networks.
+//
+// The result is zero if there is no such interface, or if it belongs to one of the sandbox's own endpoints.
+func (f *follower) findUplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink, _ error) {
 	links, err := survey.Bridged(ctx, f.Engine.HostNamespace(), sb.NamespacePath())
 	if err != nil {
 		return out, err
 	}
-	var own []netip.Addr
+	var endpointAddresses []netip.Addr
 	for _, ep := range f.Engine.View().Members(sb.ID) {
-		own = append(own, cnm.Addresses(ep)...)
+		endpointAddresses = append(endpointAddresses, cnm.Addresses(ep)...)
 	}
+
 	i := slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Bridge == gatewayBridge })
 	if i >= 0 {
 		out.Gateway, out.MAC = links[i].Port, links[i].MAC
 	} else if i = slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Default }); i < 0 {
 		return out, nil
 	}
+
 	if out.Gateway == "" {
 		out.Host = links[i].Host
 	}
 	out.Bridge, out.BridgePort, out.Subnets = links[i].Bridge, links[i].Port, links[i].Subnets
+
+	// Go backwards, so that the first address of each IP family wins.
 	for _, address := range slices.Backward(links[i].Addresses) {
 		switch {
-		case slices.Contains(own, address):
+		case slices.Contains(endpointAddresses, address):
 			return cnm.Uplink{}, nil
 		case address.Is4():
 			out.IPv4 = address
@@ -130,7 +144,7 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 		patience = 200
 	}
 	for began := time.Now(); ctx.Err() == nil; _ = backoff.Sleep(ctx, gatewayPoll+time.Since(began)/patience) {
-		uplink, err := f.uplink(ctx, sb)
+		uplink, err := f.findUplink(ctx, sb)
 		if err != nil || uplink.Gateway == "" || (addressed && !uplink.IPv4.IsValid()) {
 			continue
 		}

@@ -161,7 +161,7 @@ func (n *network) ready(there []httpapi.Network) (id string, _ error) {
 		if is.Name != n.Name && is.ID != n.Name {
 			continue
 		}
-		differs := n.differs(is)
+		differs := n.differingKey(is)
 		if differs == "" {
 			return is.ID, nil
 		}

@@ -10,23 +10,23 @@ import (
 	"github.com/docker/libnetwork/internal/util/netconfig"
 )
 
-// disagrees compares n with an existing network, but only in the configuration keys that were set explicitly. It
+// conflictingKey compares n with an existing network, but only in the configuration keys that were set explicitly. It
 // returns the name of a key that differs, or "" if they all match.
-func (n *network) disagrees(is httpapi.Network) string {
-	has := recordOf(is)
-	request, err := n.requestFor(has)
+func (n *network) conflictingKey(existing httpapi.Network) string {
+	current := recordOf(existing)
+	request, err := n.requestFor(current)
 	if err != nil {
 		return `key "subnets"`
 	}
 
-	conflicts := netconfig.Conflicts(has, request)
+	conflicts := netconfig.Conflicts(current, request)
 	if len(conflicts) == 0 {
 		return ""
 	}
-	keys := map[string]string{
+	keyOfSetting := map[string]string{
 		"driver": "driver", "driver_opts": "options", "internal": "internal", "enable_ipv4": "ipv4", "enable_ipv6": "ipv6",
 	}
-	return fmt.Sprintf("key %q", cmp.Or(keys[conflicts[0].Setting], "subnets"))
+	return fmt.Sprintf("key %q", cmp.Or(keyOfSetting[conflicts[0].Setting], "subnets"))
 }
 
 // hasOptions reports whether the given driver options mean the same as n's.
@@ -35,9 +35,10 @@ func (n *network) hasOptions(options map[string]string) bool {
 	return len(netconfig.Differences(has, &cnm.Network{Driver: n.Driver, Options: options})) == 0
 }
 
-// requestFor returns what the configuration asks of an existing network. It fails if a subnet is invalid.
-func (n *network) requestFor(has *cnm.Network) (*cnm.Network, error) {
-	request := netconfig.Request(has)
+// requestFor returns a network request with the settings that the CNI configuration gives explicitly, for comparison
+// with an existing network. It fails if a subnet is invalid.
+func (n *network) requestFor(existing *cnm.Network) (*cnm.Network, error) {
+	request := netconfig.Request(existing)
 	if n.given["driver"] {
 		request.Driver = n.Driver
 	}
@@ -58,7 +59,7 @@ func (n *network) requestFor(has *cnm.Network) (*cnm.Network, error) {
 	}
 
 	for _, s := range n.Subnets {
-		if has.Driver == driverOverlay && n.podman == "" {
+		if existing.Driver == driverOverlay && n.podman == "" {
 			s.Gateway = "" // generated CNI configurations always name one, and an overlay network needs none
 		}
 		pool, err := cnm.ParsePoolConfig(s.Subnet, s.Range, s.Gateway, nil)
@@ -70,13 +71,14 @@ func (n *network) requestFor(has *cnm.Network) (*cnm.Network, error) {
 	return request, nil
 }
 
-// recordOf converts the settings that a configuration can name from their form in the REST API.
-func recordOf(is httpapi.Network) *cnm.Network {
+// recordOf converts a network from its form in the REST API to a cnm.Network. It copies only the settings that a CNI
+// configuration can specify.
+func recordOf(in httpapi.Network) *cnm.Network {
 	n := &cnm.Network{
-		Driver: is.Type, Options: is.DriverOpts, Internal: is.Internal, EnableIPv4: is.EnableIPv4, EnableIPv6: is.EnableIPv6,
-		IPAM: cnm.IPAMConfig{Driver: is.IPAMDriver},
+		Driver: in.Type, Options: in.DriverOpts, Internal: in.Internal, EnableIPv4: in.EnableIPv4, EnableIPv6: in.EnableIPv6,
+		IPAM: cnm.IPAMConfig{Driver: in.IPAMDriver},
 	}
-	for _, s := range is.Subnets {
+	for _, s := range in.Subnets {
 		addPool(n, cnm.PoolConfig{Pool: s.Pool, SubPool: s.Range})
 		allocated := cnm.Subnet{Pool: cnm.Pool{Prefix: s.Pool}, Gateway: netip.PrefixFrom(s.Gateway, s.Pool.Bits())}
 		if s.Pool.Addr().Is4() {

@@ -165,7 +165,7 @@ func TestDiffers(t *testing.T) {
 			DriverOpts: map[string]string{"a": "b", "c": "d"},
 		}
 	}
-	if got := asked.differs(is()); got != "" {
+	if got := asked.differingKey(is()); got != "" {
 		t.Errorf("equal: %s", got)
 	}
 	was := func(change func(*network)) map[string]string {
@@ -188,19 +188,19 @@ func TestDiffers(t *testing.T) {
 	} {
 		s := is()
 		change(&s)
-		if got := asked.differs(s); got != want {
+		if got := asked.differingKey(s); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 	same := is()
 	same.Type, same.Labels = "other", asked.labels()
-	if got := asked.differs(same); got != "" {
+	if got := asked.differingKey(same); got != "" {
 		t.Errorf("made of the same asked: %s", got)
 	}
 	// The runtime gives the subnets with each ADD, and STATUS has none.
 	later := asked
 	later.Subnets, later.anySubnet = nil, true
-	if got := later.differs(same); got != "" {
+	if got := later.differingKey(same); got != "" {
 		t.Errorf("subnets that are given later: %s", got)
 	}
 }
@@ -246,12 +246,12 @@ func TestDiffersInParsedValues(t *testing.T) {
 	own.Labels = asked.labels()
 
 	asked.Options = map[string]string{"com.docker.network.driver.mtu": "1500"}
-	if got := asked.differs(manual) + asked.differs(own); got != "" {
+	if got := asked.differingKey(manual) + asked.differingKey(own); got != "" {
 		t.Errorf("an option that states its default: %s", got)
 	}
 
 	asked.Subnets[0].Range = "10.1.0.0/16"
-	if got := asked.differs(manual); got != `key "subnets"` {
+	if got := asked.differingKey(manual); got != `key "subnets"` {
 		t.Errorf("another range: got %q", got)
 	}
 }

@@ -83,7 +83,7 @@ func (in *netavarkNetwork) configuration() (*configuration, error) {
 	if err := in.driverOptions(c); err != nil {
 		return nil, err
 	}
-	if err := in.addresses(c); err != nil {
+	if err := in.convertSubnetsAndRoutes(c); err != nil {
 		return nil, err
 	}
 	n.IPv4, n.IPv6 = families(n.Subnets)
@@ -121,9 +121,9 @@ func (in *netavarkNetwork) driverOptions(c *configuration) error {
 	return nil
 }
 
-// addresses converts podman's subnets and static routes.
-func (in *netavarkNetwork) addresses(c *configuration) error {
-	var all []subnet
+// convertSubnetsAndRoutes validates podman's subnets and static routes, and stores them in c.network.
+func (in *netavarkNetwork) convertSubnetsAndRoutes(c *configuration) error {
+	var subnets []subnet
 	for _, s := range in.Subnets {
 		out := subnet{Subnet: s.Subnet, Gateway: s.Gateway}
 		pool, err := netip.ParsePrefix(s.Subnet)
@@ -135,13 +135,14 @@ func (in *netavarkNetwork) addresses(c *configuration) error {
 				return invalid("%s", err)
 			}
 		}
-		all = append(all, out)
+		subnets = append(subnets, out)
 	}
+
 	var routes []setting.Route
 	for _, r := range in.Routes {
 		routes = append(routes, r.Route())
 	}
-	gateways := c.settleGateways(all, routes)
+	gateways := c.settleGateways(subnets, routes)
 	for _, r := range in.Routes {
 		switch verdict := r.Judge(gateways, in.Internal, c.network.Options); {
 		case verdict.Refused != "":
@@ -153,7 +154,7 @@ func (in *netavarkNetwork) addresses(c *configuration) error {
 			c.network.given["options"] = true
 		}
 	}
-	c.network.Subnets = normal(all)
+	c.network.Subnets = normal(subnets)
 	return nil
 }
 
@@ -243,7 +244,7 @@ func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
 		if err != nil {
 			return is, err
 		}
-		differs := want.disagrees(is)
+		differs := want.conflictingKey(is)
 		if differs == "" {
 			return is, nil
 		}

@@ -18,7 +18,7 @@ import (
 // other plugin calls, which may delete networks that have no endpoints.
 func (b *backend) network(ctx context.Context) (id string, fresh bool, release func(), _ error) {
 	want := &b.conf.network
-	if is, err := b.find(ctx, want.Name); err != nil || (is != nil && want.differs(*is) == "") {
+	if is, err := b.find(ctx, want.Name); err != nil || (is != nil && want.differingKey(*is) == "") {
 		if err != nil {
 			return "", false, nil, err
 		}
@@ -65,7 +65,7 @@ func (b *backend) makeNetwork(ctx context.Context, want *network) (id string, fr
 	for patience := b.patience(maxCreation); ; {
 		is, err := b.find(ctx, want.Name)
 		if is != nil {
-			differs := want.differs(*is)
+			differs := want.differingKey(*is)
 			if differs == "" {
 				return is.ID, false, nil
 			}
@@ -135,24 +135,26 @@ func (n *network) create() httpapi.NetworkCreate {
 	return out
 }
 
-// differs compares n with an existing network. It returns a description of one configuration key in which they differ,
-// or "" if they match. If the plugin created the existing network, all keys are compared. Otherwise only the keys that
-// were set explicitly are compared.
-func (n *network) differs(is httpapi.Network) string {
-	if n.podman != "" || is.Labels[labelNetwork] == n.text() {
+// differingKey compares n with an existing network. It returns a description of one configuration key in which they
+// differ, or "" if they match. If the plugin created the existing network, all keys are compared. Otherwise only the
+// keys that were set explicitly are compared.
+func (n *network) differingKey(existing httpapi.Network) string {
+	// "podman network create" has already checked a podman network. An equal label means an identical configuration.
+	if n.podman != "" || existing.Labels[labelNetwork] == n.text() {
 		return ""
 	}
-	if before := createdConfig(is); before != nil {
-		now := *n
+	if original := createdConfig(existing); original != nil {
+		// Ignore subnets that the runtime passes only with each ADD, and options that differ only in spelling.
+		requested := *n
 		if len(n.Subnets) == 0 && n.anySubnet {
-			now.Subnets, now.IPv4, now.IPv6 = before.Subnets, before.IPv4, before.IPv6
+			requested.Subnets, requested.IPv4, requested.IPv6 = original.Subnets, original.IPv4, original.IPv6
 		}
-		if before.hasOptions(n.Options) {
-			now.Options = before.Options
+		if original.hasOptions(n.Options) {
+			requested.Options = original.Options
 		}
-		return before.changed(&now)
+		return original.changed(&requested)
 	}
-	return n.disagrees(is)
+	return n.conflictingKey(existing)
 }
 
 // changed compares n with a newer configuration. It returns a description of the first key that differs, with the old

@@ -125,13 +125,15 @@ func (r PodmanRoute) Route() Route {
 	return Route{Destination: r.Destination, NextHop: r.Gateway, Priority: r.Metric}
 }
 
-// Judge returns the verdict on a route in a network with the given gateways and dnet driver options. If the route becomes a
-// static route, the verdict's value also has those that are in the options already.
+// Judge decides whether a podman route is refused, ignored or turned into a driver option, in a network with the given
+// gateways and dnet driver options. For a static route, the verdict's Value is the whole new routes option: the routes
+// already in options, plus this one.
 func (r PodmanRoute) Judge(gateways []netip.Addr, internal bool, options map[string]string) Verdict {
-	if !r.Gateway.IsValid() {
+	if !r.Gateway.IsValid() { // such as a blackhole route
 		return Verdict{Refused: "dnet adds no routes that drop packets, but has egress policies"}
 	}
-	if r.Destination.Bits() <= 0 || OnLink(options) {
+	isDefaultRoute := r.Destination.Bits() <= 0
+	if isDefaultRoute || OnLink(options) {
 		return r.Route().Judge(gateways, internal)
 	}
 

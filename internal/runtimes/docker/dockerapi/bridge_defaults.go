@@ -50,6 +50,8 @@ func findDaemon(socket string) int {
 	return daemons[0]
 }
 
+// readBridgeDefaults returns the default bridge options of a dockerd with the given arguments and working directory.
+// Its flags override its configuration file.
 func readBridgeDefaults(arguments []string, directory string) (map[string]string, error) {
 	path := ConfigFile(arguments, directory)
 	text, err := os.ReadFile(path)

@@ -64,9 +64,10 @@ func FlagValue(arguments []string, name string) string {
 	return values[len(values)-1]
 }
 
+// flagValues returns all values of a long flag, given as "--name=value" or "--name value".
 func flagValues(arguments []string, name string) (values []string) {
 	for i, argument := range arguments {
-		if rest, is := strings.CutPrefix(argument, "--"+name+"="); is {
+		if rest, found := strings.CutPrefix(argument, "--"+name+"="); found {
 			values = append(values, rest)
 		} else if argument == "--"+name && i+1 < len(arguments) {
 			values = append(values, arguments[i+1])

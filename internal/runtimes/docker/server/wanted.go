@@ -129,21 +129,23 @@ func (w *wanted) omitted(n *engine.Network) (flags []string) {
 	if n.EnableIPv6 && !w.EnableIPv6 {
 		flags = append(flags, "--ipv6")
 	}
+
 	if !n.EnableIPv4 && w.EnableIPv4 {
 		flags = append(flags, "--ipv4=false")
 	}
-	asked := slices.Concat(w.IPAM.IPv4, w.IPAM.IPv6)
-	for _, has := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {
-		chosen := has.Pool.IsValid() && !has.Pool.Addr().IsUnspecified()
-		if chosen && !slices.ContainsFunc(asked, func(p cnm.PoolConfig) bool { return p.Pool == has.Pool }) {
-			flags = append(flags, "-o "+optSubnet+"="+has.Pool.String())
+	requestedPools := slices.Concat(w.IPAM.IPv4, w.IPAM.IPv6)
+	for _, existing := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {
+		explicit := existing.Pool.IsValid() && !existing.Pool.Addr().IsUnspecified()
+		if explicit && !slices.ContainsFunc(requestedPools, func(p cnm.PoolConfig) bool { return p.Pool == existing.Pool }) {
+			flags = append(flags, "-o "+optSubnet+"="+existing.Pool.String())
 		}
 	}
-	requested, defaults := netconfig.SplitOptions(n)
-	if value, is := defaults[cnm.OptEncrypted]; is { // without the option, the network would count as plaintext
-		requested[cnm.OptEncrypted] = value
+
+	options, defaults := netconfig.SplitOptions(n)
+	if value, found := defaults[cnm.OptEncrypted]; found { // without the option, the network would count as plaintext
+		options[cnm.OptEncrypted] = value
 	}
-	for _, option := range setting.Omitted(n.Driver, w.Options, requested) {
+	for _, option := range setting.Omitted(n.Driver, w.Options, options) {
 		flags = append(flags, "-o "+option)
 	}
 	return flags
@@ -156,14 +158,15 @@ func (w *wanted) omitted(n *engine.Network) (flags []string) {
 // others get a name or subnet conflict, and wait for the network to appear. A worker host, which may not create
 // networks, waits too.
 func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network, error) {
-	known := func() *engine.Network {
+	lookUp := func() *engine.Network {
 		v := s.controller.View()
 		return cmp.Or(v.NetworkByName(want.Name), v.Network(want.Name))
 	}
 	if s.controller.Shared != nil {
 		s.controller.Shared.Refresh(ctx, store.Networks)
 	}
-	if n := known(); n != nil {
+
+	if n := lookUp(); n != nil {
 		return n, nil
 	}
 	if s.controller.Shared != nil {
@@ -171,6 +174,7 @@ func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network
 			return nil, err
 		}
 	}
+
 	if want.Driver == "" {
 		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("network %q: not found; create it with dnet network create, or add the option %s=%s or %s",
 			want.Name, optDriver, driverOverlay, driverBridge))
@@ -182,6 +186,7 @@ func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network
 	if !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Forbidden) {
 		return n, err
 	}
+
 	if n := s.awaitNetwork(ctx, want.Name); n != nil {
 		return n, nil
 	}
