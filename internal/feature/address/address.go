@@ -302,7 +302,7 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 		sb := f.Core.View().With(c).Sandbox(ep.SandboxID)
 		a.rights, a.holder = cnm.RightsOf(ep, sb), cnm.HolderOf(ep, sb)
 	}
-	if ep.IPv4, ep.Pool4, err = a.endpointAddress(ctx, n.Subnets4, ep.IPv4.Addr(), ep); err != nil {
+	if ep.IPv4, ep.Pool4, err = a.allocateForEndpoint(ctx, n.Subnets4, ep.IPv4.Addr(), ep); err != nil {
 		return err
 	}
 	want := ep.IPv6.Addr()
@@ -311,7 +311,7 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 			return err
 		}
 	}
-	ep.IPv6, ep.Pool6, err = a.endpointAddress(ctx, n.Subnets6, want, ep)
+	ep.IPv6, ep.Pool6, err = a.allocateForEndpoint(ctx, n.Subnets6, want, ep)
 	return err
 }
 

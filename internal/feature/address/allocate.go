@@ -113,7 +113,7 @@ func (a *allocator) subnets(ctx context.Context, confs []cnm.PoolConfig, ipv6 bo
 	}
 	var out []cnm.Subnet
 	for _, conf := range confs {
-		subnet, err := a.subnet(ctx, conf, ipv6)
+		subnet, err := a.allocateSubnet(ctx, conf, ipv6)
 		if err != nil {
 			return nil, err
 		}
@@ -122,27 +122,35 @@ func (a *allocator) subnets(ctx context.Context, confs []cnm.PoolConfig, ipv6 bo
 	return out, nil
 }
 
-func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) (cnm.Subnet, error) {
+// allocateSubnet requests one pool from the network's IPAM driver, and reserves the gateway, host and auxiliary
+// addresses in it.
+func (a *allocator) allocateSubnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) (cnm.Subnet, error) {
 	n := a.network
+	// An overlay network outside a swarm prefers a range that clouds and other container software leave free.
+	prefersUncommon := a.plan.Tunnel && !n.Dynamic && !a.f.LegacySubnets
 	request := cnm.PoolRequest{
 		AddressSpace: n.IPAM.AddressSpace, Pool: conf.Pool, SubPool: conf.SubPool, IPv6: ipv6,
 		Holder: holder(n), Creating: true, Options: n.IPAM.Options, Segment: a.plan.Segment,
-		Uncommon: n.OneInterface() || (a.plan.Tunnel && !n.Dynamic && !a.f.LegacySubnets),
+		Uncommon: n.OneInterface() || prefersUncommon,
 	}
+
 	pool, err := a.pool(ctx, request)
-	if errors.Is(err, cnm.Exhausted) && request.Uncommon && !n.OneInterface() { // there are only 256, and a VPN may cover them
+	if errors.Is(err, cnm.Exhausted) && request.Uncommon && !n.OneInterface() {
+		// The uncommon range has only 256 subnets, and a VPN may cover them all. Fall back to the usual ranges.
 		request.Uncommon = false
 		pool, err = a.pool(ctx, request)
 	}
 	if err != nil {
 		return cnm.Subnet{}, err
 	}
+
 	if err := a.ensureRelease(ctx, &cnm.Message{IPAM: n.IPAM.Driver, Pool: pool.ID}); err != nil {
 		return cnm.Subnet{}, err
 	}
 	if err := subnets.Check(pool.Prefix); err != nil {
 		return cnm.Subnet{}, fmt.Errorf("subnet %q: %w", pool.Prefix, err)
 	}
+
 	if err := a.checkOtherHosts(pool.Prefix); err != nil {
 		return cnm.Subnet{}, err
 	}
@@ -150,6 +158,7 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 	if subnet.Gateway, err = a.gateway(ctx, conf, pool); err != nil {
 		return cnm.Subnet{}, err
 	}
+
 	if a.plan.Host {
 		allocated, err := a.address(ctx, cnm.AddressRequest{PoolID: pool.ID, Options: n.IPAM.Options})
 		if err != nil {
@@ -157,6 +166,7 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 		}
 		subnet.Host = allocated.Prefix
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(conf.Aux)) {
 		_, err := a.address(ctx, cnm.AddressRequest{PoolID: pool.ID, Address: conf.Aux[name], Options: n.IPAM.Options})
 		if err != nil {
@@ -318,33 +328,38 @@ func (a *allocator) takenPrefixes(ctx context.Context) (_ []netip.Prefix, err er
 	return a.avoid, nil
 }
 
-func (a *allocator) endpointAddress(ctx context.Context, subnets []cnm.Subnet, want netip.Addr, ep *cnm.Endpoint) (netip.Prefix, string, error) {
+// allocateForEndpoint allocates the address want, or, if want is zero, a free address in the first subnet that has one.
+// It returns the address and the ID of its pool.
+func (a *allocator) allocateForEndpoint(ctx context.Context, subnets []cnm.Subnet, want netip.Addr, ep *cnm.Endpoint) (netip.Prefix, string, error) {
 	if want.IsValid() {
-		in := slices.IndexFunc(subnets, func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(want) })
-		if in < 0 {
+		index := slices.IndexFunc(subnets, func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(want) })
+		if index < 0 {
 			var pools []netip.Prefix
 			for _, s := range subnets {
 				pools = append(pools, s.Pool.Prefix)
 			}
 			return netip.Prefix{}, "", invalid("IP address %q: is in no subnet of the network; choose one of %v", want, pools)
 		}
-		subnets = subnets[in : in+1]
+		subnets = subnets[index : index+1]
 	}
 	serial := isTrue(a.network.IPAM.Options[optionSerial]) || isTrue(ep.IPAMOptions[optionSerial])
-	var anyOf []netip.Prefix
+
+	// In a swarm, the manager chooses the subnet, so the address may come from another pool than the one requested.
+	var swarmSubnets []netip.Prefix
 	if a.network.Dynamic {
 		for _, s := range subnets {
-			anyOf = append(anyOf, s.Pool.Prefix)
+			swarmSubnets = append(swarmSubnets, s.Pool.Prefix)
 		}
 	}
+
 	var lastErr error
 	for _, subnet := range subnets {
 		allocated, err := a.address(ctx, cnm.AddressRequest{
-			PoolID: subnet.Pool.ID, Address: want, Subnets: anyOf, Serial: serial, MAC: ep.MAC, Options: ep.IPAMOptions,
+			PoolID: subnet.Pool.ID, Address: want, Subnets: swarmSubnets, Serial: serial, MAC: ep.MAC, Options: ep.IPAMOptions,
 			Endpoint: ep.ID, Rights: a.rights, Holder: a.holder,
 		})
 		if err == nil {
-			if i := slices.Index(anyOf, allocated.Prefix.Masked()); i >= 0 {
+			if i := slices.Index(swarmSubnets, allocated.Prefix.Masked()); i >= 0 {
 				subnet = subnets[i]
 			}
 			return allocated.Prefix, subnet.Pool.ID, a.checkInPool(subnet.Pool.Prefix, allocated.Prefix)

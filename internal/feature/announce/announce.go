@@ -66,26 +66,31 @@ func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return 
 func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	f.announceReused(ctx, v, c)
 
-	ready := make(map[string]bool)
+	// A sandbox whose runtime has just provided its namespace announces all its endpoints.
+	announced := make(map[string]bool)
 	for _, p := range c.Sandboxes {
-		if p.Was != nil && p.Is != nil && p.Was.Namespace.Kind == cnm.Awaited && p.Is.Namespace.Entered() {
-			ready[p.Is.ID] = true
+		gotNamespace := p.Was != nil && p.Is != nil && p.Was.Namespace.Kind == cnm.Awaited && p.Is.Namespace.Entered()
+		if gotNamespace {
+			announced[p.Is.ID] = true
 			for _, ep := range v.Members(p.Is.ID) {
 				f.start(ctx, v, ep)
 			}
 		}
 	}
+
 	for _, p := range c.Endpoints {
 		if cnm.Leaves(p) {
 			f.stop(p.Was.ID)
 		}
-		moved := p.Was != nil && p.Is != nil && p.Is.SandboxID != "" && p.Was.IPv4 != p.Is.IPv4 && !c.Repair
-		if (cnm.Joins(p) || moved) && !ready[p.Is.SandboxID] {
+		editedInSandbox := p.Was != nil && p.Is != nil && p.Is.SandboxID != ""
+		addressChanged := editedInSandbox && p.Was.IPv4 != p.Is.IPv4 && !c.Repair
+		if (cnm.Joins(p) || addressChanged) && !announced[p.Is.SandboxID] {
 			f.start(ctx, v, p.Is)
 		}
 	}
 }
 
+// stop ends the repeated announcements of the endpoint with the given ID.
 func (f *Feature) stop(id string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -100,7 +105,8 @@ func (f *Feature) stop(id string) {
 func (f *Feature) start(ctx context.Context, v *cnm.View, ep *cnm.Endpoint) {
 	sb := v.Sandbox(ep.SandboxID)
 	settings := f.settingsOf(v.Network(ep.NetworkID))
-	if sb == nil || !sb.Namespace.Entered() || len(cnm.Addresses(ep)) == 0 || ep.Interface == "" || settings.Count <= 0 {
+	managesInterface := sb != nil && sb.Namespace.Entered() && ep.Interface != ""
+	if !managesInterface || len(cnm.Addresses(ep)) == 0 || settings.Count <= 0 {
 		return
 	}
 

@@ -45,18 +45,18 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		return err
 	}
 	for _, p := range c.Networks {
-		if err := f.network(ctx, u, v, c, p); err != nil {
+		if err := f.reserveNetwork(ctx, u, v, c, p); err != nil {
 			return c.About(cmp.Or(p.Is, p.Was).ID, err)
 		}
 	}
 	for _, p := range c.Sandboxes {
-		if err := f.sandbox(ctx, u, v, c, p); err != nil {
+		if err := f.updateNamespace(ctx, u, v, c, p); err != nil {
 			return err
 		}
 	}
 	after := v.With(c)
 	for _, p := range c.Endpoints {
-		if err := f.endpoint(ctx, after, c, p); err != nil {
+		if err := f.prepareEndpoint(ctx, after, c, p); err != nil {
 			return c.About(cmp.Or(p.Is, p.Was).ID, err)
 		}
 	}
@@ -83,9 +83,9 @@ func (f *Feature) findGone(ctx context.Context, v *cnm.View, c *cnm.Change) erro
 	return nil
 }
 
-// network claims the host link names of a new network, and checks that its subnets and parent links do not conflict
-// with others.
-func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Network]) error {
+// reserveNetwork claims the host link names of a new network, and checks that its subnets and parent links do not
+// conflict with others.
+func (f *Feature) reserveNetwork(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Network]) error {
 	if p.Was != nil {
 		return nil
 	}
@@ -94,6 +94,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			return err
 		}
 	}
+
 	if err := netconfig.CheckRoutes(p.Is); err != nil {
 		return err
 	}
@@ -101,6 +102,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if err != nil {
 		return err
 	}
+
 	if err := checkFilteredLinks(parts); err != nil {
 		return err
 	}
@@ -109,12 +111,15 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			return cnm.E("", cnm.Exists, fmt.Errorf("link %q: in use by another dnet network; choose another name", name))
 		}
 	}
+
 	if err := f.checkTaken(ctx, p.Is, parts); err != nil {
 		return err
 	}
 	if !sharesLinks(p.Is, parts) {
 		return nil
 	}
+
+	// A rollback must not remove the links that other networks use too.
 	c.Keep = append(c.Keep, f.ofOthers(v, c, shared(p.Is, parts))...)
 	return f.checkParents(v.With(c), p.Is, parts)
 }
@@ -148,13 +153,13 @@ func (f *Feature) Load(v *cnm.View) {
 	}
 }
 
-// sandbox updates a sandbox's network namespace after a change to its record. For a new sandbox, it creates the
+// updateNamespace updates a sandbox's network namespace after a change to its record. For a new sandbox, it creates the
 // namespace. If a runtime has just provided the namespace, it bind-mounts that namespace. For a deleted sandbox, it
 // schedules the namespace's removal.
-func (f *Feature) sandbox(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Sandbox]) (err error) {
+func (f *Feature) updateNamespace(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Sandbox]) (err error) {
 	namespaces := f.host.Namespaces()
 	switch {
-	case p.Is == nil:
+	case p.Is == nil: // deleted
 		if p.Was.Namespace.Entered() {
 			c.BeforePublish(func(ctx context.Context) error { return f.leaveNamespace(ctx, p.Was.Namespace) })
 		}
@@ -201,10 +206,10 @@ func (f *Feature) checkShared(ctx context.Context, v *cnm.View, sb *cnm.Sandbox)
 	return nil
 }
 
-// endpoint lets the network driver validate a new or joining endpoint, and fill in fields such as its MAC address and
-// gateways. During a repair, the driver fills in an attached endpoint again, because a different version or
+// prepareEndpoint lets the network driver validate a new or joining endpoint, and fill in fields such as its MAC
+// address and gateways. During a repair, the driver fills in an attached endpoint again, because a different version or
 // configuration may now give different values.
-func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Endpoint]) error {
+func (f *Feature) prepareEndpoint(ctx context.Context, after *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Endpoint]) error {
 	if p.Is == nil {
 		return nil
 	}
@@ -215,6 +220,7 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 			return err
 		}
 	}
+
 	switch {
 	case sb == nil:
 		return nil
@@ -229,12 +235,15 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 	case !cnm.Joins(p):
 		return nil
 	}
+
+	// The endpoint is joining the sandbox.
 	if err := core.CheckNamespace(ctx, f.host.Namespaces(), sb); err != nil {
 		return err
 	}
 	if _, err := driver.Attach(after.Self(), n, p.Is, sb); err != nil {
 		return err
 	}
+
 	recordRoutes(after, n, p.Is, sb)
 	if err := checkInterface(after, p.Is); err != nil {
 		return err

@@ -107,7 +107,8 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 	var out []netstate.Part
 	members := v.Members(sb.ID)
 	for _, ep := range members {
-		n, draft := v.Network(ep.NetworkID), *ep
+		n := v.Network(ep.NetworkID)
+		draft := *ep // a copy, because Attach writes to it
 		if n == nil {
 			continue
 		}
@@ -117,34 +118,39 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 		}
 		lowerMTU(parts, ep, sb.Namespace.Path)
 		out = append(out, parts...)
-		if across := sendersAcross(ep, parts, members); len(across) > 0 {
-			out = append(out, netstate.Part{Owner: ep.Owner(), Intents: across})
+		if spoofingExceptions := sendersAcross(ep, parts, members); len(spoofingExceptions) > 0 {
+			out = append(out, netstate.Part{Owner: ep.Owner(), Intents: spoofingExceptions})
 		}
 	}
+
 	switch sb.Namespace.Kind {
 	case cnm.HostNamespace:
 		return out, nil
-	case cnm.Handover:
+	case cnm.Handover: // the links stay on the host until Docker moves and configures them
 		return waiting(out, sb.Namespace.Path), nil
 	}
-	own := netstate.Part{
+
+	sandboxPart := netstate.Part{
 		Owner: sb.Owner(), Namespace: sb.Namespace.Path,
 		Links: []netstate.Link{{Name: "lo", Kind: netstate.Existing}},
 	}
+
+	// Each IP family's default route goes through the highest-ranked endpoint that has a gateway.
 	ranked := core.Ranked(v, members)
 	for _, family := range []struct {
 		destination netip.Addr
 		gateway     func(*cnm.Endpoint) netip.Addr
 	}{{netip.IPv4Unspecified(), core.Gateway4}, {netip.IPv6Unspecified(), core.Gateway6}} {
 		if ep := core.FirstWith(ranked, family.gateway); ep != nil {
-			own.Routes = append(own.Routes, netstate.Route{
+			sandboxPart.Routes = append(sandboxPart.Routes, netstate.Route{
 				Destination: netip.PrefixFrom(family.destination, 0), Gateway: core.NextHop(family.gateway(ep)), Link: ep.Interface,
 			})
 		}
 	}
-	own.Routes = slices.Concat(own.Routes, leasedRoutes(v, ranked), f.multicastRoutes(v, ranked))
-	own.Routes = addStaticRoutes(own.Routes, v, ranked)
-	return append(out, own), nil
+
+	sandboxPart.Routes = slices.Concat(sandboxPart.Routes, leasedRoutes(v, ranked), f.multicastRoutes(v, ranked))
+	sandboxPart.Routes = addStaticRoutes(sandboxPart.Routes, v, ranked)
+	return append(out, sandboxPart), nil
 }
 
 // sendersAcross returns the anti-spoofing exceptions that let an endpoint send from the addresses of the sandbox's other

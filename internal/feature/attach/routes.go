@@ -36,7 +36,8 @@ func routedDestinations(v *cnm.View, sb *cnm.Sandbox) map[netip.Prefix]bool {
 	namespace, _ := sb.Labels[cnm.LabelEngineNamespace].(string)
 	taken := make(map[netip.Prefix]bool)
 	for _, other := range v.Sandboxes() {
-		if other.ID != sb.ID && (namespace == "" || other.Labels[cnm.LabelEngineNamespace] != namespace) {
+		sameContainer := other.ID == sb.ID || (namespace != "" && other.Labels[cnm.LabelEngineNamespace] == namespace)
+		if !sameContainer {
 			continue
 		}
 		for _, ep := range v.Members(other.ID) {

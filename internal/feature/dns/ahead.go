@@ -21,18 +21,18 @@ import (
 // egress policies. A container under an egress policy is therefore cut off from Docker's server, and we forward its
 // allowed queries ourselves.
 
-// isDockers reports whether a sandbox, which may be nil, is that of a Docker container.
-func isDockers(sb *cnm.Sandbox) bool {
+// isDockerSandbox reports whether a sandbox, which may be nil, is that of a Docker container.
+func isDockerSandbox(sb *cnm.Sandbox) bool {
 	return sb != nil && sb.Namespace.Kind == cnm.Handover && sb.NamespacePath() != ""
 }
 
 // redirectMode returns how a Docker container's DNS queries are divided between our server and Docker's.
 func redirectMode(v *cnm.View, sandboxID string) netstate.RedirectMode {
 	sb := v.Sandbox(sandboxID)
-	if !isDockers(sb) || !asksForServer(v, sb) {
+	if !isDockerSandbox(sb) || !asksForServer(v, sb) {
 		return netstate.RedirectOff
 	}
-	if c := cnm.EgressOf(v, sb); c.Selected() && !c.Audit {
+	if egress := cnm.EgressOf(v, sb); egress.Selected() && !egress.Audit { // an egress policy is enforced
 		return netstate.RedirectExclusive
 	}
 	return netstate.RedirectAhead
@@ -57,7 +57,7 @@ func dockerNames(v *cnm.View, networkID string) *resolver.Names {
 
 // runsAhead reports whether sb is a running Docker container whose queries our DNS server should intercept.
 func (f *Feature) runsAhead(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) bool {
-	if !isDockers(sb) || !asksForServer(v, sb) {
+	if !isDockerSandbox(sb) || !asksForServer(v, sb) {
 		return false
 	}
 	alive, err := f.Host.Namespaces().Alive(ctx, sb.NamespacePath())
@@ -113,20 +113,21 @@ func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cn
 // may have made them stale.
 func (f *Feature) followRedirects(v *cnm.View, c *cnm.Change) {
 	if boxes := f.steered(v, c); len(boxes) > 0 {
-		c.AfterUnlock(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.Core.View) }) // steer logs its errors
+		c.AfterUnlock(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.Core.View) }) // writeRedirect logs its errors
 	}
 }
 
 func steerAll(ctx context.Context, boxes []*sandboxDNS, view func() *cnm.View) error {
 	errs := make([]error, len(boxes))
-	parallel.Each(len(boxes), func(i int) { errs[i] = boxes[i].steer(ctx, view) })
+	parallel.Each(len(boxes), func(i int) { errs[i] = boxes[i].writeRedirect(ctx, view) })
 	return errors.Join(errs...)
 }
 
-// steer writes the rule that redirects a Docker container's DNS queries to our server. It logs all errors, but returns
-// them only if an egress policy is enforced on the container.
-func (b *sandboxDNS) steer(ctx context.Context, view func() *cnm.View) error {
-	sb, mode := b.ahead.Load(), netstate.RedirectOff
+// writeRedirect writes the rule that redirects a Docker container's DNS queries to our server. It logs all errors, but
+// returns them only if an egress policy is enforced on the container.
+func (b *sandboxDNS) writeRedirect(ctx context.Context, view func() *cnm.View) error {
+	sb := b.ahead.Load()
+	mode := netstate.RedirectOff
 	err := b.f.Core.Keep(ctx, core.Scope{Kind: kindRedirect, ID: b.id}, func(*cnm.View) (core.Kept, error) {
 		v := view()
 		mode = redirectMode(v, b.id)
@@ -136,6 +137,7 @@ func (b *sandboxDNS) steer(ctx context.Context, view func() *cnm.View) error {
 			}
 			return core.Kept{}, nil
 		}
+
 		b.updateScope(v)
 		redirect := *b.redirect.Load()
 		redirect.Mode = mode
@@ -145,8 +147,9 @@ func (b *sandboxDNS) steer(ctx context.Context, view func() *cnm.View) error {
 	if err == nil {
 		return nil
 	}
-	if alive, failed := b.f.Host.Namespaces().Alive(ctx, sb.NamespacePath()); !alive && failed == nil {
-		return nil
+
+	if alive, aliveErr := b.f.Host.Namespaces().Alive(ctx, sb.NamespacePath()); !alive && aliveErr == nil {
+		return nil // the container has exited
 	}
 	b.f.Log.Error("redirect the DNS queries of a container", "container", sb.ContainerID, "error", err)
 	if mode != netstate.RedirectExclusive {
@@ -181,8 +184,8 @@ func (b *sandboxDNS) behind(path string, o *resolver.Options) {
 	}
 }
 
-// AskDocker looks up a name at Docker's DNS server in a container. Unless ours runs ahead of it, only Docker knows whether it passes
-// a query on to ours.
+// AskDocker looks up a name as a Docker container would, by querying the resolver address inside its namespace. A real
+// query is needed: unless our server intercepts it, only Docker knows whether it is forwarded to our server.
 func (f *Feature) AskDocker(ctx context.Context, sb *cnm.Sandbox, name string, ipv6 bool) ([]netip.Addr, error) {
 	conn, err := f.Host.Container().Dial(ctx, sb.NamespacePath(), "udp", netip.AddrPortFrom(resolverAddress(), dnsPort).String())
 	if err != nil {

@@ -12,18 +12,24 @@ import (
 // query that it cannot answer from its cache.
 func (f *Feature) Detention(ctx context.Context, sandboxID string) resolver.Detention {
 	b, sb := f.known(sandboxID), f.Core.View().Sandbox(sandboxID)
-	if b == nil || sb == nil || !b.serves() || isDockers(sb) || sb.Access.Kind != "" {
+	if b == nil || sb == nil || !b.serves() || isDockerSandbox(sb) || sb.Access.Kind != "" {
 		return resolver.NotDetained
 	}
-	hostOnly, own, barred := false, false, false
+
+	// An upstream server is queried from the host's namespace (its Key is empty) or from the container's.
+	var viaHost, viaContainer, fallbackBlocked bool
 	for _, u := range b.nameServers() {
-		hostOnly, own = hostOnly || u.Key == "", own || u.Key != ""
-		barred = barred || (u.Fallback != nil && u.Fallback.Barred(ctx))
+		viaHost = viaHost || u.Key == ""
+		viaContainer = viaContainer || u.Key != ""
+		fallbackBlocked = fallbackBlocked || (u.Fallback != nil && u.Fallback.Barred(ctx))
 	}
-	switch detained := hostOnly && b.detained(sb, netip.Addr{})(ctx); {
-	case detained && !own:
+
+	anyServer := netip.Addr{}
+	hostPathBlocked := viaHost && b.detained(sb, anyServer)(ctx)
+	switch {
+	case hostPathBlocked && !viaContainer:
 		return resolver.Detained
-	case detained, barred:
+	case hostPathBlocked, fallbackBlocked:
 		return resolver.PartlyDetained
 	}
 	return resolver.NotDetained

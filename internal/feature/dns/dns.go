@@ -192,6 +192,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, id := range renamed(c) {
 		f.changed(id)
 	}
+
 	for _, p := range c.Sandboxes {
 		if p.Is == nil {
 			f.forget(p.Was.ID)
@@ -205,18 +206,20 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		}
 		f.mu.Unlock()
 	}
+
 	for _, id := range c.SandboxIDs() {
 		if v.Sandbox(id) == nil {
 			continue
 		}
 		b := f.box(id)
 		b.updateScope(v)
-		if b.written.Swap(nil) == c {
+		if b.written.Swap(nil) == c { // this change has already written the sandbox's files
 			continue
 		}
 		b.due.Store(true)
 		c.AfterUnlock(b.writeDue)
 	}
+
 	f.followRedirects(v, c)
 	if slices.ContainsFunc(c.Networks, hasHostAccess) {
 		f.readHostDomains()
@@ -228,6 +231,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			f.mu.Unlock()
 		}
 	}
+
+	// Wake the queries that wait for a change, and give later ones a new channel.
 	close(*f.followed.Swap(new(make(chan struct{}))))
 }
 

@@ -82,27 +82,29 @@ func (f *Feature) viewOf(s *dnsScope, report *dockerReport, delegate bool) *reso
 func (b *sandboxDNS) updateScope(v *cnm.View) {
 	sb := v.Sandbox(b.id)
 	s := &dnsScope{mode: redirectMode(v, b.id)}
-	if isDockers(sb) {
+	if isDockerSandbox(sb) {
 		s.namespace = sb.NamespacePath()
 	}
 
 	// If our DNS server forwards unknown names to Docker's DNS server, let Docker's server resolve the names in
 	// Docker's single-host networks.
-	docker := s.mode == netstate.RedirectAhead
+	forwardsToDocker := s.mode == netstate.RedirectAhead
+
 	// Omit the ingress network. Unrelated services share that network, and only their published ports are reachable on it.
 	s.endpoints = slices.DeleteFunc(core.Listed(v, b.id), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
-		leftToDocker := docker && (ep.DisableResolution || ep.Labels[cnm.LabelLocalNames] != "")
+		leftToDocker := forwardsToDocker && (ep.DisableResolution || ep.Labels[cnm.LabelLocalNames] != "")
 		return (n != nil && n.Ingress) || leftToDocker
 	})
+
 	for i, ep := range s.endpoints {
 		n := b.f.network(ep.NetworkID)
 		s.networks = append(s.networks, n)
 		if !b.f.Silent {
 			b.f.current(n, s.outside) // build the names before the first query
 		}
-		for own, name := range ep.Aliases {
-			s.aliases = append(s.aliases, alias{own, name, i})
+		for aliasName, name := range ep.Aliases {
+			s.aliases = append(s.aliases, alias{aliasName, name, i})
 		}
 	}
 	b.surroundings.Store(s)

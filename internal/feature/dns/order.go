@@ -32,16 +32,20 @@ type dockerReport struct {
 	replaced chan struct{}
 }
 
+// newDockerReport converts Docker's networks into the form that DNS lookups use. Each network's name table is built on
+// first use.
 func newDockerReport(networks cnm.DockerNetworks) *dockerReport {
 	r := &dockerReport{provisional: networks.Provisional, order: networks.Order, names: make(map[string]func() *resolver.Names), replaced: make(chan struct{})}
 	r.services = networks.Services
 	for network, members := range networks.Members {
 		r.names[network] = sync.OnceValue(func() *resolver.Names {
 			var records []resolver.Record
-			for _, one := range members {
-				records = append(records, namesFor(network, one.Names, one.Addresses)...)
-				if len(one.Addresses) == 0 && networks.Provisional {
-					for _, name := range one.Names {
+			for _, member := range members {
+				records = append(records, namesFor(network, member.Names, member.Addresses)...)
+
+				// A container that Docker is about to start has names, but no addresses yet.
+				if len(member.Addresses) == 0 && networks.Provisional {
+					for _, name := range member.Names {
 						records = append(records, resolver.Record{Name: name})
 					}
 				}
@@ -121,18 +125,19 @@ func (f *Feature) namesIn(s *dnsScope, l layer, report *dockerReport, delegate b
 	return names
 }
 
-// lookInOrder returns the View function of a Docker container's DNS server. Applications resolve their database as they
-// start, so the first query waits until Docker has reported the container's networks, and the records reflect that.
-func (b *sandboxDNS) lookInOrder(namespace string, stopped <-chan struct{}) func() *resolver.View {
-	await := sync.OnceFunc(func() {
-		late := time.After(orderWait)
+// viewAfterDockerReport returns the resolver.Options.View callback for a Docker container's DNS server. Applications
+// resolve their database as they start, so the first query waits until Docker has reported the container's networks,
+// and until our records reflect that report. Each wait ends after orderWait, or when stopped is closed.
+func (b *sandboxDNS) viewAfterDockerReport(namespace string, stopped <-chan struct{}) func() *resolver.View {
+	awaitReport := sync.OnceFunc(func() {
+		timeout := time.After(orderWait)
 		for report := b.f.docker.Load(); b.expectsReport(); report = b.f.docker.Load() {
 			if report.covers(namespace) {
 				return
 			}
 			select {
 			case <-report.replaced:
-			case <-late:
+			case <-timeout:
 				return
 			case <-stopped:
 				return
@@ -142,7 +147,7 @@ func (b *sandboxDNS) lookInOrder(namespace string, stopped <-chan struct{}) func
 	awaitRecords := sync.OnceFunc(func() { b.awaitRecords(stopped) })
 
 	return func() *resolver.View {
-		await()
+		awaitReport()
 		if b.f.docker.Load().covers(namespace) {
 			awaitRecords()
 		}
@@ -150,7 +155,8 @@ func (b *sandboxDNS) lookInOrder(namespace string, stopped <-chan struct{}) func
 	}
 }
 
-// expectsReport reports whether the daemon has access to the API of the container's Docker.
+// expectsReport reports whether Docker's API is going to report the container's networks. That is so if the daemon has
+// already inspected the container (Runtime.ID is set), or is fetching its labels.
 func (b *sandboxDNS) expectsReport() bool {
 	v := b.f.Core.View()
 	sb := v.Sandbox(b.id)

@@ -64,7 +64,7 @@ func (b *sandboxDNS) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, s
 	}
 	ctx = context.WithoutCancel(ctx)
 	done := make(chan struct{})
-	if isDockers(sb) {
+	if isDockerSandbox(sb) {
 		b.ahead.Store(sb)
 	}
 	b.provisional.Store(true)
@@ -91,7 +91,7 @@ func (b *sandboxDNS) serves() bool {
 // still gets its networks, and uses its original DNS servers directly.
 func (b *sandboxDNS) open(ctx context.Context, sb *cnm.Sandbox) (packets net.PacketConn, streams net.Listener) {
 	var err error
-	if isDockers(sb) {
+	if isDockerSandbox(sb) {
 		packets, streams, err = b.f.Host.Container().ListenAhead(ctx, sb.NamespacePath(), resolverAddress())
 	} else {
 		packets, streams, err = b.f.Host.Container().Listen(ctx, sb.Namespace.Path, netip.AddrPortFrom(resolverAddress(), dnsPort))
@@ -108,9 +108,11 @@ func (b *sandboxDNS) open(ctx context.Context, sb *cnm.Sandbox) (packets net.Pac
 	return packets, streams
 }
 
+// serve starts the sandbox's DNS server on the given UDP and TCP sockets, and records the rule that redirects the
+// container's queries to them.
 func (b *sandboxDNS) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listener) {
 	upstreams := b.nameServers
-	if sb.Access.Kind != "" {
+	if sb.Access.Kind != "" { // not a container, but a client's access to networks
 		upstreams = b.f.hostUpstreams
 	}
 	redirect := netstate.RedirectTo(netip.AddrPortFrom(resolverAddress(), dnsPort), packets.LocalAddr(), streams.Addr())
@@ -119,13 +121,14 @@ func (b *sandboxDNS) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.
 		View: b.look, Upstreams: upstreams, Forwarder: b.f.forwarder, Log: b.f.Log.With("container", sb.ContainerID),
 		Gate: b.gate, TrustedUpstreams: b.trustedServers, SplitDomains: b.splitDomains, SplitUpstreams: b.f.hostUpstreams,
 	}
-	if isDockers(sb) {
+
+	if isDockerSandbox(sb) {
 		path := sb.NamespacePath()
 		stopping := make(chan struct{})
 		b.stopping.Store(&stopping)
-		options.View = b.lookInOrder(path, stopping)
+		options.View = b.viewAfterDockerReport(path, stopping)
 		options.Postponed = b.postponedNames
-		b.behind(path, &options)
+		b.behind(path, &options) // makes Docker's DNS server the upstream
 	} else {
 		b.f.Core.Hold(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
 		if sb.Access.Kind == "" {
@@ -191,11 +194,11 @@ func (f *Feature) Resume(ctx context.Context) {
 		if !f.wantsServer(ctx, v, sb) {
 			return
 		}
-		if isDockers(sb) {
+		if isDockerSandbox(sb) {
 			b := f.box(sb.ID)
 			b.ahead.Store(sb)
 			b.resume(ctx, v, sb)
-			_ = b.steer(ctx, f.Core.View) // steer logs its own errors
+			_ = b.writeRedirect(ctx, f.Core.View) // it logs its own errors
 			return
 		}
 		// After a reboot the namespace is missing; the later repair handles that case.
@@ -226,7 +229,7 @@ func (b *sandboxDNS) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.Pack
 		return nil, nil
 	}
 	packets, streams := b.f.Sockets.Take(sb.ID)
-	if packets == nil || isDockers(sb) { // a Docker container's sockets need no check, because Docker never reuses a namespace path
+	if packets == nil || isDockerSandbox(sb) { // a Docker container's sockets need no check, because Docker never reuses a namespace path
 		return packets, streams
 	}
 	err := b.f.Host.Container().Resume(ctx, sb.Namespace.Path, netip.AddrPortFrom(resolverAddress(), dnsPort), packets, streams)

@@ -15,18 +15,18 @@ import (
 // awaitRecords waits until the containers that Docker has reported on the sandbox's networks have their names and
 // services, for at most orderWait.
 func (b *sandboxDNS) awaitRecords(stopped <-chan struct{}) {
-	late := time.After(orderWait)
+	timeout := time.After(orderWait)
 	report := b.f.docker.Load() // containers that start later must not prolong the wait
 
 	for {
-		followed := *b.f.followed.Load()
+		nextChange := *b.f.followed.Load()
 		if !lagsBehind(b.f.Core.View(), b.id, report) {
 			break
 		}
 
 		select {
-		case <-followed:
-		case <-late:
+		case <-nextChange:
+		case <-timeout:
 			return
 		case <-stopped:
 			return
@@ -54,6 +54,7 @@ func lagsBehind(v *cnm.View, sandboxID string, report *dockerReport) bool {
 	return false
 }
 
+// isPending reports whether the labels of an endpoint's container are still being fetched from its runtime.
 func isPending(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelRuntimeLabels] == cnm.LabelsPending }
 
 // awaitsService reports whether an endpoint has a name for which its container's label is about to create a service.
@@ -71,22 +72,22 @@ func awaitsService(v *cnm.View, ep *cnm.Endpoint, sb *cnm.Sandbox) bool {
 }
 
 // postponedNames returns the names of the services that will be created once Docker's API answers after a boot. That
-// can take longer than a query may be held.
+// can take longer than a query may wait, so the server drops queries for these names, and the client repeats them.
 func (b *sandboxDNS) postponedNames() []string {
 	report := b.f.docker.Load()
-	s := b.surroundings.Load()
-	if !report.provisional || s == nil {
+	scope := b.surroundings.Load()
+	if !report.provisional || scope == nil {
 		return nil
 	}
 
 	var names []string
 	v := b.f.Core.View()
-	for _, n := range s.networks {
+	for _, n := range scope.networks {
 		if !slices.ContainsFunc(v.EndpointsOf(n.id), isPending) {
 			continue
 		}
 
-		network := s.reported(report, layer{ours: n}).Network
+		network := scope.reported(report, layer{ours: n}).Network // Docker's name for n
 		for _, name := range report.services[network] {
 			if !cnm.DirectoryOf(v, n.id).IsService(name) {
 				names = append(names, strings.ToLower(name), strings.ToLower(name+"."+network))

@@ -85,22 +85,22 @@ func (f *Feature) writeVIPsLimited(ctx context.Context, sandboxID string) error 
 // place. It then ends the sandbox's connections to former backends.
 func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	var sb *cnm.Sandbox
-	var departed sys.Departed
+	var departed sys.Departed // the former backends; f.client fills it in
 	err := f.Core.Keep(ctx, core.Scope{Kind: kindClient, ID: sandboxID}, func(v *cnm.View) (core.Kept, error) {
 		if sb = v.Sandbox(sandboxID); sb != nil && yieldsNamespace(v, sb) {
 			return core.Kept{}, nil
 		}
 
-		var own []*cnm.Endpoint
+		var endpoints []*cnm.Endpoint
 		if sb != nil && sb.NamespacePath() != "" {
-			own = v.Members(sandboxID)
+			endpoints = v.Members(sandboxID)
 		}
-		c := f.client(sandboxID, sb, own, &departed)
+		c := f.client(sandboxID, sb, endpoints, &departed)
 		if c == nil {
 			return core.Kept{}, nil
 		}
-		want, err := f.describe(ctx, sb, own, c)
-		departed.Reset = f.exceptServing(own, departed.Reset)
+		want, err := f.describe(ctx, sb, endpoints, c)
+		departed.Reset = f.exceptServing(endpoints, departed.Reset)
 		return core.InSandbox(sb, want), err
 	})
 	if err == nil && !departed.IsZero() {
@@ -109,6 +109,7 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	if err == nil || sb == nil || errors.Is(err, cnm.NotFound) || f.Core.Ended(ctx, sandboxID) {
 		return nil // success, or the container has just exited
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if c := f.clients[sandboxID]; c != nil { // keep the addresses for the next attempt
@@ -117,9 +118,11 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
 }
 
-// yieldsNamespace reports whether a sandbox must leave its namespace's VIP rules alone. Earlier releases gave a Docker
-// container a sandbox for each network, and these would overwrite each other's rules.
+// yieldsNamespace reports whether a sandbox must not write VIP rules, because it shares its namespace with another
+// sandbox. Earlier releases gave a Docker container a sandbox for each network, and these would overwrite each other's
+// rules.
 func yieldsNamespace(v *cnm.View, sb *cnm.Sandbox) bool {
+	// Such a sandbox has been inspected (it has a Runtime.ID), but is never marked as configured.
 	if cnm.IsConfigured(sb) || sb.Runtime.ID == "" {
 		return false
 	}

@@ -29,31 +29,36 @@ func (f *Feature) createImplied(ctx context.Context, networkID, name string) err
 	return f.Core.CreateEndpoint(ctx, service)
 }
 
-// settle creates the named service automatically if it has backends but does not exist, and deletes an automatically
-// created service once it has no backends and keeps no published port for them.
-func (f *Feature) settle(ctx context.Context, networkID, name string) error {
+// reconcileImplied creates the named service automatically if it has backends but does not exist, and deletes an
+// automatically created service once it has no backends and keeps no published port for them.
+func (f *Feature) reconcileImplied(ctx context.Context, networkID, name string) error {
 	if n := f.Core.View().Network(networkID); n != nil && !f.canSettle(n) {
 		return core.ErrPending
 	}
 	f.settling.Lock()
 	defer f.settling.Unlock()
-	f.with(networkID, func(*catalog) {}) // let the catalog see a backend leave before its service does
+
+	f.with(networkID, func(*catalog) {}) // update the catalog, so that it sees a backend leave before its service
 	v := f.Core.View()
 	d := cnm.DirectoryOf(v, networkID)
-	there, members := d.IsService(name), d.HasBackends(name)
-	var own *cnm.Endpoint
-	for one := range d.ServicesCalled(name) {
-		if one.Host == "" && slices.Contains(one.Names, name) {
-			own = v.Endpoint(one.ID)
+	exists := d.IsService(name)
+	hasBackends := d.HasBackends(name)
+	var own *cnm.Endpoint // the service, if this host manages it
+	for candidate := range d.ServicesCalled(name) {
+		if candidate.Host == "" && slices.Contains(candidate.Names, name) {
+			own = v.Endpoint(candidate.ID)
 		}
 	}
+	deletable := own != nil && own.Implied && len(own.PortClaims) == 0
+
 	var err error
 	switch {
-	case members && !there:
+	case hasBackends && !exists:
 		err = f.createImplied(ctx, networkID, name)
-	case !members && own != nil && own.Implied && len(own.PortClaims) == 0:
+	case !hasBackends && deletable:
 		err = f.Core.DeleteImplied(ctx, own.ID)
 	}
+
 	if errors.Is(err, cnm.Exists) {
 		f.Log.Debug("another host is creating the service", "service", name, "network", networkID, "error", err)
 		return core.ErrPending // retry, because the other host's creation may still fail
@@ -67,7 +72,7 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 // DeleteUnused deletes an automatically created service if it has lost its last backend. That happens by itself, but only
 // after others can see that the backend is gone.
 func (f *Feature) DeleteUnused(ctx context.Context, service *cnm.Endpoint) error {
-	return f.settle(ctx, service.NetworkID, service.Name)
+	return f.reconcileImplied(ctx, service.NetworkID, service.Name)
 }
 
 // settleAll creates the missing services for this host's backends in a network, and deletes this host's automatically
@@ -85,7 +90,7 @@ func (f *Feature) settleAll(ctx context.Context, networkID string) error {
 	}
 	for name := range wanted {
 		if d := cnm.DirectoryOf(v, networkID); !d.IsService(name) || !d.HasBackends(name) {
-			err = errors.Join(err, f.settle(ctx, networkID, name))
+			err = errors.Join(err, f.reconcileImplied(ctx, networkID, name))
 		}
 	}
 	return err

@@ -32,6 +32,8 @@ func (f *Feature) followTranslations(v *cnm.View, c *cnm.Change) {
 	}
 }
 
+// writeTranslations installs a sandbox's DNAT rules (Runtime.Translations) in its namespace, and has the core keep them
+// in place. It ignores a failure if the container has exited.
 func (f *Feature) writeTranslations(ctx context.Context, sandboxID string) error {
 	err := f.Core.Keep(ctx, core.Scope{Kind: kindListeners, ID: sandboxID}, func(v *cnm.View) (core.Kept, error) {
 		sb := v.Sandbox(sandboxID)

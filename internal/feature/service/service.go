@@ -155,15 +155,17 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 // Follow updates VIP rules, health checks, drains and automatically created services to match a committed change.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	f.followTranslations(v, c)
-	for _, p := range c.Elsewhere {
+	for _, p := range c.Elsewhere { // other hosts' endpoints
 		if id := cmp.Or(p.Is, p.Was).NetworkID; c.Cluster != nil || f.concerns(id, p) {
 			f.changed(id)
 		}
 	}
+
 	for _, ep := range c.Backends() {
 		f.syncChecks(ep.ID)
 		f.note(ep)
 	}
+
 	stale := f.followSandboxes(c) // sandboxes whose VIPs must be written before the operation returns
 	for _, p := range c.Endpoints {
 		if cnm.Leaves(p) {
@@ -180,6 +182,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			c.AfterUnlock(func(ctx context.Context) { _ = f.AwaitClients(ctx, p.Is.NetworkID) }) // the queue reports and retries a failure
 		}
 	}
+
 	for id := range stale {
 		c.AfterUnlock(func(ctx context.Context) {
 			if f.writeVIPs(ctx, id) != nil {
@@ -197,7 +200,7 @@ func (f *Feature) followServices(c *cnm.Change, p cnm.Pair[cnm.Endpoint]) {
 		}
 		if ep.Service != "" {
 			c.AfterUnlock(func(ctx context.Context) {
-				if f.settle(ctx, ep.NetworkID, ep.Service) != nil {
+				if f.reconcileImplied(ctx, ep.NetworkID, ep.Service) != nil {
 					f.Core.Queue.Add(kindImplied, ep.NetworkID)
 				}
 			})

@@ -23,7 +23,7 @@ func (f *Feature) DNSProblems(ctx context.Context, networkID, policy string) []s
 		c := cnm.EgressOf(v, sb)
 		c.Policies = slices.DeleteFunc(c.Policies, func(p cnm.EgressPolicy) bool { return p.Name != policy || p.Network.ID != networkID })
 		if len(c.Policies) > 0 {
-			group.Go(func() { found[i] = f.unresolved(ctx, v, sb, c) }) // run concurrently, because each check may wait for a DNS probe
+			group.Go(func() { found[i] = f.describeDNSBypass(ctx, v, sb, c) }) // run concurrently, because each check may wait for a DNS probe
 		}
 	}
 	group.Wait()

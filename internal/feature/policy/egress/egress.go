@@ -182,7 +182,7 @@ func (f *Feature) check(ctx context.Context, before, after *cnm.View, c *cnm.Cha
 		return err
 	}
 	if len(problems) == 0 && gains {
-		problems = f.foreign(ctx, after, sb)
+		problems = f.describeForeignInterfaces(ctx, after, sb)
 	}
 	if len(problems) > 0 {
 		return cnm.E("", cnm.Unsupported, errors.New(describe(sb, is, problems[0])))

@@ -37,7 +37,7 @@ func (f *Feature) Problems(ctx context.Context) []string {
 				"give the daemon Docker's API socket, or remove the container", sb.Called(), cnm.GatewayNetwork)}
 		} else if len(c.Policies) > 0 {
 			found[i] = f.problems(ctx, v, sb, c)
-			group.Go(func() { found[i] = append(found[i], f.unresolved(ctx, v, sb, c)...) }) // run concurrently, because each check may wait for a DNS probe
+			group.Go(func() { found[i] = append(found[i], f.describeDNSBypass(ctx, v, sb, c)...) }) // run concurrently, because each check may wait for a DNS probe
 		}
 	}
 	group.Wait()
@@ -50,7 +50,7 @@ func (f *Feature) problems(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c 
 		out = []string{err.Error()}
 	}
 	if len(out) == 0 {
-		out = f.foreign(ctx, v, sb)
+		out = f.describeForeignInterfaces(ctx, v, sb)
 	}
 	for i := range out {
 		out[i] = describe(sb, c, out[i])
@@ -76,9 +76,9 @@ func (f *Feature) unfiltered(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) (o
 	return out, err
 }
 
-// foreign returns a message for each interface that another program has added to a container. Egress policies cannot
-// filter traffic on such interfaces.
-func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (out []string) {
+// describeForeignInterfaces returns a message for each interface that another program has added to a container. Egress
+// policies cannot filter traffic on such interfaces.
+func (f *Feature) describeForeignInterfaces(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (out []string) {
 	path, members := sb.NamespacePath(), v.Members(sb.ID)
 	if path == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
 		return nil
@@ -86,6 +86,7 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 	if sb.Runtime.Namespace == "" && lacksGateway(sb, members) {
 		return []string{"the daemon cannot find its link to " + cnm.GatewayNetwork + "; give the daemon Docker's API socket and mount namespace"}
 	}
+
 	exits, err := f.Links.Exits(ctx, path)
 	if err != nil {
 		return nil // the container has exited or not started
@@ -99,29 +100,32 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(exits)) {
-		switch is, ours := filtered[exits[name]]; {
+		switch isFiltered, ours := filtered[exits[name]]; {
 		case !ours:
 			out = append(out, fmt.Sprintf("its interface %q belongs to another program's network and cannot be filtered; disconnect it from that network", name))
-		case !is:
+		case !isFiltered:
 			out = append(out, fmt.Sprintf("its interface %q was connected by an earlier release and is not filtered; restart the container", name))
 		}
 	}
 	return out
 }
 
-// unresolved checks whether a container's DNS queries bypass the daemon, in which case its egress policies cannot work
-// as written. It returns a description of the problem, or nil.
-func (f *Feature) unresolved(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
-	const setup = "; with Docker 28 or later, restart it; otherwise run dnet setup docker --restart, and start it again without --dns"
-	names := slices.ContainsFunc(c.Policies, func(p cnm.EgressPolicy) bool { return len(f.indexOf(p.Egress).names) > 0 })
+// describeDNSBypass checks whether a container's DNS queries bypass the daemon, in which case its egress policies
+// cannot work as written. It returns a description of the problem, or nil.
+func (f *Feature) describeDNSBypass(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
+	const advice = "; with Docker 28 or later, restart it; otherwise run dnet setup docker --restart, and start it again without --dns"
+	allowsNames := slices.ContainsFunc(c.Policies, func(p cnm.EgressPolicy) bool { return len(f.indexOf(p.Egress).names) > 0 })
 	members := v.Members(sb.ID)
-	if sb.Namespace.Kind != cnm.Handover {
-		if names && !slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return !ep.DisableResolution }) {
+	if sb.Namespace.Kind != cnm.Handover { // not a Docker container
+		usesDNS := func(ep *cnm.Endpoint) bool { return !ep.DisableResolution }
+		if allowsNames && !slices.ContainsFunc(members, usesDNS) {
 			return []string{describe(sb, c, "it has no embedded DNS server, so allowed names open nothing; enable DNS for it, or allow subnets")}
 		}
 		return nil
 	}
+
 	if sb.NamespacePath() == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
 		return nil
 	}
@@ -132,12 +136,13 @@ func (f *Feature) unresolved(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, 
 		return nil // the container has exited
 	}
 	defer conn.Close() //nolint:errcheck // only a probe
+
 	external := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { n := v.Network(ep.NetworkID); return n != nil && !n.Internal })
-	switch gated, err := resolver.Probe(ctx, conn); {
-	case !gated && err == nil:
-		return []string{describe(sb, c, "Docker forwards its DNS queries to another server than the daemon, so every name resolves and none opens an address"+setup)}
-	case !gated && names && external:
-		return []string{describe(sb, c, "its DNS queries do not reach the daemon, so allowed names open nothing"+setup)}
+	switch reachesDaemon, err := resolver.Probe(ctx, conn); {
+	case !reachesDaemon && err == nil:
+		return []string{describe(sb, c, "Docker forwards its DNS queries to another server than the daemon, so every name resolves and none opens an address"+advice)}
+	case !reachesDaemon && allowsNames && external:
+		return []string{describe(sb, c, "its DNS queries do not reach the daemon, so allowed names open nothing"+advice)}
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func TestHolderOfAPort(t *testing.T) {
 		}
 		prod, dev := build("prod", c.prod), build("dev", c.dev)
 		for _, all := range [][]service{{prod, dev}, {dev, prod}} {
-			if ports, err := published(newContest(all)); ports[portKey{protocol: 6, port: 8080}].name != "prod" || err != nil {
+			if ports, err := assignPorts(newContest(all)); ports[portKey{protocol: 6, port: 8080}].name != "prod" || err != nil {
 				t.Errorf("%s: dev has the port; %v", name, err)
 			}
 		}
@@ -56,7 +56,7 @@ func TestRecordsWithoutClaims(t *testing.T) {
 func TestMalformedClaims(t *testing.T) {
 	claims := []cnm.PortClaim{{First: 9, Last: 1, Since: math.MaxInt64, Kept: true}, {Protocol: 6, First: 0, Last: math.MaxUint16, Since: -1}}
 	all := declared(&cnm.Network{}, nil, immutable.Of(map[string]*cnm.RemoteEndpoint{"id": {Name: "odd", Service: true, PortClaims: claims}}))
-	if ports, err := published(newContest(all)); len(ports) > 0 || err != nil || claimTime(all) <= 0 {
+	if ports, err := assignPorts(newContest(all)); len(ports) > 0 || err != nil || claimTime(all) <= 0 {
 		t.Errorf("claims alone publish %v, %v; the next claim has the time %d", ports, err, claimTime(all))
 	}
 }

@@ -20,7 +20,7 @@ func TestSharedPortIsFilteredOnce(t *testing.T) {
 		return service{network: n, name: address, members: []member{backend}, ports: []cnm.PortBinding{binding}}
 	}
 	for second, want := range map[uint16][]netstate.IntentKind{81: {netstate.FilterClients, netstate.AllowClients}, 22: {netstate.FilterClients}} {
-		ports, err := published(newContest([]service{at("192.0.2.100", 80), at("192.0.2.101", second)}))
+		ports, err := assignPorts(newContest([]service{at("192.0.2.100", 80), at("192.0.2.101", second)}))
 		if err != nil || len(ports) != 2 {
 			t.Fatalf("the publications are %v: %v", ports, err)
 		}

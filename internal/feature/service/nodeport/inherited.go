@@ -33,7 +33,7 @@ func (f *Feature) Load() {
 		f.changed(n.ID)
 	}
 	all, _ := f.look()
-	ports, _ := published(newContest(all))
+	ports, _ := assignPorts(newContest(all))
 	f.inherited = &inherited{start: time.Now(), table: f.plan(v, ports, f.currentTunnels())}
 }
 

@@ -355,46 +355,54 @@ func (f *Feature) Stop() {
 // refresh updates the ingress tunnels, port reservations and forwarding table from the current services and hosts.
 func (f *Feature) refresh(ctx context.Context) error {
 	f.endInheritance()
-	all, complete := f.look()
-	if len(all) == 0 && !f.open && !complete {
+	services, complete := f.look()
+	if len(services) == 0 && !f.open && !complete {
 		return nil // keep an earlier process's ports until other hosts' services are known
 	}
-	outcome := newContest(all)
-	ports, doubled := published(outcome)
-	keep := f.keepsInherited(ctx, ports)
-	taken := errors.Join(doubled, f.reserve(ctx, ports))
-	for _, s := range all { // check again: a host of an earlier release may have joined since the ports were accepted
-		taken = errors.Join(taken, checkHosts(f.Core.View(), s.network, s.ports, nil))
+
+	// Decide which service gets each port, and reserve the ports. Problems are collected, and do not stop the refresh.
+	outcome := newContest(services)
+	ports, duplicateErr := assignPorts(outcome)
+	keepOldTable := f.keepsInherited(ctx, ports)
+	problems := errors.Join(duplicateErr, f.reserve(ctx, ports))
+	for _, s := range services { // check again: a host of an earlier release may have joined since the ports were accepted
+		problems = errors.Join(problems, checkHosts(f.Core.View(), s.network, s.ports, nil))
 	}
+
 	f.mu.Lock()
 	before := f.published
 	f.published = ports
 	f.mu.Unlock()
 	f.noteOutcome(outcome)
 	f.signalRefresh()
-	if keep {
+	if keepOldTable {
 		return core.ErrPending
 	}
-	tunnels, err := f.tunnels(all, cmp.Or(f.Core.View().Cluster(), &cnm.Cluster{}).Nodes)
+
+	// Add the new tunnels and routes before the table that uses them.
+	tunnels, err := f.tunnels(services, cmp.Or(f.Core.View().Cluster(), &cnm.Cluster{}).Nodes)
 	if err == nil {
 		err = f.commitTunnels(ctx, withRoutesOf(f.currentTunnels(), tunnels))
 	}
 	if err != nil { // continue with the old tunnels: backends and policies must still be updated
-		tunnels, taken = f.currentTunnels(), errors.Join(err, taken)
+		tunnels = f.currentTunnels()
+		problems = errors.Join(err, problems)
 	}
+
 	err = f.Core.Keep(ctx, core.Scope{Kind: Kind}, func(v *cnm.View) (core.Kept, error) {
 		table := f.plan(v, ports, tunnels)
 		table.Disconnected = disconnected(v, before, ports)
 		return core.OnHost(table), nil
 	})
+
 	// Remove the routes that only the old table used.
-	taken = errors.Join(taken, f.commitTunnels(ctx, tunnels))
+	problems = errors.Join(problems, f.commitTunnels(ctx, tunnels))
 	if err != nil && len(ports) == 0 && !f.open { // ignore the error if no port is published; the kernel may lack nftables
 		f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
-		return taken
+		return problems
 	}
 	f.open = len(ports) > 0 || err != nil
-	return errors.Join(taken, err)
+	return errors.Join(problems, err)
 }
 
 // look rereads the services of the changed networks, and returns all services in an order that is the same on every
@@ -410,7 +418,7 @@ func (f *Feature) look() (all []service, complete bool) {
 			delete(f.due, id)
 			continue
 		}
-		if services, known := f.read(v, n); known {
+		if services, known := f.readServices(v, n); known {
 			f.services[id] = services
 			delete(f.due, id)
 		}

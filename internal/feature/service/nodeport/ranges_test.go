@@ -23,7 +23,7 @@ func TestOverlappingRanges(t *testing.T) {
 		{network: n, name: "first", ports: []cnm.PortBinding{span(1500, 80, 1), span(1501, 81, 1), private, span(5050, 5050, 100)}},
 		{network: n, name: "second", ports: []cnm.PortBinding{span(1000, 3000, 1001), span(65000, 65000, 536)}},
 	})
-	ports, err := published(outcome)
+	ports, err := assignPorts(outcome)
 	var got []string
 	joined := joinRanges(ports)
 	for _, key := range slices.SortedFunc(maps.Keys(joined), portKey.compare) {

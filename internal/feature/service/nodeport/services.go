@@ -32,8 +32,9 @@ type service struct {
 	portsOf map[string][]cnm.PortBinding
 }
 
-// behind returns the service with only those backends to which a host port leads.
-func (s *service) behind(key portKey) *service {
+// narrowToPort returns the service with only the backends that receive traffic from the given host port. It returns a
+// copy if it omits a backend, and s itself otherwise.
+func (s *service) narrowToPort(key portKey) *service {
 	covers := func(b cnm.PortBinding) bool {
 		return b.Protocol == key.protocol && floatingAddress(b) == key.floating && b.HostPorts().Contains(key.port)
 	}
@@ -139,34 +140,38 @@ func distinct[T comparable](all []T) []T {
 	})
 }
 
-// read returns a network's services that have published ports. known is false while the other hosts' endpoints are
-// unknown.
-func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) {
+// readServices returns a network's services that have published ports. known is false while the other hosts' endpoints
+// are unknown.
+func (f *Feature) readServices(v *cnm.View, n *cnm.Network) (out []service, known bool) {
 	if n.Ingress {
 		return f.readSwarm(v, n)
 	}
 	if n.Scope == cnm.Global && v.Elsewhere(n.ID) == nil {
 		return nil, false
 	}
+
 	out = declared(n, v.EndpointsOf(n.ID), cnm.PublishersOf(v, n.ID))
 	if len(out) == 0 {
 		return nil, true
 	}
-	all, places := cnm.DirectoryOf(v, n.ID), cnm.RemotesOf(v, n.ID)
+
+	directory := cnm.DirectoryOf(v, n.ID)
+	remotes := cnm.RemotesOf(v, n.ID)
 	for i := range out {
 		s := &out[i]
-		called := cnm.Named{Names: []string{s.name}} // a backend may publish a port before its service exists
-		if found := all.Service(s.name); found.Names[0] == s.name {
-			called = found
+		entry := cnm.Named{Names: []string{s.name}} // a backend may publish a port before its service exists
+		if found := directory.Service(s.name); found.Names[0] == s.name {
+			entry = found
 		}
-		s.names, s.hosts, s.affinity = called.Names, called.IngressHosts, called.Affinity
-		s.portsOf = cnm.PortsByBackend(v, n.ID, called)
-		for _, backend := range all.Backends(called) {
+		s.names, s.hosts, s.affinity = entry.Names, entry.IngressHosts, entry.Affinity
+		s.portsOf = cnm.PortsByBackend(v, n.ID, entry)
+
+		for _, backend := range directory.Backends(entry) {
 			if s.local && backend.Host != "" { // its host does not know the ports
 				continue
 			}
-			m := f.member(v, backend.Named, places.Get(backend.ID))
-			m.rank = cnm.RankOf(backend, called.PreferLocal)
+			m := f.member(v, backend.Named, remotes.Get(backend.ID))
+			m.rank = cnm.RankOf(backend, entry.PreferLocal)
 			s.members = append(s.members, m)
 		}
 		slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id, b.id) })
@@ -218,9 +223,10 @@ type portKey struct {
 	floating netip.Addr
 }
 
-// published returns a map from each host port or port range to the service that holds it. The ranges do not overlap. If
-// a service forwards one port to two backend ports, the lower one is used, and an error is returned along with the map.
-func published(c *contest) (out map[portKey]publication, doubled error) {
+// assignPorts returns a map from each host port or port range to the service that holds it. The ranges do not overlap.
+// If a service forwards one port to two backend ports, the lower one is used, and an error is returned along with the
+// map.
+func assignPorts(c *contest) (out map[portKey]publication, duplicateErr error) {
 	out = make(map[portKey]publication)
 	for i := range c.all {
 		s := &c.all[i]
@@ -228,16 +234,16 @@ func published(c *contest) (out map[portKey]publication, doubled error) {
 			if s.network.Ingress { // tasks of a swarm translate the port themselves
 				p.Port = p.HostPort
 			}
-			switch there, taken := out[key]; {
-			case c.holders[key] != s:
+			switch existing, taken := out[key]; {
+			case c.holders[key] != s: // the service has not won this port
 			case !taken:
-				out[key] = publication{service: s.behind(key), port: p.Port, count: p.Count(), addresses: s.addressesOf(p), relayed: s.relays(p)}
-			case there.port != p.Port:
-				doubled = errors.Join(doubled, fmt.Errorf("service %q forwards port %d to port %d of its backends, and not also to %d", s, p.HostPort, there.port, p.Port))
+				out[key] = publication{service: s.narrowToPort(key), port: p.Port, count: p.Count(), addresses: s.addressesOf(p), relayed: s.relays(p)}
+			case existing.port != p.Port:
+				duplicateErr = errors.Join(duplicateErr, fmt.Errorf("service %q forwards port %d to port %d of its backends, and not also to %d", s, p.HostPort, existing.port, p.Port))
 			}
 		}
 	}
-	return out, doubled
+	return out, duplicateErr
 }
 
 // publication is the target of a published host port: a service, and the port on its backends.

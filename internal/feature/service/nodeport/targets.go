@@ -21,12 +21,14 @@ func (f *Feature) WatchTargets(ctx context.Context, changed func(map[string][]cn
 	}
 }
 
+// signalRefresh wakes WatchTargets, unless a signal is already waiting.
 func (f *Feature) signalRefresh() {
 	if len(f.refreshed) == 0 {
-		f.refreshed <- struct{}{} // only refresh sends
+		f.refreshed <- struct{}{} // never blocks: the channel has room for one, and there is no other sender
 	}
 }
 
+// portsBySandbox returns the published service ports that lead to each of this host's containers, by sandbox ID.
 func (f *Feature) portsBySandbox() map[string][]cnm.PortBinding {
 	f.mu.Lock()
 	defer f.mu.Unlock()
