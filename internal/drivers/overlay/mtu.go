@@ -24,7 +24,7 @@ func (c host) automaticMTU(encrypted, ipv6 bool) (mtu int) {
 // linkMTU returns the MTU of a network's bridge and veths. On a wide network (see [Wide]), that is large enough for any
 // packet from an ingress tunnel, and only the containers' routes to the subnet have the overlay's MTU.
 func (c host) linkMTU(o options) int {
-	if o.wide {
+	if o.largerLinkMTU {
 		return c.ingressLinkMTU()
 	}
 	return o.mtu
@@ -34,7 +34,7 @@ func (c host) linkMTU(o options) int {
 // interface needs on a wide network.
 func (c host) sizeVeth(o options, ep *cnm.Endpoint, sandbox *cnm.Sandbox) (port, own int, routes []netstate.Route) {
 	switch wide := c.linkMTU(o); {
-	case !o.wide || sandbox.Access.Kind != "":
+	case !o.largerLinkMTU || sandbox.Access.Kind != "":
 		return o.mtu, o.mtu, nil
 	case sandbox.Namespace.Kind == cnm.Handover: // Docker cannot add the routes; see core.Core.WidenInterfaces
 		return wide, o.mtu, nil
@@ -48,8 +48,8 @@ func Wide(n *cnm.Network) bool {
 	if !n.OneInterface() {
 		return false
 	}
-	o, err := host{&cnm.Self{}}.parse(n)
-	return err == nil && o.wide
+	o, err := host{&cnm.Self{}}.parseOptions(n)
+	return err == nil && o.largerLinkMTU
 }
 
 // GatewayMTU returns the lowest MTU among the given networks whose gateway is limited to the overlay's MTU on at least one
@@ -59,8 +59,8 @@ func GatewayMTU(v *cnm.View, networks ...*cnm.Network) (mtu int) {
 		if !n.OneInterface() {
 			continue
 		}
-		o, err := host{v.Self()}.parse(n)
-		if err != nil || (o.wide && len(cnm.HostsWithout(v, cnm.CanWideGateway)) == 0) {
+		o, err := host{v.Self()}.parseOptions(n)
+		if err != nil || (o.largerLinkMTU && len(cnm.HostsWithout(v, cnm.CanWideGateway)) == 0) {
 			continue
 		}
 		if mtu == 0 || o.mtu < mtu {

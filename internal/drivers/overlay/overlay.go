@@ -41,9 +41,9 @@ const (
 	encrypted4, encrypted6 = 60, 80
 	// padding is WireGuard's block size in bytes. WireGuard pads each packet to a multiple of it.
 	padding = 16
-	// channelOverhead is the IPsec overhead per packet in bytes. The MTU of an IPsec network is rounded down to a
-	// multiple of channelBlock. Both values match Docker Engine's.
-	channelOverhead, channelBlock = 26, 4
+	// ipsecOverhead is the IPsec overhead per packet in bytes. The MTU of an IPsec network is rounded down to a
+	// multiple of ipsecBlock. Both values match Docker Engine's.
+	ipsecOverhead, ipsecBlock = 26, 4
 )
 
 // Driver is the overlay network driver. It implements cnm.Driver.
@@ -61,48 +61,62 @@ type host struct{ *cnm.Self }
 type options struct {
 	// mtu is the overlay's MTU, which applies to packets between containers.
 	mtu int
-	// wide is true if traffic to and from the outside may exceed mtu.
-	wide bool
+	// largerLinkMTU is true if traffic to and from the outside may exceed mtu.
+	largerLinkMTU bool
 	// tunnelID is the VNI that the options specify, or zero if they specify none.
 	tunnelID int
 	// A swarm network has one VNI per subnet. moreTunnelIDs holds the VNIs of the second and later subnets.
 	moreTunnelIDs []int
-	// The "encrypted" field is true if the network uses WireGuard. The "channeled" field is true if it uses IPsec, as
+	// The "encrypted" field is true if the network uses WireGuard. The "ipsec" field is true if it uses IPsec, as
 	// Docker's encrypted networks do.
-	encrypted, channeled bool
-	multicast, direct    bool
-	oneInterface         bool
+	encrypted, ipsec  bool
+	multicast, direct bool
+	oneInterface      bool
 }
 
-func (c host) parse(n *cnm.Network) (o options, _ error) {
-	decoder := label.NewDecoder(n.Options, []string{optMTU, "MTU"}, []string{optTunnelID}, []string{optEncrypted}, []string{optMulticast}, []string{optDirect},
-		[]string{cnm.OptOneInterface}, []string{cnm.OptRoutes})
+// parseOptions validates and decodes an overlay network's driver options. A Docker Swarm network follows Docker
+// Engine's rules: IPsec instead of WireGuard, one VNI per subnet, and the same MTU on all hosts. For any other network,
+// the default MTU depends on this host's path MTU.
+func (c host) parseOptions(n *cnm.Network) (o options, _ error) {
+	isSwarm := n.Dynamic
+	decoder := label.NewDecoder(n.Options, []string{optMTU, "MTU"}, []string{optTunnelID}, []string{optEncrypted},
+		[]string{optMulticast}, []string{optDirect}, []string{cnm.OptOneInterface}, []string{cnm.OptRoutes})
+
+	// The option without a value means true.
 	o.encrypted = decoder.Has(optEncrypted) && (decoder.String(optEncrypted) == "" || decoder.Bool(optEncrypted, true))
-	if n.Dynamic {
+	if isSwarm {
 		// Docker Engine enables encryption whenever the option is present, regardless of its value.
-		o.encrypted, o.channeled = false, decoder.Has(optEncrypted)
+		o.encrypted = false
+		o.ipsec = decoder.Has(optEncrypted)
 	}
-	if o.direct = decoder.Has(optDirect); o.direct && !n.Dynamic {
+
+	o.direct = decoder.Has(optDirect)
+	if o.direct && !isSwarm {
 		decoder.Refuse(optDirect, "it unset outside a swarm: service backends already see the client's address")
 	}
+
 	o.mtu = linkoption.MTU(decoder, optMTU, n.EnableIPv6)
 	automaticMTU := o.mtu == 0
-	if n.Dynamic {
-		o.mtu = clusterMTU(o.mtu, o.channeled)
+	if isSwarm {
+		o.mtu = clusterMTU(o.mtu, o.ipsec)
 	} else if automaticMTU {
 		o.mtu = c.automaticMTU(o.encrypted, n.EnableIPv6)
 	}
-	o.multicast, o.oneInterface = decoder.Bool(optMulticast, false), parseOneInterface(decoder, n)
+
+	o.multicast = decoder.Bool(optMulticast, false)
+	o.oneInterface = parseOneInterface(decoder, n)
 	// Some broadcast and multicast packets ignore a route's MTU, so a network with multicast must keep the overlay's MTU on
 	// the interface.
-	o.wide = o.oneInterface && automaticMTU && !o.multicast
-	if !n.Dynamic {
+	o.largerLinkMTU = o.oneInterface && automaticMTU && !o.multicast
+
+	if !isSwarm {
 		o.tunnelID = decoder.Int(optTunnelID, 1, cnm.LastNetworkTunnelID, 0)
 	} else if ids, valid := TunnelIDs(n.Options); !valid {
 		decoder.Refuse(optTunnelID, fmt.Sprintf("different numbers from 1 to %d, separated by commas", cnm.LastNetworkTunnelID))
 	} else if len(ids) > 0 {
 		o.tunnelID, o.moreTunnelIDs = ids[0], ids[1:]
 	}
+
 	if err := decoder.Err(); err != nil {
 		return o, cmp.Or(refuseBridgeOptions(n.Options), err)
 	}
@@ -110,13 +124,13 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 }
 
 // clusterMTU returns the container MTU of a Swarm network, which must be the same on all its hosts. The path parameter
-// is the MTU between hosts, taken from the network's MTU option; 0 means the default. The channeled parameter is true
+// is the MTU between hosts, taken from the network's MTU option; 0 means the default. The ipsec parameter is true
 // if the network is encrypted with IPsec.
-func clusterMTU(path int, channeled bool) int {
+func clusterMTU(path int, ipsec bool) int {
 	mtu := cmp.Or(path, netstate.DefaultMTU) - overhead4
-	if channeled {
-		mtu -= channelOverhead
-		mtu -= mtu % channelBlock
+	if ipsec {
+		mtu -= ipsecOverhead
+		mtu -= mtu % ipsecBlock
 	}
 	return mtu
 }
@@ -160,9 +174,9 @@ func (c host) encryptingLinkMTU() int {
 // Plan implements cnm.Driver. It validates the options, and reports that the network needs a VNI. It needs gateway
 // addresses only with one_interface.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
-	o, err := host{&cnm.Self{}}.parse(n) // an empty host record will do, since only the MTU depends on it
+	o, err := host{&cnm.Self{}}.parseOptions(n) // an empty host record will do, since only the MTU depends on it
 	return cnm.Plan{
-		NoGateway4: !o.oneInterface, NoGateway6: !o.oneInterface, Tunnel: true, TunnelID: o.tunnelID, Encrypted: o.encrypted, Channeled: o.channeled,
+		NoGateway4: !o.oneInterface, NoGateway6: !o.oneInterface, Tunnel: true, TunnelID: o.tunnelID, Encrypted: o.encrypted, Channeled: o.ipsec,
 		Multicast: o.multicast, DirectReturn: o.direct,
 	}, err
 }
@@ -197,7 +211,7 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 		return nil, cnm.E("", cnm.Unsupported,
 			errors.New("this host has no default route, so its advertised address is unknown: set address in the [cluster] table of the daemon's configuration"))
 	}
-	o, err := c.parse(n)
+	o, err := c.parseOptions(n)
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +221,7 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 			local = netip.IPv4Unspecified() // a placeholder until the host rejoins the swarm and has an address
 		}
 	}
-	if o.channeled {
+	if o.ipsec {
 		if err := cluster.CheckChannel(local); err != nil {
 			return nil, err
 		}
@@ -229,10 +243,10 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 		name := tunnelName(n.ID, i)
 		own.Links = append(own.Links, netstate.Link{
 			Name: name, Kind: netstate.VXLAN, Master: bridge, MTU: o.mtu, NoIPv6: true, Hairpin: !o.multicast,
-			Tunnel: netstate.Tunnel{ID: id, Port: port, Local: local, Channel: o.channeled},
+			Tunnel: netstate.Tunnel{ID: id, Port: port, Local: local, Channel: o.ipsec},
 		})
 		own.Sysctls = append(own.Sysctls, linkoption.HostSysctls(name, false)...)
-		own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Tunneled, TunnelID: id, Port: port, Encrypted: o.encrypted, Channeled: o.channeled})
+		own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Tunneled, TunnelID: id, Port: port, Encrypted: o.encrypted, Channeled: o.ipsec})
 		if !o.multicast {
 			// If a container has moved to another host, relay its frames to that host until the sender learns of the
 			// move. Multicast networks are excluded: two hosts that both flood and relay frames would loop them forever
@@ -244,7 +258,7 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	if o.encrypted {
 		parts = append(parts, c.encryptedParts()...)
 	}
-	if o.channeled {
+	if o.ipsec {
 		parts = append(parts, netstate.Part{Owner: netstate.ChannelOwner, Channels: c.SAs, KeepForwards: c.SAs == nil})
 	}
 	if n.Dynamic {
@@ -276,7 +290,7 @@ func (c host) encryptedParts() (parts []netstate.Part) {
 // Endpoint implements cnm.Driver. It validates the options and, if the endpoint has no MAC address, derives one from
 // its IP address. That keeps the neighbour caches of containers on other hosts valid when an IP address is reused.
 func (*Driver) Endpoint(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error {
-	o, err := host{self}.parse(n)
+	o, err := host{self}.parseOptions(n)
 	if err != nil {
 		return err
 	}
@@ -296,7 +310,7 @@ func (d *Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbo
 	if sandbox.Namespace.Kind == cnm.HostNamespace {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("an overlay network is for sandboxes with a namespace of their own"))
 	}
-	o, err := host{self}.parse(n)
+	o, err := host{self}.parseOptions(n)
 	if err != nil {
 		return nil, err
 	}

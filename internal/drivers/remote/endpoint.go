@@ -56,7 +56,7 @@ func (d *Driver) fillIn(n *cnm.Network, ep *cnm.Endpoint, reply protocol.CreateE
 		return nil
 	}
 	filled := *ep
-	err := fill(n, &filled, *reply.Interface)
+	err := applyPluginAddresses(n, &filled, *reply.Interface)
 	if err != nil {
 		return d.wrap("CreateEndpoint", err)
 	}
@@ -64,7 +64,9 @@ func (d *Driver) fillIn(n *cnm.Network, ep *cnm.Endpoint, reply protocol.CreateE
 	return nil
 }
 
-func fill(n *cnm.Network, ep *cnm.Endpoint, chosen protocol.Interface) error {
+// applyPluginAddresses validates the IP and MAC addresses that a plugin has chosen for an endpoint, and stores them in
+// ep. A plugin may supply only the addresses that the endpoint lacks.
+func applyPluginAddresses(n *cnm.Network, ep *cnm.Endpoint, chosen protocol.Interface) error {
 	var err error
 	if chosen.Address != "" {
 		if ep.IPv4.IsValid() {
@@ -74,6 +76,7 @@ func fill(n *cnm.Network, ep *cnm.Endpoint, chosen protocol.Interface) error {
 			return err
 		}
 	}
+
 	if chosen.AddressIPv6 != "" {
 		if ep.IPv6.IsValid() {
 			return alreadyHas("IPv6 address", ep.IPv6, chosen.AddressIPv6)
@@ -82,12 +85,14 @@ func fill(n *cnm.Network, ep *cnm.Endpoint, chosen protocol.Interface) error {
 			return err
 		}
 	}
+
 	if chosen.MacAddress == "" {
 		return nil
 	}
 	if !ep.MAC.IsZero() {
 		return alreadyHas("MAC address", ep.MAC, chosen.MacAddress)
 	}
+
 	if ep.MAC, err = netstate.ParseMAC(chosen.MacAddress); err != nil {
 		return refuse("MAC address %.60q: want six hexadecimal bytes, as in 02:42:ac:11:00:02", chosen.MacAddress)
 	}
@@ -112,9 +117,9 @@ func parseOwnAddress(text string, ipv4 bool, subnets []cnm.Subnet) (netip.Prefix
 		return netip.Prefix{}, refuse("address %q: is not a valid host address", text)
 	}
 	// Skip /0 pools, which come from an IPAM driver that does not manage addresses.
-	bounded := slices.DeleteFunc(slices.Clone(subnets), func(s cnm.Subnet) bool { return s.Pool.Prefix.Bits() == 0 })
-	in := slices.ContainsFunc(bounded, func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(p.Addr()) })
-	if len(bounded) > 0 && !in {
+	managed := slices.DeleteFunc(slices.Clone(subnets), func(s cnm.Subnet) bool { return s.Pool.Prefix.Bits() == 0 })
+	inSubnet := slices.ContainsFunc(managed, func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(p.Addr()) })
+	if len(managed) > 0 && !inSubnet {
 		return netip.Prefix{}, refuse("address %q: is in no subnet of the network", text)
 	}
 	return p, nil

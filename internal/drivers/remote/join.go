@@ -104,13 +104,13 @@ func record(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
 // controller's name is kept provided that it already has this prefix. Otherwise the name becomes the prefix plus a
 // number. The number is derived from ep.Order, which is unique in the sandbox.
 func nameInterface(n *cnm.Network, ep *cnm.Endpoint, own *linkoption.Endpoint, names protocol.InterfaceName) error {
-	start, err := checkNetwork(n)
+	userPrefix, err := checkNetwork(n)
 	switch {
 	case err != nil:
 		return err
 	case own.Ifname != "":
 		ep.Interface = own.Ifname
-	case start != "":
+	case userPrefix != "": // keep the controller's name
 	case names.DstName != "":
 		ep.Interface = names.DstName
 	case names.DstPrefix != "" && !startsNumbered(ep.Interface, names.DstPrefix):
@@ -254,13 +254,13 @@ func checkHops(ep *cnm.Endpoint) error {
 	for _, r := range ep.Routes {
 		hops = append(hops, r.NextHop)
 	}
-	for _, h := range hops {
+	for _, hop := range hops {
 		switch {
-		case !h.IsValid() || h.IsUnspecified():
-		case h == ep.IPv6.Addr(): // for IPv4, the kernel takes this as an on-link route
-			return refuse("router %q: is the endpoint itself", h)
-		case !onLink(ep, h):
-			return refuse("router %q: is not on the link: neither in a subnet of the endpoint's addresses, nor in the destination of a static route of type %d", h, protocol.RouteConnected)
+		case !hop.IsValid() || hop.IsUnspecified(): // no next hop to check
+		case hop == ep.IPv6.Addr(): // the endpoint's IPv4 address is allowed: the kernel takes it as an on-link route
+			return refuse("router %q: is the endpoint itself", hop)
+		case !onLink(ep, hop):
+			return refuse("router %q: is not on the link: neither in a subnet of the endpoint's addresses, nor in the destination of a static route of type %d", hop, protocol.RouteConnected)
 		}
 	}
 	return nil

@@ -81,13 +81,16 @@ func normaliseGateway(pool cnm.Pool) error {
 			gateway = netip.PrefixFrom(address.Unmap().WithZone(""), pool.Prefix.Bits())
 		}
 	}
-	if none := err == nil && gateway.Addr().IsUnspecified() && gateway.Addr().Is4() == pool.Prefix.Addr().Is4(); none {
+
+	inPoolFamily := err == nil && gateway.Addr().Is4() == pool.Prefix.Addr().Is4()
+	if inPoolFamily && gateway.Addr().IsUnspecified() {
 		// The plugin returned an unspecified gateway, such as 0.0.0.0. That means that no gateway address should be
 		// requested, because the plugin's network driver supplies one.
 		pool.Meta[protocol.GatewayAddress] = netip.PrefixFrom(gateway.Addr(), 0).String()
 		return nil
 	}
-	if err != nil || !isHostAddress(gateway.Addr()) || gateway.Addr().Is4() != pool.Prefix.Addr().Is4() || !gateway.IsValid() {
+
+	if !inPoolFamily || !isHostAddress(gateway.Addr()) || !gateway.IsValid() {
 		return refuse("gateway %.60q: is not a host address in the address family of the subnet %q", given, pool.Prefix)
 	}
 	pool.Meta[protocol.GatewayAddress] = gateway.String()
@@ -101,22 +104,26 @@ func parseAddress(reply protocol.RequestAddressReply, r cnm.AddressRequest, pool
 		return cnm.Address{}, err
 	}
 	if reply.Address == "" {
-		if !r.Address.IsValid() && (!pool.IsValid() || pool.Bits() == 0) {
+		// A plugin that does not manage addresses has a /0 pool. It may return none, unless a specific one was
+		// requested.
+		mayBeUnmanaged := !pool.IsValid() || pool.Bits() == 0
+		if !r.Address.IsValid() && mayBeUnmanaged {
 			return cnm.Address{Meta: reply.Data}, nil
 		}
 		return cnm.Address{}, refuse("there is no address")
 	}
+
 	prefix, err := netip.ParsePrefix(reply.Address)
 	if err != nil || prefix.Addr().Is4In6() {
 		return cnm.Address{}, refuse("address %.60q: want one in CIDR form, as 192.0.2.7/24", reply.Address)
 	}
-	own := prefix.Addr()
+	address := prefix.Addr()
 	switch {
-	case !isHostAddress(own) || prefix.Bits() == 0:
+	case !isHostAddress(address) || prefix.Bits() == 0:
 		return cnm.Address{}, refuse("address %q: is not a valid host address", prefix)
-	case r.Address.IsValid() && own != r.Address.Unmap():
+	case r.Address.IsValid() && address != r.Address.Unmap():
 		return cnm.Address{}, refuse("address %q: differs from the requested %q", prefix, r.Address)
-	case pool.IsValid() && pool.Addr().Is4() != own.Is4():
+	case pool.IsValid() && pool.Addr().Is4() != address.Is4():
 		return cnm.Address{}, refuse("address %q: is not in the address family of the subnet %q", prefix, pool)
 	}
 	return cnm.Address{Prefix: prefix, Meta: reply.Data}, nil
