@@ -164,6 +164,7 @@ type PluginOptions = plugin.Options
 // Membership tracks the nodes of a cluster. See OpenNodes.
 type Membership = discovery.Membership
 
+// complete fills in the defaults of the settings that are unset.
 func (c *Config) complete() {
 	if c.DataDir == "" {
 		c.DataDir = DefaultDataDir
@@ -171,18 +172,21 @@ func (c *Config) complete() {
 	if c.StorePath == "" {
 		c.StorePath = filepath.Join(c.DataDir, storeFile)
 	}
+
 	if c.ExecRoot == "" {
 		c.ExecRoot = DefaultExecRoot
 	}
 	if c.LockTimeout == 0 {
 		c.LockTimeout = time.Second
 	}
+
 	if c.AnnounceCount == 0 {
 		c.AnnounceCount = cnm.DefaultAnnounceCount
 	}
 	if c.AnnounceInterval <= 0 {
 		c.AnnounceInterval = cnm.DefaultAnnounceInterval
 	}
+
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}

@@ -28,6 +28,7 @@ func (e *Engine) AddContainer(ctx context.Context, id string, options ...Contain
 			return nil, named(fmt.Sprintf("container %q", id), err)
 		}
 	}
+
 	if old, _ := e.Container(id); old != nil && draft.Replace {
 		if err := e.checkReplacement(ctx, old.sandbox, draft); err != nil {
 			return nil, err
@@ -36,6 +37,7 @@ func (e *Engine) AddContainer(ctx context.Context, id string, options ...Contain
 			return nil, err
 		}
 	}
+
 	c = &Container{engine: e.Inside()}
 	if len(draft.Endpoints) == 0 {
 		if c.sandbox, err = c.engine.CreateSandbox(ctx, draft.Sandbox); err != nil {
@@ -43,9 +45,12 @@ func (e *Engine) AddContainer(ctx context.Context, id string, options ...Contain
 		}
 		return c, nil
 	}
+
+	// One operation creates the sandbox together with its first endpoint. The other endpoints join afterwards.
 	if c.sandbox, _, err = c.engine.Attach(ctx, draft.Sandbox, draft.Endpoints[0]); err != nil {
 		return nil, err
 	}
+
 	var u undo.Stack
 	defer u.OnError(ctx, &err)
 	u.Push("delete the sandbox", c.Delete)

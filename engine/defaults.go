@@ -34,7 +34,7 @@ func checkDriverDefaults(name string, driver cnm.Driver, options map[string]stri
 		if err := n.SetOption(key, value); err != nil {
 			return err
 		}
-		if _, ofDriver := n.Options[key]; !ofDriver {
+		if _, isDriverOption := n.Options[key]; !isDriverOption {
 			return invalid("option %q: is not a driver option; set it for each network", key)
 		}
 	}
@@ -60,8 +60,9 @@ func checkDriverDefaults(name string, driver cnm.Driver, options map[string]stri
 	return err
 }
 
-// addDefaultOptions completes a request for a network. If the network exists, the request gets the defaults with which it
-// was created, so that a declaration still matches after the defaults have changed, or on another host.
+// addDefaultOptions adds the driver's default options to n, a requested network. If a network of that name exists, n
+// gets the defaults with which that network was created instead. A declaration then still matches the network after the
+// configured defaults have changed, or on another host.
 func (e *Engine) addDefaultOptions(n *Network) {
 	if n.Dynamic || n.ConfigOnly { // a swarm's network must be the same on all hosts
 		return

@@ -17,30 +17,32 @@ import (
 // If the network exists but its settings conflict with an option, EnsureNetwork returns an Exists error. Settings that no
 // option names are not compared, so pass [WithDriver] if the driver matters. Differing labels are not a conflict.
 func (e *Engine) EnsureNetwork(ctx context.Context, name string, options ...NetworkOption) (*Network, error) {
-	found := e.View().NetworkByName(name)
-	if found == nil {
+	existing := e.View().NetworkByName(name)
+	if existing == nil {
 		draft := Network{Name: name, Driver: cmp.Or(e.config.DefaultDriver, "bridge"), EnableIPv4: true}
 		if err := applyNetworkOptions(&draft, options); err != nil {
 			return nil, err
 		}
-		made, err := e.Inside().CreateNetwork(ctx, draft)
+		created, err := e.Inside().CreateNetwork(ctx, draft)
 		if err == nil {
-			return made, nil
+			return created, nil
 		}
-		if found = e.awaitNetwork(ctx, name, err); found == nil {
+
+		// Another caller or host may be creating the same network.
+		if existing = e.awaitNetwork(ctx, name, err); existing == nil {
 			return nil, err
 		}
 	}
 
-	request := netconfig.Request(found)
+	request := netconfig.Request(existing)
 	if err := applyNetworkOptions(request, options); err != nil {
 		return nil, err
 	}
-	if conflicts := netconfig.Conflicts(found, request); len(conflicts) > 0 {
+	if conflicts := netconfig.Conflicts(existing, request); len(conflicts) > 0 {
 		err := fmt.Errorf("already exists with %s; choose another name, or delete it", conflicts[0])
 		return nil, cnm.E(fmt.Sprintf("network %q", name), Exists, err)
 	}
-	return found, nil
+	return existing, nil
 }
 
 func applyNetworkOptions(draft *Network, options []NetworkOption) error {

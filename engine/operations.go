@@ -43,15 +43,17 @@ func (e Inside) CreateNetwork(ctx context.Context, draft Network) (_ *Network, e
 	return e.View().Network(n.ID), nil
 }
 
-// warnOfPlaintext warns if a program that links encryption has created an overlay network without choosing whether to
-// encrypt it. Its author may believe that the import is enough.
+// warnOfPlaintext warns if a program that imports package encryption has created an overlay network without choosing
+// whether to encrypt it. The program's author may believe that the import is enough.
 func (e *Engine) warnOfPlaintext(n *Network) {
-	if n.Driver == "overlay" && !n.Dynamic && registry.Encryption() != nil && !netconfig.HasOption(n, cnm.OptEncrypted) {
+	nonSwarmOverlay := n.Driver == "overlay" && !n.Dynamic
+	if nonSwarmOverlay && registry.Encryption() != nil && !netconfig.HasOption(n, cnm.OptEncrypted) {
 		e.log.Warn("the overlay network is not encrypted; create it with engine.WithEncryption, or set its option encrypted to true or false",
 			"network", n.Name)
 	}
 }
 
+// createNetwork validates n, fills in its inherited settings, default options and scope, and commits it.
 func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 	if err := e.core.Running(); err != nil {
 		return err
@@ -59,12 +61,14 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 	if err := cnm.CheckPrintable(n.Name); err != nil {
 		return err
 	}
+
 	if err := CheckID(n.ID); err != nil {
 		return err
 	}
 	if err := n.Check(); err != nil {
 		return err
 	}
+
 	for i := range n.Policies {
 		if err := n.Policies[i].Check(); err != nil {
 			return err
@@ -73,6 +77,7 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 	if err := n.TakeConfig(e.View()); err != nil {
 		return err
 	}
+
 	e.addDefaultOptions(n)
 	if err := netconfig.CheckRoutes(n); err != nil {
 		return err
@@ -80,10 +85,14 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 	if err := (systemCheck{e}).network(n); err != nil {
 		return err
 	}
+
 	if err := e.setScope(ctx, n); err != nil {
 		return err
 	}
-	return e.providers.NoIPAM(n.IPAM.Driver, e.core.CreateNetwork(ctx, n, false))
+
+	const localOnly = false
+	err := e.core.CreateNetwork(ctx, n, localOnly)
+	return e.providers.NoIPAM(n.IPAM.Driver, err) // adds advice if the IPAM driver was not found
 }
 
 // setScope sets n.Scope to local (this host only) or global. It uses the driver's default scope, except that the user

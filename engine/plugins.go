@@ -36,23 +36,24 @@ const kindReplay = "the addresses of an IPAM plugin"
 // replayPlugins queues a background task for each IPAM plugin in use. If the plugin keeps no state across restarts
 // (RequiresRequestReplay), the task repeats the requests for the pools and addresses that are already allocated.
 func (e opening) replayPlugins() {
-	byName := make(map[string][]*cnm.Network)
+	networksByPlugin := make(map[string][]*cnm.Network) // filled by the loop below
 	e.core.Queue.Handle(kindReplay, func(ctx context.Context, name string) error {
 		_, manager, _ := e.providers.Manager(name) // ignore the error: the same lookup succeeded when the task was queued
 		if required, err := manager.RequiresReplay(ctx); err != nil || !required {
 			return err
 		}
 
-		err := e.addresses.Replay(ctx, manager, byName[name])
+		err := e.addresses.Replay(ctx, manager, networksByPlugin[name])
 		if isPluginRefusal(err) { // usually because it has kept running, and still holds the addresses
 			e.log.Warn("the IPAM plugin refuses the replay of its allocations", "plugin", name, "error", err)
 			return nil
 		}
 		return err
 	})
+
 	for _, n := range e.View().Networks() {
 		if _, manager, _ := e.providers.Manager(n.IPAM.Driver); manager != nil && len(n.Subnets4)+len(n.Subnets6) > 0 {
-			byName[n.IPAM.Driver] = append(byName[n.IPAM.Driver], n)
+			networksByPlugin[n.IPAM.Driver] = append(networksByPlugin[n.IPAM.Driver], n)
 			e.core.Queue.Add(kindReplay, n.IPAM.Driver)
 		}
 	}

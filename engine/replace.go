@@ -42,6 +42,8 @@ func (e *Engine) checkReplacement(ctx context.Context, old *Sandbox, draft Conta
 }
 
 // checkReplacingEndpoint checks the network, the static addresses and the driver options of a new endpoint.
+//
+// The addresses of old, the sandbox that is being replaced, count as free.
 func (e *Engine) checkReplacingEndpoint(old *Sandbox, ep *Endpoint) error {
 	v := e.View()
 	n := v.Network(ep.NetworkID)
@@ -55,10 +57,10 @@ func (e *Engine) checkReplacingEndpoint(old *Sandbox, ep *Endpoint) error {
 		if i < 0 {
 			return invalid("IP address %q: is in no subnet of the network", ip)
 		}
-		holds := func(other *Endpoint) bool {
+		holdsAddress := func(other *Endpoint) bool {
 			return other.SandboxID != old.ID && slices.Contains(cnm.Addresses(other), ip)
 		}
-		if slices.Contains(address.Reserved(subnets[i]), ip) || slices.ContainsFunc(v.EndpointsOf(n.ID), holds) {
+		if slices.Contains(address.Reserved(subnets[i]), ip) || slices.ContainsFunc(v.EndpointsOf(n.ID), holdsAddress) {
 			return cnm.E("", Exists, fmt.Errorf("IP address %q: is in use; choose another", ip))
 		}
 	}

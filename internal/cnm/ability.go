@@ -102,6 +102,7 @@ func (a Ability) Format() int {
 // Release returns the first release whose hosts have the ability.
 func (a Ability) Release() string { return releaseOf(a.Format()) }
 
+// releaseOf returns the version of the release that introduced a record format, or "" for an unknown format.
 func releaseOf(format int) string {
 	return map[int]string{format030: "0.3.0", format040: "0.4.0", format050: "0.5.0", format060: "0.6.0", format080: "0.8.0"}[format]
 }

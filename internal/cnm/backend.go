@@ -66,7 +66,8 @@ func servesPublished(v *View, ep *Endpoint) bool {
 	return false
 }
 
-// TranslationsOf returns those of a sandbox's Runtime.Translations that lead to an address which it still has.
+// TranslationsOf returns a sandbox's DNAT rules (Runtime.Translations), without the rules whose target address none of
+// its endpoints has any more.
 func TranslationsOf(v *View, sb *Sandbox) []netstate.Translation {
 	var out []netstate.Translation
 	for _, t := range sb.Runtime.Translations {

@@ -32,12 +32,13 @@ func (h PolicyHistory) equal(other PolicyHistory) bool {
 	return h.Forgotten == other.Forgotten && h.Reset == other.Reset && maps.Equal(h.Changed, other.Changed)
 }
 
-// lastChange returns the latest time at which a policy may have been changed.
+// lastChange returns when the named policy was last changed. A policy without an entry may have been deleted and
+// forgotten, so it gets the time of the latest forgotten deletion.
 func (h PolicyHistory) lastChange(name string) int64 { return cmp.Or(h.Changed[name], h.Forgotten) }
 
 // newerThan returns the sorted names of the policies whose last change the other history lacks.
 func (h PolicyHistory) newerThan(other PolicyHistory) (names []string) {
-	if other.Reset > h.Reset {
+	if other.Reset > h.Reset { // a forced restore has discarded h's changes
 		return nil
 	}
 
@@ -55,7 +56,8 @@ func IncludesPolicyChanges(n, other *Network) bool {
 	return n.PolicyHistory.Reset == other.PolicyHistory.Reset && len(other.PolicyHistory.newerThan(n.PolicyHistory)) == 0
 }
 
-// RecordPolicyChanges gives draft the history of was, plus an entry for each policy in which the two differ.
+// RecordPolicyChanges sets draft.PolicyHistory to the history of was, the network's previous record, plus an entry for
+// each policy that draft adds, edits or deletes.
 func RecordPolicyChanges(was, draft *Network, now time.Time) {
 	changes := make(map[string]int64)
 	record := func(name string) {
@@ -72,27 +74,30 @@ func RecordPolicyChanges(was, draft *Network, now time.Time) {
 		record(hostAccessEntry)
 	}
 
-	draft.PolicyHistory = was.PolicyHistory.with(changes, draft)
+	draft.PolicyHistory = was.PolicyHistory.withChanges(changes, draft)
 }
 
-// with returns a copy of h with more entries. It drops the oldest entries for policies that n no longer has.
-func (h PolicyHistory) with(changes map[string]int64, n *Network) PolicyHistory {
-	h.Changed = maps.Collect(maps.All(h.Changed))
+// withChanges returns a copy of h with the given change times added, by policy name. Of the entries for policies that n
+// no longer has, it keeps only the newest maxDeletedPolicies.
+func (h PolicyHistory) withChanges(changes map[string]int64, n *Network) PolicyHistory {
+	h.Changed = maps.Collect(maps.All(h.Changed)) // unlike maps.Clone, this never returns nil
 	maps.Copy(h.Changed, changes)
 
 	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(h.Changed)), func(name string) bool {
 		return name == hostAccessEntry || n.Policy(name) != nil
 	})
 	slices.SortStableFunc(deleted, func(a, b string) int { return cmp.Compare(h.Changed[a], h.Changed[b]) })
-	for _, name := range deleted[:max(0, len(deleted)-maxDeletedPolicies)] {
+	excess := max(0, len(deleted)-maxDeletedPolicies)
+	for _, name := range deleted[:excess] {
 		h.Forgotten = max(h.Forgotten, h.Changed[name])
 		delete(h.Changed, name)
 	}
 	return h
 }
 
-// MergePolicies returns the cluster store's record of a network, plus the policy changes that only this host's record
-// has. It also describes those changes for the user. There are none unless the store has gone back to older data.
+// MergePolicies returns stored, the cluster store's record of a network, plus the policy changes that only own, this
+// host's record, has. lost describes those changes for the user. They exist only if the store has gone back to older
+// data. Without any, merged is stored itself.
 func MergePolicies(own, stored *Network) (merged *Network, lost []string) {
 	names := own.PolicyHistory.newerThan(stored.PolicyHistory)
 	if len(names) == 0 {
@@ -117,7 +122,7 @@ func MergePolicies(own, stored *Network) (merged *Network, lost []string) {
 	}
 
 	slices.SortFunc(merged.Policies, func(a, b Policy) int { return strings.Compare(a.Name, b.Name) })
-	merged.PolicyHistory = stored.PolicyHistory.with(changes, merged)
+	merged.PolicyHistory = stored.PolicyHistory.withChanges(changes, merged)
 	return merged, lost
 }
 

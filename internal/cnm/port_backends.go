@@ -14,6 +14,8 @@ type publisher struct {
 	fromCompose, created bool
 }
 
+// publisherOf looks up an endpoint on this host, then on the other hosts, and returns its port publishing settings. It
+// returns the zero value for an unknown endpoint.
 func publisherOf(v *View, networkID, id string) publisher {
 	if ep := v.Endpoint(id); ep != nil {
 		sb := v.Sandbox(ep.SandboxID)
@@ -34,7 +36,7 @@ func publisherOf(v *View, networkID, id string) publisher {
 // containers that name the service explicitly and, unless the service is implicit, to those that have it as an alias.
 func PortsByBackend(v *View, networkID string, service Named) map[string][]PortBinding {
 	backends := make(map[string]publisher)
-	var shared []PortBinding
+	var sharedPorts []PortBinding // declared by backends that name the service and are not from Compose
 	for _, b := range DirectoryOf(v, networkID).Backends(service) {
 		p := publisherOf(v, networkID, b.ID)
 		backends[b.ID] = p
@@ -43,22 +45,22 @@ func PortsByBackend(v *View, networkID string, service Named) map[string][]PortB
 		}
 
 		for _, port := range p.ports {
-			if !slices.Contains(shared, port) {
-				shared = append(shared, port)
+			if !slices.Contains(sharedPorts, port) {
+				sharedPorts = append(sharedPorts, port)
 			}
 		}
 	}
 
-	own := publisherOf(v, networkID, service.ID)
+	ofService := publisherOf(v, networkID, service.ID)
 	out := make(map[string][]PortBinding, len(backends))
 	for id, p := range backends {
-		ports := slices.Clone(own.ports)
-		explicit := p.service == service.Names[0]
-		if explicit && p.fromCompose {
+		ports := slices.Clone(ofService.ports)
+		namesService := p.service == service.Names[0]
+		if namesService && p.fromCompose {
 			ports = append(ports, p.ports...)
 		}
-		if explicit || own.created {
-			ports = append(ports, shared...)
+		if namesService || ofService.created {
+			ports = append(ports, sharedPorts...)
 		}
 		out[id] = ports
 	}

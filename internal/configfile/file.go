@@ -84,7 +84,7 @@ type Daemon struct {
 // zero means the default.
 func EngineAnnounceCount(setting int) int {
 	if setting == 0 {
-		return -1
+		return -1 // the engine sends no announcements if the count is negative
 	}
 	return setting
 }

@@ -49,6 +49,7 @@ func (d *differences) add(what string, was, is any) {
 	}
 }
 
+// options appends a difference for the setting named what, if its old and new options differ.
 func (d *differences) options(what string, was, is map[string]string) {
 	if !maps.Equal(was, is) {
 		*d = append(*d, difference{what, netconfig.FormatPairs(was), netconfig.FormatPairs(is)})
@@ -121,8 +122,9 @@ func (p *planner) policies(d *DeclaredNetwork, step *Step, was *cnm.Network) (al
 	return all, changed
 }
 
-// compareEndpoints returns the differences between two endpoints, split into immutable (fixed) and changeable (free)
-// properties.
+// compareEndpoints returns the differences between an existing endpoint (was) and its declaration (is), split into
+// immutable (fixed) and changeable (free) properties. A name or address that the declaration omits is not compared. The
+// declared priority is compared only if the endpoint is attached.
 func compareEndpoints(was, is *cnm.Endpoint, priority int) (fixed, free differences) {
 	fixed.add("service", was.Balanced, is.Balanced)
 	if is.Name != "" {
@@ -131,6 +133,7 @@ func compareEndpoints(was, is *cnm.Endpoint, priority int) (fixed, free differen
 	if is.IPv4.IsValid() {
 		fixed.add("ipv4_address", netconfig.FormatValue(was.IPv4.Addr()), is.IPv4.Addr())
 	}
+
 	if is.IPv6.IsValid() {
 		fixed.add("ipv6_address", netconfig.FormatValue(was.IPv6.Addr()), is.IPv6.Addr())
 	}
@@ -139,6 +142,7 @@ func compareEndpoints(was, is *cnm.Endpoint, priority int) (fixed, free differen
 	}
 	fixed.add("endpoint_mode", mode(was), mode(is))
 	fixed.options("driver_opts", was.Options, is.Options)
+
 	free.labels(was.Labels, is.Labels)
 	if !slices.Equal(was.MyAliases, is.MyAliases) {
 		free.add("aliases", strings.Join(was.MyAliases, " "), strings.Join(is.MyAliases, " "))
@@ -146,18 +150,21 @@ func compareEndpoints(was, is *cnm.Endpoint, priority int) (fixed, free differen
 	if was.Service != is.Service {
 		free.add("backend of service", was.Service, is.Service)
 	}
+
 	free.add("health_check", was.HealthCheck, is.HealthCheck)
 	free.add("session_affinity", was.Affinity, is.Affinity)
 	free.add("prefer_local", was.PreferLocal, is.PreferLocal)
 	if !slices.Equal(was.ServicePorts, is.ServicePorts) {
 		free.add("named_ports", joined(was.ServicePorts), joined(is.ServicePorts))
 	}
+
 	if !slices.Equal(was.PortBindings, is.PortBindings) {
 		free.add("publish", published(was.PortBindings), published(is.PortBindings))
 	}
 	if !slices.Equal(was.IngressPorts, is.IngressPorts) {
 		free.add("publish", published(was.IngressPorts), published(is.IngressPorts))
 	}
+
 	free.add("floating", joined(cnm.FloatingAddresses(was.IngressPorts)), joined(cnm.FloatingAddresses(is.IngressPorts)))
 	free.add("publish_on", strings.Join(was.IngressHosts, " "), strings.Join(is.IngressHosts, " "))
 	if was.SandboxID != "" {

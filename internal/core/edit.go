@@ -87,11 +87,15 @@ func sortPolicies(all []cnm.Policy) {
 // nothing changes. The callback runs with the network locked, so the fetched record includes this host's own earlier
 // changes.
 func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.Network) (*cnm.Network, error)) error {
-	return c.setPolicies(ctx, id, true, func(draft *cnm.Network) error {
-		there, err := read(draft)
-		if there != nil {
-			draft.Policies, draft.Source, draft.HostAccess, draft.PolicyRevision = there.Policies, there.Source, there.HostAccess, there.PolicyRevision
-			draft.PolicyHistory = there.PolicyHistory
+	const localOnly = true
+	return c.setPolicies(ctx, id, localOnly, func(draft *cnm.Network) error {
+		stored, err := read(draft)
+		if stored != nil {
+			draft.Policies = stored.Policies
+			draft.Source = stored.Source
+			draft.HostAccess = stored.HostAccess
+			draft.PolicyRevision = stored.PolicyRevision
+			draft.PolicyHistory = stored.PolicyHistory
 		}
 		return err
 	})

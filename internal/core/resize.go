@@ -98,6 +98,8 @@ func (c *Core) WidenInterfaces(sandboxID string) {
 	}
 }
 
+// queueResize queues an update of the MTU inside a container whose interfaces Docker has configured. It ignores a nil
+// sandbox, and one whose namespace the engine configures itself.
 func (c *Core) queueResize(sb *cnm.Sandbox) {
 	if sb != nil && !sb.Namespace.Entered() && cnm.IsConfigured(sb) {
 		c.Queue.Add(kindResize, sb.ID)

@@ -56,34 +56,36 @@ const (
 
 // declare applies or previews a declaration, the desired networks, services and containers sent by "dnet apply".
 func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode) (report httpapi.ApplyReport, err error) {
-	d := engine.Declared{
+	declared := engine.Declared{
 		Owner: in.Owner, Add: in.Add, Source: in.Source, DefaultOwner: in.DefaultOwner, Keep: in.Keep, Rollback: mode == rollback,
 		Containers: make(map[string]engine.DeclaredContainer),
 	}
-	d.Warn = func(text string) { report.Warnings = append(report.Warnings, text) }
+	declared.Warn = func(text string) { report.Warnings = append(report.Warnings, text) }
 	for _, name := range slices.Sorted(maps.Keys(in.Networks)) {
 		n, err := s.declaredNetwork(name, in.Networks[name])
 		n.Where = in.Places["networks/"+name]
 		if err != nil {
 			return report, cnm.At(n.Where, quote("network", name), err)
 		}
-		d.Networks = append(d.Networks, n)
+		declared.Networks = append(declared.Networks, n)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(in.Services)) {
 		ep, err := declaredService(name, in.Services[name])
 		ep.Where = in.Places["services/"+name]
 		if err != nil {
 			return report, cnm.At(ep.Where, quote("service", name), err)
 		}
-		d.Endpoints = append(d.Endpoints, ep)
+		declared.Endpoints = append(declared.Endpoints, ep)
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(in.Containers)) {
 		c := engine.DeclaredContainer{Labels: in.Containers[id].Labels, Where: in.Places["containers/"+id]}
 		c.Ports, err = portsOfText(in.Containers[id].Ports)
 		if err = cmp.Or(err, ownLabels(c.Labels, cnm.LabelFullPath)); err != nil {
 			return report, cnm.At(c.Where, quote("container", id), err)
 		}
-		d.Containers[id] = c
+		declared.Containers[id] = c
 		networks := in.Containers[id].Networks
 		for _, name := range slices.Sorted(maps.Keys(networks)) {
 			ep, err := declaredAttachment(id, name, networks[name])
@@ -91,10 +93,11 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 			if err != nil {
 				return report, cnm.At(ep.Where, quote("container", id)+" in "+quote("network", name), err)
 			}
-			d.Endpoints = append(d.Endpoints, ep)
+			declared.Endpoints = append(declared.Endpoints, ep)
 		}
 	}
-	steps, err := s.engine.Declare(ctx, d, mode == preview)
+
+	steps, err := s.engine.Declare(ctx, declared, mode == preview)
 	if err != nil {
 		return report, err
 	}
@@ -121,6 +124,8 @@ func ownLabels(labels map[string]string, allowed ...string) error {
 	return nil
 }
 
+// declaredNetwork converts a network of a "dnet apply" request to the engine's form. An external network is one that is
+// managed elsewhere; the request may only give it policies.
 func (s *Server) declaredNetwork(name string, in httpapi.DeclaredNetwork) (out engine.DeclaredNetwork, err error) {
 	if err := ownLabels(in.Labels); err != nil {
 		return out, err
@@ -133,6 +138,7 @@ func (s *Server) declaredNetwork(name string, in httpapi.DeclaredNetwork) (out e
 		out.Policies, err = declaredPolicies(in.Policies)
 		return out, err
 	}
+
 	out.Shared = name == s.DefaultNetwork
 	create := httpapi.NetworkCreate{
 		Name: name, NetworkType: in.Driver, DriverOpts: in.DriverOpts, EnableIPv4: in.EnableIPv4, EnableIPv6: in.EnableIPv6, Internal: in.Internal,
@@ -141,6 +147,7 @@ func (s *Server) declaredNetwork(name string, in httpapi.DeclaredNetwork) (out e
 	if create.DriverOpts, err = netconfig.AddRoutes(in.DriverOpts, in.Routes...); err != nil {
 		return out, err
 	}
+
 	for _, subnet := range in.IPAM.Config {
 		if !subnet.Subnet.IsValid() {
 			return out, invalid("ipam config: an entry has no subnet; want one such as 10.88.0.0/24")
@@ -161,6 +168,7 @@ func (s *Server) declaredNetwork(name string, in httpapi.DeclaredNetwork) (out e
 			create.IPv6Conf, create.EnableIPv6 = append(create.IPv6Conf, conf), true
 		}
 	}
+
 	if out.Network, err = s.draftOfNetwork(&create); err != nil {
 		return out, err
 	}

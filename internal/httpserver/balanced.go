@@ -67,20 +67,21 @@ func (s *Server) listBalanced(r *request) (any, error) {
 
 // balanced finds a load-balanced service by ID, NAME or NAME.NETWORK.
 func (s *Server) balanced(ctx context.Context, key string) (*engine.Network, engine.ServiceStatus, error) {
-	type found struct {
+	type candidate struct {
 		network *engine.Network
 		id      string
 		names   []string
 	}
-	one, err := findInCluster(ctx, s, store.Endpoints, func() (found, error) {
-		var all []found
+
+	match, err := findInCluster(ctx, s, store.Endpoints, func() (candidate, error) {
+		var all []candidate
 		v := s.engine.View()
 		for _, n := range v.Networks() {
-			for one := range cnm.DirectoryOf(v, n.ID).Services() {
-				all = append(all, found{n, one.ID, one.Names})
+			for svc := range cnm.DirectoryOf(v, n.ID).Services() {
+				all = append(all, candidate{n, svc.ID, svc.Names})
 			}
 		}
-		return find("service", key, all, func(f found) string { return f.id }, func(f found) (names []string) {
+		return find("service", key, all, func(f candidate) string { return f.id }, func(f candidate) (names []string) {
 			for _, name := range f.names {
 				names = append(names, name, name+"."+f.network.Name)
 			}
@@ -90,11 +91,12 @@ func (s *Server) balanced(ctx context.Context, key string) (*engine.Network, eng
 	if err != nil {
 		return nil, engine.ServiceStatus{}, err
 	}
-	status, there := s.engine.Service(ctx, one.network.ID, one.id)
-	if !there {
+
+	status, exists := s.engine.Service(ctx, match.network.ID, match.id)
+	if !exists {
 		return nil, status, cnm.E(quote("service", key), cnm.NotFound, errors.New("it has just been deleted"))
 	}
-	return one.network, status, nil
+	return match.network, status, nil
 }
 
 func (s *Server) getBalanced(r *request) (any, error) {
@@ -217,16 +219,26 @@ func serviceOptions(in *httpapi.BalancedServiceCreate) (out engine.ServiceOption
 	return out, nil
 }
 
-func (s *Server) balancedView(n *engine.Network, one engine.ServiceStatus) httpapi.BalancedService {
+// balancedView converts a load-balanced service to its form in the REST API. Its first name is the main one.
+func (s *Server) balancedView(n *engine.Network, status engine.ServiceStatus) httpapi.BalancedService {
 	return httpapi.BalancedService{
-		EndpointSummary: httpapi.EndpointSummary{Name: one.Names[0], ID: one.ID, Network: n.Name}, NetworkID: n.ID, Host: one.Host,
-		Aliases: one.Names[1:], Addresses: one.Addresses, HealthCheck: one.HealthCheck, ServiceStatus: statusView(one),
-		IngressPorts: mappings(s.engine.IngressPorts(n.ID, one.Names[0])), IngressHosts: s.ingressHosts(one), Floating: s.floatingOf(n.ID, one.Names[0]),
-		Warnings: s.portWarnings(n, one.Names[0]), KeptFor: s.portKeepers(one.Names[0] + "." + n.Name),
+		EndpointSummary: httpapi.EndpointSummary{Name: status.Names[0], ID: status.ID, Network: n.Name},
+		NetworkID:       n.ID,
+		Host:            status.Host,
+		Aliases:         status.Names[1:],
+		Addresses:       status.Addresses,
+		HealthCheck:     status.HealthCheck,
+		ServiceStatus:   statusView(status),
+		IngressPorts:    mappings(s.engine.IngressPorts(n.ID, status.Names[0])),
+		IngressHosts:    s.ingressHosts(status),
+		Floating:        s.floatingOf(n.ID, status.Names[0]),
+		Warnings:        s.portWarnings(n, status.Names[0]),
+		KeptFor:         s.portKeepers(status.Names[0] + "." + n.Name),
 	}
 }
 
-// portKeepers returns the services that keep, without a backend, a port for which the given service waits.
+// portKeepers returns the services that have no backend, but still hold a published port that another service is
+// waiting for. waiter names that other service, as NAME.NETWORK.
 func (s *Server) portKeepers(waiter string) (out []string) {
 	for _, c := range s.engine.PortConflicts() {
 		if c.Waiter == waiter && c.Kept && !slices.Contains(out, c.Holder) {

@@ -45,6 +45,7 @@ func missing(what string) error {
 	return cnm.E(what, cnm.Unsupported, errors.New("not supported by this daemon"))
 }
 
+// doctor handles GET /doctor. It runs all checks, or the group that the query parameter "only" selects.
 func (s *Server) doctor(r *request) (any, error) {
 	only := r.query.Get("only")
 	if r.query.Has("from") && only != "cluster-ports" {
@@ -70,9 +71,11 @@ func (s *Server) doctor(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return append([]httpapi.Finding{}, findings...), nil
+	return append([]httpapi.Finding{}, findings...), nil // never nil, so that the JSON is [] rather than null
 }
 
+// checkClusterPorts checks that this host's firewall admits cluster traffic from the addresses in the query parameter
+// "from".
 func (s *Server) checkClusterPorts(r *request) ([]httpapi.Finding, error) {
 	var from []netip.Addr
 	for text := range strings.SplitSeq(r.query.Get("from"), ",") {

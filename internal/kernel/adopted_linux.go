@@ -27,12 +27,13 @@ func (a *applier) adopt(link netstate.Link, attributes rtnl.Attributes) error {
 	if err := a.lookUp([]string{link.Name}); err != nil {
 		return err
 	}
-	if there, ok := a.known[a.key(link.Name)]; ok {
-		if there.Alias == attributes.Alias {
+	if existing, ok := a.known[a.key(link.Name)]; ok {
+		if existing.Alias == attributes.Alias {
 			return nil // already moved
 		}
 		return cnm.E("", cnm.Exists, fmt.Errorf("link %q: the container has another one of that name", link.Name))
 	}
+
 	host, err := a.h.space("")
 	if err != nil {
 		return err
@@ -42,6 +43,7 @@ func (a *applier) adopt(link netstate.Link, attributes rtnl.Attributes) error {
 	if err != nil {
 		return err
 	}
+
 	source, ok := found[link.Source]
 	if !ok {
 		return cnm.E("", cnm.NotFound, fmt.Errorf("link %q: not found on the host; the network's driver should have created it", link.Source))
@@ -49,6 +51,7 @@ func (a *applier) adopt(link netstate.Link, attributes rtnl.Attributes) error {
 	if err := a.checkAdoptable(host, source, link.Name, attributes.Alias); err != nil {
 		return err
 	}
+
 	err = host.conn.Execute(a.ctx, rtnl.SetLink(link.Source, rtnl.Attributes{Alias: attributes.Alias}))
 	if err == nil {
 		err = host.conn.Execute(a.ctx, rtnl.MoveLink(source.Index, link.Name, a.space.namespace.FD()))
@@ -114,8 +117,9 @@ func (a *applier) checkAdoptable(host *openNamespace, source rtnl.Link, name, al
 // addsAddress reports whether the changes give an address to a link in the current namespace.
 func (a *applier) addsAddress(link string, address netip.Addr) bool {
 	return slices.ContainsFunc(a.all, func(c netstate.Change) bool {
-		added, is := c.Object.(netstate.Addr)
-		return is && c.Verb == netstate.Add && c.Namespace == a.space.name && added.Link == link && added.Prefix.Addr() == address
+		added, isAddress := c.Object.(netstate.Addr)
+		addsInNamespace := isAddress && c.Verb == netstate.Add && c.Namespace == a.space.name
+		return addsInNamespace && added.Link == link && added.Prefix.Addr() == address
 	})
 }
 

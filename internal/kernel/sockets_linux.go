@@ -142,11 +142,12 @@ func holder(inode uint32) string {
 	return "another process"
 }
 
-// findHolders returns a process that has each of the sockets, by inode number, as far as the caller may see them.
+// findHolders maps each socket inode number to the PID of a process that has the socket open. It omits the sockets of
+// processes that the caller may not inspect.
 func findHolders(inodes []uint32) map[uint32]int {
 	wanted := make(map[string]uint32)
 	for _, inode := range inodes {
-		if inode != 0 { // which is a socket of the kernel's
+		if inode != 0 { // 0 means that the kernel itself owns the socket
 			wanted[fmt.Sprintf("socket:[%d]", inode)] = inode
 		}
 	}
@@ -159,7 +160,7 @@ func findHolders(inodes []uint32) map[uint32]int {
 		}
 
 		link, _ := os.Readlink(descriptor) // empty if it has been closed
-		if inode, is := wanted[link]; is {
+		if inode, found := wanted[link]; found {
 			pids[inode], _ = strconv.Atoi(strings.Split(descriptor, "/")[2])
 			delete(wanted, link)
 		}

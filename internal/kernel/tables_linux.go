@@ -46,15 +46,18 @@ func (a *applier) tables(run netstate.Changes) error {
 	return nil
 }
 
+// writeTable replaces the kernel's version of the netstate.Table in c.Object. c.Was is the version that was written
+// before, if it is known.
 func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 	inside := container{h}
-	write := func(do func() (closeSocket func() error, err error)) error {
+	writeInNamespace := func(do func() (closeSocket func() error, err error)) error {
 		return inside.within("", c.Namespace, func() error {
 			closeSocket, err := do()
 			inside.closeLater(closeSocket)
 			return err
 		})
 	}
+
 	switch table := c.Object.(type) {
 	case netstate.Ingress:
 		h.followBackends(ctx, table)
@@ -69,12 +72,14 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 		return links.Set(ctx, table)
 	case netstate.Balancers:
 		err := inside.within("", c.Namespace, func() error { return inside.balance(ctx, table, c.Was) })
-		if was, _ := c.Was.(netstate.Balancers); err == nil && len(was.Groups) == 0 && len(table.Groups) > 0 {
+		was, _ := c.Was.(netstate.Balancers)
+		gotFirstService := len(was.Groups) == 0 && len(table.Groups) > 0
+		if err == nil && gotFirstService {
 			inside.acceptOutOfWindow(c.Namespace)
 		}
 		return err
 	case netstate.Redirect:
-		if table.Mode != 0 {
+		if table.Mode != 0 { // the address is shared with Docker's DNS server; this always uses nftables
 			return inside.within("", c.Namespace, func() error { return inside.redirect(ctx, NFTables, table) })
 		}
 		backend, err := inside.redirecting(ctx)
@@ -84,12 +89,12 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 		return inside.within("", c.Namespace, func() error { return inside.redirect(ctx, backend, table) })
 	case netstate.Gateway:
 		defer inside.acceptOutOfWindow(c.Namespace)
-		return write(func() (func() error, error) { return nft.Gateway(table) })
+		return writeInNamespace(func() (func() error, error) { return nft.Gateway(table) })
 	case netstate.Listeners:
 		defer inside.acceptOutOfWindow(c.Namespace)
 		return inside.within("", c.Namespace, func() error { return inside.translate(ctx, table) })
 	case netstate.Mesh:
-		return write(func() (func() error, error) { return nft.Mesh(meshTable, table) })
+		return writeInNamespace(func() (func() error, error) { return nft.Mesh(meshTable, table) })
 	}
 	return cnm.E("", cnm.Internal, errors.New("unknown table"))
 }
@@ -116,12 +121,15 @@ func (h *host) Compare(ctx context.Context, wanted []netstate.Part, deep bool) (
 
 // holds reports whether the kernel already has the netstate.Table that the change c would add. If the kernel's table
 // differs, holds may store a description of the difference in c.Cause.
+//
+// If deep is true, holds also compares the table's contents, such as its set elements.
 func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same bool, err error) {
 	inside := container{h}
-	read := func(do func() (bool, error)) (same bool, err error) {
+	readInNamespace := func(do func() (bool, error)) (same bool, err error) {
 		err = inside.within("", c.Namespace, func() (err error) { same, err = do(); return err })
 		return same, err
 	}
+
 	switch table := c.Object.(type) {
 	case netstate.Ingress:
 		return h.firewall.holdsIngress(table, deep)
@@ -136,32 +144,32 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 	case netstate.Balancers:
 		balance := nft.Balance{Table: balanceTable}
 		if deep {
-			balance.Targets = table.Except(netstate.Balancers{})
-			return read(balance.Holds)
+			balance.Targets = table.Except(netstate.Balancers{}) // all targets
+			return readInNamespace(balance.Holds)
 		} else if len(table.Groups) > 0 {
-			return read(balance.Present)
+			return readInNamespace(balance.Present)
 		}
 	case netstate.Redirect:
-		if table.Mode != 0 {
-			return read(func() (bool, error) { return intercept(table).Present(deep) })
+		if table.Mode != 0 { // the address is shared with Docker's DNS server; this always uses nftables
+			return readInNamespace(func() (bool, error) { return intercept(table).Present(deep) })
 		}
 		// With a backend other than nftables, assume that the redirect is present. Reading iptables rules would need a
 		// subprocess.
 		if backend, err := inside.redirecting(ctx); backend != NFTables {
 			return true, err
 		}
-		return read(func() (bool, error) { return intercept(table).Redirect.Present(deep) })
+		return readInNamespace(func() (bool, error) { return intercept(table).Redirect.Present(deep) })
 	case netstate.Gateway:
 		// A gateway namespace connects one client to container networks. Check that its link to the client still exists.
 		// The link may lie entirely inside the namespace, where no watcher would notice its deletion.
 		if links, err := inside.Statistics(ctx, c.Namespace, []string{table.Link}); len(links) == 0 {
 			return false, err
 		}
-		return read(func() (bool, error) { return nft.HasGateway(table) })
+		return readInNamespace(func() (bool, error) { return nft.HasGateway(table) })
 	case netstate.Listeners:
-		return read(func() (bool, error) { return nft.HasListeners(listenersTable, table) })
+		return readInNamespace(func() (bool, error) { return nft.HasListeners(listenersTable, table) })
 	case netstate.Mesh:
-		return read(func() (bool, error) { return nft.HasMesh(meshTable, table, deep) })
+		return readInNamespace(func() (bool, error) { return nft.HasMesh(meshTable, table, deep) })
 	}
 	return true, nil
 }

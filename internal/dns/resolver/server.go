@@ -185,34 +185,39 @@ func whyLate(upstreams []Upstream) *reason {
 
 // handle builds the answer to a UDP or TCP message in out's buffer, and returns it. If the answer is not ready yet, it
 // returns a waiter instead. If the message is dropped, both results are nil.
+//
+// handle parses msg into q. stream is true for TCP.
 func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, wait *waiter) {
 	if len(msg) < headerSize || flags(msg)&bitQR != 0 {
 		s.malformed.Add(1)
 		return nil, nil
 	}
-	err := q.parse(msg)
+
+	parseErr := q.parse(msg)
 	var upstreams []Upstream
 	if s.options.Upstreams != nil && s.options.Forwarder != nil {
 		upstreams = s.options.Upstreams()
 	}
-	var ra uint16
+
+	var ra uint16 // the answer's "recursion available" flag
 	if len(upstreams) > 0 {
 		ra = bitRA
 	}
 	switch {
-	case q.flags&opcodeMask != 0:
+	case q.flags&opcodeMask != 0: // not a standard query
 		s.refused.Add(1)
 		return refusal(out, q, ra, dns.RcodeNotImplemented, nil), nil
-	case err != nil:
+	case parseErr != nil:
 		s.malformed.Add(1)
 		return refusal(out, q, ra, dns.RcodeFormatError, nil), nil
-	case q.version != 0:
+	case q.version != 0: // unknown EDNS version
 		s.refused.Add(1)
 		return refusal(out, q, ra, dns.RcodeBadVers, nil), nil
 	case q.class != dns.ClassINET || q.kind == dns.TypeAXFR || q.kind == dns.TypeIXFR:
 		s.refused.Add(1)
 		return refusal(out, q, ra, dns.RcodeRefused, nil), nil
 	}
+
 	limit := maxMessage
 	if !stream {
 		limit = min(q.limit(), ownSize)
@@ -221,12 +226,14 @@ func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, 
 		s.local.Add(1)
 		return out, nil
 	}
+
 	if s.isPostponed(q) {
 		return nil, nil
 	}
 	if len(upstreams) > 0 && s.isSplit(q) {
 		upstreams = s.options.SplitUpstreams()
 	}
+
 	if len(upstreams) == 0 {
 		s.failed.Add(1)
 		return refusal(out, q, ra, dns.RcodeServerFailure, whyNoUpstream()), nil
@@ -239,7 +246,8 @@ func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, 
 	return s.outside(out, q, upstreams, stream)
 }
 
-// isPostponed reports whether a query is for one of the names of Options.Postponed.
+// isPostponed reports whether a query is for a name whose answer is not known yet (Options.Postponed). Such a query is
+// dropped, so that the client repeats it.
 func (s *Server) isPostponed(q *query) bool {
 	if s.options.Postponed == nil {
 		return false

@@ -22,7 +22,7 @@ func (c *Conn) Open(ctx context.Context, addresses []netip.Addr) (out []Connecti
 	if err != nil {
 		return nil, cnm.Wrap("conntrack: look for open connections", err)
 	}
-	for i, addresses := range all {
+	for i, addresses := range all { // IPv4, then IPv6
 		if len(addresses) == 0 {
 			continue
 		}
@@ -30,13 +30,18 @@ func (c *Conn) Open(ctx context.Context, addresses []netip.Addr) (out []Connecti
 		for _, address := range addresses {
 			wanted[address] = true
 		}
-		f, before := filter{ipv6: i == 1}, len(out)
+
+		f := filter{ipv6: i == 1}
 		if len(addresses) == 1 && !f.ipv6 {
 			f.original.destination = netip.AddrPortFrom(addresses[0], 0)
 		}
-		err := c.read(ctx, f, func() { out = out[:before] }, func(e *entry) {
+
+		before := len(out)
+		discardPartialDump := func() { out = out[:before] }
+		err := c.read(ctx, f, discardPartialDump, func(e *entry) {
 			to := e.original.destination
-			if wanted[to.Addr()] && !wanted[e.original.source.Addr()] && e.open() {
+			inbound := wanted[to.Addr()] && !wanted[e.original.source.Addr()]
+			if inbound && e.open() {
 				out = append(out, Connection{e.original.protocol, e.original.source, e.reply.source})
 			}
 		})

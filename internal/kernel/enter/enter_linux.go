@@ -114,7 +114,7 @@ func (c *Command) wait(command *exec.Cmd) (int, error) {
 
 // enter permanently moves the calling thread into the network namespace, and sets up the mounts and the hostname.
 func (c Place) enter() error {
-	moved := false
+	changesNamespace := false
 	if c.Namespace != "" {
 		namespace, err := netns.Open(c.Namespace)
 		if err != nil {
@@ -125,12 +125,13 @@ func (c Place) enter() error {
 		if err != nil {
 			return err
 		}
-		moved = !same
+		changesNamespace = !same
 		if err := unix.Setns(namespace.FD(), unix.CLONE_NEWNET); err != nil {
 			return errno.Wrap("enter namespace", err)
 		}
 	}
-	if moved || len(c.Files) > 0 {
+
+	if changesNamespace || len(c.Files) > 0 {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return errno.Wrap("create mount namespace", err)
 		}
@@ -140,7 +141,8 @@ func (c Place) enter() error {
 			return errno.Wrap("isolate mounts from the host", err)
 		}
 	}
-	if moved {
+
+	if changesNamespace {
 		if err := mountSysfs(); err != nil {
 			return errno.Wrap("mount /sys", err)
 		}
@@ -151,6 +153,7 @@ func (c Place) enter() error {
 			return errno.Wrap("mount the container's files", err)
 		}
 	}
+
 	if c.Hostname == "" {
 		return nil
 	}

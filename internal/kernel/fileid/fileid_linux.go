@@ -6,8 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Of returns a text that changes if a file is deleted and created again. The inode is not enough, because file
-// systems reuse it at once. Without birth times, the text changes more often.
+// Of returns an identifier that changes if a file is deleted and created again, or "" on error. It combines the inode
+// number, which file systems reuse at once, with the birth time. If the file system has no birth times, the change time
+// is used, so that any change to the file also changes the identifier.
 func Of(path string) string {
 	const fields = unix.STATX_INO | unix.STATX_BTIME | unix.STATX_CTIME
 

@@ -27,10 +27,12 @@ func HasListeners(table string, want netstate.Listeners) (bool, error) {
 	return query("look for translated ports", func(s socket) (bool, error) { return l.holds(s, nil, false) })
 }
 
+// listenersLayout returns an nftables table with one prerouting DNAT rule per translation. Each rule matches a
+// destination address, protocol and port, and rewrites only the address.
 func listenersLayout(table string, want netstate.Listeners) layout {
 	prerouting := base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest, nftables.ChainTypeNAT)
 	for _, t := range want.Translations {
-		f := families()[0]
+		f := families()[0] // IPv4
 		if t.To.Is6() {
 			f = families()[1]
 		}
