@@ -213,11 +213,9 @@ func (pc policyCheck) labelsAt(n *cnm.Network, address netip.Addr) map[string]st
 		}
 	}
 
-	if pc.remoteEndpoints != nil {
-		for _, remote := range pc.remoteEndpoints(n.ID) {
-			if slices.Contains(remote.Addresses, address) {
-				all = remote.Labels
-			}
+	for _, remote := range pc.remoteEndpoints(n.ID) {
+		if slices.Contains(remote.Addresses, address) {
+			all = remote.Labels
 		}
 	}
 

@@ -29,8 +29,8 @@ type snapshot struct {
 
 	// names returns the DNS names of a network's containers and services, on all hosts.
 	names func(networkID string) cnm.Names
-	// remoteEndpoints returns the endpoints that other hosts have in a network. It is nil if the trace does not need
-	// them.
+	// remoteEndpoints returns the endpoints that other hosts have in a network. It returns none in the trace of a
+	// DNS query, which does not need them.
 	remoteEndpoints func(networkID string) []*cluster.RemoteEndpoint
 	// serviceAt returns the service published at a host port, if there is one.
 	serviceAt func(protocol netstate.Protocol, port uint16, address netip.Addr) (engine.PublishedService, bool)

@@ -18,7 +18,13 @@ import (
 type walk struct{ state }
 
 func newWalk(scene *diag.Scene, o diag.Options, p packet) *walk {
-	return &walk{state: state{snapshot: &snapshot{Scene: scene, options: o}, packet: &p, trace: new(trace)}}
+	s := &snapshot{
+		Scene:           scene,
+		options:         o,
+		remoteEndpoints: func(string) []*cluster.RemoteEndpoint { return nil },
+	}
+
+	return &walk{state: state{snapshot: s, packet: &p, trace: new(trace)}}
 }
 
 // sendPacket follows the packet from its sender until it arrives, is dropped or leaves the host. No real packet is
