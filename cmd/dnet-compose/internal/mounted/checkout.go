@@ -79,6 +79,7 @@ func withMark(marks []Mark, added Mark) (out []Mark) {
 	}
 
 	for _, mark := range marks {
+		// isSame is also true for one directory under two project names, but each of these keeps its own mark.
 		isSuperseded := mark.Version == added.Version && mark.Project == added.Project && mark.isSame(added.Checkout)
 		if !isSuperseded {
 			out = append(out, mark)
@@ -152,6 +153,7 @@ func RecordOriginals(project *Report, root string) (out []Change) {
 		mark := project.markOf(tree, name)
 		mark.Original = true
 
+		// An unreadable file has no known version, and originOf does not protect Git's own files.
 		isRecorded := entry.Unchanged && slices.Contains(tree.Marks[name], mark)
 		if !isRecorded && !entry.Unreadable && !isGitInternal(name) {
 			path := filepath.Join(tree.Real, name)

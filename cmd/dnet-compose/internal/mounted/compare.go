@@ -171,7 +171,8 @@ func (c *comparison) markUndeletable() {
 	}
 
 	for name, onHost := range c.hostTree.Entries {
-		// No clone has an empty directory, and a container may use it as a mount point.
+		// Git does not track empty directories, so a clone lacks one that a container may use as a mount point. Only if
+		// this very directory has deployed it does its absence mean that the user has deleted it.
 		isEmptyDirectory := onHost.Kind == Directory && !hasEntries[name]
 		mayBeMountPoint := isEmptyDirectory && c.isOnlyOnHost(name) && c.originOf(name) != fromThisDirectory
 		if mayBeMountPoint {
@@ -272,7 +273,7 @@ func (c *comparison) compareEntry(name string) {
 	case c.isMissingMount(name):
 		skip(&c.Missing, change.Path)
 	case inProject.sameContent(onHost):
-		if !c.isWritable(name) {
+		if !c.isWritable(name) { // a container's data keeps its attributes, and is not recorded as a copy
 			c.compareAttributes(name, change)
 		}
 	case inProject.Unreadable && onHost.isMissing():
@@ -288,7 +289,9 @@ func (c *comparison) compareEntry(name string) {
 	case c.isUntracked(name):
 		skip(&c.Untracked, change.Path)
 	case onHost.Kind == Directory && c.undeletable[name]:
-		if inProject.exists() { // otherwise the files in the directory are compared, and reported, one by one
+		// A file or link of the project cannot take the directory's place. If the project has nothing there, the
+		// directory is not skipped, so that its files are deleted or kept one by one.
+		if inProject.exists() {
 			skip(&c.Kept, change.Path)
 		}
 	case inProject.isMissing():
@@ -307,6 +310,8 @@ func (c *comparison) compareAttributes(name string, change Change) {
 	onHost := change.Was
 	marks := c.hostTree.marksOf(name, onHost)
 
+	// Unchanged means that the host's file is as the last deployment left it. Source is the fingerprint (content, mode
+	// and owner) that the project's file had then.
 	isRecorded := onHost.Unchanged && onHost.Source == inProject.fingerprint()
 	changedOnlyInProject := onHost.Unchanged && !isRecorded
 	attributesDiffer := inProject.fingerprint() != onHost.fingerprint()
@@ -317,11 +322,13 @@ func (c *comparison) compareAttributes(name string, change Change) {
 	}
 
 	// The file stays as it is, but the host's list of checksums may be out of date.
-	lacksMark := !c.host.IsOld() && !slices.Contains(marks, change.Mark)
+	lacksMark := !c.host.IsOld() && !slices.Contains(marks, change.Mark) // dnet 0.7.0 stores no marks
 	if !isRecorded || lacksMark {
 		change.Operation = Record
 		c.Changes = append(c.Changes, change)
 	}
+
+	// The host keeps its own mode, and the plan warns of that.
 	if inProject.Kind == File && inProject.Mode != onHost.Mode {
 		c.Kept = append(c.Kept, change.Path)
 	}

@@ -44,12 +44,12 @@ func findWorkTree(path string) string {
 // command returns a Git command for the work tree. It never prompts, and starts no file system monitor.
 func (r repository) command(ctx context.Context, args ...string) *exec.Cmd {
 	options := []string{"-C", r.top, "-c", "core.fsmonitor=false"}
-	if r.isTrusted {
+	if r.isTrusted { // otherwise Git refuses a repository that another user owns
 		options = append(options, "-c", "safe.directory="+r.top)
 	}
 	cmd := exec.CommandContext(ctx, "git", slices.Concat(options, r.options, args)...)
 
-	// In a Git hook, the environment names another repository.
+	// In a Git hook, the environment names another repository. Of Git's variables, only the configuration stays.
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		return strings.HasPrefix(variable, "GIT_") && !strings.HasPrefix(variable, "GIT_CONFIG")
 	})
@@ -60,7 +60,7 @@ func (r repository) command(ctx context.Context, args ...string) *exec.Cmd {
 // isUnrelatedTo reports whether a directory is inside the work tree, but has no tracked file. That is so for a project
 // that only happens to be in a versioned home directory.
 func (r repository) isUnrelatedTo(ctx context.Context, directory string) bool {
-	if Below(r.top, directory) {
+	if Below(r.top, directory) { // the work tree is the directory itself, or lies inside it
 		return false
 	}
 	out, err := r.command(ctx, "--literal-pathspecs", "ls-files", "--", directory).Output()
@@ -116,6 +116,7 @@ func addIgnoredWithoutRepository(ctx context.Context, directory string, paths []
 
 // listBlobs returns the versions that the files below some roots have had up to the checked-out commit, newest first.
 func (r repository) listBlobs(ctx context.Context, roots []string) (map[string][]blob, error) {
+	// List the changes of every commit, including merges and the first, in one format whatever the user has configured.
 	args := []string{
 		"--literal-pathspecs", "-c", "log.follow=false", "-c", "log.diffMerges=separate",
 		"log", "--format=", "--raw", "-z", "-m", "--root", "--full-history",
@@ -131,7 +132,7 @@ func (r repository) listBlobs(ctx context.Context, roots []string) (map[string][
 	blobsByPath := map[string][]blob{}
 	for pair := range slices.Chunk(strings.Split(string(text), "\x00"), 2) {
 		fields := strings.Fields(pair[0])
-		if len(pair) != 2 || len(fields) != 5 {
+		if len(pair) != 2 || len(fields) != 5 { // such as the empty text after the last NUL
 			continue
 		}
 

@@ -57,7 +57,7 @@ func (r *Report) collectGitQuestions(hosts []*Report) map[gitQuestion]bool {
 	for _, host := range hosts {
 		for root, hostTree := range host.Trees {
 			projectTree := r.Trees[root]
-			if projectTree.TooLarge || !Copies(r, host, root) {
+			if projectTree.TooLarge || !Copies(r, host, root) { // no file of such a mount is deleted or replaced
 				continue
 			}
 
@@ -109,7 +109,7 @@ func (r *Report) askGit(ctx context.Context, top string, questions []gitQuestion
 	}
 
 	// A file that no commit has ever had is untracked too, even if no rule ignores it here. The rule may have been
-	// private to the old directory or to its user.
+	// private to the old directory or to its user. A shallow clone cannot tell, because it lacks the old commits.
 	if repo.hasFullHistory(ctx) {
 		for _, path := range deletedPaths(questions) {
 			if len(blobs[path]) == 0 {

@@ -79,6 +79,8 @@ func (s *Store) installChanges(directory string, checksums *checksumList, indexe
 		checksums.recordDone(change)
 	}
 
+	// Remove the saved files that have expired. A batch without a time is from dnet 0.7.0, which does not say which of
+	// them containers still mount.
 	if !s.staged.Began.IsZero() {
 		_ = s.evict(s.staged.Project, s.staged.Mounted) // no reason to stop a rollout; the next Install tries again
 	}
@@ -132,6 +134,8 @@ func (st *staging) applyChanges(indexes []int) error {
 		if err := st.putInPlace(i); err != nil {
 			return err
 		}
+
+		// The parent of the project's directory is beyond st.root's reach, and that of a deleted file may be gone too.
 		parent := filepath.Dir(st.Changes[i].Path)
 		if Below(parent, st.Directory) && describe(parent).Kind == Directory {
 			directoriesToSync[st.relativeName(parent)] = true
@@ -173,7 +177,7 @@ func (st *staging) putInPlace(i int) error {
 		return nil
 	case Resolve(parent) != parent: // a link has appeared in the path
 		return errChanged(parent)
-	case c.Is.Kind == Directory && describe(c.Path).Kind == Directory:
+	case c.Is.Kind == Directory && describe(c.Path).Kind == Directory: // applyChanges sets its attributes
 		return nil
 	case c.Is.Kind == Directory:
 		return st.putViaTemporary(i)
@@ -195,6 +199,7 @@ func (st *staging) putViaTemporary(i int) error {
 		return err
 	}
 
+	// Only a regular file has contents to copy and sync. A link or directory is created from c.Is alone.
 	var contents io.Reader
 	var toSync []string
 	if c.Is.Kind == File {

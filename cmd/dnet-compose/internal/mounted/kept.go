@@ -88,7 +88,7 @@ func copyEntries(to, from string, entries map[string]Entry) error {
 		}
 
 		toSync = append(toSync, ancestorsOf(name)...)
-		if entries[name].Kind == File {
+		if entries[name].Kind == File { // opening a link to sync it would follow the link
 			toSync = append(toSync, name)
 		}
 	}
@@ -208,5 +208,5 @@ func removeKept(directory string, paths []string) error {
 	if len(paths) == 0 || describe(directory).isMissing() {
 		return nil
 	}
-	return os.Chtimes(directory, time.Time{}, modified)
+	return os.Chtimes(directory, time.Time{}, modified) // the zero time leaves the access time alone
 }

@@ -176,7 +176,7 @@ func (l *checksumList) recordIntent(c Change) {
 		Marks:  l.Files[pathKey(c.Path)].Marks,
 	}
 
-	switch c.Operation {
+	switch c.Operation { // a Delete has no new version to add
 	case Write:
 		record.Host = append(record.Host, c.Is.fingerprint())
 		if c.Is.Kind == Directory { // it has another mode until its files are in place

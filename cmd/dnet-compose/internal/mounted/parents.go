@@ -90,7 +90,7 @@ func (c *comparison) addParents() {
 		}
 
 		entry := c.project.Parents[counterparts[path]]
-		if entry.Kind != Directory {
+		if entry.Kind != Directory { // it has no counterpart to take the mode and owner from
 			entry = Entry{Kind: Directory, Mode: 0o755, UID: defaultID, GID: defaultID}
 		}
 		if i == 0 { // the innermost new directory also stands in for those that have no counterpart on the host
@@ -118,6 +118,7 @@ func (c *comparison) audienceOfUnmatchedParents(counterparts map[string]string) 
 // addParent adds a change that creates a directory: to c.Parents within the project's directory, or else to c.Above.
 // Calls go from the innermost directory outwards, so each change is put in front.
 func (c *comparison) addParent(path string, entry Entry) {
+	// Unlike root, a login cannot give a directory away, and needs permission to create the entries in it.
 	if c.host.UID != 0 {
 		entry = c.host.withPermittedOwner(entry).withOwnerAccess()
 	}
@@ -153,7 +154,7 @@ func (c *comparison) addExposures(names []string) {
 		inProject := c.projectTree.Entries[name]
 		projectPath := filepath.Join(c.projectTree.Real, name)
 		hostPath := filepath.Join(c.hostTree.Real, name)
-		if inProject.Kind == Directory {
+		if inProject.Kind == Directory { // for directoryToClose; names has a directory before its files
 			counterparts[hostPath] = projectPath
 		}
 		if inProject.Kind != File || c.skipped[name] {

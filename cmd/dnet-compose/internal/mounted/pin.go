@@ -26,6 +26,8 @@ func (s *Store) Pin(project, version, root string, skipped []string) (string, er
 	if err := durable.MkdirAll(directory, 0o700); err != nil {
 		return "", err
 	}
+
+	// Pin the version even if the copy exists: it may have outlived an Unpin because a container had it mounted.
 	if err := durable.WriteFile(filepath.Join(directory, pinFile), nil, 0o600); err != nil {
 		return "", err
 	}
@@ -36,7 +38,7 @@ func (s *Store) Pin(project, version, root string, skipped []string) (string, er
 	}
 
 	tree := scanTree(Resolve(root), s.skippedPaths(skipped), MaxFiles, MaxBytes)
-	maps.Copy(tree.Entries, findHoles(root, skipped))
+	maps.Copy(tree.Entries, findHoles(root, skipped)) // adds the empty mount points
 	if err := copyTree(path, tree); err != nil {
 		return "", fmt.Errorf("keep a copy of %q: %w", root, err)
 	}

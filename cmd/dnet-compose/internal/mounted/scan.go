@@ -228,7 +228,7 @@ func (s *Store) Scan(q Query) (Report, error) {
 	}
 
 	// dnet 0.7.0 ignores the marks, so it would take the files of this host's own checkout for copies, and delete them.
-	isFromOldRelease := q.Project == ""
+	isFromOldRelease := q.Project == "" // its queries name no project
 	if isFromOldRelease {
 		maps.DeleteFunc(checksums.Files, func(_ string, r fileRecord) bool { return r.isOriginal() })
 	}
@@ -321,9 +321,12 @@ func scanTree(root string, skipped []string, maxFiles int, maxBytes int64) Tree 
 		}
 
 		entry := describe(path)
+		// A special root, such as a mounted socket, keeps its entry, because an empty tree means a missing source.
 		if entry.isMissing() || (entry.Kind == Special && !isRoot) {
 			return nil
 		}
+
+		// WalkDir visits a directory a second time, with an error, if it cannot list it.
 		entry.Unreadable = entry.Unreadable || err != nil
 		tree.Entries[name] = entry
 		if entry.Kind == File {
@@ -364,6 +367,7 @@ func (t Tree) addChecksums(names []string) {
 func isGeneratedByDnet(path string) bool {
 	name := filepath.Base(path)
 	if name == composefile.FoundName || name == composefile.ListedName {
+		// These are the names of dnet's override file. The user's own may have one too, so the first line decides.
 		return composefile.IsGenerated(path)
 	}
 	return strings.HasPrefix(name, TemporaryPrefix)
@@ -375,7 +379,7 @@ func describe(path string) Entry {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return Entry{}
 	}
-	if err != nil {
+	if err != nil { // something may be there, so it must not count as missing
 		return Entry{Kind: Special, Unreadable: true}
 	}
 

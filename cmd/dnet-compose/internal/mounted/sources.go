@@ -84,7 +84,8 @@ func (e Entry) ReadsLike(other Entry) bool {
 	const readAndExecute, readByAll = 0o555, 0o444
 
 	sameMode := e.Mode&readAndExecute == other.Mode&readAndExecute
-	sameReaders := e.Mode&readByAll == readByAll || (e.UID == other.UID && e.GID == other.GID)
+	isWorldReadable := e.Mode&readByAll == readByAll
+	sameReaders := isWorldReadable || (e.UID == other.UID && e.GID == other.GID)
 
 	return e.Kind == other.Kind && e.ContentID() == other.ContentID() && sameMode && sameReaders
 }

@@ -134,6 +134,7 @@ func (b Batch) createDirectory() error {
 		return err
 	}
 
+	// A new directory is private until createParents gives it its owner and mode.
 	if err := os.Mkdir(b.Directory, 0o700); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -184,7 +185,7 @@ func (st *staging) receive(contents io.Reader) error {
 
 	var files []string
 	for i, change := range st.Changes {
-		if change.Operation != Write || change.Is.Kind == Directory {
+		if change.Operation != Write || change.Is.Kind == Directory { // Install creates directories in place
 			continue
 		}
 		if err := st.root.createEntry(st.stagedName(i), change, contents); err != nil {
@@ -200,7 +201,7 @@ func (st *staging) receive(contents io.Reader) error {
 // createParents creates the directories from the project's directory down to the mounts, with their owners and modes.
 func (st *staging) createParents() error {
 	for _, parent := range st.Parents {
-		if describe(parent.Path).Kind != Directory {
+		if describe(parent.Path).Kind != Directory { // createDirectory has already made the project's own
 			if err := st.root.Mkdir(st.relativeName(parent.Path), 0o700); err != nil {
 				return err
 			}

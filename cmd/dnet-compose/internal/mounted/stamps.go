@@ -23,8 +23,8 @@ func (l *checksumList) updateStamps(roots []string) (changed bool) {
 		// For a source that is seen for the first time, only a file's modification time tells when it was replaced.
 		if !wasStamped {
 			if entry.Kind != File {
-				current.Replaced = time.Time{}
-			} else if entry.Modified.Before(current.Replaced) {
+				current.Replaced = time.Time{} // never, so no container counts as having an old source
+			} else if entry.Modified.Before(current.Replaced) { // a time in the future counts as now
 				current.Replaced = entry.Modified
 			}
 		}

@@ -36,7 +36,7 @@ func NewStore() *Store {
 	home, _ := os.UserHomeDir()
 
 	parent := os.Getenv("XDG_STATE_HOME")
-	if !filepath.IsAbs(parent) {
+	if !filepath.IsAbs(parent) { // unset, or relative, which the XDG specification says to ignore
 		parent = filepath.Join("/", home, ".local", "state")
 	}
 	userState := filepath.Join(parent, "dnet", "compose")

@@ -38,7 +38,7 @@ func (d confinedDirectory) copyEntry(name, from string, entry Entry) error {
 	}
 
 	err := d.createEntry(name, Change{From: from, Is: entry}, contents)
-	if err != nil && !errors.Is(err, fs.ErrExist) {
+	if err != nil && !errors.Is(err, fs.ErrExist) { // an entry that was there before is no partial copy
 		return errors.Join(err, d.RemoveAll(name))
 	}
 	return err
@@ -73,7 +73,8 @@ func (d confinedDirectory) createFile(name string, change Change, contents io.Re
 		return errChanged(change.From)
 	}
 
-	// Web servers derive ETags from the time, which should be the same on all replicas.
+	// Web servers derive ETags from the time, which should be the same on all replicas. The zero time leaves the
+	// access time alone.
 	return errors.Join(d.Chtimes(name, time.Time{}, change.Is.Modified), d.setAttributes(name, change.Is))
 }
 
