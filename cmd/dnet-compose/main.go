@@ -24,6 +24,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
+// main runs in one of three roles, by its first argument: as the root agent that sudo starts, as "dnet compose" with
+// the command line that dnet passes on, or as the reader of Compose files for "dnet apply".
 func main() {
 	if len(os.Args) == 3 && os.Args[1] == agent.RootFlag {
 		if err := agent.ServeRoot(context.Background(), os.Args[2]); err != nil {
@@ -58,6 +60,7 @@ func printNetworking() {
 		os.Exit(2)
 	}
 
+	// dnet passes --request and no files. readRequest then reads nothing, and the JSON fills in the request.
 	var warnings notes
 	request, err := readRequest(*project, flag.Args())
 	if *requestOnStdin {

@@ -121,6 +121,7 @@ func (l *Local) Lock(ctx context.Context, project string) (err error) {
 		return nil
 	}
 
+	// All logins of the host share this lock. It creates no file, so it needs no right to write to /run.
 	l.projectLock, err = filelock.TryName("/run", "project "+project)
 	return err
 }

@@ -58,10 +58,10 @@ func Connect(ctx context.Context, conn net.Conn) (*Client, error) {
 func readGreeting(input *bufio.Reader) bool {
 	for size := 0; size <= maxPreamble; {
 		line, err := input.ReadSlice('\n')
-		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+		if err != nil && !errors.Is(err, bufio.ErrBufferFull) { // a long line is skipped in pieces
 			return false
 		}
-		if bytes.HasSuffix(line, []byte(greeting)) {
+		if bytes.HasSuffix(line, []byte(greeting)) { // the shell's output need not end with a line break
 			return true
 		}
 		size += len(line)

@@ -162,7 +162,7 @@ func (l *Local) dialSocket(ctx context.Context, socket string) (net.Conn, error)
 			return root.DialDocker(ctx, socket) // it relays to any socket, not just Docker's
 		}
 	}
-	return nil, fmt.Errorf("socket %s: %w", socket, errors.Unwrap(err))
+	return nil, fmt.Errorf("socket %s: %w", socket, errors.Unwrap(err)) // the outer error would repeat the path
 }
 
 // relay connects the bodies of a request and of its response to a Unix socket.
@@ -177,6 +177,8 @@ func (l *Local) relay(w http.ResponseWriter, r *http.Request, socket string) {
 	go func() {
 		defer close(requestCopied)
 		_, _ = io.Copy(conn, r.Body) // either side reports a broken connection to its own user
+
+		// Pass on the end of the input, such as that of "docker exec", while the output goes on.
 		if halfCloser, ok := conn.(interface{ CloseWrite() error }); ok {
 			_ = halfCloser.CloseWrite()
 		}
@@ -187,6 +189,7 @@ func (l *Local) relay(w http.ResponseWriter, r *http.Request, socket string) {
 	_, _ = reply.Write(nil) // sends the headers, for which the client's dial waits
 	_, _ = io.Copy(reply, conn)
 
+	// The output has ended. Closing both sides ends the goroutine, which must not use r.Body after the handler returns.
 	stopWatching()
 	_ = conn.Close()
 	_ = r.Body.Close()

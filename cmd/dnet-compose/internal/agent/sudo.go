@@ -92,6 +92,7 @@ func (r *rootAgent) start() error {
 		return err
 	}
 
+	// Closing conn closes the root agent's input, which makes it exit, and then calls this function.
 	conn := NewStream(pipes.Stdout, pipes.Stdin, func() {
 		awaitExit(cmd)
 		_ = pipes.Stdout.Close() // read only

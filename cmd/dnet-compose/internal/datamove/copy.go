@@ -158,7 +158,7 @@ func createParents(target Target) error {
 		}
 
 		original, isKnown := target.Original.Parents[parent]
-		if !isKnown {
+		if !isKnown { // with no attributes to copy, it stays private to root
 			continue
 		}
 		if err := os.Chown(parent, original.UID, original.GID); err != nil {
@@ -176,12 +176,13 @@ func createParents(target Target) error {
 func tarCommand(ctx context.Context, directory string, args ...string) *exec.Cmd {
 	common := []string{
 		"--file=-", "--blocking-factor=128", "--no-unquote", "--numeric-owner", "--xattrs", "--xattrs-include=*",
+		// Any warning fails the copy, but times in the future and skipped sockets are harmless.
 		"--warning=no-timestamp", "--warning=no-file-ignored",
 	}
 
 	cmd := exec.CommandContext(ctx, "tar", append(common, args...)...)
 	cmd.Dir = directory
-	cmd.Env = append(os.Environ(), "TAR_OPTIONS=")
+	cmd.Env = append(os.Environ(), "TAR_OPTIONS=") // tar would add the user's default options from it
 
 	return cmd
 }

@@ -64,6 +64,7 @@ func Describe(ctx context.Context, q Query) (Info, error) {
 		return info, err
 	}
 
+	// Import looks the parents up on another host, whose symbolic links may differ. So their paths stay unresolved.
 	info.Parents = map[string]Attributes{}
 	for _, parent := range listParents(q.Path) {
 		if stat, err := os.Stat(parent); err == nil {

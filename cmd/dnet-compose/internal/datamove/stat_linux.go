@@ -13,7 +13,7 @@ func diskUsage(info fs.FileInfo) int64 {
 	const blockSize = 512 // the unit of st_blocks
 
 	stat, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || info.IsDir() {
+	if !ok || info.IsDir() { // a directory's link count reflects its subdirectories, not hard links
 		return info.Size()
 	}
 

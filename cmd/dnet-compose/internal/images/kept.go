@@ -23,7 +23,7 @@ func (d Docker) RemoveTags(ctx context.Context, repository string, keep []string
 		// Docker removes an image with its last tag, but not if that tag has first moved to another image.
 		losesAllTags := !slices.ContainsFunc(image.RepoTags, tagStays)
 		mustMove := losesAllTags && !withImages
-		if mustMove && survivorID == "" {
+		if mustMove && survivorID == "" { // no other image can take the tags, so they stay
 			continue
 		}
 
@@ -38,7 +38,7 @@ func (d Docker) RemoveTags(ctx context.Context, repository string, keep []string
 		}
 	}
 
-	return ctx.Err()
+	return ctx.Err() // the deletions ignore their errors, even a cancellation
 }
 
 // findSurvivingImage returns the ID of an image that keeps at least one tag, or "". RemoveTags moves a tag to that

@@ -42,7 +42,7 @@ func (d Docker) Search(ctx context.Context, want *Image, name string) Match {
 
 	var match Match
 	for _, image := range found {
-		if image == nil || !image.isComplete() {
+		if image == nil || !image.isComplete() { // it could not be inspected, or the host lacks some of its layers
 			continue
 		}
 

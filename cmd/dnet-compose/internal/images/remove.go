@@ -52,6 +52,8 @@ func (d Docker) removeImage(ctx context.Context, deliveries []Delivery, result *
 		return nil
 	}
 
+	// The image is still needed if it has a tag from which no container has been started yet, or one that keeps it for
+	// a rollback.
 	awaitsDeployment := slices.ContainsFunc(deliveries, func(delivery Delivery) bool {
 		return !delivery.Deployed && slices.Contains(image.RepoTags, delivery.Name)
 	})
@@ -67,7 +69,7 @@ func (d Docker) removeImage(ctx context.Context, deliveries []Delivery, result *
 	}
 
 	result.Finished = append(result.Finished, id)
-	if slices.Contains(names, id) {
+	if slices.Contains(names, id) { // otherwise the image stays, and has at most lost tags
 		result.Removed = append(result.Removed, deliveries[0])
 	}
 

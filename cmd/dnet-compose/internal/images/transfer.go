@@ -39,6 +39,7 @@ type Receiver struct {
 // Send gives all receivers at once the layers that they lack. Docker does not document archives with missing layers,
 // so a receiver gets the whole image if that fails in any way.
 func (t Transfer) Send(ctx context.Context, receivers []*Receiver) {
+	// Finding the layers' files can take a second export. That pays only if it keeps layers off the network.
 	benefitsFromSkipping := func(r *Receiver) bool { return r.SharedLayers > 0 && !r.Docker.Local }
 
 	var layerFiles []string
@@ -175,7 +176,7 @@ func copyFile(to *tar.Writer, header *tar.Header, contents io.Reader) error {
 		return err
 	}
 
-	return to.Flush()
+	return to.Flush() // writes the file's padding now, so that it is in the file's own zstd frame
 }
 
 // stream carries an archive to one receiver.

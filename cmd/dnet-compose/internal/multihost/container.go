@@ -10,6 +10,9 @@ import (
 // sendToContainer forwards a request for /containers/REFERENCE/ACTION to the host that has the container, with the
 // container's ID in place of the reference.
 func (d *Docker) sendToContainer(r *http.Request, reference, action string) (*http.Response, error) {
+	// Replicas on different hosts have the same name. Any of them will do for a read, and for "docker exec", whose
+	// command is meant to run once. Other requests, such as "stop", would change one replica and miss the rest, so
+	// exactReplica refuses a shared name as ambiguous.
 	rule := exactReplica
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
 	if isRead || action == "exec" {
@@ -23,11 +26,15 @@ func (d *Docker) sendToContainer(r *http.Request, reference, action string) (*ht
 
 	request := r.Clone(r.Context())
 	request.URL.Path = path.Join(versionPrefix.FindString(r.URL.Path), "/containers", c.id, action)
-	request.URL.RawPath = ""
+	request.URL.RawPath = "" // it is the escaped form of the old path
 	reply, err := c.host.send(request)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+
+	// The replies to "docker inspect" and "docker stats" contain the container's name, which must be the one that
+	// "docker ps" shows: NAME@HOST for a replica. Later requests about an exec have only its ID, so its host is noted.
+	switch {
 	case action == "json" && reply.StatusCode == http.StatusOK:
 		return d.rewriteDetails(r, c, reply)
 	case action == "stats" && reply.StatusCode == http.StatusOK:
@@ -67,6 +74,8 @@ func (d *Docker) recordExec(r *http.Request, h *host, reply *http.Response) (*ht
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
+	// By repeating the ID of another host's exec, a host would receive that exec's input.
 	if d.execs[created.ID] != nil || !validID.MatchString(created.ID) {
 		return nil, fmt.Errorf("%s: the ID of its new exec is invalid or in use", h.Name)
 	}

@@ -152,7 +152,7 @@ func askAll[T any](ctx context.Context, d *Docker, ask func(context.Context, *ho
 	}
 	group.Wait()
 
-	if err := ctx.Err(); err != nil {
+	if err := ctx.Err(); err != nil { // the caller has given up, which is no host's failure
 		return nil, err
 	}
 	allFailed := !slices.Contains(errs, nil)

@@ -27,6 +27,7 @@ var (
 	validID   = regexp.MustCompile(`^[0-9a-f]+$`)
 )
 
+// readContainers returns the containers that one host lists at a URI. One without a valid name is named after its ID.
 func (h *host) readContainers(ctx context.Context, uri string) ([]container, error) {
 	entries, err := get[[]object](ctx, h, uri)
 	if err != nil {
@@ -101,6 +102,7 @@ func (d *Docker) listContainers(r *http.Request) (*http.Response, error) {
 	return jsonReply(r, http.StatusOK, entries)
 }
 
+// isHidden reports whether the caller of New wants a container left out of lists, such as one on the wrong host.
 func (d *Docker) isHidden(c container) bool {
 	return d.config.Hides != nil && d.config.Hides(c.host.Name, c.labels)
 }

@@ -81,7 +81,7 @@ func (d *Docker) RoundTrip(r *http.Request) (*http.Response, error) {
 		return reply, nil
 	}
 
-	if r.Body != nil {
+	if r.Body != nil { // a RoundTripper must close it, even if no host has got the request
 		_ = r.Body.Close() // read only
 	}
 	status := http.StatusBadGateway
@@ -96,7 +96,7 @@ var versionPrefix = regexp.MustCompile(`^/v[\d.]+`)
 // route passes a request to the method for its endpoint of Docker's API, and refuses all other endpoints.
 func (d *Docker) route(r *http.Request) (*http.Response, error) {
 	route := versionPrefix.ReplaceAllString(r.URL.Path, "")
-	if route != path.Clean(route) {
+	if route != path.Clean(route) { // with "..", an allowed prefix could lead to a refused endpoint
 		return nil, errorf(http.StatusBadRequest, "the path %q is not canonical", route)
 	}
 

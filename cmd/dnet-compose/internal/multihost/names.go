@@ -81,6 +81,7 @@ func (d *Docker) findContainer(ctx context.Context, reference string, rule repli
 	d.mu.Unlock()
 
 	// The cached index will do for a full ID. A name needs a fresh one, because it can pass to another container.
+	// One of the project's names, such as "db", counts as a name even if a host lists it as an ID.
 	matches := filter(index, func(c container) bool { return c.id == reference })
 	isKnownID := len(matches) > 0 && d.hostsOf(reference) == nil
 	if !isKnownID {

@@ -18,7 +18,7 @@ func field[T any](o object, key string) T {
 
 // setField sets a field. It removes other spellings of the key, which Go's JSON decoder in a client would accept too.
 func setField[T any](o object, key string, value T) {
-	if o == nil {
+	if o == nil { // the host has sent null, or has left the object out
 		return
 	}
 	maps.DeleteFunc(o, func(other string, _ json.RawMessage) bool { return strings.EqualFold(other, key) })

@@ -31,6 +31,7 @@ func servicePorts(c container) []port {
 
 	var ports []port
 	for text := range strings.SplitSeq(c.labels[placement.LabelPublish], ",") {
+		// Without the label, text is empty and fails to parse. A host port of 0 means that the label specifies none.
 		mapping, err := httpapi.ParsePortMapping(strings.TrimSpace(text))
 		hasFixedPort := err == nil && mapping.HostPort != 0
 		if !hasFixedPort || len(ports) > maxPorts {

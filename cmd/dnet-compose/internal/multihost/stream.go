@@ -62,6 +62,8 @@ func (s *editedStream) Read(into []byte) (int, error) {
 // renameStats puts the container's display name into its statistics, from which docker stats takes it.
 func (d *Docker) renameStats(c container, reply *http.Response) *http.Response {
 	name := "/" + d.displayName(c.host, c.name)
+
+	// The new name changes the length of the body.
 	reply.Header.Del("Content-Length")
 	reply.ContentLength = -1
 	reply.Body = editStream(reply.Body, func(sample object) bool {
@@ -136,6 +138,7 @@ func (d *Docker) copyEvents(ctx context.Context, to *io.PipeWriter, h *host, bod
 	for {
 		line, err := events.next()
 		if err != nil {
+			// Once the client has gone, the subscription is canceled, and the host is not to blame for the error.
 			if err != io.EOF && ctx.Err() == nil { //nolint:errorlint // next does not wrap it
 				d.recordFailure(h, err)
 			}
@@ -157,8 +160,10 @@ func (d *Docker) renameActor(h *host, event object) (actorID string) {
 	if name := actor.Attributes["name"]; name != "" && field[string](event, "Type") == "container" {
 		actor.Attributes["name"] = d.displayName(h, name)
 	}
+
+	// The client must see the ID that mayReportOn checks, also in "id", where older API versions have it.
 	setField(event, "Actor", actor)
-	if event["id"] != nil { // the field of older API versions
+	if event["id"] != nil {
 		setField(event, "id", actor.ID)
 	}
 

@@ -89,6 +89,8 @@ func ComposeFile(present Present, restorations []Restoration) []byte {
 	configs := map[string]json.RawMessage{}
 
 	for _, r := range restorations {
+		// With !override, Compose replaces the service instead of merging into it. The value is JSON, which is valid
+		// YAML.
 		text = fmt.Appendf(text, "  %q: !override %s\n", r.Service, encode(r.buildDefinition(present)))
 		for name, config := range r.Version.Configs {
 			configs[r.versionedConfigName(name)] = config
@@ -160,7 +162,7 @@ func ConfigTarget(name, target string) string { return path.Join("/", cmp.Or(tar
 // withoutPinned returns a service's "volumes" or "configs" entries, except those whose target is in r.Pinned. Each host
 // mounts its kept copy of the old files there instead.
 func (r Restoration) withoutPinned(mounts []Definition) []Definition {
-	others := []Definition{}
+	others := []Definition{} // not nil, which would be encoded as null
 	for _, mount := range mounts {
 		target := strings.ReplaceAll(decodeKey[string](mount, "target"), "$$", "$") // undoes Compose's escaping
 		if !slices.ContainsFunc(r.Pinned, func(pinned Mount) bool { return pinned.Target == path.Clean(target) }) {

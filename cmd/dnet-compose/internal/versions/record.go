@@ -97,6 +97,7 @@ func (r *Record) Of(service string) *History {
 // last good version becomes that service's attempt. If any does, Begin counts a new deployment, and returns true.
 func (r *Record) Begin(next map[string]*Version) (isNew bool) {
 	for service, version := range next {
+		// For a new service, Of returns a history that is not in the record yet.
 		history := r.Of(service)
 		r.Services[service] = history
 

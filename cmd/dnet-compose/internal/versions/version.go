@@ -124,6 +124,7 @@ func (t Traits) CheckReturn(older Traits) error {
 
 	for _, port := range older.Ports {
 		if !slices.ContainsFunc(t.Ports, port.isCoveredBy) {
+			// Published is empty if Docker picks the port, which the message shows as port 0.
 			return fmt.Errorf("that would open port %s/%s on %s",
 				cmp.Or(port.Published, "0"), port.Protocol, cmp.Or(port.Address, "all addresses"))
 		}
