@@ -54,7 +54,7 @@ func (f *fleet) withMergedHost(p *project, filter containerFilter, use func(*hos
 	config := multihost.Config{
 		Incomplete: len(f.unreachable) > 0,
 		HostsOf:    p.placement.HostsOfContainer,
-		Committed:  func(name string) { f.notef("note: the new image is on %s\n", name) },
+		Committed:  func(name string) { f.notef("note: the new image is on %s\n", name) }, // after "commit"
 	}
 	if filter == hideMisplaced {
 		config.Hides = p.placement.IsMisplaced

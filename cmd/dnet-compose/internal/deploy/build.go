@@ -44,8 +44,9 @@ func (j *job) pull(ctx context.Context) error {
 // pullAndRecord runs "docker compose pull" on a host, and records the pulled images as the ones that the next "up"
 // deploys.
 func (e *executor) pullAndRecord(ctx context.Context, found placement.Survey, h *host, services []string) error {
-	flags := e.options.forwardFlags("include-deps")
-	if e.options.dryRun {
+	flags := e.options.forwardFlags("include-deps") // surveyImages has already selected the dependencies
+
+	if e.options.dryRun { // Compose gets --dry-run, so there is nothing to record
 		return e.compose.run(ctx, h, "pull", flags, services)
 	}
 
@@ -148,7 +149,7 @@ func (e *executor) runDockerPull(ctx context.Context, h *host, name, architectur
 		return e.compose.programs.docker(ctx, h, call)
 	}
 
-	_, err := e.compose.readOutput(ctx, h, call)
+	_, err := e.compose.readOutput(ctx, h, call) // the output is captured only for an error message
 
 	return err
 }
@@ -156,6 +157,7 @@ func (e *executor) runDockerPull(ctx context.Context, h *host, name, architectur
 // buildImages builds the images of some services on a host. Even if a build fails, it records each new image as created
 // by dnet, which allows a later deployment to remove it.
 func (e *executor) buildImages(ctx context.Context, h *host, a placement.Build) error {
+	// With IfMissing, the build is the fallback for an optional pull, and skips the images that the pull has brought.
 	var services []string
 	for _, service := range a.Services {
 		if !a.IfMissing || e.findServiceImage(h, service) == nil {
@@ -168,7 +170,7 @@ func (e *executor) buildImages(ctx context.Context, h *host, a placement.Build) 
 
 	var flags []string
 	if e.options.verb == "build" {
-		flags = e.options.forwardFlags("with-dependencies")
+		flags = e.options.forwardFlags("with-dependencies") // surveyImages has already selected them
 	} else if e.options.quietBuild {
 		flags = []string{"--quiet"}
 	}

@@ -54,7 +54,7 @@ func (r *composeRunner) buildArguments(override, verb string, flags, operands []
 	if override != noOverride {
 		selectors["file"] = slices.Concat(r.project.Files, []string{override})
 	}
-	if r.dryRun && verb != "config" {
+	if r.dryRun && verb != "config" { // config changes nothing, and a dry run needs its output too
 		selectors["dry-run"] = []string{"true"}
 	}
 
@@ -110,6 +110,7 @@ func (r *composeRunner) runWithoutHeading(ctx context.Context, h *host, verb str
 	}
 
 	if err := r.programs.docker(ctx, h, call); err != nil {
+		// If ctx has ended, report why, instead of the error that this has caused.
 		return fmt.Errorf("%s: docker compose %s: %w", h.Name, verb, cmp.Or(context.Cause(ctx), err))
 	}
 
@@ -153,7 +154,7 @@ func (r *composeRunner) checkVersion(ctx context.Context) error {
 
 // render has Compose load some services, and returns them with all variables and environment files resolved.
 func (r *composeRunner) render(ctx context.Context, services []string) (model versions.Model, _ error) {
-	if len(services) == 0 {
+	if len(services) == 0 { // Compose would take an empty list for all services
 		return model, nil
 	}
 

@@ -131,6 +131,7 @@ func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) 
 		return nil
 	}
 
+	// The tunnel outlives ctx, which only bounds the login.
 	tunnel, err := startTunnel(login.Command(context.Background(), agentScript))
 	if err != nil {
 		return err
@@ -138,7 +139,7 @@ func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) 
 	conn := tunnel.newConn(tunnel.pipes.Stdout)
 	remote, err := agent.Connect(ctx, conn)
 	if err != nil {
-		_ = conn.Close() // it cannot fail
+		_ = conn.Close() // it cannot fail, and waits for ssh to exit, which sets ProcessState
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -203,6 +204,8 @@ func (h *host) useLoginPerConnection(login sshlogin.Target, socket, scriptPrefix
 
 		input := bufio.NewReader(tunnel)
 		conn := tunnel.newConn(input)
+
+		// ctx may interrupt the login, but must not close the connection once that is returned.
 		cancelClose := context.AfterFunc(ctx, func() { _ = conn.Close() })
 		defer cancelClose()
 

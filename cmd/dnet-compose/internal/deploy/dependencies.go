@@ -45,7 +45,7 @@ func (w *watcher) findUnmet(
 	for _, c := range containers {
 		progress, phrase := dependency.Judge(c.latest.State)
 		if progress == placement.Stalled {
-			progress = w.judgeStalled(c)
+			progress = w.judgeStalled(c) // Working until a time limit, then Failed
 		}
 
 		switch {

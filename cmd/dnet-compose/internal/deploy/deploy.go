@@ -29,13 +29,13 @@ func (Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode 
 	signals := newInterruption(ctx)
 	stopListening := signals.listen()
 	defer stopListening()
-	ctx = signals.stop
+	ctx = signals.stop // it ends at the first signal
 
-	if call.Verb == "agent" {
+	if call.Verb == "agent" { // dnet compose on another host has started this process over SSH
 		return 0, agent.Serve(ctx, call.Stdin, call.Stdout, strings.TrimPrefix(call.Daemon.Address(), "unix://"))
 	}
 
-	if err := restoreDockerHost(); err != nil {
+	if err := restoreDockerHost(); err != nil { // in case this command runs inside "dnet compose with"
 		return 0, err
 	}
 	if needsNoOtherHost(ctx, call) {

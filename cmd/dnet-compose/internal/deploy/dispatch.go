@@ -11,9 +11,9 @@ import (
 // runAction carries out one action. Each of the following functions knows the actions of one phase, and passes the
 // others on to the next.
 func (e *executor) runAction(ctx context.Context, action placement.Action) error {
-	name, _ := action.Describe()
+	hostName, _ := action.Describe() // "" for an action on the whole cluster, which gets a nil host
 
-	return e.runPreparation(ctx, e.fleet.findHost(name), action)
+	return e.runPreparation(ctx, e.fleet.findHost(hostName), action)
 }
 
 // runPreparation handles the actions that stop no container.
@@ -45,6 +45,7 @@ func (e *executor) runPreparation(ctx context.Context, h *host, action placement
 	case placement.ApplyPolicies:
 		return e.applyPolicies(ctx, a)
 	case placement.WriteOverride:
+		// If compose.hosts does not list the local host, the host is nil, and its name is "".
 		newSavedOverride(e.console, e.project).write(e.fleet.findListedLocalHost().listedName())
 		return nil
 	default:

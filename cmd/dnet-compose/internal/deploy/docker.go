@@ -37,6 +37,7 @@ func (h *host) request(ctx context.Context, method, path string, body io.Reader)
 
 	reply, err := h.gate.RoundTrip(request)
 	if err != nil {
+		// If ctx has ended, report why, instead of the error that this has caused.
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	if reply.StatusCode < http.StatusBadRequest {

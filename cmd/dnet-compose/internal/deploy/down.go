@@ -42,8 +42,9 @@ func (j *job) down(ctx context.Context) error {
 		return err
 	}
 
+	// Withdrawing backends from load balancing before they stop is of no use if none is left to take over.
 	stopsWholeProject := len(j.options.args) == 0
-	j.fleet.withdrawer.disabled = stopsWholeProject // no backend would be left to take over
+	j.fleet.withdrawer.disabled = stopsWholeProject
 
 	found, err := j.survey(ctx, scope{lock: true, cluster: true})
 	if err != nil {
@@ -182,7 +183,7 @@ func (e *executor) deleteProject(ctx context.Context, action placement.DeletePro
 // deleteNetwork deletes a dnet network, along with its load-balanced services and the Docker networks that stand for it
 // on the hosts. If a container still uses the network, it only warns.
 func (e *executor) deleteNetwork(ctx context.Context, network placement.ProjectNetwork) error {
-	endpoints, err := e.fleet.daemon.Services(ctx, client.EndpointFilter{})
+	endpoints, err := e.fleet.daemon.Services(ctx, client.EndpointFilter{}) // the legacy API calls endpoints services
 	if err != nil {
 		return err
 	}
@@ -215,6 +216,7 @@ func (e *executor) deleteNetwork(ctx context.Context, network placement.ProjectN
 		return err
 	}
 
+	// The policies are gone with the network, and the next "up" brings back only the project's own.
 	for _, policy := range network.Policies {
 		if !e.project.placement.OwnsPolicy(policy) {
 			e.notef("warning: policy %s was removed with network %s; create it again after the next up, or move it into x-dnet\n",

@@ -39,7 +39,7 @@ func (j *job) exec(ctx context.Context) error {
 
 	askedOnlyTheGuess := likely != "" && j.options.on == ""
 	if len(hosts) == 0 && askedOnlyTheGuess {
-		if _, err := j.survey(ctx, scope{}); err != nil {
+		if _, err := j.survey(ctx, scope{}); err != nil { // all hosts
 			return err
 		}
 		hosts = j.findHostsWith(ctx, service, isReplica)
@@ -77,7 +77,7 @@ func (j *job) cp(ctx context.Context) error {
 	switch {
 	case len(hosts) == 0:
 		return j.explainNoContainer(service)
-	case sourceService != "":
+	case sourceService != "": // a copy out of a container needs only one host
 		return j.attach(ctx, hosts[0], j.options.forwardFlags())
 	case j.options.args[0] == "-" && len(hosts) > 1:
 		return invalidf("the standard input can go to one host only; choose it with --on")

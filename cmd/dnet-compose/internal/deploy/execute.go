@@ -85,6 +85,7 @@ func (e *executor) execute(ctx context.Context, actions []placement.Action) erro
 			return err
 		}
 
+		// count is the number of actions that must now run as a unit, or 0 if the next one may be interrupted.
 		var err error
 		if count := placement.CountIndivisible(e.remaining); count > 0 && !e.options.dryRun {
 			err = e.runIndivisible(ctx, count)
@@ -166,7 +167,7 @@ func (e *executor) showAction(ctx context.Context, action placement.Action) erro
 	}
 
 	step, isStep := action.(placement.Start)
-	if !isStep || step.SkipComposeDryRun {
+	if !isStep || step.SkipComposeDryRun { // Compose cannot preview a step that needs the earlier actions
 		return nil
 	}
 

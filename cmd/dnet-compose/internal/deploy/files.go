@@ -32,6 +32,7 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 			continue
 		}
 
+		// Each path that is scanned on the host needs its local original for the comparison.
 		localQuery.Copied = sortUnique(append(localQuery.Copied, query.Copied...))
 		localQuery.Compared = sortUnique(append(localQuery.Compared, query.Compared...))
 
@@ -55,6 +56,7 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 		return err
 	}
 
+	// Ask Git about the remote files that come from another checkout, to tell whether they may be replaced.
 	s.found.Files.ReadHistory(ctx, remoteReports...)
 
 	return nil

@@ -66,7 +66,7 @@ func (j *job) followServices(ctx context.Context, began time.Time) error {
 			return cnm.Wrap(h.Name, j.followContainer(ctx, h, c, began, output))
 		})...)
 	})
-	if ctx.Err() != nil {
+	if ctx.Err() != nil { // the user has interrupted the command, or closed its output
 		return statusInterrupted
 	}
 
@@ -91,7 +91,7 @@ func (j *job) followContainer(
 		}
 		state := container.State
 
-		if !state.StartedAt.Equal(lastShownStart) {
+		if !state.StartedAt.Equal(lastShownStart) { // a run that has not been shown yet
 			lastShownStart = state.StartedAt
 
 			// Skip what was logged before the command. Durations are used because the host's clock may differ.
@@ -106,6 +106,7 @@ func (j *job) followContainer(
 			continue
 		}
 
+		// The latest run has been shown. Running is also true while Docker is about to restart the container.
 		c.State = state.Status
 		if !c.Running() {
 			j.notef("%s: %s exited with code %d\n", h.Name, c.Name(), state.ExitCode)

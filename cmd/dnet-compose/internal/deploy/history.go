@@ -51,7 +51,7 @@ func (j *job) readHistory(ctx context.Context) (*history, error) {
 	}
 
 	record, err := versions.Parse(data)
-	if errors.Is(err, versions.ErrNewerFormat) {
+	if errors.Is(err, versions.ErrNewerFormat) { // unlike a damaged record, that of a newer dnet is not replaced
 		return nil, cnm.Wrap("the record of versions", err)
 	}
 	if err != nil {
@@ -81,6 +81,7 @@ func (hist *history) compareWithHosts(ctx context.Context) error {
 	for i, h := range hist.fleet.hosts {
 		hist.deployers[h] = deployerIDs[i]
 
+		// Another deployer on a host that is new to the record has replaced none of the recorded versions.
 		_, isInRecord := hist.record.Hosts[h.ID]
 		hasOtherDeployer := deployerIDs[i] != "" && deployerIDs[i] != hist.record.ID
 		if isInRecord && hasOtherDeployer {
@@ -178,6 +179,7 @@ func (hist *history) endRollout(ctx context.Context, hasFailed bool) {
 		return h.refreshContainers(ctx)
 	})
 	for i, h := range hist.fleet.hosts {
+		// A host is missing from the record if beginRollout could not write the record's ID to it.
 		if _, isInRecord := hist.record.Hosts[h.ID]; isInRecord && errs[i] == nil {
 			hist.record.Hosts[h.ID] = hist.project.fingerprintContainers(h)
 		}
@@ -208,7 +210,7 @@ func (hist *history) warnOfFailure(err error) {
 func (e *executor) deleteHistory(ctx context.Context, action placement.ForgetVersions) error {
 	errs := forEachHost(e.fleet.hosts, func(_ int, h *host) error {
 		repository := versions.KeptRepository(e.project.Name)
-		return cnm.Wrap(h.Name, h.imageStore().RemoveTags(ctx, repository, nil, action.WithImages))
+		return cnm.Wrap(h.Name, h.imageStore().RemoveTags(ctx, repository, nil, action.WithImages)) // nil keeps no tag
 	})
 
 	clearErr := e.fleet.local.WriteBlob(ctx, e.project.Name, versionsBlob, nil)

@@ -38,7 +38,7 @@ const (
 // version undecided until a pull or a build, it also sets d.action.Version, from the image that now has the tag.
 func (d *delivery) resolveSource(ctx context.Context) error {
 	a := &d.action
-	if a.From == "" {
+	if a.From == "" { // no host has the image
 		return d.pullOnEachHost(ctx)
 	}
 
@@ -111,6 +111,7 @@ func (d *delivery) deliverToAll(ctx context.Context) error {
 
 	receivers := make([]*images.Receiver, len(hosts))
 	errs := forEachHost(hosts, func(i int, h *host) (err error) {
+		// The progress displays of parallel pulls would overwrite each other.
 		receivers[i], err = d.deliverWithoutCopy(ctx, h, len(hosts) == 1 && d.showsProgress())
 		return cnm.Wrap(h.Name+": image "+d.action.Name, err)
 	})
@@ -125,7 +126,7 @@ func (d *delivery) deliverToAll(ctx context.Context) error {
 // receiver with which copyImage can send the image to that host.
 func (d *delivery) deliverWithoutCopy(ctx context.Context, h *host, showsProgress bool) (*images.Receiver, error) {
 	match := images.Match{Image: h.Images.FindVersion(d.action.Version.Image)}
-	if match.Image == nil {
+	if match.Image == nil { // the survey has read only the images that the project refers to
 		match = h.imageStore().Search(ctx, d.image, d.action.Name)
 	}
 	if match.Image != nil {
@@ -133,7 +134,7 @@ func (d *delivery) deliverWithoutCopy(ctx context.Context, h *host, showsProgres
 		return nil, d.tagImage(ctx, h, match.Image, foundOnHost)
 	}
 
-	// containerd's store shows a digest even for a local build, so a failure is normal.
+	// A failed pull is normal: containerd's store shows a digest even for a local build, which no registry has.
 	if d.action.ByDigest && d.action.Version.Digest != "" {
 		image, err := d.pullByDigest(ctx, h, showsProgress)
 		if err == nil {
@@ -197,7 +198,7 @@ func (d *delivery) sendWithProgress(ctx context.Context, receivers []*images.Rec
 // the delivery, so that a later deployment may remove what dnet has added.
 func (d *delivery) tagImage(ctx context.Context, h *host, image *images.Image, origin imageOrigin) error {
 	name := d.action.Name
-	if images.IsImmutable(name) { // the service names the image's ID
+	if images.IsImmutable(name) { // the service names the image's ID, so there is no tag to set
 		return nil
 	}
 
@@ -222,7 +223,7 @@ func (d *delivery) tagImage(ctx context.Context, h *host, image *images.Image, o
 	if err != nil {
 		return err
 	}
-	if !image.Same(h.Images.Find(name)) {
+	if !image.Same(h.Images.Find(name)) { // moveTags has read the tag again, and someone else has moved it
 		return errors.New("has changed during the command; run it again")
 	}
 

@@ -117,7 +117,7 @@ func updateRecord[T images.Stored](ctx context.Context, blob imageBlob, record *
 	defer cancel()
 
 	data, err := applyChange(record, change)
-	if data != nil {
+	if data != nil { // the record has changed, and err is nil
 		err = blob.write(ctx, data)
 	}
 	if err != nil {
@@ -209,6 +209,7 @@ func (e *executor) moveTags(ctx context.Context, h *host, names []string, cause 
 func (e *executor) beginTagMove(ctx context.Context, h *host, move images.Move) (func(context.Context) error, error) {
 	before := h.Images.Find(move.Name)
 
+	// BeginMove replaces the tag's entry with a pending one. Remember the old entry, in case the tag does not move.
 	var earlier images.Move
 	var hasEarlier bool
 	err := e.updateTags(ctx, h, move.Name, func(tags *images.Tags) {
@@ -226,7 +227,7 @@ func (e *executor) beginTagMove(ctx context.Context, h *host, move images.Move) 
 		default: // the tag is still as the user has set it
 			tags.DeleteMove(move.Name)
 		}
-		tags.SettleMove(move.Name, after)
+		tags.SettleMove(move.Name, after) // completes a pending entry with the image that now has the tag
 	}
 
 	return func(ctx context.Context) error { return e.updateTags(ctx, h, move.Name, recordOutcome) }, err

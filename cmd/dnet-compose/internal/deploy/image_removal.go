@@ -19,7 +19,7 @@ func (e *executor) retireImages(ctx context.Context, a placement.RetireImages) {
 	}
 
 	errs := forEachHost(hosts, func(_ int, h *host) error {
-		if err := e.recordReleases(ctx, h, a.Services); err != nil {
+		if err := e.recordDeployedImages(ctx, h, a.Services); err != nil {
 			return err
 		}
 		if !slices.Contains(a.RemoveOn, h.Name) {
@@ -34,9 +34,9 @@ func (e *executor) retireImages(ctx context.Context, a placement.RetireImages) {
 	}
 }
 
-// recordReleases writes into a host's record which images the services now use. It also lists the images that the
+// recordDeployedImages writes into a host's record which images the services now use. It also lists the images that the
 // project needs in the records that all projects share, so that no other project removes them.
-func (e *executor) recordReleases(ctx context.Context, h *host, services []string) error {
+func (e *executor) recordDeployedImages(ctx context.Context, h *host, services []string) error {
 	if len(h.Images.Record.Choices) == 0 { // the project has never had an image here
 		return nil
 	}
@@ -68,6 +68,7 @@ func (e *executor) recordReleases(ctx context.Context, h *host, services []strin
 // findDeployedImage returns the image that is now deployed for one use by a service, or nil. If h does not run the
 // service, for example because it only builds the image, the answer comes from a host that does.
 func (e *executor) findDeployedImage(h *host, use placement.ImageUse) *images.Image {
+	// ReleaseHost is a lookup: it returns h if that runs the service, or else another host that does.
 	serviceHost := e.project.placement.ReleaseHost(e.fleet.listFacts(), &h.Facts, use.Service)
 	if serviceHost == nil {
 		return nil
@@ -96,6 +97,7 @@ func (e *executor) removeSuperseded(ctx context.Context, h *host) error {
 		e.notef("%s: remove old image %s of %s\n", h.Name, images.ShortID(removed.ID), images.Repository(removed.Name))
 	}
 
+	// Finished has the images that are gone, or now belong to the user. The others stay recorded for another attempt.
 	err = e.updateImageRecord(ctx, h, func(record *images.Record) {
 		record.Deliveries = slices.DeleteFunc(record.Deliveries, func(d images.Delivery) bool {
 			return slices.Contains(result.Finished, d.ID)

@@ -97,7 +97,8 @@ func (s *surveyor) readUntaggedImages(ctx context.Context, h *host) error {
 		ids = append(ids, choice.ID)
 	}
 
-	// If another project has moved a tag, add the image that had the tag before.
+	// If another project has moved a tag, add the image that had the tag before. If no move is recorded, the
+	// ID is empty, and readUnknownImages skips it.
 	for _, name := range s.placement.Images(s.want.images) {
 		tags := h.Images.Tags[images.Repository(name)]
 		if move, _ := tags.FindMove(name, h.Images.Find(name)); move.Project != s.project.Name {

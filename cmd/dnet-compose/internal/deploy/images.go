@@ -42,6 +42,8 @@ func (e *executor) recordChoice(ctx context.Context, a placement.ProvideImage) e
 			for _, use := range a.UsesToRecord[h.Name] {
 				record.SetChoice(e.buildChoice(h, a, use))
 			}
+
+			// A tagged image is safe from removal until its first deployment, and build and pull deploy nothing.
 			if e.options.verb != "build" && e.options.verb != "pull" {
 				record.MarkDeployed(name, a.Version.Image)
 			}
@@ -51,7 +53,7 @@ func (e *executor) recordChoice(ctx context.Context, a placement.ProvideImage) e
 		}
 
 		return e.updateTags(ctx, h, name, func(tags *images.Tags) {
-			tags.SettleMove(name, h.Images.Find(name))
+			tags.SettleMove(name, h.Images.Find(name)) // a killed command may have left a pending entry
 			tags.SetNeeds(e.project.Name, h.Images.Record.NeededIn(images.Repository(name)))
 		})
 	})
@@ -74,6 +76,7 @@ func (e *executor) buildChoice(h *host, a placement.ProvideImage, use images.Use
 		Tagged:       tagged.Fingerprint(),
 	}
 
+	// choice.Image is the fingerprint from a.Version. The ID stays empty if the host does not have that image yet.
 	if choice.Tagged == choice.Image {
 		choice.ID = tagged.ID
 	} else if image := h.Images.FindVersion(choice.Image); image != nil {
@@ -113,7 +116,7 @@ func (f *fleet) listFacts() []*placement.Facts {
 // checkTags fails if the tag of a service's image has moved since it was provided. A rollout can take minutes, and
 // neither the user nor other projects wait for this project's lock.
 func (e *executor) checkTags(ctx context.Context, h *host, step placement.Start) error {
-	if step.Verb != "up" {
+	if step.Verb != "up" { // start and restart create no container, so the tags do not matter
 		return nil
 	}
 

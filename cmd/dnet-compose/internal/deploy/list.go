@@ -194,6 +194,7 @@ func (h *host) findReadableImageName(name string) string {
 		return name
 	}
 
+	// An image that the survey has not read counts as one without tags.
 	image := cmp.Or(h.Images.OfContainer(h.Containers[i]), &images.Image{})
 	for _, tag := range image.RepoTags {
 		if !images.IsKept(tag) {

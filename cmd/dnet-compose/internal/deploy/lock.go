@@ -72,10 +72,12 @@ func (h *host) setLock(ctx context.Context, name string) error {
 // listHostsToLock returns the hosts that have an agent. They are in the order of their IDs, so that one of two
 // competing commands gets all the locks.
 func (f *fleet) listHostsToLock() []*host {
+	// The local host is locked even if compose.hosts does not list it, so it gets an entry of its own.
 	local := &host{Facts: placement.Facts{Name: "this host", ID: f.self.ControllerID}, link: link{agent: f.local}}
 
 	hosts := []*host{local}
 	for _, h := range f.hosts {
+		// Two lines of compose.hosts may lead to the same machine, whose lock can be taken only once.
 		isDuplicate := h.ID != "" && slices.ContainsFunc(hosts, func(other *host) bool { return other.ID == h.ID })
 		hasRemoteAgent := h.link.agent != nil && !h.IsLocal
 		if hasRemoteAgent && !isDuplicate {

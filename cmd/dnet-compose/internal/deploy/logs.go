@@ -21,7 +21,7 @@ func (j *job) logs(ctx context.Context) error {
 	}
 
 	unreachable := j.fleet.unreachableError()
-	if unreachable != nil && j.options.follow {
+	if unreachable != nil && j.options.follow { // such a command may never reach the final error
 		j.notef("warning: %v\n", unreachable)
 	}
 

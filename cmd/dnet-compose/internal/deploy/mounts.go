@@ -83,7 +83,7 @@ func (h *host) describeSources(ctx context.Context, query mounted.SourceQuery) (
 
 	sources.Entries = map[string]mounted.Entry{}
 	for _, root := range query.Roots {
-		if entry, exists := h.Files.Trees[root].Entries["."]; exists {
+		if entry, exists := h.Files.Trees[root].Entries["."]; exists { // "." is the root of the scanned tree
 			sources.Entries[root] = entry
 		}
 	}

@@ -87,7 +87,7 @@ func (m *dataMove) planCopies(ctx context.Context) error {
 			return err
 		}
 
-		if !atTarget.IsVacant {
+		if !atTarget.IsVacant { // the path has data, which is fine only if that is already a complete copy
 			hasSameFiles := original.Listing == atTarget.Listing
 			if err := m.checkIsCopy(ctx, data, path, hasSameFiles); err != nil {
 				return err
@@ -196,6 +196,7 @@ func (m *dataMove) copyAll(ctx context.Context) error {
 			return cnm.Wrap(m.to.Name, err)
 		}
 		if err := m.sendCopy(ctx, planned); err != nil {
+			// If ctx has ended, report why, instead of the error that this has caused.
 			return fmt.Errorf("copy %s: %w", planned.data, cmp.Or(context.Cause(ctx), err))
 		}
 	}
@@ -205,7 +206,7 @@ func (m *dataMove) copyAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if now.Stamp != planned.target.Original.Stamp {
+		if now.Stamp != planned.target.Original.Stamp { // the stamp changes when any file is written
 			return fmt.Errorf("%s: %s was written during the copy", m.from.Name, planned.data)
 		}
 	}
@@ -215,7 +216,7 @@ func (m *dataMove) copyAll(ctx context.Context) error {
 
 // createVolume creates a missing volume with the original's labels, by which Compose knows it as the project's.
 func (m *dataMove) createVolume(ctx context.Context, data placement.Data) error {
-	if data.Volume == nil || m.findTargetVolume(data) != nil {
+	if data.Volume == nil || m.findTargetVolume(data) != nil { // a bind mount has no volume
 		return nil
 	}
 

@@ -129,6 +129,7 @@ func (h *host) createPlaceholder(ctx context.Context, placeholder placement.Plac
 	body := placeholderCreate{Image: placeholder.Image, Entrypoint: []string{"/the-move-is-unfinished"}, Labels: placeholder.Labels}
 	body.HostConfig.NetworkMode = "none"
 	for _, m := range placeholder.Mounts {
+		// Docker wants the name of a volume as the source. A bind mount has no name, only a path.
 		mount := placeholderMount{Type: m.Type, Source: cmp.Or(m.Name, m.Source), Target: m.Destination}
 		body.HostConfig.Mounts = append(body.HostConfig.Mounts, mount)
 	}

@@ -66,10 +66,11 @@ func createGateway(ctx context.Context, h *host, action placement.CreateGateway)
 		return nil
 	}
 
+	// Remove it even after an interruption, because the next command would accept the existing network.
 	if err := h.removeNetwork(context.WithoutCancel(ctx), created); err != nil {
 		return err
 	}
-	if !action.Spare.IsValid() {
+	if !action.Spare.IsValid() { // the plan has found no free subnet
 		return errors.New("its subnet would be one of the project's; give the project's network another")
 	}
 
@@ -106,7 +107,7 @@ func (e *executor) removeBridgeNetworks(ctx context.Context, h *host, action pla
 	e.markChanged(h)
 	e.leftBridge = true
 
-	if len(action.Services) > 0 {
+	if len(action.Services) > 0 { // Compose would take an empty list for all services
 		if err := e.compose.run(ctx, h, "stop", e.options.timeoutFlag(), action.Services); err != nil {
 			return err
 		}

@@ -201,7 +201,7 @@ func (o options) stepFlags(step placement.Start) []string {
 	switch step.Verb {
 	case "up":
 		return o.upFlags(step.Services)
-	case "restart":
+	case "restart": // the plan already has the dependent services
 		return append(o.forwardFlags("no-deps"), "--no-deps")
 	default:
 		return o.forwardFlags()
@@ -212,15 +212,17 @@ func (o options) stepFlags(step placement.Start) []string {
 // have provided the images.
 func (o options) upFlags(services []string) []string {
 	flags := []string{"--detach", "--no-deps", "--no-build", "--pull=never"}
-	if o.verb == "run" {
+	if o.verb == "run" { // the step only starts dependencies; the user's flags are for the one-off container
 		return append(flags, "--no-recreate")
 	}
 
+	// These flags of the user are not forwarded, because the plan or this function has already applied them.
 	except := []string{
 		"detach", "no-deps", "scale", "always-recreate-deps", "build", "no-build", "pull", "quiet-build", "quiet-pull",
 	}
 
-	// A step names all its services, so Compose cannot tell that they are only dependencies.
+	// A step names all its services, so Compose cannot tell that they are only dependencies, which are recreated
+	// by force only with --always-recreate-deps.
 	areDependencies := o.IsOnlyDependency(services[0])
 	if areDependencies && o.RecreateDeps {
 		flags = append(flags, "--force-recreate")
@@ -228,7 +230,7 @@ func (o options) upFlags(services []string) []string {
 		except = append(except, "force-recreate", "renew-anon-volumes")
 	}
 
-	for _, scale := range o.Scales { // on another host it would override the placement
+	for _, scale := range o.Scales { // a scale for a service outside the step would override its placement
 		if name, _, _ := strings.Cut(scale, "="); slices.Contains(services, name) {
 			flags = append(flags, "--scale="+scale)
 		}

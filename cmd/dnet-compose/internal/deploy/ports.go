@@ -21,7 +21,7 @@ func (e *executor) releasePorts(ctx context.Context) (conflicts []string, _ erro
 	}
 	conflicts = e.project.placement.Conflicts(services)
 
-	waiting := e.project.placement.BalancersWithWarnings(services)
+	waiting := e.project.placement.BalancersWithWarnings(services) // a service that waits for a port has a warning
 	var released bool
 	for _, s := range services {
 		if !reservesNeededPort(s, waiting) || !e.ownsService(s) {

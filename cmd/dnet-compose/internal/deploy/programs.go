@@ -94,6 +94,8 @@ func runForOutput(cmd *exec.Cmd) (string, error) {
 	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second
 
+	// ErrWaitDelay means that the program has succeeded, but a child still holds its output open, as the master of a
+	// shared SSH connection does.
 	out, err := cmd.Output()
 	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		return "", preferPrintedError(fmt.Errorf("%s: %w", cmd.Args[0], err), stderr.String())

@@ -29,6 +29,8 @@ type project struct {
 // loadProject reads the Compose files and compose.hosts. If compose.hosts is missing, it prints one to start from.
 func loadProject(ctx context.Context, call command.ComposeCall) (*project, error) {
 	files, err := composefile.Load(ctx, call.Files, call.Directory, call.Project)
+
+	// Plain Compose runs these commands from any directory, so a missing file needs an explanation.
 	composeNeedsNoFiles := call.Verb == "ls" || call.Project.ProjectName != ""
 	if errors.Is(err, cnm.NotFound) && composeNeedsNoFiles {
 		return nil, fmt.Errorf("%w\nunlike docker compose, this command needs the project's directory, "+
@@ -55,7 +57,7 @@ func loadProject(ctx context.Context, call command.ComposeCall) (*project, error
 
 	compatible, _ := strconv.ParseBool(files.Environment["COMPOSE_COMPATIBILITY"]) // Compose reads it likewise
 	if compatible || slices.Contains(call.Global["compatibility"], "true") {
-		placed.Separator = "_"
+		placed.Separator = "_" // container names as in Compose 1: app_web_1
 	}
 
 	loadWith := func(ctx context.Context, file string) (*project, error) {

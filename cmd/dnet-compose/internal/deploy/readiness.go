@@ -69,7 +69,7 @@ func (c *watched) noteStart() (restarted bool) {
 		return false
 	}
 
-	restarted = !c.began.IsZero()
+	restarted = !c.began.IsZero() // c.began is zero at the first call
 	if restarted {
 		c.longestRun = max(c.longestRun, time.Since(c.began))
 	}
@@ -108,6 +108,7 @@ func (w *watcher) judgeStalled(c *watched) placement.Progress {
 // (Working). placement.Progress rates the present state, and judge adds what takes time to see: restarts, stalls and
 // uptime. The phrase describes the state for a message, for example "keeps restarting".
 func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placement.Progress, string) {
+	// Progress looks the container up among the backends by its addresses, which may change when it restarts.
 	c.container.NetworkSettings.Networks = c.latest.NetworkSettings.Networks
 	progress, phrase := w.project.placement.Progress(c.container, c.latest.State, balanced)
 
@@ -117,7 +118,7 @@ func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placeme
 	}
 
 	isRestarting := c.latest.State.Status == "restarting"
-	if hasRestarted && !isRestarting {
+	if hasRestarted && !isRestarting { // it runs at the moment, so Progress has not seen the crash
 		phrase = "keeps restarting"
 	}
 
@@ -131,7 +132,7 @@ func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placeme
 		return w.judgeStalled(c), phrase
 	}
 
-	if progress == placement.Working {
+	if progress == placement.Working { // its health check, or the end of the job, will decide
 		return progress, phrase
 	}
 
@@ -149,6 +150,7 @@ func (w *watcher) judgeUptime(c *watched, progress placement.Progress, phrase st
 		return placement.Working, "has restarted"
 	}
 
+	// The time limit is --wait-timeout, if given, and otherwise stallTime.
 	if progress == placement.NotListening && uptime < cmp.Or(w.timeout, stallTime) {
 		return placement.Working, phrase
 	}

@@ -83,11 +83,13 @@ func (r *release) begin(ctx context.Context) error {
 
 	for _, service := range r.request.Services {
 		image := r.findImage(service)
-		if image == nil {
+		if image == nil { // without an image on a reachable host, the service has no version to record
 			continue
 		}
 
 		traits := r.project.placement.TraitsOf(service, r.files)
+
+		// A VOLUME of the image holds data too, although the Compose file does not show it.
 		traits.HasData = traits.HasData || len(image.Config.Volumes) > 0
 		r.next[service] = r.record.NewVersion(r.model, service, image.Fingerprint(), traits)
 	}
@@ -144,8 +146,8 @@ func (r *release) confirm(ctx context.Context, e *executor) {
 }
 
 // keepVersions has each host keep what a rollback to the services' last good versions needs: a tag on the image, and
-// copies of the mounted files (pins). It skips the replicas that are already recorded. The local host keeps the files
-// of all these services, for hosts that get a service later.
+// copies of the mounted files (pins). Where that succeeds, it records the host's containers as replicas of those
+// versions. It skips the replicas that are already recorded, so the next deployment retries only the others.
 func (r *release) keepVersions(ctx context.Context, services []string) error {
 	unrecordedByHost := make([][]string, len(r.fleet.hosts))
 	for i, h := range r.fleet.hosts {
@@ -157,7 +159,7 @@ func (r *release) keepVersions(ctx context.Context, services []string) error {
 		return nil
 	}
 
-	errs := forEachHost(r.fleet.hosts, func(i int, h *host) error {
+	hostErrs := forEachHost(r.fleet.hosts, func(i int, h *host) error {
 		if err := r.keepImages(ctx, h, unrecordedByHost[i]); err != nil {
 			return cnm.Wrap(h.Name, err)
 		}
@@ -169,18 +171,20 @@ func (r *release) keepVersions(ctx context.Context, services []string) error {
 		})
 	})
 
+	// The local host keeps the files of all these services, for hosts that get a service later. If compose.hosts does
+	// not list it, an empty host stands in: buildPinUpdate reads only the host's containers.
 	localHost := cmp.Or(r.fleet.findListedLocalHost(), &host{})
 	if err := r.fleet.local.UpdatePins(ctx, r.buildPinUpdate(localHost, allUnrecorded)); err != nil {
 		return err
 	}
 
 	for i, h := range r.fleet.hosts {
-		if errs[i] == nil {
+		if hostErrs[i] == nil {
 			r.recordReplicas(h, unrecordedByHost[i])
 		}
 	}
 
-	return cmp.Or(errs...)
+	return cmp.Or(hostErrs...) // the first error, if any
 }
 
 // findUnrecorded returns the services whose present containers on a host are not yet recorded as replicas of their last
@@ -230,7 +234,7 @@ func (r *release) keepImages(ctx context.Context, h *host, services []string) er
 		}
 	}
 
-	const withImages = false
+	const withImages = false // only retireImages knows whether an image may be removed
 
 	return h.imageStore().RemoveTags(ctx, versions.KeptRepository(r.project.Name), needed, withImages)
 }

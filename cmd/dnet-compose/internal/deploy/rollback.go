@@ -66,7 +66,7 @@ func (j *job) rollBack(ctx context.Context) error {
 	if err := hist.checkIsCurrent(services, j.options.Request); err != nil {
 		return err
 	}
-	hist.dropForeign()
+	hist.dropForeign() // forget the stale versions of the services that the user has not named
 
 	r := j.newRollback(hist, found)
 	if err := r.addServices(ctx, services, len(named) > 0); err != nil {
@@ -156,11 +156,12 @@ func (r *rollback) addService(ctx context.Context, service string) error {
 		}
 	}
 
-	pinned, err := r.findChangedMounts(ctx, r.fleet.local, to)
+	// The user's files stay as they are, so each mount that has changed since must use its pin (a kept copy).
+	changedMounts, err := r.findChangedMounts(ctx, r.fleet.local, to)
 	if err != nil {
 		return err
 	}
-	restoration := versions.Restoration{Service: service, Version: to, Pinned: pinned}
+	restoration := versions.Restoration{Service: service, Version: to, Pinned: changedMounts}
 
 	for _, h := range r.fleet.hosts {
 		if !r.project.placement.IsPlacedOn(h.Name, service) {
@@ -186,6 +187,8 @@ func (r *rollback) deploy(ctx context.Context) (*executor, error) {
 	}
 
 	r.layout.Services = services
+
+	// Services that share a namespace or volumes with these keep their version, but must be recreated with them.
 	services = r.project.placement.IncludeSharers(&r.layout, services)
 
 	upJob, err := r.newJob(ctx, services)
@@ -224,6 +227,8 @@ func (r *rollback) newJob(ctx context.Context, services []string) (*job, error) 
 	if err != nil {
 		return nil, err
 	}
+
+	// Policies are not rolled back, so the labels by which they select containers must keep their present values.
 	policies, err := j.project.Policies()
 	if err != nil {
 		return nil, err
@@ -288,18 +293,19 @@ func (r *rollback) recoverFrom(ctx context.Context, failed *executor) error {
 			continue
 		}
 
-		goesBack := r.project.placement.RollsBack(service) && !isInterrupted
+		rollsBackNow := r.project.placement.RollsBack(service) && !isInterrupted
 		if reason := r.findReasonToStay(service, isNamed); reason != "" {
-			if goesBack {
+			if rollsBackNow {
 				r.notef("%s stays as it is: %s\n", service, reason)
 			}
 			continue
 		}
-		if goesBack {
+		if rollsBackNow {
 			r.addOrWarn(ctx, service)
 			continue
 		}
 
+		// A rollback is possible, but is left to the user.
 		advice = errors.New("to return to the previous version, run: " + r.job.options.RollbackCommand())
 
 		hasNewFiles := !slices.Equal(past.Attempt.Mounts, past.LastGood().Mounts)

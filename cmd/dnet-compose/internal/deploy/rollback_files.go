@@ -63,7 +63,7 @@ func (r *rollback) addReplica(ctx context.Context, h *host, restoration versions
 
 	// A service that shares a namespace may still be recreated with its owner.
 	needsNoFiles := staysAsItIs && !r.project.placement.HasPartners(replica.Service)
-	if needsNoFiles || len(restoration.Pinned) == 0 {
+	if needsNoFiles || len(restoration.Pinned) == 0 { // Pinned has the mounts whose files have changed
 		return nil
 	}
 	if h.link.agent == nil {

@@ -34,7 +34,7 @@ func (j *job) run(ctx context.Context) error {
 		j.project.placement.AddRunMounts(service, request.RunMounts)
 	}
 
-	j.fleet.waitsForLock = true
+	j.fleet.waitsForLock = true // wait for another command to release the lock, instead of failing
 	found, err := j.survey(ctx, scope{lock: true, cluster: true, images: services, files: services})
 	if err != nil {
 		return err
@@ -59,6 +59,7 @@ func (j *job) run(ctx context.Context) error {
 		return err
 	}
 
+	// The plan has provided the images and started the dependencies, so Compose must not do that again.
 	flags := j.options.forwardFlags("no-deps", "build", "pull", "quiet-build", "quiet-pull")
 
 	return j.attach(ctx, h, append(flags, "--no-deps"))

@@ -55,7 +55,7 @@ func newDockerProxy(name string, transport http.RoundTripper) *http.Server {
 	quiet := log.New(io.Discard, "", 0)
 	proxy := &httputil.ReverseProxy{
 		Transport:     transport,
-		FlushInterval: -1,
+		FlushInterval: -1, // flush after each write
 		ErrorLog:      quiet,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			in := r.In.URL

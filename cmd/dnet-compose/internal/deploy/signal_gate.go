@@ -70,6 +70,6 @@ func (g signalGate) endWithdrawal(ctx context.Context, id string) {
 		return
 	}
 
-	daemon := cmp.Or(g.host.link.daemon, g.withdrawer.daemon)
+	daemon := cmp.Or(g.host.link.daemon, g.withdrawer.daemon) // the local daemon stands in if the host has no agent
 	clearStopping(ctx, daemon, slices.Collect(maps.Values(container.NetworkSettings.Networks)))
 }

@@ -31,7 +31,7 @@ func expandCall(call command.ComposeCall, environment map[string]string) command
 		}
 	}
 
-	maps.Copy(flags, call.Flags)
+	maps.Copy(flags, call.Flags) // the user's flags override the implied ones
 	call.Flags = flags
 
 	return call

@@ -115,7 +115,7 @@ func (h *host) setAside(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	if strings.HasSuffix(container.Name, placement.AsideSuffix) {
+	if strings.HasSuffix(container.Name, placement.AsideSuffix) { // it is already set aside
 		return nil
 	}
 

@@ -14,6 +14,7 @@ import (
 // A start-first step (step.KeepOld) also waits for the new containers, and then removes either the old or the new ones.
 // Other steps leave the wait to a later action.
 func (e *executor) runStep(ctx context.Context, h *host, step placement.Start) error {
+	// Go no further if a container from an earlier step has failed since it was found ready.
 	if err := e.watcher.recheck(ctx); err != nil {
 		return err
 	}
@@ -22,6 +23,8 @@ func (e *executor) runStep(ctx context.Context, h *host, step placement.Start) e
 	}
 
 	before := e.project.containersOn(h, step.Services...)
+
+	// In a start-first step, which has only one service, the host's gate fakes the removal of the running containers.
 	if step.KeepOld {
 		h.spareServing(before)
 	}
@@ -29,7 +32,7 @@ func (e *executor) runStep(ctx context.Context, h *host, step placement.Start) e
 	e.markMovedAsRecreated(h, step)
 
 	stepErr := e.runCompose(ctx, h, step, before)
-	replaced := h.gate.endSparing()
+	replaced := h.gate.endSparing() // the old containers that still run, though Compose believes them removed
 
 	changed := e.watchStep(h, step, before, replaced)
 	if stepErr != nil {
@@ -92,6 +95,7 @@ func (e *executor) restartDependents(
 			return e.project.placement.RestartsAfter(replica, dependency)
 		}
 
+		// A container that this step has stopped or replaced needs no further restart.
 		if slices.ContainsFunc(e.recreated, restartsAfter) && !h.gate.wasAskedToStop(c.ID) {
 			toRestart = append(toRestart, replica.Service)
 		}
@@ -134,6 +138,9 @@ func (e *executor) watchStep(
 		service := c.Service(e.project.Name)
 		isNew := !slices.Contains(listIDs(before), c.ID)
 		wasStopped := slices.Contains(stopped, c.ID)
+
+		// The step has started each container that was not running before, and restarted each one that it has stopped.
+		// An old container that was down and is down again, such as a finished job, does not count as a change.
 		started := !slices.Contains(wasRunning, c.ID) || wasStopped
 		hasComeUp := started && c.Running()
 
@@ -166,7 +173,7 @@ func (e *executor) hasPredecessor(c placement.Container, earlier []placement.Con
 // publishChanges passes published ports on to the new containers, and waits until all hosts can resolve their names.
 func (e *executor) publishChanges(ctx context.Context) error {
 	if e.options.verb == "up" {
-		if _, err := e.releasePorts(ctx); err != nil {
+		if _, err := e.releasePorts(ctx); err != nil { // verify reports the conflicts that remain at the end
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func (j *job) survey(ctx context.Context, want scope) (placement.Survey, error) 
 	}
 
 	surveyHosts := func() error {
-		if j.project.placement.Rollback != nil { // an earlier survey has connected, and has taken the lock
+		if j.project.placement.Rollback != nil { // a rollback's first survey has connected, and has taken the lock
 			j.fleet.forgetFacts()
 			return s.readAll(ctx)
 		}
@@ -70,6 +70,7 @@ func (j *job) survey(ctx context.Context, want scope) (placement.Survey, error) 
 		return s.found, err
 	}
 
+	// Choose the label that makes Compose recreate a container whose mounted files have changed. Overrides contain it.
 	j.project.placement.LearnMounts(s.found, j.options.requestFor(want.files))
 
 	return s.found, nil
@@ -109,7 +110,7 @@ func (s *surveyor) readAll(ctx context.Context) error {
 	for _, h := range s.fleet.hosts {
 		s.found.Hosts = append(s.found.Hosts, &h.Facts)
 	}
-	s.placement.LearnExternal(s.found.Hosts)
+	s.placement.LearnExternal(s.found.Hosts) // which of the project's external networks are dnet's
 
 	if s.want.cluster || len(s.want.images) > 0 {
 		s.readUnlistedLocalHost(ctx)
@@ -123,6 +124,7 @@ func (s *surveyor) readAll(ctx context.Context) error {
 
 	errs := forEachHost(s.fleet.hosts, func(_ int, h *host) error { return s.readMounts(ctx, h) })
 
+	// An interruption must fail the survey, although above it may only have made hosts look unreachable.
 	return cmp.Or(append(errs, ctx.Err())...)
 }
 
@@ -150,6 +152,7 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 		return nil
 	}
 
+	// This host value only serves to read the local paths, whether or not compose.hosts lists the local host.
 	localHost := host{link: link{agent: s.fleet.local}}
 	err := runParallel(
 		func() (err error) {
@@ -160,7 +163,7 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 			return err
 		},
 		func() (err error) {
-			cluster.Endpoints, err = daemon.Services(ctx, client.EndpointFilter{})
+			cluster.Endpoints, err = daemon.Services(ctx, client.EndpointFilter{}) // the legacy name for endpoints
 			return err
 		},
 		func() (err error) {
@@ -247,8 +250,9 @@ func (s *surveyor) readUnlistedLocalHost(ctx context.Context) {
 		return
 	}
 
-	name, _ := os.Hostname() // only for messages
-	if s.fleet.findHost(name) != nil {
+	name, _ := os.Hostname() // any unique name will do
+
+	if s.fleet.findHost(name) != nil { // another machine is listed under this name, and plans find hosts by name
 		name = "this host"
 	}
 

@@ -67,7 +67,8 @@ func (j *job) planDeployment(ctx context.Context, services []string) (d deployme
 	}
 
 	// The hashes tell exactly which containers Compose will recreate. They cost a run of Compose for each host, and
-	// only these two cases need them.
+	// only two cases need them: a dry run prints the forecast, and a failing replica holds up the rollout only if
+	// another replica of its service may be stopped (see awaitHealth).
 	if j.options.dryRun || j.mayHaveFailingReplica(services) {
 		j.compose.readHashes(ctx, j.fleet.hosts, services)
 	}
@@ -79,20 +80,20 @@ func (j *job) planDeployment(ctx context.Context, services []string) (d deployme
 // executeRelease runs a deployment and, if possible, records its versions. If a deployment of new versions fails, it
 // rolls back the services that are configured for that.
 func (j *job) executeRelease(ctx context.Context, e *executor, d deployment) error {
-	recorded := j.prepareRelease(ctx, d.found, d.request)
-	if recorded == nil {
+	rel := j.prepareRelease(ctx, d.found, d.request)
+	if rel == nil { // the record of versions cannot be read
 		return e.execute(ctx, d.plan.Actions)
 	}
 
-	e.recorder = recorded
+	e.recorder = rel
 	err := e.execute(ctx, d.plan.Actions)
-	recorded.endRollout(j.signals.abort, err != nil)
+	rel.endRollout(j.signals.abort, err != nil) // unlike ctx, abort outlasts the first signal
 
-	if err == nil || !recorded.isNew { // there is nothing to roll back
-		return cmp.Or(err, context.Cause(ctx))
+	if err == nil || !rel.isNew { // without a failure or a new version, there is nothing to roll back
+		return cmp.Or(err, context.Cause(ctx)) // a signal during endRollout still fails the command
 	}
 
-	return errors.Join(err, j.newRollback(recorded.history, d.found).recoverFrom(ctx, e))
+	return errors.Join(err, j.newRollback(rel.history, d.found).recoverFrom(ctx, e))
 }
 
 // mayHaveFailingReplica reports whether a service with several hosts has a container that may be failing.
@@ -119,7 +120,7 @@ func (j *job) start(ctx context.Context) error {
 		return err
 	}
 	if verb == "restart" && !j.options.noDeps {
-		services = j.project.placement.WithRestarted(services)
+		services = j.project.placement.WithRestarted(services) // add the dependents that have "restart: true"
 	}
 
 	found, err := j.survey(ctx, scope{lock: true, files: services})

@@ -78,7 +78,7 @@ func (w *watcher) awaitRecovery(ctx context.Context, mustRecover func(service st
 
 	for _, c := range due {
 		c.mustSucceed = true
-		c.priorProblem = ""
+		c.priorProblem = "" // or findUnready would skip it
 	}
 
 	return w.awaitReady(ctx, due)
@@ -208,6 +208,7 @@ func (w *watcher) recheck(ctx context.Context) error {
 			return errs[i]
 		}
 
+		// Only Failed matters here, and that does not depend on the load-balanced services, so none are passed.
 		progress, phrase := w.project.placement.Progress(c.container, c.latest.State, nil)
 		if progress == placement.Failed {
 			return w.reportFailure(ctx, c, phrase)

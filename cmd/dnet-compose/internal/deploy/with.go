@@ -55,12 +55,12 @@ func buildEnvironment(address string) []string {
 // Otherwise the socket that merges all hosts would be mistaken for the local Docker.
 func restoreDockerHost() error {
 	address := os.Getenv(envAllHosts)
-	if address == "" || address != os.Getenv("DOCKER_HOST") {
+	if address == "" || address != os.Getenv("DOCKER_HOST") { // not inside "with", or the user has set it since
 		return nil
 	}
 
-	if own := os.Getenv(envOwnDocker); own != "" {
-		return os.Setenv("DOCKER_HOST", own)
+	if original := os.Getenv(envOwnDocker); original != "" {
+		return os.Setenv("DOCKER_HOST", original)
 	}
 
 	return os.Unsetenv("DOCKER_HOST")

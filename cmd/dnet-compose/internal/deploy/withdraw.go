@@ -60,7 +60,9 @@ func (w *withdrawer) withdraw(ctx context.Context, h *host, id string) (undo fun
 			w.warnOnce("%s: a backend cannot be withdrawn before it stops, so some requests may fail: %v", h.Name, reason)
 		}
 	}
-	if h.CannotWithdraw() { // an interrupted command would leave the backend withdrawn for ever
+
+	// On an old daemon a withdrawal does not expire, so an interrupted command would leave it in place for ever.
+	if h.CannotWithdraw() {
 		warn(fmt.Errorf("its daemon has release %s; upgrade it", h.Version))
 		return func() {}
 	}
@@ -68,7 +70,7 @@ func (w *withdrawer) withdraw(ctx context.Context, h *host, id string) (undo fun
 	daemon := cmp.Or(h.link.daemon, w.daemon)
 	endpoints := slices.Collect(maps.Values(container.NetworkSettings.Networks))
 
-	replaced := make([]bool, len(endpoints))
+	replaced := make([]bool, len(endpoints)) // whether other backends take over each endpoint's traffic
 	errs := forEach(endpoints, len(endpoints), func(i int, endpoint placement.Addresses) (err error) {
 		replaced[i], err = w.markStopping(ctx, daemon, endpoint.EndpointID)
 		return err
