@@ -130,11 +130,12 @@ func (fw firewallCheck) checkChain(f filter, c survey.Chain, p survey.Packet) bo
 				diag.ChainName(c), decidingChain, fw.describePublisher(f)), advice)
 		return false
 	case mayDivert:
+		// The packet may also pass unchanged, so the trace continues on that path.
 		what := fmt.Sprintf("%s may translate its destination or hand it to a program, in chain %q",
 			diag.ChainName(c), decidingChain)
 		fw.trace.markUntraceable(f.where, what, advice)
 	case mayDrop:
-		if !fw.packet.source.IsValid() {
+		if !fw.packet.source.IsValid() { // the condition may be on the source address, which is unknown
 			advice = "retry with the client's address as the source, or " + advice
 		}
 		what := fmt.Sprintf("%s may drop %s, by a condition that is not evaluated here: %s",
@@ -166,10 +167,10 @@ func (fw firewallCheck) adviseOpening(f filter, c survey.Chain, decidingChain st
 
 	ownedByTool := strings.HasPrefix(decidingChain, "DOCKER") || fw.OfFirewalld(c) // the tool would overwrite a change
 	switch {
-	case p.Service && decidingChain == "DOCKER":
+	case p.Service && decidingChain == "DOCKER": // the packet is for a published service's backend
 		return "dnet's rule in DOCKER-USER must accept it first; look for an earlier rule that returns: " +
 			"iptables -S DOCKER-USER"
-	case ownedByTool || !fw.Advisable(c):
+	case ownedByTool || !fw.Advisable(c): // Advisable is true only for other programs' IP filter chains
 		return ""
 	case c.Hook == "input" && !p.Reply && p.Port != 0:
 		opening := diag.Opening{Protocol: p.Protocol, Ports: netstate.PortRange{First: p.Port, Last: p.Port}}
@@ -178,6 +179,7 @@ func (fw firewallCheck) adviseOpening(f filter, c survey.Chain, decidingChain st
 		}
 		return fw.OpenCommand(c, c.Blocker(p), []diag.Opening{opening})
 	case c.Hook == "forward":
+		// The command opens only those of dnet's links that the chain blocks, so the packet must use one of them.
 		if links, _ := fw.BlockedLinks(c); links.Match(p.In) || links.Match(p.Out) {
 			return fw.AcceptCommand(c)
 		}

@@ -66,7 +66,8 @@ func (ct connectionTest) chooseTargets(dialed netip.AddrPort) (targets []netip.A
 		return slices.Repeat([]netip.AddrPort{dialed}, count)
 	}
 
-	targets = append(targets, netip.AddrPortFrom(cmp.Or(ct.trace.firstBackend, dialed.Addr()), dialed.Port()))
+	tracedAddress := cmp.Or(ct.trace.firstBackend, dialed.Addr()) // firstBackend is set only for a VIP
+	targets = append(targets, netip.AddrPortFrom(tracedAddress, dialed.Port()))
 	for _, address := range ct.trace.otherAddresses {
 		if _, isContainer := ct.containerAt(address); isContainer && len(targets) < maxTargets {
 			targets = append(targets, netip.AddrPortFrom(address, dialed.Port()))
@@ -161,7 +162,7 @@ func (ct connectionTest) overruleTrace(failed []attempt) {
 		what = fmt.Sprintf("a test connection to %s %s", ct.describeTarget(a.to), what)
 		if !shown[what] && len(shown) < maxFailuresShown {
 			shown[what] = true
-			advice = cmp.Or(advice, fix)
+			advice = cmp.Or(advice, fix) // keep the first failure's advice
 			ct.trace.addStep(ct.from.where, what, "", drop)
 		}
 	}
@@ -189,7 +190,7 @@ func describeFailure(err error) (what, advice string) {
 			"look for a server that hangs, and run on both hosts: dnet doctor"
 	}
 
-	if cause, is := errors.AsType[syscall.Errno](err); is { // the rest of the error repeats the addresses
+	if cause, ok := errors.AsType[syscall.Errno](err); ok { // the rest of the error repeats the addresses
 		err = cause
 	}
 	return "fails: " + err.Error(), "find the cause: dnet doctor"

@@ -13,6 +13,7 @@ import (
 // isExemptFromLimit reports whether the packet opens a TCP connection that takes a bridge's eBPF fast path. Such a
 // connection does not count towards the sender's connection limit.
 func (fw firewallCheck) isExemptFromLimit(bridge string) bool {
+	// Fast is nil if the limit counts fast connections too, or if no container is near the limit.
 	fastPaths := fw.packet.connectionUse.Fast
 	if fw.packet.from != placeContainer || fw.packet.protocol != netstate.TCP || fastPaths == nil {
 		return false
@@ -35,7 +36,7 @@ func (fw firewallCheck) checkConnectionLimit(bridge string) bool {
 	usage := fw.UseOf(fw.packet.connectionUse, fw.packet.container)
 	readErr := fw.packet.connectionUse.Err
 	switch {
-	case readErr != nil && !errors.Is(readErr, cnm.Unsupported):
+	case readErr != nil && !errors.Is(readErr, cnm.Unsupported): // Unsupported means that the kernel enforces no limit
 		what := fmt.Sprintf("the container may be at its connection limit: %v", readErr)
 		fw.trace.doubt(diag.PlaceHost, what, "")
 	case usage.Limit > 0 && usage.Open >= usage.Limit:

@@ -80,7 +80,7 @@ const adviceListStopped = "list the stopped containers too: dnet compose ps --al
 // findDeparture returns the latest matching record of a container that left a network. For another host's request, it
 // considers only cluster networks.
 func (s *snapshot) findDeparture(matches func(cnm.Departure) bool) (cnm.Departure, bool) {
-	if s.options.Engine == nil {
+	if s.options.Engine == nil { // as in the trace of a packet that another host sends here
 		return cnm.Departure{}, false
 	}
 	for _, departure := range s.options.Engine.Inside().Departures() {

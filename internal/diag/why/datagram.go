@@ -20,6 +20,7 @@ func (an annotator) noteLongDatagrams(e engine.Inside) {
 	}
 
 	published := an.packet.servicePacket
+	// Own lists the ready backends on this host.
 	hasRemoteBackends := published != nil && diag.ReadyBackends(published.service) > len(published.service.Own)
 
 	var mtu int // stays zero if no limit is known

@@ -42,6 +42,8 @@ func (w *walk) followDockerPort(mechanism portMechanism) {
 		w.packet.inLink = "" // the proxy is a host process
 	}
 
+	// The container sees the host's address on Docker's bridge: the proxy connects from it, and NAT replaces a loopback
+	// source with it.
 	route, _ := w.Machine.Host.Way(containerIP)
 	if proxied || w.packet.source.IsLoopback() {
 		w.packet.source = w.HostAddress(route.Link, containerIP.Is6())

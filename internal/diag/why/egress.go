@@ -26,7 +26,7 @@ func (pc policyCheck) checkEgress() bool {
 		pc.trace.addStep(where, what, rule, pass)
 	case verdict.Allowed && verdict.By != "":
 		pc.trace.addStep(where, "its egress policies allow the packet", rule, pass)
-	case verdict.Allowed:
+	case verdict.Allowed: // although no policy names the destination
 		pc.trace.pass(where, "egress policies always allow the daemon's DNS server")
 	default:
 		what := fmt.Sprintf("no egress policy allows %s on %s, and it has not resolved an allowed name to that address",
@@ -73,6 +73,7 @@ func (pc policyCheck) handleEgressDenial(
 	verdict cnm.EgressVerdict, what string, formatDestination destinationFormatter,
 ) bool {
 	if len(verdict.Policies) == 0 {
+		// No policy selects the sender yet, but one may do so once its labels are known.
 		pc.trace.drop(pc.packet.describeSender(), "it connects nowhere until its runtime reports its labels",
 			"if this persists, find the cause: dnet doctor")
 		return false

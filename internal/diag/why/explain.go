@@ -8,6 +8,13 @@
 //
 // A runtime bridge is a bridge that the container runtime manages itself, such as docker0. A container's interface on
 // it is described by Sandbox.Runtime.Uplink.
+//
+// These lookups of [diag.Scene] occur throughout:
+//   - Holder(address) is the endpoint of the local container that has the address, or nil.
+//   - Members[sandboxID] lists a container's endpoints, and Bridges[link] is the dnet network that has that bridge.
+//   - Intent and LinkIntent find one of dnet's own firewall rules.
+//   - Machine.Host.Way(address) is the route in the host's main table.
+//   - SharedOnly is true if the question comes from another host; see [AnswerShared].
 package why
 
 import (
@@ -150,6 +157,7 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 	dialed := netip.AddrPortFrom(w.packet.destination, w.packet.port) // before any DNAT
 	if resolved {
 		out.Address = w.packet.destination.String()
+		// The test from outside is on by default, unlike the source's own test connections below.
 		testFromOutside := !q.sharedOnly && (q.Connect == nil || *q.Connect)
 		w.tracePath(ctx, o, testFromOutside)
 	}
@@ -197,13 +205,16 @@ func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bo
 	w.floating = e.FloatingAddresses()
 	w.hostID = e.ID()
 
+	// Each of these returns false if it has ended the trace.
 	if w.checkAccessSandbox() && w.translateIfVIP(e) && w.inside().checkSender(ctx) {
 		w.sendPacket()
 	}
 
+	// The remaining steps run even after a drop. Each does nothing unless it applies to the trace so far.
 	w.verifyArrival(ctx, e)
 	w.annotate().doubtSourceRule(dialed.Addr())
 	w.inside().checkListeners(ctx)
+
 	remote := &remoteCheck{state: w.state}
 	if w.trace.remote != nil {
 		remote.followToHost(ctx, o)
@@ -314,7 +325,7 @@ func (w *walk) traceOnSourceHost(ctx context.Context, q question, source contain
 	if clusterStore.Restricted(source.host) { // a worker is not trusted, and the user may paste the advice into a shell
 		out.Next = relayedAdvice(out.Next)
 	}
-	if out.Next != "" && out.Next != diag.DoctorThere {
+	if out.Next != "" && out.Next != diag.DoctorThere { // DoctorThere already says "on that host"
 		out.Next = fmt.Sprintf("on host %q, %s", w.hostName(source.host), out.Next)
 	}
 	return out, nil

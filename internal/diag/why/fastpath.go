@@ -59,7 +59,8 @@ func (fp fastPathCheck) noteRoutedPath(ctx context.Context, e engine.Inside) {
 	}
 
 	toContainerOrService := fp.trace.receiver != nil || fp.packet.isForServicePort()
-	toOutside := !toContainerOrService && fp.trace.remote == nil && fp.packet.outLinkBeforeDNAT != ""
+	routedOnward := fp.packet.outLinkBeforeDNAT != "" // neither bridged nor addressed to the host
+	toOutside := !toContainerOrService && fp.trace.remote == nil && routedOnward
 
 	var externalLink string
 	var containerIP netip.Addr
@@ -94,7 +95,7 @@ func (fp fastPathCheck) skipsBridge(ctx context.Context, e engine.Inside, contai
 	}
 
 	bridge := fastPaths[fp.bridgeOf(ep)]
-	bridgeIsFast := bridge.Direct && !bridge.Damaged
+	bridgeIsFast := bridge.Direct && !bridge.Damaged // Direct lets frames skip the bridge's transmit queue
 	return bridgeIsFast && fp.whyEndpointIsSlow("the container", fastPaths, ep, containerIP) == nil
 }
 
@@ -119,6 +120,7 @@ func (fp fastPathCheck) whyNoFastPath(crossing bridgeCrossing, fastPaths map[str
 		return fp.whyEndpointIsSlow("the receiver", fastPaths, receiver, crossing.destination)
 	}
 
+	// The receiver is not on this bridge, so the packet takes the network's tunnel, if there is one.
 	for _, part := range fp.Records.Parts(n.Owner()) {
 		if i := slices.IndexFunc(part.Links, func(l netstate.Link) bool { return l.Kind == netstate.VXLAN }); i >= 0 {
 			return fp.whyLinkIsSlow("the tunnel", fastPaths, part.Links[i].Name, netip.Addr{})
@@ -167,6 +169,7 @@ func (fp fastPathCheck) whyLinkIsSlow(
 		return nil
 	}
 
+	// The link has no fast path for the address. Look for the reason in the desired state.
 	forbidsFastPath := func(rule netstate.Intent) bool { return rule.Clearance() == netstate.ClearNothing }
 	for _, owner := range owners {
 		for _, part := range fp.Records.Parts(owner) {

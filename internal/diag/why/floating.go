@@ -55,6 +55,7 @@ func (w *walk) checkFloatingAddress() bool {
 	case published && diag.ReadyBackends(service) == 0:
 		w.dropWithoutBackend(where, fmt.Sprintf("%s for service %q", holder, service.Service), service)
 	default:
+		// Another host holds the address.
 		w.trace.outcome.certainty = untraceable
 		w.trace.advice = fmt.Sprintf("follow it on host %q, with outside as the source", diag.Plain(floating.Host))
 		w.trace.note(where, holder+", whose firewall this command does not check")

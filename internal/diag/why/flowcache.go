@@ -75,7 +75,7 @@ func (fp fastPathCheck) whyFlowIsNotCached(
 	}
 
 	toRemoteBackend := fp.packet.isForServicePort() && fp.trace.receiver == nil
-	if toRemoteBackend {
+	if toRemoteBackend { // no local container takes part, so there is no port to check
 		return nil
 	}
 	return errors.New("the container's traffic passes another program's bridge")

@@ -39,6 +39,7 @@ func (fw firewallCheck) checkForwardRules(out string) bool {
 		return false
 	}
 
+	// An Allow rule for this pair of links overrides both the source's Confine rule and the destination's Inbound rule.
 	allowRule, linkIsAllowed := fw.findAllowRule(fw.packet.inLink, out)
 	if rule, ok := fw.LinkIntent(netstate.Confine, fw.packet.inLink, ipv6); ok && !linkIsAllowed {
 		fw.trace.dropByRule(diag.PlaceHost, "the source network allows no egress", rule.String(),
@@ -47,7 +48,7 @@ func (fw firewallCheck) checkForwardRules(out string) bool {
 	}
 
 	inbound, hasInboundRule := fw.LinkIntent(netstate.Inbound, out, ipv6)
-	if !hasInboundRule {
+	if !hasInboundRule { // out is not one of dnet's bridges, or its network is not filtered
 		if fw.dropIfTransit(out) {
 			return false
 		}
@@ -101,7 +102,7 @@ func (fw firewallCheck) dropIfTransit(out string) bool {
 // of the container's network. The result is "" if there is no advice.
 func (fw firewallCheck) accessAdvice(policy netstate.Policy) string {
 	ep := fw.Holder(fw.packet.destination)
-	if ep == nil || fw.packet.port == 0 {
+	if ep == nil || fw.packet.port == 0 { // ICMP has no port to publish
 		return ""
 	}
 
@@ -110,7 +111,7 @@ func (fw firewallCheck) accessAdvice(policy netstate.Policy) string {
 	switch {
 	case n == nil || receiver == nil:
 		return ""
-	case fw.packet.container != nil:
+	case fw.packet.container != nil: // the sender is a container
 		return "connect both to one network: " + connectCommand(n.Name, fw.packet.container.Called())
 	case policy == netstate.Nothing:
 		return "only containers on the same internal network can reach it"

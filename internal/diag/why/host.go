@@ -60,7 +60,9 @@ func (w *walk) followUserlandProxy(binding *cnm.PortBinding, ep *cnm.Endpoint) {
 	w.trace.translate(diag.PlaceHost, what)
 	w.policies().inheritForBinding(binding, ep)
 
-	if !w.packet.source.IsLoopback() { // policies judge the original client, not the proxy
+	// Policies judge the original client, not the proxy. A loopback client is the exception: it counts as the bridge's
+	// address, which becomes the source below.
+	if !w.packet.source.IsLoopback() {
 		w.packet.proxyClient = &sender{address: w.packet.source}
 	}
 
@@ -101,6 +103,8 @@ func (w *walk) dropAtClosedPort(target netip.AddrPort) {
 func (w *walk) routePacket() {
 	route, found := w.hostRoute()
 	w.trace.routeTaken = route
+
+	// These causes come first, because they say more than "no route".
 	if w.dropIfUnreachableOverlay(route.Link) || !w.checkRuntimeBridge(w.receiverOnRuntimeBridge()) {
 		return
 	}
@@ -138,7 +142,7 @@ func (w *walk) dropIfRouteMissesContainer(out string) bool {
 
 	missingAddress := w.describeMissingAddress()
 	advice := adviseContainerSource(network)
-	if missingAddress == "" {
+	if missingAddress == "" { // the host is on the network, so it should have a route there
 		advice = "check the network's bridge and routes: dnet doctor"
 	}
 	what := fmt.Sprintf("its route to %s goes through link %q, not to network %q%s",
@@ -215,6 +219,7 @@ func (w *walk) sendOnLink(out string) {
 	}
 
 	if w.Bridges[out] != nil || w.receiverOnRuntimeBridge() != nil {
+		// A routing rule may divert the packet from that bridge. checkKernelRoutes asks the kernel later.
 		w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.destination)
 	}
 	if ep := w.Holder(w.packet.destination); ep != nil {
@@ -271,7 +276,7 @@ func (w *walk) reachEndpoint(ep *cnm.Endpoint, from sender) {
 // applySNAT applies source NAT to a packet that leaves on the link out, as our postrouting rules would. The first case
 // that matches wins: a loopback source, hairpin NAT on a runtime's bridge or on ours, and the network's masquerading.
 func (w *walk) applySNAT(out string) {
-	if !w.packet.source.IsValid() {
+	if !w.packet.source.IsValid() { // an unspecified outside client, which none of the cases matches
 		return
 	}
 
@@ -303,7 +308,7 @@ func (w *walk) applySNAT(out string) {
 		return rule.Kind == netstate.Hairpin && rule.Link == out && rule.Prefix.Contains(w.packet.source)
 	})
 	if returnsToSourceNetwork {
-		if w.packet.afterDNAT {
+		if w.packet.afterDNAT { // other traffic that stays on the bridge keeps its source
 			rewriteSource(linkAddress,
 				"it returns to its source network, so replies must pass through the host (hairpin NAT)", hairpin)
 		}

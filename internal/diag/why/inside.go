@@ -77,6 +77,8 @@ func (c containerCheck) checkSender(ctx context.Context) bool {
 	}
 
 	p := c.chainPacket("", link.Name)
+
+	// The packet has no source yet unless the user gave one, so fall back on an address of the link.
 	isUsableSource := func(a netip.Prefix) bool {
 		return a.Addr().Is6() == p.IPv6 && a.Addr().IsGlobalUnicast()
 	}
@@ -118,12 +120,14 @@ func (c containerCheck) checkReceiver(ctx context.Context) bool {
 // itself, such as a VPN's. For a port that Docker publishes, it also reports a missing route for replies.
 func (c containerCheck) doubtReplyRoute(f filter, namespace survey.Space) {
 	client := cmp.Or(c.packet.source, diag.Anywhere()) // an arbitrary outside address, if the source is unknown
+	// There is no route to check for a client of the other IP family, or for the container itself.
 	if client.Is4() != c.packet.destination.Is4() || namespace.Local(client) {
 		return
 	}
 
 	replyRoute, err := survey.RouteOf(c.trace.receiver.NamespacePath(), "", c.packet.destination, client)
 	if err != nil || replyRoute.Link == diag.LinkWith(namespace, c.packet.destination) {
+		// The route is unknown, or the replies leave by the link on which the packet came.
 		return
 	}
 

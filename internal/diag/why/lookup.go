@@ -35,6 +35,7 @@ func (l nameLookup) resolveSource(ctx context.Context, from string) (container, 
 	l.packet.from = placeContainer
 	l.packet.container = source.sandbox
 	if l.packet.container.Namespace.Kind == cnm.HostNamespace {
+		// A container with host networking sends as a host process does.
 		l.packet.from = diag.PlaceHost
 	}
 	return source, nil
@@ -139,7 +140,7 @@ func (l nameLookup) applyHostAccess(to string) {
 	l.trace.translate(diag.PlaceHost, what)
 	l.packet.from = placeContainer
 	l.packet.container = sb
-	l.packet.source = netip.Addr{}
+	l.packet.source = netip.Addr{} // the walk fills in the sandbox's address
 }
 
 // isOnNetworksOf reports whether a destination, given as an address or a name, is on one of the sandbox's networks.
@@ -232,6 +233,8 @@ func (l nameLookup) resolveHost() bool {
 	case diag.PlaceOutside:
 		l.packet.destination = l.HostAddress(anyExternalLink, ipv6)
 		if !l.packet.destination.IsValid() {
+			// The host has only the other family. That suits a client without a given address; for any other client,
+			// checkSameFamily reports the mismatch.
 			l.packet.destination = l.HostAddress(anyExternalLink, !ipv6)
 		}
 	default:
@@ -269,8 +272,9 @@ func (l nameLookup) hostAddressFor(sb *cnm.Sandbox) netip.Addr {
 		for _, containerAddress := range diag.AddressesOf(ep) {
 			link := l.bridgeOf(ep)
 			if n := l.Networks[ep.NetworkID]; n != nil && link == "" {
-				link = l.shimOf(n)
+				link = l.shimOf(n) // the host's own link on a macvlan or ipvlan network
 			}
+			// Without a bridge or a shim, link is empty, and HostAddress searches the host's external links.
 			address := l.HostAddress(link, containerAddress.Addr().Is6())
 			if address.IsValid() && l.packet.matchesFamily(address) {
 				return address

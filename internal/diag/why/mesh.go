@@ -123,7 +123,7 @@ func (rc *remoteCheck) followToBackendHost(
 	case report == nil:
 		rc.trace.doubt(fmt.Sprintf("host %q", hostName),
 			"its daemon did not report whether its firewall and policies allow the packet", "")
-	case report.Unsure || report.Unheard:
+	case report.Unsure || report.Unheard: // a step there may drop the packet, or no process listens
 		rc.addRemoteSteps(hostName, report.Steps[:min(len(report.Steps), maxSteps)], noVerdict)
 		rc.trace.advice = diag.DoctorThere
 		rc.mergeOutcome(report)
@@ -137,6 +137,7 @@ func (rc *remoteCheck) connectFromOutside(
 	ctx context.Context, e engine.Inside, client netip.Addr, target netip.AddrPort,
 ) {
 	clusterState := diag.ClusterStateOf(e)
+	// The request to the other host names only a port, so target must be at the address that this host advertises.
 	if len(clusterState.Peers) == 0 || rc.packet.protocol != netstate.TCP || target.Addr() != e.Self().Address {
 		return
 	}
@@ -148,6 +149,7 @@ func (rc *remoteCheck) connectFromOutside(
 		clusterState.Peers = clusterState.Peers[i : i+1] // ask only that host
 	}
 
+	// The request names a service's port in the field Connect, and a container's port in the field Port.
 	const hostsToAsk = 1
 	var attempts []diag.Attempt
 	if rc.packet.isForServicePort() {
@@ -158,7 +160,7 @@ func (rc *remoteCheck) connectFromOutside(
 		attempts = clusterState.AskClients(ctx, e, target.Addr(), diag.HostQuestion{Port: target.Port()}, hostsToAsk)
 	}
 
-	if len(attempts) == 0 || attempts[0].Tried == 0 {
+	if len(attempts) == 0 || attempts[0].Tried == 0 { // an older release answers without connecting
 		rc.trace.note(diag.PlaceOutside,
 			"a firewall in front of this host would go unnoticed: no other host played an outside client")
 		return

@@ -100,6 +100,8 @@ func (l nameLookup) takeAnswer(ctx context.Context, name string, answer engine.R
 	}
 
 	sb := l.packet.container
+	// Runtime.Namespace is set once Docker has reported the container's start. Serving is true if dnet's own DNS server
+	// runs in the container.
 	asksDockerDNS := isDockerContainer(sb) && sb.Runtime.Namespace != "" && !answer.Serving
 	if asksDockerDNS {
 		return l.confirmWithDocker(ctx, name)
@@ -149,7 +151,7 @@ func (l nameLookup) tryHostsFile(hosts []byte, name string, dnsAddresses []netip
 		}
 	}
 
-	if !found.IsValid() || slices.Contains(dnsAddresses, found) {
+	if !found.IsValid() || slices.Contains(dnsAddresses, found) { // if DNS agrees, the caller reports its answer
 		return false
 	}
 

@@ -17,6 +17,7 @@ func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte)
 	e := l.options.Engine.Inside()
 	namespace := l.packet.container.NamespacePath()
 	if namespace == "" || hasEgressPolicy(e.View(), l.packet.container) {
+		// The test needs a namespace to send from, and an egress policy may block the query on purpose.
 		return true
 	}
 	if obstacle := l.options.StaleServers(ctx, l.packet.container, resolvConf); obstacle.What != "" {
@@ -29,12 +30,12 @@ func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte)
 
 	containerServers := customServers(resolvConf)
 	if containerServers == nil {
-		containerServers = l.ChosenServers(e, l.packet.container)
+		containerServers = l.ChosenServers(e, l.packet.container) // set with --dns
 	}
 	servers := containerServers
 	usesHostServers := len(containerServers) == 0
 	if usesHostServers {
-		namespace = e.HostNamespace()
+		namespace = e.HostNamespace()        // the host queries its own servers for the container
 		servers, _ = l.options.NameServers() // doctor reports the error
 	}
 
@@ -46,6 +47,7 @@ func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte)
 		return true
 	}
 
+	// No server has answered. If they are the container's own, look for a rule or route that blocks them.
 	if obstacle := BlockedServers(l.Scene, l.options, l.packet.container, containerServers); obstacle.What != "" {
 		l.trace.drop(l.packet.describeSender(), obstacle.What, obstacle.Fix)
 		return false
@@ -59,7 +61,7 @@ func (l nameLookup) checkUpstreamServers(ctx context.Context, resolvConf []byte)
 // testDockerResolver adds a step if a Docker container, whose upstream servers are unknown, cannot resolve the test
 // query that the host has resolved.
 func (l nameLookup) testDockerResolver(ctx context.Context, resolvConf []byte) {
-	upstreamIsKnown := len(diag.InheritedServers(resolvConf)) > 0
+	upstreamIsKnown := len(diag.InheritedServers(resolvConf)) > 0 // then StaleServers has checked them
 	if !isDockerContainer(l.packet.container) || upstreamIsKnown {
 		return
 	}

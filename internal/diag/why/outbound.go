@@ -40,11 +40,12 @@ func (oc outboundCheck) locateQueryLoss(
 		}, true
 	}
 
+	// replyAddress is where conntrack expects the reply: the query's source after any SNAT.
 	replyAddress, replied, err := survey.ReplyTo(ctx, e.HostNamespace(), query.From, query.To)
 	bypassesHost := oc.packet.inLink == "" // as on a macvlan network
 	tracked := replyAddress.IsValid()
 	lacksSNAT := replyAddress == query.From.Addr()
-	fromDockerBridge := oc.Bridges[oc.packet.inLink] == nil
+	fromDockerBridge := oc.Bridges[oc.packet.inLink] == nil // Bridges has only dnet's own
 
 	switch {
 	case err != nil || bypassesHost:
@@ -96,7 +97,7 @@ func (oc outboundCheck) checkGatewayARP(e engine.Inside) bool {
 
 	source := oc.HostAddress(route.Link, forIPv4)
 	mac, err := survey.Claimant(e.HostNamespace(), route.Link, source, route.Gateway, nil, diag.ProbeTime)
-	if err != nil || !mac.IsZero() {
+	if err != nil || !mac.IsZero() { // no ARP request could be sent, or the gateway has answered
 		return true
 	}
 
@@ -109,7 +110,7 @@ func (oc outboundCheck) checkGatewayARP(e engine.Inside) bool {
 // gateway must answer ARP. A sending container must also get a reply from an outside name server that answers the host.
 func (oc outboundCheck) confirmOutbound(ctx context.Context, o diag.Options) {
 	e := o.Engine.Inside()
-	if oc.trace.outcome.end != leftHost || oc.SharedOnly {
+	if oc.trace.outcome.end != leftHost || oc.SharedOnly { // skip the tests for another host's question
 		return
 	}
 	if !oc.checkGatewayARP(e) {
@@ -123,7 +124,7 @@ func (oc outboundCheck) confirmOutbound(ctx context.Context, o diag.Options) {
 
 	servers, walks := oc.serversOnSamePath(ctx, o)
 	server := diag.FirstAnswering(ctx, e, servers)
-	if !server.IsValid() {
+	if !server.IsValid() { // no server answers the host, so the container's query would prove nothing
 		return
 	}
 
@@ -152,11 +153,14 @@ func (oc outboundCheck) serversOnSamePath(ctx context.Context, o diag.Options) (
 	for _, server := range oc.OutsideServers(o) {
 		w := newQueryWalk(oc.Scene, o, oc.packet.container, server)
 		walks[server] = w
-		meantToReach := oc.packet.matchesFamily(server) && w.exitKey(o.Engine.View()) != ""
-		if meantToReach && w.inside().checkSender(ctx) {
-			w.sendPacket()
+		if !oc.packet.matchesFamily(server) || w.mayBeCutOffOnPurpose(o.Engine.View()) {
+			continue
+		}
+		if !w.inside().checkSender(ctx) { // the container's own firewall or VPN takes the query
+			continue
 		}
 
+		w.sendPacket()
 		sameLinks := w.packet.inLink == oc.packet.inLink && w.trace.routeTaken.Link == oc.trace.routeTaken.Link
 		if w.trace.outcome.end == leftHost && sameLinks {
 			servers = append(servers, server)

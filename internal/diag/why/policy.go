@@ -81,7 +81,7 @@ func (pc policyCheck) checkPolicies(policyNumbers []uint32, ep *cnm.Endpoint, fr
 		}
 	}
 
-	if policyNumbers[0] == labelsPendingPolicy {
+	if policyNumbers[0] == labelsPendingPolicy { // the placeholder never comes with other policies of its network
 		pc.trace.drop(where, "it accepts no connections until its runtime reports its labels",
 			"if this persists, find the cause: dnet doctor")
 		return false
@@ -116,7 +116,8 @@ func (pc policyCheck) dropByPolicies(where string, policyNumbers []uint32, allow
 
 	pc.trace.addStep(where, what, strings.Join(names, ", "), drop)
 	pc.trace.advice = pc.advisePolicy(policyNumbers[0], from)
-	if !from.address.IsValid() {
+	if !from.address.IsValid() { // a policy may well allow the real client, so suggest no new one
+		// asked is empty unless this host traces a question of the user.
 		target := cmp.Or(pc.packet.asked,
 			targetText(pc.packet.destination.String(), pc.packet.port, pc.packet.protocol))
 		pc.trace.advice = "retry with the source address: " + shellcmd.Line("dnet why ADDRESS", target)
@@ -342,7 +343,7 @@ func (pc policyCheck) checkProxyFilter() bool {
 
 	var rules []netstate.Intent
 	for _, sb := range pc.Records.Sandboxes {
-		if len(sb.Runtime.Published) > 0 && pc.Filtered {
+		if len(sb.Runtime.Published) > 0 && pc.Filtered { // without a firewall backend, no rule is enforced
 			for _, part := range pc.Records.Parts(sb.Owner()) {
 				rules = append(rules, part.Intents...)
 			}

@@ -17,6 +17,7 @@ func (w *walk) followServiceProxy(service engine.PublishedService) {
 		return
 	}
 
+	// Ask what the proxy would do with this client. "::" stands for a client whose address is unknown.
 	relay := service.Relay(cmp.Or(w.packet.source, netip.IPv6Unspecified()))
 	if relay.Refusal != 0 {
 		reason, advice := diag.ProxyRefusal(relay.Refusal, service)
@@ -35,7 +36,7 @@ func (w *walk) followServiceProxy(service engine.PublishedService) {
 	w.packet.destination = relay.Target.Addr()
 	w.packet.port = relay.Target.Port()
 
-	if relay.Direct {
+	if relay.Direct { // to a local backend, whose policies judge the original client
 		route, _ := w.Machine.Host.Way(w.packet.destination)
 		w.packet.proxyClient = &sender{address: w.packet.source}
 		w.packet.source = w.HostAddress(route.Link, forIPv4)

@@ -12,22 +12,33 @@ import (
 )
 
 // BlockedServers checks whether the host blocks a container's queries to all the given name servers. If so, it returns
-// the obstacle for the first server, and otherwise the zero Obstacle.
+// the obstacle for the first server, and otherwise the zero Obstacle. The queries are only simulated.
+//
+// A server counts as blocked only if the simulation drops the query on its way. A server that is not examined counts as
+// reachable, and one reachable server is enough.
 func BlockedServers(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, servers []netip.Addr) (first diag.Obstacle) {
 	for _, server := range servers {
 		w := newQueryWalk(s, o, sb, server)
 		_, onDnetNetwork := w.networkContaining(server)
-		isOutside := !onDnetNetwork && server.IsGlobalUnicast()
-		meantToReach := isOutside && w.exitKey(o.Engine.View()) != ""
-		if meantToReach {
-			w.sendPacket()
-		}
-
-		// A closed host port proves nothing: this walk does not know the ports that services publish.
-		obstacle := w.trace.firstObstacle()
-		if obstacle.What == "" || w.trace.outcome.noListener() {
+		if onDnetNetwork || !server.IsGlobalUnicast() {
+			// Only outside servers are examined: this walk does not follow VIPs, or packets to other hosts' containers.
 			return diag.Obstacle{}
 		}
+		if w.mayBeCutOffOnPurpose(o.Engine.View()) { // then a drop is not a fault
+			return diag.Obstacle{}
+		}
+
+		w.sendPacket()
+		obstacle := w.trace.firstObstacle()
+		if obstacle.What == "" { // nothing drops the query
+			return diag.Obstacle{}
+		}
+		if w.trace.outcome.noListener() {
+			// A closed host port proves nothing: this walk does not know the ports that services publish.
+			return diag.Obstacle{}
+		}
+
+		// This server is blocked. Keep its obstacle only if it is the first.
 		first = cmp.Or(first, diag.Obstacle{
 			What: fmt.Sprintf("its queries do not reach its name server %s: %s", server, obstacle.What),
 			Fix:  obstacle.Fix,
@@ -46,13 +57,18 @@ func newQueryWalk(s *diag.Scene, o diag.Options, sb *cnm.Sandbox, server netip.A
 	return w
 }
 
+// mayBeCutOffOnPurpose reports whether the sender is not expected to reach the destination, for example because of an
+// internal network or an egress policy.
+func (w *walk) mayBeCutOffOnPurpose(v *cnm.View) bool { return w.exitKey(v) == "" }
+
 // exitKey returns a key that is equal for containers whose packets to the destination leave the host in the same way:
 // by the same network or runtime bridge. It returns "" if the sender may be cut off on purpose, as by an internal
 // network or an egress policy.
 func (w *walk) exitKey(v *cnm.View) string {
 	sb := w.packet.container
-	isInfrastructure := isAccessSandbox(sb) || sb.Ingress
-	if isInfrastructure || !cnm.IsConfigured(sb) || hasEgressPolicy(v, sb) {
+	isInfrastructure := isAccessSandbox(sb) || sb.Ingress // a router, or a swarm's load balancer
+	mayLackRoutes := !cnm.IsConfigured(sb)                // Docker has not reported the container's start yet
+	if isInfrastructure || mayLackRoutes || hasEgressPolicy(v, sb) {
 		return ""
 	}
 
@@ -63,6 +79,7 @@ func (w *walk) exitKey(v *cnm.View) string {
 		return fmt.Sprint(sb.Namespace.Kind, " ", ep.NetworkID)
 	}
 
+	// No dnet network has a route, which leaves the runtime's own bridge, such as docker0.
 	for _, address := range sb.Runtime.Uplink.Addresses() {
 		route, _ := w.Machine.Host.Way(address)
 		if address.Is4() == w.packet.destination.Is4() {
@@ -130,7 +147,7 @@ func LostQuery(
 	// Simulate the query, to find a rule or route that drops it.
 	w.sendPacket()
 	if w.trace.outcome.passes() {
-		w.checkKernelRoutes(ctx, e)
+		w.checkKernelRoutes(ctx, e) // records a drop if the kernel routes the replies elsewhere
 	}
 	if cause = w.trace.firstObstacle(); cause.What != "" {
 		return cause, false

@@ -34,7 +34,7 @@ func Receive(ctx context.Context, o diag.Options, p diag.RemotePacket) diag.Arri
 			continue
 		}
 		w.trace.receiver = v.Sandbox(ep.SandboxID)
-		canCheckPolicies := p.Source.IsValid() && w.trace.receiver != nil
+		canCheckPolicies := p.Source.IsValid() && w.trace.receiver != nil // the sandbox may just have been removed
 		if canCheckPolicies && !w.policies().checkIngress(ep, sender{address: p.Source, neighbour: true}) {
 			return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.advice}
 		}
@@ -70,6 +70,8 @@ func (w *walk) inspectReceiver(ctx context.Context, o diag.Options, hostReport d
 		Full:    w.trace.advice == fixFullQueue,
 		Unsure:  hostReport.Unsure || w.trace.outcome.certainty != certain,
 	}
+
+	// The other host blames these chains if its pings get no answer.
 	hostChains, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains
 	report.Filters = slices.Concat(
 		droppingChains(where, containerChains, w.packet.destination),
@@ -100,6 +102,7 @@ func receiveForwarded(ctx context.Context, o diag.Options, p diag.RemotePacket) 
 		return w.reportForwarding(passes)
 	}
 
+	// A packet for a published service names no network, but the tunnel link on which it arrives, in Ingress.
 	service, published := o.Engine.Inside().PublishedAtAddress(p.Protocol, p.Port, p.Address)
 	forLocalBackend := published && p.Ingress != "" && len(service.Own) > 0
 	if !forLocalBackend {

@@ -43,7 +43,7 @@ func (rc *remoteCheck) followToHost(ctx context.Context, o diag.Options) {
 	network := rc.describeNetwork(rc.trace.remote.Network)
 	mtu := diag.PathMTU(o.Engine, rc.trace.senderEndpoint)
 	receiver := diag.PlaceOf(o.Engine, p.Network, p.Address)
-	if receiver == nil {
+	if receiver == nil { // no other host has an endpoint with that address any more
 		rc.dropAtUnusedAddress(p.Network)
 		return
 	}
@@ -103,6 +103,7 @@ func (rc *remoteCheck) explainUnansweredPing(
 			rc.trace.outcome.end = arrived
 		}
 		if suspectChains := reply.report.Filters; len(suspectChains) > 0 {
+			// These chains drop by default, and are blamed for the lost pings even if the tunnel answers.
 			rc.addRemoteSteps(reply.hostName, suspectChains, drop)
 			rc.trace.outcome.end = stopped
 			rc.trace.advice = diag.DoctorThere
@@ -157,6 +158,7 @@ func (rc *remoteCheck) followWithoutPing(ctx context.Context, o diag.Options, p 
 	if reply.report == nil && rc.dropIfHostIsOff(rc.Networks[p.Network], p.Host) {
 		return
 	}
+	// The tests between the hosts are incomplete if that host has not answered. The probe below decides then.
 	if reply.report != nil && isDisconnected(reply.reach) {
 		rc.dropAtBrokenTunnel(reply.reach)
 		return
@@ -371,7 +373,7 @@ func askReceiver(ctx context.Context, o diag.Options, p diag.RemotePacket) hostR
 // explainSilentTunnel looks for the reason why another host did not answer through the tunnel, if that has happened. It
 // inserts the reason before the first tunnel step that failed.
 func (rc *remoteCheck) explainSilentTunnel(ctx context.Context, o diag.Options) {
-	if rc.silentTunnel.host == "" || rc.SharedOnly {
+	if rc.silentTunnel.host == "" || rc.SharedOnly { // no tunnel was silent, or the question is another host's
 		return
 	}
 

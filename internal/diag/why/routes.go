@@ -39,7 +39,7 @@ func (w *walk) hostRoute() (survey.Route, bool) {
 
 	kernelRoute, err := survey.RouteOf(w.options.Engine.HostNamespace(), w.packet.inLink, source, w.packet.destination)
 	if err == nil {
-		return kernelRoute, kernelRoute.Link != ""
+		return kernelRoute, kernelRoute.Link != "" // Link is empty if the kernel would discard the packet
 	}
 	return mainRoute, found
 }
@@ -71,6 +71,7 @@ func (w *walk) checkRuntimeBridge(sb *cnm.Sandbox) bool {
 		inSubnet := slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Contains(address) })
 		return link.Up && link.Kind == string(netstate.Bridge) && inSubnet
 	}
+	// Without an address of the packet's IP family there, the container does not use the bridge.
 	if !address.IsValid() || slices.ContainsFunc(w.Machine.Host.Links, servesAddress) {
 		return true
 	}
@@ -98,6 +99,8 @@ func (w *walk) dropIfOnForeignBridge(route survey.Route) bool {
 		return false
 	}
 
+	// Look only for a subnet that overlaps by accident. dnet's bridges, Docker's gateway bridge and the host's uplink
+	// are meant to get the packet, and so is the bridge of a known container or of a DNAT target.
 	isExpectedLink := w.Bridges[link.Name] != nil || link.Name == cnm.GatewayNetwork ||
 		link.Name == w.DefaultLink(forIPv4)
 	toKnownContainer := w.receiverOnRuntimeBridge() != nil || w.Holder(w.packet.destination) != nil
@@ -107,7 +110,7 @@ func (w *walk) dropIfOnForeignBridge(route survey.Route) bool {
 
 	mac, err := survey.Claimant(w.options.Engine.HostNamespace(), link.Name, link.Addresses[i].Addr(),
 		w.packet.destination, nil, diag.ProbeTime)
-	if err != nil || !mac.IsZero() {
+	if err != nil || !mac.IsZero() { // no ARP request could be sent, or a machine has answered
 		return false
 	}
 

@@ -110,6 +110,7 @@ func (w *walk) dropWithoutBackend(where, what string, service engine.PublishedSe
 		advice = "list its backends: " + shellcmd.Line("dnet service inspect", service.Service+"."+service.Network.Name)
 	}
 
+	// An IPv6 client gets other advice if the service works only over IPv4. The wildcard selects its IPv4 backends.
 	overIPv4, _ := w.serviceAt(w.packet.protocol, w.packet.port, netip.IPv4Unspecified())
 	onlyIPv4 := !service.Network.EnableIPv6 || diag.ReadyBackends(overIPv4) > 0
 	if w.packet.destination.Is6() && onlyIPv4 {
@@ -191,7 +192,7 @@ func (w *walk) followPublishedService(service engine.PublishedService) {
 		w.trace.arrive(diag.PlaceHost,
 			fmt.Sprintf("%s: this host forwards it to one of %d backends on other hosts%s, which see %s",
 				what, readyBackends, describeRank(service.Rank), w.packet.sourceText()))
-	case service.PreferLocal:
+	case service.PreferLocal: // as the default case, but all the counted backends are on this host
 		w.translateToLocalBackend(service)
 		w.trace.translate(diag.PlaceHost,
 			fmt.Sprintf("%s: each connection goes to one of its %d backends%s; the path to one follows",
@@ -224,7 +225,7 @@ func (w *walk) translateToLocalBackend(service engine.PublishedService) *cnm.End
 // saveMissingBackends saves in the trace why a service has no ready backend: the backends that are not ready or, if it
 // has none at all, the one that left last. explainUnready and explainGone later turn these into steps.
 func (w *walk) saveMissingBackends(networkID, service string) {
-	if w.options.Engine == nil {
+	if w.options.Engine == nil { // as in the trace of a packet that another host sends here
 		return
 	}
 

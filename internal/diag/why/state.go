@@ -160,7 +160,7 @@ func mechanismOf(binding cnm.PortBinding) portMechanism {
 // and the endpoint that owns the binding. It returns nils if there is none.
 func (s state) findBinding(mechanism portMechanism) (*cnm.PortBinding, *cnm.Endpoint) {
 	for _, ep := range s.Records.Endpoints {
-		if ep.SandboxID == "" {
+		if ep.SandboxID == "" { // no container has joined the endpoint
 			continue
 		}
 
@@ -224,7 +224,7 @@ func (s state) advisePublishedPort() string {
 	for _, binding := range ep.Published {
 		inRange := binding.Port <= s.packet.port && s.packet.port <= max(binding.Port, binding.PortEnd)
 		matchesPort := inRange && netstate.Protocol(binding.Protocol) == s.packet.protocol
-		if !matchesPort || binding.HostIP.IsLoopback() {
+		if !matchesPort || binding.HostIP.IsLoopback() { // only the host itself can use a loopback binding
 			continue
 		}
 

@@ -56,7 +56,7 @@ func (an annotator) traceOtherAddresses(ctx context.Context, q question, failed 
 		if an.trace.firstBackend.IsValid() {
 			what = fmt.Sprintf("the backend at %s fails: %s", address, other.Steps[i].What)
 		}
-		if !testsFailed {
+		if !testsFailed { // no test connection confirms the fault
 			what = "cannot tell: " + what
 		}
 

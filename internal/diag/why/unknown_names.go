@@ -20,6 +20,7 @@ func (l nameLookup) explainUnknownName(ctx context.Context, name string, resolvC
 	if l.dropIfNameIsWithheld(name) || l.dropIfNameIsGone(name) || l.dropIfNameOnOtherNetwork(name) {
 		return
 	}
+	// A name without a dot more likely means a container, and is left to dropIfUnknownBareName.
 	if strings.Contains(name, ".") && l.dropIfOnlyInternal(name, customServers(resolvConf)) {
 		return
 	}
@@ -160,6 +161,7 @@ func (l nameLookup) dropIfOnlyInternal(name string, resolvConfServers []netip.Ad
 	}
 	servers := slices.Concat(resolvConfServers, l.ChosenServers(l.options.Engine.Inside(), l.packet.container))
 	onRuntimeBridge := len(l.packet.container.Runtime.Uplink.Addresses()) > 0 // which may lead outside
+	// networkNames is empty if the sender has no network that the answer may mention.
 	if len(networkNames) == 0 || onRuntimeBridge || slices.ContainsFunc(servers, isReachable) {
 		return false
 	}
@@ -182,6 +184,7 @@ func (l nameLookup) dropIfUnknownBareName(ctx context.Context, name string, reso
 		return false
 	}
 
+	// For another host's question no query is sent, and the name counts as unknown.
 	if servers := diag.ServersIn(resolvConf); len(servers) > 0 && !l.SharedOnly {
 		// An error gives the client no address either.
 		addresses, _ := l.lookUpInDomains(ctx, servers[0], name, resolvconf.Parse(resolvConf).Search)

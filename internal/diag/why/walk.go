@@ -56,20 +56,21 @@ func (w *walk) sendFromContainer() {
 		return
 	}
 
+	// Unless the user gave a source address, take the endpoint's first one in the destination's IP family.
 	for _, prefix := range diag.AddressesOf(ep) {
 		if !w.packet.source.IsValid() && prefix.Addr().Is4() == w.packet.destination.Is4() {
 			w.packet.source = prefix.Addr()
 		}
 	}
 	if link := w.macvlanLink(ep); link.Name != "" {
-		w.sendThroughParent(ep, link, hop)
+		w.sendThroughParent(ep, link, hop) // macvlan and ipvlan networks have no policies
 		return
 	}
 
 	if !w.policies().checkEgress() {
 		return
 	}
-	if !hop.IsValid() {
+	if !hop.IsValid() { // the route has no gateway
 		w.sendWithinNetwork(ep)
 		return
 	}
@@ -100,6 +101,7 @@ func (w *walk) sendWithoutNetworkRoute() {
 	cause := w.whyNoRoute()
 	advice := w.packet.adviseRoutedNetwork()
 	if w.packet.destination.Is6() && slices.ContainsFunc(w.Members[w.packet.container.ID], w.LacksGateway6) {
+		// The container has IPv6, but Docker's gateway bridge, which provides its default route, has none.
 		cause, advice = w.GatewayWithoutIPv6(w.packet.container)
 	}
 	what := fmt.Sprintf("it has no route to %s: %s", w.packet.destination, cause)
@@ -183,6 +185,7 @@ func (w *walk) sendWithinNetwork(ep *cnm.Endpoint) {
 
 	receiver := w.Holder(w.packet.destination)
 	tunnelEnd := w.tunnelTo(ep.NetworkID, w.packet.destination)
+	// Both a forwarding entry and the cluster's record of the remote endpoint (PlaceOf) must exist.
 	onOtherHost := receiver == nil && tunnelEnd.IsValid() &&
 		diag.PlaceOf(w.options.Engine, ep.NetworkID, w.packet.destination) != nil
 	if onOtherHost {
@@ -210,6 +213,9 @@ func (w *walk) sendWithinNetwork(ep *cnm.Endpoint) {
 func (w *walk) crossBridge(ep, receiver *cnm.Endpoint) {
 	bridge := w.bridgeOf(ep)
 	network := w.describeNetwork(ep.NetworkID)
+
+	// A network isolates its containers either by a firewall rule, which spares published ports, or by the kernel's
+	// isolation of bridge ports.
 	if isolate, found := w.LinkIntent(netstate.Isolate, w.PortOf(receiver).Name, forIPv4); found {
 		w.trace.dropByRule(network, "its containers can reach only each other's published ports", isolate.String(),
 			cmp.Or(w.advisePublishedPort(), "connect both to another network"))
@@ -217,6 +223,7 @@ func (w *walk) crossBridge(ep, receiver *cnm.Endpoint) {
 	}
 
 	if w.PortOf(ep).Isolated && w.PortOf(receiver).Isolated {
+		// The bridge itself drops the frame. The step names the firewall rule that stands for the same setting.
 		rule := netstate.Intent{Kind: netstate.Separate, Link: bridge}
 		w.trace.dropByRule(network,
 			"its containers are isolated from each other (com.docker.network.bridge.enable_icc is false)",
@@ -244,7 +251,7 @@ func (w *walk) sendFromHost() {
 		w.packet.source = w.packet.destination
 	case !toItself:
 		route, found := w.hostRoute()
-		if w.dropIfUnreachableOverlay(route.Link) {
+		if w.dropIfUnreachableOverlay(route.Link) { // first, because it says more than "no route"
 			return
 		}
 		if !found {
@@ -268,7 +275,7 @@ func (w *walk) sendFromOutside() {
 		}
 	}
 
-	w.packet.inLink = diag.OtherLink
+	w.packet.inLink = diag.OtherLink // the placeholder for an unknown external link
 	what := "sends to the host"
 	if w.packet.source.IsValid() {
 		if returnRoute, found := w.Machine.Host.Way(w.packet.source); found {
@@ -398,6 +405,7 @@ func (w *walk) checkAccessSandbox() bool {
 		return true
 	}
 
+	// The host's address on a network lies within that network's subnet, so rule it out first.
 	toHostAddress := slices.ContainsFunc(w.Records.Networks, func(n *cnm.Network) bool {
 		return slices.Contains(n.HostAddresses(), w.packet.destination)
 	})
