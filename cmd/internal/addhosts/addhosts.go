@@ -86,7 +86,7 @@ func Run(ctx context.Context, o Options) error {
 	return o.verifyTunnels(ctx, f, p)
 }
 
-// printPlan prints the plan, host by host.
+// printPlan prints the plan, host by host. It mentions a host of f.others only if that host has steps.
 func (o Options) printPlan(f *fleet, p plan) {
 	for _, h := range f.allHosts() {
 		steps := p.stepsOn(h)

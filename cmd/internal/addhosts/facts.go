@@ -77,7 +77,8 @@ type linkAddress struct {
 	link    string
 }
 
-// parseFacts reads lines of a key and a value. If a key that takes one value is repeated, the first value counts.
+// parseFacts reads lines of a key and a value. If a key that takes one value is repeated, the first nonempty
+// value counts.
 func parseFacts(text string) facts {
 	values := make(map[string][]string)
 	for line := range strings.Lines(text) {

@@ -49,10 +49,10 @@ func (p *planner) planFirewalls() {
 		p.peers[h] = peers
 
 		switch {
-		case h.err != nil:
+		case h.err != nil: // it could not be surveyed
 			p.notef("%s: its firewall was not checked: %v. If it has one, open %s to %s, "+
 				"or name its login in this command too", h.name, h.err, portsText(), describePeers(peers))
-		case h.facts.firewall != "":
+		case h.facts.firewall != "": // ufw or firewalld; ufw needs a rule for the tunnels even without peers
 			p.planManagedFirewall(h, peers)
 		case len(peers) > 0:
 			p.planPlainFirewall(h, peers)

@@ -10,7 +10,7 @@ import (
 // step is one change to one host. It can be repeated.
 type step struct {
 	host *host
-	// text tells the user what the step does, and asks is true if that needs consent.
+	// text tells the user what the step does, and needsConsent is true if the user must agree to it.
 	text         string
 	needsConsent bool
 	// script runs as root.

@@ -12,6 +12,7 @@ import (
 // without a usable one. The firewall rules need the addresses before the first join.
 func (p *planner) chooseAddresses() {
 	for _, h := range p.allHosts() {
+		// Enter the cluster's current addresses first, so that no joining host can take one.
 		if address := h.ownEntry().Address; address.IsValid() {
 			p.addresses[h] = address
 		}
@@ -27,7 +28,7 @@ func (p *planner) chooseAddresses() {
 		if err != nil && h == p.inviter {
 			return // the other hosts' addresses depend on their routes to the inviter
 		}
-		if address.IsValid() {
+		if address.IsValid() { // a cluster host behind NAT has none
 			p.addresses[h] = address
 		}
 	}
@@ -42,6 +43,7 @@ func (p *planner) checkAddressFree(address netip.Addr) error {
 		if answeredSurvey := other.facts.complete; answeredSurvey {
 			return fmt.Errorf("%s has the address %s too; name each host once, and give each its own address", other.name, address)
 		}
+		// The other host is known only by its cluster entry, which findOldEntry did not take for a reinstalled host's.
 		return fmt.Errorf("the cluster's host %s has the address %s, and seems to be running; only if it is gone, run: %s",
 			other.name, address, shellcmd.Line("dnet cluster rm --force", other.ownEntry().ID))
 	}
@@ -66,6 +68,8 @@ func (p *planner) chooseAddress(h *host) (netip.Addr, error) {
 	}
 
 	if h == p.local {
+		// Use the address from which the named hosts see SSH connect, if it is this host's rather than a proxy's.
+		// Behind 1:1 NAT, natAddress is that same address.
 		sshSource := p.commonSSHClient()
 		isOnInterface := h.facts.linkOf(sshSource) != ""
 		if isOnInterface || h.natAddress.IsValid() {

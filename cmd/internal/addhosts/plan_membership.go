@@ -22,6 +22,7 @@ func (p *planner) checkMembership(h *host) error {
 
 	switch {
 	case !h.facts.daemonRuns() && h.facts.hasCredentials:
+		// Only its daemon can tell to which cluster the credentials belong.
 		return errors.New("it has been in a cluster, and its daemon does not answer; start that, and run this command again")
 	case h == p.inviter:
 		return p.checkInviter()
@@ -29,7 +30,7 @@ func (p *planner) checkMembership(h *host) error {
 		return nil // there are no two lists of hosts to compare
 	case !p.inviter.listsHost(h):
 		return p.explainOtherCluster(h)
-	case h.hasQuorum() && !h.listsHost(p.inviter):
+	case h.hasQuorum() && !h.listsHost(p.inviter): // without quorum, its list may be out of date
 		return fmt.Errorf("its cluster has removed %s; for the steps to join again, run on %[1]s: dnet doctor", p.inviter.name)
 	}
 	return nil
@@ -66,12 +67,13 @@ func (p *planner) checkInviter() error {
 			return errors.New("its cluster has lost all etcd members, and a worker or a host behind NAT cannot recover it; " +
 				"use an administrator host, or see docs/operations/backup.md")
 		}
-		return nil
+		return nil // the planned recovery restores quorum, with the inviter as the only etcd member
 	}
 	if !p.inviter.hasQuorum() {
 		return errors.New("its cluster has no quorum; name all reinstalled hosts in this command, or see there: dnet doctor")
 	}
 
+	// A join needs a token, which only an etcd member can create.
 	anyJoins := slices.ContainsFunc(p.added, func(h *host) bool { return !h.inCluster() })
 	willBeEtcdMember := self.Store || !p.inviter.inCluster() // a host in no cluster creates one
 	if willBeEtcdMember || !anyJoins {
@@ -84,14 +86,15 @@ func (p *planner) checkInviter() error {
 func (p *planner) explainInviterIsNoMember() error {
 	var members []string
 	for _, entry := range p.inviter.cluster {
-		if entry.Store && !p.isOldEntry(entry) {
+		isEtcdMember := entry.Store
+		if isEtcdMember && !p.isOldEntry(entry) {
 			members = append(members, entry.Name)
 		}
 	}
 	if len(members) == 0 {
 		return errors.New("its cluster uses an external store; give the new hosts the same store in their configuration")
 	}
-	if p.inviter != p.local {
+	if p.inviter != p.local { // the local host was reinstalled, so the inviter is chosen among the named hosts
 		return errors.New("only an etcd member can add hosts; also name " + strings.Join(members, " or "))
 	}
 	return errors.New("only an etcd member can add hosts; run this command on " + strings.Join(members, " or "))

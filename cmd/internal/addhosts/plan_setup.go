@@ -84,7 +84,7 @@ func chooseSocketGroup(f facts) (group string, ownsSocket bool) {
 func (p *planner) planSetup(h *host) error {
 	f := h.facts
 	switch {
-	case f.dockerVersion == "" && h.inCluster():
+	case f.dockerVersion == "" && h.inCluster(): // it has joined already, and may use another runtime
 		p.notef("%s: Docker does not run there, and is not set up", h.name)
 		return nil
 	case f.dockerVersion == "":
@@ -154,7 +154,7 @@ func (p *planner) planDockerSetup(h *host, group string) error {
 	}
 
 	command := shellcmd.New("dnet setup docker").Flag("--socket-group", group).Flag("--docker-api", dockerAPI)
-	if f.daemonRuns() && !f.hasUnit {
+	if f.daemonRuns() && !f.hasUnit { // --restart works through systemctl
 		return errors.New("its daemon does not run under systemd; restart that yourself after you have run there: " +
 			command.String())
 	}
@@ -229,6 +229,7 @@ func (p *planner) planDockerAPIOnOthers() {
 		}
 	}
 
+	// Hosts behind NAT accept no SSH connection, so they are not in p.others.
 	for _, entry := range p.inviter.cluster {
 		if entry.NAT && !p.isHostToSetUp(entry) {
 			p.notef("%s: it is behind NAT, so run there: dnet setup docker --docker-api true --restart", entry.Name)

@@ -19,7 +19,7 @@ const workerMark = "/var/lib/libnetwork/was-worker"
 // findOldEntry returns the entry that h had in a cluster before it was reinstalled: one that has an address of h, and
 // does not belong to a running host. If h has an --address, only that address counts.
 func (f *fleet) findOldEntry(cluster []httpapi.Host, h *host) (httpapi.Host, bool) {
-	requested, _ := h.facts.resolveAddress(h.addressFlag) // the plan reports the error
+	requested, _ := h.facts.resolveAddress(h.addressFlag) // zero without a valid --address; the plan reports errors
 	for _, entry := range cluster {
 		otherAddressRequested := h.addressFlag != "" && entry.Address != requested
 		if !entry.Address.IsValid() || f.isAlive(entry) || otherAddressRequested {
@@ -60,7 +60,8 @@ func (f *fleet) chooseInviter() *host {
 		if isEtcdMember := h.ownEntry().Store; isEtcdMember {
 			return h
 		}
-		if inviter == f.local || inviter.ownEntry().Worker {
+		isFirstCandidate := inviter == f.local
+		if isFirstCandidate || inviter.ownEntry().Worker {
 			inviter = h
 		}
 	}

@@ -143,7 +143,7 @@ func runScript(ctx context.Context, shell Shell, on sshlogin.Target, script stri
 		return stdout, stderr, nil
 	}
 
-	if err == nil {
+	if err == nil { // the login succeeded without printing startMarker
 		err = errors.New("the login runs no commands")
 	}
 	message := cmp.Or(lastLines(stderr), err.Error())
@@ -165,7 +165,7 @@ func explainLoginFailure(target sshlogin.Target, stderr, message string) string 
 		return "its host key is unknown or has changed; compare its fingerprint in: " + login
 	case strings.Contains(stderr, "sudo"):
 		return message + "; log in as root, or as a user with passwordless sudo"
-	case target != (sshlogin.Target{}):
+	case target != (sshlogin.Target{}): // the zero target is this machine, which needs no SSH
 		return message + "; set up passwordless SSH, and test it with: " + login
 	}
 	return message

@@ -105,6 +105,8 @@ func (f *fleet) findNATAddresses(ctx context.Context, shell Shell) {
 			return // the plan is refused
 		}
 
+		// Keep the addresses of the IP family that the survey's connection used. If several remain, it is unknown which
+		// one SSH chose.
 		var dialled []netip.AddrPort
 		for _, endpoint := range shell.Resolve(ctx, h.target) {
 			if endpoint.Addr().Is6() == h.facts.sshClient.Is6() {

@@ -136,6 +136,7 @@ func judgeTunnels(reach httpapi.ClusterReach, addedAddresses []netip.Addr) verdi
 	}
 
 	for i, a := range reach.Hosts {
+		// A host behind NAT may need a relay even if no firewall blocks it.
 		unexpectedlyRelayed := a.Path == httpapi.PathRelayed && !a.NAT
 		if unexpectedlyRelayed && slices.Contains(addedAddresses, a.Address) {
 			v.warnings = append(v.warnings,
@@ -144,7 +145,7 @@ func judgeTunnels(reach httpapi.ClusterReach, addedAddresses []netip.Addr) verdi
 		}
 		for _, b := range reach.Hosts[i+1:] {
 			eitherIsAdded := slices.Contains(addedAddresses, a.Address) || slices.Contains(addedAddresses, b.Address)
-			if eitherIsAdded && a.Measured && b.Measured {
+			if eitherIsAdded && a.Measured && b.Measured { // only hosts that have answered have test results
 				v.judgePair(reach.Pairs, a, b)
 			}
 		}

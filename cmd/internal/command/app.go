@@ -102,7 +102,7 @@ func (a *app) confirm(question string) bool {
 // askYesNo asks a question, and reports whether the next line of the standard input says yes before ctx is done.
 func (a *app) askYesNo(ctx context.Context, question string) bool {
 	a.notef("%s [y/N] ", question)
-	if a.answers == nil {
+	if a.answers == nil { // all questions share one reader, which may have buffered the next answer
 		a.answers = bufio.NewReader(a.Stdin)
 	}
 

@@ -169,8 +169,10 @@ func (a *app) addVersionWarning(ctx context.Context, c *client.Client, findings 
 		Message: fmt.Sprintf("this command has the version %q, and the daemon %q", a.Version, daemonVersion),
 		Fix:     "install one release, and restart the daemon; programs in /usr/local hide those of the package until you run: make uninstall",
 	}
+	// The daemon has a check of the same name, which must not be shown as passed beside this warning.
 	findings = slices.DeleteFunc(findings, func(f httpapi.Finding) bool { return f.Check == warning.Check && f.Level == httpapi.LevelOK })
 
+	// The daemon lists its problems first.
 	problems := 0
 	for problems < len(findings) && isProblem(findings[problems]) {
 		problems++

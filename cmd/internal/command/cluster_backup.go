@@ -150,11 +150,11 @@ run the join command that "dnet cluster token" prints.`,
 				return err
 			}
 			a.printf("recovered the cluster; this host is its only etcd member\n")
-			if !recovered.Written.IsZero() {
+			if !recovered.Written.IsZero() { // when the recovered data last changed, if known
 				a.notef("Its data is from %s. Later changes are rolled back.\n", dated(recovered.Written))
 				a.notef(policiesStay)
 			}
-			for _, address := range recovered.Dropped {
+			for _, address := range recovered.Dropped { // the former etcd members, which remain hosts of the cluster
 				a.notef("The host at %s rejoins when it returns, and \"dnet doctor\" on that host then lists the changes that were rolled back.\n", address)
 			}
 			if len(recovered.Dropped) > 0 {

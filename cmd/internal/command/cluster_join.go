@@ -102,7 +102,7 @@ it is read from the standard input, which keeps it out of the process list and s
 
 		joined, err := c.JoinCluster(ctx, httpapi.ClusterJoin{Host: args[0], Token: token, Address: ownIP, AddressName: ownName})
 		if err != nil {
-			a.adviseFirewall(ctx, c)
+			a.adviseFirewall(ctx, c) // this host's firewall may be the cause
 			return err
 		}
 
@@ -171,7 +171,7 @@ which another host takes over the cluster. If this host has etcd data that may b
 keeps a copy, and says where.`,
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
-			before := hostsForNote(ctx, c)
+			before := hostsForNote(ctx, c) // after leaving, this host can no longer list them
 			left, err := leaveCluster(ctx, c, force, disconnect)
 			if err != nil {
 				return err

@@ -152,7 +152,7 @@ A host that runs nothing needs no line. To retire one, leave its line without se
 	for _, verb := range passedVerbs() {
 		cmd.AddCommand(a.passedVerbCommand(verb, call))
 	}
-	acceptVersionFlag(group(cmd))
+	acceptVersionFlag(group(cmd)) // group sets the RunE that handles a missing or unknown verb
 	return cmd
 }
 
@@ -211,12 +211,14 @@ func configureVerb(cmd *cobra.Command) {
 	case "cp":
 		flags.String("on", "", "use only this `host` of compose.hosts")
 	case "with":
+		// The trailing arguments belong to the user's program, so stop parsing flags at the first positional one.
 		cmd.Annotations = map[string]string{program: "true"}
 		flags.SetInterspersed(false)
 	case "agent":
-		cmd.Hidden = true
+		cmd.Hidden = true // only another host's dnet compose runs it
 	case "run", "exec":
 		flags.String("on", "", "`host` of compose.hosts to use (default this one if it has the service, or else the first)")
+		// As for "with", flags after the first positional argument belong to the user's program.
 		cmd.Annotations = map[string]string{program: "true"}
 		flags.SetInterspersed(false)
 		flags.SetNormalizeFunc(normalizeFlagAliases(map[string]string{"volumes": "volume", "labels": "label"}))

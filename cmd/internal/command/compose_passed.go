@@ -79,6 +79,7 @@ func checkPassedArguments(verb string, words []string) error {
 		case "--down-project":
 			return errors.New("--down-project would skip the checks of down, and leave the networks; use wait, and then down")
 		case "--project-name", "--project-directory", "--file", "--env-file":
+			// dnet needs these flags to load the project, and parses them only before the verb. They share one hint.
 			return fmt.Errorf("unknown flag: %s; %s", name, composeHabits()["file"])
 		}
 	}

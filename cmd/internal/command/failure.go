@@ -75,7 +75,7 @@ func adviceFor(cmd *cobra.Command, err error) string {
 	}
 
 	switch kind := cnm.KindOf(err); {
-	case kind == cnm.Invalid && daemonErr == nil && cmd != nil:
+	case kind == cnm.Invalid && daemonErr == nil && cmd != nil: // this program, not the daemon, refused the input
 		return "for usage, run: " + cmd.CommandPath() + " --help"
 	case kind == cnm.NotFound:
 		return "to list resources, run: dnet network ls, dnet endpoint ls, dnet sandbox ls"

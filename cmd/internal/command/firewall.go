@@ -30,6 +30,9 @@ func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []http
 		if !needsOpening(f) || slices.Contains(commands, f.Fix) { // skip duplicates: ufw uses the same command for IPv4 and IPv6
 			continue
 		}
+
+		// RunIn identifies the daemon's machine and network namespace, and apiconn.Namespace those of this process. A
+		// daemon of an earlier release leaves RunIn empty.
 		daemonIsLocal := strings.HasPrefix(c.Address(), "unix://")
 		sameNamespace := daemonIsLocal && f.RunIn != "" && f.RunIn == apiconn.Namespace()
 		if !sameNamespace {

@@ -44,7 +44,7 @@ func acceptSwitch(flags *pflag.FlagSet, name, letter string) {
 // flagHabits returns advice, by flag name, for Docker's and podman's flags that a command lacks.
 func flagHabits(cmd *cobra.Command) map[string]string {
 	if cmd.Name() == "compose" {
-		return nil
+		return nil // composeHabits is about the flags after a verb, and containerHabits does not apply to a project
 	}
 	if cmd.HasParent() && cmd.Parent().Name() == "compose" {
 		return composeHabits()

@@ -16,7 +16,9 @@ import (
 
 // notCommand returns the error for an unknown subcommand.
 func notCommand(cmd *cobra.Command, word string) error {
-	hint := commandHabits()[strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())+" "+word)]
+	// commandHabits has advice for Docker's and podman's commands, under keys such as "network reload".
+	parentPath := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())
+	hint := commandHabits()[strings.TrimSpace(parentPath+" "+word)]
 	if hint == "" {
 		hint = suggestCommand(cmd, word)
 	}

@@ -83,7 +83,9 @@ func (a *app) setupDockerCommand() *cobra.Command {
 			return cnm.Wrap("set up Docker", err)
 		}
 
-		if plan.ServesDNS && f.restart && !f.dryRun { // only the restarted daemon knows its DNS address
+		// The host's firewall must admit the containers' DNS queries. The daemon can check that only once it has
+		// restarted with its DNS address. This is only advice, so errors are ignored.
+		if plan.ServesDNS && f.restart && !f.dryRun {
 			if c, err := a.client(); err == nil {
 				defer c.Close()
 				a.adviseFirewall(cmd.Context(), c)
@@ -113,18 +115,21 @@ func (a *app) setupContainerdCommand() *cobra.Command {
 	var f setupFlags
 	cmd := &cobra.Command{Use: "containerd NETWORK...", Short: "Install the CNI plugins, and a configuration for each network"}
 	f.bind(cmd)
+
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if f.Undo {
-			return exactly()(cmd, args)
+			return exactly()(cmd, args) // --undo takes no networks
 		}
 		return atLeast("NETWORK")(cmd, args)
 	}
+
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, names []string) error {
 		address := cmp.Or(a.host, a.Getenv("DNET_HOST"), client.DefaultAddress)
 		socket, local := strings.CutPrefix(address, "unix://")
-		if !local && !f.Undo {
+		if !local && !f.Undo { // --undo writes no configuration, and so needs no socket
 			return invalid("host", address, "the CNI plugin needs a unix:// address")
 		}
+
 		var networks []setup.Network
 		for _, name := range names {
 			n, err := c.Network(ctx, name)
@@ -133,6 +138,7 @@ func (a *app) setupContainerdCommand() *cobra.Command {
 			}
 			networks = append(networks, setup.Network{Name: n.Name, Driver: n.Type, Socket: socket})
 		}
+
 		plan, err := setup.Containerd(f.Options, networks)
 		if err != nil {
 			return cnm.Wrap("set up containerd", err)
@@ -145,7 +151,7 @@ func (a *app) setupContainerdCommand() *cobra.Command {
 // applySetupPlan prints a setup plan, and applies it unless this is a dry run. With --restart it then runs the commands
 // that activate the changes; otherwise it only prints them.
 func (a *app) applySetupPlan(ctx context.Context, f setupFlags, plan *setup.Plan) error {
-	if f.form.text == "" || f.form.text == "table" {
+	if f.form.text == "" || f.form.text == "table" { // empty for the commands without --format
 		for _, change := range plan.Changes {
 			a.printf("%s", change)
 		}
@@ -165,6 +171,7 @@ func (a *app) applySetupPlan(ctx context.Context, f setupFlags, plan *setup.Plan
 		}
 	}
 
+	// AlwaysDue means that the commands are needed even without changes, as after an earlier run without --restart.
 	needsActivation := len(plan.Changes) > 0 || (f.dryRun && plan.AlwaysDue)
 	for _, words := range plan.Activate {
 		line := strings.Join(words, " ")

@@ -92,6 +92,8 @@ func Load(ctx context.Context, files []string, directory string, options declara
 	if out.Project, err = s.load(ctx); err != nil {
 		return nil, s.loadError(err)
 	}
+	// s.load has skipped the label files. Check their size first, because the Compose loader reads them without a
+	// limit.
 	if err := checkLabelFiles(out.Project); err != nil {
 		return nil, s.loadError(err)
 	}
@@ -101,7 +103,7 @@ func Load(ctx context.Context, files []string, directory string, options declara
 	}
 
 	out.Sources = slices.Concat(s.paths, s.envFiles, s.includedEnvFiles)
-	if len(s.envFiles) == 0 {
+	if len(s.envFiles) == 0 { // the default .env counts even while it is missing
 		out.Sources = append(out.Sources, filepath.Join(out.WorkingDir, ".env"))
 	}
 	// Add the Compose files by these paths too, because a symbolic link in them may later point elsewhere.

@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/setting"
 )
 
-// netavark parses a network from netavark's files or from "podman network inspect".
+// netavark parses a network from netavark's files or from "podman network inspect". A network that dnet cannot
+// support is no error: the step that finds the obstacle adds a note, and sets n.left to leave it out of the import.
 func (n *network) netavark(text []byte) error {
 	var in struct {
 		Name      string `json:"name"`
@@ -34,7 +35,8 @@ func (n *network) netavark(text []byte) error {
 	if err := n.decode(text, &in, &in.Name); err != nil {
 		return err
 	}
-	n.known(in.Driver)
+
+	n.known(in.Driver) // sets n.Driver, and n.left if dnet has no such driver
 	if n.left {
 		return nil
 	}
@@ -42,22 +44,27 @@ func (n *network) netavark(text []byte) error {
 	if n.left {
 		return nil
 	}
+
 	for _, s := range in.Subnets {
 		if err := n.subnet(s.Subnet, s.Gateway, s.Range.First, s.Range.Last); err != nil {
 			return err
 		}
 	}
-	n.families(in.IPv6)
-	n.Internal, n.DNS, n.Labels = in.Internal, in.DNSServers, withoutOwn(in.Labels)
+	n.families(in.IPv6) // enables IPv4 and IPv6 according to the subnets and this flag
+
+	n.Internal, n.DNS, n.Labels = in.Internal, in.DNSServers, withoutOwn(in.Labels) // "dnet." labels are reserved
 	n.importPodmanRoutes(in.Routes)
 	if in.DNS != nil && !*in.DNS && in.Driver == "bridge" {
 		n.note("its containers will resolve each other by name, although dns_enabled is false")
 	}
 	n.link(in.Interface)
+
+	// Each option's verdict says whether it is imported, is ignored with a note, or rules the network out.
 	asked := setting.Network{Driver: in.Driver, Internal: in.Internal, Options: in.Options}
 	for _, key := range slices.Sorted(maps.Keys(in.Options)) {
-		verdict, known := asked.Podman(key)
-		if !known && key != optParent && !strings.HasPrefix(key, "com.docker.network.") {
+		verdict, definedByPodman := asked.Podman(key)
+		isDriverOption := key == optParent || strings.HasPrefix(key, "com.docker.network.")
+		if !definedByPodman && !isDriverOption { // the driver would refuse it
 			verdict = setting.Verdict{Ignored: "dnet does not know it"}
 		}
 		n.follow("option "+key+"="+in.Options[key], verdict)

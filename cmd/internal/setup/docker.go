@@ -90,7 +90,7 @@ func planDocker(o Options, d dockerd, h host) (*Plan, error) {
 	}
 	restartDocker := len(s.Changes) > own
 	// An earlier setup without --restart may have made a change that a program has not loaded yet.
-	if !restartDocker && s.needsSettings() && changedSince(path, d.started) {
+	if !restartDocker && s.mayHaveEditedSettings() && changedSince(path, d.started) {
 		restartDocker = true
 		s.note("%s has changed since Docker started, which needs a restart to read it", path)
 	}
@@ -107,13 +107,18 @@ func planDocker(o Options, d dockerd, h host) (*Plan, error) {
 	return s.Plan, nil
 }
 
-// needsSettings reports whether this host needs dnet's settings in daemon.json. If so, an earlier setup may have changed
-// that file.
-func (s *dockerSetup) needsSettings() bool {
+// mayHaveEditedSettings reports whether daemon.json looks as if an earlier run with the same options had edited it.
+// Only then is a change since Docker's start a reason to restart Docker; other changes are the user's own.
+func (s *dockerSetup) mayHaveEditedSettings() bool {
 	if s.NoDNS {
+		// --no-dns removes the DNS server from daemon.json, but keeps it in dnetd's file.
 		return s.dnsAddress != "" && len(s.servers) == 0
 	}
-	return !s.Undo && (s.usesDaemon() || (s.settings[markOption] != nil && s.usesNFTables()))
+	if s.Undo {
+		return false // an earlier --undo has left no trace in either file
+	}
+	// A normal run adds dnetd as the DNS server, or the firewall mark that Docker's nftables backend must accept.
+	return s.usesDaemon() || (s.settings[markOption] != nil && s.usesNFTables())
 }
 
 func (s *dockerSetup) read(text string) (err error) {
@@ -144,7 +149,7 @@ func (s *dockerSetup) editConfig(text string) (string, error) {
 	case s.Undo:
 		return table.withoutOurs(), nil
 	case s.NoDNS:
-		return text, nil
+		return text, nil // --no-dns edits only daemon.json
 	case table.ours("dns") && s.dnsAddressMoved(): // an earlier setup wrote an address that is now stale
 		s.formerDNS = s.dnsAddress
 		s.dnsAddress = ""
@@ -156,7 +161,7 @@ func (s *dockerSetup) editConfig(text string) (string, error) {
 	if name := table.value("plugin"); name != "" && name != "dnet" {
 		s.note("the plugin is called %q: use that as the driver", name)
 	}
-	if err := table.add("plugin", "dnet"); err != nil {
+	if err := table.add("plugin", "dnet"); err != nil { // add keeps an existing value
 		return "", err
 	}
 	if err := s.addSocketGroup(table); err != nil {
@@ -205,6 +210,8 @@ func (s *dockerSetup) addDockerAPI(table *table) error {
 	return table.add("dockerapi", s.SetDockerAPI)
 }
 
+// addDNS chooses the address of dnetd's DNS server, from --dns or else docker0, and writes it to the table and to
+// s.dnsAddress.
 func (s *dockerSetup) addDNS(table *table) error {
 	address := cmp.Or(s.DNS, s.bridgeAddress())
 	if !address.IsPrivate() {
@@ -214,10 +221,14 @@ func (s *dockerSetup) addDNS(table *table) error {
 		return fmt.Errorf("dns: another program uses port 53 of %s, such as a resolver or a container that publishes it; "+
 			"bind that to other addresses, give another address with --dns, or use Docker 28 or later, which needs none", address)
 	}
+
 	s.dnsAddress = address.String()
 	if err := table.add("dns", s.dnsAddress); err != nil {
 		return err
 	}
+
+	// If daemon.json has the address before setup has ever configured one, the user wrote it. Record that once, so that
+	// --undo keeps it.
 	if s.formerDNS == "" && !s.userSetDNS && s.usesDaemon() {
 		s.userSetDNS = true
 		table.insert(usersDNS)
@@ -241,12 +252,23 @@ func (s *dockerSetup) bridgeAddress() netip.Addr {
 // dnsAddressMoved reports whether the configured DNS address must be replaced, and a replacement is known. An address
 // must be replaced if the host no longer has it, or will lose it when Docker restarts with a new "bip".
 func (s *dockerSetup) dnsAddressMoved() bool {
-	was, err := netip.ParseAddr(s.dnsAddress)
-	if is := cmp.Or(s.DNS, s.bridgeAddress()); err != nil || !was.Is4() || !is.IsValid() || is == was || len(s.host.addresses) == 0 {
+	configured, err := netip.ParseAddr(s.dnsAddress)
+	// host.addresses has only IPv4 addresses, and is empty if setup works on another root directory.
+	canCheck := err == nil && configured.Is4() && len(s.host.addresses) > 0
+	if !canCheck {
 		return false
 	}
-	leaves := slices.Contains(s.host.bridge, was) && !slices.Contains(s.host.bridge, s.bridgeAddress())
-	return leaves || !slices.Contains(s.host.addresses, was)
+
+	nextBridgeAddress := s.bridgeAddress()
+	replacement := cmp.Or(s.DNS, nextBridgeAddress)
+	if !replacement.IsValid() || replacement == configured {
+		return false
+	}
+
+	lostAlready := !slices.Contains(s.host.addresses, configured)
+	isOnBridge := slices.Contains(s.host.bridge, configured)
+	bridgeWillMove := !slices.Contains(s.host.bridge, nextBridgeAddress)
+	return lostAlready || (isOnBridge && bridgeWillMove)
 }
 
 // renewDNS replaces the old DNS address in Docker's settings. It leaves the address alone if the user wrote it, rather than
@@ -254,7 +276,7 @@ func (s *dockerSetup) dnsAddressMoved() bool {
 func (s *dockerSetup) renewDNS() (changed bool) {
 	i := slices.Index(s.servers, s.formerDNS)
 	switch {
-	case s.formerDNS == "":
+	case s.formerDNS == "": // the address has not moved
 	case i >= 0 && !s.userSetDNS:
 		s.servers[i] = s.dnsAddress
 		s.settings["dns"], _ = json.Marshal(s.servers) // encoding strings cannot fail
@@ -281,27 +303,33 @@ func (s *dockerSetup) editSettings(text string) (string, error) {
 	return s.settings.text()
 }
 
+// setDNS makes dnetd the DNS server in Docker's settings if that is wanted, or removes it for Undo and NoDNS. It keeps
+// the servers that the user has chosen. It sets s.ServesDNS if dnetd is wanted and containers will ask it.
 func (s *dockerSetup) setDNS() (changed bool) {
-	ours := s.usesDaemon() && !s.userSetDNS
+	addedBySetup := s.usesDaemon() && !s.userSetDNS
+	daemonIsListedFirst := len(s.servers) > 0 && s.servers[0] == s.dnsAddress
+
 	switch flag := dockerapi.FlagValue(s.dockerd.arguments, "dns"); {
 	case s.Undo || s.NoDNS:
-		if ours {
+		if addedBySetup {
 			delete(s.settings, "dns")
 			s.note("Docker's containers ask the daemon at %s until Docker restarts", s.dnsAddress)
 		}
-		return ours
+		return addedBySetup
 	case !s.wantsDNS():
-		if ours {
+		if addedBySetup {
 			s.note("this Docker does not need the daemon as the DNS server of all containers, which lose DNS while it is stopped; " +
 				"to remove that setting, run: dnet setup docker --no-dns --restart")
 		}
 		return false
 	case len(s.servers) == 0 && flag == "": // Docker refuses to start if an option is set both by flag and in daemon.json
 		s.settings["dns"], changed = fmt.Appendf(nil, "[%q]", s.dnsAddress), true
-	case flag != s.dnsAddress && (len(s.servers) == 0 || s.servers[0] != s.dnsAddress):
+	case flag != s.dnsAddress && !daemonIsListedFirst:
 		s.note("Docker has its own DNS servers, which are kept: give containers on dnet networks --dns %s", s.dnsAddress)
 		return false
 	}
+
+	// Containers will ask dnetd, because of the new entry, an existing one, or dockerd's flag --dns.
 	if len(s.dockerd.detached) > 0 {
 		s.note("containers on the macvlan or ipvlan networks %s cannot reach %s, and need their own --dns", strings.Join(s.dockerd.detached, ", "), s.dnsAddress)
 	}

@@ -79,12 +79,13 @@ func (d *daemon) diagOptions(s *session) diag.Options {
 	o.Program = d.program
 	o.Started = s.started
 
+	// Strays are the containers that have service labels, but are on no network of the engine.
 	containers := runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Containers: d.docker, Podman: cnm.PodmanSocket}
 	o.Strays = func(ctx context.Context) ([]string, error) { return runtimes.Strays(ctx, containers) }
 	o.Inspect = func(ctx context.Context, q containerstate.Query) containerstate.Description {
 		return runtimes.ContainerState(ctx, containers, q)
 	}
-	if catalog := d.dockerAPI.catalog; catalog != nil {
+	if catalog := d.dockerAPI.catalog; catalog != nil { // the read-only Docker API is on
 		o.Unlisted = func() []string { return catalog.Omitted(s.engine.View()) }
 	}
 	return o

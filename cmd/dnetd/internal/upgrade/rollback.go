@@ -77,11 +77,12 @@ func (r report) checkNetwork(e engine.Inside, v *cnm.View, n *cnm.Network) {
 		}
 		r.checkService(n, name, ep.IngressPorts, ep.ServiceOptions)
 	}
-	for _, ep := range e.Elsewhere(n.ID) {
+	for _, ep := range e.Elsewhere(n.ID) { // the other hosts' endpoints
 		r.checkService(n, cmp.Or(cnm.RemoteName(ep), ep.Container, ep.Name), ep.IngressPorts, ep.ServiceOptions)
 	}
 }
 
+// checkRequirements adds an error for each option that needs a newer record format than the previous release's.
 func (r report) checkRequirements(subject string, all []cnm.Requirement) {
 	for _, needed := range all {
 		if needed.Format > previousFormat {
