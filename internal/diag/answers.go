@@ -95,7 +95,7 @@ type meter struct {
 func AnswerTests(o Options, tracePacket func(context.Context, Options, RemotePacket) Arrival) {
 	shared := o.Engine.Inside().Shared
 	if shared == nil {
-		return
+		return // this host is in no cluster
 	}
 
 	m := &meter{Options: o, heard: make(map[cluster.PublicKey]time.Time), failing: make(map[cluster.PublicKey]time.Time)}
@@ -103,11 +103,14 @@ func AnswerTests(o Options, tracePacket func(context.Context, Options, RemotePac
 		return m.connectToServices(ctx, from, ports[:min(len(ports), MaxConnections)])
 	})
 	store.Handle(shared.Requests, "container", o.answerContainerState)
+	// "departed" is the form of "container" that release 0.7.0 sends.
 	store.Handle(shared.Requests, "departed", func(ctx context.Context, from, endpointID string) Measurement {
 		return o.answerContainerState(ctx, from, ContainerRef{EndpointID: endpointID})
 	})
 	store.Handle(shared.Requests, "port", m.connectToPort)
 
+	// For a packet between containers, both hosts are asked: both ping, but only the destination, p.Host, traces it. A
+	// packet for a published service has no Host, and each backend's host that is asked traces it.
 	store.Handle(shared.Requests, "packet", func(ctx context.Context, _ string, p RemotePacket) (out Measurement) {
 		forPublishedService := p.Ingress != ""
 		if !forPublishedService {

@@ -87,7 +87,8 @@ func (h PathHealth) BehindNAT() bool { return h.Self.Reach != nil && h.Self.Reac
 // on one while they are reached directly.
 func (h *ClusterState) NeedsRelayPort() bool {
 	self := h.Paths.Self
-	if len(h.Paths.Paths) == 0 || !self.Reach.Relay {
+	anyNeedsNATTraversal := len(h.Paths.Paths) > 0
+	if !anyNeedsNATTraversal || !self.Reach.Relay {
 		return false
 	}
 

@@ -94,6 +94,7 @@ func ReadyBackends(service engine.PublishedService) (total int) {
 func admits(e engine.Inside, service engine.PublishedService, client netip.Addr) bool {
 	packet := cnm.Packet{Protocol: uint8(netstate.TCP), Port: service.Port, Source: client}
 	for _, backend := range cnm.PublishedBackends(e.View(), service.Network.ID, service.Service) {
+		// Traffic through a container's gateway interface is subject to the policies of all its networks.
 		for n, labels := range labelsByNetwork(e, service.Network, backend.ID, backend.Addresses) {
 			if !cnm.RulesFor(n, labels).Verdict(e.View(), packet).Allowed() {
 				return false

@@ -48,6 +48,9 @@ func (o Options) StaleServers(ctx context.Context, sb *cnm.Sandbox, resolvConf [
 	// The container can write its resolv.conf, so these addresses are never queried from the host's namespace.
 	containerServers := ServersIn(resolvConf)
 	queries := QueryServers(ctx, sb.NamespacePath(), slices.Concat(containerServers, inherited)...)
+
+	// Any reply shows that an inherited server is alive. A server of resolv.conf must resolve the query, because
+	// Docker's embedded server also replies when its forwarding fails.
 	inheritedQueries := queries[len(containerServers):]
 	resolves := slices.ContainsFunc(queries, func(q Query) bool { return q.Resolves })
 	if resolves || slices.ContainsFunc(inheritedQueries, Query.Answered) {

@@ -83,7 +83,7 @@ func mergeAnswers(v *cnm.View, out *httpapi.ClusterReach, texts map[string]json.
 			}
 			p.From = h.ID
 			if n != nil {
-				p.Network = n.Name
+				p.Network = n.Name // the answer has the network's ID, and the report its name
 			}
 			hears[[2]string{p.From, p.To}] = hears[[2]string{p.From, p.To}] || p.Hears
 			out.Pairs = append(out.Pairs, p.ReachPair)
@@ -123,6 +123,7 @@ func findProblems(r httpapi.ClusterReach, stateOf func(hostID string) hoststate.
 		f.checkDaemon(h)
 	}
 
+	// Two hosts may have been tested more than once. Keep the worst result for each direction.
 	for _, p := range r.Pairs {
 		between := [2]string{p.From, p.To}
 		earlier, testedBefore := f.pairs[between]

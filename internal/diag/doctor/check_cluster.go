@@ -55,11 +55,13 @@ func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
 	}
 }
 
+// checkPeers reports the other hosts that do not answer, are cut off from a network, lag behind on policies, have a
+// poor path, or run an old release. If the cause of a host's fault is known, x.explained adds it to the finding.
 func (x *examination) checkPeers() (out []complaint) {
 	for _, p := range x.cluster.Peers {
 		if found := x.checkPeerAnswers(p); found != nil {
 			if x.isOff(p) {
-				*found = x.symptom(*found)
+				*found = x.symptom(*found) // only a note while quorum is lost, which has its own finding
 			}
 			out = append(out, x.explained(*found, diag.WithID(p.ID)))
 		}
@@ -68,6 +70,7 @@ func (x *examination) checkPeers() (out []complaint) {
 			out = append(out, x.explained(found, diag.WithID(p.ID)))
 		}
 	}
+
 	for _, l := range x.cluster.lagging {
 		found := warn(fixDaemon, "host %q does not enforce the current policies of network %q yet", l.hostName, l.network)
 		out = append(out, x.explained(found, diag.WithID(l.host)))
@@ -75,8 +78,11 @@ func (x *examination) checkPeers() (out []complaint) {
 	if err := x.cluster.laggingErr; err != nil && len(x.cluster.Peers) > 0 {
 		out = append(out, unchecked("whether other hosts are behind: %s", diag.Plain(err.Error())))
 	}
-	listed := func(p agent.Peer) bool { return x.quorumLost() && x.isOff(p) } // by the finding about the quorum
-	out = append(out, pathComplaints(x.cluster.Paths, slices.DeleteFunc(slices.Clone(x.cluster.Peers), listed))...)
+
+	inQuorumFinding := func(p agent.Peer) bool { return x.quorumLost() && x.isOff(p) }
+	remainingPeers := slices.DeleteFunc(slices.Clone(x.cluster.Peers), inQuorumFinding)
+	out = append(out, pathComplaints(x.cluster.Paths, remainingPeers)...)
+
 	if len(x.cluster.Legacy) > 0 {
 		out = append(out, inform("upgrade them to 0.3.0 or later",
 			"hosts %s run an earlier release: their liveness is based on heartbeats, and no host keeps spare addresses",
@@ -96,7 +102,6 @@ func (x *examination) onlyTunnelIsDown(p agent.Peer) bool {
 func (x *examination) checkPeerAnswers(p agent.Peer) *complaint {
 	name := diag.Plain(p.Name)
 	state := x.cluster.StateOf(p)
-	query := x.cluster.inquiries[p.ID]
 	removalAdvice := "" // without quorum no host can be removed, and this one may be the host that is cut off
 	if x.cluster.Quorum() {
 		removalAdvice = "; if it is lost: " + shellcmd.Line("dnet cluster rm", p.Name)
@@ -109,7 +114,8 @@ func (x *examination) checkPeerAnswers(p agent.Peer) *complaint {
 			name, downTunnels(p), diagnosis, suffix))
 	}
 
-	cause := x.obstacles[p.ID]
+	query := x.cluster.inquiries[p.ID] // doctor's request to that host's daemon
+	cause := x.obstacles[p.ID]         // set only for a host whose tunnel is down
 	causeIsKnown := cause.What != ""
 	switch {
 	case causeIsKnown && x.onlyTunnelIsDown(p):

@@ -27,6 +27,7 @@ func (x *examination) checkClusterPorts() (out []complaint) {
 // closedClusterPorts reports firewall input chains that are certain to drop cluster traffic from other hosts. A chain
 // that only might drop it gets a note. If no such traffic is expected, the finding is only informational.
 func (x *examination) closedClusterPorts() (out []complaint) {
+	// Outside a cluster, the senders are the addresses of "dnet doctor --from".
 	expected := x.cluster.Member || len(x.underlay.senders) > 0
 	for _, c := range x.foreignChains("input") {
 		chain := fmt.Sprintf("chain %q of table \"%s %s\"", c.Name, c.Family, c.Table)
@@ -63,6 +64,7 @@ type inbound struct {
 // neededTraffic returns the cluster traffic that a chain must admit: from other hosts to the cluster ports, and the
 // VXLAN packets that come out of the WireGuard links.
 func (x *examination) neededTraffic(c survey.Chain) (needed []inbound) {
+	// A host behind NAT accepts no inbound connections, and so needs no open port.
 	if diag.CoversFamily(c.Family, x.underlay.address) && !x.cluster.Paths.BehindNAT() {
 		for _, ports := range x.neededPorts() {
 			needed = append(needed, x.trafficTo(c, ports)...)
@@ -121,6 +123,7 @@ func filterByVerdict(c survey.Chain, traffic []inbound, verdict survey.Verdict) 
 				continue
 			}
 
+			// Extend the span to this port. Blocked.First is zero until a port has had the verdict.
 			flow.Blocked = netstate.PortRange{First: cmp.Or(flow.Blocked.First, packet.Port), Last: packet.Port}
 			if _, decidingChain := c.Trace(packet); decidingChain != c.Name {
 				flow.By = decidingChain
@@ -152,7 +155,7 @@ func describeBlocked(traffic []inbound) string {
 		}
 		names = append(names, name)
 	}
-	return strings.Join(slices.Compact(names), ", ")
+	return strings.Join(slices.Compact(names), ", ") // flows that differ only in an unnamed sender read the same
 }
 
 // checkWireGuardPeerPorts reports the UDP ports for WireGuard peers that a firewall chain blocks.
@@ -199,6 +202,7 @@ func portOpening(protocol netstate.Protocol, first, last uint16) diag.Opening {
 
 // neededPorts returns the cluster ports that other hosts must reach at this host's address.
 func (x *examination) neededPorts() (out []diag.Opening) {
+	// x.etcd is nil with an external store, and also on a host that has yet to create or join a cluster.
 	mayUseBuiltInEtcd := x.etcd != nil || !x.cluster.Member
 	if mayUseBuiltInEtcd {
 		out = append(out, portOpening(netstate.TCP, membership.JoinPort, membership.PeerPort))

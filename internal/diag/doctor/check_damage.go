@@ -12,8 +12,10 @@ import (
 // checkStoredData reports damaged files of the cluster membership, lost local records, an etcd member of this host
 // that does not run, and data that has diverged from the cluster's.
 func (x *examination) checkStoredData() []complaint {
+	// x.replaced and x.restored are findings that were collected earlier: about a replaced database file, and about
+	// networks and policies after a restore.
 	out := slices.Concat(x.replaced, x.checkForks(), x.restored)
-	if health := x.etcd; health != nil {
+	if health := x.etcd; health != nil { // the cluster uses the built-in etcd
 		for _, d := range health.Damage {
 			out = append(out, damagedFile(d))
 		}

@@ -51,6 +51,7 @@ func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) 
 	other := rival.Address.String()
 	joinOther := shellcmd.Steps(joinSteps(other, thisHost), describeRollback(rival, rival.OnlyHere, thisHost))
 	otherJoins := shellcmd.Steps(joinSteps(obeyed, other), describeRollback(rival, rival.OnlyThere, other))
+
 	switch {
 	case rival.Newer:
 		return wrong(shellcmd.Steps(joinOther,
@@ -59,11 +60,14 @@ func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) 
 			"split brain: the etcd member at %s has quorum, and was recovered, restored or given new members later than this host's members", other)
 	case rival.Older:
 		return wrong(otherJoins, "split brain: the etcd member at %s runs a cluster of its own, because it was reverted or has missed a recovery", other)
-	case forks.Obeyed.IsValid():
+	case forks.Obeyed.IsValid(): // this host's side has quorum too, and neither side descends from the other
 		return wrong(shellcmd.Steps("Choose the side to keep, and join each host of the other side to it. To keep the data of "+other+":", joinOther,
 			"To keep this host's data instead:", otherJoins),
 			"split brain: the etcd member at %s has quorum too, and neither side has all of the other's changes", other)
 	}
+
+	// Only the rival has quorum. If this host is a voting member with data, it can recover instead of joining the
+	// rival.
 	fix := shellcmd.Steps("Start the etcd members that have the newer data. Only if they are lost, see docs/operations/backup.md, or accept the older data:", joinOther)
 	if forks.HasData {
 		fix = shellcmd.Steps("Start the etcd members that have the newer data. Only if they are lost, recover from this host's data. On this host, run:", "  dnet cluster recover")
@@ -74,6 +78,7 @@ func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) 
 // ownMemberApart returns the finding for a local etcd member that has quorum, but that the daemon does not use.
 func ownMemberApart(own membership.Rival, obeyed string) complaint {
 	if own.Older {
+		// The local member is the rival here, so OnlyThere has the changes that this host would lose.
 		return wrong(shellcmd.Steps(joinSteps(obeyed, thisHost), describeRollback(own, own.OnlyThere, thisHost)),
 			"this host's etcd member was reverted to older data, and runs a cluster of its own")
 	}

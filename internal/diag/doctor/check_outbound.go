@@ -87,6 +87,7 @@ func (x *examination) checkOutbound(ctx context.Context, e engine.Inside) (out [
 // Docker, or a lost DNS query to server. server is a name server that answers the host; if it is zero, that last test
 // is skipped.
 func (x *examination) tryOutbound(ctx context.Context, sb *cnm.Sandbox, server netip.Addr) []complaint {
+	// Without a server, check the path to an arbitrary address that only the default route covers.
 	if obstacle := why.BrokenBridge(x.Scene, sb, cmp.Or(server, diag.Anywhere())); obstacle.What != "" {
 		return []complaint{warn(obstacle.Fix, "container %q has no outbound connectivity: %s", sb.Called(), obstacle.What)}
 	}
@@ -105,7 +106,7 @@ func (x *examination) tryOutbound(ctx context.Context, sb *cnm.Sandbox, server n
 	}
 
 	report := warn
-	if harmless {
+	if harmless { // the container may be on another segment than the host, as on a macvlan network
 		report = inform
 	}
 	return []complaint{report(cause.Fix, "the name server %s answers the host, but not container %q: %s", server, sb.Called(), cause.What)}

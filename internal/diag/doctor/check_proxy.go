@@ -23,12 +23,21 @@ func (x *examination) unservedIPv6(e engine.Inside) (out []complaint) {
 			var found []complaint
 			for _, b := range published[service] {
 				protocol := netstate.Protocol(b.Protocol)
-				four, _ := e.PublishedAt(protocol, b.HostPort, false)
-				six, ok := e.PublishedAt(protocol, b.HostPort, true)
-				if ok && six.Network.ID == n.ID && six.Service == service && !six.Closed && diag.ReadyBackends(four) > 0 && diag.ReadyBackends(six) == 0 {
-					found = append(found, x.explainUnservedIPv6(six, b)...)
+				const ipv4, ipv6 = false, true
+				overIPv4, _ := e.PublishedAt(protocol, b.HostPort, ipv4)
+				overIPv6, ok := e.PublishedAt(protocol, b.HostPort, ipv6)
+
+				// Another service may hold the port, or this host may accept no clients on it at all.
+				holdsPort := ok && overIPv6.Network.ID == n.ID && overIPv6.Service == service
+				if !holdsPort || overIPv6.Closed {
+					continue
+				}
+				if diag.ReadyBackends(overIPv4) > 0 && diag.ReadyBackends(overIPv6) == 0 {
+					found = append(found, x.explainUnservedIPv6(overIPv6, b)...)
 				}
 			}
+
+			// Report the service's first warning, or else its first note.
 			if len(found) > 0 {
 				warning := slices.IndexFunc(found, func(c complaint) bool { return c.level == httpapi.LevelWarning })
 				out = append(out, found[max(warning, 0)])
@@ -57,6 +66,7 @@ func (x *examination) explainUnservedIPv6(service engine.PublishedService, bindi
 	hasHostIP := binding.HostIP.IsValid()
 	switch {
 	case !hasProxy && !hasHostIP && (defaultLink6 != "" || x.hasGlobalIPv6()):
+		// The user has not asked for IPv6, but IPv6 clients may reach this host, so this is only a note.
 		return []complaint{inform("publish the port at [::] too, or "+diag.GiveIPv6(service.Network), "%s", problem)}
 	case !binding.HostIP.IsUnspecified():
 		return nil // not published at [::], so no proxy is expected
@@ -65,11 +75,15 @@ func (x *examination) explainUnservedIPv6(service engine.PublishedService, bindi
 			"%s, and the userland proxy relays neither SCTP nor ranges of more than %d ports", problem, cnm.MostProxiedPorts)}
 	}
 
-	if refusal := service.Relay(netip.IPv6Unspecified()).Refusal; refusal == cnm.RelayNoIPv4 || refusal == cnm.RelayUnknownPolicies {
+	// The client is only a placeholder, so ignore a refusal of its address by a policy.
+	refusal := service.Relay(netip.IPv6Unspecified()).Refusal
+	if refusal == cnm.RelayNoIPv4 || refusal == cnm.RelayUnknownPolicies {
 		reason, fix := diag.ProxyRefusal(refusal, service)
 		return []complaint{warn(fix, "%s, and the userland proxy refuses them: %s", problem, reason)}
 	}
 
+	// The proxy listens on the host, so its clients must pass the input chains. Assume that they arrive on the link of
+	// the IPv6 default route.
 	p := survey.Packet{In: defaultLink6, IPv6: true, Protocol: protocol, Port: binding.HostPort, Local: true}
 	for _, c := range x.foreignChains("input") {
 		if defaultLink6 != "" && diag.CoversFamily(c.Family, binding.HostIP) && c.Verdict(p) == survey.Dropped {

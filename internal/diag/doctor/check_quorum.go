@@ -78,6 +78,7 @@ func (x *examination) lostQuorum() complaint {
 		problem += fmt.Sprintf(" (for %s)", time.Since(health.Outage.Since).Round(time.Second))
 	}
 
+	// During an outage, a peer's daemon counts as running only if its liveness probes say that it reaches the store.
 	stillReachesStore := func(p agent.Peer) bool {
 		return health.Outage != nil && health.StateOf(p).Daemon == httpapi.DaemonRunning
 	}
@@ -87,7 +88,8 @@ func (x *examination) lostQuorum() complaint {
 			problem, diag.Plain(health.Peers[i].Name), withoutQuorum)
 	}
 
-	if x.etcd == nil || len(x.etcd.Members) == 0 { // quorumLost then implies that Outage is set
+	if x.etcd == nil || len(x.etcd.Members) == 0 {
+		// No etcd member is known, as with an external store. quorumLost then implies that Outage is set.
 		cause, _, _ := strings.Cut(diag.Plain(health.Outage.Err.Error()), "; ") // the rest is advice
 		return wrong("start the servers of the cluster store, or restore the path to them; then run: dnet cluster wait",
 			"%s: %s; %s", problem, cause, withoutQuorum)
@@ -118,6 +120,7 @@ func (x *examination) lostQuorum() complaint {
 func (x *examination) quorumAdvice(steps []string) string {
 	restart := strings.Join(steps, "; ") + `; then run "dnet cluster wait"`
 	standby := x.etcd.Standby
+	// A recovery needs this host's standby backup of the member's data. Written is zero until there is one.
 	canRecover := len(x.etcd.Members) == 1 && standby != nil && !standby.Written.IsZero()
 	if !canRecover {
 		return restart + "; only if the members are gone for good or were reinstalled, see docs/operations/backup.md"

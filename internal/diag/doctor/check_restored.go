@@ -43,7 +43,7 @@ func replacedNetworks(ctx context.Context, e engine.Inside) (out []complaint) {
 // back in the cluster store. An administrator host soon publishes them again, so the finding persists only on a worker.
 func unpublishedPolicies(ctx context.Context, e engine.Inside) []complaint {
 	if e.Shared == nil || e.Shared.Failing() {
-		return nil
+		return nil // there is no cluster store to compare with, or it does not answer
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()

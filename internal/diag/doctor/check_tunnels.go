@@ -30,27 +30,29 @@ func unpingedNetworks(e *engine.Engine, tests []diag.PingTest) (out []string) {
 	return out
 }
 
+// checkTunnels reports the ping tests to other hosts' containers that have failed, lost packets, or were incomplete.
 func (x *examination) checkTunnels() (out []complaint) {
 	for _, c := range x.pingTests {
 		host := x.pingedHost(c)
 		switch {
 		case c.Err != nil:
 			out = append(out, unchecked("in network %q no ping could be sent to %s: %v", c.Network.Name, host, c.Err))
-		case c.Trip == 0:
+		case c.Trip == 0: // no ping was answered
 			found := wrong(x.silenceAdvice(c), "in network %q no container of %s answers (%d pinged, such as %s)", c.Network.Name, host, len(c.Asked), c.Asked[0])
 			if slices.ContainsFunc(x.cluster.Peers, func(p agent.Peer) bool { return p.ID == c.Node && x.isOff(p) }) {
-				found = x.symptom(found)
+				found = x.symptom(found) // only a note while quorum is lost, which has its own finding
 			}
-			out = append(out, x.explained(found, diag.WithID(c.Node)))
+			out = append(out, x.explained(found, diag.WithID(c.Node))) // adds the cause on that host, if known
 		case c.Loss() != "":
 			out = append(out, warn(diag.FixLoss, "in network %q the round trip to %s has %s", c.Network.Name, host, c.Loss()))
-		case !c.Whole:
+		case !c.Whole: // pings of the full MTU are lost
 			out = append(out, wrong(diag.FixNarrow,
 				"in network %q small packets reach %s, but %d-byte packets do not: connections will stall", c.Network.Name, host, c.Size))
 		case c.Size == 0:
 			out = append(out, unchecked("in network %q the MTU is not known, so only small packets were sent to %s", c.Network.Name, host))
 		}
 	}
+
 	for _, network := range x.unpinged {
 		out = append(out, unchecked("in network %q some hosts were not pinged, so a narrow path would go unnoticed: policies forbid pings, addresses are held twice, or there are over %d paths", network, diag.MaxPingTests))
 	}

@@ -112,32 +112,39 @@ func Doctor(ctx context.Context, o diag.Options) ([]httpapi.Finding, error) {
 	if x.diskErr = o.SharedDisk().Test(ctx, x.dataDir, diag.DiskTime); errors.Is(x.diskErr, diag.ErrDiskHangs) {
 		return x.diskOnly(), nil
 	}
+
+	// Just after the daemon's start, give the cluster store the rest of electionTime to answer.
 	if e.Shared != nil {
 		e.Shared.AwaitFor(ctx, electionTime-time.Since(o.Started), func() bool { return e.Shared.Synced() && !e.Shared.Failing() })
 	}
+
 	records := e.Records()
 	machine, err := o.Survey(ctx, records, heldPorts(records))
 	if err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
 	x.Scene = diag.NewScene(records, machine, o.Engine.Statistics().Firewall)
+
 	var out []httpapi.Finding
 	for _, err := range machine.Errors {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error(), Fix: "run it as root"})
 	}
-	note := func(check string, err error) {
+	skipCheckOnError := func(check string, err error) {
 		if err != nil {
 			out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 			x.skipped[check] = err
 		}
 	}
+
 	x.differences, err = o.Engine.Repair(ctx, engine.RepairOptions{DryRun: true})
-	note("records", err)
+	skipCheckOnError("records", err)
 	x.features, err = kernel.Features(ctx)
-	note("features", err)
+	skipCheckOnError("features", err)
 	x.replaced = replacedDatabase(e.Config.StorePath, o.Database)
 	x.readEngine(ctx, e)
 	x.readClusterState(ctx, o)
+
+	// x.measure runs the checks that collect their own data. x.all then evaluates every check.
 	var group sync.WaitGroup
 	group.Go(func() { x.measured = x.measure(ctx) })
 	x.sendProbes(ctx, o)
@@ -215,7 +222,7 @@ func CheckClusterPorts(ctx context.Context, o diag.Options, from []netip.Addr) (
 	if err != nil {
 		return nil, err
 	}
-	if len(x.Machine.Errors) > 0 {
+	if len(x.Machine.Errors) > 0 { // an incomplete survey may lack the rules that block the ports
 		return nil, cnm.Wrap("examine the host", errors.Join(x.Machine.Errors...))
 	}
 

@@ -98,11 +98,13 @@ func (r *reporter) report(ctx context.Context, _ string, _ bool) faultReport {
 // may ask.
 func ownFaults(ctx context.Context, o diag.Options) faultReport {
 	e := o.Engine.Inside()
+	// The empty Scene lets checkDisk run without a survey, which could block if the disk hangs.
 	x := &examination{options: o, Scene: diag.NewScene(engine.Records{}, &survey.Report{}, ""), dataDir: e.Config.DataDir, instance: engine.ShortID(e.ID())}
 	x.diskErr = o.SharedDisk().Test(ctx, x.dataDir, askedDiskTime)
 	if errors.Is(x.diskErr, diag.ErrDiskHangs) {
 		return reportOf(x.checkDisk())
 	}
+
 	machine, err := survey.Take(ctx, survey.Options{
 		HostNamespace: e.Config.HostNamespace, Bus: o.Bus, PathOnly: true, Firewalld: true, Folders: []string{x.dataDir},
 	})
@@ -111,14 +113,16 @@ func ownFaults(ctx context.Context, o diag.Options) faultReport {
 	}
 	x.Scene = diag.NewScene(e.Records(), machine, o.Engine.Statistics().Firewall)
 	x.readClusterState(ctx, o)
+
 	ended, cancel := context.WithCancel(ctx)
 	cancel() // read this host's own state, and wait for no etcd member
 	x.etcd = o.Etcd(ended)
 	if x.etcd != nil { // a file that has been repaired explains nothing
 		x.etcd.Damage = slices.DeleteFunc(slices.Clone(x.etcd.Damage), func(d membership.Damage) bool { return d.Repaired })
 	}
+
 	out := reportOf(slices.Concat(x.checkDisk(), x.checkStoredData(), x.checkIdentity(), x.checkOwnAddress(ctx, e), x.divertedTunnel(ctx, e), x.closedClusterPorts()))
-	out.Lacks = diag.RefusedNetworks(e)
+	out.Lacks = diag.RefusedNetworks(e) // the cluster networks that this host cannot use
 	return out
 }
 

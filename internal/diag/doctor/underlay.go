@@ -104,8 +104,10 @@ func (x *examination) packetFrom(from sender, protocol netstate.Protocol) survey
 	p := survey.Packet{
 		In: from.link, IPv6: x.underlay.address.Is6(), Protocol: protocol, Local: true, Source: from.address,
 	}
-	if own := x.linkAddress(); !own.IsUnspecified() && own.Is6() == p.IPv6 {
-		p.Destination = own
+	// linkAddress may fall back to defaultSource, which can be 0.0.0.0 or of the other IP family. The destination then
+	// stays unknown.
+	if address := x.linkAddress(); !address.IsUnspecified() && address.Is6() == p.IPv6 {
+		p.Destination = address
 	}
 	return p
 }
