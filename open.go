@@ -37,7 +37,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg.Daemon.HostNamespace = cmp.Or(cfg.Daemon.HostNamespace, testns.Path())
+	cfg.Daemon.HostNamespace = cmp.Or(cfg.Daemon.HostNamespace, testns.Path()) // Path is empty outside tests
 
 	engineConfig, err := prepareEngineConfig(ctx, cfg)
 	if err != nil {
@@ -55,7 +55,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 		return nil, err
 	}
 	c := &controller{inside: e.Inside(), config: *cfg}
-	if !cfg.Daemon.Transient {
+	if !cfg.Daemon.Transient { // a process that exits after one operation only loads the stored records
 		c.takeOver(ctx) // migrates the networks of the legacy libnetwork
 	}
 	c.SetClusterProvider(cfg.Daemon.ClusterProvider)
@@ -91,6 +91,7 @@ func prepareEngineConfig(ctx context.Context, cfg *config.Config) (engine.Config
 	out.HostNamespace = d.HostNamespace
 	out.DefaultDriver = d.DefaultDriver
 	out.Bridge = bridgeOptions
+	// Inside Docker Engine, this call may also take over the former library's iptables rules.
 	out.Firewall = firewall(ctx, d.FirewallBackend, bridgeOptions)
 	out.AcceptMark = mark
 	out.AcceptMask = mask

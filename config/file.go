@@ -38,7 +38,7 @@ func ParseConfig(tomlCfgFile string) (*Config, error) {
 		OptionLocalKVProvider(local.Provider), OptionLocalKVProviderURL(local.Address),
 		OptionKVProvider(global.Provider), OptionKVProviderURL(global.Address),
 	)
-	c.LoadDefaultScopes(f.Daemon.DataDir)
+	c.LoadDefaultScopes(f.Daemon.DataDir) // fills in the store settings that the file omits
 
 	for scope, client := range map[string]configfile.Client{datastore.LocalScope: local, datastore.GlobalScope: global} {
 		tlsConfig, err := client.TLS()
@@ -102,11 +102,13 @@ func (c *Config) Validate() error {
 		ConntrackLimit:        configfile.ConntrackLimit(d.ConntrackLimit),
 	}
 
+	// c.problems has the errors of the options that were applied. A check that passes adds nil, which Err skips.
 	problems := slices.Concat(c.problems, daemon.Check(), c.Dnet.Check())
 	for _, folder := range slices.Concat(d.Plugins.SocketFolders, d.Plugins.SpecFolders) {
 		problems = append(problems, configfile.CheckPath("plugin folder", folder))
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Scopes)) {
+		// A nil or zero scope configures no store, so there is nothing to check.
 		if scope := c.Scopes[name]; scope != nil && *scope != (datastore.ScopeCfg{}) {
 			problems = append(problems, configfile.Client{Provider: scope.Client.Provider, Address: scope.Client.Address}.Check(name))
 		}

@@ -75,6 +75,7 @@ func (c *comparison) compareNetworks(has, wants *cnm.Network) {
 	c.compareOptions(has, wants)
 	c.compare("dns", formatServers(has.DNS), formatServers(wants.DNS))
 
+	// An omitted IPAM driver is left to the engine, so it matches any, even in a complete description.
 	c.compare("ipam driver", has.IPAM.Driver, cmp.Or(wants.IPAM.Driver, has.IPAM.Driver))
 	compareMaps(c, "ipam options", has.IPAM.Options, wants.IPAM.Options)
 	c.compareSubnets(allocatedPools(has.Subnets4, has.IPAM.IPv4), wants.IPAM.IPv4)
@@ -86,6 +87,7 @@ func (c *comparison) compareNetworks(has, wants *cnm.Network) {
 func (c *comparison) compareOptions(has, wants *cnm.Network) {
 	relevant := maps.Clone(has.Options)
 	if c.partial {
+		// HasOption takes a network, because an option's other names depend on the driver.
 		asked := &cnm.Network{Driver: has.Driver, Options: wants.Options}
 		maps.DeleteFunc(relevant, func(key, _ string) bool { return !HasOption(asked, key) })
 	}
@@ -139,7 +141,7 @@ func (c *comparison) compareSubnets(has, wants []cnm.PoolConfig) {
 			missing = append(missing, want)
 			continue
 		}
-		if want.Gateway.IsValid() {
+		if want.Gateway.IsValid() { // an omitted gateway is left to the engine
 			c.compare("gateway", FormatValue(has[i].Gateway), want.Gateway.String())
 		}
 		c.compare("ip_range", FormatValue(has[i].SubPool.Masked()), FormatValue(want.SubPool.Masked()))

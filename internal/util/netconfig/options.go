@@ -94,7 +94,7 @@ func bridgeOptions(n *cnm.Network) []option {
 
 // hasName reports whether key names the option. As in the drivers, only names without a dot are case-insensitive.
 func (o option) hasName(key string) bool {
-	if key == "" || strings.Contains(key, ".") {
+	if key == "" || strings.Contains(key, ".") { // an empty key must not match an empty alias
 		return key == o.name
 	}
 	return strings.EqualFold(key, o.name) || strings.EqualFold(key, o.alias)

@@ -163,6 +163,7 @@ func whyNoRoutes(n *cnm.Network) string {
 	case n.Dynamic:
 		return "swarm networks have no static routes"
 	case n.Driver == "host", n.Driver == "null" && !n.ConfigOnly:
+		// A config-only network has the driver null too, but holds its routes for other networks.
 		return "the driver gives containers no interface"
 	case n.Driver == "ipvlan" && effectiveOptions(n, n.Options)["ipvlan_mode"] != "": // not the default, l2
 		return "ipvlan uses gateways only in mode l2; add the route on the host"
@@ -204,6 +205,7 @@ func checkRoute(route cnm.StaticRoute, familyEnabled bool, allocated []cnm.Subne
 // isNeighbour reports whether an interface in the subnet can use the address as a gateway.
 func isNeighbour(subnet netip.Prefix, gateway netip.Addr) bool {
 	if gateway.Is6() {
+		// A link-local gateway suits any IPv6 subnet. The subnet is zero for an endpoint without IPv6.
 		return subnet.Contains(gateway) || (subnet.IsValid() && gateway.IsLinkLocalUnicast())
 	}
 	if !subnet.Contains(gateway) {
@@ -220,11 +222,12 @@ func isNeighbour(subnet netip.Prefix, gateway netip.Addr) bool {
 func EndpointRoutes(n *cnm.Network, ep *cnm.Endpoint) []cnm.StaticRoute {
 	routes, _ := ParseRoutes(n.Options[cnm.OptRoutes]) // checked when the network was created
 	return slices.DeleteFunc(routes, func(route cnm.StaticRoute) bool {
-		own := ep.IPv4
+		address := ep.IPv4
 		if route.NextHop.Is6() {
-			own = ep.IPv6
+			address = ep.IPv6
 		}
-		usable := ep.Interface != "" && route.NextHop != own.Addr() && isNeighbour(own.Masked(), route.NextHop)
+		hasInterface := ep.Interface != ""
+		usable := hasInterface && route.NextHop != address.Addr() && isNeighbour(address.Masked(), route.NextHop)
 		return !usable
 	})
 }
