@@ -71,6 +71,9 @@ func (p *Placement) serviceOfEndpoint(endpoint httpapi.Endpoint) string {
 			return name
 		}
 	}
+
+	// The file has no such service. Trust the name only on a network that the project creates, because other projects
+	// use an external one too.
 	if isGenerated && slices.Contains(p.OwnNetworks(), endpoint.Network) {
 		return guess
 	}
@@ -82,8 +85,9 @@ func (p *Placement) serviceOfEndpoint(endpoint httpapi.Endpoint) string {
 // they may hold parts of the project.
 func (p *Placement) UnlistedHostsToSurvey(s Survey, without []string) []httpapi.Host {
 	return filter(s.unsurveyedMembers(), func(member httpapi.Host) bool {
-		isUnlisted := !p.hasLineFor(s, member) && !isNamedIn(member, without)
-		return isUnlisted && mayAcceptLogin(member) && p.mayHoldProject(s, member)
+		isListed := p.hasLineFor(s, member)
+		isExcused := isNamedIn(member, without)
+		return !isListed && !isExcused && mayAcceptLogin(member) && p.mayHoldProject(s, member)
 	})
 }
 
@@ -111,9 +115,10 @@ func isNamedIn(member httpapi.Host, words []string) bool {
 // mayAcceptLogin reports whether to try an SSH login at a cluster host. The host must not be known to be down. It has
 // chosen its name itself, so a name with a user or a port is not used.
 func mayAcceptLogin(member httpapi.Host) bool {
+	// A host that fails the probes is still running if its daemon sends heartbeats.
 	isDown := member.Status == httpapi.HostDown && member.Daemon == httpapi.DaemonSilent
-	login, err := sshlogin.Parse(member.Name)
 
+	login, err := sshlogin.Parse(member.Name)
 	isPlainHostName := err == nil && login.Host == member.Name
 
 	return !isDown && isPlainHostName
@@ -177,7 +182,8 @@ func (p *planner) findAbsentHosts() []*absentHost {
 		absent.excused = absent.excused || slices.Contains(p.Without, members[i].Name)
 	}
 
-	// A member without a line counts as each of the unmatched lines, or else as an unlisted host.
+	// A member without a line counts as each of the unmatched lines, or else as an unlisted host. One that
+	// --without names always gets its own entry, so that its containers are not held against those lines.
 	for _, member := range members {
 		excused := isNamedIn(member, p.Without)
 
@@ -189,7 +195,7 @@ func (p *planner) findAbsentHosts() []*absentHost {
 			byMemberID[member.ID] = []*absentHost{absent}
 			all = append(all, absent)
 		}
-		if len(byMemberID[member.ID]) == 1 {
+		if len(byMemberID[member.ID]) == 1 { // with several candidates, it is unknown whose status this is
 			byMemberID[member.ID][0].alive = member.Status == httpapi.HostUp
 		}
 	}
@@ -284,11 +290,12 @@ func (p *planner) checkWithoutFlags() {
 func (p *planner) checkAbsentHosts() {
 	p.checkWithoutFlags()
 
+	// checkUnlistedHosts deals with the other absent hosts.
 	absentHosts := filter(p.findAbsentHosts(), func(absent *absentHost) bool { return absent.listed || absent.excused })
 	for _, absent := range absentHosts {
 		p.checkAbsentHost(absent)
 	}
-	if p.Err() != nil {
+	if p.Err() != nil { // moves matter only once the command may go on without these hosts
 		return
 	}
 
@@ -376,7 +383,8 @@ func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig)
 		return
 	}
 
-	// No record says where the service ran. A volume on its new host suggests that its data is there already.
+	// No record says where the service ran. A volume on its new host suggests that its data is there already,
+	// unless the user says with --leave-data that the service is moving.
 	hasVolumeOnNewHost := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool {
 		return slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return p.hasVolume(h, v) })
 	})
@@ -384,6 +392,7 @@ func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig)
 		return
 	}
 
+	// A first deployment leaves no data behind. Assume one if no host has the project and this one is not excused.
 	isProjectDeployed := slices.ContainsFunc(p.Hosts, func(h *Facts) bool {
 		return len(h.Services(p.project.Name)) > 0
 	})

@@ -25,6 +25,9 @@ const (
 var addressText = regexp.MustCompile(`(\d+(\.\d+){3}|\b[[:xdigit:]]{4}(:[[:xdigit:]]*){2,}|::/0)(/\d+)?`)
 
 // warnOfIPv6 warns when a host first gets a network whose containers cannot reach the outside over IPv6.
+//
+// Outbound traffic of an overlay goes through docker_gwbridge (cnm.GatewayNetwork), which may lack IPv6. With
+// one_interface, it goes through a gateway on the overlay itself.
 func (p *planner) warnOfIPv6(key string) {
 	n := p.project.Networks[key]
 	if !hasIPv6(n) || n.Internal || p.hasNetworkOption(key, cnm.OptOneInterface) {
@@ -126,12 +129,13 @@ func (p *planner) warnOfTrustedRanges(key string, oldSubnet, newSubnet netip.Pre
 		environment := p.environmentOf(name)
 		for _, variable := range sortedKeys(environment) {
 			value := environment[variable]
-			if value == nil {
+			if value == nil { // the variable is listed, but not set
 				continue
 			}
 
 			ranges := findRanges(*value)
-			if i := slices.IndexFunc(ranges, oldSubnet.Overlaps); i >= 0 && !slices.ContainsFunc(ranges, coversNew) {
+			i := slices.IndexFunc(ranges, oldSubnet.Overlaps)
+			if i >= 0 && !slices.ContainsFunc(ranges, coversNew) {
 				p.warn("service %q: %s names %s, but on the overlay its neighbours have addresses in %s; "+
 					"add that range, or give network %q a subnet", name, variable, ranges[i], newSubnet, key)
 			}

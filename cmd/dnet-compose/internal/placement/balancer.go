@@ -56,6 +56,7 @@ func (p *Placement) chooseBalancerName(service string, overlayKeys []string) str
 		}
 	}
 
+	// No network can limit it, so make the name unique to the project.
 	return p.project.Name + "-" + service
 }
 
@@ -78,8 +79,8 @@ func (p *Placement) Conflicts(services []httpapi.BalancedService) (out []string)
 	return out
 }
 
-// BalancersWithWarnings returns the project's dnet services that have a warning about their published ports, as when they wait for a
-// port that is taken.
+// BalancersWithWarnings returns the project's dnet services that have a warning about their published ports, as when
+// they wait for a port that is taken.
 func (p *Placement) BalancersWithWarnings(services []httpapi.BalancedService) []httpapi.BalancedService {
 	return filter(services, func(s httpapi.BalancedService) bool {
 		declares := func(name string) bool { return p.Declares(name, s.Name, s.Network) }
@@ -95,9 +96,9 @@ func splitPorts(ports []types.ServicePortConfig) (published []string, kept []typ
 		first := ports[0]
 		hostPortNumber, err := strconv.Atoi(first.Published)
 		address := strings.Trim(first.HostIP, "[]")
-		dockerChooses := err != nil || hostPortNumber == 0
+		dockerChooses := err != nil || hostPortNumber == 0 // no host port, or a range to choose from
 		if dockerChooses || first.Mode == "host" || address == "::1" {
-			first.Extensions = nil
+			first.Extensions = nil // the port is written to the override, which needs no x- keys
 			kept = append(kept, first)
 			ports = ports[1:]
 			continue
@@ -150,6 +151,7 @@ func (p *planner) checkIPv4Only(h *Facts, s types.ServiceConfig) {
 		return port.HostIP == anyIPv4
 	}))
 	for _, text := range ipv4Only {
+		// If the file lists the port for IPv6 as well, the user wants it open there.
 		if !slices.Contains(published, "[::]:"+text) {
 			p.refuse("service %q: port %s:%s would be open for IPv6 too; "+
 				"publish it at [::] as well, or give it mode: host",

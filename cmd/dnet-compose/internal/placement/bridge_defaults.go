@@ -38,15 +38,17 @@ func (p *planner) checkBridgeDefaults(h *Facts, key string) {
 	}
 
 	for _, option := range sortedKeys(options) {
-		if _, inFile := declared.DriverOpts[option]; inFile {
+		if _, inFile := declared.DriverOpts[option]; inFile { // the file's value overrides the default
 			continue
 		}
 
+		// A default address for ports is checked for each port. An internal network publishes none.
 		value := options[option]
 		if option == optHostBinding && isRestrictiveOption(option, value) && !declared.Internal {
 			p.checkDefaultBinding(h, key, value)
 		}
 
+		// Any other restriction concerns the whole network, on the hosts that will use it or have it as a bridge now.
 		unrestricted := unrestrictedValue(declared, option, value)
 		affectsHost := hostUsesNetwork || existing.Driver == driverBridge
 		if unrestricted == "" || !affectsHost {
@@ -112,6 +114,7 @@ func (p *planner) checkDefaultBinding(h *Facts, key, address string) {
 			continue
 		}
 
+		// The message's example is a port that causes the refusal, if there is one.
 		areAllOpen := len(newlyExposed) == 0
 		first := withoutAddress[0]
 		if !areAllOpen {

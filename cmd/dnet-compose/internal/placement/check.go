@@ -74,6 +74,7 @@ func (p *planner) checkStart() {
 		p.warnOfDockerSocket(p.services[name])
 	}
 
+	// checkNetworks has found bridge networks that overlays must replace.
 	if len(p.bridges) > 0 {
 		p.ask("Project %s is on Docker's bridge on %s. Take it down to move it? Its volumes stay.",
 			p.project.Name, joinWithCommas(sortedKeys(p.bridges)))
@@ -123,6 +124,8 @@ func (p *planner) planWayBack() {
 		up := append(p.plainComposeCommand(h, keepsContainers), "up", "--detach") // only down deletes the override
 
 		if keepsContainers {
+			// "stop" leaves the overlays, which have taken the bridges' names. Remove them, so that Compose creates
+			// bridges again.
 			remove := []string{"docker", "network", "rm", "--force"}
 			for _, n := range p.bridges[name] {
 				remove = append(remove, n.Name)
@@ -225,8 +228,10 @@ func runsUnsupportedRelease(h httpapi.Host) bool {
 func (p *planner) checkOlderHosts(service string) {
 	labels := p.overrideOwnService(p.services[service]).Labels
 
-	needsLocalPorts := labels[labelLocal] != ""
+	needsLocalPorts := labels[labelLocal] != "" // a start-first service with ports, on a single host
 	for _, h := range p.reachableHostsOf(service) {
+		// checkHosts refuses a host that is no member. One without a shell reports no Version, so the cluster's record
+		// stands in.
 		member := p.findMember(h)
 		if needsLocalPorts && member != nil && isVersionBefore(cmp.Or(h.Version, member.Release), minLocalPorts) {
 			p.refuse("service %q: %s needs dnet %s or later to start a new container first; upgrade that host",

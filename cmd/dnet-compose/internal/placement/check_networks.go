@@ -27,12 +27,12 @@ func (p *planner) checkNetworks(h *Facts, services []string) {
 				// An overlay that is to be a bridge again.
 				p.refuseNetworkChange(h, existing)
 			}
-		case !exists:
+		case !exists: // it is created as an overlay
 			p.warnOfIgnoredOptions(key)
 		case existing.Driver == driverBridge:
 			p.warnOfIgnoredOptions(key)
 			p.markBridgeForReplacement(h, existing)
-		case !p.matchesOverride(key, existing):
+		case !p.matchesOverride(key, existing): // it is no bridge, and Compose cannot use it as it is
 			p.refuseNetworkChange(h, existing)
 		}
 	}
@@ -75,6 +75,7 @@ func (p *planner) warnOfIgnoredOptions(key string) {
 		ignored = append(ignored, "IPAM driver "+n.Ipam.Driver)
 	}
 	for _, pool := range n.Ipam.Config {
+		// An overlay has a gateway only with one_interface.
 		if pool.Gateway != "" && !p.hasNetworkOption(key, cnm.OptOneInterface) {
 			ignored = append(ignored, "gateway "+pool.Gateway)
 		}
@@ -108,6 +109,8 @@ func (p *planner) checkExternalNetwork(h *Facts, key string, services []string) 
 
 	name := p.project.Networks[key].Name
 	spansHosts := !p.hasNetworkOption(key, optLocal)
+
+	// The refusals below advise this command.
 	create := shellcmd.New("docker network create", name)
 	if spansHosts {
 		create = create.Flag("-d", driverPlugin).Flag("--ipam-driver", "null").

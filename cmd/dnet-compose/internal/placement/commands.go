@@ -105,7 +105,7 @@ func (h *Facts) sshCommand() []string {
 
 	// The user's ssh_config may start tmux at each login. ssh would then refuse the command, or mangle an archive.
 	command := []string{"ssh", "-T", "-o", "RemoteCommand=none"}
-	if h.SSH == nil {
+	if h.SSH == nil { // only its Docker is reached, so its name is a guess at the SSH destination
 		return append(command, h.Name)
 	}
 

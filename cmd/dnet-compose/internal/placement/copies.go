@@ -26,6 +26,7 @@ func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig
 		return needsData && !p.usesData(h, data) && !reusesOldVolume
 	}
 
+	// A script cannot answer, and an unanswered question would fail it, so it gets only the warning below.
 	if p.Terminal && inUse && slices.ContainsFunc(p.reachableHostsOf(service), getsNewCopy) {
 		p.ask("Service %q writes to %s, which is in use. Each of %s will have its own, "+
 			"and none sees what the others write. Go on?",

@@ -18,7 +18,7 @@ func holdsData(v types.ServiceVolumeConfig) bool {
 
 // holdsHostLocalData reports whether a mount holds data that stays on one host, unlike that of NFS or tmpfs.
 func (p *Placement) holdsHostLocalData(v types.ServiceVolumeConfig) bool {
-	volume := p.project.Volumes[v.Source]
+	volume := p.project.Volumes[v.Source] // the zero value, unless v is a named volume
 	remoteOrTemporary := []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "tmpfs"}
 
 	return holdsData(v) && !slices.Contains(remoteOrTemporary, volume.DriverOpts["type"])
@@ -74,7 +74,7 @@ func (d dataLocation) describe(kinds map[string]PathKind) string {
 func (p *planner) checkVolumes() {
 	for _, name := range p.Services {
 		for _, v := range p.services[name].Volumes {
-			if v.Source != "" {
+			if v.Source != "" { // an anonymous volume or a tmpfs is neither shared nor defined in the file
 				p.checkPerHostCopies(name, v)
 				p.warnOfChangedVolume(name, v)
 			}

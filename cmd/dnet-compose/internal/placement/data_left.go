@@ -28,7 +28,7 @@ func (p *planner) checkMoves() {
 // checkMove refuses to move a service off a host if it would leave data behind there, unless the data moves too.
 func (p *planner) checkMove(s types.ServiceConfig) {
 	placedHosts := p.reachableHostsOf(s.Name)
-	if len(placedHosts) == 0 {
+	if len(placedHosts) == 0 { // it starts nowhere, and its old containers stay
 		return
 	}
 
@@ -36,7 +36,7 @@ func (p *planner) checkMove(s types.ServiceConfig) {
 	// replica or an old copy, and there is nothing to move.
 	isEstablished := slices.ContainsFunc(placedHosts, func(h *Facts) bool {
 		return slices.ContainsFunc(p.containersOf(h, s.Name), func(c Container) bool {
-			return c.Hash() != placeholderHash
+			return c.Hash() != placeholderHash // a placeholder is left by an unfinished --move-data
 		})
 	})
 
@@ -90,8 +90,11 @@ func (p *planner) isOldCopy(h *Facts, service string) bool {
 		return false
 	}
 
+	// checkMove has found a container on both hosts.
 	old := p.containersOf(h, service)[0]
 	current := p.containersOf(p.reachableHostsOf(service)[0], service)[0]
+
+	// Replicas have the label of a dnet service. Each has live data, whichever of them is older.
 	wereReplicas := old.Labels[LabelService] != "" || current.Labels[LabelService] != ""
 
 	return !wereReplicas && old.Created < current.Created
@@ -146,6 +149,8 @@ func (p *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (dataL
 		return filepath.Clean(v.Target) == m.Destination && v.Source != ""
 	})
 
+	// holdsHostLocalData is false for any read-only mount too. But if the file has only now made the mount read-only,
+	// the container may have written to it.
 	isRemoteOrTemporary := len(declared) > 0 && !declared[0].ReadOnly && !p.holdsHostLocalData(declared[0])
 	if !m.RW || isRemoteOrTemporary {
 		return dataLocation{}, false
@@ -155,13 +160,14 @@ func (p *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (dataL
 		return dataLocation{path: m.Source}, m.Type == types.VolumeTypeBind && !isSystemPath(m.Source)
 	}
 
+	// A named volume that the file no longer mounts here still has Compose's label.
 	volume := h.findVolume(m.Name)
 	isNamedVolume := len(declared) > 0 || (volume != nil && volume.Labels[LabelProject] != "")
 	if isNamedVolume {
 		return dataLocation{volume: m.Name}, true
 	}
 
-	return dataLocation{volume: m.Name, target: m.Destination}, true
+	return dataLocation{volume: m.Name, target: m.Destination}, true // a target marks the volume as anonymous
 }
 
 // findUnmountedData returns the data on a host that a service without containers has probably used, as after down.
@@ -179,7 +185,8 @@ func (p *planner) findUnmountedData(h *Facts, s types.ServiceConfig) []dataLocat
 			continue
 		}
 
-		// The data may belong to another service that is placed on this host and has the same mount.
+		// The data may belong to another service that is placed on this host and has the same mount. Assume
+		// so if the project has containers here, or if this service has a copy where it is placed.
 		isShared := slices.Contains(p.hostsOfServices(sharesSource(v)), h.Name)
 		hostRunsProject := len(h.Services(p.project.Name)) > 0
 		belongsToOtherService := isShared && (hostRunsProject || slices.ContainsFunc(placedHosts, existsOn))
@@ -194,7 +201,7 @@ func (p *planner) findUnmountedData(h *Facts, s types.ServiceConfig) []dataLocat
 // isProjectsOwnPath reports whether a writable path on a host is part of the project's files, rather than data that a
 // service has left there.
 func (p *planner) isProjectsOwnPath(h *Facts, service, path string) bool {
-	if path == "" {
+	if path == "" { // the data is a volume
 		return false
 	}
 

@@ -156,7 +156,7 @@ func (p *planner) addActions(actions ...Action) { p.Actions = append(p.Actions, 
 func (p *Placement) Up(s Survey, r Request) *Plan {
 	planner := p.newPlanner(s, r)
 	planner.checkAbsentHosts()
-	if planner.Err() != nil {
+	if planner.Err() != nil { // the other checks would lack the facts of a host that matters
 		return &planner.Plan
 	}
 
@@ -171,12 +171,15 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 	planner.planFiles(r.Services)
 	planner.planNetworksAndPolicies()
 	planner.planPreferLocal()
+
+	// A rollback leaves the saved override as it is. It sends the earlier versions' files to the hosts that lack them.
 	if p.Rollback == nil {
 		planner.addActions(WriteOverride{})
 	} else {
 		planner.addActions(p.Rollback.Copies...)
 	}
 
+	// BeginRelease and ConfirmRelease record the services' versions, for a later rollback.
 	planner.addActions(BeginRelease{})
 	planner.planRollout(steps)
 	planner.addActions(Verify{})
@@ -197,7 +200,7 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 // Run plans all that a one-off container of a service needs on a host. Its dependencies start on their own hosts.
 func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
 	planner := p.newPlanner(s, r)
-	planner.NoRecreate = true
+	planner.NoRecreate = true // dependencies that have containers keep them
 	planner.isOneOff = true
 	planner.freezeRolledBackFiles()
 	if planner.rolledBackTo(service) != "" {
@@ -210,6 +213,7 @@ func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
 	planner.checkRunMounts(planner.findHost(host), service)
 	planner.Questions = nil // only up asks for consent
 
+	// Replacing a bridge network or moving a dependency stops containers, which is left to up.
 	hasMisplaced := func(h *Facts) bool { return len(planner.findLeavingServices(h, dependencies)) > 0 }
 	if len(planner.bridges) > 0 || slices.ContainsFunc(planner.listedHosts(), hasMisplaced) {
 		planner.refuse("the project does not run as %s says; first run: %s", FileName, r.Command("up"))
@@ -225,10 +229,11 @@ func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
 		planner.planStep(step, "up")
 	}
 
+	// The caller starts the one-off container itself, so this step gets no Start.
 	oneOff := Step{Host: host, Services: []string{service}}
 	planner.planDependencies(oneOff, "up")
 	planner.planInstallFiles(oneOff)
-	planner.addActions(RetireImages{Services: r.Services})
+	planner.addActions(RetireImages{Services: r.Services}) // without RemoveOn, it only records the images in use
 
 	return &planner.Plan
 }
@@ -259,7 +264,7 @@ func (p *Placement) Restart(s Survey, r Request, verb string) *Plan {
 	planner.freezeRolledBackFiles()
 	planner.planFiles(r.Services)
 	for _, step := range steps {
-		if verb == "start" {
+		if verb == "start" { // unlike restart, it checks only the services that have containers
 			for _, service := range step.Services {
 				planner.checkDependenciesExist(service, verb)
 			}

@@ -68,7 +68,7 @@ func (p *planner) warnOfDockerSocket(s types.ServiceConfig) {
 	isDeployed := slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool {
 		return p.hasContainerOn(h, s.Name)
 	})
-	isFirstDeployment := len(p.bridges) > 0 || !isDeployed
+	isFirstDeployment := len(p.bridges) > 0 || !isDeployed // a project on bridges was started by plain Compose
 
 	switch {
 	case len(labelled) > 0 && (mayBeProxy(s) || isFirstDeployment):
@@ -107,7 +107,7 @@ func (p *planner) checkDockerAPI(h *Facts, services []string) {
 		}
 
 		switch runsService := p.IsPlacedOn(h.Name, name); {
-		case h.Version == "":
+		case h.Version == "": // only a host with a shell reports dnet's version and settings
 			p.warn("%s is not reached over SSH, so its setting dockerapi is not checked", h.Name)
 		case runsService && h.DockerAPI != "":
 			p.refuse("%s serves the read-only Docker API at %q, not at the default path; "+

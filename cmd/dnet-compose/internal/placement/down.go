@@ -35,7 +35,7 @@ func (p *planner) planStop() {
 	for _, h := range p.listedHosts() {
 		for _, container := range filter(h.Containers, Container.Running) {
 			service := container.Service(p.project.Name)
-			balancer := container.Labels[LabelService]
+			balancer := container.Labels[LabelService] // "" if the container is no backend
 			located := HostContainer{Host: h.Name, ID: container.ID, Name: container.Name()}
 
 			// A one-off container with pre_stop hooks is left to Compose, which runs them.
@@ -56,6 +56,7 @@ func (p *planner) planStop() {
 		return name != "" && !slices.Contains(stillServed, name)
 	})
 
+	// If only one-off containers run, no service has to stop after them, and the TakeDown of down deals with them.
 	if len(stop.Containers) > 0 {
 		p.addActions(stop)
 	}
@@ -95,7 +96,7 @@ func (p *Placement) Down(s Survey, r Request, removal Removal) *Plan {
 
 	if len(d.remaining) == 0 {
 		d.addActions(DeleteProject{Networks: d.listProjectNetworks()}, ForgetVersions{WithImages: removal.Images})
-	} else if len(r.Named) == 0 {
+	} else if len(r.Named) == 0 { // the user meant everything, but orphans or inactive profiles remain
 		d.warn("the networks stay, for the containers of %s; to remove all, run: %s",
 			joinWithCommas(d.remaining), r.Command("--profile", "*", "down", "--remove-orphans"))
 	}
@@ -128,6 +129,8 @@ func (d *downPlanner) planTakeDown(h *Facts) {
 		Containers:    filter(h.Containers, d.removesContainer),
 		RemovesImages: d.removal.Images,
 	}
+
+	// The earlier Stop names only the containers of the command's services. These are the other running ones.
 	action.Orphans = filter(action.Containers, func(c Container) bool {
 		return c.Running() && !slices.Contains(d.Services, c.Service(d.project.Name))
 	})
@@ -137,7 +140,7 @@ func (d *downPlanner) planTakeDown(h *Facts) {
 
 	// Compose also removes the unused volumes and networks of the named services' dependencies.
 	loaded, err := d.selectWithDependencies(d.Named)
-	if err != nil {
+	if err != nil { // as for a dependency in an inactive profile, which must not keep down from running
 		loaded = d.Services
 	}
 	action.Networks = d.listDockerNetworks(h, loaded)
@@ -229,7 +232,8 @@ func (d *downPlanner) removesAddress(network string, address netip.Addr) bool {
 	for _, h := range d.listedHosts() {
 		for _, n := range filter(h.Networks, func(n Network) bool { return n.overlayName() == network }) {
 			for _, c := range h.Containers {
-				if own := c.NetworkSettings.Networks[n.Name]; own.IPAddress == text || own.GlobalIPv6Address == text {
+				attachment := c.NetworkSettings.Networks[n.Name]
+				if attachment.IPAddress == text || attachment.GlobalIPv6Address == text {
 					return d.removesContainer(c)
 				}
 			}

@@ -163,8 +163,8 @@ func (n Network) overlayName() string {
 	return n.Options[optNetwork]
 }
 
-// CreatedOverlay returns the name of the dnet overlay that the plugin creates on demand for this Docker network. It returns ""
-// without the option "driver": the Docker network then only refers to an existing overlay.
+// CreatedOverlay returns the name of the dnet overlay that the plugin creates on demand for this Docker network. It
+// returns "" without the option "driver": the Docker network then only refers to an existing overlay.
 func (n Network) CreatedOverlay() string {
 	if n.Options[optDriver] == "" {
 		return ""

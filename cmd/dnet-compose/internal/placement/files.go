@@ -79,7 +79,7 @@ func (p *Placement) sourcePath(v types.ServiceVolumeConfig) string {
 
 // Paths returns the paths about which a plan needs to know on every host.
 func (p *Placement) Paths() []string {
-	out := []string{pluginSocket}
+	out := []string{pluginSocket} // it shows whether Docker has dnet's network driver
 	for _, s := range p.services {
 		out = append(out, sortedKeys(p.mountedPaths(s))...)
 	}
@@ -148,6 +148,7 @@ func (p *Placement) FileQuery(s Survey, h *Facts, services []string) mounted.Que
 	q := p.LocalFileQuery(p.ServicesOn(h.Name, services))
 	q.Compared = p.comparedMounts(s, h, services)
 
+	// A path that any container can write to, even one of another project, may hold data and must not be overwritten.
 	for _, c := range h.Containers {
 		for _, source := range h.writableSources(c) {
 			addOnce(&q.Writable, source)
@@ -159,13 +160,15 @@ func (p *Placement) FileQuery(s Survey, h *Facts, services []string) mounted.Que
 // mountSource returns the host's path behind a container's mount, or "".
 func (h *Facts) mountSource(m Mount) string {
 	source := m.Source
+
+	// For a volume that binds a directory, m.Source is Docker's mount point rather than that directory.
 	for _, v := range h.Volumes {
 		if v.Name == m.Name && bindDevice(v.Options) != "" {
 			source = bindDevice(v.Options)
 		}
 	}
 
-	if !filepath.IsAbs(source) {
+	if !filepath.IsAbs(source) { // as for a tmpfs
 		return ""
 	}
 	return filepath.Clean(source)
@@ -212,7 +215,7 @@ func bindDevice(options map[string]string) string {
 
 // copiesPath reports whether the plan keeps a host's path equal to the project's.
 func (p *planner) copiesPath(h *Facts, path string) bool {
-	if h.Files == nil || p.Files == nil || p.isFrozenByRollback(h, path) {
+	if h.Files == nil || p.Files == nil || p.isFrozenByRollback(h, path) { // nil: the files were not scanned
 		return false
 	}
 	return slices.Contains(p.copiedMounts(p.All()), path) && mounted.Copies(p.Files, h.Files, path)
@@ -235,7 +238,7 @@ func (p *planner) checkPaths(h *Facts, services []string) {
 
 			isMissingLocally := p.LocalPaths[path] == Missing
 			belongsToSystem := isSystemPath(path) && !mounted.Below(path, p.project.WorkingDir)
-			if isMissingLocally || belongsToSystem {
+			if isMissingLocally || belongsToSystem { // a copy from this host is no remedy
 				p.refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
 			} else {
 				addOnce(&toCopy, path)
@@ -331,7 +334,7 @@ func (p *planner) fileChangesOf(h *Facts, services ...string) []mounted.Change {
 	}
 	var roots []string
 	for _, root := range p.copiedMounts(services) {
-		roots = append(roots, h.Files.Trees[root].Real)
+		roots = append(roots, h.Files.Trees[root].Real) // changes name paths with symbolic links resolved
 	}
 	return filter(p.stagedChanges[h.Name], func(change mounted.Change) bool {
 		return change.Operation != mounted.Record && belowAny(change.Path, roots)
@@ -342,6 +345,8 @@ func (p *planner) fileChangesOf(h *Facts, services ...string) []mounted.Change {
 func (p *planner) planInstallFiles(step Step) {
 	h := p.findHost(step.Host)
 	install := InstallFiles{Step: step, Roots: p.WatchedMounts(step.Services...)}
+
+	// The local host has nothing staged, but needs the action to record the user's own edits.
 	cannotReceiveFiles := h.Files == nil && !h.IsLocal
 	if len(install.Roots) == 0 || cannotReceiveFiles {
 		return
@@ -353,7 +358,8 @@ func (p *planner) planInstallFiles(step Step) {
 		}
 	}
 	for _, change := range p.fileChangesOf(h, step.Services...) {
-		if key := h.Name + " " + change.Path; !p.installed[key] { // an earlier step may have had the same mount
+		key := h.Name + " " + change.Path
+		if !p.installed[key] { // an earlier step may have had the same mount
 			install.Changes = append(install.Changes, change)
 			p.installed[key] = true
 		}

@@ -21,10 +21,11 @@ func (p *planner) planFiles(services []string) {
 	p.planRecordFiles(p.copiedMounts(services))
 
 	for _, h := range p.listedHosts() {
-		if h.IsLocal {
+		if h.IsLocal { // it has the originals
 			continue
 		}
 
+		// h.Files is nil if the host's files were not scanned. If it has mounts to receive, that means that it cannot.
 		services := p.ServicesOn(h.Name, services)
 		roots := p.copiedMounts(services)
 		switch {
@@ -44,7 +45,7 @@ func (p *planner) planFiles(services []string) {
 // planRecordFiles plans to record the checksums of the local files below some mount sources. Without them, a later
 // deployment from another host would take these files for local edits.
 func (p *planner) planRecordFiles(roots []string) {
-	if p.Files == nil {
+	if p.Files == nil { // there were no mounts to scan
 		return
 	}
 
@@ -71,7 +72,7 @@ func (p *planner) planStageFiles(h *Facts, roots []string) {
 			p.warnOfFrozenFiles(h, root)
 			continue
 		}
-		if !mounted.Copies(p.Files, h.Files, root) {
+		if !mounted.Copies(p.Files, h.Files, root) { // the mount does not qualify for copying
 			p.checkUncopied(h, root)
 			continue
 		}
@@ -99,7 +100,7 @@ func (p *planner) planStageFiles(h *Facts, roots []string) {
 func (p *planner) checkMountSize(h *Facts, root string, d mounted.Difference) {
 	const maxGiB = mounted.MaxBytes >> 30
 
-	if d.TooLarge {
+	if d.TooLarge { // unlike a tree's TooLarge, this is set only if a copy is needed
 		p.refuse("%q has more than %d files or %d GiB, and differs on %s; copy it yourself: %s",
 			root, mounted.MaxFiles, maxGiB, h.Name, p.copyCommand(h, []string{root}))
 	} else if p.Files.Trees[root].TooLarge || h.Files.Trees[root].TooLarge {
@@ -138,10 +139,10 @@ func (p *planner) checkFileOrigins(h *Facts, root string, d mounted.Difference) 
 // missing locally, a container can write to it, or a link leads out of the project.
 func (p *planner) checkUncopied(h *Facts, root string) {
 	localTree := p.Files.Trees[root]
-	if localTree.Entries["."].Unreadable {
+	if localTree.Entries["."].Unreadable { // "." is the mount source itself
 		p.checkFileRights(h, mounted.Denied{CompareHere: []string{root}})
 	}
-	if len(localTree.Entries) == 0 && h.Files.Trees[root].HasCopies() {
+	if len(localTree.Entries) == 0 && h.Files.Trees[root].HasCopies() { // missing here, but deployed there earlier
 		p.checkMissingMount(h, root)
 	}
 
@@ -203,7 +204,7 @@ func (p *planner) warnOfDifferences(h *Facts, services []string) {
 // nextUp has planned the files of that command.
 func (p *planner) noteKeptFiles(nextUp *planner, service string) {
 	for _, h := range p.reachableHostsOf(service) {
-		if h.Files == nil || p.Files == nil {
+		if h.Files == nil || p.Files == nil { // the local host, or files that were not scanned
 			continue
 		}
 

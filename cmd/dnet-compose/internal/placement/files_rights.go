@@ -20,6 +20,8 @@ func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
 	}
 
 	if len(denied.CompareThere) > 0 {
+		// Unreadable files usually just stay as they are. But at a first deployment into an unreadable directory,
+		// nothing shows that the host has them at all.
 		mayNotExist := p.isFirstDeploymentOn(h) && h.Files.Parents[h.Files.Directory].Unreadable
 		report := p.warn
 		if mayNotExist {
@@ -49,7 +51,7 @@ func sudoAdvice(login *mounted.Report, where string) string {
 	if login.UID == 0 {
 		return "check the file system, which denies this even to root"
 	}
-	if login.IsOld() {
+	if login.IsOld() { // dnet 0.7.0
 		return "log in as root, or upgrade dnet " + where + ", so that it uses sudo"
 	}
 
@@ -63,7 +65,7 @@ func ownerOf(login *mounted.Report) string {
 	if len(login.Groups) == 0 {
 		return fmt.Sprint(login.UID)
 	}
-	return fmt.Sprint(login.UID, ":", login.Groups[len(login.Groups)-1])
+	return fmt.Sprint(login.UID, ":", login.Groups[len(login.Groups)-1]) // the last group is the primary one
 }
 
 // allowWriteCommand returns the command that lets a host's login write to a directory. For a directory above the
@@ -74,7 +76,7 @@ func (p *planner) allowWriteCommand(h *Facts, directory string) string {
 			commandLine("sudo", "chmod", "u+w", directory)
 	}
 
-	mode := fmt.Sprintf("%o", p.Files.ReachableMode())
+	mode := fmt.Sprintf("%o", p.Files.ReachableMode()) // no more open than the local directory effectively is
 	return commandLine("sudo", "install", "-d", "-m", mode, "-o", fmt.Sprint(h.Files.UID), h.Files.Directory)
 }
 

@@ -64,7 +64,7 @@ func (p *planner) forecast(h *Facts, service string, step Start) []Change {
 		}
 	}
 
-	if step.Verb != "up" {
+	if step.Verb != "up" { // start and restart do not scale
 		return changes
 	}
 
@@ -97,7 +97,7 @@ func (p *planner) scaleOf(service string) int {
 	scale := s.GetScale()
 
 	for _, flag := range p.Scales {
-		if count, is := strings.CutPrefix(flag, service+"="); is {
+		if count, namesService := strings.CutPrefix(flag, service+"="); namesService {
 			scale, _ = strconv.Atoi(count) // the command has checked it
 		}
 	}
@@ -112,14 +112,14 @@ func (p *planner) forecastContainer(h *Facts, service string, container Containe
 	}
 
 	if step.Verb == "up" && !p.NoRecreate {
-		own := p.forecastRecreation(h, service, container)
+		fromOwnChanges := p.forecastRecreation(h, service, container)
 		fromDependencies := p.forecastFromDependencies(Replica{Host: h.Name, Service: service}, step)
 
-		if own.Stops() {
-			return own
+		if fromOwnChanges.Stops() {
+			return fromOwnChanges
 		}
 		if fromDependencies.Stops() {
-			if step.KeepOld { // a restart would stop it first
+			if step.KeepOld { // a start-first service is recreated instead, as a restart would interrupt it
 				fromDependencies.Outcome = Recreated
 			}
 			return fromDependencies
@@ -184,7 +184,7 @@ func (p *planner) hasOldNetworkOrVolume(h *Facts, s types.ServiceConfig, contain
 	}
 
 	for _, v := range s.Volumes {
-		name := p.project.Volumes[v.Source].Name
+		name := p.project.Volumes[v.Source].Name // "" unless v is a named volume
 		if name != "" && !slices.ContainsFunc(container.Mounts, func(m Mount) bool { return m.Name == name }) {
 			return true
 		}
@@ -210,6 +210,8 @@ func (p *planner) forecastFromDependencies(service Replica, step Start) Change {
 				reason := "it shares a namespace or volumes with " + cause.Service
 				return Change{Outcome: Recreated, Uncertain: cause.Uncertain, Reason: reason}
 			}
+
+			// Keep looking after this: a later cause may recreate the service, which outweighs a restart.
 			if p.RestartsAfter(service, Replica{Host: earlier.Host, Service: cause.Service}) {
 				result = Change{
 					Outcome:   Restarted,

@@ -11,7 +11,7 @@ func (p *planner) forecastImage(h *Facts, service string, container Container) v
 	result := unchanged
 	for _, use := range p.ImageUses([]string{service}) {
 		provide, isProvided := p.findProvideAction(h, use.Name)
-		awaitsPullOrBuild := provide.IsUndecided() || provide.From == ""
+		awaitsPullOrBuild := provide.IsUndecided() || provide.From == "" // without From, only a registry may have it
 		if isProvided && awaitsPullOrBuild {
 			result = undecided
 			continue
@@ -23,6 +23,8 @@ func (p *planner) forecastImage(h *Facts, service string, container Container) v
 		if image == nil && !isProvided {
 			continue
 		}
+
+		// The host's tag is going to move. If the host lacks the new image so far, nil matches no container.
 		if slices.Contains(provide.Changed, h.Name) {
 			image = h.Images.FindVersion(provide.Version.Image)
 		}

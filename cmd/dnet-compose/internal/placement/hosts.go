@@ -175,6 +175,7 @@ func parseHost(word string) (Host, error) {
 		h.Address = sshAddress(target, login)
 	}
 
+	// The name is an alias or part of an address, and has not been checked yet. Host.login relies on it to parse.
 	if _, err := sshlogin.Parse(h.Name); err != nil {
 		return h, fmt.Errorf("%q is not a host's name, which begins with a letter or digit; "+
 			"write HOST, USER@HOST or HOST=ADDRESS",
@@ -254,6 +255,7 @@ func (h Host) nameOrAddress() string { return h.login().Host }
 // sshDestination returns the SSH destination to pass to "dnet cluster add" for a host in compose.hosts.
 func (f *hostsFile) sshDestination(name string) string {
 	for _, h := range f.Hosts {
+		// The port of a tcp:// address is Docker's, and of no use to ssh.
 		if h.Name == name && !strings.HasPrefix(h.Address, "tcp://") {
 			return h.login().String()
 		}

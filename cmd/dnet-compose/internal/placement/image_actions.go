@@ -50,7 +50,7 @@ func (a ProvideImage) Describe() (string, []string) {
 		return "", nil
 	case a.From == "":
 		return joinWithCommas(a.Changed), phrase("pull %s", a.Version.Digest)
-	case slices.Equal(a.Changed, []string{a.From}):
+	case slices.Equal(a.Changed, []string{a.From}): // the host has the image, but not under the tag
 		return a.From, phrase("move the tag %s back to the project's image", a.Name)
 	default:
 		return joinWithCommas(a.Changed), phrase("get image %s from %s", a.Name, a.From)
@@ -92,10 +92,11 @@ func (a RetireImages) Describe() (string, []string) {
 // nothing, because the next deployment needs the newer image again.
 func (p *planner) planRetirement() {
 	usesRollbackImage := slices.ContainsFunc(p.Images(p.Services), images.IsKept)
-	if p.NoStart || usesRollbackImage {
+	if p.NoStart || usesRollbackImage { // with --no-start, nothing has shown that the new images work
 		return
 	}
 
+	// Even if no host removes anything, the action must record the deployed images.
 	retire := RetireImages{Services: p.Services}
 	for _, h := range p.Hosts {
 		if !p.keepsImages && p.maySupersede(h) {
@@ -111,7 +112,7 @@ func (p *planner) maySupersede(h *Facts) bool {
 	const unknown images.Fingerprint = "unknown"
 
 	record := h.Images.Record
-	if len(record.Deliveries) == 0 {
+	if len(record.Deliveries) == 0 { // dnet removes only the images that it has sent or built there
 		return false
 	}
 	record.Choices = slices.Clone(record.Choices)
@@ -124,7 +125,7 @@ func (p *planner) maySupersede(h *Facts) bool {
 			provide.Version.Image = unknown
 		}
 
-		record.SetRelease(use.Use, provide.Version.Image)
+		record.SetRelease(use.Use, provide.Version.Image) // the image becomes the last deployed one
 		for _, recordedUse := range provide.UsesToRecord[h.Name] {
 			record.SetChoice(images.Choice{
 				Use:          recordedUse,
@@ -139,6 +140,9 @@ func (p *planner) maySupersede(h *Facts) bool {
 
 // ReleaseHost returns the host whose image of a service counts as the current one on h: h itself if it runs the
 // service, or else another of the hosts that does, preferably of its architecture. It returns nil if none does.
+//
+// A host that does not run a service can still have its images, for example because it builds them. It must know which
+// image is deployed, to keep that one and its predecessor when it removes old images.
 func (p *Placement) ReleaseHost(hosts []*Facts, h *Facts, service string) *Facts {
 	var found *Facts
 	for _, other := range hosts {
@@ -186,10 +190,11 @@ func (p *Placement) AfterPull(s Survey, h *Facts, services []string) []Action {
 
 	var actions []Action
 	for _, g := range planner.groupImages(services) {
-		if g.taggedOn(h) == nil || images.IsImmutable(g.name) {
+		if g.taggedOn(h) == nil || images.IsImmutable(g.name) { // nothing was pulled, or a digest leaves no choice
 			continue
 		}
 
+		// Record the pull only for the part that includes h. A service with data in another part keeps its image.
 		for _, part := range planner.splitOffProtected(g) {
 			isPulled := slices.ContainsFunc(part.selectedMembers(), func(m imageMember) bool {
 				return m.host == h && m.runsImage() // Compose does not pull mounted images

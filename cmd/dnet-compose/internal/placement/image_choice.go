@@ -36,6 +36,7 @@ func (g *imageGroup) tagCandidate(h *Facts) *candidate {
 // isTrusted reports whether a host's images may be sent to other hosts. A host with the worker role must not decide
 // what other hosts run.
 func (p *planner) isTrusted(h *Facts) bool {
+	// An older local daemon does not say which hosts are workers, so any other host may be one.
 	knowsRoles := slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool {
 		return m.Self && !isVersionBefore(m.Release, minRoles)
 	})
@@ -101,6 +102,7 @@ func (history imageHistory) currentOn(h *Facts) *candidate {
 		}
 	}
 
+	// Images with different IDs can have the same fingerprint (Image). The record then still holds.
 	if newestUnrecorded == nil || (recorded != nil && recorded.Image == newestUnrecorded.Image) {
 		return recorded
 	}
@@ -183,7 +185,7 @@ func (history imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
 		return false
 	}
 
-	// dnet moves tags too, for other projects or to deliver an image.
+	// dnet moves tags too, for other projects or to deliver an image. Requested marks a pull or a build.
 	move, movedByDnet := h.Images.findTagMove(history.group.tag)
 	if movedByDnet && (move.Project != history.project.Name || !move.Requested) {
 		return false
@@ -194,6 +196,7 @@ func (history imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
 		return h.IsLocal && history.wasTaggedAfter(tagged, latest.chosenAt)
 	}
 
+	// choice.Tagged is what the tag stood for when the choice was recorded, which need not be the chosen image.
 	isCurrentImage := tagged.Fingerprint() == current.Image
 	isTagAsRecorded := current.choice != nil && tagged.Fingerprint() == current.choice.Tagged
 	if isCurrentImage || isTagAsRecorded {
@@ -201,7 +204,7 @@ func (history imageHistory) userMovedTag(h *Facts, latest *candidate) bool {
 	}
 
 	// The tag has moved. But if the host has missed a later deployment, that deployment's choice stands.
-	taggedAt := tagged.Metadata.LastTagTime
+	taggedAt := tagged.Metadata.LastTagTime // zero if Docker does not know; the move then counts
 	missedLatest := current.Image != latest.Image
 	movedBeforeLatest := !taggedAt.IsZero() && !taggedAt.After(latest.chosenAt)
 	isOverruled := missedLatest && movedBeforeLatest
@@ -233,6 +236,7 @@ func (history imageHistory) followTagMoves(hosts []*Facts, latest *candidate) *c
 		return latest
 	}
 
+	// With these flags the user has said which image to take, so a conflict needs no message.
 	flagDecides := history.LocalImages || history.Pull == "always"
 	first := retaggedHosts[0]
 	for _, h := range retaggedHosts[1:] {
@@ -256,6 +260,7 @@ func (history imageHistory) followTagMoves(hosts []*Facts, latest *candidate) *c
 func (p *planner) imageChoiceAdvice(g *imageGroup) string {
 	var services []string
 	for _, m := range g.members {
+		// A service with data is named even if the command left it out: --local-images changes its image only by name.
 		if m.selected || g.protected[m.Service] != nil {
 			addOnce(&services, m.Service)
 		}
@@ -278,6 +283,8 @@ func (p *planner) chooseImage(g *imageGroup, protectedImage *candidate) *candida
 
 	history := p.historyOf(g)
 	deciding := p.decidingHosts(g)
+
+	// Records count on all deciding hosts, but tags only on the local host and on those that need the image.
 	tagHosts := filter(deciding, func(h *Facts) bool { return h.IsLocal || slices.Contains(g.hosts, h) })
 
 	// Prefer the project's current image, or the one to which the user has moved the tag since.
@@ -286,13 +293,14 @@ func (p *planner) chooseImage(g *imageGroup, protectedImage *candidate) *candida
 		if p.findSourceHost(g, chosen) != nil {
 			return chosen
 		}
-		if len(history.containersOn(latest.host)) > 0 {
+		if len(history.containersOn(latest.host)) > 0 { // the loss is worth a warning only if the image is in use
 			p.warn("image %s: no host can pass on the image that %s runs, so the tag decides", g.name, latest.host.Name)
 		}
 	}
 
 	// Otherwise match the protected service, or take the first image that a host has under the tag.
 	if protectedImage != nil && p.isTrusted(protectedImage.host) && p.findSourceHost(g, protectedImage) != nil {
+		// Leave chosenAt out, because the choice is new for this group.
 		return &candidate{Version: protectedImage.Version, host: protectedImage.host}
 	}
 	for _, h := range tagHosts {

@@ -14,10 +14,11 @@ import (
 // findProtectedImage returns the image that a protected service must keep, or nil if the service is not protected. Only
 // a move of the tag on a host where the service has run changes that image.
 func (p *planner) findProtectedImage(g *imageGroup, service string) *candidate {
-	if g.builder != nil {
+	if g.builder != nil { // the project builds the image, so it is not from a registry
 		return nil
 	}
 
+	// All replicas get the same image, so only the hosts that may decide for others count.
 	placedHosts := p.reachableHostsOf(service)
 	if p.Replicated(service) {
 		placedHosts = filter(p.decidingHostsOfAllMembers(g), func(h *Facts) bool {
@@ -33,22 +34,28 @@ func (p *planner) findProtectedImage(g *imageGroup, service string) *candidate {
 		return nil
 	}
 
+	// HasVolumes covers a VOLUME in the image. An image that was sent from another host may have lost its registry
+	// digest, so the local image under the tag is evidence of a pull too.
 	hasData := slices.ContainsFunc(p.services[service].Volumes, holdsData) || current.HasVolumes
 	isPulled := current.Pulled || g.taggedOn(p.localHost()).MayBePulled()
 	if !hasData || !isPulled {
 		return nil
 	}
 
-	// A service that moves takes its image along, whatever its new host has pulled.
-	ownHosts := filter(placedHosts, func(h *Facts) bool {
+	// Find the hosts on which a move of the tag counts. A service that moves takes its image along, whatever its new
+	// host has pulled.
+	tagHosts := filter(placedHosts, func(h *Facts) bool {
 		imageOnHost := history.currentOn(h)
+
+		// Without a choice, the image is that of a container. A choice needs Placed, because the host of a command
+		// records choices for the services of other hosts too.
 		hasRunThere := imageOnHost != nil && (imageOnHost.choice == nil || imageOnHost.choice.Placed)
 		isCurrentHost := h == current.host || p.Replicated(service)
 
 		return hasRunThere && isCurrentHost && !p.unrecordedProjectRunsTag(g, h)
 	})
 
-	return history.followTagMoves(ownHosts, current)
+	return history.followTagMoves(tagHosts, current)
 }
 
 // decidingHostsOfAllMembers is decidingHosts for all members of a group, including those that the command leaves out.
@@ -71,7 +78,7 @@ func (p *planner) findLastImage(g *imageGroup, service string, placedHosts []*Fa
 	// Containers are better evidence than records alone, above all on the hosts where the service is placed.
 	everywhere := slices.Concat(placedHosts, p.Hosts)
 	searches := [][]*Facts{filter(placedHosts, hasContainer), filter(everywhere, hasContainer), everywhere}
-	if p.Replicated(service) {
+	if p.Replicated(service) { // replicas follow the latest choice of any host that may decide for the others
 		searches = [][]*Facts{p.decidingHostsOfAllMembers(g)}
 	}
 
@@ -84,6 +91,8 @@ func (p *planner) findLastImage(g *imageGroup, service string, placedHosts []*Fa
 	// The service may have been renamed, or may join others that have the image.
 	groupHistory := p.historyOf(g)
 	latest := groupHistory.findLatest(placedHosts)
+
+	// Look at other hosts only if the service has no data yet, since their image may not be the one that wrote it.
 	hasData := func(h *Facts) bool { return p.hasStoredData(h, service) }
 	if latest == nil && !slices.ContainsFunc(placedHosts, hasData) {
 		latest = groupHistory.findLatest(p.decidingHostsOfAllMembers(g))
@@ -144,7 +153,7 @@ func (p *Placement) hasStoredData(h *Facts, service string) bool {
 // unrecordedProjectRunsTag reports whether a project that keeps no records on a host runs the image under the group's
 // name. It may have moved the tag there, with an earlier release of dnet or as a login without sudo.
 func (p *planner) unrecordedProjectRunsTag(g *imageGroup, h *Facts) bool {
-	recordingProjects := h.Images.Tags[images.Repository(g.tag)].Needs
+	recordingProjects := h.Images.Tags[images.Repository(g.tag)].Needs // keyed by project
 
 	return slices.ContainsFunc(h.Containers, func(container Container) bool {
 		project := container.Labels[LabelProject]
@@ -163,7 +172,7 @@ func (p *planner) chooseProtectedImage(g *imageGroup) *candidate {
 	var chosen *candidate
 	for _, service := range services {
 		want := g.protected[service]
-		if local != nil && p.LocalImages && slices.Contains(p.Named, service) {
+		if local != nil && p.LocalImages && slices.Contains(p.Named, service) { // the flag alone does not risk its data
 			want = local
 		}
 
@@ -187,6 +196,7 @@ func (p *planner) chooseProtectedImage(g *imageGroup) *candidate {
 // mayDistribute reports whether a group's hosts may get the chosen image. A choice that comes from a worker is allowed
 // only if no other host has to change, or if a trusted host has chosen or tagged the same image.
 func (p *planner) mayDistribute(g *imageGroup, chosen *candidate) bool {
+	// chosen.Image is "" if the host has dropped the image. That must not match a host that lacks the tag.
 	isTagged := func(h *Facts) bool { return chosen.Image != "" && g.taggedOn(h).Fingerprint() == chosen.Image }
 	affectsOthers := slices.ContainsFunc(g.hosts, func(h *Facts) bool { return h != chosen.host && !isTagged(h) })
 	if p.isTrusted(chosen.host) || !affectsOthers {

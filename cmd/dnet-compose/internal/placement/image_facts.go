@@ -61,6 +61,7 @@ func (f *ImageFacts) OfContainer(c Container) *images.Image {
 	}
 
 	for _, name := range sortedKeys(f.inspected) {
+		// A rebuild that changes nothing may give the image another ID, but keeps the digest of its manifest.
 		if image := f.inspected[name]; image.HasID(c.ImageManifestDescriptor.Digest) {
 			return image
 		}

@@ -75,7 +75,7 @@ func (g *imageGroup) fits(h *Facts, image *images.Image) bool {
 
 // taggedOn returns the image that a host has under the group's name, or nil if it has none that fits.
 func (g *imageGroup) taggedOn(h *Facts) *images.Image {
-	if h == nil {
+	if h == nil { // callers pass localHost(), which may be nil
 		return nil
 	}
 	if image := h.Images.Find(g.tag); image != nil && g.fits(h, image) {
@@ -159,6 +159,7 @@ func (p *planner) splitOffProtected(g *imageGroup) []*imageGroup {
 	for _, members := range partitionTiedMembers(g.members) {
 		part := g.withMembers(members)
 		for _, m := range members {
+			// A mounted image writes no data. A service with replicas is a member once for each host.
 			if !m.runsImage() || part.protected[m.Service] != nil {
 				continue
 			}

@@ -31,7 +31,7 @@ func (p *planner) planImages(services []string) {
 	}
 
 	for _, g := range p.groupImages(services) {
-		if images.IsImmutable(g.name) || images.IsKept(g.name) {
+		if images.IsImmutable(g.name) || images.IsKept(g.name) { // a digest or ID, or a rollback's tag
 			plan.planFixedImage(g)
 			continue
 		}
@@ -76,7 +76,7 @@ func (p *imagePlan) findPullOrBuild(g *imageGroup) (allowed, demanded pullOrBuil
 	if allowed.build && (p.Request.Build || policy == types.PullPolicyBuild) {
 		demanded.build = true
 	} else if allowed.pull && policy == types.PullPolicyAlways {
-		demanded = allowed
+		demanded = allowed // a build, if allowed, is the fallback for a failed pull
 	}
 
 	return allowed, demanded
@@ -94,8 +94,8 @@ func (p *imagePlan) pullPolicy(g *imageGroup) string {
 			continue
 		}
 
-		service.PullPolicy = cmp.Or(p.Pull, service.PullPolicy)
-		policy, interval, _ := service.GetPullPolicy() // Compose reports a bad interval
+		service.PullPolicy = cmp.Or(p.Pull, service.PullPolicy) // --pull overrides the file
+		policy, interval, _ := service.GetPullPolicy()          // Compose reports a bad interval
 		isRefreshDue := policy == types.PullPolicyRefresh && !p.isPulledSince(g, p.Now.Add(-interval))
 		if policy == types.PullPolicyAlways || isRefreshDue {
 			return types.PullPolicyAlways
@@ -106,6 +106,8 @@ func (p *imagePlan) pullPolicy(g *imageGroup) string {
 	if len(policies) > 0 {
 		return policies[0]
 	}
+
+	// The image is only mounted, so no pull_policy applies.
 	if p.Pull == types.PullPolicyNever {
 		return p.Pull
 	}
@@ -144,14 +146,14 @@ func (p *imagePlan) planGroup(g *imageGroup, protectedImage *candidate) *candida
 	}
 
 	var chosen *candidate
-	if len(g.protected) > 0 {
+	if len(g.protected) > 0 { // services with data never fall back on a new image; nil is a refusal
 		chosen = p.chooseProtectedImage(g)
-	} else if chosen = p.chooseImage(g, protectedImage); chosen == nil {
+	} else if chosen = p.chooseImage(g, protectedImage); chosen == nil { // no host can supply an image
 		p.planNewImage(g, allowed)
 	}
 
 	if chosen != nil {
-		mayPull := allowed.pull && g.builder == nil
+		mayPull := allowed.pull && g.builder == nil // an image that the project builds may be in no registry
 		p.planDelivery(g, chosen, mayPull)
 		p.warnOfArchitecture(g)
 	}
@@ -204,7 +206,7 @@ func (p *imagePlan) findPullOrBuildHost(g *imageGroup) *Facts {
 	trusted := filter(g.hosts, p.isTrusted)
 
 	switch {
-	case localFits && (g.builder != nil || slices.Contains(g.hosts, local)):
+	case localFits && (g.builder != nil || slices.Contains(g.hosts, local)): // it has the sources, or needs the image
 		return local
 	case len(trusted) > 0:
 		return trusted[0]
@@ -224,7 +226,7 @@ func (p *imagePlan) planNewImage(g *imageGroup, method pullOrBuild) {
 	}
 
 	for _, h := range g.hosts {
-		if g.taggedOn(h) == nil {
+		if g.taggedOn(h) == nil { // Compose's dry run needs the image
 			p.skipsComposeDryRun[h.Name] = true
 		}
 	}
@@ -235,7 +237,7 @@ func (p *imagePlan) planNewImage(g *imageGroup, method pullOrBuild) {
 			g.name, g.architecture)
 		p.builtOnEachHost = append(p.builtOnEachHost, g.tag)
 	}
-	if source == nil {
+	if source == nil { // each host pulls or builds for itself
 		for _, h := range g.hosts {
 			p.planPullOrBuild(g, h, method)
 			p.later = append(p.later, p.provideFromTag(g, h, []*Facts{h}))
@@ -245,7 +247,7 @@ func (p *imagePlan) planNewImage(g *imageGroup, method pullOrBuild) {
 
 	p.planPullOrBuild(g, source, method)
 	provide := p.provideFromTag(g, source, g.hosts)
-	provide.ByDigest = !method.build
+	provide.ByDigest = !method.build // the other hosts can try the registry for a pulled image
 	p.later = append(p.later, provide)
 }
 
@@ -267,7 +269,7 @@ func (p *imagePlan) planPullOrBuild(g *imageGroup, h *Facts, method pullOrBuild)
 		add(p.builds, g.builder.Name)
 	case len(runners) > 0:
 		add(p.pulls, runners[0].Service)
-	default:
+	default: // the image is only mounted
 		p.later = append(p.later, PullMounted{Host: h.Name, Image: g.name, Architecture: g.architecture})
 	}
 }
@@ -347,7 +349,7 @@ func (p *imagePlan) planDelivery(g *imageGroup, chosen *candidate, mayPull bool)
 
 	if source := p.findSourceHost(g, chosen); source != nil {
 		provide.From = source.Name
-	} else {
+	} else { // only a service with data insists on an image that no host can send; a registry may still have it
 		provide.From = ""
 		provide.Advice = "a service with data has run another image under this tag, which no host has any more; " +
 			p.imageChoiceAdvice(g)
@@ -373,22 +375,29 @@ func (p *imagePlan) planDelivery(g *imageGroup, chosen *candidate, mayPull bool)
 // local host has another image under the tag, which is not deployed.
 func (p *imagePlan) noteChoice(g *imageGroup, chosen *candidate, changesTags bool) {
 	local := g.tagCandidate(p.localHost())
-	hasOtherLocal := local != nil && local.Image != chosen.Image && !slices.Contains(g.hosts, local.host)
-	if !changesTags && !hasOtherLocal {
+	localDiffers := local != nil && local.Image != chosen.Image
+	// If the local host is one of the group's, its tag moves to the chosen image, which changesTags covers.
+	localStaysDifferent := localDiffers && !slices.Contains(g.hosts, local.host)
+	if !changesTags && !localStaysDifferent {
 		return
 	}
 
-	protected := sortedKeys(g.protected)
-	wasChosenEarlier := !chosen.chosenAt.IsZero()
+	servicesWithData := sortedKeys(g.protected)
+	wasChosenEarlier := !chosen.chosenAt.IsZero() // an image that was just found under a tag has no time
+	// Data is given as the reason only if it holds the service to an earlier image, or away from the local one.
+	isKeptForData := len(servicesWithData) > 0 && (wasChosenEarlier || localStaysDifferent)
 
 	text := "using that of " + chosen.host.Name
-	if len(protected) > 0 && (wasChosenEarlier || hasOtherLocal) {
-		text = fmt.Sprintf("service %q has data, so it keeps the image of %s", protected[0], chosen.host.Name)
+	if isKeptForData {
+		text = fmt.Sprintf("service %q has data, so it keeps the image of %s", servicesWithData[0], chosen.host.Name)
 	} else if wasChosenEarlier {
 		text = "keeping the project's current image"
 	}
-	if hasOtherLocal {
-		text += "; to deploy this host's, run: " + p.Command(append([]string{"up", "--local-images"}, protected...)...)
+
+	if localStaysDifferent {
+		// --local-images applies to a service with data only if the command names it.
+		text += "; to deploy this host's, run: " +
+			p.Command(append([]string{"up", "--local-images"}, servicesWithData...)...)
 	}
 
 	p.note("image %s: %s", g.name, text)

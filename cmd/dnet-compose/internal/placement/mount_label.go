@@ -40,7 +40,7 @@ func (p *Placement) WatchedMounts(services ...string) []string {
 // of the request's services can change.
 func (p *Placement) LearnMounts(s Survey, r Request) {
 	planner := p.newPlanner(s, r)
-	planner.planFiles(r.Services)
+	planner.planFiles(r.Services) // only to learn which files will change; the plan is dropped
 
 	p.mountLabels = map[Replica]string{}
 	for _, h := range s.listedHosts() {
@@ -81,7 +81,7 @@ func (p *planner) chooseMountLabel(h *Facts, service string) string {
 // predictSources describes a service's watched mounts as a host will have them once the command has installed its
 // files.
 func (p *planner) predictSources(h *Facts, service string) map[string]mounted.Entry {
-	if !slices.Contains(p.Services, service) {
+	if !slices.Contains(p.Services, service) { // with no sources, no container is stale, so the label stays
 		return nil
 	}
 
@@ -92,6 +92,9 @@ func (p *planner) predictSources(h *Facts, service string) map[string]mounted.En
 		if entry, exists := h.Mounts.Entries[root]; exists {
 			sources[root] = entry
 		}
+
+		// Only a write to the source itself counts, not one inside a mounted directory. Real is the source's path
+		// without symbolic links.
 		for _, change := range changes {
 			if change.Operation == mounted.Write && change.Path == h.Files.Trees[root].Real {
 				sources[root] = change.Is // the file after the change
@@ -103,7 +106,7 @@ func (p *planner) predictSources(h *Facts, service string) map[string]mounted.En
 }
 
 // checksumFiles returns a keyed checksum of the sources that are files. It returns "" if there are none, or if one of
-// them cannot be read.
+// them cannot be read. It also does so without a key, since a plain checksum would let others guess a secret file.
 func checksumFiles(key string, sources map[string]mounted.Entry) string {
 	var contents []string
 	for _, root := range sortedKeys(sources) {
@@ -127,7 +130,7 @@ func checksumFiles(key string, sources map[string]mounted.Entry) string {
 // isStale reports whether a container was created or started with other mount sources than the wanted ones. checksum is
 // that of the wanted files, or "" if there is none.
 func (f MountFacts) isStale(container Container, wanted map[string]mounted.Entry, checksum string) bool {
-	labelChecksum, _, _ := strings.Cut(container.Labels[LabelMounts], ".")
+	labelChecksum, _, _ := strings.Cut(container.Labels[LabelMounts], ".") // a container's ID may follow
 	hasChecksums := labelChecksum != "" && checksum != ""
 	if hasChecksums && labelChecksum != checksum {
 		return true

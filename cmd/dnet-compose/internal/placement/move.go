@@ -146,9 +146,11 @@ func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, leftData 
 	}
 
 	for _, d := range leftData {
+		// Only a directory on the host can be copied. Another driver, or options other than a bind, may keep a volume's
+		// data elsewhere.
 		volume := from.findVolume(d.volume)
-		isLocal := volume != nil && volume.Driver == "local"
-		isPlain := isLocal && (len(volume.Options) == 0 || bindDevice(volume.Options) != "")
+		hasLocalDriver := volume != nil && volume.Driver == "local"
+		isPlain := hasLocalDriver && (len(volume.Options) == 0 || bindDevice(volume.Options) != "")
 		if d.volume != "" && !isPlain {
 			return d.describe(from.Paths) + " is not a plain local volume"
 		}
@@ -165,10 +167,11 @@ func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, leftData 
 // that location on the old host. It must match the Compose file too, so that the old host cannot choose where the new
 // host writes.
 func (p *planner) willMount(s types.ServiceConfig, location dataLocation, resolved Data) bool {
-	if location.isAnonymousVolume() {
+	if location.isAnonymousVolume() { // the file does not name it, so only the form of its name can be checked
 		return resolved.Volume != nil && anonymousName.MatchString(location.volume)
 	}
 
+	// With volumes_from, the container has other services' mounts too.
 	volumes := slices.Clone(s.Volumes)
 	for _, partner := range sharedServicesOf(s) {
 		volumes = append(volumes, p.services[partner].Volumes...)
@@ -213,7 +216,7 @@ func locateData(h *Facts, d dataLocation) Data {
 	volume := h.findVolume(d.volume)
 
 	switch {
-	case volume == nil:
+	case volume == nil: // a bind mount
 		return Data{Path: d.path}
 	case bindDevice(volume.Options) != "":
 		return Data{Path: bindDevice(volume.Options)}
@@ -253,6 +256,7 @@ func (p *planner) newPlaceholder(from *Facts, old Container, movedData []dataLoc
 	placeholder.Mounts = filter(old.Mounts, func(m Mount) bool {
 		return slices.ContainsFunc(movedData, func(d dataLocation) bool {
 			if m.Type == types.VolumeTypeVolume {
+				// A volume that only binds a directory moves as a path, so the move does not create it on the new host.
 				return d.volume == m.Name && locateData(from, d).Volume != nil
 			}
 			return m.Name == "" && d.path == m.Source

@@ -129,7 +129,7 @@ func (p *Placement) HasExternal() bool {
 // OwnNetworks returns the names of the dnet networks that the project creates.
 func (p *Placement) OwnNetworks() (out []string) {
 	for _, key := range sortedKeys(p.overlays) {
-		isCreatedByPlugin := p.project.Networks[key].DriverOpts[optDriver] != ""
+		isCreatedByPlugin := p.project.Networks[key].DriverOpts[optDriver] != "" // otherwise the overlay must exist
 		if p.convertsToOverlay(key) || isCreatedByPlugin {
 			out = append(out, p.overlays[key])
 		}
@@ -205,7 +205,7 @@ func (p *Placement) NetworkOf(key string) (create httpapi.NetworkCreate, own boo
 
 	// The file names dnet's driver itself.
 	for name, value := range n.DriverOpts {
-		if name != optNetwork && name != optDriver && name != optSubnet {
+		if name != optNetwork && name != optDriver && name != optSubnet { // these three are the plugin's own options
 			create.DriverOpts[name] = value
 		}
 	}
@@ -213,6 +213,7 @@ func (p *Placement) NetworkOf(key string) (create httpapi.NetworkCreate, own boo
 		addSubnet(&create, httpapi.IPAMConfig{PreferredPool: subnet})
 	}
 
+	// A network without a name here is no overlay. Without the option "driver", it only refers to an existing one.
 	return create, create.Name != "" && n.DriverOpts[optDriver] != ""
 }
 
@@ -224,7 +225,7 @@ func (p *Placement) convertPool(key string, pool *types.IPAMPool) httpapi.IPAMCo
 		SubPool:       cmp.Or(pool.IPRange, p.freeRange(key, pool.Subnet)),
 		AuxAddresses:  pool.AuxiliaryAddresses,
 	}
-	if p.hasNetworkOption(key, cnm.OptOneInterface) {
+	if p.hasNetworkOption(key, cnm.OptOneInterface) { // only then does an overlay have a gateway
 		config.Gateway = cmp.Or(pool.Gateway, firstAddress(cmp.Or(pool.IPRange, pool.Subnet)))
 	}
 

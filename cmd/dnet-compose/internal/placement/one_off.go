@@ -64,10 +64,11 @@ func (p *planner) checkRunMounts(h *Facts, service string) {
 
 // willEqual reports whether a host will have the same files below a path as the project, after the plan's copies.
 func (p *planner) willEqual(h *Facts, path string) bool {
-	if p.Files.Trees[path].TooLarge || h.Files.Trees[path].TooLarge {
+	if p.Files.Trees[path].TooLarge || h.Files.Trees[path].TooLarge { // such a tree is not compared
 		return false
 	}
 
+	// The copy leaves out writable mounts below the path, and the host's own or edited files (Kept).
 	containsWritablePath := slices.ContainsFunc(p.writablePaths(), func(data string) bool {
 		return mounted.Below(data, path)
 	})

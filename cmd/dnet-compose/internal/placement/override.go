@@ -107,7 +107,7 @@ func (p *Placement) buildOverride(projectName, host string) override {
 		if p.convertsToOverlay(key) {
 			n := networkOverride{Driver: driverPlugin}
 			n.Options.value = p.pluginOptions(key)
-			n.IPAM.value = map[string]string{"driver": "null"}
+			n.IPAM.value = map[string]string{"driver": "null"} // dnet assigns the addresses, not Docker
 			out.Networks[key] = n
 		}
 	}
@@ -118,6 +118,7 @@ func (p *Placement) buildOverride(projectName, host string) override {
 			continue
 		}
 
+		// In a rollback, the service also mounts the saved ("pinned") copies of its earlier files.
 		out.Services[name] = p.addPinnedMounts(p.overrideOwnService(s), Replica{Host: host, Service: name})
 		if label := p.mountLabels[Replica{Host: host, Service: name}]; label != "" {
 			out.Services[name].Labels[LabelMounts] = label
@@ -147,7 +148,7 @@ func (o override) encode() ([]byte, error) {
 // container and no volume.
 func overrideAbsentService(s types.ServiceConfig) serviceOverride {
 	out := serviceOverride{Scale: new(0), PullPolicy: types.PullPolicyNever}
-	if s.Deploy != nil {
+	if s.Deploy != nil { // Compose refuses a scale that differs from deploy.replicas
 		out.Deploy = map[string]int{"replicas": 0}
 	}
 	if len(s.Volumes) > 0 {
@@ -178,17 +179,19 @@ func (p *Placement) overrideOwnService(s types.ServiceConfig) serviceOverride {
 	}
 
 	balancer, publishes := p.balancerOf(s)
-	if balancer != s.Labels[LabelService] {
+	if balancer != s.Labels[LabelService] { // the user's own label needs no override
 		out.Labels[LabelService] = balancer
 	}
 	if balancer != "" && p.hasServiceOption(s.Name, optPreferLocal) {
 		out.Labels[labelPreferLocal] = "true"
 	}
 
-	if published, kept := splitPorts(s.Ports); publishes && len(published) > 0 {
+	// The dnet service takes over the ports that it can publish, and Docker keeps the rest.
+	published, kept := splitPorts(s.Ports)
+	if publishes && len(published) > 0 {
 		out.Labels[LabelPublish] = strings.Join(published, ",")
 		out.Ports = &replaced[[]types.ServicePortConfig]{kept}
-		if !p.Replicated(s.Name) {
+		if !p.Replicated(s.Name) { // it has a dnet service only for start-first, so other hosts open no port
 			out.Labels[labelLocal] = "true"
 		}
 	}

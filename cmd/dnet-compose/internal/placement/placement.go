@@ -162,11 +162,14 @@ func (p *Placement) checkService(s types.ServiceConfig) error {
 	}
 
 	for _, key := range sortedKeys(s.Networks) {
+		// Replicas would have the same address, which works only if each host has a bridge of its own.
 		if hasFixedAddress(s, key) && !p.hasNetworkOption(key, optLocal) {
 			return fmt.Errorf("service %q has a fixed address on network %q, and the hosts %s; give it one host",
 				s.Name, key, joinWithCommas(p.hostsByService[s.Name]))
 		}
 	}
+
+	// The replicas' ports go to one dnet service, for which the daemon has a limit.
 	if published, _ := splitPorts(s.Ports); len(published) > maxPorts {
 		return fmt.Errorf("service %q publishes more than %d ports or ranges, counting IPv4 and IPv6 apart; "+
 			"give it one host",

@@ -213,6 +213,7 @@ func (p *planner) describeOldPolicies(wanted httpapi.Apply) []string {
 		}
 	}
 
+	// Interim policies go along with any other change. Alone they need a phrase, or planFinalPolicies would skip them.
 	if hasInterim && len(changes) == 0 {
 		return []string{"remove the policies that an unfinished update has added"}
 	}

@@ -46,7 +46,7 @@ func (p *Placement) fixedPorts(service string) (out []hostPort) {
 	return out
 }
 
-// dockerPorts returns those of a service's fixed ports that Docker publishes itself.
+// dockerPorts returns a service's fixed ports if Docker publishes them all, and nil if a dnet service takes ports over.
 func (p *Placement) dockerPorts(service string) []hostPort {
 	if _, publishes := p.balancerOf(p.services[service]); publishes {
 		return nil
@@ -67,7 +67,7 @@ func (c Container) holdsPort(port hostPort) (byDocker, byService bool) {
 
 	for text := range strings.SplitSeq(c.Labels[LabelPublish], ",") {
 		mapping, err := httpapi.ParsePortMapping(text)
-		if err != nil {
+		if err != nil { // as for the empty text of a container without the label
 			continue
 		}
 
@@ -121,6 +121,7 @@ func (p *planner) checkPorts() {
 			p.checkIPv4Only(h, p.services[name])
 		}
 
+		// A backend on any host keeps its dnet service, and so the port, in use.
 		for _, h := range p.listedHosts() {
 			for _, holder := range p.findPortHolders(h, name) {
 				p.portHolders[name] = append(p.portHolders[name], holder.Service(p.project.Name))

@@ -134,6 +134,7 @@ func (p *Placement) IncludeSharers(r *Rollback, services []string) []string {
 				services = append(services, sharer)
 			}
 
+			// A replica stays untouched only if its owner does, and it has no other reason for a step.
 			for _, host := range p.hostsByService[sharer] {
 				replica := Replica{Host: host, Service: sharer}
 				ownerStays := r.Untouched[Replica{Host: host, Service: owner}]
@@ -180,6 +181,8 @@ func (p *Placement) TraitsOf(service string, files *mounted.Report) versions.Tra
 	for _, v := range filter(s.Volumes, holdsData) {
 		d := p.dataLocationOf(v)
 		source := cmp.Or(d.path, d.volume) // empty for an anonymous volume
+
+		// The entry is SOURCE:TARGET, or only TARGET.
 		traits.Writable = append(traits.Writable, strings.TrimPrefix(source+":"+path.Clean(v.Target), ":"))
 	}
 	traits.HasData = len(traits.Writable) > 0
@@ -206,7 +209,7 @@ func (p *Placement) findVersionedMounts(s types.ServiceConfig, files *mounted.Re
 
 	var mounts []versions.Mount
 	addIfVersioned := func(m versions.Mount) {
-		m.Sum = files.Trees[m.Root].Checksum(m.Root, unversioned)
+		m.Sum = files.Trees[m.Root].Checksum(m.Root, unversioned) // "" if it is missing or not fully readable
 		if m.Sum != "" && slices.Contains(watched, m.Root) && !belowAny(m.Root, unversioned) {
 			mounts = append(mounts, m)
 		}
@@ -284,10 +287,11 @@ func (p *planner) freezeRolledBackFiles() {
 		}
 
 		for _, h := range p.reachableHostsOf(service) {
+			// MountSources reads all of a host's containers, so give it a host with only this service's.
 			onlyThisService := Facts{Containers: p.containersOf(h, service), Volumes: h.Volumes}
 			inUse := intersect(p.WatchedMounts(service), onlyThisService.MountSources())
 			frozen := filter(inUse, func(path string) bool {
-				return !slices.Contains(p.UnversionedPaths(), path)
+				return !slices.Contains(p.UnversionedPaths(), path) // secrets are never rolled back
 			})
 			p.frozenPaths[h.Name] = append(p.frozenPaths[h.Name], frozen...)
 		}

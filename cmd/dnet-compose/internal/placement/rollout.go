@@ -36,7 +36,7 @@ func (p *planner) planRollout(steps []Step) {
 		p.planDependencies(step, "up")
 		p.planRemovals(intersect(step.Services, leaveAtStep))
 
-		if !visited[step.Host] {
+		if !visited[step.Host] { // a host's orphans go before its first step
 			p.planOrphans(p.findHost(step.Host))
 			visited[step.Host] = true
 		}
@@ -67,6 +67,7 @@ func (p *planner) orderSteps(services []string) []Step {
 
 	reachable := filter(steps, func(step Step) bool { return p.findHost(step.Host) != nil })
 
+	// A rollback gives no step to the replicas that it leaves untouched.
 	return Split(p.withoutUntouched(reachable), p.stepKeyOf)
 }
 
@@ -197,8 +198,9 @@ func (p *planner) planIdleHosts() {
 
 		p.planOrphans(h)
 
-		isRetired := len(p.Named) == 0 && len(p.ServicesOn(h.Name, p.All())) == 0
-		if isRetired {
+		deploysWholeProject := len(p.Named) == 0
+		isRetired := len(p.ServicesOn(h.Name, p.All())) == 0
+		if deploysWholeProject && isRetired {
 			p.planClear(h)
 		}
 	}

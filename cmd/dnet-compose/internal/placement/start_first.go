@@ -17,7 +17,7 @@ func (p *Placement) asksStartFirst(s types.ServiceConfig) bool {
 
 // findStartFirstObstacle returns why two containers of a service cannot run side by side, or "".
 func (p *Placement) findStartFirstObstacle(s types.ServiceConfig) string {
-	published, kept := splitPorts(s.Ports)
+	published, kept := splitPorts(s.Ports) // by a dnet service, and by Docker for each container
 	isFixedPort := func(port types.ServicePortConfig) bool { return port.Published != "" && port.Published != "0" }
 	sharesItsNamespace := func(other string) bool {
 		return slices.Contains(sharedServicesOf(p.services[other]), s.Name)
@@ -68,6 +68,7 @@ func (p *planner) updatesStartFirst(service string) bool {
 func (p *planner) checkCanKeepOld(h *Facts, service string) bool {
 	isWritable := func(m Mount) bool { return m.RW && !isSystemPath(m.Source) && m.Type != types.VolumeTypeTmpfs }
 
+	// The file has no such obstacle, but a container may: from a VOLUME in its image, or from its earlier settings.
 	for _, container := range p.containersOf(h, service) {
 		dockerHoldsPort := slices.ContainsFunc(p.fixedPorts(service), func(port hostPort) bool {
 			byDocker, _ := container.holdsPort(port)

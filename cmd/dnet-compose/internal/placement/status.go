@@ -41,6 +41,8 @@ func (p *planner) noteService(nextUp *planner, h *Facts, name string) {
 		if completed || container.State == "running" {
 			isUp = true
 		}
+
+		// States describes only the containers that are stopped or not healthy.
 		if state := h.States[container.ID]; state != "" && !completed {
 			p.note("container %q on %s: %s", container.Name(), h.Name, state)
 			hasStateNote = true
@@ -49,7 +51,7 @@ func (p *planner) noteService(nextUp *planner, h *Facts, name string) {
 
 	if !isUp {
 		service := p.services[name]
-		shouldRun := service.GetScale() > 0 && service.Provider == nil
+		shouldRun := service.GetScale() > 0 && service.Provider == nil // a provider service has no container
 		if shouldRun && !hasStateNote {
 			p.note("service %q has no running container on %s; to start it, run: %s", name, h.Name, p.Command("up"))
 		}

@@ -82,6 +82,9 @@ func (p *planner) planNetworksAndPolicies() {
 	}
 
 	p.planGateways(fixedSubnets)
+
+	// Add the policies before the project is stopped, so that a failure does no harm. But policies need their networks,
+	// so they come last if one of those has to wait for the removal of a bridge.
 	if len(afterBridges) == 0 {
 		p.planNewPolicies(created)
 		p.planBridgeRemovals()
@@ -101,7 +104,11 @@ func (p *planner) planBridgeRemovals() {
 		if bridges := p.bridges[h.Name]; len(bridges) > 0 {
 			// Data moves first: if the copy fails, the old containers need their network to start again.
 			p.planMoves(p.ServicesWithContainers(h, p.All()))
-			p.addActions(RemoveBridgeNetworks{Host: h.Name, Services: p.ServicesWithContainers(h, p.All()), Networks: bridges})
+			p.addActions(RemoveBridgeNetworks{
+				Host:     h.Name,
+				Services: p.ServicesWithContainers(h, p.All()),
+				Networks: bridges,
+			})
 		}
 	}
 }
@@ -110,13 +117,14 @@ func (p *planner) planBridgeRemovals() {
 // overlap with a bridge that the plan removes is allowed: the result is then true, and the network must be created
 // after that removal.
 func (p *planner) checkSubnets(key string, create httpapi.NetworkCreate) (overlapsOldBridge bool) {
+	// An empty network, which has no interfaces (HostLinks), stands in for one that the cluster lacks.
 	existing := cmp.Or(p.clusterNetwork(create.Name), &httpapi.Network{})
 	isNew := existing.Name == ""
 
 	for _, subnet := range requestedSubnets(create) {
 		for _, other := range p.Cluster.Networks {
 			taken := slices.ContainsFunc(other.Subnets, func(s httpapi.Subnet) bool { return s.Pool.Overlaps(subnet) })
-			if taken && isNew {
+			if taken && isNew { // an existing network would overlap itself
 				p.refuse("network %q: subnet %s overlaps that of dnet's network %s; choose another subnet",
 					key, subnet, other.Name)
 			}
@@ -139,10 +147,11 @@ func (p *planner) checkSubnets(key string, create httpapi.NetworkCreate) (overla
 // that the plan removes.
 func (p *planner) checkRoutes(h *Facts, key string, subnet netip.Prefix, ownLinks []string) (overlapsOldBridge bool) {
 	for _, route := range h.routes() {
-		// A wider route, such as a VPN's, keeps working for the other addresses.
-		isWider := route.Prefix.Bits() < subnet.Bits() && !route.Connected &&
-			!p.hasNetworkOption(key, cnm.OptOneInterface)
-		if !route.Prefix.Overlaps(subnet) || isWider || slices.Contains(ownLinks, route.Link) {
+		// A wider route, such as a VPN's, keeps working for the other addresses. It does conflict if the host is
+		// directly on that subnet (Connected), or with one_interface, where the host itself routes to the overlay.
+		isWider := route.Prefix.Bits() < subnet.Bits()
+		isHarmless := isWider && !route.Connected && !p.hasNetworkOption(key, cnm.OptOneInterface)
+		if !route.Prefix.Overlaps(subnet) || isHarmless || slices.Contains(ownLinks, route.Link) {
 			continue
 		}
 
@@ -171,11 +180,15 @@ func (h *Facts) describeLinkOwner(link string) string {
 // planGateways plans to create docker_gwbridge on the hosts that lack it, away from the overlays' fixed subnets. Docker
 // does not know those, and might choose one of them if it created the network itself.
 func (p *planner) planGateways(fixedSubnets []netip.Prefix) {
+	// Docker gives docker_gwbridge only an IPv4 subnet.
 	if !slices.ContainsFunc(fixedSubnets, func(subnet netip.Prefix) bool { return subnet.Addr().Is4() }) {
 		return
 	}
+
 	for _, h := range p.listedHosts() {
-		if _, exists := h.findNetwork(cnm.GatewayNetwork); exists || len(p.ServicesOn(h.Name, p.All())) == 0 {
+		_, hasGateway := h.findNetwork(cnm.GatewayNetwork)
+		hasServices := len(p.ServicesOn(h.Name, p.All())) > 0
+		if hasGateway || !hasServices {
 			continue
 		}
 

@@ -47,7 +47,7 @@ func (p *planner) opensPorts(h *Facts, s types.ServiceConfig) bool {
 	return slices.ContainsFunc(sortedKeys(s.Networks), func(key string) bool {
 		want := p.project.Networks[key]
 		n := Network{Driver: want.Driver, Internal: want.Internal}
-		if want.External {
+		if want.External { // the file does not have its settings
 			n, _ = h.findNetwork(want.Name)
 		}
 		return !n.Internal && n.Driver != "macvlan" && n.Driver != "ipvlan"
@@ -114,6 +114,9 @@ func (p *planner) mayOwnSocket(h *Facts, socket agent.Socket) bool {
 		}
 
 		byDocker, _ := container.holdsPort(port)
+
+		// Any socket may belong to a container on the host's network, but it closes for good only if the container
+		// leaves that network.
 		_, usesHostNetwork := container.NetworkSettings.Networks["host"]
 		leavesHostNetwork := usesHostNetwork && (p.services[name].NetworkMode != "host" || !p.IsPlacedOn(h.Name, name))
 		// Docker lists no ports between two runs of a container, nor those on dnet's networks with one interface.
@@ -124,6 +127,7 @@ func (p *planner) mayOwnSocket(h *Facts, socket agent.Socket) bool {
 		}
 	}
 
+	// A dnet service listens even on hosts without a backend. Given mayBeDnet, a known process is dnet.
 	return mayBeDnet && p.mayOwnServicePort(port, isProcessKnown)
 }
 
