@@ -27,7 +27,8 @@ func (a *Agent) clusterNetworks() (networks []*cnm.Network, endpoints []*cnm.End
 func (a *Agent) Leave(ctx context.Context) (err error) {
 	a.following.Lock()
 	defer a.following.Unlock()
-	defer func() { a.left = err == nil }()
+	defer func() { a.left = err == nil }() // stops syncNetworks from copying the networks again
+
 	a.adopting.Lock() // a service that is adopted now would keep its network in use
 	defer a.adopting.Unlock()
 
@@ -38,7 +39,7 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 	const force, localOnly = true, true
 	networks, endpoints := a.clusterNetworks()
 	for _, ep := range endpoints {
-		if ep.Balanced { // the endpoint is a service
+		if ep.Balanced { // a service lives on at its next host, so delete only the local record
 			err = a.core.ForgetService(ctx, ep.ID)
 		} else {
 			err = a.core.DeleteEndpoint(ctx, ep, force)
@@ -52,6 +53,8 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 			return cnm.Wrap(fmt.Sprintf("forget network %q", n.Name), err)
 		}
 	}
+
+	// Delete the cached copy of the cluster store, and this host's list of claimed addresses.
 	return errors.Join(a.Table.Discard(ctx), a.claims.Discard(ctx))
 }
 
@@ -122,5 +125,6 @@ func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) erro
 	if a.options.Transient { // a single-operation engine cannot track other hosts' acknowledgements, so free the addresses at once
 		return a.Table.ForgetHost(ctx, h.ID, a.pools.ReleaseNode)
 	}
+	// ReleaseHost frees the host's addresses, but holds overlay addresses back until all hosts have acknowledged that.
 	return a.Table.ForgetHost(ctx, h.ID, a.claims.ReleaseHost)
 }

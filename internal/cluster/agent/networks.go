@@ -18,11 +18,11 @@ import (
 func (a *Agent) syncNetworks(ctx context.Context) error {
 	a.following.Lock()
 	defer a.following.Unlock()
-	stored := a.Table.Networks()
+	stored := a.Table.Networks() // nil until the cluster store has answered
 	if a.left || stored == nil || a.Table.Failing() {
 		return nil // a.Table queues another sync when the cluster store is reachable again
 	}
-	defer a.markMatched()
+	defer a.markMatched() // wakes those who wait for the first sync; see Matched
 
 	// First resolve the changes that the daemon's previous run left incomplete.
 	for len(a.unsettled) > 0 {
@@ -53,12 +53,13 @@ func (a *Agent) syncNetworks(ctx context.Context) error {
 	for _, id := range slices.Sorted(maps.Keys(stored)) {
 		switch n, localCopy := stored[id], a.core.View().Network(id); {
 		case localCopy == nil:
-			recordResult(cmp.Or(n, &cnm.Network{Name: id}).Name, a.copyNetwork(ctx, id))
+			recordResult(cmp.Or(n, &cnm.Network{Name: id}).Name, a.copyNetwork(ctx, id)) // without n, report the ID
 		case n == nil || !cnm.SamePolicies(n, localCopy):
 			recordResult(localCopy.Name, a.syncPolicies(ctx, id))
 		}
 	}
-	a.claims.Changed()
+
+	a.claims.Changed() // queues an update of this host's address reservations
 	return cmp.Or(errors.Join(errs...), pending)
 }
 
@@ -162,19 +163,22 @@ func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet
 // Deliver handles a message from the outbox (the persistent retry queue) about an interrupted change to a network. The
 // change may have reached only the local store, or only the cluster store. Deliver makes the cluster store match the
 // local records, by completing the change or rolling it back.
+//
+// It also handles the messages about an endpoint's move to another host, and about a change to a service.
 func (a *Agent) Deliver(ctx context.Context, m *cnm.Message) error {
 	if a.Table == nil {
 		return nil // drop the message: this host has left the cluster since the message was queued
 	}
 	if m.Claim == cnm.ClaimMove {
-		return a.takeBack(ctx, m)
+		return a.takeBack(ctx, m) // recreates the endpoint here, unless the move has succeeded
 	}
 	if o := a.Table.Outage(); o != nil {
-		return cnm.E("", cnm.Unavailable, o.Err)
+		return cnm.E("", cnm.Unavailable, o.Err) // the outbox retries later
 	}
 	if changesService(m) {
 		return a.publishService(ctx, m)
 	}
+
 	a.following.Lock()
 	defer a.following.Unlock()
 	return a.resolveInterruptedChange(ctx, m)

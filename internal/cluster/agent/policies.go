@@ -30,7 +30,7 @@ func (a *Agent) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Netw
 	// If the process dies before the write, this outbox message makes the next run complete it.
 	m := &cnm.Message{Claim: cnm.ClaimPolicies, Network: &cnm.Network{ID: p.Is.ID, Name: p.Is.Name, PolicyRevision: p.Is.PolicyRevision}}
 	c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})
-	c.BeforePublish(func(ctx context.Context) error {
+	c.BeforePublish(func(ctx context.Context) error { // the commit's last step that can still roll it back
 		if err := a.Table.ChangePolicies(ctx, p.Was.PolicyRevision, p.Is); err != nil {
 			return err
 		}
@@ -88,6 +88,8 @@ func (a *Agent) requirePolicies(ctx context.Context, c *cnm.Change, own, stored 
 	if own == nil || cnm.HasStoredPolicies(own, stored) {
 		return nil
 	}
+
+	// If c edits the network too, that edit is based on the outdated policies.
 	editsNetwork := func(p cnm.Pair[cnm.Network]) bool { return p.Is != nil && p.Is.ID == own.ID }
 	if slices.ContainsFunc(c.Networks, editsNetwork) {
 		return cnm.E("", cnm.Conflict, errors.New("another host has just changed the network's policies; try again"))
@@ -119,6 +121,7 @@ func (a *Agent) UnpublishedPolicies(ctx context.Context) (changes []string, err 
 			continue
 		}
 
+		// The cache may merely lag behind, so confirm the difference with the store.
 		stored, err := a.Table.ReadNetwork(ctx, id)
 		if err != nil {
 			return nil, err

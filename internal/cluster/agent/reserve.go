@@ -16,11 +16,14 @@ import (
 // retry queue (the outbox) later corrects the cluster store.
 func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if a.Table == nil || c.Repair || c.LocalOnly {
-		return nil
+		return nil // there is no cluster store, or the change concerns only this host's kernel state or copies
 	}
 	if err := a.checkUnencrypted(v.With(c), c); err != nil {
 		return err
 	}
+
+	// In an outbox.Call, Back is the stored message that undoes Do after a crash. Open selects the errors after which
+	// Do is undone too, because it may have taken effect.
 	for _, p := range c.Networks {
 		var err error
 		switch {
@@ -32,7 +35,7 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 				Undo: func(ctx context.Context) error { return a.Table.ReleaseNetwork(ctx, p.Is) },
 				Open: outbox.IsAway, Back: &cnm.Message{Claim: cnm.ClaimCreate, Network: p.Is},
 			})
-		case p.Is == nil: // deleted
+		case p.Is == nil: // deleted; if that takes effect despite an error, syncNetworks finds the network missing
 			err = a.options.Outbox.Make(ctx, u, c, outbox.Call{
 				Do:   func(ctx context.Context) error { return a.Table.ReleaseNetwork(ctx, p.Was) },
 				Undo: func(ctx context.Context) error { defer a.Table.SyncAll(); return a.Table.ClaimNetwork(ctx, p.Was) },
@@ -53,8 +56,11 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	}
 
 	policiesUpdated := make(map[string]bool) // by network ID; reserveEndpoints fills it for catchUp
-	if err := a.reserveEndpoints(ctx, u, after, c, policiesUpdated); err != nil || a.options.Transient {
+	if err := a.reserveEndpoints(ctx, u, after, c, policiesUpdated); err != nil {
 		return err
+	}
+	if a.options.Transient {
+		return nil // a single-operation engine does not watch the store, so it cannot catch up
 	}
 	return a.catchUp(ctx, u, after, c, policiesUpdated)
 }
@@ -77,6 +83,9 @@ func (a *Agent) catchUp(
 		if !clusterOverlay {
 			continue
 		}
+
+		// Awaited is true if a container already runs here, so that other hosts wait for this one before they reuse an
+		// address.
 		copyIsCurrent := a.Table.Awaited(n.ID) && !a.heldElsewhere(p.Is)
 		if copyIsCurrent {
 			continue
@@ -98,7 +107,7 @@ func (a *Agent) catchUp(
 			err = a.claims.Isolate(ctx, n.ID)
 		}
 		if err == nil {
-			err = a.Local.AwaitLearned(ctx, n.ID)
+			err = a.Local.AwaitLearned(ctx, n.ID) // until the other hosts' endpoints are in the local records
 		}
 		if err != nil {
 			return err
@@ -111,10 +120,12 @@ func (a *Agent) catchUp(
 // the network's current policies, which markStarting applies. The result is false if it did not get them, as without
 // quorum.
 func (a *Agent) markStarting(ctx context.Context, u *undo.Stack, c *cnm.Change, ep *cnm.Endpoint) (bool, error) {
-	own := a.core.View().Network(ep.NetworkID)
-	stored, release, err := a.Table.MarkStarting(ctx, ep)
-	u.Push("publish the endpoint again", func(context.Context) error { release(); return nil })
-	c.AfterPublish(release)
+	own := a.core.View().Network(ep.NetworkID) // must be read before the store's record; see requirePolicies
+
+	// MarkStarting pauses the background sync of the endpoint's record. Resume it on rollback and on commit.
+	stored, resumeSync, err := a.Table.MarkStarting(ctx, ep)
+	u.Push("publish the endpoint again", func(context.Context) error { resumeSync(); return nil })
+	c.AfterPublish(resumeSync)
 
 	if stored == nil || err != nil {
 		return false, err
@@ -182,24 +193,24 @@ func (a *Agent) reserveEndpoints(
 			continue
 		}
 
-		var release func()
+		var resumeSync func() // set by a claim, which pauses the background sync of the endpoint's record
 		var err error
 		switch n := after.Network(p.Is.NetworkID); {
 		case n.Scope != cnm.Global: // a single-host network needs no claim
 		case p.Was == nil:
-			release, policiesUpdated[n.ID], err = a.claimEndpoint(ctx, u, c, n, p.Is)
+			resumeSync, policiesUpdated[n.ID], err = a.claimEndpoint(ctx, u, c, n, p.Is)
 		case p.Was.Name != p.Is.Name:
-			release, err = a.Table.Rename(ctx, u, n.ID, p.Is.ID, p.Was.Name, p.Is.Name)
-		case p.Is.Balanced && p.Is != p.Was:
+			resumeSync, err = a.Table.Rename(ctx, u, n.ID, p.Is.ID, p.Was.Name, p.Is.Name)
+		case p.Is.Balanced && p.Is != p.Was: // an edited service
 			err = a.mayEditService(ctx, p)
 		}
 		if err != nil {
 			return err
 		}
-		if release != nil {
-			c.AfterPublish(release)
+		if resumeSync != nil {
+			c.AfterPublish(resumeSync)
 		}
-		if p.Was == nil && isDeclared(p.Is) && release != nil {
+		if p.Was == nil && isDeclared(p.Is) && resumeSync != nil { // explicitly created, on a cluster network
 			createdService = true
 		}
 	}
@@ -216,15 +227,15 @@ func (a *Agent) reserveEndpoints(
 }
 
 // claimEndpoint claims a new endpoint's name in the cluster store. The claim also returns the network's current
-// policies, which claimEndpoint applies unless the endpoint is a service. Call release once the endpoint is stored
-// locally.
+// policies, which claimEndpoint applies unless the endpoint is a service. The background sync skips the endpoint's
+// record until resumeSync is called. Call it once the endpoint is stored locally.
 func (a *Agent) claimEndpoint(
 	ctx context.Context, u *undo.Stack, c *cnm.Change, n *cnm.Network, ep *cnm.Endpoint,
-) (release func(), policiesUpdated bool, err error) {
-	own := a.core.View().Network(n.ID)
-	stored, release, err := a.Table.ClaimEndpoint(ctx, u, n, ep)
-	if stored == nil || ep.Balanced {
-		return release, false, err
+) (resumeSync func(), policiesUpdated bool, err error) {
+	own := a.core.View().Network(n.ID) // must be read before the store's record; see requirePolicies
+	stored, resumeSync, err := a.Table.ClaimEndpoint(ctx, u, n, ep)
+	if stored == nil || ep.Balanced { // stored is nil after an error, without quorum, or if it cannot be decoded
+		return resumeSync, false, err
 	}
-	return release, true, a.requirePolicies(ctx, c, own, stored)
+	return resumeSync, true, a.requirePolicies(ctx, c, own, stored)
 }

@@ -126,7 +126,7 @@ func (a *Agent) checkUnused(ctx context.Context, v *cnm.View, c *cnm.Change) err
 	}
 	service := c.Endpoints[0].Was // such a change has no other endpoint
 	if n := v.Network(service.NetworkID); !isGlobal(n) || n.Dynamic {
-		return nil
+		return nil // the cluster store has no backends of a single-host or swarm network
 	}
 
 	used, err := a.Table.HasRemoteBackend(ctx, service.NetworkID, service.Name)
@@ -150,12 +150,12 @@ func (a *Agent) TransferServices(ctx context.Context) error {
 		return nil // store.ForgetHost passes on any service that this host has not adopted yet
 	}
 
-	err := a.Table.Flush(ctx)
+	err := a.Table.Flush(ctx) // the transfer works on the store's records, so write pending changes first
 	if err == nil {
 		_, err = a.Table.PassServices(ctx, a.Table.Node)
 	}
 	if err == nil {
-		err = a.Table.ForgetTaken(ctx)
+		err = a.Table.ForgetTaken(ctx) // deletes the local records of the transferred services
 	}
 	if errors.Is(err, cnm.Unavailable) || errors.Is(err, cnm.Forbidden) || errors.Is(err, store.ErrMayNotPass) {
 		return nil

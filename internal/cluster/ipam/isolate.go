@@ -43,6 +43,8 @@ func (k *Keeper) stillNeeded(ctx context.Context, f fence) (bool, error) {
 	if err != nil || slices.Contains(unaware, f.Host) || slices.Contains(unaware, k.Node) {
 		return true, err
 	}
+
+	// It also stays if the releasing host has left the cluster. It then waits for a new release by this host.
 	return k.inheritFence(ctx, f)
 }
 
@@ -50,7 +52,7 @@ func (k *Keeper) stillNeeded(ctx context.Context, f fence) (bool, error) {
 // without quorum. It must until it has caught up with the cluster store's address releases and policies.
 func (k *Keeper) staysIsolated(ctx context.Context, networkID string) (bool, error) {
 	v := k.Core.View()
-	if !k.Table.Awaited(networkID) {
+	if !k.Table.Awaited(networkID) { // other hosts do not wait for this one before they reuse an address
 		// This host may still lack address releases. That matters while a container is starting or running here.
 		joined := func(ep *cnm.Endpoint) bool { return ep.SandboxID != "" }
 		return k.Table.Claiming(networkID) || slices.ContainsFunc(v.EndpointsOf(networkID), joined), nil

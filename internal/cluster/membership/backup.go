@@ -135,6 +135,7 @@ func (b *Backup) OverridePolicies() {
 			continue // hosts of this release ignore the record too
 		}
 
+		// A host drops its own changes if the store's Reset is higher, so raise it even if the clock is behind.
 		n.PolicyHistory.Reset = max(time.Now().UnixMilli(), n.PolicyHistory.Reset+1)
 		fields["policyHistory"], _ = json.Marshal(n.PolicyHistory) // both were decoded from JSON
 		b.Records[i].Value, _ = json.Marshal(fields)

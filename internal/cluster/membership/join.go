@@ -98,7 +98,7 @@ func Join(ctx context.Context, n Network, options JoinOptions) (*Joined, error) 
 	if err == nil {
 		defer stop()
 		request.Proof = proof
-	} else if options.Address != localAddr.Addr().Unmap() {
+	} else if options.Address != localAddr.Addr().Unmap() { // the connection's own address needs no proof without NAT
 		return nil, cnm.Wrap(op, err)
 	}
 
@@ -110,7 +110,7 @@ func Join(ctx context.Context, n Network, options JoinOptions) (*Joined, error) 
 		return nil, cnm.Wrap(op, errGarbled)
 	}
 
-	if options.Worker && !answer.Worker {
+	if options.Worker && !answer.Worker { // a server of an earlier release ignores request.Worker
 		return nil, cnm.Wrap(op, errWouldPromote)
 	}
 	out := &Joined{
@@ -125,10 +125,12 @@ func Join(ctx context.Context, n Network, options JoinOptions) (*Joined, error) 
 
 	if answer.StandIn.IsValid() { // this host accepts no inbound connections, so it got a placeholder address
 		out.Host.Address, out.Host.Local, out.Host.NAT = answer.StandIn, options.Address, true
-	} else if !IsLocal(n, options.Address) {
+	} else if !IsLocal(n, options.Address) { // NAT forwards the given address to this host
 		out.Host.Local = localAddr.Addr().Unmap()
 	}
-	if issued, err := ca.ParseCertificate(answer.Certificate); err == nil && time.Until(issued.NotAfter) > ca.HostLife+ca.ClockSkew {
+
+	issued, err := ca.ParseCertificate(answer.Certificate)
+	if err == nil && time.Until(issued.NotAfter) > ca.HostLife+ca.ClockSkew {
 		return out, cnm.Wrap(op, errClocksApart()) // the issuer's clock is far ahead, so this host would renew the certificate too late
 	}
 	return out, cnm.Wrap(op, out.reachStore(ctx, n))

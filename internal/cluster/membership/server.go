@@ -316,7 +316,7 @@ func (d *JoinServer) admit(ctx context.Context, from string, request *joinReques
 		return nil, err
 	}
 
-	if request.format() < cluster.Reads && d.AdmitsOlder != nil {
+	if request.format() < cluster.Reads && d.AdmitsOlder != nil { // the joining host runs an older release
 		if err := d.AdmitsOlder(request.format()); err != nil {
 			return nil, err
 		}
@@ -349,11 +349,13 @@ func (d *JoinServer) admit(ctx context.Context, from string, request *joinReques
 		return nil, err
 	}
 	err = d.withStore(ctx, func(ctx context.Context, store cnm.Store) error {
+		// After a restore, a reinstalled host replaces its former self at the same address, if that is verified.
 		if d.RemoveHost != nil && !placeholder.IsValid() {
 			if err := d.replaceRebuilt(ctx, store, request.ID, request.Address, workerToken); err != nil {
 				return err
 			}
 		}
+
 		maxHosts := 0 // no limit
 		if d.MostHosts != nil {
 			maxHosts = d.MostHosts()

@@ -94,9 +94,9 @@ func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Remote
 // MarkStarting returns an error. Like ClaimEndpoint, it also returns the network's record if it could read that.
 func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (stored *cnm.Network, release func(), err error) {
 	key := endpointKey(ep.NetworkID, ep.ID)
-	release = t.hold(key)
+	release = t.hold(key) // keeps the background sync from overwriting the mark
 	if t.NoQuorum() {
-		return nil, release, nil
+		return nil, release, nil // let the container start, using the cached records
 	}
 
 	unlock, err := t.lockPublishing(ctx) // a concurrent Compare would remove the "starting" mark that is written below
@@ -113,13 +113,13 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (stored *cnm
 		stored, _ = decodeNetwork(ep.NetworkID, value) // the sync of networks reports the error
 
 		p, err := getPlace(tx, key)
-		if p == nil || p.Node != t.Node {
+		if p == nil || p.Node != t.Node { // the store has no endpoint record of this host to mark
 			return err
 		}
 		return p.edit(tx, func(p *cluster.RemoteEndpoint) {
 			p.Schema = cluster.RecordVersion
 			p.MAC = startingMAC() // this placeholder is the "starting" mark
-			p.Published = 0
+			p.Published = 0       // it has no sequence number for other hosts to acknowledge
 		})
 	})
 	if errors.Is(err, cnm.Unavailable) {

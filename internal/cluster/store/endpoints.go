@@ -166,7 +166,7 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 	claim := &cluster.RemoteEndpoint{Node: t.Node, NetworkID: n.ID, Name: ep.Name}
 	startsOnOverlay := ep.SandboxID != "" && n.TunnelID != 0
 	if startsOnOverlay {
-		claim.MAC = startingMAC()
+		claim.MAC = startingMAC() // makes other hosts wait for this one before they reuse an address; see MarkStarting
 	}
 	claim.Schema = placeVersion(claim)
 

@@ -62,7 +62,7 @@ func (t *Table) PassServices(ctx context.Context, from string) (passed []Service
 // chooseHeir returns the ID of the host that gets the services of the host from, or "" if there is none. If this host
 // is removing that host, it takes them itself. Otherwise it chooses the administrator that was seen most recently.
 func (t *Table) chooseHeir(ctx context.Context, from string) (string, error) {
-	if t.Node != "" && t.Node != from {
+	if t.Node != "" && t.Node != from { // Node is empty in the temporary Table of the function ForgetHost
 		return t.Node, nil
 	}
 

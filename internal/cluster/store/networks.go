@@ -137,11 +137,12 @@ func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) e
 		updated.PolicyRevision = from + 1
 		updated.HostAccess = to.HostAccess
 		updated.PolicyHistory = to.PolicyHistory
+		// The record version rises with egress policies, and falls without them.
 		if to.HasEgress() || stored.HasEgress() {
 			updated.Schema = networkVersion(&updated)
 		}
 
-		edited, err := rewrite(value, stored, &updated)
+		edited, err := rewrite(value, stored, &updated) // keeps the JSON fields of later releases
 		if err != nil {
 			return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", keyNetwork+to.ID, err))
 		}

@@ -105,7 +105,7 @@ func (t *Table) disconnected(err error) {
 // meanwhile, so this host checks that its records are still there. It reads only its own records and rewrites only
 // missing ones, to avoid adding load to a store that was merely slow.
 func (t *Table) endOutage() {
-	t.slow.Store(false)
+	t.slow.Store(false) // lets Refresh ask the store again
 	outage := t.outage.Swap(nil)
 	if outage == nil {
 		return
@@ -115,9 +115,12 @@ func (t *Table) endOutage() {
 	if time.Since(outage.Since) > intervals.Get().Heartbeat { // the others have not heard from this host for that long
 		t.due.Store(true) // write this host's record at once
 	}
+
+	// Have this host's acknowledgements, its networks and addresses, and its endpoints compared with the store.
 	t.Acks.reread.Store(true)
 	t.local.Core.Queue.Add(local.KindResync, local.AfterOutage)
 	t.SyncAll()
+
 	t.local.HostsChanged()
 	t.Wake()
 }
@@ -148,7 +151,7 @@ func (t *Table) followQuorum(ctx context.Context) {
 
 // CheckQuorum reads this host's record from the cluster store, and updates [Table.Outage] before it returns.
 func (t *Table) CheckQuorum(ctx context.Context) {
-	written := t.reported.Load()
+	written := t.reported.Load() // the host record that this host wrote last; nil if unknown
 	var stored []byte
 	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
 		stored, err = get(tx, keyHost+t.Node)
@@ -161,6 +164,9 @@ func (t *Table) CheckQuorum(ctx context.Context) {
 		return
 	}
 	t.endOutage()
+
+	// If the store has another record, as after a restore, write it again. The comparison counts only if this host has
+	// written nothing during the read.
 	if written != nil && written == t.reported.Load() && !bytes.Equal(stored, written.value) {
 		t.outdated.Store(true)
 		t.PublishHost()

@@ -82,6 +82,8 @@ func (t *Table) refreshEndpoints(ctx context.Context) {
 	// Wait for the queued work that applies the records, and until this host has dropped the services that other hosts
 	// have taken over.
 	queue := t.local.Core.Queue
+
+	// KindLearn applies other hosts' endpoints. One wait is enough, but it needs some network's ID.
 	learning := queue.Busy(local.KindLearn, "")
 	for id := range t.Networks() {
 		if learning {

@@ -154,9 +154,10 @@ func (a *Acks) Progress(ctx context.Context, r Release, urgent bool) (unaware []
 		return err
 	})
 
+	// Drop the hosts that have acknowledged. After a rollback, no host can acknowledge more than storedCount.
 	unaware = slices.DeleteFunc(nodes, func(node string) bool {
 		if !a.table.can(node, cnm.CanAcknowledge) {
-			return a.table.legacyKnows(node, r.At, urgent)
+			return a.table.legacyKnows(node, r.At, urgent) // a guess, since old hosts send no acknowledgements
 		}
 		return err == nil && receipts[node].Released >= min(r.Count, storedCount)
 	})

@@ -64,6 +64,7 @@ func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context
 		return err
 	}
 
+	// Delete the host's acknowledgements and its answers to other hosts' requests, and free its addresses.
 	acknowledged, err := t.Acks.acknowledgedBy(ctx, id)
 	if err != nil {
 		return err
@@ -71,7 +72,13 @@ func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context
 	for network := range acknowledged {
 		acknowledged[network] = nil // makes writeKnown delete the record
 	}
-	if err := errors.Join(t.Acks.writeKnown(ctx, id, acknowledged), t.Acks.forgetReceipts(ctx, id), t.Requests.deleteAnswers(ctx, id), free(ctx, id)); err != nil {
+	err = errors.Join(
+		t.Acks.writeKnown(ctx, id, acknowledged),
+		t.Acks.forgetReceipts(ctx, id),
+		t.Requests.deleteAnswers(ctx, id),
+		free(ctx, id),
+	)
+	if err != nil {
 		return err
 	}
 

@@ -86,7 +86,7 @@ func (t *Table) handOver(tx cnm.Tx, p *storedPlace, to string) error {
 // transferVIPs assigns the claims of a service's addresses to another host.
 func transferVIPs(tx cnm.Tx, p *storedPlace, to string) error {
 	value, err := get(tx, keyNetwork+networkOf(p.key))
-	if value == nil {
+	if value == nil { // the read has failed, or the network is gone and there is nothing to transfer
 		return err
 	}
 	n, err := decodeNetwork(networkOf(p.key), value)

@@ -64,11 +64,13 @@ func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out 
 		return out, cnm.Wrap(op, err)
 	}
 
+	// The backup may list another host at this address, such as the machine that this one replaces. Remove that host.
 	if backup != nil && m.awaitNetworks(ctx) {
 		if err := m.claimAddress(ctx); err != nil {
 			m.Log.Warn("cannot remove the host whose address this one has taken; retrying", "error", err)
 		}
 	}
+
 	out, err = m.Invite(ctx, defaultLifetime, forWorkers)
 	if host.Translated() {
 		out.Warning = fmt.Sprintf("%s is on no interface of this host; other hosts can join only if NAT forwards it here", host.Address)

@@ -29,6 +29,7 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 	// A malformed token counts as one for the same cluster, so that a host that may rejoin gets the token's error.
 	sameCluster := previous != nil && (tokenErr != nil || m.dir.Trusts(token))
 	if sameCluster && (m.cutOff(ctx) || m.isRival(ctx, asked.Host)) {
+		// This host cannot reach its cluster, or is on the outdated side of a split. It keeps its key and its role.
 		options.Key = m.dir.Key()
 		options.Worker = previous.Worker
 	} else if err := m.checkOutside(); err != nil {
@@ -49,7 +50,7 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 	}
 
 	var joined *membership.Joined
-	var oldData membership.Data
+	var oldData membership.Data // the etcd data that joining again has set aside, if any
 	if previous == nil {
 		joined, err = m.joinFirst(ctx, options)
 	} else {
@@ -61,7 +62,7 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 
 	m.Log.Info("joined a cluster", "by", joined.By, "address", joined.Host.Address)
 	out = httpapi.ClusterJoined{Name: joined.By, Address: joined.Host.Address}
-	if joined.Host.NAT {
+	if joined.Host.NAT { // Host.Address is then only a placeholder
 		out.Address, out.NAT = joined.Host.Local, true
 	}
 	if joined.RoleKept {

@@ -62,7 +62,7 @@ func (m *Manager) leave(ctx context.Context, force bool, check func() error) (ou
 		takeoverAdvice = shellcmd.Steps("This host was the only etcd member. To keep the cluster, run on "+standby+":",
 			m.takeoverCommands())
 	}
-	out.Ended = onlyMember && takeoverAdvice == ""
+	out.Ended = onlyMember && takeoverAdvice == "" // no standby host can continue the cluster
 
 	var staying *lineage.Content // the data that stays in the cluster; nil if it is not known
 	clusterRemains := err == nil && !onlyMember
@@ -75,16 +75,20 @@ func (m *Manager) leave(ctx context.Context, force bool, check func() error) (ou
 
 	// While the engine is closed, delete the membership. Keep only the etcd data that the cluster may lack.
 	err = m.Daemon.Reopen(ctx, func(ctx context.Context) error {
-		if !onlyMember {
+		if !onlyMember { // otherwise the store stops with this host
 			out.Warning = m.deleteRecords(ctx, host)
 		}
+
+		// Stop etcd, and move its data and the standby backup out of the membership directory. On failure, restart it.
 		m.Stop()
-		if _, err := m.setAside(true); err != nil {
+		const ordered = true // false only if the data gives way to a member of release 0.5.0 or older
+		if _, err := m.setAside(ordered); err != nil {
 			return errors.Join(err, m.resume())
 		}
 		if _, err := m.dir.SetStandbyAside(); err != nil {
 			return errors.Join(err, m.resume())
 		}
+
 		for _, kept := range m.discardSpareCopies(ctx, staying) {
 			out.Warning = joinWarnings(out.Warning, fmt.Sprintf("this host keeps etcd data that may be the newest, and the CA key; to discard them, run: %s",
 				shellcmd.Line("rm -r", string(kept))))
@@ -104,7 +108,8 @@ func (m *Manager) keepsData() bool {
 // retireMember removes this host's etcd member, if it has one, before the host leaves. If that member is the cluster's
 // only one, it stays and onlyMember is true. It is then an error if other hosts still use the member.
 func (m *Manager) retireMember(ctx context.Context) (onlyMember bool, err error) {
-	if m.current.Held() != nil { // the listed member may belong to the host that this one is a clone of
+	// A host that is held out of the cluster may be a clone. The listed member would then belong to its original.
+	if m.current.Held() != nil {
 		return false, whyHeld(m.current)
 	}
 	host, access := m.current.Credentials()

@@ -34,11 +34,12 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 
 	failure := m.memberFailure()
 	dataUnusable := !m.hasData(host) || (failure != nil && failure.Data)
-	if dataUnusable && !m.dir.Standby().Written().IsZero() {
+	if dataUnusable && !m.dir.Standby().Written().IsZero() { // the time is zero if there is no standby backup
 		out, err = m.recoverFromStandby(ctx, host)
 		return out, cnm.Wrap(op, err)
 	}
 
+	// survivor is this host's new membership. succession asks etcd to begin a new generation of the cluster's data.
 	survivor, succession, err := m.checkRecovery(ctx, host)
 	if err != nil {
 		return out, cnm.Wrap(op, err)
@@ -68,6 +69,8 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 		return nil
 	}
 
+	// The engine must be reopened if it has the old address, or has no store because this host was held out of the
+	// cluster.
 	if m.current.Held() != nil || survivor.Address != host.Address {
 		err = m.Daemon.Reopen(ctx, restart)
 	} else {
@@ -81,7 +84,7 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 	}
 
 	m.awaitStore(ctx)
-	if _, server := m.state(); server == nil {
+	if _, joinServer := m.state(); joinServer == nil {
 		out.Warning = "this host does not have the CA key: no host can join, and no certificate can be renewed"
 	} else if survivor.Address != host.Address {
 		out.Warning = shellcmd.Steps(fmt.Sprintf("The cluster has moved to %s, and the other hosts do not know that address. On this host, run:", survivor.Address),
@@ -96,7 +99,7 @@ func (m *Manager) recoverFromStandby(ctx context.Context, host *membership.Host)
 	if err := m.checkInPlace(host); err != nil {
 		return out, err
 	}
-	succession, err := m.mayRecover(ctx, host)
+	succession, err := m.mayRecover(ctx, host) // succession.Above is the highest generation that any host knows
 	if err != nil {
 		return out, err
 	}
