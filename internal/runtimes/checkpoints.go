@@ -56,15 +56,19 @@ func readCheckpoints(dataRoot string, ours map[string]networkKind) cnm.DockerNet
 	return report
 }
 
+// placeCheckpoint returns a container's networks and names for the DNS server, from the state that Docker has saved on
+// disk. restarts is true if Docker starts the container by itself. The result is zero for a container that stays
+// stopped.
 func placeCheckpoint(c container, restarts bool, ours map[string]networkKind) placed {
 	kinds := make(map[string]networkKind)
 	for name, a := range c.NetworkSettings.Networks {
 		kind, known := ours[a.EndpointID]
-		if !known {
+		if !known { // one of Docker's own networks: take it as internal if it has no gateway
 			kind.internal = a.gateways(kind) == 0
 		}
 		kinds[name] = kind
 	}
+
 	p := describeForDNS(c, kinds)
 	if c.State.Running && p.namespace != "" {
 		if alive, _ := netns.Alive(p.namespace); alive { // after a power cut, the file still says that it runs

@@ -25,7 +25,7 @@ type stateReply struct {
 // ContainerState asks the runtime for the state of a container of this host. It returns the zero value if the runtime
 // does not know. It uses o.Plugin, o.Podman and o.Containers.
 func ContainerState(ctx context.Context, o Options, q containerstate.Query) containerstate.Description {
-	dockerDisabled := q.Docker && o.Plugin == ""
+	dockerDisabled := q.Docker && o.Plugin == "" // the daemon does not serve Docker as a plugin
 	if q.Key == "" || dockerDisabled {
 		return containerstate.Description{}
 	}
@@ -37,6 +37,7 @@ func ContainerState(ctx context.Context, o Options, q containerstate.Query) cont
 	ctx, cancel := context.WithTimeout(ctx, stateTime)
 	defer cancel()
 	reply, err := get[stateReply](ctx, client, "/containers/"+url.PathEscape(q.Key)+"/json")
+	// A query that names a network is only about the containers on it. After an error, the reply lists no networks.
 	if _, attached := reply.NetworkSettings.Networks[q.Network]; q.Network != "" && !attached {
 		return containerstate.Description{}
 	}

@@ -32,6 +32,7 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 	if len(members) == 0 {
 		return nil
 	}
+
 	c, err := f.inspect(ctx, r, sb, members, answer)
 	if r == &f.docker && stopped(sb, c, err) {
 		return f.markStopped(ctx, sb)
@@ -39,14 +40,16 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 	if err != nil {
 		return err
 	}
-	// Wait for Docker's answer, which comes when all the container's networks are connected. Otherwise the service's ports would
-	// go to whichever network Docker connected first.
+
+	// If a container that publishes service ports has joined another network meanwhile, start again with all its
+	// endpoints. Otherwise the ports would go to whichever network Docker connected first.
 	if _, publishes := c.Config.Labels[labelPublish]; publishes && len(f.Engine.View().Members(sb.ID)) > len(members) {
 		if sb = f.Engine.View().Sandbox(sb.ID); sb == nil {
 			return nil
 		}
 		return f.describe(running, r, sb, nil)
 	}
+
 	d := description{
 		members: members, attachments: make(map[string]attachment),
 		Runtime: cnm.Runtime{ID: c.ID, Name: strings.TrimPrefix(c.Name, "/"), Health: c.health()},
@@ -67,19 +70,24 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 		d.checkFixedAddresses()
 	}
 	d.checkLabels(c.Config.Labels)
-	keys, unread := f.fromImage(ctx, r, listed{ID: c.ID, ImageID: c.Image, Labels: c.Config.Labels})
-	d.Image = imageRecord(d.Labels, keys, unread == nil, f.DistrustImages)
-	f.readService(sb, c, &d, keys, unread)
+
+	// Find the labels that the container has inherited from its image, which may be distrusted.
+	imageKeys, imageErr := f.fromImage(ctx, r, listed{ID: c.ID, ImageID: c.Image, Labels: c.Config.Labels})
+	d.Image = imageRecord(d.Labels, imageKeys, imageErr == nil, f.DistrustImages)
+	f.readService(sb, c, &d, imageKeys, imageErr)
 	if r == &f.docker {
 		f.checkListening(ctx, sb, c, &d)
 	}
-	if f.List {
-		d.list(f.Engine.View(), c, imageRecord(c.Config.Labels, keys, unread == nil, f.DistrustImages))
+	if f.List { // for the read-only Docker API
+		d.list(f.Engine.View(), c, imageRecord(c.Config.Labels, imageKeys, imageErr == nil, f.DistrustImages))
 	}
+
+	// If some host is too old for the service's ports, inspect the container again once it has been upgraded.
 	routed := cnm.RoutedRequirements(f.Engine.View(), cnm.FloatingAddresses(d.service.ports)...)
 	f.wakeAfterUpgrade(running, sb.ID, append(cnm.PortRequirements(d.service.ports), routed...))
+
 	err = f.recordWithService(ctx, sb, d)
-	if unread != nil && !errors.Is(unread, errNotFound) {
+	if imageErr != nil && !errors.Is(imageErr, errNotFound) { // try to read the image later, unless it was deleted
 		return errors.Join(err, errAgain)
 	}
 	return err
@@ -90,25 +98,29 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 // for the rejection.
 func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d description) error {
 	if len(d.service.options) > 0 {
-		if sb.Runtime.ID == "" { // store the labels first: policies need them now, and declareOptions may block on the cluster store
-			first := d
-			first.service = service{}
-			if err := f.storeDescription(ctx, sb, first); err != nil {
+		// At the first inspection, store the labels at once: policies need them now, and declareOptions may block on
+		// the cluster store.
+		if sb.Runtime.ID == "" {
+			withoutService := d
+			withoutService.service = service{}
+			if err := f.storeDescription(ctx, sb, withoutService); err != nil {
 				return err
 			}
 			if sb = f.Engine.View().Sandbox(sb.ID); sb == nil {
 				return nil
 			}
 		}
+
 		if err := f.declareOptions(ctx, d.service, d.members); err != nil {
 			d.service = service{}
 			d.complain("%v", err)
 			if errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) {
-				return f.storeDescription(ctx, sb, d)
+				return f.storeDescription(ctx, sb, d) // a retry would fail in the same way
 			}
 			return errors.Join(f.storeDescription(ctx, sb, d), errAgain)
 		}
 	}
+
 	err := f.storeDescription(ctx, sb, d)
 	rejected := errors.Is(err, cnm.Exists) || errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) || errors.Is(err, cnm.Forbidden)
 	if d.service.name != "" && rejected {
@@ -231,6 +243,7 @@ func (d *description) complain(format string, values ...any) {
 // storeDescription stores d, a runtime's report on a container, in the container's sandbox and endpoints. After storing
 // it, it returns an error if the report lacks an endpoint on a network that dnet created.
 func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d description) error {
+	// Docker reuses addresses and host ports, so clear this container's from the records of dead containers.
 	if err := errors.Join(f.takeUplink(ctx, sb, d.Uplink), f.takePorts(ctx, sb, d.Published)); err != nil {
 		return err
 	}
@@ -250,7 +263,7 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 		// Replace sb.Runtime, but keep the fields that do not come from the report.
 		d.Stopping = sb.Runtime.Stopping // Docker still reports the container as running; see returnSurvivor
 		if sb.Runtime.ID != "" {
-			d.NotListening = sb.Runtime.NotListening // only pollListener clears it
+			d.NotListening = sb.Runtime.NotListening // after the first inspection, only pollListener clears it
 		}
 		d.Published = withLaterPorts(d.Published, before, sb.Runtime)
 		d.Translations = sb.Runtime.Translations
@@ -258,7 +271,7 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 
 		for _, ep := range members {
 			reported, listed := d.attachments[ep.Name]
-			if joined(ep) {
+			if joined(ep) { // dnet created the network, so our DNS server resolves the names on it
 				ep.AddNames(reported.Aliases...)
 			} else if len(reported.DNSNames) > 0 {
 				ep.Labels = merge(ep.Labels, map[string]string{cnm.LabelLocalNames: strings.Join(reported.DNSNames, " ")})

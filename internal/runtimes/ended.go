@@ -47,10 +47,11 @@ func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
 // container through Docker's API.
 func stopped(sb *cnm.Sandbox, c container, err error) bool {
 	if err != nil {
+		// "Not found" proves a removal only if an earlier inspection has found the container, and stored its ID.
 		return sb.Runtime.ID != "" && errors.Is(err, errNotFound)
 	}
-	key := c.NetworkSettings.SandboxKey
-	return !c.State.Running || (key != "" && key != sb.NamespacePath())
+	namespacePath := c.NetworkSettings.SandboxKey
+	return !c.State.Running || (namespacePath != "" && namespacePath != sb.NamespacePath())
 }
 
 // markPaused removes a paused container from its services without inspecting it. If the pause has frozen a health check

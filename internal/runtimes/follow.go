@@ -140,6 +140,8 @@ func Follow(ctx context.Context, o Options) {
 	directory := filepath.Join(o.Engine.Inside().Config.DataDir, "image-labels")
 	f.docker.verdicts = verdicts(filepath.Join(directory, "docker"))
 	f.podman.verdicts = verdicts(filepath.Join(directory, "podman"))
+
+	// Update the stored sandboxes, in case the settings DistrustImages and List have changed since the last run.
 	f.applyTrust(ctx)
 	f.applyListing(ctx)
 

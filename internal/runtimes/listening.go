@@ -27,7 +27,8 @@ const (
 	otherPortTime = 30 * time.Second
 )
 
-// listenPause returns the time until the next look at a container's sockets.
+// listenPause returns the time until the next look at a container's sockets: a twentieth of the time since began,
+// within limits. So a server that starts quickly is noticed quickly, and a long wait costs little.
 func listenPause(began time.Time) time.Duration {
 	return min(max(time.Since(began)/20, firstListenPause), maxListenPause)
 }

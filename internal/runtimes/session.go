@@ -60,13 +60,17 @@ func (f *follower) dockerEvents(following context.Context, common listener) erro
 		f: f, running: make(map[string]placed), inspecting: make(map[string]*inspection),
 		inspected: func(id string, c *container) { f.dispatchInspection(following, id, c) },
 	}
+
+	// ctx ends with this event stream. Work on the sandboxes uses following instead, so that it outlasts the stream.
 	ctx, cancel := context.WithCancel(following)
-	defer f.Containers.lostEvents()
+	defer f.Containers.lostEvents() // drops the cached container settings, since removals now go unnoticed
 	defer s.group.Wait()
 	defer cancel()
-	s.group.Go(func() { s.reportCheckpoints(ctx) })
+
+	s.group.Go(func() { s.reportCheckpoints(ctx) }) // serves DNS from Docker's files until its API answers
 	changed := func(id string) { s.group.Go(func() { s.refresh(ctx, id) }) }
 	reloaded := func() { s.group.Go(func() { s.readInfo(ctx) }) }
+
 	return f.docker.events(ctx, listener{
 		subscribed: func() {
 			f.Containers.followed.Store(true)
@@ -179,6 +183,9 @@ func (s *session) refresh(ctx context.Context, id string) {
 }
 
 // read inspects a container and its networks. The result is zero if the container is not running, or no longer exists.
+//
+// It also passes the inspection, or nil for a failed one, to the container's sandboxes through s.inspected. It skips
+// that if Docker or the session has stopped.
 func (s *session) read(following context.Context, id string) (placed, error) {
 	ctx, cancel := context.WithTimeout(following, askTime)
 	defer cancel()
@@ -194,6 +201,7 @@ func (s *session) read(following context.Context, id string) (placed, error) {
 		s.inspected(id, nil)
 		return placed{}, err
 	}
+
 	s.inspected(id, &c)
 	if !c.State.Running {
 		return placed{}, nil

@@ -35,7 +35,7 @@ func exposureOf(v *cnm.View, sandboxID string, reported cnm.Runtime, servicePort
 
 	for _, ep := range v.Members(sandboxID) {
 		e.ports = slices.Concat(e.ports, ep.Published, ep.IngressPorts)
-		if ep.SeeksGateway {
+		if ep.SeeksGateway { // its network relies on the gateway network for external connectivity
 			e.own = append(e.own, cnm.Addresses(ep)...)
 		} else if n := v.Network(ep.NetworkID); n != nil && n.IsGateway() {
 			e.gateway = append(e.gateway, cnm.Addresses(ep)...)

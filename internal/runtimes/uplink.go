@@ -28,12 +28,12 @@ func (f *follower) describeConnectivity(ctx context.Context, sb *cnm.Sandbox, c 
 	if err != nil {
 		return err
 	}
-	open := slices.Clone(ports)
+	openPorts := slices.Clone(ports) // the host ports that Docker has opened, plus those that dnet has
 	for _, ep := range d.members {
-		open = append(open, ep.Published...)
+		openPorts = append(openPorts, ep.Published...)
 	}
 	d.Published = inRanges(ports)
-	d.UnsettledPorts = c.unsettledPorts(open, hostHasIPv6)
+	d.UnsettledPorts = c.unsettledPorts(openPorts, hostHasIPv6)
 
 	// The rest applies only to a container on a network that dnet created.
 	if !slices.ContainsFunc(d.members, joined) {
@@ -52,12 +52,16 @@ func (f *follower) describeConnectivity(ctx context.Context, sb *cnm.Sandbox, c 
 		return err
 	}
 
-	was := sb.Runtime.Uplink
-	alreadyRecorded := was.Gateway == d.Uplink.Gateway && !was.MAC.IsZero() && was.IPv4.IsValid()
+	recorded := sb.Runtime.Uplink
+	alreadyRecorded := recorded.Gateway == d.Uplink.Gateway && !recorded.MAC.IsZero() && recorded.IPv4.IsValid()
 	if alreadyRecorded {
-		d.Uplink.MAC, d.Uplink.IPv4 = was.MAC, was.IPv4 // keep the recorded addresses: Docker never changes them, but the container itself might
+		// Keep the recorded addresses: Docker never changes them, but the container itself might.
+		d.Uplink.MAC, d.Uplink.IPv4 = recorded.MAC, recorded.IPv4
 	}
-	d.Namespace = sb.NamespacePath()
+	d.Namespace = sb.NamespacePath() // marks the sandbox as configured; see cnm.IsConfigured
+
+	// On docker_gwbridge, policies are enforced at the bridge port. An uplink on another bridge needs the list of its
+	// published ports for that.
 	onGatewayBridge := d.Uplink.Gateway != ""
 	if onGatewayBridge || len(d.Uplink.Addresses()) == 0 {
 		return nil
@@ -112,8 +116,8 @@ func (f *follower) findUplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Upl
 		return out, nil
 	}
 
-	if out.Gateway == "" {
-		out.Host = links[i].Host
+	if out.Gateway == "" { // not on docker_gwbridge
+		out.Host = links[i].Host // the bridge's address, from which the host's processes reach the container
 	}
 	out.Bridge, out.BridgePort, out.Subnets = links[i].Bridge, links[i].Port, links[i].Subnets
 
@@ -139,20 +143,24 @@ func (f *follower) findUplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Upl
 // Egress policies and connection recordings need the container's IP address for DNS. If either is in use, awaitGateway
 // also waits for that address.
 func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
-	addressed, patience := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), (*cnm.Network).HasEgress), time.Duration(10)
-	if addressed {
-		patience = 200
+	needsAddress := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), (*cnm.Network).HasEgress)
+
+	// The pause grows by a fraction of the time spent waiting, and more slowly if the container's DNS depends on it.
+	pauseDivisor := time.Duration(10)
+	if needsAddress {
+		pauseDivisor = 200
 	}
-	for began := time.Now(); ctx.Err() == nil; _ = backoff.Sleep(ctx, gatewayPoll+time.Since(began)/patience) {
+
+	for began := time.Now(); ctx.Err() == nil; _ = backoff.Sleep(ctx, gatewayPoll+time.Since(began)/pauseDivisor) {
 		uplink, err := f.findUplink(ctx, sb)
-		if err != nil || uplink.Gateway == "" || (addressed && !uplink.IPv4.IsValid()) {
+		if err != nil || uplink.Gateway == "" || (needsAddress && !uplink.IPv4.IsValid()) {
 			continue
 		}
-		if addressed && f.takeUplink(ctx, sb, uplink) != nil {
+		if needsAddress && f.takeUplink(ctx, sb, uplink) != nil {
 			continue
 		}
-		if !addressed {
-			uplink = cnm.Uplink{Gateway: uplink.Gateway}
+		if !needsAddress {
+			uplink = cnm.Uplink{Gateway: uplink.Gateway} // the addresses may be incomplete; the inspection adds them
 		}
 		err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Uplink = uplink })
 		if err == nil || errors.Is(err, cnm.NotFound) {

@@ -155,23 +155,28 @@ func (n *network) sharesLink(is httpapi.Network) bool {
 // ready implements the CNI STATUS command for network n, by checking whether a CNI ADD could succeed. It returns an
 // error if n conflicts with one of the given existing networks. Otherwise it returns n's ID, or "" if n does not exist
 // yet.
-func (n *network) ready(there []httpapi.Network) (id string, _ error) {
-	stays := func(is httpapi.Network) bool { return len(is.Endpoints) > 0 || createdConfig(is) == nil }
-	for _, is := range there {
-		if is.Name != n.Name && is.ID != n.Name {
+func (n *network) ready(networks []httpapi.Network) (id string, _ error) {
+	// ADD deletes a conflicting network, unless that has endpoints or was not created by this plugin.
+	irreplaceable := func(existing httpapi.Network) bool {
+		return len(existing.Endpoints) > 0 || createdConfig(existing) == nil
+	}
+
+	for _, existing := range networks {
+		if existing.Name != n.Name && existing.ID != n.Name {
 			continue
 		}
-		differs := n.differingKey(is)
+		differs := n.differingKey(existing)
 		if differs == "" {
-			return is.ID, nil
+			return existing.ID, nil
 		}
-		if stays(is) {
+		if irreplaceable(existing) {
 			return "", fail(types.ErrPluginNotAvailable, "network %q: was created with a different configuration (%s)", n.Name, differs)
 		}
 	}
-	for _, is := range there {
-		if n.overlaps(is) && stays(is) {
-			return "", fail(types.ErrPluginNotAvailable, "network %q: its subnet overlaps that of network %q; choose another, or delete that network and its containers first", n.Name, is.Name)
+
+	for _, existing := range networks {
+		if n.overlaps(existing) && irreplaceable(existing) {
+			return "", fail(types.ErrPluginNotAvailable, "network %q: its subnet overlaps that of network %q; choose another, or delete that network and its containers first", n.Name, existing.Name)
 		}
 	}
 	return "", nil

@@ -23,6 +23,8 @@ func (n *network) conflictingKey(existing httpapi.Network) string {
 	if len(conflicts) == 0 {
 		return ""
 	}
+
+	// Translate the setting's name to the CNI configuration's key. The remaining settings all come from "subnets".
 	keyOfSetting := map[string]string{
 		"driver": "driver", "driver_opts": "options", "internal": "internal", "enable_ipv4": "ipv4", "enable_ipv6": "ipv6",
 	}
@@ -38,7 +40,7 @@ func (n *network) hasOptions(options map[string]string) bool {
 // requestFor returns a network request with the settings that the CNI configuration gives explicitly, for comparison
 // with an existing network. It fails if a subnet is invalid.
 func (n *network) requestFor(existing *cnm.Network) (*cnm.Network, error) {
-	request := netconfig.Request(existing)
+	request := netconfig.Request(existing) // starts out without any conflict
 	if n.given["driver"] {
 		request.Driver = n.Driver
 	}
@@ -59,7 +61,7 @@ func (n *network) requestFor(existing *cnm.Network) (*cnm.Network, error) {
 	}
 
 	for _, s := range n.Subnets {
-		if existing.Driver == driverOverlay && n.podman == "" {
+		if existing.Driver == driverOverlay && n.podman == "" { // a CNI call, as opposed to podman's netavark
 			s.Gateway = "" // generated CNI configurations always name one, and an overlay network needs none
 		}
 		pool, err := cnm.ParsePoolConfig(s.Subnet, s.Range, s.Gateway, nil)

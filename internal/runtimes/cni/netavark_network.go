@@ -70,6 +70,8 @@ func (in *netavarkNetwork) configuration() (*configuration, error) {
 	c := in.place()
 	n := &c.network
 	*n = network{Name: in.Name, Driver: defaultDriver, Internal: in.Internal, Options: make(map[string]string), podman: in.Name}
+
+	// Only the given keys are compared with an existing network. A false or empty setting counts as not given.
 	n.given = map[string]bool{"internal": in.Internal, "ipv6": in.IPv6, "subnets": len(in.Subnets) > 0}
 	if driver, given := in.Options[netavarkDriver]; given {
 		n.Driver, n.given["driver"] = driver, true
@@ -80,6 +82,7 @@ func (in *netavarkNetwork) configuration() (*configuration, error) {
 	if n.Driver == "null" || n.Driver == "host" {
 		return nil, invalid("option \"driver\" with value %q: gives a container no interface; want bridge, overlay, macvlan or ipvlan", n.Driver)
 	}
+
 	if err := in.driverOptions(c); err != nil {
 		return nil, err
 	}
@@ -142,6 +145,8 @@ func (in *netavarkNetwork) convertSubnetsAndRoutes(c *configuration) error {
 	for _, r := range in.Routes {
 		routes = append(routes, r.Route())
 	}
+
+	// Fill in the subnets' missing gateways from the routes, because each route is judged against the gateways.
 	gateways := c.settleGateways(subnets, routes)
 	for _, r := range in.Routes {
 		switch verdict := r.Judge(gateways, in.Internal, c.network.Options); {
@@ -229,32 +234,35 @@ func (in *netavarkNetwork) check(c *configuration) error {
 // podman network of that name is replaced.
 func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
 	want := &b.conf.network
-	for again := true; ; again = false {
+	for firstAttempt := true; ; firstAttempt = false {
 		if want.Driver == driverOverlay {
 			if err := b.createOverlay(ctx); err != nil {
 				return httpapi.Network{}, err
 			}
 		}
-		id, _, release, err := b.network(ctx)
+
+		id, _, unlock, err := b.network(ctx)
 		if err != nil {
 			return httpapi.Network{}, err
 		}
-		is, err := b.getNetwork(ctx, id)
-		release()
+		existing, err := b.getNetwork(ctx, id)
+		unlock()
 		if err != nil {
-			return is, err
+			return existing, err
 		}
-		differs := want.conflictingKey(is)
+
+		differs := want.conflictingKey(existing)
 		if differs == "" {
-			return is, nil
+			return existing, nil
 		}
-		isOld := is.Labels[labelPodman] == want.podman && is.Scope == string(cnm.Local) && len(is.Endpoints) == 0
-		if !again || !isOld {
-			return is, invalid("network %q: already exists in the daemon with different settings (%s); match them, choose another name, or delete it first: %s",
-				is.Name, differs, shellcmd.Line("dnet network rm", is.Name))
+
+		isLeftover := existing.Labels[labelPodman] == want.podman && existing.Scope == string(cnm.Local) && len(existing.Endpoints) == 0
+		if !firstAttempt || !isLeftover {
+			return existing, invalid("network %q: already exists in the daemon with different settings (%s); match them, choose another name, or delete it first: %s",
+				existing.Name, differs, shellcmd.Line("dnet network rm", existing.Name))
 		}
 		if err := ignoreGone(b.deleteNetwork(ctx, id)); err != nil {
-			return is, err
+			return existing, err
 		}
 	}
 }

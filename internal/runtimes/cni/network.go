@@ -18,25 +18,33 @@ import (
 // other plugin calls, which may delete networks that have no endpoints.
 func (b *backend) network(ctx context.Context) (id string, fresh bool, release func(), _ error) {
 	want := &b.conf.network
-	if is, err := b.find(ctx, want.Name); err != nil || (is != nil && want.differingKey(*is) == "") {
-		if err != nil {
-			return "", false, nil, err
-		}
-		return is.ID, false, func() {}, nil
-	} else if is == nil && want.Driver == driverOverlay {
-		return "", false, nil, cnm.E("", cnm.NotFound, fmt.Errorf(
-			"network %q: not found on this host; create it on any host of the cluster: %s", want.Name, shellcmd.Line("dnet network create --driver overlay", want.Name)))
-	}
-	if want.existing {
-		return "", false, nil, errNotThere(want.Name)
-	}
-	release, err := b.lockDaemon(ctx)
+	current, err := b.find(ctx, want.Name)
 	if err != nil {
 		return "", false, nil, err
 	}
-	err = b.withoutDaemon(ctx, func(own *backend) error {
+	if current != nil && want.differingKey(*current) == "" {
+		return current.ID, false, func() {}, nil
+	}
+
+	// A starting container must not bring back, without its policies, a network that was deleted from the cluster.
+	if current == nil && want.Driver == driverOverlay {
+		return "", false, nil, cnm.E("", cnm.NotFound, fmt.Errorf(
+			"network %q: not found on this host; create it on any host of the cluster: %s", want.Name, shellcmd.Line("dnet network create --driver overlay", want.Name)))
+	}
+	if want.existing { // the configuration only refers to a network, and must not create it
+		return "", false, nil, errNotThere(want.Name)
+	}
+
+	release, err = b.lockDaemon(ctx)
+	if err != nil {
+		return "", false, nil, err
+	}
+
+	// The daemon does not know the networks that the plugin created before the daemon was configured. Delete those that
+	// conflict, or fail if they must stay.
+	err = b.withoutDaemon(ctx, func(inProcess *backend) error {
 		taken := cnm.E("", cnm.Exists, fmt.Errorf("network %q: its subnet is used by a network created without the daemon; choose another", want.Name))
-		if found, err := makeRoom(ctx, own, want, taken); found {
+		if found, err := makeRoom(ctx, inProcess, want, taken); found {
 			return err
 		}
 		return nil
@@ -63,13 +71,13 @@ func (b *backend) find(ctx context.Context, name string) (*httpapi.Network, erro
 // earlier configuration conflicts with the new one and has nothing attached, makeNetwork deletes the old network.
 func (b *backend) makeNetwork(ctx context.Context, want *network) (id string, fresh bool, _ error) {
 	for patience := b.patience(maxCreation); ; {
-		is, err := b.find(ctx, want.Name)
-		if is != nil {
-			differs := want.differingKey(*is)
+		existing, err := b.find(ctx, want.Name)
+		if existing != nil {
+			differs := want.differingKey(*existing)
 			if differs == "" {
-				return is.ID, false, nil
+				return existing.ID, false, nil
 			}
-			err = replace(ctx, b, *is, differs)
+			err = replace(ctx, b, *existing, differs) // only deletes the old network
 		}
 		if err == nil {
 			err = b.repairOthers(ctx)
@@ -77,11 +85,15 @@ func (b *backend) makeNetwork(ctx context.Context, want *network) (id string, fr
 		if ignoreGone(err) != nil {
 			return "", false, err
 		}
+
 		if id, err = b.createNetwork(ctx, want.create()); err == nil {
 			return id, true, nil
 		}
-		found, err := makeRoom(ctx, b, want, err)
-		if err != nil && (found || !errors.Is(err, cnm.Exists) || !patience.wait(ctx)) {
+
+		// makeRoom returns nil if it has deleted a conflicting network, so retry at once. An Exists error without a
+		// visible conflict may mean that another process is still creating the network, so wait and retry.
+		foundConflict, err := makeRoom(ctx, b, want, err)
+		if err != nil && (foundConflict || !errors.Is(err, cnm.Exists) || !patience.wait(ctx)) {
 			return "", false, err
 		}
 	}

@@ -133,7 +133,7 @@ func (r PodmanRoute) Judge(gateways []netip.Addr, internal bool, options map[str
 		return Verdict{Refused: "dnet adds no routes that drop packets, but has egress policies"}
 	}
 	isDefaultRoute := r.Destination.Bits() <= 0
-	if isDefaultRoute || OnLink(options) {
+	if isDefaultRoute || OnLink(options) { // these never become static routes; an on-link network has no gateway
 		return r.Route().Judge(gateways, internal)
 	}
 

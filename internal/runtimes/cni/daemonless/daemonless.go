@@ -23,7 +23,7 @@ func Open(ctx context.Context, o cni.EngineOptions) (cni.Engine, error) {
 		DataDir: o.DataDir, ExecRoot: o.ExecRoot, Firewall: o.Firewall, LockTimeout: o.LockTimeout, Transient: true,
 	}
 	if !o.Announce {
-		config.AnnounceCount = -1
+		config.AnnounceCount = -1 // none; zero would mean the default
 	}
 	e, err := engine.Open(ctx, config)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // BridgeDefaults returns the options that the dockerd at a socket gives to each new bridge network. Its API does not
 // report them, so they come from its command line and its configuration file.
 func BridgeDefaults(socket string) (map[string]string, error) {
-	pid := findDaemon(socket)
+	pid := findDaemon(socket) // 0 if there is none, which makes the read below fail
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	if err != nil {
 		return nil, fmt.Errorf("find dockerd: %w", err)
@@ -29,14 +29,15 @@ func BridgeDefaults(socket string) (map[string]string, error) {
 // findDaemon returns the PID of the dockerd that serves a socket, or 0. Only root can see who has the socket, so other
 // users get the first dockerd in their network namespace.
 func findDaemon(socket string) int {
-	own, _ := os.Stat("/proc/thread-self/net/unix") // each network namespace has its own file
+	ourNamespace, _ := os.Stat("/proc/thread-self/net/unix") // each network namespace has its own file
 
 	var daemons []int
 	for _, pid := range processes() {
 		if !strings.Contains(process.Name(pid), "dockerd") {
 			continue
 		}
-		if its, err := os.Stat(fmt.Sprintf("/proc/%d/net/unix", pid)); err == nil && os.SameFile(own, its) {
+		itsNamespace, err := os.Stat(fmt.Sprintf("/proc/%d/net/unix", pid))
+		if err == nil && os.SameFile(ourNamespace, itsNamespace) {
 			daemons = append(daemons, pid)
 		}
 	}

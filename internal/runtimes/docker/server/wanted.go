@@ -87,13 +87,13 @@ func (w *wanted) set(key, text string) error {
 // check returns an error if a network differs from the request. Settings that the request omits are not compared.
 func (w *wanted) check(n *engine.Network) error {
 	switch {
-	case !pairs(n.Driver):
+	case !pairs(n.Driver): // the driver's endpoints are not veth pairs
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("network %q: uses driver %q; engines can join only %s and %s networks", w.Name, n.Driver, driverBridge, driverOverlay))
 	case w.Internal && !n.Internal:
 		return invalid("network %q is not internal; omit --internal, or create it with dnet network create --internal", w.Name)
 	}
 
-	request := netconfig.Request(n)
+	request := netconfig.Request(n) // starts out without any conflict
 	request.Driver = w.Driver
 	request.IPAM = w.IPAM
 	request.Options = w.Options
@@ -163,13 +163,15 @@ func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network
 		return cmp.Or(v.NetworkByName(want.Name), v.Network(want.Name))
 	}
 	if s.controller.Shared != nil {
-		s.controller.Shared.Refresh(ctx, store.Networks)
+		s.controller.Shared.Refresh(ctx, store.Networks) // another host may have just created the network
 	}
 
 	if n := lookUp(); n != nil {
 		return n, nil
 	}
 	if s.controller.Shared != nil {
+		// The cluster may have the network although this host has refused to copy it, for example because a route
+		// overlaps its subnet.
 		if err := s.controller.Shared.Refusal(want.Name); err != nil {
 			return nil, err
 		}
@@ -179,6 +181,7 @@ func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network
 		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("network %q: not found; create it with dnet network create, or add the option %s=%s or %s",
 			want.Name, optDriver, driverOverlay, driverBridge))
 	}
+
 	draft := want.Network
 	draft.Options = maps.Clone(draft.Options)
 	cnm.EncryptByDefault(&draft)
