@@ -101,7 +101,7 @@ func (e Inside) takeServices(ctx context.Context, d *Declared, v *cnm.View, chan
 
 // draftNetwork fills in the fields of a declared network that depend on its driver: default options, Scope and Internal.
 func (e Inside) draftNetwork(ctx context.Context, n *DeclaredNetwork) error {
-	if !n.External {
+	if !n.External { // an external network must already exist, and only its policies are declared
 		e.addDefaultOptions(&n.Network)
 		if err := netconfig.CheckRoutes(&n.Network); err != nil {
 			return err
@@ -110,6 +110,8 @@ func (e Inside) draftNetwork(ctx context.Context, n *DeclaredNetwork) error {
 			return err
 		}
 	}
+
+	// A driver's options can make the network internal. Invalid options are refused when the network is created.
 	if driver, builtin := e.providers.Drivers[n.Driver]; builtin {
 		if plan, err := driver.Plan(&n.Network); err == nil {
 			n.Internal = n.Internal || plan.Internal

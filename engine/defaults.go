@@ -34,6 +34,7 @@ func checkDriverDefaults(name string, driver cnm.Driver, options map[string]stri
 		if err := n.SetOption(key, value); err != nil {
 			return err
 		}
+		// SetOption stores some keys in other fields of the network than Options.
 		if _, isDriverOption := n.Options[key]; !isDriverOption {
 			return invalid("option %q: is not a driver option; set it for each network", key)
 		}
@@ -49,13 +50,15 @@ func checkDriverDefaults(name string, driver cnm.Driver, options map[string]stri
 	switch {
 	case err != nil:
 		return err
-	case plan.NoAddresses:
+	case plan.NoAddresses: // the host and null drivers
 		return invalid("the driver has no options")
 	case plan.Tunnel && !plan.Encrypted && netconfig.HasOption(n, cnm.OptEncrypted):
 		return invalid("option %q: a default cannot turn encryption off; do that for each network", cnm.OptEncrypted)
 	case plan.Tunnel: // Plan has checked all options, and Network would need a cluster
 		return nil
 	}
+
+	// The other options are checked when the driver describes the network. An empty host record will do for that.
 	_, err = driver.Network(&cnm.Self{}, n)
 	return err
 }
@@ -64,7 +67,9 @@ func checkDriverDefaults(name string, driver cnm.Driver, options map[string]stri
 // gets the defaults with which that network was created instead. A declaration then still matches the network after the
 // configured defaults have changed, or on another host.
 func (e *Engine) addDefaultOptions(n *Network) {
-	if n.Dynamic || n.ConfigOnly { // a swarm's network must be the same on all hosts
+	// A swarm's (Dynamic) network must be the same on all hosts. A config-only network is just a template: the networks
+	// that are created from it get the defaults.
+	if n.Dynamic || n.ConfigOnly {
 		return
 	}
 

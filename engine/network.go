@@ -34,6 +34,7 @@ func (e *Engine) EnsureNetwork(ctx context.Context, name string, options ...Netw
 		}
 	}
 
+	// Start from a request that matches the existing network, so that only the options can conflict.
 	request := netconfig.Request(existing)
 	if err := applyNetworkOptions(request, options); err != nil {
 		return nil, err

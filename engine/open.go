@@ -56,6 +56,7 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	if err := cnm.CheckRouted(config.RoutedAddresses); err != nil {
 		return nil, err
 	}
+
 	settings.Rootless = rootless.Active()
 	if config.Firewall == kernel.NoFirewall {
 		settings.NoFilter4, settings.NoFilter6 = true, true
@@ -64,14 +65,16 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	if err := config.checkDefaultOptions(drivers); err != nil {
 		return nil, err
 	}
+
 	e := opening{&Engine{config: config, store: config.Store, id: config.ID, host: config.Machine}}
 	e.background.ctx, e.background.cancel = context.WithCancel(context.Background())
 	if err := e.open(ctx, settings); err != nil {
-		if config.Shared != nil {
+		if config.Shared != nil { // the engine must close the cluster store, but is too incomplete for e.Close
 			err = errors.Join(err, config.Shared.Close())
 		}
 		return nil, err
 	}
+
 	e.providers = providers.New(config.Plugins, e.log, e.background.run)
 	e.providers.Drivers = drivers
 	if err := e.assemble(ctx); err != nil {

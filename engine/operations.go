@@ -74,7 +74,7 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 			return err
 		}
 	}
-	if err := n.TakeConfig(e.View()); err != nil {
+	if err := n.TakeConfig(e.View()); err != nil { // inherits from the config-only network n.ConfigFrom, if any
 		return err
 	}
 

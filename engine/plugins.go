@@ -52,7 +52,9 @@ func (e opening) replayPlugins() {
 	})
 
 	for _, n := range e.View().Networks() {
-		if _, manager, _ := e.providers.Manager(n.IPAM.Driver); manager != nil && len(n.Subnets4)+len(n.Subnets6) > 0 {
+		_, manager, _ := e.providers.Manager(n.IPAM.Driver) // nil for a built-in IPAM driver
+		hasSubnets := len(n.Subnets4)+len(n.Subnets6) > 0
+		if manager != nil && hasSubnets {
 			networksByPlugin[n.IPAM.Driver] = append(networksByPlugin[n.IPAM.Driver], n)
 			e.core.Queue.Add(kindReplay, n.IPAM.Driver)
 		}

@@ -56,25 +56,25 @@ func IncludesPolicyChanges(n, other *Network) bool {
 	return n.PolicyHistory.Reset == other.PolicyHistory.Reset && len(other.PolicyHistory.newerThan(n.PolicyHistory)) == 0
 }
 
-// RecordPolicyChanges sets draft.PolicyHistory to the history of was, the network's previous record, plus an entry for
-// each policy that draft adds, edits or deletes.
-func RecordPolicyChanges(was, draft *Network, now time.Time) {
+// RecordPolicyChanges sets draft.PolicyHistory to the history of the network's previous record, plus an entry for each
+// policy that draft adds, edits or deletes.
+func RecordPolicyChanges(previous, draft *Network, now time.Time) {
 	changes := make(map[string]int64)
-	record := func(name string) {
-		changes[name] = max(now.UnixMilli(), was.PolicyHistory.lastChange(name)+1) // the hosts' clocks may differ
+	markChanged := func(name string) {
+		changes[name] = max(now.UnixMilli(), previous.PolicyHistory.lastChange(name)+1) // the hosts' clocks may differ
 	}
 
-	for _, p := range slices.Concat(was.Policies, draft.Policies) {
-		before, after := was.Policy(p.Name), draft.Policy(p.Name)
+	for _, p := range slices.Concat(previous.Policies, draft.Policies) {
+		before, after := previous.Policy(p.Name), draft.Policy(p.Name)
 		if before == nil || after == nil || !samePolicy(*before, *after) {
-			record(p.Name)
+			markChanged(p.Name)
 		}
 	}
-	if was.HostAccess != draft.HostAccess {
-		record(hostAccessEntry)
+	if previous.HostAccess != draft.HostAccess {
+		markChanged(hostAccessEntry)
 	}
 
-	draft.PolicyHistory = was.PolicyHistory.withChanges(changes, draft)
+	draft.PolicyHistory = previous.PolicyHistory.withChanges(changes, draft)
 }
 
 // withChanges returns a copy of h with the given change times added, by policy name. Of the entries for policies that n
@@ -104,6 +104,7 @@ func MergePolicies(own, stored *Network) (merged *Network, lost []string) {
 		return stored, nil
 	}
 
+	// Drop the store's version of each policy that is newer here. The loop adds this host's, unless it was deleted.
 	merged = new(*stored)
 	merged.Policies = slices.DeleteFunc(slices.Clone(stored.Policies), func(p Policy) bool { return slices.Contains(names, p.Name) })
 	changes := make(map[string]int64)

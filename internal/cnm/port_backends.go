@@ -59,7 +59,7 @@ func PortsByBackend(v *View, networkID string, service Named) map[string][]PortB
 		if namesService && p.fromCompose {
 			ports = append(ports, p.ports...)
 		}
-		if namesService || ofService.created {
+		if namesService || ofService.created { // a backend that does not name the service has it as an alias
 			ports = append(ports, sharedPorts...)
 		}
 		out[id] = ports

@@ -139,19 +139,21 @@ const PodmanSocket = "/run/podman/podman.sock"
 // For a Docker container (kind Handover), the path is known from the join on. The engine does not manage the links and
 // routes in that namespace, and before Docker 28 it does not exist until the container starts.
 func (s *Sandbox) NamespacePath() string {
-	if s.Namespace.Entered() {
+	if s.Namespace.Entered() { // the engine enters and configures this namespace itself
 		return s.Namespace.Path
 	}
 	if path, _ := s.Labels[LabelEngineNamespace].(string); path != "" && s.Namespace.Kind == Handover {
 		return path
 	}
-	return s.Runtime.Namespace
+	return s.Runtime.Namespace // empty until the runtime has reported the container
 }
 
 // IsConfigured reports whether a sandbox's interfaces on overlay networks have their addresses and routes. Docker
 // configures them after the join, so that is certain only once it has reported the container's start.
 func IsConfigured(sb *Sandbox) bool {
-	return sb.Namespace.Entered() || sb.Runtime.Namespace != ""
+	configuredByEngine := sb.Namespace.Entered()
+	reportedByDocker := sb.Runtime.Namespace != ""
+	return configuredByEngine || reportedByDocker
 }
 
 // RuntimeName returns the name that a container has in Docker or podman; empty if none is known.

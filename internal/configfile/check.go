@@ -74,13 +74,17 @@ func (d *Daemon) Check() Problems {
 		d.checkAnnouncements(),
 		d.checkRotation(),
 	}
-	if backends := []string{"nftables", "iptables", "iptables-nft", "iptables-legacy", "none"}; d.FirewallBackend != "" && !slices.Contains(backends, d.FirewallBackend) {
+
+	backends := []string{"nftables", "iptables", "iptables-nft", "iptables-legacy", "none"}
+	if d.FirewallBackend != "" && !slices.Contains(backends, d.FirewallBackend) {
 		found = append(found, fmt.Errorf(`firewall backend %q: want "%s", or omit it to use the first that works`, d.FirewallBackend, strings.Join(backends, `", "`)))
 	}
-	_, _, err := ParseMark(d.AcceptMark)
+
+	_, _, badMark := ParseMark(d.AcceptMark)
 	_, badLimit := d.ConntrackLimit.Parse()
 	_, badOptions := ParseNetworkOptions(d.DefaultNetworkOptions)
-	found = append(found, err, badLimit, badOptions)
+	found = append(found, badMark, badLimit, badOptions)
+
 	for _, pool := range d.DefaultAddressPools {
 		_, err := pool.parse()
 		found = append(found, err)

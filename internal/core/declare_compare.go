@@ -70,19 +70,19 @@ func (d *differences) labels(was, is map[string]string) {
 
 // compareNetworks returns the differences between two networks, split into immutable (fixed) and changeable (free)
 // properties.
-func compareNetworks(was, is *cnm.Network) (fixed, free differences) {
-	for _, d := range netconfig.Differences(was, is) {
+func compareNetworks(existing, declared *cnm.Network) (fixed, free differences) {
+	for _, d := range netconfig.Differences(existing, declared) {
 		fixed = append(fixed, difference{what: d.Setting, was: d.Has, is: d.Wants})
 	}
 
-	free.add("host_access", was.HostAccess, is.HostAccess)
-	if was.Scope == cnm.Global { // other hosts have copies of the network, so the properties below cannot be changed
-		fixed.labels(was.Labels, is.Labels)
-		fixed.add("attachable", was.Attachable, is.Attachable)
+	free.add("host_access", existing.HostAccess, declared.HostAccess)
+	if existing.Scope == cnm.Global { // other hosts have copies of the network, so the properties below are immutable
+		fixed.labels(existing.Labels, declared.Labels)
+		fixed.add("attachable", existing.Attachable, declared.Attachable)
 		return fixed, free
 	}
-	free.labels(was.Labels, is.Labels)
-	free.add("attachable", was.Attachable, is.Attachable)
+	free.labels(existing.Labels, declared.Labels)
+	free.add("attachable", existing.Attachable, declared.Attachable)
 	return fixed, free
 }
 
@@ -122,53 +122,53 @@ func (p *planner) policies(d *DeclaredNetwork, step *Step, was *cnm.Network) (al
 	return all, changed
 }
 
-// compareEndpoints returns the differences between an existing endpoint (was) and its declaration (is), split into
-// immutable (fixed) and changeable (free) properties. A name or address that the declaration omits is not compared. The
-// declared priority is compared only if the endpoint is attached.
-func compareEndpoints(was, is *cnm.Endpoint, priority int) (fixed, free differences) {
-	fixed.add("service", was.Balanced, is.Balanced)
-	if is.Name != "" {
-		fixed.add("name", was.Name, is.Name)
+// compareEndpoints returns the differences between an existing endpoint (old) and its declaration, split into immutable
+// (fixed) and changeable (free) properties. A name or address that the declaration omits is not compared. The declared
+// priority is compared only if the endpoint is attached.
+func compareEndpoints(old, declared *cnm.Endpoint, priority int) (fixed, free differences) {
+	fixed.add("service", old.Balanced, declared.Balanced)
+	if declared.Name != "" {
+		fixed.add("name", old.Name, declared.Name)
 	}
-	if is.IPv4.IsValid() {
-		fixed.add("ipv4_address", netconfig.FormatValue(was.IPv4.Addr()), is.IPv4.Addr())
-	}
-
-	if is.IPv6.IsValid() {
-		fixed.add("ipv6_address", netconfig.FormatValue(was.IPv6.Addr()), is.IPv6.Addr())
-	}
-	if !is.MAC.IsZero() {
-		fixed.add("mac_address", was.MAC, is.MAC)
-	}
-	fixed.add("endpoint_mode", mode(was), mode(is))
-	fixed.options("driver_opts", was.Options, is.Options)
-
-	free.labels(was.Labels, is.Labels)
-	if !slices.Equal(was.MyAliases, is.MyAliases) {
-		free.add("aliases", strings.Join(was.MyAliases, " "), strings.Join(is.MyAliases, " "))
-	}
-	if was.Service != is.Service {
-		free.add("backend of service", was.Service, is.Service)
+	if declared.IPv4.IsValid() {
+		fixed.add("ipv4_address", netconfig.FormatValue(old.IPv4.Addr()), declared.IPv4.Addr())
 	}
 
-	free.add("health_check", was.HealthCheck, is.HealthCheck)
-	free.add("session_affinity", was.Affinity, is.Affinity)
-	free.add("prefer_local", was.PreferLocal, is.PreferLocal)
-	if !slices.Equal(was.ServicePorts, is.ServicePorts) {
-		free.add("named_ports", joined(was.ServicePorts), joined(is.ServicePorts))
+	if declared.IPv6.IsValid() {
+		fixed.add("ipv6_address", netconfig.FormatValue(old.IPv6.Addr()), declared.IPv6.Addr())
+	}
+	if !declared.MAC.IsZero() {
+		fixed.add("mac_address", old.MAC, declared.MAC)
+	}
+	fixed.add("endpoint_mode", mode(old), mode(declared))
+	fixed.options("driver_opts", old.Options, declared.Options)
+
+	free.labels(old.Labels, declared.Labels)
+	if !slices.Equal(old.MyAliases, declared.MyAliases) {
+		free.add("aliases", strings.Join(old.MyAliases, " "), strings.Join(declared.MyAliases, " "))
+	}
+	if old.Service != declared.Service {
+		free.add("backend of service", old.Service, declared.Service)
 	}
 
-	if !slices.Equal(was.PortBindings, is.PortBindings) {
-		free.add("publish", published(was.PortBindings), published(is.PortBindings))
-	}
-	if !slices.Equal(was.IngressPorts, is.IngressPorts) {
-		free.add("publish", published(was.IngressPorts), published(is.IngressPorts))
+	free.add("health_check", old.HealthCheck, declared.HealthCheck)
+	free.add("session_affinity", old.Affinity, declared.Affinity)
+	free.add("prefer_local", old.PreferLocal, declared.PreferLocal)
+	if !slices.Equal(old.ServicePorts, declared.ServicePorts) {
+		free.add("named_ports", joined(old.ServicePorts), joined(declared.ServicePorts))
 	}
 
-	free.add("floating", joined(cnm.FloatingAddresses(was.IngressPorts)), joined(cnm.FloatingAddresses(is.IngressPorts)))
-	free.add("publish_on", strings.Join(was.IngressHosts, " "), strings.Join(is.IngressHosts, " "))
-	if was.SandboxID != "" {
-		free.add("priority", was.Priority, priority)
+	if !slices.Equal(old.PortBindings, declared.PortBindings) {
+		free.add("publish", published(old.PortBindings), published(declared.PortBindings))
+	}
+	if !slices.Equal(old.IngressPorts, declared.IngressPorts) {
+		free.add("publish", published(old.IngressPorts), published(declared.IngressPorts))
+	}
+
+	free.add("floating", joined(cnm.FloatingAddresses(old.IngressPorts)), joined(cnm.FloatingAddresses(declared.IngressPorts)))
+	free.add("publish_on", strings.Join(old.IngressHosts, " "), strings.Join(declared.IngressHosts, " "))
+	if old.SandboxID != "" {
+		free.add("priority", old.Priority, priority)
 	}
 	return fixed, free
 }

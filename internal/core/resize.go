@@ -44,7 +44,8 @@ func (c *Core) queueStale(change *cnm.Change, was *cnm.Self) {
 	}
 }
 
-// tunneledSandboxes returns the IDs of the sandboxes that are in an overlay network.
+// tunneledSandboxes returns the IDs of the sandboxes that are in an overlay network, except those whose interfaces are
+// not configured yet.
 func tunneledSandboxes(v *cnm.View) (ids []string) {
 	for _, n := range v.Tunneled() {
 		for _, ep := range v.EndpointsOf(n.ID) {

@@ -63,7 +63,7 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 	declared.Warn = func(text string) { report.Warnings = append(report.Warnings, text) }
 	for _, name := range slices.Sorted(maps.Keys(in.Networks)) {
 		n, err := s.declaredNetwork(name, in.Networks[name])
-		n.Where = in.Places["networks/"+name]
+		n.Where = in.Places["networks/"+name] // its position in the user's file, for error messages
 		if err != nil {
 			return report, cnm.At(n.Where, quote("network", name), err)
 		}
@@ -101,8 +101,10 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 	if err != nil {
 		return report, err
 	}
-	report.Steps = []httpapi.ApplyStep{}
+
+	report.Steps = []httpapi.ApplyStep{} // never nil, so that the JSON is [] rather than null
 	for _, step := range steps {
+		// Warn of the hosts that do not enforce a changed network's policies yet.
 		if n := s.engine.View().NetworkByName(step.Name); n != nil && step.Kind == "network" && mode != preview {
 			report.Warnings = append(report.Warnings, s.lagging(ctx, n)...)
 		}
@@ -139,7 +141,7 @@ func (s *Server) declaredNetwork(name string, in httpapi.DeclaredNetwork) (out e
 		return out, err
 	}
 
-	out.Shared = name == s.DefaultNetwork
+	out.Shared = name == s.DefaultNetwork // any declaration may add policies to the default network
 	create := httpapi.NetworkCreate{
 		Name: name, NetworkType: in.Driver, DriverOpts: in.DriverOpts, EnableIPv4: in.EnableIPv4, EnableIPv6: in.EnableIPv6, Internal: in.Internal,
 		Attachable: in.Attachable, HostAccess: in.HostAccess, Scope: in.Scope, DNS: in.DNS, IPAMDriver: in.IPAM.Driver, IPAMOpts: in.IPAM.Options, Labels: in.Labels,

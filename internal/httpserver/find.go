@@ -76,7 +76,7 @@ func notFound[R any](key string, all []R, id func(R) string, names func(R) []str
 // cluster store, and calls lookup again.
 func findInCluster[R any](ctx context.Context, s *Server, extent store.Extent, lookup func() (R, error)) (R, error) {
 	found, err := lookup()
-	if !errors.Is(err, cnm.NotFound) || s.engine.Shared == nil {
+	if !errors.Is(err, cnm.NotFound) || s.engine.Shared == nil { // Shared is the cluster store; nil on a single host
 		return found, err
 	}
 	s.engine.Shared.Refresh(ctx, extent)
@@ -87,6 +87,8 @@ func findInCluster[R any](ctx context.Context, s *Server, extent store.Extent, l
 func (s *Server) network(ctx context.Context, key string) (*engine.Network, error) {
 	n, err := findInCluster(ctx, s, store.Networks, func() (*engine.Network, error) { return s.knownNetwork(key) })
 	if errors.Is(err, cnm.NotFound) && s.engine.Shared != nil {
+		// The cluster may have the network although this host has refused to copy it, for example because a route
+		// overlaps its subnet. Report that reason, if there is one, instead of "not found".
 		err = cmp.Or(s.engine.Shared.Refusal(key), err)
 	}
 	return n, err

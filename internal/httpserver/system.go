@@ -64,7 +64,7 @@ func (s *Server) doctor(r *request) (any, error) {
 	default:
 		return nil, invalid("query: only=%s: want firewall, cluster-ports or rollback", only)
 	}
-	if examine == nil {
+	if examine == nil { // the program that embeds this server has not provided these checks
 		return nil, missing("doctor")
 	}
 	findings, err := examine(r.Context())

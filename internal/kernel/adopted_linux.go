@@ -24,7 +24,7 @@ const adoptedFrom = " from "
 // adopt moves a host link into the target namespace and renames it. It sets our alias on the link before the move, so
 // that the link can be found again if this process is killed in between.
 func (a *applier) adopt(link netstate.Link, attributes rtnl.Attributes) error {
-	if err := a.lookUp([]string{link.Name}); err != nil {
+	if err := a.lookUp([]string{link.Name}); err != nil { // fills a.known from the target namespace
 		return err
 	}
 	if existing, ok := a.known[a.key(link.Name)]; ok {
@@ -34,7 +34,7 @@ func (a *applier) adopt(link netstate.Link, attributes rtnl.Attributes) error {
 		return cnm.E("", cnm.Exists, fmt.Errorf("link %q: the container has another one of that name", link.Name))
 	}
 
-	host, err := a.h.space("")
+	host, err := a.h.space("") // the host's namespace
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ func (c container) Announce(ctx context.Context, namespace, link string, address
 		return cnm.Wrap(op, err)
 	}
 	defer s.release()
+
 	var found rtnl.Link
 	if err := s.conn.Execute(ctx, rtnl.GetLink(link, &found)); err != nil {
 		return errno.Wrap(op, err)
@@ -35,6 +36,7 @@ func (c container) Announce(ctx context.Context, namespace, link string, address
 	if !found.Ethernet || found.NoARP {
 		return nil // no neighbour caches an address of such a link
 	}
+
 	mac, err := netstate.MACFrom(found.MAC)
 	if err != nil {
 		return cnm.E(op, cnm.Unsupported, err)
@@ -43,6 +45,7 @@ func (c container) Announce(ctx context.Context, namespace, link string, address
 	for _, address := range addresses {
 		macs[address] = mac
 	}
+
 	fd, err := s.packetSocket()
 	if err != nil {
 		return errno.Wrap(op, err)
@@ -90,11 +93,12 @@ func (c container) awaitPeer(ctx context.Context, link rtnl.Link) {
 // bridge, and deletes the host's learned neighbour entries for the addresses.
 func (c container) AnnounceOnBridge(ctx context.Context, bridge string, macs map[netip.Addr]netstate.MAC) error {
 	op := fmt.Sprintf("announce addresses on %q", bridge)
-	s, err := c.h.space("")
+	s, err := c.h.space("") // the host's namespace
 	if err != nil {
 		return cnm.Wrap(op, err)
 	}
 	defer s.release()
+
 	var found rtnl.Link
 	if err := s.conn.Execute(ctx, rtnl.GetLink(bridge, &found)); err != nil {
 		return errno.Wrap(op, err)
@@ -104,6 +108,7 @@ func (c container) AnnounceOnBridge(ctx context.Context, bridge string, macs map
 		return errno.Wrap(op, err)
 	}
 	defer c.closePacketSocket(fd)
+
 	err = sendAnnouncements(fd, found.Index, macs)
 	for address := range macs { // the host misses frames that it sends on the bridge, so delete its old neighbour entries
 		err = errors.Join(err, s.deleteLearnedNeighbor(ctx, found.Index, address))

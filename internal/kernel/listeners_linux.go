@@ -35,6 +35,6 @@ func (c container) translate(ctx context.Context, want netstate.Listeners) error
 	if err != nil {
 		return err
 	}
-	_, err = connections.Added(ctx, udp, nil)
+	_, err = connections.Added(ctx, udp, nil) // deletes the flows that predate these ports
 	return errors.Join(err, connections.Close())
 }

@@ -48,6 +48,9 @@ func (a *applier) tables(run netstate.Changes) error {
 
 // writeTable replaces the kernel's version of the netstate.Table in c.Object. c.Was is the version that was written
 // before, if it is known.
+//
+// A table that does NAT inside a container also needs conntrack to translate TCP segments outside the window, which
+// would otherwise cause resets. acceptOutOfWindow runs after the write, because its sysctl may not exist before.
 func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 	inside := container{h}
 	writeInNamespace := func(do func() (closeSocket func() error, err error)) error {
@@ -60,8 +63,9 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 
 	switch table := c.Object.(type) {
 	case netstate.Ingress:
-		h.followBackends(ctx, table)
-		return h.firewall.setIngress(table, c.Was == nil)
+		h.followBackends(ctx, table) // adds routing rules that keep a VPN from diverting packets to the backends
+		rewriteAll := c.Was == nil
+		return h.firewall.setIngress(table, rewriteAll)
 	case netstate.Floating:
 		return h.firewall.setFloating(ctx, table)
 	case netstate.Encryption:
@@ -72,8 +76,8 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 		return links.Set(ctx, table)
 	case netstate.Balancers:
 		err := inside.within("", c.Namespace, func() error { return inside.balance(ctx, table, c.Was) })
-		was, _ := c.Was.(netstate.Balancers)
-		gotFirstService := len(was.Groups) == 0 && len(table.Groups) > 0
+		previous, _ := c.Was.(netstate.Balancers)
+		gotFirstService := len(previous.Groups) == 0 && len(table.Groups) > 0
 		if err == nil && gotFirstService {
 			inside.acceptOutOfWindow(c.Namespace)
 		}
@@ -171,5 +175,5 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 	case netstate.Mesh:
 		return readInNamespace(func() (bool, error) { return nft.HasMesh(meshTable, table, deep) })
 	}
-	return true, nil
+	return true, nil // nothing to look for, as with a Balancers table without services
 }

@@ -188,7 +188,7 @@ func whyLate(upstreams []Upstream) *reason {
 //
 // handle parses msg into q. stream is true for TCP.
 func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, wait *waiter) {
-	if len(msg) < headerSize || flags(msg)&bitQR != 0 {
+	if len(msg) < headerSize || flags(msg)&bitQR != 0 { // too short, or a response instead of a query
 		s.malformed.Add(1)
 		return nil, nil
 	}
@@ -238,6 +238,8 @@ func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, 
 		s.failed.Add(1)
 		return refusal(out, q, ra, dns.RcodeServerFailure, whyNoUpstream()), nil
 	}
+
+	// Forward the query. If the client has a Gate, as under an egress policy, the Gate must first allow the name.
 	if s.options.Gate != nil {
 		if q.gate = s.options.Gate(q.client); q.gate != nil {
 			return s.gated(out, q, upstreams, stream)

@@ -32,9 +32,9 @@ func (c host) linkMTU(o options) int {
 
 // sizeVeth returns the MTU of an endpoint's bridge port, the MTU of its interface in the container, and the routes that the
 // interface needs on a wide network.
-func (c host) sizeVeth(o options, ep *cnm.Endpoint, sandbox *cnm.Sandbox) (port, own int, routes []netstate.Route) {
+func (c host) sizeVeth(o options, ep *cnm.Endpoint, sandbox *cnm.Sandbox) (port, inContainer int, routes []netstate.Route) {
 	switch wide := c.linkMTU(o); {
-	case !o.largerLinkMTU || sandbox.Access.Kind != "":
+	case !o.largerLinkMTU || sandbox.Access.Kind != "": // Access marks a router for an outside client, not a container
 		return o.mtu, o.mtu, nil
 	case sandbox.Namespace.Kind == cnm.Handover: // Docker cannot add the routes; see core.Core.WidenInterfaces
 		return wide, o.mtu, nil
@@ -48,6 +48,7 @@ func Wide(n *cnm.Network) bool {
 	if !n.OneInterface() {
 		return false
 	}
+	// An empty host record will do, since largerLinkMTU does not depend on it.
 	o, err := host{&cnm.Self{}}.parseOptions(n)
 	return err == nil && o.largerLinkMTU
 }
@@ -56,12 +57,12 @@ func Wide(n *cnm.Network) bool {
 // host. It returns zero if there is no such network.
 func GatewayMTU(v *cnm.View, networks ...*cnm.Network) (mtu int) {
 	for _, n := range networks {
-		if !n.OneInterface() {
+		if !n.OneInterface() { // only a one_interface network has a gateway of its own
 			continue
 		}
 		o, err := host{v.Self()}.parseOptions(n)
 		if err != nil || (o.largerLinkMTU && len(cnm.HostsWithout(v, cnm.CanWideGateway)) == 0) {
-			continue
+			continue // the options are invalid, or the gateway is wide on every host
 		}
 		if mtu == 0 || o.mtu < mtu {
 			mtu = o.mtu

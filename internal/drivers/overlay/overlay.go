@@ -118,7 +118,7 @@ func (c host) parseOptions(n *cnm.Network) (o options, _ error) {
 	}
 
 	if err := decoder.Err(); err != nil {
-		return o, cmp.Or(refuseBridgeOptions(n.Options), err)
+		return o, cmp.Or(refuseBridgeOptions(n.Options), err) // a bridge driver's option gets a more helpful error
 	}
 	return o, nil
 }
@@ -207,7 +207,8 @@ func (d *Driver) bridgePart(self *cnm.Self, n *cnm.Network, o options) (netstate
 // and firewall rules, and the WireGuard links, IPsec state and ingress tunnel that it shares with other networks.
 func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 	c := host{self}
-	if !c.Address.IsValid() && !n.Dynamic {
+	isSwarm := n.Dynamic
+	if !c.Address.IsValid() && !isSwarm {
 		return nil, cnm.E("", cnm.Unsupported,
 			errors.New("this host has no default route, so its advertised address is unknown: set address in the [cluster] table of the daemon's configuration"))
 	}
@@ -215,14 +216,16 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	if err != nil {
 		return nil, err
 	}
+
+	// Choose the VXLAN tunnel's source address and UDP port.
 	local, port := c.Address, uint16(UDPPort)
-	if n.Dynamic {
+	if isSwarm {
 		if local, port = c.SwarmAddress, ClusterPort(); !local.IsValid() {
 			local = netip.IPv4Unspecified() // a placeholder until the host rejoins the swarm and has an address
 		}
 	}
 	if o.ipsec {
-		if err := cluster.CheckChannel(local); err != nil {
+		if err := cluster.CheckChannel(local); err != nil { // IPsec needs an IPv4 address here
 			return nil, err
 		}
 	}
@@ -234,35 +237,38 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 			return nil, c.NoWireGuard
 		}
 	}
-	own, err := d.bridgePart(self, n, o)
+
+	networkPart, err := d.bridgePart(self, n, o)
 	if err != nil {
 		return nil, err
 	}
 	bridge := bridgeName(n.ID)
 	for i, id := range o.tunnelIDs(n) {
 		name := tunnelName(n.ID, i)
-		own.Links = append(own.Links, netstate.Link{
+		networkPart.Links = append(networkPart.Links, netstate.Link{
 			Name: name, Kind: netstate.VXLAN, Master: bridge, MTU: o.mtu, NoIPv6: true, Hairpin: !o.multicast,
 			Tunnel: netstate.Tunnel{ID: id, Port: port, Local: local, Channel: o.ipsec},
 		})
-		own.Sysctls = append(own.Sysctls, linkoption.HostSysctls(name, false)...)
-		own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Tunneled, TunnelID: id, Port: port, Encrypted: o.encrypted, Channeled: o.ipsec})
+		networkPart.Sysctls = append(networkPart.Sysctls, linkoption.HostSysctls(name, false)...)
+		networkPart.Intents = append(networkPart.Intents, netstate.Intent{Kind: netstate.Tunneled, TunnelID: id, Port: port, Encrypted: o.encrypted, Channeled: o.ipsec})
 		if !o.multicast {
 			// If a container has moved to another host, relay its frames to that host until the sender learns of the
 			// move. Multicast networks are excluded: two hosts that both flood and relay frames would loop them forever
 			// if they lost their firewall rules.
-			own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Relay, Link: name})
+			networkPart.Intents = append(networkPart.Intents, netstate.Intent{Kind: netstate.Relay, Link: name})
 		}
 	}
-	parts := []netstate.Part{own}
+
+	parts := []netstate.Part{networkPart}
 	if o.encrypted {
 		parts = append(parts, c.encryptedParts()...)
 	}
 	if o.ipsec {
+		// While the security associations are unknown (nil), keep those that are in the kernel.
 		parts = append(parts, netstate.Part{Owner: netstate.ChannelOwner, Channels: c.SAs, KeepForwards: c.SAs == nil})
 	}
-	if n.Dynamic {
-		return parts, nil
+	if isSwarm {
+		return parts, nil // a swarm publishes ports through its ingress network instead of the ingress tunnel
 	}
 	return append(parts, d.ingressParts(c, o.encrypted)...), nil
 }
@@ -318,16 +324,19 @@ func (d *Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbo
 	if err != nil {
 		return nil, err
 	}
+
 	if options.Ifname != "" {
 		ep.Interface = options.Ifname
 	}
-	ep.SeeksGateway = !n.Internal
+	ep.SeeksGateway = !n.Internal // asks for external connectivity through the default gateway network
 	hairpin := false
 	if o.oneInterface && sandbox.Access.Kind == "" { // an access sandbox must reach nothing but its networks
 		if hairpin, err = d.useGateway(self, n, ep, sandbox); err != nil {
 			return nil, err
 		}
 	}
+
+	// List the source addresses that the bridge port accepts from the container.
 	hostLink := netstate.VethPrefix + ep.ID[:min(hostLinkDigits, len(ep.ID))]
 	port := firewall.Port{Link: hostLink, MAC: ep.MAC}
 	for _, address := range linkoption.Addresses(ep) {
@@ -340,7 +349,10 @@ func (d *Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbo
 	if ipv6 {
 		port.Addresses = append(port.Addresses, linkoption.LinkLocal(ep.MAC))
 	}
-	portMTU, ownMTU, routes := host{self}.sizeVeth(o, ep, sandbox)
+
+	// The first part is the host's end of the veth pair, and the second is the container's. Passing raises a bandwidth
+	// limit's burst size to at least one packet.
+	portMTU, containerMTU, routes := host{self}.sizeVeth(o, ep, sandbox)
 	return []netstate.Part{
 		{
 			Owner: ep.Owner(), Intents: port.Intents(), Sysctls: linkoption.PortSysctls(hostLink),
@@ -352,7 +364,7 @@ func (d *Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbo
 		},
 		{
 			Owner: ep.Owner(), Namespace: sandbox.Namespace.Path,
-			Links:   []netstate.Link{{Name: ep.Interface, Kind: netstate.Veth, MAC: ep.MAC, MTU: ownMTU, NoIPv6: !ipv6}},
+			Links:   []netstate.Link{{Name: ep.Interface, Kind: netstate.Veth, MAC: ep.MAC, MTU: containerMTU, NoIPv6: !ipv6}},
 			Addrs:   linkoption.Addresses(ep),
 			Routes:  append(routeSubnets(n, ep), routes...),
 			Limits:  options.Egress.Passing(portMTU).Limits(ep.Interface, ""),

@@ -55,7 +55,7 @@ func (d *Driver) fillIn(n *cnm.Network, ep *cnm.Endpoint, reply protocol.CreateE
 	if reply.Interface == nil {
 		return nil
 	}
-	filled := *ep
+	filled := *ep // a copy, so that ep stays unchanged if an address is refused
 	err := applyPluginAddresses(n, &filled, *reply.Interface)
 	if err != nil {
 		return d.wrap("CreateEndpoint", err)

@@ -103,13 +103,13 @@ func record(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
 // On entry, ep.Interface holds an unused name that the controller chose. If the plugin's prefix applies, the
 // controller's name is kept provided that it already has this prefix. Otherwise the name becomes the prefix plus a
 // number. The number is derived from ep.Order, which is unique in the sandbox.
-func nameInterface(n *cnm.Network, ep *cnm.Endpoint, own *linkoption.Endpoint, names protocol.InterfaceName) error {
+func nameInterface(n *cnm.Network, ep *cnm.Endpoint, userOptions *linkoption.Endpoint, names protocol.InterfaceName) error {
 	userPrefix, err := checkNetwork(n)
 	switch {
 	case err != nil:
 		return err
-	case own.Ifname != "":
-		ep.Interface = own.Ifname
+	case userOptions.Ifname != "":
+		ep.Interface = userOptions.Ifname
 	case userPrefix != "": // keep the controller's name
 	case names.DstName != "":
 		ep.Interface = names.DstName

@@ -281,11 +281,12 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 		}
 		return nil
 	}
+
 	manager, plugin, err := f.Drivers.Manager(n.IPAM.Driver)
 	if err != nil {
 		return err
 	}
-	if plugin != nil && ep.MAC.IsZero() {
+	if plugin != nil && ep.MAC.IsZero() { // an IPAM plugin may need the MAC address before the driver would choose it
 		if required, err := plugin.RequiresMAC(ctx); err != nil {
 			return err
 		} else if required {
@@ -294,17 +295,21 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 			}
 		}
 	}
-	if lender, lends := manager.(cnm.Lender); lends {
+	if lender, lends := manager.(cnm.Lender); lends { // DHCP
 		return f.leaseAddress(ctx, u, f.Core.View().With(c), lender, plan.Segment, n, ep)
 	}
+
 	a := &allocator{f: f, undo: u, change: c, network: n, manager: manager, plugin: plugin != nil}
 	if f.Drivers.Shared(n) {
+		// In a cluster, a freed address is held back. These two tell the allocator which ones ep may reuse: those of an
+		// endpoint with the same policy permissions (rights), or of the container that it recreates (holder).
 		sb := f.Core.View().With(c).Sandbox(ep.SandboxID)
 		a.rights, a.holder = cnm.RightsOf(ep, sb), cnm.HolderOf(ep, sb)
 	}
 	if ep.IPv4, ep.Pool4, err = a.allocateForEndpoint(ctx, n.Subnets4, ep.IPv4.Addr(), ep); err != nil {
 		return err
 	}
+
 	want := ep.IPv6.Addr()
 	if n.IPv6FromMAC && !want.IsValid() {
 		if want, err = fromMAC(n, ep); err != nil {

@@ -127,6 +127,7 @@ func (a *allocator) subnets(ctx context.Context, confs []cnm.PoolConfig, ipv6 bo
 func (a *allocator) allocateSubnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) (cnm.Subnet, error) {
 	n := a.network
 	// An overlay network outside a swarm prefers a range that clouds and other container software leave free.
+	// A one_interface network requires that range, because every host gets a route to its subnet.
 	prefersUncommon := a.plan.Tunnel && !n.Dynamic && !a.f.LegacySubnets
 	request := cnm.PoolRequest{
 		AddressSpace: n.IPAM.AddressSpace, Pool: conf.Pool, SubPool: conf.SubPool, IPv6: ipv6,
@@ -159,7 +160,7 @@ func (a *allocator) allocateSubnet(ctx context.Context, conf cnm.PoolConfig, ipv
 		return cnm.Subnet{}, err
 	}
 
-	if a.plan.Host {
+	if a.plan.Host { // the driver gives the host an address of its own in the subnet
 		allocated, err := a.address(ctx, cnm.AddressRequest{PoolID: pool.ID, Options: n.IPAM.Options})
 		if err != nil {
 			return cnm.Subnet{}, fmt.Errorf("address of the host: %w", err)
@@ -364,12 +365,12 @@ func (a *allocator) allocateForEndpoint(ctx context.Context, subnets []cnm.Subne
 			}
 			return allocated.Prefix, subnet.Pool.ID, a.checkInPool(subnet.Pool.Prefix, allocated.Prefix)
 		}
-		lastErr = err
+		lastErr = err // only a full subnet is a reason to try the next one
 		if !errors.Is(err, cnm.Exhausted) {
 			break
 		}
 	}
-	return netip.Prefix{}, "", lastErr
+	return netip.Prefix{}, "", lastErr // nil if the network has no subnet in this IP family
 }
 
 func isTrue(text string) bool {

@@ -41,9 +41,10 @@ func New(host sys.Host, claims *identity.Claims, drivers *providers.Set, paths P
 // Reserve claims link names for new networks, creates the namespaces of new sandboxes, and lets the drivers validate
 // and fill in endpoints.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
-	if err := f.holdParents(ctx, u, v, c); err != nil {
+	if err := f.holdParents(ctx, u, v, c); err != nil { // locks the host links that networks share
 		return err
 	}
+
 	for _, p := range c.Networks {
 		if err := f.reserveNetwork(ctx, u, v, c, p); err != nil {
 			return c.About(cmp.Or(p.Is, p.Was).ID, err)
@@ -54,6 +55,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			return err
 		}
 	}
+
 	after := v.With(c)
 	for _, p := range c.Endpoints {
 		if err := f.prepareEndpoint(ctx, after, c, p); err != nil {
@@ -89,7 +91,7 @@ func (f *Feature) reserveNetwork(ctx context.Context, u *undo.Stack, v *cnm.View
 	if p.Was != nil {
 		return nil
 	}
-	if !c.LocalOnly {
+	if !c.LocalOnly { // unless this only copies an existing cluster network, all hosts must support its options
 		if err := v.Require(p.Is.Requirements(), nil); err != nil {
 			return err
 		}
@@ -112,7 +114,7 @@ func (f *Feature) reserveNetwork(ctx context.Context, u *undo.Stack, v *cnm.View
 		}
 	}
 
-	if err := f.checkTaken(ctx, p.Is, parts); err != nil {
+	if err := f.checkTaken(ctx, p.Is, parts); err != nil { // does the host already have a route to a subnet?
 		return err
 	}
 	if !sharesLinks(p.Is, parts) {
@@ -160,26 +162,32 @@ func (f *Feature) updateNamespace(ctx context.Context, u *undo.Stack, v *cnm.Vie
 	namespaces := f.host.Namespaces()
 	switch {
 	case p.Is == nil: // deleted
-		if p.Was.Namespace.Entered() {
+		configuredByEngine := p.Was.Namespace.Entered()
+		if configuredByEngine {
+			// Wait until the kernel changes inside the namespace are done. A failure still rolls the deletion back.
 			c.BeforePublish(func(ctx context.Context) error { return f.leaveNamespace(ctx, p.Was.Namespace) })
 		}
+
+		// Docker removes its namespaces itself, but the sockets that the engine has cached there would keep them alive.
+		// Close those once the deletion is committed.
 		path := p.Was.NamespacePath()
-		if host, ok := namespaces.(forgetter); ok && path != "" && !p.Was.Namespace.Entered() {
+		if host, ok := namespaces.(forgetter); ok && path != "" && !configuredByEngine {
 			c.AfterUnlock(func(context.Context) { host.Forget(path) })
 		}
 		return nil
 	case p.Was != nil && p.Was.Namespace.Kind == p.Is.Namespace.Kind:
-		return nil
+		return nil // the sandbox keeps its namespace
 	case p.Is.Namespace.Kind == cnm.Own:
 		err = namespaces.Create(ctx, p.Is.Namespace.Path)
-	case p.Is.Namespace.Kind == cnm.Bound:
+	case p.Is.Namespace.Kind == cnm.Bound: // a runtime has provided the namespace at the path c.Source
 		err = namespaces.Bind(ctx, p.Is.Namespace.Path, c.Source)
-	default:
+	default: // the other kinds need nothing created or mounted
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+
 	u.Push("delete the namespace", func(ctx context.Context) error { return namespaces.Delete(ctx, p.Is.Namespace.Path) })
 	if p.Is.Namespace.Kind == cnm.Bound {
 		return f.checkShared(ctx, v, p.Is)
@@ -248,6 +256,8 @@ func (f *Feature) prepareEndpoint(ctx context.Context, after *cnm.View, c *cnm.C
 	if err := checkInterface(after, p.Is); err != nil {
 		return err
 	}
+
+	// An interface for Docker has a temporary name until Docker moves it. Any other name comes from an option.
 	if sb.Namespace.Kind == cnm.Handover && p.Is.Interface != core.WaitingInterface(p.Is) {
 		return cnm.E("", cnm.Invalid, fmt.Errorf("interface %q: the container engine that takes over the interface chooses its name; omit it", p.Is.Interface))
 	}

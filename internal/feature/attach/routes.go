@@ -57,7 +57,7 @@ func routedDestinations(v *cnm.View, sb *cnm.Sandbox) map[netip.Prefix]bool {
 func addStaticRoutes(routes []netstate.Route, v *cnm.View, ranked []*cnm.Endpoint) []netstate.Route {
 	for _, ep := range ranked {
 		n := v.Network(ep.NetworkID)
-		if n == nil || len(ep.Routes) == 0 {
+		if n == nil || len(ep.Routes) == 0 { // recordRoutes has given the endpoint none, as in an access sandbox
 			continue
 		}
 

@@ -117,6 +117,7 @@ func (f *Feature) followRedirects(v *cnm.View, c *cnm.Change) {
 	}
 }
 
+// steerAll writes the DNS redirect rules of several Docker containers in parallel, from the records that view returns.
 func steerAll(ctx context.Context, boxes []*sandboxDNS, view func() *cnm.View) error {
 	errs := make([]error, len(boxes))
 	parallel.Each(len(boxes), func(i int) { errs[i] = boxes[i].writeRedirect(ctx, view) })
@@ -126,12 +127,14 @@ func steerAll(ctx context.Context, boxes []*sandboxDNS, view func() *cnm.View) e
 // writeRedirect writes the rule that redirects a Docker container's DNS queries to our server. It logs all errors, but
 // returns them only if an egress policy is enforced on the container.
 func (b *sandboxDNS) writeRedirect(ctx context.Context, view func() *cnm.View) error {
-	sb := b.ahead.Load()
+	sb := b.ahead.Load() // the Docker container's sandbox
 	mode := netstate.RedirectOff
+	// Keep writes the rules that the callback returns, and restores them if another program changes them.
 	err := b.f.Core.Keep(ctx, core.Scope{Kind: kindRedirect, ID: b.id}, func(*cnm.View) (core.Kept, error) {
 		v := view()
 		mode = redirectMode(v, b.id)
 		if b.server.Load() == nil {
+			// Without our server, the queries go to Docker's. A running container would then bypass its egress policy.
 			if mode == netstate.RedirectExclusive && b.f.runsAhead(ctx, v, sb) {
 				return core.Kept{}, errors.New("the DNS server is not running")
 			}

@@ -12,6 +12,8 @@ import (
 // query that it cannot answer from its cache.
 func (f *Feature) Detention(ctx context.Context, sandboxID string) resolver.Detention {
 	b, sb := f.known(sandboxID), f.Core.View().Sandbox(sandboxID)
+	// The test needs a running DNS server. The servers of Docker containers and of access sandboxes (routers for
+	// outside clients) do not run it.
 	if b == nil || sb == nil || !b.serves() || isDockerSandbox(sb) || sb.Access.Kind != "" {
 		return resolver.NotDetained
 	}

@@ -187,7 +187,7 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 // files, and stops the DNS servers of deleted sandboxes.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) > 0 {
-		f.commits.Add(1)
+		f.commits.Add(1) // invalidates what the host-facing DNS server has cached
 	}
 	for _, id := range renamed(c) {
 		f.changed(id)
@@ -199,7 +199,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			continue
 		}
 		f.mu.Lock()
-		if len(p.Is.ParentUpdates) > 0 {
+		if len(p.Is.ParentUpdates) > 0 { // the sandbox adds entries to other containers' hosts files
 			f.children[p.Is.ID] = true
 		} else {
 			delete(f.children, p.Is.ID)
@@ -216,13 +216,13 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		if b.written.Swap(nil) == c { // this change has already written the sandbox's files
 			continue
 		}
-		b.due.Store(true)
+		b.due.Store(true) // its hosts file and resolv.conf must be rewritten
 		c.AfterUnlock(b.writeDue)
 	}
 
 	f.followRedirects(v, c)
 	if slices.ContainsFunc(c.Networks, hasHostAccess) {
-		f.readHostDomains()
+		f.readHostDomains() // caches the names of the networks that have host access
 	}
 	for _, p := range c.Networks {
 		if p.Is == nil {

@@ -100,7 +100,7 @@ func (b *sandboxDNS) updateScope(v *cnm.View) {
 	for i, ep := range s.endpoints {
 		n := b.f.network(ep.NetworkID)
 		s.networks = append(s.networks, n)
-		if !b.f.Silent {
+		if !b.f.Silent { // a silent engine runs no DNS servers
 			b.f.current(n, s.outside) // build the names before the first query
 		}
 		for aliasName, name := range ep.Aliases {

@@ -64,18 +64,25 @@ func (b *sandboxDNS) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, s
 	}
 	ctx = context.WithoutCancel(ctx)
 	done := make(chan struct{})
+
 	if isDockerSandbox(sb) {
 		b.ahead.Store(sb)
 	}
-	b.provisional.Store(true)
+	b.provisional.Store(true) // until the change can no longer be rolled back
 	c.AfterPublish(func() { b.provisional.Store(false) })
+
 	go func() { // the change, or its rollback, waits for this goroutine
 		defer close(done)
 		if packets, streams := b.open(ctx, sb); packets != nil {
 			b.serve(sb, packets, streams)
 		}
 	}()
-	u.Push("stop the DNS server", func(context.Context) error { <-done; b.end(); b.provisional.Store(false); return nil })
+	u.Push("stop the DNS server", func(context.Context) error {
+		<-done
+		b.end()
+		b.provisional.Store(false)
+		return nil
+	})
 	c.BeforePublish(func(context.Context) error { <-done; return nil })
 	return done
 }
@@ -91,7 +98,7 @@ func (b *sandboxDNS) serves() bool {
 // still gets its networks, and uses its original DNS servers directly.
 func (b *sandboxDNS) open(ctx context.Context, sb *cnm.Sandbox) (packets net.PacketConn, streams net.Listener) {
 	var err error
-	if isDockerSandbox(sb) {
+	if isDockerSandbox(sb) { // Docker's DNS server shares the address; writeRedirect diverts the queries later
 		packets, streams, err = b.f.Host.Container().ListenAhead(ctx, sb.NamespacePath(), resolverAddress())
 	} else {
 		packets, streams, err = b.f.Host.Container().Listen(ctx, sb.Namespace.Path, netip.AddrPortFrom(resolverAddress(), dnsPort))
@@ -100,6 +107,8 @@ func (b *sandboxDNS) open(ctx context.Context, sb *cnm.Sandbox) (packets net.Pac
 		b.f.Log.Error("start the embedded DNS server", "container", sb.ContainerID, "error", err)
 		return nil, nil
 	}
+
+	// The socket store keeps the sockets open while the daemon restarts.
 	if b.f.Sockets != nil {
 		if err := b.f.Sockets.Keep(b.id, packets, streams); err != nil {
 			b.f.Log.Warn("the container's DNS will fail while this program restarts", "container", sb.ContainerID, "error", err)
@@ -130,8 +139,10 @@ func (b *sandboxDNS) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.
 		options.Postponed = b.postponedNames
 		b.behind(path, &options) // makes Docker's DNS server the upstream
 	} else {
+		// The redirect rule was written together with the sockets. Hold restores it if another program changes it.
 		b.f.Core.Hold(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
 		if sb.Access.Kind == "" {
+			// Do not forward queries that the container's own firewall would block. The zero address means any server.
 			options.Detained = b.detained(sb, netip.Addr{})
 		}
 	}
@@ -186,7 +197,8 @@ func (f *Feature) ServerAddresses(sandboxID string) (udp, tcp netip.AddrPort) {
 // running containers are waiting for answers. If a server fails to start, the repair of its sandbox tries again.
 func (f *Feature) Resume(ctx context.Context) {
 	f.readHostDomains()
-	f.takeOutside()
+	f.takeOutside() // adopts the previous process's sockets for the host-facing DNS server
+
 	v := f.Core.View()
 	sandboxes := v.Sandboxes()
 	parallel.Each(len(sandboxes), func(i int) {

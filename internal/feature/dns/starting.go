@@ -43,6 +43,7 @@ func lagsBehind(v *cnm.View, sandboxID string, report *dockerReport) bool {
 	for _, own := range v.Members(sandboxID) {
 		for _, ep := range v.EndpointsOf(own.NetworkID) {
 			sb := v.Sandbox(ep.SandboxID)
+			// Do not wait for a container whose labels could not be applied (Problem): it may never get its service.
 			if sb == nil || sb.Runtime.Problem != "" || !report.covers(sb.NamespacePath()) {
 				continue
 			}
@@ -76,14 +77,14 @@ func awaitsService(v *cnm.View, ep *cnm.Endpoint, sb *cnm.Sandbox) bool {
 func (b *sandboxDNS) postponedNames() []string {
 	report := b.f.docker.Load()
 	scope := b.surroundings.Load()
-	if !report.provisional || scope == nil {
+	if !report.provisional || scope == nil { // a provisional report comes from Docker's files, not from its API
 		return nil
 	}
 
 	var names []string
 	v := b.f.Core.View()
 	for _, n := range scope.networks {
-		if !slices.ContainsFunc(v.EndpointsOf(n.id), isPending) {
+		if !slices.ContainsFunc(v.EndpointsOf(n.id), isPending) { // all labels are known, so no more services will come
 			continue
 		}
 

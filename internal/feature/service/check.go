@@ -118,7 +118,7 @@ func (f *Feature) awaitChecks() {
 
 // runCheck checks a backend until ctx is done. It calls tried after each check.
 func (f *Feature) runCheck(ctx context.Context, endpointID, service, check string, tried func()) {
-	defer tried()
+	defer tried() // nobody must keep waiting for a first check that never happens
 	failing := backoff.Backoff{First: firstPause, Max: checkTimeout, Factor: 1.5}
 	for {
 		v := f.Core.View()

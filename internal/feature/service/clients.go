@@ -96,7 +96,7 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 			endpoints = v.Members(sandboxID)
 		}
 		c := f.client(sandboxID, sb, endpoints, &departed)
-		if c == nil {
+		if c == nil { // there are no rules to install or remove
 			return core.Kept{}, nil
 		}
 		want, err := f.describe(ctx, sb, endpoints, c)
@@ -104,7 +104,7 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 		return core.InSandbox(sb, want), err
 	})
 	if err == nil && !departed.IsZero() {
-		err = f.Container.Forget(ctx, sb.NamespacePath(), departed)
+		err = f.Container.Forget(ctx, sb.NamespacePath(), departed) // resets connections and deletes conntrack entries
 	}
 	if err == nil || sb == nil || errors.Is(err, cnm.NotFound) || f.Core.Ended(ctx, sandboxID) {
 		return nil // success, or the container has just exited

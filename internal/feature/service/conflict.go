@@ -52,10 +52,12 @@ func sharedVIP(v *cnm.View, service *cnm.Endpoint) netip.Addr {
 
 // recreate deletes an implicit service and creates it again, which allocates a new VIP.
 func (f *Feature) recreate(ctx context.Context, n *cnm.Network, service *cnm.Endpoint, vip netip.Addr) error {
-	if !f.canSettle(n) {
+	if !f.canSettle(n) { // the cluster has no quorum
 		return core.ErrPending
 	}
-	if err := f.Core.DeleteEndpoint(ctx, service, false); err != nil && !errors.Is(err, cnm.NotFound) {
+
+	const force = false
+	if err := f.Core.DeleteEndpoint(ctx, service, force); err != nil && !errors.Is(err, cnm.NotFound) {
 		return cnm.Wrap(fmt.Sprintf("service %q", service.Name), err)
 	}
 	f.Log.Warn("another endpoint has the VIP of a service, which gets a new VIP", "service", service.Name, "network", n.Name, "vip", vip)

@@ -43,27 +43,27 @@ func (f *Feature) reconcileImplied(ctx context.Context, networkID, name string) 
 	d := cnm.DirectoryOf(v, networkID)
 	exists := d.IsService(name)
 	hasBackends := d.HasBackends(name)
-	var own *cnm.Endpoint // the service, if this host manages it
+	var localService *cnm.Endpoint // the service, if this host manages it
 	for candidate := range d.ServicesCalled(name) {
 		if candidate.Host == "" && slices.Contains(candidate.Names, name) {
-			own = v.Endpoint(candidate.ID)
+			localService = v.Endpoint(candidate.ID)
 		}
 	}
-	deletable := own != nil && own.Implied && len(own.PortClaims) == 0
+	deletable := localService != nil && localService.Implied && len(localService.PortClaims) == 0
 
 	var err error
 	switch {
 	case hasBackends && !exists:
 		err = f.createImplied(ctx, networkID, name)
 	case !hasBackends && deletable:
-		err = f.Core.DeleteImplied(ctx, own.ID)
+		err = f.Core.DeleteImplied(ctx, localService.ID)
 	}
 
 	if errors.Is(err, cnm.Exists) {
 		f.Log.Debug("another host is creating the service", "service", name, "network", networkID, "error", err)
 		return core.ErrPending // retry, because the other host's creation may still fail
 	}
-	if errors.Is(err, cnm.NotFound) {
+	if errors.Is(err, cnm.NotFound) { // the network or the service has just been deleted
 		return nil
 	}
 	return cnm.Wrap(fmt.Sprintf("service %q", name), err)
@@ -79,16 +79,18 @@ func (f *Feature) DeleteUnused(ctx context.Context, service *cnm.Endpoint) error
 // created services that have no backends left. It also resolves VIP conflicts.
 func (f *Feature) settleAll(ctx context.Context, networkID string) error {
 	err := f.resolveConflicts(ctx, networkID)
-	v, wanted := f.Core.View(), make(map[string]bool)
+
+	v, serviceNames := f.Core.View(), make(map[string]bool)
 	for _, ep := range v.EndpointsOf(networkID) {
 		switch {
 		case ep.Implied:
-			wanted[ep.Name] = true
+			serviceNames[ep.Name] = true
 		case ep.Service != "" && ep.SandboxID != "":
-			wanted[ep.Service] = true
+			serviceNames[ep.Service] = true
 		}
 	}
-	for name := range wanted {
+
+	for name := range serviceNames {
 		if d := cnm.DirectoryOf(v, networkID); !d.IsService(name) || !d.HasBackends(name) {
 			err = errors.Join(err, f.reconcileImplied(ctx, networkID, name))
 		}

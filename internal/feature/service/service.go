@@ -156,11 +156,14 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	f.followTranslations(v, c)
 	for _, p := range c.Elsewhere { // other hosts' endpoints
-		if id := cmp.Or(p.Is, p.Was).NetworkID; c.Cluster != nil || f.concerns(id, p) {
+		id := cmp.Or(p.Is, p.Was).NetworkID
+		hostsChanged := c.Cluster != nil
+		if hostsChanged || f.concerns(id, p) {
 			f.changed(id)
 		}
 	}
 
+	// Local backends whose readiness may have changed, although their records have not.
 	for _, ep := range c.Backends() {
 		f.syncChecks(ep.ID)
 		f.note(ep)
@@ -179,6 +182,8 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		f.followDrain(p.Was, p.Is)
 		f.followStopping(p.Was, p.Is)
 		if cnm.ChangesMembership(p) {
+			// A backend was enabled, disabled or drained, or is stopping. Return only once the local VIP rules show
+			// that.
 			c.AfterUnlock(func(ctx context.Context) { _ = f.AwaitClients(ctx, p.Is.NetworkID) }) // the queue reports and retries a failure
 		}
 	}
@@ -195,7 +200,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 // followServices updates the service index and the automatically created services for a changed endpoint.
 func (f *Feature) followServices(c *cnm.Change, p cnm.Pair[cnm.Endpoint]) {
 	for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
-		if ep == nil || p.Was == p.Is {
+		if ep == nil || p.Was == p.Is { // equal pointers mean a repair, which changes no record
 			continue
 		}
 		if ep.Service != "" {
@@ -207,10 +212,15 @@ func (f *Feature) followServices(c *cnm.Change, p cnm.Pair[cnm.Endpoint]) {
 		}
 		f.note(ep)
 	}
-	if ep := cmp.Or(p.Is, p.Was); c.LocalOnly && ep.Balanced && (p.Is == nil || p.Was == nil) { // the service moved between hosts, with the same ID
+
+	// A service that is created or deleted only locally has moved between hosts, with the same ID.
+	createdOrDeleted := p.Is == nil || p.Was == nil
+	if ep := cmp.Or(p.Is, p.Was); c.LocalOnly && ep.Balanced && createdOrDeleted {
 		f.changed(ep.NetworkID)
 	}
-	if p.Was != nil && p.Was.Implied && len(p.Was.PortClaims) > 0 { // it may no longer keep a port
+
+	// An automatically created service outlives its backends while it claims a port. That claim may have just ended.
+	if p.Was != nil && p.Was.Implied && len(p.Was.PortClaims) > 0 {
 		f.Core.Queue.Add(kindImplied, p.Was.NetworkID)
 	}
 }

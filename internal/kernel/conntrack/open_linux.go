@@ -32,7 +32,7 @@ func (c *Conn) Open(ctx context.Context, addresses []netip.Addr) (out []Connecti
 		}
 
 		f := filter{ipv6: i == 1}
-		if len(addresses) == 1 && !f.ipv6 {
+		if len(addresses) == 1 && !f.ipv6 { // the kernel can filter by one address, and only in IPv4
 			f.original.destination = netip.AddrPortFrom(addresses[0], 0)
 		}
 

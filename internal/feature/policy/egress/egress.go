@@ -167,25 +167,30 @@ func checkHosts(v *cnm.View, p cnm.Pair[cnm.Network]) error {
 // not be enforced. Updates reported by the container runtime are never rejected.
 func (f *Feature) check(ctx context.Context, before, after *cnm.View, c *cnm.Change, id string) error {
 	sb := after.Sandbox(id)
-	is := cnm.EgressOf(after, sb)
-	if len(is.Policies) == 0 {
+	egressAfter := cnm.EgressOf(after, sb)
+	if len(egressAfter.Policies) == 0 {
 		return nil
 	}
+
 	joins := slices.ContainsFunc(c.Endpoints, func(p cnm.Pair[cnm.Endpoint]) bool { return cnm.Joins(p) && p.Is.SandboxID == id })
-	was := cnm.EgressOf(before, before.Sandbox(id))
-	gains := len(edited(c)) > 0 && (len(is.Policies) > len(was.Policies) || (was.Audit && !is.Audit))
-	if !joins && !gains {
+	egressBefore := cnm.EgressOf(before, before.Sandbox(id))
+	gainsPolicy := len(egressAfter.Policies) > len(egressBefore.Policies)
+	endsAudit := egressBefore.Audit && !egressAfter.Audit
+	tightened := len(edited(c)) > 0 && (gainsPolicy || endsAudit) // by a policy edit, not by the runtime's labels
+	if !joins && !tightened {
 		return nil
 	}
-	problems, err := f.unfiltered(after, sb, is)
+
+	// Look for obstacles in the records. After a policy edit, also look at the container's actual interfaces.
+	problems, err := f.unfiltered(after, sb, egressAfter)
 	if err != nil {
 		return err
 	}
-	if len(problems) == 0 && gains {
+	if len(problems) == 0 && tightened {
 		problems = f.describeForeignInterfaces(ctx, after, sb)
 	}
 	if len(problems) > 0 {
-		return cnm.E("", cnm.Unsupported, errors.New(describe(sb, is, problems[0])))
+		return cnm.E("", cnm.Unsupported, errors.New(describe(sb, egressAfter, problems[0])))
 	}
 	return nil
 }

@@ -44,6 +44,8 @@ func (f *Feature) Problems(ctx context.Context) []string {
 	return slices.Concat(found...)
 }
 
+// problems returns a message for each reason why one container's traffic cannot be filtered. It reads the container's
+// interfaces from the kernel only if the records show no reason.
 func (f *Feature) problems(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
 	out, err := f.unfiltered(v, sb, c)
 	if err != nil {
@@ -80,14 +82,14 @@ func (f *Feature) unfiltered(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) (o
 // policies cannot filter traffic on such interfaces.
 func (f *Feature) describeForeignInterfaces(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (out []string) {
 	path, members := sb.NamespacePath(), v.Members(sb.ID)
-	if path == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
+	if path == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) { // the runtime has not reported it yet
 		return nil
 	}
 	if sb.Runtime.Namespace == "" && lacksGateway(sb, members) {
 		return []string{"the daemon cannot find its link to " + cnm.GatewayNetwork + "; give the daemon Docker's API socket and mount namespace"}
 	}
 
-	exits, err := f.Links.Exits(ctx, path)
+	exits, err := f.Links.Exits(ctx, path) // maps each interface to its veth peer on the host
 	if err != nil {
 		return nil // the container has exited or not started
 	}
@@ -127,8 +129,9 @@ func (f *Feature) describeDNSBypass(ctx context.Context, v *cnm.View, sb *cnm.Sa
 	}
 
 	if sb.NamespacePath() == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
-		return nil
+		return nil // Docker has not reported the container yet
 	}
+
 	// Send a probe query to Docker's resolver, because Docker's API does not say which upstream servers that resolver
 	// uses.
 	conn, err := f.Container.Dial(ctx, sb.NamespacePath(), "udp", dockerResolver)
@@ -139,9 +142,9 @@ func (f *Feature) describeDNSBypass(ctx context.Context, v *cnm.View, sb *cnm.Sa
 
 	external := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { n := v.Network(ep.NetworkID); return n != nil && !n.Internal })
 	switch reachesDaemon, err := resolver.Probe(ctx, conn); {
-	case !reachesDaemon && err == nil:
+	case !reachesDaemon && err == nil: // another server has answered
 		return []string{describe(sb, c, "Docker forwards its DNS queries to another server than the daemon, so every name resolves and none opens an address"+advice)}
-	case !reachesDaemon && allowsNames && external:
+	case !reachesDaemon && allowsNames && external: // the probe has failed, which is normal with only internal networks
 		return []string{describe(sb, c, "its DNS queries do not reach the daemon, so allowed names open nothing"+advice)}
 	}
 	return nil

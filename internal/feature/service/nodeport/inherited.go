@@ -29,11 +29,13 @@ func (f *Feature) Load() {
 	if v.Cluster() == nil {
 		return
 	}
+
+	// Mark all networks as changed, so that look reads their services.
 	for _, n := range v.Networks() {
 		f.changed(n.ID)
 	}
 	all, _ := f.look()
-	ports, _ := assignPorts(newContest(all))
+	ports, _ := assignPorts(newContest(all)) // refresh reports the error
 	f.inherited = &inherited{start: time.Now(), table: f.plan(v, ports, f.currentTunnels())}
 }
 

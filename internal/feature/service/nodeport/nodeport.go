@@ -354,7 +354,7 @@ func (f *Feature) Stop() {
 
 // refresh updates the ingress tunnels, port reservations and forwarding table from the current services and hosts.
 func (f *Feature) refresh(ctx context.Context) error {
-	f.endInheritance()
+	f.endInheritance() // stops preserving an earlier process's table, if the daemon has caught up
 	services, complete := f.look()
 	if len(services) == 0 && !f.open && !complete {
 		return nil // keep an earlier process's ports until other hosts' services are known
@@ -376,7 +376,7 @@ func (f *Feature) refresh(ctx context.Context) error {
 	f.noteOutcome(outcome)
 	f.signalRefresh()
 	if keepOldTable {
-		return core.ErrPending
+		return core.ErrPending // an earlier process's table must stay for now; the queue retries
 	}
 
 	// Add the new tunnels and routes before the table that uses them.
@@ -401,7 +401,7 @@ func (f *Feature) refresh(ctx context.Context) error {
 		f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
 		return problems
 	}
-	f.open = len(ports) > 0 || err != nil
+	f.open = len(ports) > 0 || err != nil // after a failed write, the old ports may still be forwarded
 	return errors.Join(problems, err)
 }
 

@@ -161,7 +161,7 @@ func (f *Feature) readServices(v *cnm.View, n *cnm.Network) (out []service, know
 		s := &out[i]
 		entry := cnm.Named{Names: []string{s.name}} // a backend may publish a port before its service exists
 		if found := directory.Service(s.name); found.Names[0] == s.name {
-			entry = found
+			entry = found // but not a service that has s.name only as an alias
 		}
 		s.names, s.hosts, s.affinity = entry.Names, entry.IngressHosts, entry.Affinity
 		s.portsOf = cnm.PortsByBackend(v, n.ID, entry)
