@@ -68,8 +68,8 @@ func (e *executor) recordDeployedImages(ctx context.Context, h *host, services [
 // findDeployedImage returns the image that is now deployed for one use by a service, or nil. If h does not run the
 // service, for example because it only builds the image, the answer comes from a host that does.
 func (e *executor) findDeployedImage(h *host, use placement.ImageUse) *images.Image {
-	// ReleaseHost is a lookup: it returns h if that runs the service, or else another host that does.
-	serviceHost := e.project.placement.ReleaseHost(e.fleet.listFacts(), &h.Facts, use.Service)
+	// HostWithCurrentImage is a lookup: it returns h if that runs the service, or else another host that does.
+	serviceHost := e.project.placement.HostWithCurrentImage(e.fleet.listFacts(), &h.Facts, use.Service)
 	if serviceHost == nil {
 		return nil
 	}

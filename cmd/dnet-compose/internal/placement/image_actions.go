@@ -119,7 +119,7 @@ func (p *planner) maySupersede(h *Facts) bool {
 	record.Releases = slices.Clone(record.Releases)
 
 	for _, use := range p.ImageUses(p.Services) {
-		releaseHost := p.ReleaseHost(p.listedHosts(), h, use.Service)
+		releaseHost := p.HostWithCurrentImage(p.listedHosts(), h, use.Service)
 		provide, _ := p.findProvideAction(releaseHost, use.Name)
 		if provide.Version.Image == "" { // assume that a pull or a build brings a new image
 			provide.Version.Image = unknown
@@ -138,12 +138,12 @@ func (p *planner) maySupersede(h *Facts) bool {
 	return len(record.Superseded()) > 0
 }
 
-// ReleaseHost returns the host whose image of a service counts as the current one on h: h itself if it runs the
+// HostWithCurrentImage returns the host whose image of a service counts as the current one on h: h itself if it runs the
 // service, or else another of the hosts that does, preferably of its architecture. It returns nil if none does.
 //
 // A host that does not run a service can still have its images, for example because it builds them. It must know which
 // image is deployed, to keep that one and its predecessor when it removes old images.
-func (p *Placement) ReleaseHost(hosts []*Facts, h *Facts, service string) *Facts {
+func (p *Placement) HostWithCurrentImage(hosts []*Facts, h *Facts, service string) *Facts {
 	var found *Facts
 	for _, other := range hosts {
 		if !p.IsPlacedOn(other.Name, service) {
