@@ -37,21 +37,28 @@ func (p hostPort) overlaps(other hostPort) bool {
 }
 
 // fixedPorts returns the fixed host ports that a service lists under "ports" in the Compose file.
-func (p *Placement) fixedPorts(service string) (out []hostPort) {
-	for _, port := range p.services[service].Ports {
-		if hostPortOf(port).port > 0 {
-			out = append(out, hostPortOf(port))
-		}
-	}
-	return out
+func (p *Placement) fixedPorts(service string) []hostPort {
+	return selectFixedPorts(p.services[service].Ports)
 }
 
-// dockerPorts returns a service's fixed ports if Docker publishes them all, and nil if a dnet service takes ports over.
-func (p *Placement) dockerPorts(service string) []hostPort {
-	if _, publishes := p.balancerOf(p.services[service]); publishes {
-		return nil
+// selectFixedPorts returns the host ports that are given as a number, and not left for Docker to choose.
+func selectFixedPorts(ports []types.ServicePortConfig) (fixed []hostPort) {
+	for _, port := range ports {
+		if hostPortOf(port).port > 0 {
+			fixed = append(fixed, hostPortOf(port))
+		}
 	}
-	return p.fixedPorts(service)
+	return fixed
+}
+
+// dockerPorts returns the fixed ports of a service that Docker publishes, without the ports of its dnet service.
+func (p *Placement) dockerPorts(service string) []hostPort {
+	ports := p.services[service].Ports
+	if _, publishes := p.balancerOf(p.services[service]); publishes {
+		_, ports = splitPorts(ports)
+	}
+
+	return selectFixedPorts(ports)
 }
 
 // holdsPort reports whether a running container occupies a host port: byDocker if Docker publishes it, and byService if

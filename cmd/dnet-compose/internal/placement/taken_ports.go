@@ -37,7 +37,7 @@ func (p *planner) checkPortsAreFree(h *Facts, s types.ServiceConfig) {
 
 // opensPorts reports whether Docker would act on a service's "ports" on a host.
 func (p *planner) opensPorts(h *Facts, s types.ServiceConfig) bool {
-	if s.GetScale() == 0 {
+	if p.scaleOf(s.Name) == 0 {
 		return false
 	}
 	if s.NetworkMode != "" {

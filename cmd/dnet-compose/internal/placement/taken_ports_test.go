@@ -75,3 +75,24 @@ func TestReplicasAtAllIPv4Addresses(t *testing.T) {
 	both := place(t, load(t, `services: {web: {image: x, ports: ["0.0.0.0:80:80", "[::]:80:80"]}}`), "a web;b web")
 	wantVerdict(t, "both families", both, s, "")
 }
+
+func TestTakenPortsFollowTheScaleFlag(t *testing.T) {
+	for inFile, inFlag := range []int{1, 0} {
+		s := newSite()
+		s.b.Sockets = []agent.Socket{{Protocol: "tcp", Address: netip.MustParseAddrPort("0.0.0.0:80")}}
+		p := place(t, load(t, fmt.Sprintf(`services: {web: {image: x, ports: ["80:80"], scale: %d}}`, inFile)), "a;b web")
+
+		plan := p.Up(s.Survey, Request{Services: p.All(), Scales: []string{fmt.Sprint("web=", inFlag)}})
+		if refused := plan.Err() != nil; refused != (inFlag > 0) {
+			t.Errorf("--scale web=%d: the refusal is %v", inFlag, plan.Err())
+		}
+	}
+}
+
+func TestHostModePortOfAReplicaWaitsForItsHolder(t *testing.T) {
+	s := newSite()
+	s.a.start("old").Labels[LabelPublish] = "80:80/tcp"
+	project := load(t, `services: {web: {image: x, ports: ["443:443", {published: "80", target: 80, mode: host}]}}`)
+
+	wantVerdict(t, "an orphan", place(t, project, "a web;b web"), s, `needs a port of service "old"`)
+}
