@@ -11,7 +11,7 @@ import (
 // checkPerHostCopies warns if a service writes to a volume or directory that is mounted on several hosts, because each
 // host then has a separate copy. It asks for consent before it splits data that is in use.
 func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig) {
-	hosts := p.hostsOfServices(sharesSource(v))
+	hosts := p.hostsOfServices(p.sharesSource(v))
 	isLocalDataDirectory := p.holdsHostLocalData(v) && p.LocalPaths[v.Source] != File
 	if !isLocalDataDirectory || len(hosts) < 2 {
 		return
@@ -19,7 +19,7 @@ func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig
 
 	data := p.dataLocationOf(v)
 	inUse := slices.ContainsFunc(p.listedHosts(), func(h *Facts) bool { return p.usesData(h, data) })
-	users := filter(p.Services, func(name string) bool { return sharesSource(v)(p.services[name]) })
+	users := filter(p.Services, func(name string) bool { return p.sharesSource(v)(p.services[name]) })
 	getsNewCopy := func(h *Facts) bool {
 		needsData := len(p.ServicesOn(h.Name, users)) > 0
 		reusesOldVolume := !inUse && p.hasVolume(h, v) // as after down
@@ -50,7 +50,7 @@ func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig
 func (p *planner) hostsWithoutWriter(writer string, v types.ServiceVolumeConfig, createsCopy bool) []string {
 	writerHosts := p.hostsOfServices(func(s types.ServiceConfig) bool {
 		return slices.ContainsFunc(s.Volumes, func(other types.ServiceVolumeConfig) bool {
-			return other.Source == v.Source && !other.ReadOnly
+			return p.dataLocationOf(other) == p.dataLocationOf(v) && !other.ReadOnly
 		})
 	})
 	// Services that only read a job's output often lack ":ro", so assume that only the job writes.
@@ -58,7 +58,7 @@ func (p *planner) hostsWithoutWriter(writer string, v types.ServiceVolumeConfig,
 		writerHosts = p.hostsByService[writer]
 	}
 
-	return filter(p.hostsOfServices(sharesSource(v)), func(host string) bool {
+	return filter(p.hostsOfServices(p.sharesSource(v)), func(host string) bool {
 		return !slices.Contains(writerHosts, host)
 	})
 }

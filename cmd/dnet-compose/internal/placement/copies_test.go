@@ -40,3 +40,13 @@ volumes: {static: }`)
 		wantVerdict(t, name, place(t, project, test.hosts), s, test.want)
 	}
 }
+
+func TestTwoKeysOfOneVolume(t *testing.T) {
+	project := load(t, `
+services:
+  one: {image: x, volumes: ["first:/data"]}
+  two: {image: x, volumes: ["second:/data"]}
+volumes: {first: {name: shared}, second: {name: shared}}`)
+
+	wantVerdict(t, "on two hosts", place(t, project, "a one;b two"), newSite(), "volume shared, and each of a, b has its own")
+}

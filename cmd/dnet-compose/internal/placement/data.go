@@ -25,10 +25,10 @@ func (p *Placement) holdsHostLocalData(v types.ServiceVolumeConfig) bool {
 }
 
 // sharesSource returns a function that reports whether a service mounts the same data.
-func sharesSource(v types.ServiceVolumeConfig) func(types.ServiceConfig) bool {
+func (p *Placement) sharesSource(v types.ServiceVolumeConfig) func(types.ServiceConfig) bool {
 	return func(s types.ServiceConfig) bool {
 		return slices.ContainsFunc(s.Volumes, func(other types.ServiceVolumeConfig) bool {
-			return other.Source == v.Source
+			return p.dataLocationOf(other) == p.dataLocationOf(v)
 		})
 	}
 }

@@ -187,7 +187,7 @@ func (p *planner) findUnmountedData(h *Facts, s types.ServiceConfig) []dataLocat
 
 		// The data may belong to another service that is placed on this host and has the same mount. Assume
 		// so if the project has containers here, or if this service has a copy where it is placed.
-		isShared := slices.Contains(p.hostsOfServices(sharesSource(v)), h.Name)
+		isShared := slices.Contains(p.hostsOfServices(p.sharesSource(v)), h.Name)
 		hostRunsProject := len(h.Services(p.project.Name)) > 0
 		belongsToOtherService := isShared && (hostRunsProject || slices.ContainsFunc(placedHosts, existsOn))
 		if !belongsToOtherService {
