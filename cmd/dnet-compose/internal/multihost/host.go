@@ -178,9 +178,14 @@ func (d *Docker) askInTurn(r *http.Request, hosts []*host) (*http.Response, erro
 		ctx, cancel := context.WithTimeout(r.Context(), answerTime)
 		var answer json.RawMessage
 		answer, err = get[json.RawMessage](ctx, h, r.URL.RequestURI())
+		timedOut := errors.Is(ctx.Err(), context.DeadlineExceeded)
 		cancel()
+
 		if err == nil {
 			return jsonReply(r, http.StatusOK, answer)
+		}
+		if timedOut {
+			d.recordFailure(h, errTimedOut) // so that later requests skip the host
 		}
 	}
 	return nil, err

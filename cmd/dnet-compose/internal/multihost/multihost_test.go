@@ -39,6 +39,8 @@ func (f *fakeDocker) RoundTrip(r *http.Request) (*http.Response, error) {
 	switch route := versionPrefix.ReplaceAllString(r.URL.Path, ""); {
 	case route == "/containers/json":
 		body = "[" + strings.Join(f.containers, ",") + "]"
+	case route == "/info":
+		body = fmt.Sprintf(`{"Name":%q}`, f.name)
 	case route == "/volumes":
 		body = fmt.Sprintf(`{"Volumes":[{"Name":"shared"},{"Name":%q}]}`, f.name)
 	case route == "/events":
@@ -201,6 +203,21 @@ func TestSilentHostHidesNoOther(t *testing.T) {
 		}
 		if err := d.Err(); err == nil || !strings.HasPrefix(err.Error(), "one: ") {
 			t.Errorf("the error is %v", err)
+		}
+	})
+}
+
+func TestSilentHostDelaysOnlyOneInfo(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
+		d, one, _ := newSite()
+		one.silent = true
+		start := time.Now()
+
+		expect(t, d, "GET /info", `"Name":"two"`)
+		expect(t, d, "GET /info", `"Name":"two"`)
+
+		if waited := time.Since(start); waited != answerTime {
+			t.Errorf("the requests have waited for %v", waited)
 		}
 	})
 }
