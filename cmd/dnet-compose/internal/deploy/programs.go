@@ -42,22 +42,23 @@ type system struct {
 	scratch string
 }
 
-// docker runs Docker's client against a host, or against the user's own Docker if h is nil. It drops the DOCKER_TLS
-// variables, because a host is reached through a plain local socket.
+// docker runs Docker's client against a host, or against the user's own Docker if h is nil.
 func (s system) docker(ctx context.Context, h *host, call dockerCall) error {
 	args := call.args
+	env := os.Environ()
 	if h != nil {
 		socket, err := s.chooseSocket(h, call)
 		if err != nil {
 			return err
 		}
 		args = append([]string{"--host=unix://" + socket}, args...)
+
+		// A host is reached through a plain local socket.
+		env = slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "DOCKER_TLS") })
 	}
 
 	cmd := exec.CommandContext(ctx, "docker", args...)
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool {
-		return strings.HasPrefix(variable, "DOCKER_TLS")
-	})
+	cmd.Env = env
 	cmd.Stdin = call.stdin
 	cmd.Stdout = call.stdout
 	cmd.Stderr = call.stderr
