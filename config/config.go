@@ -239,6 +239,10 @@ func (c *Config) Clone() *Config {
 	}
 	out.Dnet.Hosts = slices.Clone(c.Dnet.Hosts)
 	out.Dnet.AllowedHosts = slices.Clone(c.Dnet.AllowedHosts)
+	out.Dnet.Floating = slices.Clone(c.Dnet.Floating)
+	for i, address := range out.Dnet.Floating {
+		out.Dnet.Floating[i].Command = slices.Clone(address.Command)
+	}
 	out.problems = slices.Clone(c.problems)
 	return &out
 }

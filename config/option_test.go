@@ -257,6 +257,16 @@ func TestCloneSharesNothing(t *testing.T) {
 	}
 }
 
+func TestCloneCopiesFloatingAddresses(t *testing.T) {
+	original := new(config.Config)
+	original.Dnet.Floating = []config.RoutedAddressCfg{{Command: []string{"move"}}}
+
+	original.Clone().Dnet.Floating[0].Command[0] = "changed"
+	if got := original.Dnet.Floating[0].Command[0]; got != "move" {
+		t.Errorf("the original's command is %q", got)
+	}
+}
+
 func TestOptionsTakeCopies(t *testing.T) {
 	labels := []string{netlabel.Prefix + ".a=b"}
 	prefixes := []string{"10.0.0.0/8"}
