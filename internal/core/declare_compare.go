@@ -40,6 +40,7 @@ func list(all []difference) string {
 
 type differences []difference
 
+// add appends a difference for the setting named what, unless its old and new values print the same.
 func (d *differences) add(what string, was, is any) {
 	if was == is {
 		return
@@ -126,7 +127,7 @@ func (p *planner) policies(d *DeclaredNetwork, step *Step, was *cnm.Network) (al
 // (fixed) and changeable (free) properties. A name or address that the declaration omits is not compared. The declared
 // priority is compared only if the endpoint is attached.
 func compareEndpoints(old, declared *cnm.Endpoint, priority int) (fixed, free differences) {
-	fixed.add("service", old.Balanced, declared.Balanced)
+	fixed.add("service", old.Balanced, declared.Balanced) // whether the endpoint is a service, not a container's
 	if declared.Name != "" {
 		fixed.add("name", old.Name, declared.Name)
 	}
@@ -147,9 +148,7 @@ func compareEndpoints(old, declared *cnm.Endpoint, priority int) (fixed, free di
 	if !slices.Equal(old.MyAliases, declared.MyAliases) {
 		free.add("aliases", strings.Join(old.MyAliases, " "), strings.Join(declared.MyAliases, " "))
 	}
-	if old.Service != declared.Service {
-		free.add("backend of service", old.Service, declared.Service)
-	}
+	free.add("backend of service", old.Service, declared.Service)
 
 	free.add("health_check", old.HealthCheck, declared.HealthCheck)
 	free.add("session_affinity", old.Affinity, declared.Affinity)

@@ -76,8 +76,8 @@ type runtime struct {
 	// advice tells the operator how to make the runtime's API available.
 	advice string
 	// watching is true while a goroutine follows the runtime's events. The follower's mu guards it.
-	watching bool
-	verdicts verdicts
+	watching   bool
+	labelCache labelCacheDir
 	// containers is set only for Docker.
 	containers *Containers
 }
@@ -120,26 +120,43 @@ type task struct {
 	answer *container
 }
 
-// Follow watches the container runtimes until ctx is done, and copies each container's name, labels and health into its
-// sandbox and endpoints. It also tells the DNS server about the networks of Docker's containers.
-func Follow(ctx context.Context, o Options) {
+func newFollower(o Options) *follower {
 	if o.Containers == nil {
 		o.Containers = NewContainers("")
 	}
-	f := &follower{
-		Options: o, next: make(map[string]task), awaitsUpgrade: make(map[string]bool), exitBy: make(map[string]time.Time),
-		docker:     runtime{api: o.Containers.api, name: "Docker", containers: o.Containers, advice: "set DOCKER_HOST=unix://PATH in the daemon's environment"},
-		podman:     runtime{api: api{dockerapi.OnDemand(o.Podman)}, name: "podman", advice: "run: systemctl enable --now podman.socket"},
+	labelCaches := filepath.Join(o.Engine.Inside().Config.DataDir, "image-labels")
+
+	return &follower{
+		Options:        o,
+		next:           make(map[string]task),
+		awaitsUpgrade:  make(map[string]bool),
+		awaitsListener: make(map[string]bool),
+		exitBy:         make(map[string]time.Time),
+		dockerJoined:   make(chan struct{}, 1),
+
+		docker: runtime{
+			api:        o.Containers.api,
+			name:       "Docker",
+			containers: o.Containers,
+			advice:     "set DOCKER_HOST=unix://PATH in the daemon's environment",
+			labelCache: labelCacheDir(filepath.Join(labelCaches, "docker")),
+		},
+		podman: runtime{
+			api:        api{dockerapi.OnDemand(o.Podman)},
+			name:       "podman",
+			advice:     "run: systemctl enable --now podman.socket",
+			labelCache: labelCacheDir(filepath.Join(labelCaches, "podman")),
+		},
 		containerd: runtime{api: api{dockerapi.OnDemand(o.Containerd.Socket)}, name: "containerd"},
 	}
-	f.dockerJoined = make(chan struct{}, 1)
-	f.awaitsListener = make(map[string]bool)
-	defer f.docker.CloseIdle()
+}
 
-	// These directories cache which labels each container has inherited from its image.
-	directory := filepath.Join(o.Engine.Inside().Config.DataDir, "image-labels")
-	f.docker.verdicts = verdicts(filepath.Join(directory, "docker"))
-	f.podman.verdicts = verdicts(filepath.Join(directory, "podman"))
+// Follow watches the container runtimes until ctx is done. It inspects each container, copies its name, labels and
+// health into its sandbox and endpoints, and tells the DNS server about a Docker container's networks. It also runs the
+// translator, which keeps the published ports of servers that listen only at their own address.
+func Follow(ctx context.Context, o Options) {
+	f := newFollower(o)
+	defer f.docker.CloseIdle()
 
 	// Update the stored sandboxes, in case the settings DistrustImages and List have changed since the last run.
 	f.applyTrust(ctx)

@@ -13,23 +13,23 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// verdicts is the path of a directory that caches which labels each container inherited from its image, in one file per
+// labelCacheDir is the path of a directory that caches which labels each container inherited from its image, in one file per
 // container ID. The cache is needed because the image may be deleted before the container. It cannot be kept in the
 // sandbox, which is deleted whenever the container stops.
-type verdicts string
+type labelCacheDir string
 
-func (v verdicts) load(id string) (keys []string, found bool) {
+func (d labelCacheDir) load(id string) (keys []string, found bool) {
 	if cnm.CheckID(id) != nil {
 		return nil, false
 	}
-	text, err := atomicfile.Read(filepath.Join(string(v), id), largestReply)
+	text, err := atomicfile.Read(filepath.Join(string(d), id), largestReply)
 	if err != nil || json.Unmarshal(text, &keys) != nil { // a power cut can leave the file empty
 		return nil, false
 	}
 	return keys, true
 }
 
-func (v verdicts) store(id string, keys []string) error {
+func (d labelCacheDir) store(id string, keys []string) error {
 	if err := cnm.CheckID(id); err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (v verdicts) store(id string, keys []string) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(filepath.Join(string(v), id), text, 0o600)
+	return atomicfile.Write(filepath.Join(string(d), id), text, 0o600)
 }
 
 // fromImage returns the keys of the labels that a container inherited from its image. The result is cached on disk for
@@ -46,7 +46,7 @@ func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]strin
 	if len(c.Labels) == 0 {
 		return nil, nil
 	}
-	if keys, found := r.verdicts.load(c.ID); found {
+	if keys, found := r.labelCache.load(c.ID); found {
 		return keys, nil
 	}
 	image, err := r.imageLabels(ctx, c.ImageID)
@@ -54,7 +54,7 @@ func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]strin
 		return nil, err
 	}
 	keys := inherited(c.Labels, image)
-	if err := r.verdicts.store(c.ID, keys); err != nil {
+	if err := r.labelCache.store(c.ID, keys); err != nil {
 		f.Log.Warn("cannot store which labels a container has from its image, so it needs the image to restart", "container", c.ID, "error", err)
 	}
 	return keys, nil
@@ -113,7 +113,7 @@ func (f *follower) forgetVerdict(r *runtime, id string) {
 	if cnm.CheckID(id) != nil {
 		return
 	}
-	if err := os.Remove(filepath.Join(string(r.verdicts), id)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(filepath.Join(string(r.labelCache), id)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		f.Log.Warn("delete what is stored of a removed container", "error", err)
 	}
 }
@@ -122,7 +122,7 @@ func (f *follower) forgetVerdict(r *runtime, id string) {
 // files of containers that no longer exist. Such files remain if a container is removed while the daemon is not
 // watching the runtime's events.
 func (f *follower) pruneVerdicts(ctx context.Context, r *runtime) {
-	files, _ := os.ReadDir(string(r.verdicts)) // list the files before the containers, so that a new container's file is not taken for stale
+	files, _ := os.ReadDir(string(r.labelCache)) // list the files before the containers, so that a new container's file is not taken for stale
 	if len(files) == 0 {
 		return
 	}

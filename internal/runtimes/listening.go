@@ -81,7 +81,7 @@ func (f *follower) checkListening(ctx context.Context, sb *cnm.Sandbox, c contai
 // needsTranslations reports whether a container's server listens at an address that its published port reaches only
 // with an extra DNAT rule. The container is not ready until pollListener has added that rule.
 func needsTranslations(ctx context.Context, sb *cnm.Sandbox, e exposure) bool {
-	if !e.isIndirect() {
+	if !e.mayNeedTranslations() {
 		return false
 	}
 	sockets, err := survey.Sockets(ctx, sb.NamespacePath())

@@ -144,13 +144,13 @@ func TestContainerOutlivesImage(t *testing.T) {
 		t.Helper()
 		await(t, fmt.Sprint(want, " stored verdicts"), func() bool { files, _ := os.ReadDir(directory); return len(files) == want })
 	}
-	ok(t, verdicts(directory).store("id-unnoticed", nil))
+	ok(t, labelCacheDir(directory).store("id-unnoticed", nil))
 	a.replies.Store("/containers/json", `[{"Id": "id-old"}]`)
 	h.follow(Options{Podman: h.socket})
 	awaitFiles(1)
 	await(t, "the removed container to be forgotten", func() bool {
 		a.events <- "remove id-old" // the stream of the earlier follower may still take one
-		_, found := verdicts(directory).load("id-old")
+		_, found := labelCacheDir(directory).load("id-old")
 		return !found
 	})
 }

@@ -48,9 +48,11 @@ func exposureOf(v *cnm.View, sandboxID string, reported cnm.Runtime, servicePort
 	return e
 }
 
-// isIndirect reports whether the container has published ports that arrive at its address on the gateway network, while
+// mayNeedTranslations reports whether the container has published ports that arrive at its address on the gateway network, while
 // it also has an address of its own at which a server might listen.
-func (e exposure) isIndirect() bool { return len(e.ports) > 0 && len(e.gateway) > 0 && len(e.own) > 0 }
+func (e exposure) mayNeedTranslations() bool {
+	return len(e.ports) > 0 && len(e.gateway) > 0 && len(e.own) > 0
+}
 
 // leadsTo reports whether a port of the container is among a binding's targets.
 func leadsTo(b cnm.PortBinding, protocol netstate.Protocol, port uint16) bool {

@@ -149,7 +149,7 @@ func (t *translator) unregisterIfIdle(id string, recheck chan struct{}) bool {
 // poller retries.
 func (t *translator) update(ctx context.Context, sb *cnm.Sandbox) (done bool) {
 	e := t.currentExposure(sb)
-	if !e.isIndirect() || sb.NamespacePath() == "" {
+	if !e.mayNeedTranslations() || sb.NamespacePath() == "" {
 		if len(sb.Runtime.Translations) == 0 {
 			return true
 		}
@@ -159,7 +159,8 @@ func (t *translator) update(ctx context.Context, sb *cnm.Sandbox) (done bool) {
 
 	sockets, err := survey.Sockets(ctx, sb.NamespacePath())
 	if err != nil {
-		return !hasNamespace(sb)
+		hasExited := !hasNamespace(sb)
+		return hasExited
 	}
 
 	wanted := e.translations(sockets, sb.Runtime.Translations)

@@ -105,13 +105,14 @@ func (a *Agent) AwaitHeir(ctx context.Context) error {
 }
 
 // RemoveHost revokes another host's access to the cluster, then frees its names and addresses. The local host takes
-// over the removed host's services. A service whose record is invalid is deleted.
+// over the removed host's services. A service whose record is invalid is deleted. Without force, it refuses a host that
+// was seen recently.
 func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) error {
 	if err := a.Table.Revoke(ctx, h, force); err != nil {
 		return err
 	}
 
-	// Adopt the services now. Otherwise their VIPs would look like leftover claims of this host.
+	// Adopt the services now. Otherwise their VIPs would look like leftover claims of the local host.
 	inherited, err := a.Table.PassServices(ctx, h.ID)
 	for _, service := range inherited {
 		if err := a.adopt(ctx, service.NetworkID, service.ID); err != nil {
@@ -125,6 +126,6 @@ func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) erro
 	if a.options.Transient { // a single-operation engine cannot track other hosts' acknowledgements, so free the addresses at once
 		return a.Table.ForgetHost(ctx, h.ID, a.pools.ReleaseNode)
 	}
-	// ReleaseHost frees the host's addresses, but holds overlay addresses back until all hosts have acknowledged that.
+	// An overlay address can be reused only after all hosts have acknowledged its release.
 	return a.Table.ForgetHost(ctx, h.ID, a.claims.ReleaseHost)
 }

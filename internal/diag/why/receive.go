@@ -155,11 +155,13 @@ func (w *walk) reportForwarding(passes bool) diag.Arrival {
 }
 
 // checkBackend evaluates the firewall and the sockets of the backend that has the packet's destination address, and
-// reports whether the packet passes. The endpoint is nil if the address is on a runtime's own bridge.
-func (w *walk) checkBackend(ctx context.Context, entry *cnm.Endpoint) bool {
-	w.trace.receiver = w.receiverOnRuntimeBridge()
-	if entry != nil {
-		w.trace.receiver = w.Sandboxes[entry.SandboxID]
+// returns false only if the firewall drops the packet. A missing backend or listener is recorded in the trace. endpoint
+// is nil if the address is on a runtime's own bridge.
+func (w *walk) checkBackend(ctx context.Context, endpoint *cnm.Endpoint) bool {
+	if endpoint == nil {
+		w.trace.receiver = w.receiverOnRuntimeBridge()
+	} else {
+		w.trace.receiver = w.Sandboxes[endpoint.SandboxID]
 	}
 	if w.trace.receiver == nil {
 		w.trace.doubt(diag.PlaceHost, "the backend has just been removed", "")

@@ -84,7 +84,7 @@ func (rc *remoteCheck) pingFromSender(ctx context.Context, address netip.Addr, m
 }
 
 // explainUnansweredPing finishes the trace to a remote container that answers no pings, with the cause that its host's
-// reply suggests.
+// reply suggests. The packet counts as stopped on entry, because the pings were lost.
 func (rc *remoteCheck) explainUnansweredPing(
 	ctx context.Context, e engine.Inside, p diag.RemotePacket, reply hostReply,
 ) {
@@ -98,7 +98,8 @@ func (rc *remoteCheck) explainUnansweredPing(
 		rc.addRemoteSteps(reply.hostName, reply.report.Filters, noVerdict)
 	default:
 		rc.trace.note(rc.describeNetwork(p.Network), "the container answers no pings")
-		if rc.checkTunnel(ctx, e, rc.Networks[p.Network], p.Host) {
+		tunnelMayWork := rc.checkTunnel(ctx, e, rc.Networks[p.Network], p.Host)
+		if tunnelMayWork {
 			// A container may ignore pings and still accept the traced packet.
 			rc.trace.outcome.end = arrived
 		}
@@ -287,10 +288,10 @@ func (rc *remoteCheck) finishWithReport(hostName string, report *diag.Arrival) {
 	rc.addRemoteSteps(hostName, report.Steps, verdict)
 }
 
-// finishWithoutReport finishes the trace when the destination host did not answer. err is the reason, if known. A
-// packet that has passed so far gets an unknown outcome if policies may apply to it. A packet that has not is blamed on
-// the host or its tunnel.
-func (rc *remoteCheck) finishWithoutReport(host string, err error) {
+// finishWithoutReport finishes the trace when the destination host's daemon did not answer. err is the reason, if known.
+// If the pings were lost too, it blames the host or its tunnel. Otherwise the packet reaches that host, and its outcome
+// is unknown if policies may apply there.
+func (rc *remoteCheck) finishWithoutReport(hostName string, err error) {
 	what := "its daemon did not report whether a process listens"
 	n := rc.Networks[rc.trace.remote.Network]
 	mayHavePolicies := len(n.Policies) > 0 || n.PolicyRevision > 0 // that host may still enforce a deleted one
@@ -308,7 +309,7 @@ func (rc *remoteCheck) finishWithoutReport(host string, err error) {
 			"no answer: the other host is down, or its tunnel's UDP port is blocked for this host",
 			"check that it is running: dnet cluster ls")
 	}
-	rc.trace.note(fmt.Sprintf("host %q", host), what)
+	rc.trace.note(fmt.Sprintf("host %q", hostName), what)
 }
 
 // addRemoteSteps appends the steps that another host has reported, with their text sanitized, and gives each the same
@@ -371,9 +372,12 @@ func askReceiver(ctx context.Context, o diag.Options, p diag.RemotePacket) hostR
 }
 
 // explainSilentTunnel looks for the reason why another host did not answer through the tunnel, if that has happened. It
-// inserts the reason before the first tunnel step that failed.
+// inserts the reason before the first tunnel step that failed, or at the start if no such step failed.
 func (rc *remoteCheck) explainSilentTunnel(ctx context.Context, o diag.Options) {
-	if rc.silentTunnel.host == "" || rc.SharedOnly { // no tunnel was silent, or the question is another host's
+	if rc.silentTunnel.host == "" {
+		return
+	}
+	if rc.SharedOnly { // another host has asked, and may learn only about cluster networks
 		return
 	}
 

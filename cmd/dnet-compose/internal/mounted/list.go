@@ -171,8 +171,8 @@ func (l *checksumList) forgetDeletedOriginals() {
 // written by dnet. A Record change touches no file, so it needs no recordDone.
 func (l *checksumList) recordIntent(c Change) {
 	record := fileRecord{
-		Host:   []string{c.Was.fingerprint()},
-		Source: c.Was.Source,
+		Host:   []string{c.Was.fingerprint()}, // the versions that the host may have
+		Source: c.Was.Source,                  // the project's version; after a Write, recordDone updates it
 		Marks:  l.Files[pathKey(c.Path)].Marks,
 	}
 

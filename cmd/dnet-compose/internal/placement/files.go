@@ -112,18 +112,19 @@ func (p *Placement) copiedMounts(services []string) (out []string) {
 	return slices.Compact(slices.Sorted(slices.Values(out)))
 }
 
-// comparedMounts returns the mount sources on a host that are compared with the project's files, but not copied. These
-// are mounts of replicated services, and writable mounts that may hold the data of a service without containers.
+// comparedMounts returns the mount sources on a host that are compared with the project's files, but not copied. A
+// replica's mount is compared to warn of replicas with different files. The writable mount of a service that has no
+// container, and is placed elsewhere, is compared to find data that the service has left on this host.
 func (p *Placement) comparedMounts(s Survey, h *Facts, services []string) (out []string) {
 	copied := p.copiedMounts(services)
 	for _, name := range services {
 		hasContainer := slices.ContainsFunc(s.Hosts, func(other *Facts) bool { return p.hasContainerOn(other, name) })
 		for path, use := range p.mountedPaths(p.services[name]) {
 			isUncopiedOnReplica := p.Replicated(name) && p.IsPlacedOn(h.Name, name) && !slices.Contains(copied, path)
-			mayBeLeftData := use.writable && !hasContainer && !p.IsPlacedOn(h.Name, name)
+			mayHoldDataLeftBehind := use.writable && !hasContainer && !p.IsPlacedOn(h.Name, name)
 			isComparable := mounted.Below(path, p.project.WorkingDir) || !isHostSpecificPath(path)
 
-			if isComparable && (isUncopiedOnReplica || mayBeLeftData) {
+			if isComparable && (isUncopiedOnReplica || mayHoldDataLeftBehind) {
 				out = append(out, path)
 			}
 		}

@@ -31,7 +31,7 @@ func (f *ImageFacts) Find(name string) *images.Image {
 	return f.inspected[images.Normalize(name)]
 }
 
-// Set stores the image that the host has under a name or an ID, which may be nil.
+// Set records an image under name, and also under its ID. A nil image means that the host lacks it.
 func (f *ImageFacts) Set(name string, image *images.Image) {
 	if f.inspected == nil {
 		f.inspected = map[string]*images.Image{}
