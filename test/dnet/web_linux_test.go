@@ -83,7 +83,7 @@ func TestWeb(t *testing.T) {
 	_ = sending.Process.Kill()
 	_ = sending.Wait()
 
-	m.dnet("service", "create", "--publish", "0.0.0.0:8080:80", "--publish", "[::]:8080:80", "front.shop")
+	m.dnet("service", "create", "--publish", "8080:80", "--publish", "[::]:8080:80", "front.shop")
 	b.until("a dual-stack port, once", `document.querySelectorAll(".tile.service .port").length == 1`)
 
 	m.stop(syscall.SIGTERM)
