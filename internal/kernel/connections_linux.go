@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/conntrack"
 	"github.com/docker/libnetwork/internal/kernel/fastpath"
+	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -77,8 +78,7 @@ func (c *connections) follow(changes netstate.Changes) {
 
 // followIngress queues the deletion of stale UDP conntrack entries when a published service port gets its first
 // backend, or loses a backend. Without the deletion, a client that keeps sending would never be assigned a new backend.
-// Entries that point to a current backend on this host are kept. Entries of flows that are forwarded between hosts can
-// be deleted too.
+// Entries that lead to a current backend are kept, on this host or on another.
 func (c *connections) followIngress(before, after *netstate.Ingress) {
 	if after == nil {
 		return
@@ -91,7 +91,7 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 	}
 	var valid []conntrack.Publication
 	for _, p := range after.Ports {
-		old := was[netip.AddrPortFrom(p.Floating, p.Port)]
+		old, existed := was[netip.AddrPortFrom(p.Floating, p.Port)]
 		gainsSlots := len(p.IPv4) > len(old.IPv4) || len(p.IPv6) > len(old.IPv6)
 		rebound := old.PortEnd != p.PortEnd || !slices.Equal(old.Addresses, p.Addresses)
 		opens := gainsSlots || rebound || (old.Closed && !p.Closed)
@@ -99,21 +99,79 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 		if p.Protocol != netstate.UDP || (!opens && !loses) {
 			continue
 		}
-		// Conntrack entries that point to one of these targets are kept. The loopback addresses are listed to keep the
-		// flows to the userland proxy. Listing both 127.0.0.1 and ::1 also makes the deletion scan both IP families.
-		targets := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), p.Port), netip.AddrPortFrom(netip.IPv6Loopback(), p.Port)}
-		for _, b := range p.Backends {
-			if b.Target.IsValid() {
-				targets = append(targets, b.Target)
+
+		kept := keptLocalFlows(p, after.Mask)
+		if !existed || !rebound { // otherwise, a forwarded flow may use an address that is no longer published
+			kept = append(kept, keptForwardedFlows(p, after.Mask)...)
+		}
+		for _, flows := range kept {
+			if !p.Floating.IsValid() || p.Floating.Is4() == flows.Target.Is4() {
+				valid = append(valid, flows)
 			}
 		}
-		for _, t := range slices.DeleteFunc(targets, func(t netip.AddrPort) bool { return p.Floating.IsValid() && p.Floating.Is4() != t.Addr().Is4() }) {
-			valid = append(valid, conntrack.Publication{
-				Protocol: uint8(p.Protocol), HostAddr: p.Floating, HostPort: p.Port, HostPortEnd: p.PortEnd, Target: t.Addr(), TargetPort: t.Port(), MarkMask: after.Mask,
-			})
+	}
+	c.order(nil, func() { c.added = replaceQueuedPorts(c.added, valid) }, len(valid))
+}
+
+// keptLocalFlows describes the flows of a service port that lead to a backend on this host, or to the userland proxy at
+// a loopback address. Listing both loopback addresses also makes the deletion scan both IP families.
+func keptLocalFlows(p netstate.IngressPort, mask uint32) []conntrack.Publication {
+	kept := []conntrack.Publication{flowsTo(p, mask, proxyAddress(p, false)), flowsTo(p, mask, proxyAddress(p, true))}
+	for _, b := range p.Backends {
+		if b.Target.IsValid() {
+			kept = append(kept, flowsTo(p, mask, b.Target))
 		}
 	}
-	c.order(nil, func() { c.added = append(c.added, valid...) }, len(valid))
+
+	return kept
+}
+
+// keptForwardedFlows describes the flows of a service port that are forwarded to another host with a backend.
+func keptForwardedFlows(p netstate.IngressPort, mask uint32) (kept []conntrack.Publication) {
+	for _, b := range p.Backends {
+		if b.Host != 0 {
+			flows := flowsTo(p, mask, proxyAddress(p, b.IPv6)) // the target only selects the IP family
+			flows.ForwardMark = nft.ForwardMark(b.Host, mask)
+			kept = append(kept, flows)
+		}
+	}
+
+	return kept
+}
+
+func proxyAddress(p netstate.IngressPort, ipv6 bool) netip.AddrPort {
+	if ipv6 {
+		return netip.AddrPortFrom(netip.IPv6Loopback(), p.Port)
+	}
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), p.Port)
+}
+
+func flowsTo(p netstate.IngressPort, mask uint32, target netip.AddrPort) conntrack.Publication {
+	return conntrack.Publication{
+		Protocol:    uint8(p.Protocol),
+		HostAddr:    p.Floating,
+		HostPort:    p.Port,
+		HostPortEnd: p.PortEnd,
+		Target:      target.Addr(),
+		TargetPort:  target.Port(),
+		MarkMask:    mask,
+	}
+}
+
+// replaceQueuedPorts appends the current backends of some service ports to the queue. It drops the backends that were
+// queued earlier for these ports, which would keep the flows of a backend that has left since.
+func replaceQueuedPorts(queued, current []conntrack.Publication) []conntrack.Publication {
+	portOf := func(p conntrack.Publication) conntrack.Publication {
+		return conntrack.Publication{HostAddr: p.HostAddr, HostPort: p.HostPort, HostPortEnd: p.HostPortEnd, MarkMask: p.MarkMask}
+	}
+
+	isReplaced := make(map[conntrack.Publication]bool)
+	for _, p := range current {
+		isReplaced[portOf(p)] = true
+	}
+	queued = slices.DeleteFunc(queued, func(p conntrack.Publication) bool { return isReplaced[portOf(p)] })
+
+	return append(queued, current...)
 }
 
 // hostPorts is a range of TCP host ports that are published together.

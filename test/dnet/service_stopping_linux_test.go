@@ -2,6 +2,7 @@ package dnet
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -72,6 +73,13 @@ func TestUDPFlowsFollowADrain(t *testing.T) {
 	kerneltest.Serve(t, front.dnet("sandbox", "key", "new"), "new", 80)
 	back.dnet("service", "disable", "old")
 	front.flowsReach("old", direct, forwarded)
+
+	// A daemon that starts deletes stale flows, as it does when a port gets its first backend. These flows are not stale.
+	front.stop(syscall.SIGTERM)
+	front.start()
+	front.dnet("cluster", "wait")
+	front.flowsReach("old", direct, forwarded)
+
 	back.dnet("service", "drain", "--for", "0s", "old")
 	front.flowsReach("new", direct, forwarded)
 }

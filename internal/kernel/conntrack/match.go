@@ -117,7 +117,10 @@ func addedMatcher(publications []Publication, isLocal func(netip.Addr) bool) fun
 		var markMask uint32
 		look := func(address netip.Addr) (covered, led bool) {
 			x.visit(key{e.original.protocol, address}, destination.Port(), func(p *Publication) bool {
-				covered, led, markMask = true, p.leads(destination.Port(), e.reply.source), markMask|p.MarkMask
+				isForwarded := p.ForwardMark != 0 && e.mark&p.MarkMask == p.ForwardMark
+				covered = true
+				led = isForwarded || p.leads(destination.Port(), e.reply.source)
+				markMask |= p.MarkMask
 				return !led
 			})
 			return covered, led

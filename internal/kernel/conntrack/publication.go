@@ -55,6 +55,9 @@ type Publication struct {
 	// host's address as its destination, and has one of the MarkMask bits set in its connection mark. Only [Conn.Added]
 	// uses MarkMask.
 	MarkMask uint32
+	// ForwardMark, unless zero, is the value of the MarkMask bits in flows that this host forwards to another host with a
+	// backend. [Conn.Added] keeps these flows too.
+	ForwardMark uint32
 }
 
 // normal validates p and returns its canonical form. In that form, addresses are unmapped and have no zone, an

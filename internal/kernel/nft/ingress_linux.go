@@ -171,6 +171,9 @@ func toUnits(host int) uint32   { return 2*uint32(host) + 1 }
 
 func (m markFields) value(units uint32) uint32 { return units << mathbits.TrailingZeros32(m.mask) }
 
+// ForwardMark returns the masked conntrack mark of a connection that is forwarded to the cluster host with a number.
+func ForwardMark(host int, mask uint32) uint32 { return markFields{mask}.value(toUnits(host)) }
+
 // HandedTo decodes a connection's conntrack mark. It returns the number of the cluster host to which the connection is
 // forwarded, or zero if the connection is not forwarded to another host.
 func HandedTo(mark, mask uint32) int {
