@@ -20,14 +20,15 @@ func (p *planner) checkMembership(h *host) error {
 		}
 	}
 
+	canCompareHostLists := h.inCluster() && p.inviter.err == nil
 	switch {
 	case !h.facts.daemonRuns() && h.facts.hasCredentials:
 		// Only its daemon can tell to which cluster the credentials belong.
 		return errors.New("it has been in a cluster, and its daemon does not answer; start that, and run this command again")
 	case h == p.inviter:
 		return p.checkInviter()
-	case !h.inCluster() || p.inviter.err != nil:
-		return nil // there are no two lists of hosts to compare
+	case !canCompareHostLists:
+		return nil
 	case !p.inviter.listsHost(h):
 		return p.explainOtherCluster(h)
 	case h.hasQuorum() && !h.listsHost(p.inviter): // without quorum, its list may be out of date
