@@ -92,13 +92,14 @@ func TestHangupFinishesTheStep(t *testing.T) {
 	const share = "ssh -MNf -o ControlPersist=60 host2 >/dev/null 2>&1; "
 
 	const up = "dnet compose up --no-deps web"
+	const withoutNohup = "env --default-signal=HUP " // the tests themselves may run under nohup
 	const untilItRecreates = " >log 2>&1 & until grep -q Recreate log; do kill -0 $!; sleep 0.05; done; "
 
 	for version, script := range map[string]string{
-		"hangup": "setsid env --default-signal=HUP " + up + untilItRecreates + "kill -HUP -$!; wait $!",
+		"hangup": "setsid " + withoutNohup + up + untilItRecreates + "kill -HUP -$!; wait $!",
 		"signal": "setsid " + up + untilItRecreates + "kill -TERM -$!; wait $!",
 		"shared": share + "setsid " + up + untilItRecreates + "kill -TERM -$!; wait $!",
-		"closed": "{ " + up + " || touch failed; } 2>&1 | grep -q Recreate; test ! -e failed",
+		"closed": "{ " + withoutNohup + up + " || touch failed; } 2>&1 | grep -q Recreate; test ! -e failed",
 	} {
 		p.fails(": >log; export VERSION=" + version + "; " + script)
 		p.each("docker exec site-web-1 sh -c 'echo $VERSION'", "1|"+version)
