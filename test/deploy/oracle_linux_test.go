@@ -28,8 +28,9 @@ func TestSameAsCompose(t *testing.T) {
 			{script: "compose rm --stop --force db"},
 			starting("echo app=1 >>.env; compose up -d app"),
 			// A failed optional dependency holds nothing up, but fails a command that waits for every service.
-			starting("sed -i 's/restart:/required: false, &/g' compose.yaml; app=2 STATUS=3 compose up -d --wait=false"),
-			starting("app=3 STATUS=3 compose up -d --wait"),
+			// The proxy changes too, because Compose's releases disagree on whether an unchanged dependent restarts.
+			starting("sed -i 's/restart:/required: false, &/g' compose.yaml; app=2 proxy=2 STATUS=3 compose up -d --wait=false"),
+			starting("app=3 proxy=3 STATUS=3 compose up -d --wait"),
 		})
 	}
 	o.play([]step{{script: "compose down --volumes", stops: true, planned: isLongForm()}})
