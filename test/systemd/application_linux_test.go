@@ -27,12 +27,8 @@ const (
 // follows the example's guide, and loses the host that deploys. A client writes to PostgreSQL all the time. No acknowledged
 // row may be lost, and writes may fail only while the database moves and just after the power cut.
 func TestApplication(t *testing.T) {
-	r := newReader(t, newServers(t))
+	r := newExampleReader(t)
 	first, second, third := r.hosts[0], r.hosts[1], r.hosts[2]
-	r.serveExample(t)
-	r.installClientSSH(t)
-	first.pullExampleImages(t, "nginx python postgres")
-	second.pullExampleImages(t, "python")
 
 	stage(t, "deploy", r.deployExample)
 	writer := startNoteWriter(t, second, third)
@@ -67,6 +63,62 @@ func TestApplication(t *testing.T) {
 		third.requireOutput(t, databaseStartTime, started)
 		requireAllNotes(t, writer, third)
 	})
+}
+
+// TestApplicationRestored loses the host that both deploys and has the database. It restores a backup as in "If the
+// database's host is lost", from a second host as in "If the host will return". Then the lost host returns.
+func TestApplicationRestored(t *testing.T) {
+	const inProject = "cd /srv/notes; "
+
+	r := newExampleReader(t)
+	first, second := r.hosts[0], r.hosts[1]
+	requireNotes := func(t *testing.T, h *host, want string) {
+		t.Helper()
+		h.requireOutput(t, "curl -fsS http://"+h.address+"/ | grep -o 'hello\\|later' | sort | xargs", want)
+	}
+
+	stage(t, "deploy", r.deployExample)
+	first.Run(t, inProject+"dnet compose exec -T db pg_dump -U notes -Fc | ssh host2 'cat >/srv/notes.dump'")
+	second.pullExampleImages(t, "postgres")
+	r.awaitMembers(t)
+	first.cutPower(t)
+
+	stage(t, "restore", func(t *testing.T) {
+		second.Run(t, inProject+`git init
+			git remote add --fetch origin https://git.example.com/notes.git
+			git checkout --force main
+			printf '%s\n' 'host2 proxy web db' 'deploy@host3 proxy web' 'host1 proxy web' >compose.hosts`)
+		second.Run(t, inProject+"dnet compose up --without host1 --leave-data db db")
+		second.Run(t, inProject+"dnet compose exec -T db pg_restore -U notes -d notes </srv/notes.dump")
+		second.Run(t, inProject+"dnet compose up --without host1")
+
+		second.Run(t, "curl -fsS -d text=later http://"+second.address+"/")
+		for _, h := range r.hosts[1:] {
+			requireNotes(t, h, "hello later")
+		}
+	})
+	stage(t, "the host returns", func(t *testing.T) {
+		first.powerOn(t)
+		r.awaitMembers(t)
+		second.Run(t, inProject+"dnet compose up")
+
+		first.requireOutput(t, "docker ps --all --quiet --filter name=notes-db", "")
+		first.Run(t, "test -s /var/lib/docker/volumes/notes_data/_data/PG_VERSION")
+		for _, h := range r.hosts {
+			requireNotes(t, h, "hello later")
+		}
+	})
+}
+
+// newExampleReader starts three servers that can fetch the example. The first two have the images to build it.
+func newExampleReader(t *testing.T) reader {
+	r := newReader(t, newServers(t))
+	r.serveExample(t)
+	r.installClientSSH(t)
+	r.hosts[0].pullExampleImages(t, "nginx python postgres")
+	r.hosts[1].pullExampleImages(t, "python")
+
+	return r
 }
 
 // deployExample takes the servers to the running example. The README and the guide must both show the right output.
