@@ -1,6 +1,7 @@
 package datamove
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -17,6 +18,10 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/internal/util/durable"
 )
+
+// chunkSize is how much of an archive is written or read at a time. Between hosts, each write becomes an HTTP/2 frame and
+// each read a window update, so small chunks cost more CPU time than SSH's encryption.
+const chunkSize = 256 << 10
 
 // Target is the place for a copy.
 type Target struct {
@@ -44,9 +49,13 @@ func Export(ctx context.Context, path string, to io.Writer) error {
 	path = mounted.Resolve(path)
 
 	cmd := tarCommand(ctx, filepath.Dir(path), "--create", "--format=posix", "--sparse", "./"+filepath.Base(path))
-	cmd.Stdout = to
+	buffered := bufio.NewWriterSize(to, chunkSize)
+	cmd.Stdout = buffered
+	if err := runFailingOnWarning(cmd); err != nil {
+		return err
+	}
 
-	return runFailingOnWarning(cmd)
+	return buffered.Flush()
 }
 
 // Import unpacks an archive of Export beside its target, verifies the copy, and writes it to disk.
@@ -75,7 +84,7 @@ func Import(ctx context.Context, target Target, archive io.Reader) error {
 func unpackAndVerify(ctx context.Context, staging string, archive io.Reader, original Info) error {
 	// With --ignore-zeros, tar reads its input to the end, so the sender's last write cannot fail.
 	cmd := tarCommand(ctx, staging, "--extract", "--preserve-permissions", "--ignore-zeros")
-	cmd.Stdin = archive
+	cmd.Stdin = chunkReader{archive}
 	if err := runFailingOnWarning(cmd); err != nil {
 		return err
 	}
@@ -93,6 +102,15 @@ func unpackAndVerify(ctx context.Context, staging string, archive io.Reader, ori
 	}
 
 	return runFailingOnWarning(exec.CommandContext(ctx, "sync", "-f", staging))
+}
+
+// chunkReader makes io.Copy read chunkSize bytes at a time.
+type chunkReader struct{ io.Reader }
+
+// WriteTo implements io.WriterTo.
+func (r chunkReader) WriteTo(w io.Writer) (int64, error) {
+	// The structs hide the methods ReadFrom and WriteTo, which would bypass the buffer.
+	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{r.Reader}, make([]byte, chunkSize))
 }
 
 // Commit puts an imported copy into its place, which must be missing or an empty directory.
