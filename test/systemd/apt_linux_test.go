@@ -15,6 +15,7 @@ func TestAptRepository(t *testing.T) {
 	}
 	c := newCluster(t, "LIBNETWORK_DEB", "docker")
 	h := c.hosts[0]
+	h.Run(t, "dpkg --remove git") // the image has it for the example application
 	h.Run(t, `rm libnetwork-dnet_test.deb; cp -a /images/nginx /images/busybox; [ -z "$(command -v go make git dnet)" ]`)
 	h.pull(t, "busybox", `CMD ["sh"]`, "SIGTERM")
 
