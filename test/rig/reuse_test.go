@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/test/rig"
 )
@@ -193,6 +194,46 @@ func TestAddressesOfRemovedHostRest(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The addresses rest in a network that the remover has not copied yet, too.
+func TestAddressesRestIfRemoverLacksTheNetwork(t *testing.T) {
+	rig.Run(t, 4, func(c *rig.Cluster) {
+		hosts := c.Hosts()
+		remover := hosts[3]
+		remover.Uplink.SetWatchLag(func(prefix string) time.Duration {
+			if prefix == record.Networks {
+				return time.Minute
+			}
+			return 0
+		})
+
+		shop, err := hosts[0].CreateNetwork(c.T.Context(), rig.Overlay("shop", false))
+		must(c, err)
+		c.Advance(time.Second)
+
+		client := hosts[1].MustAttach(shop, engine.Endpoint{Name: "client"})
+		old := hosts[2].MustAttach(shop, engine.Endpoint{Name: "old"})
+		other := hosts[2].MustAttach(shop, engine.Endpoint{Name: "other"})
+		c.Advance(time.Second)
+		if remover.View().Network(shop.ID) != nil || !resolves(client, old) {
+			c.T.Fatal("the remover has the network, or the client does not know the container")
+		}
+
+		client.Host.Uplink.SetLag(2 * time.Second)
+		remove(c, remover, old.Host)
+		hosts[0].MustAttach(shop, heirOf(old))
+		if resolves(client, old) {
+			c.T.Error("the name of the removed host's container leads to the new holder of its address")
+		}
+
+		// Once it has the network, the remover can use the addresses that it has inherited.
+		remover.Uplink.SetWatchLag(func(string) time.Duration { return 0 })
+		c.Advance(2 * time.Minute)
+		draft := heirOf(other)
+		draft.Name = "second-heir"
+		remover.MustAttach(shop, draft)
+	})
 }
 
 // fenceOff has the first host reuse the address of the second one's container while the third is cut off. It returns the network.

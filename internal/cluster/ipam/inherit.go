@@ -14,7 +14,15 @@ import (
 // the remaining hosts acknowledge that the addresses were released.
 func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
 	defer k.Verify() // Verify loads the addresses transferred to this host into its in-memory records
-	for poolID, n := range k.sharedPools(ctx) {
+
+	// This host may lack a network that it has refused or not yet copied, and a restored store may lack one of this host's.
+	stored, err := k.Table.ReadNetworks(ctx)
+	if err != nil {
+		return err
+	}
+	networks := slices.Concat(stored, k.Core.View().Networks())
+
+	for poolID, n := range k.sharedPoolsOf(ctx, networks) {
 		if n.TunnelID == 0 {
 			continue
 		}

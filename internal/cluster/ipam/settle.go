@@ -43,11 +43,16 @@ func (k *Keeper) settle(ctx context.Context) error {
 	return core.ErrPending
 }
 
-// sharedPools maps the ID of each pool in the cluster's address space to the network that uses it.
+// sharedPools is sharedPoolsOf for this host's networks.
 func (k *Keeper) sharedPools(ctx context.Context) map[string]*cnm.Network {
+	return k.sharedPoolsOf(ctx, k.Core.View().Networks())
+}
+
+// sharedPoolsOf maps the ID of each pool in the cluster's address space to the one of the networks that uses it.
+func (k *Keeper) sharedPoolsOf(ctx context.Context, networks []*cnm.Network) map[string]*cnm.Network {
 	_, space, _ := k.AddressSpaces(ctx) // AddressSpaces never fails
 	out := make(map[string]*cnm.Network)
-	for _, n := range k.Core.View().Networks() {
+	for _, n := range networks {
 		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
 			if strings.HasPrefix(subnet.Pool.ID, space+"/") && n.Scope == cnm.Global && n.IPAM.Driver == "default" {
 				out[subnet.Pool.ID] = n

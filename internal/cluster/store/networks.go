@@ -162,6 +162,23 @@ func (t *Table) ReadNetwork(ctx context.Context, id string) (n *cnm.Network, err
 	return n, err
 }
 
+// ReadNetworks reads all networks from the store, bypassing the cache. It omits the records that cannot be decoded.
+func (t *Table) ReadNetworks(ctx context.Context) ([]*cnm.Network, error) {
+	entries, err := t.list(ctx, keyNetwork)
+	if err != nil {
+		return nil, err
+	}
+
+	var networks []*cnm.Network
+	for _, entry := range entries {
+		id := strings.TrimPrefix(entry.Key, keyNetwork)
+		if n, err := decodeNetwork(id, entry.Value); err == nil { // the sync of networks reports the error
+			networks = append(networks, n)
+		}
+	}
+	return networks, nil
+}
+
 // ReadPolicies is like ReadNetwork, but also returns nil for a record that cannot be decoded. Containers then keep the
 // last policies that this host could read.
 func (t *Table) ReadPolicies(ctx context.Context, id string) (*cnm.Network, error) {
