@@ -182,13 +182,23 @@ func TestForcedLeaveKeepsTheData(t *testing.T) {
 // If the data directory is mounted late, the daemon starts as a new host. It must refuse to join, because the join would
 // tell the operator to remove the real host.
 func TestMembershipThatIsMountedLateIsNotReplaced(t *testing.T) {
-	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
-		hosts := form(c)
-		h, path := hosts[1], string(directoryOf(hosts[1]))
-		h.Kill()
-		must(c, os.Rename(path, path+".unmounted"))
-		h.Start()
-		must(c, os.Rename(path+".unmounted", path))
-		wantRefusal(c, "mounted late", h.Join(c.T.Context(), hosts[0]))
-	})
+	for name, isDamaged := range map[string]bool{"whole": false, "damaged": true} {
+		t.Run(name, func(t *testing.T) {
+			rig.RunDaemons(t, 2, func(c *rig.Cluster) {
+				hosts := form(c)
+				h := hosts[1]
+				path := string(directoryOf(h))
+
+				h.Kill()
+				if isDamaged {
+					must(c, os.Truncate(clusterFile(h, "host.json"), 0))
+				}
+				must(c, os.Rename(path, path+".unmounted"))
+				h.Start()
+				must(c, os.Rename(path+".unmounted", path))
+
+				wantRefusal(c, "mounted late", h.Join(c.T.Context(), hosts[0]))
+			})
+		})
+	}
 }

@@ -90,8 +90,8 @@ func (m *Manager) checkOutside() error {
 		return cnm.E("", cnm.Exists, errors.New("this host is in a cluster already; to leave it, run: dnet cluster leave"))
 	}
 
-	// A membership that was damaged when the daemon started counts as a cluster above; see holdDamaged.
-	if _, err := m.dir.Load(); err == nil {
+	// A membership that was there when the daemon started counts as a cluster above, even if it is damaged.
+	if _, err := m.dir.Load(); !errors.Is(err, cnm.NotFound) {
 		return cnm.E("", cnm.Exists, errors.New("this host's data directory has a cluster membership that was not there when the daemon started, as when it is mounted late; restart the daemon"))
 	}
 	return nil
