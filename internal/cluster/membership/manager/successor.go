@@ -46,20 +46,27 @@ func (m *Manager) claimAddress(ctx context.Context) error {
 	return nil
 }
 
-// removeHost removes a host whose address another machine has taken, and takes over its services.
+// removeHost forcibly removes a host whose address another machine has taken.
 func (c *clusterClient) removeHost(ctx context.Context, id string) error {
-	if _, err := c.table(); err != nil {
+	if _, err := c.table(); err != nil { // the engine is not open yet
 		return err
 	}
+
+	// RemoveHost gives the host's services to this host, which needs their networks for that.
 	cluster := c.engine().Cluster()
-	// This host needs the networks, to hold the freed addresses back until all hosts have acknowledged their release.
 	if err := cluster.Matched(ctx); err != nil {
 		return err
 	}
+
 	hosts, err := cluster.Hosts(ctx)
-	if i := slices.IndexFunc(hosts, func(h engine.ClusterHost) bool { return h.ID == id }); i >= 0 {
-		const force = true
-		return cluster.RemoveHost(ctx, hosts[i], force)
+	if err != nil {
+		return err
 	}
-	return err
+	i := slices.IndexFunc(hosts, func(h engine.ClusterHost) bool { return h.ID == id })
+	if i < 0 {
+		return nil // it has been removed already
+	}
+
+	const force = true
+	return cluster.RemoveHost(ctx, hosts[i], force)
 }
