@@ -1,6 +1,7 @@
 package rig_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -46,5 +47,27 @@ func TestOnlyMemberRetires(t *testing.T) {
 		}
 		wantHosts(c, second)
 		wantWorking(c, "after", second)
+	})
+}
+
+// A member that cannot set its etcd data aside stays in the cluster, and its log must not say otherwise.
+func TestFailedLeaveIsNotLoggedAsDone(t *testing.T) {
+	rig.RunDaemons(t, 1, func(c *rig.Cluster) {
+		h := form(c)[0]
+		obstacle := string(directoryOf(h)) + "-copies"
+		must(c, os.WriteFile(obstacle, nil, 0o600))
+
+		_, err := h.Membership().Leave(c.T.Context(), true)
+		wantRefusal(c, "aside", err)
+		if strings.Contains(c.Trace(), "left the cluster") {
+			c.T.Error("the log says that the host has left")
+		}
+
+		must(c, os.Remove(obstacle))
+		_, err = h.Membership().Leave(c.T.Context(), true)
+		must(c, err)
+		if !strings.Contains(c.Trace(), "left the cluster") {
+			c.T.Error("the log does not say that the host has left")
+		}
 	})
 }

@@ -96,8 +96,12 @@ func (m *Manager) leave(ctx context.Context, force bool, check func() error) (ou
 		return errors.Join(m.StopRelay(), m.dir.Remove())
 	})
 	out.Warning = strings.TrimSpace(shellcmd.Steps(takeoverAdvice, out.Warning))
+	if err != nil {
+		return out, cnm.Wrap(op, err)
+	}
+
 	m.Log.Info("left the cluster", "ended", out.Ended)
-	return out, cnm.Wrap(op, err)
+	return out, nil
 }
 
 // keepsData reports whether this host has etcd data, a copy or a standby backup.
