@@ -30,7 +30,7 @@ type Change struct {
 // Discards reports whether a change deletes or replaces the content of a file or link.
 func (c Change) Discards() bool { return c.Was.hasContent() && !c.Was.sameContent(c.Is) }
 
-// Deletes reports whether a file or link goes without a new version of it taking its place.
+// Deletes reports whether a file or link is removed, or is replaced by an entry of another kind.
 func (c Change) Deletes() bool { return c.Was.hasContent() && c.Was.Kind != c.Is.Kind }
 
 // Difference is the result of comparing a host's mount with the project's. Its lists have the paths on the host.

@@ -113,8 +113,8 @@ func (p *Placement) memberProblem(
 ) (Progress, string) {
 	isReady := member.State == httpapi.MemberReady
 
-	// A background worker never listens. A server has "ports" or "expose", or is not ready because other backends
-	// listen.
+	// A background worker never listens, so only a server must. A container is a server if it declares ports. It is
+	// also one if the daemon holds it unready for not listening, which the daemon does only if other backends listen.
 	definition := p.services[c.Service(p.project.Name)]
 	isServer := !isReady || len(definition.Ports)+len(definition.Expose) > 0
 
