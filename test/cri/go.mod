@@ -3,14 +3,14 @@ module github.com/docker/libnetwork/test/cri
 go 1.26.0
 
 require (
-	google.golang.org/grpc v1.85.0
-	k8s.io/cri-api v0.37.2
+	google.golang.org/grpc v1.86.0
+	k8s.io/cri-api v0.38.0
 )
 
 require (
-	golang.org/x/net v0.60.0 // indirect
-	golang.org/x/sys v0.48.0 // indirect
-	golang.org/x/text v0.42.0 // indirect
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
+	golang.org/x/net v0.63.0 // indirect
+	golang.org/x/sys v0.50.0 // indirect
+	golang.org/x/text v0.44.0 // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20261202194610-22e8acf14972 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
