@@ -83,10 +83,12 @@ func (h PolicyHistory) withChanges(changes map[string]int64, n *Network) PolicyH
 	h.Changed = maps.Collect(maps.All(h.Changed)) // unlike maps.Clone, this never returns nil
 	maps.Copy(h.Changed, changes)
 
+	// List the deleted policies, oldest deletion first.
 	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(h.Changed)), func(name string) bool {
 		return name == hostAccessEntry || n.Policy(name) != nil
 	})
 	slices.SortStableFunc(deleted, func(a, b string) int { return cmp.Compare(h.Changed[a], h.Changed[b]) })
+
 	excess := max(0, len(deleted)-maxDeletedPolicies)
 	for _, name := range deleted[:excess] {
 		h.Forgotten = max(h.Forgotten, h.Changed[name])
@@ -95,20 +97,24 @@ func (h PolicyHistory) withChanges(changes map[string]int64, n *Network) PolicyH
 	return h
 }
 
-// MergePolicies returns stored, the cluster store's record of a network, plus the policy changes that only own, this
-// host's record, has. lost describes those changes for the user. They exist only if the store has gone back to older
-// data. Without any, merged is stored itself.
+// MergePolicies combines two records of a network: this host's (own) and the cluster store's (stored). The store lacks
+// some of this host's policy changes only if it has gone back to older data, as after a restore.
+//
+// merged is a copy of stored with these changes applied again, and lost describes each change for the user. If the
+// store lacks no change, merged is stored itself.
 func MergePolicies(own, stored *Network) (merged *Network, lost []string) {
-	names := own.PolicyHistory.newerThan(stored.PolicyHistory)
-	if len(names) == 0 {
+	newerHere := own.PolicyHistory.newerThan(stored.PolicyHistory)
+	if len(newerHere) == 0 {
 		return stored, nil
 	}
 
 	// Drop the store's version of each policy that is newer here. The loop adds this host's, unless it was deleted.
 	merged = new(*stored)
-	merged.Policies = slices.DeleteFunc(slices.Clone(stored.Policies), func(p Policy) bool { return slices.Contains(names, p.Name) })
+	isOutdated := func(p Policy) bool { return slices.Contains(newerHere, p.Name) }
+	merged.Policies = slices.DeleteFunc(slices.Clone(stored.Policies), isOutdated)
+
 	changes := make(map[string]int64)
-	for _, name := range names {
+	for _, name := range newerHere {
 		changes[name] = own.PolicyHistory.Changed[name]
 		switch p := own.Policy(name); {
 		case name == hostAccessEntry && own.HostAccess != stored.HostAccess:

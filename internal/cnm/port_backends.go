@@ -10,8 +10,10 @@ type publisher struct {
 	// service is the service that a backend names explicitly, and ports are those that the endpoint declares.
 	service string
 	ports   []PortBinding
-	// fromCompose is true for a container of a Compose project, and created for a service that is not implicit.
-	fromCompose, created bool
+	// fromCompose is true for a container of a Compose project.
+	fromCompose bool
+	// userCreated is true for a service that a user has created, as opposed to an implied one (see Endpoint.Implied).
+	userCreated bool
 }
 
 // publisherOf looks up an endpoint on this host, then on the other hosts, and returns its port publishing settings. It
@@ -20,31 +22,36 @@ func publisherOf(v *View, networkID, id string) publisher {
 	if ep := v.Endpoint(id); ep != nil {
 		sb := v.Sandbox(ep.SandboxID)
 		fromCompose := sb != nil && sb.Runtime.Labels[labelComposeContainer] != ""
-		return publisher{service: ep.Service, ports: ep.IngressPorts, fromCompose: fromCompose, created: !ep.Implied}
+		return publisher{service: ep.Service, ports: ep.IngressPorts, fromCompose: fromCompose, userCreated: !ep.Implied}
 	}
 	if r := RemotesOf(v, networkID).Get(id); r != nil {
 		fromCompose := r.Labels[labelComposeContainer] != ""
-		return publisher{service: r.MemberOf, ports: r.Ports(), fromCompose: fromCompose, created: !r.Implied}
+		return publisher{service: r.MemberOf, ports: r.Ports(), fromCompose: fromCompose, userCreated: !r.Implied}
 	}
 	return publisher{}
 }
 
 // PortsByBackend returns the published ports of a service that lead to each of its backends, by endpoint ID.
 //
-// The service's own ports lead to all backends. A Compose container's ports lead only to the containers that declare
-// them, because another project on the network may use the same name. Any other container's ports also lead to the
-// containers that name the service explicitly and, unless the service is implicit, to those that have it as an alias.
+// A container is a backend because it names the service (Endpoint.Service), or has the service's name as an alias.
+// Where a port leads depends on who declares it:
+//
+//   - The service: to all backends.
+//   - A Compose container: only to the containers that declare the port, because another project on the network may use
+//     the same service name.
+//   - Any other container: to all backends that name the service. If a user has created the service, also to the
+//     backends by alias.
 func PortsByBackend(v *View, networkID string, service Named) map[string][]PortBinding {
 	backends := make(map[string]publisher)
 	var sharedPorts []PortBinding // declared by backends that name the service and are not from Compose
 	for _, b := range DirectoryOf(v, networkID).Backends(service) {
-		p := publisherOf(v, networkID, b.ID)
-		backends[b.ID] = p
-		if p.service != service.Names[0] || p.fromCompose {
+		backend := publisherOf(v, networkID, b.ID)
+		backends[b.ID] = backend
+		if backend.service != service.Names[0] || backend.fromCompose {
 			continue
 		}
 
-		for _, port := range p.ports {
+		for _, port := range backend.ports {
 			if !slices.Contains(sharedPorts, port) {
 				sharedPorts = append(sharedPorts, port)
 			}
@@ -53,13 +60,13 @@ func PortsByBackend(v *View, networkID string, service Named) map[string][]PortB
 
 	ofService := publisherOf(v, networkID, service.ID)
 	out := make(map[string][]PortBinding, len(backends))
-	for id, p := range backends {
+	for id, backend := range backends {
 		ports := slices.Clone(ofService.ports)
-		namesService := p.service == service.Names[0]
-		if namesService && p.fromCompose {
-			ports = append(ports, p.ports...)
+		namesService := backend.service == service.Names[0]
+		if namesService && backend.fromCompose {
+			ports = append(ports, backend.ports...)
 		}
-		if namesService || ofService.created { // a backend that does not name the service has it as an alias
+		if namesService || ofService.userCreated {
 			ports = append(ports, sharedPorts...)
 		}
 		out[id] = ports

@@ -134,26 +134,34 @@ const LabelIgnored = "dnet.plugin.ignored"
 // PodmanSocket is where podman.socket listens.
 const PodmanSocket = "/run/podman/podman.sock"
 
-// NamespacePath returns the path of the container's network namespace, or "" if there is none that can be entered.
+// NamespacePath returns the path of the container's network namespace. The path comes from the first of these sources
+// that applies:
 //
-// For a Docker container (kind Handover), the path is known from the join on. The engine does not manage the links and
-// routes in that namespace, and before Docker 28 it does not exist until the container starts.
+//  1. Namespace.Path, if dnet configures the namespace itself (kinds Own, Bound and Given).
+//  2. The label LabelEngineNamespace, which a Docker container's sandbox (kind Handover) gets at the join. Before
+//     Docker 28, no namespace exists at that path until the container starts.
+//  3. Runtime.Namespace, which is set once Docker has reported the container's start.
+//
+// The result is "" if none applies: the sandbox uses the host's namespace, has no namespace, or is still waiting for
+// its runtime to name one.
 func (s *Sandbox) NamespacePath() string {
-	if s.Namespace.Entered() { // the engine enters and configures this namespace itself
+	if s.Namespace.Entered() {
 		return s.Namespace.Path
 	}
-	if path, _ := s.Labels[LabelEngineNamespace].(string); path != "" && s.Namespace.Kind == Handover {
-		return path
+
+	pathFromJoin, _ := s.Labels[LabelEngineNamespace].(string) // "" without the label
+	if s.Namespace.Kind == Handover && pathFromJoin != "" {
+		return pathFromJoin
 	}
-	return s.Runtime.Namespace // empty until the runtime has reported the container
+	return s.Runtime.Namespace
 }
 
 // IsConfigured reports whether a sandbox's interfaces on overlay networks have their addresses and routes. Docker
 // configures them after the join, so that is certain only once it has reported the container's start.
 func IsConfigured(sb *Sandbox) bool {
-	configuredByEngine := sb.Namespace.Entered()
+	configuredByDnet := sb.Namespace.Entered()
 	reportedByDocker := sb.Runtime.Namespace != ""
-	return configuredByEngine || reportedByDocker
+	return configuredByDnet || reportedByDocker
 }
 
 // RuntimeName returns the name that a container has in Docker or podman; empty if none is known.
