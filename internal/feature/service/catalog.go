@@ -195,10 +195,15 @@ func (c *catalog) backendsOf(vip netip.Addr) (out backendSet) {
 	return out
 }
 
-// with updates a network's catalog of services and backends, and then passes the catalog to the "do" callback. The
-// callback gets nil if the network has neither services nor former backends. If the update affects containers' VIP
+// updateCatalog brings a network's catalog up to date now, without waiting for a queued update.
+func (f *Feature) updateCatalog(networkID string) {
+	f.withCatalog(networkID, func(*catalog) {})
+}
+
+// withCatalog updates a network's catalog of services and backends, and then passes the catalog to the "do" callback.
+// The callback gets nil if the network has neither services nor former backends. If the update affects containers' VIP
 // rules, those rules are rewritten in the background.
-func (f *Feature) with(networkID string, do func(*catalog)) {
+func (f *Feature) withCatalog(networkID string, do func(*catalog)) {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()
 	f.mu.Lock()
@@ -206,14 +211,14 @@ func (f *Feature) with(networkID string, do func(*catalog)) {
 	delete(f.due, networkID)
 	f.mu.Unlock()
 	if due {
-		f.look(networkID)
+		f.applyRecords(networkID)
 		f.rewriteInherited(networkID)
 	}
 	do(f.catalogs[networkID])
 }
 
-// look brings a network's catalog up to date, and queues updates of the affected clients.
-func (f *Feature) look(networkID string) {
+// applyRecords makes a network's catalog match the current records, and queues updates of the affected clients.
+func (f *Feature) applyRecords(networkID string) {
 	v, c := f.Core.View(), f.catalogs[networkID]
 	if c == nil {
 		f.hasServices(networkID, true) // set this before the check below, so that no concurrent endpoint change is ignored

@@ -116,25 +116,28 @@ func (f *Feature) awaitChecks() {
 	}
 }
 
-// runCheck checks a backend until ctx is done. It calls tried after each check.
-func (f *Feature) runCheck(ctx context.Context, endpointID, service, check string, tried func()) {
-	defer tried() // nobody must keep waiting for a first check that never happens
-	failing := backoff.Backoff{First: firstPause, Max: checkTimeout, Factor: 1.5}
+// runCheck checks a backend until ctx is done. It calls signalAttempt after each attempt, and when it returns.
+func (f *Feature) runCheck(ctx context.Context, endpointID, service, check string, signalAttempt func()) {
+	defer signalAttempt() // nobody must keep waiting for a first check that never happens
+	failurePause := backoff.Backoff{First: firstPause, Max: checkTimeout, Factor: 1.5}
+
 	for {
 		v := f.Core.View()
 		ep := v.Endpoint(endpointID)
 		if ep == nil {
 			return
 		}
+
 		pause := readyPause
 		if sb := v.Sandbox(ep.SandboxID); sb == nil || !cnm.IsConfigured(sb) {
 			pause = firstPause // the runtime has not reported the container's start yet
-		} else if f.checkOnce(ctx, ep, sb, service, check) {
-			failing.Reset()
+		} else if passed := f.checkOnce(ctx, ep, sb, service, check); passed {
+			failurePause.Reset()
 		} else {
-			pause = failing.Next()
+			pause = failurePause.Next()
 		}
-		tried()
+
+		signalAttempt()
 		if backoff.Sleep(ctx, pause) != nil {
 			return
 		}

@@ -56,7 +56,7 @@ func (f *Feature) AwaitClients(ctx context.Context, networkID string) (err error
 	ctx, cancel := context.WithTimeout(ctx, clientTime)
 	defer cancel()
 	var sandboxes []string
-	f.with(networkID, func(c *catalog) { // by now, the updates of the sandboxes' rules are queued
+	f.withCatalog(networkID, func(c *catalog) { // by now, the updates of the sandboxes' rules are queued
 		if c != nil {
 			sandboxes = sandboxesIn(f.Core.View(), networkID)
 		}
@@ -85,7 +85,7 @@ func (f *Feature) writeVIPsLimited(ctx context.Context, sandboxID string) error 
 // place. It then ends the sandbox's connections to former backends.
 func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	var sb *cnm.Sandbox
-	var departed sys.Departed // the former backends; f.client fills it in
+	var departed sys.Departed // the former backends, which f.client moves here from the sandbox's state
 	err := f.Core.Keep(ctx, core.Scope{Kind: kindClient, ID: sandboxID}, func(v *cnm.View) (core.Kept, error) {
 		if sb = v.Sandbox(sandboxID); sb != nil && yieldsNamespace(v, sb) {
 			return core.Kept{}, nil
@@ -99,6 +99,7 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 		if c == nil { // there are no rules to install or remove
 			return core.Kept{}, nil
 		}
+
 		want, err := f.describe(ctx, sb, endpoints, c)
 		departed.Reset = f.exceptServing(endpoints, departed.Reset)
 		return core.InSandbox(sb, want), err
@@ -106,13 +107,14 @@ func (f *Feature) writeVIPs(ctx context.Context, sandboxID string) error {
 	if err == nil && !departed.IsZero() {
 		err = f.Container.Forget(ctx, sb.NamespacePath(), departed) // resets connections and deletes conntrack entries
 	}
+
 	if err == nil || sb == nil || errors.Is(err, cnm.NotFound) || f.Core.Ended(ctx, sandboxID) {
 		return nil // success, or the container has just exited
 	}
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if c := f.clients[sandboxID]; c != nil { // keep the addresses for the next attempt
+	if c := f.clients[sandboxID]; c != nil { // give the former backends back, for the next attempt
 		c.departed.Add(departed)
 	}
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)

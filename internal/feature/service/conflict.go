@@ -50,7 +50,7 @@ func sharedVIP(v *cnm.View, service *cnm.Endpoint) netip.Addr {
 	return netip.Addr{}
 }
 
-// recreate deletes an implicit service and creates it again, which allocates a new VIP.
+// recreate deletes an implied service and creates it again, which allocates a new VIP.
 func (f *Feature) recreate(ctx context.Context, n *cnm.Network, service *cnm.Endpoint, vip netip.Addr) error {
 	if !f.canSettle(n) { // the cluster has no quorum
 		return core.ErrPending

@@ -121,7 +121,7 @@ func (f *Feature) quietTime(networkID string) time.Duration {
 
 // clientsCurrent reports whether all of this host's containers have the current VIP rules of a network.
 func (f *Feature) clientsCurrent(networkID string) (all bool) {
-	f.with(networkID, func(c *catalog) {
+	f.withCatalog(networkID, func(c *catalog) {
 		all = c == nil || !slices.ContainsFunc(sandboxesIn(f.Core.View(), networkID), func(id string) bool { return f.Core.Queue.Busy(kindClient, id) })
 	})
 	return all

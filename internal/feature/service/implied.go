@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// canSettle reports whether the daemon may currently create and delete a network's implicit services, which exist only
+// canSettle reports whether the daemon may currently create and delete a network's implied services, which exist only
 // while they have backends. It returns false for a cluster network without quorum. A service therefore keeps its VIP if
 // its last backend restarts while there is no quorum.
 func (f *Feature) canSettle(n *cnm.Network) bool {
@@ -29,20 +29,23 @@ func (f *Feature) createImplied(ctx context.Context, networkID, name string) err
 	return f.Core.CreateEndpoint(ctx, service)
 }
 
-// reconcileImplied creates the named service automatically if it has backends but does not exist, and deletes an
-// automatically created service once it has no backends and keeps no published port for them.
+// reconcileImplied creates the named service as an implied service if it has backends but does not exist. It deletes an
+// implied service of this host that has no backends left, and claims no published port.
 func (f *Feature) reconcileImplied(ctx context.Context, networkID, name string) error {
 	if n := f.Core.View().Network(networkID); n != nil && !f.canSettle(n) {
 		return core.ErrPending
 	}
+
 	f.settling.Lock()
 	defer f.settling.Unlock()
 
-	f.with(networkID, func(*catalog) {}) // update the catalog, so that it sees a backend leave before its service
+	f.updateCatalog(networkID) // the catalog must see a backend leave before it sees the service deleted
+
 	v := f.Core.View()
 	d := cnm.DirectoryOf(v, networkID)
 	exists := d.IsService(name)
 	hasBackends := d.HasBackends(name)
+
 	var localService *cnm.Endpoint // the service, if this host manages it
 	for candidate := range d.ServicesCalled(name) {
 		if candidate.Host == "" && slices.Contains(candidate.Names, name) {
@@ -69,18 +72,20 @@ func (f *Feature) reconcileImplied(ctx context.Context, networkID, name string) 
 	return cnm.Wrap(fmt.Sprintf("service %q", name), err)
 }
 
-// DeleteUnused deletes an automatically created service if it has lost its last backend. That happens by itself, but only
-// after others can see that the backend is gone.
+// DeleteUnused deletes an implied service at once if it has lost its last backend. Follow does so too, but only after
+// the backend's removal has become visible, so a caller may still find the unused service.
 func (f *Feature) DeleteUnused(ctx context.Context, service *cnm.Endpoint) error {
 	return f.reconcileImplied(ctx, service.NetworkID, service.Name)
 }
 
-// settleAll creates the missing services for this host's backends in a network, and deletes this host's automatically
-// created services that have no backends left. It also resolves VIP conflicts.
+// settleAll creates the missing services for this host's backends in a network, and deletes this host's implied
+// services that have no backends left. It also resolves VIP conflicts. It continues after an error, and returns them
+// all.
 func (f *Feature) settleAll(ctx context.Context, networkID string) error {
 	err := f.resolveConflicts(ctx, networkID)
 
-	v, serviceNames := f.Core.View(), make(map[string]bool)
+	v := f.Core.View()
+	serviceNames := make(map[string]bool)
 	for _, ep := range v.EndpointsOf(networkID) {
 		switch {
 		case ep.Implied:

@@ -25,8 +25,8 @@ func (f *Feature) followTranslations(v *cnm.View, c *cnm.Change) {
 
 	for _, id := range ids {
 		c.AfterUnlock(func(ctx context.Context) {
-			if f.writeTranslations(ctx, id) != nil {
-				f.Core.Queue.Add(kindListeners, id)
+			if err := f.writeTranslations(ctx, id); err != nil {
+				f.Core.Queue.Add(kindListeners, id) // retry in the background
 			}
 		})
 	}

@@ -15,7 +15,7 @@ func (f *Feature) Load(v *cnm.View) {
 		unknown := f.Watching && n.Scope == cnm.Global && !n.Dynamic && v.Elsewhere(n.ID) == nil
 		if unknown || anyService(v, n.ID) {
 			f.inherited[n.ID] = true
-			f.changed(n.ID)
+			f.queueCatalogAndImplied(n.ID)
 		}
 	}
 }
@@ -42,8 +42,8 @@ func (f *Feature) catalogLastView() {
 	v := f.Core.View()
 	for _, n := range v.Networks() {
 		if v.Elsewhere(n.ID) != nil {
-			f.changed(n.ID)
-			f.with(n.ID, func(*catalog) {})
+			f.queueCatalogAndImplied(n.ID)
+			f.updateCatalog(n.ID)
 		}
 	}
 }

@@ -74,7 +74,11 @@ func New(options Options) *Feature {
 		due: make(map[string]bool), networks: make(map[string]bool), clients: make(map[string]*client),
 		checks: make(map[string]map[string]runningCheck), inherited: make(map[string]bool),
 	}
-	f.Core.Queue.Handle(kindCatalog, func(_ context.Context, id string) error { f.with(id, func(*catalog) {}); return nil })
+
+	f.Core.Queue.Handle(kindCatalog, func(_ context.Context, networkID string) error {
+		f.updateCatalog(networkID)
+		return nil
+	})
 	f.Core.Queue.Handle(kindImplied, f.settleAll)
 	f.Core.Queue.Handle(kindClient, f.writeVIPsLimited)
 	f.Core.Queue.Handle(kindListeners, f.writeTranslations)
@@ -152,21 +156,22 @@ func isService(v *cnm.View, networkID, name string) bool {
 // writeVIPs, because a container can block nftables updates in its own namespace.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow updates VIP rules, health checks, drains and automatically created services to match a committed change.
+// Follow updates VIP rules, health checks, drains and implied services to match a committed change.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	f.followTranslations(v, c)
+
 	for _, p := range c.Elsewhere { // other hosts' endpoints
-		id := cmp.Or(p.Is, p.Was).NetworkID
+		networkID := cmp.Or(p.Is, p.Was).NetworkID
 		hostsChanged := c.Cluster != nil
-		if hostsChanged || f.concerns(id, p) {
-			f.changed(id)
+		if hostsChanged || f.affectsServices(networkID, p) {
+			f.queueCatalogAndImplied(networkID)
 		}
 	}
 
 	// Local backends whose readiness may have changed, although their records have not.
 	for _, ep := range c.Backends() {
 		f.syncChecks(ep.ID)
-		f.note(ep)
+		f.queueCatalogUpdate(ep)
 	}
 
 	stale := f.followSandboxes(c) // sandboxes whose VIPs must be written before the operation returns
@@ -178,13 +183,16 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		if cnm.Joins(p) {
 			stale[p.Is.SandboxID] = true
 		}
+
 		f.followServices(c, p)
 		f.followDrain(p.Was, p.Is)
 		f.followStopping(p.Was, p.Is)
 		if cnm.ChangesMembership(p) {
 			// A backend was enabled, disabled or drained, or is stopping. Return only once the local VIP rules show
 			// that.
-			c.AfterUnlock(func(ctx context.Context) { _ = f.AwaitClients(ctx, p.Is.NetworkID) }) // the queue reports and retries a failure
+			c.AfterUnlock(func(ctx context.Context) {
+				_ = f.AwaitClients(ctx, p.Is.NetworkID) // the queue reports and retries a failure
+			})
 		}
 	}
 
@@ -197,35 +205,49 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// followServices updates the service index and the automatically created services for a changed endpoint.
+// followServices updates the network's catalog and its implied services for a changed endpoint. An implied service is
+// one that the daemon creates with its first backend, and deletes with its last.
 func (f *Feature) followServices(c *cnm.Change, p cnm.Pair[cnm.Endpoint]) {
-	for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
-		if ep == nil || p.Was == p.Is { // equal pointers mean a repair, which changes no record
-			continue
-		}
-		if ep.Service != "" {
-			c.AfterUnlock(func(ctx context.Context) {
-				if f.reconcileImplied(ctx, ep.NetworkID, ep.Service) != nil {
-					f.Core.Queue.Add(kindImplied, ep.NetworkID)
-				}
-			})
-		}
-		f.note(ep)
+	recordChanged := p.Was != p.Is // a repair passes the same record twice
+	if recordChanged {
+		f.followMembership(c, p.Was)
+		f.followMembership(c, p.Is)
 	}
 
-	// A service that is created or deleted only locally has moved between hosts, with the same ID.
-	createdOrDeleted := p.Is == nil || p.Was == nil
-	if ep := cmp.Or(p.Is, p.Was); c.LocalOnly && ep.Balanced && createdOrDeleted {
-		f.changed(ep.NetworkID)
+	// If only this host creates or deletes a service's record, the service has moved to or from another host.
+	ep := cmp.Or(p.Is, p.Was)
+	createdOrDeleted := p.Was == nil || p.Is == nil
+	serviceMoved := c.LocalOnly && ep.Balanced && createdOrDeleted
+	if serviceMoved {
+		f.queueCatalogAndImplied(ep.NetworkID)
 	}
 
-	// An automatically created service outlives its backends while it claims a port. That claim may have just ended.
+	// An implied service outlives its backends while it claims a port. That claim may have just ended.
 	if p.Was != nil && p.Was.Implied && len(p.Was.PortClaims) > 0 {
 		f.Core.Queue.Add(kindImplied, p.Was.NetworkID)
 	}
 }
 
-// followSandboxes forgets deleted sandboxes, and returns the IDs of those whose namespace has changed.
+// followMembership handles the old or the new record of a changed endpoint, and ignores nil. If the record names a
+// service, that service is created or deleted as needed once the change has released its locks. The catalog is updated
+// in the background.
+func (f *Feature) followMembership(c *cnm.Change, ep *cnm.Endpoint) {
+	if ep == nil {
+		return
+	}
+
+	if ep.Service != "" {
+		c.AfterUnlock(func(ctx context.Context) {
+			if err := f.reconcileImplied(ctx, ep.NetworkID, ep.Service); err != nil {
+				f.Core.Queue.Add(kindImplied, ep.NetworkID) // retry in the background
+			}
+		})
+	}
+	f.queueCatalogUpdate(ep)
+}
+
+// followSandboxes forgets deleted sandboxes. It returns the IDs of the sandboxes that need their VIP rules written,
+// because their namespace has changed or has just been configured.
 func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
 	stale := make(map[string]bool)
 	for _, p := range c.Sandboxes {
@@ -243,8 +265,8 @@ func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
 	return stale
 }
 
-// concerns reports whether a change of other hosts' endpoints can affect a service.
-func (f *Feature) concerns(networkID string, p cnm.Pair[cnm.RemoteEndpoints]) bool {
+// affectsServices reports whether a change of other hosts' endpoints can affect a service.
+func (f *Feature) affectsServices(networkID string, p cnm.Pair[cnm.RemoteEndpoints]) bool {
 	f.mu.Lock()
 	has := f.networks[networkID]
 	f.mu.Unlock()
@@ -257,8 +279,8 @@ func (f *Feature) concerns(networkID string, p cnm.Pair[cnm.RemoteEndpoints]) bo
 	return cnm.HostsChanged(p)
 }
 
-// note queues an update of the network's catalog for a changed endpoint, if the network has services.
-func (f *Feature) note(ep *cnm.Endpoint) {
+// queueCatalogUpdate queues an update of the catalog of a changed endpoint's network, if that network has services.
+func (f *Feature) queueCatalogUpdate(ep *cnm.Endpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if ep.Balanced || f.networks[ep.NetworkID] {
@@ -267,8 +289,8 @@ func (f *Feature) note(ep *cnm.Endpoint) {
 	}
 }
 
-// changed queues an update of a network's catalog, and of its automatically created services.
-func (f *Feature) changed(networkID string) {
+// queueCatalogAndImplied queues an update of a network's catalog, and of its implied services.
+func (f *Feature) queueCatalogAndImplied(networkID string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.due[networkID] = true

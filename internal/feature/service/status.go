@@ -59,7 +59,7 @@ func (s Status) Connections() (n int) {
 // Services returns a network's services on all hosts, sorted by name. If id is not empty, it returns only the service
 // with that ID.
 func (f *Feature) Services(ctx context.Context, networkID, id string) (out []Status) {
-	f.with(networkID, func(c *catalog) {
+	f.withCatalog(networkID, func(c *catalog) {
 		if c == nil {
 			return
 		}

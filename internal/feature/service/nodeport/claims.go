@@ -273,8 +273,8 @@ func (f *Feature) Conflicts() []Conflict {
 	return slices.Clone(f.conflicts)
 }
 
-// noteOutcome stores the outcome of a refresh, logs new conflicts, and queues the update of this host's claims.
-func (f *Feature) noteOutcome(outcome *contest) {
+// recordOutcome stores the outcome of a refresh, logs new conflicts, and queues the update of this host's claims.
+func (f *Feature) recordOutcome(outcome *contest) {
 	conflicts := outcome.conflicts()
 	f.mu.Lock()
 	before := f.conflicts

@@ -23,24 +23,24 @@ type inherited struct {
 	table netstate.Ingress
 }
 
-// Load notes the forwarding table that the stored records call for. Call it before a repair or a health check changes them.
+// Load works out which forwarding table the previous daemon process has left in the kernel, and keeps it in
+// f.inherited. It plans the table from the stored records, so call it before a repair or a health check changes them.
 func (f *Feature) Load() {
 	v := f.Core.View()
 	if v.Cluster() == nil {
 		return
 	}
 
-	// Mark all networks as changed, so that look reads their services.
 	for _, n := range v.Networks() {
-		f.changed(n.ID)
+		f.queueReread(n.ID)
 	}
-	all, _ := f.look()
+	all, _ := f.rereadServices()             // use the services that are known so far
 	ports, _ := assignPorts(newContest(all)) // refresh reports the error
 	f.inherited = &inherited{start: time.Now(), table: f.plan(v, ports, f.currentTunnels())}
 }
 
-// endInheritance gives up the inherited table once the daemon has caught up. Call it before look: if the store answered in between,
-// the services of the older view would replace the table.
+// endInheritance gives up the inherited table once the daemon has caught up. Call it before rereadServices: if the
+// store answered in between, the services of the older view would replace the table.
 func (f *Feature) endInheritance() {
 	v := f.Core.View()
 	if f.inherited == nil || !viewKnown(v) || (!v.Cluster().Live && time.Since(f.inherited.start) < storeTime) {
@@ -48,7 +48,7 @@ func (f *Feature) endInheritance() {
 	}
 	f.inherited = nil
 	for _, n := range v.Networks() { // Core.Learn updates the view before it calls Follow
-		f.changed(n.ID)
+		f.queueReread(n.ID)
 	}
 }
 

@@ -83,8 +83,14 @@ const Kind = "the published ports of services"
 
 // New returns a Feature, and registers the Feature's background refresh with the work queue of options.Core.
 func New(options Options) *Feature {
-	f := &Feature{Options: options, due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*heldPort)}
-	f.refreshed = make(chan struct{}, 1)
+	f := &Feature{
+		Options:   options,
+		due:       make(map[string]bool),
+		services:  make(map[string][]service),
+		held:      make(map[portKey]*heldPort),
+		refreshed: make(chan struct{}, 1),
+	}
+
 	f.Core.Queue.Handle(Kind, func(ctx context.Context, _ string) error { return f.refresh(ctx) })
 	f.Core.Queue.Handle(kindClaims, f.updateClaims)
 	return f
@@ -124,15 +130,15 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Elsewhere {
 		if id := cmp.Or(p.Is, p.Was).NetworkID; f.affected(id, p) {
-			f.changed(id)
+			f.queueReread(id)
 		}
 	}
 	for _, p := range c.RoutingMeshes {
-		f.changed(p.Is.NetworkID)
+		f.queueReread(p.Is.NetworkID)
 	}
 	for _, ep := range c.Backends() {
 		if f.publishes(ep.NetworkID) {
-			f.changed(ep.NetworkID)
+			f.queueReread(ep.NetworkID)
 		}
 	}
 	if c.Cluster != nil {
@@ -148,7 +154,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
 			if ep != nil && p.Was != p.Is && f.concerns(ep) {
-				f.changed(ep.NetworkID)
+				f.queueReread(ep.NetworkID)
 			}
 		}
 	}
@@ -185,7 +191,7 @@ func (f *Feature) concerns(ep *cnm.Endpoint) bool {
 func (f *Feature) followNetworks(c *cnm.Change) {
 	for _, p := range c.Networks {
 		if p.Is == nil && f.publishes(p.Was.ID) {
-			f.changed(p.Was.ID)
+			f.queueReread(p.Was.ID)
 		}
 		// The ingress tunnels are created with the first overlay network, and deleted with the last.
 		if (p.Was == nil || p.Is == nil) && needsTunnel(cmp.Or(p.Was, p.Is)) {
@@ -201,7 +207,7 @@ func (f *Feature) followBackends(v *cnm.View, c *cnm.Change) (found bool) {
 	for _, id := range c.SandboxIDs() {
 		for _, ep := range v.Members(id) {
 			if !c.Repair && len(ep.MemberOf()) > 0 && f.publishes(ep.NetworkID) {
-				f.changed(ep.NetworkID)
+				f.queueReread(ep.NetworkID)
 				found = true
 			}
 		}
@@ -334,8 +340,8 @@ func (f *Feature) HostPorts(protocol netstate.Protocol) (out []uint16) {
 	return slices.Compact(out)
 }
 
-// changed queues a refresh that reads a network's services again.
-func (f *Feature) changed(networkID string) {
+// queueReread queues a refresh that reads a network's services again.
+func (f *Feature) queueReread(networkID string) {
 	f.mu.Lock()
 	f.due[networkID] = true
 	f.mu.Unlock()
@@ -355,7 +361,7 @@ func (f *Feature) Stop() {
 // refresh updates the ingress tunnels, port reservations and forwarding table from the current services and hosts.
 func (f *Feature) refresh(ctx context.Context) error {
 	f.endInheritance() // stops preserving an earlier process's table, if the daemon has caught up
-	services, complete := f.look()
+	services, complete := f.rereadServices()
 	if len(services) == 0 && !f.open && !complete {
 		return nil // keep an earlier process's ports until other hosts' services are known
 	}
@@ -373,7 +379,8 @@ func (f *Feature) refresh(ctx context.Context) error {
 	before := f.published
 	f.published = ports
 	f.mu.Unlock()
-	f.noteOutcome(outcome)
+
+	f.recordOutcome(outcome)
 	f.signalRefresh()
 	if keepOldTable {
 		return core.ErrPending // an earlier process's table must stay for now; the queue retries
@@ -389,7 +396,7 @@ func (f *Feature) refresh(ctx context.Context) error {
 		problems = errors.Join(err, problems)
 	}
 
-	err = f.Core.Keep(ctx, core.Scope{Kind: Kind}, func(v *cnm.View) (core.Kept, error) {
+	writeErr := f.Core.Keep(ctx, core.Scope{Kind: Kind}, func(v *cnm.View) (core.Kept, error) {
 		table := f.plan(v, ports, tunnels)
 		table.Disconnected = disconnected(v, before, ports)
 		return core.OnHost(table), nil
@@ -397,19 +404,22 @@ func (f *Feature) refresh(ctx context.Context) error {
 
 	// Remove the routes that only the old table used.
 	problems = errors.Join(problems, f.commitTunnels(ctx, tunnels))
-	if err != nil && len(ports) == 0 && !f.open { // ignore the error if no port is published; the kernel may lack nftables
-		f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
+
+	// Ignore a failed write if no port is or was published; the kernel may lack nftables.
+	if writeErr != nil && len(ports) == 0 && !f.open {
+		f.Log.Debug("close the ports of services that ended while no process ran", "error", writeErr)
 		return problems
 	}
-	f.open = len(ports) > 0 || err != nil // after a failed write, the old ports may still be forwarded
-	return errors.Join(problems, err)
+	f.open = len(ports) > 0 || writeErr != nil // after a failed write, the old ports may still be forwarded
+	return errors.Join(problems, writeErr)
 }
 
-// look rereads the services of the changed networks, and returns all services in an order that is the same on every
-// host. complete is false while any network's remote endpoints are unknown.
-func (f *Feature) look() (all []service, complete bool) {
+// rereadServices updates f.services for the networks that queueReread has marked. It returns all services, in an order
+// that is the same on every host. complete is false while any network's remote endpoints are unknown.
+func (f *Feature) rereadServices() (all []service, complete bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	v := f.Core.View()
 	for id := range f.due {
 		n := v.Network(id)
@@ -423,6 +433,7 @@ func (f *Feature) look() (all []service, complete bool) {
 			delete(f.due, id)
 		}
 	}
+
 	for _, services := range f.services {
 		all = append(all, services...)
 	}

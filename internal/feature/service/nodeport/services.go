@@ -159,11 +159,16 @@ func (f *Feature) readServices(v *cnm.View, n *cnm.Network) (out []service, know
 	remotes := cnm.RemotesOf(v, n.ID)
 	for i := range out {
 		s := &out[i]
-		entry := cnm.Named{Names: []string{s.name}} // a backend may publish a port before its service exists
+
+		// Use the directory's entry only if s.name is its main name, not an alias. There may be no entry yet, because a
+		// backend can publish a port before its service exists.
+		entry := cnm.Named{Names: []string{s.name}}
 		if found := directory.Service(s.name); found.Names[0] == s.name {
-			entry = found // but not a service that has s.name only as an alias
+			entry = found
 		}
-		s.names, s.hosts, s.affinity = entry.Names, entry.IngressHosts, entry.Affinity
+		s.names = entry.Names
+		s.hosts = entry.IngressHosts
+		s.affinity = entry.Affinity
 		s.portsOf = cnm.PortsByBackend(v, n.ID, entry)
 
 		for _, backend := range directory.Backends(entry) {
@@ -234,12 +239,20 @@ func assignPorts(c *contest) (out map[portKey]publication, duplicateErr error) {
 			if s.network.Ingress { // tasks of a swarm translate the port themselves
 				p.Port = p.HostPort
 			}
-			switch existing, taken := out[key]; {
-			case c.holders[key] != s: // the service has not won this port
-			case !taken:
-				out[key] = publication{service: s.narrowToPort(key), port: p.Port, count: p.Count(), addresses: s.addressesOf(p), relayed: s.relays(p)}
-			case existing.port != p.Port:
-				duplicateErr = errors.Join(duplicateErr, fmt.Errorf("service %q forwards port %d to port %d of its backends, and not also to %d", s, p.HostPort, existing.port, p.Port))
+			if c.holders[key] != s { // the service has not won this port
+				continue
+			}
+
+			existing, assigned := out[key]
+			if !assigned {
+				out[key] = publication{
+					service: s.narrowToPort(key), port: p.Port, count: p.Count(),
+					addresses: s.addressesOf(p), relayed: s.relays(p),
+				}
+			} else if existing.port != p.Port {
+				err := fmt.Errorf("service %q forwards port %d to port %d of its backends, and not also to %d",
+					s, p.HostPort, existing.port, p.Port)
+				duplicateErr = errors.Join(duplicateErr, err)
 			}
 		}
 	}

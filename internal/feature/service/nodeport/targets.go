@@ -8,15 +8,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// WatchTargets calls a function with the service ports that lead to each of this host's containers, by sandbox ID,
+// WatchTargets calls onChange with the service ports that lead to each of this host's containers, by sandbox ID,
 // whenever they may have changed. It returns when ctx is done. There can be only one watcher at a time.
-func (f *Feature) WatchTargets(ctx context.Context, changed func(map[string][]cnm.PortBinding)) {
+func (f *Feature) WatchTargets(ctx context.Context, onChange func(map[string][]cnm.PortBinding)) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-f.refreshed:
-			changed(f.portsBySandbox())
+			onChange(f.portsBySandbox())
 		}
 	}
 }
