@@ -64,10 +64,10 @@ func (f *Feature) runsAhead(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) b
 	return alive && err == nil
 }
 
-// steered returns the DNS state of each Docker container whose DNS redirect rule the change may affect. That firewall
-// rule sends the container's queries to our DNS server instead of Docker's. Containers without such a redirect are
-// omitted.
-func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
+// affectedRedirects returns the DNS state of each Docker container whose DNS redirect rule the change may affect. That
+// firewall rule sends the container's queries to our DNS server instead of Docker's. Containers without such a redirect
+// are omitted.
+func (f *Feature) affectedRedirects(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
 	ids := c.SandboxIDs()
 	for _, p := range c.Networks {
 		if p.Was != nil && p.Is != nil && (p.Was.HasEgress() || p.Is.HasEgress()) {
@@ -92,15 +92,15 @@ func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
 // If a rule cannot be written for a container with an egress policy, the change fails, because the container could
 // bypass the policy through Docker's DNS server. Repairs and changes from other hosts never fail for this reason.
 func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cnm.Change) {
-	boxes := f.steered(after, c)
+	boxes := f.affectedRedirects(after, c)
 	if len(boxes) == 0 {
 		return
 	}
 	u.Push("restore the DNS redirects", func(ctx context.Context) error {
-		return steerAll(ctx, boxes, func() *cnm.View { return before })
+		return writeRedirects(ctx, boxes, func() *cnm.View { return before })
 	})
 	c.BeforePublish(func(ctx context.Context) error {
-		err := steerAll(ctx, boxes, func() *cnm.View { return after })
+		err := writeRedirects(ctx, boxes, func() *cnm.View { return after })
 		if !c.Repair && !c.LocalOnly {
 			return err
 		}
@@ -112,13 +112,15 @@ func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cn
 // reserveRedirects has already written the rules once, but a concurrent change to a policy or to a container's labels
 // may have made them stale.
 func (f *Feature) followRedirects(v *cnm.View, c *cnm.Change) {
-	if boxes := f.steered(v, c); len(boxes) > 0 {
-		c.AfterUnlock(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.Core.View) }) // writeRedirect logs its errors
+	if boxes := f.affectedRedirects(v, c); len(boxes) > 0 {
+		c.AfterUnlock(func(ctx context.Context) {
+			_ = writeRedirects(ctx, boxes, f.Core.View) // it logs its own errors
+		})
 	}
 }
 
-// steerAll writes the DNS redirect rules of several Docker containers in parallel, from the records that view returns.
-func steerAll(ctx context.Context, boxes []*sandboxDNS, view func() *cnm.View) error {
+// writeRedirects writes several Docker containers' DNS redirect rules in parallel, from the records that view returns.
+func writeRedirects(ctx context.Context, boxes []*sandboxDNS, view func() *cnm.View) error {
 	errs := make([]error, len(boxes))
 	parallel.Each(len(boxes), func(i int) { errs[i] = boxes[i].writeRedirect(ctx, view) })
 	return errors.Join(errs...)
@@ -129,6 +131,7 @@ func steerAll(ctx context.Context, boxes []*sandboxDNS, view func() *cnm.View) e
 func (b *sandboxDNS) writeRedirect(ctx context.Context, view func() *cnm.View) error {
 	sb := b.ahead.Load() // the Docker container's sandbox
 	mode := netstate.RedirectOff
+
 	// Keep writes the rules that the callback returns, and restores them if another program changes them.
 	err := b.f.Core.Keep(ctx, core.Scope{Kind: kindRedirect, ID: b.id}, func(*cnm.View) (core.Kept, error) {
 		v := view()
@@ -145,7 +148,9 @@ func (b *sandboxDNS) writeRedirect(ctx context.Context, view func() *cnm.View) e
 		redirect := *b.redirect.Load()
 		redirect.Mode = mode
 		b.exclusive.Store(mode == netstate.RedirectExclusive)
-		return core.Kept{Parts: []netstate.Part{{Owner: sb.Owner(), Namespace: sb.NamespacePath(), Tables: []netstate.Table{redirect}}}}, nil
+
+		part := netstate.Part{Owner: sb.Owner(), Namespace: sb.NamespacePath(), Tables: []netstate.Table{redirect}}
+		return core.Kept{Parts: []netstate.Part{part}}, nil
 	})
 	if err == nil {
 		return nil
@@ -154,6 +159,7 @@ func (b *sandboxDNS) writeRedirect(ctx context.Context, view func() *cnm.View) e
 	if alive, aliveErr := b.f.Host.Namespaces().Alive(ctx, sb.NamespacePath()); !alive && aliveErr == nil {
 		return nil // the container has exited
 	}
+
 	b.f.Log.Error("redirect the DNS queries of a container", "container", sb.ContainerID, "error", err)
 	if mode != netstate.RedirectExclusive {
 		return nil
@@ -161,10 +167,10 @@ func (b *sandboxDNS) writeRedirect(ctx context.Context, view func() *cnm.View) e
 	return cnm.Wrap("confine the DNS queries of container "+sb.ContainerID, err)
 }
 
-// behind configures our DNS server to use Docker's DNS server as its upstream. The path parameter is the container's
-// network namespace, in which Docker's server listens. Queries that an egress policy allows bypass Docker's server:
-// they go from the host's namespace directly to the external DNS servers.
-func (b *sandboxDNS) behind(path string, o *resolver.Options) {
+// forwardToDocker configures our DNS server to use Docker's DNS server as its upstream. The path parameter is the
+// container's network namespace, in which Docker's server listens. Queries that an egress policy allows bypass Docker's
+// server: they go from the host's namespace directly to the external DNS servers.
+func (b *sandboxDNS) forwardToDocker(path string, o *resolver.Options) {
 	docker := []resolver.Upstream{{
 		Address: netip.AddrPortFrom(resolverAddress(), dnsPort), Key: b.id,
 		Cache: dockerCache{box: b, namespace: path},

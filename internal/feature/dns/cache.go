@@ -26,7 +26,7 @@ type dockerCache struct {
 // name. Reports arrive slightly late, so names without a dot, which are nearly always container names, are never cached.
 func (c dockerCache) Epoch(name string) uint64 {
 	report := c.box.f.docker.Load()
-	if !report.covers(c.namespace) || !strings.Contains(name, ".") || resolver.Delegates(c.box.look(), name) {
+	if !report.covers(c.namespace) || !strings.Contains(name, ".") || resolver.Delegates(c.box.currentView(), name) {
 		return 0
 	}
 	return report.number

@@ -190,7 +190,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		f.commits.Add(1) // invalidates what the host-facing DNS server has cached
 	}
 	for _, id := range renamed(c) {
-		f.changed(id)
+		f.refreshNames(id)
 	}
 
 	for _, p := range c.Sandboxes {
@@ -198,6 +198,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			f.forget(p.Was.ID)
 			continue
 		}
+
 		f.mu.Lock()
 		if len(p.Is.ParentUpdates) > 0 { // the sandbox adds entries to other containers' hosts files
 			f.children[p.Is.ID] = true
@@ -213,7 +214,9 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		}
 		b := f.box(id)
 		b.updateScope(v)
-		if b.written.Swap(nil) == c { // this change has already written the sandbox's files
+
+		filesWrittenBy := b.written.Swap(nil)
+		if filesWrittenBy == c { // the sandbox's files already reflect this change
 			continue
 		}
 		b.due.Store(true) // its hosts file and resolv.conf must be rewritten

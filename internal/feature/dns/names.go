@@ -36,9 +36,9 @@ type dnsScope struct {
 	report  *dockerReport
 }
 
-// look returns the names that the sandbox can currently resolve. If nothing has changed, it costs one load per
-// network.
-func (b *sandboxDNS) look() *resolver.View {
+// currentView returns the names that the sandbox can currently resolve. If nothing has changed, it costs one load
+// per network.
+func (b *sandboxDNS) currentView() *resolver.View {
 	s := b.surroundings.Load()
 	if s == nil {
 		return nil
@@ -81,33 +81,33 @@ func (f *Feature) viewOf(s *dnsScope, report *dockerReport, delegate bool) *reso
 // updateScope updates the networks and aliases that the sandbox can resolve, from its endpoints in v.
 func (b *sandboxDNS) updateScope(v *cnm.View) {
 	sb := v.Sandbox(b.id)
-	s := &dnsScope{mode: redirectMode(v, b.id)}
+	scope := &dnsScope{mode: redirectMode(v, b.id)}
 	if isDockerSandbox(sb) {
-		s.namespace = sb.NamespacePath()
+		scope.namespace = sb.NamespacePath()
 	}
 
 	// If our DNS server forwards unknown names to Docker's DNS server, let Docker's server resolve the names in
 	// Docker's single-host networks.
-	forwardsToDocker := s.mode == netstate.RedirectAhead
+	forwardsToDocker := scope.mode == netstate.RedirectAhead
 
 	// Omit the ingress network. Unrelated services share that network, and only their published ports are reachable on it.
-	s.endpoints = slices.DeleteFunc(core.Listed(v, b.id), func(ep *cnm.Endpoint) bool {
+	scope.endpoints = slices.DeleteFunc(core.Listed(v, b.id), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
 		leftToDocker := forwardsToDocker && (ep.DisableResolution || ep.Labels[cnm.LabelLocalNames] != "")
 		return (n != nil && n.Ingress) || leftToDocker
 	})
 
-	for i, ep := range s.endpoints {
+	for i, ep := range scope.endpoints {
 		n := b.f.network(ep.NetworkID)
-		s.networks = append(s.networks, n)
+		scope.networks = append(scope.networks, n)
 		if !b.f.Silent { // a silent engine runs no DNS servers
-			b.f.current(n, s.outside) // build the names before the first query
+			b.f.current(n, scope.outside) // build the names before the first query
 		}
 		for aliasName, name := range ep.Aliases {
-			s.aliases = append(s.aliases, alias{aliasName, name, i})
+			scope.aliases = append(scope.aliases, alias{aliasName, name, i})
 		}
 	}
-	b.surroundings.Store(s)
+	b.surroundings.Store(scope)
 }
 
 // Resolution describes how a DNS name resolves in a sandbox.
@@ -171,7 +171,7 @@ func (f *Feature) Resolve(sandboxID, name string) Resolution {
 // Sees returns the names that a sandbox's DNS server can resolve, or nil if there is no such sandbox.
 func (f *Feature) Sees(sandboxID string) *resolver.View {
 	if b := f.known(sandboxID); b != nil {
-		return b.look()
+		return b.currentView()
 	}
 	return nil
 }

@@ -49,8 +49,8 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 	return n.tables.Load().inside
 }
 
-// changed updates the names of a network, if a DNS server may be asked for them.
-func (f *Feature) changed(networkID string) {
+// refreshNames updates the names of a network, if a DNS server may be asked for them.
+func (f *Feature) refreshNames(networkID string) {
 	if f.Outside.IsValid() && f.Core.View().Network(networkID) != nil {
 		f.network(networkID)
 	}

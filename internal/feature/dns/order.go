@@ -35,8 +35,14 @@ type dockerReport struct {
 // newDockerReport converts Docker's networks into the form that DNS lookups use. Each network's name table is built on
 // first use.
 func newDockerReport(networks cnm.DockerNetworks) *dockerReport {
-	r := &dockerReport{provisional: networks.Provisional, order: networks.Order, names: make(map[string]func() *resolver.Names), replaced: make(chan struct{})}
-	r.services = networks.Services
+	r := &dockerReport{
+		provisional: networks.Provisional,
+		order:       networks.Order,
+		services:    networks.Services,
+		names:       make(map[string]func() *resolver.Names),
+		replaced:    make(chan struct{}),
+	}
+
 	for network, members := range networks.Members {
 		r.names[network] = sync.OnceValue(func() *resolver.Names {
 			var records []resolver.Record
@@ -151,7 +157,7 @@ func (b *sandboxDNS) viewAfterDockerReport(namespace string, stopped <-chan stru
 		if b.f.docker.Load().covers(namespace) {
 			awaitRecords()
 		}
-		return b.look()
+		return b.currentView()
 	}
 }
 

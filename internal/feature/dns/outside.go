@@ -45,7 +45,9 @@ func (f *Feature) ServeOutside(ctx context.Context) {
 	read()
 	all := &hostView{f: f}
 	server := resolver.Serve(datagram.New(packets), streams, resolver.Options{
-		View: all.look, ViewOf: all.lookAs, Gate: f.Flows.GateAt, Upstreams: func() []resolver.Upstream { return *servers.Load() }, Forwarder: f.forwarder, Log: f.Log.With("address", address),
+		View: all.currentView, ViewOf: all.viewFor, Gate: f.Flows.GateAt,
+		Upstreams: func() []resolver.Upstream { return *servers.Load() },
+		Forwarder: f.forwarder, Log: f.Log.With("address", address),
 	})
 	f.Log.Info("serving DNS for container names", "address", address)
 	filewatch.Watch(ctx, hostResolvConf, read)
@@ -136,12 +138,12 @@ type moment struct {
 	clients map[netip.Addr]string
 }
 
-func (e *hostView) look() *resolver.View { return e.moment().box.look() }
+func (e *hostView) currentView() *resolver.View { return e.moment().box.currentView() }
 
-// lookAs returns the DNS names to serve to the Docker container with the given address. The container's own networks
-// are searched first, and services in those networks resolve to their VIPs. lookAs returns nil unless the client is a
+// viewFor returns the DNS names to serve to the Docker container with the given address. The container's own networks
+// are searched first, and services in those networks resolve to their VIPs. viewFor returns nil unless the client is a
 // Docker container that can use VIPs.
-func (e *hostView) lookAs(client netip.Addr) *resolver.View {
+func (e *hostView) viewFor(client netip.Addr) *resolver.View {
 	m := e.moment()
 	id, is := m.clients[client]
 	if !is {

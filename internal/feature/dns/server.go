@@ -62,6 +62,7 @@ func (b *sandboxDNS) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, s
 	if b.server.Load() != nil {
 		return nil
 	}
+
 	ctx = context.WithoutCancel(ctx)
 	done := make(chan struct{})
 
@@ -77,6 +78,7 @@ func (b *sandboxDNS) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, s
 			b.serve(sb, packets, streams)
 		}
 	}()
+
 	u.Push("stop the DNS server", func(context.Context) error {
 		<-done
 		b.end()
@@ -124,10 +126,13 @@ func (b *sandboxDNS) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.
 	if sb.Access.Kind != "" { // not a container, but a client's access to networks
 		upstreams = b.f.hostUpstreams
 	}
+
 	redirect := netstate.RedirectTo(netip.AddrPortFrom(resolverAddress(), dnsPort), packets.LocalAddr(), streams.Addr())
 	b.redirect.Store(&redirect)
+
 	options := resolver.Options{
-		View: b.look, Upstreams: upstreams, Forwarder: b.f.forwarder, Log: b.f.Log.With("container", sb.ContainerID),
+		View: b.currentView, Upstreams: upstreams, Forwarder: b.f.forwarder,
+		Log:  b.f.Log.With("container", sb.ContainerID),
 		Gate: b.gate, TrustedUpstreams: b.trustedServers, SplitDomains: b.splitDomains, SplitUpstreams: b.f.hostUpstreams,
 	}
 
@@ -137,7 +142,7 @@ func (b *sandboxDNS) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.
 		b.stopping.Store(&stopping)
 		options.View = b.viewAfterDockerReport(path, stopping)
 		options.Postponed = b.postponedNames
-		b.behind(path, &options) // makes Docker's DNS server the upstream
+		b.forwardToDocker(path, &options)
 	} else {
 		// The redirect rule was written together with the sockets. Hold restores it if another program changes it.
 		b.f.Core.Hold(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
@@ -206,6 +211,7 @@ func (f *Feature) Resume(ctx context.Context) {
 		if !f.wantsServer(ctx, v, sb) {
 			return
 		}
+
 		if isDockerSandbox(sb) {
 			b := f.box(sb.ID)
 			b.ahead.Store(sb)
@@ -213,6 +219,7 @@ func (f *Feature) Resume(ctx context.Context) {
 			_ = b.writeRedirect(ctx, f.Core.View) // it logs its own errors
 			return
 		}
+
 		// After a reboot the namespace is missing; the later repair handles that case.
 		if alive, err := core.Alive(ctx, f.Host.Namespaces(), sb.Namespace); err == nil && alive {
 			f.box(sb.ID).resume(ctx, v, sb)
@@ -240,16 +247,22 @@ func (b *sandboxDNS) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.Pack
 	if b.f.Sockets == nil {
 		return nil, nil
 	}
+
+	// A Docker container's sockets need no check, because Docker never reuses a namespace path.
 	packets, streams := b.f.Sockets.Take(sb.ID)
-	if packets == nil || isDockerSandbox(sb) { // a Docker container's sockets need no check, because Docker never reuses a namespace path
+	if packets == nil || isDockerSandbox(sb) {
 		return packets, streams
 	}
-	err := b.f.Host.Container().Resume(ctx, sb.Namespace.Path, netip.AddrPortFrom(resolverAddress(), dnsPort), packets, streams)
+
+	address := netip.AddrPortFrom(resolverAddress(), dnsPort)
+	err := b.f.Host.Container().Resume(ctx, sb.Namespace.Path, address, packets, streams)
 	if err == nil {
 		return packets, streams
 	}
-	b.f.Log.Warn("cannot reuse the sockets of a container's DNS server", "container", sb.ContainerID,
-		"error", errors.Join(err, packets.Close(), streams.Close(), b.f.Sockets.Remove(sb.ID)))
+
+	// The sockets are unusable, so discard them.
+	err = errors.Join(err, packets.Close(), streams.Close(), b.f.Sockets.Remove(sb.ID))
+	b.f.Log.Warn("cannot reuse the sockets of a container's DNS server", "container", sb.ContainerID, "error", err)
 	return nil, nil
 }
 

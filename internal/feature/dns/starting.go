@@ -33,8 +33,9 @@ func (b *sandboxDNS) awaitRecords(stopped <-chan struct{}) {
 		}
 	}
 
+	// A change's records become visible just before Follow updates the names, so the names may still be stale.
 	for _, ep := range b.f.Core.View().Members(b.id) {
-		b.f.changed(ep.NetworkID) // records become visible just before Follow updates the names
+		b.f.refreshNames(ep.NetworkID)
 	}
 }
 
