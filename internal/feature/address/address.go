@@ -271,6 +271,7 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 	if ep.RoundRobin {
 		return nil // a DNS round-robin service has no VIP
 	}
+
 	plan, err := f.Drivers.Plan(ctx, n)
 	if err != nil {
 		return err
@@ -287,14 +288,17 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 		return err
 	}
 	if plugin != nil && ep.MAC.IsZero() { // an IPAM plugin may need the MAC address before the driver would choose it
-		if required, err := plugin.RequiresMAC(ctx); err != nil {
+		required, err := plugin.RequiresMAC(ctx)
+		if err != nil {
 			return err
-		} else if required {
+		}
+		if required {
 			if err := linkoption.ChooseMAC(ep); err != nil {
 				return err
 			}
 		}
 	}
+
 	if lender, lends := manager.(cnm.Lender); lends { // DHCP
 		return f.leaseAddress(ctx, u, f.Core.View().With(c), lender, plan.Segment, n, ep)
 	}
@@ -304,19 +308,21 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 		// In a cluster, a freed address is held back. These two tell the allocator which ones ep may reuse: those of an
 		// endpoint with the same policy permissions (rights), or of the container that it recreates (holder).
 		sb := f.Core.View().With(c).Sandbox(ep.SandboxID)
-		a.rights, a.holder = cnm.RightsOf(ep, sb), cnm.HolderOf(ep, sb)
+		a.rights = cnm.RightsOf(ep, sb)
+		a.holder = cnm.HolderOf(ep, sb)
 	}
+
 	if ep.IPv4, ep.Pool4, err = a.allocateForEndpoint(ctx, n.Subnets4, ep.IPv4.Addr(), ep); err != nil {
 		return err
 	}
 
-	want := ep.IPv6.Addr()
-	if n.IPv6FromMAC && !want.IsValid() {
-		if want, err = fromMAC(n, ep); err != nil {
+	wantedIPv6 := ep.IPv6.Addr()
+	if n.IPv6FromMAC && !wantedIPv6.IsValid() {
+		if wantedIPv6, err = fromMAC(n, ep); err != nil {
 			return err
 		}
 	}
-	ep.IPv6, ep.Pool6, err = a.allocateForEndpoint(ctx, n.Subnets6, want, ep)
+	ep.IPv6, ep.Pool6, err = a.allocateForEndpoint(ctx, n.Subnets6, wantedIPv6, ep)
 	return err
 }
 

@@ -335,10 +335,7 @@ func (a *allocator) allocateForEndpoint(ctx context.Context, subnets []cnm.Subne
 	if want.IsValid() {
 		index := slices.IndexFunc(subnets, func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(want) })
 		if index < 0 {
-			var pools []netip.Prefix
-			for _, s := range subnets {
-				pools = append(pools, s.Pool.Prefix)
-			}
+			pools := prefixesOf(subnets)
 			return netip.Prefix{}, "", invalid("IP address %q: is in no subnet of the network; choose one of %v", want, pools)
 		}
 		subnets = subnets[index : index+1]
@@ -348,29 +345,36 @@ func (a *allocator) allocateForEndpoint(ctx context.Context, subnets []cnm.Subne
 	// In a swarm, the manager chooses the subnet, so the address may come from another pool than the one requested.
 	var swarmSubnets []netip.Prefix
 	if a.network.Dynamic {
-		for _, s := range subnets {
-			swarmSubnets = append(swarmSubnets, s.Pool.Prefix)
-		}
+		swarmSubnets = prefixesOf(subnets)
 	}
 
-	var lastErr error
+	var exhausted error
 	for _, subnet := range subnets {
 		allocated, err := a.address(ctx, cnm.AddressRequest{
 			PoolID: subnet.Pool.ID, Address: want, Subnets: swarmSubnets, Serial: serial, MAC: ep.MAC, Options: ep.IPAMOptions,
 			Endpoint: ep.ID, Rights: a.rights, Holder: a.holder,
 		})
-		if err == nil {
-			if i := slices.Index(swarmSubnets, allocated.Prefix.Masked()); i >= 0 {
-				subnet = subnets[i]
-			}
-			return allocated.Prefix, subnet.Pool.ID, a.checkInPool(subnet.Pool.Prefix, allocated.Prefix)
+		if errors.Is(err, cnm.Exhausted) {
+			exhausted = err
+			continue // the next subnet may have room
 		}
-		lastErr = err // only a full subnet is a reason to try the next one
-		if !errors.Is(err, cnm.Exhausted) {
-			break
+		if err != nil {
+			return netip.Prefix{}, "", err
 		}
+
+		if i := slices.Index(swarmSubnets, allocated.Prefix.Masked()); i >= 0 {
+			subnet = subnets[i]
+		}
+		return allocated.Prefix, subnet.Pool.ID, a.checkInPool(subnet.Pool.Prefix, allocated.Prefix)
 	}
-	return netip.Prefix{}, "", lastErr // nil if the network has no subnet in this IP family
+	return netip.Prefix{}, "", exhausted // nil if the network has no subnet in this IP family
+}
+
+func prefixesOf(subnets []cnm.Subnet) (prefixes []netip.Prefix) {
+	for _, s := range subnets {
+		prefixes = append(prefixes, s.Pool.Prefix)
+	}
+	return prefixes
 }
 
 func isTrue(text string) bool {

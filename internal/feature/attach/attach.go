@@ -114,7 +114,7 @@ func (f *Feature) reserveNetwork(ctx context.Context, u *undo.Stack, v *cnm.View
 		}
 	}
 
-	if err := f.checkTaken(ctx, p.Is, parts); err != nil { // does the host already have a route to a subnet?
+	if err := f.checkHostRoutes(ctx, p.Is, parts); err != nil {
 		return err
 	}
 	if !sharesLinks(p.Is, parts) {
@@ -159,27 +159,19 @@ func (f *Feature) Load(v *cnm.View) {
 // namespace. If a runtime has just provided the namespace, it bind-mounts that namespace. For a deleted sandbox, it
 // schedules the namespace's removal.
 func (f *Feature) updateNamespace(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Sandbox]) (err error) {
-	namespaces := f.host.Namespaces()
-	switch {
-	case p.Is == nil: // deleted
-		configuredByEngine := p.Was.Namespace.Entered()
-		if configuredByEngine {
-			// Wait until the kernel changes inside the namespace are done. A failure still rolls the deletion back.
-			c.BeforePublish(func(ctx context.Context) error { return f.leaveNamespace(ctx, p.Was.Namespace) })
-		}
-
-		// Docker removes its namespaces itself, but the sockets that the engine has cached there would keep them alive.
-		// Close those once the deletion is committed.
-		path := p.Was.NamespacePath()
-		if host, ok := namespaces.(forgetter); ok && path != "" && !configuredByEngine {
-			c.AfterUnlock(func(context.Context) { host.Forget(path) })
-		}
+	if p.Is == nil {
+		f.scheduleNamespaceRelease(c, p.Was)
 		return nil
-	case p.Was != nil && p.Was.Namespace.Kind == p.Is.Namespace.Kind:
+	}
+	if p.Was != nil && p.Was.Namespace.Kind == p.Is.Namespace.Kind {
 		return nil // the sandbox keeps its namespace
-	case p.Is.Namespace.Kind == cnm.Own:
+	}
+
+	namespaces := f.host.Namespaces()
+	switch p.Is.Namespace.Kind {
+	case cnm.Own:
 		err = namespaces.Create(ctx, p.Is.Namespace.Path)
-	case p.Is.Namespace.Kind == cnm.Bound: // a runtime has provided the namespace at the path c.Source
+	case cnm.Bound: // a runtime has provided the namespace at the path c.Source
 		err = namespaces.Bind(ctx, p.Is.Namespace.Path, c.Source)
 	default: // the other kinds need nothing created or mounted
 		return nil
@@ -193,6 +185,23 @@ func (f *Feature) updateNamespace(ctx context.Context, u *undo.Stack, v *cnm.Vie
 		return f.checkShared(ctx, v, p.Is)
 	}
 	return nil
+}
+
+// scheduleNamespaceRelease makes the change c let go of the namespace of a sandbox that it deletes.
+func (f *Feature) scheduleNamespaceRelease(c *cnm.Change, deleted *cnm.Sandbox) {
+	configuredByDnet := deleted.Namespace.Entered()
+	if configuredByDnet {
+		// Wait until the kernel changes inside the namespace are done. A failure still rolls the deletion back.
+		c.BeforePublish(func(ctx context.Context) error { return f.leaveNamespace(ctx, deleted.Namespace) })
+		return
+	}
+
+	// Docker removes its namespaces itself, but the sockets that dnet has cached there would keep them alive. Close
+	// these sockets once the deletion is committed.
+	path := deleted.NamespacePath()
+	if host, ok := f.host.Namespaces().(forgetter); ok && path != "" {
+		c.AfterUnlock(func(context.Context) { host.Forget(path) })
+	}
 }
 
 // checkShared returns an error if sb's namespace already belongs to another sandbox. A namespace can have only one
@@ -221,6 +230,7 @@ func (f *Feature) prepareEndpoint(ctx context.Context, after *cnm.View, c *cnm.C
 	if p.Is == nil {
 		return nil
 	}
+
 	n, sb := after.Network(p.Is.NetworkID), after.Sandbox(p.Is.SandboxID)
 	driver := f.drivers.Driver(n.Driver)
 	if p.Was == nil && !c.Repair {
@@ -229,22 +239,23 @@ func (f *Feature) prepareEndpoint(ctx context.Context, after *cnm.View, c *cnm.C
 		}
 	}
 
-	switch {
-	case sb == nil:
+	if sb == nil {
 		return nil
-	case c.Repair:
-		completed := *p.Is
+	}
+	if c.Repair {
+		completed := *p.Is // a copy, because Attach writes to it
 		if _, err := driver.Attach(after.Self(), n, &completed, sb); err != nil {
 			f.log.Error("repair: the endpoint stays as it is", "endpoint", p.Is.Name, "error", err)
 		} else if !reflect.DeepEqual(completed, *p.Is) {
 			*c.EditEndpoint(p.Is) = completed
 		}
 		return nil
-	case !cnm.Joins(p):
+	}
+	if !cnm.Joins(p) {
 		return nil
 	}
 
-	// The endpoint is joining the sandbox.
+	// The endpoint is joining the sandbox. Attach fills in its record, and the kernel state is not needed yet.
 	if err := core.CheckNamespace(ctx, f.host.Namespaces(), sb); err != nil {
 		return err
 	}

@@ -126,10 +126,10 @@ func bridgeOf(parts []netstate.Part) string {
 	return ""
 }
 
-// checkTaken rejects a bridge network if the user chose a subnet that the host already reaches through another link.
-// With two routes to one subnet, the host would lose access either to the existing subnet or to the containers.
+// checkHostRoutes rejects a bridge network if the user chose a subnet that the host already reaches through another
+// link. With two routes to one subnet, the host would lose access either to the existing subnet or to the containers.
 // Automatic subnets need no check, because they avoid the host's routes.
-func (f *Feature) checkTaken(ctx context.Context, n *cnm.Network, parts []netstate.Part) error {
+func (f *Feature) checkHostRoutes(ctx context.Context, n *cnm.Network, parts []netstate.Part) error {
 	bridge := bridgeOf(parts)
 	if bridge == "" {
 		return nil

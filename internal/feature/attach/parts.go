@@ -104,18 +104,21 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 	if sb.Namespace.Kind == cnm.Awaited || sb.Namespace.Kind == cnm.NoNamespace {
 		return nil, nil
 	}
+
 	var out []netstate.Part
 	members := v.Members(sb.ID)
 	for _, ep := range members {
 		n := v.Network(ep.NetworkID)
-		draft := *ep // a copy, because Attach writes to it
 		if n == nil {
 			continue
 		}
+
+		draft := *ep // a copy, because Attach writes to it
 		parts, err := f.drivers.Driver(n.Driver).Attach(v.Self(), n, &draft, sb)
 		if err != nil {
 			return nil, err
 		}
+
 		lowerMTU(parts, ep, sb.Namespace.Path)
 		out = append(out, parts...)
 		if spoofingExceptions := sendersAcross(ep, parts, members); len(spoofingExceptions) > 0 {

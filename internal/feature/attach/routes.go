@@ -35,11 +35,13 @@ func recordRoutes(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint, sb *cnm.Sandbox
 func routedDestinations(v *cnm.View, sb *cnm.Sandbox) map[netip.Prefix]bool {
 	namespace, _ := sb.Labels[cnm.LabelEngineNamespace].(string)
 	taken := make(map[netip.Prefix]bool)
+
 	for _, other := range v.Sandboxes() {
 		sameContainer := other.ID == sb.ID || (namespace != "" && other.Labels[cnm.LabelEngineNamespace] == namespace)
 		if !sameContainer {
 			continue
 		}
+
 		for _, ep := range v.Members(other.ID) {
 			taken[ep.IPv4.Masked()] = true
 			taken[ep.IPv6.Masked()] = true

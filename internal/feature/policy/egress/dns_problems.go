@@ -13,6 +13,7 @@ import (
 func (f *Feature) DNSProblems(ctx context.Context, networkID, policy string) []string {
 	v := f.Core.View()
 	endpoints := v.EndpointsOf(networkID)
+
 	found := make([][]string, len(endpoints))
 	var group sync.WaitGroup
 	for i, ep := range endpoints {
@@ -20,12 +21,16 @@ func (f *Feature) DNSProblems(ctx context.Context, networkID, policy string) []s
 		if sb == nil || sb.Namespace.Kind != cnm.Handover {
 			continue
 		}
-		c := cnm.EgressOf(v, sb)
-		c.Policies = slices.DeleteFunc(c.Policies, func(p cnm.EgressPolicy) bool { return p.Name != policy || p.Network.ID != networkID })
-		if len(c.Policies) > 0 {
-			group.Go(func() { found[i] = f.describeDNSBypass(ctx, v, sb, c) }) // run concurrently, because each check may wait for a DNS probe
+
+		egress := cnm.EgressOf(v, sb)
+		isOtherPolicy := func(p cnm.EgressPolicy) bool { return p.Name != policy || p.Network.ID != networkID }
+		egress.Policies = slices.DeleteFunc(egress.Policies, isOtherPolicy)
+		if len(egress.Policies) > 0 {
+			// Run concurrently, because each check may wait for a DNS probe.
+			group.Go(func() { found[i] = f.describeDNSBypass(ctx, v, sb, egress) })
 		}
 	}
+
 	group.Wait()
 	return slices.Concat(found...)
 }

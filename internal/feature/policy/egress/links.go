@@ -28,18 +28,21 @@ const dockerResolver = "127.0.0.11:53"
 func (f *Feature) Problems(ctx context.Context) []string {
 	v := f.Core.View()
 	all := v.Sandboxes()
+
 	found := make([][]string, len(all))
 	var group sync.WaitGroup
 	for i, sb := range all {
-		c := cnm.EgressOf(v, sb)
+		egress := cnm.EgressOf(v, sb)
 		if held(v, sb) && time.Since(sb.Created) > startTime {
 			found[i] = []string{fmt.Sprintf("container %q: egress policies may select it and its link to %s is not known, so new containers there reach nothing; "+
 				"give the daemon Docker's API socket, or remove the container", sb.Called(), cnm.GatewayNetwork)}
-		} else if len(c.Policies) > 0 {
-			found[i] = f.problems(ctx, v, sb, c)
-			group.Go(func() { found[i] = append(found[i], f.describeDNSBypass(ctx, v, sb, c)...) }) // run concurrently, because each check may wait for a DNS probe
+		} else if len(egress.Policies) > 0 {
+			found[i] = f.problems(ctx, v, sb, egress)
+			// Run concurrently, because each check may wait for a DNS probe.
+			group.Go(func() { found[i] = append(found[i], f.describeDNSBypass(ctx, v, sb, egress)...) })
 		}
 	}
+
 	group.Wait()
 	return slices.Concat(found...)
 }
@@ -93,8 +96,11 @@ func (f *Feature) describeForeignInterfaces(ctx context.Context, v *cnm.View, sb
 	if err != nil {
 		return nil // the container has exited or not started
 	}
-	filtered := make(map[string]bool)     // maps each of our bridge ports to whether egress policies apply to it
-	for _, other := range v.Sandboxes() { // earlier releases gave a Docker container one sandbox per local network
+
+	// Map each of our bridge ports to whether egress policies apply to it. Several sandboxes may share the namespace,
+	// because earlier releases gave a Docker container one sandbox per local network.
+	filtered := make(map[string]bool)
+	for _, other := range v.Sandboxes() {
 		if other.NamespacePath() == path {
 			ports, _, _ := f.ports(v, other) // on error, the interface is reported as foreign
 			for _, p := range ports {
@@ -120,6 +126,7 @@ func (f *Feature) describeDNSBypass(ctx context.Context, v *cnm.View, sb *cnm.Sa
 	const advice = "; with Docker 28 or later, restart it; otherwise run dnet setup docker --restart, and start it again without --dns"
 	allowsNames := slices.ContainsFunc(c.Policies, func(p cnm.EgressPolicy) bool { return len(f.indexOf(p.Egress).names) > 0 })
 	members := v.Members(sb.ID)
+
 	if sb.Namespace.Kind != cnm.Handover { // not a Docker container
 		usesDNS := func(ep *cnm.Endpoint) bool { return !ep.DisableResolution }
 		if allowsNames && !slices.ContainsFunc(members, usesDNS) {
@@ -140,11 +147,15 @@ func (f *Feature) describeDNSBypass(ctx context.Context, v *cnm.View, sb *cnm.Sa
 	}
 	defer conn.Close() //nolint:errcheck // only a probe
 
-	external := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { n := v.Network(ep.NetworkID); return n != nil && !n.Internal })
+	hasExternalNetwork := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool {
+		n := v.Network(ep.NetworkID)
+		return n != nil && !n.Internal
+	})
 	switch reachesDaemon, err := resolver.Probe(ctx, conn); {
 	case !reachesDaemon && err == nil: // another server has answered
 		return []string{describe(sb, c, "Docker forwards its DNS queries to another server than the daemon, so every name resolves and none opens an address"+advice)}
-	case !reachesDaemon && allowsNames && external: // the probe has failed, which is normal with only internal networks
+	case !reachesDaemon && allowsNames && hasExternalNetwork:
+		// The probe has failed. That would be normal if the container had only internal networks.
 		return []string{describe(sb, c, "its DNS queries do not reach the daemon, so allowed names open nothing"+advice)}
 	}
 	return nil

@@ -28,6 +28,7 @@ func (f *Feature) trackOpenConnections(v *cnm.View, c *cnm.Change) {
 		if sb == nil || n == nil || sb.NamespacePath() == "" {
 			continue
 		}
+
 		c.AfterUnlock(func(ctx context.Context) {
 			err := f.Firewall.Track(ctx, sb.NamespacePath(), cnm.Addresses(ep), func(a netip.Addr) bool { return isNeighbour(n, a) })
 			if err != nil && !errors.Is(err, cnm.NotFound) { // NotFound: the container has exited
