@@ -113,9 +113,13 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (stored *cnm
 		stored, _ = decodeNetwork(ep.NetworkID, value) // the sync of networks reports the error
 
 		p, err := getPlace(tx, key)
-		if p == nil || p.Node != t.Node { // the store has no endpoint record of this host to mark
+		if err != nil {
 			return err
 		}
+		if p == nil || p.Node != t.Node {
+			return nil // the store has no endpoint record of this host to mark
+		}
+
 		return p.edit(tx, func(p *cluster.RemoteEndpoint) {
 			p.Schema = cluster.RecordVersion
 			p.MAC = startingMAC() // this placeholder is the "starting" mark

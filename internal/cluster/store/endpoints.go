@@ -163,6 +163,7 @@ func errNameTaken() error {
 func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network, ep *cnm.Endpoint) (stored *cnm.Network, release func(), err error) {
 	key := endpointKey(n.ID, ep.ID)
 	release = t.hold(key)
+
 	claim := &cluster.RemoteEndpoint{Node: t.Node, NetworkID: n.ID, Name: ep.Name}
 	startsOnOverlay := ep.SandboxID != "" && n.TunnelID != 0
 	if startsOnOverlay {
@@ -197,6 +198,7 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 		})
 		offline = errors.Is(err, cnm.Unavailable) && mayClaimOffline()
 	}
+
 	if offline {
 		stored = nil
 		err = t.nameFree(n.ID, ep.Name)

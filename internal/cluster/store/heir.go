@@ -25,15 +25,18 @@ type ServiceID struct{ NetworkID, ID string }
 // no heir.
 func (t *Table) PassServices(ctx context.Context, from string) (passed []ServiceID, err error) {
 	entries, err := t.list(ctx, keyEndpoint)
+	if err != nil {
+		return nil, err
+	}
 	entries = slices.DeleteFunc(entries, func(entry cnm.KeyValue) bool {
 		return record.Outline(entry.Key, entry.Value).Node != from || !isService(entry.Value)
 	})
-	if err != nil || len(entries) == 0 {
-		return nil, err
+	if len(entries) == 0 {
+		return nil, nil
 	}
 
 	heir, err := t.chooseHeir(ctx, from)
-	if heir == "" {
+	if err != nil || heir == "" {
 		return nil, err
 	}
 
@@ -67,10 +70,14 @@ func (t *Table) chooseHeir(ctx context.Context, from string) (string, error) {
 	}
 
 	hosts, err := t.Hosts(ctx)
+	if err != nil {
+		return "", err
+	}
+
 	ineligible := func(h cluster.Host) bool { return h.ID == from || h.Restricted || !h.Can(cnm.CanYield) }
 	hosts = slices.DeleteFunc(hosts, ineligible)
 	if len(hosts) == 0 {
-		return "", err
+		return "", nil
 	}
 	return slices.MaxFunc(hosts, func(a, b cluster.Host) int { return a.Seen.Compare(b.Seen) }).ID, nil
 }
@@ -92,8 +99,11 @@ func (t *Table) mayInherit(key string, p *cluster.RemoteEndpoint) bool {
 func (t *Table) passService(ctx context.Context, key, from, heir string) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		p, err := getPlace(tx, key)
-		if p == nil || p.Node != from {
+		if err != nil {
 			return err
+		}
+		if p == nil || p.Node != from {
+			return nil
 		}
 
 		if heir != t.Node {

@@ -109,10 +109,9 @@ func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.RemoteEn
 	return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("network %q: has endpoints%s; remove these first", n.Name, text))
 }
 
-// ChangePolicies writes the policies of the given network to its record in the store. The from argument is the expected
-// policy revision. If the stored revision differs, another host has changed the policies, and a Conflict error is
-// returned.
-func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) error {
+// ChangePolicies writes the policies of the given network to its record in the store. If the stored policy revision is
+// not the expected one, another host has changed the policies, and the result is a Conflict error.
+func (t *Table) ChangePolicies(ctx context.Context, expectedRevision int, to *cnm.Network) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		value, err := tx.Get(keyNetwork + to.ID)
 		if errors.Is(err, cnm.NotFound) {
@@ -121,22 +120,25 @@ func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) e
 		if err != nil {
 			return err
 		}
+
 		stored, err := record.Decode[cnm.Network](value)
 		if err != nil {
 			return cnm.Wrap(fmt.Sprintf("record %q", keyNetwork+to.ID), err)
 		}
 
-		updated := *stored
-		if updated.PolicyRevision != from || !cnm.IncludesPolicyChanges(to, stored) { // revisions repeat after a restore
+		// Revisions repeat after a restore, so compare the histories too.
+		if stored.PolicyRevision != expectedRevision || !cnm.IncludesPolicyChanges(to, stored) {
 			return cnm.E("", cnm.Conflict, errors.New("another host has changed the network's policies at the same time; try again"))
 		}
 
+		updated := *stored
 		updated.Schema = max(stored.Schema, cluster.RecordVersion)
 		updated.Policies = to.Policies
 		updated.Source = to.Source
-		updated.PolicyRevision = from + 1
+		updated.PolicyRevision = expectedRevision + 1
 		updated.HostAccess = to.HostAccess
 		updated.PolicyHistory = to.PolicyHistory
+
 		// The record version rises with egress policies, and falls without them.
 		if to.HasEgress() || stored.HasEgress() {
 			updated.Schema = networkVersion(&updated)

@@ -158,8 +158,9 @@ func (t *Table) CheckQuorum(ctx context.Context) {
 		return err
 	})
 	if ctx.Err() != nil {
-		return
-	} else if err != nil {
+		return // a cancelled read says nothing about the store
+	}
+	if err != nil {
 		t.disconnected(err)
 		return
 	}
@@ -167,7 +168,8 @@ func (t *Table) CheckQuorum(ctx context.Context) {
 
 	// If the store has another record, as after a restore, write it again. The comparison counts only if this host has
 	// written nothing during the read.
-	if written != nil && written == t.reported.Load() && !bytes.Equal(stored, written.value) {
+	canCompare := written != nil && written == t.reported.Load()
+	if canCompare && !bytes.Equal(stored, written.value) {
 		t.outdated.Store(true)
 		t.PublishHost()
 	}

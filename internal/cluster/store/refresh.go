@@ -31,14 +31,18 @@ const (
 // Refresh waits a few seconds at most until this host's records show the commands that have finished on other hosts. Call
 // it before listing records or checking a name. It returns at once while the store is unreachable.
 func (t *Table) Refresh(ctx context.Context, extent Extent) {
-	if t.Failing() || t.slow.Load() || t.refusal.Load() != nil { // a host that a full cluster refuses has no watches yet
+	if t.Failing() || t.slow.Load() {
 		return
 	}
+	if t.refusal.Load() != nil { // a full cluster has refused this host, which therefore has no watches yet
+		return
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, refreshTime)
 	defer cancel()
 
-	if t.syncPrefix(ctx, keyNetwork, t.listPromptly) != nil {
-		return
+	if err := t.syncPrefix(ctx, keyNetwork, t.listPromptly); err != nil {
+		return // the caller uses the cached records
 	}
 
 	// A network that a sync is deleting is no longer listed, but still holds its name and subnets.
@@ -79,17 +83,17 @@ func (t *Table) refreshEndpoints(ctx context.Context) {
 		return
 	}
 
-	// Wait for the queued work that applies the records, and until this host has dropped the services that other hosts
-	// have taken over.
+	// Wait for the queued work that applies other hosts' endpoints (KindLearn). Queue.Wait needs a network's ID, but
+	// also waits for all networks that are queued already, so one call with any network is enough.
 	queue := t.local.Core.Queue
-
-	// KindLearn applies other hosts' endpoints. One wait is enough, but it needs some network's ID.
-	learning := queue.Busy(local.KindLearn, "")
+	mustAwaitQueue := queue.Busy(local.KindLearn, "")
 	for id := range t.Networks() {
-		if learning {
-			queue.Wait(ctx, local.KindLearn, id) // this also waits for all networks that are queued already
-			learning = false
+		if mustAwaitQueue {
+			queue.Wait(ctx, local.KindLearn, id)
+			mustAwaitQueue = false
 		}
+
+		// Wait until this host has dropped the network's services that other hosts have taken over.
 		if t.awaitView(ctx, func() (bool, error) { return t.takenForgotten(ctx, id) }) != nil {
 			return
 		}

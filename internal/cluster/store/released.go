@@ -116,7 +116,11 @@ func (a *Acks) Pending(r Release) (unaware []string, mustPoll bool) {
 			if acknowledged.Released < r.Count {
 				unaware = append(unaware, node)
 			}
-		} else if !a.table.legacyKnows(node, r.At, urgent) { // a guess, since old hosts send no acknowledgements
+			continue
+		}
+
+		// A host of an old release sends no acknowledgements, so legacyKnows has to guess.
+		if !a.table.legacyKnows(node, r.At, urgent) {
 			unaware = append(unaware, node)
 			mustPoll = true
 		}
@@ -144,23 +148,30 @@ func (a *Acks) Progress(ctx context.Context, r Release, urgent bool) (unaware []
 	cacheIsBehind := func() bool { return cachedCount < min(r.Count, storedCount) }
 	err = a.table.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, releasedKey(r.NetworkID, r.Node))
-		if err == nil {
-			storedCount = decodeCount(value)
-			receipts, err = a.readReceipts(tx, r.NetworkID, r.Node)
+		if err != nil {
+			return err
 		}
-		if err == nil && urgent && cacheIsBehind() {
+		storedCount = decodeCount(value)
+
+		receipts, err = a.readReceipts(tx, r.NetworkID, r.Node)
+		if err != nil {
+			return err
+		}
+		if urgent && cacheIsBehind() {
 			nodes, err = readHostsWithContainers(tx, r.NetworkID, r.Node)
 		}
 		return err
 	})
 
-	// Drop the hosts that have acknowledged. After a rollback, no host can acknowledge more than storedCount.
+	// Drop the hosts that have acknowledged. After a rollback, no host can acknowledge more than storedCount. If the
+	// read has failed, no acknowledgement counts, and the hosts are returned together with the error.
 	unaware = slices.DeleteFunc(nodes, func(node string) bool {
 		if !a.table.can(node, cnm.CanAcknowledge) {
 			return a.table.legacyKnows(node, r.At, urgent) // a guess, since old hosts send no acknowledgements
 		}
 		return err == nil && receipts[node].Released >= min(r.Count, storedCount)
 	})
+
 	if !urgent && cacheIsBehind() && !slices.Contains(unaware, a.table.Node) {
 		unaware = append(unaware, a.table.Node)
 	}
@@ -176,9 +187,11 @@ func (a *Acks) Lagging(ctx context.Context, n *cnm.Network) ([]string, error) {
 	var nodes []string
 	var acknowledgements map[string]known
 	err := a.table.store.View(ctx, func(tx cnm.Tx) (err error) {
-		if nodes, err = readHostsWithContainers(tx, n.ID, a.table.Node); err == nil && len(nodes) > 0 {
-			acknowledgements, err = listKnown(tx, knownKey(n.ID, ""))
+		nodes, err = readHostsWithContainers(tx, n.ID, a.table.Node)
+		if err != nil || len(nodes) == 0 {
+			return err
 		}
+		acknowledgements, err = listKnown(tx, knownKey(n.ID, ""))
 		return err
 	})
 	return a.lagging(nodes, n, acknowledgements), err
@@ -212,6 +225,7 @@ func (a *Acks) AwaitPolicies(ctx context.Context, n *cnm.Network) {
 		if len(nodes) == 0 || a.table.Failing() {
 			return true
 		}
+
 		a.table.mu.Lock()
 		acknowledgements := maps.Clone(a.watched(knownKey(n.ID, "")))
 		a.table.mu.Unlock()

@@ -42,14 +42,17 @@ func dropExecCheck(p *cluster.RemoteEndpoint) {
 func (t *Table) HandOver(ctx context.Context, networkID, id, to string) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		p, err := getPlace(tx, endpointKey(networkID, id))
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case p == nil || !p.Service:
+		}
+		if p == nil || !p.Service {
 			return cnm.E("", cnm.NotFound, errors.New("the service has just been deleted"))
-		case p.Node == to:
+		}
+		if p.Node == to {
 			return nil
-		case p.Node != t.Node:
+		}
+
+		if p.Node != t.Node {
 			if err := t.needs(p.Node, cnm.CanYield, "hand a service to another host"); err != nil {
 				return err
 			}
@@ -78,7 +81,8 @@ func (t *Table) handOver(tx cnm.Tx, p *storedPlace, to string) error {
 	}
 
 	return p.edit(tx, func(p *cluster.RemoteEndpoint) {
-		p.Node, p.HandedOver = to, true
+		p.Node = to
+		p.HandedOver = true
 		dropExecCheck(p) // the new host may run an older release that would keep the "exec:" check
 	})
 }

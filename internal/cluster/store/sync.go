@@ -171,6 +171,7 @@ func (t *Table) syncPrefix(ctx context.Context, prefix string, list func(context
 		if err != nil || caughtUp(stored) {
 			return err
 		}
+
 		select {
 		case <-changed:
 		case <-ctx.Done():

@@ -391,21 +391,26 @@ func (t *Table) followEndpoints(ctx context.Context) {
 // checkHandOver validates a worker's service record before the service is transferred to another host. After the
 // transfer the record belongs to the new host, and may then be trusted without validation. checkHandOver reads from tx,
 // because this host's copy of the store may be out of date.
-func (t *Table) checkHandOver(tx cnm.Tx, p *storedPlace) (err error) {
+func (t *Table) checkHandOver(tx cnm.Tx, p *storedPlace) error {
 	if trusted, err := t.trusts(tx, p.Node); trusted || err != nil {
 		return err
 	}
 
-	// The Read callback cannot return an error, so it keeps the first one in err. That error takes precedence.
-	violation := record.CheckEndpoint(&record.Snapshot{Read: func(key string) []byte {
-		value, getErr := get(tx, key)
-		err = cmp.Or(err, getErr)
+	var readErr error // the first error of Read, which cannot return one
+	snapshot := &record.Snapshot{Read: func(key string) []byte {
+		value, err := get(tx, key)
+		readErr = cmp.Or(readErr, err)
 		return value
-	}}, p.key, &p.RemoteEndpoint, nil)
-	if err == nil && violation != nil {
-		err = cnm.E("", cnm.Invalid, violation)
+	}}
+
+	violation := record.CheckEndpoint(snapshot, p.key, &p.RemoteEndpoint, nil)
+	if readErr != nil {
+		return readErr // the check has seen incomplete data
 	}
-	return err
+	if violation != nil {
+		return cnm.E("", cnm.Invalid, violation)
+	}
+	return nil
 }
 
 // trusts reports whether a host is this one or an administrator, or was an administrator until its removal.
