@@ -57,21 +57,25 @@ func builtinDrivers(settings bridge.Config) map[string]cnm.Driver {
 // setFeatures creates the features (the cnm.Feature implementations, such as DNS and port publishing), each after those
 // that it depends on. It then registers them with the core. Every commit calls them in the order of registration.
 func (e opening) setFeatures(ctx context.Context) error {
-	e.claims, e.events = identity.NewClaims(), event.New()
+	e.claims = identity.NewClaims()
+	e.events = event.New()
 	e.identity = identity.New(e.claims, e.providers)
 	e.attach = attach.New(e.host, e.claims, e.providers, e.paths, e.log)
 	e.overlay = overlay.New(overlay.Options{Core: e.core, Host: e.host, Drivers: e.providers, Log: e.log})
 	if err := e.setAgent(ctx); err != nil {
 		return err
 	}
+
 	e.addresses = address.New(address.Options{
 		Core: e.core, Drivers: e.providers, Container: e.host.Container(), Host: ShortID(e.id), Events: e.events, Outbox: e.outbox, Log: e.log,
 		LegacySubnets: e.config.LegacySubnets,
 	})
 	e.calls = plugin.New(plugin.Options{Core: e.core, Drivers: e.providers, Attach: e.attach, Outbox: e.outbox, Log: e.log})
+
 	e.ports = portmap.New(e.host.Ports(), e.log)
 	e.ports.UseStandby(e.config.Proxies)
 	e.publish = publish.New(e.View(), e.ports, e.providers, e.config.Transient, e.log)
+
 	e.egress = egress.New(egress.Options{
 		Core: e.core, Attach: e.attach, Links: survey.Links(e.HostNamespace()), Container: e.host.Container(), Firewall: e.host.Firewall(),
 		DNS: e.config.DNS.Unmap(), Log: e.log,
@@ -83,6 +87,7 @@ func (e opening) setFeatures(ctx context.Context) error {
 	})
 	e.access = access.New(access.Options{Core: e.core, Host: e.host, Disk: e.store, Node: e.id, Attach: e.attach, DNS: e.dns})
 	e.setServiceFeatures(ctx)
+
 	e.core.Use(
 		systemCheck(e),
 		observer(e.config.Observer),

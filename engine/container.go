@@ -29,7 +29,8 @@ func (e *Engine) AddContainer(ctx context.Context, id string, options ...Contain
 		}
 	}
 
-	if old, _ := e.Container(id); old != nil && draft.Replace {
+	old, _ := e.Container(id) // nil if there is none
+	if old != nil && draft.Replace {
 		if err := e.checkReplacement(ctx, old.sandbox, draft); err != nil {
 			return nil, err
 		}

@@ -25,10 +25,10 @@ func (e Inside) DeclaredPorts(networkID string) map[string][]PortBinding {
 	return nodeport.PublishedPorts(v.EndpointsOf(networkID), cnm.PublishersOf(v, networkID))
 }
 
-// WatchServicePorts calls a function with the service ports that lead to each of this host's containers, by sandbox ID,
+// WatchServicePorts calls onChange with the service ports that lead to each of this host's containers, by sandbox ID,
 // whenever they may have changed. It returns when ctx is done. There can be only one watcher at a time.
-func (e Inside) WatchServicePorts(ctx context.Context, changed func(map[string][]PortBinding)) {
-	e.nodeport.WatchTargets(ctx, changed)
+func (e Inside) WatchServicePorts(ctx context.Context, onChange func(map[string][]PortBinding)) {
+	e.nodeport.WatchTargets(ctx, onChange)
 }
 
 // IngressTrouble returns the last error in publishing service ports on this host, or nil if they are all published.

@@ -40,20 +40,12 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	if err := config.checkSystem(); err != nil {
 		return nil, err
 	}
+
 	settings, err := bridge.ParseConfig(config.Bridge)
 	if err != nil {
 		return nil, cnm.Wrap(`driver "bridge"`, err)
 	}
-	if config.Transient && settings.UserlandProxy {
-		return nil, invalid("userland proxy: a transient engine exits before a client connects; omit it")
-	}
-	if config.Transient && config.FlowCache {
-		return nil, invalid("flow cache: it lasts only as long as its engine, and this one is transient; omit it")
-	}
-	if config.ConntrackLimit > math.MaxInt32 {
-		return nil, invalid("conntrack limit %d: is larger than any conntrack table", config.ConntrackLimit)
-	}
-	if err := cnm.CheckRouted(config.RoutedAddresses); err != nil {
+	if err := config.checkSettings(settings); err != nil {
 		return nil, err
 	}
 
@@ -82,6 +74,20 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 		return nil, err
 	}
 	return e.Engine, nil
+}
+
+// checkSettings refuses settings that are out of range, or that a transient engine cannot honour.
+func (c *Config) checkSettings(bridgeSettings bridge.Config) error {
+	if c.Transient && bridgeSettings.UserlandProxy {
+		return invalid("userland proxy: a transient engine exits before a client connects; omit it")
+	}
+	if c.Transient && c.FlowCache {
+		return invalid("flow cache: it lasts only as long as its engine, and this one is transient; omit it")
+	}
+	if c.ConntrackLimit > math.MaxInt32 {
+		return invalid("conntrack limit %d: is larger than any conntrack table", c.ConntrackLimit)
+	}
+	return cnm.CheckRouted(c.RoutedAddresses)
 }
 
 // open opens the engine's record store, loads the engine's ID, and opens the kernel.Host through which the engine

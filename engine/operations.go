@@ -33,9 +33,13 @@ func subject(l core.Lock) string { return l.Subject }
 // empty ID is replaced with a generated one.
 func (e Inside) CreateNetwork(ctx context.Context, draft Network) (_ *Network, err error) {
 	defer e.begin("create network")(&err)
+
 	n := &draft
 	n.Driver = cmp.Or(n.Driver, e.config.DefaultDriver)
-	n.Schema, n.ID, n.Created = cnm.SchemaVersion, cmp.Or(n.ID, core.NewID()), core.Now()
+	n.Schema = cnm.SchemaVersion
+	n.ID = cmp.Or(n.ID, core.NewID())
+	n.Created = core.Now()
+
 	if err := e.createNetwork(ctx, n); err != nil {
 		return nil, named("create "+subject(core.OfNetwork(n)), err)
 	}

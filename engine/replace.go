@@ -23,6 +23,7 @@ func (e *Engine) checkReplacement(ctx context.Context, old *Sandbox, draft Conta
 		if err != nil {
 			return err
 		}
+
 		same := func(other Endpoint) bool { return other.NetworkID == ep.NetworkID && other.Name == ep.Name }
 		if slices.ContainsFunc(draft.Endpoints[:i], same) {
 			return e.notCreated(ep, cnm.E("", Exists, errors.New("the network is given twice")))
@@ -57,6 +58,7 @@ func (e *Engine) checkReplacingEndpoint(old *Sandbox, ep *Endpoint) error {
 		if i < 0 {
 			return invalid("IP address %q: is in no subnet of the network", ip)
 		}
+
 		holdsAddress := func(other *Endpoint) bool {
 			return other.SandboxID != old.ID && slices.Contains(cnm.Addresses(other), ip)
 		}
