@@ -75,6 +75,7 @@ func (a *applier) checkAdoptable(host *openNamespace, source rtnl.Link, name, al
 	refuse := func(why string) error {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("link %q: %s; the network's driver must name one that it created for the container", source.Name, why))
 	}
+
 	_, ours := a.h.owner(source)
 	switch {
 	case source.Loop:
@@ -86,6 +87,7 @@ func (a *applier) checkAdoptable(host *openNamespace, source rtnl.Link, name, al
 	case source.Master != 0:
 		return refuse("is a port of a bridge, or of another link")
 	}
+
 	addresses, err := host.conn.Addrs(a.ctx)
 	if err != nil {
 		return err
@@ -100,6 +102,7 @@ func (a *applier) checkAdoptable(host *openNamespace, source rtnl.Link, name, al
 			return refuse("has an address of the host, " + address.Prefix.String())
 		}
 	}
+
 	links, err := host.conn.Links(a.ctx)
 	if err != nil {
 		return err

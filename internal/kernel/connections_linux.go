@@ -83,34 +83,39 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 	if after == nil {
 		return
 	}
-	was := make(map[netip.AddrPort]netstate.IngressPort)
+
+	oldPorts := make(map[netip.AddrPort]netstate.IngressPort)
 	for _, p := range cmp.Or(before, &netstate.Ingress{}).Ports {
 		if p.Protocol == netstate.UDP {
-			was[netip.AddrPortFrom(p.Floating, p.Port)] = p
+			oldPorts[netip.AddrPortFrom(p.Floating, p.Port)] = p
 		}
 	}
-	var valid []conntrack.Publication
+
+	var flowsToKeep []conntrack.Publication
 	for _, p := range after.Ports {
-		old, existed := was[netip.AddrPortFrom(p.Floating, p.Port)]
+		old, existed := oldPorts[netip.AddrPortFrom(p.Floating, p.Port)]
 		gainsSlots := len(p.IPv4) > len(old.IPv4) || len(p.IPv6) > len(old.IPv6)
-		rebound := old.PortEnd != p.PortEnd || !slices.Equal(old.Addresses, p.Addresses)
-		opens := gainsSlots || rebound || (old.Closed && !p.Closed)
-		loses := slices.ContainsFunc(old.Backends, func(b netstate.IngressBackend) bool { return !slices.Contains(p.Backends, b) })
-		if p.Protocol != netstate.UDP || (!opens && !loses) {
+		bindingChanged := old.PortEnd != p.PortEnd || !slices.Equal(old.Addresses, p.Addresses)
+		admitsNewFlows := gainsSlots || bindingChanged || (old.Closed && !p.Closed)
+		losesBackend := slices.ContainsFunc(old.Backends, func(b netstate.IngressBackend) bool {
+			return !slices.Contains(p.Backends, b)
+		})
+		if p.Protocol != netstate.UDP || (!admitsNewFlows && !losesBackend) {
 			continue
 		}
 
 		kept := keptLocalFlows(p, after.Mask)
-		if !existed || !rebound { // otherwise, a forwarded flow may use an address that is no longer published
+		if !existed || !bindingChanged { // otherwise, a forwarded flow may use an address that is no longer published
 			kept = append(kept, keptForwardedFlows(p, after.Mask)...)
 		}
 		for _, flows := range kept {
 			if !p.Floating.IsValid() || p.Floating.Is4() == flows.Target.Is4() {
-				valid = append(valid, flows)
+				flowsToKeep = append(flowsToKeep, flows)
 			}
 		}
 	}
-	c.order(nil, func() { c.added = replaceQueuedPorts(c.added, valid) }, len(valid))
+
+	c.order(nil, func() { c.added = replaceQueuedPorts(c.added, flowsToKeep) }, len(flowsToKeep))
 }
 
 // keptLocalFlows describes the flows of a service port that lead to a backend on this host, or to the userland proxy at

@@ -142,7 +142,7 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 	case netstate.Encryption:
 		links, err := h.wireGuardOf(c.Namespace)
 		if err == nil {
-			c.Cause, err = links.Compare(ctx, table)
+			c.Cause, err = links.Compare(ctx, table) // "" if there is no difference
 		}
 		return c.Cause == "", err
 	case netstate.Balancers:
@@ -150,9 +150,11 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 		if deep {
 			balance.Targets = table.Except(netstate.Balancers{}) // all targets
 			return readInNamespace(balance.Holds)
-		} else if len(table.Groups) > 0 {
-			return readInNamespace(balance.Present)
 		}
+		if len(table.Groups) == 0 {
+			return true, nil // without services, there is nothing to look for
+		}
+		return readInNamespace(balance.Present)
 	case netstate.Redirect:
 		if table.Mode != 0 { // the address is shared with Docker's DNS server; this always uses nftables
 			return readInNamespace(func() (bool, error) { return intercept(table).Present(deep) })
@@ -175,5 +177,5 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 	case netstate.Mesh:
 		return readInNamespace(func() (bool, error) { return nft.HasMesh(meshTable, table, deep) })
 	}
-	return true, nil // nothing to look for, as with a Balancers table without services
+	return true, nil // any other table is assumed to be present
 }

@@ -111,25 +111,34 @@ func removedMatcher(publications []Publication) func(*entry) bool {
 // it is addressed to a published port but is not DNATed to that port's container. As in the firewall, a port published
 // on a specific host address takes precedence over one published on all addresses.
 func addedMatcher(publications []Publication, isLocal func(netip.Addr) bool) func(*entry) bool {
-	x := newIndex(publications, func(p Publication) netip.Addr { return p.HostAddr })
+	byHostAddress := newIndex(publications, func(p Publication) netip.Addr { return p.HostAddr })
+
 	return func(e *entry) bool {
 		destination := e.original.destination
-		var markMask uint32
-		look := func(address netip.Addr) (covered, led bool) {
-			x.visit(key{e.original.protocol, address}, destination.Port(), func(p *Publication) bool {
+		var markMask uint32 // the mark masks of the publications that checkPortsAt has visited
+
+		// checkPortsAt reports whether the entry's destination port is published on a host address, and whether the
+		// entry leads where one of these publications does: to its container, or to the host that it forwards to.
+		checkPortsAt := func(address netip.Addr) (published, leadsToTarget bool) {
+			byHostAddress.visit(key{e.original.protocol, address}, destination.Port(), func(p *Publication) bool {
 				isForwarded := p.ForwardMark != 0 && e.mark&p.MarkMask == p.ForwardMark
-				covered = true
-				led = isForwarded || p.leads(destination.Port(), e.reply.source)
+				published = true
+				leadsToTarget = isForwarded || p.leads(destination.Port(), e.reply.source)
 				markMask |= p.MarkMask
-				return !led
+				return !leadsToTarget // keep looking
 			})
-			return covered, led
+			return published, leadsToTarget
 		}
-		if covered, led := look(destination.Addr()); covered {
-			return !led
+
+		if published, leadsToTarget := checkPortsAt(destination.Addr()); published {
+			return !leadsToTarget
 		}
-		covered, led := look(netip.Addr{})
-		misdirected := covered && !led
+
+		// A port that is published on all addresses applies only to entries that are addressed to this host, or that
+		// another host has forwarded.
+		allAddresses := netip.Addr{}
+		published, leadsToTarget := checkPortsAt(allAddresses)
+		misdirected := published && !leadsToTarget
 		return misdirected && isLocal != nil && (isLocal(destination.Addr()) || e.fromOtherHost(markMask, isLocal))
 	}
 }

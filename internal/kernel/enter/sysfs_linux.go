@@ -13,7 +13,8 @@ func mountSysfs() error {
 	old, err := unix.Open("/sys", unix.O_PATH|unix.O_CLOEXEC, 0)
 	if errors.Is(err, unix.ENOENT) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	defer unix.Close(old) //nolint:errcheck // a directory
@@ -30,7 +31,8 @@ func mountSysfs() error {
 	err = unix.Mount("sysfs", "/sys", "sysfs", flags, "")
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EACCES) {
 		return nil // a user namespace may not mount sysfs if parts of the old one are hidden, as in a container
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 
