@@ -59,30 +59,31 @@ func readCheckpoints(dataRoot string, ours map[string]networkKind) cnm.DockerNet
 // placeCheckpoint returns a container's networks and names for the DNS server, from the state that Docker has saved on
 // disk. restarts is true if Docker starts the container by itself. The result is zero for a container that stays
 // stopped.
-func placeCheckpoint(c container, restarts bool, ours map[string]networkKind) placed {
+func placeCheckpoint(c container, restarts bool, kindsByEndpoint map[string]networkKind) placed {
 	kinds := make(map[string]networkKind)
 	for name, a := range c.NetworkSettings.Networks {
-		kind, known := ours[a.EndpointID]
+		kind, known := kindsByEndpoint[a.EndpointID]
 		if !known { // one of Docker's own networks: take it as internal if it has no gateway
 			kind.internal = a.gateways(kind) == 0
 		}
 		kinds[name] = kind
 	}
 
-	p := describeForDNS(c, kinds)
-	if c.State.Running && p.namespace != "" {
-		if alive, _ := netns.Alive(p.namespace); alive { // after a power cut, the file still says that it runs
-			return p
+	entry := describeForDNS(c, kinds)
+	if c.State.Running && entry.namespace != "" {
+		if alive, _ := netns.Alive(entry.namespace); alive { // after a power cut, the file still says that it runs
+			return entry
 		}
 	}
 	if !restarts {
 		return placed{}
 	}
-	// Docker is about to start this container. Report its names without addresses, so that they do not resolve to a container of the same
-	// name on another network meanwhile.
-	p.namespace = ""
-	for i := range p.names {
-		p.names[i].Addresses = nil
+
+	// Docker is about to start this container. Report its names without addresses, so that they do not resolve to a
+	// container of the same name on another network meanwhile.
+	entry.namespace = ""
+	for i := range entry.names {
+		entry.names[i].Addresses = nil
 	}
-	return p
+	return entry
 }

@@ -27,14 +27,16 @@ var errAgain = errors.New("the service is not ready for the container")
 func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox, answer *container) error {
 	ctx, cancel := context.WithTimeout(running, askTime)
 	defer cancel()
+
 	// List the endpoints before asking the runtime, since its reply may not cover an endpoint that joins meanwhile.
 	members := f.Engine.View().Members(sb.ID)
 	if len(members) == 0 {
 		return nil
 	}
 
+	isDocker := r == &f.docker
 	c, err := f.inspect(ctx, r, sb, members, answer)
-	if r == &f.docker && stopped(sb, c, err) {
+	if isDocker && stopped(sb, c, err) {
 		return f.markStopped(ctx, sb)
 	}
 	if err != nil {
@@ -57,11 +59,14 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 	if d.Labels, err = selectable(c.Config.Labels); err != nil {
 		return err
 	}
+
 	for network, n := range c.NetworkSettings.Networks {
-		n.Aliases, n.DNSNames = d.aliasesOf(n), qualified(n.DNSNames, network)
+		n.Aliases = d.aliasesOf(n)
+		n.DNSNames = qualified(n.DNSNames, network)
 		d.attachments[n.EndpointID] = n
 	}
-	if r == &f.docker {
+
+	if isDocker {
 		if err := f.describeConnectivity(ctx, sb, c, &d); err != nil {
 			return err
 		}
@@ -75,7 +80,7 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 	imageKeys, imageErr := f.fromImage(ctx, r, listed{ID: c.ID, ImageID: c.Image, Labels: c.Config.Labels})
 	d.Image = imageRecord(d.Labels, imageKeys, imageErr == nil, f.DistrustImages)
 	f.readService(sb, c, &d, imageKeys, imageErr)
-	if r == &f.docker {
+	if isDocker {
 		f.checkListening(ctx, sb, c, &d)
 	}
 	if f.List { // for the read-only Docker API
@@ -247,9 +252,10 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 	if err := errors.Join(f.takeUplink(ctx, sb, d.Uplink), f.takePorts(ctx, sb, d.Published)); err != nil {
 		return err
 	}
+
 	becameReady := sb.Runtime.Health != "" && d.Health == "" // Health is empty for a ready container
-	if becameReady {                                         // its ports must work before it gets connections
-		f.translator.update(ctx, sb)
+	if becameReady {
+		f.translator.update(ctx, sb) // its ports must work before it gets connections
 	}
 
 	before := sb.Runtime

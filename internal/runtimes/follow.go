@@ -332,12 +332,12 @@ func (f *follower) watch(ctx context.Context, r *runtime) {
 	l := listener{
 		subscribed: func() {
 			f.wakeAll(ctx, its)
-			f.pruneVerdicts(ctx, r)
+			f.pruneLabelCache(ctx, r)
 		},
 		changed: func(id string) {
 			f.wakeAll(ctx, func(sb *cnm.Sandbox) bool { return its(sb) && (sb.Runtime.ID == id || sb.Runtime.ID == "") })
 		},
-		removed: func(id string) { f.forgetVerdict(r, id) },
+		removed: func(id string) { f.forgetImageLabels(r, id) },
 	}
 	var back <-chan struct{}
 	events := r.events

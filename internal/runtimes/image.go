@@ -49,10 +49,12 @@ func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]strin
 	if keys, found := r.labelCache.load(c.ID); found {
 		return keys, nil
 	}
+
 	image, err := r.imageLabels(ctx, c.ImageID)
 	if err != nil {
 		return nil, err
 	}
+
 	keys := inherited(c.Labels, image)
 	if err := r.labelCache.store(c.ID, keys); err != nil {
 		f.Log.Warn("cannot store which labels a container has from its image, so it needs the image to restart", "container", c.ID, "error", err)
@@ -109,7 +111,8 @@ func (f *follower) applyTrust(ctx context.Context) {
 	}
 }
 
-func (f *follower) forgetVerdict(r *runtime, id string) {
+// forgetImageLabels deletes a removed container's file from the runtime's label cache.
+func (f *follower) forgetImageLabels(r *runtime, id string) {
 	if cnm.CheckID(id) != nil {
 		return
 	}
@@ -118,14 +121,16 @@ func (f *follower) forgetVerdict(r *runtime, id string) {
 	}
 }
 
-// pruneVerdicts cleans up the on-disk cache of the labels that each container inherited from its image. It deletes the
-// files of containers that no longer exist. Such files remain if a container is removed while the daemon is not
+// pruneLabelCache cleans up the on-disk cache of the labels that each container inherited from its image. It deletes
+// the files of containers that no longer exist. Such files remain if a container is removed while the daemon is not
 // watching the runtime's events.
-func (f *follower) pruneVerdicts(ctx context.Context, r *runtime) {
-	files, _ := os.ReadDir(string(r.labelCache)) // list the files before the containers, so that a new container's file is not taken for stale
+func (f *follower) pruneLabelCache(ctx context.Context, r *runtime) {
+	// List the files before the containers, so that a new container's file is not taken for stale.
+	files, _ := os.ReadDir(string(r.labelCache)) // the directory may not exist yet
 	if len(files) == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	f.group.Go(func() {
 		defer cancel()
@@ -134,13 +139,15 @@ func (f *follower) pruneVerdicts(ctx context.Context, r *runtime) {
 			f.Log.Debug("list the containers of a runtime", "runtime", r.name, "error", err)
 			return
 		}
+
 		exists := make(map[string]bool, len(all))
 		for _, c := range all {
 			exists[c.ID] = true
 		}
+
 		for _, file := range files {
 			if name := file.Name(); !exists[name] && name[0] != '.' { // a file that is being written starts with a dot
-				f.forgetVerdict(r, name)
+				f.forgetImageLabels(r, name)
 			}
 		}
 	})

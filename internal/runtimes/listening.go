@@ -33,15 +33,16 @@ func listenPause(began time.Time) time.Duration {
 	return min(max(time.Since(began)/20, firstListenPause), maxListenPause)
 }
 
-// listens reports whether a container has a listening socket on any port (anywhere), and on the container port of one
-// of the given bindings (published). Without bindings, published equals anywhere. Loopback sockets do not count. Both
+// listens reports whether a container has a listening socket on any port, and whether it has one on the container port
+// of one of the given bindings. Without bindings, any port counts as published. Loopback sockets do not count. Both
 // results are true if they cannot be determined, as for SCTP.
-func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (anywhere, published bool) {
+func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (onAnyPort, onPublishedPort bool) {
 	sockets, err := survey.Sockets(ctx, sb.NamespacePath())
 	isSCTP := func(b cnm.PortBinding) bool { return netstate.Protocol(b.Protocol) == netstate.SCTP }
 	if err != nil || slices.ContainsFunc(ports, isSCTP) {
 		return true, true
 	}
+
 	for _, s := range sockets {
 		if s.Address.Addr().IsLoopback() {
 			continue
@@ -53,9 +54,9 @@ func listens(ctx context.Context, sb *cnm.Sandbox, ports []cnm.PortBinding) (any
 		}
 
 		// A UDP socket on an ephemeral port is probably a client's.
-		anywhere = anywhere || s.Protocol == netstate.TCP || port < firstEphemeralPort
+		onAnyPort = onAnyPort || s.Protocol == netstate.TCP || port < firstEphemeralPort
 	}
-	return anywhere, anywhere && len(ports) == 0
+	return onAnyPort, onAnyPort && len(ports) == 0
 }
 
 // checkListening sets d.NotListening if the container is a service backend without a health check, and has not opened its port yet. It
@@ -69,13 +70,17 @@ func (f *follower) checkListening(ctx context.Context, sb *cnm.Sandbox, c contai
 
 	// The aliases that Docker has just reported are not in the endpoint's record yet.
 	isBackend := func(ep *cnm.Endpoint) bool {
-		withAliases := cnm.Endpoint{NetworkID: ep.NetworkID, Service: ep.Service, MyAliases: slices.Concat(ep.MyAliases, d.attachments[ep.Name].Aliases)}
+		aliases := slices.Concat(ep.MyAliases, d.attachments[ep.Name].Aliases)
+		withAliases := cnm.Endpoint{NetworkID: ep.NetworkID, Service: ep.Service, MyAliases: aliases}
 		return f.Engine.View().IsBackend(&withAliases)
 	}
-	if d.service.name != "" || slices.ContainsFunc(d.members, isBackend) {
-		_, published := listens(ctx, sb, d.service.ports)
-		d.NotListening = !published || needsTranslations(ctx, sb, exposureOf(f.Engine.View(), sb.ID, d.Runtime, d.service.ports))
+	if d.service.name == "" && !slices.ContainsFunc(d.members, isBackend) {
+		return
 	}
+
+	_, onPublishedPort := listens(ctx, sb, d.service.ports)
+	d.NotListening = !onPublishedPort ||
+		needsTranslations(ctx, sb, exposureOf(f.Engine.View(), sb.ID, d.Runtime, d.service.ports))
 }
 
 // needsTranslations reports whether a container's server listens at an address that its published port reaches only
@@ -120,18 +125,21 @@ func (f *follower) pollListener(ctx context.Context, id string) {
 		for _, ep := range v.Members(id) {
 			ports = append(ports, ep.IngressPorts...)
 		}
-		anywhere, published := listens(ctx, sb, ports)
-		if !anywhere {
+		onAnyPort, onPublishedPort := listens(ctx, sb, ports)
+		if !onAnyPort {
 			lastWithoutListener = time.Now()
 		} else {
 			f.translator.update(ctx, sb) // its ports must work before it gets connections
 		}
 
-		ready := published || time.Since(lastWithoutListener) >= otherPortTime
+		ready := onPublishedPort || time.Since(lastWithoutListener) >= otherPortTime
 		if !ready || !hasNamespace(sb) { // listens also returns true for a container that has exited
 			continue
 		}
-		err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.NotListening = false })
+
+		err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+			sb.Runtime.NotListening = false
+		})
 		if err == nil || errors.Is(err, cnm.NotFound) {
 			return
 		}

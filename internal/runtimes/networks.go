@@ -89,7 +89,11 @@ func describeForDNS(c container, kinds map[string]networkKind) (out placed) {
 	attachments := c.NetworkSettings.Networks
 	bySearchOrder := func(x, y string) int {
 		a, b := attachments[x], attachments[y]
-		return cmp.Or(cmp.Compare(b.GwPriority, a.GwPriority), cmp.Compare(b.gateways(kinds[y]), a.gateways(kinds[x])), strings.Compare(x, y))
+		return cmp.Or(
+			cmp.Compare(b.GwPriority, a.GwPriority),
+			cmp.Compare(b.gateways(kinds[y]), a.gateways(kinds[x])),
+			strings.Compare(x, y),
+		)
 	}
 
 	for _, network := range slices.SortedFunc(maps.Keys(attachments), bySearchOrder) {
@@ -100,7 +104,8 @@ func describeForDNS(c container, kinds map[string]networkKind) (out placed) {
 		out.namespace = c.NetworkSettings.SandboxKey
 		out.order = append(out.order, cnm.DockerEndpoint{Network: network, ID: a.EndpointID, Links: a.links()})
 		out.names = append(out.names, cnm.Named{
-			Names: slices.Concat([]string{strings.TrimPrefix(c.Name, "/")}, a.Aliases, a.DNSNames), Addresses: valid(a.IPAddress, a.GlobalIPv6Address),
+			Names:     slices.Concat([]string{strings.TrimPrefix(c.Name, "/")}, a.Aliases, a.DNSNames),
+			Addresses: valid(a.IPAddress, a.GlobalIPv6Address),
 		})
 	}
 	return out
@@ -109,8 +114,12 @@ func describeForDNS(c container, kinds map[string]networkKind) (out placed) {
 // dockerNetworks combines the containers into the report for the DNS server: each network's members and services, and
 // each container's network search order.
 func dockerNetworks(containers map[string]placed) cnm.DockerNetworks {
-	out := cnm.DockerNetworks{Order: make(map[string][]cnm.DockerEndpoint), Members: make(map[string]cnm.Names)}
-	out.Services = make(map[string][]string)
+	out := cnm.DockerNetworks{
+		Order:    make(map[string][]cnm.DockerEndpoint),
+		Members:  make(map[string]cnm.Names),
+		Services: make(map[string][]string),
+	}
+
 	for _, p := range containers {
 		for i, ep := range p.order {
 			out.Members[ep.Network] = append(out.Members[ep.Network], p.names[i])

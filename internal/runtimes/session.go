@@ -68,22 +68,24 @@ func (f *follower) dockerEvents(following context.Context, common listener) erro
 	defer cancel()
 
 	s.group.Go(func() { s.reportCheckpoints(ctx) }) // serves DNS from Docker's files until its API answers
-	changed := func(id string) { s.group.Go(func() { s.refresh(ctx, id) }) }
-	reloaded := func() { s.group.Go(func() { s.readInfo(ctx) }) }
+	rereadInfo := func() { s.group.Go(func() { s.readInfo(ctx) }) }
 
 	return f.docker.events(ctx, listener{
 		subscribed: func() {
 			f.Containers.followed.Store(true)
 			common.subscribed()
-			reloaded()
+			rereadInfo()
 			s.group.Go(func() { s.survey(ctx) })
+
+			// End the stream when Docker shuts down.
 			s.group.Go(func() {
 				f.docker.AwaitShutdown(ctx)
 				s.awaitSignals(ctx)
 				cancel()
 			})
 		},
-		changed: changed, reloaded: reloaded,
+		changed:  func(id string) { s.group.Go(func() { s.refresh(ctx, id) }) },
+		reloaded: rereadInfo,
 		removed: func(id string) {
 			s.forget(id)
 			common.removed(id)

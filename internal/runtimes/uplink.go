@@ -28,6 +28,7 @@ func (f *follower) describeConnectivity(ctx context.Context, sb *cnm.Sandbox, c 
 	if err != nil {
 		return err
 	}
+
 	openPorts := slices.Clone(ports) // the host ports that Docker has opened, plus those that dnet has
 	for _, ep := range d.members {
 		openPorts = append(openPorts, ep.Published...)
@@ -104,25 +105,33 @@ func (f *follower) findUplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Upl
 	if err != nil {
 		return out, err
 	}
+
 	var endpointAddresses []netip.Addr
 	for _, ep := range f.Engine.View().Members(sb.ID) {
 		endpointAddresses = append(endpointAddresses, cnm.Addresses(ep)...)
 	}
 
 	i := slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Bridge == gatewayBridge })
-	if i >= 0 {
-		out.Gateway, out.MAC = links[i].Port, links[i].MAC
-	} else if i = slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Default }); i < 0 {
-		return out, nil
+	onGatewayBridge := i >= 0
+	if !onGatewayBridge {
+		i = slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Default })
+	}
+	if i < 0 {
+		return cnm.Uplink{}, nil
 	}
 
-	if out.Gateway == "" { // not on docker_gwbridge
-		out.Host = links[i].Host // the bridge's address, from which the host's processes reach the container
+	link := links[i]
+	out = cnm.Uplink{Bridge: link.Bridge, BridgePort: link.Port, Subnets: link.Subnets}
+	if onGatewayBridge {
+		out.Gateway = link.Port
+		out.MAC = link.MAC
 	}
-	out.Bridge, out.BridgePort, out.Subnets = links[i].Bridge, links[i].Port, links[i].Subnets
+	if out.Gateway == "" {
+		out.Host = link.Host // the bridge's address, from which the host's processes reach the container
+	}
 
 	// Go backwards, so that the first address of each IP family wins.
-	for _, address := range slices.Backward(links[i].Addresses) {
+	for _, address := range slices.Backward(link.Addresses) {
 		switch {
 		case slices.Contains(endpointAddresses, address):
 			return cnm.Uplink{}, nil
@@ -151,22 +160,38 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 		pauseDivisor = 200
 	}
 
-	for began := time.Now(); ctx.Err() == nil; _ = backoff.Sleep(ctx, gatewayPoll+time.Since(began)/pauseDivisor) {
-		uplink, err := f.findUplink(ctx, sb)
-		if err != nil || uplink.Gateway == "" || (needsAddress && !uplink.IPv4.IsValid()) {
-			continue
-		}
-		if needsAddress && f.takeUplink(ctx, sb, uplink) != nil {
-			continue
-		}
-		if !needsAddress {
-			uplink = cnm.Uplink{Gateway: uplink.Gateway} // the addresses may be incomplete; the inspection adds them
-		}
-		err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Uplink = uplink })
-		if err == nil || errors.Is(err, cnm.NotFound) {
+	began := time.Now()
+	for ctx.Err() == nil {
+		if done := f.recordGateway(ctx, sb, needsAddress); done {
 			return
 		}
+		_ = backoff.Sleep(ctx, gatewayPoll+time.Since(began)/pauseDivisor) // it fails only if ctx is done
 	}
+}
+
+// recordGateway makes one attempt to find and record a container's port on docker_gwbridge, and its addresses there if
+// needsAddress is true. done is true if it has succeeded, or the sandbox has been deleted.
+func (f *follower) recordGateway(ctx context.Context, sb *cnm.Sandbox, needsAddress bool) (done bool) {
+	uplink, err := f.findUplink(ctx, sb)
+	if err != nil || uplink.Gateway == "" {
+		return false
+	}
+
+	if needsAddress {
+		if !uplink.IPv4.IsValid() {
+			return false
+		}
+		if err := f.takeUplink(ctx, sb, uplink); err != nil {
+			return false
+		}
+	} else {
+		uplink = cnm.Uplink{Gateway: uplink.Gateway} // the addresses may be incomplete; the inspection adds them
+	}
+
+	err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+		sb.Runtime.Uplink = uplink
+	})
+	return err == nil || errors.Is(err, cnm.NotFound)
 }
 
 // takeUplink clears stale uplink addresses from other sandboxes. An uplink is a container's default-route interface. If

@@ -84,9 +84,9 @@ func removeAll(ctx context.Context, k keeper, networks []httpapi.Network) (int, 
 	return len(networks), nil
 }
 
-// replace deletes an existing network that has the configured name but different settings, so that the caller can
-// re-create the network. If the network cannot be deleted, the error says why.
-func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) error {
+// deleteOutdated deletes an existing network that has the configured name but different settings, so that the caller
+// can re-create the network. If the network cannot be deleted, the error says why.
+func deleteOutdated(ctx context.Context, k keeper, is httpapi.Network, differs string) error {
 	_, stays, err := deleteConflicting(ctx, k, func(s httpapi.Network) bool { return s.ID == is.ID })
 	switch {
 	case err != nil || stays == nil:

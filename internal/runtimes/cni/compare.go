@@ -33,8 +33,9 @@ func (n *network) conflictingKey(existing httpapi.Network) string {
 
 // hasOptions reports whether the given driver options mean the same as n's.
 func (n *network) hasOptions(options map[string]string) bool {
-	has := &cnm.Network{Driver: n.Driver, Options: n.Options}
-	return len(netconfig.Differences(has, &cnm.Network{Driver: n.Driver, Options: options})) == 0
+	own := &cnm.Network{Driver: n.Driver, Options: n.Options}
+	other := &cnm.Network{Driver: n.Driver, Options: options}
+	return len(netconfig.Differences(own, other)) == 0
 }
 
 // requestFor returns a network request with the settings that the CNI configuration gives explicitly, for comparison

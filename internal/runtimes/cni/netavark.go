@@ -151,7 +151,7 @@ func teardown(ctx context.Context, text []byte) error {
 	if err != nil {
 		return err
 	}
-	b, err := Process{}.openBackend(ctx, commandDelete, in.Network.place())
+	b, err := Process{}.openBackend(ctx, commandDelete, in.Network.minimalConfiguration())
 	if err != nil {
 		return err
 	}

@@ -56,8 +56,8 @@ const (
 // for which podman would allocate addresses itself, or "none", for which podman turns off DNS.
 const netavarkIPAM = "dnet"
 
-// place returns a minimal configuration, with just enough to connect to the daemon.
-func (in *netavarkNetwork) place() *configuration {
+// minimalConfiguration returns a configuration with just enough to connect to the daemon.
+func (in *netavarkNetwork) minimalConfiguration() *configuration {
 	c := &configuration{name: in.Name, socket: in.Options[netavarkSocket], execRoot: DefaultExecRoot, lockTimeout: defaultLockTimeout}
 	if c.socket == "" {
 		c.socket = apiconn.DefaultAddress
@@ -67,35 +67,46 @@ func (in *netavarkNetwork) place() *configuration {
 
 // configuration converts podman's network to the plugin's configuration.
 func (in *netavarkNetwork) configuration() (*configuration, error) {
-	c := in.place()
-	n := &c.network
-	*n = network{Name: in.Name, Driver: defaultDriver, Internal: in.Internal, Options: make(map[string]string), podman: in.Name}
-
-	// Only the given keys are compared with an existing network. A false or empty setting counts as not given.
-	n.given = map[string]bool{"internal": in.Internal, "ipv6": in.IPv6, "subnets": len(in.Subnets) > 0}
-	if driver, given := in.Options[netavarkDriver]; given {
-		n.Driver, n.given["driver"] = driver, true
-	}
-	if name, given := in.Options[netavarkExisting]; given {
-		n.Name, n.existing = name, true
-	}
-	if n.Driver == "null" || n.Driver == "host" {
-		return nil, invalid("option \"driver\" with value %q: gives a container no interface; want bridge, overlay, macvlan or ipvlan", n.Driver)
+	wanted := network{
+		Name:     in.Name,
+		Driver:   defaultDriver,
+		Internal: in.Internal,
+		Options:  make(map[string]string),
+		podman:   in.Name,
+		// Only the given keys are compared with an existing network. A false or empty setting counts as not given.
+		given: map[string]bool{"internal": in.Internal, "ipv6": in.IPv6, "subnets": len(in.Subnets) > 0},
 	}
 
-	if err := in.driverOptions(c); err != nil {
+	if driver, found := in.Options[netavarkDriver]; found {
+		wanted.Driver = driver
+		wanted.given["driver"] = true
+	}
+	if name, found := in.Options[netavarkExisting]; found {
+		wanted.Name = name
+		wanted.existing = true
+	}
+	if wanted.Driver == "null" || wanted.Driver == "host" {
+		return nil, invalid("option \"driver\" with value %q: gives a container no interface; "+
+			"want bridge, overlay, macvlan or ipvlan", wanted.Driver)
+	}
+
+	conf := in.minimalConfiguration()
+	conf.network = wanted
+	if err := in.convertOptions(conf); err != nil {
 		return nil, err
 	}
-	if err := in.convertSubnetsAndRoutes(c); err != nil {
+	if err := in.convertSubnetsAndRoutes(conf); err != nil {
 		return nil, err
 	}
-	n.IPv4, n.IPv6 = families(n.Subnets)
-	n.IPv6 = n.IPv6 || in.IPv6
-	return c, nil
+
+	usesIPv4, usesIPv6 := families(conf.network.Subnets)
+	conf.network.IPv4 = usesIPv4
+	conf.network.IPv6 = usesIPv6 || in.IPv6
+	return conf, nil
 }
 
-// driverOptions converts podman's options and interface name to the options of dnet's driver.
-func (in *netavarkNetwork) driverOptions(c *configuration) error {
+// convertOptions converts podman's options and interface name to dnet's driver options, and stores them in c.network.
+func (in *netavarkNetwork) convertOptions(c *configuration) error {
 	n := &c.network
 	asked := setting.Network{Driver: n.Driver, Internal: in.Internal, Options: in.Options}
 	for _, key := range slices.Sorted(maps.Keys(in.Options)) {
@@ -124,21 +135,21 @@ func (in *netavarkNetwork) driverOptions(c *configuration) error {
 	return nil
 }
 
-// convertSubnetsAndRoutes validates podman's subnets and static routes, and stores them in c.network.
-func (in *netavarkNetwork) convertSubnetsAndRoutes(c *configuration) error {
+// convertSubnetsAndRoutes validates podman's subnets and static routes, and stores them in conf.network.
+func (in *netavarkNetwork) convertSubnetsAndRoutes(conf *configuration) error {
 	var subnets []subnet
 	for _, s := range in.Subnets {
-		out := subnet{Subnet: s.Subnet, Gateway: s.Gateway}
+		converted := subnet{Subnet: s.Subnet, Gateway: s.Gateway}
 		pool, err := netip.ParsePrefix(s.Subnet)
 		if err != nil || pool != pool.Masked() {
 			return invalid("subnet %q: want one such as 10.20.0.0/16", s.Subnet)
 		}
 		if s.Range != nil {
-			if err := c.setRange(&out, pool, s.Range.First, s.Range.Last); err != nil {
+			if err := conf.setRange(&converted, pool, s.Range.First, s.Range.Last); err != nil {
 				return invalid("%s", err)
 			}
 		}
-		subnets = append(subnets, out)
+		subnets = append(subnets, converted)
 	}
 
 	var routes []setting.Route
@@ -147,19 +158,19 @@ func (in *netavarkNetwork) convertSubnetsAndRoutes(c *configuration) error {
 	}
 
 	// Fill in the subnets' missing gateways from the routes, because each route is judged against the gateways.
-	gateways := c.settleGateways(subnets, routes)
+	gateways := conf.settleGateways(subnets, routes)
 	for _, r := range in.Routes {
-		switch verdict := r.Judge(gateways, in.Internal, c.network.Options); {
+		switch verdict := r.Judge(gateways, in.Internal, conf.network.Options); {
 		case verdict.Refused != "":
 			return invalid("route to %s: %s; omit it", r.Destination, verdict.Refused)
 		case verdict.Ignored != "":
-			c.note("route to %s is ignored: %s", r.Destination, verdict.Ignored)
+			conf.note("route to %s is ignored: %s", r.Destination, verdict.Ignored)
 		case verdict.Option != "":
-			c.network.Options[verdict.Option] = verdict.Value
-			c.network.given["options"] = true
+			conf.network.Options[verdict.Option] = verdict.Value
+			conf.network.given["options"] = true
 		}
 	}
-	c.network.Subnets = normal(subnets)
+	conf.network.Subnets = normal(subnets)
 	return nil
 }
 
@@ -194,7 +205,7 @@ func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	made, err := b.agreed(ctx)
+	made, err := b.ensureMatchingNetwork(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -229,10 +240,10 @@ func (in *netavarkNetwork) check(c *configuration) error {
 	return nil
 }
 
-// agreed returns the daemon's network for a podman network, creating it if it is missing. It fails if the existing
-// network's settings differ from podman's request. As an exception, an unused local network left over from an earlier
-// podman network of that name is replaced.
-func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
+// ensureMatchingNetwork returns the daemon's network for a podman network, creating it if it is missing. It fails if
+// the existing network's settings differ from podman's request. As an exception, an unused local network left over from
+// an earlier podman network of that name is replaced.
+func (b *backend) ensureMatchingNetwork(ctx context.Context) (httpapi.Network, error) {
 	want := &b.conf.network
 	for firstAttempt := true; ; firstAttempt = false {
 		if want.Driver == driverOverlay {
@@ -251,16 +262,18 @@ func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
 			return existing, err
 		}
 
-		differs := want.conflictingKey(existing)
-		if differs == "" {
+		conflictingKey := want.conflictingKey(existing)
+		if conflictingKey == "" {
 			return existing, nil
 		}
 
 		isLeftover := existing.Labels[labelPodman] == want.podman && existing.Scope == string(cnm.Local) && len(existing.Endpoints) == 0
 		if !firstAttempt || !isLeftover {
 			return existing, invalid("network %q: already exists in the daemon with different settings (%s); match them, choose another name, or delete it first: %s",
-				existing.Name, differs, shellcmd.Line("dnet network rm", existing.Name))
+				existing.Name, conflictingKey, shellcmd.Line("dnet network rm", existing.Name))
 		}
+
+		// Delete the leftover, so that the second attempt creates the network.
 		if err := ignoreGone(b.deleteNetwork(ctx, id)); err != nil {
 			return existing, err
 		}

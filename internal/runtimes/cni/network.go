@@ -77,7 +77,7 @@ func (b *backend) makeNetwork(ctx context.Context, want *network) (id string, fr
 			if differs == "" {
 				return existing.ID, false, nil
 			}
-			err = replace(ctx, b, *existing, differs) // only deletes the old network
+			err = deleteOutdated(ctx, b, *existing, differs)
 		}
 		if err == nil {
 			err = b.repairOthers(ctx)
@@ -90,10 +90,14 @@ func (b *backend) makeNetwork(ctx context.Context, want *network) (id string, fr
 			return id, true, nil
 		}
 
-		// makeRoom returns nil if it has deleted a conflicting network, so retry at once. An Exists error without a
-		// visible conflict may mean that another process is still creating the network, so wait and retry.
 		foundConflict, err := makeRoom(ctx, b, want, err)
-		if err != nil && (foundConflict || !errors.Is(err, cnm.Exists) || !patience.wait(ctx)) {
+		if err == nil {
+			continue // makeRoom has deleted a conflicting network
+		}
+
+		// An Exists error without a visible conflict may mean that another process is still creating the network.
+		mayBeInProgress := !foundConflict && errors.Is(err, cnm.Exists)
+		if !mayBeInProgress || !patience.wait(ctx) {
 			return "", false, err
 		}
 	}

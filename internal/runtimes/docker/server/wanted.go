@@ -129,10 +129,10 @@ func (w *wanted) omitted(n *engine.Network) (flags []string) {
 	if n.EnableIPv6 && !w.EnableIPv6 {
 		flags = append(flags, "--ipv6")
 	}
-
 	if !n.EnableIPv4 && w.EnableIPv4 {
 		flags = append(flags, "--ipv4=false")
 	}
+
 	requestedPools := slices.Concat(w.IPAM.IPv4, w.IPAM.IPv6)
 	for _, existing := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {
 		explicit := existing.Pool.IsValid() && !existing.Pool.Addr().IsUnspecified()
