@@ -33,14 +33,19 @@ func (c host) linkMTU(o options) int {
 // sizeVeth returns the MTU of an endpoint's bridge port, the MTU of its interface in the container, and the routes that the
 // interface needs on a wide network.
 func (c host) sizeVeth(o options, ep *cnm.Endpoint, sandbox *cnm.Sandbox) (port, inContainer int, routes []netstate.Route) {
-	switch wide := c.linkMTU(o); {
-	case !o.largerLinkMTU || sandbox.Access.Kind != "": // Access marks a router for an outside client, not a container
+	isAccessRouter := sandbox.Access.Kind != "" // a router for an outside client, not a container
+	if !o.largerLinkMTU || isAccessRouter {
 		return o.mtu, o.mtu, nil
-	case sandbox.Namespace.Kind == cnm.Handover: // Docker cannot add the routes; see core.Core.WidenInterfaces
-		return wide, o.mtu, nil
-	default:
-		return wide, wide, append(netstate.SubnetRoutes(ep.Interface, ep.IPv4, o.mtu), netstate.SubnetRoutes(ep.Interface, ep.IPv6, o.mtu)...)
 	}
+
+	wideMTU := c.linkMTU(o)
+	if sandbox.Namespace.Kind == cnm.Handover { // Docker cannot add the routes; see core.Core.WidenInterfaces
+		return wideMTU, o.mtu, nil
+	}
+
+	routes = netstate.SubnetRoutes(ep.Interface, ep.IPv4, o.mtu)
+	routes = append(routes, netstate.SubnetRoutes(ep.Interface, ep.IPv6, o.mtu)...)
+	return wideMTU, wideMTU, routes
 }
 
 // Wide reports whether a network's bridge has a higher MTU than its tunnel, for traffic to and from the outside.

@@ -123,11 +123,11 @@ func (c host) parseOptions(n *cnm.Network) (o options, _ error) {
 	return o, nil
 }
 
-// clusterMTU returns the container MTU of a Swarm network, which must be the same on all its hosts. The path parameter
-// is the MTU between hosts, taken from the network's MTU option; 0 means the default. The ipsec parameter is true
-// if the network is encrypted with IPsec.
-func clusterMTU(path int, ipsec bool) int {
-	mtu := cmp.Or(path, netstate.DefaultMTU) - overhead4
+// clusterMTU returns the container MTU of a Swarm network, which must be the same on all its hosts. pathMTU is the MTU
+// between hosts, taken from the network's MTU option; 0 means the default. ipsec is true if the network is encrypted
+// with IPsec.
+func clusterMTU(pathMTU int, ipsec bool) int {
+	mtu := cmp.Or(pathMTU, netstate.DefaultMTU) - overhead4
 	if ipsec {
 		mtu -= ipsecOverhead
 		mtu -= mtu % ipsecBlock
@@ -212,6 +212,7 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 		return nil, cnm.E("", cnm.Unsupported,
 			errors.New("this host has no default route, so its advertised address is unknown: set address in the [cluster] table of the daemon's configuration"))
 	}
+
 	o, err := c.parseOptions(n)
 	if err != nil {
 		return nil, err
@@ -220,10 +221,12 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	// Choose the VXLAN tunnel's source address and UDP port.
 	local, port := c.Address, uint16(UDPPort)
 	if isSwarm {
-		if local, port = c.SwarmAddress, ClusterPort(); !local.IsValid() {
+		local, port = c.SwarmAddress, ClusterPort()
+		if !local.IsValid() {
 			local = netip.IPv4Unspecified() // a placeholder until the host rejoins the swarm and has an address
 		}
 	}
+
 	if o.ipsec {
 		if err := cluster.CheckChannel(local); err != nil { // IPsec needs an IPv4 address here
 			return nil, err
@@ -242,6 +245,7 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	if err != nil {
 		return nil, err
 	}
+
 	bridge := bridgeName(n.ID)
 	for i, id := range o.tunnelIDs(n) {
 		name := tunnelName(n.ID, i)
@@ -320,13 +324,13 @@ func (d *Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbo
 	if err != nil {
 		return nil, err
 	}
-	options, err := linkoption.Parse(ep, o.mtu)
+	linkOptions, err := linkoption.Parse(ep, o.mtu)
 	if err != nil {
 		return nil, err
 	}
 
-	if options.Ifname != "" {
-		ep.Interface = options.Ifname
+	if linkOptions.Ifname != "" {
+		ep.Interface = linkOptions.Ifname
 	}
 	ep.SeeksGateway = !n.Internal // asks for external connectivity through the default gateway network
 	hairpin := false
@@ -360,15 +364,15 @@ func (d *Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbo
 				Name: hostLink, Kind: netstate.Veth, MTU: portMTU, Master: bridgeName(n.ID), NoIPv6: true, Hairpin: hairpin,
 				Peer: netstate.Peer{Namespace: sandbox.Namespace.Path, Name: ep.Interface},
 			}},
-			Limits: options.Ingress.Passing(portMTU).Limits(hostLink, ""),
+			Limits: linkOptions.Ingress.Passing(portMTU).Limits(hostLink, ""),
 		},
 		{
 			Owner: ep.Owner(), Namespace: sandbox.Namespace.Path,
 			Links:   []netstate.Link{{Name: ep.Interface, Kind: netstate.Veth, MAC: ep.MAC, MTU: containerMTU, NoIPv6: !ipv6}},
 			Addrs:   linkoption.Addresses(ep),
 			Routes:  append(routeSubnets(n, ep), routes...),
-			Limits:  options.Egress.Passing(portMTU).Limits(ep.Interface, ""),
-			Sysctls: append(linkoption.Sysctls(ep.Interface, ipv6), options.Sysctls(ep.Interface)...),
+			Limits:  linkOptions.Egress.Passing(portMTU).Limits(ep.Interface, ""),
+			Sysctls: append(linkoption.Sysctls(ep.Interface, ipv6), linkOptions.Sysctls(ep.Interface)...),
 		},
 	}, nil
 }
