@@ -61,6 +61,7 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 		Containers: make(map[string]engine.DeclaredContainer),
 	}
 	declared.Warn = func(text string) { report.Warnings = append(report.Warnings, text) }
+
 	for _, name := range slices.Sorted(maps.Keys(in.Networks)) {
 		n, err := s.declaredNetwork(name, in.Networks[name])
 		n.Where = in.Places["networks/"+name] // its position in the user's file, for error messages
@@ -86,6 +87,7 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 			return report, cnm.At(c.Where, quote("container", id), err)
 		}
 		declared.Containers[id] = c
+
 		networks := in.Containers[id].Networks
 		for _, name := range slices.Sorted(maps.Keys(networks)) {
 			ep, err := declaredAttachment(id, name, networks[name])
@@ -154,6 +156,7 @@ func (s *Server) declaredNetwork(name string, in httpapi.DeclaredNetwork) (out e
 		if !subnet.Subnet.IsValid() {
 			return out, invalid("ipam config: an entry has no subnet; want one such as 10.88.0.0/24")
 		}
+
 		conf := httpapi.IPAMConfig{PreferredPool: subnet.Subnet.String(), AuxAddresses: make(map[string]string)}
 		if subnet.IPRange.IsValid() {
 			conf.SubPool = subnet.IPRange.String()
@@ -164,10 +167,12 @@ func (s *Server) declaredNetwork(name string, in httpapi.DeclaredNetwork) (out e
 		for key, address := range subnet.AuxAddresses {
 			conf.AuxAddresses[key] = address.String()
 		}
+
 		if subnet.Subnet.Addr().Is4() {
 			create.IPv4Conf = append(create.IPv4Conf, conf)
 		} else {
-			create.IPv6Conf, create.EnableIPv6 = append(create.IPv6Conf, conf), true
+			create.IPv6Conf = append(create.IPv6Conf, conf)
+			create.EnableIPv6 = true
 		}
 	}
 

@@ -72,6 +72,13 @@ func (s *Server) balanced(ctx context.Context, key string) (*engine.Network, eng
 		id      string
 		names   []string
 	}
+	idOf := func(c candidate) string { return c.id }
+	namesOf := func(c candidate) (names []string) {
+		for _, name := range c.names {
+			names = append(names, name, name+"."+c.network.Name)
+		}
+		return names
+	}
 
 	match, err := findInCluster(ctx, s, store.Endpoints, func() (candidate, error) {
 		var all []candidate
@@ -81,12 +88,7 @@ func (s *Server) balanced(ctx context.Context, key string) (*engine.Network, eng
 				all = append(all, candidate{n, svc.ID, svc.Names})
 			}
 		}
-		return find("service", key, all, func(f candidate) string { return f.id }, func(f candidate) (names []string) {
-			for _, name := range f.names {
-				names = append(names, name, name+"."+f.network.Name)
-			}
-			return names
-		})
+		return find("service", key, all, idOf, namesOf)
 	})
 	if err != nil {
 		return nil, engine.ServiceStatus{}, err

@@ -77,8 +77,10 @@ func (s *Server) serve(w http.ResponseWriter, req *http.Request, r route) {
 			return
 		}
 	}
+
 	// The body has been read, so clear the read deadline.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // some writers do not support deadlines
+
 	s.refresh(req.Context(), r)
 	if r.stream != nil {
 		if err := r.stream(s, decoded); err != nil {
@@ -86,6 +88,7 @@ func (s *Server) serve(w http.ResponseWriter, req *http.Request, r route) {
 		}
 		return
 	}
+
 	out, err := r.handle(s, decoded)
 	if err != nil {
 		s.fail(w, req, err)

@@ -52,11 +52,13 @@ func (s *Server) doctor(r *request) (any, error) {
 		return nil, invalid("query: from applies only with only=cluster-ports")
 	}
 
+	if only == "cluster-ports" {
+		return s.checkClusterPorts(r)
+	}
+
 	examine := s.Doctor
 	switch only {
-	case "":
-	case "cluster-ports":
-		return s.checkClusterPorts(r)
+	case "": // all checks
 	case "firewall":
 		examine = s.CheckFirewall
 	case "rollback":
@@ -67,6 +69,7 @@ func (s *Server) doctor(r *request) (any, error) {
 	if examine == nil { // the program that embeds this server has not provided these checks
 		return nil, missing("doctor")
 	}
+
 	findings, err := examine(r.Context())
 	if err != nil {
 		return nil, err
