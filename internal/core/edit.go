@@ -82,10 +82,10 @@ func sortPolicies(all []cnm.Policy) {
 	slices.SortFunc(all, func(a, b cnm.Policy) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// TakePolicies updates this host's copy of a network from the cluster store. It copies the fields Policies, Source and
-// HostAccess. The "read" callback must fetch the network's record from the cluster store; if the callback returns nil,
-// nothing changes. The callback runs with the network locked, so the fetched record includes this host's own earlier
-// changes.
+// TakePolicies updates this host's copy of a network from the cluster store. It copies the policies, with their source,
+// revision and history, and HostAccess. The "read" callback must fetch the network's record from the cluster store; if
+// the callback returns nil, nothing changes. The callback runs with the network locked, so the fetched record includes
+// this host's own earlier changes.
 func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.Network) (*cnm.Network, error)) error {
 	const localOnly = true
 	return c.setPolicies(ctx, id, localOnly, func(draft *cnm.Network) error {
