@@ -114,7 +114,7 @@ func (rc *remoteCheck) followToBackendHost(
 	if report == nil && rc.dropIfHostIsOff(rc.packet.servicePacket.service.Network, hostID) {
 		return
 	}
-	if !rc.checkTunnel(ctx, e, rc.packet.servicePacket.service.Network, hostID) {
+	if rc.probeTunnel(ctx, e, rc.packet.servicePacket.service.Network, hostID) == tunnelDown {
 		rc.trace.outcome.end = stopped
 		return
 	}

@@ -98,19 +98,25 @@ func (rc *remoteCheck) explainUnansweredPing(
 		rc.addRemoteSteps(reply.hostName, reply.report.Filters, noVerdict)
 	default:
 		rc.trace.note(rc.describeNetwork(p.Network), "the container answers no pings")
-		tunnelMayWork := rc.checkTunnel(ctx, e, rc.Networks[p.Network], p.Host)
-		if tunnelMayWork {
-			// A container may ignore pings and still accept the traced packet.
-			rc.trace.outcome.end = arrived
-		}
-		if suspectChains := reply.report.Filters; len(suspectChains) > 0 {
-			// These chains drop by default, and are blamed for the lost pings even if the tunnel answers.
-			rc.addRemoteSteps(reply.hostName, suspectChains, drop)
-			rc.trace.outcome.end = stopped
-			rc.trace.advice = diag.DoctorThere
-		}
-		rc.finishWithReport(reply.hostName, reply.report)
+		probe := rc.probeTunnel(ctx, e, rc.Networks[p.Network], p.Host)
+		rc.finishAfterProbe(probe, reply)
 	}
+}
+
+// finishAfterProbe finishes the trace to a remote container that answers no pings, although its host reports no rule
+// that drops the traced packet.
+func (rc *remoteCheck) finishAfterProbe(probe probeResult, reply hostReply) {
+	if probe != tunnelDown {
+		// A container may ignore pings and still accept the traced packet.
+		rc.trace.outcome.end = arrived
+	}
+	if suspectChains := reply.report.Filters; len(suspectChains) > 0 {
+		// These chains drop by default, and are blamed for the lost pings even if the tunnel answers.
+		rc.addRemoteSteps(reply.hostName, suspectChains, drop)
+		rc.trace.outcome.end = stopped
+		rc.trace.advice = diag.DoctorThere
+	}
+	rc.finishWithReport(reply.hostName, reply.report)
 }
 
 // explainSilentHost finishes the trace when neither the remote container nor its host's daemon has answered.
@@ -165,7 +171,7 @@ func (rc *remoteCheck) followWithoutPing(ctx context.Context, o diag.Options, p 
 		return
 	}
 
-	if !rc.checkTunnel(ctx, o.Engine.Inside(), rc.Networks[p.Network], p.Host) {
+	if rc.probeTunnel(ctx, o.Engine.Inside(), rc.Networks[p.Network], p.Host) == tunnelDown {
 		rc.trace.outcome.end = stopped
 		return
 	}
@@ -228,34 +234,47 @@ func (rc *remoteCheck) dropIfHostIsOff(n *cnm.Network, hostID string) bool {
 	return true
 }
 
-// checkTunnel tests a network's tunnel to a host, and adds a step with the result. It returns false only if the
-// agent's regular probes already show the host as down. Otherwise it sends one probe, whose loss only makes the outcome
-// doubtful. A tunnel that does not answer is saved for explainSilentTunnel.
-func (rc *remoteCheck) checkTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) bool {
+// probeResult is the result of testing a tunnel.
+type probeResult int
+
+const (
+	probeAnswered probeResult = iota
+	probeNotSent
+	// probeLost means that a single probe got no answer, which may be chance.
+	probeLost
+	// tunnelDown means that the agent's regular probes get no answers.
+	tunnelDown
+)
+
+// probeTunnel tests a network's tunnel to a host, and adds a step with the result: a drop for tunnelDown, and a doubt
+// for a probe that is lost or not sent. A tunnel that does not answer is saved for explainSilentTunnel.
+func (rc *remoteCheck) probeTunnel(ctx context.Context, e engine.Inside, n *cnm.Network, hostID string) probeResult {
 	const advice = "run on both hosts: dnet doctor"
 	if e.Shared == nil { // no dnet cluster, so the overlay is a swarm's
 		rc.trace.doubt(betweenHosts, "the hosts of a swarm answer no probes", advice)
-		return true
+		return probeNotSent
 	}
 
 	host := diag.Plain(e.Shared.NameOf(hostID))
 	if e.Agent.Down(n, hostID) {
 		rc.silentTunnel = tunnel{host: hostID, network: n}
 		rc.trace.drop(betweenHosts, fmt.Sprintf("host %q answers no probes through the tunnel", host), advice)
-		return false
+		return tunnelDown
 	}
 
 	switch answered, err := e.Probe(ctx, hostID, e.Plan(n).Encrypted); {
 	case err != nil:
 		rc.trace.doubt(betweenHosts, fmt.Sprintf("no probe could be sent to host %q: %v", host, err), advice)
+		return probeNotSent
 	case !answered:
 		rc.silentTunnel = tunnel{host: hostID, network: n}
 		rc.trace.doubt(betweenHosts, fmt.Sprintf("host %q did not answer a probe through the tunnel just now", host),
 			advice)
+		return probeLost
 	default:
 		rc.trace.pass(betweenHosts, fmt.Sprintf("host %q answers a probe through the tunnel", host))
+		return probeAnswered
 	}
-	return true
 }
 
 // mergeOutcome merges the destination host's report into the outcome: a possible drop, a full accept queue, or a
