@@ -20,7 +20,7 @@ func (l nameLookup) explainUnknownName(ctx context.Context, name string, resolvC
 	if l.dropIfNameIsWithheld(name) || l.dropIfNameIsGone(name) || l.dropIfNameOnOtherNetwork(name) {
 		return
 	}
-	// A name without a dot more likely means a container, and is left to dropIfUnknownBareName.
+	// A name without a dot more likely means a container, and is left to stopIfUnknownBareName.
 	if strings.Contains(name, ".") && l.dropIfOnlyInternal(name, customServers(resolvConf)) {
 		return
 	}
@@ -36,7 +36,7 @@ func (l nameLookup) explainUnknownName(ctx context.Context, name string, resolvC
 	if !l.policies().checkEgressForName(name) || !l.checkKillSwitch(ctx, name) {
 		return
 	}
-	if l.dropIfUnknownBareName(ctx, name, resolvConf) {
+	if l.stopIfUnknownBareName(ctx, name, resolvConf) {
 		return
 	}
 	if !l.checkUpstreamServers(ctx, resolvConf) {
@@ -173,9 +173,10 @@ func (l nameLookup) dropIfOnlyInternal(name string, resolvConfServers []netip.Ad
 	return true
 }
 
-// dropIfUnknownBareName ends the trace for a name without a dot, unless the sender's name servers resolve it, for
-// example through a search domain. It reports whether it ended the trace.
-func (l nameLookup) dropIfUnknownBareName(ctx context.Context, name string, resolvConf []byte) bool {
+// stopIfUnknownBareName ends the trace for a name without a dot, unless the sender's name servers resolve it, for
+// example through a search domain. It reports whether it ended the trace. Another host's question gets no query, so its
+// outcome is unknown if the sender has a search domain.
+func (l nameLookup) stopIfUnknownBareName(ctx context.Context, name string, resolvConf []byte) bool {
 	if strings.Contains(name, ".") {
 		return false
 	}
@@ -184,10 +185,18 @@ func (l nameLookup) dropIfUnknownBareName(ctx context.Context, name string, reso
 		return false
 	}
 
-	// For another host's question no query is sent, and the name counts as unknown.
+	domains := resolvconf.Parse(resolvConf).Search
+	hasSearchDomain := slices.ContainsFunc(domains, func(domain string) bool { return domain != "." })
+	if l.SharedOnly && hasSearchDomain {
+		what := fmt.Sprintf("no container on its networks is named %q, "+
+			"and its search domains are tried only if you run dnet why on its host%s", name, l.suggestNames(name))
+		l.trace.markUntraceable(l.packet.describeSender(), what, l.lookUpAdvice(name))
+		return true
+	}
+
 	if servers := diag.ServersIn(resolvConf); len(servers) > 0 && !l.SharedOnly {
 		// An error gives the client no address either.
-		addresses, _ := l.lookUpInDomains(ctx, servers[0], name, resolvconf.Parse(resolvConf).Search)
+		addresses, _ := l.lookUpInDomains(ctx, servers[0], name, domains)
 		if len(addresses) > 0 {
 			return false
 		}
