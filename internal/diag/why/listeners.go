@@ -9,6 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -76,19 +77,57 @@ func (c containerCheck) checkListenersIn(ctx context.Context, sb *cnm.Sandbox, t
 
 // reportClosedPort records that none of a container's sockets listens at target, and says where they listen instead.
 func (c containerCheck) reportClosedPort(sb *cnm.Sandbox, target netip.AddrPort, sockets []survey.Port) {
-	where := fmt.Sprintf("container %q", sb.Called())
-	what := noProcess + target.String()
-	c.trace.outcome.end = closedContainerPort
-	c.trace.advice = "list its listening sockets: " +
-		shellcmd.New("dnet exec", sb.Called()).Program("ss", c.packet.listenerFlags()).String()
+	// The embedded DNS server is not the container's own, and its address cannot be configured.
+	sockets = slices.DeleteFunc(slices.Clone(sockets), func(s survey.Port) bool {
+		return s.Address.Addr() == diag.EmbeddedServer()
+	})
 
-	if other, found := c.packet.findSocketOnPort(sockets, target.Port()); found {
-		what = fmt.Sprintf("%s; one listens only on %s", what, other)
-		c.trace.advice = diag.FixLoopback
-	} else if _, ports := diag.TCPListeners(sockets); len(ports) > 0 {
-		what += "; it listens on TCP port " + diag.PortList(ports)
+	what := noProcess + target.String()
+	if bound, found := c.packet.findSocketOnPort(sockets, target.Port()); found {
+		what += "; one listens only on " + bound.String()
+		c.trace.advice = adviseListenAddress(bound.Addr())
+	} else {
+		what += c.describeOtherPorts(sockets, target.Port())
+		c.trace.advice = "list its listening sockets: " +
+			shellcmd.New("dnet exec", sb.Called()).Program("ss", c.packet.listenerFlags()).String()
 	}
-	c.trace.note(where, what)
+
+	c.trace.note(fmt.Sprintf("container %q", sb.Called()), what)
+	c.trace.outcome.end = closedContainerPort
+}
+
+// adviseListenAddress returns the advice for a server that has the packet's port, but is bound to an address at which
+// it does not get the packet. A wildcard is then that of the other IP family.
+func adviseListenAddress(bound netip.Addr) string {
+	switch bound {
+	case netip.IPv4Unspecified():
+		return "connect by IPv4, or configure the server to listen on :: too"
+	case netip.IPv6Unspecified():
+		return "connect by IPv6, or configure the server to listen on 0.0.0.0 too"
+	}
+	return diag.FixLoopback // a wildcard is the cure for any single address
+}
+
+// describeOtherPorts returns a message suffix with the ports that the user may have meant instead of closedPort, or "".
+func (c containerCheck) describeOtherPorts(sockets []survey.Port, closedPort uint16) string {
+	_, tcpPorts := diag.TCPListeners(sockets)
+	var udpPorts []uint16
+	for _, s := range sockets {
+		if s.Protocol == netstate.UDP && !s.Address.Addr().IsLoopback() {
+			udpPorts = append(udpPorts, s.Address.Port())
+		}
+	}
+
+	isUDP := c.packet.protocol == netstate.UDP
+	switch {
+	case !isUDP && len(tcpPorts) > 0:
+		return "; it listens on TCP port " + diag.PortList(tcpPorts)
+	case isUDP && slices.Contains(tcpPorts, closedPort):
+		return "; it listens on that port only for TCP"
+	case isUDP && len(udpPorts) > 0: // a client's UDP socket looks like a server's
+		return "; it has sockets on UDP port " + diag.PortList(udpPorts)
+	}
+	return ""
 }
 
 // checkQueues adds a step if connections wait for a server to accept them. There are several listeners with
