@@ -71,7 +71,7 @@ func (w *walk) inspectReceiver(ctx context.Context, o diag.Options, hostReport d
 		Unsure:  hostReport.Unsure || w.trace.outcome.certainty != certain,
 	}
 
-	// The other host blames these chains if its pings get no answer.
+	// The other host suspects these chains if nothing that it sends through the tunnel is answered.
 	hostChains, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // on error, the report omits the host's chains
 	report.Filters = slices.Concat(
 		droppingChains(where, containerChains, w.packet.destination),

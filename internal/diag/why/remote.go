@@ -110,12 +110,19 @@ func (rc *remoteCheck) finishAfterProbe(probe probeResult, reply hostReply) {
 		// A container may ignore pings and still accept the traced packet.
 		rc.trace.outcome.end = arrived
 	}
-	if suspectChains := reply.report.Filters; len(suspectChains) > 0 {
-		// These chains drop by default, and are blamed for the lost pings even if the tunnel answers.
-		rc.addRemoteSteps(reply.hostName, suspectChains, drop)
+
+	// The report has applied the container's chains to the traced packet, but not the host's chains to the tunnel's
+	// outer packets. A host chain that drops by default is therefore the likely cause if the tunnel is silent too.
+	hostChains := slices.DeleteFunc(slices.Clone(reply.report.Filters), func(s httpapi.Step) bool {
+		return s.Where != diag.PlaceHost
+	})
+	tunnelIsSilent := probe == probeLost || probe == tunnelDown
+	if tunnelIsSilent && len(hostChains) > 0 {
+		rc.addRemoteSteps(reply.hostName, hostChains, drop)
 		rc.trace.outcome.end = stopped
 		rc.trace.advice = diag.DoctorThere
 	}
+
 	rc.finishWithReport(reply.hostName, reply.report)
 }
 
