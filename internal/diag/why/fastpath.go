@@ -37,18 +37,23 @@ func (fp fastPathCheck) noteBridgedPath(ctx context.Context, o diag.Options) {
 		what = "the flow takes the fast path on this host; one datagram a second passes the bridge and the firewall"
 	}
 
-	fastPaths, obstacle := o.Engine.Inside().FastPaths(ctx)
-	if obstacle == nil {
-		obstacle = fp.whyNoFastPath(*crossing, fastPaths)
-	}
-	if obstacle != nil {
-		what = "all packets take the full path on this host, through the bridge and the firewall: " + obstacle.Error()
+	if err := fp.whyCrossingIsSlow(ctx, o.Engine.Inside(), *crossing); err != nil {
+		what = "all packets take the full path on this host, through the bridge and the firewall: " + err.Error()
 	} else {
 		what += fp.describeTunnelCache(o.Engine.Inside(), *crossing)
 	}
 
 	where := fp.describeNetwork(crossing.from.NetworkID)
 	fp.trace.steps = slices.Insert(fp.trace.steps, crossing.step, httpapi.Step{Where: where, What: what})
+}
+
+// whyCrossingIsSlow is whyNoFastPath for the installed fast paths. A failure to read them is returned as the reason.
+func (fp fastPathCheck) whyCrossingIsSlow(ctx context.Context, e engine.Inside, crossing bridgeCrossing) error {
+	fastPaths, err := e.FastPaths(ctx)
+	if err != nil {
+		return err
+	}
+	return fp.whyNoFastPath(crossing, fastPaths)
 }
 
 // noteRoutedPath adds a step if a connection between a container and an outside machine takes the fast path after its

@@ -140,7 +140,7 @@ func (c containerCheck) checkQueues(where string, listeners []survey.Port) {
 
 	if slices.ContainsFunc(listeners, func(s survey.Port) bool { return s.Full }) {
 		c.trace.note(where, fmt.Sprintf("%s (%d waiting), so the kernel drops new connections", fullQueue, waiting))
-		c.trace.outcome.weaken(doubtful)
+		c.trace.outcome.weaken()
 		c.trace.advice = fixFullQueue
 	} else if waiting > 0 {
 		what := fmt.Sprintf("its server has not accepted all connections (%d waiting); if that number does not fall, "+

@@ -10,7 +10,7 @@ type outcome struct {
 	certainty certainty
 }
 
-// end is the place where a traced packet ends. The order of the constants matters to outcome.passes.
+// end is the place where a traced packet ends.
 type end int
 
 const (
@@ -39,14 +39,22 @@ const (
 	untraceable
 )
 
-// passes reports whether no step has stopped the packet.
-func (o outcome) passes() bool { return o.end >= closedContainerPort }
+// passes reports whether the network delivers the packet, which httpapi.Explanation calls Allowed. A closed container
+// port counts: the path works, and only the server is missing. A closed host port does not: the port is not published,
+// so no path to a container exists, and the trace ends with a drop before it evaluates the host's input chains.
+func (o outcome) passes() bool {
+	return o.end == arrived || o.end == leftHost || o.end == closedContainerPort
+}
 
 // noListener reports whether the packet ends at a port on which no process listens.
 func (o outcome) noListener() bool { return o.end == closedContainerPort || o.end == closedHostPort }
 
-// weaken makes the outcome less certain. It never makes it more certain.
-func (o *outcome) weaken(to certainty) { o.certainty = max(o.certainty, to) }
+// weaken makes a certain outcome doubtful. An untraceable outcome stays untraceable.
+func (o *outcome) weaken() {
+	if o.certainty == certain {
+		o.certainty = doubtful
+	}
+}
 
 // String returns the value for httpapi.Explanation.Outcome.
 func (o outcome) String() string {

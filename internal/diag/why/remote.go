@@ -288,7 +288,7 @@ func (rc *remoteCheck) probeTunnel(ctx context.Context, e engine.Inside, n *cnm.
 // missing listener.
 func (rc *remoteCheck) mergeOutcome(report *diag.Arrival) {
 	if report.Unsure {
-		rc.trace.outcome.weaken(doubtful)
+		rc.trace.outcome.weaken()
 	}
 	if report.Full {
 		rc.trace.advice = fixFullQueue

@@ -31,7 +31,7 @@ func TestUnansweredPingAndDroppingChains(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			rc := &remoteCheck{state: newWalk(new(diag.Scene), diag.Options{}, packet{}).state}
 			if c.probe == probeLost || c.probe == probeNotSent { // as probeTunnel does
-				rc.trace.outcome.weaken(doubtful)
+				rc.trace.outcome.weaken()
 			}
 
 			rc.finishAfterProbe(c.probe, hostReply{hostName: "two", report: &c.report})

@@ -126,19 +126,25 @@ func (w *walk) dropWithoutBackend(where, what string, service engine.PublishedSe
 }
 
 // tryServicePort reports whether a service is published at the packet's destination, a host address and port. If so, it
-// traces the packet to that service.
+// follows the packet through the userland proxy, or else saves it in packet.servicePacket and follows it through the
+// load balancer.
 func (w *walk) tryServicePort() bool {
 	service, published := w.serviceAt(w.packet.protocol, w.packet.port, w.packet.destination)
-	switch {
-	case !published || !service.Serves(w.packet.destination, w.packet.isSentByHost()):
+	if !published || !service.Serves(w.packet.destination, w.packet.isSentByHost()) {
 		return false
-	case service.Relay != nil && !w.isForFloatingAddress(): // the userland proxy serves this address
+	}
+
+	servedByProxy := service.Relay != nil && !w.isForFloatingAddress()
+	if servedByProxy {
 		w.followServiceProxy(service)
 		return true
-	case w.packet.destination == netip.IPv6Loopback(): // only that proxy could serve ::1
+	}
+	if w.packet.destination == netip.IPv6Loopback() { // only the userland proxy could serve ::1
 		return false
-	case w.packet.destination.IsLoopback():
-		// The userland proxy relays loopback connections, using the host's own address.
+	}
+
+	if w.packet.destination.IsLoopback() {
+		// The userland proxy relays a connection to IPv4 loopback from the host's own address.
 		w.packet.source = w.HostAddress(w.likelyExternalLink(), forIPv4)
 	}
 
@@ -232,8 +238,7 @@ func (w *walk) saveMissingBackends(networkID, service string) {
 	backends := w.options.Engine.View().Backends(networkID, service)
 	if len(backends) == 0 {
 		w.saveDeparture(func(d cnm.Departure) bool {
-			return d.NetworkID == networkID &&
-				containsName(d.Names, service)
+			return d.NetworkID == networkID && containsName(d.Names, service)
 		})
 	}
 	for _, backend := range backends {

@@ -92,7 +92,7 @@ func (t *trace) dropByRule(where, what, rule, advice string) {
 // later step certainly drops the packet.
 func (t *trace) doubt(where, what, advice string) {
 	t.note(where, "cannot tell: "+what)
-	t.outcome.weaken(doubtful)
+	t.outcome.weaken()
 	t.advice = cmp.Or(advice, t.advice)
 }
 

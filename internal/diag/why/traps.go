@@ -47,8 +47,11 @@ func (an annotator) traceOtherAddresses(ctx context.Context, q question, failed 
 
 		q.To = address.String()
 		other, err := explain(ctx, an.options, q)
+		if err != nil { // for example, another host has asked, and must not learn about that address
+			continue
+		}
 		i := slices.IndexFunc(other.Steps, isFault)
-		if err != nil || i < 0 {
+		if i < 0 {
 			continue
 		}
 
@@ -61,7 +64,7 @@ func (an annotator) traceOtherAddresses(ctx context.Context, q question, failed 
 		}
 
 		an.trace.note(other.Steps[i].Where, what)
-		an.trace.outcome.weaken(doubtful)
+		an.trace.outcome.weaken()
 		an.trace.advice = cmp.Or(other.Next, adviceListContainers)
 	}
 }

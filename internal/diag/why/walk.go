@@ -245,22 +245,23 @@ func (w *walk) crossBridge(ep, receiver *cnm.Endpoint) {
 // sendFromHost follows a packet that a host process sends. If the user gave no source address, it picks one as the
 // kernel would.
 func (w *walk) sendFromHost() {
-	toItself := w.Machine.Host.Local(w.packet.destination)
-	switch {
-	case toItself && !w.packet.source.IsValid():
-		w.packet.source = w.packet.destination
-	case !toItself:
-		route, found := w.hostRoute()
-		if w.dropIfUnreachableOverlay(route.Link) { // first, because it says more than "no route"
-			return
-		}
-		if !found {
-			w.dropUnrouted()
-			return
-		}
-		if !w.packet.source.IsValid() {
-			w.packet.source = w.HostAddress(route.Link, w.packet.destination.Is6())
-		}
+	if w.Machine.Host.Local(w.packet.destination) {
+		w.packet.source = cmp.Or(w.packet.source, w.packet.destination)
+		w.enterHostStack()
+		return
+	}
+
+	route, found := w.hostRoute()
+	if w.dropIfUnreachableOverlay(route.Link) { // first, because it says more than "no route"
+		return
+	}
+	if !found {
+		w.dropUnrouted()
+		return
+	}
+
+	if !w.packet.source.IsValid() {
+		w.packet.source = w.HostAddress(route.Link, w.packet.destination.Is6())
 	}
 	w.enterHostStack()
 }
