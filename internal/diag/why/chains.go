@@ -46,14 +46,8 @@ type filter struct {
 }
 
 // checkHostBeforeDNAT runs the packet through the host's firewall chains that come before DNAT, and reports whether it
-// passes. It first saves the packet's source and output link, which later steps need as they were before NAT.
+// passes. It sets packet.viaDockerPort if the packet matches Docker's DNAT rule.
 func (fw firewallCheck) checkHostBeforeDNAT() bool {
-	fw.packet.outLinkBeforeDNAT = ""
-	fw.packet.sourceBeforeSNAT = fw.packet.source
-	route, _ := fw.Machine.Host.Way(fw.packet.destination)
-	if !fw.Machine.Host.Local(fw.packet.destination) {
-		fw.packet.outLinkBeforeDNAT = cmp.Or(route.Link, diag.OtherLink)
-	}
 	return fw.checkBeforeDNAT(fw.hostFilter(), fw.chainPacket(fw.packet.inLink, fw.packet.outLinkBeforeDNAT))
 }
 

@@ -78,7 +78,7 @@ func (ct connectionTest) chooseTargets(dialed netip.AddrPort) (targets []netip.A
 
 // connectAll makes the test connections for the address and port that the client dials. For a VIP, it connects to the
 // backends first, and if they all accept, to the VIP itself. If the VIP then fails, only that attempt is returned,
-// because real clients all use the VIP.
+// because real clients all use the VIP, and a step records that the backends have accepted.
 func (ct connectionTest) connectAll(ctx context.Context, dialed netip.AddrPort) []attempt {
 	if ct.from.where == "" { // this host cannot connect on the source's behalf
 		return nil
@@ -126,9 +126,9 @@ func failedAttempts(all []attempt) []attempt {
 	return failed
 }
 
-// addResults adds the results of the test connections. A failure overrules the trace. A success changes nothing,
+// applyResults adds steps for the test connections. A failure overrules the trace's outcome. A success does not,
 // because a handshake does not show that full-size packets pass, or that a client's proxy settings are harmless.
-func (ct connectionTest) addResults(all []attempt) {
+func (ct connectionTest) applyResults(all []attempt) {
 	failed := failedAttempts(all)
 	switch {
 	case len(all) == 0:

@@ -19,8 +19,8 @@ import (
 // maxInspected is the number of a service's backends whose state is shown.
 const maxInspected = 3
 
-// explainUnready asks the runtimes about the first few backends that are not ready, and adds a step and advice for
-// each.
+// explainUnready asks the runtimes about the first few backends that are not ready, and adds a step for each. If a
+// backend's state calls for specific advice, that replaces the trace's advice.
 func (an annotator) explainUnready(ctx context.Context) {
 	backends := an.trace.unready[:min(len(an.trace.unready), maxInspected)]
 	states := make([]containerstate.Description, len(backends))
@@ -61,7 +61,8 @@ func (an annotator) backendName(b cnm.Backend) string {
 }
 
 // explainGone adds a step about the container that last had the name or address at which the trace has ended. If a new
-// container has taken over the name with another address, the step says so instead of why the old one left.
+// container has taken over the name with another address, the step says so instead of why the old one left. Either
+// way, it replaces the trace's advice.
 func (an annotator) explainGone(ctx context.Context) {
 	if an.trace.gone == nil {
 		return

@@ -12,7 +12,7 @@ import (
 )
 
 // followDockerPort follows the packet through Docker's NAT, or through docker-proxy, to the container that publishes
-// its port. The caller must know that there is such a container.
+// its port, and rewrites the packet's addresses as Docker does. findRuntimePublisher must have found that container.
 func (w *walk) followDockerPort(mechanism portMechanism) {
 	proxied := mechanism == viaProxy
 	sb, port := w.findRuntimePublisher()

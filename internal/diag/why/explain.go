@@ -177,7 +177,7 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 		out.Tried = len(attempts)
 		out.Failed = len(failedAttempts(attempts))
 		w.annotate().traceOtherAddresses(ctx, q, failedAttempts(attempts))
-		test.addResults(attempts)
+		test.applyResults(attempts)
 		w.annotate().noteProjects(q.To, cmp.Or(w.trace.firstBackend, dialed.Addr()))
 		w.annotate().noteStaleAddress(q.To)
 	}
@@ -239,9 +239,9 @@ func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bo
 }
 
 // verifyArrival checks a packet that the simulation has let pass against the live routes and the receiver's own
-// firewall. If they stop the packet, it takes the arrival back.
+// firewall. If they stop the packet, it takes the arrival back and clears trace.receiver.
 func (w *walk) verifyArrival(ctx context.Context, e engine.Inside) {
-	arrivalStep := len(w.trace.steps) - 1
+	arrivalStep := len(w.trace.steps) - 1 // checkKernelRoutes appends its drops after this step
 	if w.trace.outcome.passes() && !w.checkKernelRoutes(ctx, e) {
 		w.trace.steps = slices.Delete(w.trace.steps, arrivalStep, arrivalStep+1)
 		w.trace.receiver = nil

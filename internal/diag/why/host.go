@@ -49,7 +49,8 @@ func (w *walk) deliverToHost() {
 		fmt.Sprintf("a host process listens on %s; it sees %s", target, w.packet.sourceText()))
 }
 
-// followUserlandProxy follows a connection that the userland proxy relays to a container.
+// followUserlandProxy follows a connection that the userland proxy relays to a container. From here on, the
+// packet describes the proxy's own connection, and packet.proxyClient has the original client.
 func (w *walk) followUserlandProxy(binding *cnm.PortBinding, ep *cnm.Endpoint) {
 	if !w.firewall().checkHostInput() {
 		return
@@ -99,7 +100,7 @@ func (w *walk) dropAtClosedPort(target netip.AddrPort) {
 }
 
 // routePacket looks up the host's route for the packet, and follows the packet along it. It records a drop if there is
-// no route, or if the route does not lead to the destination.
+// no route, or if the route does not lead to the destination. It saves the route in trace.routeTaken.
 func (w *walk) routePacket() {
 	route, found := w.hostRoute()
 	w.trace.routeTaken = route
@@ -259,7 +260,7 @@ func (w *walk) exitThrough(out string) {
 }
 
 // reachEndpoint records that the traced packet arrives at the container of endpoint ep, if that container's ingress
-// policies allow the packet.
+// policies allow the packet. The container then becomes trace.receiver.
 func (w *walk) reachEndpoint(ep *cnm.Endpoint, from sender) {
 	if !w.policies().checkIngress(ep, from) {
 		return

@@ -22,7 +22,7 @@ type servicePacket struct {
 }
 
 // followToRemoteBackends traces a packet for a published service to the backends on other hosts, and checks the
-// firewalls and policies on the way.
+// firewalls and policies on the way. It takes the arrival back if any of those hosts cannot be reached, or refuses.
 func (rc *remoteCheck) followToRemoteBackends(ctx context.Context, o diag.Options) {
 	original := *rc.packet.servicePacket
 	encrypted := o.Engine.Plan(original.service.Network).Encrypted
@@ -166,16 +166,16 @@ func (rc *remoteCheck) connectFromOutside(
 		return
 	}
 
-	rc.addOutsideResult(attempts[0], target, clientIsPeer)
+	rc.applyOutsideResult(attempts[0], target, clientIsPeer)
 }
 
 func hasPolicyRules(v *cnm.View, sb *cnm.Sandbox) bool {
 	return len(cnm.RulesOf(v, v.Members(sb.ID)...)) > 0
 }
 
-// addOutsideResult adds a step for another host's test connections to target. Their total loss is a certain drop only
-// if that host is the client that the user asked about.
-func (rc *remoteCheck) addOutsideResult(result diag.Attempt, target netip.AddrPort, fromRealClient bool) {
+// applyOutsideResult adds a step for another host's test connections to target. Their total loss stops the packet
+// if that host is the client that the user asked about. Any other failure makes the outcome doubtful.
+func (rc *remoteCheck) applyOutsideResult(result diag.Attempt, target netip.AddrPort, fromRealClient bool) {
 	const advice = "allow the port in the firewalls in front of this host, such as a provider's security group"
 	what := fmt.Sprintf("%d of %d test connections from host %q to %s got no answer",
 		result.Lost, result.Tried, diag.Plain(result.Client.Name), target)

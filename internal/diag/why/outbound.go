@@ -108,6 +108,7 @@ func (oc outboundCheck) checkGatewayARP(e engine.Inside) bool {
 
 // confirmOutbound tests the path of a packet that leaves the host, without contacting its destination. The host's
 // gateway must answer ARP. A sending container must also get a reply from an outside name server that answers the host.
+// A failed test stops the packet, or makes the outcome doubtful if its cause may spare other destinations.
 func (oc outboundCheck) confirmOutbound(ctx context.Context, o diag.Options) {
 	e := o.Engine.Inside()
 	if oc.trace.outcome.end != leftHost || oc.SharedOnly { // skip the tests for another host's question

@@ -11,7 +11,8 @@ import (
 )
 
 // followServiceProxy follows an IPv6 client of a published service through the userland proxy. The proxy opens an IPv4
-// connection, either directly to a local backend or to the service's port on this host.
+// connection, either directly to a local backend or to the service's port on this host. The packet is rewritten to
+// describe that connection.
 func (w *walk) followServiceProxy(service engine.PublishedService) {
 	if !w.firewall().checkHostInput() {
 		return

@@ -130,7 +130,7 @@ func (w *walk) checkBackendPolicies(entry *cnm.Endpoint, from sender) bool {
 }
 
 // checkPathToBackend reports whether the host forwards the packet from the link inLink to the local backend that is its
-// destination. The first check that fails records the drop.
+// destination. It adds the backend to trace.routesToCheck, and the first check that fails records the drop.
 func (w *walk) checkPathToBackend(ctx context.Context, e engine.Inside, inLink string) bool {
 	route, _ := w.Machine.Host.Way(w.packet.destination)
 	w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.destination)
@@ -154,8 +154,8 @@ func (w *walk) reportForwarding(passes bool) diag.Arrival {
 	}
 }
 
-// checkBackend evaluates the firewall and the sockets of the backend that has the packet's destination address, and
-// returns false only if the firewall drops the packet. A missing backend or listener is recorded in the trace. endpoint
+// checkBackend makes the backend at the packet's destination trace.receiver, and evaluates its firewall and sockets. It
+// returns false only if the firewall stops the packet. A missing backend or listener is recorded in the trace. endpoint
 // is nil if the address is on a runtime's own bridge.
 func (w *walk) checkBackend(ctx context.Context, endpoint *cnm.Endpoint) bool {
 	if endpoint == nil {

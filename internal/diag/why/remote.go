@@ -38,28 +38,28 @@ func hostNameIn(hosts []httpapi.ReachHost, id string) string {
 }
 
 // followToHost traces a packet to a container on another host, by pinging the container and asking that host's daemon.
+// It fills in trace.remote.Host, and confirms or takes back the walk's provisional arrival.
 func (rc *remoteCheck) followToHost(ctx context.Context, o diag.Options) {
-	p := *rc.trace.remote
-	network := rc.describeNetwork(rc.trace.remote.Network)
-	mtu := diag.PathMTU(o.Engine, rc.trace.senderEndpoint)
-	receiver := diag.PlaceOf(o.Engine, p.Network, p.Address)
+	receiver := diag.PlaceOf(o.Engine, rc.trace.remote.Network, rc.trace.remote.Address)
 	if receiver == nil { // no other host has an endpoint with that address any more
-		rc.dropAtUnusedAddress(p.Network)
+		rc.dropAtUnusedAddress(rc.trace.remote.Network)
 		return
 	}
 
-	p.Host = receiver.Node
 	rc.trace.remote.Host = receiver.Node
+	p := *rc.trace.remote
 	if !diag.Pingable(o.Engine, rc.trace.senderEndpoint, receiver, p.Address) {
 		rc.followWithoutPing(ctx, o, p)
 		return
 	}
 
+	// The pings run while the other host prepares its reply.
+	mtu := diag.PathMTU(o.Engine, rc.trace.senderEndpoint)
 	pings := make(chan diag.PingTest, 1)
 	go func() { pings <- rc.pingFromSender(ctx, p.Address, mtu) }()
 	reply := askReceiver(ctx, o, p)
 	ping := <-pings
-	rc.addPingResult(network, ping)
+	rc.applyPingResult(rc.describeNetwork(p.Network), ping)
 
 	pingAnswered := ping.Trip != 0
 	switch {
@@ -138,9 +138,9 @@ func (rc *remoteCheck) explainSilentHost(p diag.RemotePacket, reply hostReply) {
 	rc.finishWithoutReport(reply.hostName, reply.err)
 }
 
-// addPingResult adds the result of pinging the destination to the trace. It marks the packet as stopped if all pings
-// are lost, or the full-size ones.
-func (rc *remoteCheck) addPingResult(where string, ping diag.PingTest) {
+// applyPingResult updates the trace with the result of pinging the destination. It marks the packet as stopped if all
+// pings are lost, or the full-size ones.
+func (rc *remoteCheck) applyPingResult(where string, ping diag.PingTest) {
 	switch {
 	case ping.Trip == 0: // no answer; the caller adds the step with the cause
 		rc.trace.outcome.end = stopped

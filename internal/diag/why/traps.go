@@ -22,8 +22,8 @@ import (
 type annotator struct{ state }
 
 // traceOtherAddresses repeats the trace for a few of the name's other addresses, or the VIP's other backends, since a
-// client may get any of them. It adds a step for each fault found. If test connections have failed, it traces only the
-// failed addresses.
+// client may get any of them. Each fault found adds a step, makes the outcome doubtful and replaces the advice. If
+// test connections have failed, it traces only the failed addresses.
 func (an annotator) traceOtherAddresses(ctx context.Context, q question, failed []attempt) {
 	const maxTraces = 4
 	testsFailed := len(failed) > 0
@@ -179,7 +179,7 @@ func (an annotator) doubtUnread() {
 }
 
 // noteProjects adds a step if the destination's name leads to containers of several Compose projects, which is rarely
-// intended.
+// intended. It also gives advice, unless the trace has some.
 func (an annotator) noteProjects(name string, tracedAddress netip.Addr) {
 	var all []container
 	for _, address := range append([]netip.Addr{tracedAddress}, an.trace.otherAddresses...) {
@@ -200,6 +200,9 @@ func (an annotator) noteProjects(name string, tracedAddress netip.Addr) {
 // explainGatewayAddress adds a step if a container on an overlay connects to an address on the default gateway network,
 // which exists on each host only to give overlay containers a route to the outside. Such an address usually comes from
 // a program that announces the address of its default route to its peers.
+//
+// If no known container has the address, it also marks the packet as stopped. For a stopped packet it replaces the
+// advice, unless the port is published.
 func (an annotator) explainGatewayAddress() {
 	if an.packet.container == nil || !an.packet.destination.IsValid() || !an.isForGatewayNetwork() {
 		return

@@ -41,6 +41,7 @@ func (w *walk) sendPacket() {
 }
 
 // sendFromContainer follows the packet out of the sending container, along the container's route to the destination.
+// It sets the packet's source address, and the host link on which the packet arrives.
 func (w *walk) sendFromContainer() {
 	if w.packet.destination.IsLoopback() || w.hasAddress(w.packet.container, w.packet.destination) {
 		w.packet.source = w.packet.destination
@@ -109,7 +110,8 @@ func (w *walk) sendWithoutNetworkRoute() {
 }
 
 // tryRuntimeBridge traces the packet along the default route that Docker gives a container on one of Docker's own
-// bridges. It reports whether there is such a route.
+// bridges. It reports whether there is such a route, and if so makes the container's address on that bridge the
+// packet's source.
 func (w *walk) tryRuntimeBridge() bool {
 	for _, address := range w.packet.container.Runtime.Uplink.Addresses() {
 		route, found := w.Machine.Host.Way(address)
@@ -157,7 +159,8 @@ func (w *walk) whyNoRoute() string {
 }
 
 // sendWithinNetwork follows a packet from the sender's endpoint ep to a destination in the same subnet: the host, a
-// container on another host, or a local container.
+// container on another host, or a local container. It sets trace.bridgeCrossing for the notes on the fast path and,
+// for a container on another host, trace.remote and trace.senderEndpoint.
 func (w *walk) sendWithinNetwork(ep *cnm.Endpoint) {
 	bridge := w.bridgeOf(ep)
 	network := w.describeNetwork(ep.NetworkID)
@@ -307,10 +310,12 @@ func (w *walk) enterHostStack() {
 		// The host must route the replies back to the container.
 		w.trace.routesToCheck = append(w.trace.routesToCheck, w.packet.source)
 	}
-	if !w.firewall().checkConnectionLimit(w.packet.inLink) || !w.firewall().checkHostBeforeDNAT() {
+	if !w.firewall().checkConnectionLimit(w.packet.inLink) {
 		return
 	}
-	if !w.checkFloatingAddress() {
+
+	w.saveStateBeforeNAT()
+	if !w.firewall().checkHostBeforeDNAT() || !w.checkFloatingAddress() {
 		return
 	}
 	if !w.Machine.Host.Local(w.packet.destination) {
@@ -332,6 +337,16 @@ func (w *walk) enterHostStack() {
 		return
 	}
 	w.deliverToHost()
+}
+
+// saveStateBeforeNAT saves the packet's source and output link, which later steps need as they were before NAT.
+func (w *walk) saveStateBeforeNAT() {
+	w.packet.sourceBeforeSNAT = w.packet.source
+	w.packet.outLinkBeforeDNAT = ""
+	if !w.Machine.Host.Local(w.packet.destination) {
+		route, _ := w.Machine.Host.Way(w.packet.destination) // without a route, Link is empty
+		w.packet.outLinkBeforeDNAT = cmp.Or(route.Link, diag.OtherLink)
+	}
 }
 
 // applyDNAT rewrites the packet's destination by a published port's rule, and records the policies that guard the port.
