@@ -206,14 +206,14 @@ func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bo
 	w.hostID = e.ID()
 
 	// Each of these returns false if it has ended the trace.
-	if w.checkAccessSandbox() && w.translateIfVIP(e) && w.inside().checkSender(ctx) {
+	if w.checkAccessSandbox() && w.translateIfVIP(e) && w.containers().checkSender(ctx) {
 		w.sendPacket()
 	}
 
 	// The remaining steps run even after a drop. Each does nothing unless it applies to the trace so far.
 	w.verifyArrival(ctx, e)
 	w.annotate().doubtSourceRule(dialed.Addr())
-	w.inside().checkListeners(ctx)
+	w.containers().inspectListeners(ctx)
 
 	remote := &remoteCheck{state: w.state}
 	if w.trace.remote != nil {
@@ -253,7 +253,7 @@ func (w *walk) verifyArrival(ctx context.Context, e engine.Inside) {
 		w.trace.doubt(w.packet.describeSender(), what, "restore its interfaces and routes: dnet repair")
 	}
 
-	if w.trace.receiver != nil && !w.inside().checkReceiver(ctx) {
+	if w.trace.receiver != nil && !w.containers().checkReceiver(ctx) {
 		w.trace.receiver = nil
 		w.trace.outcome.end = stopped
 	}

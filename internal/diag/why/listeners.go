@@ -21,14 +21,15 @@ const (
 
 const fixFullQueue = "look at that server: it hangs, is overloaded, or has run out of file descriptors"
 
-// checkListeners checks the sockets of the destination container. For a published service it checks the other backends
-// on this host too, since a connection may go to any of them.
-func (c containerCheck) checkListeners(ctx context.Context) {
+// inspectListeners examines the sockets of the destination container, and changes the outcome if its port is closed or
+// its accept queue is full. For a published service it examines the other backends on this host too, since a connection
+// may go to any of them.
+func (c containerCheck) inspectListeners(ctx context.Context) {
 	if c.trace.receiver == nil || !c.packet.isTCPOrUDP() {
 		return
 	}
 
-	c.checkListenersIn(ctx, c.trace.receiver, netip.AddrPortFrom(c.packet.destination, c.packet.port))
+	c.inspectListenersIn(ctx, c.trace.receiver, netip.AddrPortFrom(c.packet.destination, c.packet.port))
 	if !c.packet.isForServicePort() {
 		return
 	}
@@ -36,14 +37,13 @@ func (c containerCheck) checkListeners(ctx context.Context) {
 	localBackends := c.packet.servicePacket.service.Own
 	for _, backend := range localBackends[:min(len(localBackends), maxTargets)] {
 		if sb := c.sandboxAt(backend.Addr()); sb != nil && sb != c.trace.receiver {
-			c.checkListenersIn(ctx, sb, backend)
+			c.inspectListenersIn(ctx, sb, backend)
 		}
 	}
 }
 
-// checkListenersIn adds a step if no process in a container listens at an address, or if its server does not accept its
-// connections.
-func (c containerCheck) checkListenersIn(ctx context.Context, sb *cnm.Sandbox, target netip.AddrPort) {
+// inspectListenersIn does the work of inspectListeners for the container sb, which gets the packet at target.
+func (c containerCheck) inspectListenersIn(ctx context.Context, sb *cnm.Sandbox, target netip.AddrPort) {
 	where := fmt.Sprintf("container %q", sb.Called())
 	for _, dnat := range sb.Runtime.Translations {
 		if dnat.Protocol == c.packet.protocol && dnat.From == target {
@@ -68,15 +68,16 @@ func (c containerCheck) checkListenersIn(ctx context.Context, sb *cnm.Sandbox, t
 	}
 
 	if len(listeners) > 0 {
-		c.checkQueues(where, listeners)
+		c.inspectQueues(where, listeners)
 		return
 	}
 
-	c.reportClosedPort(sb, target, sockets)
+	c.endAtClosedPort(sb, target, sockets)
 }
 
-// reportClosedPort records that none of a container's sockets listens at target, and says where they listen instead.
-func (c containerCheck) reportClosedPort(sb *cnm.Sandbox, target netip.AddrPort, sockets []survey.Port) {
+// endAtClosedPort ends the trace at a container in which no socket listens at target. Its step says where the sockets
+// listen instead.
+func (c containerCheck) endAtClosedPort(sb *cnm.Sandbox, target netip.AddrPort, sockets []survey.Port) {
 	// The embedded DNS server is not the container's own, and its address cannot be configured.
 	sockets = slices.DeleteFunc(slices.Clone(sockets), func(s survey.Port) bool {
 		return s.Address.Addr() == diag.EmbeddedServer()
@@ -130,9 +131,10 @@ func (c containerCheck) describeOtherPorts(sockets []survey.Port, closedPort uin
 	return ""
 }
 
-// checkQueues adds a step if connections wait for a server to accept them. There are several listeners with
-// SO_REUSEPORT. A full queue only raises a doubt, because a busy server may empty it before the client repeats its SYN.
-func (c containerCheck) checkQueues(where string, listeners []survey.Port) {
+// inspectQueues adds a step if connections wait for a server to accept them. With SO_REUSEPORT, a port has
+// several listeners. A full queue sets the advice, but makes the outcome only doubtful, because a busy server may empty
+// it before the client repeats its SYN.
+func (c containerCheck) inspectQueues(where string, listeners []survey.Port) {
 	waiting := 0
 	for _, s := range listeners {
 		waiting += s.Waiting

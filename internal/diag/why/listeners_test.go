@@ -59,7 +59,7 @@ func TestClosedContainerPort(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWalk(new(diag.Scene), diag.Options{}, packet{protocol: c.target.Protocol})
-			w.inside().reportClosedPort(&cnm.Sandbox{ContainerID: "web"}, c.target.Address, c.sockets)
+			w.containers().endAtClosedPort(&cnm.Sandbox{ContainerID: "web"}, c.target.Address, c.sockets)
 
 			if got, want := w.trace.steps[0].What, noProcess+c.target.Address.String()+c.hint; got != want {
 				t.Errorf("the step is %q, want %q", got, want)

@@ -157,7 +157,7 @@ func (oc outboundCheck) serversOnSamePath(ctx context.Context, o diag.Options) (
 		if !oc.packet.matchesFamily(server) || w.mayBeCutOffOnPurpose(o.Engine.View()) {
 			continue
 		}
-		if !w.inside().checkSender(ctx) { // the container's own firewall or VPN takes the query
+		if !w.containers().checkSender(ctx) { // the container's own firewall or VPN takes the query
 			continue
 		}
 

@@ -133,7 +133,7 @@ func LostQuery(
 ) (cause diag.Obstacle, harmless bool) {
 	w := newQueryWalk(s, o, sb, server)
 	e := o.Engine.Inside()
-	if !w.inside().checkSender(ctx) || w.trace.outcome.certainty != certain {
+	if !w.containers().checkSender(ctx) || w.trace.outcome.certainty != certain {
 		// The container's own firewall or VPN is intended.
 		return diag.Obstacle{}, false
 	}

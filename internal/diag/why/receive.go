@@ -58,8 +58,8 @@ func (w *walk) inspectReceiver(ctx context.Context, o diag.Options, hostReport d
 		w.trace.drop(where, "it cannot be inspected, and may have exited: "+err.Error(), adviceRetry)
 		return diag.Arrival{Steps: w.trace.steps, Gone: true}
 	}
-	if w.inside().checkReceiver(ctx) {
-		w.inside().checkListeners(ctx)
+	if w.containers().checkReceiver(ctx) {
+		w.containers().inspectListeners(ctx)
 	} else if w.trace.outcome.certainty != untraceable { // dropped, rather than diverted
 		return diag.Arrival{Steps: w.trace.steps, Refused: true, Next: w.trace.advice}
 	}
@@ -168,11 +168,11 @@ func (w *walk) checkBackend(ctx context.Context, endpoint *cnm.Endpoint) bool {
 		return true
 	}
 
-	if !w.inside().checkReceiver(ctx) {
+	if !w.containers().checkReceiver(ctx) {
 		return false
 	}
 
-	w.inside().checkListeners(ctx)
+	w.containers().inspectListeners(ctx)
 	return true
 }
 

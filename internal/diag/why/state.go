@@ -25,13 +25,13 @@ type state struct {
 
 // Each of these methods returns one part of the tracer. All parts work on the same packet and trace.
 
-func (s state) lookup() nameLookup      { return nameLookup{state: s} }
-func (s state) firewall() firewallCheck { return firewallCheck{state: s} }
-func (s state) policies() policyCheck   { return policyCheck{state: s} }
-func (s state) inside() containerCheck  { return containerCheck{state: s} }
-func (s state) fastPath() fastPathCheck { return fastPathCheck{state: s} }
-func (s state) outbound() outboundCheck { return outboundCheck{state: s} }
-func (s state) annotate() annotator     { return annotator{state: s} }
+func (s state) lookup() nameLookup         { return nameLookup{state: s} }
+func (s state) firewall() firewallCheck    { return firewallCheck{state: s} }
+func (s state) policies() policyCheck      { return policyCheck{state: s} }
+func (s state) containers() containerCheck { return containerCheck{state: s} }
+func (s state) fastPath() fastPathCheck    { return fastPathCheck{state: s} }
+func (s state) outbound() outboundCheck    { return outboundCheck{state: s} }
+func (s state) annotate() annotator        { return annotator{state: s} }
 
 // testClient returns the namespace and address from which to open test connections. It returns the zero client unless
 // the source is this host or a local container with a usable namespace.
