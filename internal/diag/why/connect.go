@@ -180,7 +180,8 @@ func describeFailure(err error) (what, advice string) {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "is refused",
-			"check that the server listens on that port, on all its addresses, and that no firewall rejects the connection"
+			"check that the server listens on that port, on all its addresses, " +
+				"and that no firewall rejects the connection"
 	case errors.Is(err, syscall.EADDRNOTAVAIL), errors.Is(err, syscall.EADDRINUSE):
 		return "fails: the source has no free source port for that destination",
 			"have the client reuse its connections, or widen net.ipv4.ip_local_port_range in its network namespace"

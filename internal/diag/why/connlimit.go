@@ -40,7 +40,8 @@ func (fw firewallCheck) checkConnectionLimit(bridge string) bool {
 		what := fmt.Sprintf("the container may be at its connection limit: %v", readErr)
 		fw.trace.doubt(diag.PlaceHost, what, "")
 	case usage.Limit > 0 && usage.Open >= usage.Limit:
-		what := fmt.Sprintf("container %q is at its limit of %d tracked connections: new ones are dropped until others end",
+		what := fmt.Sprintf("container %q is at its limit of %d tracked connections: "+
+			"new ones are dropped until others end",
 			fw.packet.container.Called(), usage.Limit)
 		fw.trace.dropByRule(diag.PlaceHost, what, "conntracklimit", diag.FixConnectionLimit)
 		return false

@@ -72,8 +72,8 @@ func (w *walk) sendThroughParent(ep *cnm.Endpoint, link netstate.Link, gateway n
 			adviceListContainers)
 	default:
 		w.trace.exitHost(diag.PlaceOutside,
-			fmt.Sprintf("it leaves the host through link %q for %s, bypassing the host's firewall; the destination sees %s%s",
-				link.Parent, nextHop, w.packet.sourceText(), describeL3Route(link)))
+			fmt.Sprintf("it leaves the host through link %q for %s, bypassing the host's firewall; "+
+				"the destination sees %s%s", link.Parent, nextHop, w.packet.sourceText(), describeL3Route(link)))
 	}
 }
 

@@ -361,7 +361,8 @@ func (pc policyCheck) checkProxyFilter() bool {
 	}
 
 	pc.trace.dropByRule(diag.PlaceHost,
-		"Docker publishes the port for a container whose policies do not allow the client, so docker-proxy does not get it",
+		"Docker publishes the port for a container whose policies do not allow the client, "+
+			"so docker-proxy does not get it",
 		rules[filterIndex].String(), pc.packet.adviseAfterDenial())
 	return false
 }

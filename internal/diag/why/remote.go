@@ -314,9 +314,9 @@ func (rc *remoteCheck) finishWithReport(hostName string, report *diag.Arrival) {
 	rc.addRemoteSteps(hostName, report.Steps, verdict)
 }
 
-// finishWithoutReport finishes the trace when the destination host's daemon did not answer. err is the reason, if known.
-// If the pings were lost too, it blames the host or its tunnel. Otherwise the packet reaches that host, and its outcome
-// is unknown if policies may apply there.
+// finishWithoutReport finishes the trace when the destination host's daemon did not answer. err is the reason, if
+// known. If the pings were lost too, it blames the host or its tunnel. Otherwise the packet reaches that host, and its
+// outcome is unknown if policies may apply there.
 func (rc *remoteCheck) finishWithoutReport(hostName string, err error) {
 	what := "its daemon did not report whether a process listens"
 	n := rc.Networks[rc.trace.remote.Network]
