@@ -107,16 +107,19 @@ func planDocker(o Options, d dockerd, h host) (*Plan, error) {
 	return s.Plan, nil
 }
 
-// mayHaveEditedSettings reports whether daemon.json looks as if an earlier run with the same options had edited it.
-// Only then is a change since Docker's start a reason to restart Docker; other changes are the user's own.
+// mayHaveEditedSettings reports whether daemon.json looks as if an earlier run had made the edit that this one asks
+// for. Only then is a change since Docker's start a reason to restart Docker; other changes are the user's own.
 func (s *dockerSetup) mayHaveEditedSettings() bool {
+	// --no-dns removes the DNS server from daemon.json, but keeps it in dnetd's file.
+	followsNoDNS := s.dnsAddress != "" && len(s.servers) == 0
 	if s.NoDNS {
-		// --no-dns removes the DNS server from daemon.json, but keeps it in dnetd's file.
-		return s.dnsAddress != "" && len(s.servers) == 0
+		return followsNoDNS
 	}
 	if s.Undo {
-		return false // an earlier --undo has left no trace in either file
+		// An earlier --undo leaves no trace in either file, so assume one if nothing is left to remove.
+		return followsNoDNS || len(s.Changes) == 0
 	}
+
 	// A normal run adds dnetd as the DNS server, or the firewall mark that Docker's nftables backend must accept.
 	return s.usesDaemon() || (s.settings[markOption] != nil && s.usesNFTables())
 }

@@ -29,6 +29,39 @@ func TestRepeatedSetupRestartsNothing(t *testing.T) {
 	}
 }
 
+func TestUndoRestartsDockerAfterAnEarlierRemoval(t *testing.T) {
+	for name, c := range map[string]struct {
+		dockerd dockerd
+		removal Options
+	}{
+		"DNS server":    {removal: Options{Undo: true}},
+		"firewall mark": {removal: Options{Undo: true}, dockerd: dockerd{current: true, nftables: true}},
+		"--no-dns":      {removal: Options{NoDNS: true}},
+	} {
+		root, h := t.TempDir(), withAddresses("172.17.0.1")
+		setUpOn(t, Options{Root: root}, c.dockerd, h)
+		c.removal.Root = root
+		setUpOn(t, c.removal, dockerd{}, h)
+
+		undo := Options{Root: root, Undo: true}
+		if plan := setUpOn(t, undo, dockerd{started: time.Now().Add(-time.Minute)}, h); !restartsDocker(plan) {
+			t.Errorf("%s: Docker keeps the removed setting: %+v", name, plan)
+		}
+		if plan := setUpOn(t, undo, dockerd{started: time.Now()}, h); restartsDocker(plan) {
+			t.Errorf("%s: Docker restarts a second time: %+v", name, plan)
+		}
+	}
+}
+
+func TestUndoIgnoresTheUsersEditOfDockersSettings(t *testing.T) {
+	root, d := t.TempDir(), dockerd{current: true, started: time.Now().Add(-time.Minute)}
+	setUpWith(t, Options{Root: root}, d)
+	write(t, root, map[string]string{settingsFile: `{"debug": true}`})
+	if plan := setUpWith(t, Options{Root: root, Undo: true}, d); restartsDocker(plan) {
+		t.Errorf("got %+v", plan)
+	}
+}
+
 // withAddresses returns a host that has the address bridge on docker0, and the other addresses on other links.
 func withAddresses(bridge string, others ...string) (h host) {
 	for _, text := range append([]string{bridge}, others...) {
