@@ -199,12 +199,17 @@ func published(all []cnm.PortBinding) string {
 			}
 			text = portRange(b.HostPort, end) + ":" + text
 		}
+
+		address := b.HostIP.String()
+		if b.HostIP.Is6() {
+			address = "[" + address + "]"
+		}
 		switch {
 		case !b.HostIP.IsValid():
 		case b.HostPort == 0:
-			text = b.HostIP.String() + "::" + text
+			text = address + "::" + text
 		default:
-			text = b.HostIP.String() + ":" + text
+			text = address + ":" + text
 		}
 		out = append(out, text)
 	}
