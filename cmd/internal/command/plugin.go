@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
 	"time"
@@ -129,7 +130,8 @@ func portTexts(ports []protocol.PortBinding) string {
 	names := map[uint8]string{6: "tcp", 17: "udp", 132: "sctp"}
 	var out []string
 	for _, p := range ports {
-		out = append(out, fmt.Sprintf("%s:%d->%d/%s", p.HostIP, p.HostPort, p.Port, names[p.Proto]))
+		host := net.JoinHostPort(p.HostIP, fmt.Sprint(p.HostPort))
+		out = append(out, fmt.Sprintf("%s->%d/%s", host, p.Port, names[p.Proto]))
 	}
 	return strings.Join(out, " ")
 }
