@@ -1,6 +1,7 @@
 package command
 
 import (
+	"maps"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -66,7 +67,12 @@ func flagHabits(cmd *cobra.Command) map[string]string {
 	case "ps", "container ls", "network ls":
 		return listHabits()
 	default:
-		return containerHabits(subcommand)
+		takesContainers := strings.HasSuffix(cmd.Use, " CONTAINER...") || subcommand == "inspect"
+		out := containerHabits()
+		if takesContainers {
+			maps.Copy(out, selectionHabits(subcommand))
+		}
+		return out
 	}
 }
 
@@ -92,20 +98,21 @@ func listHabits() map[string]string {
 	}
 }
 
-// containerHabits returns advice, by flag name, for a command that acts on containers, such as "stop".
-func containerHabits(subcommand string) map[string]string {
-	const useNames = "specify the containers by name"
-	const useFilter = "select them with dnet ps: dnet COMMAND $(dnet ps -q --filter KEY=VALUE)"
+// selectionHabits returns advice, by flag name, for a command whose arguments can be the output of "dnet ps -q".
+func selectionHabits(subcommand string) map[string]string {
 	selectAll := "to select all containers, use: dnet " + subcommand + " $(dnet ps -q)"
+	useFilter := "select them with dnet ps: dnet " + subcommand + " $(dnet ps -q --filter KEY=VALUE)"
+	return map[string]string{"all": selectAll, "a": selectAll, "filter": useFilter, "f": useFilter}
+}
+
+// containerHabits returns advice, by flag name, for a command that acts on containers, such as "stop".
+func containerHabits() map[string]string {
+	const useNames = "specify the containers by name"
 	return map[string]string{
 		"latest":  useNames,
 		"l":       useNames,
 		"link":    useNames,
 		"cidfile": useNames,
-		"all":     selectAll,
-		"a":       selectAll,
-		"filter":  useFilter,
-		"f":       useFilter,
 		"depend":  useNames,
 		"ignore":  "a missing name is an error, but the others are still processed",
 		"i":       "a missing name is an error, but the others are still processed",
