@@ -171,8 +171,7 @@ func (a *app) applySetupPlan(ctx context.Context, f setupFlags, plan *setup.Plan
 		}
 	}
 
-	// AlwaysDue means that the commands are needed even without changes, as after an earlier run without --restart.
-	needsActivation := len(plan.Changes) > 0 || (f.dryRun && plan.AlwaysDue)
+	needsActivation := len(plan.Changes) > 0 || (f.dryRun && plan.ActivatesEarlierChanges)
 	for _, words := range plan.Activate {
 		line := strings.Join(words, " ")
 		if f.restart {

@@ -28,8 +28,9 @@ type Plan struct {
 	// Activate lists the commands to run after the files are changed, such as restarts of services. Each command is a
 	// program name followed by its arguments.
 	Activate [][]string
-	// AlwaysDue is true if the commands of Activate are needed even without Changes.
-	AlwaysDue bool
+	// ActivatesEarlierChanges is true if Activate has only the commands that the host still needs, which may be for the
+	// changes of an earlier run. If it is false, they are needed only along with Changes.
+	ActivatesEarlierChanges bool
 	// ServesDNS is true if Docker's containers send their DNS queries to the daemon through the host's firewall.
 	ServesDNS bool
 	// DockerAPI is the daemon's setting dockerapi before the changes, or empty if the file has none.
@@ -140,6 +141,11 @@ func (p *Plan) file(path, content string, undo bool) error {
 		}
 		return content, nil
 	})
+}
+
+// changesFile reports whether the plan has a change to the file at path.
+func (p *Plan) changesFile(path string) bool {
+	return slices.ContainsFunc(p.Changes, func(c Change) bool { return c.Path == path })
 }
 
 func (p *Plan) note(format string, args ...any) {

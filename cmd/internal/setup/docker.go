@@ -74,31 +74,37 @@ func Docker(ctx context.Context, o Options) (*Plan, error) {
 }
 
 func planDocker(o Options, d dockerd, h host) (*Plan, error) {
-	s, path := &dockerSetup{Plan: &Plan{AlwaysDue: true}, Options: o, dockerd: d, host: h}, filepath.Join(o.Root, d.configFile())
+	s := &dockerSetup{Plan: &Plan{ActivatesEarlierChanges: true}, Options: o, dockerd: d, host: h}
+	settingsPath := filepath.Join(o.Root, d.configFile())
+	configPath := filepath.Join(o.Root, o.Config)
+
 	// The edits to Docker's daemon.json and to dnetd's configuration file each depend on the other file's content. So
 	// read daemon.json first, then edit dnetd's file, and edit daemon.json last.
-	if err := s.edit(path, func(text string) (string, error) { return text, s.read(text) }); err != nil {
+	readSettings := func(text string) (string, error) { return text, s.read(text) }
+	if err := s.edit(settingsPath, readSettings); err != nil {
 		return nil, err
 	}
-	config := filepath.Join(o.Root, o.Config)
-	if err := s.edit(config, s.editConfig); err != nil {
+	if err := s.edit(configPath, s.editConfig); err != nil {
 		return nil, err
 	}
-	own := len(s.Changes)
-	if err := s.edit(path, s.editSettings); err != nil {
+	if err := s.edit(settingsPath, s.editSettings); err != nil {
 		return nil, err
 	}
-	restartDocker := len(s.Changes) > own
+
 	// An earlier setup without --restart may have made a change that a program has not loaded yet.
-	if !restartDocker && s.mayHaveEditedSettings() && changedSince(path, d.started) {
+	restartDaemon := s.changesFile(configPath) || changedSince(configPath, h.daemonStarted)
+	restartDocker := s.changesFile(settingsPath)
+	if !restartDocker && s.mayHaveEditedSettings() && changedSince(settingsPath, d.started) {
 		restartDocker = true
-		s.note("%s has changed since Docker started, which needs a restart to read it", path)
+		s.note("%s has changed since Docker started, which needs a restart to read it", settingsPath)
 	}
-	unloaded, err := s.loadModules()
+
+	lacksModules, err := s.loadModules()
 	if err != nil {
 		return nil, err
 	}
-	if !o.NoDNS && (own > 0 || unloaded || changedSince(config, h.daemonStarted)) {
+
+	if !o.NoDNS && (restartDaemon || lacksModules) {
 		s.Activate = append(s.Activate, []string{"systemctl", "try-restart", "dnet.service"})
 	}
 	if restartDocker {
@@ -148,16 +154,19 @@ func (s *dockerSetup) editConfig(text string) (string, error) {
 	s.userSetDNS = slices.Contains(table.lines, usersDNS)
 	s.DockerAPI = table.value("dockerapi")
 
-	switch {
-	case s.Undo:
+	if s.Undo {
 		return table.withoutOurs(), nil
-	case s.NoDNS:
+	}
+	if s.NoDNS {
 		return text, nil // --no-dns edits only daemon.json
-	case table.ours("dns") && s.dnsAddressMoved(): // an earlier setup wrote an address that is now stale
+	}
+
+	contradictsFlag := s.dnsAddress != "" && s.DNS.IsValid() && s.dnsAddress != s.DNS.String()
+	if table.ours("dns") && s.dnsAddressMoved() { // an earlier setup wrote an address that is now stale
 		s.formerDNS = s.dnsAddress
 		s.dnsAddress = ""
 		table.remove("dns")
-	case s.dnsAddress != "" && s.DNS.IsValid() && s.dnsAddress != s.DNS.String():
+	} else if contradictsFlag {
 		return "", fmt.Errorf("dns is already %q; change it there, or omit --dns", s.dnsAddress)
 	}
 
@@ -277,17 +286,19 @@ func (s *dockerSetup) dnsAddressMoved() bool {
 // renewDNS replaces the old DNS address in Docker's settings. It leaves the address alone if the user wrote it, rather than
 // setup.
 func (s *dockerSetup) renewDNS() (changed bool) {
-	i := slices.Index(s.servers, s.formerDNS)
-	switch {
-	case s.formerDNS == "": // the address has not moved
-	case i >= 0 && !s.userSetDNS:
-		s.servers[i] = s.dnsAddress
-		s.settings["dns"], _ = json.Marshal(s.servers) // encoding strings cannot fail
-		return true
-	default:
-		s.note("the daemon's DNS server moves from %s to %s; change that wherever you have set it", s.formerDNS, s.dnsAddress)
+	if s.formerDNS == "" { // the address has not moved
+		return false
 	}
-	return false
+
+	i := slices.Index(s.servers, s.formerDNS)
+	if i < 0 || s.userSetDNS {
+		s.note("the daemon's DNS server moves from %s to %s; change that wherever you have set it", s.formerDNS, s.dnsAddress)
+		return false
+	}
+
+	s.servers[i] = s.dnsAddress
+	s.settings["dns"], _ = json.Marshal(s.servers) // encoding strings cannot fail
+	return true
 }
 
 func (s *dockerSetup) editSettings(text string) (string, error) {
@@ -310,24 +321,29 @@ func (s *dockerSetup) editSettings(text string) (string, error) {
 // the servers that the user has chosen. It sets s.ServesDNS if dnetd is wanted and containers will ask it.
 func (s *dockerSetup) setDNS() (changed bool) {
 	addedBySetup := s.usesDaemon() && !s.userSetDNS
-	daemonIsListedFirst := len(s.servers) > 0 && s.servers[0] == s.dnsAddress
-
-	switch flag := dockerapi.FlagValue(s.dockerd.arguments, "dns"); {
-	case s.Undo || s.NoDNS:
+	if s.Undo || s.NoDNS {
 		if addedBySetup {
 			delete(s.settings, "dns")
 			s.note("Docker's containers ask the daemon at %s until Docker restarts", s.dnsAddress)
 		}
 		return addedBySetup
-	case !s.wantsDNS():
+	}
+	if !s.wantsDNS() {
 		if addedBySetup {
 			s.note("this Docker does not need the daemon as the DNS server of all containers, which lose DNS while it is stopped; " +
 				"to remove that setting, run: dnet setup docker --no-dns --restart")
 		}
 		return false
-	case len(s.servers) == 0 && flag == "": // Docker refuses to start if an option is set both by flag and in daemon.json
-		s.settings["dns"], changed = fmt.Appendf(nil, "[%q]", s.dnsAddress), true
-	case flag != s.dnsAddress && !daemonIsListedFirst:
+	}
+
+	// Docker refuses to start if an option is set both by flag and in daemon.json.
+	flag := dockerapi.FlagValue(s.dockerd.arguments, "dns")
+	hasNoServers := len(s.servers) == 0 && flag == ""
+	asksDaemonFirst := flag == s.dnsAddress || (len(s.servers) > 0 && s.servers[0] == s.dnsAddress)
+	if hasNoServers {
+		s.settings["dns"] = fmt.Appendf(nil, "[%q]", s.dnsAddress)
+		changed = true
+	} else if !asksDaemonFirst {
 		s.note("Docker has its own DNS servers, which are kept: give containers on dnet networks --dns %s", s.dnsAddress)
 		return false
 	}
