@@ -134,7 +134,7 @@ func (n *network) cni(text []byte) error {
 	if others := slices.DeleteFunc(slices.Clone(in.Plugins), func(p plugin) bool { return p.Type == "loopback" }); len(others) > 0 {
 		in.Plugins = others
 	}
-	if err := n.interfaces(in.Plugins[0]); err != nil || n.left {
+	if err := n.interfaces(in.Plugins[0]); err != nil || n.skipped {
 		return err
 	}
 	for _, p := range in.Plugins[1:] {
@@ -154,7 +154,7 @@ func (n *network) chained(p plugin) {
 	case p.Type == "tuning" && len(p.Sysctl) == 0 && p.MTU == 0:
 		n.noteIgnored(p)
 	case p.Type == "sbr", p.Type == "vrf":
-		n.leave("plugin %q: dnet does not move a container's routes to another table", p.Type)
+		n.skip("plugin %q: dnet does not move a container's routes to another table", p.Type)
 	default:
 		n.note("plugin %q is not imported", p.Type)
 	}
@@ -165,14 +165,14 @@ func (n *network) static(entries []setting.StaticAddress) error {
 	addresses, err := setting.ParseStatic(entries)
 	switch {
 	case errors.Is(err, setting.ErrSeveralAddresses):
-		n.leave("%v", err)
+		n.skip("%v", err)
 	case err != nil:
 		return n.refuse("%v", err)
 	case len(addresses) == 0:
-		n.leave("its static IPAM names no address, and so no subnet; create the network with: dnet network create --subnet")
+		n.skip("its static IPAM names no address, and so no subnet; create the network with: dnet network create --subnet")
 	}
 	for i, p := range addresses {
-		if err := n.subnet(p.String(), entries[i].Gateway, "", ""); err != nil {
+		if err := n.addSubnet(p.String(), entries[i].Gateway, "", ""); err != nil {
 			return err
 		}
 		n.IPAM.Config[len(n.IPAM.Config)-1].IPRange = netip.PrefixFrom(p.Addr(), p.Addr().BitLen())
@@ -185,8 +185,8 @@ func (n *network) addresses(p plugin) error {
 	if p.IPAM.Type == setting.Static {
 		return n.static(p.IPAM.Addresses)
 	}
-	n.addressManager(cmp.Or(p.IPAM.Type, "none"))
-	if n.left {
+	n.setIPAMDriver(cmp.Or(p.IPAM.Type, "none"))
+	if n.skipped {
 		return nil
 	}
 	var ranges []hostLocal
@@ -196,7 +196,7 @@ func (n *network) addresses(p plugin) error {
 	for _, set := range p.IPAM.Ranges {
 		sameFamily := func(r hostLocal) bool { return strings.Contains(r.Subnet, ":") == strings.Contains(set[0].Subnet, ":") }
 		if len(set) > 0 && slices.ContainsFunc(ranges, sameFamily) {
-			n.leave("it gives each container several addresses of one family, and dnet gives one")
+			n.skip("it gives each container several addresses of one family, and dnet gives one")
 			return nil
 		}
 		ranges = append(ranges, set...)
@@ -208,7 +208,7 @@ func (n *network) addresses(p plugin) error {
 			continue
 		}
 		seen[r.Subnet] = true
-		if err := n.subnet(r.Subnet, r.Gateway, r.First, r.Last); err != nil {
+		if err := n.addSubnet(r.Subnet, r.Gateway, r.First, r.Last); err != nil {
 			return err
 		}
 	}
@@ -217,18 +217,18 @@ func (n *network) addresses(p plugin) error {
 
 // interfaces imports the settings of the main CNI plugin, the one that creates the containers' interfaces.
 func (n *network) interfaces(p plugin) error {
-	n.known(p.Type)
-	if n.left {
+	n.setDriver(p.Type)
+	if n.skipped {
 		return nil
 	}
-	if err := n.addresses(p); err != nil || n.left {
+	if err := n.addresses(p); err != nil || n.skipped {
 		return err
 	}
-	n.families(nil)
+	n.enableIPFamilies(nil)
 	if p.Type == "bridge" {
-		n.link(p.Bridge)
+		n.setHostInterface(p.Bridge)
 	} else {
-		n.link(p.Master)
+		n.setHostInterface(p.Master)
 	}
 	n.routes(p)
 	n.noteIgnored(p)
@@ -250,9 +250,9 @@ func (n *network) interfaces(p plugin) error {
 		if err != nil {
 			return n.refuse("key %q: %v", key.Name, err)
 		}
-		n.follow("key "+strconv.Quote(key.Name), verdict)
+		n.applyVerdict("key "+strconv.Quote(key.Name), verdict)
 	}
-	n.wantParent()
+	n.skipIfNoParent()
 	return nil
 }
 
@@ -260,9 +260,9 @@ func (n *network) interfaces(p plugin) error {
 // connectivity needs both a default route and a gateway on the bridge.
 func (n *network) routes(p plugin) {
 	out := p.IsDefaultGateway || slices.ContainsFunc(p.IPAM.Routes, setting.Route.IsDefault)
-	gateways := n.gateways(p.IPAM.Routes)
+	gateways := n.inferGateways(p.IPAM.Routes)
 	for _, r := range p.IPAM.Routes {
-		n.follow("route to "+r.Destination.String(), r.Judge(gateways, !out && p.Type == "bridge" && n.IPAM.Driver != ipamDHCP))
+		n.applyVerdict("route to "+r.Destination.String(), r.Judge(gateways, !out && p.Type == "bridge" && n.IPAM.Driver != ipamDHCP))
 	}
 	switch {
 	case p.Type != "bridge":

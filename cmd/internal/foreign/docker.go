@@ -34,15 +34,15 @@ func (n *network) docker(text []byte) error {
 	}
 	switch {
 	case in.Name == "bridge" || in.Name == "host" || in.Name == "none":
-		n.leave("it is predefined, and dnet has its own")
+		n.skip("it is predefined, and dnet has its own")
 	case in.Ingress || in.Name == "docker_gwbridge":
-		n.leave("Docker creates it for swarm mode")
+		n.skip("Docker creates it for swarm mode")
 	case in.ConfigOnly:
-		n.leave("it is a config-only network")
+		n.skip("it is a config-only network")
 	default:
-		n.known(in.Driver)
+		n.setDriver(in.Driver)
 	}
-	if n.left {
+	if n.skipped {
 		return nil
 	}
 	for _, s := range in.IPAM.Config {
@@ -50,7 +50,7 @@ func (n *network) docker(text []byte) error {
 			return err
 		}
 	}
-	n.families(in.EnableIPv6)
+	n.enableIPFamilies(in.EnableIPv6)
 	if in.EnableIPv4 != nil && !*in.EnableIPv4 {
 		n.EnableIPv4 = in.EnableIPv4
 	}
@@ -64,14 +64,14 @@ func (n *network) docker(text []byte) error {
 		case key == "com.docker.network.driver.overlay.vxlanid_list": // drop this option: dnet allocates its own VNIs
 		case key == "encrypted" && in.Options[key] == "": // drop it: dnet encrypts overlay networks by default
 		default:
-			n.follow("option "+key+"="+in.Options[key], setting.Network{Driver: in.Driver, Options: in.Options}.Docker(key))
+			n.applyVerdict("option "+key+"="+in.Options[key], setting.Network{Driver: in.Driver, Options: in.Options}.Docker(key))
 		}
 	}
 	return nil
 }
 
 func (n *network) dockerSubnet(in dockerSubnet) error {
-	if err := n.subnet(in.Subnet, in.Gateway, "", ""); err != nil {
+	if err := n.addSubnet(in.Subnet, in.Gateway, "", ""); err != nil {
 		return err
 	}
 	s := &n.IPAM.Config[len(n.IPAM.Config)-1]

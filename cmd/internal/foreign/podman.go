@@ -9,7 +9,7 @@ import (
 )
 
 // netavark parses a network from netavark's files or from "podman network inspect". A network that dnet cannot
-// support is no error: the step that finds the obstacle adds a note, and sets n.left to leave it out of the import.
+// support is no error: the step that finds the obstacle adds a note, and sets n.skipped to leave it out of the import.
 func (n *network) netavark(text []byte) error {
 	var in struct {
 		Name      string `json:"name"`
@@ -36,28 +36,30 @@ func (n *network) netavark(text []byte) error {
 		return err
 	}
 
-	n.known(in.Driver) // sets n.Driver, and n.left if dnet has no such driver
-	if n.left {
+	n.setDriver(in.Driver)
+	if n.skipped {
 		return nil
 	}
-	n.addressManager(in.IPAMOptions["driver"])
-	if n.left {
+	n.setIPAMDriver(in.IPAMOptions["driver"])
+	if n.skipped {
 		return nil
 	}
 
 	for _, s := range in.Subnets {
-		if err := n.subnet(s.Subnet, s.Gateway, s.Range.First, s.Range.Last); err != nil {
+		if err := n.addSubnet(s.Subnet, s.Gateway, s.Range.First, s.Range.Last); err != nil {
 			return err
 		}
 	}
-	n.families(in.IPv6) // enables IPv4 and IPv6 according to the subnets and this flag
+	n.enableIPFamilies(in.IPv6)
 
-	n.Internal, n.DNS, n.Labels = in.Internal, in.DNSServers, withoutOwn(in.Labels) // "dnet." labels are reserved
+	n.Internal = in.Internal
+	n.DNS = in.DNSServers
+	n.Labels = withoutOwn(in.Labels) // "dnet." labels are reserved
 	n.importPodmanRoutes(in.Routes)
 	if in.DNS != nil && !*in.DNS && in.Driver == "bridge" {
 		n.note("its containers will resolve each other by name, although dns_enabled is false")
 	}
-	n.link(in.Interface)
+	n.setHostInterface(in.Interface)
 
 	// Each option's verdict says whether it is imported, is ignored with a note, or rules the network out.
 	asked := setting.Network{Driver: in.Driver, Internal: in.Internal, Options: in.Options}
@@ -67,9 +69,9 @@ func (n *network) netavark(text []byte) error {
 		if !definedByPodman && !isDriverOption { // the driver would refuse it
 			verdict = setting.Verdict{Ignored: "dnet does not know it"}
 		}
-		n.follow("option "+key+"="+in.Options[key], verdict)
+		n.applyVerdict("option "+key+"="+in.Options[key], verdict)
 	}
-	n.wantParent()
+	n.skipIfNoParent()
 	return nil
 }
 
@@ -82,24 +84,24 @@ func (n *network) importPodmanRoutes(all []setting.PodmanRoute) {
 		routes = append(routes, r.Route())
 	}
 
-	gateways := n.gateways(routes)
+	gateways := n.inferGateways(routes)
 	for _, r := range all {
 		verdict := r.Judge(gateways, n.Internal, n.DriverOpts)
-		n.follow("route to "+r.Destination.String(), verdict)
+		n.applyVerdict("route to "+r.Destination.String(), verdict)
 	}
 }
 
-// wantParent skips a macvlan or ipvlan network that names no parent. podman and CNI then use the interface of the host's
-// default route, whereas dnet would create an internal network.
-func (n *network) wantParent() {
+// skipIfNoParent skips a macvlan or ipvlan network that names no parent. podman and CNI then use the interface of the
+// host's default route, whereas dnet would create an internal network.
+func (n *network) skipIfNoParent() {
 	if setting.OnLAN(n.Driver) && n.DriverOpts[optParent] == "" {
-		n.leave("it names no parent interface, and dnet does not choose one; add it to the input")
+		n.skip("it names no parent interface, and dnet does not choose one; add it to the input")
 	}
 }
 
-// link records the network's host interface as a driver option: the bridge's name for a bridge network, and otherwise
-// the parent interface. A bridge name that podman generated is not imported.
-func (n *network) link(name string) {
+// setHostInterface records the network's host interface as a driver option: the bridge's name for a bridge network, and
+// otherwise the parent interface. A bridge name that podman generated is not imported.
+func (n *network) setHostInterface(name string) {
 	switch {
 	case name == "":
 	case n.Driver != "bridge":
@@ -119,8 +121,8 @@ func automatic(bridge string) bool {
 	return false
 }
 
-// addressManager maps podman's or CNI's IPAM driver to ours, and skips the network if there is no equivalent.
-func (n *network) addressManager(driver string) {
+// setIPAMDriver maps podman's or CNI's IPAM driver to ours, and skips the network if there is no equivalent.
+func (n *network) setIPAMDriver(driver string) {
 	switch driver {
 	case "", "host-local":
 	case ipamDHCP:
@@ -128,6 +130,6 @@ func (n *network) addressManager(driver string) {
 	case "none":
 		n.IPAM.Driver = "null"
 	default:
-		n.leave("IPAM driver %q is not supported; create the network with a range that nothing else allocates from: dnet network create --subnet --ip-range", driver)
+		n.skip("IPAM driver %q is not supported; create the network with a range that nothing else allocates from: dnet network create --subnet --ip-range", driver)
 	}
 }

@@ -111,7 +111,7 @@ func (n *Networks) one(place string, text []byte) error {
 	if err := read(in, text); err != nil {
 		return err
 	}
-	if in.left {
+	if in.skipped {
 		return nil
 	}
 	if setting.OnLink(in.DriverOpts) {
@@ -133,9 +133,9 @@ func (n *Networks) one(place string, text []byte) error {
 type network struct {
 	httpapi.DeclaredNetwork
 	name string
-	// left is true if the whole network is skipped.
-	left  bool
-	notes *[]string
+	// skipped is true if the whole network is left out of the import.
+	skipped bool
+	notes   *[]string
 }
 
 // decode unmarshals text and records the network's name, which prefixes errors and notes.
@@ -155,18 +155,18 @@ func (n *network) note(format string, args ...any) {
 	*n.notes = append(*n.notes, fmt.Sprintf("network %q: ", n.name)+fmt.Sprintf(format, args...))
 }
 
-// leave skips the network and records why.
-func (n *network) leave(format string, args ...any) {
-	n.left = true
+// skip leaves the network out of the import, and records why.
+func (n *network) skip(format string, args ...any) {
+	n.skipped = true
 	n.note("skipped: "+format, args...)
 }
 
-// follow carries out the verdict on a setting, which the subject names. A refused setting leaves the network out.
-func (n *network) follow(subject string, v setting.Verdict) {
+// applyVerdict carries out the verdict on a setting, which the subject names. A refused setting leaves the network out.
+func (n *network) applyVerdict(subject string, v setting.Verdict) {
 	subject = inputfile.Shorten(subject)
 	switch {
 	case v.Refused != "":
-		n.leave("%s: %s", subject, v.Refused)
+		n.skip("%s: %s", subject, v.Refused)
 	case v.Ignored != "":
 		n.note("%s is not imported: %s", subject, v.Ignored)
 	case v.Option != "":
@@ -174,8 +174,8 @@ func (n *network) follow(subject string, v setting.Verdict) {
 	}
 }
 
-// gateways gives the subnets the gateways that the routes imply, and returns all gateways.
-func (n *network) gateways(routes []setting.Route) (out []netip.Addr) {
+// inferGateways gives the subnets the gateways that the routes imply, and returns all gateways.
+func (n *network) inferGateways(routes []setting.Route) (out []netip.Addr) {
 	for i := range n.IPAM.Config {
 		s := &n.IPAM.Config[i]
 		if !s.Gateway.IsValid() {
@@ -190,9 +190,9 @@ func (n *network) refuse(format string, args ...any) error {
 	return invalid("network %q: %s", n.name, fmt.Sprintf(format, args...))
 }
 
-// subnet adds a subnet to the network. Addresses are allocated automatically from the range [first, last]. The gateway
-// and either bound of the range may be empty.
-func (n *network) subnet(subnet, gateway, first, last string) error {
+// addSubnet adds a subnet to the network. Addresses are allocated automatically from the range [first, last]. The
+// gateway and either bound of the range may be empty.
+func (n *network) addSubnet(subnet, gateway, first, last string) error {
 	pool, err := netip.ParsePrefix(subnet)
 	if err != nil {
 		return n.refuse("subnet %q: want one such as 10.88.0.0/24", subnet)
@@ -218,9 +218,9 @@ func (n *network) subnet(subnet, gateway, first, last string) error {
 	return nil
 }
 
-// families enables each IP family for which the network has a subnet. If the ipv6 argument is not nil, it alone decides
-// about IPv6: true enables IPv6, and false disables IPv6 and drops the IPv6 subnets.
-func (n *network) families(ipv6 *bool) {
+// enableIPFamilies enables each IP family for which the network has a subnet. If the ipv6 argument is not nil, it alone
+// decides about IPv6: true enables IPv6, and false disables IPv6 and drops the IPv6 subnets.
+func (n *network) enableIPFamilies(ipv6 *bool) {
 	n.IPAM.Config = slices.DeleteFunc(n.IPAM.Config, func(s httpapi.DeclaredSubnet) bool {
 		off := ipv6 != nil && !*ipv6 && s.Subnet.Addr().Is6()
 		if off {
@@ -242,11 +242,11 @@ func (n *network) families(ipv6 *bool) {
 	}
 }
 
-// known sets the driver of the imported network. If dnet has no such driver, the network is left out of the import.
-func (n *network) known(driver string) {
+// setDriver sets the driver of the imported network. If dnet has no such driver, the network is left out of the import.
+func (n *network) setDriver(driver string) {
 	n.Driver = driver
 	if !slices.Contains([]string{"bridge", "macvlan", "ipvlan", "overlay"}, driver) {
-		n.leave("driver %q is not supported", driver)
+		n.skip("driver %q is not supported", driver)
 	}
 }
 
