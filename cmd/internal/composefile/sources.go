@@ -180,7 +180,7 @@ func (s *sources) inspect(file declaration.File, directory string) ([]*yaml.Node
 			}
 		}
 		for _, include := range inputfile.Items(top["include"]) {
-			if err := s.checkIncludedEnvironment(directory, include); err != nil {
+			if err := s.addIncludedEnvFiles(directory, include); err != nil {
 				return nil, err
 			}
 		}
@@ -211,9 +211,9 @@ func (s *sources) expand(path string) string {
 	return path
 }
 
-// checkIncludedEnvironment adds the environment files of an included Compose project to s.includedEnvFiles, and returns
+// addIncludedEnvFiles adds the environment files of an included Compose project to s.includedEnvFiles, and returns
 // an error if one exceeds inputfile.MaxSize. The Compose loader reads those files directly, without that limit.
-func (s *sources) checkIncludedEnvironment(directory string, include *yaml.Node) error {
+func (s *sources) addIncludedEnvFiles(directory string, include *yaml.Node) error {
 	for _, path := range s.envFilesOfInclude(include) {
 		path = within(directory, path)
 		s.includedEnvFiles = append(s.includedEnvFiles, path)
@@ -228,18 +228,25 @@ func (s *sources) checkIncludedEnvironment(directory string, include *yaml.Node)
 // project_directory, or else the .env beside its first Compose file.
 func (s *sources) envFilesOfInclude(include *yaml.Node) []string {
 	fields := inputfile.Fields(include)
+
 	var paths []string
 	for _, node := range inputfile.Items(fields["env_file"]) {
 		paths = append(paths, s.expand(inputfile.Resolved(node).Value))
 	}
-	if directory := fields["project_directory"]; paths == nil && directory != nil {
-		paths = []string{filepath.Join(s.expand(directory.Value), ".env")}
+	if len(paths) > 0 {
+		return paths
 	}
-	// In the short syntax, the entry itself is the path.
-	if files := inputfile.Items(cmp.Or(fields["path"], include)); paths == nil && len(files) > 0 {
-		paths = []string{filepath.Join(filepath.Dir(s.expand(inputfile.Resolved(files[0]).Value)), ".env")}
+
+	if directory := fields["project_directory"]; directory != nil {
+		return []string{filepath.Join(s.expand(directory.Value), ".env")}
 	}
-	return paths
+
+	files := inputfile.Items(cmp.Or(fields["path"], include)) // in the short syntax, the entry itself is the path
+	if len(files) == 0 {
+		return nil
+	}
+	firstFile := s.expand(inputfile.Resolved(files[0]).Value)
+	return []string{filepath.Join(filepath.Dir(firstFile), ".env")}
 }
 
 // follow reads and inspects a file that a Compose file includes or extends. It ignores malformed references and missing
