@@ -137,7 +137,7 @@ func parseFacts(text string) facts {
 
 // parseAddress returns the zero Addr if the text is not an IP address.
 func parseAddress(text string) netip.Addr {
-	address, _ := netip.ParseAddr(text)
+	address, _ := netip.ParseAddr(text) // zero on error
 	return address.Unmap()
 }
 

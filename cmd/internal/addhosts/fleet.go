@@ -37,7 +37,7 @@ type host struct {
 
 func (h *host) inCluster() bool { return len(h.cluster) > 0 }
 
-// hasQuorum is false only if the host is in a cluster, and reports that this has no quorum.
+// hasQuorum reports whether the host's cluster has quorum. It is also true for a host that is in no cluster.
 func (h *host) hasQuorum() bool { return h.ownEntry().Status != httpapi.HostNoQuorum }
 
 // ownEntry returns the host's entry in its cluster, or the zero Host.

@@ -83,14 +83,15 @@ func chooseSocketGroup(f facts) (group string, ownsSocket bool) {
 // access to the sockets of both.
 func (p *planner) planSetup(h *host) error {
 	f := h.facts
-	switch {
-	case f.dockerVersion == "" && h.inCluster(): // it has joined already, and may use another runtime
+	if f.dockerVersion == "" && h.inCluster() { // it has joined already, and may use another runtime
 		p.notef("%s: Docker does not run there, and is not set up", h.name)
 		return nil
-	case f.dockerVersion == "":
+	}
+	if f.dockerVersion == "" {
 		return errors.New("Docker does not run there; install Docker 28 or later, " + //nolint:staticcheck // a name
 			`as https://docs.docker.com/engine/install/ describes. For another runtime, use "dnet cluster join"`)
-	case f.hasOldDocker():
+	}
+	if f.hasOldDocker() {
 		p.notef(`%s: "dnet compose" needs Docker 28 or later, and this host has %s`, h.name, f.dockerVersion)
 	}
 
@@ -217,16 +218,7 @@ func (p *planner) chooseDockerAPI(h *host) (string, error) {
 // planDockerAPIOnOthers turns on dockerapi on the cluster's hosts that the command does not name.
 func (p *planner) planDockerAPIOnOthers() {
 	for _, h := range p.others {
-		switch releaseErr := p.checkRelease(h); {
-		case h.err != nil:
-			p.refuseOnError(h, fmt.Errorf("--docker-api needs its login; name that in this command too: %w", h.err))
-		case releaseErr != nil:
-			p.refuseOnError(h, releaseErr)
-		case h.facts.dockerVersion == "":
-			p.notef("%s: Docker does not run there, so dockerapi is not set", h.name)
-		case !isDockerAPIOn(h.facts.dockerAPI()):
-			p.refuseOnError(h, p.planDockerSetup(h, keepSocketGroup))
-		}
+		p.refuseOnError(h, p.planDockerAPI(h))
 	}
 
 	// Hosts behind NAT accept no SSH connection, so they are not in p.others.
@@ -235,4 +227,23 @@ func (p *planner) planDockerAPIOnOthers() {
 			p.notef("%s: it is behind NAT, so run there: dnet setup docker --docker-api true --restart", entry.Name)
 		}
 	}
+}
+
+// planDockerAPI plans to turn on dockerapi on a host of p.others, unless it is on already.
+func (p *planner) planDockerAPI(h *host) error {
+	if h.err != nil {
+		return fmt.Errorf("--docker-api needs its login; name that in this command too: %w", h.err)
+	}
+	if err := p.checkRelease(h); err != nil {
+		return err
+	}
+
+	if h.facts.dockerVersion == "" {
+		p.notef("%s: Docker does not run there, so dockerapi is not set", h.name)
+		return nil
+	}
+	if isDockerAPIOn(h.facts.dockerAPI()) {
+		return nil
+	}
+	return p.planDockerSetup(h, keepSocketGroup)
 }

@@ -63,9 +63,9 @@ func (o Options) verifyTunnels(ctx context.Context, f *fleet, p plan) error {
 		addedAddresses = append(addedAddresses, p.addresses[h])
 	}
 
-	v, err := o.awaitTunnels(ctx, p.inviter, addedAddresses)
+	v, awaitErr := o.awaitTunnels(ctx, p.inviter, addedAddresses)
 	_, _, removeErr := runScript(ctx, o.Shell, p.inviter.target, removeNetwork, nil) // awaitTunnels may have created it
-	if err := errors.Join(err, removeErr); err != nil {
+	if err := errors.Join(awaitErr, removeErr); err != nil {
 		return cnm.E("check the tunnels", cnm.Unavailable, err)
 	}
 
@@ -91,13 +91,7 @@ func (o Options) verifyTunnels(ctx context.Context, f *fleet, p plan) error {
 func (o Options) awaitTunnels(ctx context.Context, inviter *host, addedAddresses []netip.Addr) (verdict, error) {
 	deadline := time.Now().Add(o.Patience)
 	for round := 0; ; round++ {
-		var reach httpapi.ClusterReach
-		text, _, err := runScript(ctx, o.Shell, inviter.target, "dnet cluster top --once --format json", nil)
-		if err == nil {
-			err = json.Unmarshal([]byte(text), &reach)
-		}
-
-		v := judgeTunnels(reach, addedAddresses)
+		v, err := o.measureTunnels(ctx, inviter, addedAddresses)
 		allWork := err == nil && len(v.faults) == 0 && v.untested == 0
 		timedOut := round > 0 && time.Now().After(deadline) // measure at least once with the network
 		if allWork || timedOut {
@@ -120,6 +114,20 @@ type verdict struct {
 	faults, warnings []string
 	// untested counts the pairs of hosts without a result, as in a large cluster.
 	hosts, untested int
+}
+
+// measureTunnels has the inviter test the cluster's tunnels once, and judges those of the added hosts.
+func (o Options) measureTunnels(ctx context.Context, inviter *host, addedAddresses []netip.Addr) (verdict, error) {
+	text, _, err := runScript(ctx, o.Shell, inviter.target, "dnet cluster top --once --format json", nil)
+	if err != nil {
+		return verdict{}, err
+	}
+
+	var reach httpapi.ClusterReach
+	if err := json.Unmarshal([]byte(text), &reach); err != nil {
+		return verdict{}, err
+	}
+	return judgeTunnels(reach, addedAddresses), nil
 }
 
 // judgeTunnels evaluates a reachability report for the added hosts. It ignores faults between two other hosts.
@@ -181,8 +189,11 @@ func (o Options) firewallWarnings(ctx context.Context, f *fleet) []string {
 	warningsByHost := make([][]string, len(hosts))
 	forEachHost(hosts, func(h *host) {
 		var findings []httpapi.Finding
-		text, _, _ := runScript(ctx, o.Shell, h.target, "dnet doctor --format json || true", nil)
-		_ = json.Unmarshal([]byte(text), &findings)
+		text, _, err := runScript(ctx, o.Shell, h.target, "dnet doctor --format json || true", nil)
+		if err != nil {
+			return
+		}
+		_ = json.Unmarshal([]byte(text), &findings) // an unreadable answer has no findings
 
 		i := slices.Index(hosts, h)
 		for _, finding := range findings {
