@@ -122,7 +122,6 @@ func (a *app) askYesNo(ctx context.Context, question string) bool {
 	}
 
 	answer := strings.ToLower(strings.TrimSpace(line))
-
 	return answer == "y" || answer == "yes"
 }
 

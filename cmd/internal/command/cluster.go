@@ -258,7 +258,7 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 			before := hostsForNote(ctx, c)
 			err := a.eachOf(args, func(name string) error { return c.RemoveHost(ctx, name, force) })
 			if countMembers(before) > 1 {
-				a.noteOneMember(before, hostsForNote(ctx, c))
+				a.warnIfOneMemberRemains(before, hostsForNote(ctx, c))
 			}
 			return err
 		}),
@@ -288,8 +288,9 @@ func countMembers(hosts []httpapi.Host) (count int) {
 	return count
 }
 
-// noteOneMember warns if the cluster had three etcd members before a command, and too few hosts remain for that.
-func (a *app) noteOneMember(before, after []httpapi.Host) {
+// warnIfOneMemberRemains warns if the cluster had three etcd members before a command, and too few hosts remain for
+// that.
+func (a *app) warnIfOneMemberRemains(before, after []httpapi.Host) {
 	eligible := slices.DeleteFunc(slices.Clone(after), func(h httpapi.Host) bool { return h.Worker || h.NAT })
 	if countMembers(before) < 2 || len(eligible) == 0 || len(eligible) > 2 || len(after) == len(before) {
 		return

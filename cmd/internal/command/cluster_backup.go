@@ -66,16 +66,17 @@ member that returns keeps them in cluster-copies/. FILE may also be one of these
 			return cnm.E("find "+args[0], cnm.Invalid, err)
 		}
 
-		backup, err := c.InspectClusterBackup(ctx, path)
 		if dryRun {
+			backup, err := c.InspectClusterBackup(ctx, path)
 			if err != nil {
 				return adviseBackupPath(err)
 			}
 			showBackup(a.printf, backup)
 			return nil
 		}
+
 		// Go on after an error: an older daemon can restore but not inspect, and the restore reports a bad file itself.
-		if err == nil {
+		if backup, err := c.InspectClusterBackup(ctx, path); err == nil {
 			showBackup(a.notef, backup)
 			a.notef("\n")
 		}

@@ -178,7 +178,7 @@ keeps a copy, and says where.`,
 			}
 
 			remaining := slices.DeleteFunc(slices.Clone(before), func(h httpapi.Host) bool { return h.Self })
-			a.noteOneMember(before, remaining) // warns if too few hosts remain for three etcd members
+			a.warnIfOneMemberRemains(before, remaining)
 			if left.Ended {
 				a.notef("This host was the last etcd member: the cluster no longer exists.\n")
 			}

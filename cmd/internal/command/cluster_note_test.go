@@ -26,7 +26,7 @@ func TestNoteOneMember(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		newApp(Options{Stdout: file, Stderr: file, Getenv: func(string) string { return "" }}).noteOneMember(test.before, test.before[1:])
+		newApp(Options{Stdout: file, Stderr: file, Getenv: func(string) string { return "" }}).warnIfOneMemberRemains(test.before, test.before[1:])
 		_ = file.Close() // its content is read below
 		out, err := os.ReadFile(file.Name())
 		if err != nil || !strings.Contains(string(out), test.want) || (test.want == "") != (len(out) == 0) {

@@ -70,7 +70,8 @@ func adviceFor(cmd *cobra.Command, err error) string {
 	if errors.As(err, &daemonErr) && daemonErr.Detail != "" {
 		return daemonErr.Detail
 	}
-	if strings.Contains(err.Error(), "; ") || strings.Contains(err.Error(), "\n  ") {
+	messageHasAdvice := strings.Contains(err.Error(), "; ") || strings.Contains(err.Error(), "\n  ")
+	if messageHasAdvice {
 		return ""
 	}
 
