@@ -56,24 +56,24 @@ func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
 }
 
 // checkPeers reports the other hosts that do not answer, are cut off from a network, lag behind on policies, have a
-// poor path, or run an old release. If the cause of a host's fault is known, x.explained adds it to the finding.
+// poor path, or run an old release.
 func (x *examination) checkPeers() (out []complaint) {
 	for _, p := range x.cluster.Peers {
 		if found := x.checkPeerAnswers(p); found != nil {
 			if x.isOff(p) {
 				*found = x.symptom(*found) // only a note while quorum is lost, which has its own finding
 			}
-			out = append(out, x.explained(*found, diag.WithID(p.ID)))
+			out = append(out, x.withKnownCause(*found, diag.WithID(p.ID)))
 		}
 		for _, network := range p.Fenced {
 			found := warn("start its daemon", "host %q is cut off from network %q: addresses that it knows have been reassigned", diag.Plain(p.Name), network)
-			out = append(out, x.explained(found, diag.WithID(p.ID)))
+			out = append(out, x.withKnownCause(found, diag.WithID(p.ID)))
 		}
 	}
 
 	for _, l := range x.cluster.lagging {
 		found := warn(fixDaemon, "host %q does not enforce the current policies of network %q yet", l.hostName, l.network)
-		out = append(out, x.explained(found, diag.WithID(l.host)))
+		out = append(out, x.withKnownCause(found, diag.WithID(l.host)))
 	}
 	if err := x.cluster.laggingErr; err != nil && len(x.cluster.Peers) > 0 {
 		out = append(out, unchecked("whether other hosts are behind: %s", diag.Plain(err.Error())))

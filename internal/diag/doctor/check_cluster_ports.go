@@ -33,7 +33,7 @@ func (x *examination) closedClusterPorts() (out []complaint) {
 		chain := fmt.Sprintf("chain %q of table \"%s %s\"", c.Name, c.Family, c.Table)
 		needed := x.neededTraffic(c)
 		closed, firstBlocker := filterByVerdict(c, needed, survey.Dropped)
-		unsure, _ := filterByVerdict(c, needed, survey.Undecided)
+		unsure, _ := filterByVerdict(c, needed, survey.Undecided) // gets no fix, and so needs no rule's index
 
 		switch {
 		case len(closed) > 0 && expected:

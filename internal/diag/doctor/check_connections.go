@@ -74,8 +74,8 @@ func (x *examination) entrance(service engine.PublishedService, outside netip.Ad
 	return netip.Addr{}
 }
 
-// unservedServices reports the published services that have no usable backend, not even as a fallback, and so refuse every connection. It
-// also reports the services whose session affinity does not work.
+// unservedServices reports the published services that have no usable backend, not even as a fallback, and so refuse
+// every connection. It also reports the services whose session affinity does not work.
 func unservedServices(e engine.Inside) (out []complaint) {
 	v := e.View()
 	for _, n := range v.Networks() {
@@ -85,26 +85,30 @@ func unservedServices(e engine.Inside) (out []complaint) {
 				continue
 			}
 
-			backends := cnm.PublishedBackends(v, n.ID, service)
-			name := service + "." + n.Name
 			if warning := cnm.AffinityWarning(v, n, service); warning != "" {
 				out = append(out, warn("upgrade those hosts, or remove them", "%s", diag.Plain(warning)))
 			}
-
-			switch {
-			case slices.ContainsFunc(backends, isUsableBackend):
-				continue
-			case len(backends) == 0:
-				out = append(out, warn("start a container on that network with the label dnet.service="+diag.Plain(service)+", or "+diag.AddBackend(n.Name, service),
-					"service %q is published, but has no backends", name))
-			default:
-				out = append(out, warn("list its backends: "+shellcmd.Line("dnet service inspect", name),
-					"service %q is published, but none of its %d backends is ready, such as %q: %s",
-					name, len(backends), backends[0].Names[0], diag.Plain(backends[0].Reason)))
+			if backends := cnm.PublishedBackends(v, n.ID, service); !slices.ContainsFunc(backends, isUsableBackend) {
+				out = append(out, explainUnserved(n, service, backends))
 			}
 		}
 	}
 	return out
+}
+
+// explainUnserved returns the finding for a published service none of whose backends is usable.
+func explainUnserved(n *cnm.Network, service string, backends []cnm.Backend) complaint {
+	name := service + "." + n.Name
+	if len(backends) == 0 {
+		fix := "start a container on that network with the label dnet.service=" + diag.Plain(service) +
+			", or " + diag.AddBackend(n.Name, service)
+		return warn(fix, "service %q is published, but has no backends", name)
+	}
+
+	example := backends[0] // has a name, because a network's directory omits the endpoints without one
+	return warn("list its backends: "+shellcmd.Line("dnet service inspect", name),
+		"service %q is published, but none of its %d backends is ready, such as %q: %s",
+		name, len(backends), example.Names[0], diag.Plain(example.Reason))
 }
 
 // isUsableBackend reports whether a backend can get connections, if only as a fallback.

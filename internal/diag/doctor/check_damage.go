@@ -23,13 +23,26 @@ func (x *examination) checkStoredData() []complaint {
 			out = append(out, failingMember(health))
 		}
 		if health.FormerID != "" {
-			out = append(out, wrong(shellcmd.Steps("On this host, run:", "  dnet cluster leave --force",
-				"On an etcd member, remove both of this host's entries:", "  dnet cluster ls", "  dnet cluster rm HOST-ID", joinSteps("that member", thisHost),
-				"If this host is a worker, create the token with --role worker."),
-				"this host has lost its identity: the cluster admitted it as %.12s, but its local database has the ID %s", health.FormerID, x.instance))
+			out = append(out, lostIdentity(health.FormerID, x.instance))
 		}
 	}
 
+	return append(out, x.lostRecords()...)
+}
+
+// lostIdentity returns the finding for a host whose local database has another ID than the cluster has admitted.
+func lostIdentity(admittedID, currentID string) complaint {
+	fix := shellcmd.Steps("On this host, run:", "  dnet cluster leave --force",
+		"On an etcd member, remove both of this host's entries:", "  dnet cluster ls", "  dnet cluster rm HOST-ID",
+		joinSteps("that member", thisHost),
+		"If this host is a worker, create the token with --role worker.")
+	return wrong(fix,
+		"this host has lost its identity: the cluster admitted it as %.12s, but its local database has the ID %s",
+		admittedID, currentID)
+}
+
+// lostRecords reports the records that the local database has lost.
+func (x *examination) lostRecords() (out []complaint) {
 	const acknowledge = `; then "dnet repair" ends this report`
 	for _, loss := range x.losses {
 		noticedAt := loss.Noticed.Local().Format(time.DateTime)
@@ -38,7 +51,8 @@ func (x *examination) checkStoredData() []complaint {
 				"this host's records were lost: %s at %s (%s)", loss.Cause, noticedAt, x.storePath))
 		} else {
 			out = append(out, warn("check the disk, and create again what is missing"+acknowledge,
-				"the record %q was found damaged at %s, and is lost: %s (%s)", loss.Record, noticedAt, diag.Plain(loss.Cause), x.storePath))
+				"the record %q was found damaged at %s, and is lost: %s (%s)",
+				loss.Record, noticedAt, diag.Plain(loss.Cause), x.storePath))
 		}
 	}
 	return out

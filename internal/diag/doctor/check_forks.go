@@ -31,7 +31,7 @@ func (x *examination) checkForks() (out []complaint) {
 	for _, rival := range x.forks.Rivals {
 		switch {
 		case rival.Address == x.underlay.address:
-			out = append(out, ownMemberApart(rival, obeyed))
+			out = append(out, unusedOwnMember(rival, obeyed))
 		case !x.forks.Obeyed.IsValid() && !rival.Newer && x.cluster.Outage == nil && x.memberServes():
 			out = append(out, wrong("Run this command again, to learn which side has the newer data.",
 				"split brain: the etcd member at %s has quorum too, and this host's members did not answer in time to compare the two sides", rival.Address))
@@ -75,8 +75,8 @@ func rivalMember(rival membership.Rival, forks membership.Forks, obeyed string) 
 	return wrong(fix, "the etcd member at %s was reverted to older data, so this host does not obey it, and has no quorum", other)
 }
 
-// ownMemberApart returns the finding for a local etcd member that has quorum, but that the daemon does not use.
-func ownMemberApart(own membership.Rival, obeyed string) complaint {
+// unusedOwnMember returns the finding for a local etcd member that has quorum, but that the daemon does not use.
+func unusedOwnMember(own membership.Rival, obeyed string) complaint {
 	if own.Older {
 		// The local member is the rival here, so OnlyThere has the changes that this host would lose.
 		return wrong(shellcmd.Steps(joinSteps(obeyed, thisHost), describeRollback(own, own.OnlyThere, thisHost)),

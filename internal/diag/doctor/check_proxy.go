@@ -22,19 +22,7 @@ func (x *examination) unservedIPv6(e engine.Inside) (out []complaint) {
 		for _, service := range slices.Sorted(maps.Keys(published)) {
 			var found []complaint
 			for _, b := range published[service] {
-				protocol := netstate.Protocol(b.Protocol)
-				const ipv4, ipv6 = false, true
-				overIPv4, _ := e.PublishedAt(protocol, b.HostPort, ipv4)
-				overIPv6, ok := e.PublishedAt(protocol, b.HostPort, ipv6)
-
-				// Another service may hold the port, or this host may accept no clients on it at all.
-				holdsPort := ok && overIPv6.Network.ID == n.ID && overIPv6.Service == service
-				if !holdsPort || overIPv6.Closed {
-					continue
-				}
-				if diag.ReadyBackends(overIPv4) > 0 && diag.ReadyBackends(overIPv6) == 0 {
-					found = append(found, x.explainUnservedIPv6(overIPv6, b)...)
-				}
+				found = append(found, x.checkIPv6Port(e, n, service, b)...)
 			}
 
 			// Report the service's first warning, or else its first note.
@@ -54,11 +42,31 @@ func (x *examination) hasGlobalIPv6() bool {
 	return slices.ContainsFunc(x.Machine.Host.Links, func(l survey.Link) bool { return x.Bridges[l.Name] == nil && slices.ContainsFunc(l.Addresses, global) })
 }
 
+// checkIPv6Port reports a service's published port if it has ready backends for IPv4 clients, but none for IPv6.
+func (x *examination) checkIPv6Port(e engine.Inside, n *cnm.Network, service string, b cnm.PortBinding) []complaint {
+	const ipv4, ipv6 = false, true
+	protocol := netstate.Protocol(b.Protocol)
+
+	// Another service may hold the port, or this host may accept no clients on it at all.
+	overIPv6, ok := e.PublishedAt(protocol, b.HostPort, ipv6)
+	holdsPort := ok && overIPv6.Network.ID == n.ID && overIPv6.Service == service
+	if !holdsPort || overIPv6.Closed {
+		return nil
+	}
+
+	overIPv4, _ := e.PublishedAt(protocol, b.HostPort, ipv4) // if it is not published, it has no ready backends
+	if diag.ReadyBackends(overIPv4) == 0 || diag.ReadyBackends(overIPv6) > 0 {
+		return nil
+	}
+	return x.explainUnservedIPv6(overIPv6, b)
+}
+
 // explainUnservedIPv6 reports why IPv6 clients cannot use a published port whose backends have only IPv4. The userland
 // proxy can relay such clients, but only if the port is published at [::], and the firewall admits them.
 func (x *examination) explainUnservedIPv6(service engine.PublishedService, binding cnm.PortBinding) (out []complaint) {
 	protocol := netstate.Protocol(binding.Protocol)
-	defaultLink6 := x.DefaultLink(true)
+	const ipv6 = true
+	defaultLink6 := x.DefaultLink(ipv6)
 	problem := fmt.Sprintf("service %q serves no IPv6 clients at port %d/%s: no backend has IPv6",
 		service.Service+"."+service.Network.Name, binding.HostPort, protocol)
 

@@ -109,7 +109,7 @@ func (x *examination) unavailable(m membership.MemberHealth) complaint {
 	if !m.CertificateExpired && !strings.Contains(m.Err.Error(), "x509") { // a rejected certificate is a cause of its own
 		found = x.symptom(found)
 	}
-	return x.explained(found, func(p agent.Peer) bool { return p.Address == m.Address })
+	return x.withKnownCause(found, func(p agent.Peer) bool { return p.Address == m.Address })
 }
 
 const setClock = "set the clock, as with NTP"

@@ -42,7 +42,7 @@ func (x *examination) checkTunnels() (out []complaint) {
 			if slices.ContainsFunc(x.cluster.Peers, func(p agent.Peer) bool { return p.ID == c.Node && x.isOff(p) }) {
 				found = x.symptom(found) // only a note while quorum is lost, which has its own finding
 			}
-			out = append(out, x.explained(found, diag.WithID(c.Node))) // adds the cause on that host, if known
+			out = append(out, x.withKnownCause(found, diag.WithID(c.Node)))
 		case c.Loss() != "":
 			out = append(out, warn(diag.FixLoss, "in network %q the round trip to %s has %s", c.Network.Name, host, c.Loss()))
 		case !c.Whole: // pings of the full MTU are lost

@@ -109,7 +109,9 @@ func Doctor(ctx context.Context, o diag.Options) ([]httpapi.Finding, error) {
 	const op = "examine the host"
 	e := o.Engine.Inside()
 	x := &examination{options: o, skipped: make(map[string]error), dataDir: e.Config.DataDir, instance: engine.ShortID(e.ID()), defaultNetwork: o.DefaultNetwork}
-	if x.diskErr = o.SharedDisk().Test(ctx, x.dataDir, diag.DiskTime); errors.Is(x.diskErr, diag.ErrDiskHangs) {
+
+	x.diskErr = o.SharedDisk().Test(ctx, x.dataDir, diag.DiskTime)
+	if errors.Is(x.diskErr, diag.ErrDiskHangs) {
 		return x.diskOnly(), nil
 	}
 
@@ -159,7 +161,7 @@ func (x *examination) diskOnly() []httpapi.Finding {
 	all := x.checks()
 	for i := range all {
 		if all[i].name != "disk" {
-			all[i].look = func() []complaint { return []complaint{unchecked("the disk hangs")} }
+			all[i].evaluate = func() []complaint { return []complaint{unchecked("the disk hangs")} }
 		}
 	}
 	return x.causesFirst(x.findings(all))
@@ -210,7 +212,7 @@ func CheckFirewall(ctx context.Context, o diag.Options) ([]httpapi.Finding, erro
 	if err != nil {
 		return nil, err
 	}
-	return x.findings(slices.DeleteFunc(x.checks(), func(c examine) bool {
+	return x.findings(slices.DeleteFunc(x.checks(), func(c doctorCheck) bool {
 		return c.name != "foreign-chains" && c.name != "cluster-ports"
 	})), nil
 }
@@ -240,8 +242,8 @@ func CheckClusterPorts(ctx context.Context, o diag.Options, from []netip.Addr) (
 	x.underlay.senders = x.findSenders(ctx, o.Engine, from)
 	x.underlay.unknownSenders = false
 
-	check := examine{name: "cluster-ports", fine: "no firewall rule drops these hosts' traffic", look: x.closedClusterPorts}
-	return x.findings([]examine{check}), nil
+	check := doctorCheck{name: "cluster-ports", fine: "no firewall rule drops these hosts' traffic", evaluate: x.closedClusterPorts}
+	return x.findings([]doctorCheck{check}), nil
 }
 
 // examineFirewall collects only the data that the firewall checks need.
@@ -272,7 +274,7 @@ func (x *examination) readClusterState(ctx context.Context, o diag.Options) {
 
 func (x *examination) all() []httpapi.Finding { return x.findings(x.checks()) }
 
-func (x *examination) findings(of []examine) []httpapi.Finding {
+func (x *examination) findings(of []doctorCheck) []httpapi.Finding {
 	var out []httpapi.Finding
 	for _, c := range of {
 		for _, f := range x.result(c) {

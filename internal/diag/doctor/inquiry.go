@@ -121,7 +121,8 @@ func ownFaults(ctx context.Context, o diag.Options) faultReport {
 		x.etcd.Damage = slices.DeleteFunc(slices.Clone(x.etcd.Damage), func(d membership.Damage) bool { return d.Repaired })
 	}
 
-	out := reportOf(slices.Concat(x.checkDisk(), x.checkStoredData(), x.checkIdentity(), x.checkOwnAddress(ctx, e), x.divertedTunnel(ctx, e), x.closedClusterPorts()))
+	out := reportOf(slices.Concat(x.checkDisk(), x.checkStoredData(), x.checkIdentity(), x.checkOwnAddress(ctx, e),
+		x.divertedTunnel(ctx, e), x.closedClusterPorts()))
 	out.Lacks = diag.RefusedNetworks(e) // the cluster networks that this host cannot use
 	return out
 }
@@ -304,9 +305,10 @@ func (x *examination) checkPeerFaults() (out []complaint) {
 	return out
 }
 
-// explained adds the first known cause to a finding about another host, and replaces its advice, which is only a guess.
-func (x *examination) explained(c complaint, is func(agent.Peer) bool) complaint {
-	if i := slices.IndexFunc(x.cluster.Peers, is); i >= 0 {
+// withKnownCause adds the first known cause to a finding about the host that isHost selects. It also replaces the
+// finding's advice, which is only a guess.
+func (x *examination) withKnownCause(c complaint, isHost func(agent.Peer) bool) complaint {
+	if i := slices.IndexFunc(x.cluster.Peers, isHost); i >= 0 {
 		if causes := x.faultsOf(x.cluster.Peers[i]); len(causes) > 0 {
 			c.message, c.fix = c.message+"; "+causes[0].message, causes[0].fix
 		}
