@@ -21,7 +21,7 @@ type ContainerRef struct {
 // the zero value if that host or its runtime cannot tell.
 func (o Options) ContainerState(ctx context.Context, hostID string, ref ContainerRef) containerstate.Description {
 	if hostID == "" {
-		query, _ := o.findContainer(ref)
+		query, _ := o.findContainer(ref) // the network restricts only what other hosts may learn
 		return o.inspectContainer(ctx, query)
 	}
 

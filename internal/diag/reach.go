@@ -106,13 +106,9 @@ func daemonIsSilent(h httpapi.ReachHost) bool { return hoststate.Silent(h.Seen) 
 
 // findProblems derives per-host and per-pair problems from a reachability result.
 func findProblems(r httpapi.ClusterReach, stateOf func(hostID string) hoststate.State) []httpapi.ReachProblem {
-	f := &faults{names: make(map[string]string), pairs: make(map[[2]string]httpapi.ReachPair)}
+	f := &faults{names: make(map[string]string), pairs: worstResults(r.Pairs)}
 	for _, h := range r.Hosts {
-		f.names[h.ID] = h.Name
-		hasSameName := func(other httpapi.ReachHost) bool { return other.ID != h.ID && other.Name == h.Name }
-		if h.Name == "" || slices.ContainsFunc(r.Hosts, hasSameName) {
-			f.names[h.ID] = strings.TrimSpace(h.Name + " " + engine.ShortID(h.ID))
-		}
+		f.names[h.ID] = distinctName(h, r.Hosts)
 
 		answersPings := slices.ContainsFunc(r.Pairs, func(p httpapi.ReachPair) bool { return p.To == h.ID && gotReply(p) })
 		if stateOf(h.ID).Off() && !h.Measured && !answersPings {
@@ -123,19 +119,33 @@ func findProblems(r httpapi.ClusterReach, stateOf func(hostID string) hoststate.
 		f.checkDaemon(h)
 	}
 
-	// Two hosts may have been tested more than once. Keep the worst result for each direction.
-	for _, p := range r.Pairs {
+	f.attributeFailures(losesAllPackets, f.silentHost, f.silentPair)
+	f.attributeFailures(losesLargePackets, f.narrowHost, f.narrowPair)
+	return f.found
+}
+
+// distinctName returns a host's name for messages. It adds the ID if the name is empty, or another host's too.
+func distinctName(h httpapi.ReachHost, all []httpapi.ReachHost) string {
+	hasSameName := func(other httpapi.ReachHost) bool { return other.ID != h.ID && other.Name == h.Name }
+	if h.Name == "" || slices.ContainsFunc(all, hasSameName) {
+		return strings.TrimSpace(h.Name + " " + engine.ShortID(h.ID))
+	}
+	return h.Name
+}
+
+// worstResults returns the worst test result for each direction between two hosts, by the IDs of the sending and the
+// receiving host.
+func worstResults(results []httpapi.ReachPair) map[[2]string]httpapi.ReachPair {
+	worst := make(map[[2]string]httpapi.ReachPair)
+	for _, p := range results {
 		between := [2]string{p.From, p.To}
-		earlier, testedBefore := f.pairs[between]
+		earlier, testedBefore := worst[between]
 		isWorse := gotReply(earlier) && (!gotReply(p) || losesLargePackets(p))
 		if !testedBefore || isWorse {
-			f.pairs[between] = p
+			worst[between] = p
 		}
 	}
-
-	f.find(losesAllPackets, f.silentHost, f.silentPair)
-	f.find(losesLargePackets, f.narrowHost, f.narrowPair)
-	return f.found
+	return worst
 }
 
 // gotReply reports whether a test has measured a round-trip time.
@@ -182,10 +192,10 @@ func (f *faults) checkDaemon(h httpapi.ReachHost) {
 	}
 }
 
-// find attributes each failed connectivity test to one host or to a pair of hosts. The "fails" callback decides whether
-// a test has failed. The "host" callback is called for each host that was tested with at least two peers and failed
-// with all of them. The "pair" callback is called for each remaining pair of hosts with a failed test.
-func (f *faults) find(fails func(httpapi.ReachPair) bool, host func(id string, example httpapi.ReachPair, others int), pair func(p, back httpapi.ReachPair)) {
+// attributeFailures attributes each failed connectivity test to one host or to a pair of hosts. The "fails" callback
+// decides whether a test has failed. The "host" callback is called for each host that was tested with at least two
+// peers and failed with all of them. The "pair" callback is called for each remaining pair of hosts with a failed test.
+func (f *faults) attributeFailures(fails func(httpapi.ReachPair) bool, host func(id string, example httpapi.ReachPair, others int), pair func(p, back httpapi.ReachPair)) {
 	failed := func(a, b string) (p httpapi.ReachPair, tried, bad bool) {
 		there, is := f.pairs[[2]string{a, b}]
 		back, isBack := f.pairs[[2]string{b, a}]
