@@ -121,7 +121,7 @@ func allocatedPools(subnets []cnm.Subnet, original []cnm.PoolConfig) []cnm.PoolC
 }
 
 // compareSubnets pairs each requested subnet of one address family with an allocated one, in any order, and records
-// their differences. A request without subnets matches any. It overwrites the elements of has.
+// their differences. A request without subnets matches any.
 func (c *comparison) compareSubnets(has, wants []cnm.PoolConfig) {
 	mustListAll := !c.partial && len(wants) > 0
 	if len(wants) > len(has) || (mustListAll && len(wants) < len(has)) {
@@ -134,23 +134,30 @@ func (c *comparison) compareSubnets(has, wants []cnm.PoolConfig) {
 	wants = slices.Clone(wants)
 	slices.SortStableFunc(wants, func(a, b cnm.PoolConfig) int { return b.Pool.Addr().Compare(a.Pool.Addr()) })
 
+	unmatched := slices.Clone(has)
 	var missing []cnm.PoolConfig
 	for _, want := range wants {
-		i := slices.IndexFunc(has, func(pool cnm.PoolConfig) bool { return satisfies(pool.Pool, want.Pool) })
+		i := slices.IndexFunc(unmatched, func(pool cnm.PoolConfig) bool { return satisfies(pool.Pool, want.Pool) })
 		if i < 0 {
 			missing = append(missing, want)
 			continue
 		}
-		if want.Gateway.IsValid() { // an omitted gateway is left to the engine
-			c.compare("gateway", FormatValue(has[i].Gateway), want.Gateway.String())
-		}
-		c.compare("ip_range", FormatValue(has[i].SubPool.Masked()), FormatValue(want.SubPool.Masked()))
-		compareMaps(c, "aux_addresses", has[i].Aux, want.Aux)
-		has = slices.Delete(has, i, i+1)
+		c.comparePools(unmatched[i], want)
+		unmatched = slices.Delete(unmatched, i, i+1)
 	}
+
 	if len(missing) > 0 {
-		c.compare("subnet", formatPools(has), formatPools(missing))
+		c.compare("subnet", formatPools(unmatched), formatPools(missing))
 	}
+}
+
+// comparePools records the differences between an allocated subnet and the request that it satisfies.
+func (c *comparison) comparePools(has, wants cnm.PoolConfig) {
+	if wants.Gateway.IsValid() { // an omitted gateway is left to the engine
+		c.compare("gateway", FormatValue(has.Gateway), wants.Gateway.String())
+	}
+	c.compare("ip_range", FormatValue(has.SubPool.Masked()), FormatValue(wants.SubPool.Masked()))
+	compareMaps(c, "aux_addresses", has.Aux, wants.Aux)
 }
 
 // satisfies reports whether a subnet fulfils a request. A request such as 0.0.0.0/26 is for any subnet of that size,

@@ -33,21 +33,20 @@ func parseRoute(text string) (cnm.StaticRoute, error) {
 	}
 
 	destination, err := netip.ParsePrefix(fields[0])
-	switch to := destination.Addr(); {
-	case err != nil || to.Is4In6():
+	if err != nil || destination.Addr().Is4In6() {
 		return none, badRoute(text, "want a destination in CIDR form, such as 10.9.0.0/16")
+	}
+	switch {
 	case destination != destination.Masked():
 		return none, badRoute(text, fmt.Sprintf("the destination has bits set beyond its length; did you mean %s?", destination.Masked()))
 	case destination.Bits() == 0:
 		return none, badRoute(text, "the default route leads to the network's gateway; set that instead")
-	case to.IsLoopback() || to.IsMulticast():
+	case destination.Addr().IsLoopback() || destination.Addr().IsMulticast():
 		return none, badRoute(text, "loopback and multicast addresses cannot be routed via a gateway")
 	}
 
 	gateway, err := netip.ParseAddr(fields[1])
-	unicast := gateway.IsGlobalUnicast() || gateway.IsLinkLocalUnicast()
-	sameFamily := gateway.Is4() == destination.Addr().Is4() && !gateway.Is4In6()
-	if err != nil || !unicast || !sameFamily || gateway.Zone() != "" {
+	if err != nil || !canBeGatewayTo(destination, gateway) {
 		return none, badRoute(text, "want a gateway that is a unicast address of the destination's family")
 	}
 
@@ -63,6 +62,13 @@ func parseRoute(text string) (cnm.StaticRoute, error) {
 		}
 	}
 	return route, nil
+}
+
+// canBeGatewayTo reports whether gateway is a unicast address of the destination's family, without a zone.
+func canBeGatewayTo(destination netip.Prefix, gateway netip.Addr) bool {
+	unicast := gateway.IsGlobalUnicast() || gateway.IsLinkLocalUnicast()
+	sameFamily := gateway.Is4() == destination.Addr().Is4() && !gateway.Is4In6()
+	return unicast && sameFamily && gateway.Zone() == ""
 }
 
 func formatRoute(r cnm.StaticRoute) string {
