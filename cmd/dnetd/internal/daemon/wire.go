@@ -70,14 +70,14 @@ func (d *daemon) diagOptions(s *session) diag.Options {
 		DefaultNetwork: d.config.Daemon.DefaultNetwork,
 		Settings:       d.config,
 		Cluster:        d.cluster.Health,
+		Members:        d.cluster.Members,
+		Forks:          d.cluster.Forks,
+		Answers:        d.cluster.Answers,
+		Disk:           new(diag.DiskProbe),
+		Program:        d.program,
+		Started:        s.started,
 	}
-	o.Members = d.cluster.Members
-	o.Forks = d.cluster.Forks
-	o.Disk = new(diag.DiskProbe)
-	o.Answers = d.cluster.Answers
 	o.Database, _ = os.Stat(s.engine.Inside().Config.StorePath) // nil if the records are in another store
-	o.Program = d.program
-	o.Started = s.started
 
 	// Strays are the containers that have service labels, but are on no network of the engine.
 	containers := runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Containers: d.docker, Podman: cnm.PodmanSocket}
