@@ -26,8 +26,8 @@ func BridgeDefaults(socket string) (map[string]string, error) {
 	return readBridgeDefaults(strings.Split(string(line), "\x00"), directory)
 }
 
-// findDaemon returns the PID of the dockerd that serves a socket, or 0. Only root can see who has the socket, so other
-// users get the first dockerd in their network namespace.
+// findDaemon returns the PID of the dockerd that serves a socket, or 0 if this network namespace has no dockerd. If none
+// is seen to have the socket, it returns the first one: only root can see that, and a proxy may serve the socket.
 func findDaemon(socket string) int {
 	ourNamespace, _ := os.Stat("/proc/thread-self/net/unix") // each network namespace has its own file
 
