@@ -189,7 +189,7 @@ func (l nameLookup) stopIfUnknownBareName(ctx context.Context, name string, reso
 	hasSearchDomain := slices.ContainsFunc(domains, func(domain string) bool { return domain != "." })
 	if l.SharedOnly && hasSearchDomain {
 		what := fmt.Sprintf("no container on its networks is named %q, "+
-			"and its search domains are tried only if you run dnet why on its host%s", name, l.suggestNames(name))
+			"and its search domains are tried only for a question on its own host%s", name, l.suggestNames(name))
 		l.trace.markUntraceable(l.packet.describeSender(), what, l.lookUpAdvice(name))
 		return true
 	}
