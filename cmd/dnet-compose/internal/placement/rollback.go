@@ -123,28 +123,45 @@ func (p *Placement) IncludeSharers(r *Rollback, services []string) []string {
 	services = slices.Clone(services)
 
 	for i := 0; i < len(services); i++ { // the list grows while it is read
-		owner := services[i]
-		sharers := filter(sortedKeys(p.project.Services), func(name string) bool {
-			return slices.Contains(sharedServicesOf(p.services[name]), owner)
-		})
-
-		for _, sharer := range sharers {
-			isNew := !slices.Contains(services, sharer)
-			if isNew {
-				services = append(services, sharer)
+		for _, sharer := range p.sharersOf(services[i]) {
+			if slices.Contains(services, sharer) {
+				continue
 			}
 
-			// A replica stays untouched only if its owner does, and it has no other reason for a step.
+			// This sharer is not rolled back itself, so only its owners can give it a step.
+			services = append(services, sharer)
 			for _, host := range p.hostsByService[sharer] {
-				replica := Replica{Host: host, Service: sharer}
-				ownerStays := r.Untouched[Replica{Host: host, Service: owner}]
-				wouldStay := isNew || r.Untouched[replica]
-				r.Untouched[replica] = ownerStays && wouldStay
+				r.Untouched[Replica{Host: host, Service: sharer}] = true
 			}
 		}
 	}
 
+	for _, owner := range services {
+		p.passStepsToSharers(r, owner)
+	}
 	return services
+}
+
+// passStepsToSharers gives a service's sharers a step on each host where the service gets one, and does the same for
+// their own sharers.
+func (p *Placement) passStepsToSharers(r *Rollback, owner string) {
+	for _, sharer := range p.sharersOf(owner) {
+		for _, host := range p.hostsByService[sharer] {
+			replica := Replica{Host: host, Service: sharer}
+			ownerGetsStep := !r.Untouched[Replica{Host: host, Service: owner}]
+			if ownerGetsStep && r.Untouched[replica] {
+				delete(r.Untouched, replica)
+				p.passStepsToSharers(r, sharer)
+			}
+		}
+	}
+}
+
+// sharersOf returns the active services that share a namespace or the volumes of the given service.
+func (p *Placement) sharersOf(owner string) []string {
+	return filter(sortedKeys(p.project.Services), func(name string) bool {
+		return slices.Contains(sharedServicesOf(p.services[name]), owner)
+	})
 }
 
 // HasPartners reports whether a service shares another's namespace or volumes.
