@@ -130,8 +130,8 @@ func (p *planner) checkDefaultBinding(h *Facts, key, address string) {
 	}
 }
 
-// isOpenAlready reports whether an earlier deployment has published a service's port on all addresses. It assumes so if
-// Docker's list of a container's ports cannot tell.
+// isOpenAlready reports whether an earlier deployment on an overlay has published a service's port on all addresses. It
+// assumes so if Docker's list of a container's ports cannot tell.
 func (p *planner) isOpenAlready(service string, port hostPort) bool {
 	if len(p.bridges) > 0 { // the project is not on an overlay yet
 		return false
@@ -141,7 +141,8 @@ func (p *planner) isOpenAlready(service string, port hostPort) bool {
 	port.address = "255.255.255.255"
 	for _, h := range p.Hosts {
 		for _, container := range p.containersOf(h, service) {
-			cannotTell := port.port == 0 || container.State != "running" || h.publishesByPlugin(container)
+			dockerChoosesPort := port.port == 0
+			cannotTell := dockerChoosesPort || container.State != "running" || h.publishesByPlugin(container)
 			if cannotTell || port.isHeldBy(container) {
 				return true
 			}

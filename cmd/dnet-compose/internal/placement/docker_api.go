@@ -36,7 +36,7 @@ func (p *Placement) checkServiceOptions() (problems []error) {
 }
 
 // dockerAPIMounts returns the mounts that replace Docker's socket. Compose merges mounts by their targets, so the
-// others stay as the user wrote them. They are read-only, or the container could change the socket's mode for all.
+// others stay as the user wrote them. The replacements are read-only, or the container could change the socket's mode.
 func dockerAPIMounts(volumes []types.ServiceVolumeConfig) (out []types.ServiceVolumeConfig) {
 	for _, v := range volumes {
 		if isDockerSocket(v) {

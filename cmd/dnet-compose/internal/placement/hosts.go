@@ -141,7 +141,8 @@ func (f *hostsFile) addHost(words []string, line int) error {
 	return nil
 }
 
-// parseHost parses HOST, ADDRESS, HOST=ADDRESS or HOST=CONTEXT.
+// parseHost parses an SSH login such as USER@HOST:PORT, or an address such as ssh://HOST. After NAME=, it also accepts
+// a Docker context.
 func parseHost(word string) (Host, error) {
 	name, target, hasAlias := strings.Cut(word, "=")
 	if !hasAlias || strings.Contains(name, "://") { // an "=" inside an address separates nothing
@@ -150,9 +151,17 @@ func parseHost(word string) (Host, error) {
 		hasAlias = false
 	}
 
+	isAddress := strings.Contains(target, "://")
+	if !hasAlias && !isAddress {
+		if _, err := sshlogin.Parse(word); err != nil {
+			return Host{}, fmt.Errorf("%q is not a host's name: %w; write HOST, USER@HOST, USER@HOST:PORT or HOST=ADDRESS",
+				withoutPassword(word), err)
+		}
+		return Host{Name: word}, nil
+	}
+
 	h := Host{Name: name}
-	switch login, err := sshlogin.Parse(target); {
-	case strings.Contains(target, "://"): // ADDRESS or HOST=ADDRESS
+	if isAddress {
 		address, err := ParseAddress(target)
 		if err != nil {
 			return h, err
@@ -161,18 +170,8 @@ func parseHost(word string) (Host, error) {
 		if !hasAlias {
 			h.Name = address.Hostname()
 		}
-	case !hasAlias && err != nil:
-		return h, fmt.Errorf("%q is not a host's name: %w; write HOST, USER@HOST, USER@HOST:PORT or HOST=ADDRESS",
-			withoutPassword(word), err)
-	case !hasAlias: // HOST
-		return h, nil
-	case hostName.MatchString(target) && login.User == "": // HOST=CONTEXT
-		h.Context = target
-	case err != nil:
-		return h, fmt.Errorf("%q is neither a Docker context nor an address; write one such as ssh://root@192.0.2.2",
-			withoutPassword(target))
-	default: // HOST=USER@HOST or HOST=HOST:PORT
-		h.Address = sshAddress(target, login)
+	} else if err := h.setContextOrLogin(target); err != nil {
+		return h, err
 	}
 
 	// The name is an alias or part of an address, and has not been checked yet. Host.login relies on it to parse.
@@ -182,6 +181,23 @@ func parseHost(word string) (Host, error) {
 			withoutPassword(word))
 	}
 	return h, nil
+}
+
+// setContextOrLogin sets h.Context if target is a plain name, and h.Address if it is any other SSH login.
+func (h *Host) setContextOrLogin(target string) error {
+	login, err := sshlogin.Parse(target) // an error does not matter for a context's name
+	isPlainName := hostName.MatchString(target) && login.User == ""
+	if isPlainName {
+		h.Context = target
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("%q is neither a Docker context nor an address; write one such as ssh://root@192.0.2.2",
+			withoutPassword(target))
+	}
+
+	h.Address = sshAddress(target, login)
+	return nil
 }
 
 // withoutPassword hides all between the colon after a user's name and the last "@", also in an address that cannot be
