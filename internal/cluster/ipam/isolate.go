@@ -32,6 +32,8 @@ func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
 func (k *Keeper) Isolated(networkID string) bool { return k.Fences(networkID, "") }
 
 // stillNeeded reports whether this host must keep blocking other hosts' traffic in a network, as the fence f describes.
+// A fence blocks one host (f.Host) that has not acknowledged the release of an address by another (f.Node). If f.Node has
+// left the cluster, stillNeeded also changes the fence to wait for a new release by this host.
 func (k *Keeper) stillNeeded(ctx context.Context, f fence) (bool, error) {
 	if f.Host == "" { // the fence blocks all other hosts; see Isolate
 		return k.staysIsolated(ctx, f.NetworkID)
@@ -44,7 +46,7 @@ func (k *Keeper) stillNeeded(ctx context.Context, f fence) (bool, error) {
 		return true, err
 	}
 
-	// It also stays if the releasing host has left the cluster. It then waits for a new release by this host.
+	// The list is also empty if f.Node has left the cluster. inheritFence then renews the fence, and returns true.
 	return k.inheritFence(ctx, f)
 }
 

@@ -68,18 +68,23 @@ func (f *Feature) runsAhead(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) b
 // firewall rule sends the container's queries to our DNS server instead of Docker's. Containers without such a redirect
 // are omitted.
 func (f *Feature) affectedRedirects(v *cnm.View, c *cnm.Change) (out []*sandboxDNS) {
+	// Egress policies decide a redirect's mode, so editing a network that has any affects all of its containers.
 	ids := c.SandboxIDs()
-	for _, p := range c.Networks {
-		if p.Was != nil && p.Is != nil && (p.Was.HasEgress() || p.Is.HasEgress()) {
-			for _, ep := range v.EndpointsOf(p.Is.ID) {
+	for _, network := range c.Networks {
+		isEdited := network.Was != nil && network.Is != nil
+		if isEdited && (network.Was.HasEgress() || network.Is.HasEgress()) {
+			for _, ep := range v.EndpointsOf(network.Is.ID) {
 				ids = append(ids, ep.SandboxID)
 			}
 		}
 	}
+
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
-		if b := f.known(id); b != nil && b.ahead.Load() != nil {
-			out = append(out, b)
+		state := f.known(id)
+		hasRedirect := state != nil && state.ahead.Load() != nil
+		if hasRedirect {
+			out = append(out, state)
 		}
 	}
 	return out
