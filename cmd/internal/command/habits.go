@@ -66,6 +66,11 @@ func flagHabits(cmd *cobra.Command) map[string]string {
 		return map[string]string{"until": useLimit, "stream": useLimit, "no-trunc": "JSON output is not truncated: --format json"}
 	case "ps", "container ls", "network ls":
 		return listHabits()
+	case "port":
+		out := containerHabits()
+		out["all"] = "dnet ps lists the ports of all containers"
+		out["a"] = out["all"]
+		return out
 	default:
 		takesContainers := strings.HasSuffix(cmd.Use, " CONTAINER...") || subcommand == "inspect"
 		out := containerHabits()
