@@ -140,7 +140,7 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 // starts. So inspect first gets the container's name through requests that do not block, and stores it. If policies or
 // connection recordings need the container's labels, it gets and stores them early too.
 func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, members []*cnm.Endpoint, answer *container) (container, error) {
-	if answer != nil && answer.covers(members) {
+	if answer != nil && answer.covers(members) && !answer.dropsPorts(sb, members) {
 		return *answer, nil
 	}
 	if r == &f.podman || sb.Runtime.ID != "" {

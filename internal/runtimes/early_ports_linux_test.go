@@ -2,6 +2,7 @@ package runtimes
 
 import (
 	"encoding/json"
+	"log/slog"
 	"net"
 	"net/netip"
 	"os/exec"
@@ -137,6 +138,17 @@ func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 			asked := h.handOver(false)
 			f := follower{Options: Options{Engine: h.Engine}}
 			ok(h.t, f.storeDescription(h.t.Context(), asked, description{Runtime: asked.Runtime}))
+		},
+		"handed over while an older report is queued": func(h bootingHost) {
+			var queued container
+			const report = `{"Id": "db", "State": {"Running": true}, "NetworkSettings": {"Networks": {"n": {"EndpointID": "db"}}}}`
+			ok(h.t, json.Unmarshal([]byte(report), &queued))
+			h.handOver(false)
+
+			f := newFollower(Options{Engine: h.Engine, Log: slog.New(slog.DiscardHandler)})
+			if err := f.describe(h.t.Context(), &f.docker, h.View().Sandboxes()[0], &queued); err == nil {
+				h.t.Error("the report was stored, although Docker cannot be asked for a newer one")
+			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
