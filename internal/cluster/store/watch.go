@@ -143,13 +143,22 @@ func (t *Table) watch(ctx context.Context, prefix string, do func(first bool, ch
 // first batch has all existing keys. The function is not called during an outage.
 func (t *Table) follow(ctx context.Context, prefix string, do func(first bool, changes []cnm.StoreChange)) {
 	first := true
+	reportedOutage := false // by the previous result
+
 	for changes, err := range t.watcher().Watch(ctx, prefix) {
 		if err != nil {
-			if ctx.Err() == nil {
+			// If another request has ended the outage during this attempt, the error may be older. Let a read decide.
+			mayBeStale := reportedOutage && !t.Failing() && errors.Is(err, cnm.Unavailable)
+			reportedOutage = !mayBeStale
+			if mayBeStale {
+				t.Recheck()
+			} else if ctx.Err() == nil {
 				t.disconnected(err)
 			}
 			continue
 		}
+
+		reportedOutage = false
 		t.endOutage()
 		do(first, changes)
 		t.Wake()
