@@ -152,3 +152,23 @@ func TestRestartNeedsTheDependenciesThatItWaitsFor(t *testing.T) {
 		})
 	}
 }
+
+// A restart for "restart: true" follows the step's run of Compose, so the restarted service's own dependents need a later step.
+func TestRestartedServiceComesBeforeItsDependents(t *testing.T) {
+	const file = `
+services:
+  db: {image: app}
+  cache: {image: cache, depends_on: {db: {condition: service_started, restart: true}}}
+  web: {image: app, depends_on: [cache]}`
+
+	withSite(t, func(s *fakeSite) {
+		s.Image("host1", "cache", "1")
+		s.Image("host1", "app", "1")
+		s.place(file, "host1 db;host2 cache web")
+		s.succeeds("up")
+
+		s.Image("host1", "app", "2")
+		s.succeeds("up")
+		s.cycled("host1 stops db; host1 starts db; host2 stops cache; host2 stops web; host2 starts web")
+	})
+}

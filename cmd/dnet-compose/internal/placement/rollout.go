@@ -72,17 +72,45 @@ func (p *planner) orderSteps(services []string) []Step {
 }
 
 // stepKeyOf returns a key that is the same for services that may share one run of Compose. A start-first service, a job
-// and a service whose data moves each run alone. If a flag forces recreation, the named services run apart from their
-// dependencies.
+// and a service whose data moves each run alone. So does a service that may be restarted after its run, if others would
+// otherwise start before that. If a flag forces recreation, the named services run apart from their dependencies.
 func (p *planner) stepKeyOf(service string) string {
 	switch {
 	case p.updatesStartFirst(service), p.IsJob(service), p.findDataMove(service) != nil:
+		return "only " + service
+	case p.hasDependents(service) && p.mayRestartAfterRun(service):
 		return "only " + service
 	case p.recreatesByName() && slices.Contains(p.Named, service):
 		return "named"
 	default:
 		return "others"
 	}
+}
+
+// hasDependents reports whether one of the command's services has a service in its depends_on.
+func (p *planner) hasDependents(service string) bool {
+	return slices.ContainsFunc(p.Services, func(other string) bool {
+		_, dependsOnIt := p.services[other].DependsOn[service]
+		return dependsOnIt
+	})
+}
+
+// mayRestartAfterRun reports whether a service has a dependency with "restart: true" that an earlier run of Compose may
+// recreate. Compose does not see that, so the service is restarted after its own run.
+func (p *planner) mayRestartAfterRun(service string) bool {
+	for dependency, rule := range p.services[service].DependsOn {
+		if !rule.Restart || !slices.Contains(p.Services, dependency) {
+			continue
+		}
+
+		lacksDependency := func(host string) bool { return !p.IsPlacedOn(host, dependency) }
+		runsAlone := p.stepKeyOf(dependency) == "only "+dependency
+		if runsAlone || slices.ContainsFunc(p.hostsByService[service], lacksDependency) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // planHealthOfReplicas plans a wait before a step that may stop running containers, until the replicas that earlier
