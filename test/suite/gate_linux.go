@@ -22,6 +22,7 @@ func excuses() []excuse {
 	return []excuse{
 		{"test/cni", "TestRuntimes", "nerdctl", `"nerdctl": executable file not found`, "nerdctl is not in Debian (scripts/install-runtime builds it)"},
 		{"test/cni", "TestMatrix", "nerdctl", `"nerdctl": executable file not found`, "nerdctl is not in Debian (scripts/install-runtime builds it)"},
+		{"test/cni", "TestFirstInstant", "nerdctl", `"nerdctl": executable file not found`, "nerdctl is not in Debian (scripts/install-runtime builds it)"},
 		{"test/rules", "TestPages", "*", "was written with other programs", "the expected rules were printed by other versions of nft and iptables"},
 	}
 }
