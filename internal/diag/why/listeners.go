@@ -106,7 +106,7 @@ func adviseListenAddress(bound netip.Addr) string {
 	case netip.IPv6Unspecified():
 		return "connect by IPv6, or configure the server to listen on 0.0.0.0 too"
 	}
-	return diag.FixLoopback // a wildcard is the cure for any single address
+	return diag.FixLoopback // it advises a wildcard address, which also fixes a bind to any other address
 }
 
 // describeOtherPorts returns a message suffix with the ports that the user may have meant instead of closedPort, or "".
