@@ -41,8 +41,12 @@ func readPages(t *testing.T, tree fs.FS) map[string]string {
 	return pages
 }
 
-// hasAnchor derives anchors from headings as GitHub does.
+// hasAnchor finds explicit anchors, and derives others from headings as GitHub does.
 func hasAnchor(text, anchor string) bool {
+	if strings.Contains(text, `<a id="`+anchor+`">`) {
+		return true
+	}
+
 	return slices.ContainsFunc(heading.FindAllStringSubmatch(text, -1), func(h []string) bool {
 		return anchor == strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-")
 	})
@@ -80,6 +84,23 @@ func problems(t *testing.T, tree fs.FS) []string {
 func TestLinks(t *testing.T) {
 	for _, problem := range problems(t, os.DirFS("../..")) {
 		t.Error(problem)
+	}
+}
+
+// Released manuals and other people's pages link to these sections.
+func TestComposeReferenceKeepsItsAnchors(t *testing.T) {
+	const anchors = `
+		logins composehosts commands one-off-containers plain-docker-commands what-up-does the-dry-run interruptions
+		order-and-waiting stopping-a-backend start-first changed-files images images-of-services-with-data
+		how-images-reach-the-hosts old-images mounted-files several-checkouts old-files who-can-read-the-copies moving-data
+		rollback after-a-failed-up the-record-of-versions policies hosts-that-are-down checks the-override
+		differences-from-one-host limits`
+
+	page := readPages(t, os.DirFS("../.."))["docs/reference/compose.md"]
+	for _, anchor := range strings.Fields(anchors) {
+		if !hasAnchor(page, anchor) {
+			t.Errorf("docs/reference/compose.md lacks the anchor %s", anchor)
+		}
 	}
 }
 
