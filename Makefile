@@ -147,10 +147,10 @@ bench-page: ## regenerate docs/performance.md; takes some minutes, and needs an 
 
 bench-path: ## measure the packet path beside Docker and netavark, and write its tables in the manual
 	@./scripts/install-deps bench
-	LIBNETWORK_DOCKER=$$(./scripts/install-runtime docker) $(GO) test -timeout 1h -run '^$$' -bench GuardPacketPath -benchtime 1x ./test/engine -args -docs $(CURDIR)/docs
+	LIBNETWORK_DOCKER=$$(./scripts/install-runtime docker) $(GO) test -timeout 1h -run '^$$' -bench GuardPacketPath -benchtime 1x ./test/docker -args -docs $(CURDIR)/docs
 
 bench-path-guest: ## measure the path that the kernel's WireGuard encrypts, by counting instructions in a virtual machine
 	$(GO) run ./test/binaries/build -real-intervals bin/guest dnet dnetd dnet-store dnet-relay
-	CGO_ENABLED=0 $(GO) test -c -o bin/guest/test ./test/engine
+	CGO_ENABLED=0 $(GO) test -c -o bin/guest/test ./test/docker
 	$(GO) run ./test/guest -icount run /usr/bin/env LIBNETWORK_PROGRAMS=$(CURDIR)/bin/guest $(CURDIR)/bin/guest/test \
 		-test.run '^$$' -test.bench GuardPacketPath -test.benchtime 1x -scenes kernel -paths kernel/ -rounds 17 -stream 4

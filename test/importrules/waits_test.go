@@ -49,10 +49,10 @@ var allowedShortWaits = map[string]int{
 	"test/dnet/records_linux_test.go":     1,
 	"test/dnet/removed_linux_test.go":     1,
 	"test/dnet/socket_linux_test.go":      2,
-	"test/engine/changes_linux_test.go":   1,
-	"test/engine/path_load_linux_test.go": 1,
-	"test/engine/swarm_linux_test.go":     1,
-	"test/engine/worker_linux_test.go":    1,
+	"test/docker/changes_linux_test.go":   1,
+	"test/docker/path_load_linux_test.go": 1,
+	"test/docker/swarm_linux_test.go":     1,
+	"test/docker/worker_linux_test.go":    1,
 }
 
 // outsideMakeTest lists the packages that are exempt from the check for short timeouts. Their tests either use virtual time, or wait in real

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/test/guest/vm"
 )
 
-// enginePackage runs Docker Engines, which take minutes in a guest.
-const enginePackage = "test/engine"
+// dockerPackage runs Docker Engines, which take minutes in a guest.
+const dockerPackage = "test/docker"
 
 // maxPackages is more than the tree has, so that adding to a queue never blocks.
 const maxPackages = 4096
@@ -111,7 +111,7 @@ func buildTests(ctx context.Context, parent string, tests []skippedTest) (p job.
 		p.Env = append(p.Env, name+"="+os.Getenv(name))
 	}
 	// The guest is too slow for the compiler and for the race detector.
-	starts := map[string][]string{enginePackage: {"dnet", "dnetd", "dnet-swarm"}, "test/dnet": {"dnet", "dnetd", "dnet-store", "dnet-relay"}}
+	starts := map[string][]string{dockerPackage: {"dnet", "dnetd", "dnet-swarm"}, "test/dnet": {"dnet", "dnetd", "dnet-store", "dnet-relay"}}
 	return p, binaries.Options{RealIntervals: true}.Build(folder, starts[pkg]...)
 }
 

@@ -21,7 +21,7 @@ func systemTests() []selection {
 			"TestDoctorConnectsToServices", "TestHostnameResolves", "TestPeerDoesNotReachHost", "TestForwardedUDPFlowsMove",
 			"TestPodmanCreatesOverlay", "TestServiceExistsAlready", "TestPreferLocal",
 		)},
-		{dir: "test/engine", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks", "TestDNSInsideDockerContainers", "TestDNSAddressOnTheHost", "TestSetupLeavesDockerStopped"}},
+		{dir: "test/docker", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks", "TestDNSInsideDockerContainers", "TestDNSAddressOnTheHost", "TestSetupLeavesDockerStopped"}},
 		{dir: "test/cni", only: []string{
 			"TestPodman5", "TestDaemon", "TestPackets", "TestNetavark", "TestPortsOnOverlay", "TestPortsReservedByNerdctl", "TestPortsReservedByPodman",
 			"TestMatrix", "TestMatrixPage", "TestStockLists", "TestNetavarkPortsOnLAN",
@@ -119,7 +119,7 @@ func slowInGuest() []selection {
 			"TestIPvlanFailures", "TestVLANFailures", "TestKilledOnIPvlan", "TestKilledOnVLAN",
 		}},
 		{dir: "cmd/dnetd/internal/backend", only: []string{"TestGrowNeighborTables"}},
-		{dir: enginePackage, only: []string{"TestWorkerAsMember"}},
+		{dir: dockerPackage, only: []string{"TestWorkerAsMember"}},
 	}
 }
 
@@ -165,7 +165,7 @@ func shortRaceForm(tree testTree) form {
 // firstInLongForms are the packages that a long form starts first. The first two are idle for ten minutes, and the next four mostly wait
 // for hosts, so each gets a job of its own. The others have tests for the guest, which runs beside the rest.
 func firstInLongForms() []selection {
-	return whole("test/egress", "test/flowcache", "test/dnet", "test/cni", "test/scenario", "test/engine",
+	return whole("test/egress", "test/flowcache", "test/dnet", "test/cni", "test/scenario", "test/docker",
 		"test/overlay", "engine", "test/macvlan", "internal/kernel/nft", "test/dns", "internal/diag/why", "test/bridge", "test/crash")
 }
 

@@ -36,7 +36,7 @@ func TestFreshMachine(t *testing.T) {
 		unchanged(t)
 	})
 	stage(t, "make test", func(t *testing.T) {
-		h.build(t, "make test TIERS=test/engine") // this installs everything, and runs Docker
+		h.build(t, "make test TIERS=test/docker") // this installs everything, and runs Docker
 		unchanged(t)
 	})
 	stage(t, "upgrade and reboot", func(t *testing.T) {
