@@ -126,7 +126,7 @@ engine-suite: ## the same as make long ONLY=engine-suite
 
 lint: ## check format, style and the import rules
 	@./scripts/lint
-	. ./scripts/go-settings && $(GO) test -count=1 ./test/importrules ./test/programs
+	. ./scripts/go-settings && $(GO) test -count=1 ./test/importrules
 
 fuzz: ## run each fuzz target for a while (FUZZTIME=20s)
 	@./scripts/fuzz

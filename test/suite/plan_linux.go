@@ -92,11 +92,11 @@ func rigTests() (small, large []selection) {
 	return []selection{{dir: "test/rig", skip: largeOnRig()}}, []selection{{dir: "test/rig", only: largeOnRig()}}
 }
 
-// fullOnly are the packages that `make test` leaves out. `make lint` also runs the last two.
+// fullOnly are the packages that `make test` leaves out. `make lint` also runs the last one.
 func fullOnly() []string {
 	return []string{
 		"internal/datastore/consul", "internal/datastore/zookeeper", "packaging", "test/bench", "test/systemd", "test/compose",
-		"test/programs", "test/importrules",
+		"test/importrules",
 	}
 }
 
@@ -171,7 +171,7 @@ func firstInLongForms() []selection {
 
 // compilerTests are the packages that read the tree or run the go command.
 func compilerTests() []selection {
-	return append(sourceTests(), whole("test/programs", "test/importrules", "test/oldapi", "cmd/readme_test", "packaging")...)
+	return append(sourceTests(), whole("test/importrules", "test/oldapi", "cmd/readme_test", "packaging")...)
 }
 
 // fullForm is `make long ONLY=full`. Real processes run without the race detector, which doubles their CPU time: starved
