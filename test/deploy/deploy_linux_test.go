@@ -37,7 +37,8 @@ func TestLifeOfAProject(t *testing.T) {
 	p.serves(second.Address(), 8080, "1 1")
 	p.each("docker exec site-web-1 sh -ec 'cat /version /conf/motd; stat -c %a:%u:%g /run/secrets/key; wget -qO- db | cut -d / -f 1'", "640:7:8 db old one|640:7:8 db old one")
 	p.each("docker inspect --format '{{range .Mounts}}{{.Mode}} {{end}}' site-web-1 | grep -o ro,z", "ro,z|ro,z")
-	if out, err := second.Try("docker run --rm --network site_default box timeout 1 wget -qO- db"); err == nil || strings.Contains(err.Error(), "bad address") {
+	// The shell stays process 1. Otherwise wget would be, and would ignore the signal of timeout.
+	if out, err := second.Try("docker run --rm --network site_default box sh -c 'timeout 1 wget -qO- db; exit $?'"); err == nil || strings.Contains(err.Error(), "bad address") {
 		t.Errorf("a container that the policy does not name gets %q, %v", out, err)
 	}
 
