@@ -1,8 +1,6 @@
 package placement
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -59,31 +57,6 @@ func (r Request) ForcesRecreation(service string) bool {
 // recreatesByName reports whether a flag treats the named services and their dependencies differently.
 func (r Request) recreatesByName() bool { return r.ForceRecreate || r.RecreateDeps }
 
-// Plan is what a command will do. If Err returns an error, none of its actions may run.
-type Plan struct {
-	problems []error
-	kind     cnm.Kind
-	// Notes explain choices, Warnings name risks, and Questions need the user's consent.
-	Notes, Warnings, Questions []string
-	Actions                    []Action
-	// Trial has the policies with their missing networks, for the daemon to check before anything changes. It is nil
-	// without policies.
-	Trial *httpapi.Apply
-	// WayBack lists the commands that return the project to Docker's bridge, if the actions leave it.
-	WayBack []string
-}
-
-// Err returns all reasons to change nothing, or nil.
-func (p *Plan) Err() error {
-	if len(p.problems) == 0 {
-		return nil
-	}
-	if p.kind == "" {
-		return cnm.E("", cnm.Forbidden, errors.Join(p.problems...))
-	}
-	return cnm.E("", p.kind, errors.Join(p.problems...))
-}
-
 // planner fills a Plan. Its methods named check... and warn... add refusals, warnings and questions instead of
 // returning errors, so that the user sees all problems at once. Those named plan... also append actions.
 type planner struct {
@@ -126,31 +99,6 @@ func (p *Placement) newPlanner(s Survey, r Request) *planner {
 		skipsComposeDryRun: map[string]bool{},
 	}
 }
-
-// refuse records a reason why the plan must not run. Planning goes on, to find further reasons.
-func (p *planner) refuse(format string, args ...any) {
-	err := fmt.Errorf(format, args...)
-
-	isDuplicate := slices.ContainsFunc(p.problems, func(other error) bool { return other.Error() == err.Error() })
-	if !isDuplicate {
-		p.problems = append(p.problems, err)
-	}
-}
-
-// refuseAs is refuse for a kind of error other than Forbidden.
-func (p *planner) refuseAs(kind cnm.Kind, format string, args ...any) {
-	p.refuse(format, args...)
-	p.kind = kind
-}
-
-func (p *planner) warn(format string, args ...any) {
-	addOnce(&p.Warnings, fmt.Sprintf(format, args...))
-}
-func (p *planner) note(format string, args ...any) { addOnce(&p.Notes, fmt.Sprintf(format, args...)) }
-func (p *planner) ask(format string, args ...any) {
-	addOnce(&p.Questions, fmt.Sprintf(format, args...))
-}
-func (p *planner) addActions(actions ...Action) { p.Actions = append(p.Actions, actions...) }
 
 // Up plans a deployment. Everything that can fail without harm comes before the first action that stops a container.
 func (p *Placement) Up(s Survey, r Request) *Plan {

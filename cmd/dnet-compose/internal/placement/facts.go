@@ -75,26 +75,38 @@ type Facts struct {
 // Route is a subnet that a host reaches.
 type Route = agent.Route
 
+// hostFacts has the facts of the hosts that have answered.
+type hostFacts []*Facts
+
 // listedHosts returns the hosts that are listed in compose.hosts and have answered.
-func (s Survey) listedHosts() []*Facts {
-	return filter(s.Hosts, func(h *Facts) bool { return !h.Unlisted })
+func (hosts hostFacts) listedHosts() []*Facts {
+	return filter(hosts, func(h *Facts) bool { return !h.Unlisted })
 }
 
 // findHost returns the facts of the host with this name in compose.hosts, or nil.
-func (s Survey) findHost(name string) *Facts {
-	if i := slices.IndexFunc(s.Hosts, func(h *Facts) bool { return h.Name == name && !h.Unlisted }); i >= 0 {
-		return s.Hosts[i]
+func (hosts hostFacts) findHost(name string) *Facts {
+	if i := slices.IndexFunc(hosts, func(h *Facts) bool { return h.Name == name && !h.Unlisted }); i >= 0 {
+		return hosts[i]
 	}
 	return nil
 }
 
 // localHost returns the facts of the command's host, or nil if its Docker has not answered.
-func (s Survey) localHost() *Facts {
-	if i := slices.IndexFunc(s.Hosts, func(h *Facts) bool { return h.IsLocal }); i >= 0 {
-		return s.Hosts[i]
+func (hosts hostFacts) localHost() *Facts {
+	if i := slices.IndexFunc(hosts, func(h *Facts) bool { return h.IsLocal }); i >= 0 {
+		return hosts[i]
 	}
 	return nil
 }
+
+// hostsOf returns the hosts on which a service is placed.
+func (hosts hostFacts) hostsOf(p *Placement, service string) []*Facts {
+	return filter(hosts.listedHosts(), func(h *Facts) bool { return p.IsPlacedOn(h.Name, service) })
+}
+
+func (s Survey) listedHosts() []*Facts       { return hostFacts(s.Hosts).listedHosts() }
+func (s Survey) findHost(name string) *Facts { return hostFacts(s.Hosts).findHost(name) }
+func (s Survey) localHost() *Facts           { return hostFacts(s.Hosts).localHost() }
 
 // findMember returns the cluster's record of a host, or nil if the host is not in the cluster.
 func (s Survey) findMember(h *Facts) *httpapi.Host {
@@ -109,7 +121,7 @@ func (s Survey) findMember(h *Facts) *httpapi.Host {
 
 // reachableHostsOf returns the hosts of a service that have answered.
 func (p *planner) reachableHostsOf(service string) []*Facts {
-	return filter(p.listedHosts(), func(h *Facts) bool { return p.IsPlacedOn(h.Name, service) })
+	return hostFacts(p.Hosts).hostsOf(p.Placement, service)
 }
 
 func (p *Placement) containersOf(h *Facts, service string) []Container {
