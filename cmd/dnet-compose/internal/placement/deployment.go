@@ -64,6 +64,7 @@ type planner struct {
 	Survey
 	Request
 	Plan
+	images *imagePlanner
 	// bridges holds, by host, the networks of Docker's that overlays are to replace.
 	bridges map[string][]Network
 	// stagedChanges holds each host's changes of files.
@@ -74,8 +75,6 @@ type planner struct {
 	portHolders map[string][]string
 	// skipsComposeDryRun has the hosts whose steps need an image or data that an earlier action brings.
 	skipsComposeDryRun map[string]bool
-	// builtOnEachHost has the normalized names of the images that several hosts of one architecture build.
-	builtOnEachHost []string
 	// moves has the copies that --move-data asks for. movable lists the refused services that the flag could move.
 	moves   []*MoveData
 	movable []string
@@ -92,6 +91,7 @@ func (p *Placement) newPlanner(s Survey, r Request) *planner {
 		Placement:          p,
 		Survey:             s,
 		Request:            r,
+		images:             p.newImagePlanner(s, r),
 		bridges:            map[string][]Network{},
 		stagedChanges:      map[string][]mounted.Change{},
 		installed:          map[string]bool{},
@@ -137,10 +137,10 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 		return &planner.Plan
 	}
 
-	planner.planImageCheck()
+	planner.addActions(planner.images.planImageCheck(r.Services))
 	planner.addActions(ConfirmRelease{})
 	planner.planFinalPolicies()
-	planner.planRetirement()
+	planner.addActions(planner.images.planRetirement(r.Services)...)
 
 	return &planner.Plan
 }

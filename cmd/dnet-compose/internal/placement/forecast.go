@@ -143,7 +143,7 @@ func (p *planner) forecastRecreation(h *Facts, service string, container Contain
 	}
 
 	settings := p.forecastSettings(h, service, container)
-	image := p.forecastImage(h, service, container)
+	image := p.images.forecastImage(h, service, container)
 
 	var reasons []string
 	if settings == differs {

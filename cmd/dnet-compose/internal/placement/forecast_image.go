@@ -7,7 +7,7 @@ import (
 )
 
 // forecastImage compares a container's images with those that its host has after the planned actions.
-func (p *planner) forecastImage(h *Facts, service string, container Container) verdict {
+func (p *imagePlanner) forecastImage(h *Facts, service string, container Container) verdict {
 	result := unchanged
 	for _, use := range p.ImageUses([]string{service}) {
 		provide, isProvided := p.findProvideAction(h, use.Name)

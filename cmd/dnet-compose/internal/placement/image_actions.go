@@ -65,10 +65,10 @@ func (VerifyImages) Describe() (string, []string) { return "", nil }
 
 // planImageCheck plans the final comparison of the replicas' images. It leaves out the services whose hosts each build
 // the image, since no two builds need be equal.
-func (p *planner) planImageCheck() {
-	p.addActions(VerifyImages{Services: filter(p.Services, func(service string) bool {
+func (p *imagePlanner) planImageCheck(services []string) VerifyImages {
+	return VerifyImages{Services: filter(services, func(service string) bool {
 		return !slices.Contains(p.builtOnEachHost, images.Normalize(p.ImageOf(service)))
-	})})
+	})}
 }
 
 // RetireImages records the images of services as their current ones, and removes those that this supersedes.
@@ -90,25 +90,26 @@ func (a RetireImages) Describe() (string, []string) {
 
 // planRetirement plans the removal of old images, which follows a successful deployment. A rollback supersedes
 // nothing, because the next deployment needs the newer image again.
-func (p *planner) planRetirement() {
-	usesRollbackImage := slices.ContainsFunc(p.Images(p.Services), images.IsKept)
-	if p.NoStart || usesRollbackImage { // with --no-start, nothing has shown that the new images work
-		return
+func (p *imagePlanner) planRetirement(services []string) []Action {
+	usesRollbackImage := slices.ContainsFunc(p.Images(services), images.IsKept)
+	if p.flags.noStart || usesRollbackImage { // with --no-start, nothing has shown that the new images work
+		return nil
 	}
 
 	// Even if no host removes anything, the action must record the deployed images.
-	retire := RetireImages{Services: p.Services}
-	for _, h := range p.Hosts {
-		if !p.keepsImages && p.maySupersede(h) {
+	retire := RetireImages{Services: services}
+	for _, h := range p.hostFacts {
+		if !p.keepsImages && p.maySupersede(h, services) {
 			retire.RemoveOn = append(retire.RemoveOn, h.Name)
 		}
 	}
-	p.addActions(retire)
+
+	return []Action{retire}
 }
 
 // maySupersede reports whether the deployment may leave a host with images that dnet has delivered and that no service
 // needs any more. It finds out by applying the planned actions to a copy of the host's image record.
-func (p *planner) maySupersede(h *Facts) bool {
+func (p *imagePlanner) maySupersede(h *Facts, services []string) bool {
 	const unknown images.Fingerprint = "unknown"
 
 	record := h.Images.Record
@@ -118,7 +119,7 @@ func (p *planner) maySupersede(h *Facts) bool {
 	record.Choices = slices.Clone(record.Choices)
 	record.Releases = slices.Clone(record.Releases)
 
-	for _, use := range p.ImageUses(p.Services) {
+	for _, use := range p.ImageUses(services) {
 		releaseHost := p.HostWithCurrentImage(p.listedHosts(), h, use.Service)
 		provide, _ := p.findProvideAction(releaseHost, use.Name)
 		if provide.Version.Image == "" { // assume that a pull or a build brings a new image
@@ -161,12 +162,12 @@ func (p *Placement) HostWithCurrentImage(hosts []*Facts, h *Facts, service strin
 }
 
 // findProvideAction returns the planned action that gives a host an image under a name. The host may be nil.
-func (p *planner) findProvideAction(h *Facts, name string) (_ ProvideImage, found bool) {
+func (p *imagePlanner) findProvideAction(h *Facts, name string) (_ ProvideImage, found bool) {
 	if h == nil {
 		return ProvideImage{}, false
 	}
 
-	for _, action := range p.Actions {
+	for _, action := range p.planned {
 		provide, ok := action.(ProvideImage)
 		isForHost := ok && slices.Contains(provide.Hosts, h.Name)
 		if isForHost && images.Normalize(provide.Name) == images.Normalize(name) {
@@ -186,7 +187,7 @@ func (p *Placement) AlwaysPulls(service string) bool {
 // AfterPull returns the actions that record the images which a host has pulled for services, so that the next
 // deployment uses them.
 func (p *Placement) AfterPull(s Survey, h *Facts, services []string) []Action {
-	planner := p.newPlanner(s, Request{})
+	planner := p.newImagePlanner(s, Request{})
 
 	var actions []Action
 	for _, g := range planner.groupImages(services) {

@@ -35,12 +35,12 @@ func (g *imageGroup) tagCandidate(h *Facts) *candidate {
 
 // isTrusted reports whether a host's images may be sent to other hosts. A host with the worker role must not decide
 // what other hosts run.
-func (p *planner) isTrusted(h *Facts) bool {
+func (p *imagePlanner) isTrusted(h *Facts) bool {
 	// An older local daemon does not say which hosts are workers, so any other host may be one.
-	knowsRoles := slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool {
+	knowsRoles := slices.ContainsFunc(p.members, func(m httpapi.Host) bool {
 		return m.Self && !isVersionBefore(m.Release, minRoles)
 	})
-	isAdministrator := slices.ContainsFunc(p.Cluster.Hosts, func(m httpapi.Host) bool {
+	isAdministrator := slices.ContainsFunc(p.members, func(m httpapi.Host) bool {
 		return m.ID == h.ID && !m.Worker
 	})
 
@@ -50,7 +50,7 @@ func (p *planner) isTrusted(h *Facts) bool {
 // decidingHosts returns the hosts whose tags, records and containers count when a group's image is chosen: the local
 // host first, and then the trusted ones. The group's workers count only if it has no trusted host, and all have the
 // same image anyway.
-func (p *planner) decidingHosts(g *imageGroup) []*Facts {
+func (p *imagePlanner) decidingHosts(g *imageGroup) []*Facts {
 	imagesDiffer := slices.ContainsFunc(g.hosts[1:], func(h *Facts) bool {
 		return !g.taggedOn(h).Same(g.taggedOn(g.hosts[0]))
 	})
@@ -71,7 +71,7 @@ func (p *planner) decidingHosts(g *imageGroup) []*Facts {
 
 // imageHistory finds out which image some services have had under a group's name.
 type imageHistory struct {
-	*planner
+	*imagePlanner
 	group *imageGroup
 	// includes selects the services.
 	includes func(service string) bool
@@ -79,8 +79,8 @@ type imageHistory struct {
 
 // historyOf returns the history of all services of a group. It includes those that the project no longer has, since a
 // service may have been renamed.
-func (p *planner) historyOf(g *imageGroup) imageHistory {
-	return imageHistory{planner: p, group: g, includes: func(service string) bool {
+func (p *imagePlanner) historyOf(g *imageGroup) imageHistory {
+	return imageHistory{imagePlanner: p, group: g, includes: func(service string) bool {
 		_, isInFile := p.services[service]
 		isFormerService := service != "" && !isInFile
 		return g.hasService(service) || isFormerService
@@ -221,7 +221,7 @@ func (history imageHistory) wasTaggedAfter(image *images.Image, chosenAt time.Ti
 
 	// Docker's classic store has no time for a tag that was pulled or loaded. But the tag is no older than the image,
 	// provided that the image's date is not in the future.
-	return image.CreatedAt().After(since) && !image.CreatedAt().After(history.Now)
+	return image.CreatedAt().After(since) && !image.CreatedAt().After(history.now)
 }
 
 // followTagMoves returns the image to which the user has moved the group's tag on one of the hosts, or latest if there
@@ -237,7 +237,7 @@ func (history imageHistory) followTagMoves(hosts []*Facts, latest *candidate) *c
 	}
 
 	// With these flags the user has said which image to take, so a conflict needs no message.
-	flagDecides := history.LocalImages || history.Pull == "always"
+	flagDecides := history.flags.localImages || history.flags.pull == "always"
 	first := retaggedHosts[0]
 	for _, h := range retaggedHosts[1:] {
 		if g.taggedOn(h).Same(g.taggedOn(first)) || flagDecides {
@@ -257,7 +257,7 @@ func (history imageHistory) followTagMoves(hosts []*Facts, latest *candidate) *c
 }
 
 // imageChoiceAdvice returns the commands that choose a group's image anew.
-func (p *planner) imageChoiceAdvice(g *imageGroup) string {
+func (p *imagePlanner) imageChoiceAdvice(g *imageGroup) string {
 	var services []string
 	for _, m := range g.members {
 		// A service with data is named even if the command left it out: --local-images changes its image only by name.
@@ -266,8 +266,8 @@ func (p *planner) imageChoiceAdvice(g *imageGroup) string {
 		}
 	}
 
-	pull := p.Command(append([]string{"up", "--pull", "always"}, services...)...)
-	useLocal := p.Command(append([]string{"up", "--local-images"}, services...)...)
+	pull := p.command(append([]string{"up", "--pull", "always"}, services...)...)
+	useLocal := p.command(append([]string{"up", "--local-images"}, services...)...)
 
 	return "to deploy the registry's image, run: " + pull + "\nto deploy this host's, run: " + useLocal
 }
@@ -275,9 +275,9 @@ func (p *planner) imageChoiceAdvice(g *imageGroup) string {
 // chooseImage returns the image for a group without protected services (those with data and a pulled image), or nil if
 // it must be pulled or built. protectedImage is the image that such a service keeps under the same tag on other hosts,
 // or nil.
-func (p *planner) chooseImage(g *imageGroup, protectedImage *candidate) *candidate {
+func (p *imagePlanner) chooseImage(g *imageGroup, protectedImage *candidate) *candidate {
 	local := g.tagCandidate(p.localHost())
-	if p.LocalImages && local != nil {
+	if p.flags.localImages && local != nil {
 		return local
 	}
 
@@ -314,7 +314,7 @@ func (p *planner) chooseImage(g *imageGroup, protectedImage *candidate) *candida
 
 // findSourceHost returns a trusted host that can send an image to a group, or nil. If all hosts of the group have the
 // image, nothing is sent, so the result may be a worker.
-func (p *planner) findSourceHost(g *imageGroup, want *candidate) *Facts {
+func (p *imagePlanner) findSourceHost(g *imageGroup, want *candidate) *Facts {
 	hasImage := func(h *Facts) bool { return h.Images.FindVersion(want.Image) != nil }
 	for _, h := range p.decidingHosts(g) {
 		if p.isTrusted(h) && hasImage(h) {
@@ -330,10 +330,10 @@ func (p *planner) findSourceHost(g *imageGroup, want *candidate) *Facts {
 }
 
 // newChoiceTime returns the time for a new choice. It is later than all known ones, even if the hosts' clocks differ.
-func (p *planner) newChoiceTime(g *imageGroup) time.Time {
-	if latest := p.historyOf(g).findLatest(p.decidingHosts(g)); latest != nil && !p.Now.After(latest.chosenAt) {
+func (p *imagePlanner) newChoiceTime(g *imageGroup) time.Time {
+	if latest := p.historyOf(g).findLatest(p.decidingHosts(g)); latest != nil && !p.now.After(latest.chosenAt) {
 		return latest.chosenAt.Add(time.Nanosecond)
 	}
 
-	return p.Now
+	return p.now
 }

@@ -13,13 +13,13 @@ import (
 
 // findProtectedImage returns the image that a protected service must keep, or nil if the service is not protected. Only
 // a move of the tag on a host where the service has run changes that image.
-func (p *planner) findProtectedImage(g *imageGroup, service string) *candidate {
+func (p *imagePlanner) findProtectedImage(g *imageGroup, service string) *candidate {
 	if g.builder != nil { // the project builds the image, so it is not from a registry
 		return nil
 	}
 
 	// All replicas get the same image, so only the hosts that may decide for others count.
-	placedHosts := p.reachableHostsOf(service)
+	placedHosts := p.hostsOf(p.Placement, service)
 	if p.Replicated(service) {
 		placedHosts = filter(p.decidingHostsOfAllMembers(g), func(h *Facts) bool {
 			return slices.Contains(placedHosts, h)
@@ -59,7 +59,7 @@ func (p *planner) findProtectedImage(g *imageGroup, service string) *candidate {
 }
 
 // decidingHostsOfAllMembers is decidingHosts for all members of a group, including those that the command leaves out.
-func (p *planner) decidingHostsOfAllMembers(g *imageGroup) []*Facts {
+func (p *imagePlanner) decidingHostsOfAllMembers(g *imageGroup) []*Facts {
 	allSelected := g.withMembers(nil) // an empty copy
 	for _, m := range g.members {
 		m.selected = true
@@ -71,12 +71,12 @@ func (p *planner) decidingHostsOfAllMembers(g *imageGroup) []*Facts {
 
 // findLastImage returns the image that a service last had under the group's tag, or nil. It also returns the history in
 // which it searched last: the service's own, or else the whole group's.
-func (p *planner) findLastImage(g *imageGroup, service string, placedHosts []*Facts) (imageHistory, *candidate) {
-	serviceHistory := imageHistory{planner: p, group: g, includes: func(name string) bool { return name == service }}
+func (p *imagePlanner) findLastImage(g *imageGroup, service string, placedHosts []*Facts) (imageHistory, *candidate) {
+	serviceHistory := imageHistory{imagePlanner: p, group: g, includes: func(name string) bool { return name == service }}
 	hasContainer := func(h *Facts) bool { return len(serviceHistory.containersOn(h)) > 0 }
 
 	// Containers are better evidence than records alone, above all on the hosts where the service is placed.
-	everywhere := slices.Concat(placedHosts, p.Hosts)
+	everywhere := slices.Concat(placedHosts, p.hostFacts)
 	searches := [][]*Facts{filter(placedHosts, hasContainer), filter(everywhere, hasContainer), everywhere}
 	if p.Replicated(service) { // replicas follow the latest choice of any host that may decide for the others
 		searches = [][]*Facts{p.decidingHostsOfAllMembers(g)}
@@ -105,15 +105,15 @@ func (p *planner) findLastImage(g *imageGroup, service string, placedHosts []*Fa
 }
 
 // isObsolete reports whether both an image and the service's data are gone, as after "down --volumes --rmi all".
-func (p *planner) isObsolete(last *candidate, service string) bool {
-	return !slices.ContainsFunc(p.Hosts, func(h *Facts) bool {
+func (p *imagePlanner) isObsolete(last *candidate, service string) bool {
+	return !slices.ContainsFunc(p.hostFacts, func(h *Facts) bool {
 		return p.hasContainerOn(h, service) || p.hasStoredData(h, service) || h.Images.FindVersion(last.Image) != nil
 	})
 }
 
 // findFirstImage returns the image for a service of which no host has a container or a record: the first that one of
 // its hosts has under the tag, or nil.
-func (p *planner) findFirstImage(g *imageGroup, service string, placedHosts []*Facts) *candidate {
+func (p *imagePlanner) findFirstImage(g *imageGroup, service string, placedHosts []*Facts) *candidate {
 	for _, h := range placedHosts {
 		// If the service has data from before the records, use the image that the tag had until another project moved
 		// it.
@@ -134,7 +134,7 @@ func (p *planner) findFirstImage(g *imageGroup, service string, placedHosts []*F
 
 // hasUnrecordedData reports whether a host has data of a service, but neither a container nor a record that shows which
 // image wrote it.
-func (p *planner) hasUnrecordedData(h *Facts, service string) bool {
+func (p *imagePlanner) hasUnrecordedData(h *Facts, service string) bool {
 	isRecorded := slices.ContainsFunc(h.Images.Record.Choices, func(choice images.Choice) bool {
 		return choice.Service == service
 	})
@@ -152,7 +152,7 @@ func (p *Placement) hasStoredData(h *Facts, service string) bool {
 
 // unrecordedProjectRunsTag reports whether a project that keeps no records on a host runs the image under the group's
 // name. It may have moved the tag there, with an earlier release of dnet or as a login without sudo.
-func (p *planner) unrecordedProjectRunsTag(g *imageGroup, h *Facts) bool {
+func (p *imagePlanner) unrecordedProjectRunsTag(g *imageGroup, h *Facts) bool {
 	recordingProjects := h.Images.Tags[images.Repository(g.tag)].Needs // keyed by project
 
 	return slices.ContainsFunc(h.Containers, func(container Container) bool {
@@ -165,14 +165,14 @@ func (p *planner) unrecordedProjectRunsTag(g *imageGroup, h *Facts) bool {
 }
 
 // chooseProtectedImage returns the image for a group with protected services. It returns nil after a refusal.
-func (p *planner) chooseProtectedImage(g *imageGroup) *candidate {
+func (p *imagePlanner) chooseProtectedImage(g *imageGroup) *candidate {
 	local := g.tagCandidate(p.localHost())
 	services := sortedKeys(g.protected)
 
 	var chosen *candidate
 	for _, service := range services {
 		want := g.protected[service]
-		if local != nil && p.LocalImages && slices.Contains(p.Named, service) { // the flag alone does not risk its data
+		if local != nil && p.flags.localImages && slices.Contains(p.flags.named, service) { // the flag alone does not risk its data
 			want = local
 		}
 
@@ -195,7 +195,7 @@ func (p *planner) chooseProtectedImage(g *imageGroup) *candidate {
 
 // mayDistribute reports whether a group's hosts may get the chosen image. A choice that comes from a worker is allowed
 // only if no other host has to change, or if a trusted host has chosen or tagged the same image.
-func (p *planner) mayDistribute(g *imageGroup, chosen *candidate) bool {
+func (p *imagePlanner) mayDistribute(g *imageGroup, chosen *candidate) bool {
 	// chosen.Image is "" if the host has dropped the image. That must not match a host that lacks the tag.
 	isTagged := func(h *Facts) bool { return chosen.Image != "" && g.taggedOn(h).Fingerprint() == chosen.Image }
 	affectsOthers := slices.ContainsFunc(g.hosts, func(h *Facts) bool { return h != chosen.host && !isTagged(h) })
@@ -203,7 +203,7 @@ func (p *planner) mayDistribute(g *imageGroup, chosen *candidate) bool {
 		return true
 	}
 
-	return slices.ContainsFunc(filter(p.Hosts, p.isTrusted), func(h *Facts) bool {
+	return slices.ContainsFunc(filter(p.hostFacts, p.isTrusted), func(h *Facts) bool {
 		current := p.historyOf(g).currentOn(h)
 		return isTagged(h) || (current != nil && current.Version == chosen.Version)
 	})

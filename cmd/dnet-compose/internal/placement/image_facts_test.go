@@ -24,7 +24,7 @@ func TestForecastAfterARebuild(t *testing.T) {
 	// Older releases of Compose label a container with the index.
 	for label, want := range map[string]verdict{"manifest": unchanged, "old manifest": differs, "old index": differs} {
 		container := Container{ImageID: "old index", Labels: map[string]string{"com.docker.compose.image": label}}
-		if got := p.newPlanner(Survey{}, Request{}).forecastImage(h, "web", container); got != want {
+		if got := p.newImagePlanner(Survey{}, Request{}).forecastImage(h, "web", container); got != want {
 			t.Errorf("with the label %q, the verdict is %d, want %d", label, got, want)
 		}
 	}

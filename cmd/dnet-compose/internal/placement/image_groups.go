@@ -86,7 +86,7 @@ func (g *imageGroup) taggedOn(h *Facts) *images.Image {
 }
 
 // groupImages returns one group for each name and architecture that some services need.
-func (p *planner) groupImages(services []string) []*imageGroup {
+func (p *imagePlanner) groupImages(services []string) []*imageGroup {
 	others := filter(p.All(), func(name string) bool { return !slices.Contains(services, name) })
 
 	// The given services come first, and create the groups. The others only join a group whose tag they share.
@@ -95,7 +95,7 @@ func (p *planner) groupImages(services []string) []*imageGroup {
 		tag := images.Normalize(use.Name)
 		selected := slices.Contains(services, use.Service)
 
-		for _, h := range p.reachableHostsOf(use.Service) {
+		for _, h := range p.hostsOf(p.Placement, use.Service) {
 			architecture, err := p.architectureOf(use.Service, h)
 			if err != nil && selected {
 				p.refuse("service %q: platform: %v", use.Service, err)
@@ -139,7 +139,7 @@ func (p *Placement) architectureOf(service string, h *Facts) (string, error) {
 }
 
 // findBuilder returns the service that builds an image, or nil. It need not be one that the command starts.
-func (p *planner) findBuilder(tag string, services []string) *types.ServiceConfig {
+func (p *imagePlanner) findBuilder(tag string, services []string) *types.ServiceConfig {
 	for _, name := range slices.Concat(services, sortedKeys(p.project.Services)) {
 		if s := p.services[name]; s.Build != nil && images.Normalize(p.ImageOf(name)) == tag {
 			return &s
@@ -152,7 +152,7 @@ func (p *planner) findBuilder(tag string, services []string) *types.ServiceConfi
 // splitOffProtected divides a group so that each protected service (one with data and a pulled image) can keep its
 // image while other hosts get another under the same tag. Services that share a host with it stay in its part, and the
 // rest form the last part. Parts that the command does not act on are dropped.
-func (p *planner) splitOffProtected(g *imageGroup) []*imageGroup {
+func (p *imagePlanner) splitOffProtected(g *imageGroup) []*imageGroup {
 	var parts []*imageGroup
 	var rest []imageMember
 

@@ -13,7 +13,7 @@ import (
 
 // imagePlan collects the actions for images, so that each host has one pull and one build.
 type imagePlan struct {
-	*planner
+	*imagePlanner
 	// These have services, by host.
 	pulls, optionalPulls, builds, fallbackBuilds map[string][]string
 	// later has the actions that follow the pulls and builds.
@@ -21,9 +21,9 @@ type imagePlan struct {
 }
 
 // planImages plans to give the hosts of some services their images.
-func (p *planner) planImages(services []string) {
+func (p *imagePlanner) planImages(services []string) Plan {
 	plan := imagePlan{
-		planner:        p,
+		imagePlanner:   p,
 		pulls:          map[string][]string{},
 		optionalPulls:  map[string][]string{},
 		builds:         map[string][]string{},
@@ -56,6 +56,9 @@ func (p *planner) planImages(services []string) {
 		p.addActions(Build{Host: host, Services: plan.fallbackBuilds[host], IfMissing: true})
 	}
 	p.addActions(plan.later...)
+	p.planned = append(p.planned, plan.later...)
+
+	return p.take()
 }
 
 // pullOrBuild says how to get a new image. If both fields are set, the build runs only if the pull fails.
@@ -71,9 +74,9 @@ func (p *imagePlan) findPullOrBuild(g *imageGroup) (allowed, demanded pullOrBuil
 	// Without the key "image", Compose derives the name from the service, and no registry has it.
 	isNamed := g.builder == nil || g.builder.Image != ""
 	allowed.pull = isNamed && policy != types.PullPolicyNever && policy != types.PullPolicyBuild
-	allowed.build = g.builder != nil && !p.NoBuild
+	allowed.build = g.builder != nil && !p.flags.noBuild
 
-	if allowed.build && (p.Request.Build || policy == types.PullPolicyBuild) {
+	if allowed.build && (p.flags.build || policy == types.PullPolicyBuild) {
 		demanded.build = true
 	} else if allowed.pull && policy == types.PullPolicyAlways {
 		demanded = allowed // a build, if allowed, is the fallback for a failed pull
@@ -94,9 +97,9 @@ func (p *imagePlan) pullPolicy(g *imageGroup) string {
 			continue
 		}
 
-		service.PullPolicy = cmp.Or(p.Pull, service.PullPolicy) // --pull overrides the file
-		policy, interval, _ := service.GetPullPolicy()          // Compose reports a bad interval
-		isRefreshDue := policy == types.PullPolicyRefresh && !p.isPulledSince(g, p.Now.Add(-interval))
+		service.PullPolicy = cmp.Or(p.flags.pull, service.PullPolicy) // --pull overrides the file
+		policy, interval, _ := service.GetPullPolicy()                // Compose reports a bad interval
+		isRefreshDue := policy == types.PullPolicyRefresh && !p.isPulledSince(g, p.now.Add(-interval))
 		if policy == types.PullPolicyAlways || isRefreshDue {
 			return types.PullPolicyAlways
 		}
@@ -108,8 +111,8 @@ func (p *imagePlan) pullPolicy(g *imageGroup) string {
 	}
 
 	// The image is only mounted, so no pull_policy applies.
-	if p.Pull == types.PullPolicyNever {
-		return p.Pull
+	if p.flags.pull == types.PullPolicyNever {
+		return p.flags.pull
 	}
 
 	return types.PullPolicyMissing
@@ -196,7 +199,7 @@ func (p *imagePlan) warnOfArchitecture(g *imageGroup) {
 
 	p.warn("%s has the architecture %s, so it keeps its own image %s, which may be another version; "+
 		"to update it, run: %s",
-		g.hosts[0].Name, g.architecture, g.name, p.Command("up", "--pull", "always"))
+		g.hosts[0].Name, g.architecture, g.name, p.command("up", "--pull", "always"))
 }
 
 // findPullOrBuildHost returns the host that pulls or builds for a group, or nil if each host must do that for itself.
@@ -227,7 +230,7 @@ func (p *imagePlan) planNewImage(g *imageGroup, method pullOrBuild) {
 
 	for _, h := range g.hosts {
 		if g.taggedOn(h) == nil { // Compose's dry run needs the image
-			p.skipsComposeDryRun[h.Name] = true
+			p.awaitsImage[h.Name] = true
 		}
 	}
 
@@ -285,7 +288,7 @@ func (p *imagePlan) planFixedImage(g *imageGroup) {
 	for _, h := range g.hosts {
 		isMissing := g.taggedOn(h) == nil
 		if isMissing {
-			p.skipsComposeDryRun[h.Name] = true
+			p.awaitsImage[h.Name] = true
 		}
 
 		switch {
@@ -307,7 +310,7 @@ func (p *imagePlan) planFixedImage(g *imageGroup) {
 
 // provideFromTag returns the action that gives hosts the image which the host from has under the group's tag when the
 // action runs, that is, after any pull or build.
-func (p *planner) provideFromTag(g *imageGroup, from *Facts, hosts []*Facts) ProvideImage {
+func (p *imagePlanner) provideFromTag(g *imageGroup, from *Facts, hosts []*Facts) ProvideImage {
 	provide := ProvideImage{
 		Name:         g.name,
 		Architecture: g.architecture,
@@ -363,7 +366,7 @@ func (p *imagePlan) planDelivery(g *imageGroup, chosen *candidate, mayPull bool)
 	for _, h := range g.hosts {
 		if tagged := g.taggedOn(h); tagged == nil || tagged.Fingerprint() != chosen.Image {
 			provide.Changed = append(provide.Changed, h.Name)
-			p.skipsComposeDryRun[h.Name] = true
+			p.awaitsImage[h.Name] = true
 		}
 	}
 	p.later = append(p.later, provide)
@@ -397,7 +400,7 @@ func (p *imagePlan) noteChoice(g *imageGroup, chosen *candidate, changesTags boo
 	if localStaysDifferent {
 		// --local-images applies to a service with data only if the command names it.
 		text += "; to deploy this host's, run: " +
-			p.Command(append([]string{"up", "--local-images"}, servicesWithData...)...)
+			p.command(append([]string{"up", "--local-images"}, servicesWithData...)...)
 	}
 
 	p.note("image %s: %s", g.name, text)

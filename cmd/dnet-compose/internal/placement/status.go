@@ -75,7 +75,7 @@ func (p *planner) listOutdatedParts(h *Facts, service string) (reasons []string)
 		if p.forecastSettings(h, service, container) == differs {
 			addOnce(&reasons, "settings")
 		}
-		if p.forecastImage(h, service, container) == differs {
+		if p.images.forecastImage(h, service, container) == differs {
 			addOnce(&reasons, "image contents")
 		}
 		if p.hasOldMounts(h, service, container) || len(p.fileChangesOf(h, service)) > 0 {
