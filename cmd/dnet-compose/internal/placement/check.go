@@ -66,7 +66,7 @@ func (p *planner) checkStart() {
 		p.checkVersions(h)
 		p.checkDockerAPI(h, p.Services)
 		p.checkNetworks(h, services)
-		p.checkPaths(h, services)
+		p.include(p.files.checkPaths(h, services, p.movingPaths))
 		p.checkRequirements(h, services)
 	}
 	for _, name := range p.Services {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -65,12 +64,9 @@ type planner struct {
 	Request
 	Plan
 	images *imagePlanner
+	files  *filePlanner
 	// bridges holds, by host, the networks of Docker's that overlays are to replace.
 	bridges map[string][]Network
-	// stagedChanges holds each host's changes of files.
-	stagedChanges map[string][]mounted.Change
-	// installed is the set of file changes already assigned to an InstallFiles action, keyed by "HOST PATH".
-	installed map[string]bool
 	// portHolders has for each service the services that must give up a port first.
 	portHolders map[string][]string
 	// skipsComposeDryRun has the hosts whose steps need an image or data that an earlier action brings.
@@ -80,8 +76,6 @@ type planner struct {
 	movable []string
 	// movingPaths lists the paths that a service has on its old host, and that its new host may therefore lack.
 	movingPaths []string
-	// frozenPaths has, by host, the sources that the containers of rolled-back services mount. They get no new files.
-	frozenPaths map[string][]string
 	// isOneOff is true in the plan of "run".
 	isOneOff bool
 }
@@ -92,9 +86,8 @@ func (p *Placement) newPlanner(s Survey, r Request) *planner {
 		Survey:             s,
 		Request:            r,
 		images:             p.newImagePlanner(s, r),
+		files:              p.newFilePlanner(s, r),
 		bridges:            map[string][]Network{},
-		stagedChanges:      map[string][]mounted.Change{},
-		installed:          map[string]bool{},
 		portHolders:        map[string][]string{},
 		skipsComposeDryRun: map[string]bool{},
 	}
@@ -158,7 +151,7 @@ func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
 	dependencies := filter(r.Services, func(name string) bool { return name != service })
 
 	planner.checkStart()
-	planner.checkRunMounts(planner.findHost(host), service)
+	planner.include(planner.files.checkRunMounts(planner.findHost(host), service))
 	planner.Questions = nil // only up asks for consent
 
 	// Replacing a bridge network or moving a dependency stops containers, which is left to up.

@@ -215,29 +215,30 @@ func bindDevice(options map[string]string) string {
 }
 
 // copiesPath reports whether the plan keeps a host's path equal to the project's.
-func (p *planner) copiesPath(h *Facts, path string) bool {
-	if h.Files == nil || p.Files == nil || p.isFrozenByRollback(h, path) { // nil: the files were not scanned
+func (p *filePlanner) copiesPath(h *Facts, path string) bool {
+	if h.Files == nil || p.originals == nil || p.isFrozenByRollback(h, path) { // nil: the files were not scanned
 		return false
 	}
-	return slices.Contains(p.copiedMounts(p.All()), path) && mounted.Copies(p.Files, h.Files, path)
+	return slices.Contains(p.copiedMounts(p.All()), path) && mounted.Copies(p.originals, h.Files, path)
 }
 
 // checkPaths refuses to let Docker mount an empty directory in the place of files that the plan does not copy.
-func (p *planner) checkPaths(h *Facts, services []string) {
+// moving has the paths that come along with their services.
+func (p *filePlanner) checkPaths(h *Facts, services, moving []string) Plan {
 	var toCopy []string
 	for _, name := range services {
 		paths := p.mountedPaths(p.services[name])
 		if h.Paths == nil && len(paths) > 0 {
 			p.warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
-			return
+			return p.take()
 		}
 
 		for _, path := range sortedKeys(paths) {
-			if !p.willLackPath(h, path, paths[path]) {
+			if belowAny(path, moving) || !p.willLackPath(h, path, paths[path]) {
 				continue
 			}
 
-			isMissingLocally := p.LocalPaths[path] == Missing
+			isMissingLocally := p.localPaths[path] == Missing
 			belongsToSystem := isSystemPath(path) && !mounted.Below(path, p.project.WorkingDir)
 			if isMissingLocally || belongsToSystem { // a copy from this host is no remedy
 				p.refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
@@ -250,36 +251,37 @@ func (p *planner) checkPaths(h *Facts, services []string) {
 	if len(toCopy) > 0 {
 		p.refuseUncopied(h, toCopy)
 	}
+
+	return p.take()
 }
 
 // willLackPath reports whether a mount's source is missing on a host, and nothing is going to supply it.
-func (p *planner) willLackPath(h *Facts, path string, use hostPath) bool {
+func (p *filePlanner) willLackPath(h *Facts, path string, use hostPath) bool {
 	if h.Paths[path] != Missing {
 		return false
 	}
 
 	// If the local host lacks the path too, the empty directory that Docker creates is what the user expects.
-	isMeantToStartEmpty := p.LocalPaths[path] == Missing && use.created
-	movesWithService := belowAny(path, p.movingPaths)
+	isMeantToStartEmpty := p.localPaths[path] == Missing && use.created
 
-	return !isMeantToStartEmpty && !movesWithService && !p.copiesPath(h, path)
+	return !isMeantToStartEmpty && !p.copiesPath(h, path)
 }
 
 // refuseUncopied refuses the command because a host lacks some local paths. The message has the commands that copy
 // them.
-func (p *planner) refuseUncopied(h *Facts, toCopy []string) {
+func (p *filePlanner) refuseUncopied(h *Facts, toCopy []string) {
 	if writers := p.findLocalWriters(toCopy); len(writers) > 0 {
-		stop := p.Command(append([]string{"stop"}, writers...)...)
+		stop := p.command(append([]string{"stop"}, writers...)...)
 		p.refuse("%s lacks files that its services mount, and that a running container may write to; "+
 			"a copy would miss later writes, so use this order:\n%s",
-			h.Name, Numbered([]string{stop, p.copyCommand(h, toCopy), p.Command("up")}))
+			h.Name, Numbered([]string{stop, p.copyCommand(h, toCopy), p.command("up")}))
 		return
 	}
 	p.refuse("%s lacks files that its services mount; copy them: %s", h.Name, p.copyCommand(h, toCopy))
 }
 
 // findLocalWriters returns the services whose running containers on this host may write to any of some paths.
-func (p *planner) findLocalWriters(paths []string) (services []string) {
+func (p *filePlanner) findLocalWriters(paths []string) (services []string) {
 	if p.localHost() == nil {
 		return nil
 	}
@@ -298,7 +300,7 @@ func (p *planner) findLocalWriters(paths []string) (services []string) {
 }
 
 // copyCommand returns a shell command that copies local paths to the same place on another host, with their owners.
-func (p *planner) copyCommand(to *Facts, paths []string) string {
+func (p *filePlanner) copyCommand(to *Facts, paths []string) string {
 	pack := []string{"tar", "--numeric-owner", "-cPf", "-"}
 	containsProject := func(path string) bool { return mounted.Below(p.project.WorkingDir, path) }
 	if slices.ContainsFunc(paths, containsProject) {
@@ -306,15 +308,15 @@ func (p *planner) copyCommand(to *Facts, paths []string) string {
 		pack = append(pack, "--exclude="+composefile.FoundName, "--exclude="+composefile.ListedName)
 	}
 
-	source := withSudo(p.Files, commandLine(append(pack, paths...)...))
+	source := withSudo(p.originals, commandLine(append(pack, paths...)...))
 	unpack := strings.Fields(withSudo(p.fileReportOf(to), "tar -xpPf -"))
 	return source + " | " + commandLine(append(to.sshCommand(), unpack...)...)
 }
 
 // fileReportOf returns the report on a host's files, or nil. A nil host is this one.
-func (p *planner) fileReportOf(h *Facts) *mounted.Report {
+func (p *filePlanner) fileReportOf(h *Facts) *mounted.Report {
 	if h == nil || h.IsLocal {
-		return p.Files
+		return p.originals
 	}
 	return h.Files
 }
@@ -329,7 +331,7 @@ func summarizePaths(paths []string) string {
 
 // fileChangesOf returns the staged changes below the mounts of some services on a host, without those that only
 // record a checksum.
-func (p *planner) fileChangesOf(h *Facts, services ...string) []mounted.Change {
+func (p *filePlanner) fileChangesOf(h *Facts, services ...string) []mounted.Change {
 	if len(p.stagedChanges[h.Name]) == 0 {
 		return nil
 	}
@@ -343,14 +345,14 @@ func (p *planner) fileChangesOf(h *Facts, services ...string) []mounted.Change {
 }
 
 // planInstallFiles plans to put the staged files of a step's services into place on its host, just before the step.
-func (p *planner) planInstallFiles(step Step) {
+func (p *filePlanner) planInstallFiles(step Step) []Action {
 	h := p.findHost(step.Host)
 	install := InstallFiles{Step: step, Roots: p.WatchedMounts(step.Services...)}
 
 	// The local host has nothing staged, but needs the action to record the user's own edits.
 	cannotReceiveFiles := h.Files == nil && !h.IsLocal
 	if len(install.Roots) == 0 || cannotReceiveFiles {
-		return
+		return nil
 	}
 
 	for _, name := range step.Services {
@@ -368,7 +370,8 @@ func (p *planner) planInstallFiles(step Step) {
 
 	// dnet 0.7.0 keeps no copies of deleted files.
 	if slices.ContainsFunc(install.Changes, mounted.Change.Deletes) && !h.Files.IsOld() {
-		install.KeptIn = h.Files.DeletedDirectory(p.Now)
+		install.KeptIn = h.Files.DeletedDirectory(p.now)
 	}
-	p.addActions(install)
+
+	return []Action{install}
 }

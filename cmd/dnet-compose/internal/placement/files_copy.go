@@ -17,7 +17,7 @@ func (RecordFiles) Describe() (string, []string) { return "", nil }
 
 // planFiles stages the read-only mounts of some services on the other hosts, and warns of the files that stay
 // different.
-func (p *planner) planFiles(services []string) {
+func (p *filePlanner) planFiles(services []string) Plan {
 	p.planRecordFiles(p.copiedMounts(services))
 
 	for _, h := range p.listedHosts() {
@@ -35,23 +35,25 @@ func (p *planner) planFiles(services []string) {
 			p.warn("%s runs a release of dnet that cannot receive files; "+
 				"upgrade it, or copy them after each change: %s",
 				h.Name, p.copyCommand(h, roots))
-		case h.Files != nil && p.Files != nil:
+		case h.Files != nil && p.originals != nil:
 			p.planStageFiles(h, roots)
 			p.warnOfDifferences(h, services)
 		}
 	}
+
+	return p.take()
 }
 
 // planRecordFiles plans to record the checksums of the local files below some mount sources. Without them, a later
 // deployment from another host would take these files for local edits.
-func (p *planner) planRecordFiles(roots []string) {
-	if p.Files == nil { // there were no mounts to scan
+func (p *filePlanner) planRecordFiles(roots []string) {
+	if p.originals == nil { // there were no mounts to scan
 		return
 	}
 
-	batch := mounted.Batch{Project: p.project.Name, Directory: p.Files.Directory}
+	batch := mounted.Batch{Project: p.project.Name, Directory: p.originals.Directory}
 	for _, root := range roots {
-		batch.Add(mounted.Difference{Changes: mounted.RecordOriginals(p.Files, root)})
+		batch.Add(mounted.Difference{Changes: mounted.RecordOriginals(p.originals, root)})
 	}
 	if len(batch.Changes) > 0 {
 		p.addActions(RecordFiles{Batch: batch})
@@ -60,11 +62,11 @@ func (p *planner) planRecordFiles(roots []string) {
 
 // planStageFiles compares some mount sources on a host with the local ones, and plans to send the differences. It keeps
 // the changes in p.stagedChanges, for planInstallFiles.
-func (p *planner) planStageFiles(h *Facts, roots []string) {
+func (p *filePlanner) planStageFiles(h *Facts, roots []string) {
 	batch := mounted.Batch{
 		Project:   p.project.Name,
 		Directory: h.Files.Directory,
-		Began:     p.Now,
+		Began:     p.now,
 		Mounted:   h.MountSources(),
 	}
 	for _, root := range roots {
@@ -72,12 +74,12 @@ func (p *planner) planStageFiles(h *Facts, roots []string) {
 			p.warnOfFrozenFiles(h, root)
 			continue
 		}
-		if !mounted.Copies(p.Files, h.Files, root) { // the mount does not qualify for copying
+		if !mounted.Copies(p.originals, h.Files, root) { // the mount does not qualify for copying
 			p.checkUncopied(h, root)
 			continue
 		}
 
-		difference := mounted.Compare(p.Files, h.Files, root)
+		difference := mounted.Compare(p.originals, h.Files, root)
 		p.checkMountSize(h, root, difference)
 		p.checkFileOrigins(h, root, difference)
 		p.checkFileRights(h, difference.Denied)
@@ -97,21 +99,21 @@ func (p *planner) planStageFiles(h *Facts, roots []string) {
 
 // checkMountSize deals with a mount that exceeds the limits for copying. It refuses if the host's copy is known to
 // differ, and warns otherwise.
-func (p *planner) checkMountSize(h *Facts, root string, d mounted.Difference) {
+func (p *filePlanner) checkMountSize(h *Facts, root string, d mounted.Difference) {
 	const maxGiB = mounted.MaxBytes >> 30
 
 	if d.TooLarge { // unlike a tree's TooLarge, this is set only if a copy is needed
 		p.refuse("%q has more than %d files or %d GiB, and differs on %s; copy it yourself: %s",
 			root, mounted.MaxFiles, maxGiB, h.Name, p.copyCommand(h, []string{root}))
-	} else if p.Files.Trees[root].TooLarge || h.Files.Trees[root].TooLarge {
+	} else if p.originals.Trees[root].TooLarge || h.Files.Trees[root].TooLarge {
 		p.warn("%q has more than %d files or %d GiB, so it is not compared with the copy on %s",
 			root, mounted.MaxFiles, maxGiB, h.Name)
 	}
 }
 
 // checkFileOrigins deals with the files of a host that have not come from this directory.
-func (p *planner) checkFileOrigins(h *Facts, root string, d mounted.Difference) {
-	if len(d.Foreign) > 0 && !p.OverwriteFiles {
+func (p *filePlanner) checkFileOrigins(h *Facts, root string, d mounted.Difference) {
+	if len(d.Foreign) > 0 && !p.overwrites {
 		p.refuse("%s has files from another checkout, in versions that this one has never had: %s; "+
 			"update this checkout or copy them here, or add --overwrite-files to replace or delete them there",
 			h.Name, summarizePaths(d.Foreign))
@@ -137,8 +139,8 @@ func (p *planner) checkFileOrigins(h *Facts, root string, d mounted.Difference) 
 
 // checkUncopied explains why a read-only mount in the project's directory is not copied to a host: it is unreadable or
 // missing locally, a container can write to it, or a link leads out of the project.
-func (p *planner) checkUncopied(h *Facts, root string) {
-	localTree := p.Files.Trees[root]
+func (p *filePlanner) checkUncopied(h *Facts, root string) {
+	localTree := p.originals.Trees[root]
 	if localTree.Entries["."].Unreadable { // "." is the mount source itself
 		p.checkFileRights(h, mounted.Denied{CompareHere: []string{root}})
 	}
@@ -146,7 +148,7 @@ func (p *planner) checkUncopied(h *Facts, root string) {
 		p.checkMissingMount(h, root)
 	}
 
-	differing := mounted.Differing(p.Files, h.Files, root)
+	differing := mounted.Differing(p.originals, h.Files, root)
 	if len(differing) == 0 {
 		return
 	}
@@ -161,10 +163,10 @@ func (p *planner) checkUncopied(h *Facts, root string) {
 
 // checkMissingMount handles a mount source that is missing locally, while the host holder still has a deployed copy. It
 // refuses the command if some host would mount an empty directory instead, and warns otherwise.
-func (p *planner) checkMissingMount(holder *Facts, root string) {
+func (p *filePlanner) checkMissingMount(holder *Facts, root string) {
 	for _, h := range p.listedHosts() {
 		isLacking := h.IsLocal || (h.Files != nil && len(h.Files.Trees[root].Entries) == 0)
-		if isLacking && slices.Contains(p.copiedMounts(p.ServicesOn(h.Name, p.Services)), root) {
+		if isLacking && slices.Contains(p.copiedMounts(p.ServicesOn(h.Name, p.selected)), root) {
 			p.refuse("%q is missing here, so %s would mount an empty directory; to get it back from %s, run: %s",
 				root, h.Name, holder.Name, p.fetchCommand(holder, root))
 			return
@@ -175,15 +177,15 @@ func (p *planner) checkMissingMount(holder *Facts, root string) {
 
 // fetchCommand returns a command that copies a mount from a host into the project's directory. That host cannot make
 // it write anywhere else.
-func (p *planner) fetchCommand(from *Facts, root string) string {
+func (p *filePlanner) fetchCommand(from *Facts, root string) string {
 	name, _ := filepath.Rel(p.project.WorkingDir, root) // both are absolute
 	pack := commandLine("tar", "--numeric-owner", "-C", p.project.WorkingDir, "-cf", "-", "./"+name)
 	unpack := commandLine("tar", "-C", p.project.WorkingDir, "-xpf", "-", "./"+name)
-	return commandOn(from, withSudo(from.Files, pack)) + " | " + withSudo(p.Files, unpack)
+	return commandOn(from, withSudo(from.Files, pack)) + " | " + withSudo(p.originals, unpack)
 }
 
 // warnOfDifferences warns of the mounts that are never copied, if a host's files differ from the local ones.
-func (p *planner) warnOfDifferences(h *Facts, services []string) {
+func (p *filePlanner) warnOfDifferences(h *Facts, services []string) {
 	copied := p.copiedMounts(services)
 	for _, name := range services {
 		for _, root := range sortedKeys(p.mountedPaths(p.services[name])) {
@@ -191,7 +193,7 @@ func (p *planner) warnOfDifferences(h *Facts, services []string) {
 				continue
 			}
 
-			if differing := mounted.Differing(p.Files, h.Files, root); len(differing) > 0 {
+			if differing := mounted.Differing(p.originals, h.Files, root); len(differing) > 0 {
 				p.warn("%s has other files for service %q than this host: %s; only read-only mounts in the project's "+
 					"directory are copied. If they are configuration and no data, run: %s",
 					h.Name, name, summarizePaths(differing), p.copyCommand(h, []string{root}))
@@ -200,28 +202,42 @@ func (p *planner) warnOfDifferences(h *Facts, services []string) {
 	}
 }
 
-// noteKeptFiles notes the read-only files of a service that differ on a host, and that the next "up" would not update.
-// nextUp has planned the files of that command.
-func (p *planner) noteKeptFiles(nextUp *planner, service string) {
-	for _, h := range p.reachableHostsOf(service) {
-		if h.Files == nil || p.Files == nil { // the local host, or files that were not scanned
+// noteKeptFiles notes the read-only files of a service that differ on a host, and that the planned changes leave as
+// they are.
+func (p *filePlanner) noteKeptFiles(service string) Plan {
+	for _, h := range p.hostsOf(p.Placement, service) {
+		if h.Files == nil || p.originals == nil { // the local host, or files that were not scanned
 			continue
 		}
 
 		changed := map[string]bool{}
-		for _, change := range nextUp.stagedChanges[h.Name] {
+		for _, change := range p.stagedChanges[h.Name] {
 			changed[change.Path] = true
 		}
 
 		var differing []string
 		for _, root := range p.copiedMounts([]string{service}) {
-			differing = append(differing, mounted.Differing(p.Files, h.Files, root)...)
+			differing = append(differing, mounted.Differing(p.originals, h.Files, root)...)
 		}
 		slices.Sort(differing)
 
 		if kept := filter(slices.Compact(differing), func(path string) bool { return !changed[path] }); len(kept) > 0 {
 			p.note("%s keeps files of service %q that differ from the project's: %s; to see why, run: %s",
-				h.Name, service, summarizePaths(kept), p.Command("up", "--dry-run"))
+				h.Name, service, summarizePaths(kept), p.command("up", "--dry-run"))
 		}
+	}
+
+	return p.take()
+}
+
+// isFrozenByRollback reports whether a mount on a host has files that a rolled-back service uses.
+func (p *filePlanner) isFrozenByRollback(h *Facts, root string) bool {
+	return slices.ContainsFunc(p.frozenPaths[h.Name], func(held string) bool { return pathsOverlap(held, root) })
+}
+
+func (p *filePlanner) warnOfFrozenFiles(h *Facts, root string) {
+	if differing := mounted.Differing(p.originals, h.Files, root); len(differing) > 0 {
+		p.warn("%s keeps files that a rolled-back service mounts, until the next up: %s",
+			h.Name, summarizePaths(differing))
 	}
 }

@@ -9,14 +9,14 @@ import (
 
 // checkFileRights reports the files that the local user, or the login on a host, lacks the permission to read, write or
 // chown. Each message says how to grant it.
-func (p *planner) checkFileRights(h *Facts, denied mounted.Denied) {
+func (p *filePlanner) checkFileRights(h *Facts, denied mounted.Denied) {
 	if len(denied.Read) > 0 {
 		p.refuse("%s needs files that you may not read: %s; %s",
-			h.Name, summarizePaths(denied.Read), sudoAdvice(p.Files, "here"))
+			h.Name, summarizePaths(denied.Read), sudoAdvice(p.originals, "here"))
 	}
 	if len(denied.CompareHere) > 0 {
 		p.warn("%s keeps its versions of files that you may not read: %s; %s",
-			h.Name, summarizePaths(denied.CompareHere), sudoAdvice(p.Files, "here"))
+			h.Name, summarizePaths(denied.CompareHere), sudoAdvice(p.originals, "here"))
 	}
 
 	if len(denied.CompareThere) > 0 {
@@ -70,13 +70,13 @@ func ownerOf(login *mounted.Report) string {
 
 // allowWriteCommand returns the command that lets a host's login write to a directory. For a directory above the
 // project's, the command creates the project's directory instead, so that the login gains no rights outside it.
-func (p *planner) allowWriteCommand(h *Facts, directory string) string {
+func (p *filePlanner) allowWriteCommand(h *Facts, directory string) string {
 	if mounted.Below(directory, h.Files.Directory) {
 		return commandLine("sudo", "chown", fmt.Sprint(h.Files.UID), directory) + " && " +
 			commandLine("sudo", "chmod", "u+w", directory)
 	}
 
-	mode := fmt.Sprintf("%o", p.Files.ReachableMode()) // no more open than the local directory effectively is
+	mode := fmt.Sprintf("%o", p.originals.ReachableMode()) // no more open than the local directory effectively is
 	return commandLine("sudo", "install", "-d", "-m", mode, "-o", fmt.Sprint(h.Files.UID), h.Files.Directory)
 }
 
@@ -97,7 +97,7 @@ func chownCommand(login *mounted.Report, paths []string) string {
 }
 
 // checkExposures keeps a first deployment from making a file readable to users who cannot read it here.
-func (p *planner) checkExposures(h *Facts, exposures []mounted.Exposure) {
+func (p *filePlanner) checkExposures(h *Facts, exposures []mounted.Exposure) {
 	for _, e := range exposures {
 		chmod := commandOn(h, withSudo(h.Files, commandLine("chmod", e.Chmod, e.Directory)))
 		if e.IsNew && p.isFirstDeploymentOn(h) {
@@ -111,7 +111,7 @@ func (p *planner) checkExposures(h *Facts, exposures []mounted.Exposure) {
 }
 
 // isFirstDeploymentOn reports whether a host has neither copied files nor containers of the project.
-func (p *planner) isFirstDeploymentOn(h *Facts) bool {
+func (p *filePlanner) isFirstDeploymentOn(h *Facts) bool {
 	for _, tree := range h.Files.Trees {
 		if tree.HasCopies() {
 			return false

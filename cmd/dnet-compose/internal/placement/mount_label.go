@@ -39,7 +39,7 @@ func (p *Placement) WatchedMounts(services ...string) []string {
 // LearnMounts chooses the value of LabelMounts for each service on each host. Overrides depend on that. Only the labels
 // of the request's services can change.
 func (p *Placement) LearnMounts(s Survey, r Request) {
-	planner := p.newPlanner(s, r)
+	planner := p.newFilePlanner(s, r)
 	planner.planFiles(r.Services) // only to learn which files will change; the plan is dropped
 
 	p.mountLabels = map[Replica]string{}
@@ -52,7 +52,7 @@ func (p *Placement) LearnMounts(s Survey, r Request) {
 
 // chooseMountLabel returns the value of LabelMounts that makes Compose recreate a service's stale containers on a host,
 // and if possible no others. The value may be "": a container without the label stays until one of its mounts changes.
-func (p *planner) chooseMountLabel(h *Facts, service string) string {
+func (p *filePlanner) chooseMountLabel(h *Facts, service string) string {
 	sources := p.predictSources(h, service)
 	checksum := checksumFiles(h.Mounts.EngineID, sources)
 
@@ -80,8 +80,8 @@ func (p *planner) chooseMountLabel(h *Facts, service string) string {
 
 // predictSources describes a service's watched mounts as a host will have them once the command has installed its
 // files.
-func (p *planner) predictSources(h *Facts, service string) map[string]mounted.Entry {
-	if !slices.Contains(p.Services, service) { // with no sources, no container is stale, so the label stays
+func (p *filePlanner) predictSources(h *Facts, service string) map[string]mounted.Entry {
+	if !slices.Contains(p.selected, service) { // with no sources, no container is stale, so the label stays
 		return nil
 	}
 

@@ -33,12 +33,12 @@ func (p *Placement) AddRunMounts(service string, mounts []types.ServiceVolumeCon
 }
 
 // checkRunMounts refuses the mounts of "run --volume" through which a container would see other files than the user.
-func (p *planner) checkRunMounts(h *Facts, service string) {
+func (p *filePlanner) checkRunMounts(h *Facts, service string) Plan {
 	if h.IsLocal {
-		return
+		return Plan{}
 	}
 
-	for _, mount := range p.RunMounts {
+	for _, mount := range p.runMounts {
 		path := mount.Source
 		describesHost := mount.ReadOnly && isHostSpecificPath(path) && !mounted.Below(path, p.project.WorkingDir)
 
@@ -60,11 +60,13 @@ func (p *planner) checkRunMounts(h *Facts, service string) {
 				service, h.Name, path, problem, commandLine("--on", h.Name))
 		}
 	}
+
+	return p.take()
 }
 
 // willEqual reports whether a host will have the same files below a path as the project, after the plan's copies.
-func (p *planner) willEqual(h *Facts, path string) bool {
-	if p.Files.Trees[path].TooLarge || h.Files.Trees[path].TooLarge { // such a tree is not compared
+func (p *filePlanner) willEqual(h *Facts, path string) bool {
+	if p.originals.Trees[path].TooLarge || h.Files.Trees[path].TooLarge { // such a tree is not compared
 		return false
 	}
 
@@ -73,5 +75,5 @@ func (p *planner) willEqual(h *Facts, path string) bool {
 		return mounted.Below(data, path)
 	})
 
-	return !containsWritablePath && len(mounted.Compare(p.Files, h.Files, path).Kept) == 0
+	return !containsWritablePath && len(mounted.Compare(p.originals, h.Files, path).Kept) == 0
 }

@@ -292,12 +292,10 @@ func (p *planner) noteRollback(service string) {
 	}
 }
 
-// freezeRolledBackFiles fills p.frozenPaths with the paths that the containers of rolled-back services mount, so that a
+// freezeRolledBackFiles freezes the paths that the containers of rolled-back services mount, so that a
 // command other than "up" copies no files there. Otherwise a replica that the failed update never reached would get the
 // files of that update.
 func (p *planner) freezeRolledBackFiles() {
-	p.frozenPaths = map[string][]string{}
-
 	for _, service := range p.All() {
 		if p.rolledBackTo(service) == "" {
 			continue
@@ -310,19 +308,7 @@ func (p *planner) freezeRolledBackFiles() {
 			frozen := filter(inUse, func(path string) bool {
 				return !slices.Contains(p.UnversionedPaths(), path) // secrets are never rolled back
 			})
-			p.frozenPaths[h.Name] = append(p.frozenPaths[h.Name], frozen...)
+			p.files.frozenPaths[h.Name] = append(p.files.frozenPaths[h.Name], frozen...)
 		}
-	}
-}
-
-// isFrozenByRollback reports whether a mount on a host has files that a rolled-back service uses.
-func (p *planner) isFrozenByRollback(h *Facts, root string) bool {
-	return slices.ContainsFunc(p.frozenPaths[h.Name], func(held string) bool { return pathsOverlap(held, root) })
-}
-
-func (p *planner) warnOfFrozenFiles(h *Facts, root string) {
-	if differing := mounted.Differing(p.Files, h.Files, root); len(differing) > 0 {
-		p.warn("%s keeps files that a rolled-back service mounts, until the next up: %s",
-			h.Name, summarizePaths(differing))
 	}
 }

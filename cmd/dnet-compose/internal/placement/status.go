@@ -19,7 +19,7 @@ func (p *Placement) Status(s Survey, r Request) []string {
 			planner.noteService(nextUp, h, name)
 		}
 		planner.noteImages(name)
-		planner.noteKeptFiles(nextUp, name)
+		planner.include(nextUp.files.noteKeptFiles(name))
 	}
 	return planner.Notes
 }
@@ -78,7 +78,7 @@ func (p *planner) listOutdatedParts(h *Facts, service string) (reasons []string)
 		if p.images.forecastImage(h, service, container) == differs {
 			addOnce(&reasons, "image contents")
 		}
-		if p.hasOldMounts(h, service, container) || len(p.fileChangesOf(h, service)) > 0 {
+		if p.hasOldMounts(h, service, container) || len(p.files.fileChangesOf(h, service)) > 0 {
 			addOnce(&reasons, "files")
 		}
 	}
