@@ -77,7 +77,7 @@ func checkSearch(t *testing.T, base string) {
 	t.Helper()
 	link := regexp.MustCompile(`href="([^"?#]*)`)
 	for query, want := range map[string]string{
-		"rollback": "docs/reference/compose.html", "upgrade+rollback": "docs/operations/upgrade.html",
+		"rollback": "docs/reference/compose-data.html", "upgrade+rollback": "docs/operations/upgrade.html",
 		"ipv6": "docs/runtimes/docker.html", "static+ip": "docs/runtimes/docker.html", "ubuntu": "docs/install.html",
 	} {
 		_, results, _ := strings.Cut(rendered(t, base+"?search="+query), `id="mdbook-searchresults"`)

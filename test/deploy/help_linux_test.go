@@ -51,7 +51,7 @@ func TestHelpOfCompose(t *testing.T) {
 	}
 
 	checkFlags()
-	page := referencePage(t)
+	page := referencePage(t, "compose-commands.md")
 	commands := commandInHelp.FindAllStringSubmatch(composeHelp(), -1)
 	for _, match := range commands {
 		name := match[1]

@@ -42,13 +42,13 @@ func TestDifferencesAreDocumented(t *testing.T) {
 	for _, d := range differences {
 		table += fmt.Sprintf("| %s | %s | %s |\n", d.subject, d.plain, d.ours)
 	}
-	if !strings.Contains(referencePage(t), table+"\n") {
+	if !strings.Contains(referencePage(t, "compose.md"), table+"\n") {
 		t.Errorf("the reference page lacks this table:\n%s", table)
 	}
 }
 
-func referencePage(t *testing.T) string {
-	page, err := os.ReadFile("../../docs/reference/compose.md")
+func referencePage(t *testing.T, name string) string {
+	page, err := os.ReadFile("../../docs/reference/" + name)
 	check(t, err)
 	return string(page)
 }
