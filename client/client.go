@@ -41,7 +41,7 @@ type Option func(*Client) error
 // WithTLS enables TLS on TCP connections. An empty ServerName defaults to the host in the daemon's address.
 func WithTLS(configuration *tls.Config) Option {
 	return func(c *Client) error {
-		if c.place.Network == "unix" {
+		if c.place.Network != "tcp" {
 			return errors.New("TLS is not supported on a Unix socket; omit it, or use tcp://")
 		}
 		c.base.Scheme = "https"
@@ -101,13 +101,28 @@ func New(address string, options ...Option) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	if place.Network != "unix" {
+		return newClient(place, nil, options)
+	}
+
+	return newClient(place, func(ctx context.Context) (net.Conn, error) {
+		var dialer net.Dialer
+		return dialer.DialContext(ctx, place.Network, place.Target)
+	}, options)
+}
+
+// NewWithDialer returns a client for a daemon on another machine, whose Unix socket dial connects to, such as through
+// SSH. The address only names the daemon in messages.
+func NewWithDialer(address string, dial func(context.Context) (net.Conn, error), options ...Option) (*Client, error) {
+	return newClient(apiconn.Place{Address: address, Network: apiconn.Tunneled}, dial, options)
+}
+
+// newClient returns a client that connects with dial, or by TCP if dial is nil.
+func newClient(place apiconn.Place, dial func(context.Context) (net.Conn, error), options []Option) (*Client, error) {
 	c := &Client{place: place, base: url.URL{Scheme: "http", Host: place.Target}, transport: &http.Transport{MaxIdleConnsPerHost: 16}}
-	if place.Network == "unix" {
+	if dial != nil {
 		c.base.Host = "localhost"
-		c.transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			var dialer net.Dialer
-			return dialer.DialContext(ctx, place.Network, place.Target)
-		}
+		c.transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }
 	}
 	c.http = &http.Client{Transport: c.transport}
 	for _, option := range options {
@@ -126,6 +141,9 @@ func (c *Client) Address() string { return c.place.Address }
 
 // Local reports whether the daemon is on this machine, that is, reached through a Unix socket or a loopback address.
 func (c *Client) Local() bool {
+	if c.place.Network == apiconn.Tunneled {
+		return false
+	}
 	if c.place.Network == "unix" || c.base.Hostname() == "localhost" {
 		return true
 	}

@@ -24,8 +24,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// main runs in one of three roles, by its first argument: as the root agent that sudo starts, as "dnet compose" with
-// the command line that dnet passes on, or as the reader of Compose files for "dnet apply".
+// main runs in one of three roles, by its first argument: as the root agent that sudo starts, as dnet with the
+// command line of "dnet compose" or of an ssh:// address, or as the reader of Compose files for "dnet apply".
 func main() {
 	if len(os.Args) == 3 && os.Args[1] == agent.RootFlag {
 		if err := agent.ServeRoot(context.Background(), os.Args[2]); err != nil {
@@ -39,7 +39,7 @@ func main() {
 		logrus.SetOutput(io.Discard) // Docker Compose prints the loader's warnings itself
 		os.Exit(command.Run(context.Background(), command.Options{
 			Args: os.Args[2:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
-			Getenv: os.Getenv, Version: version.Version(), Deployer: deploy.Deployer{},
+			Getenv: os.Getenv, Version: version.Version(), Deployer: deploy.Deployer{}, SSH: deploy.Deployer{}, Compose: reader{},
 		}))
 	}
 
@@ -61,20 +61,20 @@ func printNetworking() {
 	}
 
 	// dnet passes --request and no files. readRequest then reads nothing, and the JSON fills in the request.
-	var warnings notes
 	request, err := readRequest(*project, flag.Args())
 	if *requestOnStdin {
-		logrus.SetFormatter(&warnings) // collects the loader's warnings instead of printing them
 		err = json.NewDecoder(os.Stdin).Decode(&request)
+	}
+
+	read := composefile.Read // it prints the loader's warnings
+	if *requestOnStdin {
+		read = reader{}.ReadCompose
 	}
 
 	var answer declaration.ComposeAnswer
 	if err == nil {
-		answer.ComposeProject, err = composefile.Read(context.Background(), request)
+		answer.ComposeProject, err = read(context.Background(), request)
 	}
-
-	slices.Sort(warnings)
-	answer.Notes = append(answer.Notes, slices.Compact(warnings)...)
 	if err != nil {
 		answer.Error = &httpapi.Error{Message: err.Error(), Kind: cnm.KindOf(err)}
 	}
@@ -95,6 +95,21 @@ func readRequest(project string, paths []string) (out declaration.ComposeRequest
 		out.Files = append(out.Files, declaration.File{Path: path, Text: text})
 	}
 	return out, nil
+}
+
+// reader implements declaration.Compose.
+type reader struct{}
+
+// ReadCompose reads a project, and adds the loader's warnings to its notes instead of printing them.
+func (reader) ReadCompose(ctx context.Context, request declaration.ComposeRequest) (declaration.ComposeProject, error) {
+	var warnings notes
+	logrus.SetFormatter(&warnings)
+	project, err := composefile.Read(ctx, request)
+
+	slices.Sort(warnings)
+	project.Notes = append(project.Notes, slices.Compact(warnings)...)
+
+	return project, err
 }
 
 // notes collects what the Compose library logs, such as variables that are not set.

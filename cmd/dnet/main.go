@@ -1,7 +1,7 @@
 // Command dnet is the CLI for container networks. It is a client of the daemon, dnetd.
 //
 // Scripts call it often, so it links only what starts within a few milliseconds. `dnet daemon`, `dnet -d` and `dnet config check` exec
-// dnetd, and dnet-compose reads and deploys Compose projects.
+// dnetd, and dnet-compose reads and deploys Compose projects, and runs the commands for an ssh:// address.
 package main
 
 import (
@@ -24,6 +24,6 @@ func main() {
 	os.Exit(command.Run(context.Background(), command.Options{
 		Args: os.Args[1:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		Getenv: os.Getenv, Version: version.Version(),
-		Daemon: daemon, Plugin: daemon, Compose: daemon, Deployer: daemon,
+		Daemon: daemon, Plugin: daemon, Compose: daemon, Deployer: daemon, SSH: daemon,
 	}))
 }

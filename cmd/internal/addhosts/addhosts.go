@@ -10,12 +10,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
@@ -24,6 +24,8 @@ import (
 type Options struct {
 	// Hosts are SSH destinations. Addresses are ADDRESS for this host, or HOST=ADDRESS.
 	Hosts, Addresses []string
+	// Via is the login of the host that takes the place of this one. If it is zero, this machine is part of the cluster.
+	Via sshlogin.Target
 	// Package is a file or a directory, or empty.
 	Package string
 	DryRun  bool
@@ -32,8 +34,6 @@ type Options struct {
 	// Version is that of this program.
 	Version string
 	Shell   Shell
-	// Dial connects to a TCP port of another host, and closes the connection.
-	Dial func(ctx context.Context, to netip.AddrPort) error
 	// Patience is how long new tunnels may take to carry traffic.
 	Patience time.Duration
 	// Confirm asks the user whether to go on, and returns an error if not.
@@ -44,7 +44,7 @@ type Options struct {
 
 // Run surveys the hosts, prints a plan, asks for consent if a step needs it, runs the steps, and tests the tunnels.
 func Run(ctx context.Context, o Options) error {
-	f, err := newFleet(o.Hosts, o.Addresses)
+	f, err := newFleet(o.Via, o.Hosts, o.Addresses)
 	if err != nil {
 		return cnm.E("", cnm.Invalid, err)
 	}
@@ -64,6 +64,9 @@ func Run(ctx context.Context, o Options) error {
 	p := makePlan(f, wanted)
 	if len(p.refusals) > 0 {
 		advice := errors.New("nothing was changed; correct that, and run this command again")
+		if f.localLooksLikeClient() {
+			advice = fmt.Errorf("%w\nif %s is not meant to join the cluster, name the first host with --host ssh://HOST", advice, f.local.name)
+		}
 		return cnm.E("", cnm.Invalid, errors.Join(append(p.refusals, advice)...))
 	}
 
@@ -125,7 +128,7 @@ func (o Options) runStep(ctx context.Context, p plan, s step) error {
 	}
 
 	if s.joins {
-		if err := o.checkPorts(ctx, s.host, p.addresses[s.host]); err != nil {
+		if err := o.checkPorts(ctx, p.inviter, p.addresses[s.host]); err != nil {
 			return err
 		}
 		variables, err := o.createToken(ctx, p.inviter, s.asWorker)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -26,6 +27,9 @@ type facts struct {
 	machine       string
 	packageFormat string
 	hasSystemd    bool
+	// distribution is the ID in /etc/os-release, and relatives are its ID_LIKE.
+	distribution string
+	relatives    []string
 
 	addresses []linkAddress
 	// sshClient is the address from which the host sees the SSH connection come.
@@ -96,6 +100,8 @@ func parseFacts(text string) facts {
 		machine:         first("machine"),
 		packageFormat:   first("format"),
 		hasSystemd:      has("systemd"),
+		distribution:    first("distribution"),
+		relatives:       strings.Fields(first("relatives")),
 		sshClient:       parseAddress(first("client")),
 		source:          parseAddress(first("source")),
 		defaultLink:     first("uplink"),
@@ -184,4 +190,22 @@ func (f facts) hasOldDocker() bool {
 	major, _, _ := strings.Cut(f.dockerVersion, ".")
 	number, err := strconv.Atoi(major)
 	return err == nil && number < 28
+}
+
+// dockerInstructions returns the URL of Docker's installation instructions for the host's distribution.
+func (f facts) dockerInstructions() string {
+	const index = "https://docs.docker.com/engine/install/"
+
+	if slices.Contains([]string{"centos", "debian", "fedora", "rhel", "ubuntu"}, f.distribution) {
+		return index + f.distribution + "/"
+	}
+
+	// Fedora is missing here, because Amazon Linux calls itself a relative, and cannot use Fedora's packages.
+	for _, relative := range f.relatives {
+		if slices.Contains([]string{"debian", "rhel", "ubuntu"}, relative) {
+			return index + relative + "/"
+		}
+	}
+
+	return index
 }

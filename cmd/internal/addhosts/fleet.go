@@ -16,7 +16,7 @@ import (
 
 // host is a machine and its state.
 type host struct {
-	// name is the host's name in messages. target is its SSH destination, which is zero for the local machine.
+	// name is the host's name in messages. target is its SSH destination, which is zero for this machine.
 	name   string
 	target sshlogin.Target
 	// addressFlag is the host's value of --address.
@@ -57,12 +57,24 @@ func (h *host) listsHost(other *host) bool {
 
 // fleet is all that a plan depends on, apart from the options.
 type fleet struct {
-	// local is the host on which the command runs.
+	// local is the host on which the command runs, or the one that --host names in its place.
 	local *host
 	// named are the other hosts of the command line.
 	named []*host
 	// others are the cluster's remaining hosts. Only their firewalls change, and on request their setting dockerapi.
 	others []*host
+}
+
+// isOutside reports whether the command runs on a machine that does not join, and so reaches f.local over SSH.
+func (f *fleet) isOutside() bool { return f.local.target != sshlogin.Target{} }
+
+// localLooksLikeClient reports whether this machine would join, although it has no daemon, and lacks Docker, root or
+// systemd. Its user has then probably forgotten --host.
+func (f *fleet) localLooksLikeClient() bool {
+	facts := f.local.facts
+	isServer := f.local.err == nil && facts.dockerVersion != "" && facts.hasSystemd
+
+	return !f.isOutside() && !facts.daemonRuns() && !isServer
 }
 
 // hostsToSetUp returns this host and the named ones.
@@ -75,12 +87,20 @@ func (f *fleet) isHostToSetUp(entry httpapi.Host) bool {
 	return slices.ContainsFunc(f.hostsToSetUp(), func(h *host) bool { return h.facts.id == entry.ID })
 }
 
-// newFleet parses the command's arguments and its values of --address.
-func newFleet(hosts, addresses []string) (*fleet, error) {
+// newFleet parses the command's arguments and its values of --address. via is Options.Via.
+func newFleet(via sshlogin.Target, hosts, addresses []string) (*fleet, error) {
 	name, _ := os.Hostname() // only for messages
 	f := &fleet{local: &host{name: cmp.Or(name, "this host")}}
 	byName := map[string][]*host{"": {f.local}}    // an --address without "HOST=" is for the local host
-	seenMachines := make(map[sshlogin.Target]bool) // the keys have no user; the zero key is the local host
+	seenMachines := make(map[sshlogin.Target]bool) // the keys have no user; the zero key is this machine
+
+	if via != (sshlogin.Target{}) {
+		f.local = &host{name: via.String(), target: via}
+		seenMachines[machineOf(via)] = true
+		for _, name := range slices.Compact([]string{"", via.String(), via.Host}) {
+			byName[name] = []*host{f.local}
+		}
+	}
 
 	for i, text := range hosts {
 		target, err := sshlogin.Parse(text)
@@ -89,8 +109,8 @@ func newFleet(hosts, addresses []string) (*fleet, error) {
 		}
 
 		h := &host{name: target.String(), target: target}
-		machine := sshlogin.Target{Host: strings.ToLower(target.Host), Port: target.Port}
-		if target.Port == "" && sshlogin.IsHere(target.Host) { // with a port it may be a virtual machine
+		machine := machineOf(target)
+		if !f.isOutside() && target.Port == "" && sshlogin.IsHere(target.Host) { // with a port it may be a virtual machine
 			h = f.local
 			h.user = target.User
 			machine = sshlogin.Target{}
@@ -118,6 +138,11 @@ func newFleet(hosts, addresses []string) (*fleet, error) {
 		}
 	}
 	return f, nil
+}
+
+// machineOf returns the part of a login that identifies the machine.
+func machineOf(login sshlogin.Target) sshlogin.Target {
+	return sshlogin.Target{Host: strings.ToLower(login.Host), Port: login.Port}
 }
 
 // assignAddress parses a value of --address, [HOST=]ADDRESS, and sets that host's addressFlag. byName maps each

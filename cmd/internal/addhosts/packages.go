@@ -41,6 +41,10 @@ func goArchitecture(name string) string {
 // parsePackage derives a package's format, version and architecture from the file name that scripts/package gives it. A
 // renamed package has only a format, from its suffix. The format is empty if the file is no package.
 func parsePackage(path string) packageFile {
+	if strings.HasPrefix(filepath.Base(path), "dnet-client_") { // a release's tarball for laptops has no daemon
+		return packageFile{path: path}
+	}
+
 	for _, kind := range []struct{ format, name, suffix string }{
 		{format: deb, name: `libnetwork-dnet_(.+)_(\w+)`, suffix: `\.deb`},
 		{format: rpm, name: `libnetwork-dnet-([^-]+)(?:-\d+)?\.(\w+)`, suffix: `\.rpm`},
@@ -69,7 +73,7 @@ func findPackages(path string) ([]packageFile, error) {
 	if !info.IsDir() {
 		file := parsePackage(path)
 		if file.format == "" || !info.Mode().IsRegular() {
-			return nil, fmt.Errorf("%s: want a .deb, .rpm or .tar.gz file, or a directory of them", path)
+			return nil, fmt.Errorf("%s: want a .deb, .rpm or .tar.gz file for servers, or a directory of them", path)
 		}
 		return []packageFile{file}, nil
 	}

@@ -68,16 +68,29 @@ func (p *planner) chooseAddress(h *host) (netip.Addr, error) {
 	}
 
 	if h == p.local {
-		// Use the address from which the named hosts see SSH connect, if it is this host's rather than a proxy's.
-		// Behind 1:1 NAT, natAddress is that same address.
-		sshSource := p.commonSSHClient()
-		isOnInterface := h.facts.linkOf(sshSource) != ""
-		if isOnInterface || h.natAddress.IsValid() {
-			return sshSource, nil
+		if address := p.guessLocalAddress(); address.IsValid() {
+			return address, nil
 		}
 		return netip.Addr{}, errors.New("SSH does not show at which address the other hosts reach it; give that with --address")
 	}
 	return h.addressTowards(p.addresses[p.inviter])
+}
+
+// guessLocalAddress returns the address of the local host that SSH shows, or zero.
+func (f *fleet) guessLocalAddress() netip.Addr {
+	if f.isOutside() {
+		return f.local.dialledAddress()
+	}
+
+	// Use the address from which the named hosts see SSH connect, if it is this host's rather than a proxy's.
+	// Behind 1:1 NAT, natAddress is that same address.
+	sshSource := f.commonSSHClient()
+	isOnInterface := f.local.facts.linkOf(sshSource) != ""
+	if isOnInterface || f.local.natAddress.IsValid() {
+		return sshSource
+	}
+
+	return netip.Addr{}
 }
 
 // addressTowards returns the address at which the inviter can reach h: normally the source address of h's route to the
@@ -87,7 +100,7 @@ func (h *host) addressTowards(inviter netip.Addr) (netip.Addr, error) {
 	switch {
 	case !source.IsValid():
 		return source, fmt.Errorf("it has no route to %s", inviter)
-	case !source.IsPrivate() || inviter.IsPrivate():
+	case isPublic(source) || !isPublic(inviter):
 		return source, nil
 	case h.natAddress.IsValid() && h.natAddress.Is6() == inviter.Is6():
 		return h.natAddress, nil

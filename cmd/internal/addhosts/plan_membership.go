@@ -47,10 +47,13 @@ func (p *planner) explainOtherCluster(h *host) error {
 	case h.listsHost(p.inviter):
 		return errors.New("it was removed from this cluster; for the steps to join again, run there: dnet doctor")
 	case listsLocalHost && localClusterIsUnused:
-		return errors.New("its cluster lists this host from before a reinstall, and this host has created another since; " +
-			"to give up that new cluster, run on this host: dnet cluster leave")
+		return fmt.Errorf("its cluster lists %s from before a reinstall, and %[1]s has created another since; "+
+			"to give up that new cluster, run on %[1]s: dnet cluster leave", p.nameLocalHost())
 	case !h.hasQuorum():
 		return errors.New("it is in another cluster, which has no quorum; to repair that first, run there: dnet doctor")
+	case !p.inviter.inCluster() && p.isOutside():
+		return fmt.Errorf("it is in another cluster, and %s is in none; to add %[1]s to that cluster, run: %s",
+			p.local.name, shellcmd.New("dnet cluster add", p.local.name).Flag("--host", "ssh://"+h.name))
 	case !p.inviter.inCluster():
 		return errors.New("it is in another cluster, and this host is in none; to add this host to that cluster, run there: " +
 			shellcmd.Line("dnet cluster add", p.local.name))
@@ -58,6 +61,15 @@ func (p *planner) explainOtherCluster(h *host) error {
 		return errors.New(`it is in another cluster, which is in use; to retire it from that, see docs/guides/hosts.md`)
 	}
 	return errors.New("it is in another cluster; to take it out, run there: dnet cluster leave")
+}
+
+// nameLocalHost returns what a message calls the local host.
+func (f *fleet) nameLocalHost() string {
+	if f.isOutside() {
+		return f.local.name
+	}
+
+	return "this host"
 }
 
 // checkInviter returns an error if the inviter cannot admit other hosts.
@@ -98,6 +110,9 @@ func (p *planner) explainInviterIsNoMember() error {
 	if p.inviter != p.local { // the local host was reinstalled, so the inviter is chosen among the named hosts
 		return errors.New("only an etcd member can add hosts; also name " + strings.Join(members, " or "))
 	}
+	if p.isOutside() {
+		return errors.New("only an etcd member can add hosts; give --host the login of " + strings.Join(members, " or "))
+	}
 	return errors.New("only an etcd member can add hosts; run this command on " + strings.Join(members, " or "))
 }
 
@@ -124,8 +139,8 @@ func (p *planner) planInit() {
 	command := shellcmd.New("dnet cluster init").Flag("--address", address.String())
 	s := step{host: p.local, text: "create the cluster as " + address.String(), script: command.String() + " >/dev/null"}
 
-	// The NAT address is a guess from outgoing SSH connections. They do not prove that the router forwards incoming
-	// connections too, so the user must confirm it.
+	// The NAT address is a guess from SSH connections. They do not prove that the router forwards the cluster's
+	// ports too, so the user must confirm it.
 	if p.local.addressFlag == "" && address == p.local.natAddress {
 		s.text += ", which 1:1 NAT must forward to this host"
 		s.needsConsent = true

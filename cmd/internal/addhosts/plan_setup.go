@@ -89,10 +89,11 @@ func (p *planner) planSetup(h *host) error {
 	}
 	if f.dockerVersion == "" {
 		return errors.New("Docker does not run there; install Docker 28 or later, " + //nolint:staticcheck // a name
-			`as https://docs.docker.com/engine/install/ describes. For another runtime, use "dnet cluster join"`)
+			"as " + f.dockerInstructions() + ` describes. For another runtime, use "dnet cluster join"`)
 	}
 	if f.hasOldDocker() {
-		p.notef(`%s: "dnet compose" needs Docker 28 or later, and this host has %s`, h.name, f.dockerVersion)
+		p.notef(`%s: "dnet compose" needs Docker 28 or later, and this host has %s; to upgrade it, see %s`,
+			h.name, f.dockerVersion, f.dockerInstructions())
 	}
 
 	if f.isRoot {
@@ -131,7 +132,7 @@ func (p *planner) planGroups(h *host, socketGroup string) {
 		text:         fmt.Sprintf(text, h.facts.user, strings.Join(missing, " and ")),
 		script:       fmt.Sprintf(script, shellcmd.Word(socketGroup), groups, shellcmd.Word(h.facts.user)),
 	})
-	if h == p.local {
+	if h == p.local && !p.isOutside() {
 		p.notef("%s: log in again afterwards, so that the new groups take effect", h.name)
 	}
 }

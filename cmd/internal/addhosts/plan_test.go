@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/httpapi"
 )
 
@@ -35,7 +36,9 @@ func newHost(number int, state string, cluster ...int) *host {
 		state += "id " + own.ID + "\n"
 	}
 	h := &host{name: own.Name, facts: parseFacts(state)}
-	h.target.Host = own.Name
+	if number != 1 { // host1 is this machine
+		h.target.Host = own.Name
+	}
 	for _, other := range cluster {
 		entry := listed(other)
 		entry.Self = other == number
@@ -47,6 +50,19 @@ func newHost(number int, state string, cluster ...int) *host {
 func with(h *host, change func(*host)) *host {
 	change(h)
 	return h
+}
+
+// outside makes a local host one that --host names.
+func outside(h *host) *host {
+	h.target.Host = h.name
+	return h
+}
+
+func TestCarrierGradeNATIsNotPublic(t *testing.T) {
+	h := newHost(2, ready)
+	if h.setNATAddressIfTranslated(netip.MustParseAddr("100.100.1.2")); h.natAddress.IsValid() {
+		t.Errorf("%s counts as a public address", h.natAddress)
+	}
 }
 
 // TestPlan plans adding host2 from host1. Unless a case says otherwise, host1 is fully set up and alone in its cluster.
@@ -72,8 +88,8 @@ func TestPlan(t *testing.T) {
 			named: newHost(2, "docker-firewall nftables\n"+fresh), want: install + "host2: set up Docker; this restarts Docker and its containers?\n" + join,
 		},
 		"an old Docker": {
-			named: newHost(2, "docker 26.1.5+dfsg1\n"+fresh), want: install + "host2: set up Docker; this restarts Docker and its containers?\n" + join +
-				"host2: \"dnet compose\" needs Docker 28 or later, and this host has 26.1.5+dfsg1\n",
+			named: newHost(2, "distribution debian\ndocker 26.1.5+dfsg1\n"+fresh), want: install + "host2: set up Docker; this restarts Docker and its containers?\n" + join +
+				"host2: \"dnet compose\" needs Docker 28 or later, and this host has 26.1.5+dfsg1; to upgrade it, see https://docs.docker.com/engine/install/debian/\n",
 		},
 		"a login": {
 			named: newHost(2, login+"socket-group root 0\n"+ready),
@@ -98,26 +114,37 @@ func TestPlan(t *testing.T) {
 			local: with(newHost(1, ready), func(h *host) { h.addressFlag = "eth1" }), named: newHost(2, "source 10.0.0.2\n"+ready),
 			want: "host1: create the cluster as 10.0.0.1\nhost2: join as 10.0.0.2\n",
 		},
+		"1:1 NAT from 100.64.0.0/10": {
+			named: with(newHost(2, "source 100.64.0.2\n"+ready), func(h *host) { h.natAddress = netip.MustParseAddr("203.0.113.2") }),
+			want:  "host2: join as 203.0.113.2\n",
+		},
+		"from outside, with 1:1 NAT": {
+			local: with(outside(newHost(1, "source 10.0.0.1\n"+ready)), func(h *host) { h.natAddress = netip.MustParseAddr("203.0.113.1") }),
+			named: newHost(2, ready), want: "host1: create the cluster as 203.0.113.1, which 1:1 NAT must forward to this host?\n" + join,
+		},
 		"1:1 NAT": {named: with(newHost(2, "source 10.0.0.2\n"+ready), func(h *host) { h.addressFlag = "203.0.113.2" }), want: "host2: join as 203.0.113.2\n"},
 
-		"NAT without an address":   {named: newHost(2, "source 10.0.0.2\n"+ready), refusal: "--address host2=ADDRESS"},
-		"a jump host":              {local: newHost(1, ready), named: newHost(2, "client 198.51.100.1\n"+ready), refusal: "host1: SSH does not show"},
-		"a wrong interface":        {named: with(newHost(2, ready), func(h *host) { h.addressFlag = "eth7" }), refusal: `"eth7" is neither`},
-		"a loopback address":       {named: with(newHost(2, ready), func(h *host) { h.addressFlag = "127.0.0.1" }), refusal: "cannot reach 127.0.0.1"},
-		"a member's new address":   {local: with(newHost(1, ready, 1), func(h *host) { h.addressFlag = "eth1" }), named: newHost(2, ready), refusal: "with another address"},
-		"a lost host's address":    {local: newHost(1, ready, 1, 3), named: newHost(2, "source 192.0.2.3\n"+ready), other: newHost(3, "", 1, 3), refusal: "dnet cluster rm"},
-		"another cluster":          {named: newHost(2, ready, 2), refusal: "another cluster"},
-		"a cluster, and none here": {local: newHost(1, ready), named: newHost(2, ready, 2), refusal: "another cluster"},
-		"a stopped member":         {named: newHost(2, "credentials\n"+fresh), refusal: "has been in a cluster"},
-		"a clone":                  {named: newHost(2, "id host1\n"+ready), refusal: "the ID of host1"},
-		"another release":          {named: newHost(2, "version 0.6.0\n"+ready), refusal: "upgrade the older one first"},
-		"no Docker":                {named: newHost(2, bare+"systemd\n"), refusal: "install Docker 28"},
-		"no systemd":               {named: newHost(2, bare+"docker 28.0.0\n"), refusal: "no systemd"},
-		"another architecture":     {named: newHost(2, "machine aarch64\n"+fresh), refusal: "make deb ARCHITECTURE=arm64"},
-		"no group of Docker":       {named: newHost(2, login+"docker-group root\n"+ready), refusal: "only root can use its Docker"},
-		"a broken daemon.json":     {named: newHost(2, ready+"setup-error dnet: set up Docker: bad JSON\n"), refusal: "host2: set up Docker: bad JSON"},
-		"no quorum":                {local: with(newHost(1, ready, 1), func(h *host) { h.cluster[0].Status = httpapi.HostNoQuorum }), named: newHost(2, ready), refusal: "no quorum"},
-		"no etcd member":           {local: with(newHost(1, ready, 1, 3), func(h *host) { h.cluster[0].Store = false }), named: newHost(2, ready), refusal: "run this command on host3"},
+		"NAT without an address":               {named: newHost(2, "source 10.0.0.2\n"+ready), refusal: "--address host2=ADDRESS"},
+		"carrier-grade NAT without an address": {named: newHost(2, "source 100.64.0.2\n"+ready), refusal: "--address host2=ADDRESS"},
+		"from outside, through a tunnel":       {local: outside(newHost(1, "source 127.0.0.1\n"+ready)), named: newHost(2, ready), refusal: "host1: SSH does not show"},
+		"from outside, another cluster":        {local: outside(newHost(1, ready)), named: newHost(2, ready, 2), refusal: "run: dnet cluster add host1 --host ssh://host2"},
+		"a jump host":                          {local: newHost(1, ready), named: newHost(2, "client 198.51.100.1\n"+ready), refusal: "host1: SSH does not show"},
+		"a wrong interface":                    {named: with(newHost(2, ready), func(h *host) { h.addressFlag = "eth7" }), refusal: `"eth7" is neither`},
+		"a loopback address":                   {named: with(newHost(2, ready), func(h *host) { h.addressFlag = "127.0.0.1" }), refusal: "cannot reach 127.0.0.1"},
+		"a member's new address":               {local: with(newHost(1, ready, 1), func(h *host) { h.addressFlag = "eth1" }), named: newHost(2, ready), refusal: "with another address"},
+		"a lost host's address":                {local: newHost(1, ready, 1, 3), named: newHost(2, "source 192.0.2.3\n"+ready), other: newHost(3, "", 1, 3), refusal: "dnet cluster rm"},
+		"another cluster":                      {named: newHost(2, ready, 2), refusal: "another cluster"},
+		"a cluster, and none here":             {local: newHost(1, ready), named: newHost(2, ready, 2), refusal: "another cluster"},
+		"a stopped member":                     {named: newHost(2, "credentials\n"+fresh), refusal: "has been in a cluster"},
+		"a clone":                              {named: newHost(2, "id host1\n"+ready), refusal: "the ID of host1"},
+		"another release":                      {named: newHost(2, "version 0.6.0\n"+ready), refusal: "upgrade the older one first"},
+		"no Docker":                            {named: newHost(2, bare+"systemd\n"), refusal: "install Docker 28"},
+		"no systemd":                           {named: newHost(2, bare+"docker 28.0.0\n"), refusal: "no systemd"},
+		"another architecture":                 {named: newHost(2, "machine aarch64\n"+fresh), refusal: "make deb ARCHITECTURE=arm64"},
+		"no group of Docker":                   {named: newHost(2, login+"docker-group root\n"+ready), refusal: "only root can use its Docker"},
+		"a broken daemon.json":                 {named: newHost(2, ready+"setup-error dnet: set up Docker: bad JSON\n"), refusal: "host2: set up Docker: bad JSON"},
+		"no quorum":                            {local: with(newHost(1, ready, 1), func(h *host) { h.cluster[0].Status = httpapi.HostNoQuorum }), named: newHost(2, ready), refusal: "no quorum"},
+		"no etcd member":                       {local: with(newHost(1, ready, 1, 3), func(h *host) { h.cluster[0].Store = false }), named: newHost(2, ready), refusal: "run this command on host3"},
 	} {
 		f := &fleet{local: test.local, named: []*host{test.named}}
 		if f.local == nil {
@@ -160,7 +187,7 @@ func TestPickPackage(t *testing.T) {
 	directory := t.TempDir()
 	for name := range strings.FieldsSeq(`dnet other_1_amd64.deb libnetwork-dnet_0.6.0_arm64.deb libnetwork-dnet_0.7.0~git1.a_amd64.deb
 		libnetwork-dnet_0.7.0~git2.b_amd64.deb libnetwork-dnet-0.7.0~git1.a-1.x86_64.rpm dnet-0.7.0~git2.b-linux-arm64.tar.gz
-		dnet-0.7.0~git0.a-linux-amd64.tar dnet-0.7.0~git1.a-linux-amd64.tar.gz`) {
+		dnet-client_0.7.0_linux_amd64.tar.gz dnet-0.7.0~git0.a-linux-amd64.tar dnet-0.7.0~git1.a-linux-amd64.tar.gz`) {
 		if err := os.WriteFile(filepath.Join(directory, name), nil, 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -181,7 +208,7 @@ func TestPickPackage(t *testing.T) {
 			t.Errorf("%q: got %q, %v; want %q", state, file.path, err, want)
 		}
 	}
-	for _, bad := range []string{filepath.Join(directory, "dnet"), filepath.Join(directory, "missing.deb"), t.TempDir()} {
+	for _, bad := range []string{filepath.Join(directory, "dnet"), filepath.Join(directory, "dnet-client_0.7.0_linux_amd64.tar.gz"), filepath.Join(directory, "missing.deb"), t.TempDir()} {
 		if files, err := findPackages(bad); err == nil {
 			t.Errorf("%s: got %v", bad, files)
 		}
@@ -190,6 +217,10 @@ func TestPickPackage(t *testing.T) {
 
 func TestCommandLine(t *testing.T) {
 	for line, want := range map[string]string{
+		"ssh://server1 localhost":                 "<nil>",
+		"ssh://me@server1 Server1":                "named twice",
+		"ssh://server1 server2 | server1=eth1":    "<nil>",
+		"ssh://server1 server2 | server1=x eth1":  `"eth1": want`,
 		"localhost":                               "other than this one",
 		"server2 server2":                         "named twice",
 		"server2 deploy@Server2":                  "named twice",
@@ -205,7 +236,12 @@ func TestCommandLine(t *testing.T) {
 		"me@localhost a@server2 | server2=x eth1": "<nil>",
 	} {
 		hosts, addresses, _ := strings.Cut(line, "|")
-		if _, err := newFleet(strings.Fields(hosts), strings.Fields(addresses)); !strings.Contains(fmt.Sprint(err), want) {
+		var via sshlogin.Target
+		if first, rest, _ := strings.Cut(hosts, " "); strings.HasPrefix(first, "ssh://") {
+			via, _ = sshlogin.Parse(first)
+			hosts = rest
+		}
+		if _, err := newFleet(via, strings.Fields(hosts), strings.Fields(addresses)); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", line, err, want)
 		}
 	}

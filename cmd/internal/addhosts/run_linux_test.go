@@ -8,14 +8,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -33,6 +34,8 @@ type lab struct {
 	// left, if positive, counts the scripts that may still start, apart from surveys. The last one's connection is cut.
 	left int
 	cut  bool
+	// isOutside makes this machine a laptop without root, which the hosts see at its router's address.
+	isOutside bool
 }
 
 func check(t *testing.T, err error) {
@@ -48,7 +51,7 @@ func newLab(t *testing.T) *lab {
 	program, err := filepath.Abs("testdata/program.sh")
 	check(t, err)
 	check(t, os.Mkdir(l.path("bin"), 0o755))
-	for name := range strings.FieldsSeq("flock uname id ip stat getent groupadd usermod docker dpkg dpkg-query dpkg-deb systemctl ufw firewall-cmd dnet") {
+	for name := range strings.FieldsSeq("flock timeout uname id ip stat getent groupadd usermod docker dpkg dpkg-query dpkg-deb systemctl ufw firewall-cmd dnet") {
 		check(t, os.Symlink(program, l.path("bin", name)))
 	}
 	for name := range strings.FieldsSeq("sed grep sort cat rm mktemp sha256sum") {
@@ -92,9 +95,13 @@ func (l *lab) setReach(lost func(from, to string) bool) {
 
 func (l *lab) Run(ctx context.Context, on sshlogin.Target, script string, input io.Reader) (stdout, stderr string, err error) {
 	name, user := strings.Replace(on.Host, "server", "host", 1), on.User
+	if name == "" && l.isOutside {
+		return "", "sudo: a password is required", errors.New("exit status 1")
+	}
 	if name == "" {
 		name = "host1"
 	}
+	client := map[bool]string{false: "192.0.2.1", true: "198.51.100.7"}[l.isOutside]
 	if user == "" {
 		user = "root"
 	}
@@ -114,7 +121,7 @@ func (l *lab) Run(ctx context.Context, on sshlogin.Target, script string, input 
 	}
 	script = strings.NewReplacer(" /run/", ` "$HOST"/run/`, ">/run/", `>"$HOST"/run/`, " /var/", ` "$HOST"/var/`, " /etc/", ` "$HOST"/etc/`).Replace(script)
 	var out, complaints strings.Builder
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, "sh", user, "192.0.2.1 50000 192.0.2.9 22")
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script, "sh", user, client+" 50000 192.0.2.9 22")
 	cmd.Env = []string{"PATH=" + l.path("bin"), "HOST=" + l.path(name)}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = input, &out, &complaints
 	err = cmd.Run()
@@ -124,13 +131,22 @@ func (l *lab) Run(ctx context.Context, on sshlogin.Target, script string, input 
 	return "Welcome!\n" + out.String(), complaints.String(), err
 }
 
-func (*lab) Resolve(context.Context, sshlogin.Target) []netip.AddrPort { return nil }
+func (l *lab) Resolve(_ context.Context, on sshlogin.Target) []netip.AddrPort {
+	if !l.isOutside {
+		return nil
+	}
+	return []netip.AddrPort{netip.MustParseAddrPort("192.0.2." + on.Host[len(on.Host)-1:] + ":22")}
+}
+
+func (l *lab) moveOutside(o *Options) {
+	l.isOutside = true
+	o.Via = sshlogin.Target{Host: "server1"}
+}
 
 func (l *lab) options(hosts ...string) Options {
 	printf := func(format string, args ...any) { fmt.Fprintf(&l.out, format, args...) }
 	return Options{
 		Hosts: hosts, Package: l.path("packages"), Version: version, Shell: l, Printf: printf, Notef: printf,
-		Dial:    func(context.Context, netip.AddrPort) error { return syscall.ECONNREFUSED },
 		Confirm: func() error { return nil },
 	}
 }
@@ -183,6 +199,37 @@ func TestAddAndRepeat(t *testing.T) {
 	l.wantAdded()
 	if out := l.out.String(); strings.Count(out, "nothing to change") != 3 || !strings.Contains(out, "3 hosts, and its tunnels carry traffic") {
 		t.Errorf("the second run says:\n%s", out)
+	}
+}
+
+// From a machine outside the cluster, the command makes the same changes as on the first host.
+func TestAddFromOutside(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	o := l.options("server2", "deploy@server3")
+	l.moveOutside(&o)
+
+	check(t, Run(t.Context(), o))
+	l.wantAdded()
+}
+
+// The lab fakes the probe's connection, so this test runs the real one.
+func TestProbePorts(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	port := strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)
+
+	probe := func(variables string) string {
+		out, err := exec.Command("sh", "-euc", "export LC_ALL=C; address=127.0.0.1 "+variables+"\n"+probePorts).Output()
+		check(t, err)
+		return string(out)
+	}
+	open := probe("ports=" + port)
+	check(t, listener.Close())
+
+	got := []string{open, probe("ports=" + port), probe("ports='" + port + " no-port'"), probe("PATH=/none ports=" + port)}
+	if want := []string{"", "", "no-port\n", "unknown\n"}; !slices.Equal(got, want) {
+		t.Errorf("an open port, a closed one, a failure and a host without bash: got %q, want %q", got, want)
 	}
 }
 
@@ -251,12 +298,23 @@ func TestFailures(t *testing.T) {
 			func(l *lab, _ *Options) { l.write("host3/restarts-docker", "") }, "Docker needs a restart after all", "3 setup",
 		},
 		"a closed TCP port": {
-			func(_ *lab, o *Options) {
-				o.Dial = func(_ context.Context, to netip.AddrPort) error {
-					return map[bool]error{true: os.ErrDeadlineExceeded}[to.Port() == 2388]
-				}
+			func(l *lab, _ *Options) { l.write("host1/drops-2388", "") }, "TCP port 2388 of 192.0.2.3 does not answer", "join",
+		},
+		"a closed TCP port, from outside": {
+			func(l *lab, o *Options) { l.write("host1/drops-2387", ""); l.moveOutside(o) }, "TCP port 2387 of 192.0.2.3 does not answer", "join",
+		},
+		"the first host under another name, from outside": {
+			func(l *lab, o *Options) { o.Hosts = []string{"host3"}; l.moveOutside(o); o.Via.Host = "server3" }, "name each host once", "192",
+		},
+		"a laptop without --host": {
+			func(l *lab, _ *Options) { l.isOutside = true }, "name the first host with --host ssh://HOST", "192",
+		},
+		"no Docker on Linux Mint": {
+			func(l *lab, _ *Options) {
+				l.write("host3/no-docker", "")
+				l.write("host3/etc/os-release", "VERSION_ID=\"22\"\nID=linuxmint\nID_LIKE=\"ubuntu debian\"\n")
 			},
-			"TCP port 2388 of 192.0.2.3 does not answer", "join",
+			"as https://docs.docker.com/engine/install/ubuntu/ describes", "192",
 		},
 		"a closed UDP port": {
 			func(l *lab, _ *Options) { l.setReach(func(_, to string) bool { return to == "host3" }) },

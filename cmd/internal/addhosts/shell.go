@@ -134,6 +134,11 @@ func (*SSH) Resolve(ctx context.Context, target sshlogin.Target) []netip.AddrPor
 	return endpoints
 }
 
+// RunScript runs a script as root on a host, while no "dnet cluster add" is at work there.
+func RunScript(ctx context.Context, shell Shell, on sshlogin.Target, script string) (stdout, stderr string, err error) {
+	return runScript(ctx, shell, on, script, nil)
+}
+
 // runScript runs a script as root on a host, and returns its output without any login banner. On failure, the error has
 // the last lines of stderr, with advice if the script could not even start.
 func runScript(ctx context.Context, shell Shell, on sshlogin.Target, script string, input io.Reader) (stdout, stderr string, err error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
@@ -55,6 +56,10 @@ func (f *fleet) surveyHosts(ctx context.Context, shell Shell) {
 	inviterAddress := f.local.ownEntry().Address
 	if !inviterAddress.IsValid() {
 		inviterAddress, _ = f.local.facts.resolveAddress(f.local.addressFlag) // the plan reports the error
+	}
+	if f.isOutside() {
+		f.local.findDialledNATAddress(ctx, shell)
+		inviterAddress = cmp.Or(inviterAddress, f.local.dialledAddress())
 	}
 
 	forEachHost(f.named, func(h *host) { h.readFacts(ctx, shell, inviterAddress) })
@@ -105,33 +110,57 @@ func (f *fleet) findNATAddresses(ctx context.Context, shell Shell) {
 			return // the plan is refused
 		}
 
-		// Keep the addresses of the IP family that the survey's connection used. If several remain, it is unknown which
-		// one SSH chose.
-		var dialled []netip.AddrPort
-		for _, endpoint := range shell.Resolve(ctx, h.target) {
-			if endpoint.Addr().Is6() == h.facts.sshClient.Is6() {
-				dialled = append(dialled, endpoint)
-			}
-		}
-		allDirect = allDirect && len(dialled) > 0 // Resolve returns nothing for a login through a proxy
-
-		// A connection that arrives at another port than was dialled shows port forwarding, not 1:1 NAT.
-		if len(dialled) == 1 && strconv.Itoa(int(dialled[0].Port())) == h.facts.sshPort {
-			h.setNATAddressIfTranslated(dialled[0].Addr())
-		}
+		isDirect := h.findDialledNATAddress(ctx, shell)
+		allDirect = allDirect && isDirect
 	}
 
-	if allDirect {
+	if allDirect && !f.isOutside() { // from outside, the hosts see the address of the user's own router
 		f.local.setNATAddressIfTranslated(f.commonSSHClient())
 	}
+}
+
+// findDialledNATAddress sets natAddress if SSH dials an address that the host does not have. It reports whether the
+// login is direct, without a proxy.
+func (h *host) findDialledNATAddress(ctx context.Context, shell Shell) (isDirect bool) {
+	// Keep the addresses of the IP family that the survey's connection used. If several remain, it is unknown which
+	// one SSH chose.
+	var dialled []netip.AddrPort
+	for _, endpoint := range shell.Resolve(ctx, h.target) {
+		if endpoint.Addr().Is6() == h.facts.sshClient.Is6() {
+			dialled = append(dialled, endpoint)
+		}
+	}
+
+	// A connection that arrives at another port than was dialled shows port forwarding, not 1:1 NAT.
+	if len(dialled) == 1 && strconv.Itoa(int(dialled[0].Port())) == h.facts.sshPort {
+		h.setNATAddressIfTranslated(dialled[0].Addr())
+	}
+
+	return len(dialled) > 0 // Resolve returns nothing for a login through a proxy
+}
+
+// dialledAddress returns the address at which SSH has reached a host whose survey was not given an inviter. It is zero
+// if other hosts cannot use that address, as with a tunnel that ends on the host's loopback interface.
+func (h *host) dialledAddress() netip.Addr {
+	if address := cmp.Or(h.natAddress, h.facts.source); address.IsGlobalUnicast() {
+		return address
+	}
+
+	return netip.Addr{}
 }
 
 // setNATAddressIfTranslated records an address under which others see the host, if it is public and on none of the
 // host's interfaces.
 func (h *host) setNATAddressIfTranslated(address netip.Addr) {
-	if address.IsGlobalUnicast() && !address.IsPrivate() && h.facts.linkOf(address) == "" {
+	if isPublic(address) && h.facts.linkOf(address) == "" {
 		h.natAddress = address
 	}
+}
+
+// isPublic reports whether an address is reachable from the Internet, unlike a private one or one of carrier-grade NAT.
+func isPublic(address netip.Addr) bool {
+	_, public := cnm.PublicAddress(address)
+	return public
 }
 
 // commonSSHClient returns the address from which all named hosts see this one connect, or zero if they differ.

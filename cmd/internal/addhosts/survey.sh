@@ -12,6 +12,7 @@ echo "uid $uid"
 echo "groups $(id -Gn "$user") $(id -G "$user")"
 echo "machine $(uname -m)"
 [ ! -d /run/systemd/system ] || echo systemd
+sed -n "s/[\"']//g; s/^ID=/distribution /p; s/^ID_LIKE=/relatives /p" /etc/os-release 2>/dev/null || true
 
 has ip || { echo "it lacks the program ip; install iproute2" >&2; exit 1; }
 echo "client ${2%% *}"

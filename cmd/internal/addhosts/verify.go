@@ -5,14 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
-	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/backoff"
@@ -28,29 +26,40 @@ const (
 
 const providerAdvice = "a firewall outside the hosts, such as the provider's, must allow %s between them"
 
-// Dial is the Options.Dial of real hosts.
-func Dial(ctx context.Context, to netip.AddrPort) error {
-	dialer := net.Dialer{Timeout: 10 * time.Second}
-	conn, err := dialer.DialContext(ctx, "tcp", to.String())
+// probePorts connects to the $ports of $address, and prints the first one that neither accepts nor refuses the
+// connection. It prints "unknown" if the host lacks a program.
+const probePorts = `for port in $ports; do
+	answer=$(timeout 10 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$address" "$port" 2>&1 </dev/null) && continue
+	case $?:$answer in
+	*"Connection refused"*) ;;
+	127:*) echo unknown; exit ;;
+	*) echo "$port"; exit ;;
+	esac
+done`
+
+// checkPorts checks that no firewall blocks the inviter's connections to a host's TCP ports before the host joins. A
+// blocked port would otherwise show only later, when the host fails to become an etcd member. Nothing listens on the
+// ports yet, so "connection refused" counts as success. The inviter connects, because the firewalls need not admit the
+// machine on which this command runs.
+func (o Options) checkPorts(ctx context.Context, inviter *host, address netip.Addr) error {
+	var ports []string
+	for port := firstTCP; port <= lastTCP; port++ {
+		ports = append(ports, strconv.Itoa(port))
+	}
+
+	variables := fmt.Sprintf("address=%s ports='%s'\n", address, strings.Join(ports, " "))
+	answer, _, err := runScript(ctx, o.Shell, inviter.target, variables+probePorts, nil)
 	if err != nil {
-		return err
-	}
-	return conn.Close()
-}
-
-// checkPorts checks that no firewall blocks a host's TCP ports before the host joins. A blocked port would otherwise
-// show only later, when the host fails to become an etcd member. Nothing listens on the ports yet, so
-// "connection refused" counts as success.
-func (o Options) checkPorts(ctx context.Context, h *host, address netip.Addr) error {
-	if h.target == (sshlogin.Target{}) {
-		return nil // a connection to this machine itself proves nothing
+		return fmt.Errorf("test its ports from %s: %w", inviter.name, err)
 	}
 
-	for port := uint16(firstTCP); port <= lastTCP; port++ {
-		if err := o.Dial(ctx, netip.AddrPortFrom(address, port)); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
-			return fmt.Errorf("TCP port %d of %s does not answer; "+providerAdvice+", and so must the host's own rules",
-				port, address, portsText())
-		}
+	switch blocked := strings.TrimSpace(answer); blocked {
+	case "":
+	case "unknown":
+		o.Notef("warning: %s lacks bash or timeout, so the TCP ports of %s are not tested\n", inviter.name, address)
+	default:
+		return fmt.Errorf("TCP port %s of %s does not answer; "+providerAdvice+", and so must the host's own rules",
+			blocked, address, portsText())
 	}
 	return nil
 }

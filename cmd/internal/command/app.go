@@ -32,6 +32,8 @@ type Options struct {
 	Compose declaration.Compose
 	// Deployer implements "dnet compose".
 	Deployer Deployer
+	// SSH is required for an ssh:// address.
+	SSH SSH
 }
 
 // Daemon implements `dnet daemon` and `dnet config`. An implementation may exec another program; its methods then return only on
@@ -57,6 +59,8 @@ type app struct {
 	outTerminal, errorTerminal bool
 	// answers buffers the standard input from the first question on.
 	answers *bufio.Reader
+	// tunnels are the open connections of an ssh:// address.
+	tunnels []Tunnel
 }
 
 // output is a writer that remembers its first error.
@@ -145,6 +149,10 @@ func Root(options Options) *cobra.Command { return newApp(options).root() }
 func (a *app) execute(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
 	ran, err := root.ExecuteContextC(ctx)
+	for _, tunnel := range a.tunnels {
+		tunnel.Close()
+	}
+
 	if err == nil {
 		err = a.out.err
 	}
@@ -163,12 +171,15 @@ func newApp(options Options) *app {
 }
 
 // client returns a client for the daemon selected by the flags, or else by the environment.
-func (a *app) client() (*client.Client, error) {
-	host := a.host
-	if host == "" {
-		host = a.Getenv("DNET_HOST")
-	}
+func (a *app) client(ctx context.Context) (*client.Client, error) {
 	var options []client.Option
+	if a.debug || a.logLevel == "debug" {
+		options = append(options, client.WithTransport(a.traced))
+	}
+	if a.usesSSH() {
+		return a.connectOverSSH(ctx, options)
+	}
+
 	if a.tlsCA != "" || a.tlsCert != "" || a.tlsKey != "" {
 		options = append(options, client.WithTLSFiles(a.tlsCA, a.tlsCert, a.tlsKey))
 	}
@@ -179,17 +190,14 @@ func (a *app) client() (*client.Client, error) {
 		}
 		options = append(options, client.WithToken(token))
 	}
-	if a.debug || a.logLevel == "debug" {
-		options = append(options, client.WithTransport(a.traced))
-	}
-	return client.New(host, options...)
+	return client.New(a.daemonAddress(), options...)
 }
 
 // asking returns a cobra RunE function that creates a client for the daemon, passes the client to the callback, and
 // then closes the client.
 func (a *app) asking(do func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		c, err := a.client()
+		c, err := a.client(cmd.Context())
 		if err != nil {
 			return err
 		}

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"os"
 	"slices"
 	"time"
@@ -70,6 +69,6 @@ func (a *app) applyLine(f declarationFlags) string {
 
 // commandLine formats c as a shell command, adding the flags that make it reach the same daemon as this invocation.
 func (a *app) commandLine(c shellcmd.Command) string {
-	host := cmp.Or(a.host, a.Getenv("DNET_HOST")) // include $DNET_HOST, which may have been set for this invocation only
+	host := a.daemonAddress() // include $DNET_HOST, which may have been set for this invocation only
 	return c.Flag("-H", host).Flag("--tlscacert", a.tlsCA).Flag("--tlscert", a.tlsCert).Flag("--tlskey", a.tlsKey).Flag("--token-file", a.tokenFile).String()
 }

@@ -106,9 +106,12 @@ With --rollback, list instead what stands in the way of installing the previous 
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		var findings []httpapi.Finding
 		var err error
-		if cmd.Flags().Changed("from") {
+		switch {
+		case fix && !rollback && a.usesSSH():
+			findings, err = a.fixOverSSH(ctx, from)
+		case cmd.Flags().Changed("from"):
 			findings, err = a.checkClusterPorts(ctx, c, from, fix)
-		} else {
+		default:
 			findings, err = a.examine(ctx, c, fix, rollback)
 		}
 		if err != nil {
@@ -158,6 +161,10 @@ func (a *app) examine(ctx context.Context, c *client.Client, fix, rollback bool)
 // addVersionWarning adds a warning after the other problems if the daemon's version differs from this program's. The
 // client makes this check, because an old daemon does not have it.
 func (a *app) addVersionWarning(ctx context.Context, c *client.Client, findings []httpapi.Finding) ([]httpapi.Finding, error) {
+	if a.usesSSH() { // this program is not part of the host's installation
+		return findings, nil
+	}
+
 	daemonVersion, err := c.Version(ctx)
 	if err != nil || daemonVersion == a.Version {
 		return findings, err

@@ -1,8 +1,8 @@
 package command
 
 import (
-	"cmp"
 	"errors"
+	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,7 +15,7 @@ import (
 func (a *app) clusterAddCommand() *cobra.Command {
 	// Patience allows for a retry: WireGuard handshakes fail if both sides start at once, and are repeated
 	// after 5 s.
-	o := addhosts.Options{Version: a.Version, Dial: addhosts.Dial, Patience: 45 * time.Second, Printf: a.printf, Notef: a.notef}
+	o := addhosts.Options{Version: a.Version, Patience: 45 * time.Second, Printf: a.printf, Notef: a.notef}
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "add [USER@]HOST[:PORT]...", Short: "Install dnet on other hosts over SSH, and join them",
@@ -23,13 +23,16 @@ func (a *app) clusterAddCommand() *cobra.Command {
 and here. If this host is in no cluster, create one. Each host needs Docker, a known host key, and
 a login as root or with passwordless sudo.
 
+With --host ssh://HOST, that host takes the place of this one, and nothing changes on this machine.
+The hosts then need no SSH keys for each other.
+
 The command checks all hosts first, and shows its plan. It asks before it opens the cluster ports
 in a firewall, adds a user to groups, or restarts Docker. It ends by testing the tunnels.
 After an interruption, run it again. It neither installs Docker nor upgrades dnet.
 
 If this host or a named one was reinstalled, the command offers to replace its old entry in the
 cluster, and to recover the cluster first if that host's loss has cost quorum.`,
-		Example: "  dnet cluster add --package bin host2 deploy@host3\n  dnet cluster add --package bin --address eth1 host4",
+		Example: "  dnet --host ssh://root@host1 cluster add --package bin root@host2 deploy@host3\n  dnet cluster add --package bin --address eth1 host4",
 		Args:    atLeast("HOST"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 
@@ -54,8 +57,15 @@ cluster, and to recover the cluster first if that host's loss has cost quorum.`,
 	}
 
 	cmd.RunE = func(cmd *cobra.Command, hosts []string) error {
-		if address := cmp.Or(a.host, a.Getenv("DNET_HOST")); address != "" && address != client.DefaultAddress {
-			return invalid("host", address, "this command sets up the machine that it runs on; run it there, without --host and $DNET_HOST")
+		via, err := a.parseSSHHost()
+		if err != nil {
+			return err
+		}
+		if address := a.daemonAddress(); !a.usesSSH() && address != "" && address != client.DefaultAddress {
+			return invalid("host", address, "this command needs a login; use ssh://HOST, or run it there, without --host and $DNET_HOST")
+		}
+		if !a.usesSSH() && runtime.GOOS != "linux" {
+			return cnm.E("", cnm.Invalid, errors.New("only Linux hosts can join a cluster; name the first host with --host ssh://HOST"))
 		}
 
 		shell, err := addhosts.NewSSH()
@@ -63,6 +73,7 @@ cluster, and to recover the cluster first if that host's loss has cost quorum.`,
 			return err
 		}
 		defer shell.Close()
+		o.Via = via
 		o.Hosts = hosts
 		o.Shell = shell
 		return addhosts.Run(cmd.Context(), o)

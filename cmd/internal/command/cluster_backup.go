@@ -61,6 +61,9 @@ member that returns keeps them in cluster-copies/. FILE may also be one of these
 		if err != nil {
 			return err
 		}
+		if a.usesSSH() && !filepath.IsAbs(args[0]) {
+			return invalid("file", args[0], "the daemon reads it on its own host; copy it there with scp, and give its absolute path")
+		}
 		path, err := filepath.Abs(args[0]) // the daemon opens the file, and its working directory differs from ours
 		if err != nil {
 			return cnm.E("find "+args[0], cnm.Invalid, err)

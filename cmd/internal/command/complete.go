@@ -18,13 +18,13 @@ type completion = func(*cobra.Command, []string, string) ([]string, cobra.ShellC
 // names returns a completion that fetches names from the daemon. It offers none if the daemon is down.
 func (a *app) names(find func(context.Context, *client.Client) ([]string, error)) completion {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-		c, err := a.client()
+		ctx, cancel := context.WithTimeout(cmd.Context(), completeWait)
+		defer cancel()
+		c, err := a.client(ctx)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		defer c.Close()
-		ctx, cancel := context.WithTimeout(cmd.Context(), completeWait)
-		defer cancel()
 		found, err := find(ctx, c)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp

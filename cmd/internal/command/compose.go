@@ -35,6 +35,10 @@ type ComposeCall struct {
 	// Global holds Compose's other flags before the verb, and Flags those after it.
 	Global, Flags ComposeFlags
 	DryRun        bool
+	// Via is the [USER@]HOST[:PORT] of an ssh:// address, or empty. With it, Daemon is this machine's, if it has one.
+	// ViaIsFlag is true if the address is from --host, and false if it is from $DNET_HOST.
+	Via       string
+	ViaIsFlag bool
 
 	Daemon                *client.Client
 	Stdin, Stdout, Stderr *os.File
@@ -163,7 +167,7 @@ func (a *app) composeVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Com
 	acceptComposeFlags(cmd, verb.switches, verb.values)
 	configureVerb(cmd)
 
-	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
+	cmd.RunE = a.askingVia(call, func(ctx context.Context, c *client.Client, args []string) error {
 		// A user who gives a remote --host to a verb that has --on has probably confused the two.
 		hasRemoteHostFlag := a.host != "" && !c.Local()
 		if hasRemoteHostFlag && cmd.Flags().Lookup("on") != nil {
@@ -176,6 +180,24 @@ func (a *app) composeVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Com
 		return a.deploy(ctx, c, cmd.Parent(), call)
 	})
 	return cmd
+}
+
+// askingVia is like asking, but stores an ssh:// address in call.Via, and leaves the login to the Deployer.
+func (a *app) askingVia(call *ComposeCall, do func(context.Context, *client.Client, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		login, err := a.parseSSHHost()
+		if err != nil {
+			return err
+		}
+
+		if a.usesSSH() {
+			call.Via = login.String()
+			call.ViaIsFlag = a.host != ""
+			a.host = client.DefaultAddress
+		}
+
+		return a.asking(do)(cmd, args)
+	}
 }
 
 // configureVerb gives a subcommand of dnet compose the flags that dnet itself interprets, and its parsing rules.

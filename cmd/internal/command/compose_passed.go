@@ -49,7 +49,7 @@ func (a *app) passedVerbCommand(verb composeVerb, call *ComposeCall) *cobra.Comm
 	cmd.Long = fmt.Sprintf("%s.\n\nThe flags are Docker Compose's own; see: docker compose %s --help", verb.short, cmd.Name())
 	cmd.Hidden = cmd.Name() == "watch" // exists only to explain why it is not supported
 
-	run := a.asking(func(ctx context.Context, c *client.Client, words []string) error {
+	run := a.askingVia(call, func(ctx context.Context, c *client.Client, words []string) error {
 		call.Verb = cmd.Name()
 		call.Args = words
 		call.Flags = ComposeFlags{}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -11,9 +12,12 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/internal/addhosts"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/apiconn"
 	"github.com/docker/libnetwork/internal/util/backoff"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // needsOpening reports whether a finding says that the host's firewall drops traffic of containers or of the cluster.
@@ -50,6 +54,36 @@ func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []http
 	}
 	a.notef("ufw and firewalld keep these rules. Add those of nft and iptables to your firewall's configuration.\n")
 	return nil
+}
+
+// fixOverSSH runs "dnet doctor --fix" as root on the host of an ssh:// address, whose firewall it must change, and
+// returns the remaining findings.
+func (a *app) fixOverSSH(ctx context.Context, from []string) ([]httpapi.Finding, error) {
+	login, err := a.parseSSHHost()
+	if err != nil {
+		return nil, err
+	}
+
+	shell, err := addhosts.NewSSH()
+	if err != nil {
+		return nil, err
+	}
+	defer shell.Close()
+
+	// The exit code is also 1 if a finding is an error, so only the output tells whether the command has worked.
+	doctor := shellcmd.New("dnet doctor --fix --format json").Flag("--from", from...)
+	report, messages, err := addhosts.RunScript(ctx, shell, login, doctor.String()+" || true")
+	if err != nil {
+		return nil, cnm.E("fix the firewall of "+login.String(), cnm.Unavailable, err)
+	}
+	a.noteLines(messages)
+
+	var findings []httpapi.Finding
+	if json.Unmarshal([]byte(report), &findings) != nil {
+		return nil, exitCode(1) // the messages have the error
+	}
+
+	return findings, nil
 }
 
 // checkClusterPorts implements "dnet doctor --from": it checks that the firewall admits cluster traffic from the given

@@ -67,7 +67,7 @@ prefix, and to a sandbox also by its container ID.`,
 	root.SetUsageFunc(writeUsage)
 	root.SetFlagErrorFunc(a.flagError)
 	flags := root.PersistentFlags()
-	flags.StringVarP(&a.host, "host", "H", "", "`address` of the daemon: unix:///path or tcp://host:port (default $DNET_HOST, else "+client.DefaultAddress+")")
+	flags.StringVarP(&a.host, "host", "H", "", "`address` of the daemon: unix:///path, ssh://user@host or tcp://host:port (default $DNET_HOST, else "+client.DefaultAddress+")")
 	flags.StringVar(&a.tlsCA, "tlscacert", "", "CA certificate `file` for verifying the daemon")
 	flags.StringVar(&a.tlsCert, "tlscert", "", "client certificate `file`")
 	flags.StringVar(&a.tlsKey, "tlskey", "", "client key `file`")

@@ -24,8 +24,9 @@ type setupFlags struct {
 	form formatter
 }
 
-func (f *setupFlags) bind(cmd *cobra.Command) {
+func (f *setupFlags) bind(a *app, cmd *cobra.Command) {
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
+	cmd.PreRunE = func(*cobra.Command, []string) error { return a.refuseSSH() }
 	cmd.Flags().BoolVar(&f.Undo, "undo", false, "remove what setup added")
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show the changes")
 	cmd.Flags().StringVar(&f.Root, "root", "/", "change the files below this `directory`")
@@ -48,7 +49,7 @@ func (a *app) setupDockerCommand() *cobra.Command {
 	var f setupFlags
 	var dns string
 	cmd := &cobra.Command{Use: "docker", Short: "Enable the Docker plugin, and before Docker 28 the DNS server for its containers", Args: exactly()}
-	f.bind(cmd)
+	f.bind(a, cmd)
 	f.bindRestart(cmd, "restart the daemon, and Docker with its containers, if their settings have changed")
 	cmd.Flags().StringVar(&dns, "dns", "", "host `address` at which all containers use the daemon's DNS server (default: that of docker0 before Docker 28)")
 	cmd.Flags().BoolVar(&f.NoDNS, "no-dns", false, "only remove that DNS server from Docker's settings")
@@ -86,7 +87,7 @@ func (a *app) setupDockerCommand() *cobra.Command {
 		// The host's firewall must admit the containers' DNS queries. The daemon can check that only once it has
 		// restarted with its DNS address. This is only advice, so errors are ignored.
 		if plan.ServesDNS && f.restart && !f.dryRun {
-			if c, err := a.client(); err == nil {
+			if c, err := a.client(cmd.Context()); err == nil {
 				defer c.Close()
 				a.adviseFirewall(cmd.Context(), c)
 			}
@@ -99,7 +100,7 @@ func (a *app) setupDockerCommand() *cobra.Command {
 func (a *app) setupPodmanCommand() *cobra.Command {
 	var f setupFlags
 	cmd := &cobra.Command{Use: "podman", Short: "Enable podman's API socket, and start Quadlet units after the daemon", Args: exactly()}
-	f.bind(cmd)
+	f.bind(a, cmd)
 	f.bindRestart(cmd, "reload systemd and start podman.socket")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		plan, err := setup.Podman(f.Options)
@@ -114,7 +115,7 @@ func (a *app) setupPodmanCommand() *cobra.Command {
 func (a *app) setupContainerdCommand() *cobra.Command {
 	var f setupFlags
 	cmd := &cobra.Command{Use: "containerd NETWORK...", Short: "Install the CNI plugins, and a configuration for each network"}
-	f.bind(cmd)
+	f.bind(a, cmd)
 
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		if f.Undo {
@@ -124,7 +125,7 @@ func (a *app) setupContainerdCommand() *cobra.Command {
 	}
 
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, names []string) error {
-		address := cmp.Or(a.host, a.Getenv("DNET_HOST"), client.DefaultAddress)
+		address := cmp.Or(a.daemonAddress(), client.DefaultAddress)
 		socket, local := strings.CutPrefix(address, "unix://")
 		if !local && !f.Undo { // --undo writes no configuration, and so needs no socket
 			return invalid("host", address, "the CNI plugin needs a unix:// address")

@@ -19,11 +19,14 @@ const (
 	DefaultPort    = "2385"
 )
 
+// Tunneled is the Network of a daemon whose Unix socket is on another machine. Such a Place has no Target.
+const Tunneled = "tunneled"
+
 // Place is a daemon's parsed address.
 type Place struct {
 	// Address is the original text, for messages.
 	Address string
-	// Network is "unix" or "tcp". Target is the socket's path, or host:port.
+	// Network is "unix", "tcp" or Tunneled. Target is the socket's path, or host:port.
 	Network, Target string
 }
 

@@ -79,6 +79,8 @@ func (p Place) Unreachable(ctx context.Context, err error) error {
 	}
 	out := &httpapi.Error{Kind: cnm.Unavailable, Message: fmt.Sprintf("cannot reach the daemon at %s: %s", p.Address, reason(cause))}
 	switch {
+	case p.Network == Tunneled && strings.Contains(cause.Error(), "permission denied"): // only the text has arrived
+		out.Detail = `log in as root, as a user with passwordless sudo, or as a member of the daemon's "socketgroup"`
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
 		out.Detail = p.permission()
 	case strings.Contains(cause.Error(), "HTTP response to HTTPS client"):

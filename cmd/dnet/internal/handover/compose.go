@@ -9,12 +9,18 @@ import (
 
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/declaration"
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // Deploy execs dnet-compose. It ignores its parameters, because that program parses the flags again from d.Args.
 func (d Daemon) Deploy(context.Context, command.ComposeCall) (int, error) {
 	return 0, become("run Compose", Compose, append([]string{command.DeployFlag}, d.Args...))
+}
+
+// LogIn execs dnet-compose, which has the client of the hosts' agent, and runs the whole command again from d.Args.
+func (d Daemon) LogIn(context.Context, sshlogin.Target) (command.Tunnel, error) {
+	return command.Tunnel{}, become("connect over SSH", Compose, append([]string{command.DeployFlag}, d.Args...))
 }
 
 // ReadCompose runs dnet-compose to read a Compose project.

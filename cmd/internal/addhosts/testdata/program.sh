@@ -12,6 +12,7 @@ address=192.0.2.${HOST##*host}
 
 case $line in
 "flock "*) [ ! -e locked ] ;;
+"timeout 10 bash -c "*) if [ -e "drops-$6" ]; then exit 124; else echo "connect: Connection refused" && exit 1; fi ;;
 "uname -m") echo x86_64 ;;
 "id -u root") echo 0 ;;
 "id -u "*) echo 1000 ;;
@@ -24,7 +25,7 @@ case $line in
 "getent group dnet") [ -e group ] ;;
 "groupadd --system dnet") [ ! -e group ] && : >group ;;
 "usermod --append --groups dnet,docker -- deploy") [ -e group ] && echo dnet docker >groups && change "$address groups" ;;
-"docker version "*) echo 28.5.2 ;;
+"docker version "*) [ ! -e no-docker ] && echo 28.5.2 ;;
 "docker info "*) echo iptables ;;
 
 "dpkg-query -W dpkg") ;;
