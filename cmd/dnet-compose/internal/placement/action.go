@@ -171,7 +171,12 @@ type (
 		Dependencies []Dependency
 	}
 	// AwaitHealth waits until the containers that earlier steps have started for some services are ready.
-	AwaitHealth struct{ Services []string }
+	AwaitHealth struct {
+		Services []string
+		// MustRecover lists those of the services whose containers must be ready even if they were failing before the
+		// command.
+		MustRecover []string
+	}
 	// Start runs up, start or restart for a step.
 	Start struct {
 		Step
@@ -180,6 +185,9 @@ type (
 		Changes []Change
 		// KeepOld keeps the running containers until the new ones are ready.
 		KeepOld bool
+		// RunsWithNext is true if the next action, a Start of the same service on another host, runs at the same time.
+		// Such steps are a group.
+		RunsWithNext bool
 		// SkipComposeDryRun is true if Compose cannot show the step in a dry run, because it needs the results of
 		// earlier actions.
 		SkipComposeDryRun bool

@@ -212,8 +212,7 @@ func (p *Placement) Restart(s Survey, r Request, verb string) *Plan {
 		}
 
 		planner.planDependencies(step, verb)
-		planner.planHealthOfReplicas(step)
-		planner.planStep(step, verb)
+		planner.planGroup([]Step{step}, verb)
 	}
 	planner.addActions(Verify{})
 

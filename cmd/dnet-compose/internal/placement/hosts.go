@@ -99,11 +99,17 @@ func (f *hostsFile) addOptions(kind, key string, words []string, line int) error
 	allowed := []string{cnm.OptOneInterface, optLocal}
 	options := &f.networkOptions
 	if kind == "service" {
-		allowed = []string{optDockerAPI, optStartFirst, optRollback, optPreferLocal}
+		allowed = []string{optDockerAPI, optStartFirst, optRollback, optPreferLocal, optParallelism + "=N"}
 		options = &f.serviceOptions
 	}
 
 	for _, word := range words {
+		if kind == "service" && strings.HasPrefix(word, optParallelism) {
+			if err := f.addParallelism(key, word, line); err != nil {
+				return err
+			}
+			continue
+		}
 		if !slices.Contains(allowed, word) {
 			return fmt.Errorf("unknown option %q; %s", word, spelling.Hint(word, allowed))
 		}

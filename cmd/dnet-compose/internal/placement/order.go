@@ -77,6 +77,8 @@ type Precedence struct {
 	After map[string][]string
 	// NotBefore lists, by service, the services that count as its dependencies.
 	NotBefore map[string][]string
+	// Grouped lists the services whose steps may run at once. Their dependencies must have had their steps on all hosts.
+	Grouped []string
 	// JobsShareSteps lets a service be in the same step as a job that it waits for. Otherwise the job runs on all its
 	// hosts first, because one run of "docker compose up" replaces all containers before it starts any.
 	JobsShareSteps bool
@@ -157,7 +159,8 @@ func (o ordering) findStartable(host string) []string {
 // that replica has to start first.
 func (o ordering) canJoin(step Step, service string) bool {
 	blocks := func(dependency string) bool {
-		needsAllHosts := !o.IsPlacedOn(step.Host, dependency) || (o.IsJob(dependency) && !o.JobsShareSteps)
+		needsAllHosts := !o.IsPlacedOn(step.Host, dependency) || (o.IsJob(dependency) && !o.JobsShareSteps) ||
+			slices.Contains(o.Grouped, service)
 		if needsAllHosts {
 			return o.isPending(dependency)
 		}

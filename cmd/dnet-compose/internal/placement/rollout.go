@@ -32,17 +32,19 @@ func (p *planner) planRollout(steps []Step) {
 	p.planOrphansWithPorts()
 
 	visited := map[string]bool{}
-	for _, step := range steps {
-		p.planDependencies(step, "up")
-		p.planRemovals(intersect(step.Services, leaveAtStep))
+	for _, group := range p.groupSteps(steps) {
+		// All steps of a group have the same services.
+		p.planDependencies(group[0], "up")
+		p.planRemovals(intersect(group[0].Services, leaveAtStep))
 
-		if !visited[step.Host] { // a host's orphans go before its first step
-			p.planOrphans(p.findHost(step.Host))
-			visited[step.Host] = true
+		for _, step := range group {
+			if !visited[step.Host] { // a host's orphans go before its first step
+				p.planOrphans(p.findHost(step.Host))
+				visited[step.Host] = true
+			}
 		}
 
-		p.planHealthOfReplicas(step)
-		p.planStep(step, "up")
+		p.planGroup(group, "up")
 	}
 
 	p.planRemovals(leaveLast)
@@ -51,15 +53,21 @@ func (p *planner) planRollout(steps []Step) {
 
 // orderSteps returns the steps in which "up" starts some services on the hosts that have answered.
 func (p *planner) orderSteps(services []string) []Step {
-	precedence := Precedence{After: p.portHolders, NotBefore: p.findImplicitDependencies(services)}
+	precedence := Precedence{
+		After:     p.portHolders,
+		NotBefore: p.findImplicitDependencies(services),
+		Grouped:   filter(services, p.updatesInGroups),
+	}
 
 	// If the rules form a cycle, drop the implicit dependencies, and then the order for ports. depends_on always holds.
 	steps, err := p.Order(services, precedence)
 	if err != nil {
-		steps, err = p.Order(services, Precedence{After: p.portHolders})
+		precedence.NotBefore = nil
+		steps, err = p.Order(services, precedence)
 	}
 	if err != nil {
-		steps, err = p.Order(services, Precedence{})
+		precedence.After = nil
+		steps, err = p.Order(services, precedence)
 	}
 	if err != nil {
 		p.refuseAs(cnm.KindOf(err), "%w", err)
@@ -113,17 +121,6 @@ func (p *planner) mayRestartAfterRun(service string) bool {
 	return false
 }
 
-// planHealthOfReplicas plans a wait before a step that may stop running containers, until the replicas that earlier
-// steps have started on other hosts are ready.
-func (p *planner) planHealthOfReplicas(step Step) {
-	h := p.findHost(step.Host)
-	serving := filter(step.Services, func(name string) bool {
-		return slices.ContainsFunc(p.containersOf(h, name), Container.Running)
-	})
-
-	p.planAwaitHealth(serving)
-}
-
 // planAwaitHealth plans a wait until some services are ready. It skips the services that no planned step has started
 // yet.
 func (p *planner) planAwaitHealth(services []string) {
@@ -145,19 +142,47 @@ func (p *planner) hostsWithStep(service string) []string {
 	return hosts
 }
 
-// planStep plans one run of Compose with the verb up, start or restart.
-func (p *planner) planStep(step Step, verb string) {
-	h := p.findHost(step.Host)
-	p.checkStepHasContainers(step)
-
-	var isUnfinished bool
-	for _, service := range step.Services {
-		for _, cleanUp := range p.findUnfinishedUpdates(h, service) {
-			p.addActions(cleanUp)
-			isUnfinished = true
-		}
+// planGroup plans some steps that run at once, after a wait for the containers that must be ready first.
+func (p *planner) planGroup(steps []Step, verb string) {
+	var group []Start
+	for _, step := range steps {
+		group = append(group, p.buildStart(step, verb))
 	}
-	p.planInstallFiles(step)
+
+	p.planHealthOfInstances(group)
+	p.planStarts(group)
+}
+
+// planStep plans a step that stops no container, and therefore waits for none.
+func (p *planner) planStep(step Step, verb string) {
+	p.planStarts([]Start{p.buildStart(step, verb)})
+}
+
+// planStarts plans the runs of Compose of a group, after the clean-up and the files of all its hosts.
+func (p *planner) planStarts(group []Start) {
+	for _, start := range group {
+		p.checkStepHasContainers(start.Step)
+
+		for _, service := range start.Services {
+			for _, cleanUp := range p.findUnfinishedUpdates(p.findHost(start.Host), service) {
+				p.addActions(cleanUp)
+			}
+		}
+		p.planInstallFiles(start.Step)
+	}
+
+	for i, start := range group {
+		start.RunsWithNext = i < len(group)-1
+		p.addActions(start)
+	}
+}
+
+// buildStart returns the action for one run of Compose with the verb up, start or restart.
+func (p *planner) buildStart(step Step, verb string) Start {
+	h := p.findHost(step.Host)
+	isUnfinished := slices.ContainsFunc(step.Services, func(service string) bool {
+		return len(p.findUnfinishedUpdates(h, service)) > 0
+	})
 
 	start := Start{Step: step, Verb: verb}
 	// Compose cannot preview a step that needs the networks, images or clean-up of earlier actions.
@@ -170,7 +195,7 @@ func (p *planner) planStep(step Step, verb string) {
 		start.Changes = append(start.Changes, p.forecast(h, service, start)...)
 	}
 
-	p.addActions(start)
+	return start
 }
 
 // findLeavingServices returns the given services that have containers on a host but are no longer placed there. It

@@ -101,7 +101,14 @@ func (p *planner) warnOfIgnoredSettings() {
 		case wantsStartFirst && p.NoWait:
 			p.warn("service %q stops before its new container starts, because of --wait=false", name)
 		}
-		if keys := swarmKeys(s.Deploy); len(keys) > 0 {
+
+		keys := swarmKeys(s.Deploy)
+		if p.asksStartFirst(s) {
+			keys = filter(keys, func(key string) bool { return key != "update_config.parallelism" })
+		} else if _, isSet := p.findParallelism(name); isSet {
+			p.warn("service %q: %s has no effect without %s", name, optParallelism, optStartFirst)
+		}
+		if len(keys) > 0 {
 			p.warn("service %q: these keys of deploy have no effect outside Swarm: %s", name, joinWithCommas(keys))
 		}
 	}
