@@ -109,6 +109,31 @@ func (r *composeRunner) runWithoutHeading(ctx context.Context, h *host, verb str
 		call.stderr = r.signals.shieldOutput(r.stderr)
 	}
 
+	return r.runCall(ctx, h, verb, call)
+}
+
+// runWithHostPrefix is runWithoutHeading for a verb that changes containers on several hosts at once. It prints Compose's
+// output at the end, with the host's name, because the progress displays would overwrite each other.
+func (r *composeRunner) runWithHostPrefix(ctx context.Context, h *host, verb string, flags, services []string) error {
+	call, err := r.prepareCall(h, verb, flags, services)
+	if err != nil {
+		return err
+	}
+
+	var output strings.Builder
+	call.stdout = &output
+	call.stderr = &output
+	call.shielded = true
+
+	err = r.runCall(ctx, h, verb, call)
+	for line := range strings.Lines(output.String()) {
+		r.notef("%s: %s\n", h.Name, strings.TrimSpace(line))
+	}
+
+	return err
+}
+
+func (r *composeRunner) runCall(ctx context.Context, h *host, verb string, call dockerCall) error {
 	if err := r.programs.docker(ctx, h, call); err != nil {
 		// If ctx has ended, report why, instead of the error that this has caused.
 		return fmt.Errorf("%s: docker compose %s: %w", h.Name, verb, cmp.Or(context.Cause(ctx), err))

@@ -22,17 +22,39 @@ type console struct {
 
 	// warned is the set of the warnings that warnOnce has printed.
 	warned sync.Map
+	status statusLine
 }
 
 func newConsole(call command.ComposeCall) *console {
-	return &console{
+	c := &console{
 		stdin:   call.Stdin,
 		stdout:  call.Stdout,
 		stderr:  call.Stderr,
-		notef:   call.Notef,
 		table:   call.Table,
 		confirm: call.Confirm,
 	}
+	c.notef = func(format string, args ...any) {
+		c.status.eraseFor(func() { call.Notef(format, args...) })
+	}
+
+	if isTerminal(call.Stderr) {
+		c.status.terminal = call.Stderr
+		c.status.width = func() int { return measureWidth(call.Stderr) }
+	}
+
+	return c
+}
+
+// measureWidth returns a terminal's number of columns.
+func measureWidth(terminal *os.File) int {
+	const usualWidth = 80
+
+	width, _, err := term.GetSize(int(terminal.Fd()))
+	if err != nil || width == 0 {
+		return usualWidth
+	}
+
+	return width
 }
 
 func (c *console) warnOnce(format string, args ...any) {

@@ -3,6 +3,7 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -21,7 +22,7 @@ func (w *watcher) awaitDependencies(ctx context.Context, dependencies []placemen
 		hasBackends = hasBackends || slices.ContainsFunc(containers, (*watched).isBackend)
 
 		if err := w.poll(ctx, func() (*unready, error) { return w.findUnmet(ctx, dependency, containers) }); err != nil {
-			return fmt.Errorf("%w\n%s depends on %s, so it was left as it is", err, dependency.Dependent, dependency.Service)
+			return errors.Join(err, fmt.Errorf("%s depends on %s, so it was left as it is", dependency.Dependent, dependency.Service))
 		}
 	}
 
@@ -43,6 +44,8 @@ func (w *watcher) findUnmet(
 	}
 
 	for _, c := range containers {
+		w.explainCrash(ctx, c)
+
 		progress, phrase := dependency.Judge(c.latest.State)
 		if progress == placement.Stalled {
 			progress = w.judgeStalled(c) // Working until a time limit, then Failed

@@ -78,9 +78,9 @@ func (e *executor) runRollout(ctx context.Context, h *host, action placement.Act
 	case placement.AwaitDependencies:
 		return e.watcher.awaitDependencies(ctx, a.Dependencies)
 	case placement.AwaitHealth:
-		return e.awaitHealth(ctx, a.Services)
+		return e.awaitHealth(ctx, a)
 	case placement.Start:
-		return e.runStep(ctx, h, a)
+		return e.runGroup(ctx, a)
 	case placement.Verify:
 		return e.verify(ctx)
 	default:

@@ -45,6 +45,8 @@ type executor struct {
 	leftBridge bool
 	// keptOld is the service whose old containers still serve after a failed start-first update, or is empty.
 	keptOld string
+	// position counts the groups of steps that have run Compose, and lastPosition is their expected number.
+	position, lastPosition int
 }
 
 // newExecutor returns an executor for the hosts as the survey has found them.
@@ -64,6 +66,8 @@ func (j *job) newExecutor() *executor {
 		fleet:   j.fleet,
 		request: j.options.Request,
 		timeout: j.options.waitTimeout,
+
+		shownLines: map[string]map[string]bool{},
 	}
 
 	for _, h := range j.fleet.hosts {
@@ -119,7 +123,7 @@ func (e *executor) runIndivisible(ctx context.Context, count int) error {
 		}
 	}()
 
-	for range count {
+	for later := len(e.remaining) - count; len(e.remaining) > later; { // a group takes several actions at once
 		if err := e.runNext(e.signals.abort); err != nil {
 			return err
 		}

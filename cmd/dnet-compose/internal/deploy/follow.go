@@ -18,16 +18,10 @@ import (
 // upAndFollow implements the verb up. With --follow, it then releases the project's lock and shows the containers'
 // logs.
 func (j *job) upAndFollow(ctx context.Context) error {
-	detach := j.options.composeFlags.IsSet("detach")
 	if j.options.follow && j.options.NoStart {
 		return invalidf("the flags follow and no-start exclude each other")
 	}
 
-	startsContainers := !j.options.NoStart && !j.options.dryRun
-	hasChosenMode := j.options.follow || detach
-	if startsContainers && !hasChosenMode {
-		j.notef("the containers will run in the background, as with --detach; to see their logs, add --follow\n")
-	}
 	delete(j.options.composeFlags, "follow") // it is Compose's flag only for logs
 
 	if err := j.up(ctx); err != nil {

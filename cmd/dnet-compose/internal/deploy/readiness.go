@@ -27,6 +27,8 @@ type watched struct {
 	container placement.Container
 	// started is true if the command has started the container.
 	started bool
+	// startedBy is a time at which the container had been started, by the local clock, or zero.
+	startedBy time.Time
 	// mustSucceed is true if the container's failure fails the command.
 	mustSucceed bool
 
@@ -76,6 +78,12 @@ func (c *watched) noteStart() (restarted bool) {
 	c.startedAt = c.latest.State.StartedAt
 	c.began = time.Now().Add(-c.latest.uptime)
 
+	// The host's clock is known only in whole seconds, so the end of the step may be closer to the start.
+	isFirstRun := !restarted && c.latest.RestartCount == 0
+	if isFirstRun && !c.startedBy.IsZero() && c.startedBy.Before(c.began) {
+		c.began = c.startedBy
+	}
+
 	return restarted
 }
 
@@ -113,6 +121,13 @@ func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placeme
 	progress, phrase := w.project.placement.Progress(c.container, c.latest.State, balanced)
 
 	hasRestarted := c.noteStart()
+
+	// A container that crashes again and again may pass its health check in between.
+	mayCrashAgain := c.latest.RestartCount > 0 && time.Since(c.began) < max(trialTime, 2*c.longestRun)
+	if progress == placement.Done && c.latest.State.Status == "running" && mayCrashAgain {
+		progress = placement.Working
+		phrase = "has restarted"
+	}
 	if progress == placement.Done || progress == placement.Failed {
 		return progress, phrase
 	}

@@ -39,24 +39,62 @@ func (h *host) spareServing(containers []placement.Container) {
 	h.gate.spare(ids...)
 }
 
-// finishStartFirst waits for the new containers, and then removes the old ones. failure is the step's error so far. If
-// it is not nil, or the new containers do not become ready, the new ones are removed instead, and the old ones keep
-// serving.
-func (e *executor) finishStartFirst(ctx context.Context, update startFirstUpdate, failure error) error {
+// finishStartFirst waits for the new containers on all hosts of a group, and then removes the old ones. failure is the
+// group's error so far. If it is not nil, or a new container fails, all new ones are removed instead, and the old ones
+// keep serving.
+func (e *executor) finishStartFirst(ctx context.Context, group []startFirstUpdate, failure error) error {
+	service := group[0].service
+
 	if failure == nil {
-		failure = e.watcher.awaitServices(ctx, []string{update.service})
+		failure = e.watcher.awaitServices(ctx, []string{service})
 	}
 	if failure == nil {
-		return e.retireOld(ctx, update)
+		failure = e.watcher.awaitTrial(ctx, listReplaced(group))
+	}
+	if failure == nil {
+		return e.finishOnEachHost(ctx, group, "the old containers of "+service+" are stopping", e.retireOld)
 	}
 
-	if err := e.restoreOld(ctx, update); err != nil {
+	if err := e.finishOnEachHost(ctx, group, "the new containers of "+service+" are stopping", e.restoreOld); err != nil {
 		return errors.Join(failure, err)
 	}
 
-	e.keptOld = update.service
+	e.keptOld = service
 
-	return errors.Join(failure, errors.New(update.host.Name+": the new container is removed, and the old one still serves"))
+	for _, update := range group {
+		if len(update.replaced) > 0 {
+			outcome := errors.New(update.host.Name + ": the new container is removed, and the old one still serves")
+			failure = errors.Join(failure, outcome)
+		}
+	}
+
+	return failure
+}
+
+// finishOnEachHost calls finish for all updates of a group at once. The terminal shows a reason for the wait.
+func (e *executor) finishOnEachHost(
+	ctx context.Context, group []startFirstUpdate, reason string, finish func(context.Context, startFirstUpdate) error,
+) error {
+	status := e.beginWait()
+	defer status.end()
+	status.show(reason)
+
+	return errors.Join(forEach(group, len(group), func(_ int, update startFirstUpdate) error {
+		return finish(ctx, update)
+	})...)
+}
+
+// listReplaced returns the old containers of a group.
+func listReplaced(group []startFirstUpdate) (containers []*watched) {
+	for _, update := range group {
+		for _, c := range update.before {
+			if slices.Contains(update.replaced, c.ID) {
+				containers = append(containers, &watched{host: update.host, container: c})
+			}
+		}
+	}
+
+	return containers
 }
 
 // retireOld removes the old containers. It renames them first, so that a later command keeps the new containers even if

@@ -3,55 +3,59 @@ package deploy
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// runStep runs Compose for some services on one host, and hands their containers to the watcher, even if Compose fails.
-// A start-first step (step.KeepOld) also waits for the new containers, and then removes either the old or the new ones.
-// Other steps leave the wait to a later action.
-func (e *executor) runStep(ctx context.Context, h *host, step placement.Start) error {
-	// Go no further if a container from an earlier step has failed since it was found ready.
-	if err := e.watcher.recheck(ctx); err != nil {
+// stepRun is a step that is being carried out.
+type stepRun struct {
+	placement.Start
+	host *host
+	// before has the step's containers as it found them.
+	before []placement.Container
+	// named lists the services in the step's heading. Without any, the step needs no run of Compose.
+	named []string
+	// sharesOutput is true if other steps run at the same time.
+	sharesOutput bool
+
+	// replaced has the IDs of the old containers that still run, though Compose believes them removed.
+	replaced []string
+	// ended is when Compose had finished.
+	ended time.Time
+	// isUnread is true if the host's containers could not be read after the run.
+	isUnread bool
+}
+
+func (run *stepRun) runsCompose() bool { return len(run.named) > 0 }
+
+// runStep runs Compose for some services on one host, and reads the host's containers again, also after a failure. After
+// a successful "up", it restarts the containers whose dependencies were recreated. The steps of a group call it
+// concurrently, so it changes only run and its host.
+func (e *executor) runStep(ctx context.Context, run *stepRun) error {
+	if !run.runsCompose() {
+		return nil
+	}
+
+	// In a start-first step, the host's gate fakes the removal of the running containers.
+	if run.KeepOld {
+		run.host.spareServing(run.before)
+	}
+	defer func() {
+		run.replaced = run.host.gate.endSparing()
+		run.ended = time.Now()
+	}()
+
+	if err := e.runCompose(ctx, run, e.options.stepFlags(run.Start)); err != nil {
 		return err
 	}
-	if err := e.checkTags(ctx, h, step); err != nil {
-		return err
+	if run.Verb != "up" || e.options.NoStart {
+		return nil
 	}
 
-	before := e.project.containersOn(h, step.Services...)
-
-	// In a start-first step, which has only one service, the host's gate fakes the removal of the running containers.
-	if step.KeepOld {
-		h.spareServing(before)
-	}
-
-	e.markMovedAsRecreated(h, step)
-
-	stepErr := e.runCompose(ctx, h, step, before)
-	replaced := h.gate.endSparing() // the old containers that still run, though Compose believes them removed
-
-	changed := e.watchStep(h, step, before, replaced)
-	if stepErr != nil {
-		e.watcher.showFailedLogs(ctx, h, step.Services)
-	} else if changed {
-		stepErr = e.publishChanges(ctx)
-	}
-
-	if len(replaced) > 0 {
-		update := startFirstUpdate{host: h, service: step.Services[0], before: before, replaced: replaced}
-		return e.finishStartFirst(ctx, update, stepErr)
-	}
-
-	oldStillServes := step.KeepOld && len(selectRunning(before)) > 0
-	if stepErr != nil && oldStillServes { // Compose could not even create the new container
-		e.keptOld = step.Services[0]
-	}
-
-	return stepErr
+	return e.restartDependents(ctx, run)
 }
 
 // markMovedAsRecreated adds the services that a step brings from another host to e.recreated, so that their dependents
@@ -64,32 +68,27 @@ func (e *executor) markMovedAsRecreated(h *host, step placement.Start) {
 	}
 }
 
-// runCompose runs a step's verb, and reads the host's containers again, also after a failure. After a successful "up",
-// it restarts the containers whose dependencies were recreated. before has the step's containers from before the run.
-func (e *executor) runCompose(ctx context.Context, h *host, step placement.Start, before []placement.Container) error {
-	err := e.compose.run(ctx, h, step.Verb, e.options.stepFlags(step), step.Services)
+// runCompose runs a step's verb with some flags, and reads the host's containers again, also after a failure.
+func (e *executor) runCompose(ctx context.Context, run *stepRun, flags []string) error {
+	runVerb := e.compose.runWithoutHeading
+	if run.sharesOutput {
+		runVerb = e.compose.runWithHostPrefix
+	}
+	err := runVerb(ctx, run.host, run.Verb, flags, run.Services)
 
-	if refreshErr := h.refreshContainers(ctx); refreshErr != nil {
-		e.markChanged(h) // it may have changed
-		return cmp.Or(err, cnm.Wrap(h.Name, refreshErr))
-	}
-	if err != nil {
-		return err
-	}
-	if step.Verb != "up" || e.options.NoStart {
-		return nil
-	}
+	refreshErr := run.host.refreshContainers(ctx)
+	run.isUnread = refreshErr != nil
 
-	return e.restartDependents(ctx, h, step, before)
+	return cmp.Or(err, cnm.Wrap(run.host.Name, refreshErr))
 }
 
 // restartDependents implements "restart: true" of depends_on across steps; within one step, Compose does that itself.
 // It restarts the step's services that have kept running although an earlier step has recreated a dependency of theirs.
-func (e *executor) restartDependents(
-	ctx context.Context, h *host, step placement.Start, before []placement.Container,
-) error {
+func (e *executor) restartDependents(ctx context.Context, run *stepRun) error {
+	h := run.host
+
 	var toRestart []string
-	for _, c := range selectRunning(before) {
+	for _, c := range selectRunning(run.before) {
 		replica := placement.Replica{Host: h.Name, Service: c.Service(e.project.Name)}
 		restartsAfter := func(dependency placement.Replica) bool {
 			return e.project.placement.RestartsAfter(replica, dependency)
@@ -104,24 +103,25 @@ func (e *executor) restartDependents(
 		return nil
 	}
 
-	if step.KeepOld { // a restart would leave the service without a container for a moment
-		flags := append(e.options.stepFlags(step), "--force-recreate")
-		err := e.compose.run(ctx, h, "up", flags, step.Services)
-		return errors.Join(err, cnm.Wrap(h.Name, h.refreshContainers(ctx)))
+	if run.KeepOld { // a restart would leave the service without a container for a moment
+		return e.runCompose(ctx, run, append(e.options.stepFlags(run.Start), "--force-recreate"))
 	}
 
 	return e.compose.run(ctx, h, "restart", append(e.options.timeoutFlag(), "--no-deps"), sortUnique(toRestart))
 }
 
 // watchStep compares a step's containers with those from before it. It records which services have changed or were
-// recreated, hands the containers to the watcher, and reports whether any has changed. replaced has the IDs of the old
-// containers that a start-first step has kept running, which are not watched.
-func (e *executor) watchStep(
-	h *host, step placement.Start, before []placement.Container, replaced []string,
-) (changed bool) {
-	stopped := e.watcher.forgetStopped()
-	after := e.project.containersOn(h, step.Services...)
+// recreated, hands the containers to the watcher, and reports whether any has changed. stopped has the IDs of the
+// containers that the step's group has stopped. The old containers that a start-first step has kept are not watched.
+func (e *executor) watchStep(run *stepRun, stopped []string) (changed bool) {
+	h := run.host
+	before := run.before
+	after := e.project.containersOn(h, run.Services...)
 	wasRunning := listIDs(selectRunning(before))
+
+	if run.isUnread { // it may have changed
+		e.markChanged(h)
+	}
 
 	var changedServices []string
 	for _, c := range before {
@@ -131,7 +131,7 @@ func (e *executor) watchStep(
 	}
 
 	for _, c := range after {
-		if slices.Contains(replaced, c.ID) {
+		if slices.Contains(run.replaced, c.ID) {
 			continue
 		}
 
@@ -151,8 +151,8 @@ func (e *executor) watchStep(
 			e.recreated = append(e.recreated, placement.Replica{Host: h.Name, Service: service})
 		}
 
-		mustSucceed := started || len(replaced) > 0 // a start-first update needs all remaining containers healthy
-		e.watcher.watch(&watched{host: h, container: c, started: started, mustSucceed: mustSucceed})
+		mustSucceed := started || len(run.replaced) > 0 // a start-first update needs all remaining containers healthy
+		e.watcher.watch(&watched{host: h, container: c, started: started, startedBy: run.ended, mustSucceed: mustSucceed})
 	}
 
 	if len(changedServices) > 0 {
@@ -187,13 +187,14 @@ func (e *executor) publishChanges(ctx context.Context) error {
 // awaitHealth waits until the services' containers from earlier steps are ready, before the rollout stops further
 // replicas. If a remaining action may disturb a service, even its containers that were failing before the command must
 // recover: they may come from a failed update, which would otherwise spread.
-func (e *executor) awaitHealth(ctx context.Context, services []string) error {
-	if err := e.watcher.awaitServices(ctx, services); err != nil {
+func (e *executor) awaitHealth(ctx context.Context, wait placement.AwaitHealth) error {
+	if err := e.watcher.awaitServices(ctx, wait.Services); err != nil {
 		return err
 	}
 
 	return e.watcher.awaitRecovery(ctx, func(service string) bool {
-		return slices.Contains(services, service) && placement.MayDisturb(e.remaining, service)
+		mayBeDisturbed := slices.Contains(wait.Services, service) && placement.MayDisturb(e.remaining, service)
+		return mayBeDisturbed || slices.Contains(wait.MustRecover, service)
 	})
 }
 

@@ -31,6 +31,7 @@ func (j *job) up(ctx context.Context) error {
 	if err := j.approve(ctx, d.plan); err != nil {
 		return err
 	}
+	j.noteDetachedMode(d.plan)
 
 	e := j.newExecutor()
 	e.inputs = d.inputs
@@ -66,12 +67,9 @@ func (j *job) planDeployment(ctx context.Context, services []string) (d deployme
 		return d, err
 	}
 
-	// The hashes tell exactly which containers Compose will recreate. They cost a run of Compose for each host, and
-	// only two cases need them: a dry run prints the forecast, and a failing replica holds up the rollout only if
-	// another replica of its service may be stopped (see awaitHealth).
-	if j.options.dryRun || j.mayHaveFailingReplica(services) {
-		j.compose.readHashes(ctx, j.fleet.hosts, services)
-	}
+	// The hashes tell which containers Compose will recreate. They cost a run of Compose for each host, but these run in
+	// parallel, and save the steps that would change nothing.
+	j.compose.readHashes(ctx, j.fleet.hosts, services)
 	d.plan = j.project.placement.Up(d.found, d.request)
 
 	return d, nil
@@ -96,18 +94,18 @@ func (j *job) executeRelease(ctx context.Context, e *executor, d deployment) err
 	return errors.Join(err, j.newRollback(rel.history, d.found).recoverFrom(ctx, e))
 }
 
-// mayHaveFailingReplica reports whether a service with several hosts has a container that may be failing.
-func (j *job) mayHaveFailingReplica(services []string) bool {
-	for _, h := range j.fleet.hosts {
-		for _, c := range j.project.containersOn(h, services...) {
-			mayBeFailing := c.Running() && !c.LooksWell()
-			if mayBeFailing && j.project.placement.Replicated(c.Service(j.project.Name)) {
-				return true
-			}
-		}
-	}
+// noteDetachedMode tells a user who has not chosen a mode that "up" differs from Compose's, at a project's first
+// deployment.
+func (j *job) noteDetachedMode(plan *placement.Plan) {
+	startsContainers := !j.options.NoStart && !j.options.dryRun
+	hasChosenMode := j.options.follow || j.options.composeFlags.IsSet("detach")
 
-	return false
+	hasContainers := slices.ContainsFunc(j.fleet.hosts, func(h *host) bool { return len(h.Services(j.project.Name)) > 0 })
+	leavesBridge := len(plan.WayBack) > 0
+
+	if startsContainers && !hasChosenMode && (!hasContainers || leavesBridge) {
+		j.notef("the containers will run in the background, as with --detach; to see their logs, add --follow\n")
+	}
 }
 
 // start implements start and restart.

@@ -179,7 +179,7 @@ func TestPauseOnlyWhereItHelps(t *testing.T) {
 		s.unconfirmed = []string{"host3"}
 		began := time.Now()
 		s.succeeds("restart web", "host3 did not confirm")
-		s.took(began, confirmTime+2*pauseTime, confirmTime+2*(pauseTime+settleTime)+3*time.Second)
+		s.took(began, confirmTime+2*pauseTime, confirmTime+2*pauseTime+trialTime+settleTime+2*time.Second)
 	})
 }
 

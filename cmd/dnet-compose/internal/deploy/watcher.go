@@ -4,14 +4,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+// The time between two inspections grows from minPollPause to maxPollPause in a long wait.
+const (
+	minPollPause = 100 * time.Millisecond
+	maxPollPause = 500 * time.Millisecond
 )
 
 // watcher follows the health of the project's containers during a command. Compose's own --wait cannot do that: it
@@ -31,6 +35,8 @@ type watcher struct {
 	ready []*watched
 	// alreadyFailing holds the failing containers that the command did not start.
 	alreadyFailing []*watched
+	// shownLines has the log lines that were printed, by container ID.
+	shownLines map[string]map[string]bool
 }
 
 // watch queues a container for a later wait, unless the command waits for none.
@@ -131,11 +137,14 @@ type unready struct {
 	phrase    string
 }
 
-// poll calls check until that fails or returns no container to wait for, or until --wait-timeout has passed. In a long
-// wait, it prints each reason once.
+// poll calls check until that fails or returns no container to wait for, or until --wait-timeout has passed. A terminal
+// shows the reason for the wait. Without one, a long wait prints each reason once.
 func (w *watcher) poll(ctx context.Context, check func() (*unready, error)) error {
+	status := w.beginWait()
+	defer status.end()
+
 	began := time.Now()
-	pause := backoff.Backoff{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}
+	firstSeen := map[string]time.Time{} // by reason
 	printed := map[string]bool{}
 
 	for {
@@ -152,13 +161,19 @@ func (w *watcher) poll(ctx context.Context, check func() (*unready, error)) erro
 		}
 
 		reason := waitingFor.container.describe(waitingFor.phrase)
-		isLongWait := waited > 2*settleTime
-		if isLongWait && !printed[reason] {
+		status.show(reason)
+		if firstSeen[reason].IsZero() {
+			firstSeen[reason] = time.Now()
+		}
+
+		// A reason that passes at once is no news, such as a healthy container that is not yet a ready backend.
+		isNews := waited > 2*settleTime && time.Since(firstSeen[reason]) > time.Second
+		if isNews && !printed[reason] && w.status.terminal == nil {
 			printed[reason] = true
 			w.notef("waiting: %s\n", reason)
 		}
 
-		if err := pause.Wait(ctx); err != nil {
+		if err := backoff.Sleep(ctx, min(max(waited/20, minPollPause), maxPollPause)); err != nil {
 			return context.Cause(ctx)
 		}
 	}
@@ -178,6 +193,10 @@ func (w *watcher) findUnready(ctx context.Context, containers []*watched) (waiti
 	for _, c := range containers {
 		if c.priorProblem != "" {
 			continue
+		}
+
+		if c.mustSucceed {
+			w.explainCrash(ctx, c)
 		}
 
 		progress, phrase := w.judge(c, balanced)
@@ -233,42 +252,6 @@ func (w *watcher) forgetStopped() (ids []string) {
 	w.ready = slices.DeleteFunc(w.ready, isStopped)
 
 	return ids
-}
-
-// reportFailure prints a failed container's last log lines, and returns the command's error.
-func (w *watcher) reportFailure(ctx context.Context, c *watched, phrase string) error {
-	w.showLog(ctx, c)
-
-	return fmt.Errorf("%s; see: %s", c.describe(phrase), w.request.Command("logs", c.container.Service(w.project.Name)))
-}
-
-// showFailedLogs prints the last log lines of the containers that may have made a run of Compose fail.
-func (w *watcher) showFailedLogs(ctx context.Context, h *host, services []string) {
-	containers := w.listContainers(h, services...)
-	inspectAll(ctx, containers) // a container that cannot be inspected is left out
-
-	for _, c := range containers {
-		if c.latest.State.ExitCode != 0 || c.latest.State.Health.Status == "unhealthy" {
-			w.showLog(ctx, c)
-		}
-	}
-}
-
-// showLog prints a container's last log lines, if it has any that Docker can read.
-func (w *watcher) showLog(ctx context.Context, c *watched) {
-	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
-	defer cancel()
-
-	var printed strings.Builder
-	call := dockerCall{args: []string{"logs", "--tail=20", "--", c.container.ID}, stdout: &printed, stderr: &printed}
-	if err := w.fleet.programs.docker(ctx, c.host, call); err != nil || printed.Len() == 0 {
-		return
-	}
-
-	w.notef("%s: the last output of container %s:\n", c.host.Name, c.container.Name())
-	for line := range strings.Lines(printed.String()) {
-		w.notef("  %s\n", strings.TrimRight(line, "\r\n"))
-	}
 }
 
 func (w *watcher) listContainers(h *host, services ...string) []*watched {

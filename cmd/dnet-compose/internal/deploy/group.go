@@ -1,0 +1,179 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// runGroup runs a step, at once with the following steps of its group, and hands their containers to the watcher, even
+// if Compose fails. Only a start-first service has groups of several steps. Such a service's group also waits for the
+// new containers, and then removes either all old or all new ones. Other steps leave the wait to a later action.
+func (e *executor) runGroup(ctx context.Context, first placement.Start) error {
+	var steps []placement.Start
+	steps, e.remaining = placement.SplitGroup(slices.Concat([]placement.Action{first}, e.remaining))
+
+	runs, err := e.prepareRuns(ctx, steps)
+	if err != nil {
+		return err
+	}
+	if err := e.watcher.awaitTrial(ctx, e.listStoppedFirst(runs)); err != nil {
+		return err
+	}
+
+	failure := e.runAndWatch(ctx, runs)
+
+	service := first.Services[0] // a start-first step has only one
+	var updates []startFirstUpdate
+	for _, run := range runs {
+		updates = append(updates, startFirstUpdate{host: run.host, service: service, before: run.before, replaced: run.replaced})
+	}
+	if slices.ContainsFunc(runs, func(run *stepRun) bool { return len(run.replaced) > 0 }) {
+		return e.finishStartFirst(ctx, updates, failure)
+	}
+
+	oldStillServes := slices.ContainsFunc(runs, func(run *stepRun) bool {
+		return run.KeepOld && len(selectRunning(run.before)) > 0
+	})
+	if failure != nil && oldStillServes { // Compose could not even create the new container
+		e.keptOld = service
+	}
+
+	return failure
+}
+
+// prepareRuns reads the present state of a group's hosts, and finds out what each step changes.
+func (e *executor) prepareRuns(ctx context.Context, steps []placement.Start) ([]*stepRun, error) {
+	errs := forEach(steps, len(steps), func(_ int, step placement.Start) error {
+		h := e.fleet.findHost(step.Host)
+
+		return runParallel(
+			func() error { return e.checkTags(ctx, h, step) },
+			func() error { return cnm.Wrap(h.Name, h.refreshContainers(ctx)) },
+		)
+	})
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+
+	var runs []*stepRun
+	for _, step := range steps {
+		h := e.fleet.findHost(step.Host)
+		e.markMovedAsRecreated(h, step)
+
+		runs = append(runs, &stepRun{
+			Start:        step,
+			host:         h,
+			before:       e.project.containersOn(h, step.Services...),
+			named:        e.findServicesToName(step, e.recreated),
+			sharesOutput: len(steps) > 1,
+		})
+	}
+
+	return runs, nil
+}
+
+// findServicesToName returns the services for a step's heading: those that it may change. It returns none if the step
+// needs no run of Compose. recreated lists the replicas that earlier steps have replaced.
+func (e *executor) findServicesToName(step placement.Start, recreated []placement.Replica) []string {
+	facts := &e.fleet.findHost(step.Host).Facts
+
+	changing := e.project.placement.FindChanging(facts, e.options.Request, step, recreated)
+	if len(changing) == 0 && e.project.placement.NeedsComposeAnyway(facts, step) {
+		return step.Services
+	}
+
+	return changing
+}
+
+// listStoppedFirst returns the containers that some steps may stop before their successors are ready.
+func (e *executor) listStoppedFirst(runs []*stepRun) (containers []*watched) {
+	for _, run := range runs {
+		if !run.KeepOld && run.Verb != "start" {
+			containers = append(containers, e.watcher.listContainers(run.host, run.named...)...)
+		}
+	}
+
+	return containers
+}
+
+// runAndWatch runs Compose on a group's hosts at once, and hands the containers to the watcher.
+func (e *executor) runAndWatch(ctx context.Context, runs []*stepRun) error {
+	e.announceGroup(runs)
+
+	status := e.beginWait()
+	if len(runs) > 1 { // otherwise Compose draws on the terminal itself
+		status.show("docker compose is starting " + runs[0].Services[0])
+	}
+	errs := forEach(runs, len(runs), func(_ int, run *stepRun) error { return e.runStep(ctx, run) })
+	status.end()
+
+	stopped := e.watcher.forgetStopped()
+	var changed bool
+	for i, run := range runs {
+		changed = e.watchStep(run, stopped) || changed
+		if errs[i] != nil {
+			e.watcher.showFailedLogs(ctx, run.host, run.Services)
+		}
+	}
+
+	if err := errors.Join(errs...); err != nil || !changed {
+		return err
+	}
+
+	return e.publishChanges(ctx)
+}
+
+// announceGroup prints a group's position in the rollout, and a heading for each of its runs of Compose.
+func (e *executor) announceGroup(runs []*stepRun) {
+	if !slices.ContainsFunc(runs, (*stepRun).runsCompose) {
+		return
+	}
+
+	e.position++
+	if e.position > e.lastPosition { // at the first group, or if a container has stopped since
+		e.lastPosition = e.position + e.countLaterGroups(runs)
+	}
+	e.notef("step %d of %d\n", e.position, e.lastPosition)
+
+	for _, run := range runs {
+		if run.runsCompose() {
+			e.compose.printHeading(run.host, run.Verb, run.named)
+		}
+	}
+}
+
+// countLaterGroups predicts how many groups will run Compose after the current one.
+func (e *executor) countLaterGroups(current []*stepRun) (count int) {
+	recreated := slices.Clone(e.recreated)
+	addRecreated := func(host string, services []string) {
+		for _, service := range services {
+			recreated = append(recreated, placement.Replica{Host: host, Service: service})
+		}
+	}
+	for _, run := range current {
+		addRecreated(run.Host, run.named)
+	}
+
+	var groupRunsCompose bool
+	for _, action := range e.remaining {
+		step, isStep := action.(placement.Start)
+		if !isStep {
+			continue
+		}
+
+		named := e.findServicesToName(step, recreated)
+		addRecreated(step.Host, named)
+
+		groupRunsCompose = groupRunsCompose || len(named) > 0
+		if groupRunsCompose && !step.RunsWithNext {
+			count++
+			groupRunsCompose = false
+		}
+	}
+
+	return count
+}
