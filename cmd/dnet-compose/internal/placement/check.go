@@ -59,14 +59,14 @@ func CheckCompose(version string) error {
 func (p *planner) checkStart() {
 	p.checkHosts()
 	p.checkUnlistedHosts()
-	p.checkMoves()
+	p.include(p.data.checkMoves())
 
 	for _, h := range p.listedHosts() {
 		services := p.ServicesOn(h.Name, p.Services)
 		p.checkVersions(h)
 		p.checkDockerAPI(h, p.Services)
 		p.checkNetworks(h, services)
-		p.include(p.files.checkPaths(h, services, p.movingPaths))
+		p.include(p.files.checkPaths(h, services, p.data.movingPaths))
 		p.checkRequirements(h, services)
 	}
 	for _, name := range p.Services {

@@ -37,24 +37,24 @@ func repeatFlag(flag string, values []string) []string {
 // upCommand returns an "up" command to suggest in a refusal, with "FLAG VALUE" added for each value. It repeats the
 // user's services, --without, --leave-data and --move-data, so that it deploys no more than was asked for, and is not
 // refused for an earlier reason again.
-func (p *planner) upCommand(flag string, values ...string) string {
+func (r Request) upCommand(flag string, values ...string) string {
 	arguments := slices.Concat(
 		[]string{"up"},
-		repeatFlag("--without", p.Without),
-		repeatFlag("--leave-data", p.LeaveData),
-		repeatFlag("--move-data", p.MoveData),
+		repeatFlag("--without", r.Without),
+		repeatFlag("--leave-data", r.LeaveData),
+		repeatFlag("--move-data", r.MoveData),
 		repeatFlag(flag, values),
 	)
-	if p.isOneOff { // the services and image flags were meant for run
-		return p.Command(arguments...)
+	if r.isOneOff { // the services and image flags were meant for run
+		return r.Command(arguments...)
 	}
 
-	arguments = slices.Concat(arguments, p.imageFlags(), p.Named)
+	arguments = slices.Concat(arguments, r.imageFlags(), r.Named)
 	if flag == "--move-data" { // that flag is refused unless the command starts its services
-		arguments = append(arguments, filter(values, p.IsOnlyDependency)...)
+		arguments = append(arguments, filter(values, r.IsOnlyDependency)...)
 	}
 
-	return p.Command(arguments...)
+	return r.Command(arguments...)
 }
 
 // imageFlags returns the flags without which a repeated command would succeed with the old images.

@@ -10,9 +10,9 @@ import (
 
 // checkPerHostCopies warns if a service writes to a volume or directory that is mounted on several hosts, because each
 // host then has a separate copy. It asks for consent before it splits data that is in use.
-func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig) {
+func (p *dataPlanner) checkPerHostCopies(service string, v types.ServiceVolumeConfig) {
 	hosts := p.hostsOfServices(p.sharesSource(v))
-	isLocalDataDirectory := p.holdsHostLocalData(v) && p.LocalPaths[v.Source] != File
+	isLocalDataDirectory := p.holdsHostLocalData(v) && p.localPaths[v.Source] != File
 	if !isLocalDataDirectory || len(hosts) < 2 {
 		return
 	}
@@ -30,24 +30,24 @@ func (p *planner) checkPerHostCopies(service string, v types.ServiceVolumeConfig
 	if p.Terminal && inUse && slices.ContainsFunc(p.reachableHostsOf(service), getsNewCopy) {
 		p.ask("Service %q writes to %s, which is in use. Each of %s will have its own, "+
 			"and none sees what the others write. Go on?",
-			service, data.describe(p.LocalPaths), joinWithCommas(hosts))
+			service, data.describe(p.localPaths), joinWithCommas(hosts))
 	}
 
 	createsCopy := slices.ContainsFunc(p.listedHosts(), getsNewCopy)
 	if readerHosts := p.hostsWithoutWriter(service, v, createsCopy); len(readerHosts) > 0 {
 		p.warn("service %q fills %s only on %s, so the containers on %s do not see its files; "+
 			"if it may run on each host, add %[1]s to their lines in %[5]s",
-			service, data.describe(p.LocalPaths), joinWithCommas(p.hostsByService[service]),
+			service, data.describe(p.localPaths), joinWithCommas(p.hostsByService[service]),
 			joinWithCommas(readerHosts), FileName)
 	} else if createsCopy {
 		p.warn("service %q writes to %s, and each of %s has its own",
-			service, data.describe(p.LocalPaths), joinWithCommas(hosts))
+			service, data.describe(p.localPaths), joinWithCommas(hosts))
 	}
 }
 
 // hostsWithoutWriter returns the hosts on which services mount the source of v, but none writes to it. writer is the
 // service that has the mount v. createsCopy is true if the command gives some host its first copy of the data.
-func (p *planner) hostsWithoutWriter(writer string, v types.ServiceVolumeConfig, createsCopy bool) []string {
+func (p *dataPlanner) hostsWithoutWriter(writer string, v types.ServiceVolumeConfig, createsCopy bool) []string {
 	writerHosts := p.hostsOfServices(func(s types.ServiceConfig) bool {
 		return slices.ContainsFunc(s.Volumes, func(other types.ServiceVolumeConfig) bool {
 			return p.dataLocationOf(other) == p.dataLocationOf(v) && !other.ReadOnly
@@ -64,7 +64,7 @@ func (p *planner) hostsWithoutWriter(writer string, v types.ServiceVolumeConfig,
 }
 
 // usesData reports whether one of the project's containers on a host mounts a volume or path.
-func (p *planner) usesData(h *Facts, d dataLocation) bool {
+func (p *dataPlanner) usesData(h *Facts, d dataLocation) bool {
 	matches := func(m Mount) bool {
 		return (d.volume != "" && m.Name == d.volume) || (d.path != "" && m.Source == d.path)
 	}

@@ -71,7 +71,7 @@ func (d dataLocation) describe(kinds map[string]PathKind) string {
 
 // checkVolumes warns of volumes and directories that each host has separately, and of volumes whose definition has
 // changed.
-func (p *planner) checkVolumes() {
+func (p *dataPlanner) checkVolumes() Plan {
 	for _, name := range p.Services {
 		for _, v := range p.services[name].Volumes {
 			if v.Source != "" { // an anonymous volume or a tmpfs is neither shared nor defined in the file
@@ -80,11 +80,13 @@ func (p *planner) checkVolumes() {
 			}
 		}
 	}
+
+	return p.take()
 }
 
 // warnOfChangedVolume warns if an existing volume differs from its definition. Compose could apply that only by
 // deleting the data.
-func (p *planner) warnOfChangedVolume(service string, v types.ServiceVolumeConfig) {
+func (p *dataPlanner) warnOfChangedVolume(service string, v types.ServiceVolumeConfig) {
 	declared := p.project.Volumes[v.Source]
 	if v.Type != types.VolumeTypeVolume || bool(declared.External) {
 		return

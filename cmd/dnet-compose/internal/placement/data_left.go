@@ -11,7 +11,7 @@ import (
 
 // checkMoves refuses to start services on other hosts than those with their data, unless --leave-data or --move-data
 // names them.
-func (p *planner) checkMoves() {
+func (p *dataPlanner) checkMoves() Plan {
 	for _, name := range p.All() {
 		_, isActive := p.project.Services[name]
 		// Once the override is saved, a plain "docker compose up" can start any active service. A rollback saves none.
@@ -23,10 +23,12 @@ func (p *planner) checkMoves() {
 	}
 
 	p.adviseMoves()
+
+	return p.take()
 }
 
 // checkMove refuses to move a service off a host if it would leave data behind there, unless the data moves too.
-func (p *planner) checkMove(s types.ServiceConfig) {
+func (p *dataPlanner) checkMove(s types.ServiceConfig) {
 	placedHosts := p.reachableHostsOf(s.Name)
 	if len(placedHosts) == 0 { // it starts nowhere, and its old containers stay
 		return
@@ -40,7 +42,7 @@ func (p *planner) checkMove(s types.ServiceConfig) {
 		})
 	})
 
-	for _, h := range p.Hosts {
+	for _, h := range p.hostFacts {
 		if p.IsPlacedOn(h.Name, s.Name) {
 			continue
 		}
@@ -72,7 +74,7 @@ func describeData(h *Facts, data []dataLocation) string {
 
 // checkDroppedCopy refuses to remove a container with data from a host while its service goes on elsewhere. It only
 // warns if the container is a leftover of an earlier move.
-func (p *planner) checkDroppedCopy(h *Facts, service string, leftData []dataLocation) {
+func (p *dataPlanner) checkDroppedCopy(h *Facts, service string, leftData []dataLocation) {
 	if p.isOldCopy(h, service) {
 		p.warn("service %q has moved, so its old copy on %s is removed; its data stays there: %s",
 			service, h.Name, describeData(h, leftData))
@@ -85,7 +87,7 @@ func (p *planner) checkDroppedCopy(h *Facts, service string, leftData []dataLoca
 
 // isOldCopy reports whether h has a stale container of a single-host service: the service's new host has a newer
 // container, as happens when the service was moved while h was unreachable.
-func (p *planner) isOldCopy(h *Facts, service string) bool {
+func (p *dataPlanner) isOldCopy(h *Facts, service string) bool {
 	if p.Replicated(service) {
 		return false
 	}
@@ -102,7 +104,7 @@ func (p *planner) isOldCopy(h *Facts, service string) bool {
 
 // moveOrRefuse handles a service that would start on its new host without leftData, which is on the host from. It adds
 // a move if --move-data asks for one and that is possible. Otherwise it refuses the command.
-func (p *planner) moveOrRefuse(from *Facts, s types.ServiceConfig, leftData []dataLocation) {
+func (p *dataPlanner) moveOrRefuse(from *Facts, s types.ServiceConfig, leftData []dataLocation) {
 	// Keep checkPaths from also reporting that the new host lacks these paths.
 	for _, d := range leftData {
 		if path := locateData(from, d).Path; path != "" {
@@ -128,7 +130,7 @@ func (p *planner) moveOrRefuse(from *Facts, s types.ServiceConfig, leftData []da
 
 // findMountedData returns the volumes and paths to which a service's containers on a host can write. skipAnonymous
 // leaves out anonymous volumes, which do not matter if the service only loses a replica.
-func (p *planner) findMountedData(h *Facts, s types.ServiceConfig, skipAnonymous bool) []dataLocation {
+func (p *dataPlanner) findMountedData(h *Facts, s types.ServiceConfig, skipAnonymous bool) []dataLocation {
 	var found []dataLocation
 	for _, container := range p.containersOf(h, s.Name) {
 		for _, m := range container.Mounts {
@@ -144,7 +146,7 @@ func (p *planner) findMountedData(h *Facts, s types.ServiceConfig, skipAnonymous
 }
 
 // classifyMount describes a container's mount, and reports whether it holds data that stays on the host.
-func (p *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (dataLocation, bool) {
+func (p *dataPlanner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (dataLocation, bool) {
 	declared := filter(s.Volumes, func(v types.ServiceVolumeConfig) bool {
 		return filepath.Clean(v.Target) == m.Destination && v.Source != ""
 	})
@@ -171,7 +173,7 @@ func (p *planner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (dataL
 }
 
 // findUnmountedData returns the data on a host that a service without containers has probably used, as after down.
-func (p *planner) findUnmountedData(h *Facts, s types.ServiceConfig) []dataLocation {
+func (p *dataPlanner) findUnmountedData(h *Facts, s types.ServiceConfig) []dataLocation {
 	placedHosts := p.reachableHostsOf(s.Name)
 
 	var found []dataLocation
@@ -200,7 +202,7 @@ func (p *planner) findUnmountedData(h *Facts, s types.ServiceConfig) []dataLocat
 
 // isProjectsOwnPath reports whether a writable path on a host is part of the project's files, rather than data that a
 // service has left there.
-func (p *planner) isProjectsOwnPath(h *Facts, service, path string) bool {
+func (p *dataPlanner) isProjectsOwnPath(h *Facts, service, path string) bool {
 	if path == "" { // the data is a volume
 		return false
 	}
@@ -215,5 +217,5 @@ func (p *planner) isProjectsOwnPath(h *Facts, service, path string) bool {
 	}
 
 	// A directory with the same files as the local one is just another checkout.
-	return h.Files != nil && p.Files != nil && mounted.Same(p.Files, h.Files, path)
+	return h.Files != nil && p.localFiles != nil && mounted.Same(p.localFiles, h.Files, path)
 }

@@ -37,6 +37,9 @@ type Request struct {
 	RunMounts []types.ServiceVolumeConfig
 	// Terminal is true if a person can answer questions.
 	Terminal bool
+
+	// isOneOff is true in the plan of "run".
+	isOneOff bool
 }
 
 // IsOnlyDependency reports whether the command names services, but not this one.
@@ -65,19 +68,13 @@ type planner struct {
 	Plan
 	images *imagePlanner
 	files  *filePlanner
+	data   *dataPlanner
 	// bridges holds, by host, the networks of Docker's that overlays are to replace.
 	bridges map[string][]Network
 	// portHolders has for each service the services that must give up a port first.
 	portHolders map[string][]string
 	// skipsComposeDryRun has the hosts whose steps need an image or data that an earlier action brings.
 	skipsComposeDryRun map[string]bool
-	// moves has the copies that --move-data asks for. movable lists the refused services that the flag could move.
-	moves   []*MoveData
-	movable []string
-	// movingPaths lists the paths that a service has on its old host, and that its new host may therefore lack.
-	movingPaths []string
-	// isOneOff is true in the plan of "run".
-	isOneOff bool
 }
 
 func (p *Placement) newPlanner(s Survey, r Request) *planner {
@@ -87,6 +84,7 @@ func (p *Placement) newPlanner(s Survey, r Request) *planner {
 		Request:            r,
 		images:             p.newImagePlanner(s, r),
 		files:              p.newFilePlanner(s, r),
+		data:               p.newDataPlanner(s, r),
 		bridges:            map[string][]Network{},
 		portHolders:        map[string][]string{},
 		skipsComposeDryRun: map[string]bool{},
@@ -102,12 +100,12 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 	}
 
 	planner.checkStart()
-	planner.checkVolumes()
+	planner.include(planner.data.checkVolumes())
 	planner.checkPorts()
 	planner.warnOfIgnoredSettings()
 	steps := planner.orderSteps(r.Services)
 
-	planner.planMoveChecks()
+	planner.include(planner.data.planMoveChecks())
 	planner.planImages(r.Services)
 	planner.planFiles(r.Services)
 	planner.planNetworksAndPolicies()
@@ -140,9 +138,9 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 
 // Run plans all that a one-off container of a service needs on a host. Its dependencies start on their own hosts.
 func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
+	r.isOneOff = true
 	planner := p.newPlanner(s, r)
 	planner.NoRecreate = true // dependencies that have containers keep them
-	planner.isOneOff = true
 	planner.freezeRolledBackFiles()
 	if planner.rolledBackTo(service) != "" {
 		planner.warn("service %q is rolled back, but run uses its definition in the Compose file, and the newer image",

@@ -108,7 +108,7 @@ func (a MoveData) Disrupts() []string { return a.Services }
 func (a CheckMove) Describe() (string, []string) { return a.Move.From, nil }
 
 // checkMoveDataFlags refuses the values of --move-data that cannot be carried out, wherever the data is.
-func (p *planner) checkMoveDataFlags() {
+func (p *dataPlanner) checkMoveDataFlags() {
 	for _, name := range p.MoveData {
 		switch {
 		case slices.Contains(p.LeaveData, name):
@@ -126,7 +126,7 @@ func (p *planner) checkMoveDataFlags() {
 	}
 }
 
-func (p *planner) findDataMove(service string) *MoveData {
+func (p *dataPlanner) findDataMove(service string) *MoveData {
 	for _, move := range p.moves {
 		if slices.Contains(move.Services, service) {
 			return move
@@ -137,7 +137,7 @@ func (p *planner) findDataMove(service string) *MoveData {
 }
 
 // findMoveObstacle returns why --move-data cannot take a service's data from a host, or "".
-func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, leftData []dataLocation) string {
+func (p *dataPlanner) findMoveObstacle(from *Facts, s types.ServiceConfig, leftData []dataLocation) string {
 	if p.Replicated(s.Name) {
 		return "it is to run on several hosts"
 	}
@@ -166,7 +166,7 @@ func (p *planner) findMoveObstacle(from *Facts, s types.ServiceConfig, leftData 
 // willMount reports whether a service's new container mounts a location of data. resolved is the volume or path behind
 // that location on the old host. It must match the Compose file too, so that the old host cannot choose where the new
 // host writes.
-func (p *planner) willMount(s types.ServiceConfig, location dataLocation, resolved Data) bool {
+func (p *dataPlanner) willMount(s types.ServiceConfig, location dataLocation, resolved Data) bool {
 	if location.isAnonymousVolume() { // the file does not name it, so only the form of its name can be checked
 		return resolved.Volume != nil && anonymousName.MatchString(location.volume)
 	}
@@ -183,7 +183,7 @@ func (p *planner) willMount(s types.ServiceConfig, location dataLocation, resolv
 }
 
 // addMove adds a service to the move between its old and its new host. Services that share data thus stop together.
-func (p *planner) addMove(from *Facts, s types.ServiceConfig, leftData []dataLocation) {
+func (p *dataPlanner) addMove(from *Facts, s types.ServiceConfig, leftData []dataLocation) {
 	if other := p.findDataMove(s.Name); other != nil {
 		p.refuse("service %q has data on both %s and %s; rename or remove the copy that you do not want",
 			s.Name, other.From, from.Name)
@@ -239,7 +239,7 @@ func (a *MoveData) addData(added Data) {
 // newPlaceholder describes the container that stands in for old on the new host, so that Compose passes the anonymous
 // volumes on to its successor. It mounts all the moved data, or Docker would create an empty volume for a VOLUME of the
 // image.
-func (p *planner) newPlaceholder(from *Facts, old Container, movedData []dataLocation) Placeholder {
+func (p *dataPlanner) newPlaceholder(from *Facts, old Container, movedData []dataLocation) Placeholder {
 	placeholder := Placeholder{
 		Name:   p.RegularName(old),
 		Image:  p.ImageOf(old.Service(p.project.Name)),
@@ -268,7 +268,7 @@ func (p *planner) newPlaceholder(from *Facts, old Container, movedData []dataLoc
 
 // planMoveChecks validates --move-data, refuses a move while another container can write to the data on either host,
 // and plans a CheckMove for each move.
-func (p *planner) planMoveChecks() {
+func (p *dataPlanner) planMoveChecks() Plan {
 	p.checkMoveDataFlags()
 
 	for _, move := range p.moves {
@@ -277,11 +277,13 @@ func (p *planner) planMoveChecks() {
 		}
 		p.addActions(CheckMove{Move: *move})
 	}
+
+	return p.take()
 }
 
 // checkOtherWriters refuses a move if a running container on a host can write to the data, and is not stopped by the
 // move.
-func (p *planner) checkOtherWriters(h *Facts, move *MoveData) {
+func (p *dataPlanner) checkOtherWriters(h *Facts, move *MoveData) {
 	for _, container := range h.Containers {
 		if !container.Running() || slices.Contains(move.Services, container.Service(p.project.Name)) {
 			continue
@@ -307,24 +309,9 @@ func canWrite(h *Facts, m Mount, data Data) bool {
 	return m.RW && (isSameVolume || overlaps)
 }
 
-// planMoves plans the moves of some services, unless an earlier action has moved them.
-func (p *planner) planMoves(services []string) {
-	for _, move := range p.moves {
-		isPlanned := slices.ContainsFunc(p.Actions, func(action Action) bool {
-			earlier, isMove := action.(MoveData)
-			return isMove && earlier.From == move.From && earlier.To == move.To
-		})
-
-		if !isPlanned && len(intersect(move.Services, services)) > 0 {
-			p.addActions(*move)
-			p.skipsComposeDryRun[move.To] = true // Compose's dry run would not see the data
-		}
-	}
-}
-
 // adviseMoves adds a last refusal, which has one --move-data command for all services that were refused for leaving
 // their data.
-func (p *planner) adviseMoves() {
+func (p *dataPlanner) adviseMoves() {
 	if len(p.movable) > 0 {
 		p.refuse("to stop %s, copy the data and start on the new host, run: %s",
 			joinWithCommas(p.movable), p.upCommand("--move-data", p.movable...))
