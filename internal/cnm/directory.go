@@ -19,6 +19,8 @@ type Directory struct {
 	// containersCalled and servicesCalled are keyed by lower-case name, and include the names in Named.Withheld.
 	containersCalled, servicesCalled nameIndex
 	at                               immutable.Map[netip.Addr, namedSet]
+	// askingForDNSRR holds the backends that have Named.DNSRRFor, keyed by that name.
+	askingForDNSRR nameIndex
 }
 
 type (
@@ -53,6 +55,13 @@ func (d Directory) IsService(name string) bool { return anyCalled(d.ServicesCall
 
 // HasBackends reports whether a container has exactly this name, even if it is withheld from it.
 func (d Directory) HasBackends(name string) bool { return anyCalled(d.ContainersCalled(name), name) }
+
+// ResolvesToBackends reports whether a service's names resolve to its backends instead of a VIP. That is so if it was
+// created without a VIP, or if one of its backends asks for it.
+func (d Directory) ResolvesToBackends(service *Named) bool {
+	isAskedFor := func(name string) bool { return d.askingForDNSRR.Get(name).Len() > 0 }
+	return service.RoundRobin || slices.ContainsFunc(service.Names, isAskedFor)
+}
 
 func anyCalled(candidates iter.Seq[*Named], name string) bool {
 	for one := range candidates {
@@ -130,6 +139,9 @@ func (d *Directory) index(one *Named, edit func(namedSet) namedSet) {
 	}
 	for _, address := range one.Addresses {
 		d.at = editSet(d.at, address, edit)
+	}
+	if one.DNSRRFor != "" {
+		d.askingForDNSRR = editSet(d.askingForDNSRR, one.DNSRRFor, edit)
 	}
 }
 
@@ -222,10 +234,14 @@ func named(v *View, networkID, id string, remote *RemoteEndpoints) *Named {
 	if r == nil || len(r.Names) == 0 || (r.Service && ep != nil) { // the last is a service that is moving to this host
 		return nil
 	}
-	return &Named{
+	one := &Named{
 		ID: id, Host: r.Node, Names: r.Names, Addresses: r.Addresses, Service: r.Service, ServiceOptions: r.ServiceOptions, Withheld: r.Withheld, Ended: r.Ended,
 		Down: !r.Service && remote.Down[r.Node], Lost: !r.Service && remote.Lost[r.Node], Listing: r.Listing, NotListening: r.NotListening,
 	}
+	if r.DNSRR && slices.Contains(one.AllNames(), r.MemberOf) {
+		one.DNSRRFor = r.MemberOf
+	}
+	return one
 }
 
 // markStale notes the local endpoints whose entries a change may have altered. The caller holds mu, and has applied the change.

@@ -43,6 +43,8 @@ type Named struct {
 	// NotListening lists the endpoint's services that have no health check, while the endpoint is not listening on any port
 	// yet. That only lowers its rank as a backend, so these service names stay in Names.
 	NotListening []string
+	// DNSRRFor is the name of the service for which a backend asks for DNS round robin, or empty. See [Endpoint.DNSRR].
+	DNSRRFor string `json:"-"`
 	// Ended is true once the endpoint has finished draining. Service clients must then delete their conntrack entries
 	// for the endpoint.
 	Ended bool
@@ -59,7 +61,7 @@ type Named struct {
 func (n Named) Equal(o Named) bool {
 	return n.ID == o.ID && n.Host == o.Host && n.Service == o.Service && n.Ended == o.Ended && n.Down == o.Down && n.Bypassed == o.Bypassed && n.Lost == o.Lost &&
 		slices.Equal(n.Names, o.Names) && slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld) &&
-		slices.Equal(n.NotListening, o.NotListening) && n.Listing.Equal(o.Listing)
+		slices.Equal(n.NotListening, o.NotListening) && n.Listing.Equal(o.Listing) && n.DNSRRFor == o.DNSRRFor
 }
 
 // AllNames returns the names of a container or service, including those that are withheld from it. It may be nil.
@@ -188,6 +190,9 @@ func NamesOf(v *View, ep *Endpoint) (out Named, is bool) {
 	}
 	if name := NameOfContainer(sb.ContainerID); !ep.Yielded || name != ep.Name {
 		out.Names = append(out.Names, name)
+	}
+	if ep.DNSRR {
+		out.DNSRRFor = ep.Service
 	}
 	out.Ended = ep.Disabled && v.drainEnded(ep)
 	out.Listing = listingOf(ep, sb)

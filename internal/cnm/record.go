@@ -212,6 +212,9 @@ type Endpoint struct {
 	// PublishLocal opens a backend's IngressPorts only on its own host, and balances them only over that host's backends.
 	// Other hosts do not learn of these ports.
 	PublishLocal bool `json:"publishLocal,omitempty"`
+	// DNSRR makes the name of a backend's Service resolve to the backends, while this backend exists. Unlike with
+	// ServiceOptions.RoundRobin, the service keeps its VIP, for the clients that have already resolved it.
+	DNSRR bool `json:"dnsrr,omitempty"`
 	// PortClaims decide which service gets a port that several publish. The engine sets them.
 	PortClaims []PortClaim `json:"portClaims,omitempty"`
 	// ServiceOptions is used only if the endpoint is a service. The embedded Membership is used only if the endpoint is

@@ -46,6 +46,8 @@ type RemoteEndpoint struct {
 	// and otherwise the one named by MemberOf.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`
 	MemberOf     string        `json:"memberOf,omitempty"`
+	// DNSRR is [Endpoint.DNSRR], for the service MemberOf. Hosts before 0.9.0 ignore it, and answer with the VIP.
+	DNSRR bool `json:"dnsrr,omitempty"`
 	// AllPorts is set if IngressPorts leaves out ports that the service waits for; see [RemoteEndpoint.SetPorts].
 	AllPorts   []PortBinding `json:"allPorts,omitempty"`
 	PortClaims []PortClaim   `json:"portClaims,omitempty"`
@@ -136,5 +138,5 @@ func (p *RemoteEndpoint) samePorts(o *RemoteEndpoint) bool {
 
 func (p *RemoteEndpoint) sameBackend(o *RemoteEndpoint) bool {
 	return p.Backend == o.Backend && p.MemberOf == o.MemberOf && maps.Equal(p.Withheld, o.Withheld) && p.Reached4 == o.Reached4 && p.Reached6 == o.Reached6 &&
-		p.OtherPolicies == o.OtherPolicies && slices.Equal(p.NotListening, o.NotListening)
+		p.OtherPolicies == o.OtherPolicies && slices.Equal(p.NotListening, o.NotListening) && p.DNSRR == o.DNSRR
 }

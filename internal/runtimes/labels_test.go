@@ -45,6 +45,7 @@ func TestParseService(t *testing.T) {
 		labelPreferLocal:        {labels: map[string]string{labelService: "web", labelPreferLocal: "always"}},
 		"want ClientIP or None": {labels: map[string]string{labelService: "web", labelAffinity: "cookie"}},
 		"moves between hosts":   {labels: map[string]string{labelService: "web", labelPublish: "192.0.2.100:80:80", labelFloating: "true", labelPublishLocal: "true"}},
+		"want vip or dnsrr":     {labels: map[string]string{labelService: "web", labelEndpointMode: "dns"}},
 		"has an address":        {labels: map[string]string{labelService: "web", labelPublish: "80:80", labelFloating: "true"}},
 		"comes from the image":  {map[string]string{labelService: "web", labelPublish: "22"}, map[string]string{labelPublish: "22"}},
 	} {

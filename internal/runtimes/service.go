@@ -24,6 +24,8 @@ type service struct {
 	ports []cnm.PortBinding
 	// local keeps the ports on the container's host.
 	local bool
+	// dnsrr makes the service's name resolve to its backends.
+	dnsrr bool
 	// options holds the labels that set options of the whole service.
 	options map[string]string
 }
@@ -106,6 +108,7 @@ func (s service) apply(v *cnm.View, members []*cnm.Endpoint) {
 	ports := s.ports
 	for _, ep := range backends {
 		ep.PublishLocal = s.local && len(ports) > 0
+		ep.DNSRR = s.dnsrr
 		ep.Service, ep.IngressPorts, ports = name, ports, nil
 	}
 }

@@ -22,6 +22,8 @@ const (
 	// labelFloating is the container label that enables floating addresses. If its value is "true", the host addresses
 	// listed in labelPublish can move between hosts.
 	labelFloating = labelService + ".floating"
+	// labelEndpointMode makes the service's name resolve to its backends instead of its VIP, if its value is "dnsrr".
+	labelEndpointMode = labelService + ".endpoint-mode"
 
 	// The others are named after the flags of "dnet service create".
 	labelCheck       = labelService + ".check"
@@ -59,6 +61,7 @@ func serviceLabels() []serviceLabel {
 			}
 			return err
 		}},
+		{key: labelEndpointMode, backend: readEndpointMode},
 		{key: labelCheck, option: readCheck},
 		{key: labelPreferLocal, option: func(o *cnm.ServiceOptions, text string) (err error) {
 			o.PreferLocal, err = parseBool(text)
@@ -90,6 +93,14 @@ func readPorts(s *service, list string) error {
 		}
 		s.ports = append(s.ports, ports...)
 	}
+	return nil
+}
+
+func readEndpointMode(s *service, text string) error {
+	if text != "vip" && text != "dnsrr" {
+		return errors.New("want vip or dnsrr")
+	}
+	s.dnsrr = text == "dnsrr"
 	return nil
 }
 

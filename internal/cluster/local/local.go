@@ -128,6 +128,7 @@ func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote
 			r.Labels, r.Networks = cnm.LabelsOf(ep, sb), cnm.SharedNetworks(v, ep.SandboxID, n)
 		}
 		r.MemberOf = ep.Service
+		r.DNSRR = ep.DNSRR
 		r.SetPorts(ep)
 		four, six := h.Drivers.Reached(v, ep.SandboxID)
 		r.Reached4, r.Reached6 = four.IsValid(), six.IsValid()

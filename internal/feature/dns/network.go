@@ -140,6 +140,13 @@ func affected(was, is ranking, network string) []string {
 		}
 	}
 	for name := range names {
+		for service := range is.ServicesCalled(name) {
+			if was.ResolvesToBackends(service) != is.ResolvesToBackends(service) {
+				ids[service.ID] = true
+				addDependents(ids, is.Directory, service, network)
+			}
+		}
+
 		if was.best(name) == is.best(name) {
 			continue
 		}
@@ -202,16 +209,19 @@ func (h horizon) zone(ids []string) (out resolver.Zone) {
 
 // names returns the names that resolve to a container's or service's addresses. If a service has a VIP that the client can
 // reach, its name resolves to the VIP, and only "tasks.NAME" resolves to its backends. A name that several containers share
-// resolves only to the containers with the best rank.
+// resolves only to the containers with the best rank; but see [horizon.standsIn].
 func (h horizon) names(one *cnm.Named) (out []string) {
 	if one.Service {
-		if h.outside {
+		if h.outside || h.ResolvesToBackends(one) {
 			return nil
 		}
 		return one.Names
 	}
 	for i, name := range one.AllNames() {
 		if own := i == 0 && !h.IsService(name); !own && !h.answers(one, name) {
+			if h.standsIn(one, name) {
+				out = append(out, name)
+			}
 			continue
 		}
 		if h.outside || !h.hasVIP(name) {
@@ -224,11 +234,17 @@ func (h horizon) names(one *cnm.Named) (out []string) {
 	return slices.Compact(out)
 }
 
-// hasVIP reports whether a name, in any spelling, is that of a service with a VIP. A container's address must not be added to it.
+// standsIn reports whether a name resolves to a backend that is not ready. That is so if the backend asks for DNS round robin, and
+// no backend is ready. Otherwise nginx, which exits if a name does not resolve, could not start before the backends are healthy.
+func (h horizon) standsIn(one *cnm.Named, name string) bool {
+	return name == one.DNSRRFor && h.best(name) == cnm.Unranked && !h.hasVIP(name)
+}
+
+// hasVIP reports whether a name, in any spelling, resolves to the VIP of a service. A container's address must not be added to it.
 func (h horizon) hasVIP(name string) bool {
 	for _, spelling := range []string{name, strings.TrimSuffix(strings.ToLower(name), "."+strings.ToLower(h.network))} {
 		for service := range h.ServicesCalled(spelling) {
-			if !service.RoundRobin {
+			if !h.ResolvesToBackends(service) {
 				return true
 			}
 		}
@@ -237,13 +253,13 @@ func (h horizon) hasVIP(name string) bool {
 }
 
 // ports returns the SRV records for a service's named ports. A record normally points to the service's name. It points to
-// the backends instead if the service has no VIP, or if the client cannot reach it.
+// the backends instead with DNS round robin, or if the client cannot reach the VIP.
 func (h horizon) ports(service *cnm.Named) (out []resolver.Service) {
 	if !service.Service || len(service.ServicePorts) == 0 {
 		return nil
 	}
 	targets := service.Names[:1]
-	if service.RoundRobin || h.outside {
+	if h.ResolvesToBackends(service) || h.outside {
 		targets = nil
 		chosen, _ := cnm.Best(h.Backends(*service), func(b cnm.Backend) cnm.Rank { return cnm.RankOf(b, false) })
 		for _, backend := range chosen {

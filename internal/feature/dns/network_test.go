@@ -67,6 +67,9 @@ func TestUpdatedNamesEqualFreshOnes(t *testing.T) {
 		if r.RoundRobin = r.Service && random.IntN(3) == 0; r.RoundRobin {
 			r.Addresses = nil
 		}
+		if r.DNSRR = !r.Service && random.IntN(3) == 0; r.DNSRR {
+			r.MemberOf = names[random.IntN(len(names))]
+		}
 		there.Endpoints = there.Endpoints.With(fmt.Sprint(number), r)
 		if random.IntN(5) == 0 {
 			there.Down = map[string]bool{fmt.Sprint(random.IntN(3)): true}
@@ -78,4 +81,54 @@ func TestUpdatedNamesEqualFreshOnes(t *testing.T) {
 			t.Fatalf("step %d: the names are\n%q, want\n%q", step, got, want)
 		}
 	}
+}
+
+// A backend that asks for DNS round robin changes only the answer for its service's name.
+func TestBackendAsksForRoundRobin(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	f := New(Options{Core: core.New(nil, nil, log), Log: log})
+	f.Core.Use(f)
+
+	there := cnm.RemoteEndpoints{NetworkID: "app"}
+	learn := func(number byte, r cnm.RemoteEndpoint) {
+		r.Addresses = []netip.Addr{netip.AddrFrom4([4]byte{10, 0, 0, number})}
+		there.Endpoints = there.Endpoints.With(fmt.Sprint(number), &r)
+		f.Core.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.RemoteEndpoints]{{Was: f.Core.View().Elsewhere("app"), Is: new(there)}}})
+	}
+	backend := func(number byte, dnsrr bool, reason string) {
+		r := cnm.RemoteEndpoint{Node: "far", Names: []string{fmt.Sprint("web", number), "web"}, MemberOf: "web", DNSRR: dnsrr}
+		if reason != "" {
+			r.Names = r.Names[:1]
+			r.Withheld = map[string]string{"web": reason}
+		}
+		learn(number, r)
+	}
+	want := func(name, addresses string) {
+		t.Helper()
+		found, _ := resolver.NewView(nil, f.current(f.network("app"), false)).Lookup(name)
+		slices.SortFunc(found, netip.Addr.Compare)
+		if fmt.Sprint(found) != addresses {
+			t.Errorf("%s resolves to %v, want %s", name, found, addresses)
+		}
+	}
+
+	learn(9, cnm.RemoteEndpoint{Node: "far", Names: []string{"web"}, Service: true})
+	backend(1, false, "")
+	backend(2, false, "")
+	want("web", "[10.0.0.9]")
+
+	backend(2, true, "")
+	want("web", "[10.0.0.1 10.0.0.2]")
+	want("web.app", "[10.0.0.1 10.0.0.2]")
+
+	backend(1, true, cnm.BackendUnchecked)
+	want("web", "[10.0.0.2]")
+
+	backend(2, true, cnm.BackendUnchecked)
+	want("web", "[10.0.0.1 10.0.0.2]")
+	want("tasks.web", "[]")
+
+	backend(1, false, "")
+	backend(2, false, "")
+	want("web", "[10.0.0.9]")
 }

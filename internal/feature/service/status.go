@@ -65,6 +65,7 @@ func (f *Feature) Services(ctx context.Context, networkID, id string) (out []Sta
 		}
 		add := func(service *cnm.Named) {
 			one := Status{Named: *service}
+			one.RoundRobin = c.ResolvesToBackends(service)
 			for _, member := range c.Backends(*service) {
 				one.Members = append(one.Members, Member{Named: member.Named})
 			}

@@ -76,6 +76,10 @@ func (r report) checkNetwork(e engine.Inside, v *cnm.View, n *cnm.Network) {
 			name = sb.Called()
 		}
 		r.checkService(n, name, ep.IngressPorts, ep.ServiceOptions)
+		if ep.DNSRR {
+			r.add(httpapi.LevelError, "remove dnsrr from its labels, Compose file or compose.hosts, and recreate it",
+				"%q has the label dnet.service.endpoint-mode, with which %s does not make it a backend", name, previous)
+		}
 	}
 	for _, ep := range e.Elsewhere(n.ID) { // the other hosts' endpoints
 		r.checkService(n, cmp.Or(cnm.RemoteName(ep), ep.Container, ep.Name), ep.IngressPorts, ep.ServiceOptions)

@@ -33,6 +33,9 @@ var record = flag.String("record", "", "write "+knownFile+" from this checkout o
 
 // reported lists the new features that CheckRollback must report, each with a part of the expected finding.
 var reported = map[string]string{
+	"label labelEndpointMode":       `error "sticky" has the label dnet.service.endpoint-mode`,
+	"field record.dnsrr":            "has the label dnet.service.endpoint-mode",
+	"field remote.dnsrr":            "has the label dnet.service.endpoint-mode",
 	"ability CanStaticRoutes":       "has static routes",
 	"option cnm.OptRoutes":          `error network "routed" has static routes`,
 	"field record.metric":           "has static routes",
@@ -142,6 +145,7 @@ func TestCheckRollback(t *testing.T) {
 	want("ok no setting or record")
 
 	// When you add a feature to the table "reported", use it here.
+	create(engine.Endpoint{Name: "sticky", Service: "chat", DNSRR: true})
 	_, err = e.EnsureNetwork(t.Context(), "routed", engine.WithSubnet("10.88.0.0/24"), engine.WithRoute("10.9.0.0/16,10.88.0.9,5"))
 	check(t, err)
 	settings.Daemon.DefaultNetworkOptions = []string{"bridge=mtu=1400"}
