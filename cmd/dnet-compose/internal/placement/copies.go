@@ -39,7 +39,7 @@ func (p *dataPlanner) checkPerHostCopies(service string, v types.ServiceVolumeCo
 			"if it may run on each host, add %[1]s to their lines in %[5]s",
 			service, data.describe(p.localPaths), joinWithCommas(p.hostsByService[service]),
 			joinWithCommas(readerHosts), FileName)
-	} else if createsCopy {
+	} else if createsCopy && !p.hasServiceOption(service, optNamed) { // a named replica is meant to have its own
 		p.warn("service %q writes to %s, and each of %s has its own",
 			service, data.describe(p.localPaths), joinWithCommas(hosts))
 	}

@@ -103,6 +103,8 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 	planner.include(planner.data.checkVolumes())
 	planner.checkPorts()
 	planner.warnOfIgnoredSettings()
+	planner.checkEndpointModes()
+	planner.checkScaleOfNamed()
 	steps := planner.orderSteps(r.Services)
 
 	planner.include(planner.data.planMoveChecks())

@@ -99,7 +99,7 @@ func (f *hostsFile) addOptions(kind, key string, words []string, line int) error
 	allowed := []string{cnm.OptOneInterface, optLocal}
 	options := &f.networkOptions
 	if kind == "service" {
-		allowed = []string{optDockerAPI, optStartFirst, optRollback, optPreferLocal, optParallelism + "=N"}
+		allowed = []string{optDockerAPI, optStartFirst, optRollback, optPreferLocal, optDNSRR, optNamed, optParallelism + "=N"}
 		options = &f.serviceOptions
 	}
 

@@ -64,6 +64,7 @@ type serviceOverride struct {
 	Scale       *int                                 `yaml:"scale,omitempty"`
 	Deploy      map[string]int                       `yaml:"deploy,omitempty"`
 	PullPolicy  string                               `yaml:"pull_policy,omitempty"`
+	Hostname    string                               `yaml:"hostname,omitempty"`
 	NetworkMode string                               `yaml:"network_mode,omitempty"`
 	Pid         reset                                `yaml:"pid,omitempty"`
 	Ipc         reset                                `yaml:"ipc,omitempty"`
@@ -120,6 +121,7 @@ func (p *Placement) buildOverride(projectName, host string) override {
 
 		// In a rollback, the service also mounts the saved ("pinned") copies of its earlier files.
 		out.Services[name] = p.addPinnedMounts(p.overrideOwnService(s), Replica{Host: host, Service: name})
+		out.Services[name] = p.addReplicaName(out.Services[name], Replica{Host: host, Service: name})
 		if label := p.mountLabels[Replica{Host: host, Service: name}]; label != "" {
 			out.Services[name].Labels[LabelMounts] = label
 		}
@@ -184,6 +186,9 @@ func (p *Placement) overrideOwnService(s types.ServiceConfig) serviceOverride {
 	}
 	if balancer != "" && p.hasServiceOption(s.Name, optPreferLocal) {
 		out.Labels[labelPreferLocal] = "true"
+	}
+	if balancer != "" && p.UsesDNSRR(s.Name) {
+		out.Labels[labelEndpointMode] = optDNSRR
 	}
 
 	// The dnet service takes over the ports that it can publish, and Docker keeps the rest.

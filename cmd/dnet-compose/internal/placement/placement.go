@@ -62,7 +62,7 @@ func New(project *types.Project, text string) (*Placement, error) {
 		return nil, err
 	}
 
-	problems := slices.Concat(p.checkNetworkOptions(), p.assignOverlays(), p.checkServiceOptions())
+	problems := slices.Concat(p.checkNetworkOptions(), p.assignOverlays(), p.checkServiceOptions(), p.checkNamed())
 	for _, name := range sortedKeys(p.services) {
 		problems = append(problems, p.checkService(p.services[name]))
 	}

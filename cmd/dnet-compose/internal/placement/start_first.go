@@ -128,7 +128,6 @@ func swarmKeys(d *types.DeployConfig) (out []string) {
 	hasPlacement := len(d.Placement.Constraints)+len(d.Placement.Preferences) > 0 || d.Placement.MaxReplicas > 0
 	isSet := map[string]bool{
 		"mode":                            d.Mode != "" && d.Mode != "replicated",
-		"endpoint_mode":                   d.EndpointMode != "",
 		"labels":                          len(d.Labels) > 0,
 		"placement":                       hasPlacement,
 		"rollback_config":                 d.RollbackConfig != nil,
