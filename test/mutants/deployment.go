@@ -12,7 +12,7 @@ func deploymentMutants() []mutant {
 		},
 		{
 			name: "compose: a single-host service starts before it has left its old host",
-			file: placement + "/rollout.go", from: "case p.Replicated(name), p.updatesStartFirst", to: "case true, p.updatesStartFirst",
+			file: placement + "/rollout.go", from: "case p.Replicated(name), (p.hasReplicas", to: "case true, (p.hasReplicas",
 			test: generated, says: "while it runs on",
 		},
 		{

@@ -89,7 +89,7 @@ func (s *story) checkStarts(before map[string]Host) {
 		}
 		copies := 1
 		for _, other := range running {
-			if other.service == v.name && len(v.hosts) == 1 && !v.startsFirst {
+			if other.service == v.name && len(v.hosts) == 1 && !v.startsFirst && !hadReplicas(before, *v) {
 				if copies++; other.host != e.host || copies > v.scale {
 					s.fatalf("service %s starts on %s while it runs on %s", v.name, e.host, other.host)
 				}

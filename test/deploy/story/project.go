@@ -39,6 +39,8 @@ type service struct {
 	port   int
 
 	mountsFiles, startsFirst bool
+	// parallelism matters only with startsFirst.
+	parallelism int
 	traits
 }
 
@@ -109,7 +111,7 @@ func (p project) hosts() string {
 	}
 	for _, s := range p.services {
 		if s.startsFirst {
-			fmt.Fprintf(&out, "service %s: start-first\n", s.name)
+			fmt.Fprintf(&out, "service %s: start-first parallelism=%d\n", s.name, s.parallelism)
 		}
 	}
 	return out.String()

@@ -116,6 +116,7 @@ func Run(t testing.TB, site Site, seed uint64, edits int, tally Tally) {
 		s.edit()
 		s.deploy(last)
 	}
+	s.tryGroups()
 	if seed%2 == 0 {
 		s.tryBadFile()
 	} else {
@@ -163,6 +164,7 @@ func (s *story) add() {
 	}
 	added.hosts = s.someHosts(added.volume != "")
 	added.traits = s.drawTraits(added)
+	added.parallelism = s.drawParallelism()
 	s.project.services = append(s.project.services, added)
 }
 

@@ -111,6 +111,7 @@ func (s *surveyor) readAll(ctx context.Context) error {
 		s.found.Hosts = append(s.found.Hosts, &h.Facts)
 	}
 	s.placement.LearnExternal(s.found.Hosts) // which of the project's external networks are dnet's
+	s.placement.LearnBalancers(s.found)
 
 	if s.want.cluster || len(s.want.images) > 0 {
 		s.readUnlistedLocalHost(ctx)

@@ -23,7 +23,7 @@ const anyIPv4 = "0.0.0.0"
 func (p *Placement) balancerOf(s types.ServiceConfig) (name string, publishes bool) {
 	name = s.Labels[LabelService]
 	overlayKeys := filter(sortedKeys(s.Networks), func(key string) bool { return p.overlays[key] != "" })
-	needsBalancer := p.Replicated(s.Name) || p.startsFirst(s)
+	needsBalancer := p.Replicated(s.Name) || p.startsFirst(s) || p.keptBalancers[s.Name].exists
 	if !needsBalancer || len(overlayKeys) == 0 { // only the user's own label counts
 		return name, false
 	}

@@ -100,7 +100,7 @@ func (p *planner) checkDefaultBinding(h *Facts, key, address string) {
 	for _, name := range p.Services {
 		s := p.services[name]
 		_, balancerPublishes := p.balancerOf(s)
-		publishesOnAllHosts := balancerPublishes && p.Replicated(name)
+		publishesOnAllHosts := balancerPublishes && p.publishesEverywhere(name)
 		affectsHost := publishesOnAllHosts || p.IsPlacedOn(h.Name, name) || p.hasContainerOn(h, name)
 		if !isOnNetwork(s, key) || !affectsHost {
 			continue

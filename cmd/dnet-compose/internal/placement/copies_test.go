@@ -9,7 +9,7 @@ func TestSeparateVolumes(t *testing.T) {
 	fresh := func(*site) {}
 	deployed := func(s *site) {
 		for _, h := range s.Hosts {
-			h.start("web", Mount{Type: "volume", Name: "app_static"})
+			h.start("web", Mount{Type: "volume", Name: "app_static"}).Labels[LabelService] = "web"
 		}
 	}
 	afterDown := func(s *site) {

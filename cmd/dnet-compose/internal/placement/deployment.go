@@ -102,6 +102,7 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 	planner.checkStart()
 	planner.include(planner.data.checkVolumes())
 	planner.checkPorts()
+	planner.checkResizes()
 	planner.warnOfIgnoredSettings()
 	planner.checkEndpointModes()
 	planner.checkScaleOfNamed()
@@ -123,6 +124,7 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 	// BeginRelease and ConfirmRelease record the services' versions, for a later rollback.
 	planner.addActions(BeginRelease{})
 	planner.planRollout(steps)
+	planner.checkLogPorts()
 	planner.addActions(Verify{})
 
 	if p.Rollback != nil { // the earlier versions may need the old policies, and a later up the newer images

@@ -111,7 +111,7 @@ to stop db, copy the data and start on the new host, run: dnet compose up --move
 	s.b.Paths["/srv/app/dir"], s.b.Paths["/srv/app/db.sqlite"] = Directory, File
 	for terminal, questions := range map[bool]int{false: 0, true: 2} {
 		r := second.Up(s.Survey, Request{Services: []string{"db"}, Terminal: terminal})
-		prints(t, fmt.Sprint("the questions and warnings on a terminal: ", terminal), fmt.Sprint(len(r.Questions), len(r.Warnings)), fmt.Sprint(questions, 2))
+		prints(t, fmt.Sprint("the questions and warnings on a terminal: ", terminal), fmt.Sprint(len(r.Questions), len(r.Warnings)), fmt.Sprint(questions, 3))
 	}
 }
 

@@ -77,6 +77,8 @@ type Precedence struct {
 	After map[string][]string
 	// NotBefore lists, by service, the services that count as its dependencies.
 	NotBefore map[string][]string
+	// LastHosts has, by service, a host whose step for that service comes after those of the other hosts.
+	LastHosts map[string]string
 	// Grouped lists the services whose steps may run at once. Their dependencies must have had their steps on all hosts.
 	Grouped []string
 	// JobsShareSteps lets a service be in the same step as a job that it waits for. Otherwise the job runs on all its
@@ -158,6 +160,11 @@ func (o ordering) findStartable(host string) []string {
 // canJoin reports whether a service can be added to a step. If a dependency has a replica on the step's host, only
 // that replica has to start first.
 func (o ordering) canJoin(step Step, service string) bool {
+	isPendingElsewhere := func(host string) bool { return host != step.Host && slices.Contains(o.pending[host], service) }
+	if o.LastHosts[service] == step.Host && slices.ContainsFunc(o.hostsByService[service], isPendingElsewhere) {
+		return false
+	}
+
 	blocks := func(dependency string) bool {
 		needsAllHosts := !o.IsPlacedOn(step.Host, dependency) || (o.IsJob(dependency) && !o.JobsShareSteps) ||
 			slices.Contains(o.Grouped, service)

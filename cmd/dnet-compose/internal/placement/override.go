@@ -196,7 +196,7 @@ func (p *Placement) overrideOwnService(s types.ServiceConfig) serviceOverride {
 	if publishes && len(published) > 0 {
 		out.Labels[LabelPublish] = strings.Join(published, ",")
 		out.Ports = &replaced[[]types.ServicePortConfig]{kept}
-		if !p.Replicated(s.Name) { // it has a dnet service only for start-first, so other hosts open no port
+		if !p.publishesEverywhere(s.Name) { // it has a dnet service only for start-first, so other hosts open no port
 			out.Labels[labelLocal] = "true"
 		}
 	}

@@ -30,6 +30,8 @@ type Placement struct {
 	overlays map[string]string
 	// mountLabels has the values of LabelMounts.
 	mountLabels map[Replica]string
+	// keptBalancers has, by service, the dnet services that the hosts already have.
+	keptBalancers map[string]keptBalancer
 
 	// ComposeFiles are the project's Compose files. Separator joins the parts of the names of containers and built
 	// images.

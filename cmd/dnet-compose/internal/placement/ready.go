@@ -81,7 +81,7 @@ func (p *Placement) backendProblem(c Container, services []httpapi.BalancedServi
 
 		for _, s := range services {
 			isLabelled := strings.EqualFold(label, s.Name) || strings.EqualFold(label, s.Name+"."+network)
-			i := slices.IndexFunc(s.Members, addresses.belongTo)
+			i := slices.IndexFunc(s.Members, addresses.BelongTo)
 			if i < 0 || s.Network != network || !isLabelled {
 				continue
 			}
@@ -101,7 +101,8 @@ func (p *Placement) backendProblem(c Container, services []httpapi.BalancedServi
 	return Done, ""
 }
 
-func (a Addresses) belongTo(member httpapi.ServiceMember) bool {
+// BelongTo reports whether the addresses are those of a backend.
+func (a Addresses) BelongTo(member httpapi.ServiceMember) bool {
 	return slices.ContainsFunc(member.Addresses, func(address netip.Addr) bool {
 		return address.String() == a.IPAddress || address.String() == a.GlobalIPv6Address
 	})

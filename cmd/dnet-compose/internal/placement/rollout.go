@@ -9,8 +9,8 @@ import (
 // planRollout plans the steps of "up", and the removal of services from the hosts that they leave.
 //
 // A single-host service leaves before the steps: it must never run twice, and its ports must be free. If it waits for
-// a job, or its data moves, it serves until its own step. Replicated and start-first services leave after the steps,
-// unless another service needs one of their ports.
+// a job, or its data moves, it serves until its own step. Replicas, also those of a service that shrinks to one host,
+// and start-first services leave after the steps, unless another service needs one of their ports.
 func (p *planner) planRollout(steps []Step) {
 	var leaveFirst, leaveAtStep, leaveLast []string
 	for _, name := range p.Services {
@@ -19,13 +19,17 @@ func (p *planner) planRollout(steps []Step) {
 		switch {
 		case p.blocksPort(name):
 			leaveFirst = append(leaveFirst, name)
-		case p.Replicated(name), p.updatesStartFirst(name) && !movesData:
+		case p.Replicated(name), (p.hasReplicas(name) || p.updatesStartFirst(name)) && !movesData:
 			leaveLast = append(leaveLast, name)
 		case (p.waitsForJob(name) || movesData) && !p.holdsWantedPort(name):
 			leaveAtStep = append(leaveAtStep, name)
 		default:
 			leaveFirst = append(leaveFirst, name)
 		}
+	}
+
+	for _, name := range slices.Concat(leaveFirst, leaveAtStep) {
+		p.noteMoveOutage(name)
 	}
 
 	p.planRemovals(leaveFirst)
@@ -56,6 +60,7 @@ func (p *planner) orderSteps(services []string) []Step {
 	precedence := Precedence{
 		After:     p.portHolders,
 		NotBefore: p.findImplicitDependencies(services),
+		LastHosts: p.findLastHosts(services),
 		Grouped:   filter(services, p.updatesInGroups),
 	}
 

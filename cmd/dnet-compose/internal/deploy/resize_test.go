@@ -1,0 +1,98 @@
+package deploy
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/test/deploy/story"
+)
+
+// publishes checks the ports in the labels of a host's first container. "local" follows if only that host opens them.
+func (s *fakeSite) publishes(host, want string) {
+	s.t.Helper()
+
+	labels := s.host(host).containers[0].Labels
+	got := labels[placement.LabelService] + " " + labels[placement.LabelPublish]
+	if labels["dnet.service.publish-local"] != "" {
+		got += " local"
+	}
+	if got != want {
+		s.t.Errorf("the container on %s has the labels %q, want %q", host, got, want)
+	}
+}
+
+func withPort(port string) string {
+	return "services: {web: {image: app, " + checked + `, ports: ["0.0.0.0:` + port + `:80"]}}`
+}
+
+func TestServiceKeepsItsVIPOnOneHost(t *testing.T) {
+	const note = "its ports stay open on every host"
+
+	withSite(t, func(s *fakeSite) {
+		s.place(withPort("80"), replicas)
+		s.releaseImages("1")
+
+		s.place(withPort("80"), "host1 web;host2")
+		s.succeeds("up --dry-run", "host1: would keep web", note)
+		s.succeeds("up", "changed: host2; unchanged: host1", note)
+		s.cycled("host2 stops web")
+		if output := s.succeeds("up", "changed: none"); strings.Contains(output, note) {
+			s.t.Errorf("the note is repeated:\n%s", output)
+		}
+
+		s.place(withPort("80"), replicas)
+		s.succeeds("up", "changed: host2; unchanged: host1")
+
+		s.place(withPort("81"), "host1;host2;host3 web")
+		s.succeeds("up")
+		s.cycled("host3 starts web; host2 stops web; host1 stops web")
+
+		s.place(withPort("82"), "host1;host2;host3 web")
+		s.succeeds("up", note)
+		s.publishes("host3", "web 82:80/tcp")
+
+		s.place(withPort("82"), "host1 web;host2;host3")
+		s.succeeds("up", `service "web" is down while it moves from host3 to host1`)
+		s.cycled("host3 stops web; host1 starts web")
+		s.publishes("host1", "web 82:80/tcp")
+
+		s.host("host1").containers = nil // as after down
+		s.succeeds("up")
+		s.publishes("host1", " ")
+	})
+}
+
+func TestKeptVIPOpensNoFurtherPort(t *testing.T) {
+	for before, lines := range map[string]string{
+		withPort("80"):                  "host1;host2;service web: start-first",
+		"services: {web: {image: app}}": replicas,
+	} {
+		withSite(t, func(s *fakeSite) {
+			s.place(before, lines)
+			s.releaseImages("1")
+
+			s.place(withPort("80"), "host1;host2")
+			s.succeeds("up")
+			s.publishes("host1", "web 80:80/tcp local")
+		})
+	}
+}
+
+func TestSecondHostStartsFirst(t *testing.T) {
+	const warning = `service "web" becomes load-balanced, which replaces its container on host1`
+
+	withSite(t, func(s *fakeSite) {
+		s.place(withPort("80"), "host1;host2")
+		s.releaseImages("1")
+
+		s.place(withPort("80"), replicas)
+		s.Image("host1", "app", story.Bad)
+		s.fails("up", warning, "unchanged: host1")
+
+		s.Image("host1", "app", "1")
+		s.host("host2").containers = nil
+		s.succeeds("up", warning)
+		s.cycled("host2 starts web; host1 stops web; host1 starts web")
+	})
+}
