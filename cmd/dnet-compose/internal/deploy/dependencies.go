@@ -19,7 +19,7 @@ func (w *watcher) awaitDependencies(ctx context.Context, dependencies []placemen
 		for _, name := range dependency.Hosts {
 			containers = append(containers, w.listContainers(w.fleet.findHost(name), dependency.Service)...)
 		}
-		hasBackends = hasBackends || slices.ContainsFunc(containers, (*watched).isBackend)
+		hasBackends = hasBackends || slices.ContainsFunc(containers, w.mayBeUnknownBackend)
 
 		if err := w.poll(ctx, func() (*unready, error) { return w.findUnmet(ctx, dependency, containers) }); err != nil {
 			return errors.Join(err, fmt.Errorf("%s depends on %s, so it was left as it is", dependency.Dependent, dependency.Service))
@@ -31,6 +31,12 @@ func (w *watcher) awaitDependencies(ctx context.Context, dependencies []placemen
 	}
 
 	return nil
+}
+
+// mayBeUnknownBackend reports whether a container is a backend of whose health some hosts may not know yet. They know the
+// containers in w.ready, because awaitServices has waited for that.
+func (w *watcher) mayBeUnknownBackend(c *watched) bool {
+	return c.isBackend() && !slices.ContainsFunc(w.ready, func(ready *watched) bool { return ready.container.ID == c.container.ID })
 }
 
 // findUnmet inspects a dependency's containers, and returns one that has yet to meet the condition of depends_on, or

@@ -117,6 +117,8 @@ type details struct {
 	Config       struct {
 		Image  string
 		Labels map[string]string
+		// ExposedPorts has keys such as "53/udp".
+		ExposedPorts map[string]struct{}
 	}
 	NetworkSettings struct {
 		Networks map[string]placement.Addresses

@@ -55,6 +55,7 @@ func (s *fakeSite) balanced() []httpapi.BalancedService {
 			}
 			service := byName[name]
 			service.Name, service.Network, service.Members = name, story.Name+"_default", append(service.Members, member)
+			service.EndpointMode = cmp.Or(s.clients.endpointMode, httpapi.ModeVIP)
 			if s.portKeeper != "" {
 				service.Warnings = []string{"port 80/tcp is " + cnm.KeptFor(s.portKeeper)}
 			}
@@ -85,7 +86,7 @@ func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (statu
 	path := r.URL.Path
 	switch r.Method + " " + path {
 	case "GET /info":
-		return 200, httpapi.Info{ControllerID: h.name, Version: cmp.Or(h.release, "0.7.0")}
+		return 200, httpapi.Info{ControllerID: h.name, Version: cmp.Or(h.release, "0.7.0"), DockerAPI: s.clients.dockerAPI}
 	case "GET /hosts":
 		hosts, _ := s.members(h)
 		return 200, hosts
@@ -114,6 +115,7 @@ func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (statu
 		s.portKeeper = ""
 		return 200, nil
 	case "POST /cluster/wait":
+		s.clusterWaits++
 		return 200, httpapi.ClusterWaited{}
 	case "POST /apply":
 		var declaration httpapi.Apply
@@ -123,10 +125,14 @@ func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (statu
 		}
 		return 200, httpapi.ApplyReport{}
 	}
-	c := h.container(strings.TrimSuffix(strings.TrimPrefix(path, "/endpoints/"), "/stopping"))
+	id, topic, _ := strings.Cut(strings.TrimPrefix(path, "/endpoints/"), "/")
+	c := h.container(id)
 	if c == nil {
 		s.must(fmt.Errorf("unexpected request %s %s", r.Method, r.URL))
 		return 404, nil
+	}
+	if topic == "membership" {
+		return 200, httpapi.Membership{Connections: s.countConnections(c)}
 	}
 	if r.Method == http.MethodDelete {
 		c.marked, c.markEnd = time.Time{}, time.Time{}

@@ -19,6 +19,8 @@ import (
 const (
 	// crashesLate exits 3 s after each start.
 	crashesLate = "crashes late"
+	// crashesWhenHealthy does so too, but passes its health check a second after each start.
+	crashesWhenHealthy = "crashes when healthy"
 	// retries exits 1 s after each of its first three starts, as a program does until its database is up.
 	retries = "retries"
 	// completes exits with 0 after a second.
@@ -84,6 +86,13 @@ func (c *fakeContainer) state() (state placement.State, restarts int) {
 	case c.image == crashesLate:
 		restarts = int(age / (3 * time.Second))
 		state.StartedAt = c.started.Add(time.Duration(restarts) * 3 * time.Second)
+	case c.image == crashesWhenHealthy:
+		restarts = int(age / (3 * time.Second))
+		state.StartedAt = c.started.Add(time.Duration(restarts) * 3 * time.Second)
+		state.Health.Status = "starting"
+		if time.Since(state.StartedAt) >= time.Second {
+			state.Health.Status = "healthy"
+		}
 	case c.image == retries:
 		restarts = min(int(age/time.Second), 3)
 		state.StartedAt = c.started.Add(time.Duration(restarts) * time.Second)
@@ -198,10 +207,11 @@ func (s *fakeSite) serveContainer(h *fakeHost, r *http.Request, path string) (st
 		d := details{Name: c.Names[0], State: state, RestartCount: restarts}
 		d.Config.Labels, d.NetworkSettings.Networks = c.Labels, c.NetworkSettings.Networks
 		d.Config.Image = c.Image
+		d.Config.ExposedPorts = s.clients.exposedPorts
 		d.HostConfig.RestartPolicy = c.policy
 		return 200, d
 	case "POST stop", "POST restart":
-		if c.exited == nil && s.hasOtherReady(c) && (s.isReady(c) || time.Since(c.marked) < pauseTime) {
+		if c.exited == nil && s.hasOtherReady(c) && (s.isReady(c) || s.mayBeInUse(c)) {
 			s.cutOff = append(s.cutOff, h.name+" "+c.Name())
 		}
 		if state.Status == "running" {

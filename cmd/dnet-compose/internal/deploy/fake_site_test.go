@@ -50,9 +50,12 @@ type fakeSite struct {
 	registry map[string]string
 	// unconfirmed names the hosts that confirm no withdrawal.
 	unconfirmed []string
+	clients     fakeClients
 	// portKeeper is a service without backends that keeps a port for which all other services wait, or is empty.
 	portKeeper string
 	serial     int
+	// clusterWaits counts the waits for all hosts to learn of a change.
+	clusterWaits int
 	// log lists the operations of the last command. cutOff lists the backends that it stopped while they could still get connections.
 	log, cutOff []string
 	// changes counts a command's mutating requests. The fault is injected when the count reaches faultAt.

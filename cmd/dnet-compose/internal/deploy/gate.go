@@ -26,8 +26,9 @@ type gate struct {
 	spared map[string]bool
 }
 
-// RoundTrip passes a request on to Docker, with two exceptions. A request to stop or remove a spared container only
-// appears to succeed, and any other container is withdrawn from load balancing before it stops or restarts.
+// RoundTrip passes a request on to Docker, with three exceptions. A request to stop or remove a spared container only
+// appears to succeed, any other container is withdrawn from load balancing before it stops or restarts, and a new
+// backend gets its first health check sooner.
 func (g *gate) RoundTrip(r *http.Request) (*http.Response, error) {
 	var id, verb string
 	if match := containerCall.FindStringSubmatch(r.URL.Path); match != nil {
@@ -43,6 +44,12 @@ func (g *gate) RoundTrip(r *http.Request) (*http.Response, error) {
 		return g.feignSuccess(r, id, removes)
 	case stops:
 		return g.withdrawAndStop(r, id)
+	case r.Method == http.MethodPost && createCall.MatchString(r.URL.Path):
+		hastened, err := g.hastenFirstProbe(r)
+		if err != nil {
+			return nil, err
+		}
+		return g.host.link.docker.RoundTrip(hastened)
 	default:
 		return g.host.link.docker.RoundTrip(r)
 	}

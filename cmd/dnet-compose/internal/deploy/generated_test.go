@@ -28,7 +28,8 @@ func TestGeneratedDeployments(t *testing.T) {
 		})
 	}
 	t.Log(tally)
-	for _, what := range []string{"ended by kill", "ended by interrupt", "ended by fail", "refused moves", "moves", "rollbacks", "bad image", "bad file", "power", "service_healthy", "named changes", "second projects"} {
+	for _, what := range []string{"ended by kill", "ended by interrupt", "ended by fail", "refused moves", "moves", "rollbacks", "bad image", "bad file", "power", "service_healthy", "named changes", "second projects",
+		"groups ended by kill", "groups ended by fail"} {
 		if tally[what] == 0 && tally["ups"] > 2000 {
 			t.Errorf("no story has %s", what)
 		}

@@ -123,7 +123,7 @@ func (w *watcher) judge(c *watched, balanced []httpapi.BalancedService) (placeme
 	hasRestarted := c.noteStart()
 
 	// A container that crashes again and again may pass its health check in between.
-	mayCrashAgain := c.latest.RestartCount > 0 && time.Since(c.began) < max(trialTime, 2*c.longestRun)
+	mayCrashAgain := c.latest.RestartCount > 0 && time.Since(c.began) < trialTime
 	if progress == placement.Done && c.latest.State.Status == "running" && mayCrashAgain {
 		progress = placement.Working
 		phrase = "has restarted"

@@ -104,7 +104,7 @@ func TestEditDuringTheCommandStopsIt(t *testing.T) {
 			s.succeeds("up")
 
 			s.Image("host1", "app", "2")
-			s.after(pauseTime/2, func() { s.must(os.WriteFile(filepath.Join(s.scratch, name), []byte("A=1"), 0o600)) })
+			s.after(usualRequestTime, func() { s.must(os.WriteFile(filepath.Join(s.scratch, name), []byte("A=1"), 0o600)) })
 			s.fails("up", name+`" has changed during the command`, "unchanged: host2")
 			s.cycled("host1 stops web; host1 starts web")
 		})

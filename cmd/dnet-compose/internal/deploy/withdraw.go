@@ -18,9 +18,6 @@ import (
 )
 
 const (
-	// pauseTime is the delay between withdrawing a backend and stopping it. It lets requests in flight finish, and gives time to Traefik,
-	// which applies at most one configuration change every 2 s.
-	pauseTime = 3 * time.Second
 	// confirmTime bounds the wait for a live host to confirm a withdrawal.
 	confirmTime = 10 * time.Second
 	// markTime is how long a withdrawal lasts if the command is killed. Once the container has received its stop signal, the daemon keeps
@@ -79,7 +76,7 @@ func (w *withdrawer) withdraw(ctx context.Context, h *host, id string) (undo fun
 		warn(err)
 	}
 	if slices.Contains(replaced, true) {
-		_ = backoff.Sleep(ctx, pauseTime) // the gate looks at the context itself
+		w.pause(ctx, h, daemon, container)
 	}
 
 	return func() { clearStopping(ctx, daemon, endpoints) }

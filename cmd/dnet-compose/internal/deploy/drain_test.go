@@ -1,0 +1,66 @@
+package deploy
+
+import (
+	"cmp"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/httpapi"
+)
+
+// usualRequestTime is how long a fake backend needs for the requests that it has when it is withdrawn.
+const usualRequestTime = 400 * time.Millisecond
+
+// fakeClients says how the backends of a fake site are used.
+type fakeClients struct {
+	// requestTime replaces usualRequestTime.
+	requestTime time.Duration
+	// With one of these, a backend gets requests for pauseTime that the daemon does not count.
+	dockerAPI, endpointMode string
+	exposedPorts            map[string]struct{}
+}
+
+func (s *fakeSite) countConnections(c *fakeContainer) int {
+	if time.Since(c.marked) < cmp.Or(s.clients.requestTime, usualRequestTime) {
+		return 1
+	}
+
+	return 0
+}
+
+// mayBeInUse reports whether stopping a withdrawn backend would lose a request that the pause should protect.
+func (s *fakeSite) mayBeInUse(c *fakeContainer) bool {
+	hasUnseenClients := s.clients.dockerAPI != "" || s.clients.endpointMode == httpapi.ModeDNSRR ||
+		len(s.clients.exposedPorts) > 0 || len(s.unconfirmed) > 0
+
+	return time.Since(c.marked) < pauseTime && (hasUnseenClients || s.countConnections(c) > 0)
+}
+
+func TestPauseLastsWhileABackendIsInUse(t *testing.T) {
+	tests := []struct {
+		name    string
+		clients fakeClients
+		pause   time.Duration
+	}{
+		{"no connection", fakeClients{requestTime: time.Nanosecond}, idleTime},
+		{"a slow request", fakeClients{requestTime: 2 * time.Second}, 2*time.Second + idleTime - countInterval},
+		{"an endless request", fakeClients{requestTime: time.Hour}, pauseTime},
+		{"dockerapi", fakeClients{dockerAPI: "/run/dnet/docker/docker.sock"}, pauseTime},
+		{"dnsrr", fakeClients{endpointMode: httpapi.ModeDNSRR}, pauseTime},
+		{"UDP", fakeClients{exposedPorts: map[string]struct{}{"53/udp": {}}}, pauseTime},
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withSite(t, func(s *fakeSite) {
+				s.place("services: {web: {image: app}}", replicas)
+				s.releaseImages("1")
+
+				s.clients = test.clients
+				began := time.Now()
+				s.succeeds("stop web")
+				s.took(began, test.pause, test.pause+idleTime)
+			})
+		})
+	}
+}
