@@ -80,7 +80,9 @@ func (p *planner) hasReplicas(service string) bool {
 	return len(hosts) > 1
 }
 
-func (c Container) isBackend() bool { return c.Labels[LabelService] != "" || c.Labels[LabelPublish] != "" }
+func (c Container) isBackend() bool {
+	return c.Labels[LabelService] != "" || c.Labels[LabelPublish] != ""
+}
 
 // findLastHosts returns, for each service with several hosts that runs on only one so far, that host. Its step comes
 // last, so that another replica serves meanwhile.
