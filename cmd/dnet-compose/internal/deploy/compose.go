@@ -51,8 +51,11 @@ func (r *composeRunner) buildArguments(override, verb string, flags, operands []
 		"env-file":          r.project.EnvFiles,
 		"profile":           r.profiles,
 	}
+	if verb == "build" { // a build reads its secrets on this machine
+		selectors["file"] = r.project.withUserFiles().Files
+	}
 	if override != noOverride {
-		selectors["file"] = slices.Concat(r.project.Files, []string{override})
+		selectors["file"] = slices.Concat(selectors["file"], []string{override})
 	}
 	if r.dryRun && verb != "config" { // config changes nothing, and a dry run needs its output too
 		selectors["dry-run"] = []string{"true"}
@@ -106,7 +109,7 @@ func (r *composeRunner) runWithoutHeading(ctx context.Context, h *host, verb str
 	if verb != "build" && verb != "pull" { // these change no container, and may ask for a passphrase
 		call.shielded = true
 		call.stdout = r.signals.shieldOutput(r.progress)
-		call.stderr = r.signals.shieldOutput(r.stderr)
+		call.stderr = r.project.filterWarnings(r.signals.shieldOutput(r.stderr))
 	}
 
 	return r.runCall(ctx, h, verb, call)

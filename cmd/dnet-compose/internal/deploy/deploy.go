@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
@@ -53,10 +54,15 @@ func (Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode 
 	}
 	defer os.RemoveAll(scratch) //nolint:errcheck // it is temporary
 
-	local := agent.NewLocal()
+	if loaded, err = loaded.relocate(ctx, scratch); err != nil {
+		return 0, err
+	}
+
+	local := newLocalAgent(loaded)
 	defer local.Close()
 
 	env := environment{programs: system{scratch}, local: local, scratch: scratch, signals: signals}
+	env.machineID = sync.OnceValue(agent.MachineID)
 	err = newJob(call, loaded, env).perform(ctx)
 
 	return splitExitStatus(err)
@@ -79,6 +85,8 @@ type environment struct {
 	programs programs
 	// local is the agent of this host.
 	local agent.Host
+	// machineID identifies this machine if it is no host of the project.
+	machineID func() string
 	// scratch is a private directory for the overrides.
 	scratch string
 	signals *interruption
@@ -95,6 +103,8 @@ type job struct {
 	began   time.Time
 	// model has the services that the survey has had Compose render.
 	model versions.Model
+	// unnamedOverride is the result of findUnnamedOverride.
+	unnamedOverride string
 }
 
 func newJob(call command.ComposeCall, loaded *project, env environment) *job {
@@ -106,12 +116,14 @@ func newJob(call command.ComposeCall, loaded *project, env environment) *job {
 		signals: env.signals,
 		began:   time.Now(),
 	}
-	j.options.Selectors = formatSelectors(call, loaded.Project)
+	j.options.Selectors = formatSelectors(call, loaded.withUserFiles())
+	j.unnamedOverride = findUnnamedOverride(call, loaded)
 
 	j.fleet = &fleet{
 		programs:    env.programs,
 		local:       env.local,
 		daemon:      call.Daemon,
+		ownDaemon:   call.Daemon,
 		console:     j.console,
 		listed:      loaded.placement.Hosts,
 		withdrawer:  &withdrawer{console: j.console, daemon: call.Daemon},
@@ -128,6 +140,7 @@ func newJob(call command.ComposeCall, loaded *project, env environment) *job {
 		progress: j.stdout,
 		signals:  env.signals,
 	}
+	j.adaptToCheckout(env)
 
 	return j
 }
@@ -135,6 +148,10 @@ func newJob(call command.ComposeCall, loaded *project, env environment) *job {
 // perform runs the command's verb, and closes its connections.
 func (j *job) perform(ctx context.Context) error {
 	defer j.fleet.close()
+
+	if err := j.approveOverride(ctx); err != nil {
+		return err
+	}
 
 	verbs := map[string]func(context.Context) error{
 		"build":    j.build,

@@ -31,6 +31,9 @@ func (e *executor) runPreparation(ctx context.Context, h *host, action placement
 		return e.provideImage(ctx, a)
 	case placement.StageFiles:
 		return e.stageFiles(ctx, h, a)
+	case placement.CheckReaders:
+		e.checkReaders(a)
+		return nil
 	case placement.RecordFiles:
 		return e.recordFiles(ctx, a)
 	case placement.CopyPinned:

@@ -15,7 +15,6 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // stop implements the verb stop. It stops the services on the reachable hosts, and then reports the unreachable hosts.
@@ -237,7 +236,7 @@ func (e *executor) noteKeptPolicies(ctx context.Context) error {
 
 	for _, network := range slices.Sorted(maps.Keys(declaration.Networks)) {
 		for _, name := range slices.Sorted(maps.Keys(declaration.Networks[network].Policies)) {
-			remove := shellcmd.Line("dnet policy rm", name+"."+network)
+			remove := e.fleet.dnetCommand("policy rm", name+"."+network)
 			e.notef("note: policy %s stays with its network; to remove it, run: %s\n", name, remove)
 		}
 	}

@@ -178,6 +178,9 @@ func (j *job) attach(ctx context.Context, h *host, flags []string) error {
 		return err
 	}
 	call.stdin = j.stdin
+	if j.options.verb == "run" {
+		call.stderr = j.project.filterWarnings(call.stderr)
+	}
 
 	return asExitStatus(j.fleet.programs.docker(ctx, h, call))
 }

@@ -41,6 +41,9 @@ type fakeSite struct {
 	login int
 	// projectFlag is the value of -p, or empty.
 	projectFlag string
+	// laptop is where the commands run, or nil for the first host. laptops has all of them, by user.
+	laptop  *fakeLaptop
+	laptops map[string]*fakeLaptop
 
 	mu       sync.Mutex
 	hosts    []*fakeHost
@@ -121,7 +124,7 @@ func (s *fakeSite) host(name string) *fakeHost {
 
 func (s *fakeSite) hostOf(h *host) *fakeHost {
 	if h.IsLocal {
-		return s.hosts[0]
+		return s.localHost()
 	}
 	return s.host(h.Name)
 }
@@ -152,7 +155,7 @@ func (s *fakeSite) step(ctx context.Context, changes bool, do func() error) erro
 }
 
 func (s *fakeSite) connect(_ context.Context, h *host, _ placement.Host) error {
-	h.IsLocal = h.IsLocal || h.Name == s.hosts[0].name
+	h.IsLocal = h.IsLocal || h.Name == s.localHost().name
 	there := s.hostOf(h)
 	if there == nil || there.off {
 		return errors.New("no route to host")
@@ -369,9 +372,9 @@ func (s *fakeSite) runWithFault(verb string, fault story.Fault, flags []string) 
 // --leave-data, whose value is the next word.
 func (s *fakeSite) run(verb string, words ...string) (output string, _ error) {
 	var mu sync.Mutex
-	local := s.newAgent(s.hosts[0])
+	local := s.newAgent(s.localHost())
 	defer local.close()
-	call := command.ComposeCall{Verb: verb, Flags: command.ComposeFlags{}, Daemon: s.daemon(s.hosts[0])}
+	call := command.ComposeCall{Verb: verb, Flags: command.ComposeFlags{}, Daemon: s.localDaemon()}
 	call.Project.ProjectName = s.projectFlag
 	call.Confirm = func(context.Context, string) bool { return false }
 	call.Notef = func(format string, args ...any) {
@@ -408,7 +411,12 @@ func (s *fakeSite) run(verb string, words ...string) (output string, _ error) {
 	s.log, s.cutOff, s.changes = nil, nil, 0
 	var err error
 	if loaded.placement, err = placement.New(s.project, s.lines); err == nil {
-		err = newJob(call, loaded, environment{programs: s, local: local, scratch: s.scratch, signals: s.signals}).perform(ctx)
+		loaded, err = s.adaptToMachine(ctx, loaded)
+	}
+	if err == nil {
+		env := environment{programs: s, local: local, scratch: s.scratch, signals: s.signals}
+		env.machineID = func() string { return s.localHost().name }
+		err = newJob(call, loaded, env).perform(ctx)
 	}
 	if err != nil {
 		output += err.Error() + "\n"

@@ -17,8 +17,11 @@ import (
 // readFiles reads the checksums of bind-mounted files, so that the plan can tell which to copy. It scans each remote
 // host's copies into h.Files and the local originals into s.found.Files, all in parallel.
 func (s *surveyor) readFiles(ctx context.Context) error {
+	if !s.placement.HasFiles() {
+		return nil
+	}
+
 	localQuery := s.placement.LocalFileQuery(s.want.files)
-	localQuery.HostID = s.fleet.self.ControllerID
 	if !s.want.lock { // a read-only command needs only the files that other hosts have too, added below
 		localQuery.Copied = nil
 	}
@@ -47,6 +50,7 @@ func (s *surveyor) readFiles(ctx context.Context) error {
 		return nil
 	}
 
+	localQuery.HostID = s.fleet.checkoutID()
 	s.found.Files = &mounted.Report{}
 	scans = append(scans, func() (err error) {
 		*s.found.Files, err = s.fleet.local.Scan(ctx, localQuery)
@@ -101,7 +105,7 @@ func (e *executor) installFiles(ctx context.Context, h *host, action placement.I
 		e.markChanged(h, action.Changed...)
 	}
 
-	_, err = h.link.agent.Install(ctx, agent.Mounts{Directory: e.project.WorkingDir, Roots: action.Roots})
+	_, err = h.link.agent.Install(ctx, agent.Mounts{Directory: e.project.placement.Directory(), Roots: action.Roots})
 	if h.IsLocal && isUnwritable(err) { // the user has no home directory
 		return nil
 	}

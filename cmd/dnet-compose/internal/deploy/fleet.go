@@ -28,14 +28,23 @@ const allNetworks = ""
 type fleet struct {
 	*console
 	programs programs
-	// local and daemon are the agent and the dnet daemon of this host.
-	local  agent.Host
+	// local and ownDaemon are the agent and the dnet daemon of this machine.
+	local     agent.Host
+	ownDaemon *client.Client
+	// daemon gets the requests about the cluster. It is ownDaemon unless isOutside is set.
 	daemon *client.Client
 	// listed are the hosts in compose.hosts.
 	listed     []placement.Host
 	withdrawer *withdrawer
 
-	// self describes this host's daemon, if that answers.
+	// isOutside is true if no host counts as the local one. daemon is then that of the host at daemonAddress.
+	isOutside     bool
+	daemonAddress string
+	machineID     func() string
+	// relabeler lacks its transport, which differs for each host.
+	relabeler relabeler
+
+	// self describes daemon, if that answers.
 	self httpapi.Info
 	// hosts are the hosts in compose.hosts that have answered. unreachable has the errors of the others, by name.
 	hosts       []*host
@@ -60,7 +69,7 @@ func (f *fleet) newHost(name string) *host {
 
 // connect logs in to the hosts in compose.hosts that it has not tried yet, and adds each to f.hosts or to
 // f.unreachable. It skips the hosts of --without and, if onlyHost is not empty, all hosts but that one. Unless
-// needsDaemons is set, a host's dnet daemon may be down. Only a problem with the local daemon is returned as an error.
+// needsDaemons is set, a host's dnet daemon may be down. Only a problem with f.daemon is returned as an error.
 func (f *fleet) connect(ctx context.Context, onlyHost string, without []string, needsDaemons bool) error {
 	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
@@ -91,6 +100,9 @@ func (f *fleet) connect(ctx context.Context, onlyHost string, without []string, 
 	if ctx.Err() != nil { // ssh may have been killed at a prompt, with the echo off
 		restoreTerminal()
 	}
+	if f.isOutside {
+		return f.borrowDaemon(ctx, needsDaemons)
+	}
 
 	return nil
 }
@@ -98,6 +110,9 @@ func (f *fleet) connect(ctx context.Context, onlyHost string, without []string, 
 // identifySelf sets f.self from the local dnet daemon. If the daemon is down, or the user has selected a remote one,
 // that is an error with needsDaemon, and otherwise leaves f.self empty.
 func (f *fleet) identifySelf(ctx context.Context, needsDaemon bool) (err error) {
+	if f.isOutside { // see borrowDaemon
+		return nil
+	}
 	if !f.daemon.Local() {
 		if needsDaemon {
 			return invalidf("the daemon must be this host's; run the command on a host of the cluster, without --host and DNET_HOST")
@@ -107,7 +122,8 @@ func (f *fleet) identifySelf(ctx context.Context, needsDaemon bool) (err error) 
 
 	f.self, err = readDaemonInfo(ctx, f.daemon, needsDaemon)
 	if err != nil {
-		return fmt.Errorf("%w\ndnet compose runs on a host of the cluster; from another machine, run it through ssh", err)
+		return fmt.Errorf("%w\nto deploy from a machine outside the cluster, add a line such as this to %s:\n%s",
+			err, placement.FileName, placement.DirectoryLine("NAME"))
 	}
 
 	return nil
@@ -118,6 +134,14 @@ func (f *fleet) identifySelf(ctx context.Context, needsDaemon bool) (err error) 
 func (f *fleet) connectHost(ctx context.Context, h *host, line placement.Host, needsDaemon bool) error {
 	if err := f.programs.connect(ctx, h, line); err != nil {
 		return err
+	}
+
+	if f.isOutside {
+		f.treatAsRemote(h)
+
+		relabeler := f.relabeler
+		relabeler.docker = h.link.docker
+		h.link.docker = relabeler
 	}
 
 	if h.link.daemon != nil {
@@ -150,7 +174,7 @@ func readDaemonInfo(ctx context.Context, daemon *client.Client, required bool) (
 // agent and the local daemon, however its Docker is reached.
 func (f *fleet) useLocalClientsIfLocal(h *host) {
 	hasLocalDaemonID := h.ID != "" && h.ID == f.self.ControllerID
-	if !h.IsLocal && !hasLocalDaemonID {
+	if f.isOutside || (!h.IsLocal && !hasLocalDaemonID) {
 		return
 	}
 

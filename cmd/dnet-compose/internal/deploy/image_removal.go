@@ -14,7 +14,7 @@ import (
 // failure is only a warning, and the next deployment tries again.
 func (e *executor) retireImages(ctx context.Context, a placement.RetireImages) {
 	hosts := slices.Clone(e.fleet.hosts)
-	if e.fleet.unlistedLocal != nil {
+	if e.fleet.unlistedLocal != nil && !e.fleet.isOutside { // a developer's own images stay
 		hosts = append(hosts, e.fleet.unlistedLocal)
 	}
 

@@ -29,7 +29,8 @@ func (p *project) readInputs(services []string) inputs {
 			paths = append(paths, file.Path)
 		}
 
-		if p.placement.Replicated(name) { // the local replica mounts the original, and the others get a copy
+		// A local replica mounts the original, and the others get a copy.
+		if p.placement.Replicated(name) && p.placement.Checkout == nil {
 			paths = append(paths, p.placement.WatchedMounts(name)...)
 		}
 	}

@@ -75,7 +75,10 @@ func (f *fleet) listHostsToLock() []*host {
 	// The local host is locked even if compose.hosts does not list it, so it gets an entry of its own.
 	local := &host{Facts: placement.Facts{Name: "this host", ID: f.self.ControllerID}, link: link{agent: f.local}}
 
-	hosts := []*host{local}
+	var hosts []*host
+	if !f.isOutside {
+		hosts = append(hosts, local)
+	}
 	for _, h := range f.hosts {
 		// Two lines of compose.hosts may lead to the same machine, whose lock can be taken only once.
 		isDuplicate := h.ID != "" && slices.ContainsFunc(hosts, func(other *host) bool { return other.ID == h.ID })

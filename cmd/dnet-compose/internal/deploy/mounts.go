@@ -18,7 +18,7 @@ import (
 // the plan tells whether a container has the current files.
 func (s *surveyor) readMounts(ctx context.Context, h *host) error {
 	services := s.placement.ServicesOn(h.Name, s.want.files)
-	query := mounted.SourceQuery{Directory: s.project.WorkingDir, Roots: s.placement.WatchedMounts(services...)}
+	query := mounted.SourceQuery{Directory: s.placement.Directory(), Roots: s.placement.WatchedMounts(services...)}
 	if len(query.Roots) == 0 || h.link.agent == nil {
 		return nil
 	}

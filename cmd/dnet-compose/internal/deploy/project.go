@@ -72,8 +72,13 @@ func loadProject(ctx context.Context, call command.ComposeCall) (*project, error
 	return &project{Project: files, placement: placed, loadWith: loadWith}, nil
 }
 
-// listClusterNames returns the names of the cluster's hosts, this one first.
+// listClusterNames returns the names of the cluster's hosts, this one first. It returns none on a machine without a
+// daemon.
 func listClusterNames(ctx context.Context, daemon *client.Client) []string {
+	if _, err := daemon.Info(ctx); err != nil {
+		return nil
+	}
+
 	self, _ := os.Hostname()
 	members, _ := daemon.Hosts(ctx) // without a cluster, this host is a start
 

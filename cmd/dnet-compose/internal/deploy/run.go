@@ -30,7 +30,7 @@ func (j *job) run(ctx context.Context) error {
 	if request.RunMounts, err = j.parseRunMounts(); err != nil {
 		return err
 	}
-	if !j.isPlacedOnLocalHostName(service) { // the container may run on another host, which needs copies
+	if j.fleet.isOutside || !j.isPlacedOnLocalHostName(service) { // the container may run on another host, which needs copies
 		j.project.placement.AddRunMounts(service, request.RunMounts)
 	}
 

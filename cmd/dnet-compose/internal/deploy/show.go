@@ -12,7 +12,8 @@ func (j *job) ps(ctx context.Context) error {
 
 	var want scope
 	showsDetails := !j.options.quiet && !j.options.onlyServices
-	if showsDetails {
+	hasFiles := j.project.placement.HasFiles()
+	if showsDetails && hasFiles {
 		want = scope{images: services, files: services}
 	}
 	found, err := j.survey(ctx, want)
@@ -22,7 +23,9 @@ func (j *job) ps(ctx context.Context) error {
 
 	err = j.printContainers(ctx)
 	if showsDetails && len(services) > 0 {
-		j.compose.readHashes(ctx, j.fleet.hosts, services)
+		if hasFiles {
+			j.compose.readHashes(ctx, j.fleet.hosts, services)
+		}
 		j.readStates(ctx, services)
 		for _, note := range j.project.placement.Status(found, j.options.requestFor(services)) {
 			j.notef("note: %s\n", note)

@@ -35,11 +35,12 @@ type scope struct {
 // fleet.unreachable.
 func (j *job) survey(ctx context.Context, want scope) (placement.Survey, error) {
 	s := &surveyor{
-		fleet:     j.fleet,
-		project:   j.project,
-		placement: j.project.placement,
-		want:      want,
-		without:   j.options.Without,
+		fleet:          j.fleet,
+		project:        j.project,
+		placement:      j.project.placement,
+		want:           want,
+		without:        j.options.Without,
+		wantsOwnImages: j.options.LocalImages,
 	}
 
 	surveyHosts := func() error {
@@ -84,6 +85,8 @@ type surveyor struct {
 	want      scope
 	// without holds the values of --without.
 	without []string
+	// wantsOwnImages is true with --local-images.
+	wantsOwnImages bool
 
 	found placement.Survey
 }
@@ -113,8 +116,13 @@ func (s *surveyor) readAll(ctx context.Context) error {
 	s.placement.LearnExternal(s.found.Hosts) // which of the project's external networks are dnet's
 	s.placement.LearnBalancers(s.found)
 
-	if s.want.cluster || len(s.want.images) > 0 {
+	if !s.fleet.isOutside && (s.want.cluster || len(s.want.images) > 0) {
 		s.readUnlistedLocalHost(ctx)
+	}
+	if s.fleet.isOutside && s.wantsOwnImages {
+		if err := s.readOwnImages(ctx); err != nil {
+			return err
+		}
 	}
 	if s.want.cluster {
 		s.readUnlistedHosts(ctx)
@@ -135,7 +143,7 @@ func (s *surveyor) askEachHost(ctx context.Context, read func(context.Context, *
 	s.fleet.dropUnreachable(errs)
 }
 
-// readCluster reads the cluster's hosts, endpoints, networks and policies from the local daemon into s.found, along
+// readCluster reads the cluster's hosts, endpoints, networks and policies from fleet.daemon into s.found, along
 // with the kinds of the project's local paths. Without want.cluster it reads at most the hosts, whose roles matter for
 // copying images.
 func (s *surveyor) readCluster(ctx context.Context) error {
@@ -144,6 +152,7 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 
 	daemon := s.fleet.daemon
 	cluster := &s.found.Cluster
+	cluster.Address = s.fleet.daemonAddress
 
 	if !s.want.cluster {
 		daemonAnswers := s.fleet.self.ControllerID != ""

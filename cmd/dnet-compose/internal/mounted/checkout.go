@@ -15,7 +15,8 @@ const maxMarks = 8
 
 // Checkout identifies where a deployment comes from: a host and a project's name, whatever the login or directory.
 type Checkout struct {
-	// HostID is the ID of the host's daemon. It is empty if the daemon does not answer.
+	// HostID is the ID of the host's daemon, or stands for a machine outside the cluster. It is empty if the daemon does
+	// not answer.
 	HostID   string `json:"id,omitempty"`
 	HostName string `json:"host"`
 	Project  string `json:"project"`

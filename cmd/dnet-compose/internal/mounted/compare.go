@@ -124,6 +124,8 @@ type comparison struct {
 
 // Compare returns the changes that make a host's mount equal to the project's. Copies must be true for the mount.
 func Compare(project, host *Report, root string) Difference {
+	project = project.forHost(host, root)
+
 	c := comparison{
 		project:     project,
 		host:        host,

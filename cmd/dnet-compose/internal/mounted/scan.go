@@ -160,6 +160,8 @@ type Report struct {
 	// Checkout and history matter only for the deploying host.
 	Checkout Checkout
 	history  history
+	// isDetached is set by Detach.
+	isDetached bool
 }
 
 // IsOld reports whether the host runs dnet 0.7.0, whose reports have no State. That release neither stores marks, nor

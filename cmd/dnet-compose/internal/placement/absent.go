@@ -12,7 +12,6 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/util/shellcmd"
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
@@ -261,7 +260,7 @@ func (p *planner) refuseUnlistedHost(host string, names []string) {
 		"if the host is down, run: %s; if it is gone for good, run: %s\n"+
 		"if they belong to another project of that name, give this one another with --project-name",
 		p.project.Name, host, joinWithCommas(names), FileName,
-		p.commandWithout(host), shellcmd.Line("dnet cluster rm", host))
+		p.commandWithout(host), p.Cluster.Command("cluster rm", host))
 }
 
 // checkWithoutFlags refuses a value of --without that names no other host.

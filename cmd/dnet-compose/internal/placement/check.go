@@ -12,7 +12,6 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 const (
@@ -67,6 +66,7 @@ func (p *planner) checkStart() {
 		p.checkDockerAPI(h, p.Services)
 		p.checkNetworks(h, services)
 		p.include(p.files.checkPaths(h, services, p.data.movingPaths))
+		p.checkDataStays(h, services)
 		p.checkRequirements(h, services)
 	}
 	for _, name := range p.Services {
@@ -94,7 +94,7 @@ func (p *planner) checkHosts() {
 				p.refuseUnlistedHost(h.Name, services)
 			}
 		case p.findMember(h) == nil:
-			add := shellcmd.Line("dnet cluster add", p.sshDestination(h.Name))
+			add := p.Cluster.Command("cluster add", p.sshDestination(h.Name))
 			p.refuse("%s is not in this host's cluster; to add it, run: %s", h.Name, add)
 		case nameByID[h.ID] != "":
 			p.refuse("%s and %s are the same host; give it one line in %s", nameByID[h.ID], h.Name, FileName)
@@ -121,7 +121,7 @@ func (p *planner) planWayBack() {
 
 	for _, name := range hosts {
 		h := p.findHost(name)
-		up := append(p.plainComposeCommand(h, keepsContainers), "up", "--detach") // only down deletes the override
+		up := []string{"up", "--detach"}
 
 		if keepsContainers {
 			// "stop" leaves the overlays, which have taken the bridges' names. Remove them, so that Compose creates
@@ -134,7 +134,13 @@ func (p *planner) planWayBack() {
 			up = append(up, "--force-recreate")
 		}
 
-		p.WayBack = append(p.WayBack, commandLine(up...))
+		if compose := p.composeOnHostCommand(h); compose != nil {
+			p.WayBack = append(p.WayBack, commandOn(h, commandLine(append(compose, up...)...)))
+			continue
+		}
+
+		compose := p.plainComposeCommand(h, keepsContainers) // only down deletes the override
+		p.WayBack = append(p.WayBack, commandLine(append(compose, up...)...))
 	}
 }
 
@@ -189,7 +195,7 @@ func (p *planner) askIfSameProject(h *Facts) {
 		if container.Service(p.project.Name) == "" {
 			continue
 		}
-		if directory = container.Labels[LabelProject+".working_dir"]; directory == p.project.WorkingDir {
+		if directory = container.Labels[LabelWorkingDir]; directory == p.project.WorkingDir {
 			return
 		}
 	}

@@ -116,7 +116,7 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 
 	// A rollback leaves the saved override as it is. It sends the earlier versions' files to the hosts that lack them.
 	if p.Rollback == nil {
-		planner.addActions(WriteOverride{})
+		planner.planSavedOverride()
 	} else {
 		planner.addActions(p.Rollback.Copies...)
 	}
@@ -165,7 +165,7 @@ func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
 	planner.planImages(r.Services)
 	planner.planFiles(r.Services)
 	planner.planNetworksAndPolicies()
-	planner.addActions(WriteOverride{})
+	planner.planSavedOverride()
 
 	for _, step := range planner.orderSteps(dependencies) {
 		planner.planDependencies(step, "up")

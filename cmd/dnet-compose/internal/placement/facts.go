@@ -13,6 +13,9 @@ import (
 // LabelProject is the label in which Compose names the project of a container or network.
 const LabelProject = "com.docker.compose.project"
 
+// LabelWorkingDir is the label in which Compose names the directory of a container's project.
+const LabelWorkingDir = LabelProject + ".working_dir"
+
 // Survey is the state of the hosts before a command.
 type Survey struct {
 	Cluster Cluster
@@ -27,8 +30,10 @@ type Survey struct {
 	Now        time.Time
 }
 
-// Cluster is what the daemon of this host knows.
+// Cluster is what the command's daemon knows.
 type Cluster struct {
+	// Address is the value of --host for that daemon. It is empty for the daemon of this host.
+	Address   string
 	Hosts     []httpapi.Host
 	Endpoints []httpapi.Endpoint
 	Networks  []httpapi.Network

@@ -139,7 +139,7 @@ func (p *Placement) LocalFileQuery(services []string) mounted.Query {
 		Directory: p.project.WorkingDir,
 		Copied:    p.copiedMounts(services),
 		Mounts:    p.copiedMounts(p.All()),
-		Data:      p.writablePaths(),
+		Data:      append(p.writablePaths(), p.privatePaths()...),
 		Writable:  p.writablePaths(),
 	}
 }
@@ -238,7 +238,7 @@ func (p *filePlanner) checkPaths(h *Facts, services, moving []string) Plan {
 				continue
 			}
 
-			isMissingLocally := p.localPaths[path] == Missing
+			isMissingLocally := p.localPaths[path] == Missing || !p.HasFiles()
 			belongsToSystem := isSystemPath(path) && !mounted.Below(path, p.project.WorkingDir)
 			if isMissingLocally || belongsToSystem { // a copy from this host is no remedy
 				p.refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
@@ -270,6 +270,11 @@ func (p *filePlanner) willLackPath(h *Facts, path string, use hostPath) bool {
 // refuseUncopied refuses the command because a host lacks some local paths. The message has the commands that copy
 // them.
 func (p *filePlanner) refuseUncopied(h *Facts, toCopy []string) {
+	if p.Checkout != nil {
+		p.refuseUncopiedData(h, toCopy)
+		return
+	}
+
 	if writers := p.findLocalWriters(toCopy); len(writers) > 0 {
 		stop := p.command(append([]string{"stop"}, writers...)...)
 		p.refuse("%s lacks files that its services mount, and that a running container may write to; "+
@@ -301,6 +306,10 @@ func (p *filePlanner) findLocalWriters(paths []string) (services []string) {
 
 // copyCommand returns a shell command that copies local paths to the same place on another host, with their owners.
 func (p *filePlanner) copyCommand(to *Facts, paths []string) string {
+	if p.Checkout != nil {
+		return p.copyFromCheckoutCommand(to, paths)
+	}
+
 	pack := []string{"tar", "--numeric-owner", "-cPf", "-"}
 	containsProject := func(path string) bool { return mounted.Below(p.project.WorkingDir, path) }
 	if slices.ContainsFunc(paths, containsProject) {

@@ -18,7 +18,16 @@ func (RecordFiles) Describe() (string, []string) { return "", nil }
 // planFiles stages the read-only mounts of some services on the other hosts, and warns of the files that stay
 // different.
 func (p *filePlanner) planFiles(services []string) Plan {
-	p.planRecordFiles(p.copiedMounts(services))
+	switch {
+	case !p.HasFiles():
+		return Plan{}
+	case p.Checkout == nil:
+		p.planRecordFiles(p.copiedMounts(services))
+	default:
+		for _, service := range services {
+			p.warnOfCheckoutPaths(service)
+		}
+	}
 
 	for _, h := range p.listedHosts() {
 		if h.IsLocal { // it has the originals
@@ -38,6 +47,9 @@ func (p *filePlanner) planFiles(services []string) Plan {
 		case h.Files != nil && p.originals != nil:
 			p.planStageFiles(h, roots)
 			p.warnOfDifferences(h, services)
+			if p.Checkout != nil {
+				p.planReaderChecks(h, services)
+			}
 		}
 	}
 
@@ -180,7 +192,7 @@ func (p *filePlanner) checkMissingMount(holder *Facts, root string) {
 func (p *filePlanner) fetchCommand(from *Facts, root string) string {
 	name, _ := filepath.Rel(p.project.WorkingDir, root) // both are absolute
 	pack := commandLine("tar", "--numeric-owner", "-C", p.project.WorkingDir, "-cf", "-", "./"+name)
-	unpack := commandLine("tar", "-C", p.project.WorkingDir, "-xpf", "-", "./"+name)
+	unpack := commandLine("tar", "-C", p.LocalPath(p.Directory()), "-xpf", "-", "./"+name)
 	return commandOn(from, withSudo(from.Files, pack)) + " | " + withSudo(p.originals, unpack)
 }
 

@@ -98,14 +98,19 @@ func chownCommand(login *mounted.Report, paths []string) string {
 
 // checkExposures keeps a first deployment from making a file readable to users who cannot read it here.
 func (p *filePlanner) checkExposures(h *Facts, exposures []mounted.Exposure) {
+	comparison := ", which they cannot read here"
+	if p.Checkout != nil { // the limit is the private directory on the hosts, and not the checkout
+		comparison = ""
+	}
+
 	for _, e := range exposures {
 		chmod := commandOn(h, withSudo(h.Files, commandLine("chmod", e.Chmod, e.Directory)))
 		if e.IsNew && p.isFirstDeploymentOn(h) {
-			p.refuse("%s would let other users read %q, which they cannot read here; close the directory first: %s",
-				h.Name, e.File, chmod)
+			p.refuse("%s would let other users read %q%s; close the directory first: %s",
+				h.Name, e.File, comparison, chmod)
 		} else {
-			p.warn("%s lets other users read %q, which they cannot read here; to close the directory, run: %s",
-				h.Name, e.File, chmod)
+			p.warn("%s lets other users read %q%s; to close the directory, run: %s",
+				h.Name, e.File, comparison, chmod)
 		}
 	}
 }

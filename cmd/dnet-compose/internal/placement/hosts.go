@@ -26,7 +26,8 @@ var (
 	// hostName matches an SSH destination or a Docker context. No part of it can be taken for a flag, or means anything
 	// to a shell.
 	hostName = regexp.MustCompile(`^(\w[\w.-]*@)?\w[\w.+-]*$`)
-	// keepImagesLine matches the one option of the whole project. Any other line that begins so is a host's.
+	// keepImagesLine matches an option of the whole project. Any other line that begins so, except a directoryLine, is a
+	// host's.
 	keepImagesLine = regexp.MustCompile(`^\s*project\s*:\s*keep-images\s*$`)
 	// optionLine matches "KIND NAME: OPTION...". No service's name has a colon.
 	optionLine = regexp.MustCompile(`^\s*(\S+)\s+([^\s:]+)\s*:(.*)$`)
@@ -56,6 +57,8 @@ type hostsFile struct {
 	networkOptions, serviceOptions []lineOption
 	// keepsImages turns the removal of old images off.
 	keepsImages bool
+	// HostDirectory is the project's directory on the hosts. If it is empty, that is the same path as the local one.
+	HostDirectory string
 }
 
 func lineError(line int, format string, args ...any) error {
@@ -68,6 +71,8 @@ func parseHosts(text string) (file hostsFile, err error) {
 		line, _, _ = strings.Cut(line, "#")
 		if keepImagesLine.MatchString(line) {
 			file.keepsImages = true
+		} else if match := directoryLine.FindStringSubmatch(line); match != nil {
+			err = file.setDirectory(match[1])
 		} else if match := optionLine.FindStringSubmatch(line); match != nil {
 			err = file.addOptions(match[1], match[2], splitWords(match[3]), i+1)
 		} else if words := strings.Fields(line); len(words) > 0 {
@@ -277,12 +282,19 @@ func (h Host) nameOrAddress() string { return h.login().Host }
 // sshDestination returns the SSH destination to pass to "dnet cluster add" for a host in compose.hosts.
 func (f *hostsFile) sshDestination(name string) string {
 	for _, h := range f.Hosts {
-		// The port of a tcp:// address is Docker's, and of no use to ssh.
-		if h.Name == name && !strings.HasPrefix(h.Address, "tcp://") {
-			return h.login().String()
+		if h.Name == name {
+			return h.SSHDestination()
 		}
 	}
 	return name
+}
+
+// SSHDestination returns the host's SSH login, as in USER@HOST:PORT.
+func (h Host) SSHDestination() string {
+	if strings.HasPrefix(h.Address, "tcp://") { // that port is Docker's, and of no use to ssh
+		return h.Name
+	}
+	return h.login().String()
 }
 
 // hasServiceOption reports whether compose.hosts sets an option for a service.

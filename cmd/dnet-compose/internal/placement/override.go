@@ -130,12 +130,15 @@ func (p *Placement) buildOverride(projectName, host string) override {
 	return out
 }
 
-func (o override) encode() ([]byte, error) {
+func (o override) encode() ([]byte, error) { return encodeComposeFile(o) }
+
+// encodeComposeFile returns the text of a generated Compose file.
+func encodeComposeFile[T any](file T) ([]byte, error) {
 	var text bytes.Buffer
 	encoder := yaml.NewEncoder(&text)
 	encoder.SetIndent(2)
 
-	if err := encoder.Encode(o); err != nil {
+	if err := encoder.Encode(file); err != nil {
 		return nil, err
 	}
 	if err := encoder.Close(); err != nil {

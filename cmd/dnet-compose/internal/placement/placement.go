@@ -39,6 +39,8 @@ type Placement struct {
 	Separator    string
 	// Rollback is nil unless the project has earlier versions of some services.
 	Rollback *Rollback
+	// Checkout is nil if the command runs on a host, and the project has the same path there as on the others.
+	Checkout *Checkout
 }
 
 func invalid(format string, args ...any) error {
@@ -181,7 +183,8 @@ func (p *Placement) checkService(s types.ServiceConfig) error {
 }
 
 // Starter returns the text of a first compose.hosts for the user to edit. It lists the hosts without services, so
-// everything stays on the first one. Its comments name the services that look stateless.
+// everything stays on the first one. Its comments name the services that look stateless. Without hosts, the file is
+// for a machine outside the cluster.
 func Starter(project *types.Project, hosts []string) string {
 	var stateless []string
 	for _, name := range sortedKeys(project.Services) {
@@ -198,6 +201,10 @@ func Starter(project *types.Project, hosts []string) string {
 		lines = append(lines, "# With ports, and without a writable volume in the file: "+joinWithCommas(stateless))
 	}
 
+	if len(hosts) == 0 {
+		lines = append(lines, "# Add each server's SSH login, such as root@192.0.2.1, on a line of its own.",
+			DirectoryLine(project.Name))
+	}
 	for _, host := range hosts {
 		if !hostName.MatchString(host) { // the name comes from that host, so an odd one is quoted and commented out
 			host = fmt.Sprintf("# %q", host)

@@ -67,7 +67,7 @@ func (p *planner) noteService(nextUp *planner, h *Facts, name string) {
 // listOutdatedParts lists what the next "up" would change in a service on a host. The caller must have planned images
 // and files first.
 func (p *planner) listOutdatedParts(h *Facts, service string) (reasons []string) {
-	if p.rolledBackTo(service) != "" { // it differs on purpose
+	if p.rolledBackTo(service) != "" || !p.HasFiles() { // it differs on purpose, or there is nothing to compare
 		return nil
 	}
 

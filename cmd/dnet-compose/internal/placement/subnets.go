@@ -78,7 +78,8 @@ func (p *planner) planNetworksAndPolicies() {
 
 	lacksQuorum := func(h httpapi.Host) bool { return h.Self && h.Status == httpapi.HostNoQuorum }
 	if len(created) > 0 && slices.ContainsFunc(p.Cluster.Hosts, lacksQuorum) {
-		p.refuse("network %s cannot be created, because the cluster has no quorum; see: dnet doctor", created[0].Name)
+		p.refuse("network %s cannot be created, because the cluster has no quorum; see: %s",
+			created[0].Name, p.Cluster.Command("doctor"))
 	}
 
 	p.planGateways(fixedSubnets)

@@ -1,0 +1,105 @@
+package agent
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+)
+
+// Checkout is the agent of a machine that only has the project's files, such as a laptop. Requests name the paths that
+// the files have on the hosts. It stores nothing about the project, so that no secret stays on that machine.
+type Checkout struct {
+	Host
+	// here is the project's directory on this machine, and onHosts its directory on the hosts.
+	here, onHosts string
+}
+
+// NewCheckout returns the agent of the checkout in the directory here, whose files local reads. The hosts have the
+// project in the directory onHosts.
+func NewCheckout(local Host, here, onHosts string) Checkout {
+	return Checkout{Host: local, here: here, onHosts: onHosts}
+}
+
+// NewUnprivileged is like NewLocal, but the agent never calls sudo.
+func NewUnprivileged() *Local {
+	return &Local{store: mounted.NewStore()}
+}
+
+// MachineID returns a random ID that stands for the user's checkouts on this machine. A laptop's host name is neither
+// unique nor stable. If the ID cannot be stored, each call returns another.
+func MachineID() string {
+	const owner, name = "_machine", "id" // no project can have this name
+
+	store := mounted.NewStore()
+	store.Host = "any"
+
+	if id, err := store.ReadBlob(owner, name); err == nil && len(id) > 0 {
+		return string(id)
+	}
+
+	id := rand.Text()
+	_ = store.WriteBlob(owner, name, []byte(id)) // the next command then counts as another checkout, and asks more
+
+	return id
+}
+
+func (c Checkout) toLocalPaths(paths []string) []string {
+	var local []string
+	for _, path := range paths {
+		rebased, _ := mounted.Rebase(path, c.onHosts, c.here) // any other path is the same on all machines
+		local = append(local, rebased)
+	}
+
+	return local
+}
+
+// Survey implements Host. It reports only the paths, because this machine's routes and sockets do not affect the
+// project.
+func (c Checkout) Survey(ctx context.Context, paths []string) (Facts, error) {
+	localPaths := c.toLocalPaths(paths)
+	local, _ := c.Host.Survey(ctx, localPaths) // only the routes can fail
+
+	facts := Facts{Paths: map[string]string{}}
+	for i, path := range paths {
+		if kind, isKnown := local.Paths[localPaths[i]]; isKnown {
+			facts.Paths[path] = kind
+		}
+	}
+
+	return facts, nil
+}
+
+// Scan implements Host. The keys of the report's trees are the queried paths. All its other paths are local ones.
+func (c Checkout) Scan(ctx context.Context, q mounted.Query) (mounted.Report, error) {
+	roots := slices.Concat(q.Copied, q.Compared)
+
+	q.Directory = c.here
+	for _, paths := range []*[]string{&q.Copied, &q.Compared, &q.Mounts, &q.Data, &q.Writable} {
+		*paths = c.toLocalPaths(*paths)
+	}
+
+	report, err := c.Host.Scan(ctx, q)
+	if err != nil {
+		return report, err
+	}
+
+	trees := map[string]mounted.Tree{}
+	for i, localRoot := range c.toLocalPaths(roots) {
+		trees[roots[i]] = report.Trees[localRoot]
+	}
+	report.Trees = trees
+	report.Detach()
+
+	return report, nil
+}
+
+// ReadBlob implements Blobs. It finds nothing.
+func (Checkout) ReadBlob(context.Context, string, string) ([]byte, error) { return nil, nil }
+
+// WriteBlob implements Blobs. It discards the data.
+func (Checkout) WriteBlob(context.Context, string, string, []byte) error { return nil }
+
+// UpdatePins implements Pins. It keeps no files, because the hosts do that.
+func (Checkout) UpdatePins(context.Context, mounted.PinUpdate) error { return nil }

@@ -1,0 +1,175 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/test/deploy/story"
+)
+
+// fakeLaptop is a machine outside the cluster. It has a checkout and a Docker of its own, but no daemon.
+type fakeLaptop struct {
+	*fakeHost
+	directory string
+	// files are the names of the Compose files that it has found.
+	files []string
+}
+
+// useLaptop makes the following commands run on a user's laptop, which it creates if need be.
+func (s *fakeSite) useLaptop(user string) {
+	if s.laptops == nil {
+		s.laptops = map[string]*fakeLaptop{}
+	}
+	if s.laptops[user] == nil {
+		s.laptops[user] = &fakeLaptop{
+			fakeHost:  &fakeHost{name: user, architecture: "amd64", root: filepath.Join(s.scratch, user)},
+			directory: "/home/" + user + "/app",
+			files:     []string{"compose.yaml"},
+		}
+	}
+
+	s.laptop = s.laptops[user]
+}
+
+// localHost returns the machine on which the commands run.
+func (s *fakeSite) localHost() *fakeHost {
+	if s.laptop != nil {
+		return s.laptop.fakeHost
+	}
+
+	return s.hosts[0]
+}
+
+// localDaemon returns the client that a command has for the daemon of its own machine.
+func (s *fakeSite) localDaemon() *client.Client {
+	if s.laptop == nil {
+		return s.daemon(s.hosts[0])
+	}
+
+	daemon, err := client.New("", client.WithTransport(func(http.RoundTripper) http.RoundTripper {
+		return failingTransport{errors.New("the laptop has no daemon")}
+	}))
+	s.must(err)
+
+	return daemon
+}
+
+// writeInCheckout writes a file of the project on the current laptop, or deletes it if content is empty.
+func (s *fakeSite) writeInCheckout(name, content string, mode fs.FileMode) {
+	path := filepath.Join(s.laptop.root, s.laptop.directory, name)
+	s.must(errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.RemoveAll(path)))
+
+	if content != "" {
+		s.must(errors.Join(os.WriteFile(path, []byte(content), mode), os.Chmod(path, mode)))
+	}
+}
+
+// loadOnLaptop loads the project from the laptop's checkout, with further Compose files. The fake Compose reads the
+// result too. compose.hosts gets the line "project: directory" unless it has one.
+func (s *fakeSite) loadOnLaptop(ctx context.Context, original *project, added ...string) (*project, error) {
+	details := types.ConfigDetails{WorkingDir: s.laptop.directory}
+	details.ConfigFiles = []types.ConfigFile{{Filename: "compose.yaml", Content: []byte(s.composeFile)}}
+	for _, path := range added {
+		details.ConfigFiles = append(details.ConfigFiles, types.ConfigFile{Filename: path})
+	}
+
+	files := *original.Project
+	parsed, err := loader.LoadWithContext(ctx, details, func(o *loader.Options) {
+		o.SetProjectName(files.Name, true)
+		o.SkipValidation = true
+		o.SkipInterpolation = true
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.project = parsed
+	files.Project = parsed
+
+	files.Files = nil
+	for _, name := range s.laptop.files {
+		files.Files = append(files.Files, filepath.Join(s.laptop.directory, name))
+	}
+	files.Sources = append(slices.Clone(files.Files), filepath.Join(s.laptop.directory, ".env"))
+	files.Files = append(files.Files, added...)
+
+	lines := s.lines
+	if !strings.Contains(lines, "project: directory") {
+		lines += "\nproject: directory " + fakeDirectory
+	}
+
+	loaded := *original
+	loaded.Project = &files
+	loaded.loadWith = func(ctx context.Context, file string) (*project, error) {
+		return s.loadOnLaptop(ctx, original, append(slices.Clone(added), file)...)
+	}
+	loaded.placement, err = placement.New(parsed, lines)
+
+	return &loaded, err
+}
+
+// adaptToMachine returns the project as the machine of the command loads it.
+func (s *fakeSite) adaptToMachine(ctx context.Context, loaded *project) (*project, error) {
+	if s.laptop == nil {
+		return loaded, nil
+	}
+
+	inCheckout, err := s.loadOnLaptop(ctx, loaded)
+	if err != nil {
+		return nil, err
+	}
+
+	return inCheckout.relocate(ctx, s.scratch)
+}
+
+// laptopSite plays a story from a laptop: what the story gives the first host goes there instead.
+type laptopSite struct{ *fakeSite }
+
+// Write implements story.Site.
+func (s laptopSite) Write(host, name, content string) {
+	if host != story.Hosts()[0] || strings.HasPrefix(name, "compose.") {
+		s.fakeSite.Write(host, name, content)
+		return
+	}
+
+	s.writeInCheckout(name, content, 0o644)
+}
+
+// Image implements story.Site.
+func (s laptopSite) Image(_, tag, content string) {
+	advanceClock(2 * time.Second)
+	s.laptop.buildImage(tag, content)
+}
+
+// Up implements story.Site.
+func (s laptopSite) Up(fault story.Fault, flags ...string) (output string, ok bool) {
+	return s.fakeSite.Up(fault, append(slices.Clone(flags), "--local-images")...)
+}
+
+// DeployNeighbour implements story.Site.
+func (s laptopSite) DeployNeighbour(file, hosts string) {
+	s.asProject(story.DefaultName, file, hosts, "up --remove-orphans --local-images")
+}
+
+// findOnHost returns the paths of a host's files, including its private state, that contain a text.
+func (s *fakeSite) findOnHost(h *fakeHost, text string) (paths []string) {
+	_ = filepath.WalkDir(h.root, func(path string, _ fs.DirEntry, _ error) error { // a host need not have any file
+		if content, _ := os.ReadFile(path); strings.Contains(string(content), text) {
+			paths = append(paths, strings.TrimPrefix(path, h.root))
+		}
+		return nil
+	})
+
+	return paths
+}
