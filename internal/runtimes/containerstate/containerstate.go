@@ -101,6 +101,17 @@ func Describe(c Inspection, booted time.Time) Description {
 	return out
 }
 
+// DescribeOutput returns a clause with the last line of a container's log, to append to a Description's text. It
+// returns "" if the log is empty.
+func DescribeOutput(log string) string {
+	log = strings.TrimSpace(log)
+	if log == "" {
+		return ""
+	}
+
+	return "; its last output was " + quote(log[strings.LastIndexByte(log, '\n')+1:])
+}
+
 func describeRunning(c Inspection) Description {
 	out := Description{Text: "it is running" + describeRestarts(c.RestartCount)}
 	health := c.State.Health

@@ -69,7 +69,7 @@ func (w *watcher) showLog(ctx context.Context, c *watched) {
 	}
 
 	var lines []string
-	for line := range strings.Lines(w.readLog(ctx, c)) {
+	for line := range strings.Lines(w.fleet.readLogTail(ctx, c.host, c.container.ID)) {
 		line = strings.TrimRight(line, "\r\n")
 		if c.latest.RestartCount == 0 || !shown[line] {
 			lines = append(lines, line)
@@ -84,18 +84,4 @@ func (w *watcher) showLog(ctx context.Context, c *watched) {
 	for _, line := range lines {
 		w.notef("  %s\n", line)
 	}
-}
-
-// readLog returns the end of a container's log, or "" if Docker cannot read it.
-func (w *watcher) readLog(ctx context.Context, c *watched) string {
-	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
-	defer cancel()
-
-	var printed strings.Builder
-	call := dockerCall{args: []string{"logs", "--tail=20", "--", c.container.ID}, stdout: &printed, stderr: &printed}
-	if err := w.fleet.programs.docker(ctx, c.host, call); err != nil {
-		return ""
-	}
-
-	return printed.String()
 }

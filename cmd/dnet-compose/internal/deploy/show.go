@@ -23,13 +23,7 @@ func (j *job) ps(ctx context.Context) error {
 
 	err = j.printContainers(ctx)
 	if showsDetails && len(services) > 0 {
-		if hasFiles {
-			j.compose.readHashes(ctx, j.fleet.hosts, services)
-		}
-		j.readStates(ctx, services)
-		for _, note := range j.project.placement.Status(found, j.options.requestFor(services)) {
-			j.notef("note: %s\n", note)
-		}
+		j.printStatus(ctx, found, services)
 	}
 
 	return err

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -11,12 +12,11 @@ import (
 // checkPerHostCopies warns if a service writes to a volume or directory that is mounted on several hosts, because each
 // host then has a separate copy. It asks for consent before it splits data that is in use.
 func (p *dataPlanner) checkPerHostCopies(service string, v types.ServiceVolumeConfig) {
-	hosts := p.hostsOfServices(p.sharesSource(v))
-	isLocalDataDirectory := p.holdsHostLocalData(v) && p.localPaths[v.Source] != File
-	if !isLocalDataDirectory || len(hosts) < 2 {
+	if !p.isSeparateOnEachHost(v) {
 		return
 	}
 
+	hosts := p.hostsOfServices(p.sharesSource(v))
 	data := p.dataLocationOf(v)
 	inUse := slices.ContainsFunc(p.listedHosts(), func(h *Facts) bool { return p.usesData(h, data) })
 	users := filter(p.Services, func(name string) bool { return p.sharesSource(v)(p.services[name]) })
@@ -34,15 +34,33 @@ func (p *dataPlanner) checkPerHostCopies(service string, v types.ServiceVolumeCo
 	}
 
 	createsCopy := slices.ContainsFunc(p.listedHosts(), getsNewCopy)
-	if readerHosts := p.hostsWithoutWriter(service, v, createsCopy); len(readerHosts) > 0 {
-		p.warn("service %q fills %s only on %s, so the containers on %s do not see its files; "+
-			"if it may run on each host, add %[1]s to their lines in %[5]s",
-			service, data.describe(p.localPaths), joinWithCommas(p.hostsByService[service]),
-			joinWithCommas(readerHosts), FileName)
-	} else if createsCopy && !p.hasServiceOption(service, optNamed) { // a named replica is meant to have its own
-		p.warn("service %q writes to %s, and each of %s has its own",
-			service, data.describe(p.localPaths), joinWithCommas(hosts))
+	if warning := p.describePerHostCopies(service, v, createsCopy); warning != "" {
+		p.warn("%s", warning)
 	}
+}
+
+// isSeparateOnEachHost reports whether v is a writable volume or directory of which several hosts have their own copy.
+func (p *dataPlanner) isSeparateOnEachHost(v types.ServiceVolumeConfig) bool {
+	isLocalDataDirectory := p.holdsHostLocalData(v) && p.localPaths[v.Source] != File
+	return isLocalDataDirectory && len(p.hostsOfServices(p.sharesSource(v))) > 1
+}
+
+// describePerHostCopies returns the warning for a mount that isSeparateOnEachHost, or "" if it deserves
+// none. createsCopy is true if some host gets its first copy.
+func (p *dataPlanner) describePerHostCopies(service string, v types.ServiceVolumeConfig, createsCopy bool) string {
+	data := p.dataLocationOf(v).describe(p.localPaths)
+
+	if readerHosts := p.hostsWithoutWriter(service, v, createsCopy); len(readerHosts) > 0 {
+		return fmt.Sprintf("service %q fills %s only on %s, so the containers on %s do not see its files; "+
+			"if it may run on each host, add %[1]s to their lines in %[5]s",
+			service, data, joinWithCommas(p.hostsByService[service]), joinWithCommas(readerHosts), FileName)
+	}
+	if !createsCopy || p.hasServiceOption(service, optNamed) { // a named replica is meant to have its own
+		return ""
+	}
+
+	hosts := p.hostsOfServices(p.sharesSource(v))
+	return fmt.Sprintf("service %q writes to %s, and each of %s has its own", service, data, joinWithCommas(hosts))
 }
 
 // hostsWithoutWriter returns the hosts on which services mount the source of v, but none writes to it. writer is the

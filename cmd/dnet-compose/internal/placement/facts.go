@@ -65,8 +65,8 @@ type Facts struct {
 	// needs a forecast.
 	Hashes map[string]string
 	Images ImageFacts
-	// States describes the containers that are not running or not healthy, by ID. Only "ps" reads it.
-	States map[string]string
+	// States describes the containers of the command's services, by ID. Only "ps" reads it.
+	States map[string]ContainerState
 	// Paths describes those of Placement.Paths. It is nil on a host without a shell.
 	Paths   map[string]PathKind
 	Routes  []Route

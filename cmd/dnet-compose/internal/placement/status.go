@@ -1,6 +1,16 @@
 package placement
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
+
+// ContainerState is what an inspection adds to Docker's list of containers. It is zero if the inspection has failed.
+type ContainerState struct {
+	// Problem is empty unless the container is not running, is not healthy, or keeps restarting.
+	Problem   string
+	StartedAt time.Time
+}
 
 // Status returns notes on the ways in which the hosts differ from the files.
 func (p *Placement) Status(s Survey, r Request) []string {
@@ -13,11 +23,15 @@ func (p *Placement) Status(s Survey, r Request) []string {
 	nextUp.planImages(r.Services)
 	nextUp.planFiles(r.Services)
 
+	planner.noteDownHosts()
+	planner.noteOrphans()
 	for _, name := range r.Services {
 		planner.noteRollback(name)
 		for _, h := range planner.listedHosts() {
 			planner.noteService(nextUp, h, name)
+			planner.noteOldNamespace(h, name)
 		}
+		planner.notePerHostCopies(name)
 		planner.noteImages(name)
 		planner.include(nextUp.files.noteKeptFiles(name))
 	}
@@ -42,9 +56,8 @@ func (p *planner) noteService(nextUp *planner, h *Facts, name string) {
 			isUp = true
 		}
 
-		// States describes only the containers that are stopped or not healthy.
-		if state := h.States[container.ID]; state != "" && !completed {
-			p.note("container %q on %s: %s", container.Name(), h.Name, state)
+		if problem := h.States[container.ID].Problem; problem != "" && !completed {
+			p.note("container %q on %s: %s", container.Name(), h.Name, problem)
 			hasStateNote = true
 		}
 	}
