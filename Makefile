@@ -6,7 +6,7 @@ GO ?= go
 export GOFLAGS := $(GOFLAGS) -buildvcs=false
 
 .DEFAULT_GOAL := help
-.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb rpm packages release site check test race long engine engine-suite lint bench bench-page bench-path bench-path-guest fuzz demo demo-tools
+.PHONY: help build dnet dnet-cni dnet-swarm client install-client install uninstall deb rpm packages release site check test race long engine engine-suite lint bench bench-page bench-path bench-path-guest fuzz demo demo-tools
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^##@ / {printf "\n%s:\n", substr($$0, 5)} /^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -54,6 +54,18 @@ dnet-swarm: ## build the program dnet-swarm, static, into bin/, which brings a h
 	@mkdir -p bin
 	$(GO_BUILD) -C swarm -ldflags '-s -w' -o ../bin/dnet-swarm .
 
+# A machine that only deploys over SSH needs no daemon.
+CLIENT = dnet dnet-compose
+BINDIR ?= $(HOME)/.local/bin
+
+client:
+	@$(MAKE) --no-print-directory dnet BUILT='$(CLIENT)'
+
+install-client: client ## install only dnet and dnet-compose, without root, for a laptop or a CI runner (BINDIR=~/.local/bin)
+	mkdir -p '$(BINDIR)'
+	install -m 755 $(addprefix $(OUT)/,$(CLIENT)) '$(BINDIR)'
+	@[ "$$(command -v dnet)" -ef '$(BINDIR)/dnet' ] || echo 'To use it, run this, and add it to your shell'"'"'s profile: export PATH="$(BINDIR):$$PATH"'
+
 UNITS = dnet.service dnet.socket dnet-shutdown.service dnet-plugin.service
 
 install: dnet dnet-cni ## install the programs, CNI plugins, units, man pages and completions (PREFIX=/usr/local, DESTDIR=)
@@ -91,8 +103,8 @@ rpm: ## build an rpm into bin/ (VERSION=, ARCHITECTURE=)
 
 ARCHITECTURES ?= amd64 arm64
 
-packages: ## build the deb, the rpm and the tarball for amd64 and arm64 (ARCHITECTURES=)
-	@for architecture in $(ARCHITECTURES); do ARCHITECTURE=$$architecture OUT='$(OUT)' VERSION='$(VERSION)' ./scripts/package deb rpm tar || exit 1; done
+packages: ## build the deb, the rpm, the tarball and the clients for amd64 and arm64 (ARCHITECTURES=)
+	@for architecture in $(ARCHITECTURES); do ARCHITECTURE=$$architecture OUT='$(OUT)' VERSION='$(VERSION)' ./scripts/package deb rpm tar client || exit 1; done
 
 release: ## build the packages, their checksums, notes and a signed apt repository into bin/release (SIGNING_KEY=, MAINTAINER=, EARLIER=)
 	@OUT='$(OUT)' ARCHITECTURES='$(ARCHITECTURES)' ./scripts/release

@@ -47,7 +47,7 @@ func TestPackage(t *testing.T) {
 	}
 	const version = "1.0.1~git1.test"
 	dir := t.TempDir()
-	output(t, exec.Command("make", "-C", "..", "--no-print-directory", "packages", "ARCHITECTURES="+runtime.GOARCH, "COMPRESSION=none", "VERSION="+version, "OUT="+dir))
+	output(t, makeWithoutGNU(t, "packages", "ARCHITECTURES="+runtime.GOARCH, "SYSTEMS=linux", "COMPRESSION=none", "VERSION="+version, "OUT="+dir))
 	built := func(pattern string) string {
 		found, err := filepath.Glob(filepath.Join(dir, pattern))
 		if err != nil || len(found) != 1 {
@@ -100,6 +100,44 @@ func TestPackage(t *testing.T) {
 			t.Errorf("the unit does not start /usr/local/bin/dnetd:\n%s", unit)
 		}
 	})
+	t.Run("client", func(t *testing.T) {
+		client := "dnet-client_" + version + "_linux_" + runtime.GOARCH
+		wantFiles(t, output(t, exec.Command("tar", "-xvvf", built(client+".tar"), "-C", dir)), " "+client+"/",
+			[]string{"dnet", "dnet-compose", "LICENSE", "THIRD-PARTY-LICENSES"})
+
+		// The programs in OUT are up to date, so this links nothing.
+		home := t.TempDir()
+		out := output(t, makeWithoutGNU(t, "install-client", "VERSION="+version, "OUT="+filepath.Join(dir, client), "BINDIR="+home+"/bin"))
+		if !strings.Contains(out, `export PATH="`+home+`/bin:$PATH"`) {
+			t.Errorf("make does not say how to use the client:\n%s", out)
+		}
+
+		// Only dnet-compose can refuse a project.
+		refusal, _ := exec.Command(home+"/bin/dnet", "compose", "--file", home+"/none.yaml", "up").CombinedOutput()
+		if !strings.Contains(string(refusal), "none.yaml") {
+			t.Errorf("the installed client does not read projects:\n%s", refusal)
+		}
+	})
+}
+
+// makeWithoutGNU returns a command that runs make with tools that refuse GNU's options, as those of macOS do.
+func makeWithoutGNU(t *testing.T, arguments ...string) *exec.Cmd {
+	t.Helper()
+	tool, err := filepath.Abs("testdata/bsd/tool")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	tools := t.TempDir()
+	for name := range strings.FieldsSeq("cp date install ln mv realpath sed tar touch") {
+		if err := os.Symlink(tool, filepath.Join(tools, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	cmd := exec.Command("make", append([]string{"-C", "..", "--no-print-directory"}, arguments...)...)
+	cmd.Env = append(os.Environ(), "PATH="+tools+":"+os.Getenv("PATH"))
+	return cmd
 }
 
 // common returns the files of both the deb and the rpm, including the program that the unit starts.

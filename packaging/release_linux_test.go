@@ -93,6 +93,12 @@ func TestRelease(t *testing.T) {
 			grep -x "SHA256: $(sha256sum <"$deb" | cut -c 1-64)" "apt/dists/stable/$index"
 			dpkg-deb --extract "$deb" "$2/$architecture"
 			go version -m "$2/$architecture/usr/libexec/dnet/dnetd" | grep "GOARCH=$architecture"
+
+			for system in linux darwin; do
+				client=dnet-client_${version}_${system}_$architecture
+				tar -xf "$client".tar* -C "$2"
+				[ "$(go version -m "$2/$client"/dnet* | grep -c -e "GOOS=$system" -e "GOARCH=$architecture")" = 4 ]
+			done
 		done
 		"$2/$(go env GOHOSTARCH)/usr/bin/dnet" --version | grep -Fw "$version"`
 	if out, err := exec.Command("sh", "-eux", "-c", script, "sh", dir, t.TempDir()).CombinedOutput(); err != nil {
