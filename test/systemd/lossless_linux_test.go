@@ -114,12 +114,14 @@ type plannedChanges struct {
 	site
 	// namespace is the network namespace of Traefik's container.
 	namespace string
+	// options are further lines of compose.hosts.
+	options string
 }
 
 // up deploys the project, with the replicas on some hosts.
 func (p plannedChanges) up(t *testing.T, flags string, replicas ...*host) {
 	t.Helper()
-	lines := "service traefik: dockerapi\n"
+	lines := "service traefik: dockerapi\n" + p.options
 	for i, others := range []string{"traefik", "single-nginx single-abrupt", ""} {
 		if slices.Contains(replicas, p.hosts[i]) {
 			others += " nginx abrupt"
@@ -261,6 +263,13 @@ func TestPlannedChanges(t *testing.T) {
 			first.pullNginx(t)
 			replace(t, replicated)
 		}
+	})
+	p.underLoad(t, "all hosts at once", replicated, 3, func(t *testing.T) {
+		p.options = "service nginx: start-first parallelism=0\nservice abrupt: start-first parallelism=0\n"
+		defer func() { p.options = "" }()
+
+		first.pullNginx(t)
+		replace(t, replicated)
 	})
 	p.underLoad(t, "start first", single, 1, func(t *testing.T) {
 		first.Run(t, "docker tag nginx single")

@@ -21,12 +21,17 @@ const (
 	pauseTime = 3 * time.Second
 	// idleTime is how long a withdrawn backend must have no connection for the pause to end early.
 	idleTime = 250 * time.Millisecond
+	// resendTime is the shortest pause for a backend that has connections when it is withdrawn. It may be getting more,
+	// and one whose SYN was lost shows only when the client sends that again, after a second.
+	resendTime = time.Second + idleTime
 	// countInterval is the time between two counts of its connections.
 	countInterval = 50 * time.Millisecond
 )
 
 // pause waits while a withdrawn container is in use, and at most for pauseTime. daemon is that of its host.
-func (w *withdrawer) pause(ctx context.Context, h *host, daemon *client.Client, container details) {
+// wasInUse is true if the container had connections before the withdrawal.
+func (w *withdrawer) pause(ctx context.Context, h *host, daemon *client.Client, container details, wasInUse bool) {
+	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, pauseTime) // the gate looks at the caller's context itself
 	defer cancel()
 
@@ -35,20 +40,31 @@ func (w *withdrawer) pause(ctx context.Context, h *host, daemon *client.Client, 
 		return
 	}
 
-	isInUse := func(endpoint placement.Addresses) bool {
-		member, err := daemon.Membership(ctx, endpoint.EndpointID)
-		return member.Connections > 0 || (err != nil && !errors.Is(err, cnm.NotFound))
-	}
-	endpoints := slices.Collect(maps.Values(container.NetworkSettings.Networks))
-
-	for lastUse := time.Now(); time.Since(lastUse) < idleTime; {
+	lastUse := began
+	for time.Since(lastUse) < idleTime || (wasInUse && time.Since(began) < resendTime) {
 		if backoff.Sleep(ctx, countInterval) != nil {
 			return
 		}
-		if slices.ContainsFunc(endpoints, isInUse) {
+		if mayHaveConnections(ctx, daemon, container) {
 			lastUse = time.Now()
+			wasInUse = true
 		}
 	}
+}
+
+// mayHaveConnections reports whether a container has open connections on dnet's networks, or the daemon does not say.
+func mayHaveConnections(ctx context.Context, daemon *client.Client, container details) bool {
+	ctx, cancel := context.WithTimeout(ctx, pauseTime)
+	defer cancel()
+
+	for _, endpoint := range container.NetworkSettings.Networks {
+		member, err := daemon.Membership(ctx, endpoint.EndpointID)
+		if member.Connections > 0 || (err != nil && !errors.Is(err, cnm.NotFound)) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // mayGetUnseenClients reports whether a withdrawn container without connections may still get requests. That is so if

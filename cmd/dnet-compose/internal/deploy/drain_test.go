@@ -43,6 +43,7 @@ func TestPauseLastsWhileABackendIsInUse(t *testing.T) {
 		pause   time.Duration
 	}{
 		{"no connection", fakeClients{requestTime: time.Nanosecond}, idleTime},
+		{"a short request", fakeClients{requestTime: 100 * time.Millisecond}, resendTime},
 		{"a slow request", fakeClients{requestTime: 2 * time.Second}, 2*time.Second + idleTime - countInterval},
 		{"an endless request", fakeClients{requestTime: time.Hour}, pauseTime},
 		{"dockerapi", fakeClients{dockerAPI: "/run/dnet/docker/docker.sock"}, pauseTime},

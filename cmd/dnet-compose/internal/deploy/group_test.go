@@ -189,7 +189,7 @@ func TestCrashAfterTheHealthCheckLeavesAnOldReplica(t *testing.T) {
 		s.Image("host1", "app", crashesWhenHealthy)
 		began := time.Now()
 		s.succeeds("up --wait=false")
-		s.took(began, 0, trialTime/2)
+		s.took(began, 0, trialTime)
 	})
 }
 

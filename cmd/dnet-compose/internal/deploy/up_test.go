@@ -159,7 +159,7 @@ func TestWaitForListening(t *testing.T) {
 		s.Image("host1", "app", slow)
 		began = time.Now()
 		s.succeeds("up")
-		s.took(began, 2*(usualRequestTime+10*time.Second), 24*time.Second)
+		s.took(began, 2*(resendTime+10*time.Second), 25*time.Second)
 		s.Image("host1", "app", deaf)
 		s.succeeds("up", "warning: host1: container app-web-1 does not listen")
 	})
@@ -173,7 +173,7 @@ func TestPauseOnlyWhereItHelps(t *testing.T) {
 		for line, pauses := range map[string]time.Duration{"stop db": 0, "stop web": 1} {
 			began := time.Now()
 			s.succeeds(line)
-			s.took(began, pauses*usualRequestTime, pauses*usualRequestTime+time.Second/3)
+			s.took(began, pauses*resendTime, pauses*resendTime+time.Second/3)
 		}
 		s.succeeds("start")
 		s.unconfirmed = []string{"host3"}

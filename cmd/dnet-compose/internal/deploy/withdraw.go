@@ -66,6 +66,7 @@ func (w *withdrawer) withdraw(ctx context.Context, h *host, id string) (undo fun
 
 	daemon := cmp.Or(h.link.daemon, w.daemon)
 	endpoints := slices.Collect(maps.Values(container.NetworkSettings.Networks))
+	wasInUse := mayHaveConnections(ctx, daemon, container)
 
 	replaced := make([]bool, len(endpoints)) // whether other backends take over each endpoint's traffic
 	errs := forEach(endpoints, len(endpoints), func(i int, endpoint placement.Addresses) (err error) {
@@ -76,7 +77,7 @@ func (w *withdrawer) withdraw(ctx context.Context, h *host, id string) (undo fun
 		warn(err)
 	}
 	if slices.Contains(replaced, true) {
-		w.pause(ctx, h, daemon, container)
+		w.pause(ctx, h, daemon, container, wasInUse)
 	}
 
 	return func() { clearStopping(ctx, daemon, endpoints) }

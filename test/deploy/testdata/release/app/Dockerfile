@@ -1,0 +1,3 @@
+FROM box
+COPY run /run.sh
+CMD ["sh", "/run.sh"]
