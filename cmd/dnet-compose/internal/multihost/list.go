@@ -2,9 +2,7 @@ package multihost
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"maps"
 	"net/http"
 	"regexp"
 	"slices"
@@ -77,26 +75,45 @@ func (d *Docker) readContainers(ctx context.Context, uri string) ([]container, e
 
 // listContainers answers "docker ps" with the containers of all hosts, under their display names.
 func (d *Docker) listContainers(r *http.Request) (*http.Response, error) {
+	query, err := parseListQuery(r)
+	if err != nil {
+		return nil, err
+	}
 	if _, err := d.currentIndex(r.Context()); err != nil { // loads the index, which displayName needs
 		return nil, err
 	}
-	containers, err := d.readContainers(r.Context(), r.URL.RequestURI())
+	containers, err := d.readContainers(r.Context(), query.uri)
 	if err != nil {
 		return nil, err
 	}
 
-	wanted := labelFilters(r)
-	entries := []object{}
+	var matching []container
 	for _, c := range containers {
-		if !hasLabels(c.labels, wanted) || d.isHidden(c) {
-			continue
-		}
-
 		// Setting a field again drops other spellings of its key, so the client sees the values that were checked.
+		name := d.displayName(c.host, c.name)
 		setField(c.entry, "Id", c.id)
 		setField(c.entry, "Labels", c.labels)
-		setField(c.entry, "Names", []string{"/" + d.displayName(c.host, c.name)})
+		setField(c.entry, "Names", []string{"/" + name})
 		addListedPorts(c)
+
+		hasPorts, err := query.filters.matchesPorts(field[[]port](c.entry, "Ports"))
+		if err != nil {
+			return nil, err
+		}
+		hasName := matchesName(query.filters["name"], name, c.name)
+
+		// Compose finds the containers of a service by their labels, so the hosts are not trusted with that filter.
+		if hasPorts && hasName && hasLabels(c.labels, query.filters["label"]) && !d.isHidden(c) {
+			matching = append(matching, c)
+		}
+	}
+
+	if matching, err = d.selectByAge(r.Context(), matching, query); err != nil {
+		return nil, err
+	}
+
+	entries := []object{}
+	for _, c := range matching {
 		entries = append(entries, c.entry)
 	}
 	return jsonReply(r, http.StatusOK, entries)
@@ -105,18 +122,6 @@ func (d *Docker) listContainers(r *http.Request) (*http.Response, error) {
 // isHidden reports whether the caller of New wants a container left out of lists, such as one on the wrong host.
 func (d *Docker) isHidden(c container) bool {
 	return d.config.Hides != nil && d.config.Hides(c.host.Name, c.labels)
-}
-
-// labelFilters returns the label filters of a request, each KEY or KEY=VALUE. Compose finds the containers of a service
-// by them, so listContainers applies them again instead of trusting the hosts.
-func labelFilters(r *http.Request) []string {
-	var filters object
-	_ = json.Unmarshal([]byte(r.URL.Query().Get("filters")), &filters) // Docker has refused a malformed value
-
-	// Docker's API accepts both forms.
-	asSet := field[map[string]bool](filters, "label")
-	asList := field[[]string](filters, "label")
-	return slices.AppendSeq(asList, maps.Keys(asSet))
 }
 
 // hasLabels reports whether labels satisfy all filters, each of which is KEY or KEY=VALUE.
@@ -130,9 +135,10 @@ func hasLabels(labels map[string]string, filters []string) bool {
 	return true
 }
 
+type volumeList struct{ Volumes []object }
+
 // listVolumes lists each name once, even if several hosts have a volume of that name.
 func (d *Docker) listVolumes(r *http.Request) (*http.Response, error) {
-	type volumeList struct{ Volumes []object }
 	lists, err := askAll(r.Context(), d, func(ctx context.Context, h *host) (volumeList, error) {
 		return get[volumeList](ctx, h, r.URL.RequestURI())
 	})
@@ -151,23 +157,4 @@ func (d *Docker) listVolumes(r *http.Request) (*http.Response, error) {
 		}
 	}
 	return jsonReply(r, http.StatusOK, merged)
-}
-
-// inspectImage first asks the hosts whose containers use the image, because a tag can differ between hosts.
-func (d *Docker) inspectImage(r *http.Request, image string) (*http.Response, error) {
-	index, err := d.currentIndex(r.Context())
-	if err != nil {
-		return nil, err
-	}
-
-	var users, others []*host
-	for _, h := range d.responsiveHosts() {
-		uses := func(c container) bool { return c.host == h && field[string](c.entry, "Image") == image }
-		if slices.ContainsFunc(index, uses) {
-			users = append(users, h)
-		} else {
-			others = append(others, h)
-		}
-	}
-	return d.askInTurn(r, append(users, others...))
 }

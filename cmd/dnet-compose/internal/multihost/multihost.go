@@ -1,6 +1,6 @@
 // Package multihost presents the Docker daemons of several hosts as one. It merges their lists and events, and sends a
-// request about a container to the host that has the container. It refuses everything else, so a client can neither
-// undo the placement of a project nor delete its named volumes.
+// request about a container to the host that has the container. Requests about images go to the local Docker. It
+// refuses everything else, so a client can neither undo the placement of a project nor delete its named volumes.
 //
 // A host's answers are untrusted. No host gets the requests for another host's container by repeating its name or ID.
 package multihost
@@ -20,12 +20,18 @@ type Host struct {
 	// Name identifies the host in messages, and in the functions of Config.
 	Name      string
 	Transport http.RoundTripper
+	// SSHCommand is the start of a command line that runs a program on the host. It is empty for the local host.
+	SSHCommand string
 }
 
 // Config describes the hosts. Each of its functions may be nil.
 type Config struct {
 	// Hosts are in the order of preference.
 	Hosts []Host
+	// KeepsHostOrder lists containers in that order, and not the newest first.
+	KeepsHostOrder bool
+	// Local is the Docker that gets the requests about images. Without it, images can only be inspected.
+	Local http.RoundTripper
 	// Incomplete is true if there are further hosts, which could not be reached.
 	Incomplete bool
 	// HostsOf returns the hosts on which a container with this name belongs, or nil if the name is not the project's.
@@ -40,6 +46,8 @@ type Config struct {
 type Docker struct {
 	config Config
 	hosts  []*host
+	// local is nil without Config.Local.
+	local *host
 
 	mu sync.Mutex
 	// failures holds the error of each host that has been left out of a merged answer.
@@ -53,13 +61,17 @@ type Docker struct {
 
 // New returns the Docker of all hosts.
 func New(config Config) *Docker {
-	return &Docker{
+	d := &Docker{
 		config:   config,
 		hosts:    newHosts(config.Hosts),
 		failures: map[*host]error{},
 		claims:   map[string][]*host{},
 		execs:    map[string]*host{},
 	}
+	if config.Local != nil {
+		d.local = &host{Host: Host{Name: "the local Docker", Transport: config.Local}}
+	}
+	return d
 }
 
 // Err returns the errors of the hosts that have been left out of an answer, or nil if all answers were complete.
@@ -114,11 +126,13 @@ func (d *Docker) route(r *http.Request) (*http.Response, error) {
 	case "POST /commit":
 		return d.commit(r)
 	case "POST /containers/create":
-		return nil, errorf(http.StatusForbidden,
-			"this socket shows all hosts, and cannot choose one for a new container; use dnet compose up or run")
+		return nil, d.refuseCreation(r)
+	}
+	if reply, isHandled, err := d.routeImageRequest(r, route); isHandled {
+		return reply, err
 	}
 
-	// The other paths have the form /KIND/REFERENCE/ACTION. An image's reference may contain slashes.
+	// The other paths have the form /KIND/REFERENCE/ACTION.
 	kind, rest, _ := strings.Cut(strings.TrimPrefix(route, "/"), "/")
 	reference, action, _ := strings.Cut(rest, "/")
 	hasAction := action != "" || r.Method == http.MethodDelete // a removal has none in its path
@@ -127,8 +141,6 @@ func (d *Docker) route(r *http.Request) (*http.Response, error) {
 		return d.sendToContainer(r, reference, action)
 	case kind == "exec" && action != "":
 		return d.sendToExec(r, reference)
-	case kind == "images" && r.Method == http.MethodGet && strings.HasSuffix(rest, "/json"):
-		return d.inspectImage(r, strings.TrimSuffix(rest, "/json"))
 	}
 	return nil, errorf(http.StatusForbidden,
 		"this socket shows all hosts, but %s %s concerns a single one; run docker on that host", r.Method, route)

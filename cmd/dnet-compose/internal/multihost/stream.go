@@ -91,6 +91,10 @@ func (s mergedStream) Close() error {
 // mergeEvents answers "docker events" with one stream of the events of all hosts. It replies once all hosts have
 // accepted the subscription, so that the client misses no later event.
 func (d *Docker) mergeEvents(r *http.Request) (*http.Response, error) {
+	given, err := parseFilters(r.URL.Query())
+	if err != nil {
+		return nil, err
+	}
 	if _, err := d.currentIndex(r.Context()); err != nil { // loads the index, which displayName needs
 		return nil, err
 	}
@@ -104,13 +108,13 @@ func (d *Docker) mergeEvents(r *http.Request) (*http.Response, error) {
 		stopTimeout := context.AfterFunc(timeoutCtx, unsubscribe)
 		defer stopTimeout()
 
-		reply, err := h.open(subscription, r.URL.RequestURI()) //nolint:bodyclose // copyEvents closes it
+		reply, err := h.open(subscription, h.localizeEventFilters(r, given)) //nolint:bodyclose // copyEvents closes it
 		if err == nil {
 			copiers.Go(func() { d.copyEvents(ctx, writer, h, reply.Body) })
 		}
 		return struct{}{}, err
 	}
-	_, err := askAll(ctx, d, subscribe)
+	_, err = askAll(ctx, d, subscribe)
 
 	// Even after an error some copiers may run, and merged.Close waits for them.
 	merged := mergedStream{PipeReader: reader, cancel: cancel, ended: make(chan struct{})}
