@@ -48,17 +48,21 @@ func (h *host) request(ctx context.Context, method, path string, body io.Reader)
 	return nil, decodeDockerError(reply)
 }
 
-// decodeDockerError converts an error response of Docker's API to an error. Status 404 becomes cnm.NotFound.
+// decodeDockerError converts an error response of Docker's API to an error. Status 404 becomes cnm.NotFound, and 501
+// cnm.Unsupported.
 func decodeDockerError(reply *http.Response) error {
 	var report struct{ Message string }
 	_ = json.NewDecoder(io.LimitReader(reply.Body, maxAnswer)).Decode(&report) // without a message, the status must do
 
 	err := preferPrintedError(errors.New(http.StatusText(reply.StatusCode)), report.Message)
-	if reply.StatusCode == http.StatusNotFound {
+	switch reply.StatusCode {
+	case http.StatusNotFound:
 		return cnm.E("", cnm.NotFound, err)
+	case http.StatusNotImplemented:
+		return cnm.E("", cnm.Unsupported, err)
+	default:
+		return err
 	}
-
-	return err
 }
 
 // do sends a request whose answer does not matter. It has no deadline, since a container may take long to stop.

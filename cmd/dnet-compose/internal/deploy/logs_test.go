@@ -1,0 +1,115 @@
+package deploy
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/internal/composefile"
+)
+
+// logFrame returns a message of a container without a terminal, logged at a second of 1970.
+func logFrame(stream byte, second int64, text string) []byte {
+	message := time.Unix(second, 0).UTC().Format(logTimeLayout) + " " + text
+
+	return append(binary.BigEndian.AppendUint32([]byte{stream, 0, 0, 0}, uint32(len(message))), message...)
+}
+
+func TestLogsOfAllHostsAreInTimeOrder(t *testing.T) {
+	var output strings.Builder
+	view := &logView{
+		project:  &project{Project: &composefile.Project{Project: &types.Project{Name: "app"}}, placement: &placement.Placement{Separator: "-"}},
+		services: []string{"web", "worker"},
+		output:   &output,
+	}
+
+	addHost := func(name string, secondsByService map[string][]int64) {
+		h := &host{Facts: placement.Facts{Name: name}}
+		h.gate = &gate{host: h}
+		h.link.docker = roundTripper(func(r *http.Request) io.Reader {
+			var log bytes.Buffer
+			for _, second := range secondsByService[strings.Split(r.URL.Path, "/")[2]] {
+				log.Write(logFrame(1, second, fmt.Sprintln("line", second)))
+			}
+			return &log
+		})
+
+		var containers []placement.Container
+		for service := range secondsByService {
+			containers = append(containers, placement.Container{ID: service, Names: []string{"/app-" + service + "-1"}, Labels: map[string]string{
+				placement.LabelProject: "app", placement.LabelNumber: "1", "com.docker.compose.service": service, labelConfigHash: "1",
+			}})
+		}
+		view.addHost(h, containers, time.Time{})
+	}
+	addHost("host1", map[string][]int64{"web": {2, 5}, "worker": {3}, "other": {1}})
+	addHost("host2", map[string][]int64{"web": {1, 4}, "worker": nil})
+
+	if err := view.showHistory(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	const want = `host2 web-1     | line 1
+host1 web-1     | line 2
+host1 worker-1  | line 3
+host2 web-1     | line 4
+host1 web-1     | line 5
+`
+	if output.String() != want {
+		t.Errorf("got:\n%swant:\n%s", &output, want)
+	}
+}
+
+func TestLongLogLinesAreJoined(t *testing.T) {
+	var got []string
+	collect := func(line logLine) { got = append(got, fmt.Sprint(line.time.Unix(), ":", string(line.text))) }
+
+	framed := bytes.Join([][]byte{
+		logFrame(1, 1, "a long "), logFrame(2, 2, "an error\n"), logFrame(1, 3, "line\n"), logFrame(1, 4, "\n"), logFrame(1, 5, "no end"),
+	}, nil)
+	if err := decodeFramedLog(bytes.NewReader(framed), collect); err != nil {
+		t.Error(err)
+	}
+
+	const stamp = "1970-01-01T00:00:06.000000000Z "
+	if err := decodeTerminalLog(strings.NewReader(stamp+"on a "+stamp+"terminal\r\n"), collect); err != nil {
+		t.Error(err)
+	}
+
+	if want := "2:an error|3:a long line|4:|5:no end|6:on a terminal"; strings.Join(got, "|") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+
+	for name, damaged := range map[string][]byte{"cut": framed[:20], "huge": {1, 0, 0, 0, 255, 0, 0, 0}} {
+		if decodeFramedLog(bytes.NewReader(damaged), collect) == nil {
+			t.Errorf("a %s frame is no error", name)
+		}
+	}
+}
+
+func TestLogTimes(t *testing.T) {
+	now := time.Date(2027, 1, 2, 12, 0, 0, 0, time.FixedZone("", 3600))
+
+	for text, want := range map[string]string{
+		"1h30m":                       "2027-01-02T09:30:00Z",
+		"1798891200.5":                "2027-01-02T12:00:00.5Z",
+		"2027-01-02":                  "2027-01-01T23:00:00Z",
+		"2027-01-02T05":               "2027-01-02T04:00:00Z",
+		"2027-01-02T05:06Z":           "2027-01-02T05:06:00Z",
+		"2027-01-02T05:06:07.8+02:00": "2027-01-02T03:06:07.8Z",
+		"yesterday":                   "",
+	} {
+		parsed, err := parseLogTime(text, now)
+		if got := parsed.UTC().Format(time.RFC3339Nano); (err != nil) != (want == "") || (err == nil && got != want) {
+			t.Errorf("%s: got %s, %v; want %s", text, got, err, want)
+		}
+	}
+}
