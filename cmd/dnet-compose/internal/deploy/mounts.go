@@ -25,11 +25,7 @@ func (s *surveyor) readMounts(ctx context.Context, h *host) error {
 
 	h.Mounts = placement.MountFacts{Started: map[string]time.Time{}}
 
-	readEngineID := func() error {
-		info, err := get[struct{ ID string }](ctx, h, "/info")
-		h.Mounts.EngineID = info.ID
-		return err
-	}
+	readEngineID := func() error { return h.readEngineID(ctx) }
 	readSources := func() (err error) {
 		if query.Uses, err = h.readMountUses(ctx, s.project.containersOn(h, services...), query.Roots); err != nil {
 			return err

@@ -153,7 +153,7 @@ func (p *planner) forecastRecreation(h *Facts, service string, container Contain
 		reasons = append(reasons, "its image has changed")
 	}
 	if p.hasOldMounts(h, service, container) {
-		reasons = append(reasons, "a mounted file or directory has changed")
+		reasons = append(reasons, p.describeOldMounts(h, service, container))
 	}
 	if p.hasOldNetworkOrVolume(h, p.services[service], container) {
 		reasons = append(reasons, "it gets another network or volume")

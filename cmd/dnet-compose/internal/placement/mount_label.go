@@ -12,8 +12,9 @@ import (
 )
 
 // LabelMounts is the container label that changes when one of a service's mounts has been replaced, so that Compose
-// recreates the container. Its value is a checksum of the mounted files. If a container is out of date although that
-// checksum is the same, as after its directory was replaced, a dot and that container's ID follow.
+// recreates the container. Its value is a checksum of the mounted files, followed by injectedMark and a checksum of the
+// injected values if there are any. If a container is out of date although these are the same, as after its directory
+// was replaced, a dot and that container's ID follow.
 //
 // The name must not begin with "dnet.", because the daemon warns of each such label that it does not know.
 const LabelMounts = "dnet-compose.mounts"
@@ -26,6 +27,9 @@ type MountFacts struct {
 	EngineID string
 	// Started has the start time of each running container that has such a mount, by ID.
 	Started map[string]time.Time
+	// OldInjected is the set of the IDs of containers without Container.HasInjectedChecksum whose files differ from
+	// Placement.InjectedFiles.
+	OldInjected map[string]bool
 }
 
 // WatchedMounts returns the sources whose replacement recreates the containers of some services. It leaves out the
@@ -54,13 +58,22 @@ func (p *Placement) LearnMounts(s Survey, r Request) {
 // and if possible no others. The value may be "": a container without the label stays until one of its mounts changes.
 func (p *filePlanner) chooseMountLabel(h *Facts, service string) string {
 	sources := p.predictSources(h, service)
-	checksum := checksumFiles(h.Mounts.EngineID, sources)
+	ofFiles := checksumFiles(h.Mounts.EngineID, sources)
+
+	checksum := ofFiles
+	var ofInjected string
+	if slices.Contains(p.selected, service) {
+		ofInjected = p.checksumInjected(h.Mounts.EngineID, service)
+	}
+	if ofInjected != "" {
+		checksum += injectedMark + ofInjected
+	}
 
 	var currentLabels []string
 	staleIDs := map[string]string{} // by label
 	for _, container := range p.containersAfterCleanUp(h, service) {
 		label := container.Labels[LabelMounts]
-		if h.Mounts.isStale(container, sources, checksum) {
+		if h.Mounts.isStale(container, sources, ofFiles) || h.Mounts.hasOldInjected(container, ofInjected) {
 			staleIDs[label] = container.ID
 		} else {
 			currentLabels = append(currentLabels, label)
@@ -106,7 +119,7 @@ func (p *filePlanner) predictSources(h *Facts, service string) map[string]mounte
 }
 
 // checksumFiles returns a keyed checksum of the sources that are files. It returns "" if there are none, or if one of
-// them cannot be read. It also does so without a key, since a plain checksum would let others guess a secret file.
+// them cannot be read.
 func checksumFiles(key string, sources map[string]mounted.Entry) string {
 	var contents []string
 	for _, root := range sortedKeys(sources) {
@@ -117,6 +130,13 @@ func checksumFiles(key string, sources map[string]mounted.Entry) string {
 			contents = append(contents, sources[root].ContentID())
 		}
 	}
+
+	return checksumWithKey(key, contents)
+}
+
+// checksumWithKey returns a keyed checksum of some lines, or "" if there are none. It also returns "" without a key,
+// since a plain checksum would let others guess a secret.
+func checksumWithKey(key string, contents []string) string {
 	if len(contents) == 0 || key == "" {
 		return ""
 	}
@@ -130,7 +150,7 @@ func checksumFiles(key string, sources map[string]mounted.Entry) string {
 // isStale reports whether a container was created or started with other mount sources than the wanted ones. checksum is
 // that of the wanted files, or "" if there is none.
 func (f MountFacts) isStale(container Container, wanted map[string]mounted.Entry, checksum string) bool {
-	labelChecksum, _, _ := strings.Cut(container.Labels[LabelMounts], ".") // a container's ID may follow
+	labelChecksum, _ := container.parseMountLabel()
 	hasChecksums := labelChecksum != "" && checksum != ""
 	if hasChecksums && labelChecksum != checksum {
 		return true
