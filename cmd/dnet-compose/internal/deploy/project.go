@@ -49,7 +49,7 @@ func loadProject(ctx context.Context, call command.ComposeCall) (*project, error
 		return nil, err
 	}
 
-	placed, err := placement.New(files.Project, string(text))
+	placed, err := placeProject(call, files, string(text))
 	if err != nil {
 		return nil, err
 	}

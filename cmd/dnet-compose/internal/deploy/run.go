@@ -23,6 +23,12 @@ func (j *job) run(ctx context.Context) error {
 		return err
 	}
 
+	if j.project.placement.Partial {
+		if err := j.placeTask(ctx, service, services); err != nil {
+			return err
+		}
+	}
+
 	request := j.options.requestFor(services)
 	if request.Policies, err = j.project.Policies(); err != nil {
 		return err
