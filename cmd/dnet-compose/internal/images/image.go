@@ -21,6 +21,9 @@ type Image struct {
 	// Descriptor and Manifests are set only by containerd's image store.
 	Descriptor *Descriptor
 	Manifests  []Manifest
+	// Identity is set by containerd's image store from Docker 29.2 on. Pull also lists the repositories to which the
+	// image was pushed. An image that was loaded has neither list.
+	Identity struct{ Build, Pull []struct{} }
 }
 
 // Descriptor identifies an index or a manifest.
@@ -90,10 +93,15 @@ func (i *Image) HasID(id string) bool {
 	return i != nil && (i.ID == id || slices.ContainsFunc(i.Manifests, func(m Manifest) bool { return m.ID == id }))
 }
 
+// IsBuilt reports whether the host says that it has built the image, and that no registry has it.
+func (i *Image) IsBuilt() bool {
+	return i != nil && len(i.Identity.Build) > 0 && len(i.Identity.Pull) == 0
+}
+
 // MayBePulled reports whether the image may be from a registry. In Docker's classic store, such an image has
-// RepoDigests. containerd's store, which sets Descriptor, does not tell a pull from a build, so all its images count.
+// RepoDigests. In containerd's store, which sets Descriptor, every image counts unless it is known to be built.
 func (i *Image) MayBePulled() bool {
-	return i != nil && (len(i.RepoDigests) > 0 || i.Descriptor != nil)
+	return i != nil && !i.IsBuilt() && (len(i.RepoDigests) > 0 || i.Descriptor != nil)
 }
 
 // isComplete reports whether the host has all of the image's layers. containerd's store accepts an image without them.

@@ -2,6 +2,8 @@ package images
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -15,9 +17,21 @@ type Record struct {
 // Use is a place in the Compose file that names an image.
 type Use struct {
 	Service string
-	// Mount is the target of a mount of the type "image". It is empty for the service's own image.
+	// Mount is the target of a mount of the type "image". It is empty for the service's own image, and for the image of
+	// a hook it is no path; see HookUse.
 	Mount string `json:",omitempty"`
 }
+
+// hookPrefix begins the Mount of a hook's image. Earlier releases thus take that image for a mounted one.
+const hookPrefix = "pre_start "
+
+// HookUse returns the Use of the image of one of a service's pre_start hooks.
+func HookUse(service string, index int) Use {
+	return Use{Service: service, Mount: hookPrefix + strconv.Itoa(index)}
+}
+
+// IsHook reports whether a hook runs the image.
+func (u Use) IsHook() bool { return strings.HasPrefix(u.Mount, hookPrefix) }
 
 // Version describes an image independently of any host, even after all hosts have lost it.
 type Version struct {
@@ -26,16 +40,28 @@ type Version struct {
 	Digest string `json:",omitempty"`
 	// Pulled is true if it may be from a registry, and HasVolumes if it declares a VOLUME.
 	Pulled, HasVolumes bool `json:",omitempty"`
+	// Built is true if a host's Docker has said that it has built the image; see Image.IsBuilt.
+	Built bool `json:",omitempty"`
+}
+
+// AsBuilt returns the description of the image, given that no registry has it.
+func (v Version) AsBuilt() Version {
+	return Version{Image: v.Image, HasVolumes: v.HasVolumes, Built: true}
 }
 
 // Version returns the host-independent description of the image. name selects the repository of its digest.
 func (i *Image) Version(name string) Version {
-	return Version{
+	version := Version{
 		Image:      i.Fingerprint(),
 		Digest:     i.DigestIn(name),
 		Pulled:     i.MayBePulled(),
 		HasVolumes: len(i.Config.Volumes) > 0,
 	}
+	if i.IsBuilt() {
+		return version.AsBuilt()
+	}
+
+	return version
 }
 
 // Choice says which image a name stands for. The hosts of a service store it, and so does the host of the command.

@@ -37,7 +37,7 @@ func (p *imagePlanner) findProtectedImage(g *imageGroup, service string) *candid
 	// HasVolumes covers a VOLUME in the image. An image that was sent from another host may have lost its registry
 	// digest, so the local image under the tag is evidence of a pull too.
 	hasData := slices.ContainsFunc(p.services[service].Volumes, holdsData) || current.HasVolumes
-	isPulled := current.Pulled || g.taggedOn(p.localHost()).MayBePulled()
+	isPulled := p.withKnownOrigin(current.Version).Pulled || p.hasPulledTag(g, p.localHost())
 	if !hasData || !isPulled {
 		return nil
 	}
