@@ -36,6 +36,8 @@ type composeRunner struct {
 	// global holds the user's other flags before the verb.
 	global []string
 	dryRun bool
+	// version is that of Docker Compose, once checkVersion has run.
+	version string
 	// progress gets the standard output of run.
 	progress *os.File
 	signals  *interruption
@@ -164,6 +166,8 @@ func (r *composeRunner) checkVersion(ctx context.Context) error {
 		err = fmt.Errorf("docker compose does not run: %w; install Docker's client and its Compose plugin", err)
 		return cnm.E("", cnm.Unavailable, err)
 	}
+
+	r.version = number
 
 	// Some builds report "dev" instead of a number. Such a build is new enough if it accepts driver_opts, the newest
 	// key that overrides use.

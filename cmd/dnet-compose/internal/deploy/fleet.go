@@ -36,6 +36,8 @@ type fleet struct {
 	// listed are the hosts in compose.hosts.
 	listed     []placement.Host
 	withdrawer *withdrawer
+	// runsUsersExecs is true if the command runs the user's programs in containers, and not only Compose's hooks.
+	runsUsersExecs bool
 
 	// isOutside is true if no host counts as the local one. daemon is then that of the host at daemonAddress.
 	isOutside     bool
@@ -62,6 +64,7 @@ type fleet struct {
 func (f *fleet) newHost(name string) *host {
 	h := &host{Facts: placement.Facts{Name: name}, index: len(f.opened)}
 	h.gate = &gate{host: h, withdraw: f.withdrawer.withdraw}
+	h.gate.hooks.enabled = !f.runsUsersExecs
 	f.opened = append(f.opened, h)
 
 	return h

@@ -24,12 +24,16 @@ type gate struct {
 	// spared holds the IDs of the containers that the gate keeps running when Compose asks to stop and remove them. A value is true once
 	// Compose has asked for the removal.
 	spared map[string]bool
+
+	hooks stopHooks
 }
 
 // RoundTrip passes a request on to Docker, with three exceptions. A request to stop or remove a spared container only
 // appears to succeed, any other container is withdrawn from load balancing before it stops or restarts, and a new
 // backend gets its first health check sooner.
 func (g *gate) RoundTrip(r *http.Request) (*http.Response, error) {
+	g.watchForStopHook(r)
+
 	var id, verb string
 	if match := containerCall.FindStringSubmatch(r.URL.Path); match != nil {
 		id = match[1]
@@ -51,7 +55,7 @@ func (g *gate) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return g.host.link.docker.RoundTrip(hastened)
 	default:
-		return g.host.link.docker.RoundTrip(r)
+		return g.forward(r)
 	}
 }
 
@@ -76,7 +80,7 @@ func (g *gate) feignSuccess(r *http.Request, id string, removes bool) (*http.Res
 // withdrawAndStop takes a container out of load balancing, and then passes r, the request to stop or restart it, on to
 // Docker.
 func (g *gate) withdrawAndStop(r *http.Request, id string) (*http.Response, error) {
-	undo := g.withdraw(r.Context(), g.host, id)
+	undo := g.withdrawUnlessHeld(r.Context(), id)
 	if err := r.Context().Err(); err != nil {
 		undo()
 		return nil, err
@@ -138,6 +142,8 @@ func (g *gate) endSparing() (removed []string) {
 
 // takeStopped returns the IDs of the containers that were stopped or restarted since its last call.
 func (g *gate) takeStopped() (ids []string) {
+	g.hooks.endStep()
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 

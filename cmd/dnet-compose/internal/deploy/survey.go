@@ -71,6 +71,8 @@ func (j *job) survey(ctx context.Context, want scope) (placement.Survey, error) 
 		return s.found, err
 	}
 
+	s.found.ComposeVersion = j.compose.version
+
 	// Choose the label that makes Compose recreate a container whose mounted files have changed. Overrides contain it.
 	j.project.placement.LearnMounts(s.found, j.options.requestFor(want.files))
 
@@ -131,7 +133,7 @@ func (s *surveyor) readAll(ctx context.Context) error {
 		return err
 	}
 
-	errs := forEachHost(s.fleet.hosts, func(_ int, h *host) error { return s.readMounts(ctx, h) })
+	errs := forEachHost(s.fleet.hosts, func(_ int, h *host) error { return cmp.Or(s.readMounts(ctx, h), s.readInjected(ctx, h)) })
 
 	// An interruption must fail the survey, although above it may only have made hosts look unreachable.
 	return cmp.Or(append(errs, ctx.Err())...)

@@ -52,7 +52,7 @@ func (p *planner) mayBeOutdated(h *Facts, service string, c Container) bool {
 	hasOldImage := slices.ContainsFunc(p.ImageUses([]string{service}), func(use ImageUse) bool {
 		image := h.Images.Find(use.Name)
 		if use.Mount != "" {
-			return !isDeployed(h, use.Use, image)
+			return !use.IsHook() && !isDeployed(h, use.Use, image)
 		}
 		return !c.HasImage(image)
 	})

@@ -28,6 +28,8 @@ type Survey struct {
 	LocalPaths map[string]PathKind
 	Files      *mounted.Report
 	Now        time.Time
+	// ComposeVersion is that of the Docker Compose that runs the steps.
+	ComposeVersion string
 }
 
 // Cluster is what the command's daemon knows.

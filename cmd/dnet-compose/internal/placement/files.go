@@ -55,6 +55,12 @@ func (p *Placement) mountedPaths(s types.ServiceConfig) map[string]hostPath {
 		}
 	}
 
+	for _, hook := range s.PreStart { // s is a copy
+		s.Volumes = slices.Concat(s.Volumes, hook.Volumes)
+		s.Secrets = slices.Concat(s.Secrets, hook.Secrets)
+		s.Configs = slices.Concat(s.Configs, hook.Configs)
+	}
+
 	for _, v := range s.Volumes {
 		isCreated := v.Type == types.VolumeTypeBind && v.Bind != nil && bool(v.Bind.CreateHostPath)
 		add(p.sourcePath(v), hostPath{writable: !v.ReadOnly, created: isCreated})

@@ -10,6 +10,10 @@ import (
 func (p *imagePlanner) forecastImage(h *Facts, service string, container Container) verdict {
 	result := unchanged
 	for _, use := range p.ImageUses([]string{service}) {
+		if use.IsHook() { // Compose recreates no container for it
+			continue
+		}
+
 		provide, isProvided := p.findProvideAction(h, use.Name)
 		awaitsPullOrBuild := provide.IsUndecided() || provide.From == "" // without From, only a registry may have it
 		if isProvided && awaitsPullOrBuild {

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 )
 
-// PullMounted pulls an image that is only mounted, which "docker compose pull" would leave out.
+// PullMounted pulls an image that "docker compose pull" cannot pull alone, such as one that is only mounted.
 type PullMounted struct{ Host, Image, Architecture string }
 
 // Describe implements Action.
@@ -198,7 +198,7 @@ func (p *Placement) AfterPull(s Survey, h *Facts, services []string) []Action {
 		// Record the pull only for the part that includes h. A service with data in another part keeps its image.
 		for _, part := range planner.splitOffProtected(g) {
 			isPulled := slices.ContainsFunc(part.selectedMembers(), func(m imageMember) bool {
-				return m.host == h && m.runsImage() // Compose does not pull mounted images
+				return m.host == h && (m.runsImage() || m.IsHook()) // Compose does not pull mounted images
 			})
 			if isPulled {
 				actions = append(actions, planner.provideFromTag(part, h, []*Facts{h}))

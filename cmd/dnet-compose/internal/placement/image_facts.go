@@ -100,7 +100,7 @@ func (p *Placement) ImageOf(service string) string {
 	return s.Image
 }
 
-// ImageUses returns the images that some services run or mount.
+// ImageUses returns the images that some services or their hooks run, or that they mount.
 func (p *Placement) ImageUses(services []string) []ImageUse {
 	var uses []ImageUse
 	for _, service := range services {
@@ -119,6 +119,7 @@ func (p *Placement) ImageUses(services []string) []ImageUse {
 			}
 			uses = append(uses, ImageUse{Use: images.Use{Service: service, Mount: mount.Target}, Name: name})
 		}
+		uses = append(uses, p.hookImageUses(service)...)
 	}
 
 	return uses

@@ -93,8 +93,10 @@ func (p *imagePlan) pullPolicy(g *imageGroup) string {
 		service := p.services[m.Service]
 		if g.builder != nil {
 			service = *g.builder
-		} else if !m.runsImage() { // Compose pulls a mounted image only if it is missing
+		} else if !m.runsImage() && !m.IsHook() { // Compose pulls a mounted image only if it is missing
 			continue
+		} else if m.IsHook() && service.PullPolicy == types.PullPolicyBuild { // that is meant for the service's image
+			service.PullPolicy = types.PullPolicyMissing
 		}
 
 		service.PullPolicy = cmp.Or(p.flags.pull, service.PullPolicy) // --pull overrides the file
@@ -262,7 +264,9 @@ func (p *imagePlan) planPullOrBuild(g *imageGroup, h *Facts, method pullOrBuild)
 			servicesByHost[h.Name] = append(servicesByHost[h.Name], service)
 		}
 	}
-	runners := filter(g.selectedMembers(), imageMember.runsImage)
+	runners := filter(g.selectedMembers(), func(m imageMember) bool {
+		return m.runsImage() && len(p.hookImageUses(m.Service)) == 0 // Compose would pull the hooks' images too
+	})
 
 	switch {
 	case method.pull && method.build:
@@ -272,7 +276,7 @@ func (p *imagePlan) planPullOrBuild(g *imageGroup, h *Facts, method pullOrBuild)
 		add(p.builds, g.builder.Name)
 	case len(runners) > 0:
 		add(p.pulls, runners[0].Service)
-	default: // the image is only mounted
+	default:
 		p.later = append(p.later, PullMounted{Host: h.Name, Image: g.name, Architecture: g.architecture})
 	}
 }
@@ -344,8 +348,8 @@ func (p *imagePlanner) provideFromTag(g *imageGroup, from *Facts, hosts []*Facts
 // digest first.
 func (p *imagePlan) planDelivery(g *imageGroup, chosen *candidate, mayPull bool) {
 	provide := p.provideFromTag(g, chosen.host, g.hosts)
-	provide.Version = chosen.Version
-	provide.ByDigest = mayPull && chosen.Digest != ""
+	provide.Version = p.withKnownOrigin(chosen.Version)
+	provide.ByDigest = mayPull && provide.Version.Digest != ""
 	if !chosen.chosenAt.IsZero() { // an earlier choice keeps its time
 		provide.Time = chosen.chosenAt
 	}

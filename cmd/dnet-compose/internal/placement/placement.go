@@ -37,6 +37,8 @@ type Placement struct {
 	// images.
 	ComposeFiles []string
 	Separator    string
+	// Partial is true if the Compose files lack services or networks that compose.hosts names; see NewPartial.
+	Partial bool
 	// Rollback is nil unless the project has earlier versions of some services.
 	Rollback *Rollback
 	// Checkout is nil if the command runs on a host, and the project has the same path there as on the others.
@@ -58,6 +60,10 @@ func New(project *types.Project, text string) (*Placement, error) {
 		return nil, err
 	}
 
+	return newPlacement(project, file)
+}
+
+func newPlacement(project *types.Project, file hostsFile) (*Placement, error) {
 	p := &Placement{
 		hostsFile: file, project: project, services: project.AllServices(),
 		hostsByService: map[string][]string{}, overlays: map[string]string{}, Separator: "-",
@@ -68,7 +74,7 @@ func New(project *types.Project, text string) (*Placement, error) {
 
 	problems := slices.Concat(p.checkNetworkOptions(), p.assignOverlays(), p.checkServiceOptions(), p.checkNamed())
 	for _, name := range sortedKeys(p.services) {
-		problems = append(problems, p.checkService(p.services[name]))
+		problems = append(problems, p.checkService(p.services[name]), p.checkHookPartners(p.services[name]))
 	}
 	if err := errors.Join(problems...); err != nil {
 		return nil, cnm.E("", cnm.Invalid, err)
@@ -102,6 +108,9 @@ func (p *Placement) assignHosts() error {
 // CheckNames returns an error unless the project has these services.
 func (p *Placement) CheckNames(services ...string) error {
 	for _, name := range services {
+		if err := p.checkNotJob(name); err != nil {
+			return err
+		}
 		if _, known := p.services[name]; !known {
 			return invalid("the project has no service %q; %s", name, spelling.Hint(name, sortedKeys(p.services)))
 		}

@@ -60,7 +60,7 @@ func (p *Placement) startsFirst(s types.ServiceConfig) bool {
 // updatesStartFirst reports whether this command updates a service start-first. --wait=false and --no-start turn that
 // off.
 func (p *planner) updatesStartFirst(service string) bool {
-	return p.startsFirst(p.services[service]) && !p.NoWait && !p.NoStart
+	return p.startsFirst(p.services[service]) && !p.NoWait && !p.NoStart && !p.runsStopHookAtUpdate(service)
 }
 
 // checkCanKeepOld reports whether a service's existing containers on a host can run beside new ones. It warns if a
@@ -98,6 +98,8 @@ func (p *planner) warnOfIgnoredSettings() {
 		case wantsStartFirst && p.findStartFirstObstacle(s) != "":
 			p.warn("service %q stops before its new container starts, because it has %s",
 				name, p.findStartFirstObstacle(s))
+		case wantsStartFirst && p.runsStopHookAtUpdate(name):
+			p.warn("service %q stops before its new container starts, because it has a pre_stop hook", name)
 		case wantsStartFirst && p.NoWait:
 			p.warn("service %q stops before its new container starts, because of --wait=false", name)
 		}
