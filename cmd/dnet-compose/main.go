@@ -15,6 +15,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/deploy"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dropin"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/cmd/internal/declaration"
@@ -24,8 +25,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// main runs in one of three roles, by its first argument: as the root agent that sudo starts, as dnet with the
-// command line of "dnet compose" or of an ssh:// address, or as the reader of Compose files for "dnet apply".
+// main runs in one of four roles, by its first arguments: as the root agent that sudo starts, in place of Docker
+// Compose, as dnet with the command line of "dnet compose" or of an ssh:// address, or as the reader of Compose files
+// for "dnet apply".
 func main() {
 	if len(os.Args) == 3 && os.Args[1] == agent.RootFlag {
 		if err := agent.ServeRoot(context.Background(), os.Args[2]); err != nil {
@@ -35,15 +37,27 @@ func main() {
 		return
 	}
 
-	if len(os.Args) > 1 && os.Args[1] == command.DeployFlag {
+	if dropin.IsCalled(os.Args) {
 		logrus.SetOutput(io.Discard) // Docker Compose prints the loader's warnings itself
-		os.Exit(command.Run(context.Background(), command.Options{
-			Args: os.Args[2:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
-			Getenv: os.Getenv, Version: version.Version(), Deployer: deploy.Deployer{}, SSH: deploy.Deployer{}, Compose: reader{},
+		os.Exit(dropin.Run(context.Background(), os.Args, func(args []string, interrupted <-chan struct{}) int {
+			return runDnet(args, deploy.Deployer{IsDropIn: true, Interrupted: interrupted})
 		}))
 	}
 
+	if len(os.Args) > 1 && os.Args[1] == command.DeployFlag {
+		logrus.SetOutput(io.Discard) // as above
+		os.Exit(runDnet(os.Args[2:], deploy.Deployer{}))
+	}
+
 	printNetworking()
+}
+
+// runDnet runs a command line of dnet, and returns the exit code.
+func runDnet(args []string, deployer deploy.Deployer) int {
+	return command.Run(context.Background(), command.Options{
+		Args: args, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+		Getenv: os.Getenv, Version: version.Version(), Deployer: deployer, SSH: deployer, Compose: reader{},
+	})
 }
 
 // printNetworking answers dnet apply: it prints the networks and policies of a Compose project as JSON. An error in the

@@ -40,9 +40,9 @@ func (f *setupFlags) bindRestart(cmd *cobra.Command, usage string) {
 
 func (a *app) setupCommand() *cobra.Command {
 	return group(&cobra.Command{
-		Use: "setup", Short: "Configure this host for Docker, podman or containerd",
+		Use: "setup", Short: "Configure this host for Docker, Compose, podman or containerd",
 		Long: "Show and make the changes that a runtime needs. Your own settings are kept, and nothing restarts without --restart.",
-	}, a.setupDockerCommand(), a.setupPodmanCommand(), a.setupContainerdCommand())
+	}, a.setupDockerCommand(), a.setupComposeCommand(), a.setupPodmanCommand(), a.setupContainerdCommand())
 }
 
 func (a *app) setupDockerCommand() *cobra.Command {

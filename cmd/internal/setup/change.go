@@ -44,11 +44,18 @@ type Change struct {
 	Was, Is string
 	// Link is true if Path is a symbolic link. The Was and Is fields then hold link targets instead of file content.
 	Link bool
+	// Executable is true if the file is a script.
+	Executable bool
+	// From, unless it is empty, is the path of a file that is renamed to Path. The other fields are then unused.
+	From string
 }
 
 // String shows the lines that the change removes and adds.
 func (c Change) String() string {
 	out := c.Path + "\n"
+	if c.From != "" {
+		return out + "  + moved from " + c.From + "\n"
+	}
 	was, is := strings.Split(c.Was, "\n"), strings.Split(c.Is, "\n")
 	for _, side := range []struct {
 		sign         string
@@ -69,12 +76,12 @@ func (c Change) String() string {
 // Apply makes all changes, or none.
 func (p *Plan) Apply() error {
 	for i, c := range p.Changes {
-		err := c.write(c.Is)
+		err := c.apply()
 		if err == nil {
 			continue
 		}
-		for _, done := range p.Changes[:i] {
-			err = errors.Join(err, done.write(done.Was))
+		for _, done := range slices.Backward(p.Changes[:i]) {
+			err = errors.Join(err, done.revert())
 		}
 		if errors.Is(err, fs.ErrPermission) {
 			return cnm.E("", cnm.Forbidden, fmt.Errorf("%w; run it as root", err))
@@ -82,6 +89,27 @@ func (p *Plan) Apply() error {
 		return err
 	}
 	return nil
+}
+
+func (c Change) apply() error {
+	if c.From != "" {
+		return rename(c.From, c.Path)
+	}
+	return c.write(c.Is)
+}
+
+func (c Change) revert() error {
+	if c.From != "" {
+		return rename(c.Path, c.From)
+	}
+	return c.write(c.Was)
+}
+
+func rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	return durable.SyncParent(to)
 }
 
 func (c Change) write(content string) error {
@@ -102,6 +130,9 @@ func (c Change) write(content string) error {
 		return durable.SyncParent(c.Path)
 	}
 	path, mode := c.Path, fs.FileMode(0o644)
+	if c.Executable {
+		mode = 0o755
+	}
 	if info, err := os.Stat(path); err == nil {
 		mode = info.Mode().Perm()
 		if path, err = filepath.EvalSymlinks(path); err != nil {

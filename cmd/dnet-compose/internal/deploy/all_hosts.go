@@ -3,9 +3,11 @@ package deploy
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"slices"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/multihost"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -20,6 +22,8 @@ const (
 	showAllContainers containerFilter = iota
 	// hideMisplaced omits a container if compose.hosts does not put its service on the container's host.
 	hideMisplaced
+	// forDockerClient shows all containers, and passes the requests about images to the local Docker.
+	forDockerClient
 )
 
 // newVirtualHost returns a host that is no machine: its Docker API requests go to transport. Docker's client can be run
@@ -56,12 +60,16 @@ func (f *fleet) withMergedHost(p *project, filter containerFilter, use func(*hos
 		HostsOf:    p.placement.HostsOfContainer,
 		Committed:  func(name string) { f.notef("note: the new image is on %s\n", name) }, // after "commit"
 	}
-	if filter == hideMisplaced {
+	switch filter {
+	case hideMisplaced: // Compose picks the first container, which is to be the local host's
 		config.Hides = p.placement.IsMisplaced
+		config.KeepsHostOrder = true
+	case forDockerClient:
+		config.Local = dialer(dialLocalDocker).newTransport(f.newHost("local"))
 	}
 	for _, h := range f.listLocalFirst() {
 		transport := signalGate{host: h, withdrawer: f.withdrawer}
-		config.Hosts = append(config.Hosts, multihost.Host{Name: h.Name, Transport: transport})
+		config.Hosts = append(config.Hosts, multihost.Host{Name: h.Name, Transport: transport, SSHCommand: h.SSHPrefix()})
 	}
 
 	docker := multihost.New(config)
@@ -71,6 +79,10 @@ func (f *fleet) withMergedHost(p *project, filter containerFilter, use func(*hos
 	}
 
 	return err
+}
+
+func dialLocalDocker(ctx context.Context) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "unix", agent.DockerSocket())
 }
 
 // passToCompose implements the verbs that need no plan, such as top and kill. It runs Compose once, against a merged

@@ -22,11 +22,16 @@ import (
 )
 
 // Deployer implements command.Deployer.
-type Deployer struct{}
+type Deployer struct {
+	// IsDropIn is true if the user has typed "docker compose". Interrupted is then closed when Docker's client gets a
+	// signal.
+	IsDropIn    bool
+	Interrupted <-chan struct{}
+}
 
 // Deploy runs one command of dnet compose. If it has run a program for the user, as exec does, a failure of that
 // program is returned as exitCode, without an error.
-func (Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode int, _ error) {
+func (d Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode int, _ error) {
 	signals := newInterruption(ctx)
 	stopListening := signals.listen()
 	defer stopListening()
@@ -36,8 +41,12 @@ func (Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode 
 		return 0, agent.Serve(ctx, call.Stdin, call.Stdout, strings.TrimPrefix(call.Daemon.Address(), "unix://"))
 	}
 
-	if err := restoreDockerHost(); err != nil { // in case this command runs inside "dnet compose with"
+	if err := checkCaller(); err != nil {
 		return 0, err
+	}
+	if d.IsDropIn {
+		call = followUnlessDetached(call)
+		go signals.stopAt(d.Interrupted) // it ends with stopListening
 	}
 	if needsNoOtherHost(ctx, call) {
 		return splitExitStatus(runLocally(ctx, call))
@@ -129,6 +138,7 @@ func newJob(call command.ComposeCall, loaded *project, env environment) *job {
 		withdrawer:  &withdrawer{console: j.console, daemon: call.Daemon},
 		unreachable: map[string]error{},
 	}
+	j.fleet.runsUsersExecs = call.Verb == "exec" || call.Verb == "with"
 	j.compose = &composeRunner{
 		console:  j.console,
 		programs: env.programs,

@@ -49,7 +49,7 @@ func (e *executor) runPreparation(ctx context.Context, h *host, action placement
 		return e.applyPolicies(ctx, a)
 	case placement.WriteOverride:
 		// If compose.hosts does not list the local host, the host is nil, and its name is "".
-		newSavedOverride(e.console, e.project).write(e.fleet.findListedLocalHost().listedName())
+		newSavedOverride(e.console, e.project).write(e.fleet.findListedLocalHost().listedName(), e.options.Selectors)
 		return nil
 	default:
 		return e.runRollout(ctx, h, action)

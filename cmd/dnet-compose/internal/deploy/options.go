@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dropin"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
@@ -120,6 +121,7 @@ func parseRequest(call command.ComposeCall) placement.Request {
 		NoStart:       flags.IsSet("no-start"),
 		NoWait:        flags.Value("wait") == "false",
 		Terminal:      isTerminal(call.Stdin),
+		HasDropIn:     dropin.IsActive(),
 
 		OverwriteFiles: flags.IsSet("overwrite-files"),
 	}
@@ -213,7 +215,7 @@ func (o options) stepFlags(step placement.Start) []string {
 func (o options) upFlags(services []string) []string {
 	flags := []string{"--detach", "--no-deps", "--no-build", "--pull=never"}
 	if o.verb == "run" { // the step only starts dependencies; the user's flags are for the one-off container
-		return append(flags, "--no-recreate")
+		return append(flags, "--no-recreate", "--remove-orphans=false")
 	}
 
 	// These flags of the user are not forwarded, because the plan or this function has already applied them.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dropin"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/internal/util/durable"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -40,35 +41,55 @@ func (o savedOverride) firstLine() string {
 	return composefile.Mark + " Project: " + o.project.Name + "\n"
 }
 
-// write saves the override for the local host, whose name in compose.hosts is hostName ("" if it is not listed). If a
-// plain "docker compose" would not load the file, it tells the user how to change that. A failure is only a warning.
-func (o savedOverride) write(hostName string) {
+// write saves the override for the local host, whose name in compose.hosts is hostName ("" if it is not listed).
+// selectors are the flags with which the user has selected the project. If the file does not protect the project from a
+// plain "docker compose", it tells the user how to change that. A failure is only a warning.
+func (o savedOverride) write(hostName string, selectors []string) {
+	if o.project.placement.Partial { // the saved override is that of the whole project
+		return
+	}
+
 	// PlainName is the project that a plain "docker compose" selects here. It must not load another project's override.
 	if o.project.Name != o.project.PlainName {
-		o.notef("note: project %s is not the default of its directory, "+
-			"so nothing keeps a plain docker compose from starting a second copy of it\n", o.project.Name)
+		o.adviseSetup(fmt.Sprintf("note: project %s is not the default of its directory, "+
+			"so nothing keeps a plain docker compose from starting a second copy of it", o.project.Name), "")
 		if err := o.remove(); err != nil {
 			o.notef("warning: %v\n", err)
 		}
 		return
 	}
 
+	const secondCopy = "warning: a plain docker compose up here would start a second copy"
 	if err := o.writeFiles(hostName); err != nil {
-		o.notef("warning: a plain docker compose up here would start a second copy: %v\n", err)
+		o.adviseSetup(fmt.Sprintf("%s: %v", secondCopy, err), "")
 		return
 	}
 
 	composeLoadsIt := o.project.FindsOverride || slices.Contains(o.project.Listed, o.listedPath)
-	if composeLoadsIt {
+	namesFiles := slices.ContainsFunc(selectors, func(flag string) bool { return strings.HasPrefix(flag, "--file=") })
+	switch {
+	case !composeLoadsIt:
+		var names []string
+		for _, path := range slices.Concat(o.project.Files, []string{o.listedPath}) {
+			names = append(names, strings.TrimPrefix(path, o.project.WorkingDir+string(filepath.Separator)))
+		}
+		o.adviseSetup(secondCopy, "COMPOSE_FILE="+shellcmd.Word(strings.Join(names, o.project.Separator)))
+	case namesFiles:
+		o.adviseSetup("note: a plain docker compose up with --file would start a second copy", "")
+	}
+}
+
+// adviseSetup prints a danger and its remedies, unless "docker compose" goes to dnet anyway. envLine is a line for .env
+// that protects the commands without --file, or "".
+func (o savedOverride) adviseSetup(danger, envLine string) {
+	if dropin.IsActive() {
 		return
 	}
 
-	var names []string
-	for _, path := range slices.Concat(o.project.Files, []string{o.listedPath}) {
-		names = append(names, strings.TrimPrefix(path, o.project.WorkingDir+string(filepath.Separator)))
+	o.notef("%s; to prevent that, run: dnet setup compose\n", danger)
+	if envLine != "" {
+		o.notef("for commands without --file, it is enough to put this line in .env:\n%s\n", envLine)
 	}
-	o.notef("warning: a plain docker compose up here would start a second copy; to prevent that, put this line in .env:\n"+
-		"COMPOSE_FILE=%s\n", shellcmd.Word(strings.Join(names, o.project.Separator)))
 }
 
 // writeFiles writes the override to foundPath if Compose would load that automatically, and otherwise to listedPath. In

@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
+	"github.com/docker/libnetwork/cmd/internal/setup"
 )
 
 // programs abstracts the operations that run ssh or docker, so that tests can substitute simulated hosts.
@@ -45,7 +46,7 @@ type system struct {
 // docker runs Docker's client against a host, or against the user's own Docker if h is nil.
 func (s system) docker(ctx context.Context, h *host, call dockerCall) error {
 	args := call.args
-	env := os.Environ()
+	env := append(os.Environ(), setup.ComposeBypass+"=1") // so that "docker compose" does not come back here
 	if h != nil {
 		socket, err := s.chooseSocket(h, call)
 		if err != nil {

@@ -36,3 +36,20 @@ func expandCall(call command.ComposeCall, environment map[string]string) command
 
 	return call
 }
+
+// followUnlessDetached gives "up" the meaning that it has in Docker Compose: it stays in the foreground, unless a flag
+// says otherwise. A systemd unit or a supervisor relies on that.
+func followUnlessDetached(call command.ComposeCall) command.ComposeCall {
+	if call.Verb != "up" || call.Flags.IsSet("no-start") || call.Flags.IsSet("detach") {
+		return call
+	}
+
+	implied := "follow"
+	if call.Flags.IsSet("wait") {
+		implied = "detach"
+	}
+	call.Flags = maps.Clone(call.Flags)
+	call.Flags[implied] = []string{"true"}
+
+	return call
+}

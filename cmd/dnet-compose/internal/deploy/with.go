@@ -2,66 +2,65 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/exec"
-	"slices"
-	"strings"
 	"syscall"
-)
 
-// These variables tell a dnet compose inside "with" the address of the socket of all hosts, and the user's own value
-// of DOCKER_HOST.
-const (
-	envAllHosts  = "DNET_COMPOSE_ALL_HOSTS"
-	envOwnDocker = "DNET_COMPOSE_OWN_DOCKER"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dropin"
+	"github.com/docker/libnetwork/cmd/internal/setup"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // with implements the verb with. It runs the user's program with DOCKER_HOST set to a socket that shows all hosts as
-// one Docker.
+// one Docker, and with "docker compose" going to dnet compose.
 func (j *job) with(ctx context.Context) error {
 	if j.options.dryRun {
 		return invalidf("with has no dry run, because it cannot tell what the command would do")
 	}
 
-	return j.runWithMergedHost(ctx, scope{}, showAllContainers, func(merged *host) error {
+	return j.runWithMergedHost(ctx, scope{}, forDockerClient, func(merged *host) error {
 		socket, err := system{scratch: j.compose.scratch}.serve(merged)
 		if err != nil {
 			return err
 		}
+		env, err := dropin.NewEnvironment(j.compose.scratch, j.project.Name, "unix://"+socket)
+		if err != nil {
+			return err
+		}
 
-		cmd := exec.CommandContext(ctx, j.options.args[0], j.options.args[1:]...)
-		cmd.Env = buildEnvironment("unix://" + socket)
+		cmd := exec.CommandContext(ctx, env.LookPath(j.options.args[0]), j.options.args[1:]...)
+		cmd.Env = env.Variables
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 		cmd.Stdin = j.stdin
 		cmd.Stdout = j.stdout
 		cmd.Stderr = j.stderr
+		status := asExitStatus(cmd.Run())
 
-		return asExitStatus(cmd.Run())
+		if err := env.SaveSettings(); err != nil {
+			j.notef("warning: the command's changes to Docker's config.json are lost: %v\n", err)
+		}
+
+		return status
 	})
 }
 
-// buildEnvironment returns this process's environment with DOCKER_HOST set to address, and without the variables that
-// would override it or turn on TLS. It saves the former value for restoreDockerHost.
-func buildEnvironment(address string) []string {
-	variables := slices.DeleteFunc(os.Environ(), func(variable string) bool {
-		name, _, _ := strings.Cut(variable, "=")
-		return slices.Contains([]string{"DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH"}, name)
-	})
+// checkCaller prepares a command that runs under "dnet compose with", and refuses one that dnet compose itself has
+// started. A wrapper that turns "docker compose" into "dnet compose" would otherwise make it call itself without end.
+func checkCaller() error {
+	if os.Getenv(setup.ComposeBypass) != "" {
+		return cnm.E("", cnm.Conflict, errors.New(setup.ComposeBypass+" is set, so a wrapper of docker has probably passed "+
+			"dnet's own call of Docker Compose back to it; remove the wrapper, and run: dnet setup compose"))
+	}
 
-	return append(variables, "DOCKER_HOST="+address, envAllHosts+"="+address, envOwnDocker+"="+os.Getenv("DOCKER_HOST"))
+	return dropin.RestoreDocker()
 }
 
-// restoreDockerHost gives DOCKER_HOST its original value back if this process runs inside "dnet compose with".
-// Otherwise the socket that merges all hosts would be mistaken for the local Docker.
-func restoreDockerHost() error {
-	address := os.Getenv(envAllHosts)
-	if address == "" || address != os.Getenv("DOCKER_HOST") { // not inside "with", or the user has set it since
-		return nil
+// stopAt makes the command stop, as after a signal, when a channel is closed.
+func (i *interruption) stopAt(interrupted <-chan struct{}) {
+	select {
+	case <-interrupted:
+		i.requestStop(errors.New("interrupted by a signal"))
+	case <-i.stop.Done():
 	}
-
-	if original := os.Getenv(envOwnDocker); original != "" {
-		return os.Setenv("DOCKER_HOST", original)
-	}
-
-	return os.Unsetenv("DOCKER_HOST")
 }

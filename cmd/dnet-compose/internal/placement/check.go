@@ -3,6 +3,7 @@ package placement
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -59,6 +60,7 @@ func (p *planner) checkStart() {
 	p.checkHosts()
 	p.checkUnlistedHosts()
 	p.include(p.data.checkMoves())
+	p.checkScheduledJobs()
 
 	for _, h := range p.listedHosts() {
 		services := p.ServicesOn(h.Name, p.Services)
@@ -68,6 +70,7 @@ func (p *planner) checkStart() {
 		p.include(p.files.checkPaths(h, services, p.data.movingPaths))
 		p.checkDataStays(h, services)
 		p.checkRequirements(h, services)
+		p.warnOfExternalLinks(h, services)
 	}
 	for _, name := range p.Services {
 		p.checkOlderHosts(name)
@@ -117,6 +120,10 @@ func (p *planner) planWayBack() {
 	p.WayBack = []string{p.Command("down")}
 	if keepsContainers {
 		p.WayBack = []string{p.Command("stop")}
+	}
+	if p.HasDropIn {
+		hostsFile := filepath.Join(p.project.WorkingDir, FileName)
+		p.WayBack = append(p.WayBack, commandLine("mv", hostsFile, hostsFile+".off"))
 	}
 
 	for _, name := range hosts {

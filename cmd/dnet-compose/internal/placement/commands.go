@@ -112,6 +112,9 @@ func (h *Facts) sshCommand() []string {
 	return append(command, h.SSH...)
 }
 
+// SSHPrefix returns the start of a command line that runs a program on the host, or "" for the local host.
+func (h *Facts) SSHPrefix() string { return commandLine(h.sshCommand()...) }
+
 // commandOn returns a command line that runs a script on a host.
 func commandOn(h *Facts, script string) string {
 	if h.sshCommand() == nil {

@@ -37,6 +37,8 @@ type Request struct {
 	RunMounts []types.ServiceVolumeConfig
 	// Terminal is true if a person can answer questions.
 	Terminal bool
+	// HasDropIn is true if "docker compose" goes to dnet compose in a directory with a compose.hosts.
+	HasDropIn bool
 
 	// isOneOff is true in the plan of "run".
 	isOneOff bool
