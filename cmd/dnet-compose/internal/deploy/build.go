@@ -9,7 +9,15 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 )
 
-const pullAdvice = "no container was changed; if no registry has the image, build or load it on this host"
+// pullAdvice returns what to do after a failed pull.
+func (f *fleet) pullAdvice() string {
+	const advice = "no container was changed; if no registry has the image, build or load it on this "
+	if f.isOutside {
+		return advice + "machine, and add --local-images"
+	}
+
+	return advice + "host"
+}
 
 // surveyImages selects the services of pull or build, locks the project, and reads their images.
 func (j *job) surveyImages(ctx context.Context) ([]string, placement.Survey, error) {
@@ -121,7 +129,7 @@ func (e *executor) pullImages(ctx context.Context, h *host, a placement.Pull) er
 	}
 
 	if _, err := e.runPullOrBuild(ctx, h, "pull", flags, a.Services); err != nil && !a.Optional {
-		return fmt.Errorf("%w\n%s", err, pullAdvice)
+		return fmt.Errorf("%w\n%s", err, e.fleet.pullAdvice())
 	}
 
 	return nil
@@ -133,7 +141,7 @@ func (e *executor) pullMounted(ctx context.Context, h *host, a placement.PullMou
 		return e.runDockerPull(ctx, h, a.Image, a.Architecture, e.showsProgress())
 	})
 	if err != nil {
-		return fmt.Errorf("%s: pull %s: %w\n%s", h.Name, a.Image, err, pullAdvice)
+		return fmt.Errorf("%s: pull %s: %w\n%s", h.Name, a.Image, err, e.fleet.pullAdvice())
 	}
 
 	return nil

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os/exec"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/httpapi"
@@ -149,6 +151,9 @@ func (h *host) logIn(ctx context.Context, login sshlogin.Target, socket string) 
 	h.onClose(func() { _ = conn.Close() })
 
 	h.link.agent = remote
+	h.link.exportImage = func(ctx context.Context, id string, selection images.Selection, to io.Writer) error {
+		return remote.ExportImage(ctx, agent.ImageQuery{Socket: socket, ID: id, Selection: selection}, to)
+	}
 	h.link.docker = dialer(func(ctx context.Context) (net.Conn, error) {
 		return remote.DialDocker(ctx, socket)
 	}).newTransport(h)

@@ -20,7 +20,7 @@ func (e *executor) runAction(ctx context.Context, action placement.Action) error
 func (e *executor) runPreparation(ctx context.Context, h *host, action placement.Action) error {
 	switch a := action.(type) {
 	case placement.CheckMove:
-		return e.newDataMove(a.Move).planCopies(ctx)
+		return e.checkMove(ctx, a)
 	case placement.Pull:
 		return e.pullImages(ctx, h, a)
 	case placement.Build:

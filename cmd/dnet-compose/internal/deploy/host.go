@@ -3,6 +3,7 @@ package deploy
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -21,6 +23,8 @@ type link struct {
 	// agent and daemon are nil on a host without a shell, and on one whose dnet is too old.
 	agent  agent.Host
 	daemon *client.Client
+	// exportImage is the value for images.Docker.Export. It is nil unless the agent is reached over SSH.
+	exportImage func(ctx context.Context, id string, selection images.Selection, to io.Writer) error
 	// surveyWithoutAgent is the fallback for agent and daemon on a host that has a shell, but whose dnet is too old
 	// to have an agent.
 	surveyWithoutAgent func(ctx context.Context, paths []string) error

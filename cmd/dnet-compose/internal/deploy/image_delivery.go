@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/go-units"
-
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -160,6 +158,8 @@ func (d *delivery) copyImage(ctx context.Context, receivers []*images.Receiver) 
 		d.notef("%s: get image %s from %s\n", r.Docker.Name, name, d.from.Name)
 	}
 
+	d.noteImageTraffic(ctx, receivers)
+
 	start := time.Now()
 	d.sendWithProgress(ctx, receivers)
 	seconds := time.Since(start).Seconds()
@@ -173,7 +173,7 @@ func (d *delivery) copyImage(ctx context.Context, receivers []*images.Receiver) 
 		if r.FirstErr != nil {
 			d.notef("%s: image %s: %v; all layers were sent in a second attempt\n", h.Name, name, r.FirstErr)
 		}
-		d.notef("%s: image %s: received %s in %.1fs\n", h.Name, name, units.HumanSizeWithPrecision(float64(r.Bytes), 4), seconds)
+		d.notef("%s: image %s: received %s in %.1fs\n", h.Name, name, formatSize(r.Bytes), seconds)
 
 		return cnm.Wrap(h.Name+": image "+name, d.tagImage(ctx, h, r.Loaded, broughtToHost))
 	})

@@ -12,7 +12,13 @@ import (
 )
 
 func (h *host) imageStore() images.Docker {
-	return images.Docker{Name: h.Name, Local: h.IsLocal, Request: h.request, MaxRequests: h.requestLimit()}
+	return images.Docker{
+		Name:        h.Name,
+		Local:       h.IsLocal,
+		Request:     h.request,
+		MaxRequests: h.requestLimit(),
+		Export:      h.link.exportImage,
+	}
 }
 
 // readImages reads images by their names or IDs into h.Images.

@@ -33,6 +33,8 @@ type Docker struct {
 	Request func(ctx context.Context, method, path string, body io.Reader) (*http.Response, error)
 	// MaxRequests limits the concurrent requests.
 	MaxRequests int
+	// Export, if set, runs WriteSelection on the host. It returns errors.ErrUnsupported if the host cannot do that.
+	Export func(ctx context.Context, id string, selection Selection, to io.Writer) error
 }
 
 // summary is an entry of Docker's list of images.
@@ -118,8 +120,8 @@ func (d Docker) Tag(ctx context.Context, id, name string) error {
 	return err
 }
 
-// saveArchive exports an image. Since it asks by ID, the archive has no tags, and loading it moves none.
-func (d Docker) saveArchive(ctx context.Context, id string) (io.ReadCloser, error) {
+// saveWholeArchive exports an image. Since it asks by ID, the archive has no tags, and loading it moves none.
+func (d Docker) saveWholeArchive(ctx context.Context, id string) (io.ReadCloser, error) {
 	reply, err := d.Request(ctx, http.MethodGet, "/images/get?names="+url.QueryEscape(id), nil)
 	if err != nil {
 		return nil, err

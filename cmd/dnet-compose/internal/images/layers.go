@@ -12,6 +12,9 @@ import (
 // maxSearched bounds the images that Search inspects on a host.
 const maxSearched = 200
 
+// manifestFile is the file in an image's archive that lists the files of its layers.
+const manifestFile = "manifest.json"
+
 // Match says how much of an image a host has.
 type Match struct {
 	// Image is the host's own copy, under any tag or none, or nil.
@@ -77,7 +80,7 @@ func (d Docker) findLayerFiles(ctx context.Context, image *Image) []string {
 	}
 
 	// containerd names a layer by the digest of its compressed form, which only the end of the archive tells.
-	archive, err := d.saveArchive(ctx, image.ID)
+	archive, err := d.saveArchive(ctx, image.ID, Selection{Only: manifestFile})
 	if err != nil {
 		return nil
 	}
@@ -99,7 +102,7 @@ func readLayerFiles(archive *tar.Reader) []string {
 		if err != nil {
 			return nil
 		}
-		if header.Name != "manifest.json" {
+		if header.Name != manifestFile {
 			continue
 		}
 

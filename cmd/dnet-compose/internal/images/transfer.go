@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"sync"
 
@@ -114,7 +115,7 @@ func (t Transfer) loadAndVerify(ctx context.Context, to Docker, archive io.Reade
 }
 
 func (t Transfer) exportTo(ctx context.Context, out *fanOut) error {
-	archive, err := t.From.saveArchive(ctx, t.Image.ID)
+	archive, err := t.From.saveArchive(ctx, t.Image.ID, Selection{Skip: out.listUnneededFiles()})
 	if err != nil {
 		return err
 	}
@@ -128,10 +129,14 @@ func newArchiveReader(archive io.Reader) *tar.Reader {
 	return tar.NewReader(bufio.NewReaderSize(archive, 256<<10))
 }
 
+func newEncoder(to io.Writer) (*zstd.Encoder, error) {
+	return zstd.NewWriter(to, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+}
+
 // repackArchive compresses each file of an archive into a zstd frame of its own. Any sequence of frames is a valid
 // stream, so a file is compressed only once, whichever receivers need it.
 func repackArchive(out *fanOut, archive *tar.Reader) error {
-	encoder, err := zstd.NewWriter(out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	encoder, err := newEncoder(out)
 	if err != nil {
 		return err
 	}
@@ -147,7 +152,7 @@ func repackArchive(out *fanOut, archive *tar.Reader) error {
 		}
 
 		out.currentFile = header.Name
-		if !out.isCurrentFileNeeded() {
+		if !out.isNeeded(header.Name) {
 			continue
 		}
 
@@ -194,8 +199,13 @@ type fanOut struct {
 	currentFile string
 }
 
-func (f *fanOut) isCurrentFileNeeded() bool {
-	return slices.ContainsFunc(f.streams, func(s *stream) bool { return !s.unneeded[f.currentFile] })
+func (f *fanOut) isNeeded(file string) bool {
+	return slices.ContainsFunc(f.streams, func(s *stream) bool { return !s.unneeded[file] })
+}
+
+// listUnneededFiles returns the files that no stream needs.
+func (f *fanOut) listUnneededFiles() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.streams[0].unneeded)), f.isNeeded)
 }
 
 // Write implements io.Writer. It fails once all streams are broken.

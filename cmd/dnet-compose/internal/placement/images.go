@@ -225,8 +225,12 @@ func (p *imagePlan) findPullOrBuildHost(g *imageGroup) *Facts {
 // planNewImage plans to pull or build an image, once if possible, and to give it to the group's hosts.
 func (p *imagePlan) planNewImage(g *imageGroup, method pullOrBuild) {
 	if method.isEmpty() {
-		p.refuse("image %s of service %q is on no host that may pass it on, and may be neither pulled nor built; "+
-			"load it on this host", g.name, g.selectedMembers()[0].Service)
+		remedy := "load it on this host"
+		if p.Checkout != nil {
+			remedy = "load it on this machine, and add --local-images"
+		}
+		p.refuse("image %s of service %q is on no host that may pass it on, and may be neither pulled nor built; %s",
+			g.name, g.selectedMembers()[0].Service, remedy)
 		return
 	}
 

@@ -232,3 +232,10 @@ func (c Cluster) Command(command string, operands ...string) string {
 func (h Host) DaemonAddress() string {
 	return sshAddress(h.SSHDestination(), h.login())
 }
+
+// FiltersImages reports whether the host's dnet can leave layers out of an image's archive.
+func (h *Facts) FiltersImages() bool {
+	const firstRelease = "0.9"
+
+	return !isVersionBefore(h.Version, firstRelease)
+}

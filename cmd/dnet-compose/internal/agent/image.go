@@ -1,0 +1,59 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
+)
+
+// ImageQuery asks for a part of an image's archive.
+type ImageQuery struct {
+	// Socket is Docker's, or empty for its usual one.
+	Socket, ID string
+	Selection  images.Selection
+}
+
+// ExportImage calls images.Docker.WriteSelection on the host. An agent of 0.8.0 returns errors.ErrUnsupported.
+func (c *Client) ExportImage(ctx context.Context, q ImageQuery, to io.Writer) error {
+	err := download(ctx, c, "/image/export", q, to)
+	if errors.Is(err, ErrOldAgent) {
+		return errors.ErrUnsupported
+	}
+
+	return err
+}
+
+func (l *Local) exportImage(ctx context.Context, q ImageQuery, to io.Writer) error {
+	transport := &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return l.dialSocket(ctx, cmp.Or(q.Socket, DockerSocket()))
+		},
+	}
+
+	send := func(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
+		request, err := http.NewRequestWithContext(ctx, method, "http://docker"+path, body)
+		if err != nil {
+			return nil, err
+		}
+
+		reply, err := transport.RoundTrip(request)
+		if err != nil || reply.StatusCode == http.StatusOK {
+			return reply, err
+		}
+		defer reply.Body.Close() //nolint:errcheck // read only
+
+		const maxMessage = 1000
+		message, _ := io.ReadAll(io.LimitReader(reply.Body, maxMessage)) // without it, the status must do
+
+		return nil, fmt.Errorf("%s: %q", reply.Status, message)
+	}
+
+	return images.Docker{Request: send}.WriteSelection(ctx, q.ID, q.Selection, to)
+}
