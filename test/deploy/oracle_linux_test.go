@@ -19,7 +19,9 @@ import (
 func TestSameAsCompose(t *testing.T) {
 	l := randomLayout(rand.New(rand.NewPCG(0, 0)))
 	l.hosts = map[string][]string{"db": {"host2"}, "migrate": {"host1"}, "app": {"host1"}, "proxy": {"host1", "host2"}, "tool": {"host1"}}
-	o := newOracle(t, l)
+
+	const fromLaptop = false
+	o := newOracle(t, l, fromLaptop)
 
 	o.play([]step{starting("compose up -d"), printing("compose port proxy 80")})
 	if isLongForm() {
@@ -36,13 +38,14 @@ func TestSameAsCompose(t *testing.T) {
 	o.play([]step{{script: "compose down --volumes", stops: true, planned: isLongForm()}})
 }
 
-// TestSameAsComposeBySeed plays generated sequences. To repeat one, pass its subtest's name to -run.
+// TestSameAsComposeBySeed plays generated sequences, every third from a laptop. To repeat one, pass its subtest's name
+// to -run.
 func TestSameAsComposeBySeed(t *testing.T) {
 	kerneltest.NeedLong(t)
 	for seed := 1; seed <= 20; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(uint64(seed), 0))
-			newOracle(t, randomLayout(random)).play(randomSteps(random, seed))
+			newOracle(t, randomLayout(random), seed%3 == 0).play(randomSteps(random, seed))
 		})
 	}
 }
@@ -54,7 +57,7 @@ type oracle struct {
 	plain, ours side
 }
 
-func newOracle(t *testing.T, l layout) *oracle {
+func newOracle(t *testing.T, l layout, fromLaptop bool) *oracle {
 	hosts := newFleet(t, 2)
 	image(t, hosts[0], "box", "one")
 	o := &oracle{
@@ -63,14 +66,23 @@ func newOracle(t *testing.T, l layout) *oracle {
 		plain:  side{project: project{fleet: hosts[:1], t: t, name: "stock"}, command: "docker compose", port: 18080},
 		ours:   side{project: project{fleet: hosts, t: t, name: "spread"}, command: "dnet compose", port: 28080},
 	}
+	o.plain.checkout = o.plain.project
+	o.ours.checkout = o.ours.project
+
+	lines := l.hostsFile()
+	if fromLaptop {
+		hosts[0].Run(t, "docker save box | ssh host2 docker load") // as if both had pulled it
+		o.ours.checkout = project{fleet: fleet{newLaptop(t, hosts)}, t: t, name: "alice/spread"}
+		lines += "\nproject: directory /var/lib/apps/spread"
+	}
 
 	for _, s := range []side{o.plain, o.ours} {
 		s.write("compose.yaml", l.composeFile())
 		s.write(".env", fmt.Sprintf("PORT=%d\n", s.port))
 		s.write("motd", "text\n")
 	}
-	o.ours.write("compose.hosts", l.hostsFile())
-	t.Logf("%v\n%s", l.dependencies, l.hostsFile())
+	o.ours.write("compose.hosts", lines)
+	t.Logf("%v\n%s", l.dependencies, lines)
 	return o
 }
 

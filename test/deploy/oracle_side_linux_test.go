@@ -19,11 +19,13 @@ import (
 
 const serviceLabel = "com.docker.compose.service"
 
-// side is one of the two copies of the oracle's project. Its files are on the first of its hosts.
+// side is one of the two copies of the oracle's project.
 type side struct {
 	project
-	command string
-	port    int
+	// checkout is where its files are, and where its commands run.
+	checkout project
+	command  string
+	port     int
 }
 
 // outcome is the result of a script.
@@ -33,19 +35,19 @@ type outcome struct {
 }
 
 func (s side) write(name, content string) {
-	check(s.t, s.fleet[0].Write(filepath.Join("my projects", s.name, name), content))
+	check(s.t, s.checkout.fleet[0].Write(filepath.Join("my projects", s.checkout.name, name), content))
 }
 
 func (s side) execute(script string) (outcome, error) {
 	const frame = `NAME=%s COMPOSE=%q; compose() { $COMPOSE "$@"; }; set +e; (set -e; %s) </dev/null >stdout 2>stderr; echo $?`
-	status, err := s.try(fmt.Sprintf(frame, s.name, s.command, script))
+	status, err := s.checkout.try(fmt.Sprintf(frame, s.name, s.command, script))
 	if err != nil {
 		return outcome{}, err
 	}
 
 	var result outcome
 	for name, into := range map[string]*string{"stdout": &result.stdout, "stderr": &result.stderr} {
-		text, err := os.ReadFile(filepath.Join(s.fleet[0].Dir, "my projects", s.name, name))
+		text, err := os.ReadFile(filepath.Join(s.checkout.fleet[0].Dir, "my projects", s.checkout.name, name))
 		if err != nil {
 			return result, err
 		}
@@ -216,7 +218,7 @@ func (s side) inventory(foreign []string) []string {
 	}
 
 	for kind, list := range map[string]string{"network": "network ls", "service": "service ls --balanced", "policy": "policy ls"} {
-		for name := range strings.FieldsSeq(s.run("dnet " + list + " --format '{{.Name}}'")) {
+		for name := range strings.FieldsSeq(s.fleet[0].Run(s.t, "dnet "+list+" --format '{{.Name}}'")) {
 			if kind != "network" {
 				name += "." + s.name + "_default"
 			}
@@ -241,7 +243,7 @@ var plannedLine = regexp.MustCompile(`(?m)^(\w+): would ((?:stop|remove) .*?)(?:
 
 // dryRun returns what the dry run of a command announces for certain, and what as possible.
 func (s side) dryRun(script string) (certain, possible []string) {
-	output := s.run(strings.Replace(script, "compose", s.command+" --dry-run", 1))
+	output := s.checkout.run(strings.Replace(script, "compose", s.command+" --dry-run", 1))
 	for _, match := range plannedLine.FindAllStringSubmatch(output, -1) {
 		item := cmp.Or(match[3], match[1]) + ": " + match[2]
 		service, isEmptied := strings.CutPrefix(match[2], "stop the last backend of service ")
