@@ -66,6 +66,21 @@ func deploymentMutants() []mutant {
 			test: testID{deploy, "TestLateCrashReachesNoFurtherHost"}, says: "up ends with <nil>",
 		},
 		{
+			name: "compose: the last old replica stops before the first new one has proved itself",
+			file: deploy + "/trial.go", from: "if first != nil && time.Since(first.began) < trialTime {", to: "if false {",
+			test: testID{deploy, "TestCrashAfterTheHealthCheckLeavesAnOldReplica"}, says: "up ends with <nil>",
+		},
+		{
+			name: "compose: the pause ends while a backend has connections",
+			file: deploy + "/drain.go", from: "member.Connections > 0", to: "member.Connections < 0",
+			test: testID{deploy, "TestPauseLastsWhileABackendIsInUse"}, says: "without a withdrawal and a pause",
+		},
+		{
+			name: "compose: a service loses its VIP on one host",
+			file: placement + "/resize.go", from: "kept.exists = true", to: "kept.exists = false",
+			test: testID{deploy, "TestServiceKeepsItsVIPOnOneHost"}, says: "would keep web",
+		},
+		{
 			name: "compose: policies narrow while a host is left out",
 			file: placement + "/policies.go", from: "if leftOut || partial", to: "if leftOut && partial",
 			test: testID{deploy, "TestPoliciesNarrowLast"}, says: "old policies stay in effect",

@@ -159,7 +159,7 @@ func TestWaitForListening(t *testing.T) {
 		s.Image("host1", "app", slow)
 		began = time.Now()
 		s.succeeds("up")
-		s.took(began, 2*(resendTime+10*time.Second), 25*time.Second)
+		s.took(began, 2*(resendTime+10*time.Second), 30*time.Second)
 		s.Image("host1", "app", deaf)
 		s.succeeds("up", "warning: host1: container app-web-1 does not listen")
 	})

@@ -105,7 +105,7 @@ func (p *planner) warnOfIgnoredSettings() {
 		}
 
 		keys := swarmKeys(s.Deploy)
-		if p.asksStartFirst(s) {
+		if p.startsFirst(s) {
 			keys = filter(keys, func(key string) bool { return key != "update_config.parallelism" })
 		} else if _, isSet := p.findParallelism(name); isSet {
 			p.warn("service %q: %s has no effect without %s", name, optParallelism, optStartFirst)
