@@ -148,7 +148,7 @@ func (s laptopSite) Write(host, name, content string) {
 
 // Image implements story.Site.
 func (s laptopSite) Image(_, tag, content string) {
-	advanceClock(2 * time.Second)
+	advanceClock(time.Minute)
 	s.laptop.buildImage(tag, content)
 }
 
