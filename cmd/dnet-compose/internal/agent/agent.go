@@ -92,6 +92,8 @@ type Local struct {
 	root        rootAgent
 	// rootIsSquashed is true once Scan has found that the login may write to the project's directory, and root may not.
 	rootIsSquashed atomic.Bool
+	// surveysOnlyPaths is set by NewFileReader.
+	surveysOnlyPaths bool
 }
 
 // NewLocal returns an agent, which the caller must close.
@@ -144,6 +146,10 @@ func (l *Local) unlockProject(ctx context.Context) error {
 
 // Survey implements Host. With sudo, it merges what the login sees with what root sees.
 func (l *Local) Survey(ctx context.Context, paths []string) (Facts, error) {
+	if l.surveysOnlyPaths {
+		return Facts{Paths: describePaths(paths)}, nil
+	}
+
 	facts := Facts{Paths: describePaths(paths), Booted: process.BootTime()}
 	facts.BridgeDefaults, _ = dockerapi.BridgeDefaults(DockerSocket()) // without them, the plan warns
 

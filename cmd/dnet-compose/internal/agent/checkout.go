@@ -22,9 +22,10 @@ func NewCheckout(local Host, here, onHosts string) Checkout {
 	return Checkout{Host: local, here: here, onHosts: onHosts}
 }
 
-// NewUnprivileged is like NewLocal, but the agent never calls sudo.
-func NewUnprivileged() *Local {
-	return &Local{store: mounted.NewStore()}
+// NewFileReader is like NewLocal, for a machine that is no host. The agent never calls sudo, and its survey reports
+// only paths, so it does not wake that machine's Docker.
+func NewFileReader() *Local {
+	return &Local{store: mounted.NewStore(), surveysOnlyPaths: true}
 }
 
 // MachineID returns a random ID that stands for the user's checkouts on this machine. A laptop's host name is neither
@@ -55,11 +56,10 @@ func (c Checkout) toLocalPaths(paths []string) []string {
 	return local
 }
 
-// Survey implements Host. It reports only the paths, because this machine's routes and sockets do not affect the
-// project.
+// Survey implements Host.
 func (c Checkout) Survey(ctx context.Context, paths []string) (Facts, error) {
 	localPaths := c.toLocalPaths(paths)
-	local, _ := c.Host.Survey(ctx, localPaths) // only the routes can fail
+	local, err := c.Host.Survey(ctx, localPaths)
 
 	facts := Facts{Paths: map[string]string{}}
 	for i, path := range paths {
@@ -68,7 +68,7 @@ func (c Checkout) Survey(ctx context.Context, paths []string) (Facts, error) {
 		}
 	}
 
-	return facts, nil
+	return facts, err
 }
 
 // Scan implements Host. The keys of the report's trees are the queried paths. All its other paths are local ones.

@@ -172,9 +172,9 @@ func (h *host) connectWithoutAgent(login sshlogin.Target, socket string, code in
 		return fmt.Errorf("%w; check that the host is up, and that this logs in without a password: ssh %s",
 			cause, strings.Join(h.SSH, " "))
 	case code == exitNotFound:
-		add := shellcmd.New("dnet cluster add", login.String()).Flag("--package", "PACKAGE")
 		h.link.surveyWithoutAgent = func(context.Context, []string) error {
-			return errors.New("dnet is not installed there; to install it and add the host, run: " + add.String())
+			return fmt.Errorf("dnet is not installed there; to install it and add the host, run: %s --package PACKAGE",
+				h.dnetCommand("cluster add", login.String()))
 		}
 	default: // dnet is too old to have an agent
 		h.link.surveyWithoutAgent = func(ctx context.Context, paths []string) error {

@@ -62,7 +62,7 @@ type fleet struct {
 }
 
 func (f *fleet) newHost(name string) *host {
-	h := &host{Facts: placement.Facts{Name: name}, index: len(f.opened)}
+	h := &host{Facts: placement.Facts{Name: name}, index: len(f.opened), dnetCommand: f.dnetCommand}
 	h.gate = &gate{host: h, withdraw: f.withdrawer.withdraw}
 	h.gate.hooks.enabled = !f.runsUsersExecs
 	f.opened = append(f.opened, h)

@@ -40,6 +40,8 @@ type host struct {
 	gate *gate
 	// socket is the path of Docker's Unix socket if that is on the local machine, and empty otherwise.
 	socket string
+	// dnetCommand is fleet.dnetCommand.
+	dnetCommand func(command string, operands ...string) string
 
 	mu sync.Mutex
 	// served is the path of the gate's socket, once that exists.

@@ -88,7 +88,7 @@ func (p *project) withUserFiles() *composefile.Project {
 // newLocalAgent returns this machine's agent, which the caller must close. It uses no sudo in a checkout.
 func newLocalAgent(p *project) *agent.Local {
 	if p.placement.Checkout != nil {
-		return agent.NewUnprivileged()
+		return agent.NewFileReader()
 	}
 
 	return agent.NewLocal()

@@ -96,8 +96,12 @@ func TestDeployFromLaptop(t *testing.T) {
 
 		s.cloneShop("bob", "first token")
 		s.writeInCheckout("conf/page", "page", 0o664) // he has another umask
+		s.writeInCheckout("conf/.DS_Store", "his Finder", 0o644)
 		s.keepsContainers("a colleague's up", func() { s.succeeds("up") })
 		s.hasMode("host1", "conf/page", 0o644)
+		if paths := s.findOnHost(s.host("host1"), "his Finder"); len(paths) > 0 {
+			s.t.Errorf("host1 has %v", paths)
+		}
 	})
 }
 

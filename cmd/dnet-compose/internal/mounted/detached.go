@@ -31,6 +31,11 @@ func (r *Report) Detach() {
 
 	maps.DeleteFunc(r.Parents, func(path string, _ Entry) bool { return !Below(path, r.Directory) })
 	r.Parents[r.Directory] = Entry{Kind: Directory, Mode: privateMode}
+
+	// The Finder of macOS leaves this file in each directory that it has shown.
+	for _, tree := range r.Trees {
+		maps.DeleteFunc(tree.Entries, func(name string, _ Entry) bool { return filepath.Base(name) == ".DS_Store" })
+	}
 }
 
 // forHost returns the report with the owners and modes that the files of one mount are to have on a host. Only a
