@@ -68,7 +68,7 @@ func deploymentMutants() []mutant {
 		{
 			name: "compose: the last old replica stops before the first new one has proved itself",
 			file: deploy + "/trial.go", from: "if first != nil && time.Since(first.began) < trialTime {", to: "if false {",
-			test: testID{deploy, "TestCrashAfterTheHealthCheckLeavesAnOldReplica"}, says: "up ends with <nil>",
+			test: testID{deploy, "TestCrashAfterTheHealthCheckLeavesAnOldReplica"}, says: "the hosts serve",
 		},
 		{
 			name: "compose: the pause ends while a backend has connections",

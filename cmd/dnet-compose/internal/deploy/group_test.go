@@ -89,7 +89,11 @@ func TestOneFailureRemovesAllNewContainersOfAGroup(t *testing.T) {
 
 		s.place(checkedWeb, threeReplicas+allAtOnce)
 		s.Image("host1", "app", "2")
-		s.after(time.Second, func() { s.host("host2").containers[1].sick = true })
+		s.after(time.Second, func() {
+			for _, c := range s.host("host2").containers {
+				c.sick = c.image == "2"
+			}
+		})
 
 		output := s.fails("up", "host2: container app-web-1 is unhealthy", "host1: the new container is removed")
 		if got := s.listServing("web"); got != "1|1|" || strings.Contains(output, "logs web") {
