@@ -1,11 +1,11 @@
 package deploy
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -202,30 +202,33 @@ func (r *composeRunner) render(ctx context.Context, services []string) (model ve
 
 // readHashes sets each host's Hashes to Compose's checksums of the services' settings. The plan compares them with the
 // containers' labels to predict which are recreated. Errors are ignored: without hashes, the plan only says that a
-// host's containers may be recreated.
+// host's containers may be recreated. Hosts with the same override share one run of Compose.
 func (r *composeRunner) readHashes(ctx context.Context, hosts []*host, services []string) {
-	forEach(hosts, runtime.NumCPU(), func(_ int, h *host) error {
+	hostsByOverride := map[string][]*host{}
+	for _, h := range hosts {
 		if len(r.project.containersOn(h, services...)) == 0 {
-			return nil
+			continue
 		}
-
-		override, err := r.project.placement.HashOverride(&h.Facts, services)
-		if err != nil {
-			return err
+		if override, err := r.project.placement.HashOverride(&h.Facts, services); err == nil {
+			hostsByOverride[string(override)] = append(hostsByOverride[string(override)], h)
 		}
+	}
 
+	forEach(slices.Collect(maps.Keys(hostsByOverride)), runtime.NumCPU(), func(_ int, override string) error {
 		// This override may hold secrets, so it is not written to a file.
 		args := r.buildArguments(overrideFromStdin, "config", []string{"--hash=*"}, nil)
-		call := dockerCall{args: args, stdin: bytes.NewReader(override)}
-		printed, err := r.readOutput(ctx, nil, call)
+		printed, err := r.readOutput(ctx, nil, dockerCall{args: args, stdin: strings.NewReader(override)})
 		if err != nil {
 			return err
 		}
 
-		h.Hashes = map[string]string{}
+		hashes := map[string]string{}
 		for line := range strings.Lines(printed) {
 			service, hash, _ := strings.Cut(strings.TrimSpace(line), " ")
-			h.Hashes[service] = hash
+			hashes[service] = hash
+		}
+		for _, h := range hostsByOverride[override] {
+			h.Hashes = hashes
 		}
 		return nil
 	})

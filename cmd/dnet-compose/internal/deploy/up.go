@@ -67,8 +67,8 @@ func (j *job) planDeployment(ctx context.Context, services []string) (d deployme
 		return d, err
 	}
 
-	// The hashes tell which containers Compose will recreate. They cost a run of Compose for each host, but these run in
-	// parallel, and save the steps that would change nothing.
+	// The hashes tell which containers Compose will recreate. Reading them costs less than the steps that would change
+	// nothing, which they make it possible to skip.
 	j.compose.readHashes(ctx, j.fleet.hosts, services)
 	d.plan = j.project.placement.Up(d.found, d.request)
 
