@@ -138,6 +138,37 @@ func Commit(path string) error {
 	return Discard(path) // only the empty staging directory is left
 }
 
+// Aside says where some data is set aside.
+type Aside struct {
+	// To must be on the same file system as Path, and be missing or an empty directory.
+	Path, To string
+}
+
+// SetAside renames the data at a path, so that a copy can take its place. It leaves an empty directory in the place of
+// a directory, because Docker cannot use a volume without one.
+func SetAside(aside Aside) error {
+	path := mounted.Resolve(aside.Path)
+
+	original, err := os.Lstat(path)
+	if err != nil {
+		return err
+	}
+	if existing, err := os.Lstat(aside.To); err == nil && !existing.IsDir() { // a rename would overwrite it
+		return fmt.Errorf("%q: %w", aside.To, fs.ErrExist)
+	}
+
+	if err := syscall.Rename(path, aside.To); err != nil {
+		return fmt.Errorf("rename %q to %q: %w", path, aside.To, err)
+	}
+	if original.IsDir() {
+		if err := os.Mkdir(path, 0o700); err != nil {
+			return err
+		}
+	}
+
+	return errors.Join(durable.SyncParent(aside.To), durable.SyncParent(path))
+}
+
 // Discard removes an imported copy that has not been committed.
 func Discard(path string) error { return os.RemoveAll(stagingDirectory(path)) }
 

@@ -122,3 +122,23 @@ func TestListingOfContents(t *testing.T) {
 		}
 	}
 }
+
+func TestSetAsideMakesRoomAndOverwritesNothing(t *testing.T) {
+	root := t.TempDir()
+	shell(t, root, "mkdir new old taken; echo new >new/row; echo old >old/row; touch taken/row; echo file >file")
+
+	for _, aside := range []Aside{{Path: root + "/old", To: root + "/taken"}, {Path: root + "/new/row", To: root + "/file"}} {
+		if err := SetAside(aside); err == nil {
+			t.Errorf("%s has replaced %s", aside.Path, aside.To)
+		}
+	}
+
+	target, archive := export(t, root+"/new", root+"/old")
+	check(t, Import(t.Context(), target, archive))
+	check(t, SetAside(Aside{Path: target.Path, To: root + "/aside"}))
+	check(t, Commit(target.Path))
+
+	if got := shell(t, root, "cat old/row aside/row file"); got != "new old file" || target.Original.Modified.IsZero() {
+		t.Errorf("the files have %q, and the original was changed at %s", got, target.Original.Modified)
+	}
+}

@@ -2,6 +2,7 @@
 // links and holes. It never changes the original, and never overwrites data. It needs root and GNU tar.
 //
 // A copy has three steps: [Describe] on both hosts, [Export] into [Import], and then [Commit] or [Discard].
+// [SetAside] makes room for it.
 package datamove
 
 import (
@@ -17,6 +18,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/internal/util/fileowner"
@@ -40,6 +42,9 @@ type Info struct {
 	Listing string
 	// Stamp is a checksum that changes when any file is written.
 	Stamp string
+	// Modified is the time of the last change to any file. It is zero if the path is missing, and in the answer of an
+	// agent of 0.8.0.
+	Modified time.Time
 
 	// Parents has the existing directories above the path.
 	Parents map[string]Attributes
@@ -88,8 +93,8 @@ func listParents(path string) []string {
 	return parents
 }
 
-// summarize walks the tree at q.Path, and returns an Info with IsVacant, Bytes, Listing and Stamp. It skips files that
-// vanish during the walk.
+// summarize walks the tree at q.Path, and returns an Info with IsVacant, Bytes, Listing, Stamp and Modified. It skips
+// files that vanish during the walk.
 func summarize(ctx context.Context, q Query) (Info, error) {
 	info := Info{IsVacant: true}
 	listing := sha256.New()
@@ -110,6 +115,10 @@ func summarize(ctx context.Context, q Query) (Info, error) {
 		name := strings.TrimPrefix(path, q.Path)
 		listing.Write(fmt.Appendf(nil, "%q %s %d:%d %q\n", name, stat.Mode(), uid, gid, content))
 		stamp.Write(fmt.Appendln(nil, stat.Size(), stat.ModTime().UnixNano()))
+
+		if stat.ModTime().After(info.Modified) {
+			info.Modified = stat.ModTime()
+		}
 
 		info.Bytes += diskUsage(stat)
 		info.IsVacant = path == q.Path && stat.IsDir() // the walk begins there, and any further entry resets it
