@@ -95,6 +95,27 @@ func (s *Store) ReadBlob(project, name string) ([]byte, error) {
 	return data, err
 }
 
+// ReadBlobs returns the blobs that all projects have under a name.
+func (s *Store) ReadBlobs(name string) ([][]byte, error) {
+	parent := filepath.Dir(s.projectState("any"))
+	projects, err := os.ReadDir(parent)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+
+	var blobs [][]byte
+	for _, project := range projects {
+		data, readErr := os.ReadFile(filepath.Join(parent, project.Name(), "state", fileName(name)))
+		if readErr == nil {
+			blobs = append(blobs, data)
+		} else if !errors.Is(readErr, fs.ErrNotExist) {
+			err = errors.Join(err, readErr)
+		}
+	}
+
+	return blobs, err
+}
+
 // WriteBlob stores private data of a project, atomically and durably. Empty data deletes the blob.
 func (s *Store) WriteBlob(project, name string, data []byte) error {
 	path := s.blobPath(project, name)
