@@ -55,3 +55,21 @@ func findSurvivingImage(list []summary, inRepository, tagStays func(tag string) 
 
 	return newest.ID
 }
+
+// FindByFingerprint returns the host's complete images that have one of some fingerprints, whatever their tags.
+func (d Docker) FindByFingerprint(ctx context.Context, wanted []Fingerprint) ([]*Image, error) {
+	list, err := d.listImages(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	var ids []string
+	for _, entry := range list {
+		ids = append(ids, entry.ID)
+	}
+	found, err := d.InspectAll(ctx, ids)
+
+	return slices.DeleteFunc(found, func(image *Image) bool {
+		return image == nil || !image.isComplete() || !slices.Contains(wanted, image.Fingerprint())
+	}), err
+}
