@@ -223,7 +223,7 @@ func configureVerb(cmd *cobra.Command) {
 
 	switch name {
 	case "up", "create", "scale":
-		flags.StringArray("move-data", nil, "stop this `service`, and copy its data to its new host; repeatable")
+		flags.StringArray("move-data", nil, "stop this `service`, and copy its data to its new host; SERVICE=HOST says which host has the live copy; repeatable")
 		flags.StringArray("leave-data", nil, "let this `service` move away from its volumes, which are not copied; repeatable")
 		flags.StringArray("without", nil, "leave this `host` out, as when it is down; repeatable")
 		flags.Bool("local-images", false, "deploy this host's images; a service with data and a pulled image must be named")

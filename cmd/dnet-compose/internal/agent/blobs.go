@@ -7,6 +7,8 @@ import "context"
 type Blobs interface {
 	// ReadBlob returns what WriteBlob has stored under a name, or nothing.
 	ReadBlob(ctx context.Context, project, name string) ([]byte, error)
+	// ReadBlobs returns what each project has under a name. It is new in 0.9.0.
+	ReadBlobs(ctx context.Context, name string) ([][]byte, error)
 	// WriteBlob replaces a blob atomically. Empty data deletes it.
 	WriteBlob(ctx context.Context, project, name string, data []byte) error
 }
@@ -25,6 +27,14 @@ func (l *Local) ReadBlob(ctx context.Context, project, name string) ([]byte, err
 	return l.store.ReadBlob(project, name)
 }
 
+// ReadBlobs implements Blobs.
+func (l *Local) ReadBlobs(ctx context.Context, name string) ([][]byte, error) {
+	if root := l.rootClient(); root != nil {
+		return root.ReadBlobs(ctx, name)
+	}
+	return l.store.ReadBlobs(name)
+}
+
 // WriteBlob implements Blobs.
 func (l *Local) WriteBlob(ctx context.Context, project, name string, data []byte) error {
 	if root := l.rootClient(); root != nil {
@@ -36,6 +46,11 @@ func (l *Local) WriteBlob(ctx context.Context, project, name string, data []byte
 // ReadBlob implements Blobs.
 func (c *Client) ReadBlob(ctx context.Context, project, name string) ([]byte, error) {
 	return call[[]byte](ctx, c, "/blob/read", blob{Project: project, Name: name}, nil)
+}
+
+// ReadBlobs implements Blobs.
+func (c *Client) ReadBlobs(ctx context.Context, name string) ([][]byte, error) {
+	return call[[][]byte](ctx, c, "/blob/all", name, nil)
 }
 
 // WriteBlob implements Blobs.

@@ -16,6 +16,8 @@ type DataMover interface {
 	ImportData(ctx context.Context, target datamove.Target, archive io.Reader) error
 	CommitData(ctx context.Context, path string) error
 	DiscardData(ctx context.Context, path string) error
+	// SetDataAside is new in 0.9.0.
+	SetDataAside(context.Context, datamove.Aside) error
 }
 
 // addDataRoutes registers the routes of DataMover. A method without a result replies with the placeholder true.
@@ -30,6 +32,9 @@ func (l *Local) addDataRoutes(routes *http.ServeMux) {
 	}))
 	routes.Handle("POST /data/discard", handleCall(func(ctx context.Context, path string) (bool, error) {
 		return true, l.DiscardData(ctx, path)
+	}))
+	routes.Handle("POST /data/aside", handleCall(func(ctx context.Context, aside datamove.Aside) (bool, error) {
+		return true, l.SetDataAside(ctx, aside)
 	}))
 }
 
@@ -76,6 +81,14 @@ func (l *Local) DiscardData(ctx context.Context, path string) error {
 	return datamove.Discard(path)
 }
 
+// SetDataAside implements DataMover.
+func (l *Local) SetDataAside(ctx context.Context, aside datamove.Aside) error {
+	if root := l.rootClient(); root != nil {
+		return root.SetDataAside(ctx, aside)
+	}
+	return datamove.SetAside(aside)
+}
+
 // DescribeData implements DataMover.
 func (c *Client) DescribeData(ctx context.Context, q datamove.Query) (datamove.Info, error) {
 	return call[datamove.Info](ctx, c, "/data/describe", q, nil)
@@ -99,4 +112,9 @@ func (c *Client) CommitData(ctx context.Context, path string) error {
 // DiscardData implements DataMover.
 func (c *Client) DiscardData(ctx context.Context, path string) error {
 	return callWithoutResult(ctx, c, "/data/discard", path, nil)
+}
+
+// SetDataAside implements DataMover.
+func (c *Client) SetDataAside(ctx context.Context, aside datamove.Aside) error {
+	return callWithoutResult(ctx, c, "/data/aside", aside, nil)
 }

@@ -1,6 +1,8 @@
 package deploy
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -135,14 +137,27 @@ func TestOrphansAreRemovedByTheVariable(t *testing.T) {
 	})
 }
 
-func TestCommandsWithoutFilesSayWhyTheyNeedThem(t *testing.T) {
-	named := command.ComposeCall{Verb: "ps"}
-	named.Project.ProjectName = "shop"
+func TestWhichCommandsHaveProjectFiles(t *testing.T) {
+	tests := []struct {
+		verb, files string
+		want        bool
+	}{
+		{verb: "ps"},
+		{verb: "ps", files: "compose.yaml", want: true},
+		{verb: "ls", files: "compose.yaml"},
+		{verb: "ls", files: "compose.yaml compose.hosts", want: true},
+	}
 
-	for _, call := range []command.ComposeCall{named, {Verb: "ls"}} {
-		call.Directory = t.TempDir()
-		if _, err := loadProject(t.Context(), call); err == nil || !strings.Contains(err.Error(), "which hosts to ask") {
-			t.Errorf("%s ends with %v", call.Verb, err)
+	for _, test := range tests {
+		call := command.ComposeCall{Verb: test.verb, Directory: t.TempDir()}
+		for name := range strings.FieldsSeq(test.files) {
+			if err := os.WriteFile(filepath.Join(call.Directory, name), []byte("services: {}"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if got := hasProjectFiles(call); got != test.want {
+			t.Errorf("%s with %q: got %t", test.verb, test.files, got)
 		}
 	}
 }

@@ -196,6 +196,7 @@ func (r *composeRunner) render(ctx context.Context, services []string) (model ve
 		return model, cnm.Wrap("docker compose config", err)
 	}
 	err = json.Unmarshal([]byte(printed), &model)
+	model.Variables = r.project.Environment
 
 	return model, cnm.Wrap("docker compose config", err)
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/command"
@@ -52,27 +53,30 @@ func (d Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCod
 		return splitExitStatus(runLocally(ctx, call))
 	}
 
-	loaded, err := loadProject(ctx, call)
-	if err != nil {
-		return 0, err
-	}
-
 	scratch, err := makeScratchDir()
 	if err != nil {
 		return 0, err
 	}
 	defer os.RemoveAll(scratch) //nolint:errcheck // it is temporary
 
-	if loaded, err = loaded.relocate(ctx, scratch); err != nil {
-		return 0, err
+	finder := projectFinder{
+		call:      call,
+		programs:  system{scratch},
+		scratch:   scratch,
+		hasFiles:  hasProjectFiles,
+		loadFiles: loadProject,
+		loadText:  loadProjectWithHosts,
 	}
+	err = finder.run(ctx, func(loaded *project) error {
+		local := newLocalAgent(loaded)
+		defer local.Close()
 
-	local := newLocalAgent(loaded)
-	defer local.Close()
+		env := environment{programs: system{scratch}, local: local, scratch: scratch, signals: signals}
+		env.machineID = sync.OnceValue(agent.MachineID)
+		env.readCommit = mounted.ReadCommit
 
-	env := environment{programs: system{scratch}, local: local, scratch: scratch, signals: signals}
-	env.machineID = sync.OnceValue(agent.MachineID)
-	err = newJob(call, loaded, env).perform(ctx)
+		return newJob(call, loaded, env).perform(ctx)
+	})
 
 	return splitExitStatus(err)
 }
@@ -96,6 +100,8 @@ type environment struct {
 	local agent.Host
 	// machineID identifies this machine if it is no host of the project.
 	machineID func() string
+	// readCommit returns the Git commit of a directory, or "".
+	readCommit func(ctx context.Context, directory string) string
 	// scratch is a private directory for the overrides.
 	scratch string
 	signals *interruption
@@ -110,6 +116,10 @@ type job struct {
 	compose *composeRunner
 	signals *interruption
 	began   time.Time
+	// history is nil unless the survey has read the project's record.
+	history *history
+	// readCommit returns the Git commit of the project's files, or "".
+	readCommit func(context.Context) string
 	// model has the services that the survey has had Compose render.
 	model versions.Model
 	// unnamedOverride is the result of findUnnamedOverride.
@@ -125,7 +135,16 @@ func newJob(call command.ComposeCall, loaded *project, env environment) *job {
 		signals: env.signals,
 		began:   time.Now(),
 	}
-	j.options.Selectors = formatSelectors(call, loaded.withUserFiles())
+	j.options.Selectors = loaded.formatSelectors(call)
+	if call.ViaIsFlag {
+		j.options.Via = call.Via
+	}
+	j.readCommit = func(ctx context.Context) string {
+		if !loaded.placement.HasFiles() {
+			return ""
+		}
+		return env.readCommit(ctx, loaded.WorkingDir)
+	}
 	j.unnamedOverride = findUnnamedOverride(call, loaded)
 
 	j.fleet = &fleet{

@@ -105,7 +105,7 @@ func (e *executor) runTeardown(ctx context.Context, h *host, action placement.Ac
 	case placement.DeleteProject:
 		return e.deleteProject(ctx, a)
 	case placement.ForgetVersions:
-		return e.deleteHistory(ctx, a)
+		return e.forgetVersions(ctx, a)
 	case placement.RetireImages:
 		e.retireImages(ctx, a)
 		return nil

@@ -45,7 +45,7 @@ func (j *job) down(ctx context.Context) error {
 	stopsWholeProject := len(j.options.args) == 0
 	j.fleet.withdrawer.disabled = stopsWholeProject
 
-	found, err := j.survey(ctx, scope{lock: true, cluster: true})
+	found, err := j.survey(ctx, scope{lock: true, cluster: true, record: true})
 	if err != nil {
 		return err
 	}
@@ -67,12 +67,19 @@ func (j *job) down(ctx context.Context) error {
 		return err
 	}
 
+	if !j.options.dryRun {
+		j.history.noteDataBeforeDown(ctx, found)
+	}
+
 	e := j.newExecutor()
 	if err := e.execute(ctx, plan.Actions); err != nil {
 		return e.summarize(err)
 	}
+	if !removal.Volumes || j.options.dryRun {
+		return nil
+	}
 
-	return nil
+	return j.history.forgetDeletedVolumes(ctx, found)
 }
 
 // selectServicesToStop checks the command line of stop or down, and returns its services.

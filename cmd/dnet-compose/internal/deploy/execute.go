@@ -23,8 +23,9 @@ type executor struct {
 	signals *interruption
 	// inputs must not change while steps remain. It is nil for a command that deploys no new version.
 	inputs inputs
-	// recorder is nil if the command records no versions.
-	recorder recorder
+	// history is nil if the survey has not read the project's record, and release if the command records no versions.
+	history *history
+	release *release
 	// began is the start of the command.
 	began time.Time
 
@@ -37,6 +38,8 @@ type executor struct {
 	changedHosts []string
 	// changedServices lists the services of these containers and files.
 	changedServices []string
+	// gotFiles lists, by the ID of the host, the services whose mounted files are in place there.
+	gotFiles map[string][]string
 	// recreated lists the replicas whose containers Compose has replaced.
 	recreated []placement.Replica
 	// stoppedForMove lists the replicas that were stopped so that their data could be copied.
@@ -59,6 +62,9 @@ func (j *job) newExecutor() *executor {
 		compose: j.compose,
 		signals: j.signals,
 		began:   j.began,
+		history: j.history,
+
+		gotFiles: map[string][]string{},
 	}
 	e.watcher = &watcher{
 		console: j.console,

@@ -40,6 +40,9 @@ func (s *fakeSite) runOtherVerb(ctx context.Context, h *host, call dockerCall) (
 		if service == "" || (len(services) > 0 && !slices.Contains(services, service)) {
 			return nil
 		}
+		if verb == "rm" {
+			return h.do(ctx, http.MethodDelete, containerPath(c.ID), nil)
+		}
 		return h.do(ctx, http.MethodPost, containerPath(c.ID)+"/"+verb, nil)
 	})...)
 }

@@ -123,6 +123,11 @@ func (c *fakeCompose) removeOrphans(ctx context.Context, everything bool) error 
 		if err := c.call(ctx, one, "stop", "rm"); err != nil {
 			return err
 		}
+		for _, m := range one.Mounts {
+			if c.has("--volumes=true") {
+				delete(c.host.volumes, m.Name)
+			}
+		}
 	}
 	return c.site.step(ctx, everything, func() error {
 		if everything {
@@ -301,7 +306,7 @@ func hashService(s types.ServiceConfig, labels map[string]string) string {
 		}
 	}
 
-	text, _ := json.Marshal([]any{s.Image, s.Environment, own, s.Volumes, s.Ports})
+	text, _ := json.Marshal([]any{s.Image, s.Command, s.Environment, own, s.Volumes, s.Ports})
 
 	return fmt.Sprintf("%.8x", sha256.Sum256(text))
 }

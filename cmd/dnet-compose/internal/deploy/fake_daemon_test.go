@@ -71,10 +71,10 @@ func (s *fakeSite) balanced() []httpapi.BalancedService {
 
 func (s *fakeSite) members(self *fakeHost) (hosts []httpapi.Host, endpoints []httpapi.Endpoint) {
 	for _, h := range s.hosts {
-		hosts = append(hosts, httpapi.Host{ID: h.name, Name: h.name, Self: h == self, Format: cnm.OwnFormat, Release: "0.7.0", Worker: h.worker})
+		hosts = append(hosts, httpapi.Host{ID: h.id(), Name: h.name, Self: h == self, Format: cnm.OwnFormat, Release: "0.7.0", Worker: h.worker})
 		for _, c := range h.containers {
 			if h != self && !c.started.IsZero() && c.NetworkSettings.Networks != nil {
-				endpoints = append(endpoints, httpapi.Endpoint{EndpointSummary: httpapi.EndpointSummary{Network: story.Name + "_default"}, Host: h.name, HostID: h.name, ContainerName: c.Name()})
+				endpoints = append(endpoints, httpapi.Endpoint{EndpointSummary: httpapi.EndpointSummary{Network: story.Name + "_default"}, Host: h.name, HostID: h.id(), ContainerName: c.Name()})
 			}
 		}
 	}
@@ -86,7 +86,7 @@ func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (statu
 	path := r.URL.Path
 	switch r.Method + " " + path {
 	case "GET /info":
-		return 200, httpapi.Info{ControllerID: h.name, Version: cmp.Or(h.release, "0.7.0"), DockerAPI: s.clients.dockerAPI}
+		return 200, httpapi.Info{ControllerID: h.id(), Version: cmp.Or(h.release, "0.7.0"), DockerAPI: s.clients.dockerAPI}
 	case "GET /hosts":
 		hosts, _ := s.members(h)
 		return 200, hosts
@@ -96,7 +96,7 @@ func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (statu
 	case "GET /networks":
 		var networks []httpapi.Network
 		for name := range s.networks {
-			networks = append(networks, httpapi.Network{Name: name})
+			networks = append(networks, httpapi.Network{ID: name, Name: name})
 		}
 		return 200, networks
 	case "POST /networks":
@@ -104,6 +104,11 @@ func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (statu
 		s.must(json.Unmarshal(body, &create))
 		s.networks[create.Name] = true
 		return 201, "id"
+	case "DELETE /networks/" + story.Name + "_default":
+		delete(s.networks, story.Name+"_default")
+		return 200, nil
+	case "GET /apply":
+		return 200, httpapi.Apply{}
 	case "GET /policies":
 		return 200, slices.Collect(maps.Values(s.policies))
 	case "GET /egress-policies":

@@ -68,8 +68,12 @@ func (s *fakeSite) createPlaceholder(h *fakeHost, name string, body []byte) {
 // DescribeData gives each host room for 100 bytes.
 func (a *fakeAgent) DescribeData(ctx context.Context, q datamove.Query) (info datamove.Info, _ error) {
 	err := a.site.step(ctx, false, func() error {
-		id := a.host.volumeAt(q.Path).id
-		info = datamove.Info{IsVacant: id == "", Bytes: int64(len(id)), Listing: id, Stamp: id, Free: 100}
+		volume := a.host.volumeAt(q.Path)
+		info = datamove.Info{IsVacant: volume.id == "", Bytes: int64(len(volume.id)), Listing: volume.id, Stamp: volume.id, Free: 100}
+		info.Modified = cmp.Or(volume.written, time.Unix(0, 0))
+		if !q.Contents { // it has only the sizes
+			info.Listing = fmt.Sprint(info.Bytes)
+		}
 		return nil
 	})
 

@@ -35,6 +35,8 @@ const (
 type fakeHost struct {
 	name, architecture string
 	off, worker        bool
+	// reinstalls counts how often it was reinstalled.
+	reinstalls int
 	// release is that of its dnet, if that is not the current one.
 	release string
 	// root is the directory that stands for its "/".
@@ -51,6 +53,7 @@ type fakeVolume struct {
 	placement.Volume
 	// id stands for its contents, and staged for those of an unfinished copy.
 	id, staged string
+	written    time.Time
 }
 
 type fakeContainer struct {

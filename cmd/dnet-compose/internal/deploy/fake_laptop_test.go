@@ -119,20 +119,6 @@ func (s *fakeSite) loadOnLaptop(ctx context.Context, original *project, added ..
 	return &loaded, err
 }
 
-// adaptToMachine returns the project as the machine of the command loads it.
-func (s *fakeSite) adaptToMachine(ctx context.Context, loaded *project) (*project, error) {
-	if s.laptop == nil {
-		return loaded, nil
-	}
-
-	inCheckout, err := s.loadOnLaptop(ctx, loaded)
-	if err != nil {
-		return nil, err
-	}
-
-	return inCheckout.relocate(ctx, s.scratch)
-}
-
 // laptopSite plays a story from a laptop: what the story gives the first host goes there instead.
 type laptopSite struct{ *fakeSite }
 

@@ -51,7 +51,7 @@ func (s *fakeSite) allowReload(loaded *project) (restore func()) {
 
 // printModel is "docker compose config --format=json".
 func (s *fakeSite) printModel(call dockerCall) error {
-	return json.NewEncoder(call.stdout).Encode(map[string]any{"services": s.project.AllServices(), "configs": s.project.Configs})
+	return json.NewEncoder(call.stdout).Encode(map[string]any{"services": s.project.AllServices(), "configs": s.project.Configs, "volumes": s.project.Volumes})
 }
 
 func (a *fakeAgent) belowRoot(set mounted.PinSet) mounted.PinSet {

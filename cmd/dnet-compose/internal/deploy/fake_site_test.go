@@ -41,6 +41,8 @@ type fakeSite struct {
 	login int
 	// projectFlag is the value of -p, or empty.
 	projectFlag string
+	// viaHost is the host in --host ssh://HOST, or empty. commit is the Git commit of the project's files.
+	viaHost, commit string
 	// laptop is where the commands run, or nil for the first host. laptops has all of them, by user.
 	laptop  *fakeLaptop
 	laptops map[string]*fakeLaptop
@@ -376,6 +378,8 @@ func (s *fakeSite) run(verb string, words ...string) (output string, _ error) {
 	defer local.close()
 	call := command.ComposeCall{Verb: verb, Flags: command.ComposeFlags{}, Daemon: s.localDaemon()}
 	call.Project.ProjectName = s.projectFlag
+	call.Via = s.viaHost
+	call.ViaIsFlag = s.viaHost != ""
 	call.Confirm = func(context.Context, string) bool { return false }
 	call.Notef = func(format string, args ...any) {
 		mu.Lock()
@@ -409,14 +413,23 @@ func (s *fakeSite) run(verb string, words ...string) (output string, _ error) {
 	defer s.signals.requestAbort(nil)
 	ctx := s.signals.stop
 	s.log, s.cutOff, s.changes = nil, nil, 0
-	var err error
-	if loaded.placement, err = placement.New(s.project, s.lines); err == nil {
-		loaded, err = s.adaptToMachine(ctx, loaded)
+
+	finder := projectFinder{call: call, programs: s, scratch: s.scratch, loadText: s.loadText}
+	finder.hasFiles = func(command.ComposeCall) bool { return s.viaHost == "" }
+	finder.loadFiles = func(ctx context.Context, _ command.ComposeCall) (_ *project, err error) {
+		if loaded.placement, err = placement.New(s.project, s.lines); err != nil || s.laptop == nil {
+			return loaded, err
+		}
+		return s.loadOnLaptop(ctx, loaded)
 	}
-	if err == nil {
+	err := finder.run(ctx, func(found *project) error {
 		env := environment{programs: s, local: local, scratch: s.scratch, signals: s.signals}
 		env.machineID = func() string { return s.localHost().name }
-		err = newJob(call, loaded, env).perform(ctx)
+		env.readCommit = func(context.Context, string) string { return s.commit }
+		return newJob(call, found, env).perform(ctx)
+	})
+	if verb == "down" && len(call.Args) == 0 { // no backend is left that could take over
+		s.cutOff = nil
 	}
 	if err != nil {
 		output += err.Error() + "\n"

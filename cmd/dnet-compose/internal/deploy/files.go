@@ -106,11 +106,13 @@ func (e *executor) installFiles(ctx context.Context, h *host, action placement.I
 	}
 
 	_, err = h.link.agent.Install(ctx, agent.Mounts{Directory: e.project.placement.Directory(), Roots: action.Roots})
-	if h.IsLocal && isUnwritable(err) { // the user has no home directory
-		return nil
+	hasNoHomeDirectory := h.IsLocal && isUnwritable(err)
+	if err != nil && !hasNoHomeDirectory {
+		return cnm.Wrap(h.Name, err)
 	}
+	e.gotFiles[h.ID] = append(e.gotFiles[h.ID], action.Services...)
 
-	return cnm.Wrap(h.Name, err)
+	return nil
 }
 
 // isUnwritable reports whether a write has failed for lack of permission, or on a read-only file system.

@@ -193,3 +193,17 @@ func TestDatabaseLeavesAWorker(t *testing.T) {
 		s.runsImages("||v16")
 	})
 }
+
+// The new host has run the database before, which does not make a later pull there count.
+func TestDatabaseMovesBackWithItsImage(t *testing.T) {
+	withSite(t, func(s *fakeSite) {
+		s.startDatabase()
+		s.place(databaseOfApp, "host2;host3 db")
+		s.succeeds("up --move-data db")
+
+		s.Pull("host2", "app", "v18")
+		s.place(databaseOfApp, "host2 db;host3")
+		s.succeeds("up --move-data db")
+		s.runsImages("|v16|")
+	})
+}

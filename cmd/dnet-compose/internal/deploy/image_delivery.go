@@ -78,7 +78,8 @@ func (d *delivery) pullOnEachHost(ctx context.Context) error {
 // image's fingerprint, if the plan knows it. No tag changes.
 func (d *delivery) pullByDigest(ctx context.Context, h *host, showsProgress bool) (*images.Image, error) {
 	want := d.action.Version
-	if !images.HasDigest(want.Digest) || images.Repository(want.Digest) != images.Repository(d.action.Name) {
+	isOwnRepository := images.Repository(want.Digest) == images.Repository(d.action.Name) || images.IsKept(d.action.Name)
+	if !images.HasDigest(want.Digest) || !isOwnRepository {
 		return nil, fmt.Errorf("%q is no digest of this repository", want.Digest)
 	}
 

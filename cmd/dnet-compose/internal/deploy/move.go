@@ -33,6 +33,8 @@ type dataMove struct {
 type dataCopy struct {
 	data   placement.Data
 	target datamove.Target
+	// replaces is true if the new host has a copy there, which is set aside.
+	replaces bool
 }
 
 // These say whether the checksum datamove.Info.Listing covers the contents of the files, which are slow to read.
@@ -71,8 +73,8 @@ func (e *executor) moveData(ctx context.Context, action placement.MoveData) erro
 	return nil
 }
 
-// planCopies fills m.copies with the volumes and paths that the new host lacks. It fails if a target path already has
-// different data or is a mount point, or if the disk is too full.
+// planCopies fills m.copies with the volumes and paths that the new host lacks. It fails if a target path has data
+// that may be live or is a mount point, or if the disk is too full.
 func (m *dataMove) planCopies(ctx context.Context) error {
 	needed := map[uint64]int64{} // bytes, by file system
 
@@ -87,12 +89,18 @@ func (m *dataMove) planCopies(ctx context.Context) error {
 			return err
 		}
 
-		if !atTarget.IsVacant { // the path has data, which is fine only if that is already a complete copy
-			hasSameFiles := original.Listing == atTarget.Listing
-			if err := m.checkIsCopy(ctx, data, path, hasSameFiles); err != nil {
+		planned := dataCopy{data: data, target: datamove.Target{Path: path, Original: original}, replaces: !atTarget.IsVacant}
+		if planned.replaces {
+			isCopy, err := m.isCopy(ctx, planned, atTarget)
+			if err != nil {
 				return err
 			}
-			continue
+			if isCopy {
+				continue
+			}
+			if err := m.checkIsReplaceable(planned, atTarget); err != nil {
+				return err
+			}
 		}
 
 		if atTarget.IsMountPoint {
@@ -105,7 +113,7 @@ func (m *dataMove) planCopies(ctx context.Context) error {
 				m.to.Name, data, float64(needed[atTarget.Device])/1e6, float64(atTarget.Free)/1e6)
 		}
 
-		m.copies = append(m.copies, dataCopy{data: data, target: datamove.Target{Path: path, Original: original}})
+		m.copies = append(m.copies, planned)
 	}
 
 	return nil
@@ -168,26 +176,25 @@ func (h *host) describeData(ctx context.Context, query datamove.Query) (datamove
 	return info, cnm.Wrap(h.Name+": move data", err)
 }
 
-// checkIsCopy returns an error unless the data that the new host has already is equal to the original, as after an
-// interrupted move. It reads all of the data only if the lists of files are equal.
-func (m *dataMove) checkIsCopy(ctx context.Context, data placement.Data, target string, hasSameFiles bool) error {
-	if hasSameFiles {
-		original, atTarget, err := m.describeSourceAndTarget(ctx, data, target, withContents)
-		if err != nil {
-			return err
-		}
-		if original.Listing == atTarget.Listing {
-			return nil
-		}
+// isCopy reports whether the data that the new host has already is equal to the original, as after an interrupted move.
+// It reads all of the data only if the lists of files are equal.
+func (m *dataMove) isCopy(ctx context.Context, planned dataCopy, atTarget datamove.Info) (bool, error) {
+	if planned.target.Original.Listing != atTarget.Listing {
+		return false, nil
 	}
 
-	return cnm.E("", cnm.Exists, fmt.Errorf("%s already has %s, with other contents than %s, and a move overwrites nothing; "+
-		"rename or remove it there, or to start with that data, use --leave-data instead", m.to.Name, data, m.from.Name))
+	original, atTarget, err := m.describeSourceAndTarget(ctx, planned.data, planned.target.Path, withContents)
+
+	return original.Listing == atTarget.Listing, err
 }
 
 // copyAll copies the data into temporary places on the new host, and makes sure that the originals have not changed.
 func (m *dataMove) copyAll(ctx context.Context) error {
 	if err := m.planCopies(ctx); err != nil {
+		return err
+	}
+
+	if err := m.recordBeginning(ctx); err != nil {
 		return err
 	}
 
@@ -273,9 +280,17 @@ func (w *progressWriter) Write(text []byte) (int, error) {
 }
 
 // commit moves the finished copies to their final paths. It then creates placeholder containers that mount the
-// anonymous volumes, because Compose only takes such volumes over from a container that it replaces.
+// anonymous volumes, because Compose only takes such volumes over from a container that it replaces. Last, it
+// records that the copies are the live ones.
 func (m *dataMove) commit(ctx context.Context) error {
+	if err := m.removeLeftovers(ctx); err != nil {
+		return err
+	}
+
 	for _, planned := range m.copies {
+		if err := m.setAside(ctx, planned); err != nil {
+			return err
+		}
 		if err := m.to.link.agent.CommitData(ctx, planned.target.Path); err != nil {
 			return err
 		}
@@ -287,7 +302,11 @@ func (m *dataMove) commit(ctx context.Context) error {
 		}
 	}
 
-	return m.to.refreshContainers(ctx)
+	if err := m.to.refreshContainers(ctx); err != nil {
+		return err
+	}
+
+	return m.recordCompletion(ctx)
 }
 
 // giveUp starts the old containers again, and removes the unfinished copies. It always returns an error for the user,

@@ -128,6 +128,11 @@ func TestMoveIsRefusedBeforeTheStop(t *testing.T) {
 			backup := placement.Container{ID: "backup", Mounts: h.containers[0].Mounts}
 			h.containers = append(h.containers, &fakeContainer{Container: backup, started: time.Now()})
 		},
+		"container viewer can write to volume app_data": func(s *fakeSite) {
+			h := s.hosts[1]
+			viewer := placement.Container{ID: "viewer", Mounts: []placement.Mount{{Type: "bind", Source: "/var/lib/docker", RW: true}}}
+			h.containers = append(h.containers, &fakeContainer{Container: viewer, started: time.Now()})
+		},
 		"no longer mounts volume app_data": func(s *fakeSite) { // a worker might claim that
 			s.hosts[1].volumes["app_data"].Options = map[string]string{"o": "bind", "device": "/etc/cron.d/job"}
 		},

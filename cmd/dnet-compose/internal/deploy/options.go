@@ -104,10 +104,19 @@ func parseRequest(call command.ComposeCall) placement.Request {
 		named = named[:1]
 	}
 
+	var moved []string
+	sources := map[string]string{}
+	for _, value := range flags["move-data"] {
+		service, host, _ := strings.Cut(value, "=")
+		moved = append(moved, service)
+		sources[service] = cmp.Or(host, sources[service])
+	}
+
 	return placement.Request{
 		Named:         named,
 		LeaveData:     flags["leave-data"],
-		MoveData:      flags["move-data"],
+		MoveData:      moved,
+		MoveFrom:      sources,
 		Without:       flags["without"],
 		Pull:          flags.Value("pull"),
 		Build:         flags.IsSet("build"),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
@@ -22,6 +23,9 @@ import (
 type project struct {
 	*composefile.Project
 	placement *placement.Placement
+	// outline is set if the project was loaded from that, and not from its files. selectors then select it.
+	outline   *versions.Outline
+	selectors []string
 	// loadWith loads the project again, with one more Compose file.
 	loadWith func(ctx context.Context, file string) (*project, error)
 }
@@ -29,13 +33,6 @@ type project struct {
 // loadProject reads the Compose files and compose.hosts. If compose.hosts is missing, it prints one to start from.
 func loadProject(ctx context.Context, call command.ComposeCall) (*project, error) {
 	files, err := composefile.Load(ctx, call.Files, call.Directory, call.Project)
-
-	// Plain Compose runs these commands from any directory, so a missing file needs an explanation.
-	composeNeedsNoFiles := call.Verb == "ls" || call.Project.ProjectName != ""
-	if errors.Is(err, cnm.NotFound) && composeNeedsNoFiles {
-		return nil, fmt.Errorf("%w\nunlike docker compose, this command needs the project's directory, "+
-			"because %s says which hosts to ask", err, placement.FileName)
-	}
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +46,22 @@ func loadProject(ctx context.Context, call command.ComposeCall) (*project, error
 		return nil, err
 	}
 
-	placed, err := placeProject(call, files, string(text))
+	return newProject(call, files, string(text))
+}
+
+// loadProjectWithHosts is loadProject with the text of compose.hosts.
+func loadProjectWithHosts(ctx context.Context, call command.ComposeCall, hosts string) (*project, error) {
+	files, err := composefile.Load(ctx, call.Files, call.Directory, call.Project)
+	if err != nil {
+		return nil, err
+	}
+
+	return newProject(call, files, hosts)
+}
+
+// newProject returns the project of some loaded files, with the text of its compose.hosts.
+func newProject(call command.ComposeCall, files *composefile.Project, hosts string) (*project, error) {
+	placed, err := placeProject(call, files, hosts)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +78,7 @@ func loadProject(ctx context.Context, call command.ComposeCall) (*project, error
 		extended.Directory = files.WorkingDir
 		extended.Project.ProjectName = files.Name
 		extended.Project.EnvFiles = files.EnvFiles
-		return loadProject(ctx, extended)
+		return loadProjectWithHosts(ctx, extended, hosts)
 	}
 
 	return &project{Project: files, placement: placed, loadWith: loadWith}, nil

@@ -6,269 +6,370 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
-	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// recorder carries out the actions BeginRelease and ConfirmRelease.
-type recorder interface {
-	begin(context.Context) error
-	// confirm gets the executor, which knows what has changed and what is failing.
-	confirm(context.Context, *executor)
-}
-
-func (e *executor) beginRelease(ctx context.Context) error {
-	if e.recorder == nil {
-		return nil
-	}
-
-	return e.recorder.begin(ctx)
-}
-
-// confirmRelease records that the deployed versions work. Only a second signal interrupts it, because a version must
-// not be recorded as good without the image and the files that a rollback needs.
-func (e *executor) confirmRelease() {
-	if e.recorder != nil {
-		e.recorder.confirm(e.signals.abort, e)
-	}
-}
-
-// release records the versions that one "up" deploys.
+// release records what one command does to the containers and their files. It carries out the actions BeginRelease and
+// ConfirmRelease.
 type release struct {
 	*history
-	request placement.Request
-	model   versions.Model
-	// files describes the local host's mounts, or is nil.
-	files *mounted.Report
+	job *job
+	deployment
 
-	// next has the version of each service, once its image is known. isNew is true if any of them is new.
-	next  map[string]*versions.Version
-	isNew bool
+	// rollout lacks the next versions until begin, unless the command is a rollback.
+	rollout versions.Rollout
+	// tagged is the set of the kept tags that the command has set, for each host.
+	tagged map[*host][]string
 }
 
-// prepareRelease returns the recorder for an "up", or nil, with a warning, if the record of versions cannot be read. It
-// prints a note about the running services that have no recorded version to roll back to.
-func (j *job) prepareRelease(ctx context.Context, found placement.Survey, request placement.Request) *release {
-	hist, err := j.readHistory(ctx)
-	if err != nil {
-		j.warnOnce("this deployment cannot be rolled back: %v", err)
+// newRelease returns the recorder of an approved plan, or nil if the record cannot be stored, or the Compose files have
+// only a part of the project.
+func (j *job) newRelease(d deployment) *release {
+	if !j.history.isWritable() || j.project.placement.Partial {
 		return nil
 	}
-	hist.dropForeign()
 
-	var unrecorded []string
-	for _, service := range request.Services {
-		runs := slices.ContainsFunc(j.fleet.hosts, func(h *host) bool {
-			return len(selectRunning(j.project.containersOn(h, service))) > 0
-		})
-		if runs && hist.record.Of(service).LastGood() == nil {
-			unrecorded = append(unrecorded, service)
-		}
-	}
-	if len(unrecorded) > 0 {
-		j.notef("this host has recorded no good version of %s, so a rollback cannot undo this deployment\n", strings.Join(unrecorded, ", "))
-	}
+	j.history.record.Forget(j.history.foreign)
+	j.history.foreign = nil
 
-	return &release{history: hist, request: request, model: j.model, files: found.Files}
+	r := &release{history: j.history, job: j, deployment: d, tagged: map[*host][]string{}}
+	r.rollout.KeepsContainers = j.options.verb != "up" || d.request.NoRecreate
+
+	return r
 }
 
-// begin records the version of each service that is about to be rolled out. A failure to save the record is only a
-// warning.
-func (r *release) begin(ctx context.Context) error {
-	r.next = map[string]*versions.Version{}
-
-	for _, service := range r.request.Services {
-		image := r.findImage(service)
-		if image == nil { // without an image on a reachable host, the service has no version to record
-			continue
+// executeRecorded carries out a plan that may change containers or their files, and keeps the record. It returns the
+// release, or nil if there is none.
+func (j *job) executeRecorded(ctx context.Context, e *executor, d deployment) (*release, error) {
+	r := j.newRelease(d)
+	if r == nil {
+		if j.options.verb == "up" {
+			j.warnOnce("this deployment cannot be rolled back: %v", j.history.explainUnwritable())
 		}
-
-		traits := r.project.placement.TraitsOf(service, r.files)
-
-		// A VOLUME of the image holds data too, although the Compose file does not show it.
-		traits.HasData = traits.HasData || len(image.Config.Volumes) > 0
-		r.next[service] = r.record.NewVersion(r.model, service, image.Fingerprint(), traits)
+		return nil, e.execute(ctx, d.plan.Actions)
 	}
 
-	r.isNew = r.record.Begin(r.next)
-	r.warnOfFailure(r.beginRollout(ctx))
+	r.prepare(ctx)
 
-	return nil
+	return r, r.execute(ctx, e)
 }
 
-// findImage returns the image that a service is about to run on the first of its hosts, or nil.
-func (r *release) findImage(service string) *images.Image {
-	for _, h := range r.fleet.hosts {
-		if r.project.placement.IsPlacedOn(h.Name, service) {
-			return h.Images.Find(r.project.placement.ImageOf(service))
-		}
+// execute carries out the plan, and records how far it has come if it fails.
+func (r *release) execute(ctx context.Context, e *executor) error {
+	e.release = r
+	err := e.execute(ctx, r.plan.Actions)
+
+	// Unlike ctx, abort outlasts the first signal. After that, the next command settles the rollout.
+	if abort := r.job.signals.abort; r.record.Rollout != nil && abort.Err() == nil {
+		r.end(abort, e, err == nil)
 	}
 
-	return nil
+	return cmp.Or(err, context.Cause(ctx)) // a signal meanwhile still fails the command
 }
 
-// confirm marks the deployed version of each service that is not failing as good, and has the hosts keep its image and
-// files for a rollback. It also forgets the services that the project no longer has.
-func (r *release) confirm(ctx context.Context, e *executor) {
-	// begin counts only a deployment with a new version. Count one that has changed containers in another way too, or
-	// a rollback would undo the deployment before it.
-	if !r.isNew && e.hasUpdatedServices() {
-		r.record.Deployment++
-	}
-
-	isUnverified := r.request.NoWait || r.request.NoStart || r.request.NoRecreate
-	if isUnverified { // no version has been seen to work
+// prepare finds the services whose running version becomes the way back if the command changes them. It has the hosts
+// keep these images before a build or a pull can take their tags.
+func (r *release) prepare(ctx context.Context) {
+	_ = runParallel( // neither fails
+		func() error {
+			r.rollout.Healthy = r.findHealthy(ctx)
+			return nil
+		},
+		func() error {
+			r.rollout.Commit = r.job.readCommit(ctx)
+			return nil
+		},
+	)
+	if r.job.options.verb != "up" {
 		return
 	}
 
-	var confirmed []string
-	for _, service := range slices.Sorted(maps.Keys(r.next)) {
-		if e.watcher.hasCompleted(service) { // it ran to its end, so it is a job even if no depends_on says so
-			r.next[service].IsJob = true
-		}
-		if !e.watcher.isFailing(service) {
-			r.record.Services[service].Confirm(r.next[service])
-			confirmed = append(confirmed, service)
-		}
-	}
-
-	inProject := r.project.AllServices()
-	maps.DeleteFunc(r.record.Services, func(service string, _ *versions.History) bool {
-		isRemovedFromProject := inProject[service].Name == ""
-		return isRemovedFromProject
-	})
-
-	r.warnOfFailure(r.keepVersions(ctx, confirmed))
-}
-
-// keepVersions has each host keep what a rollback to the services' last good versions needs: a tag on the image, and
-// copies of the mounted files (pins). Where that succeeds, it records the host's containers as replicas of those
-// versions. It skips the replicas that are already recorded, so the next deployment retries only the others.
-func (r *release) keepVersions(ctx context.Context, services []string) error {
-	unrecordedByHost := make([][]string, len(r.fleet.hosts))
-	for i, h := range r.fleet.hosts {
-		unrecordedByHost[i] = r.findUnrecorded(h, services)
-	}
-
-	allUnrecorded := sortUnique(slices.Concat(unrecordedByHost...))
-	if len(allUnrecorded) == 0 {
-		return nil
-	}
-
-	hostErrs := forEachHost(r.fleet.hosts, func(i int, h *host) error {
-		if err := r.keepImages(ctx, h, unrecordedByHost[i]); err != nil {
-			return cnm.Wrap(h.Name, err)
-		}
-		if h.IsLocal { // its files are kept below
-			return nil
-		}
-		return h.callIfAgentKeepsState(func() error {
-			return h.link.agent.UpdatePins(ctx, r.buildPinUpdate(h, unrecordedByHost[i]))
-		})
-	})
-
-	// The local host keeps the files of all these services, for hosts that get a service later. If compose.hosts does
-	// not list it, an empty host stands in: buildPinUpdate reads only the host's containers.
-	localHost := cmp.Or(r.fleet.findListedLocalHost(), &host{})
-	if err := r.fleet.local.UpdatePins(ctx, r.buildPinUpdate(localHost, allUnrecorded)); err != nil {
-		return err
-	}
-
-	for i, h := range r.fleet.hosts {
-		if hostErrs[i] == nil {
-			r.recordReplicas(h, unrecordedByHost[i])
-		}
-	}
-
-	return cmp.Or(hostErrs...) // the first error, if any
-}
-
-// findUnrecorded returns the services whose present containers on a host are not yet recorded as replicas of their last
-// good version.
-func (r *release) findUnrecorded(h *host, services []string) []string {
-	containers := r.project.fingerprintContainers(h)
-
-	var unrecorded []string
-	for _, service := range r.project.placement.ServicesOn(h.Name, services) {
-		recorded, isRecorded := r.record.Of(service).LastGood().Replicas[h.ID]
-		if !isRecorded || !slices.Equal(recorded, containers[service]) {
-			unrecorded = append(unrecorded, service)
-		}
-	}
-
-	return unrecorded
-}
-
-// recordReplicas records the services' present containers on a host as replicas of their last good version.
-func (r *release) recordReplicas(h *host, services []string) {
-	containers := r.project.fingerprintContainers(h)
-
-	for _, service := range services {
-		r.record.Of(service).LastGood().Replicas[h.ID] = containers[service]
+	r.warnOfMissingWayBack()
+	if !r.job.options.dryRun {
+		r.warnOfFailure(r.keepRunningImages(ctx))
 	}
 }
 
-// keepImages gives the services' images on a host an internal tag that keeps them for a rollback. It removes such tags
-// for the versions that the record no longer has.
-func (r *release) keepImages(ctx context.Context, h *host, services []string) error {
-	for _, service := range services {
-		image := h.Images.Find(r.project.placement.ImageOf(service))
-		if image == nil {
+// findHealthy returns those of the command's services whose replicas all have the current version, and work.
+func (r *release) findHealthy(ctx context.Context) []string {
+	var alike []string
+	var containers []*watched
+	for _, service := range r.request.Services {
+		if !r.isEverywhere(service, r.record.Of(service).Current) || r.project.placement.IsJob(service) {
 			continue
 		}
 
-		tag := r.record.Of(service).LastGood().KeptTag(r.project.Name, service)
-		if err := h.imageStore().Tag(ctx, image.ID, tag); err != nil {
-			return err
+		alike = append(alike, service)
+		for _, h := range r.fleet.hosts {
+			for _, c := range r.project.containersOn(h, service) {
+				containers = append(containers, &watched{host: h, container: c})
+			}
 		}
 	}
 
-	var needed []string
-	for service, past := range r.record.Services {
-		for _, version := range past.Good {
-			needed = append(needed, version.KeptTag(r.project.Name, service))
-		}
-	}
-
-	const withImages = false // only retireImages knows whether an image may be removed
-
-	return h.imageStore().RemoveTags(ctx, versions.KeptRepository(r.project.Name), needed, withImages)
+	return slices.DeleteFunc(alike, r.judgeContainers(ctx, containers).isFailing)
 }
 
-// buildPinUpdate returns the request that has a host pin (copy for a rollback) the mounted files of the services' last
-// good versions. The host removes its other pins, so the request also lists the pins of all good versions, and the
-// paths that containers still mount.
-func (r *release) buildPinUpdate(h *host, services []string) mounted.PinUpdate {
-	var mounts []versions.Mount
-	for _, service := range services {
-		mounts = append(mounts, r.record.Of(service).LastGood().Mounts...)
-	}
-	update := mounted.PinUpdate{PinSet: r.buildPinSet(mounts)}
-
-	for _, past := range r.record.Services {
-		for _, version := range past.Good {
-			update.Keep = slices.AppendSeq(update.Keep, maps.Keys(r.buildPinSet(version.Mounts).Roots))
-		}
-	}
-	for _, c := range h.Containers {
-		for _, m := range c.Mounts {
-			update.Mounted = append(update.Mounted, m.Source)
-		}
-	}
-
-	return update
+// isEverywhere reports whether all containers that a service has on the reachable hosts run a version, which may be nil.
+func (hist *history) isEverywhere(service string, version *versions.Version) bool {
+	return version != nil && !slices.ContainsFunc(hist.fleet.hosts, func(h *host) bool {
+		fingerprints := hist.project.fingerprintContainers(h)[service]
+		return len(fingerprints) > 0 && !version.RunsOn(h.ID, fingerprints)
+	})
 }
 
-// buildPinSet names the pins of some mounts. A pin is a copy of mounted files that a host keeps for a rollback.
-func (hist *history) buildPinSet(mounts []versions.Mount) mounted.PinSet {
-	set := mounted.PinSet{Project: hist.project.Name, Roots: map[string]string{}, Skipped: hist.project.placement.UnversionedPaths()}
-	for _, m := range mounts {
-		set.Roots[hist.record.PinName(m)] = m.Root
+// health says which services have a container that serves, and which have one that has failed.
+type health struct {
+	record          *versions.Record
+	serving, failed map[string]bool
+}
+
+// isFailing reports whether a service is not known to work. If it has been stopped, its last run counts.
+func (h health) isFailing(service string) bool {
+	current := h.record.Of(service).Current
+
+	return h.failed[service] || current.IsJob || (!h.serving[service] && !current.HasWorked)
+}
+
+// judgeContainers inspects some containers once.
+func (r *release) judgeContainers(ctx context.Context, containers []*watched) health {
+	found := health{record: r.record, serving: map[string]bool{}, failed: map[string]bool{}}
+	if len(containers) == 0 {
+		return found
 	}
 
-	return set
+	balanced, balancedErr := r.fleet.daemon.BalancedServices(ctx, allNetworks)
+	errs := inspectAll(ctx, containers)
+
+	for i, c := range containers {
+		service := c.container.Service(r.project.Name)
+		state := c.latest.State
+		if errs[i] == nil && state.IsStopped() {
+			continue
+		}
+
+		// A container that crashes again and again may be running at this moment.
+		hasJustRestarted := c.latest.RestartCount > 0 && c.latest.uptime < proofTime
+		progress, _ := r.project.placement.Progress(c.container, state, balanced)
+		isReady := progress == placement.Done || progress == placement.Running || progress == placement.NotListening
+		isUnknown := errs[i] != nil || (balancedErr != nil && c.isBackend())
+
+		if isReady && !hasJustRestarted && !isUnknown {
+			found.serving[service] = true
+		} else {
+			found.failed[service] = true
+		}
+	}
+
+	return found
+}
+
+// findWayBack returns the version to which a service would return after this command, or nil.
+func (r *release) findWayBack(service string) *versions.Version {
+	if slices.Contains(r.rollout.Healthy, service) {
+		return r.record.Of(service).Current
+	}
+
+	return r.record.Of(service).Previous
+}
+
+// warnOfMissingWayBack names the running services that a rollback could not bring back, and warns of each service that
+// asks for an automatic rollback which it cannot have.
+func (r *release) warnOfMissingWayBack() {
+	placed := r.project.placement
+
+	var unrecorded []string
+	for _, service := range r.request.Services {
+		runs := slices.ContainsFunc(r.fleet.hosts, func(h *host) bool {
+			return len(selectRunning(r.project.containersOn(h, service))) > 0
+		})
+		if runs && r.findWayBack(service) == nil && !placed.IsJob(service) {
+			unrecorded = append(unrecorded, service)
+		}
+
+		if !placed.RollsBack(service) {
+			continue
+		}
+		if obstacle := r.findObstacleToAutomaticRollback(service); obstacle != "" {
+			r.notef("warning: service %q asks for an automatic rollback, but %s\n", service, obstacle)
+		}
+	}
+
+	if len(unrecorded) > 0 {
+		r.notef("the hosts have recorded no healthy version of %s, so a rollback cannot undo this deployment\n", strings.Join(unrecorded, ", "))
+	}
+}
+
+// findObstacleToAutomaticRollback returns why a failed update of a service might not be undone, or "".
+func (r *release) findObstacleToAutomaticRollback(service string) string {
+	traits := r.findTraits(service, r.findImages(service))
+	wayBack := r.findWayBack(service)
+
+	switch {
+	case traits.IsJob:
+		return "it is a job, and what a job has done cannot be undone"
+	case wayBack != nil && traits.CheckReturn(wayBack.Traits) != nil:
+		return traits.CheckReturn(wayBack.Traits).Error()
+	case traits.HasData || (wayBack != nil && wayBack.HasData):
+		return "it has data, which a new image, command or environment may convert; if such an update fails, run: " +
+			r.request.RollbackCommand(service)
+	default:
+		return ""
+	}
+}
+
+// findImages returns the images that a service is about to run on its hosts. Those of administrators come first,
+// because a rollback looks for them on the other hosts.
+func (r *release) findImages(service string) []*images.Image {
+	var found []*images.Image
+	for _, h := range slices.Concat(r.keepers, r.fleet.hosts) {
+		image := h.Images.Find(r.project.placement.ImageOf(service))
+		if image != nil && r.project.placement.IsPlacedOn(h.listedName(), service) {
+			found = append(found, image)
+		}
+	}
+
+	return found
+}
+
+func (r *release) findTraits(service string, replicaImages []*images.Image) versions.Traits {
+	traits := r.project.placement.TraitsOf(service, r.found.Files)
+
+	// A VOLUME of the image holds data too, although the Compose file does not show it.
+	traits.HasData = traits.HasData || (len(replicaImages) > 0 && len(replicaImages[0].Config.Volumes) > 0)
+
+	return traits
+}
+
+// begin stores what the command is about to do. It runs before any container changes, because the command may be
+// killed. Only a rollback fails if the record cannot be stored.
+func (r *release) begin(ctx context.Context) error {
+	r.rollout.Time = time.Now()
+	if !r.rollout.IsRollback {
+		r.rollout.Next = r.describeNextVersions()
+		r.rollout.NewFiles = r.project.placement.ListServicesWithNewFiles(r.found, r.plan.Actions)
+	}
+	r.record.Begin(r.rollout, r.fingerprintHosts(r.fleet.hosts))
+
+	if r.hasSurveyedData() {
+		r.record.Data = r.job.project.placement.ObserveData(r.found)
+	}
+	if r.job.options.verb == "up" && !r.rollout.IsRollback {
+		r.updateOutline()
+		for service := range r.rollout.Next {
+			r.record.Details[service] = r.job.model.DetailsOf(service)
+		}
+	}
+
+	if err := r.save(ctx); err != nil && r.rollout.IsRollback {
+		return err
+	} else if !r.rollout.IsRollback {
+		r.warnOfFailure(cmp.Or(err, r.keepOriginalFiles(ctx)))
+	}
+
+	return nil
+}
+
+// hasSurveyedData reports whether the survey has read the hosts' volumes and paths, which start and restart do not.
+func (r *release) hasSurveyedData() bool {
+	return r.job.options.verb == "up" || r.job.options.verb == "run"
+}
+
+// describeNextVersions returns the version that each of the command's services is to get. A verb other than up leaves
+// their definitions alone, and may only bring other files.
+func (r *release) describeNextVersions() map[string]*versions.Version {
+	next := map[string]*versions.Version{}
+
+	for _, service := range r.request.Services {
+		current := r.record.Of(service).Current
+		replicaImages := r.findImages(service)
+		traits := r.findTraits(service, replicaImages)
+		getsFiles := r.project.placement.HasFiles() && !r.project.placement.IsRolledBack(r.found, service)
+
+		switch isUp := r.job.options.verb == "up"; {
+		case isUp && len(replicaImages) > 0:
+			next[service] = r.record.NewVersion(r.job.model, service, replicaImages, traits)
+		case !isUp && current != nil && getsFiles:
+			next[service] = r.record.WithMounts(current, current.WithSumsOf(traits.Mounts))
+		default: // it has no image on a reachable host, or stays as it is
+			continue
+		}
+
+		next[service].Deployed = r.rollout.Time
+		next[service].Commit = r.rollout.Commit
+	}
+
+	return next
+}
+
+// end records what the command has changed, and has the hosts keep what a rollback needs.
+func (r *release) end(ctx context.Context, e *executor, hasSucceeded bool) {
+	outcome := r.describeOutcome(ctx, e, hasSucceeded)
+	changed := r.record.Settle(outcome)
+
+	if r.hasSurveyedData() {
+		r.record.Data = r.job.project.placement.SettleData(r.found, r.request)
+	}
+	if hasSucceeded && r.job.options.verb == "up" {
+		maps.DeleteFunc(r.record.Services, func(service string, _ *versions.History) bool { return !r.project.hasService(service) })
+	}
+
+	r.warnOfFailure(runParallel(
+		func() error { return r.keepVersions(ctx, len(changed) > 0) },
+		func() error { return r.save(ctx) },
+	))
+}
+
+// describeOutcome returns what the executor has done. After a failure, the lists of containers may be stale, so it reads
+// them again.
+func (r *release) describeOutcome(ctx context.Context, e *executor, hasSucceeded bool) versions.Outcome {
+	errs := forEachHost(r.fleet.hosts, func(_ int, h *host) error {
+		if hasSucceeded {
+			return nil
+		}
+
+		ctx, cancel := withRequestTimeout(ctx)
+		defer cancel()
+
+		return h.refreshContainers(ctx)
+	})
+
+	var answered []*host
+	for i, h := range r.fleet.hosts {
+		if errs[i] == nil {
+			answered = append(answered, h)
+		}
+	}
+
+	outcome := versions.Outcome{Succeeded: hasSucceeded, Containers: r.fingerprintHosts(answered), GotFiles: e.gotFiles}
+	for _, c := range e.watcher.ready {
+		service := c.container.Service(r.project.Name)
+		if e.watcher.hasCompleted(service) { // it ran to its end, so it is a job even if no depends_on says so
+			outcome.Completed = append(outcome.Completed, service)
+		} else if hasSucceeded && !e.watcher.isFailing(service) {
+			outcome.Running = append(outcome.Running, service)
+		}
+	}
+
+	return outcome
+}
+
+func (e *executor) beginRelease(ctx context.Context) error {
+	if e.release == nil {
+		return nil
+	}
+
+	return e.release.begin(ctx)
+}
+
+// confirmRelease records that the command has succeeded. Only a second signal interrupts it.
+func (e *executor) confirmRelease() {
+	if e.release != nil {
+		const hasSucceeded = true
+		e.release.end(e.signals.abort, e, hasSucceeded)
+	}
 }

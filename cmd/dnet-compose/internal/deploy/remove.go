@@ -70,6 +70,10 @@ func (e *executor) clearHost(ctx context.Context, h *host) error {
 // cleanUpUpdate repairs a replica after an interrupted update. It removes the surplus containers, and gives the one
 // that stays its regular name.
 func (e *executor) cleanUpUpdate(ctx context.Context, h *host, action placement.CleanUpUpdate) error {
+	if !slices.Contains(listIDs(h.Containers), action.Keep.ID) { // a move of data has removed the replica since
+		return nil
+	}
+
 	e.announce(action)
 	e.markChanged(h, action.Keep.Service(e.project.Name))
 

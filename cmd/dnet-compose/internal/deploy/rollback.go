@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,7 +20,7 @@ import (
 // A rollback is an ordinary deployment with one more Compose file, which replaces some services with their recorded
 // definitions.
 
-// rollback is the return of some services to their previous good versions.
+// rollback is the return of some services to their previous versions.
 type rollback struct {
 	*history
 	job   *job
@@ -32,9 +33,10 @@ type rollback struct {
 	layout placement.Rollback
 }
 
-func (j *job) newRollback(hist *history, found placement.Survey) *rollback {
-	r := &rollback{history: hist, job: j, found: found}
+func (j *job) newRollback(found placement.Survey) *rollback {
+	r := &rollback{history: j.history, job: j, found: found}
 	r.layout.Untouched = map[placement.Replica]bool{}
+	r.layout.Versions = map[string]*versions.Version{}
 	r.layout.Mounts = map[placement.Replica][]types.ServiceVolumeConfig{}
 
 	return r
@@ -50,28 +52,20 @@ func (j *job) rollBack(ctx context.Context) error {
 		return err
 	}
 
-	found, err := j.survey(ctx, scope{lock: true, cluster: true})
-	if err != nil {
-		return err
-	}
-	hist, err := j.readHistory(ctx)
+	found, err := j.survey(ctx, scope{lock: true, cluster: true, record: true})
 	if err != nil {
 		return err
 	}
 
-	services := named
-	if len(named) == 0 {
-		services = hist.record.LastChanged()
-	}
-	if err := hist.checkIsCurrent(services, j.options.Request); err != nil {
+	r := j.newRollback(found)
+	services, err := r.selectServices(named)
+	if err != nil {
 		return err
 	}
-	hist.dropForeign() // forget the stale versions of the services that the user has not named
-
-	r := j.newRollback(hist, found)
 	if err := r.addServices(ctx, services, len(named) > 0); err != nil {
 		return err
 	}
+	r.announce(len(named) > 0)
 
 	e, err := r.deploy(ctx)
 	if e == nil { // nothing was carried out
@@ -100,54 +94,88 @@ func (r *rollback) addServices(ctx context.Context, services []string, areNamed 
 	}
 
 	if len(r.restorations) == 0 {
-		return cnm.E("", cnm.NotFound, errors.New("the last deployment has changed nothing that can go back; "+
+		return cnm.E("", cnm.NotFound, errors.New("the last deployment has changed nothing that can go back, so nothing has changed; "+
 			"to return a service to its previous version, name it"))
 	}
 
 	return nil
 }
 
-// checkIsCurrent returns an error if the record is empty, or is stale because of a deployment from elsewhere. If the
-// user has named services, foreign containers of other services do not count.
-func (hist *history) checkIsCurrent(services []string, request placement.Request) error {
-	advice := "restore the project's files, and run: " + request.Command("up")
+// selectServices returns the named services, or else those of the last change. It fails if the record does not show
+// what has happened last. If the user has named services, foreign containers of other services do not count.
+func (r *rollback) selectServices(named []string) ([]string, error) {
+	advice := "restore the project's files, and run: " + r.job.options.Command("up")
+	isAffected := func(service string) bool { return len(named) == 0 || slices.Contains(named, service) }
 
-	if len(hist.record.Services) == 0 {
-		return cnm.E("", cnm.NotFound, fmt.Errorf("this host has recorded no deployment of project %s; %s", hist.project.Name, advice))
+	switch {
+	case !r.isWritable():
+		return nil, errors.Join(r.fleet.unreachableError(), r.explainUnwritable())
+	case r.record.HasDiverged:
+		return nil, cnm.E("", cnm.Conflict, fmt.Errorf("project %s has been deployed to some hosts while others were left out, "+
+			"and then the other way round, so its last change is unknown; %s", r.project.Name, advice))
+	case len(r.record.Services) == 0:
+		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("the hosts have recorded no deployment of project %s; %s", r.project.Name, advice))
+	case slices.ContainsFunc(r.foreign, isAffected):
+		return nil, cnm.E("", cnm.Conflict, fmt.Errorf("project %s has been deployed from elsewhere since the hosts have recorded it, "+
+			"such as by plain Compose or an older dnet; %s", r.project.Name, advice))
+	case len(named) > 0 || r.record.LastChange == nil:
+		return named, nil
+	default:
+		return r.record.LastChange.Services, nil
+	}
+}
+
+// announce names the deployments that the rollback undoes.
+func (r *rollback) announce(areNamed bool) {
+	if !areNamed {
+		r.notef("undoing the deployment of %s\n", r.record.LastChange)
+		return
 	}
 
-	isAffected := func(service string) bool { return len(request.Named) == 0 || slices.Contains(services, service) }
-	if hist.isSuperseded || slices.ContainsFunc(hist.foreign, isAffected) {
-		return cnm.E("", cnm.Conflict, fmt.Errorf("project %s has been deployed from elsewhere since this host has recorded it; "+
-			"roll back there, or %s", hist.project.Name, advice))
+	var origins []string
+	for _, restoration := range r.restorations {
+		if current := r.record.Of(restoration.Service).Current; !current.IsRestored {
+			origins = append(origins, current.Origin().String())
+		}
 	}
-
-	return nil
+	for _, origin := range sortUnique(origins) {
+		r.notef("undoing the deployment of %s\n", origin)
+	}
 }
 
 // findReasonToStay returns why a service must not be rolled back, or "" if it may be. By naming the service (isNamed),
-// the user accepts the risk that its data has been converted.
+// the user accepts the risk that its data has been converted, or that it has run as a job.
 func (r *rollback) findReasonToStay(service string, isNamed bool) string {
-	from, to := r.record.Of(service).FindRollback()
+	const isJob = "it is a job, and what it has done cannot be undone"
+
+	from, to := r.record.Of(service).Current, r.record.Of(service).Previous
+	runsAsJob := r.project.placement.IsJob(service) || (from != nil && from.IsJob)
+	byName := r.job.options.RollbackCommand(service)
 
 	switch {
 	case !r.project.hasService(service):
 		return "the Compose file no longer has it"
+	case to == nil && runsAsJob, to != nil && to.IsJob:
+		return isJob
 	case to == nil:
-		return "this host has recorded no earlier good version of it"
-	case to.IsJob || from.IsJob || r.project.placement.IsJob(service):
-		return "it is a job, and what it has done cannot be undone"
+		return "the hosts have recorded no earlier version of it that was healthy"
+	case !to.IsComplete():
+		return "no host that answers has its earlier version"
+	case to.Equal(from) && !from.IsRestored && r.isEverywhere(service, from):
+		return "its last change has left its version as it was, because secrets, networks and placement do not go back"
+	case !isNamed && runsAsJob:
+		return isJob + "; if it is meant to keep running, run: " + byName
 	case !isNamed && from.MayHaveConvertedData(to):
-		return "its new version may have converted its data; if it has not, run: " + r.job.options.RollbackCommand(service)
+		return "its new version may have converted its data; if it has not, run: " + byName
 	default:
 		return ""
 	}
 }
 
-// addService plans the return of a service to its previous good version, which must exist, on each of its hosts. It
+// addService plans the return of a service to its previous version, which must exist, on each of its hosts. It
 // fails if the return would do harm, or if that version's mounted files were not kept.
 func (r *rollback) addService(ctx context.Context, service string) error {
-	from, to := r.record.Of(service).FindRollback()
+	from, to := r.record.Of(service).Current, r.record.Of(service).Previous
 
 	// The return must be safe both from the deployed version and from the one in the Compose file.
 	for _, current := range []versions.Traits{from.Traits, r.project.placement.TraitsOf(service, nil)} {
@@ -156,12 +184,17 @@ func (r *rollback) addService(ctx context.Context, service string) error {
 		}
 	}
 
-	// The user's files stay as they are, so each mount that has changed since must use its pin (a kept copy).
-	changedMounts, err := r.findChangedMounts(ctx, r.fleet.local, to)
-	if err != nil {
+	return r.addRestoration(ctx, versions.Restoration{Service: service, Version: to})
+}
+
+// addRestoration plans to give a service a recorded version on each of its hosts.
+func (r *rollback) addRestoration(ctx context.Context, restoration versions.Restoration) (err error) {
+	service := restoration.Service
+
+	// The project's files stay as they are, so each mount that has changed since must use its pin (a kept copy).
+	if restoration.Pinned, err = r.findMountsToPin(ctx, service, restoration.Version); err != nil {
 		return err
 	}
-	restoration := versions.Restoration{Service: service, Version: to, Pinned: changedMounts}
 
 	for _, h := range r.fleet.hosts {
 		if !r.project.placement.IsPlacedOn(h.Name, service) {
@@ -173,6 +206,7 @@ func (r *rollback) addService(ctx context.Context, service string) error {
 	}
 
 	r.restorations = append(r.restorations, restoration)
+	r.layout.Versions[restoration.Version.KeptTag(r.project.Name, service)] = restoration.Version
 
 	return nil
 }
@@ -183,13 +217,17 @@ func (r *rollback) deploy(ctx context.Context) (*executor, error) {
 	var services []string
 	for _, restoration := range r.restorations {
 		services = append(services, restoration.Service)
-		r.notef("%s goes back to its version of %s\n", restoration.Service, restoration.Marker())
+		r.notef("%s goes back to its version of %s\n", restoration.Service, restoration.Version.Origin())
 	}
 
 	r.layout.Services = services
 
 	// Services that share a namespace or volumes with these keep their version, but must be recreated with them.
 	services = r.project.placement.IncludeSharers(&r.layout, services)
+
+	if err := r.addSharersFromRecord(ctx, services[len(r.restorations):]); err != nil {
+		return nil, err
+	}
 
 	upJob, err := r.newJob(ctx, services)
 	if err != nil {
@@ -206,16 +244,73 @@ func (r *rollback) deploy(ctx context.Context) (*executor, error) {
 
 	e := upJob.newExecutor()
 	e.inputs = planned.inputs
-	e.recorder = r
 
-	err = e.execute(ctx, planned.plan.Actions)
-	r.endRollout(upJob.signals.abort, err != nil)
+	release := upJob.newRelease(planned)
+	release.rollout = versions.Rollout{Next: r.describeNextVersions(services), KeepsContainers: true, IsRollback: true}
+	err = release.execute(ctx, e)
 
 	if err == nil && !upJob.options.dryRun {
 		r.notef("the project's files are unchanged, so the next up deploys them again, with the newer images\n")
 	}
 
 	return e, err
+}
+
+// addSharersFromRecord gives the services that are only recreated along with others their current versions, if the
+// command has no files that could define them.
+func (r *rollback) addSharersFromRecord(ctx context.Context, sharers []string) error {
+	if r.project.outline == nil {
+		return nil
+	}
+
+	untouched := maps.Clone(r.layout.Untouched) // their owners decide that
+	for _, service := range sharers {
+		current := r.record.Of(service).Current
+		if current == nil || !current.IsComplete() {
+			return cnm.E("", cnm.NotFound, fmt.Errorf("service %q must be recreated too, but no host that answers has its definition", service))
+		}
+		if err := r.addRestoration(ctx, versions.Restoration{Service: service, Version: current, IsCurrent: true}); err != nil {
+			return fmt.Errorf("service %q must be recreated too: %w", service, err)
+		}
+	}
+	r.layout.Untouched = untouched
+
+	return nil
+}
+
+// describeNextVersions returns the version that each service of the rollback gets. A sharer keeps its own.
+func (r *rollback) describeNextVersions(services []string) map[string]*versions.Version {
+	next := map[string]*versions.Version{}
+	for _, service := range services {
+		past := r.record.Of(service)
+		if slices.Contains(r.layout.Services, service) {
+			next[service] = past.Previous.Restored()
+		} else if past.Current != nil {
+			next[service] = r.record.WithMounts(past.Current, past.Current.Mounts)
+		}
+	}
+
+	return next
+}
+
+// completeOutline adds what the outline omits of the services that get new containers, if the command has no files.
+func (r *rollback) completeOutline(present *versions.Present) error {
+	if r.project.outline == nil {
+		return nil
+	}
+
+	secrets := map[string]string{}
+	for _, restoration := range r.restorations {
+		details, isKnown := r.record.Details[restoration.Service]
+		if !isKnown {
+			return cnm.E("", cnm.NotFound, fmt.Errorf("no host that answers has the labels and secrets of service %q", restoration.Service))
+		}
+
+		present.AddDetails(restoration.Service, details)
+		maps.Copy(secrets, details.Secrets)
+	}
+
+	return writeVariables(r.project.EnvFiles[0], *r.project.outline, secrets)
 }
 
 // newJob returns a copy of the command's job that runs "up" for some services. Its project is loaded with one more
@@ -235,9 +330,13 @@ func (r *rollback) newJob(ctx context.Context, services []string) (*job, error) 
 	}
 	labels := placement.PolicyLabels(r.found, placement.Request{Policies: policies})
 
+	present := versions.Present{Name: j.project.Name, Model: model, PolicyLabels: labels}
+	if err := r.completeOutline(&present); err != nil {
+		return nil, err
+	}
+
 	path := filepath.Join(j.compose.scratch, "rollback.yaml")
-	text := versions.ComposeFile(versions.Present{Name: j.project.Name, Model: model, PolicyLabels: labels}, r.restorations)
-	if err := os.WriteFile(path, text, 0o600); err != nil {
+	if err := os.WriteFile(path, versions.ComposeFile(present, r.restorations), 0o600); err != nil {
 		return nil, err
 	}
 
@@ -258,103 +357,6 @@ func (r *rollback) newJob(ctx context.Context, services []string) (*job, error) 
 	return &upJob, nil
 }
 
-// begin records that the services are being rolled back, so that a repeated command has the same goal after an
-// interruption.
-func (r *rollback) begin(ctx context.Context) error {
-	for _, restoration := range r.restorations {
-		r.record.Of(restoration.Service).BeginRollback()
-	}
-
-	return r.beginRollout(ctx)
-}
-
-// confirm records that the services run their last good versions again, except for those that only got their files
-// back.
-func (r *rollback) confirm(context.Context, *executor) {
-	for _, restoration := range r.restorations {
-		if !slices.Contains(r.filesOnly, restoration.Service) {
-			r.record.Of(restoration.Service).FinishRollback()
-		}
-	}
-}
-
-// recoverFrom repairs what it can after a failed "up", whose executor is failed. It rolls back the services that are
-// configured for an automatic rollback, and restores the mounted files of the old containers that a failed start-first
-// update has left serving. After an interruption it does neither. The result is text to add to the command's error (the
-// outcome and advice), so it need not be nil on success.
-func (r *rollback) recoverFrom(ctx context.Context, failed *executor) error {
-	isInterrupted := ctx.Err() != nil
-	const isNamed = false // the user has not asked for this rollback
-	var advice error
-
-	for _, service := range r.record.LastChanged() {
-		past := r.record.Of(service)
-		if past.Attempt == nil { // no host runs an unconfirmed version
-			continue
-		}
-
-		rollsBackNow := r.project.placement.RollsBack(service) && !isInterrupted
-		if reason := r.findReasonToStay(service, isNamed); reason != "" {
-			if rollsBackNow {
-				r.notef("%s stays as it is: %s\n", service, reason)
-			}
-			continue
-		}
-		if rollsBackNow {
-			r.addOrWarn(ctx, service)
-			continue
-		}
-
-		// A rollback is possible, but is left to the user.
-		advice = errors.New("to return to the previous version, run: " + r.job.options.RollbackCommand())
-
-		hasNewFiles := !slices.Equal(past.Attempt.Mounts, past.LastGood().Mounts)
-		oldContainersSeeNewFiles := failed.keptOld == service && hasNewFiles
-		if oldContainersSeeNewFiles && !isInterrupted {
-			r.filesOnly = append(r.filesOnly, service)
-			r.addOrWarn(ctx, service)
-		}
-	}
-
-	return errors.Join(r.deployAfterFailure(ctx, failed), advice)
-}
-
-func (r *rollback) addOrWarn(ctx context.Context, service string) {
-	if err := r.addService(ctx, service); err != nil {
-		r.notef("warning: service %q cannot go back: %v\n", service, err)
-	}
-}
-
-// deployAfterFailure runs the rollback that recoverFrom has prepared, if any. Even a success is returned as an error,
-// such as "web is rolled back", because it becomes part of the failed command's message.
-func (r *rollback) deployAfterFailure(ctx context.Context, failed *executor) error {
-	if len(r.restorations) == 0 {
-		return nil
-	}
-
-	e, err := r.deploy(ctx)
-	if e != nil { // one summary covers both deployments
-		for _, name := range e.changedHosts {
-			failed.markChanged(r.fleet.findHost(name))
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("the rollback has failed too: %w\nto try it again, run: %s",
-			err, r.job.options.RollbackCommand(r.layout.Services...))
-	}
-
-	var outcome error
-	for _, restoration := range r.restorations {
-		format := "%s is rolled back"
-		if slices.Contains(r.filesOnly, restoration.Service) {
-			format = "the old version of %s has its old files again"
-		}
-		outcome = errors.Join(outcome, fmt.Errorf(format, restoration.Service))
-	}
-
-	return outcome
-}
-
 // forRollback returns the options of the "up" that deploys the earlier versions of some services. The user's flags for
 // building, pulling and recreating do not apply to it.
 func (o options) forRollback(services []string) options {
@@ -362,6 +364,7 @@ func (o options) forRollback(services []string) options {
 		Request: placement.Request{
 			Named:     services,
 			Selectors: o.Selectors,
+			Via:       o.Via,
 			LeaveData: o.LeaveData,
 			Without:   o.Without,
 			Scales:    o.Scales,

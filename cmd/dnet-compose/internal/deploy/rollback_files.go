@@ -16,6 +16,27 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
+// findMountsToPin returns the mounts of a version whose files the project no longer has. Without the project's files,
+// the copies on the service's hosts stand for them.
+func (r *rollback) findMountsToPin(ctx context.Context, service string, version *versions.Version) ([]versions.Mount, error) {
+	if r.project.placement.HasFiles() {
+		return r.findChangedMounts(ctx, r.fleet.local, version)
+	}
+
+	changed := make([][]versions.Mount, len(r.fleet.hosts))
+	errs := forEachHost(r.fleet.hosts, func(i int, h *host) (err error) {
+		if r.project.placement.IsPlacedOn(h.Name, service) {
+			changed[i], err = r.findChangedMounts(ctx, h.link.agent, version)
+		}
+		return cnm.Wrap(h.Name, err)
+	})
+
+	anywhere := slices.Concat(changed...)
+	isUnchanged := func(m versions.Mount) bool { return !slices.Contains(anywhere, m) }
+
+	return slices.DeleteFunc(slices.Clone(version.Mounts), isUnchanged), errors.Join(errs...)
+}
+
 // findChangedMounts returns the mounts of a version whose files differ on a host, or are not in the project's
 // directory any more.
 func (r *rollback) findChangedMounts(
@@ -27,7 +48,7 @@ func (r *rollback) findChangedMounts(
 
 	query := mounted.Query{
 		Project:   r.project.Name,
-		Directory: r.project.WorkingDir,
+		Directory: r.project.placement.Directory(),
 		Data:      r.project.placement.UnversionedPaths(),
 	}
 	for _, m := range version.Mounts {
@@ -51,7 +72,7 @@ func (r *rollback) findChangedMounts(
 
 // addReplica plans the rollback of a service on one host, in r.layout. It notes whether the containers can stay as they
 // are. If not, each mount whose files have changed is redirected to its pin, the copy that was kept of the earlier
-// files. A host that lacks a pin gets it from the local host.
+// files. A host that lacks a pin gets it from an administrator.
 func (r *rollback) addReplica(ctx context.Context, h *host, restoration versions.Restoration) error {
 	replica := placement.Replica{Host: h.Name, Service: restoration.Service}
 
@@ -96,8 +117,7 @@ func (r *rollback) isUntouched(ctx context.Context, h *host, restoration version
 	containers := r.project.containersOn(h, service)
 
 	fingerprints := r.project.fingerprintContainers(h)[service]
-	runsEarlierVersion := len(containers) > 0 && slices.Equal(fingerprints, restoration.Version.Replicas[h.ID])
-	if !runsEarlierVersion {
+	if !restoration.Version.RunsOn(h.ID, fingerprints) {
 		// A container from a previous rollback to this version has another fingerprint, but counts as an old one.
 		isRestored := func(c placement.Container) bool {
 			return c.Labels[versions.LabelRolledBack] == restoration.Marker()
@@ -119,25 +139,35 @@ func (r *rollback) isUntouched(ctx context.Context, h *host, restoration version
 	return len(changed) == 0, err
 }
 
-// addCopy plans to send the local host's pin of a mount to a host that lacks it. It adjusts missing.Holes to the copy
-// that will arrive.
+// findPin returns an administrator host that has the pin of a mount, and that pin.
+func (r *rollback) findPin(ctx context.Context, m versions.Mount) (*host, mounted.PinnedCopy, error) {
+	for _, keeper := range r.keepers {
+		copies, err := keeper.link.agent.FindPins(ctx, r.buildPinSet([]versions.Mount{m}))
+		if err != nil {
+			return nil, mounted.PinnedCopy{}, cnm.Wrap(keeper.Name, err)
+		}
+		if pinned := copies[r.record.PinName(m)]; pinned.Exists {
+			return keeper, pinned, nil
+		}
+	}
+
+	return nil, mounted.PinnedCopy{}, fmt.Errorf("the earlier version of %q has not been kept", m.Root)
+}
+
+// addCopy plans to send another host's pin of a mount to a host that lacks it. It adjusts missing.Holes to the copy that
+// will arrive.
 func (r *rollback) addCopy(ctx context.Context, h *host, m versions.Mount, missing *mounted.PinnedCopy) error {
-	copies, err := r.fleet.local.FindPins(ctx, r.buildPinSet([]versions.Mount{m}))
+	source, kept, err := r.findPin(ctx, m)
 	if err != nil {
 		return err
 	}
 
-	local := copies[r.record.PinName(m)]
-	if !local.Exists {
-		return fmt.Errorf("the earlier version of %q has not been kept", m.Root)
-	}
-
-	// Holes are the paths that a copy omits (data and secrets). Keep those for which the local copy has a mount point.
+	// Holes are the paths that a copy omits (data and secrets). Keep those for which the kept copy has a mount point.
 	missing.Holes = slices.DeleteFunc(missing.Holes, func(hole string) bool {
-		return !slices.Contains(local.Holes, hole)
+		return !slices.Contains(kept.Holes, hole)
 	})
 
-	var action placement.Action = placement.CopyPinned{Host: h.Name, Root: m.Root, From: local.Path, To: missing.Path}
+	var action placement.Action = placement.CopyPinned{Host: h.Name, SourceID: source.ID, Root: m.Root, From: kept.Path, To: missing.Path}
 	if !slices.Contains(r.layout.Copies, action) {
 		r.layout.Copies = append(r.layout.Copies, action)
 	}
@@ -145,20 +175,23 @@ func (r *rollback) addCopy(ctx context.Context, h *host, m versions.Mount, missi
 	return nil
 }
 
-// copyPinned sends a pin (mounted files kept for a rollback) from the local host to h. It copies the pin's parent
+// copyPinned sends a pin (mounted files kept for a rollback) from an administrator to h. It copies the pin's parent
 // directory, which also holds the marker that protects the pin from eviction.
 func (e *executor) copyPinned(ctx context.Context, h *host, action placement.CopyPinned) error {
 	e.announce(action)
 	from := filepath.Dir(action.From)
 
-	original, err := e.fleet.local.DescribeData(ctx, datamove.Query{Path: from})
+	keepers := e.history.keepers
+	source := keepers[slices.IndexFunc(keepers, func(keeper *host) bool { return keeper.ID == action.SourceID })].link.agent
+
+	original, err := source.DescribeData(ctx, datamove.Query{Path: from})
 	if err != nil {
 		return err
 	}
 
 	target := datamove.Target{Path: filepath.Dir(action.To), Original: original}
 	err = runPipeline(
-		func(archive io.Writer) error { return e.fleet.local.ExportData(ctx, from, archive) },
+		func(archive io.Writer) error { return source.ExportData(ctx, from, archive) },
 		func(archive io.Reader) error { return h.link.agent.ImportData(ctx, target, archive) },
 	)
 	if err != nil {
@@ -166,4 +199,26 @@ func (e *executor) copyPinned(ctx context.Context, h *host, action placement.Cop
 	}
 
 	return cnm.Wrap(h.Name, h.link.agent.CommitData(ctx, target.Path))
+}
+
+// findKeptImages searches the hosts for the images of a rollback that have lost their kept tags, and adds them to the
+// hosts' facts.
+func (j *job) findKeptImages(ctx context.Context) error {
+	wanted := j.project.placement.ListUntaggedVersions(j.fleet.listFacts())
+	if len(wanted) == 0 {
+		return nil
+	}
+
+	hosts := slices.Clone(j.fleet.hosts)
+	if j.fleet.unlistedLocal != nil {
+		hosts = append(hosts, j.fleet.unlistedLocal)
+	}
+
+	return errors.Join(forEachHost(hosts, func(_ int, h *host) error {
+		found, err := h.imageStore().FindByFingerprint(ctx, wanted)
+		for _, image := range found {
+			h.Images.Set(image.ID, image)
+		}
+		return cnm.Wrap(h.Name, err)
+	})...)
 }

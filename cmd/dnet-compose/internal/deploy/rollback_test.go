@@ -211,21 +211,14 @@ func TestRollbackUndoesOnlyTheLastDeployment(t *testing.T) {
 }
 
 func TestRollbackAfterADeploymentFromElsewhere(t *testing.T) {
-	for _, deploy := range []func(*fakeSite){
-		func(s *fakeSite) { s.hosts[1].containers[0].Labels[labelConfigHash] = "of plain Compose" },
-		func(s *fakeSite) {
-			s.must(s.newAgent(s.hosts[1]).store.WriteBlob(story.Name, deployerBlob, []byte("other")))
-		},
-	} {
-		withSite(t, func(s *fakeSite) {
-			s.releaseVersions(replicas, "1", "2")
-			deploy(s)
+	withSite(t, func(s *fakeSite) {
+		s.releaseVersions(replicas, "1", "2")
+		s.hosts[1].containers[0].Labels[labelConfigHash] = "of plain Compose"
 
-			s.fails("rollback", "has been deployed from elsewhere")
-			s.succeeds("up", "has recorded no good version of web")
-			s.fails("rollback web", "no earlier good version")
-		})
-	}
+		s.fails("rollback", "has been deployed from elsewhere")
+		s.succeeds("up", "have recorded no healthy version of web")
+		s.fails("rollback web", "no earlier version")
+	})
 }
 
 func TestRollbackRecreatesSharersOfANamespace(t *testing.T) {

@@ -41,7 +41,7 @@ func (j *job) run(ctx context.Context) error {
 	}
 
 	j.fleet.waitsForLock = true // wait for another command to release the lock, instead of failing
-	found, err := j.survey(ctx, scope{lock: true, cluster: true, images: services, files: services})
+	found, err := j.survey(ctx, scope{lock: true, cluster: true, record: true, images: services, files: services})
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (j *job) run(ctx context.Context) error {
 	}
 
 	j.compose.progress = j.stderr // the standard output belongs to the user's command
-	if err := j.newExecutor().execute(ctx, plan.Actions); err != nil {
+	if _, err := j.executeRecorded(ctx, j.newExecutor(), deployment{request: request, found: found, plan: plan}); err != nil {
 		return err
 	}
 	if err := j.fleet.unlockProject(ctx); err != nil { // the user's command may run for days

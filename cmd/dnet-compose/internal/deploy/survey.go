@@ -23,6 +23,8 @@ type scope struct {
 	// cluster reads everything that the plan's checks need. Without it, the survey succeeds even if dnet's daemons
 	// are down.
 	cluster bool
+	// record reads the project's record into job.history.
+	record bool
 	// images and files list the services whose images and mounted files are compared.
 	images, files []string
 	// render has Compose load these services into job.model. So a missing env_file stops the command before it has
@@ -34,7 +36,11 @@ type scope struct {
 // checks Compose's version and sets j.model. A host that does not answer is no error, and is moved to
 // fleet.unreachable.
 func (j *job) survey(ctx context.Context, want scope) (placement.Survey, error) {
+	// A command that has only an outline must learn whether that is the latest.
+	want.record = want.record || (j.project.outline != nil && want.only == "")
+
 	s := &surveyor{
+		history:        j.history,
 		fleet:          j.fleet,
 		project:        j.project,
 		placement:      j.project.placement,
@@ -72,6 +78,11 @@ func (j *job) survey(ctx context.Context, want scope) (placement.Survey, error) 
 	}
 
 	s.found.ComposeVersion = j.compose.version
+	j.history = s.history
+	if err := j.checkOutline(); err != nil {
+		return s.found, err
+	}
+	j.project.placement.LearnServers(s.found)
 
 	// Choose the label that makes Compose recreate a container whose mounted files have changed. Overrides contain it.
 	j.project.placement.LearnMounts(s.found, j.options.requestFor(want.files))
@@ -91,6 +102,8 @@ type surveyor struct {
 	wantsOwnImages bool
 
 	found placement.Survey
+	// history is read only once for a command.
+	history *history
 }
 
 // readAll fills s.found in stages, each of which needs the earlier ones: the cluster and the listed hosts, then the
@@ -129,14 +142,26 @@ func (s *surveyor) readAll(ctx context.Context) error {
 	if s.want.cluster {
 		s.readUnlistedHosts(ctx)
 	}
-	if err := s.readFiles(ctx); err != nil {
+	if err := runParallel(func() error { return s.readFiles(ctx) }, func() error { return s.readHistory(ctx) }); err != nil {
 		return err
+	}
+	if s.history != nil {
+		s.found.Record = s.history.record
 	}
 
 	errs := forEachHost(s.fleet.hosts, func(_ int, h *host) error { return cmp.Or(s.readMounts(ctx, h), s.readInjected(ctx, h)) })
 
 	// An interruption must fail the survey, although above it may only have made hosts look unreachable.
 	return cmp.Or(append(errs, ctx.Err())...)
+}
+
+// readHistory sets s.history, if the scope asks for it.
+func (s *surveyor) readHistory(ctx context.Context) error {
+	if s.want.record && s.history == nil {
+		s.history = s.fleet.readHistory(ctx, s.project, s.found.Cluster.Hosts)
+	}
+
+	return ctx.Err()
 }
 
 // askEachHost calls read for all listed hosts at once, and drops the hosts for which it fails.
@@ -147,7 +172,7 @@ func (s *surveyor) askEachHost(ctx context.Context, read func(context.Context, *
 
 // readCluster reads the cluster's hosts, endpoints, networks and policies from fleet.daemon into s.found, along
 // with the kinds of the project's local paths. Without want.cluster it reads at most the hosts, whose roles matter for
-// copying images.
+// images and the record.
 func (s *surveyor) readCluster(ctx context.Context) error {
 	ctx, cancel := withRequestTimeout(ctx)
 	defer cancel()
@@ -158,8 +183,8 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 
 	if !s.want.cluster {
 		daemonAnswers := s.fleet.self.ControllerID != ""
-		if len(s.want.images) > 0 && daemonAnswers {
-			cluster.Hosts, _ = daemon.Hosts(ctx) // after an error, no host is trusted as the source of an image
+		if (len(s.want.images) > 0 || s.want.record) && daemonAnswers {
+			cluster.Hosts, _ = daemon.Hosts(ctx) // after an error, no host is trusted with an image or the record
 		}
 		return nil
 	}

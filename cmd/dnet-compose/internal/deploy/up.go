@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +44,7 @@ func (j *job) up(ctx context.Context) error {
 	return err
 }
 
-// deployment is the plan of an "up", with the facts from which it was made.
+// deployment is the plan of a command, with the facts from which it was made.
 type deployment struct {
 	request placement.Request
 	inputs  inputs
@@ -62,8 +61,13 @@ func (j *job) planDeployment(ctx context.Context, services []string) (d deployme
 		return d, err
 	}
 
-	d.found, err = j.survey(ctx, scope{lock: true, cluster: true, images: services, files: services, render: services})
+	d.found, err = j.survey(ctx, scope{lock: true, cluster: true, record: true, images: services, files: services, render: services})
 	if err != nil {
+		return d, err
+	}
+
+	j.describeDoubtfulData(ctx, d)
+	if err := j.findKeptImages(ctx); err != nil {
 		return d, err
 	}
 
@@ -75,23 +79,15 @@ func (j *job) planDeployment(ctx context.Context, services []string) (d deployme
 	return d, nil
 }
 
-// executeRelease runs a deployment and, if possible, records its versions. If a deployment of new versions fails, it
-// rolls back the services that are configured for that.
+// executeRelease runs a deployment and, if possible, records its versions. If it fails, it rolls back the services that
+// are configured for that.
 func (j *job) executeRelease(ctx context.Context, e *executor, d deployment) error {
-	rel := j.prepareRelease(ctx, d.found, d.request)
-	if rel == nil { // the record of versions cannot be read
-		return e.execute(ctx, d.plan.Actions)
+	release, err := j.executeRecorded(ctx, e, d)
+	if err == nil || release == nil {
+		return err
 	}
 
-	e.recorder = rel
-	err := e.execute(ctx, d.plan.Actions)
-	rel.endRollout(j.signals.abort, err != nil) // unlike ctx, abort outlasts the first signal
-
-	if err == nil || !rel.isNew { // without a failure or a new version, there is nothing to roll back
-		return cmp.Or(err, context.Cause(ctx)) // a signal during endRollout still fails the command
-	}
-
-	return errors.Join(err, j.newRollback(rel.history, d.found).recoverFrom(ctx, e))
+	return errors.Join(err, j.newRollback(d.found).recoverFrom(ctx, e))
 }
 
 // noteDetachedMode tells a user who has not chosen a mode that "up" differs from Compose's, at a project's first
@@ -121,18 +117,19 @@ func (j *job) start(ctx context.Context) error {
 		services = j.project.placement.WithRestarted(services) // add the dependents that have "restart: true"
 	}
 
-	found, err := j.survey(ctx, scope{lock: true, files: services})
+	found, err := j.survey(ctx, scope{lock: true, record: true, files: services})
 	if err != nil {
 		return err
 	}
 
-	plan := j.project.placement.Restart(found, j.options.requestFor(services), verb)
+	request := j.options.requestFor(services)
+	plan := j.project.placement.Restart(found, request, verb)
 	if err := j.approve(ctx, plan); err != nil {
 		return errors.Join(j.fleet.unreachableError(), err)
 	}
 
 	e := j.newExecutor()
-	err = e.summarize(e.execute(ctx, plan.Actions))
+	_, err = j.executeRecorded(ctx, e, deployment{request: request, found: found, plan: plan})
 
-	return errors.Join(j.fleet.unreachableError(), err)
+	return errors.Join(j.fleet.unreachableError(), e.summarize(err))
 }

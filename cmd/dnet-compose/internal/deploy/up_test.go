@@ -302,6 +302,9 @@ func TestMoveOffAHostWithoutRecords(t *testing.T) {
 		s.succeeds("stop db")
 		s.Power("host2", false)
 		s.place(file, "host1;host2")
+		s.fails("up", "would leave its data on host2")
+
+		s.forgetRecord()
 		s.fails("up", "may have its data on host2")
 		s.fails("up --without host2", "--leave-data db")
 	})

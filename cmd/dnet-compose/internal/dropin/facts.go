@@ -14,6 +14,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -116,7 +117,19 @@ func askDaemon(ctx context.Context, project string) clusterFacts {
 // readDirectories returns the directories from which dnet compose has deployed a project, by this host's record.
 // isRecorded is true if there is a record, which names no directory if an earlier release has written it.
 func readDirectories(ctx context.Context, blobs agent.Blobs, project string) (_ []string, isRecorded bool, _ error) {
-	data, err := blobs.ReadBlob(ctx, project, "versions")
+	part, err := blobs.ReadBlob(ctx, project, versions.PartBlob)
+	if err != nil {
+		return nil, false, err
+	}
+	if len(part) == 0 {
+		first, err := blobs.ReadBlob(ctx, project, versions.FirstRecordBlob)
+		return nil, len(first) > 0, err
+	}
 
-	return nil, len(data) > 0, err
+	record, err := versions.Parse(part)
+	if err != nil || record.Outline == nil {
+		return nil, true, cnm.Wrap("the project's record", err)
+	}
+
+	return []string{record.Outline.Directory}, true, nil
 }

@@ -356,9 +356,9 @@ func (p *planner) warnOfAbsent(absent *absentHost, services []string) {
 	}
 }
 
-// checkMoveFromAbsent refuses to start a service from scratch if its data may be on an absent host. The cluster keeps
-// no records of the containers of a host that was shut down, so a host with no recorded service may have run any of
-// them.
+// checkMoveFromAbsent refuses to start a service from scratch if its data may be on an absent host, although the
+// project's record does not say so. The cluster keeps no records of the containers of a host that was shut down, so a
+// host with no recorded service may have run any of them.
 func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig) {
 	if !p.mayMoveFromAbsent(absent, s.Name) {
 		return
@@ -366,6 +366,9 @@ func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig)
 
 	writesData := slices.ContainsFunc(s.Volumes, p.holdsHostLocalData)
 	mayLeaveData := slices.Contains(p.LeaveData, s.Name)
+	if !mayLeaveData && p.data.hasDataOnAbsentHost(s.Name) { // the record knows more, and checkMoves refuses
+		return
+	}
 
 	// The advised command must leave the absent host out too.
 	retry := *p
@@ -395,7 +398,8 @@ func (p *planner) checkMoveFromAbsent(absent *absentHost, s types.ServiceConfig)
 	isProjectDeployed := slices.ContainsFunc(p.Hosts, func(h *Facts) bool {
 		return len(h.Services(p.project.Name)) > 0
 	})
-	mayHaveRunBefore := absent.excused || isProjectDeployed
+	isDataAtHand := len(p.data.listLiveCopies(s.Name)) > 0
+	mayHaveRunBefore := (absent.excused || isProjectDeployed) && !isDataAtHand
 	if writesData && !mayLeaveData && mayHaveRunBefore {
 		p.refuse("service %q has no container yet, and may have its data on %s, which cannot be asked; %s",
 			s.Name, absent.name, advice)

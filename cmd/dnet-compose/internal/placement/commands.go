@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -21,7 +22,12 @@ func commandLine(all ...string) string {
 
 // Command returns a command line of dnet compose for the same project.
 func (r Request) Command(arguments ...string) string {
-	return commandLine(slices.Concat([]string{"dnet", "compose"}, r.Selectors, arguments)...)
+	program := []string{"dnet", "compose"}
+	if r.Via != "" && !NeedsFiles(arguments[0]) {
+		program = []string{"dnet", "--host", "ssh://" + r.Via, "compose"}
+	}
+
+	return commandLine(slices.Concat(program, r.Selectors, arguments)...)
 }
 
 // repeatFlag returns a flag once for each value.
@@ -38,12 +44,17 @@ func repeatFlag(flag string, values []string) []string {
 // user's services, --without, --leave-data and --move-data, so that it deploys no more than was asked for, and is not
 // refused for an earlier reason again.
 func (r Request) upCommand(flag string, values ...string) string {
+	added := values
+	if flag == "--move-data" {
+		added = r.withSources(values)
+	}
+
 	arguments := slices.Concat(
 		[]string{"up"},
 		repeatFlag("--without", r.Without),
 		repeatFlag("--leave-data", r.LeaveData),
-		repeatFlag("--move-data", r.MoveData),
-		repeatFlag(flag, values),
+		repeatFlag("--move-data", r.withSources(r.MoveData)),
+		repeatFlag(flag, added),
 	)
 	if r.isOneOff { // the services and image flags were meant for run
 		return r.Command(arguments...)
@@ -55,6 +66,34 @@ func (r Request) upCommand(flag string, values ...string) string {
 	}
 
 	return r.Command(arguments...)
+}
+
+// withSources returns the values of --move-data for some services.
+func (r Request) withSources(services []string) []string {
+	var values []string
+	for _, service := range services {
+		values = append(values, strings.TrimSuffix(service+"="+r.MoveFrom[service], "="))
+	}
+
+	return values
+}
+
+// commandToKeep returns the "up" that starts some services on the copy of their data that a host has now. An empty
+// host stands for the services' new host.
+func (r Request) commandToKeep(host string, services ...string) string {
+	r.MoveData = filter(r.MoveData, func(name string) bool { return !slices.Contains(services, name) })
+	if host == "" {
+		return r.upCommand("--leave-data", services...)
+	}
+
+	sources := map[string]string{}
+	maps.Copy(sources, r.MoveFrom)
+	for _, service := range services {
+		sources[service] = host
+	}
+	r.MoveFrom = sources
+
+	return r.upCommand("--move-data", services...)
 }
 
 // imageFlags returns the flags without which a repeated command would succeed with the old images.

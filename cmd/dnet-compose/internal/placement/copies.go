@@ -82,7 +82,7 @@ func (p *dataPlanner) hostsWithoutWriter(writer string, v types.ServiceVolumeCon
 }
 
 // usesData reports whether one of the project's containers on a host mounts a volume or path.
-func (p *dataPlanner) usesData(h *Facts, d dataLocation) bool {
+func (p *Placement) usesData(h *Facts, d dataLocation) bool {
 	matches := func(m Mount) bool {
 		return (d.volume != "" && m.Name == d.volume) || (d.path != "" && m.Source == d.path)
 	}

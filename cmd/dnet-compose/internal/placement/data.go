@@ -21,7 +21,38 @@ func (p *Placement) holdsHostLocalData(v types.ServiceVolumeConfig) bool {
 	volume := p.project.Volumes[v.Source] // the zero value, unless v is a named volume
 	remoteOrTemporary := []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "tmpfs"}
 
-	return holdsData(v) && !slices.Contains(remoteOrTemporary, volume.DriverOpts["type"])
+	return holdsData(v) && !isHostSetting(v.Source) && !slices.Contains(remoteOrTemporary, volume.DriverOpts["type"])
+}
+
+// isHostSetting reports whether a path is a file such as /etc/localtime. Containers only read it, even without ":ro".
+func isHostSetting(path string) bool { return filepath.Dir(path) == "/etc" && isHostSpecificPath(path) }
+
+// isReadOnlyVolume reports whether a mount is a named volume on the host's own disk that the service only reads.
+func (p *Placement) isReadOnlyVolume(v types.ServiceVolumeConfig) bool {
+	volume := p.project.Volumes[v.Source]
+	isPlain := cmp.Or(volume.Driver, "local") == "local" && len(volume.DriverOpts) == 0
+
+	return v.ReadOnly && v.Type == types.VolumeTypeVolume && v.Source != "" && isPlain
+}
+
+// hasWriter reports whether one of the project's services can write to the source of a mount.
+func (p *Placement) hasWriter(v types.ServiceVolumeConfig) bool {
+	for _, s := range p.services {
+		if slices.ContainsFunc(s.Volumes, func(other types.ServiceVolumeConfig) bool {
+			return !other.ReadOnly && p.dataLocationOf(other) == p.dataLocationOf(v)
+		}) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// listDataMounts returns the volumes and paths that the Compose file names as a service's data on its host.
+func (p *Placement) listDataMounts(s types.ServiceConfig) []types.ServiceVolumeConfig {
+	return filter(s.Volumes, func(v types.ServiceVolumeConfig) bool {
+		return (v.Source != "" && p.holdsHostLocalData(v)) || p.isReadOnlyVolume(v)
+	})
 }
 
 // sharesSource returns a function that reports whether a service mounts the same data.

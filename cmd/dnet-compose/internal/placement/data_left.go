@@ -7,6 +7,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
 // checkMoves refuses to start services on other hosts than those with their data, unless --leave-data or --move-data
@@ -27,39 +28,107 @@ func (p *dataPlanner) checkMoves() Plan {
 	return p.take()
 }
 
-// checkMove refuses to move a service off a host if it would leave data behind there, unless the data moves too.
+// hostData is the data that a service has on a host where it is not placed.
+type hostData struct {
+	host      *Facts
+	locations []dataLocation
+	// isCertain is true if a container or the record shows that the service has used it.
+	isCertain bool
+}
+
+// checkMove refuses to start a service without its live data, unless the data moves too.
 func (p *dataPlanner) checkMove(s types.ServiceConfig) {
-	placedHosts := p.reachableHostsOf(s.Name)
-	if len(placedHosts) == 0 { // it starts nowhere, and its old containers stay
+	if len(p.reachableHostsOf(s.Name)) == 0 { // it starts nowhere, and its old containers stay
 		return
 	}
 
-	// A service is established if it has a real container on a host where it is placed. Another host then only loses a
-	// replica or an old copy, and there is nothing to move.
-	isEstablished := slices.ContainsFunc(placedHosts, func(h *Facts) bool {
-		return slices.ContainsFunc(p.containersOf(h, s.Name), func(c Container) bool {
-			return c.Hash() != placeholderHash // a placeholder is left by an unfinished --move-data
-		})
-	})
+	// If the service is established, another host only loses a replica or an old copy, and there is nothing to move.
+	source := p.MoveFrom[s.Name]
+	isEstablished := p.isEstablished(s)
+	staysInPlace := isEstablished && source == ""
 
+	var left []hostData
 	for _, h := range p.hostFacts {
-		if p.IsPlacedOn(h.Name, s.Name) {
+		if p.IsPlacedOn(h.Name, s.Name) || (source != "" && source != h.Name) {
 			continue
 		}
-
-		var left []dataLocation
-		if p.hasContainerOn(h, s.Name) {
-			left = p.findMountedData(h, s, isEstablished)
-		} else if !isEstablished {
-			left = p.findUnmountedData(h, s)
-		}
-
-		if len(left) > 0 && isEstablished {
-			p.checkDroppedCopy(h, s.Name, left)
-		} else if len(left) > 0 {
-			p.moveOrRefuse(h, s, left)
+		if data := p.findLeftData(h, s, staysInPlace); len(data.locations) > 0 {
+			left = append(left, data)
 		}
 	}
+
+	switch {
+	case staysInPlace:
+		for _, data := range left {
+			p.checkDroppedCopy(data, s)
+		}
+	case source == "" && p.isInDoubt(s, left):
+		p.refuseToGuess(s, left)
+		return
+	default:
+		for _, data := range left {
+			p.moveOrRefuse(data.host, s, data.locations)
+		}
+	}
+
+	if slices.Contains(p.Services, s.Name) {
+		p.checkRecordedCopies(s, isEstablished || len(left) > 0)
+		p.checkStaleCopies(s)
+	}
+}
+
+// isEstablished reports whether a service has a container on a host where it is placed, which does not mount a stale
+// copy of its data.
+func (p *dataPlanner) isEstablished(s types.ServiceConfig) bool {
+	return slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool {
+		isStale := func(d dataLocation) bool { return p.findStaleCopy(h, s.Name, d) != nil }
+		return p.hasRealContainerOn(h, s.Name) && !slices.ContainsFunc(p.findMountedData(h, s), isStale)
+	})
+}
+
+// hasRealContainerOn is hasContainerOn without the placeholders of an unfinished --move-data.
+func (p *Placement) hasRealContainerOn(h *Facts, service string) bool {
+	return slices.ContainsFunc(p.containersOf(h, service), func(c Container) bool { return !c.IsPlaceholder() })
+}
+
+// findLeftData returns the live data that a service has on a host where it is not placed. If the service stays in
+// place on its other hosts, only the named data of a container that is to be removed counts.
+func (p *dataPlanner) findLeftData(h *Facts, s types.ServiceConfig, staysInPlace bool) hostData {
+	data := hostData{host: h}
+
+	switch {
+	case p.hasContainerOn(h, s.Name):
+		mounts := filter(p.findMountedData(h, s), func(d dataLocation) bool { return !staysInPlace || !d.isAnonymousVolume() })
+		data.locations = filter(mounts, func(d dataLocation) bool { return !p.isLeftBehind(h, s.Name, d) })
+		data.isCertain = true
+
+		if len(mounts) > 0 && len(data.locations) == 0 && p.hasRealContainerOn(h, s.Name) {
+			p.warnOfOldCopy(h, s.Name, mounts)
+		}
+	case !staysInPlace:
+		data.locations = p.findUnmountedData(h, s)
+		data.isCertain = slices.ContainsFunc(data.locations, func(d dataLocation) bool { return p.findCopy(h, s.Name, d) != nil })
+	}
+
+	if !staysInPlace && !p.Replicated(s.Name) {
+		data.locations = append(data.locations, p.findReadOnlyVolumes(data, s)...)
+	}
+
+	return data
+}
+
+// isLeftBehind reports whether a container on a host mounts data that its service has gone on without. The record says
+// so, but is not believed if this is the service's only container: a program that does not keep the record, such as
+// plain Compose, has then started it.
+func (p *dataPlanner) isLeftBehind(h *Facts, service string, d dataLocation) bool {
+	isStoppedByMove := slices.ContainsFunc(p.containersOf(h, service), func(c Container) bool {
+		return c.IsPlaceholder() || c.Name() != TrimMovingName(c.Name())
+	})
+	hasSuccessor := slices.ContainsFunc(p.hostFacts, func(other *Facts) bool {
+		return other != h && p.hasRealContainerOn(other, service)
+	})
+
+	return p.findStaleCopy(h, service, d) != nil && (isStoppedByMove || hasSuccessor)
 }
 
 func describeData(h *Facts, data []dataLocation) string {
@@ -72,45 +141,38 @@ func describeData(h *Facts, data []dataLocation) string {
 	return joinWithCommas(names)
 }
 
-// checkDroppedCopy refuses to remove a container with data from a host while its service goes on elsewhere. It only
-// warns if the container is a leftover of an earlier move.
-func (p *dataPlanner) checkDroppedCopy(h *Facts, service string, leftData []dataLocation) {
-	if p.isOldCopy(h, service) {
-		p.warn("service %q has moved, so its old copy on %s is removed; its data stays there: %s",
-			service, h.Name, describeData(h, leftData))
-		return
-	}
-
-	p.refuse("service %q would leave its data on %s: %s; keep it on that host, or to leave the data there, run: %s",
-		service, h.Name, describeData(h, leftData), p.upCommand("--leave-data", service))
+func (p *dataPlanner) warnOfOldCopy(h *Facts, service string, data []dataLocation) {
+	p.warn("service %q has moved, so its old container on %s is removed; its data stays there: %s",
+		service, h.Name, describeData(h, data))
 }
 
-// isOldCopy reports whether h has a stale container of a single-host service: the service's new host has a newer
-// container, as happens when the service was moved while h was unreachable.
-func (p *dataPlanner) isOldCopy(h *Facts, service string) bool {
-	if p.Replicated(service) {
-		return false
-	}
+// checkDroppedCopy refuses to remove a container with data from a host while its service goes on elsewhere.
+func (p *dataPlanner) checkDroppedCopy(left hostData, s types.ServiceConfig) {
+	h := left.host
 
-	// checkMove has found a container on both hosts.
-	old := p.containersOf(h, service)[0]
-	current := p.containersOf(p.reachableHostsOf(service)[0], service)[0]
+	// checkMove has found a container on both hosts, unless the service has several.
+	old := p.containersOf(h, s.Name)[0]
+	current := append(p.containersOf(p.reachableHostsOf(s.Name)[0], s.Name), old)[0]
 
 	// Replicas have the label of a dnet service. Each has live data, whichever of them is older.
-	wereReplicas := old.Labels[LabelService] != "" || current.Labels[LabelService] != ""
+	areReplicas := p.Replicated(s.Name) || old.Labels[LabelService] != "" || current.Labels[LabelService] != ""
+	isRecorded := slices.ContainsFunc(left.locations, func(d dataLocation) bool { return p.findCopy(h, s.Name, d) != nil })
 
-	return !wereReplicas && old.Created < current.Created
+	switch {
+	case areReplicas:
+		p.refuse("service %q would leave its data on %s: %s; keep it on that host, or to leave the data there, run: %s",
+			s.Name, h.Name, describeData(h, left.locations), p.upCommand("--leave-data", s.Name))
+	case !isRecorded && old.Created < current.Created: // an older release has moved the service while h was unreachable
+		p.warnOfOldCopy(h, s.Name, left.locations)
+	default:
+		p.refuseToGuess(s, []hostData{left})
+	}
 }
 
 // moveOrRefuse handles a service that would start on its new host without leftData, which is on the host from. It adds
 // a move if --move-data asks for one and that is possible. Otherwise it refuses the command.
 func (p *dataPlanner) moveOrRefuse(from *Facts, s types.ServiceConfig, leftData []dataLocation) {
-	// Keep checkPaths from also reporting that the new host lacks these paths.
-	for _, d := range leftData {
-		if path := locateData(from, d).Path; path != "" {
-			p.movingPaths = append(p.movingPaths, path)
-		}
-	}
+	p.addMovingPaths(from, leftData)
 
 	obstacle := p.findMoveObstacle(from, s, leftData)
 	if obstacle == "" && slices.Contains(p.MoveData, s.Name) {
@@ -128,15 +190,21 @@ func (p *dataPlanner) moveOrRefuse(from *Facts, s types.ServiceConfig, leftData 
 	addOnce(&p.movable, s.Name) // for adviseMoves
 }
 
-// findMountedData returns the volumes and paths to which a service's containers on a host can write. skipAnonymous
-// leaves out anonymous volumes, which do not matter if the service only loses a replica.
-func (p *dataPlanner) findMountedData(h *Facts, s types.ServiceConfig, skipAnonymous bool) []dataLocation {
+// addMovingPaths keeps checkPaths from also reporting that a service's new host lacks the paths of its data.
+func (p *dataPlanner) addMovingPaths(from *Facts, leftData []dataLocation) {
+	for _, d := range leftData {
+		if path := locateData(from, d).Path; path != "" {
+			p.movingPaths = append(p.movingPaths, path)
+		}
+	}
+}
+
+// findMountedData returns the volumes and paths to which a service's containers on a host can write.
+func (p *Placement) findMountedData(h *Facts, s types.ServiceConfig) []dataLocation {
 	var found []dataLocation
 	for _, container := range p.containersOf(h, s.Name) {
 		for _, m := range container.Mounts {
-			location, isData := p.classifyMount(h, s, m)
-			isSkipped := skipAnonymous && location.isAnonymousVolume()
-			if isData && !isSkipped {
+			if location, isData := p.classifyMount(h, s, m); isData && !slices.Contains(found, location) {
 				found = append(found, location)
 			}
 		}
@@ -145,8 +213,37 @@ func (p *dataPlanner) findMountedData(h *Facts, s types.ServiceConfig, skipAnony
 	return found
 }
 
+// findReadOnlyVolumes returns the volumes that a service mounts with ":ro", and that it would lose by leaving a host.
+// If another service fills such a volume, it only goes along with --move-data.
+func (p *dataPlanner) findReadOnlyVolumes(left hostData, s types.ServiceConfig) []dataLocation {
+	to := p.reachableHostsOf(s.Name)[0]
+	hasRunThere := p.hasContainerOn(left.host, s.Name) || len(left.locations) > 0
+
+	var found []dataLocation
+	for _, v := range filter(s.Volumes, p.isReadOnlyVolume) {
+		d := p.dataLocationOf(v)
+		isUsable := func(h *Facts) bool { return p.hasVolume(h, v) && p.findStaleCopy(h, s.Name, d) == nil }
+		isWanted := !p.hasWriter(v) || (hasRunThere && slices.Contains(p.MoveData, s.Name))
+
+		// Of several hosts with the volume, the service's own comes first.
+		isOwnHost := hasRunThere || p.findCopy(left.host, s.Name, d) != nil || !p.hasRunAnywhere(s.Name)
+		if isWanted && isOwnHost && isUsable(left.host) && !isUsable(to) && !slices.Contains(left.locations, d) {
+			found = append(found, d)
+		}
+	}
+
+	return found
+}
+
+// hasRunAnywhere reports whether a container or the record shows where a service has run.
+func (p *dataPlanner) hasRunAnywhere(service string) bool {
+	hasContainer := slices.ContainsFunc(p.hostFacts, func(h *Facts) bool { return p.hasContainerOn(h, service) })
+
+	return hasContainer || len(p.listLiveCopies(service)) > 0
+}
+
 // classifyMount describes a container's mount, and reports whether it holds data that stays on the host.
-func (p *dataPlanner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (dataLocation, bool) {
+func (p *Placement) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (dataLocation, bool) {
 	declared := filter(s.Volumes, func(v types.ServiceVolumeConfig) bool {
 		return filepath.Clean(v.Target) == m.Destination && v.Source != ""
 	})
@@ -159,7 +256,7 @@ func (p *dataPlanner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (d
 	}
 
 	if m.Type != types.VolumeTypeVolume {
-		return dataLocation{path: m.Source}, m.Type == types.VolumeTypeBind && !isSystemPath(m.Source)
+		return dataLocation{path: m.Source}, m.Type == types.VolumeTypeBind && !isSystemPath(m.Source) && !isHostSetting(m.Source)
 	}
 
 	// A named volume that the file no longer mounts here still has Compose's label.
@@ -172,32 +269,46 @@ func (p *dataPlanner) classifyMount(h *Facts, s types.ServiceConfig, m Mount) (d
 	return dataLocation{volume: m.Name, target: m.Destination}, true // a target marks the volume as anonymous
 }
 
-// findUnmountedData returns the data on a host that a service without containers has probably used, as after down.
+// findUnmountedData returns the data on a host that a service without containers has used, as after down. Where the
+// record does not say so, it returns the data that the service has probably used.
 func (p *dataPlanner) findUnmountedData(h *Facts, s types.ServiceConfig) []dataLocation {
-	placedHosts := p.reachableHostsOf(s.Name)
-
 	var found []dataLocation
-	for _, v := range s.Volumes {
-		location := p.dataLocationOf(v)
-		existsOn := func(h *Facts) bool {
-			return p.hasVolume(h, v) || h.Paths[location.path] == Directory || h.Paths[location.path] == File
-		}
-		isNamedData := v.Source != "" && p.holdsHostLocalData(v)
-		if !isNamedData || !existsOn(h) || p.isProjectsOwnPath(h, s.Name, location.path) {
-			continue
+	for _, v := range filter(p.listDataMounts(s), holdsData) {
+		d := p.dataLocationOf(v)
+		isRecorded := slices.ContainsFunc(p.listLiveCopies(s.Name), func(live versions.Copy) bool {
+			return live.Location == p.locationOf(d)
+		})
+
+		var isLeft bool
+		if known := p.findCopy(h, s.Name, d); known != nil {
+			isLeft = known.State == versions.Live && !h.lacks(known.Location)
+		} else if !isRecorded || p.MoveFrom[s.Name] == h.Name {
+			isLeft = p.mayHaveUsed(h, s.Name, v)
 		}
 
-		// The data may belong to another service that is placed on this host and has the same mount. Assume
-		// so if the project has containers here, or if this service has a copy where it is placed.
-		isShared := slices.Contains(p.hostsOfServices(p.sharesSource(v)), h.Name)
-		hostRunsProject := len(h.Services(p.project.Name)) > 0
-		belongsToOtherService := isShared && (hostRunsProject || slices.ContainsFunc(placedHosts, existsOn))
-		if !belongsToOtherService {
-			found = append(found, location)
+		if isLeft {
+			found = append(found, d)
 		}
 	}
 
 	return found
+}
+
+// mayHaveUsed reports whether a host has data at the source of a mount, which may be a service's.
+func (p *dataPlanner) mayHaveUsed(h *Facts, service string, v types.ServiceVolumeConfig) bool {
+	d := p.dataLocationOf(v)
+	existsOn := func(h *Facts) bool { return h.has(d) }
+	if !existsOn(h) || p.isProjectsOwnPath(h, service, d.path) || p.findStaleCopy(h, service, d) != nil {
+		return false
+	}
+
+	// The data may belong to another service that is placed on this host and has the same mount. Assume so if the
+	// project has containers here, or if this service has a copy where it is placed.
+	isShared := slices.Contains(p.hostsOfServices(p.sharesSource(v)), h.Name)
+	hostRunsProject := len(h.Services(p.project.Name)) > 0
+	belongsToOtherService := isShared && (hostRunsProject || slices.ContainsFunc(p.reachableHostsOf(service), existsOn))
+
+	return !belongsToOtherService && !p.isEmpty(h, d)
 }
 
 // isProjectsOwnPath reports whether a writable path on a host is part of the project's files, rather than data that a

@@ -15,6 +15,8 @@ type Request struct {
 	Named, Services []string
 	// Selectors are the flags that have selected the project. Printed commands repeat them.
 	Selectors []string
+	// Via is the SSH destination in --host, or empty.
+	Via string
 	// Policies are the Compose file's, by the name of the network and of the policy.
 	Policies map[string]map[string]httpapi.DeclaredPolicy
 
@@ -22,6 +24,8 @@ type Request struct {
 	LeaveData, Without []string
 	// MoveData lists the services whose data is copied to their new host.
 	MoveData []string
+	// MoveFrom has, by service, the host in "--move-data SERVICE=HOST", whose copy the user has chosen as the live one.
+	MoveFrom map[string]string
 	// Pull is the value of --pull.
 	Pull                        string
 	Build, NoBuild, LocalImages bool
@@ -126,6 +130,7 @@ func (p *Placement) Up(s Survey, r Request) *Plan {
 	// BeginRelease and ConfirmRelease record the services' versions, for a later rollback.
 	planner.addActions(BeginRelease{})
 	planner.planRollout(steps)
+	planner.planRestartsAfterRollback()
 	planner.checkLogPorts()
 	planner.addActions(Verify{})
 
@@ -168,6 +173,7 @@ func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
 	planner.planFiles(r.Services)
 	planner.planNetworksAndPolicies()
 	planner.planSavedOverride()
+	planner.addActions(BeginRelease{})
 
 	for _, step := range planner.orderSteps(dependencies) {
 		planner.planDependencies(step, "up")
@@ -178,6 +184,7 @@ func (p *Placement) Run(s Survey, r Request, host, service string) *Plan {
 	oneOff := Step{Host: host, Services: []string{service}}
 	planner.planDependencies(oneOff, "up")
 	planner.planInstallFiles(oneOff)
+	planner.addActions(ConfirmRelease{})
 	planner.addActions(RetireImages{Services: r.Services}) // without RemoveOn, it only records the images in use
 
 	return &planner.Plan
@@ -208,6 +215,7 @@ func (p *Placement) Restart(s Survey, r Request, verb string) *Plan {
 
 	planner.freezeRolledBackFiles()
 	planner.planFiles(r.Services)
+	planner.addActions(BeginRelease{})
 	for _, step := range steps {
 		if verb == "start" { // unlike restart, it checks only the services that have containers
 			for _, service := range step.Services {
@@ -218,7 +226,7 @@ func (p *Placement) Restart(s Survey, r Request, verb string) *Plan {
 		planner.planDependencies(step, verb)
 		planner.planGroup([]Step{step}, verb)
 	}
-	planner.addActions(Verify{})
+	planner.addActions(Verify{}, ConfirmRelease{})
 
 	return &planner.Plan
 }

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/httpapi"
 )
 
@@ -27,9 +29,11 @@ type Survey struct {
 	// scanned on the other hosts, or is nil.
 	LocalPaths map[string]PathKind
 	Files      *mounted.Report
-	Now        time.Time
 	// ComposeVersion is that of the Docker Compose that runs the steps.
 	ComposeVersion string
+	// Record is the project's record, or nil if the command has not read it.
+	Record *versions.Record
+	Now    time.Time
 }
 
 // Cluster is what the command's daemon knows.
@@ -63,6 +67,8 @@ type Facts struct {
 	Volumes    []Volume
 	// Mounts describes the sources of the mounts of its services.
 	Mounts MountFacts
+	// Data describes the data at the paths that Placement.DataToDescribe names.
+	Data map[string]datamove.Info
 	// Hashes has Compose's checksum of the settings of each service, under HashOverride. It is nil unless the command
 	// needs a forecast.
 	Hashes map[string]string

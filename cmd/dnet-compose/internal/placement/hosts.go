@@ -52,7 +52,8 @@ type lineOption struct {
 
 // hostsFile is a parsed compose.hosts.
 type hostsFile struct {
-	Hosts []Host
+	hostsText string
+	Hosts     []Host
 	// networkOptions are those of networks.
 	networkOptions, serviceOptions []lineOption
 	// keepsImages turns the removal of old images off.
@@ -67,6 +68,8 @@ func lineError(line int, format string, args ...any) error {
 
 // parseHosts parses the text of a compose.hosts.
 func parseHosts(text string) (file hostsFile, err error) {
+	file.hostsText = text
+
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		if keepImagesLine.MatchString(line) {

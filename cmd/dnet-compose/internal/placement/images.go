@@ -302,6 +302,8 @@ func (p *imagePlan) planFixedImage(g *imageGroup) {
 		switch {
 		case !demanded.isEmpty():
 			p.planPullOrBuild(g, h, demanded)
+		case isMissing && p.isKeptByRollback(g):
+			p.planKeptImage(g, h)
 		case isMissing && canSend:
 			provide := p.provideFromTag(g, sources[0], []*Facts{h})
 			provide.Version = g.tagCandidate(sources[0]).Version

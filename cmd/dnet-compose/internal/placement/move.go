@@ -1,111 +1,16 @@
 package placement
 
 import (
-	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/internal/cnm"
 )
-
-// placeholderHash is the checksum of the settings of a container that only passes anonymous volumes on to Compose.
-const placeholderHash = "dnet-placeholder"
-
-// movingSuffix matches the end of the name of a container that MoveData has stopped. It has the restart policy and the
-// retry count, which Docker has had to forget.
-var movingSuffix = regexp.MustCompile(`-moving-(no|always|unless-stopped|on-failure)-(\d+)$`)
-
-// anonymousName matches the name that Docker gives an anonymous volume.
-var anonymousName = regexp.MustCompile(`^[0-9a-f]{64}$`)
-
-// RestartPolicy is a container's restart policy, as in docker inspect.
-type RestartPolicy struct {
-	Name              string
-	MaximumRetryCount int
-}
-
-// MovingName returns the name of a container while its restart policy is suspended.
-func MovingName(name string, policy RestartPolicy) string {
-	return fmt.Sprintf("%s-moving-%s-%d", name, cmp.Or(policy.Name, "no"), policy.MaximumRetryCount)
-}
-
-// ParseMovingName returns the policy in a result of MovingName, and whether the name is one.
-func ParseMovingName(name string) (RestartPolicy, bool) {
-	match := movingSuffix.FindStringSubmatch(name)
-	if match == nil {
-		return RestartPolicy{}, false
-	}
-
-	retries, _ := strconv.Atoi(match[2]) // it has only digits
-
-	return RestartPolicy{Name: match[1], MaximumRetryCount: retries}, true
-}
-
-// Data is a volume or a path that moves. One of its fields is set.
-type Data struct {
-	Volume *Volume
-	Path   string
-}
-
-// String describes the data for a message.
-func (d Data) String() string {
-	if d.Volume != nil {
-		return "volume " + d.Volume.Name
-	}
-
-	return strconv.Quote(d.Path)
-}
-
-// Source returns the path of the data on its old host.
-func (d Data) Source() string {
-	if d.Volume != nil {
-		return d.Volume.Mountpoint
-	}
-
-	return d.Path
-}
-
-// Placeholder is a container that never runs. Compose gives a new container the anonymous volumes of the container
-// that it replaces, and has no other way to name them.
-type Placeholder struct {
-	Name, Image string
-	Labels      map[string]string
-	Mounts      []Mount
-}
-
-// MoveData stops services, and copies their data to their new host. The Remove that follows completes the move: until
-// then, the old containers make a plain "up" refuse.
-type MoveData struct {
-	From, To     string
-	Services     []string
-	Data         []Data
-	Placeholders []Placeholder
-}
-
-// CheckMove makes sure that both hosts can copy the data, and that the new host has room for it.
-type CheckMove struct{ Move MoveData }
-
-// Describe implements Action.
-func (a MoveData) Describe() (string, []string) {
-	phrases := phrase("stop %s", joinWithSpaces(a.Services))
-	for _, data := range a.Data {
-		phrases = append(phrases, fmt.Sprintf("copy %s to %s, and keep the original", data, a.To))
-	}
-
-	return a.From, phrases
-}
-
-// Disrupts implements Disruptive.
-func (a MoveData) Disrupts() []string { return a.Services }
-
-// Describe implements Action.
-func (a CheckMove) Describe() (string, []string) { return a.Move.From, nil }
 
 // checkMoveDataFlags refuses the values of --move-data that cannot be carried out, wherever the data is.
 func (p *dataPlanner) checkMoveDataFlags() {
@@ -120,10 +25,22 @@ func (p *dataPlanner) checkMoveDataFlags() {
 			p.refuseAs(cnm.Invalid, "--move-data %s: %s gives that service several hosts; give it one", name, FileName)
 		case len(p.reachableHostsOf(name)) == 0:
 			p.refuse("--move-data %s: its new host is left out", name)
+		case p.MoveFrom[name] != "" && (p.findHost(p.MoveFrom[name]) == nil || p.IsPlacedOn(p.MoveFrom[name], name)):
+			p.refuseAs(cnm.Invalid, "--move-data %s=%q: want a host that answers, and that %s lists without that service",
+				name, p.MoveFrom[name], FileName)
+		case p.findDataMove(name) == nil && p.MoveFrom[name] != "" && !p.hasMovedFrom(name, p.findHost(p.MoveFrom[name])):
+			p.refuse("--move-data %s=%s: that host has no data of the service", name, p.MoveFrom[name])
 		case p.findDataMove(name) == nil:
 			p.note("service %q has no data to move", name)
 		}
 	}
+}
+
+// hasMovedFrom reports whether a service has left its data on a host behind, as when a finished move is repeated.
+func (p *dataPlanner) hasMovedFrom(service string, h *Facts) bool {
+	return slices.ContainsFunc(p.copies, func(entry versions.Copy) bool {
+		return entry.Service == service && entry.HostID == h.ID && entry.State == versions.Superseded
+	})
 }
 
 func (p *dataPlanner) findDataMove(service string) *MoveData {
@@ -184,12 +101,6 @@ func (p *dataPlanner) willMount(s types.ServiceConfig, location dataLocation, re
 
 // addMove adds a service to the move between its old and its new host. Services that share data thus stop together.
 func (p *dataPlanner) addMove(from *Facts, s types.ServiceConfig, leftData []dataLocation) {
-	if other := p.findDataMove(s.Name); other != nil {
-		p.refuse("service %q has data on both %s and %s; rename or remove the copy that you do not want",
-			s.Name, other.From, from.Name)
-		return
-	}
-
 	to := p.reachableHostsOf(s.Name)[0]
 	i := slices.IndexFunc(p.moves, func(move *MoveData) bool { return move.From == from.Name && move.To == to.Name })
 	if i < 0 {
@@ -200,14 +111,31 @@ func (p *dataPlanner) addMove(from *Facts, s types.ServiceConfig, leftData []dat
 	move := p.moves[i]
 	move.Services = append(move.Services, s.Name)
 	for _, d := range leftData {
-		move.addData(locateData(from, d))
+		data := locateData(from, d)
+		move.addData(data)
+		move.Uses = append(move.Uses, DataUse{
+			Service:    s.Name,
+			Location:   p.locationOf(d),
+			Source:     data.Source(),
+			IsReadOnly: !slices.Contains(p.findMountedData(from, s), d) && p.onlyReads(s, d),
+		})
 	}
+	move.Leftovers = append(move.Leftovers, filter(p.containersOf(to, s.Name), func(c Container) bool {
+		return !c.IsPlaceholder()
+	})...)
 
 	if slices.ContainsFunc(leftData, dataLocation.isAnonymousVolume) {
 		for _, old := range p.containersAfterCleanUp(from, s.Name) {
 			move.Placeholders = append(move.Placeholders, p.newPlaceholder(from, old, leftData))
 		}
 	}
+}
+
+// onlyReads reports whether the Compose file lets a service read some data, but not write to it.
+func (p *Placement) onlyReads(s types.ServiceConfig, d dataLocation) bool {
+	mounts := filter(s.Volumes, func(v types.ServiceVolumeConfig) bool { return p.dataLocationOf(v) == d })
+
+	return len(mounts) > 0 && !slices.ContainsFunc(mounts, holdsData)
 }
 
 // locateData returns the volume or path that holds some data on a host. A volume that only binds a directory counts as
@@ -275,10 +203,51 @@ func (p *dataPlanner) planMoveChecks() Plan {
 		for _, h := range []*Facts{p.findHost(move.From), p.findHost(move.To)} {
 			p.checkOtherWriters(h, move)
 		}
+		p.findReplaceable(move)
 		p.addActions(CheckMove{Move: *move})
 	}
 
 	return p.take()
+}
+
+// findReplaceable decides which copies on the new host a move may set aside: those that the record knows to be stale,
+// and all if the user has named the host with the live copy. Nothing else may use them.
+func (p *dataPlanner) findReplaceable(move *MoveData) {
+	to := p.findHost(move.To)
+	move.KeepOld = p.commandToKeep(move.From, move.Services...)
+	move.KeepNew = p.commandToKeep("", move.Services...)
+
+	isStale := func(use DataUse) bool {
+		d := dataLocation{path: use.Location.Path, volume: use.Location.Volume, target: use.Location.Target}
+		isChosenAway := p.MoveFrom[use.Service] != "" && !to.lacks(use.Location)
+		return isChosenAway || p.findStaleCopy(to, use.Service, d) != nil
+	}
+
+	for _, data := range move.Data {
+		if p.isUsedByOthers(to, move, data) {
+			move.KeepOld = ""
+		} else if slices.ContainsFunc(move.UsesOf(data), isStale) {
+			move.Replaceable = append(move.Replaceable, data.Source())
+		}
+	}
+}
+
+// isUsedByOthers reports whether a host's copy of some data is in use by more than the services that move.
+func (p *dataPlanner) isUsedByOthers(h *Facts, move *MoveData, data Data) bool {
+	isMountedByOther := slices.ContainsFunc(h.Containers, func(c Container) bool {
+		isOther := !slices.Contains(move.Services, c.Service(p.project.Name))
+		return isOther && slices.ContainsFunc(c.Mounts, func(m Mount) bool {
+			source := locateData(h, dataLocation{volume: m.Name, path: m.Source}).Source()
+			return (data.Volume != nil && m.Name == data.Volume.Name) || (source != "" && mounted.Below(source, data.Source()))
+		})
+	})
+
+	return isMountedByOther || slices.ContainsFunc(p.copies, func(entry versions.Copy) bool {
+		_, isInFile := p.services[entry.Service]
+		isOthers := isInFile && !slices.Contains(move.Services, entry.Service) && entry.State == versions.Live
+		isSameData := slices.ContainsFunc(move.UsesOf(data), func(use DataUse) bool { return use.Location == entry.Location })
+		return isOthers && isSameData && entry.HostID == h.ID
+	})
 }
 
 // checkOtherWriters refuses a move if a running container on a host can write to the data, and is not stopped by the
@@ -290,7 +259,9 @@ func (p *dataPlanner) checkOtherWriters(h *Facts, move *MoveData) {
 		}
 
 		for _, data := range move.Data {
-			if slices.ContainsFunc(container.Mounts, func(m Mount) bool { return canWrite(h, m, data) }) {
+			// A service that only reads the data leaves its writer behind in any case.
+			isWritten := slices.ContainsFunc(move.UsesOf(data), func(use DataUse) bool { return !use.IsReadOnly })
+			if isWritten && slices.ContainsFunc(container.Mounts, func(m Mount) bool { return canWrite(h, m, data) }) {
 				p.refuse("%s: container %s can write to %s, so a copy might miss its writes; "+
 					"stop it first, or move its service too",
 					h.Name, container.Name(), data)
@@ -317,6 +288,3 @@ func (p *dataPlanner) adviseMoves() {
 			joinWithCommas(p.movable), p.upCommand("--move-data", p.movable...))
 	}
 }
-
-// TrimMovingName undoes MovingName.
-func TrimMovingName(name string) string { return movingSuffix.ReplaceAllString(name, "") }

@@ -207,6 +207,10 @@ func (p *Placement) DependsOn(service, other string) bool {
 
 // IsJob reports whether another service waits for this one to exit.
 func (p *Placement) IsJob(name string) bool {
+	if p.Rollback != nil && slices.Contains(p.Rollback.Services, name) { // it returns to a version that kept running
+		return false
+	}
+
 	for _, s := range p.services {
 		if s.DependsOn[name].Condition == types.ServiceConditionCompletedSuccessfully {
 			return true

@@ -28,6 +28,8 @@ type Placement struct {
 	hostsByService map[string][]string
 	// overlays maps the keys of the networks that span the hosts to dnet's names for them.
 	overlays map[string]string
+	// servers lists the services that were serving before the command.
+	servers []string
 	// mountLabels has the values of LabelMounts.
 	mountLabels map[Replica]string
 	// keptBalancers has, by service, the dnet services that the hosts already have.

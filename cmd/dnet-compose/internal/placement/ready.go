@@ -42,7 +42,7 @@ const (
 // unhealthy".
 func (p *Placement) Progress(c Container, state State, services []httpapi.BalancedService) (Progress, string) {
 	name := c.Service(p.project.Name)
-	mayExit := p.IsJob(name) || c.Labels[LabelPublish] == "" // a backend with published ports must keep running
+	mayExit := p.IsJob(name) || !p.mustKeepRunning(c, state)
 
 	switch {
 	case state.Status == "exited" && state.ExitCode == 0 && mayExit:

@@ -19,17 +19,18 @@ import (
 // the same.
 const optRollback = "rollback"
 
-// These actions keep the record of versions.
+// These actions keep the project's record.
 type (
 	// BeginRelease notes the versions that the steps are about to roll out.
 	BeginRelease struct{}
-	// ConfirmRelease notes that these versions are healthy, and has the hosts keep their images and files.
+	// ConfirmRelease notes that the steps have succeeded, and has the hosts keep their images and files.
 	ConfirmRelease struct{}
-	// ForgetVersions deletes the record and its tags. With WithImages, an image goes with its last tag.
+	// ForgetVersions deletes the recorded versions and their tags. With WithImages, an image goes with its last tag.
 	ForgetVersions struct{ WithImages bool }
-	// CopyPinned gives a host the local host's kept copy of a mount, if it has not run that version itself.
+	// CopyPinned gives a host another's kept copy of a mount, if it has not run that version itself.
 	CopyPinned struct {
-		Host string
+		// SourceID is the ID of the host that has the copy.
+		Host, SourceID string
 		// Root is the mount's usual source. From and To are the paths of the copies.
 		Root, From, To string
 	}
@@ -60,6 +61,8 @@ type Rollback struct {
 	// Mounts has the mounts of kept files that each replica's override adds.
 	Mounts map[Replica][]types.ServiceVolumeConfig
 	Copies []Action
+	// Versions has the versions that the services get, by their kept tags.
+	Versions map[string]*versions.Version
 }
 
 // AddPinnedMount makes a rolled-back replica mount pinned, the host's saved copy of the earlier files, at the target of

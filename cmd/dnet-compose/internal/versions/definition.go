@@ -8,7 +8,8 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
 )
 
 // LabelRolledBack marks a container that a rollback has created. Its value is the time of the version's deployment.
@@ -17,7 +18,11 @@ const LabelRolledBack = "dnet-compose.rolled-back"
 // Model is a project as "docker compose config" prints it. Each "$" in it is doubled.
 type Model struct {
 	Services map[string]Definition
-	Configs  map[string]json.RawMessage
+	Configs  map[string]Definition
+	Secrets  map[string]Definition
+	Volumes  map[string]json.RawMessage
+	// Variables has the project's variables, as Compose has found them in its environment and in .env.
+	Variables map[string]string `json:"-"`
 }
 
 // Definition is a service of a Model, or one of its entries. The values stay as Compose has printed them, so that the
@@ -30,8 +35,44 @@ func keysNotRolledBack() []string {
 	return []string{"depends_on", "ipc", "links", "network_mode", "networks", "pid", "profiles", "secrets"}
 }
 
+// describe returns the private parts of the version of a service that runs an image.
+func (m Model) describe(service string, image *images.Image) Private {
+	definition := m.Services[service]
+	private := Private{Definition: definition.restorablePart(image), Configs: map[string]json.RawMessage{}}
+
+	for _, name := range definition.listSources("configs") {
+		private.Configs[name] = encode(m.resolveConfig(m.Configs[name]))
+	}
+
+	return private
+}
+
+// listSources returns the sources of a service's configs, secrets or volumes.
+func (d Definition) listSources(key string) []string {
+	var sources []string
+	for _, entry := range decodeKey[[]Definition](d, key) {
+		sources = append(sources, decodeKey[string](entry, "source"))
+	}
+
+	return sources
+}
+
+// resolveConfig replaces the variable from which a config takes its content by that content, so that it can go back.
+func (m Model) resolveConfig(config Definition) Definition {
+	content := m.Variables[decodeKey[string](config, "environment")]
+	if content == "" {
+		return config
+	}
+
+	resolved := maps.Clone(config)
+	delete(resolved, "environment")
+	resolved["content"] = encode(strings.ReplaceAll(content, "$", "$$"))
+
+	return resolved
+}
+
 // restorablePart returns the part of a service that a rollback restores.
-func (d Definition) restorablePart() Definition {
+func (d Definition) restorablePart(image *images.Image) Definition {
 	restored := Definition{}
 	maps.Copy(restored, d)
 
@@ -41,14 +82,36 @@ func (d Definition) restorablePart() Definition {
 		delete(restored, key)
 	}
 
-	// A variable without a value would take that of the shell in which the rollback runs.
+	// A variable without a value has an effect only if it unsets one of the image's.
 	environment := decodeKey[map[string]*string](d, "environment")
-	maps.DeleteFunc(environment, func(_ string, value *string) bool { return value == nil })
+	maps.DeleteFunc(environment, func(name string, value *string) bool {
+		isInImage := slices.ContainsFunc(image.Config.Env, func(entry string) bool { return strings.HasPrefix(entry, name+"=") })
+		return value == nil && !isInImage
+	})
 	if environment != nil {
 		restored["environment"] = encode(environment)
 	}
 
 	return restored
+}
+
+// withoutScale returns a service without the keys that only say how many containers it has.
+func (d Definition) withoutScale() Definition {
+	others := maps.Clone(d)
+	delete(others, "scale")
+
+	// Compose prints "resources" and "placement" even if they are empty.
+	deploy := decodeKey[Definition](d, "deploy")
+	maps.DeleteFunc(deploy, func(key string, value json.RawMessage) bool {
+		return key == "replicas" || string(encode(value)) == "{}"
+	})
+
+	delete(others, "deploy")
+	if len(deploy) > 0 {
+		others["deploy"] = encode(deploy)
+	}
+
+	return others
 }
 
 // decodeKey returns the value of a key, or the zero value if it is missing.
@@ -70,10 +133,12 @@ type Restoration struct {
 	Version *Version
 	// Pinned has the mounts whose files have changed since. Each host's override mounts its kept copies instead.
 	Pinned []Mount
+	// IsCurrent is true if the service keeps its version, and is only recreated along with another.
+	IsCurrent bool
 }
 
 // Marker returns the value of LabelRolledBack.
-func (r Restoration) Marker() string { return r.Version.Deployed.UTC().Format(time.RFC3339) }
+func (r Restoration) Marker() string { return FormatTime(r.Version.Deployed) }
 
 // Present is the project as it is now.
 type Present struct {
@@ -81,6 +146,8 @@ type Present struct {
 	Model Model
 	// PolicyLabels are the keys of the labels by which policies select containers.
 	PolicyLabels []string
+	// Volumes has the top-level definitions of volumes that replace those of the present project.
+	Volumes map[string]json.RawMessage
 }
 
 // ComposeFile returns a Compose file that replaces services of the present project with earlier versions.
@@ -95,6 +162,13 @@ func ComposeFile(present Present, restorations []Restoration) []byte {
 		for name, config := range r.Version.Configs {
 			configs[r.versionedConfigName(name)] = config
 		}
+	}
+
+	if len(present.Volumes) > 0 {
+		text = append(text, "volumes:\n"...)
+	}
+	for _, name := range slices.Sorted(maps.Keys(present.Volumes)) {
+		text = fmt.Appendf(text, "  %q: !override %s\n", name, encode(present.Volumes[name]))
 	}
 
 	return fmt.Appendf(text, "configs: %s\n", encode(configs))
@@ -117,8 +191,23 @@ func (r Restoration) buildDefinition(present Present) Definition {
 	definition["labels"] = encode(r.mergeLabels(current, present.PolicyLabels))
 	definition["volumes"] = encode(r.withoutPinned(decodeKey[[]Definition](definition, "volumes")))
 	definition["configs"] = encode(r.withoutPinned(r.renameConfigs()))
+	definition["environment"] = encode(r.hideNewValues(present.Model.Variables))
 
 	return definition
+}
+
+// hideNewValues returns the version's environment. A variable that the version has unset would get the value that it has
+// in the project now, if any, and so is made empty instead.
+func (r Restoration) hideNewValues(variables map[string]string) map[string]*string {
+	environment := map[string]*string{}
+	for name, value := range decodeKey[map[string]*string](r.Version.Definition, "environment") {
+		if _, isSetNow := variables[name]; value == nil && isSetNow {
+			value = new("")
+		}
+		environment[name] = value
+	}
+
+	return environment
 }
 
 // mergeLabels returns the version's labels, but with the current values of dnet's labels and of those that policies
@@ -126,7 +215,10 @@ func (r Restoration) buildDefinition(present Present) Definition {
 func (r Restoration) mergeLabels(current Definition, policyLabels []string) map[string]string {
 	staysCurrent := func(key string) bool { return strings.HasPrefix(key, "dnet.") || slices.Contains(policyLabels, key) }
 
-	labels := map[string]string{LabelRolledBack: r.Marker()}
+	labels := map[string]string{}
+	if !r.IsCurrent || r.Version.IsRestored {
+		labels[LabelRolledBack] = r.Marker()
+	}
 	for key, value := range decodeKey[map[string]string](r.Version.Definition, "labels") {
 		if !staysCurrent(key) {
 			labels[key] = value

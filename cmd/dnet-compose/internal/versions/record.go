@@ -1,5 +1,5 @@
-// Package versions keeps the record from which dnet compose rolls a project back, and decides what may go back. It
-// reads no file and asks no host.
+// Package versions defines the record that a project's hosts keep: what runs, what ran before the last change, and
+// where the data is. It decides what may go back. It reads no file and asks no host.
 package versions
 
 import (
@@ -9,200 +9,204 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 )
 
-// format is the version of a stored record.
-const format = 1
+// format is the version of a stored record. Release 0.8.0 has written the first.
+const format = 2
 
-// noDeployment is History.Deployment for a service whose last change has been undone. Deployments count from 1.
-const noDeployment = 0
+// The names under which a host stores these records in a project's private state.
+const (
+	// PartBlob is the host's part of the record.
+	PartBlob = "record"
+	// FirstRecordBlob is the whole record as release 0.8.0 keeps it on the deploying host, and FirstDeployerBlob that
+	// record's ID on each host. Both are deleted once the hosts have their parts.
+	FirstRecordBlob   = "versions"
+	FirstDeployerBlob = "deployer"
+)
 
 // ErrNewerFormat means that a later release has written a record, which this one must leave alone.
 var ErrNewerFormat = errors.New("a later release of dnet has written it")
 
-// Record has the recent versions of a project's services. Only the deploying host has it. It holds the services'
-// environment, and so their secrets.
+var errIncomplete = errors.New("it is incomplete")
+
+// Record is what a project's hosts remember of it. It holds the services' environment, and so their secrets. Each
+// administrator host stores a part; see [Record.Part].
 type Record struct {
 	Format int `json:"format"`
-	// ID is random. Each host notes the ID of the record whose owner has last deployed there.
+	// ID is random, and is the key of the record's checksums.
 	ID string `json:"id"`
-	// Deployment numbers the last deployment that has changed something.
-	Deployment int                 `json:"deployment"`
-	Services   map[string]*History `json:"services"`
-	// Hosts has an entry for each host that has noted ID, by the host's own ID. The entry has the containers that the
-	// last command has left there. It is nil if that command was cut off.
+	// Clock is a vector clock. By host ID, it has the time in milliseconds at which that host last got a part.
+	Clock map[string]int64 `json:"clock"`
+	// Outline is nil until a command with the project's files has stored the record.
+	Outline *Outline `json:"outline,omitempty"`
+	// Details completes the outline, by service.
+	Details map[string]Details `json:"details"`
+
+	Services map[string]*History `json:"services"`
+	// LastChange is nil if none is known.
+	LastChange *Change `json:"last_change,omitempty"`
+	// Hosts has the containers that the last command has found or left on each host, by the host's ID. An entry is nil
+	// if they are unknown.
 	Hosts map[string]Containers `json:"hosts"`
+	// Rollout is set while a command changes containers, and after that command was killed.
+	Rollout *Rollout `json:"rollout,omitempty"`
+
+	Data Copies `json:"data,omitempty"`
+
+	// HasDiverged is true if the record was merged from parts of which none had all changes of the others.
+	HasDiverged bool `json:"-"`
 }
 
-// Containers identifies the settings and the image of each container on a host, by service.
+// Containers identifies the containers on a host, by service. Each list has the distinct fingerprints of their settings
+// and images, in order.
 type Containers map[string][]string
 
 // History has the versions of one service.
 type History struct {
-	// Good has the last two versions that were found healthy, the older first.
-	Good []*Version `json:"good"`
-	// Attempt is a version that some hosts may run in the place of the last good one, or nil.
-	Attempt *Version `json:"attempt,omitempty"`
-	// RolledBack is true from a rollback until the next deployment.
-	RolledBack bool `json:"rolled_back,omitempty"`
-	// Deployment is the number of the last deployment that has changed the service.
-	Deployment int `json:"deployment"`
+	// Current is the version that was deployed last, whether or not it works.
+	Current *Version `json:"current"`
+	// Previous is the version to which a rollback returns, or nil: the last one that was found healthy on all
+	// replicas when a change began.
+	Previous *Version `json:"previous,omitempty"`
+	// Witnesses lists the checkouts that have had the environment of the current version.
+	Witnesses []string `json:"witnesses,omitempty"`
 }
+
+// Change describes a command that has changed containers or their files.
+type Change struct {
+	Time time.Time `json:"time"`
+	// Commit is the Git commit of the project's directory, if it has one.
+	Commit   string   `json:"commit,omitempty"`
+	Services []string `json:"services,omitempty"`
+}
+
+// String returns the time and the commit, for a message.
+func (c Change) String() string {
+	text := FormatTime(c.Time)
+	if c.Commit != "" {
+		text += " (commit " + c.Commit[:min(len(c.Commit), 12)] + ")"
+	}
+
+	return text
+}
+
+// FormatTime formats a time of the record for a message or a label.
+func FormatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // NewRecord returns an empty record with a new ID.
 func NewRecord() *Record {
-	return &Record{Format: format, ID: rand.Text(), Services: map[string]*History{}, Hosts: map[string]Containers{}}
+	return &Record{
+		Format:   format,
+		ID:       rand.Text(),
+		Clock:    map[string]int64{},
+		Details:  map[string]Details{},
+		Services: map[string]*History{},
+		Hosts:    map[string]Containers{},
+	}
 }
 
-// Parse decodes a stored record. Without data, it returns a new one.
+// Parse decodes a stored record of this or an earlier format.
 func Parse(data []byte) (*Record, error) {
-	if len(data) == 0 {
-		return NewRecord(), nil
+	var header struct{ Format int }
+	if err := json.Unmarshal(data, &header); err != nil {
+		return nil, err
+	}
+	if header.Format > format {
+		return nil, ErrNewerFormat
+	}
+	if header.Format == firstFormat {
+		return parseFirstFormat(data)
 	}
 
 	var record Record
-	err := json.Unmarshal(data, &record)
-
-	switch {
-	case record.Format > format: // checked first, because a newer format may be the cause of err
-		return nil, ErrNewerFormat
-	case err != nil:
+	if err := json.Unmarshal(data, &record); err != nil {
 		return nil, err
-	case !record.isComplete():
-		return nil, errors.New("it is incomplete")
-	default:
-		return &record, nil
 	}
+	if !record.isComplete() {
+		return nil, errIncomplete
+	}
+
+	return &record, nil
 }
 
 // isComplete reports whether a decoded record has all the fields that the other methods rely on.
 func (r *Record) isComplete() bool {
-	isBroken := func(v *Version) bool { return v == nil || v.Definition == nil || v.Replicas == nil }
-
 	for _, history := range r.Services {
-		if history == nil || slices.ContainsFunc(history.Good, isBroken) {
+		if history == nil || history.Current == nil {
 			return false
 		}
 	}
+	if r.Rollout != nil && slices.Contains(slices.Collect(maps.Values(r.Rollout.Next)), nil) {
+		return false
+	}
 
-	return r.Format == format && r.ID != "" && r.Services != nil && r.Hosts != nil
+	return r.Format == format && r.ID != "" && r.Clock != nil && r.Details != nil && r.Services != nil && r.Hosts != nil
 }
 
-// Of returns a service's history, which is empty if the record has none.
+// Of returns a service's history, which is empty if the record has none. The record may be nil.
 func (r *Record) Of(service string) *History {
+	if r == nil {
+		return &History{}
+	}
+
 	return cmp.Or(r.Services[service], &History{})
 }
 
-// Begin notes the versions that a deployment is about to roll out, by service. Each that differs from its service's
-// last good version becomes that service's attempt. If any does, Begin counts a new deployment, and returns true.
-func (r *Record) Begin(next map[string]*Version) (isNew bool) {
-	for service, version := range next {
-		// For a new service, Of returns a history that is not in the record yet.
-		history := r.Of(service)
-		r.Services[service] = history
+// VersionsOf returns the versions of a service that the record has, including that of an unfinished rollout.
+func (r *Record) VersionsOf(service string) []*Version {
+	all := []*Version{r.Of(service).Current, r.Of(service).Previous}
+	if r.Rollout != nil {
+		all = append(all, r.Rollout.Next[service])
+	}
 
-		if good := history.LastGood(); good != nil && good.ID == version.ID {
-			continue
+	return slices.DeleteFunc(all, func(v *Version) bool { return v == nil })
+}
+
+// ListServices returns the services that have a version, in order.
+func (r *Record) ListServices() []string {
+	services := slices.Collect(maps.Keys(r.Services))
+	if r.Rollout != nil {
+		services = slices.AppendSeq(services, maps.Keys(r.Rollout.Next))
+	}
+	slices.Sort(services)
+
+	return slices.Compact(services)
+}
+
+// FindForeign returns the recorded services that someone else has deployed: on one of the hosts, they have a container
+// that the last command did not leave there. found has the hosts' containers, by the ID of the host.
+func (r *Record) FindForeign(found map[string]Containers) []string {
+	isForeign := func(service string) bool {
+		for hostID, containers := range found {
+			if recorded := r.Hosts[hostID]; recorded != nil && hasOthers(containers[service], recorded[service]) {
+				return true
+			}
 		}
-
-		history.Attempt = version
-		history.RolledBack = false
-		history.Deployment = r.Deployment + 1
-		isNew = true
+		return false
 	}
 
-	if isNew {
-		r.Deployment++
-	}
-
-	return isNew
+	return slices.DeleteFunc(r.ListServices(), func(service string) bool { return !isForeign(service) })
 }
 
-// LastChanged returns the services that the last deployment has given another version.
-func (r *Record) LastChanged() []string {
-	var services []string
-	for _, service := range slices.Sorted(maps.Keys(r.Services)) {
-		if r.Services[service].Deployment == r.Deployment {
-			services = append(services, service)
-		}
-	}
-
-	return services
+// hasOthers reports whether a list of fingerprints has one that is not among the known ones.
+func hasOthers(fingerprints, known []string) bool {
+	return slices.ContainsFunc(fingerprints, func(one string) bool { return !slices.Contains(known, one) })
 }
 
-// FindForeign returns the services that someone else has deployed to a host: among the containers found there now, they
-// have one that the last command with this record did not leave.
-func (r *Record) FindForeign(hostID string, found Containers) []string {
-	recorded := r.Hosts[hostID]
-	if recorded == nil { // the host is new, or the last command was cut off
-		return nil
-	}
-
-	var services []string
-	for service, containers := range found {
-		isUnrecorded := func(container string) bool { return !slices.Contains(recorded[service], container) }
-		if slices.ContainsFunc(containers, isUnrecorded) {
-			services = append(services, service)
-		}
-	}
-
-	return services
+// AdoptVersions replaces the versions by those of a record of the first format.
+func (r *Record) AdoptVersions(first *Record) {
+	r.ID = first.ID
+	r.Services = first.Services
+	r.Details = first.Details
+	r.LastChange = first.LastChange
+	r.Hosts = first.Hosts
 }
 
-// LastGood returns the last version that was found healthy, or nil.
-func (h *History) LastGood() *Version {
-	if len(h.Good) == 0 {
-		return nil
+// Forget drops the versions of some services. The last change is then unknown.
+func (r *Record) Forget(services []string) {
+	for _, service := range services {
+		delete(r.Services, service)
+		r.LastChange = nil
 	}
-
-	return h.Good[len(h.Good)-1]
-}
-
-// Confirm notes that a version runs and is healthy. Afterwards LastGood has its ID.
-func (h *History) Confirm(version *Version) {
-	if last := h.LastGood(); last == nil {
-		h.Good = []*Version{version}
-	} else if last.ID != version.ID {
-		h.Good = []*Version{last, version}
-	}
-
-	// Once its change is undone, the service no longer counts among those that the last deployment has changed.
-	userUndidAttempt := h.Attempt != nil && h.Attempt.ID != version.ID
-	if userUndidAttempt || h.RolledBack {
-		h.Deployment = noDeployment
-	}
-
-	h.Attempt = nil
-	h.RolledBack = false
-}
-
-// FindRollback returns the version that a rollback leaves, and the one to which it returns. to is nil if there is no
-// earlier version. After a rollback both are the same, so that repeating the command goes no further back.
-func (h *History) FindRollback() (from, to *Version) {
-	switch {
-	case h.Attempt != nil:
-		return h.Attempt, h.LastGood()
-	case h.RolledBack:
-		return h.LastGood(), h.LastGood()
-	case len(h.Good) == 2:
-		return h.Good[1], h.Good[0]
-	default:
-		return h.LastGood(), nil
-	}
-}
-
-// BeginRollback makes the rollback's target the last good version, unless it is already, and demotes the current
-// version to an attempt. So if the rollback is interrupted, the next one has the same target.
-func (h *History) BeginRollback() {
-	from, to := h.FindRollback()
-	if to != h.LastGood() {
-		h.Attempt = from
-		h.Good = []*Version{to}
-	}
-}
-
-// FinishRollback notes that the last good version runs again.
-func (h *History) FinishRollback() {
-	h.Attempt = nil
-	h.RolledBack = true
 }

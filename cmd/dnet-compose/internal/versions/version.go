@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,19 +18,36 @@ import (
 
 // Version is all that is needed to deploy a service again.
 type Version struct {
-	// ID is a checksum of the parts that a rollback restores.
-	ID       string    `json:"id"`
+	// ID names the tag that keeps the version's image. Sum is a checksum of its definition and image, without its
+	// scale and its files.
+	ID  string `json:"id"`
+	Sum string `json:"sum"`
+	// Deployed and Commit describe the change that has brought the version.
 	Deployed time.Time `json:"deployed"`
+	Commit   string    `json:"commit,omitempty"`
 
-	Definition Definition `json:"definition"`
-	// Configs has the top-level definitions of the service's configs, by name.
-	Configs map[string]json.RawMessage `json:"configs,omitempty"`
-	Image   images.Fingerprint         `json:"image"`
+	Private
+	// Image is the image on the service's first host. Images has that of each architecture, unless release 0.8.0 has
+	// recorded the version.
+	Image  images.Fingerprint        `json:"image"`
+	Images map[string]images.Version `json:"images,omitempty"`
 	Traits
 
-	// Replicas identifies the containers that have run the version, by the ID of their host. These hosts keep its
-	// image and its files.
+	// Replicas identifies the containers that run the version, or have run it last, by the ID of their host. These
+	// hosts keep its image and its files.
 	Replicas map[string][]string `json:"replicas"`
+	// HasWorked is true once a command has found the version running and healthy. It only matters for a service that is
+	// stopped when a change begins, and whose health therefore cannot be seen.
+	HasWorked bool `json:"has_worked,omitempty"`
+	// IsRestored is true if a rollback has deployed the version.
+	IsRestored bool `json:"is_restored,omitempty"`
+}
+
+// Private has the parts of a version that may hold a password. Only the service's own hosts store them.
+type Private struct {
+	Definition Definition `json:"definition,omitempty"`
+	// Configs has the top-level definitions of the service's configs, by name.
+	Configs map[string]json.RawMessage `json:"configs,omitempty"`
 }
 
 // Traits are the facts about a version on which a rollback depends.
@@ -58,25 +76,81 @@ type Mount struct {
 	Sum string `json:"sum"`
 }
 
-// NewVersion returns the version of a service in a rendered project.
-func (r *Record) NewVersion(model Model, service string, image images.Fingerprint, traits Traits) *Version {
+// NewVersion returns the version of a service in a rendered project. replicaImages has the image of each of its hosts,
+// and must not be empty.
+func (r *Record) NewVersion(model Model, service string, replicaImages []*images.Image, traits Traits) *Version {
 	version := &Version{
-		Definition: model.Services[service].restorablePart(),
-		Configs:    map[string]json.RawMessage{},
-		Image:      image,
-		Traits:     traits,
-		Replicas:   map[string][]string{},
-	}
-	for _, config := range decodeKey[[]Definition](version.Definition, "configs") {
-		name := decodeKey[string](config, "source")
-		version.Configs[name] = model.Configs[name]
+		Private: model.describe(service, replicaImages[0]),
+		Image:   replicaImages[0].Fingerprint(),
+		Images:  map[string]images.Version{},
+		Traits:  traits,
 	}
 
-	version.ID = r.sum(encode(version.Definition), encode(version.Configs), encode(image), encode(traits.Mounts))
-	version.Deployed = time.Now()
+	name := decodeKey[string](version.Definition, "image")
+	for _, image := range slices.Backward(replicaImages) {
+		version.Images[image.Architecture] = image.Version(name)
+	}
 
-	return version
+	version.Sum = r.sumDefinition(version)
+
+	return r.WithMounts(version, traits.Mounts)
 }
+
+// sumDefinition returns the value for Version.Sum.
+func (r *Record) sumDefinition(v *Version) string {
+	configs := Definition{} // not nil, which a stored version without configs has
+	maps.Copy(configs, v.Configs)
+
+	return r.sum(encode(v.Definition.withoutScale()), encode(configs), encode(v.Image))
+}
+
+// WithMounts returns a new version that is like another, but has other files, and no replicas yet.
+func (r *Record) WithMounts(v *Version, mounts []Mount) *Version {
+	next := *v
+	next.ID = r.sum(encode(v.Sum), encode(mounts))
+	next.Mounts = mounts
+	next.Replicas = nil
+	next.HasWorked = false
+
+	return &next
+}
+
+// WithSumsOf returns the version's mounts, with the checksums that the same sources have in another list.
+func (v *Version) WithSumsOf(others []Mount) []Mount {
+	mounts := slices.Clone(v.Mounts)
+	for i, m := range mounts {
+		if j := slices.IndexFunc(others, func(other Mount) bool { return other.Root == m.Root }); j >= 0 {
+			mounts[i].Sum = others[j].Sum
+		}
+	}
+
+	return mounts
+}
+
+// Restored returns the version as a rollback deploys it, without replicas yet.
+func (v *Version) Restored() *Version {
+	next := *v
+	next.Replicas = nil
+	next.IsRestored = true
+
+	return &next
+}
+
+// Equal reports whether a rollback from one version to the other would restore nothing. other may be nil.
+func (v *Version) Equal(other *Version) bool {
+	return other != nil && v.Sum == other.Sum && slices.Equal(v.Mounts, other.Mounts)
+}
+
+// IsComplete reports whether the version has its definition, which only its own hosts store.
+func (v *Version) IsComplete() bool { return len(v.Definition) > 0 }
+
+// RunsOn reports whether some containers on a host are the version's replicas. The version may be nil.
+func (v *Version) RunsOn(hostID string, fingerprints []string) bool {
+	return v != nil && len(fingerprints) > 0 && slices.Equal(v.Replicas[hostID], fingerprints)
+}
+
+// Origin describes the change that has brought the version.
+func (v *Version) Origin() Change { return Change{Time: v.Deployed, Commit: v.Commit} }
 
 // PinName returns the name under which the hosts keep the files of a mount. Versions with the same files share it.
 func (r *Record) PinName(m Mount) string { return r.sum(encode(m.Root), encode(m.Sum)) }

@@ -1,0 +1,204 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+)
+
+// This file compares the project's record with the hosts, so that no service starts on missing or older data.
+
+// restoreGuide says how to restore a backup.
+const restoreGuide = "docs/guides/stateful.md"
+
+// findCopy returns the record's entry for a service's data on a host, or nil.
+func (p *dataPlanner) findCopy(h *Facts, service string, d dataLocation) *versions.Copy {
+	return p.copies.Find(service, p.locationOf(d), h.ID)
+}
+
+// findStaleCopy returns the entry that says that a host's copy of some data is not a service's live one, or nil. A
+// service that is new to the copy shares the fate of the services that have used it.
+func (p *dataPlanner) findStaleCopy(h *Facts, service string, d dataLocation) *versions.Copy {
+	location := p.locationOf(d)
+	if h.lacks(location) {
+		return nil
+	}
+
+	if own := p.findCopy(h, service, d); own != nil && own.State == versions.Live {
+		return nil
+	} else if own != nil {
+		return own
+	}
+
+	var superseded *versions.Copy
+	for i, other := range p.copies {
+		isSameCopy := other.Location == location && other.HostID == h.ID
+		if isSameCopy && other.State == versions.Live {
+			return nil
+		}
+		if isSameCopy && other.State == versions.Superseded {
+			superseded = &p.copies[i]
+		}
+	}
+
+	return superseded
+}
+
+// listLiveCopies returns the record's live copies of the data that a service needs. A volume that it only reads, and
+// that another service fills, is that service's concern.
+func (p *dataPlanner) listLiveCopies(service string) []versions.Copy {
+	return filter(p.copies, func(entry versions.Copy) bool {
+		if entry.Service != service || entry.State != versions.Live {
+			return false
+		}
+
+		v, isMounted := p.findDataMount(p.services[service], entry.Location)
+		return entry.Target != "" || (isMounted && (!v.ReadOnly || !p.hasWriter(v)))
+	})
+}
+
+// hasDataOnAbsentHost reports whether the record has a service's live data on a host that was not surveyed.
+func (p *dataPlanner) hasDataOnAbsentHost(service string) bool {
+	return slices.ContainsFunc(p.listLiveCopies(service), func(entry versions.Copy) bool {
+		return p.findByID(entry.HostID) == nil
+	})
+}
+
+func describeCopy(entry versions.Copy) string {
+	if entry.Path != "" {
+		return fmt.Sprintf("%q", entry.Path)
+	}
+
+	return dataLocation{volume: entry.Volume, target: entry.Target}.describe(nil)
+}
+
+// checkRecordedCopies refuses to start a service whose live data is out of reach, and warns if the user has deleted
+// it. hasOtherData is true if the service has a container where it is placed, or data on a surveyed host that it leaves.
+func (p *dataPlanner) checkRecordedCopies(s types.ServiceConfig, hasOtherData bool) {
+	var lost []versions.Copy
+
+	for _, entry := range p.listLiveCopies(s.Name) {
+		h := p.findByID(entry.HostID)
+
+		switch {
+		case h != nil:
+			if h.lacks(entry.Location) && entry.Target == "" && (p.IsPlacedOn(h.Name, s.Name) || !hasOtherData) {
+				p.warn("service %q starts without its data: %s has been deleted on %s", s.Name, describeCopy(entry), h.Name)
+			}
+		case p.isOnLeftOutReplica(entry), p.isRestored(s, entry):
+		case hasOtherData || p.hasOtherReplica(entry):
+			if p.Replicated(s.Name) && !isMember(p.members, entry.HostID) && entry.Target == "" {
+				p.warn("service %q has lost its data on %s, which %s: %s; another replica still has its own",
+					s.Name, entry.Host, p.describeFate(entry), describeCopy(entry))
+			}
+		default:
+			lost = append(lost, entry)
+		}
+	}
+
+	if len(lost) > 0 {
+		p.refuseWithoutData(s.Name, lost)
+	}
+}
+
+// isOnLeftOutReplica reports whether a copy is on a member of the cluster that was not surveyed, but still has the
+// service according to compose.hosts.
+func (p *dataPlanner) isOnLeftOutReplica(entry versions.Copy) bool {
+	isLeftOut := p.findByID(entry.HostID) == nil && p.findHost(entry.Host) == nil
+
+	return isLeftOut && isMember(p.members, entry.HostID) && p.IsPlacedOn(entry.Host, entry.Service)
+}
+
+// isRestored reports whether a service's host has a volume that the record has only on a host that is gone. Either the
+// two have one name, and only dnet was reinstalled or the user has restored the volume, or the service only reads it.
+func (p *dataPlanner) isRestored(s types.ServiceConfig, entry versions.Copy) bool {
+	v, _ := p.findDataMount(s, entry.Location)
+
+	return slices.ContainsFunc(p.reachableHostsOf(s.Name), func(h *Facts) bool {
+		return entry.Volume != "" && !h.lacks(entry.Location) && (h.Name == entry.Host || v.ReadOnly)
+	})
+}
+
+// hasOtherReplica reports whether a service keeps another live copy of the same data on a host where it is placed. For a
+// single-host service that counts only if the first copy's host is gone for good, because the two then compete.
+func (p *dataPlanner) hasOtherReplica(entry versions.Copy) bool {
+	if !p.Replicated(entry.Service) && isMember(p.members, entry.HostID) {
+		return false
+	}
+
+	return slices.ContainsFunc(p.listLiveCopies(entry.Service), func(other versions.Copy) bool {
+		h := p.findByID(other.HostID)
+		isAtHand := h != nil && p.IsPlacedOn(h.Name, other.Service) && !h.lacks(other.Location)
+		return other.Location == entry.Location && (isAtHand || p.isOnLeftOutReplica(other))
+	})
+}
+
+// describeFate says why the host of a copy was not surveyed.
+func (p *dataPlanner) describeFate(entry versions.Copy) string {
+	switch {
+	case p.findHost(entry.Host) != nil: // another installation answers under its name
+		return "has been reinstalled"
+	case isMember(p.members, entry.HostID):
+		return "is left out"
+	default:
+		return "has left the cluster"
+	}
+}
+
+// refuseWithoutData refuses to start a service without some data, and says how to go on.
+func (p *dataPlanner) refuseWithoutData(service string, lost []versions.Copy) {
+	latest := slices.MaxFunc(lost, func(a, b versions.Copy) int { return a.Seen.Compare(b.Seen) })
+
+	var names []string
+	for _, entry := range lost {
+		addOnce(&names, describeCopy(entry))
+	}
+
+	alone := p.Request
+	alone.Named = []string{service} // so that no migration runs before the restore
+
+	p.refuse("service %q would leave its data on %s, which %s: %s, last seen in use at %s\n"+
+		"to start it without that data, run: %s\n"+
+		"to restore a backup first, as %s describes, start only that service: %s",
+		service, latest.Host, p.describeFate(latest), joinWithCommas(names), versions.FormatTime(latest.Seen),
+		p.upCommand("--leave-data", service), restoreGuide, alone.upCommand("--leave-data", service))
+}
+
+// checkStaleCopies refuses to start a service on a superseded or unfinished copy that no move replaces.
+func (p *dataPlanner) checkStaleCopies(s types.ServiceConfig) {
+	move := p.findDataMove(s.Name)
+
+	for _, h := range p.reachableHostsOf(s.Name) {
+		locations := p.findMountedData(h, s)
+		for _, v := range p.listDataMounts(s) {
+			locations = append(locations, p.dataLocationOf(v))
+		}
+
+		for _, d := range locations {
+			stale := p.findStaleCopy(h, s.Name, d)
+			isReplaced := move != nil && (move.brings(p.locationOf(d)) || d.isAnonymousVolume())
+			if stale != nil && !isReplaced {
+				p.checkStaleCopy(h, s.Name, *stale)
+			}
+		}
+	}
+}
+
+func (p *dataPlanner) checkStaleCopy(h *Facts, service string, stale versions.Copy) {
+	since := versions.FormatTime(stale.Since)
+	problem := fmt.Sprintf("%s on %s, which the copy on %s superseded at %s", describeCopy(stale), h.Name, stale.Successor, since)
+	if stale.State == versions.Unfinished {
+		problem = fmt.Sprintf("%s on %s, which remains of the interrupted move of %s", describeCopy(stale), h.Name, since)
+	}
+
+	stale.Service = service
+	if p.Replicated(service) && p.hasOtherReplica(stale) {
+		p.warn("service %q starts on %s; another replica has newer data", service, problem)
+		return
+	}
+
+	p.refuse("service %q would start on %s; to start it on that older data, add --leave-data %[1]s", service, problem)
+}

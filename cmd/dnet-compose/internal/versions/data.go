@@ -1,0 +1,106 @@
+package versions
+
+import (
+	"slices"
+	"time"
+)
+
+// Location names some data in the same way on every host. It has either a path or a volume.
+type Location struct {
+	Path   string `json:"path,omitempty"`
+	Volume string `json:"volume,omitempty"`
+	// Target is the mount point of an anonymous volume, and otherwise empty.
+	Target string `json:"target,omitempty"`
+}
+
+// State says whether a service may start on a copy of its data.
+type State string
+
+// The states of a copy.
+const (
+	// Live is a copy that the service uses, or has used last.
+	Live State = "live"
+	// Superseded is a copy that the service has left behind, and has gone on without.
+	Superseded State = "superseded"
+	// Unfinished is the target of a move that has not been completed.
+	Unfinished State = "unfinished"
+)
+
+// Copy is some data of a service on one host.
+type Copy struct {
+	Service string `json:"service"`
+	Location
+	// HostID is the ID of the host's dnet, which a reinstallation changes. Host is its name in compose.hosts.
+	HostID string `json:"host_id"`
+	Host   string `json:"host"`
+
+	State State `json:"state"`
+	// Since is when the copy got its state. Seen is when a command last found a container that mounts it.
+	Since time.Time `json:"since"`
+	Seen  time.Time `json:"seen,omitzero"`
+	// Successor names the host on which the service has gone on, if the copy is superseded.
+	Successor string `json:"successor,omitempty"`
+}
+
+// Copies says where a project's data is. It has one entry for each service, location and host.
+type Copies []Copy
+
+// Find returns the entry for a service's data on a host, or nil.
+func (c Copies) Find(service string, location Location, hostID string) *Copy {
+	i := slices.IndexFunc(c, func(entry Copy) bool {
+		return entry.Service == service && entry.Location == location && entry.HostID == hostID
+	})
+	if i < 0 {
+		return nil
+	}
+
+	return &c[i]
+}
+
+// AddIfNewer adds an entry, unless there is one for the same copy whose state is more recent.
+func (c *Copies) AddIfNewer(entry Copy) {
+	known := c.Find(entry.Service, entry.Location, entry.HostID)
+	if known == nil {
+		*c = append(*c, entry)
+	} else if entry.Since.After(known.Since) {
+		*known = entry
+	}
+}
+
+// Set adds an entry, or replaces the one for the same copy. Its state counts as more recent than the replaced one,
+// whatever the clocks of the deploying machines say.
+func (c *Copies) Set(entry Copy) {
+	entry.Since = time.Now()
+	if known := c.Find(entry.Service, entry.Location, entry.HostID); known != nil && !entry.Since.After(known.Since) {
+		entry.Since = known.Since.Add(time.Millisecond)
+	}
+
+	c.AddIfNewer(entry)
+}
+
+// Supersede marks a copy as left behind by its service, which goes on on the host successor.
+func (c *Copies) Supersede(entry Copy, successor string) {
+	entry.State = Superseded
+	entry.Successor = successor
+	c.Set(entry)
+}
+
+// MakeLive marks a copy as the one that its service uses.
+func (c *Copies) MakeLive(entry Copy) {
+	entry.State = Live
+	entry.Seen = time.Now()
+	entry.Successor = ""
+	c.Set(entry)
+}
+
+// CompleteMove makes the target of a move the only live copy of its data.
+func (c *Copies) CompleteMove(source, target Copy) {
+	c.Supersede(source, target.Host)
+	for _, other := range slices.Clone(*c) {
+		if other.Service == target.Service && other.Location == target.Location && other.State == Live {
+			c.Supersede(other, target.Host)
+		}
+	}
+
+	c.MakeLive(target)
+}

@@ -1,0 +1,102 @@
+package versions
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+)
+
+// firstFormat is that of release 0.8.0, which has kept the whole record on the deploying host.
+const firstFormat = 1
+
+type firstRecord struct {
+	ID string
+	// Deployment numbers the last deployment that has changed something.
+	Deployment int
+	Services   map[string]*firstHistory
+	Hosts      map[string]Containers
+}
+
+type firstHistory struct {
+	// Good has the last two versions that were found healthy, the older first.
+	Good []*Version
+	// Attempt is a version that some hosts may run in the place of the last good one, or nil.
+	Attempt    *Version
+	RolledBack bool `json:"rolled_back"`
+	// Deployment is the number of the last deployment that has changed the service.
+	Deployment int
+}
+
+// parseFirstFormat converts a record of the first format. A rollback then has the same goal as it had before.
+func parseFirstFormat(data []byte) (*Record, error) {
+	var first firstRecord
+	if err := json.Unmarshal(data, &first); err != nil {
+		return nil, err
+	}
+	if !first.isComplete() {
+		return nil, errIncomplete
+	}
+
+	record := NewRecord()
+	record.ID = first.ID
+	record.Hosts = first.Hosts
+
+	var change Change
+	for _, service := range slices.Sorted(maps.Keys(first.Services)) {
+		history := first.Services[service].convert(record)
+		if history.Current == nil {
+			continue
+		}
+		record.Services[service] = history
+		record.Details[service] = Details{Labels: decodeKey[map[string]string](history.Current.Definition, "labels")}
+
+		if first.Services[service].Deployment == first.Deployment {
+			change.Services = append(change.Services, service)
+			change.Time = history.Current.Deployed
+		}
+	}
+	if len(change.Services) > 0 {
+		record.LastChange = &change
+	}
+
+	return record, nil
+}
+
+func (r firstRecord) isComplete() bool {
+	isBroken := func(v *Version) bool { return v == nil || !v.IsComplete() || v.Replicas == nil }
+
+	for _, history := range r.Services {
+		if history == nil || slices.ContainsFunc(history.Good, isBroken) {
+			return false
+		}
+	}
+
+	return r.ID != "" && r.Services != nil && r.Hosts != nil
+}
+
+// convert returns the history in the present format, for a record that has the same ID.
+func (h firstHistory) convert(record *Record) *History {
+	for _, good := range h.Good {
+		good.HasWorked = true
+	}
+
+	oldestFirst := slices.Clone(h.Good)
+	if h.Attempt != nil {
+		oldestFirst = append(oldestFirst, h.Attempt)
+	} else if h.RolledBack && len(h.Good) > 0 {
+		oldestFirst = append(oldestFirst, h.Good[len(h.Good)-1].Restored())
+	}
+
+	var history History
+	for _, version := range oldestFirst {
+		version.Sum = record.sumDefinition(version)
+		for id, fingerprints := range version.Replicas { // the first format has repeated them for each container
+			version.Replicas[id] = slices.Compact(fingerprints)
+		}
+
+		history.Previous = history.Current
+		history.Current = version
+	}
+
+	return &history
+}

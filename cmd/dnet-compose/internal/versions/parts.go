@@ -1,0 +1,121 @@
+package versions
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Advance notes that some hosts are about to get their parts of the record.
+//
+// The entries are times instead of counts. So if a host misses this part, the parts that it gets later from a command
+// that cannot see this one still count as diverged, and not as older.
+func (r *Record) Advance(hostIDs []string) {
+	now := time.Now().UnixMilli()
+	for _, id := range hostIDs {
+		r.Clock[id] = max(r.Clock[id]+1, now)
+	}
+}
+
+// Part returns the stored form of the record for one host. All parts are alike, except that each has the definitions,
+// and so the secrets, only of the services that keeps selects.
+func (r *Record) Part(keeps func(service string) bool) ([]byte, error) {
+	part, err := Parse(encode(r)) // a deep copy
+	if err != nil {
+		return nil, err
+	}
+
+	services := part.ListServices()
+	maps.DeleteFunc(part.Details, func(service string, _ Details) bool {
+		return !slices.Contains(services, service) || !keeps(service)
+	})
+
+	for _, service := range services {
+		if keeps(service) {
+			continue
+		}
+		for _, version := range part.VersionsOf(service) {
+			version.Private = Private{}
+		}
+	}
+
+	return json.Marshal(part)
+}
+
+// Merge returns the record that some parts make up, or a new record if there are none. It may change the parts.
+//
+// The newest part wins, and gets the definitions that it lacks from the others. If parts have diverged, the last change
+// is unknown, and the result has the data of all of them.
+func Merge(parts []*Record) *Record {
+	if len(parts) == 0 {
+		return NewRecord()
+	}
+
+	parts = slices.Clone(parts)
+	slices.SortStableFunc(parts, func(a, b *Record) int { return cmp.Compare(b.lastWritten(), a.lastWritten()) })
+
+	latest := slices.DeleteFunc(slices.Clone(parts), func(part *Record) bool {
+		return slices.ContainsFunc(parts, func(other *Record) bool { return other.includes(part) && !part.includes(other) })
+	})
+
+	merged := latest[0]
+	diverged := slices.DeleteFunc(slices.Clone(latest), merged.includes)
+	for _, other := range diverged {
+		merged.addDiverged(other)
+	}
+	for _, other := range parts {
+		merged.completeFrom(other)
+	}
+
+	return merged
+}
+
+// includes reports whether the record has all changes of another.
+func (r *Record) includes(other *Record) bool {
+	for id, written := range other.Clock {
+		if r.Clock[id] < written {
+			return false
+		}
+	}
+
+	return true
+}
+
+// lastWritten returns the latest time in the clock.
+func (r *Record) lastWritten() int64 {
+	return slices.Max(slices.AppendSeq([]int64{0}, maps.Values(r.Clock)))
+}
+
+// addDiverged adds what a part knows of the data, so that the record can replace that part.
+func (r *Record) addDiverged(other *Record) {
+	r.HasDiverged = true
+	r.LastChange = nil
+
+	for id, written := range other.Clock {
+		r.Clock[id] = max(r.Clock[id], written)
+	}
+	for _, known := range other.Data {
+		r.Data.AddIfNewer(known)
+	}
+}
+
+// completeFrom copies the definitions that the record lacks from another.
+func (r *Record) completeFrom(other *Record) {
+	for _, service := range r.ListServices() {
+		if _, has := r.Details[service]; !has {
+			if details, isKnown := other.Details[service]; isKnown {
+				r.Details[service] = details
+			}
+		}
+
+		for _, version := range r.VersionsOf(service) {
+			for _, known := range other.VersionsOf(service) {
+				if !version.IsComplete() && known.Sum == version.Sum {
+					version.Private = known.Private
+				}
+			}
+		}
+	}
+}

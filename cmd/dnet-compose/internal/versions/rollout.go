@@ -1,0 +1,202 @@
+package versions
+
+import (
+	"maps"
+	"slices"
+)
+
+// Rollout is what a command sets out to deploy. The hosts store it before a container changes, so that the next command
+// can settle it if this one is killed.
+type Rollout struct {
+	Change
+	// Next has the version that each of the command's services is to get.
+	Next map[string]*Version `json:"next"`
+	// Healthy lists the services whose replicas all ran their current version, and were healthy, when the command
+	// began.
+	Healthy []string `json:"healthy,omitempty"`
+	// NewFiles lists the services whose containers are to get other files. Unlike a version, that includes secrets.
+	NewFiles []string `json:"new_files,omitempty"`
+	// HostIDs lists the hosts that the command can change.
+	HostIDs []string `json:"host_ids"`
+	// KeepsContainers is true if the command may succeed although a container keeps another version.
+	KeepsContainers bool `json:"keeps_containers,omitempty"`
+	// IsRollback is true if the command returns to previous versions. That does not count as a change.
+	IsRollback bool `json:"is_rollback,omitempty"`
+}
+
+// Outcome is how a rollout has ended.
+type Outcome struct {
+	Succeeded bool
+	// Containers has the containers of the hosts that have answered, by the ID of the host.
+	Containers map[string]Containers
+	// GotFiles lists, by the ID of the host, the services whose mounted files were put in place there.
+	GotFiles map[string][]string
+	// Running and Completed list the services that the command has found running and healthy, or run to their end.
+	Running, Completed []string
+}
+
+// Begin notes a rollout, and the containers that the hosts have before it.
+func (r *Record) Begin(rollout Rollout, found map[string]Containers) {
+	rollout.HostIDs = slices.Sorted(maps.Keys(found))
+	r.Rollout = &rollout
+	maps.Copy(r.Hosts, found)
+}
+
+// Settle ends the record's rollout, if it has one, and returns the services that the rollout has changed. Whether it has
+// changed a service follows from the containers, and not from the text of the definition, which depends on the release
+// of Compose. Stopping, starting or scaling an unchanged version is no change.
+func (r *Record) Settle(outcome Outcome) (changed []string) {
+	rollout := r.Rollout
+	if rollout == nil {
+		return nil
+	}
+
+	outcome.Containers = maps.Clone(outcome.Containers)
+	maps.DeleteFunc(outcome.Containers, func(id string, _ Containers) bool { return !slices.Contains(rollout.HostIDs, id) })
+
+	for _, service := range slices.Sorted(maps.Keys(rollout.Next)) {
+		if r.settleService(service, outcome) {
+			changed = append(changed, service)
+		}
+	}
+	changed = append(changed, r.findRemoved(outcome)...)
+
+	r.Rollout = nil
+	for _, id := range rollout.HostIDs {
+		r.Hosts[id] = outcome.Containers[id]
+	}
+
+	if len(changed) > 0 && !rollout.IsRollback {
+		r.LastChange = &Change{Time: rollout.Time, Commit: rollout.Commit, Services: changed}
+	}
+
+	return changed
+}
+
+// findRemoved returns the services that are not in the rollout, and whose containers it has removed as orphans.
+func (r *Record) findRemoved(outcome Outcome) []string {
+	var removed []string
+	for id, now := range outcome.Containers {
+		for service := range r.Hosts[id] {
+			if r.Rollout.Next[service] == nil && len(now[service]) == 0 {
+				removed = append(removed, service)
+			}
+		}
+	}
+	slices.Sort(removed)
+
+	return slices.Compact(removed)
+}
+
+// effect is what a rollout has done to the containers of one service.
+type effect struct {
+	// replicas has the containers that run the next version, by the ID of their host.
+	replicas map[string][]string
+	// earlier is the version that these containers ran before, if they have stayed.
+	earlier *Version
+
+	hasReplaced, hasGainedHost, hasLostHost, hasBroughtFiles bool
+}
+
+// findEffect compares the containers of a service before and after the rollout.
+func (r *Record) findEffect(service string, outcome Outcome) effect {
+	next := r.Rollout.Next[service]
+	found := effect{replicas: map[string][]string{}}
+
+	for _, id := range slices.Sorted(maps.Keys(outcome.Containers)) {
+		before := r.Hosts[id][service]
+		now := outcome.Containers[id][service]
+		isFresh := hasOthers(now, before)
+
+		found.hasReplaced = found.hasReplaced || (isFresh && len(before) > 0)
+		found.hasGainedHost = found.hasGainedHost || (isFresh && len(before) == 0)
+		found.hasLostHost = found.hasLostHost || (len(now) == 0 && len(before) > 0)
+		found.hasBroughtFiles = found.hasBroughtFiles ||
+			(slices.Contains(r.Rollout.NewFiles, service) && slices.Contains(outcome.GotFiles[id], service))
+		if len(now) != 1 { // it has no containers, or they differ
+			continue
+		}
+
+		ran := r.Of(service).findVersionOn(id, now)
+		isUpToDate := outcome.Succeeded && !r.Rollout.KeepsContainers // or Compose would have replaced them
+		if ran != nil && ran.Sum == next.Sum {
+			isUpToDate = isUpToDate || slices.Equal(ran.Mounts, next.Mounts) || slices.Contains(outcome.GotFiles[id], service)
+		}
+
+		if isFresh || isUpToDate {
+			found.replicas[id] = now
+		}
+		if isUpToDate && ran != nil {
+			found.earlier = ran
+		}
+	}
+
+	return found
+}
+
+// findVersionOn returns the version that some containers on a host run, or nil.
+func (h *History) findVersionOn(hostID string, fingerprints []string) *Version {
+	for _, version := range []*Version{h.Current, h.Previous} {
+		if version.RunsOn(hostID, fingerprints) {
+			return version
+		}
+	}
+
+	return nil
+}
+
+// settleService updates the history of one of the rollout's services, and reports whether the service has changed.
+func (r *Record) settleService(service string, outcome Outcome) (isChanged bool) {
+	history := r.Of(service)
+	next := r.Rollout.Next[service]
+	found := r.findEffect(service, outcome)
+
+	isSame := next.Equal(history.Current)
+	hasNewFiles := history.Current != nil && len(found.replicas) > 0 && !slices.Equal(history.Current.Mounts, next.Mounts)
+	// A failed command counts even if it has left no trace, or a rollback would undo the deployment before it.
+	hasTriedVersion := !isSame && (found.hasGainedHost || (!outcome.Succeeded && !r.Rollout.IsRollback))
+	hasMoved := found.hasGainedHost && found.hasLostHost
+
+	isChanged = found.hasReplaced || found.hasBroughtFiles || hasMoved || hasNewFiles || hasTriedVersion
+	if !isChanged && len(found.replicas) == 0 {
+		return false
+	}
+
+	if history.Current != nil && slices.Contains(r.Rollout.Healthy, service) {
+		history.Current.HasWorked = true
+		if isChanged {
+			history.Previous = history.Current
+		}
+	}
+
+	next.Replicas = found.replicas
+	if isSame {
+		next.inherit(history.Current, outcome)
+	} else if !isChanged && found.earlier != nil {
+		next.inherit(found.earlier, outcome)
+	}
+
+	next.IsJob = next.IsJob || slices.Contains(outcome.Completed, service)
+	next.HasWorked = next.HasWorked || slices.Contains(outcome.Running, service)
+	history.Current = next
+	r.Services[service] = history
+
+	return isChanged
+}
+
+// inherit takes over what is known of a version of which v is only another description.
+func (v *Version) inherit(same *Version, outcome Outcome) {
+	if v.Equal(same) { // its tag and its kept files stay valid
+		v.ID = same.ID
+	}
+	v.Deployed = same.Deployed
+	v.Commit = same.Commit
+	v.IsJob = v.IsJob || same.IsJob
+	v.HasWorked = same.HasWorked
+
+	for id, fingerprints := range same.Replicas {
+		if _, hasAnswered := outcome.Containers[id]; !hasAnswered {
+			v.Replicas[id] = fingerprints
+		}
+	}
+}
