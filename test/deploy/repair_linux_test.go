@@ -13,10 +13,10 @@ import (
 )
 
 // reinstall deletes all data of dnet and Docker on a host. The programs and /etc stay.
-func reinstall(t *testing.T, h *host) {
+func reinstall(t testing.TB, h *host) {
 	t.Helper()
 	check(t, h.PowerOff())
-	for _, name := range []string{"libnetwork", "docker"} {
+	for _, name := range []string{"libnetwork", "dnet-compose", "docker"} {
 		check(t, os.RemoveAll(filepath.Join(h.Dir, name)))
 	}
 	check(t, h.PowerOn())
