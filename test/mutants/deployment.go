@@ -17,8 +17,34 @@ func deploymentMutants() []mutant {
 		},
 		{
 			name: "compose: a service moves away from its volume",
-			file: placement + "/data_left.go", from: "left = p.findMountedData(h, s, isEstablished)", to: "left = nil",
+			file: placement + "/data_left.go", from: "left = append(left, data)", to: "left = nil",
 			test: generated, says: "starts afresh",
+		},
+		{
+			name: "compose: a write that keeps a file's size goes unnoticed during a move",
+			file: deploy + "/move.go", from: "now.Stamp != planned.target.Original.Stamp", to: "now.Listing != planned.target.Original.Listing",
+			test: testID{deploy, "TestMoveNoticesAWriteThatKeepsTheSize"}, says: "ends with <nil>",
+		},
+		{
+			name: "compose: another container's writable bind mount does not prevent a move",
+			file: placement + "/move.go", from: "return m.RW && (isSameVolume || overlaps)", to: "return m.RW && (isSameVolume || (overlaps && false))",
+			test: testID{deploy, "TestMoveIsRefusedBeforeTheStop"}, says: "ends with <nil>",
+		},
+		{
+			name: "compose: a database that moves follows a tag that its new host has moved",
+			file: placement + "/image_data.go", from: "isCurrentHost := h == current.host || p.Replicated(service)", to: "isCurrentHost := true",
+			test: testID{deploy, "TestDatabaseMovesBackWithItsImage"}, says: "v18",
+		},
+		{
+			name: "compose: a move does not mark the original as superseded",
+			file: deploy + "/move_record.go", from: "m.history.record.Data.CompleteMove(describeUse(use, m.from), describeUse(use, m.to))",
+			to:   "m.history.record.Data.MakeLive(describeUse(use, m.to))",
+			test: testID{deploy, "TestOriginalIsSupersededAfterAMove"}, says: "cannot tell which copy",
+		},
+		{
+			name: "compose: a worker's part of the record is believed",
+			file: deploy + "/record.go", from: "return m.ID == h.ID && !m.Worker", to: "return m.ID == h.ID",
+			test: testID{deploy, "TestHostsKeepOnlyTheirOwnVariables"}, says: "the worker has",
 		},
 		{
 			name: "compose: a backend is stopped without a pause",
