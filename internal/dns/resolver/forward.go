@@ -54,6 +54,9 @@ type Upstream struct {
 	Cache CachePolicy
 	// Stream makes all queries to the server use TCP.
 	Stream bool
+	// Relay marks a forwarder on this machine, such as Docker's. It loses few queries, but each repetition would take one more
+	// of its limited slots. So a query is repeated only when a client would repeat it, and never without EDNS.
+	Relay bool
 	// Timeout is how long DNS clients wait for an answer (the timeout option of resolv.conf(5)); 0 means 5 seconds. A
 	// value above 5 seconds scales up the time limits in ForwarderOptions proportionally. The forwarder moves on to the
 	// next upstream after at most half of Timeout.

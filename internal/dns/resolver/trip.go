@@ -169,9 +169,13 @@ func (t *trip) run() *answer {
 	return t.failure()
 }
 
-// turn returns how long to wait for an upstream before querying the next. The result is at most half of the client's
-// timeout, to leave time for a second upstream.
+// turn returns how long to wait for an upstream before querying the next. Except for a relay, the result is at most
+// half of the client's timeout, to leave time for a second upstream.
 func (t *trip) turn(s *server) time.Duration {
+	if s.ways[0].upstream.Relay {
+		return clientTimeout
+	}
+
 	turn := t.forwarder.options.Timeout
 	if given := s.ways[0].upstream.Timeout; given > 0 {
 		turn = min(turn, given/2)
@@ -230,7 +234,7 @@ func (t *trip) waitsBefore(s *server) bool {
 // servers drop EDNS queries. If a TCP retry of a truncated answer is pending, it tries UDP with an OPT record instead.
 // It also sends the query from another network namespace.
 func (t *trip) vary(ctx context.Context, s *server) {
-	if s.done {
+	if s.done || s.ways[0].upstream.Relay {
 		return
 	}
 	for _, x := range slices.Clone(t.open) {

@@ -185,6 +185,30 @@ func TestLateAnswers(t *testing.T) {
 	}
 }
 
+// A relay gets a slow query once, and a lost one again when the client repeats it.
+func TestRelayIsNotAskedTwice(t *testing.T) {
+	var losesNext atomic.Bool
+	relay := &scripted{behave: func(network string, m *dns.Msg) (*dns.Msg, time.Duration) {
+		if losesNext.Swap(false) {
+			return nil, 0
+		}
+		return says(t, "192.0.2.1", 3*time.Second)(network, m)
+	}}
+	upstream := relay.upstream("a")
+	upstream.Relay = true
+
+	askThrough(t, []*scripted{relay}, through(upstream), func(a *asking) {
+		a.wants(plainQuery("example.com").SetEdns0(1232, false), "192.0.2.1", 3*time.Second)
+		if sent := relay.udp.Load(); sent != 1 {
+			a.t.Errorf("the relay got %d queries, want 1", sent)
+		}
+
+		losesNext.Store(true)
+		a.wants(plainQuery("example.org"), "SERVFAIL", 4500*time.Millisecond)
+		a.wants(plainQuery("example.org"), "192.0.2.1", 3500*time.Millisecond)
+	})
+}
+
 // TestDeadServerCostsLittle has a dead server before a good one: it is soon asked no more,
 // and found when it is back.
 func TestDeadServerCostsLittle(t *testing.T) {

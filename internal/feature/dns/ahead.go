@@ -177,7 +177,7 @@ func (b *sandboxDNS) writeRedirect(ctx context.Context, view func() *cnm.View) e
 // server: they go from the host's namespace directly to the external DNS servers.
 func (b *sandboxDNS) forwardToDocker(path string, o *resolver.Options) {
 	docker := []resolver.Upstream{{
-		Address: netip.AddrPortFrom(resolverAddress(), dnsPort), Key: b.id,
+		Address: netip.AddrPortFrom(resolverAddress(), dnsPort), Key: b.id, Relay: true,
 		Cache: dockerCache{box: b, namespace: path},
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			return b.f.Host.Container().DialBehind(ctx, path, network, address)
