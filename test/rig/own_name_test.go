@@ -44,3 +44,44 @@ func TestUnhealthyBackendResolvesItsServiceToItself(t *testing.T) {
 		}
 	})
 }
+
+// A server may bind the address of its Compose service's name, which a VIP would make impossible.
+func TestStartingBackendResolvesItsServiceToItself(t *testing.T) {
+	rig.Run(t, 1, func(c *rig.Cluster) {
+		shop := c.CreateNetwork("shop", false)
+		h := c.Hosts()[0]
+		service, err := h.CreateEndpoint(c.T.Context(), engine.Endpoint{Name: "web", NetworkID: shop.ID, Balanced: true})
+		must(c, err)
+
+		setListening := func(backend *rig.Container, listens bool) {
+			must(c, h.EditContainer(c.T.Context(), backend.Sandbox, func(sb *engine.Sandbox, _ []*engine.Endpoint) {
+				sb.Runtime.NotListening = !listens
+			}))
+			c.Advance(time.Second)
+		}
+		start := func(name string, aliases ...string) *rig.Container {
+			backend := h.MustAttach(shop, engine.Endpoint{Name: name, Service: "web", MyAliases: aliases})
+			setListening(backend, false)
+			return backend
+		}
+		want := func(asker *rig.Container, address netip.Addr) {
+			t.Helper()
+			if got, _ := h.Naming.Sees(asker.Sandbox.ID).Lookup("web"); !slices.Equal(got, []netip.Addr{address}) {
+				t.Errorf("%s resolves web to %v, want %s", asker.Endpoint.Name, got, address)
+			}
+		}
+
+		server := start("server", "web")
+		want(server, addressOf(server))
+		setListening(server, true)
+		want(server, service.IPv4.Addr())
+
+		want(start("without-alias"), service.IPv4.Addr())
+
+		standby := start("never-listens", "web")
+		c.Advance(time.Minute)
+		want(standby, addressOf(standby))
+		c.Advance(time.Minute)
+		want(standby, service.IPv4.Addr())
+	})
+}

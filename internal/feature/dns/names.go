@@ -3,6 +3,7 @@ package dns
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -34,6 +35,8 @@ type dnsScope struct {
 	view    *resolver.View
 	version uint64
 	report  *dockerReport
+	// expires is when view must be built again in any case; zero means never.
+	expires time.Time
 }
 
 // currentView returns the names that the sandbox can currently resolve. If nothing has changed, it costs one load
@@ -47,11 +50,13 @@ func (b *sandboxDNS) currentView() *resolver.View {
 	for _, n := range s.networks {
 		version += n.version.Load()
 	}
-	if s.view != nil && (s.namespace == "" || s.report == report) && s.version == version {
+	isExpired := !s.expires.IsZero() && time.Now().After(s.expires)
+	if s.view != nil && !isExpired && (s.namespace == "" || s.report == report) && s.version == version {
 		return s.view
 	}
 	fresh := *s
 	fresh.version, fresh.report = version, report
+	fresh.expires = bindingEnds(b.f.Core.View().Sandbox(b.id))
 	fresh.view = b.f.viewOf(s, report, s.mode == netstate.RedirectAhead)
 	// Ignore a failed swap: another query has already refreshed the cache, or the sandbox has joined another network.
 	b.surroundings.CompareAndSwap(s, &fresh)

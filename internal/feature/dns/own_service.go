@@ -2,14 +2,31 @@ package dns
 
 import (
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// ownServices returns DNS records that resolve an unhealthy backend's own service names to the backend itself, or nil. They
-// are for health checks that call the service by name. Without them, such a check could never pass while no backend is
-// ready, and would test a different backend while one is.
+// bindingTime is how long a new backend that does not listen yet may take to bind the address of its service's name. After that
+// it counts as a client, such as a standby that never listens and must reach the other backends.
+const bindingTime = 2 * time.Minute
+
+// bindingEnds returns the end of a container's bindingTime, or the zero time if that is over or the container listens. The
+// sandbox may be nil.
+func bindingEnds(sb *cnm.Sandbox) time.Time {
+	if sb == nil || !sb.Runtime.NotListening || time.Since(sb.Created) >= bindingTime {
+		return time.Time{}
+	}
+	return sb.Created.Add(bindingTime)
+}
+
+// ownServices returns DNS records that resolve a backend's own service names to the backend itself, or nil. It has two uses:
+//
+//   - An unhealthy backend may have a health check that calls the service by name. Such a check could never pass while no
+//     backend is ready, and would test a different backend while one is.
+//   - A server that does not listen yet may be about to bind the address of that name, as "redis-server --bind redis" does.
+//     That works on Docker's bridge if the name is also the container's alias, as the name of a Compose service is.
 func (f *Feature) ownServices(s *dnsScope, n *networkNames) *resolver.Names {
 	i := slices.IndexFunc(s.endpoints, func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.id && len(ep.MemberOf()) > 0 })
 	if i < 0 {
@@ -29,6 +46,10 @@ func (f *Feature) ownServices(s *dnsScope, n *networkNames) *resolver.Names {
 		if check := cnm.HealthOf(v, ep.ID, name); unhealthy || (check != nil && check.Reason != "") {
 			names = append(names, directory.Service(name).Names...)
 		}
+	}
+	mayBind := slices.Contains(own.NotListening, ep.Service) && slices.Contains(ep.MyAliases, ep.Service)
+	if mayBind && !bindingEnds(sb).IsZero() {
+		names = append(names, ep.Service)
 	}
 	if len(names) == 0 {
 		return nil
