@@ -16,6 +16,14 @@ type Health struct {
 	Reason              string
 }
 
+// IsReadyOrSlow reports whether the backend is ready, which a nil record means, or has only timed out since it was.
+func (h *Health) IsReadyOrSlow() bool { return h == nil || h.Reason == BackendSlow }
+
+// RanksLike reports whether two records, which may be nil, give a backend the same rank.
+func (h *Health) RanksLike(o *Health) bool {
+	return (h == nil) == (o == nil) && h.IsReadyOrSlow() == o.IsReadyOrSlow()
+}
+
 type (
 	nameKey   struct{ networkID, name string }
 	healthKey struct{ endpointID, service string }
@@ -195,13 +203,13 @@ func (r *Records) putHealth(c *Change, changes backendChanges) {
 		if ep == nil || r.backends[nameKey{ep.NetworkID, h.Service}][ep.ID] == nil {
 			continue // the backend was removed after the check ran
 		}
-		wasReady := r.health[key] == nil
+		was := r.health[key]
 		r.health[key] = p.Is
 		if check, _ := r.serviceCheck(nameKey{ep.NetworkID, h.Service}); p.Is == nil || check == "" {
 			delete(r.health, key)
 		}
-		// Mark the backend as changed only if it became ready or unready, and not if it merely fails for a new reason.
-		if wasReady != (r.health[key] == nil) {
+		// Mark the backend as changed only if its rank has changed, and not if it merely fails for a new reason.
+		if !was.RanksLike(r.health[key]) {
 			changes.endpoints[ep.ID] = true
 		}
 	}

@@ -16,6 +16,8 @@ const (
 	Unranked Rank = iota
 	// RankHostDown is for a ready backend whose host answers no probes. It is a last resort, in case the host is in fact up.
 	RankHostDown
+	// RankSlow is for a backend that was ready, and whose health check has only timed out. It may just be busy.
+	RankSlow
 	// RankSilentStopping and RankSilent are for backends that are not listening on a port yet. They are not excluded,
 	// because some containers work without ever listening, such as a router.
 	RankSilentStopping
@@ -41,7 +43,9 @@ func RankOf(b Backend, preferLocal bool) Rank {
 		return RankReady
 	case stopping:
 		return RankStopping
-	case b.Reason == BackendHostDown:
+	case b.Reason == BackendSlow && !b.Down:
+		return RankSlow
+	case b.Reason == BackendHostDown, b.Reason == BackendSlow:
 		return RankHostDown
 	}
 	return Unranked

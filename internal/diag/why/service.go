@@ -96,6 +96,7 @@ func describeRank(rank cnm.Rank) string {
 		cnm.RankStopping:       " (stopping, but none is ready)",
 		cnm.RankSilent:         " (not listening yet, but no other is)",
 		cnm.RankSilentStopping: " (stopping and not listening, but there are no others)",
+		cnm.RankSlow:           " (their health checks time out, but none is ready)",
 		cnm.RankHostDown:       " (their hosts do not answer, but there are no others)",
 	}[rank]
 }

@@ -147,17 +147,21 @@ func (f *Feature) runCheck(ctx context.Context, endpointID, service, check strin
 // checkOnce runs one health check on a backend, and reports whether the backend is ready. It records the result only if
 // the result differs from the previous one.
 func (f *Feature) checkOnce(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbox, service, check string) (ready bool) {
-	limited, cancel := context.WithTimeout(ctx, checkTimeout)
+	deadline := time.Now().Add(checkTimeout)
+	limited, cancel := context.WithDeadline(ctx, deadline)
 	err := f.runHealthCheck(limited, f.Core.View().Network(ep.NetworkID), sb.NamespacePath(), cnm.Addresses(ep), check)
 	cancel()
 	pair, reason := cnm.Pair[cnm.Health]{Was: cnm.HealthOf(f.Core.View(), ep.ID, service)}, ""
 	if err != nil {
 		reason = err.Error()
+		if timedOut := !time.Now().Before(deadline); timedOut && pair.Was.IsReadyOrSlow() {
+			reason = cnm.BackendSlow
+		}
 		pair.Is = &cnm.Health{EndpointID: ep.ID, Service: service, Reason: reason}
 	}
 	switch {
 	case ctx.Err() != nil: // the check was cancelled, so ignore its result
-	case (pair.Was == nil) != (pair.Is == nil):
+	case !pair.Was.RanksLike(pair.Is):
 		f.Log.Info("a service backend has changed", "service", service, "endpoint", ep.Name, "ready", err == nil, "check", check, "error", reason)
 		f.Core.Learn(&cnm.Change{Health: []cnm.Pair[cnm.Health]{pair}})
 	case pair.Is != nil && pair.Was.Reason != reason:

@@ -67,7 +67,7 @@ func (c *Catalog) describe(k key) *container {
 	if c.withdrawn(all) {
 		return nil
 	}
-	out := &container{key: k, listing: l, labels: make(map[string]string), state: stateRunning, health: healthOf(l, all), attachments: all}
+	out := &container{key: k, listing: l, labels: make(map[string]string), state: stateRunning, health: c.healthOf(l, all), attachments: all}
 	if out.health == healthNone && c.awaited(all) {
 		out.health = healthStarting
 	}
@@ -85,8 +85,9 @@ func (c *Catalog) describe(k key) *container {
 }
 
 // healthOf combines the runtime's health check with the checks of the container's services. A failing container is shown as
-// unhealthy, and not hidden: Traefik then skips it, but Prometheus still scrapes it.
-func healthOf(l *cnm.Listing, all []attachment) string {
+// unhealthy, and not hidden: Traefik then skips it, but Prometheus still scrapes it. A backend whose check has only timed out
+// does not fail while it is the last resort.
+func (x *index) healthOf(l *cnm.Listing, all []attachment) string {
 	out := healthNone
 	switch {
 	case l.Health == healthStarting || l.Health == healthUnhealthy:
@@ -97,10 +98,11 @@ func healthOf(l *cnm.Listing, all []attachment) string {
 		out = healthHealthy
 	}
 	for _, a := range all {
-		for _, reason := range a.Withheld {
+		for name, reason := range a.Withheld {
+			isLastResort := reason == cnm.BackendSlow && x.chosen(a, name)
 			if reason == cnm.BackendUnchecked {
 				out = healthStarting
-			} else if reason != cnm.BackendStopping {
+			} else if reason != cnm.BackendStopping && !isLastResort {
 				return healthUnhealthy
 			}
 		}
