@@ -66,23 +66,65 @@ func (c container) acceptOutOfWindow(namespace string) {
 	}
 }
 
-// Forget implements Container. It resets TCP connections to removed backends, and deletes the conntrack entries of
-// released and unreachable addresses.
+// keepHalfClosed makes a namespace's conntrack remember a half-closed TCP connection for an hour, instead of a minute.
+// Without the entry, a slow reply would not be translated back to the VIP. Like acceptOutOfWindow, this is best effort.
+func (c container) keepHalfClosed(namespace string) {
+	const key, kernelDefault, anHour = "net/netfilter/nf_conntrack_tcp_timeout_close_wait", "60", "3600"
+
+	s, err := c.h.space(namespace)
+	if err != nil {
+		return // the container has exited
+	}
+	defer s.release()
+
+	value, err := s.sysctls.Read(key)
+	if err == nil && value == kernelDefault { // any other value is the user's choice
+		err = s.sysctls.Write(key, anHour)
+	}
+	if err != nil && !errors.Is(err, cnm.NotFound) {
+		c.h.log.Warn("a half-closed connection to a VIP ends after a minute without traffic", "namespace", namespace, "error", err)
+	}
+}
+
+// Forget implements Container. It resets TCP connections to removed backends and to containers that have ended, and
+// deletes the conntrack entries of released and unreachable addresses.
 func (c container) Forget(ctx context.Context, namespace string, d Departed) error {
 	if d.IsZero() {
 		return nil
 	}
-	reset := make(map[netip.Addr]bool)
-	for _, backend := range d.Reset {
-		reset[backend] = true
-	}
-	var err error
-	if len(reset) > 0 {
-		err = c.h.resetConnections(ctx, namespace, d.Reset, func(t *conntrack.Tracked) bool { return reset[t.Backend] })
-	}
-	return errors.Join(err, c.within("delete conntrack entries", namespace, func() error {
-		return errors.Join(forgetFlows(ctx, d.Released), forgetStranded(ctx, d.Unreachable))
+
+	err := c.resetBackends(ctx, namespace, d.Reset)
+	return errors.Join(err, c.within("end connections", namespace, func() error {
+		return errors.Join(endWaiting(ctx, d.Ended, d.Suspect), forgetFlows(ctx, d.Released), forgetStranded(ctx, d.Unreachable))
 	}))
+}
+
+// resetBackends resets a namespace's TCP connections that were DNATed to the addresses.
+func (c container) resetBackends(ctx context.Context, namespace string, backends []netip.Addr) error {
+	if len(backends) == 0 {
+		return nil
+	}
+
+	isReset := setOf(backends)
+	armed := make(map[conntrack.Connection]bool)
+	err := c.h.resetConnections(ctx, namespace, backends, func(t *conntrack.Tracked) bool {
+		if isReset[t.Backend] {
+			armed[conntrack.Connection{Protocol: unix.IPPROTO_TCP, From: t.From, To: t.To}] = true
+		}
+		return isReset[t.Backend]
+	})
+	if err != nil || len(armed) == 0 {
+		return err
+	}
+
+	// The RST is the answer to the client's next segment, and a client that only waits would never send one.
+	return c.within("end connections", namespace, func() error {
+		waiting, err := listConnections(waitingStates)
+		if err != nil {
+			return err
+		}
+		return provokeACKs(slices.DeleteFunc(waiting, func(socket conntrack.Connection) bool { return !armed[socket] }))
+	})
 }
 
 // resetConnections makes the namespace answer the next segment of each selected TCP connection with an RST. The

@@ -80,6 +80,7 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 		gotFirstService := len(previous.Groups) == 0 && len(table.Groups) > 0
 		if err == nil && gotFirstService {
 			inside.acceptOutOfWindow(c.Namespace)
+			inside.keepHalfClosed(c.Namespace)
 		}
 		return err
 	case netstate.Redirect:

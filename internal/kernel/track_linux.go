@@ -75,21 +75,33 @@ func (f *firewall) bridgeFiltered(addresses []netip.Addr) ([]netip.Addr, error) 
 // namespace. It describes them as their packets leave the namespace: From is the local end, and To is the remote end
 // after any DNAT from a VIP.
 func outgoingConnections(ctx context.Context, addresses []netip.Addr) ([]conntrack.Connection, error) {
+	open, err := listConnections(openStates)
+	if err != nil {
+		return nil, err
+	}
+	return translateConnections(ctx, slices.DeleteFunc(open, func(c conntrack.Connection) bool { return !slices.Contains(addresses, c.From.Addr()) }))
+}
+
+// listConnections returns the TCP sockets of the calling thread's namespace whose state is in a bit mask. From is the local end.
+func listConnections(states uint32) ([]conntrack.Connection, error) {
 	var open []conntrack.Connection
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		messages, err := socketDump(family, netstate.TCP, openStates).Execute(unix.NETLINK_SOCK_DIAG, 0)
+		messages, err := socketDump(family, netstate.TCP, states).Execute(unix.NETLINK_SOCK_DIAG, 0)
 		if err != nil {
 			return nil, fmt.Errorf("list TCP sockets, which needs CONFIG_INET_DIAG: %w", err)
 		}
 		for _, m := range messages {
-			if len(m) < diagMessageSize {
-				continue
-			}
-			if local := socketEnd(m, diagAddress, diagPort); slices.Contains(addresses, local.Addr()) {
+			if len(m) >= diagMessageSize {
+				local := socketEnd(m, diagAddress, diagPort)
 				open = append(open, conntrack.Connection{Protocol: unix.IPPROTO_TCP, From: local, To: socketEnd(m, diagPeerAddress, diagPeerPort)})
 			}
 		}
 	}
+	return open, nil
+}
+
+// translateConnections returns connections of the calling thread's namespace as they are after DNAT, in the same order.
+func translateConnections(ctx context.Context, open []conntrack.Connection) ([]conntrack.Connection, error) {
 	tracker, err := conntrack.Dial()
 	if err != nil {
 		return nil, err

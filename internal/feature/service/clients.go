@@ -159,7 +159,7 @@ func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, depart
 
 // exceptServing filters a list of former backends' addresses, dropping each address that a ready backend has reused.
 // New connections to a reused address must not be reset. Old connections to it need no reset, because the new backend
-// rejects them itself.
+// rejects their next segment itself, and checkSuspects makes them send one.
 func (f *Feature) exceptServing(own []*cnm.Endpoint, addresses []netip.Addr) []netip.Addr {
 	f.catalogMu.Lock()
 	defer f.catalogMu.Unlock()

@@ -55,6 +55,8 @@ type Feature struct {
 	clients  map[string]*client // by sandbox ID
 	// checks has the running health checks, by endpoint ID and service name.
 	checks map[string]map[string]runningCheck
+	// suspects has the addresses whose connections checkSuspects is still to check, and how many more times.
+	suspects map[suspect]int
 	// running is the context passed to Start. It is nil before Start, and after that context is done.
 	running context.Context
 }
@@ -73,6 +75,7 @@ func New(options Options) *Feature {
 		Options: options, writers: make(chan struct{}, maxWriters), catalogs: make(map[string]*catalog),
 		due: make(map[string]bool), networks: make(map[string]bool), clients: make(map[string]*client),
 		checks: make(map[string]map[string]runningCheck), inherited: make(map[string]bool),
+		suspects: make(map[suspect]int),
 	}
 
 	f.Core.Queue.Handle(kindCatalog, func(_ context.Context, networkID string) error {
@@ -166,6 +169,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		if hostsChanged || f.affectsServices(networkID, p) {
 			f.queueCatalogAndImplied(networkID)
 		}
+		f.followEnded(v, p)
 	}
 
 	// Local backends whose readiness may have changed, although their records have not.

@@ -23,8 +23,8 @@ const (
 
 // Tracked describes a TCP connection that [Conn.Reset] passes to a [Selector].
 type Tracked struct {
-	// To is the destination that the client asked for.
-	To netip.AddrPort
+	// From is the client, and To the destination that it asked for.
+	From, To netip.AddrPort
 	// Backend is the destination after DNAT; the zero Addr without DNAT.
 	Backend netip.Addr
 	Mark    uint32
@@ -82,7 +82,7 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 		}
 		key := string(e.name.original) + string(e.name.zone)
 		if _, known := marks[key]; !known {
-			t := Tracked{To: e.original.destination, Mark: e.mark, Unanswered: !e.replied}
+			t := Tracked{From: e.original.source, To: e.original.destination, Mark: e.mark, Unanswered: !e.replied}
 			if e.translated {
 				t.Backend = e.reply.source.Addr()
 			}

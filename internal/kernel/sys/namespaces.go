@@ -111,17 +111,24 @@ func InternetProbes() []netip.Addr {
 
 // Departed lists addresses that are gone or unreachable, grouped by how connections to them are ended.
 type Departed struct {
-	// Reset lists service backends whose DNATed TCP connections get an RST in reply to their next segment.
+	// Reset lists service backends whose DNATed TCP connections are reset.
 	Reset []netip.Addr
+	// Ended lists addresses that no container has any more. The TCP sockets that are connected to them are aborted. Suspect
+	// lists addresses whose container may have been replaced. Their sockets send an ACK, which a new container answers with an RST.
+	Ended, Suspect []netip.Addr
 	// Released lists addresses for which all conntrack entries are deleted. Unreachable lists addresses for which only
 	// the entries of UDP flows and unanswered connections are deleted, so that established ones survive a short outage.
 	Released, Unreachable []netip.Addr
 }
 
 // IsZero reports whether there are no addresses.
-func (d *Departed) IsZero() bool { return len(d.Reset)+len(d.Released)+len(d.Unreachable) == 0 }
+func (d *Departed) IsZero() bool {
+	return len(d.Reset)+len(d.Ended)+len(d.Suspect)+len(d.Released)+len(d.Unreachable) == 0
+}
 
 // Add appends each of o's address lists to the same list in d.
 func (d *Departed) Add(o Departed) {
 	d.Reset, d.Released, d.Unreachable = append(d.Reset, o.Reset...), append(d.Released, o.Released...), append(d.Unreachable, o.Unreachable...)
+	d.Ended = append(d.Ended, o.Ended...)
+	d.Suspect = append(d.Suspect, o.Suspect...)
 }
