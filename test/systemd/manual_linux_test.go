@@ -62,7 +62,7 @@ func TestLessons(t *testing.T) {
 	for _, l := range append(lessons(), lesson{httpsGuide, nil}, lesson{upgradePage, nil}) {
 		l.steps(t)
 	}
-	for _, page := range []string{startPage, updatePage, failurePage, statefulPage, hostsPage, applicationPage, deployingHostPage} {
+	for _, page := range []string{startPage, updatePage, failurePage, statefulPage, hostsPage, applicationPage, deployingHostPage, failoverPage} {
 		lesson{page, nil}.steps(t)
 	}
 }
