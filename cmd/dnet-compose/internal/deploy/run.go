@@ -67,6 +67,7 @@ func (j *job) run(ctx context.Context) error {
 
 	// The plan has provided the images and started the dependencies, so Compose must not do that again.
 	flags := j.options.forwardFlags("no-deps", "build", "pull", "quiet-build", "quiet-pull")
+	j.project.placement.WithholdReplicaNames()
 
 	return j.attach(ctx, h, append(flags, "--no-deps"))
 }

@@ -28,11 +28,15 @@ func (r Replica) lastingName() string {
 // addReplicaName sets the host name in a replica's override, if its service has optNamed. Docker adds a container's
 // host name to its DNS names on each network.
 func (p *Placement) addReplicaName(out serviceOverride, r Replica) serviceOverride {
-	if p.hasServiceOption(r.Service, optNamed) {
+	if p.hasServiceOption(r.Service, optNamed) && !p.withholdsNames {
 		out.Hostname = r.lastingName()
 	}
 	return out
 }
+
+// WithholdReplicaNames leaves the names of optNamed out of all later overrides. Call it before starting a one-off
+// container, which would otherwise get some of the connections to the replica on its host.
+func (p *Placement) WithholdReplicaNames() { p.withholdsNames = true }
 
 // checkNamed returns an error for each service with optNamed whose replicas cannot have names of their own.
 func (p *Placement) checkNamed() (problems []error) {

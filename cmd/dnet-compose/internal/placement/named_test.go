@@ -24,6 +24,9 @@ func TestNamedReplicas(t *testing.T) {
 		merged := load(t, file, string(override))
 		prints(t, line, merged.Services["etcd"].Hostname, want)
 		prints(t, "the host name of another service", merged.Services["web"].Hostname, "")
+
+		p.WithholdReplicaNames()
+		prints(t, "the host name of a one-off container", p.buildOverride("app", p.Hosts[0].Name).Services["etcd"].Hostname, "")
 	}
 }
 

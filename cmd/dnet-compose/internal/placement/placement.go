@@ -34,6 +34,8 @@ type Placement struct {
 	mountLabels map[Replica]string
 	// keptBalancers has, by service, the dnet services that the hosts already have.
 	keptBalancers map[string]keptBalancer
+	// withholdsNames is set by WithholdReplicaNames.
+	withholdsNames bool
 
 	// ComposeFiles are the project's Compose files. Separator joins the parts of the names of containers and built
 	// images.
