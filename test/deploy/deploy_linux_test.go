@@ -71,6 +71,9 @@ func TestInterruptedUpdate(t *testing.T) {
 	p.place("host1 web db", "host2 web")
 	p.run("dnet compose up")
 	for _, verb := range []string{"restart", "up"} {
+		// An open connection keeps the old container for the whole pause.
+		p.run(`address=$(docker inspect --format '{{.NetworkSettings.Networks.site_default.IPAddress}}' site-web-1)
+			docker exec --detach site-db-1 sh -c "sleep 50 | nc $address 80"`)
 		p.run(`dnet compose up --force-recreate web & until docker ps --all --format '{{.Names}}' | grep _site-web; do kill -0 $!; done
 			kill -KILL $!; ! wait $!`)
 		p.run("dnet compose "+verb+" web", "host1: clean up after the unfinished update of site-web-1")

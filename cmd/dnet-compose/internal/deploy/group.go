@@ -16,11 +16,13 @@ func (e *executor) runGroup(ctx context.Context, first placement.Start) error {
 	var steps []placement.Start
 	steps, e.remaining = placement.SplitGroup(slices.Concat([]placement.Action{first}, e.remaining))
 
-	runs, err := e.prepareRuns(ctx, steps)
-	if err != nil {
+	// Go no further if a container from an earlier step has failed since it was found ready.
+	if err := e.watcher.recheck(ctx); err != nil {
 		return err
 	}
-	if err := e.watcher.awaitTrial(ctx, e.listStoppedFirst(runs)); err != nil {
+
+	runs, err := e.prepareRuns(ctx, steps)
+	if err != nil {
 		return err
 	}
 
@@ -87,17 +89,6 @@ func (e *executor) findServicesToName(step placement.Start, recreated []placemen
 	}
 
 	return changing
-}
-
-// listStoppedFirst returns the containers that some steps may stop before their successors are ready.
-func (e *executor) listStoppedFirst(runs []*stepRun) (containers []*watched) {
-	for _, run := range runs {
-		if !run.KeepOld && run.Verb != "start" {
-			containers = append(containers, e.watcher.listContainers(run.host, run.named...)...)
-		}
-	}
-
-	return containers
 }
 
 // runAndWatch runs Compose on a group's hosts at once, and hands the containers to the watcher.

@@ -197,6 +197,22 @@ func TestCrashAfterTheHealthCheckLeavesAnOldReplica(t *testing.T) {
 	})
 }
 
+func TestSignalDuringTheTrialKeepsTheLastOldReplica(t *testing.T) {
+	for _, lines := range []string{replicas, "host1 web;host2"} {
+		withSite(t, func(s *fakeSite) {
+			s.place(checkedWeb, replicas)
+			s.releaseImages("1")
+
+			s.place(checkedWeb, lines)
+			s.Image("host1", "app", "2")
+			s.after(trialTime, func() { s.signals.requestStop(nil) })
+			if output := s.fails("up"); s.listServing("web") != "2|1|" {
+				s.t.Errorf("with %s, the hosts serve %s after:\n%s", lines, s.listServing("web"), output)
+			}
+		})
+	}
+}
+
 func TestInstancesAreUpdatedInTurn(t *testing.T) {
 	file := func(secondImage string) string {
 		return "services: {db1: {image: 'app:latest', " + checked + "}, db2: {image: '" + secondImage + "', " + checked + "}}"

@@ -14,7 +14,8 @@ import (
 
 // removeServices stops and removes the containers of some services on a host. Their volumes stay.
 func (e *executor) removeServices(ctx context.Context, h *host, services []string) error {
-	if err := e.watcher.awaitTrial(ctx, e.watcher.listContainers(h, services...)); err != nil {
+	// Go no further if a container from an earlier step has failed since it was found ready.
+	if err := e.watcher.recheck(ctx); err != nil {
 		return err
 	}
 

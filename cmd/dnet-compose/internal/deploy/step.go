@@ -192,10 +192,15 @@ func (e *executor) awaitHealth(ctx context.Context, wait placement.AwaitHealth) 
 		return err
 	}
 
-	return e.watcher.awaitRecovery(ctx, func(service string) bool {
+	err := e.watcher.awaitRecovery(ctx, func(service string) bool {
 		mayBeDisturbed := slices.Contains(wait.Services, service) && placement.MayDisturb(e.remaining, service)
 		return mayBeDisturbed || slices.Contains(wait.MustRecover, service)
 	})
+	if err != nil {
+		return err
+	}
+
+	return e.watcher.awaitTrial(ctx, e.listNextToStop())
 }
 
 func selectRunning(containers []placement.Container) []placement.Container {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
@@ -12,9 +13,32 @@ import (
 // that passes its health check and then crashes would otherwise reach all hosts first.
 const trialTime = 5 * time.Second
 
-// awaitTrial must be called before some containers are stopped. It fails if a container that the command has found ready
-// has failed since. If a service is about to lose its last old container, it first waits for the end of the trial.
+// listNextToStop returns the containers that the next step or removal may stop. A start-first step has its own trial.
+func (e *executor) listNextToStop() []*watched {
+	for _, action := range e.remaining {
+		switch a := action.(type) {
+		case placement.CleanUpUpdate, placement.InstallFiles: // they prepare a step
+			continue
+		case placement.Remove:
+			return e.watcher.listContainers(e.fleet.findHost(a.Host), a.Services...)
+		case placement.Start:
+			if !a.KeepOld && a.Verb != "start" {
+				return e.watcher.listContainers(e.fleet.findHost(a.Host), e.findServicesToName(a, e.recreated)...)
+			}
+		}
+		break
+	}
+
+	return nil
+}
+
+// awaitTrial waits for the end of the trial if a service would lose its last old container when some containers stop. It
+// then fails if a container that the command has found ready has failed since.
 func (w *watcher) awaitTrial(ctx context.Context, stopping []*watched) error {
+	if len(stopping) == 0 {
+		return nil
+	}
+
 	status := w.beginWait()
 	defer status.end()
 
