@@ -83,7 +83,7 @@ func composeVerbs() []composeVerb {
 			switches: "always-recreate-deps build detach,d force-recreate no-build no-color no-deps no-recreate no-start quiet-build quiet-pull remove-orphans renew-anon-volumes,V",
 			values:   "pull scale timeout,t",
 		},
-		{use: "rollback [SERVICE...]", short: "Return to the previous good version, one host at a time", values: "timeout,t"},
+		{use: "rollback [SERVICE...]", short: "Return to what was running before the last change", values: "timeout,t"},
 		{use: "down [SERVICE...]", short: "Remove the project's containers, services and networks", switches: "remove-orphans volumes,v", values: "rmi timeout,t"},
 		{use: "ps [SERVICE...]", short: "List the containers of all hosts", switches: "all,a no-trunc orphans quiet,q services", values: "filter format status"},
 		{use: "logs [SERVICE...]", short: "Show the logs of all hosts", switches: "follow,f no-color no-log-prefix timestamps,t", values: "index since tail,n until"},
