@@ -232,6 +232,20 @@ func TestStoppingStartingAndScalingAreNoChange(t *testing.T) {
 	})
 }
 
+func TestCommandsThatChangeNothingLeaveTheRecordAlone(t *testing.T) {
+	withSite(t, func(s *fakeSite) {
+		s.releaseVersions(replicas, "1")
+		before := s.readPart("host2")
+
+		for _, line := range []string{"restart", "stop", "start", "run web", "up --dry-run"} {
+			s.succeeds(line)
+			if s.readPart("host2") != before {
+				s.t.Fatalf("%s has written the record", line)
+			}
+		}
+	})
+}
+
 func TestStoppedVersionIsTheWayBack(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.releaseVersions(replicas, "1", "2")

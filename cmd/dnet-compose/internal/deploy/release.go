@@ -46,16 +46,32 @@ func (j *job) newRelease(d deployment) *release {
 // release, or nil if there is none.
 func (j *job) executeRecorded(ctx context.Context, e *executor, d deployment) (*release, error) {
 	r := j.newRelease(d)
-	if r == nil {
-		if j.options.verb == "up" {
-			j.warnOnce("this deployment cannot be rolled back: %v", j.history.explainUnwritable())
-		}
+	if r == nil && j.options.verb == "up" {
+		j.warnOnce("this deployment cannot be rolled back: %v", j.history.explainUnwritable())
+	}
+	if r == nil || !r.mayChangeRecord() {
 		return nil, e.execute(ctx, d.plan.Actions)
 	}
 
 	r.prepare(ctx)
 
 	return r, r.execute(ctx, e)
+}
+
+// mayChangeRecord reports whether the command is an "up", or else brings other files or creates a container. A restart
+// or a run from cron then writes nothing, and cannot make the parts diverge while hosts are cut off from each other.
+func (r *release) mayChangeRecord() bool {
+	if r.job.options.verb == "up" || placement.CreatesContainer(r.plan.Actions) {
+		return true
+	}
+
+	for service, next := range r.describeNextVersions() {
+		if !next.Equal(r.record.Of(service).Current) {
+			return true
+		}
+	}
+
+	return len(r.project.placement.ListServicesWithNewFiles(r.found, r.plan.Actions)) > 0
 }
 
 // execute carries out the plan, and records how far it has come if it fails.

@@ -49,6 +49,14 @@ func (p *Placement) IsRolledBack(s Survey, service string) bool {
 	})
 }
 
+// CreatesContainer reports whether one of the actions gives a service a further container.
+func CreatesContainer(actions []Action) bool {
+	return slices.ContainsFunc(actions, func(action Action) bool {
+		start, _ := action.(Start) // other actions have no changes
+		return slices.ContainsFunc(start.Changes, func(c Change) bool { return c.Outcome == Created })
+	})
+}
+
 // ListServicesWithNewFiles returns the services whose existing containers get other mounted files from some actions,
 // secrets included. On the local host, the user has put these files in place already.
 func (p *Placement) ListServicesWithNewFiles(s Survey, actions []Action) []string {
