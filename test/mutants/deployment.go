@@ -53,7 +53,7 @@ func deploymentMutants() []mutant {
 		},
 		{
 			name: "compose: a container keeps a replaced file",
-			file: placement + "/mount_label.go", from: "if h.Mounts.isStale(container, sources, checksum) {", to: "if false {",
+			file: placement + "/mount_label.go", from: "if h.Mounts.isStale(container, sources, ofFiles) ||", to: "if false ||",
 			test: generated, says: "has the secret",
 		},
 		{
