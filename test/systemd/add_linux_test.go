@@ -3,7 +3,6 @@ package systemd
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -30,31 +29,19 @@ func newServers(t *testing.T) *cluster {
 // readmeBlock returns the README's first code block that begins with some text.
 func readmeBlock(t *testing.T, start string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../README.md")
+	return findBlock(t, "README.md", start)
+}
+
+// findBlock returns a page's first code block that begins with some text.
+func findBlock(t *testing.T, name, start string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../" + name)
 	check(t, err)
 	match := regexp.MustCompile("(?s)```\\w*\n *(" + regexp.QuoteMeta(start) + ".*?) *```").FindSubmatch(page)
 	if match == nil {
-		t.Fatalf("the README has no block that begins with %q", start)
+		t.Fatalf("%s has no block that begins with %q", name, start)
 	}
 	return string(match[1])
-}
-
-// installAsInReadme runs the README's commands that build and install the package. The hosts have no Go, so it replaces
-// make with a stub, which provides the package that scripts/long has built.
-func (h *host) installAsInReadme(t *testing.T) {
-	t.Helper()
-	copyFiles(t, os.Getenv("LIBNETWORK_DEB"), h.file("/srv"))
-	h.write(t, "/usr/bin/make", []byte("#!/bin/sh\ntest \"$*\" = deb && mkdir bin && cp /srv/*.deb bin\n"))
-	h.Run(t, "chmod 755 /usr/bin/make\n"+readmeBlock(t, "make deb"))
-}
-
-// addHostsAsInReadme runs the README's dnet cluster add on a terminal, confirms its plan, and returns its output.
-func (h *host) addHostsAsInReadme(t *testing.T) string {
-	t.Helper()
-	h.write(t, "add", []byte(readmeBlock(t, "dnet cluster add")))
-	out := h.Run(t, "echo y | script --quiet --return --command 'sh add' /dev/null")
-	t.Log(out)
-	return out
 }
 
 // processes returns the PIDs of the hosts' daemons.
@@ -66,35 +53,40 @@ func (c *cluster) processes(t *testing.T) (pids string) {
 	return pids
 }
 
-// TestReadmeOnServers runs the README's commands on host1, from a checkout to a running project.
+// TestReadmeOnServers runs the README's commands on a laptop, from a checkout to a running project.
 func TestReadmeOnServers(t *testing.T) {
 	c := newServers(t)
-	first := c.hosts[0]
-	install, add, deploy := readmeBlock(t, "make deb"), readmeBlock(t, "dnet cluster add"), readmeBlock(t, "printf")
-	if all := install + add + deploy; 1+strings.Count(all, "\n")+strings.Count(all, "&&") > 6 {
-		t.Errorf("with the clone, these are more than six commands:\n%s", all)
+	own := c.newLaptop(t, 5)
+	c.stripServers(t)
+	install, add := readmeSetup(t)
+	deploy := readmeBlock(t, "printf")
+	if all := install + add + deploy; 1+strings.Count(all, "\n")+strings.Count(all, "&&") > 5 {
+		t.Errorf("with the clone, these are more than five commands:\n%s", all)
 	}
-	first.installAsInReadme(t)
-	first.write(t, "compose.yaml", []byte(`{name: blog, services: {
-		db: {image: redis}, proxy: {image: nginx}, web: {image: nginx, ports: ["8080:80"]}}}`))
+	own.run(t, install)
+	own.run(t, `mkdir blog; echo '{services: {
+		db: {image: redis}, proxy: {image: nginx}, web: {image: nginx, ports: ["8080:80"]}}}' >blog/compose.yaml`)
 	c.hosts[1].Run(t, "docker run -d --name old redis")
 	const started = "docker inspect --format '{{.State.StartedAt}} {{.State.Running}}' old"
 	old := c.hosts[1].Run(t, started)
 
 	stage(t, "refusals", func(t *testing.T) {
-		first.Run(t, "mv /etc/ssh/ssh_known_hosts .; echo StrictHostKeyChecking no >>/etc/ssh/ssh_config")
-		out, _ := first.try(add)
-		first.Run(t, "mv ssh_known_hosts /etc/ssh")
-		if strings.Count(out, "its host key is unknown") != 2 {
+		if out, _ := own.try(strings.Replace(add, "--host ssh://host1", "", 1)); !strings.Contains(out, "name the first host with --host") {
+			t.Errorf("without --host:\n%s", out)
+		}
+		own.run(t, "mv .ssh/known_hosts .; echo StrictHostKeyChecking no >>.ssh/config")
+		out, _ := own.try(add)
+		own.run(t, "mv known_hosts .ssh")
+		if strings.Count(out, "its host key is unknown") != 3 {
 			t.Errorf("without host keys:\n%s", out)
 		}
-		if out, err := first.try(add); err == nil || !strings.Contains(out, "add --yes") {
+		if out, err := own.try(add); err == nil || !strings.Contains(out, "add --yes") {
 			t.Errorf("without a terminal:\n%s", out)
 		}
 		c.hosts[1].Run(t, "test ! -e /usr/bin/dnet")
 	})
 	stage(t, "add", func(t *testing.T) {
-		out := first.addHostsAsInReadme(t)
+		out := own.addHostsAsInReadme(t)
 		if !strings.Contains(out, "3 hosts, and its tunnels carry traffic") || strings.Contains(out, "warning") {
 			t.Error("want working tunnels, and no warning")
 		}
@@ -104,14 +96,23 @@ func TestReadmeOnServers(t *testing.T) {
 		c.hosts[2].Run(t, `journalctl >journal; grep -q 'deploy.*COMMAND=' journal; test "$(grep -c dnet-1- journal)" = 0`)
 	})
 	stage(t, "deploy", func(t *testing.T) {
-		t.Log(first.Run(t, deploy))
+		t.Log(own.run(t, "cd blog\n"+deploy))
 		await(t, "the site", func() error { return blogServes(t, c.hosts, c.hosts) })
 		c.hosts[2].Await(t, `docker exec blog-web-1 sh -c 'printf "PING\r\nQUIT\r\n" | timeout 10 nc db 6379' | grep -e PONG -e DENIED`)
 		c.awaitMembers(t)
 	})
+	stage(t, "other commands", func(t *testing.T) {
+		for _, login := range []string{"host1", "deploy@host3"} {
+			out := own.run(t, "export DNET_HOST=ssh://"+login+`
+				dnet doctor --fix; dnet cluster backup cluster.json; test -s cluster.json; dnet cluster ls; dnet why outside 192.0.2.1:8080`)
+			if !strings.Contains(out, "host2") || !strings.Contains(out, "arrives") {
+				t.Errorf("through %s:\n%s", login, out)
+			}
+		}
+	})
 	stage(t, "again", func(t *testing.T) {
 		before := c.processes(t)
-		if out := first.Run(t, add); strings.Count(out, "nothing to change") != 3 || c.processes(t) != before {
+		if out := own.run(t, add); strings.Count(out, "nothing to change") != 3 || c.processes(t) != before {
 			t.Errorf("a second run has changed something:\n%s", out)
 		}
 	})
@@ -119,7 +120,7 @@ func TestReadmeOnServers(t *testing.T) {
 		testhost.Run(t, "/proc/self/ns/net", "nft", `add table bridge provider; add chain bridge provider forward { type filter hook forward priority 0; };
 			add rule bridge provider forward ip daddr 192.0.2.3 udp dport 4786-4787 drop`)
 		defer testhost.Run(t, "/proc/self/ns/net", "nft", "delete table bridge provider") // later tests have their LAN in this namespace too
-		if out, err := first.try(add); err == nil || !regexp.MustCompile(`UDP port 478[67] of host3 receives nothing`).MatchString(out) {
+		if out, err := own.try(add); err == nil || !regexp.MustCompile(`UDP port 478[67] of host3 receives nothing`).MatchString(out) {
 			t.Errorf("the port is not named:\n%s", out)
 		}
 	})
@@ -130,11 +131,7 @@ func TestReadmeOnServers(t *testing.T) {
 func TestAddKilled(t *testing.T) {
 	c := newServers(t)
 	first := c.hosts[0]
-	tarballs, err := filepath.Glob(filepath.Join(filepath.Dir(os.Getenv("LIBNETWORK_DEB")), "dnet-*.tar"))
-	if len(tarballs) != 1 {
-		t.Fatalf("beside the deb are the tarballs %q: %v", tarballs, err)
-	}
-	copyFiles(t, tarballs[0], first.file("/srv"))
+	copyFiles(t, findBesideDeb(t, "dnet-*-linux-*.tar"), first.file("/srv"))
 	first.Run(t, "tar -xf /srv/dnet-*.tar --strip-components=1 --wildcards '*/dnet'")
 	const add = "./dnet cluster add --yes --package /srv host2 deploy@host3"
 	const killed = `: >progress; %s 2>progress &

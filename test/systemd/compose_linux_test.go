@@ -11,6 +11,9 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
+// sshWrapper runs the copy of this machine's ssh.
+const sshWrapper = "#!/bin/sh\nLD_LIBRARY_PATH=/opt/ssh exec /opt/ssh/ssh \"$@\"\n"
+
 // installSSH lets root log in from each host to the others. It copies this machine's SSH programs, with all their libraries
 // except glibc.
 func (c *cluster) installSSH(t *testing.T) {
@@ -25,7 +28,7 @@ func (c *cluster) installSSH(t *testing.T) {
 		for name, text := range files {
 			h.write(t, "/etc/ssh/"+name, []byte(text))
 		}
-		h.write(t, "/usr/bin/ssh", []byte("#!/bin/sh\nLD_LIBRARY_PATH=/opt/ssh exec /opt/ssh/ssh \"$@\"\n"))
+		h.write(t, "/usr/bin/ssh", []byte(sshWrapper))
 		h.write(t, "/etc/systemd/system/sshd.service", []byte("[Service]\nEnvironment=LD_LIBRARY_PATH=/opt/ssh\nRuntimeDirectory=sshd\n"+
 			"ExecStart=/opt/ssh/sshd -D -e\n[Install]\nWantedBy=multi-user.target\n"))
 		h.Run(t, "chmod 755 /usr/bin/ssh; chmod 600 /etc/ssh/key; systemctl enable --now sshd")

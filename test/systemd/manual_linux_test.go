@@ -62,7 +62,7 @@ func TestLessons(t *testing.T) {
 	for _, l := range append(lessons(), lesson{httpsGuide, nil}, lesson{upgradePage, nil}) {
 		l.steps(t)
 	}
-	for _, page := range []string{startPage, updatePage, failurePage, statefulPage, hostsPage, applicationPage, deployingHostPage, failoverPage} {
+	for _, page := range []string{startPage, updatePage, failurePage, statefulPage, hostsPage, applicationPage, failoverPage} {
 		lesson{page, nil}.steps(t)
 	}
 }
@@ -135,11 +135,13 @@ type reader struct {
 	home string
 	// directories has the working directory of each machine on which the reader has typed cd.
 	directories map[string]string
+	// laptops has the machines on which the reader has no root, by their prompts. Without one, "client" is this process.
+	laptops map[string]laptop
 }
 
 // newReader returns a reader, and makes the cluster's typist type through it.
 func newReader(t *testing.T, c *cluster) reader {
-	r := reader{cluster: c, home: t.TempDir(), directories: make(map[string]string)}
+	r := reader{cluster: c, home: t.TempDir(), directories: make(map[string]string), laptops: make(map[string]laptop)}
 	c.typist.Run = r.run
 	return r
 }
@@ -156,6 +158,9 @@ func (r reader) run(name, script string) (string, error) {
 	if directory := r.directories[name]; directory != "" {
 		script = "cd " + directory + "\n" + script
 	}
+	if machine, isLaptop := r.laptops[name]; isLaptop {
+		return machine.try(script)
+	}
 	if name != "client" {
 		return r.host(name).try(script)
 	}
@@ -169,7 +174,7 @@ func (r reader) run(name, script string) (string, error) {
 func (r reader) do(t *testing.T, step pages.Step) {
 	t.Helper()
 	for _, name := range step.Hosts {
-		if name != "client" && r.host(name).nspawn == nil {
+		if !strings.HasPrefix(name, "client") && r.host(name).nspawn == nil {
 			r.host(name).powerOn(t)
 			r.host(name).Run(t, "systemctl is-system-running --wait || { systemctl --failed; false; }")
 		}
