@@ -21,11 +21,15 @@ import (
 // Docker lists a container as exited.
 const restartTime = time.Second
 
+// catchUpLines is how far back a followed log is searched for the first new line, if the user has asked only for its
+// tail. Without a bound, Docker would first read all of a large log.
+const catchUpLines = "10000"
+
 // logFollower prints new lines as they arrive. Docker's events tell it of the containers that start later.
 type logFollower struct {
 	*logView
 	workers sync.WaitGroup
-	// reading counts the logs that are open, or about to be opened.
+	// reading counts the logs that are open or about to be opened, and the searches for such logs.
 	reading atomic.Int32
 	// changed is signalled when a log ends, a container changes, or a host is lost.
 	changed chan struct{}
@@ -47,10 +51,14 @@ func (v *logView) follow(ctx context.Context) error {
 
 	f := &logFollower{logView: v, changed: make(chan struct{}, 1), lost: map[*logHost]error{}}
 	for _, h := range v.hosts {
-		f.workers.Go(func() { f.reportLoss(ctx, h, f.watchHost(ctx, h)) })
+		hasSearched := f.beginReading()
+		f.workers.Go(func() {
+			defer hasSearched()
+			f.reportLoss(ctx, h, f.watchHost(ctx, h, hasSearched))
+		})
 	}
 
-	f.signalChange()
+	f.signalChange() // there may be no host
 	f.awaitEnd(ctx)
 	cancel()
 	f.workers.Wait()
@@ -61,6 +69,16 @@ func (v *logView) follow(ctx context.Context) error {
 	}
 
 	return err
+}
+
+// beginReading keeps the follower from ending until the returned function is called, which may happen more than once.
+func (f *logFollower) beginReading() (end func()) {
+	f.reading.Add(1)
+
+	return sync.OnceFunc(func() {
+		f.reading.Add(-1)
+		f.signalChange()
+	})
 }
 
 func (f *logFollower) signalChange() {
@@ -84,8 +102,9 @@ func (f *logFollower) reportLoss(ctx context.Context, h *logHost, cause error) {
 	f.signalChange()
 }
 
-// watchHost follows a host's containers, including those that start later, until its events end with an error.
-func (f *logFollower) watchHost(ctx context.Context, h *logHost) error {
+// watchHost follows a host's containers, including those that start later, until its events end with an error. It
+// calls hasSearched once it has found the present ones.
+func (f *logFollower) watchHost(ctx context.Context, h *logHost, hasSearched func()) error {
 	filters, _ := json.Marshal(map[string][]string{ // it has only strings
 		"type":  {"container"},
 		"label": {placement.LabelProject + "=" + f.project.Name},
@@ -105,6 +124,7 @@ func (f *logFollower) watchHost(ctx context.Context, h *logHost) error {
 	if err := f.wakeSources(ctx, h, f.includes); err != nil {
 		return err
 	}
+	hasSearched()
 
 	for events := json.NewDecoder(reply.Body); ; f.signalChange() {
 		var event struct {
@@ -135,6 +155,8 @@ func (f *logFollower) includesLater(c placement.Container) bool {
 
 // wakeSources has the logs of some of a host's containers read again.
 func (f *logFollower) wakeSources(ctx context.Context, h *logHost, selects func(placement.Container) bool) error {
+	defer f.beginReading()()
+
 	containers, err := get[[]placement.Container](ctx, h.host, "/containers/json?all=1")
 	if err != nil {
 		return err
@@ -178,6 +200,9 @@ func (f *logFollower) followSource(ctx context.Context, source *logSource) {
 		}
 
 		lines := logRange{until: f.lines.until, follow: true}
+		if f.lines.tail != "" {
+			lines.tail = catchUpLines
+		}
 		readErr := f.read(ctx, source, lines, func(line logLine) { f.print(source, line) })
 
 		// If this fails, the container is gone, or watchHost reports the loss of the host.
