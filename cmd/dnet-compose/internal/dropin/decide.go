@@ -14,6 +14,8 @@ type facts struct {
 	// name is "" if the command selects no project. directory is "" if it has no Compose files.
 	name, directory string
 	hasHostsFile    bool
+	// hostDirectory is the project's directory on the hosts if compose.hosts names one, so that any checkout may deploy.
+	hostDirectory string
 	// isSessionProject is true if the command runs under "dnet compose with" for a project of this name.
 	isSessionProject bool
 
@@ -44,7 +46,9 @@ func needsCertainty(verb string) bool {
 // decide says who runs a verb for a project.
 func decide(verb string, f facts) verdict {
 	hasNoFiles := f.directory == ""
-	isFromHere := slices.ContainsFunc(f.deployedFrom, func(directory string) bool { return isSamePath(directory, f.directory) })
+	isFromHere := slices.ContainsFunc(f.deployedFrom, func(directory string) bool {
+		return directory == f.hostDirectory || isSamePath(directory, f.directory)
+	})
 	isKnown := len(f.deployedFrom) > 0 || f.isSessionProject
 
 	var reason string

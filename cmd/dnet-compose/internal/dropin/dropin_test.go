@@ -79,6 +79,7 @@ func TestWhoRunsACommand(t *testing.T) {
 	}{
 		"deployed from here":       {facts{directory: here, hasHostsFile: true, deployedFrom: []string{"/other", here}}, "dnet dnet"},
 		"through a link":           {facts{directory: current, hasHostsFile: true, deployedFrom: []string{releases}}, "dnet dnet"},
+		"from any checkout":        {facts{directory: "/clone", hasHostsFile: true, hostDirectory: here, deployedFrom: []string{here}}, "dnet dnet"},
 		"by its name alone":        {facts{deployedFrom: []string{here}}, "dnet dnet"},
 		"under with":               {facts{directory: here, hasHostsFile: true, isSessionProject: true}, "dnet dnet"},
 		"not deployed yet":         {facts{directory: here, hasHostsFile: true}, "docker docker"},

@@ -16,6 +16,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -32,8 +33,9 @@ func gatherFacts(ctx context.Context, line commandLine, s session) facts {
 	var f facts
 	f.name, f.directory = composefile.Identify(line.files, line.directory, line.project)
 	if f.directory != "" {
-		_, err := os.Lstat(filepath.Join(f.directory, placement.FileName))
-		f.hasHostsFile = !errors.Is(err, fs.ErrNotExist)
+		text, err := inputfile.Read(filepath.Join(f.directory, placement.FileName), nil, inputfile.MaxSize)
+		f.hasHostsFile = !errors.Is(err, cnm.NotFound)
+		f.hostDirectory = placement.FindHostDirectory(string(text))
 	}
 	f.isSessionProject = f.name != "" && f.name == s.Project
 

@@ -33,6 +33,13 @@ type Checkout struct {
 // DirectoryLine returns a line for compose.hosts that suggests a directory for a project.
 func DirectoryLine(project string) string { return "project: directory /srv/" + project }
 
+// FindHostDirectory returns the directory that a compose.hosts names, or "".
+func FindHostDirectory(text string) string {
+	file, _ := parseHosts(text) // a command that uses the file reports its errors
+
+	return file.HostDirectory
+}
+
 // setDirectory sets f.HostDirectory from the path in a directoryLine.
 func (f *hostsFile) setDirectory(text string) error {
 	directory := path.Clean(text)
