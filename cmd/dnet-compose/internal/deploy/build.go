@@ -87,7 +87,12 @@ func (j *job) build(ctx context.Context) error {
 		return err
 	}
 
-	return errors.Join(j.newExecutor().execute(ctx, plan.Actions), j.fleet.unreachableError())
+	err = j.newExecutor().execute(ctx, plan.Actions)
+	if err != nil && ctx.Err() != nil { // as in Compose
+		return statusInterrupted
+	}
+
+	return errors.Join(err, j.fleet.unreachableError())
 }
 
 // runPullOrBuild runs "docker compose pull" or "build" on a host, and updates h.Images. It reports for each service

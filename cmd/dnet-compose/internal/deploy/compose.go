@@ -190,8 +190,7 @@ func (r *composeRunner) render(ctx context.Context, services []string) (model ve
 		return model, nil
 	}
 
-	args := r.buildArguments(noOverride, "config", []string{"--format=json"}, services)
-	printed, err := r.readOutput(ctx, nil, dockerCall{args: args})
+	printed, err := r.readOutput(ctx, nil, r.callForConfig([]string{"--format=json"}, services))
 	if err != nil {
 		return model, cnm.Wrap("docker compose config", err)
 	}

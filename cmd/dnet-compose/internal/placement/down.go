@@ -57,7 +57,8 @@ func (p *planner) planStop() {
 	})
 
 	// If only one-off containers run, no service has to stop after them, and the TakeDown of down deals with them.
-	if len(stop.Containers) > 0 {
+	// A provider has no container, but Compose runs its stop hook.
+	if len(stop.Containers) > 0 || slices.ContainsFunc(p.Services, p.isProvider) {
 		p.addActions(stop)
 	}
 }
