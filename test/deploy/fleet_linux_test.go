@@ -65,6 +65,9 @@ func newFleet(t testing.TB, size int, changes ...func(*host)) (f fleet) {
 	testhost.InstallSSH(t, f, filepath.Join(compose, "docker-compose"))
 	check(t, os.CopyFS(filepath.Join(f[0].Dir, "my projects"), os.DirFS("testdata")))
 	for _, h := range f {
+		if os.Getenv("LIBNETWORK_DOCKER_STORE") == "containerd" {
+			h.DockerFlags = "--feature containerd-snapshotter=true"
+		}
 		for _, change := range changes {
 			change(h)
 		}

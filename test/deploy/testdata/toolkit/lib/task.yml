@@ -1,0 +1,7 @@
+services:
+  count:
+    image: box
+    command: wc -l /data/rows
+    volumes: ["data:/data"]
+volumes:
+  data:
