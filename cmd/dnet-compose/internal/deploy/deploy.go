@@ -74,6 +74,7 @@ func (d Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCod
 		env := environment{programs: system{scratch}, local: local, scratch: scratch, signals: signals}
 		env.machineID = sync.OnceValue(agent.MachineID)
 		env.readCommit = mounted.ReadCommit
+		env.findCommit = mounted.FindCommit
 
 		return newJob(call, loaded, env).perform(ctx)
 	})
@@ -102,6 +103,8 @@ type environment struct {
 	machineID func() string
 	// readCommit returns the Git commit of a directory, or "".
 	readCommit func(ctx context.Context, directory string) string
+	// findCommit tells whether the commit of a directory includes another.
+	findCommit func(ctx context.Context, directory, commit string) mounted.Ancestry
 	// scratch is a private directory for the overrides.
 	scratch string
 	signals *interruption
@@ -120,6 +123,7 @@ type job struct {
 	history *history
 	// readCommit returns the Git commit of the project's files, or "".
 	readCommit func(context.Context) string
+	findCommit func(ctx context.Context, directory, commit string) mounted.Ancestry
 	// model has the services that the survey has had Compose render.
 	model versions.Model
 	// unnamedOverride is the result of findUnnamedOverride.
@@ -139,6 +143,7 @@ func newJob(call command.ComposeCall, loaded *project, env environment) *job {
 	if call.ViaIsFlag {
 		j.options.Via = call.Via
 	}
+	j.findCommit = env.findCommit
 	j.readCommit = func(ctx context.Context) string {
 		if !loaded.placement.HasFiles() {
 			return ""

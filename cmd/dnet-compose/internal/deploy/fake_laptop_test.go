@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -25,6 +26,8 @@ type fakeLaptop struct {
 	directory string
 	// files are the names of the Compose files that it has found.
 	files []string
+	// variables are those of its .env. No Compose file is interpolated with them.
+	variables map[string]string
 }
 
 // useLaptop makes the following commands run on a user's laptop, which it creates if need be.
@@ -79,7 +82,7 @@ func (s *fakeSite) writeInCheckout(name, content string, mode fs.FileMode) {
 // loadOnLaptop loads the project from the laptop's checkout, with further Compose files. The fake Compose reads the
 // result too. compose.hosts gets the line "project: directory" unless it has one.
 func (s *fakeSite) loadOnLaptop(ctx context.Context, original *project, added ...string) (*project, error) {
-	details := types.ConfigDetails{WorkingDir: s.laptop.directory}
+	details := types.ConfigDetails{WorkingDir: s.laptop.directory, Environment: maps.Clone(s.laptop.variables)}
 	details.ConfigFiles = []types.ConfigFile{{Filename: "compose.yaml", Content: []byte(s.composeFile)}}
 	for _, path := range added {
 		details.ConfigFiles = append(details.ConfigFiles, types.ConfigFile{Filename: path})

@@ -43,6 +43,8 @@ type fakeSite struct {
 	projectFlag string
 	// viaHost is the host in --host ssh://HOST, or empty. commit is the Git commit of the project's files.
 	viaHost, commit string
+	// ancestry says whether that commit includes others.
+	ancestry map[string]mounted.Ancestry
 	// laptop is where the commands run, or nil for the first host. laptops has all of them, by user.
 	laptop  *fakeLaptop
 	laptops map[string]*fakeLaptop
@@ -426,6 +428,7 @@ func (s *fakeSite) run(verb string, words ...string) (output string, _ error) {
 		env := environment{programs: s, local: local, scratch: s.scratch, signals: s.signals}
 		env.machineID = func() string { return s.localHost().name }
 		env.readCommit = func(context.Context, string) string { return s.commit }
+		env.findCommit = func(_ context.Context, _, commit string) mounted.Ancestry { return s.ancestry[commit] }
 		return newJob(call, found, env).perform(ctx)
 	})
 	if verb == "down" && len(call.Args) == 0 { // no backend is left that could take over

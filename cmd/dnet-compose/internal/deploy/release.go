@@ -326,6 +326,7 @@ func (r *release) describeNextVersions() map[string]*versions.Version {
 func (r *release) end(ctx context.Context, e *executor, hasSucceeded bool) {
 	outcome := r.describeOutcome(ctx, e, hasSucceeded)
 	changed := r.record.Settle(outcome)
+	r.recordCheckout(hasSucceeded)
 
 	if r.hasSurveyedData() {
 		r.record.Data = r.job.project.placement.SettleData(r.found, r.request)

@@ -75,6 +75,7 @@ func (j *job) planDeployment(ctx context.Context, services []string) (d deployme
 	// nothing, which they make it possible to skip.
 	j.compose.readHashes(ctx, j.fleet.hosts, services)
 	d.plan = j.project.placement.Up(d.found, d.request)
+	d.plan.Questions = append(d.plan.Questions, j.listCheckoutQuestions(ctx, d.found.Record, services)...)
 
 	return d, nil
 }

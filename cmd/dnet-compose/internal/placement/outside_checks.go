@@ -8,6 +8,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
 // This file has the checks and the printed commands that are particular to a deployment from a Checkout.
@@ -24,12 +25,34 @@ func (p *planner) checkDataStays(h *Facts, services []string) {
 			continue
 		}
 
+		if !p.hasContainerAnywhere(name) { // as after down
+			p.checkRecordedDataStays(p.services[name])
+		}
 		for _, container := range p.containersOf(h, name) {
 			for _, m := range container.Mounts {
 				if next := findNewSource(p.services[name], m); next != "" {
 					p.refuseOtherDirectory(name, h.Name, filepath.Clean(m.Source), next)
 				}
 			}
+		}
+	}
+}
+
+// checkRecordedDataStays refuses a service that no longer mounts a path with its recorded data, and instead mounts a
+// path in which it has never had any.
+func (p *planner) checkRecordedDataStays(s types.ServiceConfig) {
+	recorded := filter(p.readCopies(p.Record), func(entry versions.Copy) bool {
+		return entry.Service == s.Name && entry.Path != "" && entry.State == versions.Live
+	})
+	fresh := filter(s.Volumes, func(v types.ServiceVolumeConfig) bool {
+		isRecorded := slices.ContainsFunc(recorded, func(entry versions.Copy) bool { return entry.Path == p.sourcePath(v) })
+		return v.Type == types.VolumeTypeBind && holdsData(v) && !isRecorded
+	})
+
+	for _, entry := range recorded {
+		if _, isMounted := p.mountedPaths(s)[entry.Path]; !isMounted && len(fresh) > 0 {
+			p.refuseOtherDirectory(s.Name, entry.Host, entry.Path, p.sourcePath(fresh[0]))
+			return
 		}
 	}
 }

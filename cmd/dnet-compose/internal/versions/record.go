@@ -46,6 +46,7 @@ type Record struct {
 	Services map[string]*History `json:"services"`
 	// LastChange is nil if none is known.
 	LastChange *Change `json:"last_change,omitempty"`
+	Source     Source  `json:"source,omitzero"`
 	// Hosts has the containers that the last command has found or left on each host, by the host's ID. An entry is nil
 	// if they are unknown.
 	Hosts map[string]Containers `json:"hosts"`
@@ -69,7 +70,7 @@ type History struct {
 	// Previous is the version to which a rollback returns, or nil: the last one that was found healthy on all
 	// replicas when a change began.
 	Previous *Version `json:"previous,omitempty"`
-	// Witnesses lists the checkouts that have had the environment of the current version.
+	// Witnesses has a checksum for each checkout and each set of variables that it has deployed, the newest last.
 	Witnesses []string `json:"witnesses,omitempty"`
 }
 
