@@ -40,7 +40,7 @@ func (w *withdrawer) pause(ctx context.Context, h *host, daemon *client.Client, 
 		return
 	}
 
-	lastUse := began
+	lastUse := time.Now() // the daemon may have been slow, and the connections have not been counted yet
 	for time.Since(lastUse) < idleTime || (wasInUse && time.Since(began) < resendTime) {
 		if backoff.Sleep(ctx, countInterval) != nil {
 			return

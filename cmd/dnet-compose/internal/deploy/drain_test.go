@@ -15,6 +15,8 @@ const usualRequestTime = 400 * time.Millisecond
 type fakeClients struct {
 	// requestTime replaces usualRequestTime.
 	requestTime time.Duration
+	// listTime is how long the daemon needs to list the services.
+	listTime time.Duration
 	// With one of these, a backend gets requests for pauseTime that the daemon does not count.
 	dockerAPI, endpointMode string
 	exposedPorts            map[string]struct{}
@@ -45,6 +47,7 @@ func TestPauseLastsWhileABackendIsInUse(t *testing.T) {
 		{"no connection", fakeClients{requestTime: time.Nanosecond}, idleTime},
 		{"a short request", fakeClients{requestTime: 100 * time.Millisecond}, resendTime},
 		{"a slow request", fakeClients{requestTime: 2 * time.Second}, 2*time.Second + idleTime - countInterval},
+		{"a slow daemon", fakeClients{requestTime: 2 * time.Second, listTime: time.Second}, 2*time.Second + idleTime - countInterval},
 		{"an endless request", fakeClients{requestTime: time.Hour}, pauseTime},
 		{"dockerapi", fakeClients{dockerAPI: "/run/dnet/docker/docker.sock"}, pauseTime},
 		{"dnsrr", fakeClients{endpointMode: httpapi.ModeDNSRR}, pauseTime},

@@ -269,6 +269,9 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
+	if r.URL.Path == "/balanced-services" { // virtual time stands still while the lock is awaited
+		advanceClock(t.site.clients.listTime)
+	}
 	err = t.site.step(r.Context(), r.Method != http.MethodGet, func() (err error) {
 		var reply any
 		status, reply = t.serve(r, body)
