@@ -1,20 +1,26 @@
-"""Keeps notes in PostgreSQL, and counts visits in Redis. It reaches both through HAProxy, and knows nothing of failover."""
+"""Keeps notes in PostgreSQL, and counts visits in Redis. It reaches both through HAProxy."""
 
+import threading
 from pathlib import Path
 
 from flask import Flask, request
-from pg8000.native import Connection
+from pg8000.native import Connection, Error
 from redis import Redis
 
 app = Flask(__name__)
 redis = Redis("proxy", socket_timeout=5)
 password = Path("/run/secrets/app_password").read_text().strip()
 PLAIN_TEXT = {"Content-Type": "text/plain; charset=utf-8"}
+thread = threading.local()
 
 
 def query(statement, **values):
-    with Connection("notes", host="proxy", password=password, timeout=5) as db:
-        return db.run(statement, **values)
+    """Run a statement on this thread's connection. Connect again first if a failover has closed it."""
+    try:
+        thread.db.run("SELECT 1")
+    except (AttributeError, Error, OSError):
+        thread.db = Connection("notes", host="proxy", password=password, timeout=5)
+    return thread.db.run(statement, **values)
 
 
 @app.get("/")
