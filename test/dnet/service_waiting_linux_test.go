@@ -72,7 +72,6 @@ func wantAnswers(t *testing.T, calls []call) {
 // newWaitingLab returns two hosts with the network "app". The first has the container "client".
 func newWaitingLab(t *testing.T) (front, back *machine) {
 	kerneltest.NeedLong(t)
-	t.Parallel()
 	beside(t, 2)
 
 	hosts := newCluster(t, 2)
