@@ -74,10 +74,6 @@ func BenchmarkGoalReleaseFromLaptop(b *testing.B) {
 	const timeGoal, megabytesGoal, turns = 2, 5, 3
 	const roundTrip = 50 * time.Millisecond
 
-	buildx := os.Getenv("LIBNETWORK_BUILDX")
-	if buildx == "" { // Docker's old builder uploads the whole context each time
-		b.Skip("needs the path of the plugin docker-buildx in LIBNETWORK_BUILDX")
-	}
 	size := 300
 	if testing.Short() {
 		size = 20
@@ -85,7 +81,12 @@ func BenchmarkGoalReleaseFromLaptop(b *testing.B) {
 
 	onHost := project{fleet: newFleet(b, 2), t: b, name: "layers"}
 	first := onHost.fleet[0]
-	check(b, os.Symlink(buildx, filepath.Join(first.Dir, "client/cli-plugins/docker-buildx")))
+	if buildx := os.Getenv("LIBNETWORK_BUILDX"); buildx != "" {
+		check(b, os.Symlink(buildx, filepath.Join(first.Dir, "client/cli-plugins/docker-buildx")))
+	}
+	if _, err := first.Try("docker buildx version"); err != nil { // the old builder uploads the whole context each time
+		b.Skip("needs the plugin docker-buildx, installed or with its path in LIBNETWORK_BUILDX")
+	}
 	image(b, first, "box", "one")
 	onHost.place("host1 web", "host2 web")
 

@@ -70,6 +70,7 @@ func (a *fakeAgent) DescribeData(ctx context.Context, q datamove.Query) (info da
 	err := a.site.step(ctx, false, func() error {
 		volume := a.host.volumeAt(q.Path)
 		info = datamove.Info{IsVacant: volume.id == "", Bytes: int64(len(volume.id)), Listing: volume.id, Stamp: volume.id, Free: 100}
+		info.Free += a.host.extraRoom
 		info.Modified = cmp.Or(volume.written, time.Unix(0, 0))
 		if !q.Contents { // it has only the sizes
 			info.Listing = fmt.Sprint(info.Bytes)

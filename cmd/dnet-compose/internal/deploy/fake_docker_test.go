@@ -39,6 +39,8 @@ type fakeHost struct {
 	reinstalls int
 	// release is that of its dnet, if that is not the current one.
 	release string
+	// extraRoom is added to the 100 bytes that are free on its disk.
+	extraRoom int64
 	// root is the directory that stands for its "/".
 	root       string
 	containers []*fakeContainer

@@ -33,7 +33,11 @@ func (d *delivery) noteImageTraffic(ctx context.Context, receivers []*images.Rec
 		reason = "; with an SSH login and the current dnet there, only the missing layers would"
 	}
 
-	if size >= largeTransfer {
+	switch {
+	case size < largeTransfer:
+	case d.from.IsLocal:
+		d.notef("image %s: uploading up to %s\n", d.action.Name, formatSize(size))
+	default:
 		d.notef("image %s: up to %s from %s pass through this machine%s\n",
 			d.action.Name, formatSize(size), d.from.Name, reason)
 	}
