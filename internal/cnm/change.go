@@ -35,6 +35,9 @@ type Change struct {
 	Forwarding []Pair[Forwarding]
 	// Sources changes the records of which policies' sources the firewall lists. They are not persisted either.
 	Sources []Pair[PolicySources]
+	// Duplicated lists the IDs of the networks in which the change concerns an address that several containers hold. The policy
+	// rules of those networks' other containers may then change too. The policy feature fills it in.
+	Duplicated []string
 	// Cluster, if not nil, replaces the record of the other hosts. It describes observed state rather than a request,
 	// so it is never rolled back. The same is true of the fields Elsewhere, Programmed, RoutingMeshes, Health and Drained.
 	Cluster *Cluster

@@ -90,7 +90,9 @@ func addressHeldTwice(c agent.AddressConflict, self string, hostName func(node s
 		holders += ", and by " + placed(other)
 		steps = append(steps, fmt.Sprintf("Restart %s, or disconnect it from the network and connect it again. It then gets another address.", placed(other)))
 	}
-	return wrong(shellcmd.Steps(steps...), "the address %s on network %q is held by %s, so traffic may reach the wrong one", c.Address, c.Network.Name, holders)
+	return wrong(shellcmd.Steps(steps...),
+		"the address %s on network %q is held by %s, so traffic may reach the wrong one, and policies allow only what they allow for all of them",
+		c.Address, c.Network.Name, holders)
 }
 
 // checkStandby reports the standby backup of a host whose cluster has one etcd member on another host.

@@ -45,6 +45,8 @@ type Feature struct {
 	Options
 	// created is the set of IDs of the networks whose VXLAN link this process has created.
 	created sync.Map
+	// outdated is the set of localHolder values that wait for repairDuplicates.
+	outdated sync.Map
 	// peersDue is set if the WireGuard peers may differ from the records. reached has their tunnel addresses, or is nil if they
 	// could not be configured. Only the queue's handler uses it.
 	peersDue atomic.Bool
@@ -97,6 +99,7 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 // affects.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	f.followPeers(v, c)
+	f.noteDuplicates(v, c)
 	for _, id := range c.Learned() {
 		f.Changed(id)
 	}
@@ -200,7 +203,11 @@ func (f *Feature) refresh(ctx context.Context, id string) (err error) {
 		// Repair the kernel's forwarding entries only if the tunnel is new or the list of remote endpoints is up to
 		// date. A list from the on-disk cluster snapshot may be older than the entries that the previous process
 		// installed.
+		f.repairDuplicates(ctx, id) // before the hosts of the other holders are admitted
 		err = f.Core.RepairWith(ctx, id, edit)
+	}
+	if v.Forwarding(id) != nil {
+		f.repairDuplicates(ctx, id) // the record leaves out some remote containers, such as those of fenced hosts
 	}
 	if err == nil && pair.Is == nil && f.Core.View().Network(id) != nil {
 		return errUnknown

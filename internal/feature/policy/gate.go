@@ -23,6 +23,8 @@ type gates struct {
 	held sync.Map // of hold
 	// leaving counts, by sandbox ID, the running commits that may take a sandbox away from its policies.
 	leaving map[string]int
+	// changing counts, for each address, the running commits that change one of its holders.
+	changing map[location]int
 }
 
 // hold is a commit's lock on a network.

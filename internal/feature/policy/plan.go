@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/linkoption"
+	"github.com/docker/libnetwork/internal/feature/policy/duplicates"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -51,8 +52,7 @@ func restricts(v *cnm.View, sb *cnm.Sandbox) bool {
 	})
 }
 
-// port describes an endpoint's bridge port on the host. It lists the policies that restrict traffic to the endpoint,
-// and the policies that allow the endpoint as a source.
+// port describes an endpoint's bridge port on the host. It lists the policies that restrict traffic to the endpoint.
 type port struct {
 	endpoint *cnm.Endpoint
 	link     string
@@ -61,10 +61,8 @@ type port struct {
 	sources []netip.Addr
 	// policies is the number of policies in the network.
 	policies int
-	// The field "by" has the policies that restrict traffic to this container. The field "as" has the numbers of the lists of
-	// sources that it is in.
+	// The field "by" has the policies that restrict traffic to this container.
 	by cnm.Rules
-	as []uint32
 }
 
 // ports returns the bridge ports of a sandbox's endpoints.
@@ -76,15 +74,14 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) ([]port, error) {
 	var out []port
 	members := v.Members(sb.ID)
 	for _, ep := range members {
-		n, labels := v.Network(ep.NetworkID), cnm.LabelsOf(ep, sb)
+		n := v.Network(ep.NetworkID)
 		one := onHost(ep, parts)
 		one.dropOthers(members)
 		if n == nil || one.link == "" {
 			continue
 		}
-		if one.policies, one.by = len(n.Policies), atBridge(v, ep); one.policies > 0 {
-			one.as = listing(sourcesOf(v, n), labels, cnm.SharedNetworks(v, sb.ID, n))
-		}
+		one.policies = len(n.Policies)
+		one.by = atBridge(v, ep)
 		out = append(out, one)
 	}
 	return out, nil
@@ -129,13 +126,12 @@ func (p *port) dropOthers(members []*cnm.Endpoint) {
 	}
 }
 
-func permits(policies []uint32, sources []netip.Addr) (out []netstate.Intent) {
-	for _, number := range policies {
-		for _, source := range sources {
-			out = append(out, netstate.Intent{Kind: netstate.Permit, Source: source, PolicyNumber: number})
-		}
+// permits returns the firewall rules that allow the port's container as a source.
+func (p port) permits(v *cnm.View) []netstate.Intent {
+	if p.policies == 0 {
+		return nil
 	}
-	return out
+	return newLister(v, v.Network(p.endpoint.NetworkID)).permits(duplicates.Local(p.endpoint), p.sources)
 }
 
 // Elsewhere returns the firewall rules that allow traffic from containers on other hosts, for each container that a
@@ -144,8 +140,8 @@ func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cnm.RemoteEndpoin
 	if len(n.Policies) == 0 {
 		return nil
 	}
-	lists := sourcesOf(v, n)
-	for _, place := range places {
+	lister := newLister(v, n)
+	for id, place := range places {
 		if place.MAC.IsZero() {
 			continue // the remote endpoint is not attached to a container
 		}
@@ -153,7 +149,7 @@ func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cnm.RemoteEndpoin
 		if slices.ContainsFunc(sources, netip.Addr.Is6) {
 			sources = append(sources, linkoption.LinkLocal(place.MAC))
 		}
-		out = append(out, permits(listing(lists, place.Labels, place.Networks), sources)...)
+		out = append(out, lister.permits(duplicates.Remote(id, place), sources)...)
 	}
 	slices.SortFunc(out, func(a, b netstate.Intent) int {
 		return cmp.Or(cmp.Compare(a.PolicyNumber, b.PolicyNumber), a.Source.Compare(b.Source))

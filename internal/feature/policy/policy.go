@@ -18,6 +18,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/feature/attach"
+	"github.com/docker/libnetwork/internal/feature/policy/duplicates"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/registry/providers"
 	"github.com/docker/libnetwork/internal/util/undo"
@@ -80,7 +81,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 }
 
 // lock locks networks like gates.enter, and adds the cnm.PolicySources records that the change needs. It takes a lock
-// exclusively if it may change that record.
+// exclusively if it may change that record, or the rules for an address that several containers hold.
 func (f *Feature) lock(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, uses map[string]bool) (release func(), _ error) {
 	maps.DeleteFunc(uses, func(id string, _ bool) bool { return f.gates.holds(u, id) })
 	restricted := func(id string) *cnm.Network {
@@ -104,8 +105,14 @@ func (f *Feature) lock(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.C
 				uses[id], settled = true, false
 			}
 		}
-		release = sync.OnceFunc(func() { left(); unlock() })
+		duplicated, withdraw := f.findDuplicates(v, c, uses)
+		for _, id := range duplicated {
+			settled = settled && uses[id]
+			uses[id] = true
+		}
+		release = sync.OnceFunc(func() { left(); withdraw(); unlock() })
 		if settled {
+			c.Duplicated = append(c.Duplicated, duplicated...)
 			break
 		}
 		release()
@@ -213,7 +220,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 			return nil, err
 		}
 		for _, port := range ports {
-			if intents := slices.Concat(restrict(v, port.link, port.by), permits(port.as, port.sources), portFilter(v, port.endpoint)); len(intents) > 0 {
+			if intents := slices.Concat(restrict(v, port.link, port.by), port.permits(v), portFilter(v, port.endpoint)); len(intents) > 0 {
 				out = append(out, netstate.Part{Owner: port.endpoint.Owner(), Intents: intents})
 			}
 		}
@@ -221,7 +228,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 			out = append(out, netstate.Part{Owner: sb.Owner(), Intents: intents})
 		}
 	}
-	for _, id := range relisted(c) {
+	for _, id := range slices.Concat(relisted(c), c.Duplicated) {
 		parts, err := f.otherSources(v, c, id, sandboxes)
 		if err != nil {
 			return nil, err
@@ -235,13 +242,16 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 // the given sandboxes, which are sorted, and the other hosts' containers if package overlay describes them.
 func (f *Feature) otherSources(v *cnm.View, c *cnm.Change, networkID string, covered []string) (out []netstate.Part, _ error) {
 	n := v.Network(networkID)
+	if n == nil {
+		return nil, nil
+	}
+	lister := newLister(v, n)
 	for _, ep := range v.EndpointsOf(networkID) {
 		sb := v.Sandbox(ep.SandboxID)
 		if _, is := slices.BinarySearch(covered, ep.SandboxID); is || sb == nil {
 			continue
 		}
-		lists := listing(sourcesOf(v, n), cnm.LabelsOf(ep, sb), cnm.SharedNetworks(v, sb.ID, n))
-		if len(lists) == 0 {
+		if len(lister.listsOf(duplicates.Local(ep))) == 0 {
 			continue
 		}
 		parts, err := f.Attach.Sandbox(v, sb)
@@ -251,7 +261,7 @@ func (f *Feature) otherSources(v *cnm.View, c *cnm.Change, networkID string, cov
 		one := onHost(ep, parts)
 		one.dropOthers(v.Members(sb.ID))
 		if one.link != "" {
-			out = append(out, netstate.Part{Owner: ep.Owner(), Intents: permits(lists, one.sources)})
+			out = append(out, netstate.Part{Owner: ep.Owner(), Intents: lister.permits(duplicates.Local(ep), one.sources)})
 		}
 	}
 	if forwarding := v.Forwarding(networkID); forwarding != nil && !slices.Contains(c.NetworkIDs(), networkID) {

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/policy/duplicates"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -20,15 +21,14 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	}
 	r, v := c.rules(), f.Core.View()
 	out := cnm.EgressVerdict{Confinement: r.Confinement, Allowed: true}
-	owners := sync.OnceValue(func() []peer { return peersAt(v, to.Addr()) })
+	owners := sync.OnceValue(func() [][]peer { return peersAt(v, to.Addr()) })
 	for i, x := range r.indexes {
-		if slices.ContainsFunc(x.others, func(d cnm.Destination) bool {
-			selects := func(p peer) bool { return r.Policies[i].SelectsIn(&d, p.network) && d.Selects(p.labels, p.names) }
-			if !d.Ports.Cover(uint8(protocol), to.Port()) {
-				return false
-			}
-			return d.Everything || d.Prefix.Contains(to.Addr()) || (!d.Prefix.IsValid() && slices.ContainsFunc(owners(), selects))
-		}) {
+		coversPort := func(ports cnm.PolicyPorts) bool { return ports.Cover(uint8(protocol), to.Port()) }
+		byAddress := func(d cnm.Destination) bool {
+			return coversPort(d.Ports) && (d.Everything || d.Prefix.Contains(to.Addr()))
+		}
+		bySelector := func(holders []peer) bool { return slices.ContainsFunc(portsToAll(r.Policies[i], holders), coversPort) }
+		if slices.ContainsFunc(x.others, byAddress) || slices.ContainsFunc(owners(), bySelector) {
 			out.By = r.Policies[i].Title()
 			return out
 		}
@@ -41,28 +41,25 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	return out
 }
 
-// peer describes a container in one network, for matching against policy destinations.
-type peer struct {
-	network *cnm.Network
-	labels  map[string]string
-	names   []string
-}
-
-// peersAt returns the containers, on any host, that have the given address.
-func peersAt(v *cnm.View, address netip.Addr) (out []peer) {
+// peersAt returns the containers, on any host, that have the given address. It groups them by network.
+func peersAt(v *cnm.View, address netip.Addr) (out [][]peer) {
 	for _, n := range v.Networks() {
 		if !slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(address) }) {
 			continue
 		}
+		var holders []peer
 		for _, ep := range v.EndpointsOf(n.ID) {
 			if ep.SandboxID != "" && slices.Contains(cnm.Addresses(ep), address) {
-				out = append(out, peer{n, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID)), ep.MemberOf()})
+				holders = append(holders, peerOf(v, n, duplicates.Local(ep)))
 			}
 		}
-		for place := range cnm.RemotesOf(v, n.ID).Values() {
+		for id, place := range cnm.RemotesOf(v, n.ID).All() {
 			if !place.MAC.IsZero() && slices.Contains(place.Addresses, address) {
-				out = append(out, peer{n, place.Labels, backendNames(place)})
+				holders = append(holders, peerOf(v, n, duplicates.Remote(id, place)))
 			}
+		}
+		if len(holders) > 0 {
+			out = append(out, holders)
 		}
 	}
 	return out

@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/linkoption"
+	"github.com/docker/libnetwork/internal/feature/policy/duplicates"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
@@ -27,7 +27,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 			add(n.Owner(), ofNetwork(n))
 		}
 	}
-	targets := c.EgressTargets(v)
+	targets := slices.Concat(c.EgressTargets(v), c.Duplicated)
 	for _, id := range targets {
 		// Add the rules that allow remote containers as destinations. Skip a network whose own record is part of this
 		// change, because package overlay adds the rules for such a network.
@@ -47,7 +47,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 				into[n.ID] = v.EgressPoliciesInto(n)
 			}
 			if policies := into[ep.NetworkID]; len(policies) > 0 {
-				add(ep.Owner(), peer{n, cnm.LabelsOf(ep, sb), ep.MemberOf()}.reachable(policies, cnm.Addresses(ep)))
+				add(ep.Owner(), newDestinations(v, n, policies).reachable(duplicates.Local(ep), cnm.Addresses(ep)))
 			}
 		}
 		confinement := cnm.EgressOf(v, sb)
@@ -224,52 +224,4 @@ func without(ranges, taken []cnm.PolicyPorts) []cnm.PolicyPorts {
 		ranges = left
 	}
 	return ranges
-}
-
-// reachable returns the firewall rules that allow this container as a destination in the given egress policies.
-func (c peer) reachable(policies []cnm.EgressPolicy, addresses []netip.Addr) (out []netstate.Intent) {
-	for _, p := range policies {
-		var ports []cnm.PolicyPorts
-		for i := range p.Egress.Allow {
-			if d := &p.Egress.Allow[i]; p.SelectsIn(d, c.network) && d.Selects(c.labels, c.names) {
-				ports = append(ports, d.Ports)
-			}
-		}
-		for _, r := range merged(ports) {
-			for _, address := range addresses {
-				i := reach(p.Policy, r)
-				i.Target = address
-				out = append(out, i)
-			}
-		}
-	}
-	return out
-}
-
-// Elsewhere returns the firewall rules that allow egress traffic to the containers of network n that run on other hosts.
-// It covers the containers that an egress policy lists as destinations.
-func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.RemoteEndpoint) (out []netstate.Intent) {
-	policies := v.EgressPoliciesInto(n)
-	if len(policies) == 0 {
-		return nil
-	}
-	taken := make(map[netip.Addr]bool) // list each address once: two endpoints share it while it moves between hosts
-	for _, id := range slices.Sorted(maps.Keys(places)) {
-		place := places[id]
-		if place.MAC.IsZero() || slices.ContainsFunc(place.Addresses, func(a netip.Addr) bool { return taken[a] }) {
-			continue
-		}
-		for _, address := range place.Addresses {
-			taken[address] = true
-		}
-		out = append(out, peer{n, place.Labels, backendNames(place)}.reachable(policies, place.Addresses)...)
-	}
-	return out
-}
-
-// backendNames returns the aliases and service names of a container on another host. A service's name is included even
-// if the container currently gets no new connections from that service.
-func backendNames(p *cluster.RemoteEndpoint) []string {
-	names := slices.DeleteFunc(slices.Clone(p.Names), func(name string) bool { return name == p.Name || name == cnm.NameOfContainer(p.Container) })
-	return slices.AppendSeq(append(names, p.MemberOf), maps.Keys(p.Withheld))
 }
