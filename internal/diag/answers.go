@@ -108,6 +108,7 @@ func AnswerTests(o Options, tracePacket func(context.Context, Options, RemotePac
 		return o.answerContainerState(ctx, from, ContainerRef{EndpointID: endpointID})
 	})
 	store.Handle(shared.Requests, "port", m.connectToPort)
+	store.Handle(shared.Requests, "locate", o.answerLocate)
 
 	// For a packet between containers, both hosts are asked: both ping, but only the destination, p.Host, traces it. A
 	// packet for a published service has no Host, and each backend's host that is asked traces it.

@@ -77,6 +77,14 @@ func (s *Scene) DetourAdvice(d detour) string {
 // Anywhere returns an IPv4 address that only a default route covers (RFC 5737). Nothing is sent to it.
 func Anywhere() netip.Addr { return netip.AddrFrom4([4]byte{203, 0, 113, 251}) }
 
+// AnywhereLike is Anywhere for the IP family of an address. The IPv6 address is one for documentation too (RFC 9637).
+func AnywhereLike(address netip.Addr) netip.Addr {
+	if address.Is4() {
+		return Anywhere()
+	}
+	return netip.AddrFrom16([16]byte{0x3f, 0xff, 0x0f, 0xff, 15: 0xfb})
+}
+
 // RoutesAnywhere reports whether the host has an IPv4 default route. It uses a kernel route lookup, because a VPN may keep that route
 // outside the main table.
 func (o Options) RoutesAnywhere() bool {

@@ -104,9 +104,12 @@ func (s *Server) explainForHost(ctx context.Context, asker string, asked whyRequ
 	var out httpapi.Explanation
 	from, err := s.sharedSender(asked.From)
 	trusted := !s.engine.Shared.Restricted(asker)
+	if trusted && errors.Is(err, cnm.Forbidden) && s.isOutsideClient(asked.From) {
+		from, err = asked.From, nil
+	}
 	connect := asked.Connect && trusted
 	_, notAddress := netip.ParseAddr(strings.Trim(asked.To, "[]"))
-	anyName := trusted && notAddress != nil && from != whyHost && from != whyOutside // such as the name of a container that has died
+	anyName := trusted && notAddress != nil && from != whyHost && from != whyOutside && !s.isOutsideClient(from) // such as the name of a container that has died
 	switch {
 	case s.ExplainShared == nil:
 		err = missing("why")
@@ -125,6 +128,14 @@ func (s *Server) explainForHost(ctx context.Context, asker string, asked whyRequ
 	}
 	out.From = asked.From
 	return &whyReply{Explanation: out, Connects: connect}
+}
+
+// isOutsideClient reports whether the source of a trace request is an address that no container of this host can have.
+func (s *Server) isOutsideClient(key string) bool {
+	address, err := netip.ParseAddr(key)
+	address = address.Unmap().WithZone("")
+	hasAddress := func(n *cnm.Network) bool { return cnm.PoolOf(n, address).Prefix.IsValid() }
+	return err == nil && !slices.ContainsFunc(s.engine.View().Networks(), hasAddress)
 }
 
 func notShared(name string) error {

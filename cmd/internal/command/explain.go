@@ -93,7 +93,8 @@ For TCP, FROM then connects to each address or backend of TO, and closes the con
 sending data. A failed connection overrules the rules. The server may log it; --no-connect avoids that.
 
 FROM is a container on any host, a Compose service, an address, "host", or "outside" for an external
-client. TO is a container, a name as FROM resolves it, an address, or "host" for a published port.`,
+client. TO is a container, a name as FROM resolves it, an address, or "host" for a published port.
+If an external client connects to the address of another host, that host traces the packet.`,
 		Example: "  dnet why c1 db:5432\n  dnet why outside host:8080\n  dnet why c1 '[fd00::2]:53/udp'",
 		Args:    exactly("FROM", "TO:PORT[/PROTOCOL]"), ValidArgsFunction: inOrder(a.names(containerNames)),
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/docker/libnetwork/engine"
@@ -60,10 +61,10 @@ func (an annotator) backendName(b cnm.Backend) string {
 	return engine.ShortID(b.ID)
 }
 
-// explainGone adds a step about the container that last had the name or address at which the trace has ended. If a new
-// container has taken over the name with another address, the step says so instead of why the old one left. Either
-// way, it replaces the trace's advice.
-func (an annotator) explainGone(ctx context.Context) {
+// explainGone adds a step about the container that last had the name or address at which the trace has ended. If the
+// user's destination "to" is an address, and a new container has taken over the name with another one, the step says so
+// instead of why the old one left. Either way, it replaces the trace's advice.
+func (an annotator) explainGone(ctx context.Context, to string) {
 	if an.trace.gone == nil {
 		return
 	}
@@ -72,9 +73,11 @@ func (an annotator) explainGone(ctx context.Context) {
 	what, advice := an.describeGone(ctx, departure)
 	an.trace.advice = advice
 
+	// A name that has just resolved to nothing and has an address again belongs to a container that keeps restarting.
+	_, notAddress := netip.ParseAddr(strings.Trim(to, "[]"))
 	directory := cnm.DirectoryOf(an.options.Engine.View(), departure.NetworkID)
 	for successor := range directory.ContainersCalled(departure.Name) {
-		if len(successor.Addresses) > 0 && !slices.Contains(successor.Addresses, an.packet.destination) {
+		if notAddress == nil && len(successor.Addresses) > 0 && !slices.Contains(successor.Addresses, an.packet.destination) {
 			what = fmt.Sprintf("%s; that name now has the address %s%s",
 				an.departureText(departure), successor.Addresses[0], an.onHostSuffix(successor.Host))
 			an.trace.advice = fixStaleAddress

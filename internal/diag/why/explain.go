@@ -50,7 +50,8 @@ type Forward = func(ctx context.Context, q httpapi.Question) (httpapi.Explanatio
 //
 // The source is a container (by name, alias, Compose service, ID or ID prefix), an address, "host" or "outside".
 // "outside" stands for a machine that routes packets for containers to this host, over a link that no network trusts.
-// If the source is a container on another host, Answer passes the question to forward, which may be nil.
+// If the source is a container on another host, or an outside client sends to another host's address, Answer passes the
+// question to forward, which may be nil.
 //
 // Besides the test connections that q.Connect selects, Answer sends only these packets:
 //   - For a container on another host: pings, or else a probe through the tunnel, and a request to that host's daemon.
@@ -154,12 +155,29 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 	}
 
 	out := httpapi.Explanation{From: q.From, To: q.To, Port: q.Port, Protocol: protocolName}
-	dialed := netip.AddrPortFrom(w.packet.destination, w.packet.port) // before any DNAT
 	if resolved {
 		out.Address = w.packet.destination.String()
+		w.translateOwnPublicAddress()
+		if host, found := w.findDestinationHost(ctx); found {
+			return w.traceOnDestinationHost(ctx, q, host, out), nil
+		}
+	}
+	return w.traceHere(ctx, q, test, out)
+}
+
+// traceHere is the part of answer that follows the packet through this host. out has the fields that repeat the question. Its
+// Address is empty if the destination has not resolved.
+func (w *walk) traceHere(ctx context.Context, q question, test connectionTest, out httpapi.Explanation) (httpapi.Explanation, error) {
+	resolved := out.Address != ""
+	dialed := netip.AddrPortFrom(w.packet.destination, w.packet.port) // before any DNAT
+	if resolved {
+		isTransit := w.isForAnotherMachine()
 		// The test from outside is on by default, unlike the source's own test connections below.
-		testFromOutside := !q.sharedOnly && (q.Connect == nil || *q.Connect)
-		w.tracePath(ctx, o, testFromOutside)
+		testFromOutside := (q.Connect == nil && !q.sharedOnly) || (q.Connect != nil && *q.Connect)
+		w.tracePath(ctx, w.options, testFromOutside)
+		if isTransit {
+			w.doubtUnknownDestination(q.From, dialed.Addr())
+		}
 	}
 
 	w.annotate().explainGatewayAddress()
@@ -167,7 +185,8 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 		return httpapi.Explanation{}, errLocalOnly
 	}
 
-	w.annotate().explainGone(ctx)
+	w.namePublishingHosts(ctx)
+	w.annotate().explainGone(ctx, q.To)
 	w.annotate().explainUnready(ctx)
 	if resolved {
 		var attempts []attempt
@@ -222,6 +241,8 @@ func (w *walk) tracePath(ctx context.Context, o diag.Options, testFromOutside bo
 	if w.packet.isForServicePort() && w.trace.outcome.passes() {
 		remote.followToRemoteBackends(ctx, o)
 	}
+
+	w.doubtHostReplyRoute(originalSource, dialed.Addr())
 
 	toPublishedPort := w.packet.isForServicePort() || w.trace.receiver != nil
 	arrivesFromOutside := w.packet.from == diag.PlaceOutside && w.trace.outcome.String() == httpapi.OutcomeArrives
@@ -301,10 +322,7 @@ func parseProtocolAndPort(port int, protocol string) (name string, number netsta
 // traceOnSourceHost has the host of a source container trace the packet, since only that host has the routes and rules
 // that apply.
 func (w *walk) traceOnSourceHost(ctx context.Context, q question, source container) (httpapi.Explanation, error) {
-	clusterStore := w.options.Engine.Inside().Shared
-	// Only a cluster member that is not a worker (a restricted host) may forward a question.
-	canForward := q.forward != nil && clusterStore != nil && !clusterStore.Restricted(w.options.Engine.ID())
-	if !canForward {
+	if !w.canForward(q) {
 		cause := fmt.Errorf("container %s: not on this host; run dnet why there", w.describeContainer(source))
 		return httpapi.Explanation{}, cnm.E("", cnm.NotFound, cause)
 	}
@@ -319,16 +337,27 @@ func (w *walk) traceOnSourceHost(ctx context.Context, q question, source contain
 
 	what := fmt.Sprintf("it runs%s, which reports the following steps", w.onHostSuffix(source.host))
 	w.trace.note(fmt.Sprintf("container %q", source.name), what)
+	return w.relay(q, source.host, out), nil
+}
+
+// canForward reports whether this host can pass a question on. Only a cluster member that is not a worker (a restricted host) may.
+func (w *walk) canForward(q question) bool {
+	clusterStore := w.options.Engine.Inside().Shared
+	return q.forward != nil && clusterStore != nil && !clusterStore.Restricted(w.options.Engine.ID())
+}
+
+// relay returns another host's answer as the answer to q, after the steps so far.
+func (w *walk) relay(q question, hostID string, out httpapi.Explanation) httpapi.Explanation {
 	out.From = q.From
 	out.Steps = append(w.trace.steps, out.Steps...)
 
-	if clusterStore.Restricted(source.host) { // a worker is not trusted, and the user may paste the advice into a shell
+	if w.options.Engine.Inside().Shared.Restricted(hostID) { // a worker is not trusted, and the user may paste the advice into a shell
 		out.Next = relayedAdvice(out.Next)
 	}
 	if out.Next != "" && out.Next != diag.DoctorThere { // DoctorThere already says "on that host"
-		out.Next = fmt.Sprintf("on host %q, %s", w.hostName(source.host), out.Next)
+		out.Next = fmt.Sprintf("on host %q, %s", w.hostName(hostID), out.Next)
 	}
-	return out, nil
+	return out
 }
 
 // isDestinationHidden reports whether another host has asked, and the trace ended at something that it must not learn

@@ -140,6 +140,48 @@ func (w *walk) doubtReversePath(returnRoute survey.Route) {
 	}
 }
 
+// doubtHostReplyRoute adds a step if this host sends its replies to an outside client by another link than the one with the
+// address that the client has dialed, as it does when a VPN has the default route. The client then gets no reply, or one from
+// another address. client is the zero Addr if the user has given none.
+func (w *walk) doubtHostReplyRoute(client, dialed netip.Addr) {
+	inLink, _ := w.Machine.Host.Link(diag.LinkWith(w.Machine.Host, dialed))
+	// An address on the loopback, a dummy link or a network's bridge does not tell on which link its packets arrive.
+	isUplink := inLink.Name != "" && !inLink.Loop && inLink.Kind != "dummy" && w.Bridges[inLink.Name] == nil
+	if w.packet.from != diag.PlaceOutside || w.trace.outcome != (outcome{end: arrived, certainty: certain}) || !isUplink {
+		return
+	}
+
+	who, advice := client.String(), fmt.Sprintf("route the replies of its connections by link %q; see the host's routes: ", inLink.Name)
+	if !client.IsValid() {
+		who, advice = "clients on the Internet", "for a nearer client, retry with its address; otherwise "+advice
+		client = diag.AnywhereLike(dialed)
+	}
+
+	route, err := w.replyRoute(client, dialed)
+	outLink, _ := w.Machine.Host.Link(route.Link)
+	isNeighbour := slices.ContainsFunc(outLink.Addresses, func(p netip.Prefix) bool { return p.Contains(client) })
+	if err != nil || route.Link == "" || route.Link == inLink.Name || isNeighbour { // a neighbour's packets arrive on its own link
+		return
+	}
+
+	what := fmt.Sprintf("its routes send the replies to %s by link %q, as a VPN's do, and not back by link %q, which has the address %s",
+		who, route.Link, inLink.Name, dialed)
+	w.trace.doubt(diag.PlaceHost, what, advice+"ip rule; ip route show table all")
+}
+
+// replyRoute asks the kernel for the route of the replies to an outside client. A container's reply is routed before NAT gives it
+// the dialed address as its source, so a routing rule for that address applies only to the replies of a host process.
+func (w *walk) replyRoute(client, dialed netip.Addr) (survey.Route, error) {
+	namespace := w.options.Engine.HostNamespace()
+	switch {
+	case w.packet.afterDNAT && w.trace.routeTaken.Link != "":
+		return survey.RouteOf(namespace, w.trace.routeTaken.Link, w.packet.destination, client)
+	case w.packet.isForServicePort(): // the backends are on other hosts
+		return survey.RouteOf(namespace, "", netip.Addr{}, client)
+	}
+	return survey.RouteOf(namespace, "", dialed, client)
+}
+
 // checkKernelRoutes asks the kernel whether it really routes the containers' addresses in trace.routesToCheck to their
 // bridges, since the simulation knows only the main routing table. It records a drop for each route that leads
 // elsewhere, and returns true if there is none.
