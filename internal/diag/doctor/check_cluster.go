@@ -27,6 +27,9 @@ type clusterHealth struct {
 	laggingErr error
 	// inquiries has the results of asking each peer, by host ID.
 	inquiries map[string]inquiry
+	// lonePlain and loneEncrypted are true if this host has overlay networks of that kind, and the cluster store has none of
+	// them, as after a restore. The other hosts may then have no such tunnel.
+	lonePlain, loneEncrypted bool
 }
 
 // lag is a host, by ID and name, that does not yet enforce the current policies of a network, by name.
@@ -53,6 +56,31 @@ func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
 			h.lagging = append(h.lagging, lag{node, diag.Plain(e.Shared.NameOf(node)), n.Name})
 		}
 	}
+}
+
+// findLoneTunnels fills in h.lonePlain and h.loneEncrypted.
+func (h *clusterHealth) findLoneTunnels(e engine.Inside) {
+	if !h.Member || !h.Quorum() {
+		return
+	}
+
+	stored := e.Shared.Networks()
+	hasLocal, hasStored := make(map[bool]bool), make(map[bool]bool) // by whether the networks are encrypted
+	for _, n := range e.View().Networks() {
+		if n.TunnelID != 0 && n.Scope == cnm.Global && stored != nil {
+			_, isStored := stored[n.ID]
+			encrypted := e.Plan(n).Encrypted
+			hasLocal[encrypted] = true
+			hasStored[encrypted] = hasStored[encrypted] || isStored
+		}
+	}
+	h.lonePlain = hasLocal[false] && !hasStored[false]
+	h.loneEncrypted = hasLocal[true] && !hasStored[true]
+}
+
+// lacksTunnel reports whether each tunnel to a host that is down is one that the host has no network for.
+func (h *clusterHealth) lacksTunnel(p agent.Peer) bool {
+	return (p.Plain != liveness.Down || h.lonePlain) && (p.Encrypted != liveness.Down || h.loneEncrypted)
 }
 
 // checkPeers reports the other hosts that do not answer, are cut off from a network, lag behind on policies, have a
@@ -118,6 +146,9 @@ func (x *examination) checkPeerAnswers(p agent.Peer) *complaint {
 	cause := x.obstacles[p.ID]         // set only for a host whose tunnel is down
 	causeIsKnown := cause.What != ""
 	switch {
+	case x.onlyTunnelIsDown(p) && x.cluster.lacksTunnel(p):
+		return new(warn(fixLostNetworks,
+			"host %q has no tunnel yet, because the cluster store lacks this host's overlay networks, as it can after a restore", name))
 	case causeIsKnown && x.onlyTunnelIsDown(p):
 		return tunnelWarning(cause.Fix, ", although its daemon runs", "; "+cause.What)
 	case causeIsKnown:
@@ -139,6 +170,8 @@ func (x *examination) checkPeerAnswers(p agent.Peer) *complaint {
 }
 
 const (
+	fixLostNetworks = "remove this host's containers from those networks, create the networks again on an administrator host, and start the containers"
+
 	fixHost   = diag.FixHostOff
 	fixDaemon = "start that host's daemon; if it runs, run there: dnet doctor"
 )

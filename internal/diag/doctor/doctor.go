@@ -193,6 +193,7 @@ func (x *examination) sendProbes(ctx context.Context, o diag.Options) {
 	group.Go(func() { diag.RunPings(ctx, x.pingTests, measureLossOnAllPaths) })
 
 	x.cluster.findLagging(ctx, e)
+	x.cluster.findLoneTunnels(e)
 	x.cluster.inquiries = x.cluster.inquire(ctx, o)
 	x.tryServices(ctx, e) // after the inquiry, because a host keeps only its latest answer to each asker
 	group.Wait()
