@@ -147,7 +147,8 @@ func (e Cluster) MayLeave() error {
 }
 
 // Leave prepares this host to leave the cluster. It transfers the host's services to another host. It then deletes the
-// host's endpoints on cluster networks, and its local copies of those networks. Other hosts keep their copies.
+// host's endpoints on cluster networks, and its local copies of those networks. Other hosts keep their copies. A
+// container that the networks' policies restricted stays closed in that direction until its sandbox is deleted.
 // Afterwards, close the engine, reopen it without the cluster store, and call ForgetHost to remove this host's records
 // from the cluster store.
 func (e Cluster) Leave(ctx context.Context) error {

@@ -288,6 +288,7 @@ func (e Inside) UpdateSandbox(ctx context.Context, sb *Sandbox, draft Sandbox) (
 		is := draft
 		is.Schema, is.ID, is.ContainerID, is.Created = cnm.SchemaVersion, was.ID, was.ContainerID, was.Created
 		is.Namespace, is.Access = was.Namespace, was.Access
+		is.Closed = was.Closed
 		if err := is.Check(); err != nil {
 			return nil, err
 		}

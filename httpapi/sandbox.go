@@ -52,6 +52,10 @@ type Sandbox struct {
 	OwnerPID int `json:"owner_pid,omitempty"`
 	// Endpoints lists the sandbox's endpoints, starting with the one that provides the default route.
 	Endpoints []Endpoint `json:"endpoints,omitempty"`
+	// RuntimePorts are the ports that Docker itself publishes for the container.
+	RuntimePorts []PortMapping `json:"runtime_ports,omitempty"`
+	// Restricted is true if an enforced policy selects the container, or if it is closed because its host has left the cluster.
+	Restricted bool `json:"restricted,omitempty"`
 }
 
 // ExtraHost is a line of the hosts file. The address "host-gateway" stands for the host.

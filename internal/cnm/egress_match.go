@@ -44,10 +44,13 @@ type Confinement struct {
 	// Pending is true if the runtime has not reported the container's labels yet, and an egress policy might select the
 	// container once it does. Until then, the container can reach only the destinations that the Policies field allows.
 	Pending bool
+	// Closed is true if the container has lost egress policies; see [Closure]. It too can reach only the destinations that the
+	// Policies field allows.
+	Closed bool
 }
 
 // Selected reports whether egress policies apply to the container, or might apply once its labels are known.
-func (c Confinement) Selected() bool { return c.Pending || len(c.Policies) > 0 }
+func (c Confinement) Selected() bool { return c.Pending || c.Closed || len(c.Policies) > 0 }
 
 // EgressOf returns the egress policies that apply to a container, from all its networks. The sandboxes that serve the
 // host itself and WireGuard peers (see [Access]) have none.
@@ -55,6 +58,7 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 	if sb == nil || sb.Access.Kind != "" {
 		return out
 	}
+	out.Closed = sb.Closed.Egress
 	var audits, byImage []EgressPolicy
 	for _, ep := range v.Members(sb.ID) {
 		n := v.Network(ep.NetworkID)

@@ -363,6 +363,8 @@ type Sandbox struct {
 	Additions []Addition `json:"additions,omitempty"`
 	// Runtime is what Docker or podman reports about the container.
 	Runtime Runtime `json:"runtime,omitzero"`
+	// Closed is set if the container has lost policies because this host left its cluster. Only the engine sets this field.
+	Closed Closure `json:"closed,omitzero"`
 }
 
 // Namespace describes the network namespace of a sandbox. The zero value asks the engine to create one.

@@ -181,6 +181,9 @@ func (s *Server) sandboxView(sb *engine.Sandbox) httpapi.Sandbox {
 		DNSOptions: sb.DNSOptions, ExposedPorts: portNames(sb.ExposedPorts), Ports: mappings(sb.PortBindings),
 		Labels: sb.Labels, RuntimeName: cnm.RuntimeName(sb, s.engine.View().Members(sb.ID)),
 	}
+	egress := cnm.EgressOf(s.engine.View(), sb)
+	out.Restricted = len(cnm.ContainerRules(s.engine.View(), sb)) > 0 || (egress.Selected() && !egress.Audit)
+	out.RuntimePorts = mappings(sb.Runtime.Published)
 	if sb.Runtime.Namespace != "" {
 		out.Key = sb.Runtime.Namespace
 	}

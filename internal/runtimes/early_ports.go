@@ -51,7 +51,7 @@ func needsEarlyPorts(v *cnm.View, sb *cnm.Sandbox) bool {
 	}
 	members := v.Members(sb.ID)
 	pending := func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelRuntimeLabels] == cnm.LabelsPending }
-	return (sb.Runtime.ID != "" || slices.ContainsFunc(members, pending)) && len(cnm.RulesOf(v, members...)) > 0
+	return (sb.Runtime.ID != "" || slices.ContainsFunc(members, pending)) && len(cnm.ContainerRules(v, sb)) > 0
 }
 
 // fixedHostPorts returns a binding for each fixed host port of a request, and each host address at which Docker may bind it.

@@ -36,7 +36,8 @@ func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
 	if removed || err != nil {
 		return err
 	}
-	if !lives(sb) && (sb.Runtime.ID == "" || !slices.ContainsFunc(f.Engine.View().Members(sb.ID), joined)) {
+	isFollowed := sb.Closed.Any() || slices.ContainsFunc(f.Engine.View().Members(sb.ID), joined)
+	if !lives(sb) && (sb.Runtime.ID == "" || !isFollowed) {
 		return nil
 	}
 	return f.describe(ctx, &f.docker, sb, nil)

@@ -36,8 +36,8 @@ func (f *follower) describeConnectivity(ctx context.Context, sb *cnm.Sandbox, c 
 	d.Published = inRanges(ports)
 	d.UnsettledPorts = c.unsettledPorts(openPorts, hostHasIPv6)
 
-	// The rest applies only to a container on a network that dnet created.
-	if !slices.ContainsFunc(d.members, joined) {
+	// The rest applies only to a container on a network that dnet created, or that is closed because it has lost one.
+	if !slices.ContainsFunc(d.members, joined) && !sb.Closed.Any() {
 		return nil
 	}
 	if slices.ContainsFunc(f.siblings(sb), joined) { // the container has several sandboxes, because earlier releases made one per network

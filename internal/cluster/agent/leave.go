@@ -23,7 +23,7 @@ func (a *Agent) clusterNetworks() (networks []*cnm.Network, endpoints []*cnm.End
 }
 
 // Leave transfers this host's services to another host, then deletes its remaining endpoints on cluster networks and
-// its local copies of those networks.
+// its local copies of those networks. It closes the containers that lose policies; see [cnm.Closure].
 func (a *Agent) Leave(ctx context.Context) (err error) {
 	a.following.Lock()
 	defer a.following.Unlock()
@@ -39,9 +39,12 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 	const force, localOnly = true, true
 	networks, endpoints := a.clusterNetworks()
 	for _, ep := range endpoints {
-		if ep.Balanced { // a service lives on at its next host, so delete only the local record
+		switch {
+		case ep.Balanced: // a service lives on at its next host, so delete only the local record
 			err = a.core.ForgetService(ctx, ep.ID)
-		} else {
+		case ep.SandboxID != "":
+			err = a.disconnect(ctx, ep.SandboxID)
+		default:
 			err = a.core.DeleteEndpoint(ctx, ep, force)
 		}
 		if err != nil && !errors.Is(err, cnm.NotFound) {
@@ -73,7 +76,7 @@ func (a *Agent) MayLeave() error {
 		}
 	}
 	if len(blocking) > 0 {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("%d endpoints of this host are on cluster networks, such as %q; delete them first", len(blocking), blocking[0].Name))
+		return cnm.E("", cnm.Forbidden, newInUseError(a.core.View(), blocking))
 	}
 	return nil
 }

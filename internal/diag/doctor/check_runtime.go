@@ -40,7 +40,10 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 		case problem != "":
 			out = append(out, warn("correct the container's settings or the runtime's API socket, and re-create the container", "container %q: %s", name, problem))
 		}
-		if sb.Runtime.UnsettledPorts && len(cnm.RulesOf(v, members...)) > 0 {
+		if sb.Closed.Any() {
+			out = append(out, warn(cnm.FixClosed, "%s", cnm.DescribeClosure(v, sb)))
+		}
+		if sb.Runtime.UnsettledPorts && len(cnm.ContainerRules(v, sb)) > 0 {
 			out = append(out, inform("give it fixed host addresses and ports, and a network that is not internal",
 				"container %q: when it starts or its networks change, Docker can open a new host port a moment before its policies apply there", name))
 		}

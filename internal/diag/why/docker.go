@@ -22,7 +22,7 @@ func (w *walk) followDockerPort(mechanism portMechanism) {
 	}
 
 	what := fmt.Sprintf("Docker publishes the port for container %q", sb.Called())
-	hasPolicies := slices.ContainsFunc(w.Members[sb.ID], func(ep *cnm.Endpoint) bool {
+	hasPolicies := sb.Closed.Ingress || slices.ContainsFunc(w.Members[sb.ID], func(ep *cnm.Endpoint) bool {
 		return len(cnm.Selecting(w.Networks[ep.NetworkID], cnm.LabelsOf(ep, sb))) > 0
 	})
 

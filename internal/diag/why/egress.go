@@ -72,6 +72,10 @@ func (pc policyCheck) checkEgressForName(name string) bool {
 func (pc policyCheck) handleEgressDenial(
 	verdict cnm.EgressVerdict, what string, formatDestination destinationFormatter,
 ) bool {
+	if len(verdict.Policies) == 0 && verdict.Closed {
+		pc.dropAtClosedContainer(pc.packet.container)
+		return false
+	}
 	if len(verdict.Policies) == 0 {
 		// No policy selects the sender yet, but one may do so once its labels are known.
 		pc.trace.drop(pc.packet.describeSender(), "it connects nowhere until its runtime reports its labels",

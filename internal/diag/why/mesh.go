@@ -170,7 +170,7 @@ func (rc *remoteCheck) connectFromOutside(
 }
 
 func hasPolicyRules(v *cnm.View, sb *cnm.Sandbox) bool {
-	return len(cnm.RulesOf(v, v.Members(sb.ID)...)) > 0
+	return len(cnm.ContainerRules(v, sb)) > 0
 }
 
 // applyOutsideResult adds a step for another host's test connections to target. Their total loss stops the packet

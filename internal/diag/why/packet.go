@@ -41,6 +41,8 @@ type packet struct {
 	// It is set for a port that a sandbox or a service publishes, and is nil for a port that a single endpoint
 	// publishes.
 	inherited [][]*cnm.Endpoint
+	// forWholeContainer is true for a port that a sandbox publishes, rather than one of its endpoints.
+	forWholeContainer bool
 	// proxyClient holds the original client if the userland proxy relays the connection, and is nil otherwise. Policies
 	// are checked against that client instead of the packet's source.
 	proxyClient *sender

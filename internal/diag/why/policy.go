@@ -44,7 +44,12 @@ func (pc policyCheck) checkIngress(ep *cnm.Endpoint, from sender) bool {
 		from = *pc.packet.proxyClient
 		client = *pc.packet.proxyClient
 	}
-	return pc.checkPolicies(policyNumbers, ep, from) && pc.checkInheritedPolicies(policyNumbers, ep, client)
+	sb := pc.Sandboxes[ep.SandboxID]
+	if pc.packet.forWholeContainer && sb.Closed.Ingress && pc.Filtered {
+		pc.dropAtClosedContainer(sb)
+		return false
+	}
+	return pc.checkPolicies(policyNumbers, sb, from) && pc.checkInheritedPolicies(policyNumbers, ep, client)
 }
 
 // inheritForBinding records which additional policies apply to a published port. A port that was published for a whole
@@ -54,18 +59,19 @@ func (pc policyCheck) checkIngress(ep *cnm.Endpoint, from sender) bool {
 func (pc policyCheck) inheritForBinding(b *cnm.PortBinding, entry *cnm.Endpoint) {
 	if b != nil && b.Sandbox {
 		pc.packet.inherited = pc.attachmentsOf(entry.SandboxID).InheritedFrom(entry)
+		pc.packet.forWholeContainer = true
 	}
 }
 
-// checkPolicies reports whether one of the given ingress policies allows the packet to reach endpoint ep, and adds a
+// checkPolicies reports whether one of the given ingress policies allows the packet to reach a container, and adds a
 // step with the verdict. Policies are given by their numbers in the firewall rules. Without policies, or without a
 // firewall to enforce them, everything is allowed.
-func (pc policyCheck) checkPolicies(policyNumbers []uint32, ep *cnm.Endpoint, from sender) bool {
+func (pc policyCheck) checkPolicies(policyNumbers []uint32, sb *cnm.Sandbox, from sender) bool {
 	if len(policyNumbers) == 0 || !pc.Filtered {
 		return true
 	}
 
-	where := fmt.Sprintf("container %q", pc.Sandboxes[ep.SandboxID].Called())
+	where := fmt.Sprintf("container %q", sb.Called())
 	var allowSourceOnly []string
 	for _, number := range policyNumbers {
 		allowsPort := pc.hasPolicyRule(number, func(rule netstate.Intent) bool {
@@ -81,6 +87,10 @@ func (pc policyCheck) checkPolicies(policyNumbers []uint32, ep *cnm.Endpoint, fr
 		}
 	}
 
+	if sb.Closed.Ingress && slices.Contains(policyNumbers, labelsPendingPolicy) {
+		pc.dropAtClosedContainer(sb)
+		return false
+	}
 	if policyNumbers[0] == labelsPendingPolicy { // the placeholder never comes with other policies of its network
 		pc.trace.drop(where, "it accepts no connections until its runtime reports its labels",
 			"if this persists, find the cause: dnet doctor")
@@ -91,8 +101,14 @@ func (pc policyCheck) checkPolicies(policyNumbers []uint32, ep *cnm.Endpoint, fr
 	return false
 }
 
-// labelsPendingPolicy is the number of the placeholder policy that blocks a container until its labels are known.
+// labelsPendingPolicy is the number of the placeholder policy that blocks a container until its labels are known. A closed
+// container has it too.
 const labelsPendingPolicy = 0
+
+// dropAtClosedContainer ends the trace at a sender or receiver that has lost its policies; see [cnm.Closure].
+func (pc policyCheck) dropAtClosedContainer(sb *cnm.Sandbox) {
+	pc.trace.drop(diag.PlaceHost, cnm.DescribeClosure(pc.options.Engine.View(), sb), cnm.FixClosed)
+}
 
 // dropByPolicies records that none of the given policies allows the packet, with advice on how to allow it.
 // allowSourceOnly names the policies among them that allow the sender, but not the port.
@@ -274,6 +290,9 @@ func (pc policyCheck) checkRuntimeBridgeIngress(from sender) bool {
 			}
 		}
 	}
+	if sb.Closed.Ingress && (onGatewayBridge || throughDockerNAT) {
+		containerPolicies = append(containerPolicies, labelsPendingPolicy)
+	}
 
 	if pc.packet.proxyClient != nil {
 		from = *pc.packet.proxyClient
@@ -284,12 +303,11 @@ func (pc policyCheck) checkRuntimeBridgeIngress(from sender) bool {
 		serviceClient.address = pc.packet.servicePacket.Source
 	}
 
-	ep := pc.Members[sb.ID][0] // any endpoint will do: it only names the container
-	if !pc.checkPolicies(containerPolicies, ep, from) {
+	if !pc.checkPolicies(containerPolicies, sb, from) {
 		return false
 	}
 	sameCheck := slices.Equal(containerPolicies, servicePolicies) && serviceClient.address == from.address
-	return sameCheck || pc.checkPolicies(servicePolicies, ep, serviceClient)
+	return sameCheck || pc.checkPolicies(servicePolicies, sb, serviceClient)
 }
 
 // inheritForService stores in packet.inherited the backend's other endpoints whose policies also guard a service's
@@ -326,7 +344,7 @@ func (pc policyCheck) checkInheritedPolicies(checkedNumbers []uint32, ep *cnm.En
 		// With one_interface, even the same policies need a second check: the first may have allowed a neighbour by its
 		// labels, but a published port's filter goes by subnets alone.
 		alreadyChecked := slices.Equal(numbers, checkedNumbers) && !pc.Networks[ep.NetworkID].OneInterface()
-		if !alreadyChecked && !pc.checkPolicies(numbers, ep, client) {
+		if !alreadyChecked && !pc.checkPolicies(numbers, pc.Sandboxes[ep.SandboxID], client) {
 			return false
 		}
 	}

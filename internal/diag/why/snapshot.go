@@ -83,11 +83,16 @@ func (s *snapshot) mtuOf(link string) int {
 // Only containers that also have an endpoint on one of dnet's networks count.
 func (s *snapshot) runtimeBridgeSandboxAt(address netip.Addr) *cnm.Sandbox {
 	for _, sb := range s.Records.Sandboxes {
-		if slices.Contains(sb.Runtime.Uplink.Addresses(), address) && len(s.Members[sb.ID]) > 0 {
+		if slices.Contains(sb.Runtime.Uplink.Addresses(), address) && s.isConnected(sb) {
 			return sb
 		}
 	}
 	return nil
+}
+
+// isConnected reports whether a container has an endpoint, or is closed, and so is still followed without one.
+func (s *snapshot) isConnected(sb *cnm.Sandbox) bool {
+	return len(s.Members[sb.ID]) > 0 || sb.Closed.Any()
 }
 
 // networkContaining returns the dnet network that has the address in one of its subnets, if there is one.

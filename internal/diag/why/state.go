@@ -131,8 +131,7 @@ func (s state) findRuntimePublisher() (*cnm.Sandbox, uint16) {
 			matchesAddress := !binding.HostIP.IsValid() || bindCovers(binding.HostIP, s.packet.destination)
 			matchesPort := netstate.Protocol(binding.Protocol) == s.packet.protocol &&
 				binding.HostPorts().Contains(s.packet.port)
-			hasEndpoints := len(s.Members[sb.ID]) > 0
-			if matchesAddress && matchesPort && hasEndpoints {
+			if matchesAddress && matchesPort && s.isConnected(sb) {
 				return sb, binding.Port + s.packet.port - binding.HostPort
 			}
 		}

@@ -173,9 +173,10 @@ func (f *Feature) wantsServer(ctx context.Context, v *cnm.View, sb *cnm.Sandbox)
 	return !f.Silent && ((sb.Namespace.Entered() && asksForServer(v, sb)) || f.runsAhead(ctx, v, sb))
 }
 
-// asksForServer reports whether an endpoint of the sandbox asks for the embedded DNS server.
+// asksForServer reports whether an endpoint of the sandbox asks for the embedded DNS server. A closed Docker container
+// keeps it without an endpoint, because Docker's server would forward its queries.
 func asksForServer(v *cnm.View, sb *cnm.Sandbox) bool {
-	return slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
+	return (sb.Closed.Egress && isDockerSandbox(sb)) || slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
 		return !ep.DisableResolution && (ep.IPv4.IsValid() || ep.IPv6.IsValid())
 	})
 }

@@ -44,9 +44,9 @@ func disjoint(all []netip.Prefix) (out []netip.Prefix) {
 	return out
 }
 
-// restricts reports whether one of a sandbox's networks has policies.
+// restricts reports whether one of a sandbox's networks has policies, or the sandbox is closed for want of them.
 func restricts(v *cnm.View, sb *cnm.Sandbox) bool {
-	return slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
+	return sb.Closed.Ingress || slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
 		return n != nil && len(n.Policies) > 0
 	})

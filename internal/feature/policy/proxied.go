@@ -54,7 +54,7 @@ func ofBackend(v *cnm.View, backend *cnm.Endpoint, target netip.Addr) layers {
 		}
 	}
 	if sb.Runtime.Uplink.Gateway != "" {
-		l = append(l, layersOf(v, members)...)
+		l = l.with(cnm.ContainerRules(v, sb))
 	}
 	return l
 }
@@ -69,7 +69,7 @@ func ProxiedToBackend(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, p c
 // as docker-proxy. The rules depend only on the host ports, so they keep working while the runtime moves these ports to
 // another network.
 func atRuntimeProxy(v *cnm.View, sb *cnm.Sandbox) (out []netstate.Intent) {
-	all, uplink := layersOf(v, v.Members(sb.ID)), sb.Runtime.Uplink
+	all, uplink := layers{}.with(cnm.ContainerRules(v, sb)), sb.Runtime.Uplink
 	if len(all) == 0 {
 		return nil
 	}

@@ -23,11 +23,17 @@ type layers []cnm.Rules
 // layersOf returns a layer for each group of endpoints that has policies.
 func layersOf(v *cnm.View, groups ...[]*cnm.Endpoint) (out layers) {
 	for _, group := range groups {
-		if r := cnm.RulesOf(v, group...); len(r) > 0 {
-			out = append(out, r)
-		}
+		out = out.with(cnm.RulesOf(v, group...))
 	}
 	return out
+}
+
+// with adds a layer, unless it has no policies.
+func (l layers) with(r cnm.Rules) layers {
+	if len(r) == 0 {
+		return l
+	}
+	return append(l, r)
 }
 
 // covering reduces each layer to the policies that cover a port.
@@ -167,13 +173,14 @@ func atBridge(v *cnm.View, ep *cnm.Endpoint) cnm.Rules {
 	if !gateway.IsGateway(v, ep) {
 		return own
 	}
-	return append(own, cnm.RulesOf(v, slices.DeleteFunc(v.Members(ep.SandboxID), func(other *cnm.Endpoint) bool { return !other.SeeksGateway })...)...)
+	seeking := slices.DeleteFunc(v.Members(ep.SandboxID), func(other *cnm.Endpoint) bool { return !other.SeeksGateway })
+	return slices.Concat(own, cnm.RulesOf(v, seeking...), cnm.ClosingRules(v.Sandbox(ep.SandboxID)))
 }
 
 // inherited returns the policies of a container's other networks that also apply to published-port traffic that enters
 // the container through the given endpoint.
 func inherited(v *cnm.View, entry *cnm.Endpoint) layers {
-	return layersOf(v, attached(v, entry.SandboxID).InheritedFrom(entry)...)
+	return layersOf(v, attached(v, entry.SandboxID).InheritedFrom(entry)...).with(cnm.ClosingRules(v.Sandbox(entry.SandboxID)))
 }
 
 // portFilter returns the firewall rules that apply the policies of the container's other networks to the ports published
@@ -189,7 +196,7 @@ func portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 // atUplink returns the firewall rules that enforce a container's policies on its uplink. The uplink is the interface
 // through which the container runtime publishes the container's ports.
 func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
-	uplink, all := sb.Runtime.Uplink, cnm.RulesOf(v, v.Members(sb.ID)...)
+	uplink, all := sb.Runtime.Uplink, cnm.ContainerRules(v, sb)
 	if uplink.Gateway != "" {
 		return restrict(v, uplink.Gateway, all)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/engine"
@@ -54,15 +55,14 @@ func (m *Manager) leave(ctx context.Context, force bool, check func() error) (ou
 		onlyMember, err = m.retireMember(ctx)
 	}
 	if err != nil && !force {
-		return out, cnm.Wrap(op, m.adviseLeaving(err, onlyMember))
+		return out, cnm.Wrap(op, m.adviseLeaving(ctx, err, onlyMember))
 	}
 
-	takeoverAdvice := ""
-	if standby := m.standbyHost(); onlyMember && standby != "" {
-		takeoverAdvice = shellcmd.Steps("This host was the only etcd member. To keep the cluster, run on "+standby+":",
-			m.takeoverCommands())
+	var successor *heir
+	if onlyMember {
+		successor = m.findHeir(ctx)
 	}
-	out.Ended = onlyMember && takeoverAdvice == "" // no standby host can continue the cluster
+	out.Ended = onlyMember && successor == nil // no standby host can continue the cluster
 
 	var staying *lineage.Content // the data that stays in the cluster; nil if it is not known
 	clusterRemains := err == nil && !onlyMember
@@ -73,7 +73,10 @@ func (m *Manager) leave(ctx context.Context, force bool, check func() error) (ou
 		return out, cnm.Wrap(op, err)
 	}
 
+	closed := m.describeClosedContainers()
+
 	// While the engine is closed, delete the membership. Keep only the etcd data that the cluster may lack.
+	var copies []membership.Data
 	err = m.Daemon.Reopen(ctx, func(ctx context.Context) error {
 		if !onlyMember { // otherwise the store stops with this host
 			out.Warning = m.deleteRecords(ctx, host)
@@ -89,19 +92,28 @@ func (m *Manager) leave(ctx context.Context, force bool, check func() error) (ou
 			return errors.Join(err, m.resume())
 		}
 
-		for _, kept := range m.discardSpareCopies(ctx, staying) {
-			out.Warning = joinWarnings(out.Warning, fmt.Sprintf("this host keeps etcd data that may be the newest, and the CA key; to discard them, run: %s",
-				shellcmd.Line("rm -r", string(kept))))
-		}
+		copies = m.discardSpareCopies(ctx, staying)
 		return errors.Join(m.StopRelay(), m.dir.Remove())
 	})
-	out.Warning = strings.TrimSpace(shellcmd.Steps(takeoverAdvice, out.Warning))
+	out.Warning = strings.TrimSpace(shellcmd.Steps(append(closed, m.adviseAfterLeaving(successor, copies, out.Warning))...))
 	if err != nil {
 		return out, cnm.Wrap(op, err)
 	}
 
 	m.Log.Info("left the cluster", "ended", out.Ended)
 	return out, nil
+}
+
+// describeClosedContainers returns a sentence about each container that leaving the cluster has closed.
+func (m *Manager) describeClosedContainers() (lines []string) {
+	v := m.engine().View()
+	for _, sb := range v.Sandboxes() {
+		if sb.Closed.Any() {
+			lines = append(lines, cnm.DescribeClosure(v, sb))
+		}
+	}
+	slices.Sort(lines)
+	return lines
 }
 
 // keepsData reports whether this host has etcd data, a copy or a standby backup.

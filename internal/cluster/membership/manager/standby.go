@@ -35,11 +35,13 @@ type standbyKeeper struct {
 	// saved is the content of the backup on disk, or nil if it has not been read yet.
 	saved *lineage.Content
 	retry backoff.Backoff
+	// demands carries the requests to update the backup at once. Each is the channel for the result.
+	demands chan chan<- error
 }
 
 // keepStandby creates, updates and removes the standby backup until ctx is done.
 func (m *Manager) keepStandby(ctx context.Context) {
-	k := &standbyKeeper{Manager: m, retry: backoff.Backoff{First: time.Second, Max: maxStandbyRetry}}
+	k := &standbyKeeper{Manager: m, retry: backoff.Backoff{First: time.Second, Max: maxStandbyRetry}, demands: make(chan chan<- error)}
 	defer m.standbyErr.Store(nil)
 	for {
 		pause := intervals.Get().MembersChanging
@@ -61,6 +63,7 @@ func (k *standbyKeeper) round(ctx context.Context) error {
 	if err != nil || !table.Synced() || table.Failing() || k.engine().Context().Err() != nil {
 		return nil //nolint:nilerr // there is nothing to read yet, and doctor reports the outage itself
 	}
+	k.answerStandbyRequests(table) // each new engine has its own table
 	host := k.current.Host()
 	switch {
 	case k.needsStandby(host):
@@ -134,6 +137,12 @@ func (k *standbyKeeper) follow(ctx context.Context) error {
 		case delay := <-delays:
 			if at := time.Now().Add(delay); write == nil || at.Before(due) {
 				due, write = at, time.After(delay)
+			}
+		case result := <-k.demands:
+			err := k.save(ctx)
+			result <- err
+			if err != nil && ctx.Err() == nil {
+				return err
 			}
 		case <-write:
 			write = nil

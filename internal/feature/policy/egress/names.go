@@ -19,7 +19,7 @@ import (
 type moment struct {
 	// over is closed when the next commit makes this cache stale.
 	over chan struct{}
-	// used reports whether any network has an egress policy.
+	// used reports whether any network has an egress policy, or any container is closed for want of one.
 	used func() bool
 	// clients maps the source addresses of DNS queries to sandbox IDs.
 	clients func() map[netip.Addr]string
@@ -34,7 +34,7 @@ type moment struct {
 func (f *Feature) newMoment() *moment {
 	return &moment{
 		over:    make(chan struct{}),
-		used:    sync.OnceValue(func() bool { return slices.ContainsFunc(f.Core.View().Networks(), (*cnm.Network).HasEgress) }),
+		used:    sync.OnceValue(func() bool { return restrictsAny(f.Core.View()) }),
 		clients: sync.OnceValue(func() map[netip.Addr]string { return clientsOf(f.Core.View()) }),
 		starting: sync.OnceValue(func() []*cnm.Sandbox {
 			v := f.Core.View()
@@ -51,6 +51,11 @@ func (f *Feature) newMoment() *moment {
 			return out
 		}),
 	}
+}
+
+func restrictsAny(v *cnm.View) bool {
+	isClosed := func(sb *cnm.Sandbox) bool { return sb.Closed.Egress }
+	return slices.ContainsFunc(v.Networks(), (*cnm.Network).HasEgress) || slices.ContainsFunc(v.Sandboxes(), isClosed)
 }
 
 // clientsOf maps container IP addresses to sandbox IDs. If several sandboxes have the same address, the newest sandbox

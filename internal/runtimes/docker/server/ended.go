@@ -16,9 +16,15 @@ import (
 //
 //   - The confirmed parameter is true, which means that Docker reported the container's end.
 //   - The container's veth pairs are gone, as after a reboot.
+//
+// A container that has lost all its endpoints, as when its host left the cluster, gets no call from Docker at its end. RemoveEnded
+// deletes the sandbox of such a container.
 func (s *Server) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error) {
 	v := s.controller.View()
 	members := v.Members(sb.ID)
+	if len(members) == 0 {
+		return s.removeEmpty(ctx, sb, confirmed)
+	}
 	if !confirmed {
 		links, err := s.hostLinks()
 		if err != nil {
@@ -34,4 +40,15 @@ func (s *Server) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed boo
 		errs = append(errs, s.abandon(ctx, ep))
 	}
 	return true, errors.Join(errs...)
+}
+
+// removeEmpty is RemoveEnded for a sandbox without endpoints. The veth pair that counts is the one of its uplink.
+func (s *Server) removeEmpty(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error) {
+	if !confirmed {
+		links, err := s.hostLinks()
+		if err != nil || links[sb.Runtime.Uplink.BridgePort] {
+			return false, err
+		}
+	}
+	return true, ignoreNotFound(s.controller.DeleteSandbox(ctx, sb))
 }

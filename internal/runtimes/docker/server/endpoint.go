@@ -132,9 +132,9 @@ func (s *Server) deleteEndpoint(ctx context.Context, r *protocol.EndpointRequest
 	return &protocol.Empty{}, nil
 }
 
-// removeEndpoint deletes an endpoint, and its sandbox too if that has no other endpoint.
+// removeEndpoint deletes an endpoint, and its sandbox too if that has no other endpoint and is not closed.
 func (s *Server) removeEndpoint(ctx context.Context, ep *engine.Endpoint) error {
-	if sb := s.sandboxOf(ep); sb != nil && len(s.controller.View().Members(sb.ID)) == 1 {
+	if sb := s.sandboxOf(ep); sb != nil && !sb.Closed.Any() && len(s.controller.View().Members(sb.ID)) == 1 {
 		// Deleting the sandbox deletes its endpoint too.
 		if err := ignoreNotFound(s.controller.DeleteSandbox(ctx, sb)); err != nil {
 			return err
@@ -256,8 +256,9 @@ func (s *Server) sandboxFor(ctx context.Context, r *protocol.JoinRequest) (*engi
 	return s.newSandbox(ctx, r)
 }
 
+// deleteIfEmpty deletes a sandbox without endpoints. A closed container may keep running, so RemoveEnded deletes its sandbox.
 func (s *Server) deleteIfEmpty(ctx context.Context, sb *engine.Sandbox) error {
-	if len(s.controller.View().Members(sb.ID)) > 0 {
+	if sb.Closed.Any() || len(s.controller.View().Members(sb.ID)) > 0 {
 		return nil
 	}
 	return ignoreNotFound(s.controller.DeleteSandbox(ctx, sb))

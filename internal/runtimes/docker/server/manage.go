@@ -189,7 +189,7 @@ func (p *pruning) pruneSandboxes(ctx context.Context) {
 		if name, _ := rec.Labels[LabelPlugin].(string); name != p.s.Name {
 			continue
 		}
-		if len(v.Members(rec.ID)) > 0 {
+		if rec.Closed.Any() || len(v.Members(rec.ID)) > 0 {
 			continue
 		}
 		p.remove(rec.Created, "sandbox "+rec.ContainerID, func() error { return p.s.controller.DeleteSandbox(ctx, rec) })
