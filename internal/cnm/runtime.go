@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -35,6 +36,9 @@ type Runtime struct {
 	Uplink Uplink `json:"uplink,omitzero"`
 	// Published are the ports that Docker publishes on its own bridges.
 	Published []PortBinding `json:"published,omitempty"`
+	// PortsVersion is the time as of which Published is known: when the plugin last added to it, ahead of Docker, or when the
+	// inspection that last changed it began. An inspection that began earlier must not replace the list. It is not stored.
+	PortsVersion time.Time `json:"-"`
 	// UnsettledPorts is true if a change of the container's networks can make Docker open a new host port for it.
 	UnsettledPorts bool `json:"unsettledPorts,omitempty"`
 	// Translations lead published ports to the servers that listen only at an overlay address. The daemon finds them

@@ -52,6 +52,9 @@ type container struct {
 		Ports    map[string][]struct{ HostIP, HostPort string }
 		Networks map[string]attachment
 	}
+
+	// asked is when the request was sent.
+	asked time.Time
 }
 
 // attachment is a container's endpoint, as its runtime reports it.
@@ -100,7 +103,10 @@ func get[T any](ctx context.Context, a api, path string) (T, error) {
 
 // inspect returns a container's details. The runtime blocks the request while the container starts.
 func (a api) inspect(ctx context.Context, name string) (container, error) {
-	return get[container](ctx, a, "/containers/"+url.PathEscape(name)+"/json")
+	asked := time.Now()
+	c, err := get[container](ctx, a, "/containers/"+url.PathEscape(name)+"/json")
+	c.asked = asked
+	return c, err
 }
 
 // network holds the fields that this package uses from the response to GET /networks/ID.

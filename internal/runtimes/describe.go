@@ -18,9 +18,9 @@ import (
 // largestLabels is the maximum total size of a container's labels, in bytes. Every host of a cluster stores them.
 const largestLabels = 32 << 10
 
-// errAgain tells the caller to inspect the container again later, because it could not be added to its service yet. The
-// reason is already recorded in the sandbox.
-var errAgain = errors.New("the service is not ready for the container")
+// errAgain tells the caller to inspect the container again later, because it could not be added to its service yet, or
+// its host ports have changed meanwhile. Any reason that users need is already recorded in the sandbox.
+var errAgain = errors.New("the container must be inspected again")
 
 // describe makes one attempt to fetch a container's name, labels and health from its runtime, and stores them in the sandbox and its
 // endpoints. answer, if not nil, is a recent inspect response that can save the request.
@@ -53,7 +53,7 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 	}
 
 	d := description{
-		members: members, attachments: make(map[string]attachment),
+		members: members, report: c, attachments: make(map[string]attachment),
 		Runtime: cnm.Runtime{ID: c.ID, Name: strings.TrimPrefix(c.Name, "/"), Health: c.health()},
 	}
 	if d.Labels, err = selectable(c.Config.Labels); err != nil {
@@ -140,7 +140,7 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 // starts. So inspect first gets the container's name through requests that do not block, and stores it. If policies or
 // connection recordings need the container's labels, it gets and stores them early too.
 func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, members []*cnm.Endpoint, answer *container) (container, error) {
-	if answer != nil && answer.covers(members) && !answer.dropsPorts(sb, members) {
+	if answer != nil && answer.covers(members) && !answer.predatesPorts(sb.Runtime) {
 		return *answer, nil
 	}
 	if r == &f.podman || sb.Runtime.ID != "" {
@@ -233,6 +233,8 @@ func selectable(all map[string]string) (out map[string]string, _ error) {
 type description struct {
 	cnm.Runtime
 	members []*cnm.Endpoint
+	// report is the inspect response that the description is made from.
+	report container
 	// attachments holds the container's endpoints as its runtime reports them, keyed by Docker's endpoint ID.
 	attachments map[string]attachment
 	service     service
@@ -258,7 +260,7 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 		f.translator.update(ctx, sb) // its ports must work before it gets connections
 	}
 
-	before := sb.Runtime
+	portsAreOutdated := false
 	err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {
 		// Skip the endpoints that have joined since the runtime was asked.
 		members = slices.DeleteFunc(slices.Clone(members), func(ep *cnm.Endpoint) bool {
@@ -271,7 +273,12 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 		if sb.Runtime.ID != "" {
 			d.NotListening = sb.Runtime.NotListening // after the first inspection, only pollListener clears it
 		}
-		d.Published = withLaterPorts(d.Published, before, sb.Runtime)
+		d.PortsVersion = sb.Runtime.PortsVersion
+		if portsAreOutdated = d.report.predatesPorts(sb.Runtime); portsAreOutdated {
+			d.Published = sb.Runtime.Published
+		} else if !slices.Equal(d.Published, sb.Runtime.Published) {
+			d.PortsVersion = d.report.asked
+		}
 		d.Translations = sb.Runtime.Translations
 		sb.Runtime = d.Runtime
 
@@ -300,6 +307,9 @@ func (f *follower) storeDescription(ctx context.Context, sb *cnm.Sandbox, d desc
 		if _, listed := d.attachments[ep.Name]; joined(ep) && !listed {
 			return fmt.Errorf("the container has no endpoint %.12s", ep.Name)
 		}
+	}
+	if portsAreOutdated {
+		return errAgain
 	}
 	return nil
 }

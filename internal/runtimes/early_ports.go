@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel"
@@ -32,7 +33,12 @@ func CoverPorts(ctx context.Context, o Options, sandboxID string, requested []cn
 	if err != nil || len(ports) == 0 {
 		return err
 	}
-	err = o.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Published = ports })
+	err = o.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+		sb.Runtime.Published = ports
+		if sb.Runtime.ID != "" { // Docker answers the first inspection only after the start, and so after this join
+			sb.Runtime.PortsVersion = time.Now()
+		}
+	})
 	if err != nil {
 		return err
 	}

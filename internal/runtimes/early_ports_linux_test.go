@@ -2,11 +2,13 @@ package runtimes
 
 import (
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"net"
 	"net/netip"
 	"os/exec"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -69,13 +71,24 @@ func (h bootingHost) wantOpen(open bool) {
 	}
 }
 
+func heldPorts() []cnm.PortBinding {
+	return []cnm.PortBinding{{Protocol: 6, Port: 80, PortEnd: 81, HostIP: netip.IPv4Unspecified(), HostPort: 8080, Held: true}}
+}
+
+func wantAgain(t *testing.T, err error) {
+	t.Helper()
+	if !errors.Is(err, errAgain) {
+		t.Errorf("storing an outdated report returns %v, want another inspection", err)
+	}
+}
+
 // handOver simulates Docker revoking the two ports that dnet publishes. It returns the sandbox as it was before.
 func (h bootingHost) handOver(stopping bool) *cnm.Sandbox {
 	h.stop()
 	h.join("db")
 	ok(h.t, h.EditContainer(h.t.Context(), h.View().Sandboxes()[0], func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 		sb.Runtime.ID, sb.Runtime.Stopping = "db", stopping
-		sb.PortBindings = []cnm.PortBinding{{Protocol: 6, Port: 80, PortEnd: 81, HostIP: netip.IPv4Unspecified(), HostPort: 8080, Held: true}}
+		sb.PortBindings = heldPorts()
 	}))
 	before := h.View().Sandboxes()[0]
 	h.call(protocol.RevokeConnectivity, protocol.EndpointRequest{NetworkID: "n", EndpointID: "db"})
@@ -137,7 +150,20 @@ func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 		"handed over before an older report": func(h bootingHost) {
 			asked := h.handOver(false)
 			f := follower{Options: Options{Engine: h.Engine}}
-			ok(h.t, f.storeDescription(h.t.Context(), asked, description{Runtime: asked.Runtime}))
+			wantAgain(h.t, f.storeDescription(h.t.Context(), asked, description{Runtime: asked.Runtime}))
+		},
+		"taken back and handed over again before an older report": func(h bootingHost) {
+			h.handOver(false)
+			asked := h.View().Sandboxes()[0]
+			report := container{asked: time.Now()} // Docker answers while dnet has the ports
+			ok(h.t, h.EditContainer(h.t.Context(), asked, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+				sb.Runtime.Published = nil
+				sb.PortBindings = heldPorts()
+			}))
+			h.call(protocol.RevokeConnectivity, db)
+
+			f := follower{Options: Options{Engine: h.Engine}}
+			wantAgain(h.t, f.storeDescription(h.t.Context(), asked, description{Runtime: cnm.Runtime{ID: "db"}, report: report}))
 		},
 		"handed over while an older report is queued": func(h bootingHost) {
 			var queued container

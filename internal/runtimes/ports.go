@@ -74,28 +74,9 @@ func hostHasIPv6() bool {
 	return err != nil || slices.ContainsFunc(addresses, func(a net.Addr) bool { return a.String() == "::1/128" })
 }
 
-// dropsPorts reports whether the inspect response c lacks a host port that an earlier inspection or the plugin has
-// recorded for the container. c may then predate the plugin's handover of that port to Docker, and storing it would take
-// the port out of the container's policies.
-func (c container) dropsPorts(sb *cnm.Sandbox, members []*cnm.Endpoint) bool {
-	if sb.Runtime.ID == "" {
-		return false // the first report replaces the ports that were guessed at the join
-	}
-
-	reported, _ := publishedPorts(c, members) // none after an error, which the next response reports
-	isReported := overlapping(reported)
-	return slices.ContainsFunc(sb.Runtime.Published, func(b cnm.PortBinding) bool { return !isReported(b) })
-}
-
-// withLaterPorts returns the ports that Docker has reported, plus the ports that the plugin has recorded while the inspect request was in
-// flight. asked and now are the sandbox's state before and after that request. The extra ports come from a change of the container's
-// networks, which triggers another inspection; until then they must stay protected by policies.
-func withLaterPorts(reported []cnm.PortBinding, asked, now cnm.Runtime) []cnm.PortBinding {
-	if asked.ID == "" || slices.Equal(asked.Published, now.Published) {
-		return reported
-	}
-	return slices.Concat(reported, slices.DeleteFunc(slices.Clone(now.Published), overlapping(reported)))
-}
+// predatesPorts reports whether the inspect request that c answers is older than the container's recorded host ports. The response
+// may then lack a port that Docker has opened since, and storing its list would take that port out of the container's policies.
+func (c container) predatesPorts(r cnm.Runtime) bool { return c.asked.Before(r.PortsVersion) }
 
 // inRanges merges single-port bindings into port ranges. Two bindings are merged if both their container ports and
 // their host ports are consecutive.

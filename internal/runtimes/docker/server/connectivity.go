@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -103,8 +104,9 @@ func fixedPorts(requested []engine.PortBinding, ep *engine.Endpoint) (out []engi
 // about to bind them on one of its own networks, and policies must apply to them without a gap. The next inspection of the container
 // replaces the list.
 func (s *Server) handOver(sb *engine.Sandbox, ports []engine.PortBinding) {
-	if v := s.controller.View(); s.EngineSocket != "" && len(cnm.ContainerRules(v, sb)) > 0 {
+	if v := s.controller.View(); len(ports) > 0 && s.EngineSocket != "" && len(cnm.ContainerRules(v, sb)) > 0 {
 		sb.Runtime.Published = slices.Concat(sb.Runtime.Published, ports)
+		sb.Runtime.PortsVersion = time.Now()
 	}
 }
 
