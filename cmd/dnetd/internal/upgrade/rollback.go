@@ -14,8 +14,8 @@ import (
 
 // The release to which a rollback returns, and the format number that its hosts announce.
 const (
-	previous       = "0.7.0"
-	previousFormat = 7
+	previous       = "0.8.0"
+	previousFormat = 8
 )
 
 // Host is what CheckRollback examines.
@@ -36,11 +36,8 @@ func (r report) add(level, fix, format string, values ...any) {
 // that the previous release would refuse, or that could not be checked.
 func CheckRollback(h Host) []httpapi.Finding {
 	findings := make(report)
-	if settings, path, err := h.Settings(); err != nil {
+	if _, _, err := h.Settings(); err != nil {
 		findings.add(httpapi.LevelError, "correct the file", "not checked: the configuration: %v", err)
-	} else if settings.Daemon.DefaultNetworkOptions != nil {
-		findings.add(httpapi.LevelError, "remove it; existing networks keep their options",
-			"%s has the setting defaultnetworkoptions, with which %s does not start", path, previous)
 	}
 
 	if shared := h.Engine.Shared; shared != nil && (!shared.Synced() || shared.Failing()) {
@@ -51,6 +48,12 @@ func CheckRollback(h Host) []httpapi.Finding {
 	v := h.Engine.View()
 	for _, n := range v.Networks() {
 		findings.checkNetwork(h.Engine, v, n)
+	}
+	for _, sb := range v.Sandboxes() {
+		if sb.Closed.Any() {
+			findings.add(httpapi.LevelError, cnm.FixClosed,
+				"container %q is closed because it has lost its policies, and %s would open it", sb.Called(), previous)
+		}
 	}
 
 	if len(findings) == 0 {
@@ -65,10 +68,6 @@ func CheckRollback(h Host) []httpapi.Finding {
 // any host use.
 func (r report) checkNetwork(e engine.Inside, v *cnm.View, n *cnm.Network) {
 	r.checkRequirements(fmt.Sprintf("network %q", n.Name), n.Requirements())
-	if _, given := n.Options[cnm.OptRoutes]; given && n.Scope != cnm.Global { // Requirements covers cluster networks
-		r.add(httpapi.LevelError, "create the network again without them",
-			"network %q has static routes, which %s does not support", n.Name, previous)
-	}
 
 	for _, ep := range v.EndpointsOf(n.ID) {
 		name := ep.Name

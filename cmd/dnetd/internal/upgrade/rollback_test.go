@@ -33,22 +33,16 @@ var record = flag.String("record", "", "write "+knownFile+" from this checkout o
 
 // reported lists the new features that CheckRollback must report, each with a part of the expected finding.
 var reported = map[string]string{
-	"label labelEndpointMode":       `error "sticky" has the label dnet.service.endpoint-mode`,
-	"field record.dnsrr":            "has the label dnet.service.endpoint-mode",
-	"field remote.dnsrr":            "has the label dnet.service.endpoint-mode",
-	"ability CanStaticRoutes":       "has static routes",
-	"option cnm.OptRoutes":          `error network "routed" has static routes`,
-	"field record.metric":           "has static routes",
-	"setting DefaultNetworkOptions": "error f.toml has the setting defaultnetworkoptions",
+	"label labelEndpointMode": `error "sticky" has the label dnet.service.endpoint-mode`,
+	"field record.dnsrr":      "has the label dnet.service.endpoint-mode",
+	"field remote.dnsrr":      "has the label dnet.service.endpoint-mode",
+	"field record.closed":     `error container "admin" is closed`,
+	"field closure.ingress":   "is closed",
+	"field closure.egress":    "is closed",
 }
 
 // harmless lists the new features that CheckRollback need not report, each with the reason.
-var harmless = map[string]string{
-	"field runtime.translations":    "the rules stay in the container until it stops",
-	"field policy_history":          "as record.policyHistory",
-	"field record.policyHistory":    "the policies stay, and a recovery can then roll them back",
-	"field record.defaultedOptions": "the network keeps the options, and a declaration must then name them",
-}
+var harmless = map[string]string{}
 
 // vocabulary returns the settings, abilities, options, labels and stored fields that a source tree declares.
 func vocabulary(t *testing.T, dir string) []string {
@@ -142,13 +136,15 @@ func TestCheckRollback(t *testing.T) {
 	create(engine.Endpoint{Name: "web", Balanced: true, IngressPorts: ports, ServiceOptions: cnm.ServiceOptions{Affinity: true}})
 	create(engine.Endpoint{Name: "db", Labels: map[string]string{cnm.LabelHolder: "db"}})
 	create(engine.Endpoint{Name: "near", Service: "api", IngressPorts: ports, PublishLocal: true})
+	_, err = e.EnsureNetwork(t.Context(), "routed", engine.WithSubnet("10.88.0.0/24"), engine.WithRoute("10.9.0.0/16,10.88.0.9,5"))
+	check(t, err)
+	settings.Daemon.DefaultNetworkOptions = []string{"bridge=mtu=1400"}
 	want("ok no setting or record")
 
 	// When you add a feature to the table "reported", use it here.
 	create(engine.Endpoint{Name: "sticky", Service: "chat", DNSRR: true})
-	_, err = e.EnsureNetwork(t.Context(), "routed", engine.WithSubnet("10.88.0.0/24"), engine.WithRoute("10.9.0.0/16,10.88.0.9,5"))
+	_, err = e.Inside().CreateSandbox(t.Context(), engine.Sandbox{ContainerID: "admin", Closed: cnm.Closure{Ingress: true}})
 	check(t, err)
-	settings.Daemon.DefaultNetworkOptions = []string{"bridge=mtu=1400"}
 	want(slices.Collect(maps.Values(reported))...)
 
 	failure = errors.New("unreadable")
