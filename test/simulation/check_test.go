@@ -83,6 +83,7 @@ func (s *simulation) check() error {
 		if h.changed.Swap(false) {
 			s.readAddresses(h)
 			h.rights, h.floating = s.readRights(h), h.Floating()
+			h.firewall = readFirewall(h)
 		}
 	}
 	endpoints := s.storedEndpoints()
@@ -101,7 +102,7 @@ func (s *simulation) check() error {
 	}
 	return errors.Join(
 		s.checkStore(endpoints, holders), s.checkNames(), s.checkRights(holders), s.checkFloating(endpoints),
-		s.checkPolicies(), s.checkServices(endpoints),
+		s.checkPolicies(), s.checkServices(endpoints), s.checkPackets(endpoints),
 	)
 }
 

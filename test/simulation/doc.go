@@ -4,7 +4,8 @@
 //
 // Whenever a kernel has changed, it checks that no address or name has two holders, and that no policy, VIP or DNS name gives a
 // container the rights of an earlier holder of its address. A reachable container must have every policy that was confirmed before
-// it started, and a declared service must last until it is deleted.
+// it started, and a declared service must last until it is deleted. No packet may pass that the policies forbid for its real sender,
+// even if a restore has given its address to a second container, or the receiver's host has left the cluster.
 //
 // Hosts that reach each other must have one holder of each floating
 // address within the manual's times. A routed address's command fails, hangs or takes effect late, and must never start

@@ -26,6 +26,7 @@ const (
 	joinHost       kind = "join"
 	removeHost     kind = "power off and remove"
 	forceRemove    kind = "remove by force"
+	leaveCluster   kind = "leave by force"
 	upgradeHost    kind = "upgrade"
 	cutHost        kind = "cut off"
 	cutFromStore   kind = "cut from the store"
@@ -216,7 +217,7 @@ func generate(seed uint64) history {
 	for range 20 + g.IntN(30) {
 		g.step()
 	}
-	return addStaleDecision(seed, extend(seed, g.history))
+	return addSplit(seed, addStaleDecision(seed, extend(seed, g.history)))
 }
 
 func (g *generator) add(e event) {

@@ -99,7 +99,7 @@ func TestFixedListHasEveryEvent(t *testing.T) {
 			seen[e.kind] = true
 		}
 	}
-	for _, k := range append(faultKinds(), restore, createService, deleteService, deletePolicy, deleteNetwork, createFloating, deleteFloating, fillDisk, freeDisk) {
+	for _, k := range append(faultKinds(), restore, createService, deleteService, deletePolicy, deleteNetwork, createFloating, deleteFloating, fillDisk, freeDisk, leaveCluster) {
 		if !seen[k] {
 			t.Errorf("no seed has the event %q", k)
 		}

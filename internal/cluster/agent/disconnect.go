@@ -24,11 +24,11 @@ type InUseError struct {
 // Error names the first few users.
 func (e InUseError) Error() string {
 	const most = 5
-	text := "this host still uses cluster networks for " + strings.Join(e.Users[:min(len(e.Users), most)], ", ")
+	text := "this host still has " + strings.Join(e.Users[:min(len(e.Users), most)], ", ")
 	if len(e.Users) > most {
 		text += fmt.Sprintf(", and %d more", len(e.Users)-most)
 	}
-	return text
+	return text + " on cluster networks"
 }
 
 func newInUseError(v *cnm.View, endpoints []*cnm.Endpoint) InUseError {
@@ -57,7 +57,7 @@ func (a *Agent) disconnect(ctx context.Context, sandboxID string) error {
 	err := a.core.EditSandbox(ctx, sandboxID, func(v *cnm.View, sb *cnm.Sandbox) (*cnm.Change, error) {
 		change := &cnm.Change{}
 		var lost []*cnm.Endpoint
-		keepsInterface := sb.Namespace.Kind == cnm.Handover
+		keepsInterface := sb.Namespace.Kind == cnm.Handover || sb.Runtime.Uplink.Gateway != ""
 		for _, ep := range v.Members(sb.ID) {
 			n := v.Network(ep.NetworkID)
 			if isGlobal(n) {
