@@ -29,6 +29,7 @@ const (
 	names     aspect = "DNS answer"
 	byName    aspect = "connection to the first answer"
 	why       aspect = "dnet why"
+	whyAfar   aspect = "dnet why about another host's port"
 )
 
 // mismatch is a difference between the model and the product.

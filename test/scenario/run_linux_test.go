@@ -66,7 +66,7 @@ func play(ctx context.Context, s model.Scenario, o options) *failure {
 		f.cause = l.step(f.step, s.Steps[f.step])
 	}
 	if f.cause == nil && l.world.Outage.Host == 0 {
-		f.cause = together(l.hosts, (*host).checkHealth)
+		f.cause = inOrder(l.checkWhyEverywhere, func() error { return together(l.hosts, (*host).checkHealth) })
 	}
 	if f.cause != nil {
 		f.state = l.state()
