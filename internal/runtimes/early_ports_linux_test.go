@@ -146,6 +146,13 @@ func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 			ok(h.t, h.sh(h.HostNamespace(), "nft insert rule docker ports tcp dport 8081 dnat to 10.99.1.3:80"))
 			h.wantReach(member{namespace: h.client}, member{address: "10.99.9.9:8081"}, true) // another program's VIP
 		},
+		"closed without a network": func(h bootingHost) {
+			h.stop()
+			h.join("db", 8080, 8081)
+			ok(h.t, h.EditContainer(h.t.Context(), h.View().Sandboxes()[0], func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Closed.Ingress = true }))
+			h.call(protocol.Leave, db)
+			h.call(protocol.DeleteEndpoint, db)
+		},
 		"handed over while it stops": func(h bootingHost) { h.handOver(true) },
 		"handed over before an older report": func(h bootingHost) {
 			asked := h.handOver(false)
