@@ -1,15 +1,13 @@
 package deploy
 
 import (
-	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
@@ -91,8 +89,11 @@ type project struct {
 	name string
 }
 
-func (p project) try(script string) (string, error) {
-	return p.fleet[0].Try("cd '/var/lib/my projects/" + p.name + "'; export HOME=/var/lib DOCKER_BUILDKIT=0; exec 2>&1; " + script)
+func (p project) try(script string) (string, error) { return p.stream(script, io.Discard) }
+
+// stream is like try, and also copies the script's output to a writer as it appears.
+func (p project) stream(script string, output io.Writer) (string, error) {
+	return p.fleet[0].Stream("cd '/var/lib/my projects/"+p.name+"'; export HOME=/var/lib DOCKER_BUILDKIT=0; exec 2>&1; "+script, output)
 }
 
 // logins counts the logins that a host has accepted.
@@ -100,37 +101,6 @@ func (p project) logins(h *host) int {
 	log, err := os.ReadFile(filepath.Join(h.Dir, "sshd.log"))
 	check(p.t, err)
 	return strings.Count(string(log), "Accepted publickey")
-}
-
-// underLoad runs a script while clients keep opening connections to a port of the given hosts. It fails the test if any
-// connection fails.
-func (p project) underLoad(port int, entries []*host, script string, texts ...string) {
-	p.t.Helper()
-	ended := make(chan struct{})
-	var clients sync.WaitGroup
-	defer clients.Wait()
-	defer close(ended)
-	for _, h := range entries {
-		clients.Go(func() {
-			var sent int
-			var failures []error
-			for pace := time.Tick(20 * time.Millisecond); ; sent++ {
-				select {
-				case <-ended:
-					p.t.Logf("%s: %d of %d requests to %s have failed", script, len(failures), sent, h.Name)
-					if len(failures) > 0 || sent == 0 {
-						p.t.Errorf("%s loses requests: %v", script, errors.Join(failures[:min(len(failures), 5)]...))
-					}
-					return
-				case <-pace:
-				}
-				if _, err := testhost.Get(h.Address(), port); err != nil {
-					failures = append(failures, err)
-				}
-			}
-		})
-	}
-	p.run(script, texts...)
 }
 
 func (p project) wants(script, out string, texts []string) string {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // outside makes a neighbour of a cluster's hosts, which is none of them.
@@ -189,7 +190,7 @@ func TestPublishedAddressMoves(t *testing.T) {
 	run(t, hosts[0].host, "ip", "address", "add", moving+"/24", "dev", "eth0")
 	// Who takes a connection must not change meanwhile.
 	wantMembers(t, hosts, client, "tcp", "192.0.2.%d", 8081, "leaves", "member2", "member3")
-	all := converse(t, client, moving+":8080", kerneltest.Count(150, 1500))
+	all := converse(t, client, moving+":8080", kerneltest.Count(150, 1500), hosts...)
 	const between = 700 * time.Millisecond
 	all.arrived()
 	time.Sleep(between)
@@ -262,6 +263,7 @@ func say(conn net.Conn) error {
 // conversations are connections by which a byte goes forth and back all the time.
 type conversations struct {
 	t       testing.TB
+	capture *testhost.Capture
 	stop    chan struct{}
 	results chan error
 	count   int // of those to members that stay
@@ -271,15 +273,21 @@ type conversations struct {
 }
 
 func (c *conversations) arrived() {
+	c.capture.Notef("the address has arrived")
 	c.since.Store(time.Now().UnixNano())
 	c.longest.Store(0)
 }
 
 func (c *conversations) longestAnswer() time.Duration { return time.Duration(c.longest.Load()) }
 
-func converse(t testing.TB, namespace, address string, count int) *conversations {
+// converse opens connections from a namespace. It captures their packets there, and on the given hosts.
+func converse(t testing.TB, namespace, address string, count int, hosts ...*machine) *conversations {
 	t.Helper()
-	c := &conversations{t: t, stop: make(chan struct{}), results: make(chan error, count)}
+	captured := map[string]string{"client": namespace}
+	for i, m := range hosts {
+		captured[fmt.Sprint("host", i+1)] = m.host
+	}
+	c := &conversations{t: t, capture: testhost.StartCapture(t, captured), stop: make(chan struct{}), results: make(chan error, count)}
 	// All are open before the first one speaks: what they say keeps the processors busy.
 	var open []net.Conn
 	err := kerneltest.Do(namespace, func() error {
@@ -315,7 +323,7 @@ func converse(t testing.TB, namespace, address string, count int) *conversations
 				}
 				start := time.Now()
 				if err := say(conn); err != nil {
-					c.results <- err
+					c.results <- c.capture.Lost(start, err)
 					return
 				}
 				took := int64(time.Since(start))
@@ -341,6 +349,7 @@ func (c *conversations) wantAll() {
 			}
 		}
 	}
+	c.capture.Stop()
 	c.t.Logf("%d of %d connections are lost", lost, c.count)
 }
 

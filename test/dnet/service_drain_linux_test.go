@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // echo serves at port 80 of a container: it says its name, and then each line again, until the client hangs up.
@@ -189,6 +190,7 @@ func TestServiceRolling(t *testing.T) {
 	client := m.dnet("sandbox", "key", "client")
 	// A client keeps each port for a minute after it has hung up, and would run out of them.
 	run(t, client, "sysctl", "net.ipv4.ip_local_port_range=1024 65535", "net.ipv4.tcp_tw_reuse=1")
+	capture := testhost.StartCapture(t, map[string]string{"client": client, "host": m.host})
 	var asked, failed atomic.Int64
 	var end atomic.Bool
 	var group sync.WaitGroup
@@ -198,6 +200,7 @@ func TestServiceRolling(t *testing.T) {
 		group.Go(func() {
 			for !end.Load() {
 				dialing <- struct{}{}
+				began := time.Now()
 				c, err := dialEcho(client, "10.9.1.1:80")
 				<-dialing
 				for range 3 {
@@ -207,7 +210,7 @@ func TestServiceRolling(t *testing.T) {
 					}
 				}
 				if err != nil && failed.Add(1) < 5 {
-					t.Logf("request %d, to %s: %v", asked.Load(), c.by, err)
+					t.Logf("request %d, to %s: %v", asked.Load(), c.by, capture.Lost(began, err))
 				}
 				if c.Conn != nil {
 					_ = c.Close()
@@ -219,8 +222,11 @@ func TestServiceRolling(t *testing.T) {
 	for round := range 2 {
 		for i := range 3 {
 			old := fmt.Sprintf("member%d%d", round, i)
+			capture.Notef("add the successor of %s", old)
 			member(fmt.Sprintf("member%d%d", round+1, i))
+			capture.Notef("drain %s", old)
 			m.dnet("service", "drain", old)
+			capture.Notef("remove %s", old)
 			m.dnet("container", "rm", "--force", old)
 		}
 	}

@@ -59,7 +59,7 @@ func TestMoveCompose(t *testing.T) {
 	}
 
 	stage(t, "updates", func(t *testing.T) {
-		l := startLoad(t, ways)
+		l := c.startLoad(t, ways)
 		for range 5 {
 			for _, h := range c.hosts {
 				h.pullNginx(t)
@@ -72,7 +72,7 @@ func TestMoveCompose(t *testing.T) {
 		check(t, blogServes(t, c.hosts, c.hosts))
 	})
 	stage(t, "broken image", func(t *testing.T) {
-		l := startLoad(t, ways)
+		l := c.startLoad(t, ways)
 		for _, h := range c.hosts {
 			h.pull(t, "nginx", `CMD ["sleep", "1d"]`, "SIGKILL")
 		}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -32,6 +34,8 @@ type host struct {
 	nspawn *exec.Cmd
 	// init is the PID of its systemd.
 	init string
+	// capture is the latest one that was started, or nil. It gets the host's commands and their output.
+	capture atomic.Pointer[testhost.Capture]
 }
 
 func check(t testing.TB, err error) {
@@ -184,7 +188,12 @@ func (h *host) tryWithin(limit time.Duration, script string) (string, error) {
 	defer cancel()
 	var out strings.Builder
 	shell := h.shell(ctx)
-	shell.Stdin, shell.Stdout, shell.Stderr = strings.NewReader("cd; {\n"+script+"\n} </dev/null"), &out, &out
+	var output io.Writer = &out
+	if capture := h.capture.Load(); capture != nil {
+		capture.Notef("%s$ %s", h.name, script)
+		output = io.MultiWriter(&out, capture)
+	}
+	shell.Stdin, shell.Stdout, shell.Stderr = strings.NewReader("cd; {\n"+script+"\n} </dev/null"), output, output
 	err := h.enter(shell)
 	if err == nil {
 		err = shell.Wait()

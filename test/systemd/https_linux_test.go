@@ -105,12 +105,16 @@ func (s site) failuresDuring(t *testing.T, what string, happen func()) int64 {
 	var done atomic.Bool
 	var group sync.WaitGroup
 	get := s.browser(t)
+	capture := startCapture(t, s.hosts)
+	defer capture.Stop()
 	group.Go(func() {
 		for !done.Load() && backoff.Sleep(t.Context(), requestPause) == nil {
 			requests.Add(1)
 			group.Go(func() {
+				began := time.Now()
 				if _, err := get(); err != nil {
 					failures.Add(1)
+					_ = capture.Lost(began, err) // the capture reports it if the test fails
 				}
 			})
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/util/backoff"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 const (
@@ -39,7 +40,8 @@ type interval struct{ from, to time.Time }
 // and some that keep theirs alive, for short replies and for downloads.
 type load struct {
 	// stop waits for the requests under way. The fields below may be read after it.
-	stop func()
+	stop    func()
+	capture *testhost.Capture
 
 	mu sync.Mutex
 	// answers counts the short replies by backend.
@@ -62,13 +64,32 @@ func (c *cluster) ways(t testing.TB) (out []way) {
 	return out
 }
 
-func startLoad(t testing.TB, ways []way) *load {
-	l := &load{answers: make(map[string]int)}
+// startCapture records the traffic of the LAN and of the hosts that are on.
+func startCapture(t testing.TB, hosts []*host) *testhost.Capture {
+	t.Helper()
+
+	namespaces := map[string]string{"lan": ""}
+	for _, h := range hosts {
+		if h.nspawn != nil {
+			namespaces[h.name] = filepath.Join("/proc", h.init, "ns/net")
+		}
+	}
+
+	capture := testhost.StartCapture(t, namespaces)
+	for _, h := range hosts {
+		h.capture.Store(capture)
+	}
+	return capture
+}
+
+func (c *cluster) startLoad(t testing.TB, ways []way) *load {
+	l := &load{answers: make(map[string]int), capture: startCapture(t, c.hosts)}
 	var clients sync.WaitGroup
 	var stopped atomic.Bool
 	l.stop = sync.OnceFunc(func() {
 		stopped.Store(true)
 		clients.Wait()
+		l.capture.Stop()
 	})
 	t.Cleanup(l.stop)
 	for _, w := range ways {
@@ -112,6 +133,12 @@ func (c *client) get(w way) (body []byte, err error) {
 		c.replies = bufio.NewReader(c.conn)
 	}
 	if err == nil {
+		ends := fmt.Sprint(c.conn.LocalAddr(), "->", c.conn.RemoteAddr())
+		defer func() {
+			if err != nil {
+				err = fmt.Errorf("%s: %w", ends, err)
+			}
+		}()
 		_ = c.conn.SetDeadline(time.Now().Add(2 * requestLimit)) // the connection is open
 		_, err = fmt.Fprintf(c.conn, "GET %s HTTP/1.1\r\nHost: web\r\n\r\n", c.path)
 	}
@@ -119,7 +146,7 @@ func (c *client) get(w way) (body []byte, err error) {
 		_, err = c.replies.Peek(1)
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
-		return nil, errNoReply
+		return nil, fmt.Errorf("%w: %w", errNoReply, err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -151,9 +178,10 @@ func (l *load) request(w way, c *client) {
 	switch {
 	case errors.Is(err, errNoReply) && isNew:
 		l.refused = append(l.refused, interval{began, time.Now()})
+		_ = l.capture.Lost(began, err) // the capture reports it if the test fails
 	case errors.Is(err, errNoReply): // a server may close an idle connection, and clients then retry
 	case err != nil:
-		l.broken = append(l.broken, fmt.Errorf("%s: %s%s from %q, after %d bytes: %w", began.Format(time.StampMilli), w.address, c.path, w.namespace, len(body), err))
+		l.broken = append(l.broken, l.capture.Lost(began, fmt.Errorf("%s%s from %q, after %d bytes: %w", w.address, c.path, w.namespace, len(body), err)))
 	case len(body) == downloadSize:
 		l.loaded++
 	default:

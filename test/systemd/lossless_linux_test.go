@@ -18,6 +18,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/util/backoff"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 var (
@@ -81,7 +82,7 @@ func (s server) routes(proxy *host, namespace string) []*route {
 	return routes
 }
 
-func (r *route) request(ctx context.Context, c *client) {
+func (r *route) request(ctx context.Context, c *client, capture *testhost.Capture) {
 	began, isNew := time.Now(), c.conn == nil
 	var w way
 	var body []byte
@@ -103,7 +104,10 @@ func (r *route) request(ctx context.Context, c *client) {
 	}
 	*count++
 	if err != nil {
-		*failures = append(*failures, fmt.Errorf("%s: %w", began.Format(time.StampMilli), err))
+		if isNew {
+			err = capture.Lost(began, fmt.Errorf("%s through %s: %w", r.server, r.through, err))
+		}
+		*failures = append(*failures, err)
 		return
 	}
 	r.answered[strings.TrimSpace(string(body))] = true
@@ -148,6 +152,7 @@ func (p plannedChanges) containers(t *testing.T, server string) (all []string) {
 func (p plannedChanges) startClients(t *testing.T, servers []server) (routes []*route, stop func()) {
 	var clients sync.WaitGroup
 	var stopped atomic.Bool
+	capture := startCapture(t, p.hosts)
 	for _, s := range servers {
 		routes = append(routes, s.routes(p.hosts[0], p.namespace)...)
 	}
@@ -156,7 +161,7 @@ func (p plannedChanges) startClients(t *testing.T, servers []server) (routes []*
 			clients.Go(func() {
 				defer c.hangUp()
 				for !stopped.Load() && backoff.Sleep(t.Context(), 2*requestPause) == nil {
-					r.request(t.Context(), &c)
+					r.request(t.Context(), &c, capture)
 				}
 			})
 		}
@@ -164,6 +169,7 @@ func (p plannedChanges) startClients(t *testing.T, servers []server) (routes []*
 	return routes, func() {
 		stopped.Store(true)
 		clients.Wait()
+		capture.Stop()
 	}
 }
 

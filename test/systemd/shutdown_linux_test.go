@@ -14,7 +14,7 @@ func TestShutdownLosesNoConnection(t *testing.T) {
 	c.awaitMembers(t)
 	c.awaitApplication(t)
 
-	l := startLoad(t, (&cluster{hosts: []*host{survivor}}).ways(t))
+	l := c.startLoad(t, (&cluster{hosts: []*host{survivor}}).ways(t))
 	leaving.shutDown(t)
 	l.stop()
 	if len(l.refused) > 0 || l.connections == 0 {

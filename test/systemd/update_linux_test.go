@@ -44,7 +44,7 @@ func (h *host) nginxAddress(t testing.TB) string {
 
 // rollingUpdates updates nginx ten times under load, with the runtimes' own commands.
 func (c *cluster) rollingUpdates(t *testing.T) {
-	l := startLoad(t, c.ways(t))
+	l := c.startLoad(t, c.ways(t))
 	for range 10 {
 		for _, h := range c.hosts {
 			c.update(t, l, h, "")
@@ -64,7 +64,7 @@ func BenchmarkGuardUpdate(b *testing.B) {
 	c := newCluster(b, "LIBNETWORK_DEB", "docker", "docker", "podman")
 	c.install(b)
 	c.awaitApplication(b)
-	l, began := startLoad(b, c.ways(b)), time.Now()
+	l, began := c.startLoad(b, c.ways(b)), time.Now()
 	var stopped, disabled []interval
 	for b.Loop() {
 		for i := range 16 {

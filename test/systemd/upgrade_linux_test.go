@@ -18,7 +18,7 @@ import (
 const (
 	upgradePage = "docs/operations/upgrade.md"
 	// previousRelease is the version of the package in LIBNETWORK_PREVIOUS_DEB.
-	previousRelease = "0.7.0"
+	previousRelease = "0.8.0"
 	recordCopy      = "/var/lib/libnetwork/record-copies/" + previousRelease + ".db"
 )
 
@@ -126,7 +126,7 @@ func (c *upgrades) connectAll(t *testing.T) {
 
 // change calls changeRelease for one host after the other, under load.
 func (c *upgrades) change(t *testing.T, heading, variable string) {
-	l, stopLookups := startLoad(t, c.toNginx), c.startLookups(t)
+	l, stopLookups := c.startLoad(t, c.toNginx), c.startLookups(t)
 	for _, h := range c.hosts {
 		c.changeRelease(t, h, heading, variable)
 		for _, conn := range c.connections {

@@ -50,7 +50,7 @@ func TestUpgradeWithProject(t *testing.T) {
 	started := first.Run(t, databaseStart)
 
 	stage(t, "up", func(t *testing.T) {
-		l := startLoad(t, ways)
+		l := c.startLoad(t, ways)
 		for _, h := range c.hosts {
 			c.requireNoRestart(t, func() {
 				c.changeRelease(t, h, "Upgrade", "LIBNETWORK_DEB")
@@ -61,13 +61,13 @@ func TestUpgradeWithProject(t *testing.T) {
 		l.judgeLossless(t)
 	})
 	stage(t, "update", func(t *testing.T) {
-		l := startLoad(t, ways)
+		l := c.startLoad(t, ways)
 		first.pullNginx(t)
 		first.Run(t, "dnet compose up 2>&1 | grep 'changed: host1, host2, host3;'")
 		l.judgeLossless(t)
 	})
 	stage(t, "back", func(t *testing.T) {
-		l := startLoad(t, ways)
+		l := c.startLoad(t, ways)
 		for _, h := range c.hosts {
 			c.requireNoRestart(t, func() { c.changeRelease(t, h, "Roll back", "LIBNETWORK_PREVIOUS_DEB") })
 
