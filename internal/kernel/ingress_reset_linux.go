@@ -3,6 +3,7 @@ package kernel
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 
@@ -35,7 +36,40 @@ func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingres
 	})
 	if err != nil {
 		f.h.log.Warn("cannot reset connections to backends that are gone; their clients wait for a timeout", "error", err)
+		return
 	}
+	if err := f.forgetDeparted(before, after); err != nil {
+		f.h.log.Warn("cannot delete the conntrack entries of backends that are gone", "error", err)
+	}
+}
+
+// forgetDeparted deletes the conntrack entries that still lead to the local TCP backends that have been removed. After the
+// reset, these are the entries of closed connections. Docker would delete them next, in a way that also hits new connections
+// from the same client ports; see docs/internals/decisions/0176-conntrack-races.md. The old table may be nil.
+func (f *firewall) forgetDeparted(before *netstate.Ingress, after netstate.Ingress) error {
+	var gone []conntrack.Publication
+	for _, p := range cmp.Or(before, &netstate.Ingress{}).Ports {
+		at := netip.AddrPortFrom(p.Floating, p.Port)
+		for _, b := range p.Backends {
+			servedPort := p.Protocol == netstate.TCP && b.Target.IsValid() && (!p.Floating.IsValid() || p.Floating.Is6() == b.IPv6)
+			if servedPort && departed(after, at, 0, b.Target.Addr()) {
+				gone = append(gone, flowsTo(p, before.Mask, b.Target))
+			}
+		}
+	}
+	if len(gone) == 0 {
+		return nil
+	}
+
+	return f.inside(func() error {
+		connections, err := conntrack.Dial()
+		if err != nil {
+			return err
+		}
+
+		_, err = connections.Removed(f.h.ctx, gone)
+		return errors.Join(err, connections.Close())
+	})
 }
 
 // tcpPort returns the published TCP port or port range in the table that serves the given address and port, or nil. If

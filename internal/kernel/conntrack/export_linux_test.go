@@ -35,6 +35,7 @@ const (
 	Count  uint16 = messageGetStats
 	Dump   uint16 = messageGet
 	Delete uint16 = messageDelete
+	Change uint16 = messageNew
 )
 
 // Age is of a kernel.

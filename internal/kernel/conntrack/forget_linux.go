@@ -93,7 +93,7 @@ func (c *Conn) Unserved(ctx context.Context, addresses []netip.Addr, markMask ui
 
 // Stranded deletes the conntrack entries of UDP flows and unanswered connections that were DNATed to one of the addresses.
 // That is safe for an unanswered connection, because no server has seen any of its data. Its retransmitted SYN is then
-// load-balanced again.
+// load-balanced again. A TCP connection that is answered meanwhile keeps its entry.
 func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted int, err error) {
 	const udp = 17 // IANA protocol number
 	all, err := byFamily(addresses, normalAddress)
@@ -103,6 +103,8 @@ func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted in
 			return job{
 				rough: filter{ipv6: addresses[0].Is6()},
 				match: func(e *entry) bool { return e.translated && (e.original.protocol == udp || !e.replied) && to(e) },
+
+				sparesAnswered: true,
 			}
 		})
 	}

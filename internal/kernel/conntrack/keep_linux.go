@@ -79,11 +79,7 @@ func (c *Conn) update(ctx context.Context, complete func(e *entry, request []byt
 			if e.original.protocol != unix.IPPROTO_TCP {
 				return
 			}
-			request := appendNested(newMessage(messageNew, ipv6), attributeOriginal, e.name.original)
-			if e.name.zone != nil {
-				request = appendAttribute(request, attributeZone, e.name.zone)
-			}
-			if request = complete(e, request); request != nil {
+			if request := complete(e, requestFor(messageNew, e, ipv6)); request != nil {
 				requests = append(requests, request)
 			}
 		})

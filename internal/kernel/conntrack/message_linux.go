@@ -97,14 +97,19 @@ func appendNested(m []byte, kind uint16, value []byte) []byte {
 	return appendAttribute(m, kind|unix.NLA_F_NESTED, value)
 }
 
-// deletion returns the request that deletes the entry. It must include a tuple, or the kernel would flush the whole
-// table.
-func deletion(e *entry, ipv6 bool) []byte {
-	m := appendNested(newMessage(messageDelete, ipv6), attributeOriginal, e.name.original)
+// requestFor returns a request of the given kind that names the entry by its tuple and zone.
+func requestFor(kind uint16, e *entry, ipv6 bool) []byte {
+	m := appendNested(newMessage(kind, ipv6), attributeOriginal, e.name.original)
 	if e.name.zone != nil {
 		m = appendAttribute(m, attributeZone, e.name.zone)
 	}
-	return appendAttribute(m, attributeID, e.name.id)
+	return m
+}
+
+// deletion returns the request that deletes the entry. It must include a tuple, or the kernel would flush the whole
+// table.
+func deletion(e *entry, ipv6 bool) []byte {
+	return appendAttribute(requestFor(messageDelete, e, ipv6), attributeID, e.name.id)
 }
 
 // parseEntry parses a conntrack entry from the message body that follows struct nlmsghdr. It returns an error if the

@@ -21,6 +21,9 @@ const (
 	natFirstPort     = 1
 )
 
+// errAnswered means that a selected connection was answered before its entry could be deleted. Do not modify it.
+var errAnswered = errors.New("connections keep being answered while they are reset")
+
 // Tracked describes a TCP connection that [Conn.Reset] passes to a [Selector].
 type Tracked struct {
 	// From is the client, and To the destination that it asked for.
@@ -42,7 +45,8 @@ type Selector func(*Tracked) bool
 // Reset replaces each connection's conntrack entry. The new entry DNATs to port 0 of one of the namespace's own
 // addresses, where no socket can listen. Its TCP state is TIME_WAIT. Stateful firewalls therefore pass the segment and
 // the RST as established, while a SYN that reuses the client's port starts a new connection. If a connection's
-// handshake is unfinished, Reset just deletes the entry, so that the next SYN goes through DNAT again.
+// handshake is unfinished, Reset just deletes the entry, so that the next SYN goes through DNAT again. If the server
+// answers after the selector has seen the connection as unanswered, Reset asks the selector again.
 //
 // The "own" parameter lists the namespace's addresses. Only connections of their IP families are considered.
 func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) error {
@@ -59,7 +63,7 @@ func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) e
 		// between, the kernel creates a new entry, which has to be replaced too.
 		marks := make(map[string]uint32)
 		for range attempts {
-			if err = c.resetFamily(ctx, addresses, selected, marks); !errors.Is(err, unix.EEXIST) {
+			if err = c.resetFamily(ctx, addresses, selected, marks); !errors.Is(err, unix.EEXIST) && !errors.Is(err, errAnswered) {
 				break
 			}
 		}
@@ -75,8 +79,10 @@ func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) e
 // kernel has created meanwhile may lack the DNAT and the mark by which they were selected.
 func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selector, marks map[string]uint32) error {
 	var replacements, deletions [][]byte
+	var handshakes []handshake
+	restart := func() { replacements, deletions, handshakes = nil, nil, nil }
 	ipv6 := own[0].Is6()
-	err := c.read(ctx, filter{ipv6: ipv6, original: tuple{protocol: uint8(netstate.TCP)}}, func() { replacements, deletions = nil, nil }, func(e *entry) {
+	err := c.read(ctx, filter{ipv6: ipv6, original: tuple{protocol: uint8(netstate.TCP)}}, restart, func(e *entry) {
 		if netstate.Protocol(e.original.protocol) != netstate.TCP || !e.open() {
 			return
 		}
@@ -87,6 +93,10 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 				t.Backend = e.reply.source.Addr()
 			}
 			if !selected(&t) {
+				return
+			}
+			if e.awaitsSYNACK() {
+				handshakes = append(handshakes, newHandshake(e, ipv6))
 				return
 			}
 			marks[key] = t.Mark
@@ -100,7 +110,7 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 	if err != nil {
 		return err
 	}
-	var refused error
+	_, anyAnswered, refused := c.deleteUnanswered(ctx, handshakes)
 	for batch := range slices.Chunk(append(replacements, deletions...), batchSize) { // batchSize is even, so a deletion and its replacement share a batch
 		err := retry(ctx, func() error {
 			return c.execute(batch, func([]byte) {}, func(err error) {
@@ -112,6 +122,9 @@ func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selec
 		if err != nil {
 			return err
 		}
+	}
+	if refused == nil && anyAnswered {
+		return errAnswered
 	}
 	return refused
 }

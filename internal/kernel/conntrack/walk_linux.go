@@ -1,6 +1,7 @@
 package conntrack
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,8 @@ type job struct {
 	// match reports whether to delete a conntrack entry. It is called for each entry that the kernel dumps with the
 	// filter in the "rough" field.
 	match func(*entry) bool
+	// sparesAnswered keeps the entry of a TCP handshake that is answered after the dump.
+	sparesAnswered bool
 }
 
 // forget deletes conntrack entries, one IP family at a time, and returns the number deleted. The "all" parameter lists,
@@ -53,10 +56,17 @@ func (c *Conn) carryOut(ctx context.Context, j job) (int, error) {
 			return deleted, cnm.Wrap("delete entries", explain(err))
 		}
 	}
-	var requests [][]byte
-	restart := func() { requests = nil }
+	var requests, lookups [][]byte
+	var handshakes []handshake
+	restart := func() { requests, lookups, handshakes = nil, nil, nil }
 	err := c.read(ctx, j.rough, restart, func(e *entry) {
-		if j.match(e) {
+		switch {
+		case !j.match(e):
+		case j.sparesAnswered && e.awaitsSYNACK():
+			handshakes = append(handshakes, newHandshake(e, j.rough.ipv6))
+		case e.isReplaceable():
+			lookups = append(lookups, requestFor(messageGet, e, j.rough.ipv6))
+		default:
 			requests = append(requests, deletion(e, j.rough.ipv6))
 		}
 	})
@@ -64,7 +74,9 @@ func (c *Conn) carryOut(ctx context.Context, j job) (int, error) {
 		return 0, cnm.Wrap("read entries", explain(err))
 	}
 	deleted, err := c.deleteNamed(ctx, requests)
-	return deleted, cnm.Wrap("delete entries", explain(err))
+	unanswered, _, handshakeErr := c.deleteUnanswered(ctx, handshakes)
+	closed, closedErr := c.deleteClosed(ctx, j, lookups)
+	return deleted + unanswered + closed, cnm.Wrap("delete entries", explain(cmp.Or(err, handshakeErr, closedErr)))
 }
 
 // unknown reports whether err means that the kernel does not support the filter.

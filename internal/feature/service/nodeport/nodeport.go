@@ -212,6 +212,14 @@ func (f *Feature) followBackends(v *cnm.View, c *cnm.Change) (found bool) {
 			}
 		}
 	}
+
+	// A backend that has left is no longer among its container's endpoints.
+	for _, p := range c.Endpoints {
+		if !c.Repair && cnm.Leaves(p) && f.concerns(p.Was) {
+			f.queueReread(p.Was.NetworkID)
+			found = true
+		}
+	}
 	return found
 }
 
