@@ -19,8 +19,8 @@ func hardened(t testing.TB) func(*host) {
 	}
 }
 
-// TestLifeOfAProject moves a project from Docker's bridge to two hosts, and updates it under load. The long form
-// goes on until the project is removed.
+// TestLifeOfAProject moves a project from Docker's bridge to two hosts, updates it and rolls it back under load, and moves
+// its database. The long form does more in between, and removes the project.
 func TestLifeOfAProject(t *testing.T) {
 	p := project{newFleet(t, 2, hardened(t)), t, "site"}
 	first, second := p.fleet[0], p.fleet[1]
@@ -44,13 +44,35 @@ func TestLifeOfAProject(t *testing.T) {
 
 	image(t, first, "box", "two")
 	p.run("echo new >conf/motd; echo new >key.new; mv key.new key; echo VERSION=2 >.env")
+	checkDeletions := p.watchDeletions()
 	p.underLoad(8080, p.fleet, "yes | dnet compose up --yes web", "copy '/var/lib/my projects/site/key'", "changed: host1, root@host2:22;")
+	checkDeletions()
 	p.serves(first.Address(), 8080, "2 2")
 	p.each("docker exec site-web-1 cat /version /conf/motd /run/secrets/key", "new new two|new new two")
-	if !isLongForm() {
-		return
+
+	p.underLoad(8080, p.fleet, "dnet compose rollback web")
+	p.serves(second.Address(), 8080, "1 1")
+	p.each("docker exec site-web-1 cat /version /conf/motd", "old one|old one")
+
+	if isLongForm() {
+		p.finishUpdate()
 	}
 
+	p.place("host1: web", "root@host2:22 web, db")
+	p.run("dnet compose up --yes --move-data db db")
+	p.runs("web|db web")
+	p.each("docker exec site-web-1 wget -qO- db | cut -d / -f 1", "db|db")
+	if rows := second.Run(t, "docker exec site-db-1 cat /data/rows"); rows != "row" {
+		t.Errorf("the moved database has %q", rows)
+	}
+
+	if isLongForm() {
+		p.down()
+	}
+}
+
+// finishUpdate brings all services of TestLifeOfAProject up to date.
+func (p project) finishUpdate() {
 	p.run("dnet compose ps", `host1 runs an older or different version of service "db"`)
 
 	// The first command is suspended while it holds the lock.
@@ -58,9 +80,8 @@ func TestLifeOfAProject(t *testing.T) {
 		kill -STOP $!; ! dnet compose stop; kill -CONT $!; wait $!; cat log`, "another command is changing project site", "volume site_data keeps its data")
 	p.run("echo input | dnet compose exec -T db cat /data/rows -", "row\ninput")
 	if out := p.run("dnet compose up; dnet compose ps", "changed: none;"); strings.Contains(out, "note:") {
-		t.Errorf("the project is up to date, and has notes:\n%s", out)
+		p.t.Errorf("the project is up to date, and has notes:\n%s", out)
 	}
-	p.down()
 }
 
 // TestInterruptedUpdate kills up while a container and its successor both exist. The next command must keep only one of them.
