@@ -6,7 +6,7 @@ GO ?= go
 export GOFLAGS := $(GOFLAGS) -buildvcs=false
 
 .DEFAULT_GOAL := help
-.PHONY: help build dnet dnet-cni dnet-swarm client install-client install uninstall deb rpm packages release site check test race long engine engine-suite lint bench bench-page bench-path bench-path-guest fuzz demo demo-tools
+.PHONY: help build dnet dnet-cni dnet-swarm client install-client install uninstall deb rpm packages release site check test race long release-check engine engine-suite lint bench bench-page bench-path bench-path-guest fuzz demo demo-tools
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^##@ / {printf "\n%s:\n", substr($$0, 5)} /^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -127,14 +127,14 @@ test: ## install what the tests need, then run the short test suite (as root; TI
 race: ## run the unit and smoke tests of make test again, with the race detector (as root; TIERS=unit,smoke)
 	@./scripts/test --race $$(echo '$(TIERS)' | tr , ' ')
 
-long: ## run the long test suite, which takes hours (as root; ONLY=quick,integration,seeds,release, or parts of them; SEEDTIME=2h)
+long: ## run the long test suite, which takes hours (as root; ONLY=quick,integration,seeds,weekly, or parts; TIERS= for full; SEEDTIME=2h)
 	@./scripts/long $(ONLY)
 
-engine: ## the same as make long ONLY=engine
-	@./scripts/long engine
+release-check: ## run the tests that a release needs, or continue that run; takes hours (as root; SINCE=COMMIT AGAIN=PARTS)
+	@./scripts/release-check
 
-engine-suite: ## the same as make long ONLY=engine-suite
-	@./scripts/long engine-suite
+engine engine-suite:
+	@./scripts/long $@
 
 lint: ## check format, style and the import rules
 	@./scripts/lint

@@ -19,11 +19,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # A job may take six hours, so the weekly run divides the group "release".
+        # A job may take six hours, so the weekly run divides the parts that no other run has.
         only: >-
           ${{ fromJSON(inputs.only && format('[{0}]', toJSON(inputs.only))
           || github.event.schedule == '23 1 * * *' && '["integration", "seeds"]'
-          || '["wine,table-versions,runtimes", "goals,stress,soak", "deployments,stalls", "oracle", "race,guest", "engine,engine-suite", "systemd,fresh,packages,bare"]') }}
+          || '["wine,parity-versions,runtimes", "goals,stress,soak", "deploy-generated,stalls", "deploy-compare", "race,guest", "engine,engine-suite", "systemd,fresh,packages,bare"]') }}
     runs-on: ubuntu-latest
     timeout-minutes: 350
     container:

@@ -2,5 +2,5 @@
 // compares what containers and outside clients then see. It has tests only.
 //
 // TestTable has a row for every network setting of Docker and Compose. TestSequences runs random sequences of commands and
-// outages. They are the parts "table" and "twins" of `make long`.
+// outages. They are the parts "parity" and "parity-sequences" of `make long`.
 package parity

@@ -3,54 +3,73 @@ package main
 import (
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 )
 
-// longTree is a copy of scripts/long with fake parts that only record that they were called. Each call takes 100 s on a fake
-// clock.
+// longTree is a copy of scripts/long and scripts/release-check, with fake parts that only record that they were called.
+// Each call takes 100 s on a fake clock.
 type longTree struct {
 	t   *testing.T
 	dir string
 }
 
-func newLongTree(t *testing.T) longTree {
-	driver, err := os.ReadFile("../../scripts/long")
+// readSource returns a file of the source tree.
+func readSource(t *testing.T, path string) string {
+	t.Helper()
+
+	text, err := os.ReadFile("../../" + path)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return string(text)
+}
+
+func newLongTree(t *testing.T) longTree {
 	l := longTree{t, t.TempDir()}
 	for name, text := range map[string]string{
-		"scripts/long": string(driver), "scripts/version": "#!/bin/sh\necho $COMMIT", "path/id": "#!/bin/sh\necho 0",
+		"scripts/long": readSource(t, "scripts/long"), "scripts/parts": readSource(t, "scripts/parts"),
+		"scripts/release-check": readSource(t, "scripts/release-check"), ".gitignore": "/bin\n/calls\n/clock\n",
+		"scripts/version": "#!/bin/sh\necho $COMMIT", "path/id": "#!/bin/sh\necho 0",
 		"path/date": "#!/bin/sh\ncat clock", "clock": "0", "a_test.go": strings.Repeat("func Fuzz\n", 4),
 		"scripts/long-part": `#!/bin/sh
 			echo $1 $SEEDS $FIRST $SIMTIME $FUZZTIME >>calls
-			echo $(($(cat clock) + 100)) >clock
+			echo $(($(cat clock) + ${TAKES:-100})) >clock
+			[ "$1" != "$AT" ] || eval "$HAPPENS"
 			echo "    simulation_test.go:1: 70 seeds in 1m40s, 0 failed"
 			[ "$1$SEEDS" != "$FAIL" ] || { echo "FAILED: TestOf $1" >>"$LIBNETWORK_FAILURES"; exit 1; }`,
 	} {
-		path := filepath.Join(l.dir, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		file := filepath.Join(l.dir, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+		if err := os.WriteFile(file, []byte(text), 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
 	return l
 }
 
-// run runs the script, and returns its output, with runs of spaces collapsed, and the parts that it called.
+// run runs scripts/long.
 func (l longTree) run(only string, status int, env ...string) (output string, calls []string) {
 	l.t.Helper()
-	cmd := exec.Command("sh", filepath.Join(l.dir, "scripts/long"), only)
+	return l.runScript([]string{"long", only}, status, env)
+}
+
+// runScript runs a script with arguments, and returns its output, with runs of spaces collapsed, and the parts that it called.
+func (l longTree) runScript(command []string, status int, env []string) (output string, calls []string) {
+	l.t.Helper()
+	cmd := exec.Command(filepath.Join(l.dir, "scripts", command[0]), command[1:]...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that a part can signal the script, as Ctrl-C does
 	cmd.Env = append([]string{"PATH=" + l.dir + "/path:" + os.Getenv("PATH"), "COMMIT=one"}, env...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != status {
-		l.t.Fatalf("%s: %v, want status %d:\n%s", only, err, status, out)
+		l.t.Fatalf("%s: %v, want status %d:\n%s", command, err, status, out)
 	}
 	text, _ := os.ReadFile(l.dir + "/calls") // there may be none
 	_ = os.Remove(l.dir + "/calls")
@@ -64,10 +83,10 @@ func TestLongGoesOnAfterAFailure(t *testing.T) {
 	if len(calls) != 4 || !strings.Contains(out, table) || !strings.HasSuffix(out, "bin/long/cross.log\nFAILED: TestOf cross\n") {
 		t.Errorf("the calls are %q, and the output:\n%s", calls, out)
 	}
-	if out, _ := l.run("wine", 0); !strings.Contains(out, "Not yet passed at one: cross mutants ") {
+	if out, _ := l.run("wine", 0); !strings.Contains(out, "Not yet passed at one: make-lint make-test make-race cross mutants ") {
 		t.Errorf("at the same commit:\n%s", out)
 	}
-	if out, _ := l.run("wine", 0, "COMMIT=two"); !strings.Contains(out, "Not yet passed at two: cross deadcode bpf site ") {
+	if out, _ := l.run("wine", 0, "COMMIT=two"); !strings.Contains(out, "Not yet passed at two: make-lint make-test make-race cross deadcode bpf site ") {
 		t.Errorf("at another commit:\n%s", out)
 	}
 }
@@ -81,9 +100,9 @@ func TestLongSeedsShareABudget(t *testing.T) {
 		}
 	}
 	_, calls := l.run("seeds", 1, "SEEDTIME=15m", "FAIL=histories6-10")
-	want(calls, "simulation 1 180s", "scenario 1-12", "scenario 13-24", "histories 1-5", "histories 6-10", "twins 1-5", "twins 6-10", "fuzz 50s")
+	want(calls, "simulation 1 180s", "scenario 1-12", "scenario 13-24", "histories 1-5", "histories 6-10", "parity-sequences 1-5", "parity-sequences 6-10", "fuzz 50s")
 	_, calls = l.run("seeds", 0, "SEEDTIME=5s") // a seed that failed is played again
-	want(calls, "simulation 71 1s", "scenario 25-36", "histories 6-10", "twins 11-15", "fuzz 1s")
+	want(calls, "simulation 71 1s", "scenario 25-36", "histories 6-10", "parity-sequences 11-15", "fuzz 1s")
 	_, calls = l.run("histories", 0)
 	want(calls, "histories")
 }
@@ -97,39 +116,79 @@ func TestLongRefusesBadInput(t *testing.T) {
 	}
 }
 
-func TestLongGroupsHaveEveryPart(t *testing.T) {
-	script, scriptErr := os.ReadFile("../../scripts/long-part")
-	page, pageErr := os.ReadFile("../../docs/internals/testing.md")
-	if scriptErr != nil || pageErr != nil {
-		t.Fatal(scriptErr, pageErr)
+// listParts returns the parts that scripts/long runs for some names.
+func listParts(t *testing.T, only string, env ...string) (parts []string) {
+	t.Helper()
+
+	_, calls := newLongTree(t).run(only, 0, append(env, "SEEDTIME=1s")...)
+	for _, call := range calls {
+		parts = append(parts, strings.Fields(call)[0])
 	}
-	var parts, grouped []string
-	_, cases, _ := strings.Cut(string(script), "\nrun_part() ")
-	for _, match := range regexp.MustCompile(`(?m)^\t([a-z-]+)\)`).FindAllStringSubmatch(cases, -1) {
-		parts = append(parts, match[1])
-		if !strings.Contains(string(page), "\n| `"+match[1]+"` |") {
-			t.Errorf("testing.md does not describe the part %s", match[1])
+	return parts
+}
+
+func TestLongGroupsHaveEveryPart(t *testing.T) {
+	parts, page := listParts(t, ""), readSource(t, "docs/internals/testing.md")
+	for _, part := range parts {
+		if !strings.Contains(page, "`"+part+"`") {
+			t.Errorf("testing.md does not describe the part %s", part)
 		}
 	}
-	_, calls := newLongTree(t).run("", 0, "SEEDTIME=1s")
-	for _, call := range calls {
-		grouped = append(grouped, strings.Fields(call)[0])
+
+	_, cases, _ := strings.Cut(readSource(t, "scripts/long-part"), "\nrun_part() ")
+	for _, match := range regexp.MustCompile(`(?m)^\t([a-z0-9*-]+)\)`).FindAllStringSubmatch(cases, -1) {
+		others := slices.DeleteFunc(slices.Clone(parts), func(part string) bool {
+			matches, _ := path.Match(match[1], part) // the pattern is valid
+			return matches
+		})
+		if len(others) == len(parts) {
+			t.Errorf("no group has the part %s", match[1])
+		}
+		parts = others
 	}
-	slices.Sort(parts)
-	slices.Sort(grouped)
-	if !slices.Equal(parts, grouped) {
-		t.Errorf("scripts/long-part has %q, and the groups %q", parts, grouped)
+	if len(parts) > 0 {
+		t.Errorf("scripts/long-part lacks the parts %q", parts)
 	}
 }
 
-func TestWeeklyWorkflowRunsTheGroupRelease(t *testing.T) {
-	workflow, err := os.ReadFile("../../.github/workflows/long.yml")
+func TestLongKeepsEarlierNames(t *testing.T) {
+	got := listParts(t, "table,table-versions,twins,deployments,oracle")
+	if want := listParts(t, "parity,parity-versions,parity-sequences,deploy-generated,deploy-compare"); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestEachTierOfFullIsAPart(t *testing.T) {
+	tree, err := readTree("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, parts := newLongTree(t).run("release", 0)
-	for _, part := range parts {
-		if !regexp.MustCompile(`[",]` + part + `[",]`).Match(workflow) {
+
+	var all []string
+	for _, tier := range fullForm(tree).tiers {
+		all = append(all, "full-"+tier.name)
+	}
+
+	for tiers, want := range map[string][]string{
+		"":                         all,
+		"unit,smoke":               {"full-unit", "full-smoke"},
+		"test/dnet,unit,test/hook": {"full-packages", "full-unit"},
+	} {
+		if got := listParts(t, "full", "TIERS="+tiers); !slices.Equal(got, want) {
+			t.Errorf("TIERS=%s runs %q, want %q", tiers, got, want)
+		}
+	}
+}
+
+func TestWorkflowsRunEveryPart(t *testing.T) {
+	names := []string{"make-lint", "make-test", "make-race", "quick"} // these are in ci.yml
+	for _, list := range regexp.MustCompile(`'\["(.*?)"\]'`).FindAllStringSubmatch(readSource(t, ".github/workflows/long.yml"), -1) {
+		names = append(names, strings.Split(list[1], `", "`)...)
+	}
+
+	scheduled := listParts(t, strings.Join(names, ","))
+	for _, part := range listParts(t, "") {
+		if !slices.Contains(scheduled, part) {
 			t.Errorf("long.yml does not run the part %s", part)
 		}
 	}

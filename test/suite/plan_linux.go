@@ -102,7 +102,7 @@ func fullOnly() []string {
 
 // inOtherParts are the packages that the full form leaves to another part of `make long`.
 func inOtherParts() []string {
-	return []string{"test/deploy", "test/gossip", "test/histories", "test/faults", "test/parity", "test/guest/vm"} // the parts "deploy", "engine", "histories", "faults", "table", "twins" and "guest"
+	return []string{"test/deploy", "test/gossip", "test/histories", "test/faults", "test/parity", "test/guest/vm"} // the parts "deploy", "engine", "histories", "faults", "parity" and "guest"
 }
 
 // runsUnderWine reports whether a test file is built only by the part "wine".
@@ -162,11 +162,20 @@ func shortRaceForm(tree testTree) form {
 	}}
 }
 
-// firstInLongForms are the packages that a long form starts first. The first two are idle for ten minutes, and the next four mostly wait
-// for hosts, so each gets a job of its own. The others have tests for the guest, which runs beside the rest.
+// daemonTests are the packages with real daemons and no container runtime. The first two are idle for ten minutes.
+func daemonTests() []selection { return whole("test/egress", "test/flowcache", "test/dnet") }
+
+// runtimeTests are the packages with container runtimes. They mostly wait for hosts.
+func runtimeTests() []selection { return whole("test/cni", "test/scenario", dockerPackage) }
+
+// guestTests are further packages with tests for the guest. They start early, because the guest runs beside the rest.
+func guestTests() []selection {
+	return whole("test/overlay", "engine", "test/macvlan", "internal/kernel/nft", "test/dns", "internal/diag/why", "test/bridge", "test/crash")
+}
+
+// firstInLongForms are the packages that a long form starts first.
 func firstInLongForms() []selection {
-	return whole("test/egress", "test/flowcache", "test/dnet", "test/cni", "test/scenario", "test/docker",
-		"test/overlay", "engine", "test/macvlan", "internal/kernel/nft", "test/dns", "internal/diag/why", "test/bridge", "test/crash")
+	return slices.Concat(daemonTests(), runtimeTests(), guestTests())
 }
 
 // compilerTests are the packages that read the tree or run the go command.
@@ -174,15 +183,20 @@ func compilerTests() []selection {
 	return append(sourceTests(), whole("test/importrules", "test/oldapi", "cmd/readme_test", "packaging")...)
 }
 
-// fullForm is `make long ONLY=full`. Real processes run without the race detector, which doubles their CPU time: starved
-// daemons miss their deadlines. The unit tier comes later, so that it runs beside the guest's last tests.
+// fullForm is `make long ONLY=full`, where each tier is a part of its own; scripts/parts lists them. Real processes run without
+// the race detector, which doubles their CPU time: starved daemons miss their deadlines. It would make the tier "generated"
+// ten times slower.
 func fullForm(tree testTree) form {
 	smallRig, largeRig := rigTests()
-	named := slices.Concat(firstInLongForms(), whole("test/simulation"), largeRig, compilerTests())
-	unit, rest := splitByMain(tree, unlisted(tree, named))
+	generated := append(whole("cmd/dnet-compose/internal/deploy", "test/simulation"), largeRig...)
+	unit, rest := splitByMain(tree, unlisted(tree, slices.Concat(firstInLongForms(), generated, compilerTests())))
 	unit = append(unit, selection{dir: "internal/kernel/kerneltest", only: []string{"TestRaceInKilledProcess"}}) // built only with the detector
+
 	return form{guest: quickGuests, tiers: []tier{
-		{name: "system", keep: true, jobs: 7, budget: 3700 * time.Second, packages: append(named, rest...)},
+		{name: "system", keep: true, jobs: 3, packages: daemonTests()},
+		{name: "runtimes", keep: true, jobs: 3, packages: runtimeTests()},
+		{name: "kernel", keep: true, jobs: 5, packages: slices.Concat(guestTests(), compilerTests(), rest)},
+		{name: "generated", keep: true, jobs: 3, packages: generated},
 		{name: "smoke", raceDaemon: true, jobs: 1, packages: smokeTests()},
 		{name: "unit", race: true, keep: true, jobs: 3, packages: slices.Concat(smallRig, unit)},
 	}}

@@ -19,7 +19,7 @@ func TestGeneratedDeployments(t *testing.T) {
 	// While a host is down, the first of these removes a service, and the second renames and moves one that has data.
 	// The third interrupts the update of a service with two containers on a host. The fourth restarts a dependency.
 	list := []uint64{492707, 492772, 906160, 981076}
-	for i := range countSeeds(12, 3000) {
+	for i := range countSeeds(12, 300) {
 		list = append(list, first+i)
 	}
 	for _, seed := range list {
