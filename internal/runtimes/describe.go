@@ -30,7 +30,7 @@ func (f *follower) describe(running context.Context, r *runtime, sb *cnm.Sandbox
 
 	// List the endpoints before asking the runtime, since its reply may not cover an endpoint that joins meanwhile.
 	members := f.Engine.View().Members(sb.ID)
-	if len(members) == 0 && sb.Runtime.ID == "" && answer == nil { // the runtime is asked by one of the two
+	if len(members) == 0 && !isFollowedAlone(sb, answer) {
 		return nil
 	}
 

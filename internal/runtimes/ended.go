@@ -43,6 +43,12 @@ func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
 	return f.describe(ctx, &f.docker, sb, nil)
 }
 
+// isFollowedAlone reports whether a container is inspected although it has no endpoints. A closed container is, because its host
+// ports may move. Without endpoints it can be found only by its ID, or by the given inspect response, which may be nil.
+func isFollowedAlone(sb *cnm.Sandbox, answer *container) bool {
+	return sb.Closed.Any() && (sb.Runtime.ID != "" || (answer != nil && !answer.predatesPorts(sb.Runtime)))
+}
+
 // stopped reports whether the container has stopped since the sandbox was created. It is also true if the container has
 // since been removed, or restarted in a new namespace. The arguments c and err are the result of inspecting the
 // container through Docker's API.
