@@ -146,13 +146,6 @@ func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 			ok(h.t, h.sh(h.HostNamespace(), "nft insert rule docker ports tcp dport 8081 dnat to 10.99.1.3:80"))
 			h.wantReach(member{namespace: h.client}, member{address: "10.99.9.9:8081"}, true) // another program's VIP
 		},
-		"closed without a network": func(h bootingHost) {
-			h.stop()
-			h.join("db", 8080, 8081)
-			ok(h.t, h.EditContainer(h.t.Context(), h.View().Sandboxes()[0], func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Closed.Ingress = true }))
-			h.call(protocol.Leave, db)
-			h.call(protocol.DeleteEndpoint, db)
-		},
 		"handed over while it stops": func(h bootingHost) { h.handOver(true) },
 		"handed over before an older report": func(h bootingHost) {
 			asked := h.handOver(false)
@@ -191,6 +184,31 @@ func TestPublishedPortIsClosedUntilDockerAnswers(t *testing.T) {
 			h.call(protocol.Leave, db)
 			h.wantOpen(true)
 		})
+	}
+}
+
+// A closed container's ports stay closed without any endpoint, and are free again once the container has ended.
+func TestClosedContainerKeepsItsPortsClosed(t *testing.T) {
+	h := newBootingHost(t)
+	h.stop()
+	h.join("db", 8080, 8081)
+	sb := h.View().Sandboxes()[0]
+	ok(t, h.EditContainer(t.Context(), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+		sb.Closed.Ingress = true
+		sb.Runtime.Uplink.BridgePort = "port1"
+	}))
+
+	db := protocol.EndpointRequest{NetworkID: "n", EndpointID: "db"}
+	h.call(protocol.Leave, db)
+	h.call(protocol.DeleteEndpoint, db)
+	h.wantOpen(false)
+
+	for _, confirmed := range []bool{false, true} { // the container's veth pair exists, so only Docker's word counts
+		removed, err := h.plugin.RemoveEnded(t.Context(), h.View().Sandbox(sb.ID), confirmed)
+		if removed != confirmed || err != nil {
+			t.Fatalf("with the end confirmed: %t, the sandbox is removed: %t, %v", confirmed, removed, err)
+		}
+		h.wantOpen(confirmed)
 	}
 }
 
