@@ -87,7 +87,7 @@ func (k *toolkit) compare(prefix, script string, texts ...string) {
 
 // fromCron returns a script that has crond run a command once, and prints its output.
 func fromCron(command string) string {
-	const script = `mkdir -p crontabs; echo "* * * * * cd '$PWD'; mkdir cron.lock || exit; PATH=$(dirname "$(command -v docker)"):/usr/bin:/bin; %s >cron.out; echo \$? >cron.status" >crontabs/root
+	const script = `mkdir -p crontabs; echo "* * * * * cd '$PWD'; mkdir cron.lock || exit; export PATH=$(dirname "$(command -v docker)"):/usr/bin:/bin; %s >cron.out; echo \$? >cron.status" >crontabs/root
 		env -i busybox crond -f -L /dev/stderr -c "$PWD/crontabs" & until test -s cron.status; do sleep 1; done; kill $!
 		cat cron.out; status=$(cat cron.status); rm -r cron.*; exit $status`
 

@@ -109,7 +109,10 @@ func prepareEnvironment(line commandLine) error {
 		err = os.Setenv("DOCKER_CONFIG", line.config)
 	}
 
-	// A crontab may name the client by a path that its PATH lacks.
+	// A script finds docker even without a PATH, by its shell's default. It may also name a path that its PATH lacks.
+	if os.Getenv("PATH") == "" {
+		err = errors.Join(err, os.Setenv("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"))
+	}
 	client := os.Getenv(envClient)
 	if _, lookErr := exec.LookPath("docker"); lookErr != nil && filepath.IsAbs(client) {
 		err = errors.Join(err, os.Setenv("PATH", os.Getenv("PATH")+":"+filepath.Dir(client)))

@@ -2,6 +2,7 @@ package dropin
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -143,4 +144,13 @@ func TestLoginUnderWithIsKept(t *testing.T) {
 	if got := strings.Join(strings.Fields(readConfig()), ""); got != want {
 		t.Errorf("after a login, the user's file is %s, want %s", got, want)
 	}
+}
+
+func TestProgramsAreFoundWithoutPath(t *testing.T) {
+	t.Setenv("PATH", "")
+	t.Setenv(envClient, "docker")
+
+	check(t, prepareEnvironment(commandLine{}))
+	_, err := exec.LookPath("sh")
+	check(t, err)
 }
