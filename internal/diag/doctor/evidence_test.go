@@ -61,6 +61,11 @@ func TestCauseComesFirst(t *testing.T) {
 		"a blocked tunnel": {
 			func(x *examination) { silence(x); x.cluster.Peers[0].DownSince = time.Now().Add(-time.Minute) }, "although its daemon runs", "answers (1 pinged",
 		},
+		"a network that only this host has": {func(x *examination) {
+			silence(x)
+			x.cluster.Peers[0].DownSince = time.Now().Add(-time.Minute)
+			x.cluster.loneEncrypted = true
+		}, `peers: host "rack2" has no tunnel yet`, "create the networks again"},
 		"a stopped daemon": {func(x *examination) { x.cluster.inquiries["rack2"] = inquiry{asked: true} }, `peers: the daemon of host "rack2" did not answer`, "no report from rack2"},
 		"another host's disk": {func(x *examination) {
 			x.cluster.inquiries["rack2"] = inquiry{faultReport: faultReport{Checked: true, Faults: []string{"its disk\x1b fails"}}}
