@@ -162,7 +162,7 @@ func TestServiceCheckByProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.await("the end of the check's time", func() error {
-		if got := m.dnet("service", "inspect", "--format", `{{range .Balance.Members}}{{.Reason}}{{end}}`, "web.net"); !strings.Contains(got, "timed outtimed out") {
+		if got := m.dnet("service", "inspect", "--format", `{{range .Balance.Members}}{{.Reason}}{{end}}`, "web.net"); got != "timed out"+"its health check has timed out" {
 			return errors.New(got)
 		}
 		return nil
