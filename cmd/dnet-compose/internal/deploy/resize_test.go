@@ -87,12 +87,20 @@ func TestSecondHostStartsFirst(t *testing.T) {
 		s.releaseImages("1")
 
 		s.place(withPort("80"), replicas)
-		s.Image("host1", "app", story.Bad)
-		s.fails("up", warning, "unchanged: host1")
+		for _, content := range []string{story.Bad, story.Bad, crashesLate, crashesLate} { // a repetition keeps the order
+			s.Image("host1", "app", content)
+			s.fails("up", warning, "unchanged: host1")
+		}
 
 		s.Image("host1", "app", "1")
-		s.host("host2").containers = nil
 		s.succeeds("up", warning)
-		s.cycled("host2 starts web; host1 stops web; host1 starts web")
+		s.cycled("host2 stops web; host2 starts web; host1 stops web; host1 starts web")
+
+		s.place(withPort("80"), "host1 web;host2")
+		s.succeeds("up")
+		s.place(withPort("80"), replicas)
+		s.Image("host1", "app", story.Bad)
+		s.fails("up", "unchanged: host1")
+		s.fails("up", "unchanged: host1")
 	})
 }

@@ -84,17 +84,25 @@ func (c Container) isBackend() bool {
 	return c.Labels[LabelService] != "" || c.Labels[LabelPublish] != ""
 }
 
-// findLastHosts returns, for each service with several hosts that runs on only one so far, that host. Its step comes
-// last, so that another replica serves meanwhile.
+// findLastHosts returns, for each service with several hosts that only one of them serves so far, that host. Its step
+// comes last, so that another replica serves meanwhile. That also holds after a failed attempt to start one.
 func (p *planner) findLastHosts(services []string) map[string]string {
 	last := map[string]string{}
 	if len(p.bridges) > 0 { // the project stops before the first step
 		return last
 	}
 
-	for _, service := range services {
-		if running := p.hostsRunning(service); len(running) == 1 && p.Replicated(service) {
-			last[service] = running[0].Name
+	signsOfOnlyHost := []func(Container) bool{
+		func(c Container) bool { return !c.isBackend() && c.Running() },
+		Container.LooksWell,
+	}
+	for _, service := range filter(services, p.Replicated) {
+		for _, hasSign := range signsOfOnlyHost {
+			hosts := filter(p.listedHosts(), func(h *Facts) bool { return slices.ContainsFunc(p.containersOf(h, service), hasSign) })
+			if len(hosts) == 1 {
+				last[service] = hosts[0].Name
+				break
+			}
 		}
 	}
 
