@@ -76,6 +76,6 @@ func TestSameAsComposeWithHooks(t *testing.T) {
 	if hasPreStart {
 		o.ours.wants("the update", journal, []string{"web2 one\n", "web2 schema2\n"})
 		compare("FAIL=yes web=3 compose up -d")
-		o.ours.run("dnet compose exec -T web printenv VERSION", "web2")
+		o.ours.run("dnet compose exec -T web sh -c 'echo $VERSION'", "web2")
 	}
 }
