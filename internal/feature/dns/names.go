@@ -51,7 +51,8 @@ func (b *sandboxDNS) currentView() *resolver.View {
 		version += n.version.Load()
 	}
 	isExpired := !s.expires.IsZero() && time.Now().After(s.expires)
-	if s.view != nil && !isExpired && (s.namespace == "" || s.report == report) && s.version == version {
+	hasLatestReport := s.namespace == "" || s.report == report
+	if s.view != nil && !isExpired && hasLatestReport && s.version == version {
 		return s.view
 	}
 	fresh := *s
