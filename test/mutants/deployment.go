@@ -1,7 +1,7 @@
 package main
 
-// deploymentMutants returns code changes that make dnet compose lose data or requests, or report a failure as a success.
-func deploymentMutants() []mutant {
+// projectDataMutants returns code changes that make dnet compose lose data or files.
+func projectDataMutants() []mutant {
 	const deploy, placement, mounted = "cmd/dnet-compose/internal/deploy", "cmd/dnet-compose/internal/placement", "cmd/dnet-compose/internal/mounted"
 	generated := testID{deploy, "TestGeneratedDeployments"}
 	return []mutant{
@@ -47,11 +47,6 @@ func deploymentMutants() []mutant {
 			test: testID{deploy, "TestHostsKeepOnlyTheirOwnVariables"}, says: "the worker has",
 		},
 		{
-			name: "compose: a backend is stopped without a pause",
-			file: deploy + "/withdraw.go", from: "if slices.Contains(replaced, true) {", to: "if false {",
-			test: generated, says: "without a withdrawal and a pause",
-		},
-		{
 			name: "compose: a container keeps a replaced file",
 			file: placement + "/mount_label.go", from: "if h.Mounts.isStale(container, sources, ofFiles) ||", to: "if false ||",
 			test: generated, says: "has the secret",
@@ -65,6 +60,19 @@ func deploymentMutants() []mutant {
 			name: "compose: containers are removed with their anonymous volumes",
 			file: deploy + "/remove.go", from: "containerPath(id), nil)", to: `containerPath(id)+"?v=1", nil)`,
 			test: generated, says: "has become",
+		},
+	}
+}
+
+// rolloutMutants returns code changes that make dnet compose lose requests, or report a failure as a success.
+func rolloutMutants() []mutant {
+	const deploy, placement = "cmd/dnet-compose/internal/deploy", "cmd/dnet-compose/internal/placement"
+	generated := testID{deploy, "TestGeneratedDeployments"}
+	return []mutant{
+		{
+			name: "compose: a backend is stopped without a pause",
+			file: deploy + "/withdraw.go", from: "if slices.Contains(replaced, true) {", to: "if false {",
+			test: generated, says: "without a withdrawal and a pause",
 		},
 		{
 			name: "compose: the gate misses requests with an API version",

@@ -3,7 +3,10 @@ package main
 import "slices"
 
 func mutants() []mutant {
-	return slices.Concat(accessMutants(), packetMutants(), dataMutants(), lineageMutants(), deploymentMutants(), fileMutants(), imageMutants())
+	return slices.Concat(
+		accessMutants(), packetMutants(), dataMutants(), lineageMutants(),
+		projectDataMutants(), rolloutMutants(), fileMutants(), imageMutants(),
+	)
 }
 
 // accessMutants let a client or a host do what it may not.
