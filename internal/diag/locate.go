@@ -35,7 +35,7 @@ type locateRequest struct {
 }
 
 type locateReply struct {
-	Found bool `json:"found"`
+	Matches bool `json:"found"`
 }
 
 // Locate returns the other hosts that say that they have an address, or publish a port. It leaves out the hosts that are down,
@@ -57,7 +57,7 @@ func Locate(ctx context.Context, e engine.Inside, sought Sought) []agent.Peer {
 
 	return slices.DeleteFunc(peers, func(p agent.Peer) bool {
 		var reply locateReply
-		return json.Unmarshal(answers[p.ID], &reply) != nil || !reply.Found
+		return json.Unmarshal(answers[p.ID], &reply) != nil || !reply.Matches
 	})
 }
 
@@ -68,11 +68,11 @@ func (o Options) answerLocate(ctx context.Context, from string, sought Sought) l
 		return locateReply{}
 	}
 	if !sought.Address.IsValid() {
-		return locateReply{Found: publishes(e, sought.Protocol, sought.Port)}
+		return locateReply{Matches: publishes(e, sought.Protocol, sought.Port)}
 	}
 
 	addresses, _ := survey.Addresses(ctx, e.HostNamespace()) // none after an error
-	return locateReply{Found: slices.Contains(addresses, sought.Address)}
+	return locateReply{Matches: slices.Contains(addresses, sought.Address)}
 }
 
 // publishes reports whether this host publishes a port to other machines, for a service or for a container on a cluster network.
