@@ -85,9 +85,13 @@ func changedHolders(v *cnm.View, c *cnm.Change, networkID string) (out []duplica
 // holdersUnderPolicies is changedHolders for an overlay network whose containers are sources or destinations of policies. For any
 // other network, and for a repair, it returns nil.
 func holdersUnderPolicies(v *cnm.View, c *cnm.Change, n *cnm.Network) []duplicates.Holder {
-	if c.Repair || n == nil || n.TunnelID == 0 || (len(n.Policies) == 0 && len(v.EgressPoliciesInto(n)) == 0) {
+	if c.Repair || n == nil || n.TunnelID == 0 {
 		return nil
 	}
+	if len(n.Policies) == 0 && len(v.EgressPoliciesInto(n)) == 0 {
+		return nil
+	}
+
 	return changedHolders(v, c, n.ID)
 }
 
