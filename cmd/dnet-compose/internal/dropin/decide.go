@@ -58,10 +58,10 @@ func decide(verb string, f facts) verdict {
 	case f.isSessionProject:
 		reason = fmt.Sprintf("%q has no %s, but project %s runs on several hosts", f.directory, placement.FileName, f.name)
 	case isKnown && !isFromHere:
-		reason = fmt.Sprintf("dnet compose has deployed project %s from %q, and not from %q",
+		reason = fmt.Sprintf("project %s was deployed with dnet, from %q and not from %q",
 			f.name, strings.Join(f.deployedFrom, ", "), f.directory)
 	case f.hasHostsFile && f.doubt != "":
-		reason = fmt.Sprintf("cannot tell whether dnet compose has deployed project %s from %q: %s", f.name, f.directory, f.doubt)
+		reason = fmt.Sprintf("cannot tell whether project %s was deployed from %q with dnet: %s", f.name, f.directory, f.doubt)
 	default:
 		return verdict{keepsSession: hasNoFiles || verb == "ls"}
 	}
