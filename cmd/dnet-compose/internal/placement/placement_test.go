@@ -43,7 +43,8 @@ func prints[T any](t *testing.T, what string, got T, want string) {
 func TestHostLines(t *testing.T) {
 	file, err := parseHosts("# all\r\n\r\nh1\tweb  db # more\r\nme@h2\nssh://me@h3:22 web\nfar=ssh://[2001:db8::1]\nc=prod\nnetwork default : one_interface")
 	prints(t, "the error", err, "<nil>")
-	prints(t, "the file", file, "{[{h1   [web db] 3} {me@h2   [] 4} {h3 ssh://me@h3:22  [web] 5} {far ssh://[2001:db8::1]  [] 6} {c  prod [] 7}] [{default one_interface 8}] [] false }")
+	file.hostsText = ""
+	prints(t, "the file", file, "{ [{h1   [web db] 3} {me@h2   [] 4} {h3 ssh://me@h3:22  [web] 5} {far ssh://[2001:db8::1]  [] 6} {c  prod [] 7}] [{default one_interface 8}] [] false }")
 }
 
 func TestHostSpellings(t *testing.T) {
