@@ -71,7 +71,6 @@ func wantAnswers(t *testing.T, calls []call) {
 
 // newWaitingLab returns two hosts with the network "app". The first has the container "client".
 func newWaitingLab(t *testing.T) (front, back *machine) {
-	kerneltest.NeedLong(t)
 	beside(t, 2)
 
 	hosts := newCluster(t, 2)
@@ -82,6 +81,7 @@ func newWaitingLab(t *testing.T) (front, back *machine) {
 
 // The network has no service. The test holds the servers' sockets, so a container that is removed sends no FIN.
 func TestWaitingClientOfEndedContainer(t *testing.T) {
+	kerneltest.NeedLong(t)
 	front, back := newWaitingLab(t)
 	back.echoAt("ends", 101)
 	back.echoAt("replaced", 102)
@@ -101,6 +101,7 @@ func TestWaitingClientOfEndedContainer(t *testing.T) {
 }
 
 func TestWaitingClientOfLostBackend(t *testing.T) {
+	kerneltest.NeedLong(t)
 	front, back := newWaitingLab(t)
 	front.dnet("service", "create", "--ip", "10.9.0.200", "--ip", "fd09::200", "web.app")
 	back.echoAt("far", 101, "--service", "web")
@@ -183,6 +184,7 @@ func listenIn(t *testing.T, namespace, address string) (listener net.Listener) {
 func TestSlowBackendIsLastResort(t *testing.T) {
 	const hangs = 0
 
+	kerneltest.NeedLong(t)
 	front, back := newWaitingLab(t)
 	front.dnet("service", "create", "--ip", "10.9.0.200", "--check", "http:8008/", "web.app")
 	start := func(name string, first int32) *atomic.Int32 {
