@@ -188,8 +188,13 @@ func parseOutlines(parts ...[]byte) []versions.Outline {
 
 // loadOutline loads an outline as a project, for which no host is the local one.
 func (f projectFinder) loadOutline(ctx context.Context, outline versions.Outline) (*project, error) {
+	text, err := placement.OutlineFile(outline, f.call.Verb)
+	if err != nil {
+		return nil, cnm.Wrap("the project's record", err)
+	}
+
 	file := filepath.Join(f.scratch, "outline.yaml")
-	if err := os.WriteFile(file, []byte(outline.Compose), 0o600); err != nil {
+	if err := os.WriteFile(file, text, 0o600); err != nil {
 		return nil, err
 	}
 

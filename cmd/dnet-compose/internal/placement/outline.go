@@ -63,6 +63,29 @@ func (p *Placement) Outline(deployed []string) (versions.Outline, error) {
 	}, err
 }
 
+// OutlineFile returns the Compose file of an outline for a verb. Only a rollback creates containers, and needs secrets.
+// For "start", Compose would write those from variables into the containers again, and an outline has no values.
+func OutlineFile(outline versions.Outline, verb string) ([]byte, error) {
+	if verb == "rollback" {
+		return []byte(outline.Compose), nil
+	}
+
+	var file struct {
+		Services map[string]map[string]yaml.Node `yaml:"services"`
+		Others   map[string]yaml.Node            `yaml:",inline"`
+	}
+	if err := yaml.Unmarshal([]byte(outline.Compose), &file); err != nil {
+		return nil, err
+	}
+
+	delete(file.Others, "secrets")
+	for _, service := range file.Services {
+		delete(service, "secrets")
+	}
+
+	return yaml.Marshal(file)
+}
+
 // keepOwnExtension returns only x-dnet. Other extensions often hold a shared environment.
 func keepOwnExtension(extensions types.Extensions) types.Extensions {
 	if own, has := extensions[declaration.ExtensionKey]; has {
