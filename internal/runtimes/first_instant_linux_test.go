@@ -1,6 +1,7 @@
 package runtimes
 
 import (
+	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -100,6 +101,14 @@ func TestFirstQueryWaitsForTheRecords(t *testing.T) {
 	if got := lookUpShop(t, namespace, 100*time.Millisecond); got != "" {
 		t.Errorf("before the service exists, its name resolves to %s", got)
 	}
+
+	// A backend that does not listen yet would get its own address.
+	var listener net.Listener
+	ok(t, kerneltest.Do(namespace, func() (err error) {
+		listener, err = net.Listen("tcp", ":80")
+		return err
+	}))
+	defer listener.Close()
 
 	h.restart(h.socket)
 	h.awaitReady(1)
