@@ -175,10 +175,10 @@ func (r reader) runWorkflow(t *testing.T, machine *host) {
 
 	own := r.laptops["client"]
 	settings := map[string]string{
-		"${{ vars.CLIENT_URL }}": forge + "client.tar",
-		"${{ vars.KNOWN_HOSTS }}":     own.run(t, "cat .ssh/known_hosts"),
-		"${{ secrets.SSH_KEY }}":      own.run(t, "cat .ssh/id_ed25519"),
-		"${{ secrets.DB_PASSWORD }}":  own.run(t, "cat notes/secrets/db_password"),
+		"${{ vars.CLIENT_URL }}":     forge + "client.tar",
+		"${{ vars.KNOWN_HOSTS }}":    own.run(t, "cat .ssh/known_hosts"),
+		"${{ secrets.SSH_KEY }}":     own.run(t, "cat .ssh/id_ed25519"),
+		"${{ secrets.DB_PASSWORD }}": own.run(t, "cat notes/secrets/db_password"),
 	}
 
 	runner := machine.addUser(t, "runner")
