@@ -108,7 +108,7 @@ func TestFirstQueryWaitsForTheRecords(t *testing.T) {
 		listener, err = net.Listen("tcp", ":80")
 		return err
 	}))
-	defer listener.Close()
+	t.Cleanup(func() { ok(t, listener.Close()) })
 
 	h.restart(h.socket)
 	h.awaitReady(1)

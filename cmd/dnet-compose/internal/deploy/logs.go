@@ -247,7 +247,7 @@ func (v *logView) read(ctx context.Context, source *logSource, lines logRange, e
 
 	switch {
 	case err == nil || errors.Is(err, cnm.NotFound) || ctx.Err() != nil:
-		return nil
+		return nil //nolint:nilerr // an interrupted command has no more to read
 	case errors.Is(err, cnm.Unsupported):
 		v.warnOnce("%s: cannot read the log of %s: %v", source.host.Name, source.container.Name(), err)
 		return nil

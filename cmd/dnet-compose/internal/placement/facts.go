@@ -119,7 +119,6 @@ func (hosts hostFacts) hostsOf(p *Placement, service string) []*Facts {
 
 func (s Survey) listedHosts() []*Facts       { return hostFacts(s.Hosts).listedHosts() }
 func (s Survey) findHost(name string) *Facts { return hostFacts(s.Hosts).findHost(name) }
-func (s Survey) localHost() *Facts           { return hostFacts(s.Hosts).localHost() }
 
 // findMember returns the cluster's record of a host, or nil if the host is not in the cluster.
 func (s Survey) findMember(h *Facts) *httpapi.Host {

@@ -176,12 +176,17 @@ func (r *Record) settleService(service string, outcome Outcome) (isChanged bool)
 		next.inherit(found.earlier, outcome)
 	}
 
-	next.IsJob = next.IsJob || slices.Contains(outcome.Completed, service)
-	next.HasWorked = next.HasWorked || slices.Contains(outcome.Running, service)
+	next.noteOutcome(service, outcome)
 	history.Current = next
 	r.Services[service] = history
 
 	return isChanged
+}
+
+// noteOutcome records whether a command has left the version of a service running, or has seen it complete.
+func (v *Version) noteOutcome(service string, outcome Outcome) {
+	v.IsJob = v.IsJob || slices.Contains(outcome.Completed, service)
+	v.HasWorked = v.HasWorked || slices.Contains(outcome.Running, service)
 }
 
 // inherit takes over what is known of a version of which v is only another description.
