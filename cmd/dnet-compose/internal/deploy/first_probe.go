@@ -1,14 +1,11 @@
 package deploy
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
-	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
@@ -24,9 +21,6 @@ const (
 	dockerInterval      = 30 * time.Second
 	dockerStartInterval = 5 * time.Second
 )
-
-// createCall matches the path of a request that creates a container.
-var createCall = regexp.MustCompile(`^(?:/v[\d.]+)?/containers/create$`)
 
 // probeSchedule is the part of a container's or an image's health check that says when it runs. Docker takes a
 // container's zero fields from its image.
@@ -63,27 +57,13 @@ func (s probeSchedule) hasten(inherited probeSchedule) (startPeriod time.Duratio
 // probe it every startInterval until it is healthy. Other containers keep their schedule: the check of a database may
 // pass in the middle of its initialization.
 func (g *gate) hastenFirstProbe(r *http.Request) (*http.Request, error) {
-	if r.Body == nil {
-		return r, nil
-	}
-	defer r.Body.Close() //nolint:errcheck // read only
-
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
-		return nil, err
-	}
-	if startPeriod := g.chooseStartPeriod(r.Context(), body); startPeriod != 0 {
-		if body, err = setStartSchedule(body, startPeriod); err != nil {
-			return nil, err
+	return editBody(r, func(body []byte) ([]byte, error) {
+		if startPeriod := g.chooseStartPeriod(r.Context(), body); startPeriod != 0 {
+			return setStartSchedule(body, startPeriod)
 		}
-	}
 
-	r = r.Clone(r.Context())
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	r.GetBody = nil
-	r.ContentLength = int64(len(body))
-
-	return r, nil
+		return body, nil
+	})
 }
 
 // chooseStartPeriod returns the start period for the container that a request's body describes, or 0 to leave the request

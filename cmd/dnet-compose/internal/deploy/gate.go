@@ -48,7 +48,7 @@ func (g *gate) RoundTrip(r *http.Request) (*http.Response, error) {
 		return g.feignSuccess(r, id, removes)
 	case stops:
 		return g.withdrawAndStop(r, id)
-	case r.Method == http.MethodPost && createCall.MatchString(r.URL.Path):
+	case createsContainer(r):
 		hastened, err := g.hastenFirstProbe(r)
 		if err != nil {
 			return nil, err

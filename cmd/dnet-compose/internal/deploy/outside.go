@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -151,23 +150,16 @@ type relabeler struct {
 
 // RoundTrip implements http.RoundTripper.
 func (l relabeler) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Method != http.MethodPost || !strings.HasSuffix(r.URL.Path, "/containers/create") || r.Body == nil {
+	if !createsContainer(r) {
 		return l.docker.RoundTrip(r)
 	}
 
-	body, err := io.ReadAll(r.Body)
-	_ = r.Body.Close() // read only
+	relabeled, err := editBody(r, func(body []byte) ([]byte, error) { return l.relabel(body), nil })
 	if err != nil {
 		return nil, err
 	}
-	body = l.relabel(body)
 
-	r = r.Clone(r.Context())
-	r.Body = io.NopCloser(bytes.NewReader(body))
-	r.GetBody = nil
-	r.ContentLength = int64(len(body))
-
-	return l.docker.RoundTrip(r)
+	return l.docker.RoundTrip(relabeled)
 }
 
 // relabel changes the label in the body of a request that creates a container. It leaves any other body to Docker.
