@@ -281,11 +281,11 @@ func (r *release) begin(ctx context.Context) error {
 		}
 	}
 
-	if err := r.save(ctx); err != nil && r.rollout.IsRollback {
+	err := r.save(ctx)
+	if r.rollout.IsRollback {
 		return err
-	} else if !r.rollout.IsRollback {
-		r.warnOfFailure(cmp.Or(err, r.keepOriginalFiles(ctx)))
 	}
+	r.warnOfFailure(cmp.Or(err, r.keepOriginalFiles(ctx)))
 
 	return nil
 }
