@@ -85,7 +85,7 @@ func BenchmarkGoalReleaseFromLaptop(b *testing.B) {
 		check(b, os.Symlink(buildx, filepath.Join(first.Dir, "client/cli-plugins/docker-buildx")))
 	}
 	if _, err := first.Try("docker buildx version"); err != nil { // the old builder uploads the whole context each time
-		b.Skip("needs the plugin docker-buildx, installed or with its path in LIBNETWORK_BUILDX")
+		b.Fatal("needs the plugin docker-buildx, installed or with its path in LIBNETWORK_BUILDX")
 	}
 	image(b, first, "box", "one")
 	onHost.place("host1 web", "host2 web")
