@@ -35,7 +35,7 @@ func (p *Placement) mustKeepRunning(c Container, state State) bool {
 	return c.Labels[LabelPublish] != "" || (looksLikeServer && slices.Contains(p.servers, s.Name))
 }
 
-// IsStopped reports whether a container has ended as it does when it is told to stop, rather than with an error.
+// IsStopped reports whether a container has exited as after "docker stop": with code 0, or by SIGTERM or SIGKILL.
 func (s State) IsStopped() bool {
 	const bySIGKILL, bySIGTERM = 128 + 9, 128 + 15
 
