@@ -118,7 +118,7 @@ func TestScriptsFromCronUnderWith(t *testing.T) {
 	k := newToolkit(t)
 
 	row := k.release()
-	k.ours.run(fromCron("PATH=\\$PATH:/usr/local/bin "+withProject+"bin/upgrade"), row+"Done")
+	k.ours.run(fromCron("PATH=/usr/local/bin:\\$PATH "+withProject+"bin/upgrade"), row+"Done")
 	k.ours.runs("app|db")
 
 	row += k.release()
