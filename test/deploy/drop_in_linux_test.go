@@ -122,7 +122,7 @@ func TestScriptsFromCronUnderWith(t *testing.T) {
 	k.ours.runs("app|db")
 
 	row += k.release()
-	k.ours.run(asUnit+`COMPOSE='dnet compose' "$PWD/bin/compose" with env -u COMPOSE "$PWD/bin/upgrade"`, row+"Done")
+	k.ours.run(asUnit+`env COMPOSE='dnet compose' "$PWD/bin/compose" with env -u COMPOSE "$PWD/bin/upgrade"`, row+"Done")
 	k.ours.runs("app|db")
 }
 
