@@ -201,7 +201,7 @@ func (s *securityScene) floodPort(t *testing.T) string {
 
 // floodNames asks for names that no server answers, and looks whether another container gets its own.
 func (s *securityScene) floodNames(t *testing.T) string {
-	const questions = 5000 // resolver.MaxInFlight is less
+	const questions = 7000 // resolver.MaxInFlight is less
 	err := kerneltest.Do(s.dnet("sandbox", "key", "one"), func() error {
 		conn, err := net.Dial("udp", "127.0.0.11:53")
 		if err != nil {

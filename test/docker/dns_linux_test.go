@@ -40,6 +40,9 @@ type dnsSite struct {
 // The host's DNS server answers every name with hostAnswer, and the one for --dns with ownAnswer.
 const hostAnswer, ownServer, ownAnswer = "198.51.100.1", "203.0.113.2", "198.51.100.2"
 
+// Both servers take slowTime for the names in slowDomain.
+const slowDomain, slowTime = ".slow.example.", 3 * time.Second
+
 func newDNSSite(t testing.TB) *dnsSite {
 	t.Helper()
 	s := &dnsSite{firewallSite: newFirewallSite(t), far: make(map[string]string)}
@@ -99,6 +102,9 @@ func (s *dnsSite) serveDNS(namespace, address, answer string) {
 		s.mu.Lock()
 		s.asked = append(s.asked, strings.ToLower(q.Name))
 		s.mu.Unlock()
+		if strings.HasSuffix(q.Name, slowDomain) {
+			<-time.After(slowTime)
+		}
 		reply.RecursionAvailable = true
 		if !strings.HasSuffix(q.Name, ".example.") {
 			reply.Rcode = dns.RcodeNameError

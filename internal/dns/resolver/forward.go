@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,7 +20,7 @@ const (
 	defaultTimeout     = 2 * time.Second
 	defaultAttempts    = 5
 	defaultWait        = 4500 * time.Millisecond
-	defaultMaxInFlight = 4096
+	defaultMaxInFlight = 3 * defaultMaxConcurrent // one Server may take a third; see admits
 	defaultMaxSockets  = 1024
 )
 
@@ -55,7 +56,8 @@ type Upstream struct {
 	// Stream makes all queries to the server use TCP.
 	Stream bool
 	// Relay marks a forwarder on this machine, such as Docker's. It loses few queries, but each repetition would take one more
-	// of its limited slots. So a query is repeated only when a client would repeat it, and never without EDNS.
+	// of its limited slots. So a query is repeated only when a client would repeat it, and never without EDNS. It also
+	// reports its own timeouts, so the client waits for it until ForwarderOptions.Deadline.
 	Relay bool
 	// Timeout is how long DNS clients wait for an answer (the timeout option of resolv.conf(5)); 0 means 5 seconds. A
 	// value above 5 seconds scales up the time limits in ForwarderOptions proportionally. The forwarder moves on to the
@@ -83,6 +85,16 @@ func stretch(upstreams []Upstream) float64 {
 	return float64(longest) / float64(clientTimeout)
 }
 
+// waitLimit returns how long a client waits for some upstreams before it is sent an error.
+func (f *Forwarder) waitLimit(upstreams []Upstream) time.Duration {
+	limit := f.options.Wait
+	if slices.ContainsFunc(upstreams, func(u Upstream) bool { return u.Relay }) {
+		limit = f.options.Deadline
+	}
+
+	return time.Duration(float64(limit) * stretch(upstreams))
+}
+
 // ForwarderOptions tune a forwarder. The zero value is usable.
 type ForwarderOptions struct {
 	// CacheSize is the maximum number of cached answers. 0 means 10000, and a negative value turns the cache off.
@@ -104,7 +116,7 @@ type ForwarderOptions struct {
 	Wait time.Duration
 	// Deadline is the maximum total duration of an upstream query; 0 means twice the value of the Wait field.
 	Deadline time.Duration
-	// MaxInFlight is the maximum number of distinct upstream queries in flight; 0 means 4096. Each query takes a
+	// MaxInFlight is the maximum number of distinct upstream queries in flight; 0 means 6144. Each query takes a
 	// goroutine and a few KiB. A single Server may have 16 queries in flight, or half of the unused capacity if that is
 	// more. A query that would exceed either limit fails.
 	MaxInFlight int

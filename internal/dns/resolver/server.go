@@ -17,7 +17,7 @@ import (
 // Defaults for zero values in [Options].
 const (
 	defaultTTL            = time.Second
-	defaultMaxConcurrent  = 1024
+	defaultMaxConcurrent  = 2048 // Docker's server forwards 1,024 at a time, and queues the next ones
 	defaultMaxConnections = 64
 )
 
@@ -64,7 +64,7 @@ type Options struct {
 	Detained func(context.Context) bool
 	// Forwarder queries the upstreams. It is not closed with the Server. If it is nil, nothing is forwarded.
 	Forwarder *Forwarder
-	// MaxConcurrent limits the queries that wait for upstreams; 0 means 1024. Each takes a goroutine and a few KiB.
+	// MaxConcurrent limits the queries that wait for upstreams; 0 means 2048. Each takes a goroutine and a few KiB.
 	// Further queries get SERVFAIL at once.
 	MaxConcurrent int
 	// MaxConnections limits the concurrent TCP connections; 0 means 64. Further ones are closed at once.
@@ -310,7 +310,7 @@ func (s *Server) outside(out []byte, q *query, upstreams []Upstream, stream bool
 		s.limited.Add(1)
 		return refusal(out, q, bitRA, dns.RcodeServerFailure, whyBusy()), nil
 	}
-	w := &waiter{flight: fl, upstreams: upstreams, until: time.Now().Add(time.Duration(float64(f.options.Wait) * stretch(upstreams)))}
+	w := &waiter{flight: fl, upstreams: upstreams, until: time.Now().Add(f.waitLimit(upstreams))}
 	w.query.copyFrom(q)
 	return nil, w
 }

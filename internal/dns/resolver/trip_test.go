@@ -185,7 +185,7 @@ func TestLateAnswers(t *testing.T) {
 	}
 }
 
-// A relay gets a slow query once, and a lost one again when the client repeats it.
+// A relay gets a slow query once, and a lost one again when a client would repeat it. Its late answer reaches the client.
 func TestRelayIsNotAskedTwice(t *testing.T) {
 	var losesNext atomic.Bool
 	relay := &scripted{behave: func(network string, m *dns.Msg) (*dns.Msg, time.Duration) {
@@ -204,8 +204,7 @@ func TestRelayIsNotAskedTwice(t *testing.T) {
 		}
 
 		losesNext.Store(true)
-		a.wants(plainQuery("example.org"), "SERVFAIL", 4500*time.Millisecond)
-		a.wants(plainQuery("example.org"), "192.0.2.1", 3500*time.Millisecond)
+		a.wants(plainQuery("example.org"), "192.0.2.1", 8*time.Second)
 	})
 }
 
