@@ -50,6 +50,8 @@ type testID struct{ Package, Test string }
 // report prints a line for each package and the output of each failed test, and keeps the results.
 type report struct {
 	out io.Writer
+	// verbose also prints the output of the tests that pass.
+	verbose bool
 	// ended receives the skipped tests of each package that has ended.
 	ended   func([]skippedTest)
 	skipped map[string][]skippedTest    // by package
@@ -111,7 +113,7 @@ func (r *report) output(e testEvent) {
 func (r *report) result(e testEvent) {
 	key := e.Package + " " + e.Test
 	defer delete(r.written, key)
-	if e.Action == "fail" {
+	if e.Action == "fail" || (r.verbose && e.Test != "") {
 		r.printf("%s", unfinished(r.written, e))
 	}
 	if e.Test != "" {

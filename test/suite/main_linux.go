@@ -6,6 +6,7 @@
 //	suite full [TIER...]           every test, and the guest
 //	suite race [TIER...]           the same, with the race detector wherever it can run
 //	suite guest                    the tests that take minutes in the guest
+//	suite parallel DIR TEST...     each test in its own process, several at a time
 //	go test -json | suite check    show results, and run skipped tests in the guest
 //
 // A package's directory may stand in place of a tier.
@@ -35,12 +36,18 @@ func main() {
 
 func command(ctx context.Context, arguments []string) error {
 	if len(arguments) == 0 {
-		return errors.New("want short, short-race, full, race, guest or check")
+		return errors.New("want short, short-race, full, race, guest, parallel or check")
 	}
 	if arguments[0] == "check" {
 		skips := newSkips(ctx, allGuests)
 		r := newReport(os.Stdout, skips.add)
 		return errors.Join(r.follow(os.Stdin), r.err(), skips.finish(os.Stdout), r.nameFailures())
+	}
+	if arguments[0] == "parallel" {
+		if len(arguments) < 3 {
+			return errors.New("want parallel DIR TEST...; no test is named")
+		}
+		return runInParallel(ctx, os.Stdout, arguments[1], arguments[2:])
 	}
 	tree, err := readTree(".")
 	if err != nil {
