@@ -22,6 +22,17 @@ type site struct {
 	observed map[string]time.Time
 }
 
+// newSite returns three new hosts that can lose any one of them.
+func newSite(t *testing.T) *site {
+	s := &site{project{newFleet(t, 3), t, story.Name}, map[string]time.Time{}}
+	for _, h := range s.fleet {
+		s.observed[h.Name] = time.Now()
+	}
+	s.fleet[0].Await(t, `test "$(dnet cluster ls --format json | grep -c '"etcd": *"running"')" = 3`)
+
+	return s
+}
+
 func (s *site) host(name string) *host { return s.fleet[name[len(name)-1]-'1'] }
 
 func (s *site) directory(host string) string {
@@ -29,9 +40,16 @@ func (s *site) directory(host string) string {
 }
 
 func (s *site) Write(host, name, content string) {
-	check(s.t, os.RemoveAll(filepath.Join(s.directory(host), name)))
+	replaceFile(s.t, s.host(host), filepath.Join(story.Name, name), content)
+}
+
+// replaceFile writes a new file below a machine's directory of projects, or deletes the file if content is empty.
+func replaceFile(t testing.TB, h *host, path, content string) {
+	path = filepath.Join("my projects", path)
+
+	check(t, os.RemoveAll(filepath.Join(h.Dir, path)))
 	if content != "" {
-		check(s.t, s.host(host).Write(filepath.Join("my projects", story.Name, name), content))
+		check(t, h.Write(path, content))
 	}
 }
 
@@ -49,11 +67,11 @@ func (s *site) Power(host string, on bool) {
 }
 
 func (s *site) Up(fault story.Fault, flags ...string) (string, bool) {
-	return s.runWithFault("up", fault, flags)
+	return s.runWithFault(s.project, "up", fault, flags)
 }
 
 func (s *site) RollBack(fault story.Fault, flags ...string) (string, bool) {
-	return s.runWithFault("rollback", fault, flags)
+	return s.runWithFault(s.project, "rollback", fault, flags)
 }
 
 func (s *site) DeployNeighbour(file, hosts string) {
@@ -63,8 +81,8 @@ func (s *site) DeployNeighbour(file, hosts string) {
 	neighbour.run("dnet compose up --remove-orphans")
 }
 
-// runWithFault runs a verb of dnet compose. To simulate a failed request, it cuts the SSH connections.
-func (s *site) runWithFault(verb string, fault story.Fault, flags []string) (string, bool) {
+// runWithFault runs a verb of dnet compose in a checkout. To simulate a failed request, it cuts the SSH connections.
+func (s *site) runWithFault(checkout project, verb string, fault story.Fault, flags []string) (string, bool) {
 	const usualSeconds = 8
 	up := "dnet compose -p " + story.Name + " " + verb + " " + strings.Join(flags, " ")
 	delay := fmt.Sprintf("%.2f", 0.3+fault.After*usualSeconds)
@@ -74,7 +92,7 @@ func (s *site) runWithFault(verb string, fault story.Fault, flags []string) (str
 		story.Kill:      "timeout --signal KILL " + delay + " " + up,
 		story.Fail:      up + " & timeout " + delay + " tail --pid $! -f /dev/null || pkill --parent $! --exact ssh || true; wait $!",
 	}[fault.Kind]
-	out, err := s.try(script)
+	out, err := checkout.try(script)
 	if fault.Kind != "" { // Docker finishes the requests that it has got
 		for _, h := range s.fleet {
 			if h.Machine != nil {
@@ -137,12 +155,7 @@ func TestGeneratedDeployments(t *testing.T) {
 	tally := story.Tally{}
 	for seed := uint64(1); seed <= seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := &site{project{newFleet(t, 3), t, story.Name}, map[string]time.Time{}}
-			for _, h := range s.fleet {
-				s.observed[h.Name] = time.Now()
-			}
-			s.fleet[0].Await(t, `test "$(dnet cluster ls --format json | grep -c '"etcd": *"running"')" = 3`)
-			story.Run(t, s, seed, edits, tally)
+			story.Run(t, newSite(t), seed, edits, tally)
 		})
 	}
 	t.Log(tally)

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
@@ -14,7 +13,7 @@ import (
 )
 
 func (s *site) Run(fault story.Fault, verb string, words ...string) (string, bool) {
-	return s.runWithFault(verb, fault, words)
+	return s.runWithFault(s.project, verb, fault, words)
 }
 
 func (s *site) RunWithoutFiles(host, verb string, words ...string) (string, bool) {
@@ -53,11 +52,7 @@ func TestGeneratedHistories(t *testing.T) {
 	tally := story.Tally{}
 	for seed := uint64(1); seed <= seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := &site{project{newFleet(t, 3), t, story.Name}, map[string]time.Time{}}
-			for _, h := range s.fleet {
-				s.observed[h.Name] = time.Now()
-			}
-			s.fleet[0].Await(t, `test "$(dnet cluster ls --format json | grep -c '"etcd": *"running"')" = 3`)
+			s := newSite(t)
 			story.RunHistory(t, s, s, seed, events, tally)
 		})
 	}

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
@@ -81,12 +79,7 @@ func BenchmarkGoalReleaseFromLaptop(b *testing.B) {
 
 	onHost := project{fleet: newFleet(b, 2), t: b, name: "layers"}
 	first := onHost.fleet[0]
-	if buildx := os.Getenv("LIBNETWORK_BUILDX"); buildx != "" {
-		check(b, os.Symlink(buildx, filepath.Join(first.Dir, "client/cli-plugins/docker-buildx")))
-	}
-	if _, err := first.Try("docker buildx version"); err != nil { // the old builder uploads the whole context each time
-		b.Fatal("needs the plugin docker-buildx, installed or with its path in LIBNETWORK_BUILDX")
-	}
+	installBuildx(b, first) // the old builder uploads the whole context each time
 	image(b, first, "box", "one")
 	onHost.place("host1 web", "host2 web")
 

@@ -35,6 +35,16 @@ func newLaptop(t testing.TB, hosts fleet, changes ...func(*host)) *host {
 	return laptop
 }
 
+// installBuildx gives a machine's Docker client the plugin for BuildKit. A laptop gets the plugins of the first host.
+func installBuildx(t testing.TB, h *host) {
+	dir := os.Getenv("LIBNETWORK_BUILDX")
+	if dir == "" {
+		t.Fatal("needs LIBNETWORK_BUILDX=$(scripts/install-runtime buildx), which make long sets")
+	}
+
+	check(t, os.Symlink(filepath.Join(dir, "docker-buildx"), filepath.Join(h.Dir, "client/cli-plugins/docker-buildx")))
+}
+
 // checkOut copies a project of testdata to a user's directory on a laptop. lines are those of compose.hosts, to which
 // it adds the directory that the project has on a fleet's first host.
 func checkOut(t testing.TB, laptop *host, user, name string, lines ...string) project {
@@ -55,6 +65,22 @@ func findAdvice(t testing.TB, output, before string) string {
 	}
 
 	return match[1]
+}
+
+// TestBuildSecretFromLaptop builds on a host, with a secret that only the laptop has.
+func TestBuildSecretFromLaptop(t *testing.T) {
+	kerneltest.NeedLong(t)
+
+	hosts := newFleet(t, 2)
+	installBuildx(t, hosts[0])
+	image(t, hosts[0], "box", "one")
+	hosts[0].Run(t, "rm -r '/var/lib/my projects'")
+
+	alice := checkOut(t, newLaptop(t, hosts), "alice", "build-secret", "host1 web", "host2 web")
+	alice.run("DOCKER_BUILDKIT=1 dnet compose up")
+	alice.run("dnet compose exec -T --on host2 web cat /proof", "ONLY-FOR-THE-BUILD")
+
+	project{fleet: hosts, t: t}.each("grep -rlsD skip only-for-the-build /var/lib || true", "|")
 }
 
 // TestFromLaptop takes over a project that its first host has deployed, and cuts the laptop's link during an update.
