@@ -1,6 +1,9 @@
 package systemd
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 const upgradedProject = `name: blog
 services:
@@ -17,13 +20,21 @@ services:
   db:
     image: redis
     restart: always
+    working_dir: /data
     volumes: ["data:/data"]
 volumes:
   data:
 `
 
+// The placements of upgradedProject, whose database moves from host3 to host1.
+const (
+	beforeMove = "host1 web\nhost2 web admin\nhost3 web db\nservice admin: start-first\n"
+	afterMove  = "host1 web db\nhost2 web admin\nhost3 web\nservice admin: start-first\n"
+)
+
 // TestUpgradeWithProject takes a project of dnet compose from the previous release to this one and back, under load.
-// It deploys while the hosts run different releases. No connection may be refused, and the database may never restart.
+// The project has a moved database and a release to roll back, and is deployed while the hosts run different releases. No
+// connection may be refused, and the database may never restart.
 func TestUpgradeWithProject(t *testing.T) {
 	c := newCluster(t, "LIBNETWORK_PREVIOUS_DEB", "docker", "docker", "docker")
 	c.installSSH(t)
@@ -38,13 +49,8 @@ func TestUpgradeWithProject(t *testing.T) {
 		h.Run(t, "dnet setup docker --restart; docker tag nginx admin")
 		ways = append(ways, way{address: h.address + ":8080"})
 	}
-	const placement = "host1 web db\nhost2 web admin\nhost3 web\nservice admin: start-first\n"
-	first.write(t, "compose.yaml", []byte(upgradedProject))
-	first.write(t, "compose.hosts", []byte(placement))
-	first.write(t, "motd", []byte("first"))
 	c.awaitMembers(t)
-	first.Run(t, "dnet compose up; docker exec blog-db-1 redis-cli set greeting hello")
-	await(t, "the site", func() error { return blogServes(t, c.hosts, c.hosts) })
+	c.deployWithHistory(t)
 
 	const databaseStart = "docker inspect --format '{{.State.StartedAt}}' blog-db-1"
 	started := first.Run(t, databaseStart)
@@ -56,9 +62,23 @@ func TestUpgradeWithProject(t *testing.T) {
 				c.changeRelease(t, h, "Upgrade", "LIBNETWORK_DEB")
 				first.Run(t, "dnet compose up")
 			})
+			if h == first { // this undoes the last deployment of the previous release
+				first.Run(t, "dnet compose rollback")
+				c.requireMountedFile(t, "first")
+			}
 			c.deployMountedFile(t, h.name+" is upgraded")
 		}
 		l.judgeLossless(t)
+	})
+	stage(t, "old data", func(t *testing.T) {
+		first.write(t, "compose.hosts", []byte(beforeMove))
+		defer first.write(t, "compose.hosts", []byte(afterMove))
+
+		c.requireNoRestart(t, func() {
+			if out, err := first.try("dnet compose up --yes"); err == nil || !strings.Contains(out, "--move-data db") {
+				t.Errorf("up must refuse to start the database on the copy that it has left:\n%s", out)
+			}
+		})
 	})
 	stage(t, "update", func(t *testing.T) {
 		l := c.startLoad(t, ways)
@@ -71,9 +91,7 @@ func TestUpgradeWithProject(t *testing.T) {
 		for _, h := range c.hosts {
 			c.requireNoRestart(t, func() { c.changeRelease(t, h, "Roll back", "LIBNETWORK_PREVIOUS_DEB") })
 
-			// As the upgrade page says, this records the host's files again. The first run also recreates web, because
-			// the previous release does not set the label with the file's checksum.
-			first.Run(t, "dnet compose up")
+			c.requireNoRestart(t, func() { first.Run(t, "dnet compose up") })
 			c.deployMountedFile(t, h.name+" is downgraded")
 		}
 		c.requireNoRestart(t, func() { first.Run(t, "dnet compose up") })
@@ -85,7 +103,23 @@ func TestUpgradeWithProject(t *testing.T) {
 	}
 	check(t, blogServes(t, c.hosts, c.hosts))
 	c.hosts[2].Run(t, "curl -fsS "+c.hosts[1].address+":8081")
-	c.hosts[2].Run(t, "docker run --rm --network blog_default redis redis-cli -h db get greeting | grep hello")
+	c.hosts[2].Run(t, "docker run --rm --network blog_default redis redis-cli -h db get greeting | grep -x hello-again")
+}
+
+// deployWithHistory deploys upgradedProject, moves its database between two writes, and releases a change.
+func (c *cluster) deployWithHistory(t *testing.T) {
+	first := c.hosts[0]
+	first.write(t, "compose.yaml", []byte(upgradedProject))
+	first.write(t, "motd", []byte("first"))
+
+	first.write(t, "compose.hosts", []byte(beforeMove))
+	first.Run(t, "dnet compose up; dnet compose exec -T db redis-cli set greeting hello")
+
+	first.write(t, "compose.hosts", []byte(afterMove))
+	first.Run(t, "dnet compose up --yes --move-data db; docker exec blog-db-1 redis-cli append greeting -again")
+
+	c.deployMountedFile(t, "second")
+	await(t, "the site", func() error { return blogServes(t, c.hosts, c.hosts) })
 }
 
 // deployMountedFile deploys new contents of the project's mounted file, and checks that each replica sees them.
@@ -94,6 +128,11 @@ func (c *cluster) deployMountedFile(t *testing.T, contents string) {
 
 	c.hosts[0].write(t, "motd", []byte(contents))
 	c.hosts[0].Run(t, "dnet compose up")
+	c.requireMountedFile(t, contents)
+}
+
+func (c *cluster) requireMountedFile(t *testing.T, contents string) {
+	t.Helper()
 
 	for _, h := range c.hosts {
 		if got := h.Run(t, "docker exec blog-web-1 cat /motd"); got != contents {
