@@ -40,6 +40,7 @@ var allowedShortWaits = map[string]int{
 	"test/overlay/one_interface_linux_test.go":     1,
 	// These say how long a fault lasts, or how long nothing may happen.
 	"test/cni/matrix_services_linux_test.go": 2,
+	"test/docker/dns_linux_test.go":          1,
 	"test/flowcache/conntrack_linux_test.go": 1,
 	"test/networkdb/scenario_linux_test.go":  2,
 	// These must be short, because a timer of another program or of the kernel would hide the fault after a longer wait.
