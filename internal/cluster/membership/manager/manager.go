@@ -37,7 +37,12 @@ var (
 
 // refusal returns an error that gives a cause, and below it the lines of advice. See [shellcmd.Steps] for their form.
 func refusal(kind cnm.Kind, cause string, advice ...string) error {
-	return cnm.E("", kind, errors.New(strings.Join(append([]string{cause}, advice...), "\n  ")))
+	text := cause
+	for _, step := range advice {
+		text += strings.ReplaceAll("\n"+step, "\n", "\n  ")
+	}
+
+	return cnm.E("", kind, errors.New(text))
 }
 
 // Daemon is the process that runs the engine, and can close and reopen it.
