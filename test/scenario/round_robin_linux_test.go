@@ -44,9 +44,11 @@ func TestWrittenRoundRobinAndWaitingClient(t *testing.T) {
 	must(echo())
 
 	must(docker.stop(true))
-	must(other.stop(true))
-	must(other.start())
-	must(l.awaitOnlyAddress(toBackend, "db"))
+	for _, kill := range []bool{false, true} { // a host saves its view after a delay, or when it stops
+		must(other.stop(kill))
+		must(other.start())
+		must(l.awaitOnlyAddress(toBackend, "db"))
+	}
 	must(inOrder(echo, docker.start, l.awaitQuorum, echo))
 
 	_, err = docker.engine("docker rm --force db1") // the test holds the server's socket, so no FIN is sent
