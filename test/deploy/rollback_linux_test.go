@@ -47,5 +47,5 @@ func TestRollback(t *testing.T) {
 	runs("a2 b2 c2 d$2 key2 key2")
 
 	p.down()
-	p.fails("dnet compose rollback", "has recorded no deployment")
+	p.fails("dnet compose rollback", "the hosts have recorded no deployment")
 }
