@@ -29,6 +29,8 @@ services:
     image: haproxy:3.0
     restart: always
     volumes: ["./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
+    sysctls:
+      net.ipv4.tcp_retries2: 4 # give up on a lost primary after 6 s, instead of 15 minutes
     depends_on: [postgres, redis]
 
   postgres:
