@@ -7,23 +7,25 @@ import (
 	"testing/fstest"
 )
 
-// In parallelSample, the subtests of TestMeet can end only if they run at the same time.
-const parallelSample = `package sample
+// In parallelSample, the subtests of TestMeet can end only if they run at the same time. It is indented, or the suite would
+// take its functions for tests of this package.
+const parallelSample = `
+	package sample
 
-import (
-	"os"
-	"syscall"
-	"testing"
-)
+	import (
+		"os"
+		"syscall"
+		"testing"
+	)
 
-func TestMeet(t *testing.T) {
-	syscall.Mkfifo("pipe", 0o600)
-	t.Run("1", func(t *testing.T) { os.WriteFile("pipe", []byte("hello"), 0) })
-	t.Run("2", func(t *testing.T) { text, _ := os.ReadFile("pipe"); t.Logf("read %s", text) })
-	t.Run("12", func(t *testing.T) { t.Error("not named") })
-}
+	func TestMeet(t *testing.T) {
+		syscall.Mkfifo("pipe", 0o600)
+		t.Run("1", func(t *testing.T) { os.WriteFile("pipe", []byte("hello"), 0) })
+		t.Run("2", func(t *testing.T) { text, _ := os.ReadFile("pipe"); t.Logf("read %s", text) })
+		t.Run("12", func(t *testing.T) { t.Error("not named") })
+	}
 
-func TestBad(t *testing.T) { t.Error("wrong result") }
+	func TestBad(t *testing.T) { t.Error("wrong result") }
 `
 
 func TestRunInParallel(t *testing.T) {
