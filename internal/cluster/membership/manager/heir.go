@@ -79,9 +79,13 @@ func (m *Manager) findHeir(ctx context.Context) *heir {
 	}
 
 	best := askForStandby(ctx, table, hosts)
-	if best.readiness == unconfirmed && !table.Failing() && backoff.Sleep(ctx, catchUpTime) == nil {
-		best = askForStandby(ctx, table, hosts) // a daemon that is starting does not know the request yet
+
+	// A daemon that is starting does not know the request yet, and ignores one from before it began to watch.
+	mayBeStarting := best.readiness == unconfirmed || (best.readiness == silent && !table.Down(best.ID))
+	if mayBeStarting && !table.Failing() && backoff.Sleep(ctx, catchUpTime) == nil {
+		best = askForStandby(ctx, table, hosts)
 	}
+
 	return best
 }
 
