@@ -112,6 +112,19 @@ func TestClusterRefuses(t *testing.T) {
 	})
 }
 
+// The next command may run on another host, which must then find the new one in the store.
+func TestJoinWaitsForTheHostRecord(t *testing.T) {
+	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
+		one, two := commands{c.Hosts()[0], c}, commands{c.Hosts()[1], c}
+		must(c, one.init(""))
+
+		two.Uplink.SetCommitDelay(500 * time.Millisecond)
+		must(c, two.Join(c.T.Context(), one.Host))
+
+		wantRefusal(c, "take over from the standby backup", one.leave(false))
+	})
+}
+
 // Machines whose disks were copied have the same ID.
 func TestCopyOfHostIsRefused(t *testing.T) {
 	rig.RunDaemons(t, 1, func(c *rig.Cluster) {

@@ -63,6 +63,14 @@ func (m *Manager) awaitNetworks(ctx context.Context) bool {
 	return err == nil
 }
 
+// awaitHostRecord waits until the store has this host's record, since the user's next command may run on another host and
+// look for it. After a timeout, the engine still writes the record by itself.
+func (m *Manager) awaitHostRecord(ctx context.Context) {
+	if table, err := m.table(); err == nil {
+		_ = table.AwaitPublished(ctx) // the table logs a failure, and retries
+	}
+}
+
 // awaitStore waits until the engine has noticed the end of the store's outage, so that the user's next command finds quorum.
 // After a timeout, the engine still reconnects by itself.
 func (m *Manager) awaitStore(ctx context.Context) {

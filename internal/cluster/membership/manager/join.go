@@ -82,6 +82,8 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 	if previous != nil {
 		out.Warning = joinWarnings(out.Warning, m.sharedAddresses(ctx))
 	}
+
+	m.awaitHostRecord(ctx)
 	return out, nil
 }
 
