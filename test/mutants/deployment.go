@@ -107,7 +107,7 @@ func rolloutMutants() []mutant {
 		{
 			name: "compose: the pause ends while a backend has connections",
 			file: deploy + "/drain.go", from: "member.Connections > 0", to: "member.Connections < 0",
-			test: testID{deploy, "TestPauseLastsWhileABackendIsInUse"}, says: "without a withdrawal and a pause",
+			test: testID{deploy, "TestPauseLastsWhileABackendIsInUse"}, says: "the command has taken",
 		},
 		{
 			name: "compose: a service loses its VIP on one host",
