@@ -160,7 +160,8 @@ func (r *runner) runTest(test testID, overlay string) (string, error) {
 	}
 	cmd := exec.Command(binary, "-test.v", "-test.timeout=10m", "-test.run=^"+test.name+"$")
 	cmd.Dir = filepath.Join(r.root, test.dir)
-	cmd.Env = append(cmd.Environ(), binaries.Variable+"="+programs)
+	// A property test would save its failing input in the tree, and replay it in later runs.
+	cmd.Env = append(cmd.Environ(), binaries.Variable+"="+programs, "RAPID_NOFAILFILE=true")
 	output, err := cmd.CombinedOutput()
 	if _, failed := errors.AsType[*exec.ExitError](err); failed {
 		err = nil
