@@ -240,7 +240,8 @@ func (t *Table) Cluster() *cnm.Cluster {
 }
 
 // noteHosts applies changes to host records, and returns the records that it read. Most changes are only heartbeats. All
-// other changes are saved to disk before they take effect, so that a restart cannot bring back a replaced key.
+// other changes are saved to disk before they take effect, so that a restart cannot bring back a replaced key. If the disk fails
+// or hangs, they take effect anyway.
 func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreChange) []cluster.Host {
 	t.mu.Lock()
 	address, dirty := t.recorded, make(map[string][]byte)
@@ -253,9 +254,7 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 	t.noteEvidence(changes)
 	t.hostsRead.pass()
 	if changed {
-		if t.Save(ctx) != nil {
-			notify(t.unsaved) // keepSaved retries and logs the error
-		}
+		t.saveHosts(ctx)
 		t.local.HostsChanged()
 		t.local.Core.Queue.Add(local.KindClaims, "")
 	}

@@ -44,6 +44,38 @@ func (t *Table) Save(ctx context.Context) error {
 	return nil
 }
 
+// saveHosts saves the table for the watch of the host records. That watch also carries the other hosts' requests, so it waits at
+// most saveHostsTime for the disk, and not at all while its previous write hangs. keepSaved then saves the changes later.
+func (t *Table) saveHosts(ctx context.Context) {
+	select {
+	case t.hostsSaving <- struct{}{}:
+	default:
+		notify(t.unsaved)
+		return
+	}
+
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer func() { <-t.hostsSaving }()
+
+		if t.Save(ctx) != nil {
+			notify(t.unsaved) // keepSaved retries and logs the error
+		}
+	}()
+
+	select {
+	case <-done:
+	case <-time.After(saveHostsTime):
+	}
+}
+
+// awaitSavedHosts waits for the end of a write that saveHosts has stopped waiting for.
+func (t *Table) awaitSavedHosts() {
+	t.hostsSaving <- struct{}{}
+	<-t.hostsSaving
+}
+
 // writeView saves the entries in the dirty map to this host's on-disk copy of the cluster store. The caller holds
 // t.saving.
 //

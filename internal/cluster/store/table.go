@@ -109,7 +109,9 @@ type Table struct {
 	reported atomic.Pointer[reported]
 	// publishing is a lock, held from reading this host's endpoints until they are written to the store.
 	publishing chan struct{}
-	saving     sync.Mutex
+	saving     keylock.Mutex
+	// hostsSaving is a lock, held while a write that saveHosts has started is under way.
+	hostsSaving chan struct{}
 
 	mu sync.Mutex // guards what follows
 	view
@@ -153,7 +155,7 @@ func New(o Options) *Table {
 		Node: o.Local.ID(), local: o.Local, liveness: o.Liveness, spares: o.Spares, disk: o.Disk, log: o.Log,
 		wake: signal(), recheck: signal(), unsaved: signal(), publishing: signal(), publishNow: make(chan chan<- error), progress: newProgress(),
 		view: newView(), vetting: newVetting(), claimed: make(map[string]int), withdrawn: make(map[string]bool), stale: make(map[string]bool),
-		changing: make(map[string]int),
+		changing: make(map[string]int), hostsSaving: signal(),
 	}
 	t.store, t.Acks, t.Requests = watched{watchable(o.Store), t}, newAcks(t), newRequests(t)
 	return t

@@ -23,6 +23,8 @@ const (
 	viewVersion = 1
 	// saveTime is how long changes are batched before they are written to disk in one commit.
 	saveTime = 250 * time.Millisecond
+	// saveHostsTime is how long the watch of the host records waits for the disk.
+	saveHostsTime = 2 * time.Second
 )
 
 // view is this host's cache of all hosts' endpoints.

@@ -57,6 +57,7 @@ func (t *Table) Run(ctx context.Context) {
 		if !t.admissionsRead.await(ctx) {
 			return
 		}
+		defer t.awaitSavedHosts() // the disk may be closed after Run
 		t.watch(ctx, keyHost, func(first bool, changes []cnm.StoreChange) {
 			for _, h := range t.noteHosts(ctx, first, changes) {
 				t.Requests.answer(ctx, first, h, group.Go)
