@@ -13,6 +13,8 @@ const dataVolume = Name + "_data"
 var (
 	// advisedUp matches the arguments of a printed "up".
 	advisedUp = regexp.MustCompile(`(?m)dnet compose \S+ up( .*)?$`)
+	// advisedLater matches the advice for after the return of a host that is off.
+	advisedLater = regexp.MustCompile(`when it is back, run: .*`)
 	// advisedFlag matches a flag that a refusal says to add.
 	advisedFlag = regexp.MustCompile(`add (--leave-data db)`)
 	// advisedRemoval matches advice to delete a copy of the data, which no message may give.
@@ -77,7 +79,7 @@ func (h *history) chooseAdvice(refusal string, words []string) []string {
 	}
 
 	var choices [][]string
-	for _, match := range advisedUp.FindAllStringSubmatch(refusal, -1) {
+	for _, match := range advisedUp.FindAllStringSubmatch(advisedLater.ReplaceAllString(refusal, ""), -1) {
 		choices = append(choices, strings.Fields(strings.ReplaceAll(match[1], "'", "")))
 	}
 	if match := advisedFlag.FindStringSubmatch(refusal); match != nil && (len(choices) == 0 || h.oneIn(4)) {
@@ -183,7 +185,11 @@ func (h *history) loseHome() {
 	h.observe()
 	h.off = h.chooseOtherHome()
 	h.site.Power(h.off, false)
-	h.deployByAdvice("", "--without", h.off)
+	if h.oneIn(2) {
+		h.deployByAdvice("", "--without", h.off)
+	} else {
+		h.deployByAdvice("") // the refusal must advise that flag
+	}
 
 	h.site.Power(h.off, true)
 	if h.oneIn(3) {
