@@ -2,6 +2,7 @@ package rig_test
 
 import (
 	"errors"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/util/intervals"
 	"github.com/docker/libnetwork/test/rig"
 )
 
@@ -110,6 +113,68 @@ func TestStandbyBackupEndsWithThreeMembers(t *testing.T) {
 		c.Advance(10 * time.Second)
 		wantNoStandby(c, hosts[1])
 		wantCopies(c, hosts[1], 0)
+	})
+}
+
+// A host that has not yet read the new member list asks for the CA key for its standby backup. The etcd member refuses, because the
+// cluster is growing. That is no fault.
+func TestRefusedCAKeyIsQuietWhileEtcdGrows(t *testing.T) {
+	rig.RunDaemons(t, 4, func(c *rig.Cluster) {
+		hosts := c.Hosts()
+		member, late := hosts[0], hosts[3]
+		knowsLearners := func(h *rig.Host) bool {
+			host, err := directoryOf(h).Load()
+			must(c, err)
+			return len(host.Learners) > 0
+		}
+
+		// The late host reads the member list shortly before the leader changes it.
+		_, err := member.Membership().Create(c.T.Context(), httpapi.ClusterCreate{})
+		must(c, err)
+		c.Advance(intervals.Get().Members - time.Second)
+		must(c, late.Join(c.T.Context(), member))
+		c.Advance(intervals.Get().Members + time.Second/2)
+		must(c, hosts[1].Join(c.T.Context(), member))
+		must(c, hosts[2].Join(c.T.Context(), member))
+		c.Advance(3 * time.Second)
+
+		must(c, directoryOf(late).Standby().Discard())
+		c.CreateNetwork("shop", true)
+		c.Advance(time.Second / 2)
+		if !knowsLearners(member) || knowsLearners(late) {
+			c.T.Fatalf("%s must know of the learners, and %s must not", member, late)
+		}
+		if standby := late.Membership().Health(c.T.Context()).Standby; standby == nil || standby.Err != nil {
+			c.T.Errorf("doctor gets %+v, want a standby backup without an error", standby)
+		}
+
+		awaitMembers(c, hosts, hosts[:3]...)
+		c.Advance(time.Minute)
+		wantNoStandby(c, late)
+		wantQuiet(c)
+	})
+}
+
+func TestLastingRefusalOfCAKeyIsReported(t *testing.T) {
+	rig.RunDaemons(t, 2, func(c *rig.Cluster) {
+		hosts := form(c)
+		c.Advance(time.Minute)
+
+		// A learner in its own file makes the member refuse, as one of an older release does.
+		host, err := directoryOf(hosts[0]).Load()
+		must(c, err)
+		host.Learners = []netip.Addr{netip.MustParseAddr("192.0.2.99")}
+		must(c, directoryOf(hosts[0]).Update(*host))
+		must(c, directoryOf(hosts[1]).Standby().Discard())
+		c.Advance(time.Minute)
+
+		standby := hosts[1].Membership().Health(c.T.Context()).Standby
+		if standby == nil || !errors.Is(standby.Err, membership.ErrKeyRefused) {
+			c.T.Errorf("doctor gets %+v, want the refusal", standby)
+		}
+		if warnings := strings.Count(c.Trace(), "cannot update this host's standby backup"); warnings != 1 {
+			c.T.Errorf("the refusal is logged %d times, want once", warnings)
+		}
 	})
 }
 

@@ -35,6 +35,8 @@ type standbyKeeper struct {
 	// saved is the content of the backup on disk, or nil if it has not been read yet.
 	saved *lineage.Content
 	retry backoff.Backoff
+	// refusedSince is when the etcd member began to refuse the CA key, or the zero time.
+	refusedSince time.Time
 	// demands carries the requests to update the backup at once. Each is the channel for the result.
 	demands chan chan<- error
 }
@@ -45,7 +47,7 @@ func (m *Manager) keepStandby(ctx context.Context) {
 	defer m.standbyErr.Store(nil)
 	for {
 		pause := intervals.Get().MembersChanging
-		if err := k.round(ctx); err != nil && ctx.Err() == nil {
+		if err := k.round(ctx); !k.isRecentRefusal(err) && err != nil && ctx.Err() == nil {
 			if before := m.standbyErr.Swap(&err); before == nil {
 				m.Log.Warn("cannot update this host's standby backup; retrying", "error", err)
 			}
@@ -55,6 +57,20 @@ func (m *Manager) keepStandby(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// isRecentRefusal records the result of a round, and reports whether the etcd member has only just begun to refuse the CA key.
+// That is no fault yet: a member refuses once etcd grows, and this host learns of the growth from its next member list.
+func (k *standbyKeeper) isRecentRefusal(err error) bool {
+	if !errors.Is(err, membership.ErrKeyRefused) {
+		k.refusedSince = time.Time{}
+		return false
+	}
+
+	if k.refusedSince.IsZero() {
+		k.refusedSince = time.Now()
+	}
+	return time.Since(k.refusedSince) < 2*intervals.Get().Members
 }
 
 // round follows the cluster's changes for as long as this host needs the backup. Otherwise it removes a leftover backup.
