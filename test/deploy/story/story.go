@@ -3,6 +3,7 @@ package story
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -259,7 +260,7 @@ func (s *story) deploy(last project) {
 		output, ok = s.tryMoves(output, flags)
 	}
 	for _, v := range s.project.services {
-		if !ok && strings.Contains(output, "--leave-data "+v.name+"\n") {
+		if !ok && regexp.MustCompile(`--leave-data `+v.name+`\b`).MatchString(output) {
 			s.tally["refused moves"]++
 			flags, s.mayLeave[v.name] = append(flags, "--leave-data", v.name), true
 		}
