@@ -286,7 +286,7 @@ func TestListFormat(t *testing.T) {
 	text, err := fs.ReadFile(os.DirFS("testdata"), "list-1.json")
 	p.check(err)
 	p.sh(p.host, "echo old >file")
-	text = []byte(strings.NewReplacer("/srv/app", p.host, "0:0", fmt.Sprint(os.Geteuid(), ":", os.Getegid())).Replace(string(text)))
+	text = []byte(strings.NewReplacer("/srv/app", p.host, " 0:0 ", fmt.Sprintf(" %d:%d ", os.Geteuid(), os.Getegid())).Replace(string(text)))
 	p.check(os.MkdirAll(p.store.State, 0o700))
 	p.check(os.WriteFile(p.store.listPath(p.host), text, 0o600))
 	if replaced, err := p.install("file"); err != nil || replaced.Year() != 2026 {
