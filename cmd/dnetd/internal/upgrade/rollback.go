@@ -14,7 +14,7 @@ import (
 
 // The release to which a rollback returns, and the format number that its hosts announce.
 const (
-	previous       = "0.8.0"
+	previous       = "0.9.0"
 	previousFormat = 8
 )
 
@@ -49,12 +49,6 @@ func CheckRollback(h Host) []httpapi.Finding {
 	for _, n := range v.Networks() {
 		findings.checkNetwork(h.Engine, v, n)
 	}
-	for _, sb := range v.Sandboxes() {
-		if sb.Closed.Any() {
-			findings.add(httpapi.LevelError, cnm.FixClosed,
-				"container %q is closed because it has lost its policies, and %s would open it", sb.Called(), previous)
-		}
-	}
 
 	if len(findings) == 0 {
 		findings.add(httpapi.LevelOK, "", "no setting or record stands in the way of %s", previous)
@@ -75,10 +69,6 @@ func (r report) checkNetwork(e engine.Inside, v *cnm.View, n *cnm.Network) {
 			name = sb.Called()
 		}
 		r.checkService(n, name, ep.IngressPorts, ep.ServiceOptions)
-		if ep.DNSRR {
-			r.add(httpapi.LevelError, "remove dnsrr from its labels, Compose file or compose.hosts, and recreate it",
-				"%q has the label dnet.service.endpoint-mode, with which %s does not make it a backend", name, previous)
-		}
 	}
 	for _, ep := range e.Elsewhere(n.ID) { // the other hosts' endpoints
 		r.checkService(n, cmp.Or(cnm.RemoteName(ep), ep.Container, ep.Name), ep.IngressPorts, ep.ServiceOptions)
