@@ -23,7 +23,7 @@ jobs:
         only: >-
           ${{ fromJSON(inputs.only && format('[{0}]', toJSON(inputs.only))
           || github.event.schedule == '23 1 * * *' && '["integration", "seeds"]'
-          || '["wine,parity-versions,runtimes", "goals,stress,soak", "deploy-generated,stalls", "deploy-compare,deploy-newest", "race,guest", "engine,engine-suite", "systemd,fresh,packages,bare"]') }}
+          || '["wine,parity-versions,runtimes", "goals,stress,soak", "deploy-generated,stalls", "flakes", "deploy-compare,deploy-newest", "race,guest", "engine,engine-suite", "systemd,fresh,packages,bare"]') }}
     runs-on: ubuntu-latest
     timeout-minutes: 350
     container:

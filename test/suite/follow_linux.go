@@ -64,12 +64,15 @@ type report struct {
 	// failures lists the failed tests, with the commands that repeat them. tier is the tier that is running, if any.
 	failures []string
 	tier     tier
+	// failedOutput has the output of each failed top-level test, with its subtests. A package has an entry if it has failed
+	// without a failed test, as in a crash or a timeout.
+	failedOutput map[testID]string
 }
 
 func newReport(out io.Writer, ended func([]skippedTest)) *report {
 	return &report{
 		out: out, ended: ended, skipped: make(map[string][]skippedTest), written: make(map[string]*strings.Builder),
-		results: make(map[testID]string), cpu: make(map[string]time.Duration),
+		results: make(map[testID]string), cpu: make(map[string]time.Duration), failedOutput: make(map[testID]string),
 	}
 }
 
@@ -116,6 +119,9 @@ func (r *report) result(e testEvent) {
 	if e.Action == "fail" || (r.verbose && e.Test != "") {
 		r.printf("%s", unfinished(r.written, e))
 	}
+	if e.Action == "fail" {
+		r.keepFailedOutput(e)
+	}
 	if e.Test != "" {
 		r.results[testID{e.Package, e.Test}] = e.Action
 		if e.Action == "skip" {
@@ -139,6 +145,22 @@ func (r *report) result(e testEvent) {
 	}
 	r.ended(r.skipped[e.Package])
 	delete(r.skipped, e.Package)
+}
+
+// keepFailedOutput adds the output of a failed test or package to failedOutput.
+func (r *report) keepFailedOutput(e testEvent) {
+	ids := []testID{{e.Package, topLevelName(e.Test)}}
+	if e.Test == "" {
+		// The package's own output has the daemons' logs and the trace of a panic, so it belongs to the tests that failed.
+		failed := slices.DeleteFunc(slices.Collect(maps.Keys(r.failedOutput)), func(id testID) bool { return id.Package != e.Package })
+		if len(failed) > 0 {
+			ids = failed
+		}
+	}
+
+	for _, id := range ids {
+		r.failedOutput[id] += unfinished(r.written, e)
+	}
 }
 
 // summary counts the top-level tests by result.

@@ -108,6 +108,8 @@ func formNamed(name string, tree testTree) (form, error) {
 		return shortForm(tree), nil
 	case "short-race":
 		return shortRaceForm(tree), nil
+	case "flakes":
+		return flakesForm(tree), nil
 	case "full":
 		return fullForm(tree), nil
 	case "race":
@@ -115,7 +117,7 @@ func formNamed(name string, tree testTree) (form, error) {
 	case "guest":
 		return guestForm(), nil
 	}
-	return form{}, fmt.Errorf("unknown command %q; want short, short-race, full, race, guest or check", name)
+	return form{}, fmt.Errorf("unknown command %q; want short, short-race, flakes, full, race, guest or check", name)
 }
 
 // keep drops all but the named tiers and packages. Without names it keeps all.

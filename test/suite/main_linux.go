@@ -3,6 +3,7 @@
 //
 //	suite short [TIER...]          the tests of make test
 //	suite short-race [TIER...]     the tests of make race
+//	suite flakes [TIER...]         the tests of make test, BUSY_RUNS times beside busy loops and IDLE_RUNS times without
 //	suite full [TIER...]           every test, and the guest
 //	suite race [TIER...]           the same, with the race detector wherever it can run
 //	suite guest                    the tests that take minutes in the guest
@@ -36,7 +37,7 @@ func main() {
 
 func command(ctx context.Context, arguments []string) error {
 	if len(arguments) == 0 {
-		return errors.New("want short, short-race, full, race, guest, parallel or check")
+		return errors.New("want short, short-race, flakes, full, race, guest, parallel or check")
 	}
 	if arguments[0] == "check" {
 		skips := newSkips(ctx, allGuests)
@@ -62,6 +63,13 @@ func command(ctx context.Context, arguments []string) error {
 	}
 	if err := f.keep(arguments[1:]); err != nil {
 		return err
+	}
+	if arguments[0] == "flakes" {
+		loads, err := readLoads()
+		if err != nil {
+			return err
+		}
+		return f.findFlakes(ctx, tree, loads, os.Stdout)
 	}
 	return f.run(ctx, tree, os.Stdout)
 }

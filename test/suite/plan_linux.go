@@ -152,6 +152,19 @@ func shortForm(tree testTree) form {
 	}}
 }
 
+// flakesForm returns the tiers of `make test` for repeated runs: they keep their binaries, and Go reuses no result.
+func flakesForm(tree testTree) form {
+	f := shortForm(tree)
+	f.reportRest = false
+	for i := range f.tiers {
+		f.tiers[i].cached = false
+		f.tiers[i].keep = true
+		f.tiers[i].waits = false
+	}
+
+	return f
+}
+
 // shortRaceForm returns the tiers of `make race`.
 func shortRaceForm(tree testTree) form {
 	smallRig, _ := rigTests()

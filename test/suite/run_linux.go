@@ -20,8 +20,18 @@ import (
 	"github.com/docker/libnetwork/test/binaries"
 )
 
-// run runs the tiers, also after one has failed.
+// run runs the tiers, and names the failed tests.
 func (f form) run(ctx context.Context, tree testTree, out io.Writer) error {
+	r, err := f.runTiers(ctx, tree, out)
+	if ctx.Err() != nil {
+		return err
+	}
+
+	return errors.Join(err, r.nameFailures())
+}
+
+// runTiers runs the tiers, also after one has failed.
+func (f form) runTiers(ctx context.Context, tree testTree, out io.Writer) (*report, error) {
 	skips := newSkips(ctx, f.guest)
 	progress := &heartbeat{out: out, interval: quietLimit}
 	r := newReport(progress, func(skipped []skippedTest) {
@@ -46,18 +56,20 @@ func (f form) run(ctx context.Context, tree testTree, out io.Writer) error {
 		progress.end()
 		stopCompiling()
 		if ctx.Err() != nil {
-			return errors.Join(ctx.Err(), skips.finish(io.Discard))
+			return r, errors.Join(ctx.Err(), skips.finish(io.Discard))
 		}
 		errs = append(errs, err, r.missing(t.expected(tree)))
 		costs += t.cost(time.Since(start), total, r.cpu)
 		results += fmt.Sprintf("%s, %s: %s\n", t.name, t.detector(), r.summary())
 	}
 	errs = append(errs, r.err(), skips.finish(out))
-	if rest := len(fullForm(tree).expected(tree)) - len(f.expected(tree)); rest > 0 && f.reportRest {
-		r.printf("LEFT OUT: %d more tests (make long ONLY=full)\n", rest)
+	if f.reportRest {
+		if rest := len(fullForm(tree).expected(tree)) - len(f.expected(tree)); rest > 0 {
+			r.printf("LEFT OUT: %d more tests (make long ONLY=full)\n", rest)
+		}
 	}
 	r.printf("%s%s", costs, results)
-	return errors.Join(append(errs, r.nameFailures())...)
+	return r, errors.Join(errs...)
 }
 
 // detector describes which of the tier's binaries are built with the race detector.
@@ -138,6 +150,15 @@ type batch struct {
 	packages []selection
 }
 
+// dirs returns the absolute paths of the packages.
+func (b batch) dirs(root string) (dirs []string) {
+	for _, s := range b.packages {
+		dirs = append(dirs, filepath.Join(root, s.dir))
+	}
+
+	return dirs
+}
+
 // batches splits a tier by module. The go command names a test binary after the last element of its package's path. In a
 // tier that keeps its binaries, a package whose name is taken therefore goes into a later batch.
 func (t tier) batches(tree testTree) (out []batch) {
@@ -189,7 +210,7 @@ func (t tier) command(ctx context.Context, b batch, number int) (*exec.Cmd, erro
 		return nil, err
 	}
 	wrapper := []string{"'" + self + "'", "exec"}
-	var dirs, skip []string
+	var skip []string
 	for _, s := range b.packages {
 		if t.cached && s.only != nil {
 			return nil, fmt.Errorf("tier %s is cached, and cannot select tests of %s", t.name, s.dir)
@@ -198,7 +219,6 @@ func (t tier) command(ctx context.Context, b batch, number int) (*exec.Cmd, erro
 		for _, flag := range s.flags() {
 			wrapper = append(wrapper, s.dir+":"+flag)
 		}
-		dirs = append(dirs, filepath.Join(root, s.dir))
 	}
 	// `make lint` includes vet.
 	arguments := []string{"test", "-C", b.module, "-json", "-vet=off", "-timeout=1h", "-p", strconv.Itoa(t.jobs * max(1, runtime.NumCPU()/2))}
@@ -210,8 +230,7 @@ func (t tier) command(ctx context.Context, b batch, number int) (*exec.Cmd, erro
 		env = append(env, binaries.Variable+"="+os.Getenv("LIBNETWORK_RACE_PROGRAMS"))
 	}
 	if t.keep {
-		// With -o, the go command would also link debug information, which takes longer.
-		arguments = append(arguments, "-ldflags=-s -w", "-o", filepath.Join(root, "bin/test", fmt.Sprint(t.name, "-", number))+"/")
+		arguments = append(arguments, t.keepFlags(root, number)...)
 	}
 	if !t.cached {
 		arguments = append(arguments, "-count=1", "-exec", strings.Join(append(wrapper, "--"), " "))
@@ -219,8 +238,14 @@ func (t tier) command(ctx context.Context, b batch, number int) (*exec.Cmd, erro
 		// The flag applies to all packages. If another one has a test of the same name, the run fails for its missing result.
 		arguments = append(arguments, "-skip", runPattern(skip))
 	}
-	cmd := exec.CommandContext(ctx, "go", append(arguments, dirs...)...)
+	cmd := exec.CommandContext(ctx, "go", append(arguments, b.dirs(root)...)...)
 	cmd.Env, cmd.Stderr = env, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	return cmd, nil
+}
+
+// keepFlags returns the flags of `go test` that leave the binaries of a batch in bin/test.
+func (t tier) keepFlags(root string, number int) []string {
+	// With -o, the go command would also link debug information, which takes longer.
+	return []string{"-ldflags=-s -w", "-o", filepath.Join(root, "bin/test", fmt.Sprint(t.name, "-", number)) + "/"}
 }
