@@ -74,6 +74,13 @@ func Previous(t testing.TB) string {
 	return released(t, "LIBNETWORK_PREVIOUS_PROGRAMS")
 }
 
+// FirstRecord is like Previous, but returns the programs of release 0.8.0. Its dnet compose keeps a project's record in the
+// first format, and is the baseline of the goal for a release's time.
+func FirstRecord(t testing.TB) string {
+	t.Helper()
+	return released(t, "LIBNETWORK_FIRST_RECORD_PROGRAMS")
+}
+
 // Older is like Previous, but returns the programs of release 0.5.0.
 func Older(t testing.TB) string {
 	t.Helper()
@@ -84,7 +91,7 @@ func released(t testing.TB, variable string) string {
 	t.Helper()
 	dir := os.Getenv(variable)
 	if dir == "" {
-		t.Skipf("needs %s=DIRECTORY, which make long ONLY=full sets", variable)
+		t.Skipf("needs %s=DIRECTORY, which make long sets", variable)
 	}
 	return dir
 }

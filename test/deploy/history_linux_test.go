@@ -59,13 +59,13 @@ func TestGeneratedHistories(t *testing.T) {
 	t.Log(tally)
 }
 
-// TestRollbackAfterUpgradeFromAnotherHost deploys twice with the previous release, and once without a change after the
+// TestRollbackAfterUpgradeFromAnotherHost deploys twice with release 0.8.0, and once without a change after the
 // upgrade. The deploying host then loses its power, and another host, which has no files, rolls back.
 func TestRollbackAfterUpgradeFromAnotherHost(t *testing.T) {
 	kerneltest.NeedLong(t)
 	const showVersion = "docker exec store-web-1 cat /version /motd"
 
-	p := deployedByPrevious(t)
+	p := deployedBy(t, binaries.FirstRecord(t))
 	first := p.fleet[0]
 	before := strings.Fields(p.fleet[1].Run(t, showVersion))
 
@@ -88,12 +88,12 @@ func TestRollbackAfterUpgradeFromAnotherHost(t *testing.T) {
 		}
 	}
 
-	// The previous release can still deploy the project, and the record follows it.
+	// Release 0.8.0 can still deploy the project, and the record follows it.
 	check(t, first.PowerOn())
 	check(t, first.AwaitDocker())
 	first.Await(t, "dnet cluster wait")
 
-	previous := "PATH=" + binaries.Previous(t) + ":$PATH; "
+	previous := "PATH=" + binaries.FirstRecord(t) + ":$PATH; "
 	for _, version := range []string{"three", "four"} {
 		image(t, first, "box:1", version)
 		p.run(previous + "dnet compose up")

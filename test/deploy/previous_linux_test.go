@@ -33,10 +33,9 @@ func upgrade(t testing.TB, hosts ...*host) {
 	}
 }
 
-// deployedByPrevious returns the project "store", deployed on three hosts by the previous release.
-func deployedByPrevious(t testing.TB) project {
-	previous := binaries.Previous(t)
-	p := project{newFleet(t, 3, func(h *host) { install(t, h, previous) }), t, "store"}
+// deployedBy returns the project "store", deployed on three hosts by the programs of an earlier release.
+func deployedBy(t testing.TB, programs string) project {
+	p := project{newFleet(t, 3, func(h *host) { install(t, h, programs) }), t, "store"}
 	image(t, p.fleet[0], "box:1", "one")
 	p.place("host1 web", "host2 web db", "host3 web")
 	p.run("dnet compose up")
@@ -46,7 +45,7 @@ func deployedByPrevious(t testing.TB) project {
 // TestTakeOverFromPrevious deploys a project during an upgrade from the previous release, and again after it. No
 // container may be recreated until its mounted file changes.
 func TestTakeOverFromPrevious(t *testing.T) {
-	p := deployedByPrevious(t)
+	p := deployedBy(t, binaries.Previous(t))
 
 	listContainers := func() (out string) {
 		for _, h := range p.fleet {
@@ -88,7 +87,7 @@ func BenchmarkGoalComposeUp(b *testing.B) {
 		return stats.Median(seconds)
 	}
 	for b.Loop() {
-		p := deployedByPrevious(b)
+		p := deployedBy(b, binaries.Previous(b))
 		previous := median(p)
 		upgrade(b, p.fleet...)
 		p.run("dnet compose up")

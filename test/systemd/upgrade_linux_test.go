@@ -18,7 +18,7 @@ import (
 const (
 	upgradePage = "docs/operations/upgrade.md"
 	// previousRelease is the version of the package in LIBNETWORK_PREVIOUS_DEB.
-	previousRelease = "0.8.0"
+	previousRelease = "0.9.0"
 	recordCopy      = "/var/lib/libnetwork/record-copies/" + previousRelease + ".db"
 )
 
