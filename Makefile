@@ -130,7 +130,7 @@ race: ## run the unit and smoke tests of make test again, with the race detector
 long: ## run the long test suite, which takes hours (as root; ONLY=quick,integration,seeds,weekly, or parts; TIERS= for full; SEEDTIME=2h)
 	@./scripts/long $(ONLY)
 
-release-check: ## run the tests that a release needs, or continue that run; takes hours (as root; SINCE=COMMIT AGAIN=PARTS)
+release-check: ## run the tests that a release needs, or continue that run; takes about an hour (as root; SINCE=COMMIT AGAIN=PARTS)
 	@./scripts/release-check
 
 engine engine-suite:

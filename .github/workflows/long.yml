@@ -22,8 +22,8 @@ jobs:
         # A job may take six hours, so the weekly run divides the parts that no other run has.
         only: >-
           ${{ fromJSON(inputs.only && format('[{0}]', toJSON(inputs.only))
-          || github.event.schedule == '23 1 * * *' && '["integration", "seeds"]'
-          || '["wine,parity-versions,runtimes", "goals,stress,soak", "deploy-generated,stalls", "flakes", "deploy-compare,deploy-newest", "race,guest", "engine,engine-suite", "systemd,fresh,packages,bare"]') }}
+          || github.event.schedule == '23 1 * * *' && '["integration", "seeds,deploy-compare"]'
+          || '["wine,parity-versions,runtimes", "goals,stress,soak", "deploy-generated,stalls", "flakes", "deploy-newest,systemd-lossless-busy", "race,guest", "engine,engine-suite", "systemd,fresh,packages,bare"]') }}
     runs-on: ubuntu-latest
     timeout-minutes: 350
     container:
@@ -38,7 +38,7 @@ jobs:
         with:
           init-shell: none
       # Each run continues after the seeds of the last one.
-      - if: matrix.only == 'seeds'
+      - if: contains(matrix.only, 'seeds')
         uses: actions/cache/restore@v4
         with:
           path: bin/long/*.seed
@@ -47,7 +47,7 @@ jobs:
       - run: scripts/long "$ONLY"
         env:
           ONLY: ${{ matrix.only }}
-      - if: always() && matrix.only == 'seeds'
+      - if: always() && contains(matrix.only, 'seeds')
         uses: actions/cache/save@v4
         with:
           path: bin/long/*.seed

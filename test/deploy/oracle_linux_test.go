@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -39,10 +41,14 @@ func TestSameAsCompose(t *testing.T) {
 }
 
 // TestSameAsComposeBySeed plays generated sequences, every third from a laptop. To repeat one, pass its subtest's name
-// to -run.
+// to -run. It has the seeds from 1 to $LIBNETWORK_LAST_SEED, or to 20.
 func TestSameAsComposeBySeed(t *testing.T) {
 	kerneltest.NeedLong(t)
-	for seed := 1; seed <= 20; seed++ {
+
+	last, err := strconv.Atoi(cmp.Or(os.Getenv("LIBNETWORK_LAST_SEED"), "20"))
+	check(t, err)
+
+	for seed := 1; seed <= last; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(uint64(seed), 0))
 			newOracle(t, randomLayout(random), seed%3 == 0).play(randomSteps(random, seed))

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// longTree is a copy of scripts/long and scripts/release-check, with fake parts that only record that they were called.
+// longTree is a copy of scripts/long and the scripts around it, with fake parts that only record that they were called.
 // Each call takes 100 s on a fake clock.
 type longTree struct {
 	t   *testing.T
@@ -32,10 +32,12 @@ func readSource(t *testing.T, path string) string {
 
 func newLongTree(t *testing.T) longTree {
 	l := longTree{t, t.TempDir()}
+	for _, name := range []string{"long", "parts", "release-check", "results"} {
+		l.write("scripts/"+name, readSource(t, "scripts/"+name))
+	}
+
 	for name, text := range map[string]string{
-		"scripts/long": readSource(t, "scripts/long"), "scripts/parts": readSource(t, "scripts/parts"),
-		"scripts/release-check": readSource(t, "scripts/release-check"), ".gitignore": "/bin\n/calls\n/clock\n",
-		"scripts/version": "#!/bin/sh\necho $COMMIT", "path/id": "#!/bin/sh\necho 0",
+		".gitignore": "/bin\n/calls\n/clock\n", resultsFile: "# a comment\n", "path/id": "#!/bin/sh\necho 0",
 		"path/date": "#!/bin/sh\ncat clock", "clock": "0", "a_test.go": strings.Repeat("func Fuzz\n", 4),
 		"scripts/long-part": `#!/bin/sh
 			echo $1 $SEEDS $FIRST $SIMTIME $FUZZTIME >>calls
@@ -44,15 +46,22 @@ func newLongTree(t *testing.T) longTree {
 			echo "    simulation_test.go:1: 70 seeds in 1m40s, 0 failed"
 			[ "$1$SEEDS" != "$FAIL" ] || { echo "FAILED: TestOf $1" >>"$LIBNETWORK_FAILURES"; exit 1; }`,
 	} {
-		file := filepath.Join(l.dir, name)
-		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(file, []byte(text), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		l.write(name, text)
 	}
 	return l
+}
+
+// write creates or replaces a file of the tree.
+func (l longTree) write(name, text string) {
+	l.t.Helper()
+
+	file := filepath.Join(l.dir, name)
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		l.t.Fatal(err)
+	}
+	if err := os.WriteFile(file, []byte(text), 0o755); err != nil {
+		l.t.Fatal(err)
+	}
 }
 
 // run runs scripts/long.
@@ -66,7 +75,7 @@ func (l longTree) runScript(command []string, status int, env []string) (output 
 	l.t.Helper()
 	cmd := exec.Command(filepath.Join(l.dir, "scripts", command[0]), command[1:]...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that a part can signal the script, as Ctrl-C does
-	cmd.Env = append([]string{"PATH=" + l.dir + "/path:" + os.Getenv("PATH"), "COMMIT=one"}, env...)
+	cmd.Env = append([]string{"PATH=" + l.dir + "/path:" + os.Getenv("PATH")}, env...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != status {
 		l.t.Fatalf("%s: %v, want status %d:\n%s", command, err, status, out)
@@ -79,15 +88,9 @@ func (l longTree) runScript(command []string, status int, env []string) (output 
 func TestLongGoesOnAfterAFailure(t *testing.T) {
 	l := newLongTree(t)
 	out, calls := l.run("bpf,quick", 1, "FAIL=cross")
-	const table = "bpf passed 100 s\ncross FAILED 100 s\ndeadcode passed 100 s\nsite passed 100 s\n"
+	const table = "bpf passed 100 s not recorded\ncross FAILED 100 s not recorded\ndeadcode passed 100 s not recorded\nsite passed 100 s not recorded\n"
 	if len(calls) != 4 || !strings.Contains(out, table) || !strings.HasSuffix(out, "bin/long/cross.log\nFAILED: TestOf cross\n") {
 		t.Errorf("the calls are %q, and the output:\n%s", calls, out)
-	}
-	if out, _ := l.run("wine", 0); !strings.Contains(out, "Not yet passed at one: make-lint make-test make-race cross mutants ") {
-		t.Errorf("at the same commit:\n%s", out)
-	}
-	if out, _ := l.run("wine", 0, "COMMIT=two"); !strings.Contains(out, "Not yet passed at two: make-lint make-test make-race cross deadcode bpf site ") {
-		t.Errorf("at another commit:\n%s", out)
 	}
 }
 
@@ -135,8 +138,13 @@ func TestLongGroupsHaveEveryPart(t *testing.T) {
 		}
 	}
 
+	grouped := listParts(t, "release-check,weekly,integration,quick,systemd")
+	if others := slices.DeleteFunc(grouped, func(part string) bool { return slices.Contains(parts, part) }); len(others) > 0 {
+		t.Errorf("make long leaves out the parts %q", others)
+	}
+
 	_, cases, _ := strings.Cut(readSource(t, "scripts/long-part"), "\nrun_part() ")
-	for _, match := range regexp.MustCompile(`(?m)^\t([a-z0-9*-]+)\)`).FindAllStringSubmatch(cases, -1) {
+	for _, match := range regexp.MustCompile(`(?m)^\t([a-z][a-z0-9*-]*)\)`).FindAllStringSubmatch(cases, -1) {
 		others := slices.DeleteFunc(slices.Clone(parts), func(part string) bool {
 			matches, _ := path.Match(match[1], part) // the pattern is valid
 			return matches
@@ -152,8 +160,8 @@ func TestLongGroupsHaveEveryPart(t *testing.T) {
 }
 
 func TestLongKeepsEarlierNames(t *testing.T) {
-	got := listParts(t, "table,table-versions,twins,deployments,oracle")
-	if want := listParts(t, "parity,parity-versions,parity-sequences,deploy-generated,deploy-compare"); !slices.Equal(got, want) {
+	got := listParts(t, "table,table-versions,twins,deployments,oracle,deploy-compare-1,deploy-compare-4,make-race")
+	if want := listParts(t, "parity,parity-versions,parity-sequences,deploy-generated,deploy-compare,full-smoke,full-unit"); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -181,7 +189,7 @@ func TestEachTierOfFullIsAPart(t *testing.T) {
 }
 
 func TestWorkflowsRunEveryPart(t *testing.T) {
-	names := []string{"make-lint", "make-test", "make-race", "quick"} // these are in ci.yml
+	names := []string{"make-lint", "make-test", "quick"} // these are in ci.yml
 	for _, list := range regexp.MustCompile(`'\["(.*?)"\]'`).FindAllStringSubmatch(readSource(t, ".github/workflows/long.yml"), -1) {
 		names = append(names, strings.Split(list[1], `", "`)...)
 	}

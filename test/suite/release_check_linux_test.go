@@ -1,10 +1,10 @@
 package main
 
 import (
+	"crypto/rand"
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,15 +19,12 @@ type releaseTree struct {
 }
 
 func newReleaseTree(t *testing.T) releaseTree {
-	r := releaseTree{newLongTree(t), []string{"cross", "mutants", "faults", "parity", "full-unit"}}
+	r := releaseTree{newLongTree(t), []string{"deadcode", "site", "faults", "full-system"}}
 	groups := regexp.MustCompile(`release-check\) echo .* ;;`).ReplaceAllString(readSource(t, "scripts/parts"),
 		"release-check) echo "+strings.Join(r.parts, " ")+" ;;")
-	if err := os.WriteFile(filepath.Join(r.dir, "scripts/parts"), []byte(groups), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	r.write("scripts/parts", groups)
 
 	r.git("init")
-	r.git("add", ".")
 
 	return r
 }
@@ -46,12 +43,15 @@ func (r releaseTree) git(arguments ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// commit creates a commit, and returns its hash as the table shows it.
-func (r releaseTree) commit(subject string) string {
+// commit commits a change to a file, and returns the hash as the table shows it.
+func (r releaseTree) commit(file string) string {
 	r.t.Helper()
 
-	r.git("commit", "--allow-empty", "--message", subject)
-	return r.git("rev-parse", "HEAD")[:8]
+	r.write(file, rand.Text())
+	r.git("add", ".")
+	r.git("commit", "--message", file)
+
+	return r.git("rev-parse", "--short=12", "HEAD")
 }
 
 // check runs scripts/release-check, which must run exactly the given parts. It returns the output.
@@ -82,16 +82,16 @@ func TestReleaseCheckPrintsATable(t *testing.T) {
 
 	var rows string
 	for _, part := range r.parts {
-		rows += fmt.Sprintf("| %s | %s | passed | 1 min 40 s |\n", part, commit)
+		rows += fmt.Sprintf("%s passed 100 s %s\n", part, commit)
 	}
 
-	r.wantTexts(r.check(0, r.parts), "| Part | Commit | Result | Time |\n", rows, "All parts have passed")
+	r.wantTexts(r.check(0, r.parts), "PART RESULT TIME COMMIT\n"+rows, "sudo make long ONLY=make-lint,cross,", "All parts of the release check have passed")
 	r.wantTexts(r.check(0, nil), rows)
 
-	kept, err := os.ReadFile(filepath.Join(r.dir, "bin/release-check/table.md"))
-	if err != nil || strings.Count(string(kept), "| passed ") != len(r.parts) {
-		t.Errorf("the kept table is %s, %v", kept, err)
-	}
+	// The passes hold for the commit that records them, and need nothing from bin.
+	r.git("commit", "--all", "--message", "results")
+	r.git("clean", "-xdf", "bin")
+	r.wantTexts(r.check(0, nil), rows)
 }
 
 func TestReleaseCheckContinues(t *testing.T) {
@@ -107,13 +107,13 @@ func TestReleaseCheckContinues(t *testing.T) {
 			commit := r.commit("first")
 			at := slices.Index(r.parts, "faults")
 
-			out := r.check(interruption.status, r.parts[:at+1], "FAIL=cross", "AT=faults", "HAPPENS="+interruption.script)
+			out := r.check(interruption.status, r.parts[:at+1], "FAIL=deadcode", "AT=faults", "HAPPENS="+interruption.script)
 			if interruption.status > 0 {
-				r.wantTexts(out, "| cross | "+commit+" | FAILED | 1 min 40 s |", "| faults | "+commit+" | interrupted | |",
-					"| full-unit | | not run | |", "bin/release-check/cross.log\nFAILED: TestOf cross\n", "Not fit for release")
+				r.wantTexts(out, "deadcode FAILED 100 s "+commit, "faults interrupted 100 s -", "full-system not run - -",
+					"bin/long/deadcode.log\nFAILED: TestOf deadcode\n", "Not fit for release")
 			}
 
-			if out := r.check(0, append([]string{"cross"}, r.parts[at:]...)); strings.Contains(out, "FAILED") {
+			if out := r.check(0, append([]string{"deadcode"}, r.parts[at:]...)); strings.Contains(out, "FAILED") {
 				t.Errorf("the earlier failure is still shown:\n%s", out)
 			}
 		})
@@ -123,23 +123,28 @@ func TestReleaseCheckContinues(t *testing.T) {
 func TestReleaseCheckAfterAFix(t *testing.T) {
 	r := newReleaseTree(t)
 	first := r.commit("first")
-	r.wantTexts(r.check(1, r.parts, "FAIL=faults"), fmt.Sprintf("1 of %d parts have not passed", len(r.parts)))
+	r.wantTexts(r.check(1, r.parts, "FAIL=faults"), "Not fit for release")
 
+	// AGAIN may also name a part outside the check.
 	fix := r.commit("fix")
-	settings := []string{"SINCE=" + first, "AGAIN=table,full-unit"}
-	r.wantTexts(r.check(0, []string{"faults", "parity", "full-unit"}, settings...),
-		"| mutants | "+first+" | passed |", "| faults | "+fix+" | passed |", "| parity | "+fix+" | passed |")
+	settings := []string{"SINCE=" + first, "AGAIN=table,full-system"}
+	r.wantTexts(r.check(0, []string{"faults", "full-system", "parity"}, settings...),
+		"site passed 100 s "+first, "faults passed 100 s "+fix, "parity passed 100 s "+fix)
 	r.check(0, nil, settings...)
+
+	// A failure cancels the earlier pass.
+	r.run("site", 1, "FAIL=site")
+	r.check(0, []string{"site"}, settings...)
 
 	// A pass counts neither before SINCE, nor on another branch.
 	r.commit("next")
-	r.wantTexts(r.check(130, r.parts[:1], "SINCE="+fix, "AT="+r.parts[0], "HAPPENS=kill -TERM 0"),
-		"| mutants | "+first+" | outdated |", "| faults | "+fix+" | passed |")
-	r.git("reset", "--hard", first)
-	r.check(0, []string{r.parts[0], "faults", "parity", "full-unit"}, "SINCE="+first)
+	r.check(0, []string{"deadcode"}, "SINCE="+fix)
+	r.git("reset", "--soft", first)
+	r.commit("branch")
+	r.check(0, r.parts, "SINCE="+first)
 
-	r.commit("without SINCE")
-	r.wantTexts(r.check(0, r.parts, "TAKES=2701"), "WARNING: faults took over 45 minutes")
+	r.commit("without-since")
+	r.check(0, r.parts)
 }
 
 func TestReleaseCheckRefuses(t *testing.T) {
@@ -150,12 +155,13 @@ func TestReleaseCheckRefuses(t *testing.T) {
 		"TIERS=unit":    "TIERS would leave tests out",
 		"ONLY=quick":    "ONLY would leave tests out",
 		"SINCE=nothing": "SINCE=nothing is not a commit",
-		"AGAIN=wine":    "unknown part 'wine'",
+		"AGAIN=beer":    "unknown part 'beer'",
 		"AGAIN=faults":  "AGAIN needs SINCE",
 	} {
 		r.wantTexts(r.check(2, nil, setting), says)
 	}
 
-	r.wantTexts(r.check(1, r.parts[:1], "AT="+r.parts[0], "HAPPENS=echo >>a_test.go"), "the working tree has changed", "| interrupted |")
+	r.wantTexts(r.check(1, r.parts[:1], "AT="+r.parts[0], "HAPPENS=echo >>a_test.go"), "the working tree has changed", "deadcode interrupted")
+	r.wantResults()
 	r.wantTexts(r.check(2, nil), "without changed or untracked files")
 }
