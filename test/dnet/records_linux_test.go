@@ -218,7 +218,7 @@ func TestPortTakenWhileTheDaemonIsAway(t *testing.T) {
 	if count := strings.Count(m.daemon.log.String(), "0.0.0.0:8080: port is already allocated"); count != 1 {
 		t.Errorf("the log names the port %d times\n%s", count, m.daemon.log)
 	}
-	if err := other.Close(); err != nil {
+	if err := kerneltest.CloseListener(other); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // more repairs hold no more

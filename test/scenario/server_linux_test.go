@@ -137,7 +137,7 @@ func (s *server) ended(err error) {
 func (l *lab) closeSockets(of func(model.Source) bool) {
 	for source, s := range l.servers {
 		if of(source) {
-			_, _ = s.tcp.Close(), s.udp.Close()
+			_, _ = kerneltest.CloseListener(s.tcp), s.udp.Close()
 			s.group.Wait()
 			delete(l.servers, source)
 		}

@@ -28,7 +28,7 @@ func serverFaults() []serverFault {
 			err := kerneltest.Do(namespace, func() error {
 				listener, err := net.Listen("tcp", "127.0.0.1:80")
 				if err == nil {
-					stop = listener.Close
+					stop = func() error { return kerneltest.CloseListener(listener) }
 				}
 				return err
 			})
@@ -69,7 +69,7 @@ func (l *lab) checkWhyWithFault(probes []model.Probe) error {
 			continue
 		}
 		l.faultsPlayed++
-		if err := s.tcp.Close(); err != nil {
+		if err := kerneltest.CloseListener(s.tcp); err != nil {
 			return err
 		}
 		stop, err := fault.begin(s.namespace)

@@ -33,5 +33,5 @@ func Hang(namespace string, port uint16) (stop func() error, _ error) {
 	if err != nil {
 		return nil, fmt.Errorf("hang at port %d: %w", port, err)
 	}
-	return func() error { return errors.Join(listener.Close(), waiting.Close()) }, nil
+	return func() error { return errors.Join(CloseListener(listener), waiting.Close()) }, nil
 }

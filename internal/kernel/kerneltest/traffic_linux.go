@@ -65,7 +65,7 @@ func StartServer(namespace, name, address string) (stop func(), err error) {
 			_, _ = packets.WriteTo([]byte(answer(name, client)), client)
 		}
 	}()
-	return func() { _, _ = listener.Close(), packets.Close() }, nil
+	return func() { _, _ = CloseListener(listener), packets.Close() }, nil
 }
 
 func answer(name string, client net.Addr) string {
