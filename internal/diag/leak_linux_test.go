@@ -2,10 +2,7 @@ package diag_test
 
 import (
 	"io"
-	"os"
-	"runtime"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/internal/diag/bundle"
 	"github.com/docker/libnetwork/internal/diag/diagtest"
@@ -26,23 +23,11 @@ func TestNothingIsLeftOpen(t *testing.T) {
 		fixture.OK(t, err)
 		fixture.OK(t, bundle.Dump(t.Context(), p.Options(), io.Discard))
 	}
-	count := func() (goroutines, descriptors int) {
-		entries, err := os.ReadDir("/proc/self/fd")
-		fixture.OK(t, err)
-		return runtime.NumGoroutine(), len(entries)
-	}
 	all()
-	goroutines, descriptors := count()
+	goroutines, descriptors := kerneltest.Goroutines.Count(t), kerneltest.Descriptors.Count(t)
 	for range 5 {
 		all()
 	}
-	for deadline := time.Now().Add(kerneltest.Limit); ; time.Sleep(10 * time.Millisecond) {
-		g, d := count()
-		if g <= goroutines && d <= descriptors {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("from %d goroutines and %d descriptors to %d and %d", goroutines, descriptors, g, d)
-		}
-	}
+	kerneltest.Goroutines.WantAtMost(t, goroutines)
+	kerneltest.Descriptors.WantAtMost(t, descriptors)
 }

@@ -86,13 +86,7 @@ func lookAtRemains(t *testing.T, host, namespaces string) remains {
 func wantGoroutines(t *testing.T, before int) {
 	t.Helper()
 	const begunAnew = 5
-	for end := time.Now().Add(kerneltest.Limit); runtime.NumGoroutine() > before+begunAnew; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			stacks := make([]byte, 1<<20)
-			t.Errorf("%d goroutines, and %d before:\n%s", runtime.NumGoroutine(), before, stacks[:runtime.Stack(stacks, true)])
-			return
-		}
-	}
+	kerneltest.Goroutines.WantAtMost(t, before+begunAnew)
 }
 
 // warm makes one of everything and deletes it, so that what is made once and kept is there.

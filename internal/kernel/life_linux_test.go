@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -21,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// eventually polls for a condition, for five seconds at most.
+// eventually polls for a condition.
 func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(kerneltest.Limit); !holds(); time.Sleep(time.Millisecond) {
@@ -29,13 +28,6 @@ func eventually(t testing.TB, what string, holds func() bool) {
 			t.Fatalf("not within %v: %s", kerneltest.Limit, what)
 		}
 	}
-}
-
-func entries(t testing.TB, folder string) int {
-	t.Helper()
-	all, err := os.ReadDir(folder)
-	check(t, err)
-	return len(all)
 }
 
 func TestOpenRefuses(t *testing.T) {
@@ -91,16 +83,12 @@ func TestLeavesNothingBehind(t *testing.T) {
 		check(t, host.Close())
 	}
 	round() // the threads that the runtime keeps are there after this
-	goroutines := runtime.NumGoroutine()
-	files, threads := entries(t, "/proc/self/fd"), entries(t, "/proc/self/task")
+	goroutines := kerneltest.Goroutines.Count(t)
+	files, threads := kerneltest.Descriptors.Count(t), kerneltest.Threads.Count(t)
 	round()
-	if got := entries(t, "/proc/self/fd"); got > files {
-		t.Errorf("%d descriptors before, %d after", files, got)
-	}
-	if got := entries(t, "/proc/self/task"); got > threads+workers {
-		t.Errorf("%d threads before, %d after", threads, got)
-	}
-	eventually(t, "as few goroutines as before", func() bool { return runtime.NumGoroutine() <= goroutines })
+	kerneltest.Descriptors.WantAtMost(t, files)
+	kerneltest.Threads.WantAtMost(t, threads+workers)
+	kerneltest.Goroutines.WantAtMost(t, goroutines)
 }
 
 // comeAndGo attaches a container and detaches it, with a look in between.
@@ -200,7 +188,7 @@ func TestWatch(t *testing.T) {
 	apply(t, host, network, nil)
 	// A change waits for the kernel's lock, which the deletion holds until it has sent its events.
 	do(t, host, change(netstate.Raise, netstate.Link{Name: "lo", Kind: netstate.Existing}))
-	files := entries(t, "/proc/self/fd")
+	files := kerneltest.Descriptors.Count(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	notes := make(chan []string, 1000)
 	check(t, host.Watch(ctx, func(owners []string) { notes <- owners }))
@@ -239,10 +227,6 @@ func TestWatch(t *testing.T) {
 	if n := len(notes); n > 20 {
 		t.Errorf("%d calls for a burst", n)
 	}
-	time.Sleep(50 * time.Millisecond)
-	for len(notes) > 0 {
-		<-notes
-	}
 	apply(t, host, network, nil)
 	for owners := []string{}; !slices.Contains(owners, network[0].Owner); {
 		select {
@@ -252,17 +236,17 @@ func TestWatch(t *testing.T) {
 		}
 	}
 	cancel()
-	eventually(t, "the watcher's descriptor is closed", func() bool { return entries(t, "/proc/self/fd") <= files })
+	kerneltest.Descriptors.WantAtMost(t, files)
 }
 
 func TestWatchEndsWithHost(t *testing.T) {
 	path := kerneltest.NewNamespace(t)
-	goroutines := runtime.NumGoroutine()
+	goroutines := kerneltest.Goroutines.Count(t)
 	host, err := kernel.Open(kernel.Options{HostNamespace: path, Instance: "test"})
 	check(t, err)
 	check(t, host.Watch(context.Background(), func([]string) {}))
 	check(t, host.Close())
-	eventually(t, "as few goroutines as before", func() bool { return runtime.NumGoroutine() <= goroutines })
+	kerneltest.Goroutines.WantAtMost(t, goroutines)
 }
 
 // TestAnnounce gives containers other MAC addresses, of which the host learns by

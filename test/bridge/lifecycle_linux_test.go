@@ -217,17 +217,17 @@ func TestEightGoroutines(t *testing.T) {
 		}
 		group.Wait()
 	}
-	// Ready namespaces stay open for the next container, and a socket for each deletion that there was at once:
-	// 32 of them at most.
-	churn(10)
-	descriptors := fixture.CountFiles(t)
-	churn(kerneltest.Count(15, 125))
+
+	// The controller keeps its ready namespaces open, and one socket for each of up to 32 deletions that ran at once.
+	// A leak of one descriptor for each container would exceed that allowance even in the short form.
+	const kept = 32 + 28
+	before := kerneltest.Descriptors.Count(t)
+	churn(kerneltest.Count(25, 135))
+
 	fixture.OK(t, nets[0].Delete())
 	fixture.OK(t, nets[1].Delete())
 	s.WantEmpty(t)
-	if now := fixture.CountFiles(t); now > descriptors+40 {
-		t.Errorf("%d descriptors were open after 80 containers, and %d are after 1,000 more", descriptors, now)
-	}
+	kerneltest.Descriptors.WantAtMost(t, before+kept)
 }
 
 func TestRefusals(t *testing.T) {

@@ -7,11 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
@@ -67,7 +65,7 @@ func childUse(t *testing.T) [2]int64 {
 
 func TestNothingRunsAfterStop(t *testing.T) {
 	s := fixture.NewScratch(t)
-	goroutines, descriptors := runtime.NumGoroutine(), fixture.CountFiles(t)
+	goroutines, descriptors := kerneltest.Goroutines.Count(t), kerneltest.Descriptors.Count(t)
 	c := fixture.Must[libnetwork.NetworkController](t)(libnetwork.New(config.OptionHostNamespace(s.Host),
 		config.OptionDataDir(s.Data), config.OptionExecRoot(s.Run)))
 	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "n", ""))
@@ -76,16 +74,8 @@ func TestNothingRunsAfterStop(t *testing.T) {
 	}
 	fixture.Empty(t, c)
 	c.Stop()
-	// A goroutine that has been waited for may still be on its way out.
-	for deadline := time.Now().Add(kerneltest.Limit); runtime.NumGoroutine() > goroutines && time.Now().Before(deadline); {
-		runtime.Gosched()
-	}
-	if now := runtime.NumGoroutine(); now > goroutines {
-		t.Errorf("%d goroutines ran before, %d do after", goroutines, now)
-	}
-	if now := fixture.CountFiles(t); now > descriptors {
-		t.Errorf("%d descriptors were open before, %d are after", descriptors, now)
-	}
+	kerneltest.Goroutines.WantAtMost(t, goroutines)
+	kerneltest.Descriptors.WantAtMost(t, descriptors)
 	if _, err := c.NewSandbox("late"); !errors.Is(err, cnm.Unavailable) {
 		t.Errorf("error %v after Stop, want unavailable", err)
 	}

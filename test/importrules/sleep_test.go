@@ -16,7 +16,7 @@ var allowedSleeps = map[string]int{
 	"internal/datastore/etcd/cluster_linux_test.go":           4,
 	"internal/httpserver/slow_linux_test.go":                  1,
 	"internal/kernel/filelock/filelock_linux_test.go":         1,
-	"internal/kernel/life_linux_test.go":                      2,
+	"internal/kernel/life_linux_test.go":                      1,
 	"internal/swarm/networkdb/lan_test.go":                    2,
 	"internal/swarm/networkdb/loopback_linux_test.go":         1,
 	"internal/swarm/networkdb/partition_test.go":              3,

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +16,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/conntrack"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // TestKernelAgreesWithReference has the kernel judge, with its filters and by name.
@@ -388,20 +387,11 @@ func TestNothingLeaks(t *testing.T) {
 		}
 		check(t, c.Close())
 	}
-	descriptors := func() int {
-		entries, err := os.ReadDir("/proc/self/fd")
-		check(t, err)
-		return len(entries)
-	}
 	use()
-	files, routines := descriptors(), runtime.NumGoroutine()
+	files, routines := kerneltest.Descriptors.Count(t), kerneltest.Goroutines.Count(t)
 	for range 20 {
 		use()
 	}
-	if got := descriptors(); got > files {
-		t.Errorf("%d descriptors, were %d", got, files)
-	}
-	if got := runtime.NumGoroutine(); got > routines {
-		t.Errorf("%d goroutines, were %d", got, routines)
-	}
+	kerneltest.Descriptors.WantAtMost(t, files)
+	kerneltest.Goroutines.WantAtMost(t, routines)
 }

@@ -2,8 +2,6 @@ package iptables_test
 
 import (
 	"context"
-	"os"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -102,27 +100,14 @@ func TestWatchLeavesNothing(t *testing.T) {
 	eachAlone(t, func(t *testing.T, variant string) {
 		s := newScratch(t, variant)
 		s.apply(changes(netstate.Add, "network/1", ports(1, 1)...))
-		count := func() [2]int {
-			files, err := os.ReadDir("/proc/self/fd")
-			if err != nil {
-				t.Fatal(err)
-			}
-			return [2]int{len(files), runtime.NumGoroutine()}
-		}
-		before := count()
+		descriptors, goroutines := kerneltest.Descriptors.Count(t), kerneltest.Goroutines.Count(t)
 		for range 3 {
 			one, two := s.watch(), s.watch()
 			one.end()
 			two.end()
 		}
-		// The goroutine that closes a socket ends a moment later.
-		deadline := time.Now().Add(kerneltest.Limit)
-		for got := count(); got[0] > before[0] || got[1] > before[1]; got = count() {
-			if time.Now().After(deadline) {
-				t.Fatalf("%d descriptors and %d goroutines, want %d and %d", got[0], got[1], before[0], before[1])
-			}
-			time.Sleep(time.Millisecond)
-		}
+		kerneltest.Descriptors.WantAtMost(t, descriptors)
+		kerneltest.Goroutines.WantAtMost(t, goroutines)
 	})
 }
 

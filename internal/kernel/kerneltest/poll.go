@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 )
 
@@ -34,4 +35,17 @@ func Poll(limit time.Duration) iter.Seq[time.Duration] {
 			time.Sleep(min(10*time.Millisecond+time.Since(start)/4, 400*time.Millisecond))
 		}
 	}
+}
+
+// Eventually calls check until it returns nil. If that takes longer than Limit, it ends the test with the last error.
+func Eventually(t testing.TB, check func() error) {
+	t.Helper()
+
+	var err error
+	for range Poll(Limit) {
+		if err = check(); err == nil {
+			return
+		}
+	}
+	t.Fatalf("after %v: %v", Limit, err)
 }

@@ -2,6 +2,7 @@ package netns_test
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -219,22 +220,22 @@ func TestManyAtOnce(t *testing.T) {
 		all.Wait()
 	}
 	round() // the threads that the runtime keeps are there after this
-	files := count(t, "/proc/self/fd")
-	threads := count(t, "/proc/self/task")
+	files, threads := kerneltest.Descriptors.Count(t), kerneltest.Threads.Count(t)
 	round()
-	if got := count(t, "/proc/self/fd"); got > files {
-		t.Errorf("%d descriptors before, %d after", files, got)
-	}
+	kerneltest.Descriptors.WantAtMost(t, files)
 	// The runtime may need another one or two; a leak would be one for each visit.
-	if got := count(t, "/proc/self/task"); got > threads+workers {
-		t.Errorf("%d threads before, %d after", threads, got)
-	}
-	for _, task := range entries(t, "/proc/self/task") {
-		var stat unix.Stat_t
-		if unix.Stat("/proc/self/task/"+task.Name()+"/ns/net", &stat) == nil && stat.Ino != home {
-			t.Errorf("thread %s was left in another namespace", task.Name())
+	kerneltest.Threads.WantAtMost(t, threads+workers)
+
+	// A thread that the runtime discards may still be exiting.
+	kerneltest.Eventually(t, func() error {
+		for _, task := range entries(t, "/proc/self/task") {
+			var stat unix.Stat_t
+			if unix.Stat("/proc/self/task/"+task.Name()+"/ns/net", &stat) == nil && stat.Ino != home {
+				return fmt.Errorf("thread %s was left in another namespace", task.Name())
+			}
 		}
-	}
+		return nil
+	})
 }
 
 func visit(t *testing.T, path string, home uint64) error {
@@ -260,8 +261,6 @@ func entries(t testing.TB, folder string) []os.DirEntry {
 	check(t, err)
 	return all
 }
-
-func count(t testing.TB, folder string) int { return len(entries(t, folder)) }
 
 func TestFirstThreadStays(t *testing.T) {
 	path := kerneltest.NewNamespace(t)
