@@ -62,12 +62,16 @@ func TestRestart(t *testing.T) {
 	}
 	first, slow := add()
 	searches := strings.Count(s.String(), "DHCPDISCOVER")
+	fastest := slow // a busy machine can delay any one start
 	for range 3 {
-		again, fast := add()
-		t.Logf("the first start took %s, the next %s", slow, fast)
-		if again != first || fast > slow/4 {
-			t.Errorf("address %s after %s, and then %s after %s", first, slow, again, fast)
+		again, took := add()
+		if again != first {
+			t.Errorf("the address was %s, and is now %s", first, again)
 		}
+		fastest = min(fastest, took)
+	}
+	if fastest > slow/4 {
+		t.Errorf("the first start took %s, and the fastest restart %s", slow, fastest)
 	}
 	if now := strings.Count(s.String(), "DHCPDISCOVER"); now != searches || strings.Contains(s.String(), "DHCPRELEASE") {
 		t.Errorf("the server was asked anew:\n%s", s)

@@ -10,11 +10,13 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // declares writes a declaration of the owner "shop" and returns its path.
@@ -83,16 +85,17 @@ func TestApply(t *testing.T) {
 	defer open.Close() //nolint:errcheck // the test is over
 	var group sync.WaitGroup
 	ctx, stop := context.WithCancel(t.Context())
-	asked := 0
+	var asked atomic.Int64
 	group.Go(func() {
 		for ctx.Err() == nil {
 			if name := answer(); name != "blue" && name != "green" {
 				t.Errorf("%q answers", name)
 			}
-			asked++
+			asked.Add(1)
 		}
 	})
-	for range 5 {
+	for round := range int64(5) {
+		fixture.Eventually(t, "the client keeps connecting", func() bool { return asked.Load() >= 4*(round+1) })
 		m.dnet("apply", "-f", m.declares(first))
 		if got := answer(); got != "green" {
 			t.Errorf("%q answers, want green", got)
@@ -104,10 +107,7 @@ func TestApply(t *testing.T) {
 	}
 	stop()
 	group.Wait()
-	t.Logf("%d connections while a port went to another container 10 times", asked)
-	if asked < 20 {
-		t.Error("too few to say anything")
-	}
+	t.Logf("%d connections while a port went to another container 10 times", asked.Load())
 	m.dnet("diff", "-f", m.declares(blue))
 	m.dnet("apply", "-f", m.declares(first))
 	if got := m.dnet("exec", "green", "--", "getent", "ahostsv4", "web"); !strings.HasPrefix(got, "10.7.0.200") {

@@ -112,7 +112,7 @@ func (m *machine) heard(network string) func() {
 	c := m.client()
 	m.t.Cleanup(c.Close)
 	found := make(chan error, 1)
-	ctx, cancel := context.WithTimeout(m.t.Context(), kerneltest.Limit)
+	ctx, cancel := context.WithCancel(m.t.Context())
 	m.t.Cleanup(cancel)
 	go func() {
 		for event, err := range c.Events(ctx, client.EventOptions{}) {
@@ -125,6 +125,7 @@ func (m *machine) heard(network string) func() {
 	}()
 	return func() {
 		m.t.Helper()
+		defer time.AfterFunc(kerneltest.Limit, cancel).Stop() // the limit starts now, not with the subscription
 		if err := <-found; err != nil {
 			m.t.Errorf("the event of network %q: %v", network, err)
 		}

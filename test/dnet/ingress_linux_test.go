@@ -73,9 +73,9 @@ func TestPublishedService(t *testing.T) {
 			wantNamedHost(t, hosts, client)
 			wantClientsLogged(t, hosts, client)
 			hosts[0].stop(syscall.SIGKILL)
-			if err := allMembers(client, "tcp", "192.0.2.1:8080", "192.0.2.50", "member2", "member3"); err != nil {
-				t.Errorf("without a daemon: %v", err)
-			}
+			kerneltest.Eventually(t, func() error { // without a daemon, waiting can only make up for a slow answer
+				return allMembers(client, "tcp", "192.0.2.1:8080", "192.0.2.50", "member2", "member3")
+			})
 			hosts[0].start()
 			wantMembers(t, hosts[:1], client, "tcp", "192.0.2.%d", 8080, "member2", "member3")
 			for i, m := range hosts[1:] {

@@ -68,6 +68,7 @@ func TestPluginCreatesOverlay(t *testing.T) {
 	// "compose down" on each host in turn, whichever of them created the network.
 	hosts[1].serve("back", "db")
 	hosts[2].serve("back", "web")
+	hosts[2].await("the tunnel", func() error { return hosts[2].fetch("web", "db") }, hosts[2].daemon.log)
 	for i, m := range hosts {
 		err := manage.Ask(t.Context(), m.folder+"/plugin.sock", protocol.DeleteNetwork, protocol.DeleteNetworkRequest{NetworkID: fmt.Sprint("back", i)}, new(protocol.Empty))
 		if err == nil {

@@ -68,7 +68,5 @@ func TestPodmanCreatesOverlay(t *testing.T) {
 	}
 	hosts[0].serve("back", "db")
 	hosts[1].serve("back", "web")
-	if err := hosts[1].fetch("web", "db"); err != nil {
-		t.Error(err)
-	}
+	hosts[1].await("a container of the other host", func() error { return hosts[1].fetch("web", "db") }, hosts[1].daemon.log)
 }

@@ -52,6 +52,7 @@ func TestService(t *testing.T) {
 	}
 	want := func(when, from string, names ...string) {
 		t.Helper()
+		m.settle() // clients get their VIP rules in the background, and no connection may fail after that
 		m.await(when, func() error {
 			if got := answers(from); !slices.Equal(got, names) {
 				return fmt.Errorf("%s is answered by %v, want %v", from, got, names)
@@ -95,6 +96,7 @@ func TestService(t *testing.T) {
 	m.dnet("network", "disconnect", "net", left[0])
 	want("the end of two members", "client", left[1])
 	m.dnet("container", "rm", "--force", left[1])
+	m.settle()
 	if out, err := m.try("exec", "client", "--", "getent", "hosts", "web"); err == nil {
 		t.Errorf("the service without members is %s", out)
 	}
@@ -109,6 +111,7 @@ func wantService(m *machine) {
 	m.dnet("service", "create", "--ip", "10.9.0.200", "--ip", "fd09::200", "shop.net")
 	members := func(want string) {
 		m.t.Helper()
+		m.settle()
 		if got := m.dnet("service", "inspect", "--format", "{{.Members}}", "shop.net"); got != want {
 			m.t.Errorf("the members are %s, want %s", got, want)
 		}

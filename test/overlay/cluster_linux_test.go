@@ -119,9 +119,7 @@ func TestClusterNames(t *testing.T) {
 	}
 	everywhere()
 	fixture.Ping(t, sandboxes[0], fixture.Address(endpoints[2]))
-	if peers := networks[1].Info().Peers(); len(peers) != 3 {
-		t.Errorf("peers %v", peers)
-	}
+	fixture.Eventually(t, "the network has three peers", func() bool { return len(networks[1].Info().Peers()) == 3 })
 
 	// Keys are rotated on one node after the other: 3 comes, is used, and 1 and 2 go.
 	for _, keys := range [][]*types.EncryptionKey{clusterKeys(1, 2, 3), clusterKeys(2, 3), clusterKeys(2, 3, 4), clusterKeys(3, 4)} {

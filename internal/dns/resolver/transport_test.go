@@ -358,7 +358,12 @@ func TestLoadIsBounded(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, "its queries were looked at", func() bool { return s.Statistics().Waiting+s.Statistics().Limited == each })
+		// A query that is about to be refused counts as waiting for a moment, so the forwarder's counts must agree too.
+		eventually(t, "its queries were looked at", func() bool {
+			all := f.Statistics()
+			own := s.Statistics()
+			return all.Asked+all.Limited == int64((i+1)*each) && all.Limited == refused+own.Limited
+		})
 		if got := s.Statistics(); got.Waiting < 16 || got.Waiting > room/3 {
 			t.Errorf("greedy container %d has %d questions under way, want 16 to %d", i, got.Waiting, room/3)
 		}

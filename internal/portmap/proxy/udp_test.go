@@ -60,14 +60,19 @@ func ask(t testing.TB, conn net.Conn, question string) (from, said string) {
 	for end := time.Now().Add(waitLimit); time.Now().Before(end); {
 		_, _ = conn.Write([]byte(question))
 		_ = conn.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
-		n, err := conn.Read(buffer)
-		if err != nil {
-			continue
+
+		// If an earlier question was sent twice, its second answer comes first.
+		for {
+			n, err := conn.Read(buffer)
+			if err != nil {
+				break
+			}
+			if from, said, _ = strings.Cut(string(buffer[:n]), " "); said == question {
+				return from, said
+			}
 		}
-		from, said, _ = strings.Cut(string(buffer[:n]), " ")
-		return from, said
 	}
-	t.Fatalf("%s -> %s: no answer within %v", conn.LocalAddr(), conn.RemoteAddr(), waitLimit)
+	t.Fatalf("%s -> %s: no answer to %.40q within %v; the last answer was %.40q", conn.LocalAddr(), conn.RemoteAddr(), question, waitLimit, said)
 	return "", ""
 }
 
@@ -156,15 +161,16 @@ func TestUDPClientsGoWhenIdle(t *testing.T) {
 	p, port := startUDP(t, "udp4", net.IPv4(127, 0, 0, 1), addressOf(target), proxy.Options{IdleUDP: idle})
 	address := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port).String()
 	conn := dial(t, "udp", address)
+	spoke := time.Now() // taken before each question, since the proxy's idle time starts before the answer arrives
 	first, _ := ask(t, conn, "first")
-	spoke := time.Now()
 	for end := time.Now().Add(3 * idle); time.Now().Before(end); time.Sleep(idle / 10) {
-		again, _ := ask(t, conn, "more")
+		asked := time.Now()
+		again, _ := ask(t, conn, asked.String())
 		// A busy machine may have let more time pass.
 		if silent := time.Since(spoke); again != first && silent < idle {
 			t.Fatalf("a client that spoke %v ago was forgotten: %s, before %s", silent, again, first)
 		}
-		first, spoke = again, time.Now()
+		first, spoke = again, asked
 	}
 	eventually(t, "the client is forgotten", func() bool { return p.Statistics().Open == 0 })
 	if _, said := ask(t, conn, "again"); said != "again" {
