@@ -57,7 +57,30 @@ func dump(data membership.Data, output io.Writer) error {
 	if err := errors.Join(historyErr, err); err != nil {
 		return err
 	}
-	return json.NewEncoder(output).Encode(lineage.Dump{History: members.HistoryIn(history), Entries: members.EntriesIn(records)})
+	return json.NewEncoder(output).Encode(lineage.Dump{
+		History: members.HistoryIn(history), Entries: members.EntriesIn(records), RemovedMembers: listRemovedMembers(database, log),
+	})
+}
+
+// listRemovedMembers returns the IDs of the members whose removal is in the database, or committed in the log.
+func listRemovedMembers(database backend.Backend, log raftLog) (ids []uint64) {
+	_, removed := schema.NewMembershipBackend(logger(), database).MustReadMembersFromBackend()
+	for id := range removed {
+		ids = append(ids, uint64(id))
+	}
+
+	for _, e := range log.entries {
+		if e.GetType() != raftpb.EntryConfChange || e.GetIndex() > log.state.GetCommit() {
+			continue
+		}
+
+		var change raftpb.ConfChange
+		if proto.Unmarshal(e.Data, &change) == nil && change.GetType() == raftpb.ConfChangeRemoveNode {
+			ids = append(ids, change.GetNodeId())
+		}
+	}
+
+	return ids
 }
 
 // replay applies the writes of one log entry. It ignores errors, because a request that fails here also failed on the

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -102,6 +103,45 @@ func TestClusterIsRecovered(t *testing.T) {
 	for _, m := range hosts[:2] { // before the store ends, which they would wait for
 		m.dnet("cluster", "leave", "--force")
 	}
+}
+
+// An etcd member applies its own removal, and the other hosts are lost before its daemon has set its data aside. Only the
+// removed host has the cluster's data.
+func TestRemovedMemberRecovers(t *testing.T) {
+	kerneltest.NeedLong(t)
+	beside(t, 3)
+	hosts := newCluster(t, 3)
+	hosts[0].dnet("network", "create", "--driver", "overlay", "--encrypt=false", "app")
+	for _, m := range hosts {
+		m.awaitLog("the etcd member is ready", func() {})
+		m.keep(3)
+	}
+
+	// Only the leader is certain to learn that its removal is committed.
+	var leader int
+	hosts[0].await("an etcd leader", func() error {
+		if leader = slices.IndexFunc(hosts, func(m *machine) bool { return m.etcdMetric("is_leader") == 1 }); leader < 0 {
+			return errors.New("there is none")
+		}
+		return nil
+	}, hosts[0].daemon.log)
+	removed := hosts[leader]
+	others := slices.Delete(slices.Clone(hosts), leader, leader+1)
+
+	if err := removed.daemon.Process.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	others[0].dnet("cluster", "rm", "--force", fmt.Sprint("rack", leader+1))
+	for _, m := range others {
+		m.stop(syscall.SIGKILL)
+		run(t, m.host, "ip", "link", "set", "eth0", "down")
+	}
+	removed.stop(syscall.SIGKILL)
+	removed.start()
+
+	removed.prints("recovered the cluster", "cluster", "recover")
+	removed.has("app")
+	removed.dnet("network", "create", "--driver", "overlay", "--encrypt=false", "after")
 }
 
 // The only etcd member is lost. The other host restores a backup, and its containers stay connected.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -78,12 +79,22 @@ func ReadBackup(path string) (*Backup, error) {
 
 // Backup builds a backup from d, which is set-aside etcd data or a standby backup. dump must hold the records read from d.
 func (d Data) Backup(dump *lineage.Dump) (*Backup, error) {
-	b := &Backup{Version: backupVersion, History: dump.History, Taken: d.Written()}
+	return newBackup(dump, d.Written(), string(d))
+}
+
+// Backup builds a backup from the data of this host's etcd member. dump must hold the records read from that data.
+func (f Directory) Backup(dump *lineage.Dump) (*Backup, error) {
+	return newBackup(dump, f.Data().Written(), string(f))
+}
+
+// newBackup builds a backup from a dump, and from the CA's certificate and key in caDir.
+func newBackup(dump *lineage.Dump, taken time.Time, caDir string) (*Backup, error) {
+	b := &Backup{Version: backupVersion, History: dump.History, Taken: taken}
 	var errs [2]error
-	b.Authority, errs[0] = os.ReadFile(d.file(authorityFile))
-	b.AuthorityKey, errs[1] = os.ReadFile(d.file(authorityKeyFile))
+	b.Authority, errs[0] = os.ReadFile(filepath.Join(caDir, authorityFile))
+	b.AuthorityKey, errs[1] = os.ReadFile(filepath.Join(caDir, authorityKeyFile))
 	if err := errors.Join(errs[:]...); err != nil {
-		return nil, cnm.E(fmt.Sprintf("copy %q", string(d)), cnm.Invalid, fmt.Errorf("%w; copy that file there from the directory \"cluster\" of an etcd member", err))
+		return nil, cnm.E(fmt.Sprintf("copy %q", caDir), cnm.Invalid, fmt.Errorf("%w; copy that file there from the directory \"cluster\" of an etcd member", err))
 	}
 	for _, entry := range dump.Entries {
 		b.Records = append(b.Records, cnm.KeyValue{Key: entry.Key, Value: entry.Value})

@@ -27,6 +27,9 @@ type Entry struct {
 type Dump struct {
 	History History `json:"history"`
 	Entries []Entry `json:"entries"`
+	// RemovedMembers are the IDs of the etcd members whose removal this copy has committed. Only a dump of an etcd
+	// member's files has them.
+	RemovedMembers []uint64 `json:"removedMembers,omitempty"`
 }
 
 // DeclaredPrefixes returns the key prefixes that [Dump.Content] reads.

@@ -44,7 +44,7 @@ type Etcd interface {
 	// Run runs the etcd member configured in dir, until the member exits or ctx is done. It calls the ready callback
 	// once the member answers requests. The error is Unavailable if the member could not be started, or was killed.
 	Run(ctx context.Context, dir membership.Directory, flags []string, ready func()) error
-	// Dump reads the data of a member that does not run, and does not change it.
+	// Dump reads the data of a member that does not run or has no quorum, and does not change it.
 	Dump(ctx context.Context, data membership.Data) (*lineage.Dump, error)
 	// Open returns an etcd client for the given host. The endpoints function returns the current members, as host:port.
 	Open(hostID string, access membership.Access, endpoints func() []string) (cnm.Store, error)

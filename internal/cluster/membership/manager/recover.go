@@ -19,7 +19,8 @@ import (
 
 // Recover implements httpserver.Membership. It restores quorum by restarting this host's etcd member as the only
 // member, at the address that the host has now. If the address is unchanged, the engine keeps running meanwhile, and treats the
-// restart as part of the store's outage. A host without usable etcd data recovers from its standby backup.
+// restart as part of the store's outage. A host without usable etcd data recovers from its standby backup, and one whose
+// member was removed gets a new member.
 func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, err error) {
 	const op = "recover the cluster"
 	if !m.changing.TryLock() {
@@ -42,6 +43,10 @@ func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, er
 	// survivor is this host's new membership. succession asks etcd to begin a new generation of the cluster's data.
 	survivor, succession, err := m.checkRecovery(ctx, host)
 	if err != nil {
+		return out, cnm.Wrap(op, err)
+	}
+	if dump := m.dumpIfRemoved(ctx, host); dump != nil {
+		out, err = m.recoverAfterRemoval(ctx, host, dump, succession)
 		return out, cnm.Wrap(op, err)
 	}
 	survivor.Peers = m.Members()
@@ -104,18 +109,58 @@ func (m *Manager) recoverFromStandby(ctx context.Context, host *membership.Host)
 		return out, err
 	}
 
-	standby := m.dir.Standby()
-	out.Dropped = slices.DeleteFunc(m.Members(), func(a netip.Addr) bool { return a == host.Address })
-	out.Written = standby.Written()
-	if err := m.checkDown(ctx, out.Dropped); err != nil {
-		return httpapi.ClusterRecovered{}, err
+	standby := string(m.dir.Standby())
+	err = m.checkDown(ctx, host, "standby backup", "If that host's etcd data is lost, run on this host:", "  "+shellcmd.Line("dnet cluster restore", standby))
+	if err != nil {
+		return out, err
 	}
 
-	backup, err := m.readBackup(ctx, string(standby))
-	if err == nil {
-		err = m.replaceStore(ctx, host, backup, backup.Succession(succession.Above))
-	}
+	backup, err := m.readBackup(ctx, standby)
 	if err != nil {
+		return out, err
+	}
+
+	return m.recoverFromBackup(ctx, host, backup, succession, "standby backup")
+}
+
+// dumpIfRemoved returns the data of this host's etcd member if that data records the member's own removal, and otherwise
+// nil. If the data cannot be read, the member itself reports why.
+func (m *Manager) dumpIfRemoved(ctx context.Context, host *membership.Host) *lineage.Dump {
+	ctx, cancel := context.WithTimeout(ctx, dumpTimeout)
+	defer cancel()
+
+	dump, err := m.Etcd.Dump(ctx, m.dir.Data())
+	if err != nil || !slices.Contains(dump.RemovedMembers, host.MemberID) {
+		return nil
+	}
+
+	return dump
+}
+
+// recoverAfterRemoval moves the records of a removed etcd member into a new one. etcd never takes a removed ID back, so
+// restarting the old member as the only one would leave no voter, and etcd would panic.
+func (m *Manager) recoverAfterRemoval(ctx context.Context, host *membership.Host, dump *lineage.Dump, succession lineage.Succession) (out httpapi.ClusterRecovered, err error) {
+	if err := m.checkInPlace(host); err != nil {
+		return out, err
+	}
+
+	err = m.checkDown(ctx, host, "data, whose etcd member was removed", "If that host's etcd data is lost, disconnect it from the network, and repeat the command.")
+	if err != nil {
+		return out, err
+	}
+
+	backup, err := m.dir.Backup(dump)
+	if err != nil {
+		return out, err
+	}
+
+	return m.recoverFromBackup(ctx, host, backup, succession, "removed etcd member")
+}
+
+// recoverFromBackup makes this host the only etcd member, with records that it has kept itself. source names them in the log.
+func (m *Manager) recoverFromBackup(ctx context.Context, host *membership.Host, backup *membership.Backup, succession lineage.Succession, source string) (httpapi.ClusterRecovered, error) {
+	out := httpapi.ClusterRecovered{Dropped: m.otherMembers(host), Written: backup.Taken}
+	if err := m.replaceStore(ctx, host, backup, backup.Succession(succession.Above)); err != nil {
 		return httpapi.ClusterRecovered{}, err
 	}
 
@@ -126,23 +171,28 @@ func (m *Manager) recoverFromStandby(ctx context.Context, host *membership.Host)
 			"  dnet cluster token",
 			"Then run the printed join command on each of them. A worker stays a worker.")
 	}
-	m.Log.Warn("recovered the cluster from this host's standby backup", "written", out.Written, "former members", out.Dropped)
+	m.Log.Warn("recovered the cluster from this host's "+source, "written", out.Written, "former members", out.Dropped)
 	return out, nil
 }
 
-// checkDown returns an error if the host of one of the given etcd members still answers. That member's data is at least as new as the
-// standby backup, and the member may be down only briefly, as during an upgrade.
-func (m *Manager) checkDown(ctx context.Context, members []netip.Addr) error {
+// otherMembers returns the addresses of the etcd members on other hosts.
+func (m *Manager) otherMembers(host *membership.Host) []netip.Addr {
+	return slices.DeleteFunc(m.Members(), func(a netip.Addr) bool { return a == host.Address })
+}
+
+// checkDown returns an error if the host of another etcd member still answers. That member's data is at least as new as
+// this host's, which ownData names, and the member may be down only briefly, as during an upgrade. ifLost ends the advice.
+func (m *Manager) checkDown(ctx context.Context, host *membership.Host, ownData string, ifLost ...string) error {
+	members := m.otherMembers(host)
 	for _, peer := range m.engine().Shared.Others() {
 		if !slices.Contains(members, peer.Address) {
 			continue
 		}
 		if m.engine().Agent.Probe(ctx, peer.ID) || m.Answers(ctx, peer.ID, peer.Address) {
-			return refusal(cnm.Forbidden, fmt.Sprintf("host %q (%s) still answers, and its etcd data may be newer than this host's standby backup", peer.Name, peer.Address),
-				fmt.Sprintf("Start the daemon on %s. If it already runs, find the fault on that host with:", peer.Address),
-				"  dnet doctor",
-				"If that host's etcd data is lost, run on this host:",
-				"  "+shellcmd.Line("dnet cluster restore", string(m.dir.Standby())))
+			problem := fmt.Sprintf("host %q (%s) still answers, and its etcd data may be newer than this host's %s", peer.Name, peer.Address, ownData)
+			steps := []string{fmt.Sprintf("Start the daemon on %s. If it already runs, find the fault on that host with:", peer.Address), "  dnet doctor"}
+
+			return refusal(cnm.Forbidden, problem, append(steps, ifLost...)...)
 		}
 	}
 	return nil
