@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"reflect"
 	"strings"
 	"testing"
@@ -17,9 +18,16 @@ import (
 func openWith(t *testing.T, config engine.Config) (*engine.Engine, error) {
 	t.Helper()
 	kerneltest.RequireRoot(t)
+
+	return openOn(t, kerneltest.NewNamespace(t), config)
+}
+
+// openOn opens an engine on the host with the given network namespace.
+func openOn(t *testing.T, host string, config engine.Config) (*engine.Engine, error) {
+	t.Helper()
 	config.DataDir = t.TempDir()
 	config.ExecRoot = t.TempDir()
-	config.HostNamespace = kerneltest.NewNamespace(t)
+	config.HostNamespace = host
 	config.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
 
 	e, err := engine.Open(t.Context(), config)
@@ -97,5 +105,27 @@ func TestReplacedContainerIsAnnounced(t *testing.T) {
 				ok(t, kerneltest.Ping(app.Namespace(), address))
 			}
 		})
+	}
+}
+
+// The kernel activates a bridge in the background once its first port is up. Until then it drops the bridge's ARP replies, so
+// the container's first connection would take a second longer.
+func TestBridgeRunsWhenItsFirstContainerIsAdded(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	host := kerneltest.NewNamespace(t)
+	e := must[*engine.Engine](t)(openOn(t, host, engine.Config{}))
+
+	for i := range 10 {
+		name := fmt.Sprint("web", i)
+		web := must[*engine.Network](t)(e.EnsureNetwork(t.Context(), name, engine.WithOption("com.docker.network.bridge.name", name)))
+		must[*engine.Container](t)(e.AddContainer(t.Context(), name, engine.WithNetwork(web)))
+
+		ok(t, kerneltest.Do(host, func() error {
+			bridge, err := net.InterfaceByName(name) // a dump, which does not make the kernel finish that work
+			if err == nil && bridge.Flags&net.FlagRunning == 0 {
+				return fmt.Errorf("the bridge %s is %v", name, bridge.Flags)
+			}
+			return err
+		}))
 	}
 }

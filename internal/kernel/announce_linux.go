@@ -56,15 +56,15 @@ func (c container) Announce(ctx context.Context, namespace, link string, address
 	return errno.Wrap(op, sendAnnouncements(fd, found.Index, macs))
 }
 
-// The host's end of a new veth pair is read this many times at most, with this pause.
+// The host's end of a new veth pair, and its bridge, are each read this many times at most, with this pause.
 const (
 	peerAttempts = 50
 	peerPause    = 200 * time.Microsecond
 )
 
-// awaitPeer waits briefly until the host's end of a container's veth pair passes frames. The kernel enables a bridge port
-// in the background after its carrier has come up, and drops frames until then. A recent kernel finishes that work when the
-// link is read (linkwatch_sync_dev), so only older ones need a second attempt.
+// awaitPeer waits briefly until the host's end of a container's veth pair, and its bridge, pass frames. The kernel enables
+// a bridge port in the background after its carrier has come up, and drops frames until then. The first port brings up the
+// bridge's own carrier in turn, and until the kernel has acted on that, the gateway's ARP replies are dropped.
 func (c container) awaitPeer(ctx context.Context, link rtnl.Link) {
 	if link.Kind != string(netstate.Veth) || !link.Carrier {
 		return
@@ -75,18 +75,32 @@ func (c container) awaitPeer(ctx context.Context, link rtnl.Link) {
 	}
 	defer host.release()
 
+	// A plugin may keep the peer in another namespace, and the index then belongs to an unrelated link.
+	isPeer := func(found rtnl.Link) bool { return found.Peer == link.Index }
+	peer := host.awaitRunning(ctx, link.Peer, isPeer)
+	if isPeer(peer) && peer.Master != 0 {
+		host.awaitRunning(ctx, peer.Master, func(bridge rtnl.Link) bool { return bridge.Carrier })
+	}
+}
+
+// awaitRunning reads a link until the kernel has acted on its carrier, or until worthWaiting reports false. It returns the
+// last reading. A recent kernel finishes that work when the link is read (linkwatch_sync_dev), so only older ones need a
+// second attempt.
+func (s *openNamespace) awaitRunning(ctx context.Context, index int, worthWaiting func(rtnl.Link) bool) (link rtnl.Link) {
 	for range peerAttempts {
-		var peer rtnl.Link
-		err := host.conn.Execute(ctx, rtnl.GetLinkByIndex(link.Peer, &peer))
-		if err != nil || peer.Running || peer.Peer != link.Index { // a plugin may keep the peer in another namespace
-			return
+		err := s.conn.Execute(ctx, rtnl.GetLinkByIndex(index, &link))
+		if err != nil || link.Running || !worthWaiting(link) {
+			return link
 		}
+
 		select {
 		case <-ctx.Done():
-			return
+			return link
 		case <-time.After(peerPause):
 		}
 	}
+
+	return link
 }
 
 // AnnounceOnBridge implements Container. It sends a gratuitous ARP or neighbour advertisement for each address on the
