@@ -15,6 +15,10 @@ import (
 // call calls a firewalld method and stores the reply in answer. It never lets the bus auto-start firewalld, since
 // running it is the operator's choice.
 func (c *Client) call(ctx context.Context, limit time.Duration, path dbus.ObjectPath, method string, answer any, args ...any) error {
+	if c.adjustLimit != nil {
+		limit = c.adjustLimit(method, limit)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	call := c.conn.Object(service, path).CallWithContext(ctx, method, dbus.FlagNoAutoStart, args...)

@@ -29,6 +29,9 @@ type Options struct {
 	// Log receives the errors that occur in the background after firewalld reloads or restarts. If Log is nil, those
 	// errors are discarded.
 	Log *slog.Logger
+
+	// adjustLimit, if not nil, replaces the time limit of a call to firewalld. Tests shorten only that of a call that hangs.
+	adjustLimit func(method string, limit time.Duration) time.Duration
 }
 
 // Client keeps links in our firewalld zone. While firewalld is not running, the client only remembers the links, and
@@ -37,6 +40,8 @@ type Client struct {
 	timeout time.Duration
 	log     *slog.Logger
 	conn    *dbus.Conn // nil without a bus
+
+	adjustLimit func(method string, limit time.Duration) time.Duration // see Options
 
 	// closing is cancelled when the client is closed.
 	closing context.Context
@@ -71,6 +76,7 @@ func Open(ctx context.Context, options Options) (*Client, error) {
 		turn:     make(chan struct{}, 1),
 		links:    make(map[string]struct{}),
 	}
+	c.adjustLimit = options.adjustLimit
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
 	}

@@ -151,6 +151,12 @@ func (p *peer) hang(method string) {
 	p.hangs[method] = make(chan struct{})
 }
 
+func (p *peer) hangsAt(method string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.hangs[method] != nil
+}
+
 // release lets the calls that hang go on.
 func (p *peer) release() {
 	p.mu.Lock()

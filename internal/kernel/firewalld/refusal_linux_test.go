@@ -3,6 +3,8 @@ package firewalld_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -17,20 +19,28 @@ import (
 // limit is for calls that hang: short, as it is waited for.
 const limit = 80 * time.Millisecond
 
-// openPeer opens a client that is as patient as the tests, openHasty one that is not.
+// openPeer opens a client that is as patient as the tests.
 func openPeer(t testing.TB, b *bus) (*firewalld.Client, error) {
 	t.Helper()
-	return openWithin(t, b, within)
+	return openWith(t, firewalld.Options{Address: b.address, Timeout: within})
 }
 
-func openHasty(t testing.TB, b *bus) (*firewalld.Client, error) {
+// openHasty opens a client that soon gives up a call at which the peer hangs. It is patient with all other calls, which
+// a busy machine may delay for longer than limit.
+func openHasty(t testing.TB, b *bus, p *peer) (*firewalld.Client, error) {
 	t.Helper()
-	return openWithin(t, b, limit)
+
+	return openWith(t, firewalld.Options{Address: b.address, Timeout: within}.WithLimits(func(method string, usual time.Duration) time.Duration {
+		if p.hangsAt(method[strings.LastIndex(method, ".")+1:]) {
+			return usual / (within / limit)
+		}
+		return usual
+	}))
 }
 
-func openWithin(t testing.TB, b *bus, timeout time.Duration) (*firewalld.Client, error) {
+func openWith(t testing.TB, options firewalld.Options) (*firewalld.Client, error) {
 	t.Helper()
-	client, err := firewalld.Open(context.Background(), firewalld.Options{Address: b.address, Timeout: timeout})
+	client, err := firewalld.Open(context.Background(), options)
 	if err == nil {
 		t.Cleanup(func() { check(t, client.Close()) })
 	}
@@ -74,7 +84,7 @@ func TestOpenHangs(t *testing.T) {
 			p.hang(method)
 			p.appear(t)
 			begin := time.Now()
-			_, err := openHasty(t, b)
+			_, err := openHasty(t, b, p)
 			wantError(t, err, cnm.Timeout, "restart it")
 			if took := time.Since(begin); took < limit || took > kerneltest.Limit {
 				t.Errorf("took %s with a limit of %s", took, limit)
@@ -192,13 +202,16 @@ func TestAddHangs(t *testing.T) {
 	b := newBus(t)
 	p := newPeer(t, b)
 	p.appear(t)
-	client, err := openWithin(t, b, 4*limit)
+	client, err := openHasty(t, b, p)
 	check(t, err)
 	p.hang("changeZoneOfInterface")
 	wantError(t, client.Add(context.Background(), "a", "b"), cnm.Timeout, `"a"`, "restart it")
-	if n := p.count("changeZoneOfInterface"); n != 1 {
-		t.Errorf("%d calls, want 1: one link is enough to know", n)
-	}
+	eventually(t, "the call", func() error {
+		if n := p.count("changeZoneOfInterface"); n != 1 {
+			return fmt.Errorf("%d calls, want 1: one link is enough to know", n)
+		}
+		return nil
+	})
 	p.release()
 	check(t, client.Add(context.Background(), "a", "b"))
 	if got := p.links(); got != "a b" {
@@ -213,7 +226,7 @@ func TestGoneMeanwhile(t *testing.T) {
 	p := newPeer(t, b)
 	p.prepare()
 	p.appear(t)
-	client, err := openWithin(t, b, 5*limit)
+	client, err := openPeer(t, b)
 	check(t, err)
 	p.hang("changeZoneOfInterface")
 	result := make(chan error, 1)
@@ -225,8 +238,10 @@ func TestGoneMeanwhile(t *testing.T) {
 		return nil
 	})
 	p.disappear(t)
-	check(t, <-result)
+	p.fail("changeZoneOfInterface", dbus.NewError("org.freedesktop.DBus.Error.NoReply", nil)) // as the bus answers for a dead peer
 	p.release()
+	check(t, <-result)
+	p.fail("changeZoneOfInterface", nil)
 	check(t, client.Add(context.Background(), "b"))
 	p.appear(t)
 	awaitReload(t, client)
@@ -239,9 +254,9 @@ func TestGoneMeanwhile(t *testing.T) {
 func TestSlowStart(t *testing.T) {
 	noLeaks(t)
 	b := newBus(t)
-	client, err := openHasty(t, b)
-	check(t, err)
 	p := newPeer(t, b)
+	client, err := openHasty(t, b, p)
+	check(t, err)
 	p.hang("getZoneNames")
 	p.appear(t)
 	eventually(t, "an error of Add", func() error {
