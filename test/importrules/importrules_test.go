@@ -55,7 +55,7 @@ var helpers = []string{
 }
 
 // suites are imported by tests alone, with the programs below test/.
-var suites = []string{"internal/diag/diagtest", "internal/util/faketime", "internal/datastore/storetest", "datastore/storetest", "testutils", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver", "test/binaries", "test/fixture", "test/fixture/pages", "test/fixture/testhost"}
+var suites = []string{"internal/diag/diagtest", "internal/util/faketime", "internal/datastore/storetest", "datastore/storetest", "testutils", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver", "test/binaries", "test/fixture", "test/fixture/pages", "test/fixture/testhost", composeDir + "/plantest", composeDir + "/projecttest", composeDir + "/surveytest"}
 
 // everywhere are the packages that count as part of the standard library: any package may import them.
 var everywhere = []string{"internal/util/backoff", "internal/util/shellcmd", "internal/util/defaultpath", "internal/util/durable", "internal/util/immutable"}
@@ -181,6 +181,16 @@ var rules = []rule{
 			"cmd/internal/version", "internal/legacy/setkey", "internal/kernel/process",
 		},
 		why: "a hook is started for each container: it holds what asks the daemon, and no more",
+	},
+	{
+		of: []string{composeDir + "/imageplan", composeDir + "/fileplan", composeDir + "/dataplan", composeDir + "/netplan"}, notInTests: true,
+		never: []string{composeDir + "/imageplan", composeDir + "/fileplan", composeDir + "/dataplan", composeDir + "/netplan"},
+		why:   "only package planner combines the parts of a plan",
+	},
+	{
+		of:    []string{composeDir + "/project", composeDir + "/survey", composeDir + "/override", composeDir + "/plan", composeDir + "/planner", composeDir + "/imageplan", composeDir + "/fileplan", composeDir + "/dataplan", composeDir + "/netplan"},
+		never: []string{composeDir + "/fleet", composeDir + "/console", "client", "std/os", "std/os/exec"}, notInTests: true,
+		why: "a plan is computed from its inputs: it reads no file and asks no host",
 	},
 	{
 		of: []string{"..."}, except: []string{"internal/util/faketime"}, never: []string{"std/testing/synctest"},

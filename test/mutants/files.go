@@ -3,14 +3,14 @@ package main
 // fileMutants returns code changes that make dnet compose lose or expose a mounted file.
 func fileMutants() []mutant {
 	const (
-		placement = "cmd/dnet-compose/internal/placement"
-		mounted   = "cmd/dnet-compose/internal/mounted"
+		fileplan = composeDir + "/fileplan"
+		mounted  = composeDir + "/mounted"
 	)
 	return []mutant{
 		{
 			name: "files: another container's writable mount protects no path",
-			file: placement + "/files.go", from: `addOnce(&q.Writable, source)`, to: "_ = source",
-			test: testID{placement, "TestFileQuery"}, says: "the protected paths are",
+			file: composeDir + "/survey/mounts.go", from: `lists.AddOnce(&q.Writable, h.writableSources(c)...)`, to: "_ = c",
+			test: testID{fileplan, "TestFileQuery"}, says: "the protected paths are",
 		},
 		{
 			name: "files: /app2 counts as inside /app",
@@ -20,7 +20,7 @@ func fileMutants() []mutant {
 		{
 			name: "files: a mount that is missing here is copied",
 			file: mounted + "/compare.go", from: "return exists && isInside", to: "return (exists || true) && isInside",
-			test: testID{placement, "TestFileChecks"}, says: "the refusal is <nil>",
+			test: testID{fileplan, "TestFileChecks"}, says: "the refusal is <nil>",
 		},
 		{
 			name: "files: a mount that is missing here is deleted elsewhere",
@@ -29,8 +29,8 @@ func fileMutants() []mutant {
 		},
 		{
 			name: "files: configs are not copied",
-			file: placement + "/files.go", from: "range s.Configs {", to: "range s.Configs[:0] {",
-			test: testID{placement, "TestFileQuery"}, says: "the copied paths are",
+			file: composeDir + "/project/mounts.go", from: "range s.Configs {", to: "range s.Configs[:0] {",
+			test: testID{fileplan, "TestFileQuery"}, says: "the copied paths are",
 		},
 		{
 			name: "files: the directories above the project are open",

@@ -3,15 +3,14 @@ package main
 // imageMutants returns code changes that make dnet compose deploy the wrong image, or remove one that is needed.
 func imageMutants() []mutant {
 	const (
-		deploy    = "cmd/dnet-compose/internal/deploy"
-		images    = "cmd/dnet-compose/internal/images"
-		placement = "cmd/dnet-compose/internal/placement"
+		deploy = composeDir + "/deploy"
+		images = composeDir + "/images"
 	)
 
 	return []mutant{
 		{
 			name: "images: a worker's image goes to other hosts",
-			file: placement + "/image_choice.go", from: " && !m.Worker", to: "",
+			file: composeDir + "/imageplan/choice.go", from: " && !m.Worker", to: "",
 			test: testID{deploy, "TestChoiceOfImages"}, says: "host2 saves",
 		},
 		{
@@ -21,12 +20,12 @@ func imageMutants() []mutant {
 		},
 		{
 			name: "images: another project's move of a tag counts as the user's",
-			file: placement + "/image_choice.go", from: "(move.Project != history.project.Name || !move.Requested)", to: `move.Project == ""`,
+			file: composeDir + "/imageplan/choice.go", from: "(move.Project != search.planner.project.Name || !move.Requested)", to: `move.Project == ""`,
 			test: testID{deploy, "TestGeneratedImages"}, says: "but the user has asked for",
 		},
 		{
 			name: "images: the previous image is removed",
-			file: images + "/record.go", from: "needed[release.Previous] = true", to: "",
+			file: images + "/record.go", from: "needed[deployed.Previous] = true", to: "",
 			test: testID{deploy, "TestTwentyReleases"}, says: "has 1 images",
 		},
 	}

@@ -1,8 +1,5 @@
-// Package deploy implements dnet compose. It surveys the hosts, has package placement turn the facts into a plan, and
-// carries out the plan's actions, mostly by running Docker Compose for one host at a time.
-//
-// A job is one command. Its fleet holds the connections, a surveyor reads the hosts' facts, an executor runs the
-// actions, and a watcher follows the health of the containers.
+// Package deploy implements the verbs of dnet compose. A job is one command: it loads the project, has the hosts surveyed,
+// has the facts turned into a plan, and has the plan's actions carried out. Package project defines the terms.
 package deploy
 
 import (
@@ -15,10 +12,18 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/cmdline"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/compose"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/rollout"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/command"
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -33,10 +38,10 @@ type Deployer struct {
 // Deploy runs one command of dnet compose. If it has run a program for the user, as exec does, a failure of that
 // program is returned as exitCode, without an error.
 func (d Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCode int, _ error) {
-	signals := newInterruption(ctx)
-	stopListening := signals.listen()
+	signals := console.NewInterruption(ctx)
+	stopListening := signals.Listen()
 	defer stopListening()
-	ctx = signals.stop // it ends at the first signal
+	ctx = signals.Stop // it ends at the first signal
 
 	if call.Verb == "agent" { // dnet compose on another host has started this process over SSH
 		return 0, agent.Serve(ctx, call.Stdin, call.Stdout, strings.TrimPrefix(call.Daemon.Address(), "unix://"))
@@ -46,11 +51,11 @@ func (d Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCod
 		return 0, err
 	}
 	if d.IsDropIn {
-		call = followUnlessDetached(call)
-		go signals.stopAt(d.Interrupted) // it ends with stopListening
+		call = cmdline.FollowUnlessDetached(call)
+		go signals.StopAt(d.Interrupted) // it ends with stopListening
 	}
 	if needsNoOtherHost(ctx, call) {
-		return splitExitStatus(runLocally(ctx, call))
+		return console.SplitExitStatus(runLocally(ctx, call))
 	}
 
 	scratch, err := makeScratchDir()
@@ -61,17 +66,17 @@ func (d Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCod
 
 	finder := projectFinder{
 		call:      call,
-		programs:  system{scratch},
+		programs:  fleet.System{Scratch: scratch},
 		scratch:   scratch,
 		hasFiles:  hasProjectFiles,
 		loadFiles: loadProject,
 		loadText:  loadProjectWithHosts,
 	}
-	err = finder.run(ctx, func(loaded *project) error {
+	err = finder.run(ctx, func(loaded *source) error {
 		local := newLocalAgent(loaded)
 		defer local.Close()
 
-		env := environment{programs: system{scratch}, local: local, scratch: scratch, signals: signals}
+		env := environment{programs: fleet.System{Scratch: scratch}, local: local, scratch: scratch, signals: signals}
 		env.machineID = sync.OnceValue(agent.MachineID)
 		env.readCommit = mounted.ReadCommit
 		env.findCommit = mounted.FindCommit
@@ -79,7 +84,7 @@ func (d Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCod
 		return newJob(call, loaded, env).perform(ctx)
 	})
 
-	return splitExitStatus(err)
+	return console.SplitExitStatus(err)
 }
 
 // makeScratchDir creates a temporary directory whose path leaves room for the name of a Unix socket.
@@ -96,7 +101,7 @@ func makeScratchDir() (string, error) {
 
 // environment is the part of the local machine that a job uses. Tests substitute a simulated one.
 type environment struct {
-	programs programs
+	programs fleet.Programs
 	// local is the agent of this host.
 	local agent.Host
 	// machineID identifies this machine if it is no host of the project.
@@ -107,81 +112,78 @@ type environment struct {
 	findCommit func(ctx context.Context, directory, commit string) mounted.Ancestry
 	// scratch is a private directory for the overrides.
 	scratch string
-	signals *interruption
+	signals *console.Interruption
 }
 
 // job is one command.
 type job struct {
-	*console
-	options options
-	project *project
-	fleet   *fleet
-	compose *composeRunner
-	signals *interruption
+	*console.Console
+	environment
+	options cmdline.Options
+	source  *source
+	// project is that of source. The verb run replaces it with a copy that also has the one-off container's host and mounts.
+	project *project.Project
+	fleet   *fleet.Fleet
+	compose *compose.Runner
 	began   time.Time
-	// history is nil unless the survey has read the project's record.
-	history *history
-	// readCommit returns the Git commit of the project's files, or "".
-	readCommit func(context.Context) string
-	findCommit func(ctx context.Context, directory, commit string) mounted.Ancestry
+	// store is nil unless the survey has read the project's record.
+	store *record.Store
 	// model has the services that the survey has had Compose render.
 	model versions.Model
 	// unnamedOverride is the result of findUnnamedOverride.
 	unnamedOverride string
 }
 
-func newJob(call command.ComposeCall, loaded *project, env environment) *job {
-	call = expandCall(call, loaded.Environment)
+func newJob(call command.ComposeCall, loaded *source, env environment) *job {
+	call = cmdline.ExpandCall(call, loaded.Environment)
+
 	j := &job{
-		console: newConsole(call),
-		options: parseOptions(call),
-		project: loaded,
-		signals: env.signals,
-		began:   time.Now(),
+		Console:         console.New(call),
+		environment:     env,
+		options:         cmdline.Parse(call),
+		source:          loaded,
+		project:         loaded.placed,
+		began:           time.Now(),
+		unnamedOverride: findUnnamedOverride(call, loaded),
 	}
 	j.options.Selectors = loaded.formatSelectors(call)
 	if call.ViaIsFlag {
 		j.options.Via = call.Via
 	}
-	j.findCommit = env.findCommit
-	j.readCommit = func(ctx context.Context) string {
-		if !loaded.placement.HasFiles() {
-			return ""
-		}
-		return env.readCommit(ctx, loaded.WorkingDir)
-	}
-	j.unnamedOverride = findUnnamedOverride(call, loaded)
+	j.adaptToCheckout()
 
-	j.fleet = &fleet{
-		programs:    env.programs,
-		local:       env.local,
-		daemon:      call.Daemon,
-		ownDaemon:   call.Daemon,
-		console:     j.console,
-		listed:      loaded.placement.Hosts,
-		withdrawer:  &withdrawer{console: j.console, daemon: call.Daemon},
-		unreachable: map[string]error{},
-	}
-	j.fleet.runsUsersExecs = call.Verb == "exec" || call.Verb == "with"
-	j.compose = &composeRunner{
-		console:  j.console,
-		programs: env.programs,
-		project:  loaded,
-		scratch:  env.scratch,
-		profiles: call.Project.Profiles,
-		global:   formatFlags(call.Global),
-		dryRun:   call.DryRun,
-		progress: j.stdout,
-		signals:  env.signals,
-	}
-	j.adaptToCheckout(env)
+	j.fleet = fleet.New(j.project, fleet.Config{
+		Console:        j.Console,
+		Programs:       j.programs,
+		Local:          j.local,
+		Daemon:         call.Daemon,
+		RunsUsersExecs: call.Verb == "exec" || call.Verb == "with",
+		MachineID:      j.machineID,
+		WorkingDir:     loaded.WorkingDir,
+	})
+	j.compose = compose.NewRunner(call, j.Console, j.signals, j.programs, j.scratch).WithProject(loaded.Project, j.project)
 
 	return j
 }
 
+// NewExecutor returns an executor for a plan. It fails if one of the inputs, which may be nil, changes during the plan.
+func (j *job) newExecutor(planned *plan.Plan, watched rollout.Inputs) *rollout.Executor {
+	return rollout.NewExecutor(planned, rollout.Config{
+		Console: j.Console,
+		Options: j.options,
+		Project: j.project,
+		Fleet:   j.fleet,
+		Compose: j.compose,
+		Signals: j.signals,
+		Store:   j.store,
+		Inputs:  watched,
+		Began:   j.began,
+	})
+}
+
 // perform runs the command's verb, and closes its connections.
 func (j *job) perform(ctx context.Context) error {
-	defer j.fleet.close()
+	defer j.fleet.Close()
 
 	if err := j.approveOverride(ctx); err != nil {
 		return err
@@ -205,7 +207,7 @@ func (j *job) perform(ctx context.Context) error {
 		"with":     j.with,
 	}
 
-	if run, hasHandler := verbs[j.options.verb]; hasHandler {
+	if run, hasHandler := verbs[j.options.Verb]; hasHandler {
 		return run(ctx)
 	}
 
@@ -216,42 +218,47 @@ func (j *job) perform(ctx context.Context) error {
 func (j *job) selectNamedServices() ([]string, error) {
 	const withDependencies = false
 
-	return j.project.placement.Select(j.options.args, withDependencies)
+	return j.project.Select(j.options.Args, withDependencies)
 }
 
 // approve prints a plan's warnings and notes. It returns an error if the plan has a refusal, or if the user declines
 // one of its questions.
-func (j *job) approve(ctx context.Context, plan *placement.Plan) error {
-	for _, warning := range plan.Warnings {
-		j.notef("warning: %s\n", warning)
+func (j *job) approve(ctx context.Context, planned *plan.Plan) error {
+	for _, warning := range planned.Warnings {
+		j.Notef("warning: %s\n", warning)
 	}
-	if err := plan.Err(); err != nil {
+	if err := planned.Err(); err != nil {
 		return err
 	}
 
-	if plan.Trial != nil { // have the daemon validate the policies
+	if planned.PolicyCheck != nil { // have the daemon validate the policies
 		const dryRun = true
-		if _, err := j.fleet.daemon.Apply(ctx, *plan.Trial, dryRun); err != nil {
+		if _, err := j.fleet.Daemon.Apply(ctx, *planned.PolicyCheck, dryRun); err != nil {
 			return cnm.Wrap("the policies of x-dnet", err)
 		}
 	}
 
-	for _, note := range plan.Notes {
-		j.notef("%s\n", note)
+	for _, note := range planned.Notes {
+		j.Notef("%s\n", note)
 	}
-	if j.options.yes {
+	if j.options.Yes {
 		return nil
 	}
 
-	for _, question := range plan.Questions {
-		if j.options.dryRun {
-			j.notef("would ask: %s\n", question)
+	for _, question := range planned.Questions {
+		if j.options.DryRun {
+			j.Notef("would ask: %s\n", question)
 			continue
 		}
-		if !j.confirm(ctx, question) {
+		if !j.Confirm(ctx, question) {
 			return cnm.E("", cnm.Forbidden, errors.New("nothing has changed; to agree without the question, add --yes"))
 		}
 	}
 
 	return nil
+}
+
+// LogIn implements command.SSH.
+func (Deployer) LogIn(ctx context.Context, login sshlogin.Target) (command.Tunnel, error) {
+	return fleet.OpenDaemonTunnel(ctx, login)
 }

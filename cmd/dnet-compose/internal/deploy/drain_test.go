@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/httpapi"
 )
 
@@ -17,7 +18,7 @@ type fakeClients struct {
 	requestTime time.Duration
 	// listTime is how long the daemon needs to list the services.
 	listTime time.Duration
-	// With one of these, a backend gets requests for pauseTime that the daemon does not count.
+	// With one of these, a backend gets requests for MaxDrainTime that the daemon does not count.
 	dockerAPI, endpointMode string
 	exposedPorts            map[string]struct{}
 }
@@ -35,7 +36,7 @@ func (s *fakeSite) mayBeInUse(c *fakeContainer) bool {
 	hasUnseenClients := s.clients.dockerAPI != "" || s.clients.endpointMode == httpapi.ModeDNSRR ||
 		len(s.clients.exposedPorts) > 0 || len(s.unconfirmed) > 0
 
-	return time.Since(c.marked) < pauseTime && (hasUnseenClients || s.countConnections(c) > 0)
+	return time.Since(c.marked) < fleet.MaxDrainTime && (hasUnseenClients || s.countConnections(c) > 0)
 }
 
 func TestPauseLastsWhileABackendIsInUse(t *testing.T) {
@@ -44,14 +45,14 @@ func TestPauseLastsWhileABackendIsInUse(t *testing.T) {
 		clients fakeClients
 		pause   time.Duration
 	}{
-		{"no connection", fakeClients{requestTime: time.Nanosecond}, idleTime},
-		{"a short request", fakeClients{requestTime: 100 * time.Millisecond}, resendTime},
-		{"a slow request", fakeClients{requestTime: 2 * time.Second}, 2*time.Second + idleTime - countInterval},
-		{"a slow daemon", fakeClients{requestTime: 2 * time.Second, listTime: time.Second}, 2*time.Second + idleTime - countInterval},
-		{"an endless request", fakeClients{requestTime: time.Hour}, pauseTime},
-		{"dockerapi", fakeClients{dockerAPI: "/run/dnet/docker/docker.sock"}, pauseTime},
-		{"dnsrr", fakeClients{endpointMode: httpapi.ModeDNSRR}, pauseTime},
-		{"UDP", fakeClients{exposedPorts: map[string]struct{}{"53/udp": {}}}, pauseTime},
+		{"no connection", fakeClients{requestTime: time.Nanosecond}, fleet.IdleTime},
+		{"a short request", fakeClients{requestTime: 100 * time.Millisecond}, fleet.ResendTime},
+		{"a slow request", fakeClients{requestTime: 2 * time.Second}, 2*time.Second + fleet.IdleTime - fleet.CountInterval},
+		{"a slow daemon", fakeClients{requestTime: 2 * time.Second, listTime: time.Second}, 2*time.Second + fleet.IdleTime - fleet.CountInterval},
+		{"an endless request", fakeClients{requestTime: time.Hour}, fleet.MaxDrainTime},
+		{"dockerapi", fakeClients{dockerAPI: "/run/dnet/docker/docker.sock"}, fleet.MaxDrainTime},
+		{"dnsrr", fakeClients{endpointMode: httpapi.ModeDNSRR}, fleet.MaxDrainTime},
+		{"UDP", fakeClients{exposedPorts: map[string]struct{}{"53/udp": {}}}, fleet.MaxDrainTime},
 	}
 
 	for _, test := range tests {
@@ -63,7 +64,7 @@ func TestPauseLastsWhileABackendIsInUse(t *testing.T) {
 				s.clients = test.clients
 				began := time.Now()
 				s.succeeds("stop web")
-				s.took(began, test.pause, test.pause+idleTime)
+				s.took(began, test.pause, test.pause+fleet.IdleTime)
 			})
 		})
 	}

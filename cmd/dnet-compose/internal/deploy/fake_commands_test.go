@@ -7,13 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
 // runOtherVerb simulates Compose for exec, run and the verbs that see all hosts. It reports whether call is one of them.
-func (s *fakeSite) runOtherVerb(ctx context.Context, h *host, call dockerCall) (bool, error) {
-	words := slices.DeleteFunc(slices.Clone(call.args), func(word string) bool { return strings.HasPrefix(word, "--") })
+func (s *fakeSite) runOtherVerb(ctx context.Context, h *fleet.Host, call fleet.DockerCall) (bool, error) {
+	words := slices.DeleteFunc(slices.Clone(call.Args), func(word string) bool { return strings.HasPrefix(word, "--") })
 	if h == nil || words[0] != "compose" {
 		return false, nil
 	}
@@ -23,11 +25,11 @@ func (s *fakeSite) runOtherVerb(ctx context.Context, h *host, call dockerCall) (
 		s.note("%s %ss %s", h.Name, verb, services[0])
 		return true, nil
 	}
-	if h.Name != allHostsName {
+	if h.Name != fleet.AllHostsName {
 		return false, nil
 	}
 
-	containers, err := get[[]placement.Container](ctx, h, "/containers/json?all=1")
+	containers, err := fleet.Get[[]survey.Container](ctx, h, "/containers/json?all=1")
 	if err != nil {
 		return true, err
 	}
@@ -35,14 +37,14 @@ func (s *fakeSite) runOtherVerb(ctx context.Context, h *host, call dockerCall) (
 		verb += "?signal=HUP"
 	}
 
-	return true, errors.Join(forEach(containers, len(containers), func(_ int, c placement.Container) error {
+	return true, errors.Join(fanout.Each(containers, len(containers), func(_ int, c survey.Container) error {
 		service := c.Service(story.Name)
 		if service == "" || (len(services) > 0 && !slices.Contains(services, service)) {
 			return nil
 		}
 		if verb == "rm" {
-			return h.do(ctx, http.MethodDelete, containerPath(c.ID), nil)
+			return h.Do(ctx, http.MethodDelete, fleet.ContainerPath(c.ID), nil)
 		}
-		return h.do(ctx, http.MethodPost, containerPath(c.ID)+"/"+verb, nil)
+		return h.Do(ctx, http.MethodPost, fleet.ContainerPath(c.ID)+"/"+verb, nil)
 	})...)
 }

@@ -18,14 +18,16 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
 // fakeCompose is one run of Docker Compose. Like the real one, it stops and removes containers through the host's gate.
 type fakeCompose struct {
 	site     *fakeSite
-	way      *host
+	way      *fleet.Host
 	host     *fakeHost
 	flags    []string
 	override struct {
@@ -37,40 +39,40 @@ type fakeCompose struct {
 	}
 }
 
-func (s *fakeSite) docker(ctx context.Context, h *host, call dockerCall) error {
-	if h == nil && slices.Contains(call.args, "--format=json") {
+func (s *fakeSite) Docker(ctx context.Context, h *fleet.Host, call fleet.DockerCall) error {
+	if h == nil && slices.Contains(call.Args, "--format=json") {
 		return s.printModel(call)
 	}
 	if isOther, err := s.runOtherVerb(ctx, h, call); isOther {
 		return err
 	}
-	if slices.Contains(call.args, "--hash=*") {
+	if slices.Contains(call.Args, "--hash=*") {
 		return s.printHashes(call)
 	}
-	if h == nil && !slices.Contains(call.args, "version") {
+	if h == nil && !slices.Contains(call.Args, "version") {
 		return nil
 	}
 	if h == nil {
-		_, err := fmt.Fprintln(call.stdout, "2.40.3")
+		_, err := fmt.Fprintln(call.Stdout, "2.40.3")
 		return err
 	}
 	c := fakeCompose{site: s, way: h, host: s.hostOf(h)}
-	switch call.args[0] {
+	switch call.Args[0] {
 	case "logs":
-		_, err := fmt.Fprintln(call.stdout, "log of", c.host.container(call.args[len(call.args)-1]).image)
+		_, err := fmt.Fprintln(call.Stdout, "log of", c.host.container(call.Args[len(call.Args)-1]).image)
 		return err
 	case "pull":
-		return c.pull(ctx, call.args[len(call.args)-1])
+		return c.pull(ctx, call.Args[len(call.Args)-1])
 	}
-	end := slices.Index(call.args, "--")
-	at := slices.IndexFunc(call.args[1:], func(word string) bool { return word[0] != '-' }) + 1
-	verb, services := call.args[at], call.args[end+1:]
-	c.flags = call.args[1:end]
-	text, err := os.ReadFile(lastFile(call.args))
+	end := slices.Index(call.Args, "--")
+	at := slices.IndexFunc(call.Args[1:], func(word string) bool { return word[0] != '-' }) + 1
+	verb, services := call.Args[at], call.Args[end+1:]
+	c.flags = call.Args[1:end]
+	text, err := os.ReadFile(lastFile(call.Args))
 	if err := cmp.Or(err, yaml.Unmarshal(text, &c.override)); err != nil || c.has("--dry-run=true") {
 		return err
 	}
-	if call.stdin != nil {
+	if call.Stdin != nil {
 		c.flags = append(c.flags, "-y") // it may be "yes |"
 	}
 	if verb == "down" || (verb == "up" && c.has("--remove-orphans=true")) {
@@ -107,11 +109,11 @@ func (c *fakeCompose) of(s types.ServiceConfig) []*fakeContainer {
 
 func (c *fakeCompose) call(ctx context.Context, one *fakeContainer, verbs ...string) error {
 	for _, verb := range verbs {
-		method, path := http.MethodPost, containerPath(one.ID)+"/"+verb
+		method, path := http.MethodPost, fleet.ContainerPath(one.ID)+"/"+verb
 		if verb == "rm" {
-			method, path = http.MethodDelete, containerPath(one.ID)
+			method, path = http.MethodDelete, fleet.ContainerPath(one.ID)
 		}
-		if err := c.way.do(ctx, method, apiVersion+path, nil); err != nil {
+		if err := c.way.Do(ctx, method, apiVersion+path, nil); err != nil {
 			return err
 		}
 	}
@@ -185,7 +187,7 @@ func (c *fakeCompose) converge(ctx context.Context, s types.ServiceConfig, name 
 	}
 	existing := c.of(s)
 	slices.SortStableFunc(existing, func(a, b *fakeContainer) int { // the outdated ones are the first to go
-		return cmp.Or(strings.Compare(fmt.Sprint(isOutdated(a)), fmt.Sprint(isOutdated(b))), strings.Compare(a.Labels[placement.LabelNumber], b.Labels[placement.LabelNumber]))
+		return cmp.Or(strings.Compare(fmt.Sprint(isOutdated(a)), fmt.Sprint(isOutdated(b))), strings.Compare(a.Labels[project.LabelNumber], b.Labels[project.LabelNumber]))
 	})
 	create := func(number, temporary string) (created *fakeContainer, _ error) {
 		err := c.site.step(ctx, true, func() error {
@@ -194,14 +196,14 @@ func (c *fakeCompose) converge(ctx context.Context, s types.ServiceConfig, name 
 			created.Image = name
 			maps.Copy(created.Labels, s.Labels)
 			maps.Copy(created.Labels, own.Labels)
-			created.Labels[labelConfigHash], created.Labels[placement.LabelNumber] = hash, number
+			created.Labels[labelConfigHash], created.Labels[project.LabelNumber] = hash, number
 			return nil
 		})
 		return created, err
 	}
 	highest := 0
 	for i, old := range existing {
-		number := old.Labels[placement.LabelNumber]
+		number := old.Labels[project.LabelNumber]
 		value, _ := strconv.Atoi(number)
 		highest = max(highest, value)
 		var err error
@@ -215,7 +217,7 @@ func (c *fakeCompose) converge(ctx context.Context, s types.ServiceConfig, name 
 				err = c.call(ctx, old, "stop", "rm")
 			}
 			if err == nil {
-				err = c.way.rename(ctx, created.ID, c.site.project.Name+"-"+s.Name+"-"+number)
+				err = c.way.Rename(ctx, created.ID, c.site.project.Name+"-"+s.Name+"-"+number)
 			}
 		}
 		if err != nil {
@@ -247,35 +249,35 @@ func (c *fakeCompose) recreateVolumes(s types.ServiceConfig) {
 func (c *fakeCompose) create(s types.ServiceConfig, name string) *fakeContainer {
 	const network = story.Name + "_default"
 	serial := c.site.next()
-	out := &fakeContainer{hasCheck: s.HealthCheck != nil, Container: placement.Container{
+	out := &fakeContainer{hasCheck: s.HealthCheck != nil, Container: survey.Container{
 		ID: fmt.Sprint("c", serial), Names: []string{"/" + name}, State: "created", Created: time.Now().Unix(),
-		Labels: map[string]string{placement.LabelProject: c.site.project.Name, placement.LabelProject + ".working_dir": fakeDirectory, "com.docker.compose.service": s.Name},
+		Labels: map[string]string{project.LabelProject: c.site.project.Name, project.LabelProject + ".working_dir": fakeDirectory, "com.docker.compose.service": s.Name},
 	}}
 	if s.StopGracePeriod != nil {
 		out.stopTime = time.Duration(*s.StopGracePeriod)
 	}
 	out.policy.Name = cmp.Or(s.Restart, "no")
-	out.NetworkSettings.Networks = map[string]placement.Addresses{network: {EndpointID: out.ID, IPAddress: fmt.Sprintf("10.0.%d.%d", serial/256, serial%256)}}
+	out.NetworkSettings.Networks = map[string]survey.Addresses{network: {EndpointID: out.ID, IPAddress: fmt.Sprintf("10.0.%d.%d", serial/256, serial%256)}}
 	for _, v := range s.Volumes {
-		m := placement.Mount{Type: v.Type, Source: v.Source, Destination: v.Target, RW: !v.ReadOnly}
+		m := survey.Mount{Type: v.Type, Source: v.Source, Destination: v.Target, RW: !v.ReadOnly}
 		want := c.site.project.Volumes[v.Source]
 		if v.Type == types.VolumeTypeVolume {
 			want.Name = cmp.Or(want.Name, fmt.Sprintf("%064d", c.site.next()))
 			m.Name, m.Source = want.Name, mountpointOf(want.Name)
-			labels := map[string]string{placement.LabelProject: story.Name}
+			labels := map[string]string{project.LabelProject: story.Name}
 			maps.Copy(labels, want.Labels)
 			if v.Source == "" {
 				labels = map[string]string{"com.docker.volume.anonymous": ""}
 			}
-			c.host.volumes[m.Name] = cmp.Or(c.host.volumes[m.Name], &fakeVolume{Volume: placement.Volume{Name: m.Name, Driver: "local", Mountpoint: m.Source, Labels: labels}})
+			c.host.volumes[m.Name] = cmp.Or(c.host.volumes[m.Name], &fakeVolume{Volume: survey.Volume{Name: m.Name, Driver: "local", Mountpoint: m.Source, Labels: labels}})
 		}
 		out.Mounts = append(out.Mounts, m)
 	}
 	if s.NetworkMode == "none" {
 		out.NetworkSettings.Networks = nil
 	} else if len(c.host.networks) == 0 {
-		c.host.networks = []placement.Network{{
-			ID: "n", Name: network, Driver: "dnet", Labels: map[string]string{placement.LabelProject: story.Name},
+		c.host.networks = []survey.Network{{
+			ID: "n", Name: network, Driver: "dnet", Labels: map[string]string{project.LabelProject: story.Name},
 			Options: map[string]string{"network": network, "driver": "overlay", "multicast": "true"},
 		}}
 		c.site.networks[network] = true
@@ -301,7 +303,7 @@ const labelConfigHash = "com.docker.compose.config-hash"
 func hashService(s types.ServiceConfig, labels map[string]string) string {
 	own := map[string]string{}
 	for key, value := range labels {
-		if strings.HasPrefix(key, "dnet.") || key == placement.LabelMounts {
+		if strings.HasPrefix(key, "dnet.") || key == project.LabelMounts {
 			own[key] = value
 		}
 	}
@@ -312,15 +314,15 @@ func hashService(s types.ServiceConfig, labels map[string]string) string {
 }
 
 // printHashes is "docker compose config --hash", with the override on the standard input.
-func (s *fakeSite) printHashes(call dockerCall) error {
+func (s *fakeSite) printHashes(call fleet.DockerCall) error {
 	var c fakeCompose
-	if err := yaml.NewDecoder(call.stdin).Decode(&c.override); err != nil {
+	if err := yaml.NewDecoder(call.Stdin).Decode(&c.override); err != nil {
 		return err
 	}
 
 	for name, service := range s.project.AllServices() {
 		service.Volumes = slices.Concat(service.Volumes, c.override.Services[name].Volumes)
-		if _, err := fmt.Fprintln(call.stdout, name, hashService(service, c.override.Services[name].Labels)); err != nil {
+		if _, err := fmt.Fprintln(call.Stdout, name, hashService(service, c.override.Services[name].Labels)); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/client"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/test/deploy/story"
@@ -29,13 +29,13 @@ func (s *fakeSite) daemon(h *fakeHost) *client.Client {
 func (s *fakeSite) isReady(c *fakeContainer) bool {
 	state, _ := c.state()
 	isWell := state.Health.Status == "healthy" || (!c.hasCheck && c.listens())
-	return state.Status == "running" && isWell && c.Labels[placement.LabelService] != "" && !time.Now().Before(c.markEnd)
+	return state.Status == "running" && isWell && c.Labels[project.LabelService] != "" && !time.Now().Before(c.markEnd)
 }
 
 func (s *fakeSite) hasOtherReady(c *fakeContainer) bool {
 	return slices.ContainsFunc(s.hosts, func(h *fakeHost) bool {
 		return !h.off && slices.ContainsFunc(h.containers, func(other *fakeContainer) bool {
-			return other != c && other.Labels[placement.LabelService] == c.Labels[placement.LabelService] && s.isReady(other)
+			return other != c && other.Labels[project.LabelService] == c.Labels[project.LabelService] && s.isReady(other)
 		})
 	})
 }
@@ -44,7 +44,7 @@ func (s *fakeSite) balanced() []httpapi.BalancedService {
 	byName := map[string]httpapi.BalancedService{}
 	for _, h := range s.hosts {
 		for _, c := range h.containers {
-			name := c.Labels[placement.LabelService]
+			name := c.Labels[project.LabelService]
 			if name == "" || c.started.IsZero() || h.off {
 				continue
 			}

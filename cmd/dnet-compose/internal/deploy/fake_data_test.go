@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
 func mountpointOf(volume string) string { return "/var/lib/docker/volumes/" + volume + "/_data" }
@@ -38,7 +39,7 @@ func (s *fakeSite) serveMove(h *fakeHost, r *http.Request, body []byte) (status 
 	case path == "/containers/create":
 		s.createPlaceholder(h, r.URL.Query().Get("name"), body)
 	case strings.HasSuffix(path, "/update"):
-		var update hostConfig
+		var update fleet.HostConfig
 		s.must(json.Unmarshal(body, &update))
 		c.policy = update.RestartPolicy
 	case strings.HasSuffix(path, "/start"):
@@ -51,15 +52,21 @@ func (s *fakeSite) serveMove(h *fakeHost, r *http.Request, body []byte) (status 
 }
 
 func (s *fakeSite) createPlaceholder(h *fakeHost, name string, body []byte) {
-	var create placeholderCreate
+	var create struct {
+		Image      string
+		Labels     map[string]string
+		HostConfig struct {
+			Mounts []struct{ Type, Source, Target string }
+		}
+	}
 	s.must(json.Unmarshal(body, &create))
 
-	c := placement.Container{
+	c := survey.Container{
 		ID: fmt.Sprint("c", s.next()), Names: []string{"/" + name}, State: "created", Created: time.Now().Unix(),
 		Labels: create.Labels, Image: create.Image, ImageID: h.findImage(create.Image).ID,
 	}
 	for _, m := range create.HostConfig.Mounts {
-		c.Mounts = append(c.Mounts, placement.Mount{Type: m.Type, Name: m.Source, Source: mountpointOf(m.Source), Destination: m.Target, RW: true})
+		c.Mounts = append(c.Mounts, survey.Mount{Type: m.Type, Name: m.Source, Source: mountpointOf(m.Source), Destination: m.Target, RW: true})
 	}
 
 	h.containers = append(h.containers, &fakeContainer{Container: c})

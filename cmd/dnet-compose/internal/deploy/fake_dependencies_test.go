@@ -90,7 +90,7 @@ func (c *fakeCompose) awaitCondition(ctx context.Context, one *fakeContainer, co
 	for {
 		time.Sleep(500 * time.Millisecond)
 
-		inspected, err := c.way.inspect(ctx, one.ID)
+		inspected, err := c.way.Inspect(ctx, one.ID)
 		state := inspected.State
 		switch {
 		case err != nil:

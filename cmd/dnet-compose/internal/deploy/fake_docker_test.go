@@ -11,7 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -44,7 +46,7 @@ type fakeHost struct {
 	// root is the directory that stands for its "/".
 	root       string
 	containers []*fakeContainer
-	networks   []placement.Network
+	networks   []survey.Network
 	volumes    map[string]*fakeVolume
 	images     fakeImages
 	events     []story.Event
@@ -52,20 +54,20 @@ type fakeHost struct {
 }
 
 type fakeVolume struct {
-	placement.Volume
+	survey.Volume
 	// id stands for its contents, and staged for those of an unfinished copy.
 	id, staged string
 	written    time.Time
 }
 
 type fakeContainer struct {
-	placement.Container
+	survey.Container
 	image           string
 	version, secret string
 	hasCheck        bool
 	// held has the sources of its mounts while it runs.
 	held   map[string]heldFile
-	policy placement.RestartPolicy
+	policy survey.RestartPolicy
 	// stopTime is its stop_grace_period. exited is open while that runs, and otherwise nil.
 	stopTime time.Duration
 	exited   chan struct{}
@@ -77,14 +79,14 @@ type fakeContainer struct {
 }
 
 // state computes the container's state from the time since its start.
-func (c *fakeContainer) state() (state placement.State, restarts int) {
+func (c *fakeContainer) state() (state survey.State, restarts int) {
 	age := time.Since(c.started)
-	state = placement.State{Status: "running", StartedAt: c.started, Pid: 1}
+	state = survey.State{Status: "running", StartedAt: c.started, Pid: 1}
 	switch {
 	case c.started.IsZero():
-		return placement.State{Status: c.State}, 0
+		return survey.State{Status: c.State}, 0
 	case c.image == exitsWithError && age >= time.Second:
-		state = placement.State{Status: "exited", StartedAt: c.started, ExitCode: 1}
+		state = survey.State{Status: "exited", StartedAt: c.started, ExitCode: 1}
 	case c.image == completes && age >= time.Second:
 		state.Status = "exited"
 		state.Pid = 0
@@ -116,7 +118,8 @@ func (c *fakeContainer) listens() bool {
 	return c.image != deaf && (c.image != slow || time.Since(c.started) > 10*time.Second)
 }
 
-func (c *fakeContainer) project() string { return c.Labels[placement.LabelProject] }
+func (c *fakeContainer) project() string { return c.Labels[project.LabelProject] }
+
 func (c *fakeContainer) service() string { return c.Service(c.project()) }
 
 func (h *fakeHost) addEvent(c *fakeContainer, isStart bool) {
@@ -172,13 +175,13 @@ func (s *fakeSite) serveDocker(h *fakeHost, r *http.Request, body []byte) (statu
 	case "GET /networks":
 		return 200, h.networks
 	case "GET /volumes":
-		var list struct{ Volumes []placement.Volume }
+		var list struct{ Volumes []survey.Volume }
 		for _, v := range h.volumes {
 			list.Volumes = append(list.Volumes, v.Volume)
 		}
 		return 200, list
 	case "GET /containers/json":
-		list := []placement.Container{}
+		list := []survey.Container{}
 		for _, c := range h.containers {
 			state, _ := c.state()
 			list = append(list, c.Container)
@@ -192,7 +195,7 @@ func (s *fakeSite) serveDocker(h *fakeHost, r *http.Request, body []byte) (statu
 	case kind == "containers":
 		return s.serveContainer(h, r, rest)
 	case kind == "networks" && r.Method == http.MethodDelete:
-		h.networks = slices.DeleteFunc(h.networks, func(n placement.Network) bool { return n.ID == rest })
+		h.networks = slices.DeleteFunc(h.networks, func(n survey.Network) bool { return n.ID == rest })
 		return 204, nil
 	case kind == "images":
 		return s.serveImages(h, r, rest, body)
@@ -209,7 +212,7 @@ func (s *fakeSite) serveContainer(h *fakeHost, r *http.Request, path string) (st
 	state, restarts := c.state()
 	switch r.Method + " " + verb {
 	case "GET json":
-		d := details{Name: c.Names[0], State: state, RestartCount: restarts}
+		d := fleet.Details{Name: c.Names[0], State: state, RestartCount: restarts}
 		d.Config.Labels, d.NetworkSettings.Networks = c.Labels, c.NetworkSettings.Networks
 		d.Config.Image = c.Image
 		d.Config.ExposedPorts = s.clients.exposedPorts

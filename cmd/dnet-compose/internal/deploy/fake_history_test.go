@@ -46,7 +46,7 @@ func (s *fakeSite) via(host string, do func()) {
 }
 
 // loadText loads an outline. The fake Compose reads it too, and any file that is added to it.
-func (s *fakeSite) loadText(ctx context.Context, call command.ComposeCall, hosts string) (*project, error) {
+func (s *fakeSite) loadText(ctx context.Context, call command.ComposeCall, hosts string) (*source, error) {
 	loaded, err := loadProjectWithHosts(ctx, call, hosts)
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (s *fakeSite) loadText(ctx context.Context, call command.ComposeCall, hosts
 	s.project = loaded.Project.Project
 
 	loadWith := loaded.loadWith
-	loaded.loadWith = func(ctx context.Context, file string) (*project, error) {
+	loaded.loadWith = func(ctx context.Context, file string) (*source, error) {
 		extended, err := loadWith(ctx, file)
 		if err == nil {
 			s.project = extended.Project.Project

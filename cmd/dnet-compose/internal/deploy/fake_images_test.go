@@ -271,23 +271,23 @@ func (s *fakeSite) loadImage(h *fakeHost, compressed []byte) (id string, _ error
 	return h.addImage(image).ID, nil
 }
 
-func (a *fakeAgent) ReadBlob(ctx context.Context, project, name string) (data []byte, _ error) {
+func (a *fakeAgent) ReadBlob(ctx context.Context, projectName, name string) (data []byte, _ error) {
 	if err := a.host.images.recordErr; err != nil {
 		return nil, err
 	}
 
 	err := a.site.step(ctx, false, func() (err error) {
-		data, err = a.store.ReadBlob(project, name)
+		data, err = a.store.ReadBlob(projectName, name)
 		return err
 	})
 
 	return data, err
 }
 
-func (a *fakeAgent) WriteBlob(ctx context.Context, project, name string, data []byte) error {
+func (a *fakeAgent) WriteBlob(ctx context.Context, projectName, name string, data []byte) error {
 	if err := a.host.images.recordErr; err != nil {
 		return err
 	}
 
-	return a.site.step(ctx, true, func() error { return a.store.WriteBlob(project, name, data) })
+	return a.site.step(ctx, true, func() error { return a.store.WriteBlob(projectName, name, data) })
 }

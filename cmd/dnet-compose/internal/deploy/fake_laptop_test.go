@@ -16,7 +16,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/client"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -62,7 +62,7 @@ func (s *fakeSite) localDaemon() *client.Client {
 	}
 
 	daemon, err := client.New("", client.WithTransport(func(http.RoundTripper) http.RoundTripper {
-		return failingTransport{errors.New("the laptop has no daemon")}
+		return refusingTransport{errors.New("the laptop has no daemon")}
 	}))
 	s.must(err)
 
@@ -81,7 +81,7 @@ func (s *fakeSite) writeInCheckout(name, content string, mode fs.FileMode) {
 
 // loadOnLaptop loads the project from the laptop's checkout, with further Compose files. The fake Compose reads the
 // result too. compose.hosts gets the line "project: directory" unless it has one.
-func (s *fakeSite) loadOnLaptop(ctx context.Context, original *project, added ...string) (*project, error) {
+func (s *fakeSite) loadOnLaptop(ctx context.Context, original *source, added ...string) (*source, error) {
 	details := types.ConfigDetails{WorkingDir: s.laptop.directory, Environment: maps.Clone(s.laptop.variables)}
 	details.ConfigFiles = []types.ConfigFile{{Filename: "compose.yaml", Content: []byte(s.composeFile)}}
 	for _, path := range added {
@@ -114,10 +114,10 @@ func (s *fakeSite) loadOnLaptop(ctx context.Context, original *project, added ..
 
 	loaded := *original
 	loaded.Project = &files
-	loaded.loadWith = func(ctx context.Context, file string) (*project, error) {
+	loaded.loadWith = func(ctx context.Context, file string) (*source, error) {
 		return s.loadOnLaptop(ctx, original, append(slices.Clone(added), file)...)
 	}
-	loaded.placement, err = placement.New(parsed, lines)
+	loaded.placed, err = project.New(parsed, lines)
 
 	return &loaded, err
 }
@@ -162,3 +162,8 @@ func (s *fakeSite) findOnHost(h *fakeHost, text string) (paths []string) {
 
 	return paths
 }
+
+// refusingTransport fails each request with its error.
+type refusingTransport struct{ err error }
+
+func (t refusingTransport) RoundTrip(*http.Request) (*http.Response, error) { return nil, t.err }

@@ -10,8 +10,9 @@ import (
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -29,8 +30,8 @@ func parseProject(ctx context.Context, files ...string) (*types.Project, error) 
 }
 
 // allowReload lets a command add a Compose file to the project. The fake Compose reads it too, until restore is called.
-func (s *fakeSite) allowReload(loaded *project) (restore func()) {
-	loaded.loadWith = func(ctx context.Context, file string) (*project, error) {
+func (s *fakeSite) allowReload(loaded *source) (restore func()) {
+	loaded.loadWith = func(ctx context.Context, file string) (*source, error) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
@@ -42,16 +43,16 @@ func (s *fakeSite) allowReload(loaded *project) (restore func()) {
 		}
 		s.project = files.Project
 
-		placed, err := placement.New(files.Project, s.lines)
-		return &project{Project: &files, placement: placed}, err
+		placed, err := project.New(files.Project, s.lines)
+		return &source{Project: &files, placed: placed}, err
 	}
 
 	return func() { s.project = loaded.Project.Project }
 }
 
 // printModel is "docker compose config --format=json".
-func (s *fakeSite) printModel(call dockerCall) error {
-	return json.NewEncoder(call.stdout).Encode(map[string]any{"services": s.project.AllServices(), "configs": s.project.Configs, "volumes": s.project.Volumes})
+func (s *fakeSite) printModel(call fleet.DockerCall) error {
+	return json.NewEncoder(call.Stdout).Encode(map[string]any{"services": s.project.AllServices(), "configs": s.project.Configs, "volumes": s.project.Volumes})
 }
 
 func (a *fakeAgent) belowRoot(set mounted.PinSet) mounted.PinSet {

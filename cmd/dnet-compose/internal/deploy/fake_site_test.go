@@ -18,8 +18,10 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/httpapi"
@@ -68,7 +70,7 @@ type fakeSite struct {
 	// changes counts a command's mutating requests. The fault is injected when the count reaches faultAt.
 	fault            story.FaultKind
 	faultAt, changes int
-	signals          *interruption
+	signals          *console.Interruption
 }
 
 // withSite runs a test on a new site.
@@ -126,7 +128,7 @@ func (s *fakeSite) host(name string) *fakeHost {
 	return nil
 }
 
-func (s *fakeSite) hostOf(h *host) *fakeHost {
+func (s *fakeSite) hostOf(h *fleet.Host) *fakeHost {
 	if h.IsLocal {
 		return s.localHost()
 	}
@@ -145,10 +147,10 @@ func (s *fakeSite) step(ctx context.Context, changes bool, do func() error) erro
 	}
 	switch struck := changes && s.changes == s.faultAt; {
 	case s.fault == story.Kill && s.changes >= s.faultAt:
-		s.signals.requestAbort(errors.New("killed"))
+		s.signals.RequestAbort(errors.New("killed"))
 		return errors.New("killed")
 	case s.fault == story.Interrupt && struck:
-		defer s.signals.requestStop(errors.New("interrupted"))
+		defer s.signals.RequestStop(errors.New("interrupted"))
 	case s.fault == story.Fail && struck:
 		return errors.New("the request has failed")
 	}
@@ -158,18 +160,18 @@ func (s *fakeSite) step(ctx context.Context, changes bool, do func() error) erro
 	return do()
 }
 
-func (s *fakeSite) connect(_ context.Context, h *host, _ placement.Host) error {
+func (s *fakeSite) Connect(_ context.Context, h *fleet.Host, _ project.Host) error {
 	h.IsLocal = h.IsLocal || h.Name == s.localHost().name
 	there := s.hostOf(h)
 	if there == nil || there.off {
 		return errors.New("no route to host")
 	}
 	docker := transport{s, func(r *http.Request, body []byte) (int, any) { return s.serveDocker(there, r, body) }}
-	h.link.docker = dockerTransport{transport: docker, host: there}
+	h.Link.Docker = dockerTransport{transport: docker, host: there}
 	if !h.IsLocal {
 		remote := s.newAgent(there)
-		h.SSH, h.link.agent, h.link.daemon = []string{there.name}, remote, s.daemon(there)
-		h.onClose(remote.close)
+		h.SSH, h.Link.Agent, h.Link.Daemon = []string{there.name}, remote, s.daemon(there)
+		h.OnClose(remote.close)
 	}
 	return nil
 }
@@ -201,13 +203,13 @@ func (a *fakeAgent) paths(paths []string) (out []string) {
 	return out
 }
 
-func (a *fakeAgent) Lock(ctx context.Context, project string) error {
+func (a *fakeAgent) Lock(ctx context.Context, projectName string) error {
 	return a.site.step(ctx, false, func() error {
 		if a.host.lockedBy != nil && a.host.lockedBy != a {
 			return cnm.Conflict
 		}
 		a.host.lockedBy = a
-		if project == "" {
+		if projectName == "" {
 			a.host.lockedBy = nil
 		}
 		return nil
@@ -357,7 +359,7 @@ func (s *fakeSite) runWithFault(verb string, fault story.Fault, flags []string) 
 		s.t.Fatalf("%v have been stopped without a withdrawal and a pause:\n%s", s.cutOff, output)
 	}
 	if fault.Kind == story.Kill {
-		time.Sleep(markTime)
+		time.Sleep(fleet.MarkTime)
 		faketime.Wait() // for the containers that were stopping
 	}
 	for _, h := range s.hosts {
@@ -368,7 +370,7 @@ func (s *fakeSite) runWithFault(verb string, fault story.Fault, flags []string) 
 		}
 	}
 	s.fault = ""
-	time.Sleep(markTime)
+	time.Sleep(fleet.MarkTime)
 	return output, err == nil
 }
 
@@ -407,24 +409,29 @@ func (s *fakeSite) run(verb string, words ...string) (output string, _ error) {
 		}
 		call.Flags[name] = append(call.Flags[name], value)
 	}
-	loaded := &project{}
+	loaded := &source{}
 	loaded.Project = &composefile.Project{Project: s.project, Files: []string{filepath.Join(s.scratch, "compose.yaml")}, FindsOverride: true, PlainName: story.Name}
 	loaded.Sources = loaded.Files
 	defer s.allowReload(loaded)()
-	s.signals = newInterruption(s.t.Context())
-	defer s.signals.requestAbort(nil)
-	ctx := s.signals.stop
+	s.signals = console.NewInterruption(s.t.Context())
+	defer s.signals.RequestAbort(nil)
+	ctx := s.signals.Stop
 	s.log, s.cutOff, s.changes = nil, nil, 0
 
 	finder := projectFinder{call: call, programs: s, scratch: s.scratch, loadText: s.loadText}
 	finder.hasFiles = func(command.ComposeCall) bool { return s.viaHost == "" }
-	finder.loadFiles = func(ctx context.Context, _ command.ComposeCall) (_ *project, err error) {
-		if loaded.placement, err = placement.New(s.project, s.lines); err != nil || s.laptop == nil {
-			return loaded, err
+	finder.loadFiles = func(ctx context.Context, _ command.ComposeCall) (_ *source, err error) {
+		if loaded.placed, err = project.New(s.project, s.lines); err != nil {
+			return nil, err
+		}
+
+		loaded.placed = loaded.placed.WithFiles(loaded.Files, false)
+		if s.laptop == nil {
+			return loaded, nil
 		}
 		return s.loadOnLaptop(ctx, loaded)
 	}
-	err := finder.run(ctx, func(found *project) error {
+	err := finder.run(ctx, func(found *source) error {
 		env := environment{programs: s, local: local, scratch: s.scratch, signals: s.signals}
 		env.machineID = func() string { return s.localHost().name }
 		env.readCommit = func(context.Context, string) string { return s.commit }

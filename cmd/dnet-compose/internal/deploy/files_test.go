@@ -20,7 +20,7 @@ func (s *fakeSite) DeployFrom(host string, login int) {
 }
 
 // Directories implements story.CheckoutSite.
-func (s *fakeSite) Directories(host string) (project, state string) {
+func (s *fakeSite) Directories(host string) (projectName, state string) {
 	root := s.host(host).root
 	return filepath.Join(root, fakeDirectory), filepath.Join(root, "state")
 }

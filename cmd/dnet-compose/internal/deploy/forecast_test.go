@@ -3,12 +3,6 @@ package deploy
 import (
 	"strings"
 	"testing"
-
-	"github.com/compose-spec/compose-go/v2/types"
-
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
-	"github.com/docker/libnetwork/cmd/internal/command"
-	"github.com/docker/libnetwork/cmd/internal/composefile"
 )
 
 func TestDryRunNamesEachChange(t *testing.T) {
@@ -45,22 +39,5 @@ func TestDryRunNamesEachChange(t *testing.T) {
 			s.succeeds("up --dry-run "+test.flags, "host1: "+test.want+"\n", "host2: "+test.want+"\n")
 			s.did("")
 		})
-	}
-}
-
-func TestPrintedCommandsKeepTheProjectOfVariables(t *testing.T) {
-	t.Setenv("COMPOSE_FILE", "staging.yaml")
-	t.Setenv("COMPOSE_PROFILES", "tools")
-
-	loaded := &composefile.Project{
-		Project:   &types.Project{Name: "staging", Profiles: []string{"tools"}},
-		Files:     []string{"/my app/staging.yaml"},
-		PlainName: "shop",
-	}
-	request := placement.Request{Selectors: formatSelectors(command.ComposeCall{}, loaded)}
-
-	const want = "dnet compose '--file=/my app/staging.yaml' --profile=tools --project-name=staging down"
-	if got := request.Command("down"); got != want {
-		t.Errorf("got %s\nwant %s", got, want)
 	}
 }

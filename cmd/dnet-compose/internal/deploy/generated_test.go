@@ -64,8 +64,8 @@ func (s *fakeSite) DeployNeighbour(file, hosts string) {
 func (s *fakeSite) asProject(name, file, hosts, line string) {
 	s.t.Helper()
 
-	defer func(project *types.Project, composeFile, lines string) {
-		s.project = project
+	defer func(model *types.Project, composeFile, lines string) {
+		s.project = model
 		s.composeFile = composeFile
 		s.lines = lines
 	}(s.project, s.composeFile, s.lines)

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/health"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -115,7 +117,7 @@ func TestFaultInAGroupLeavesEachHostServing(t *testing.T) {
 				output, _ := s.run("up")
 				finished = s.changes < request
 				s.fault = ""
-				advanceClock(markTime)
+				advanceClock(fleet.MarkTime)
 
 				got := s.listServing("web")
 				isHalfDone := got != "1|1|1" && got != "2|2|2"
@@ -157,7 +159,7 @@ func TestWaitsDoNotGrowWithTheHostsOfAGroup(t *testing.T) {
 
 			events := s.hosts[0].events
 			firstStart := events[len(events)-2].Time
-			waits = fmt.Sprintf("%d for the cluster, and %s", s.clusterWaits, time.Since(firstStart).Round(minPollPause))
+			waits = fmt.Sprintf("%d for the cluster, and %s", s.clusterWaits, time.Since(firstStart).Round(health.MinPollPause))
 		})
 		return waits
 	}
@@ -193,7 +195,7 @@ func TestCrashAfterTheHealthCheckLeavesAnOldReplica(t *testing.T) {
 		s.Image("host1", "app", crashesWhenHealthy)
 		began := time.Now()
 		s.succeeds("up --wait=false")
-		s.took(began, 0, trialTime)
+		s.took(began, 0, health.MinReadyTime)
 	})
 }
 
@@ -205,7 +207,7 @@ func TestSignalDuringTheTrialKeepsTheLastOldReplica(t *testing.T) {
 
 			s.place(checkedWeb, lines)
 			s.Image("host1", "app", "2")
-			s.after(trialTime, func() { s.signals.requestStop(nil) })
+			s.after(health.MinReadyTime, func() { s.signals.RequestStop(nil) })
 			if output := s.fails("up"); s.listServing("web") != "2|1|" {
 				s.t.Errorf("with %s, the hosts serve %s after:\n%s", lines, s.listServing("web"), output)
 			}

@@ -3,7 +3,8 @@ package deploy
 import (
 	"testing"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
 
 const databaseOfApp = "{services: {db: {image: app, volumes: ['data:/data']}}, volumes: {data: {}}}"
@@ -49,11 +50,11 @@ func TestDatabaseIgnoresAProjectWithoutRecords(t *testing.T) {
 
 		h := s.host("host2")
 		s.Pull("host2", "app", "v17")
-		h.containers = append(h.containers, &fakeContainer{image: "client", Container: placement.Container{
+		h.containers = append(h.containers, &fakeContainer{image: "client", Container: survey.Container{
 			ID:      "client",
 			Names:   []string{"/client"},
 			ImageID: h.findImage("app").ID,
-			Labels:  map[string]string{placement.LabelProject: "other"},
+			Labels:  map[string]string{project.LabelProject: "other"},
 		}})
 
 		s.succeeds("up")

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -76,7 +76,7 @@ func TestOldImagesThatStay(t *testing.T) {
 		"a rollback's tag": func(_ *fakeSite, h *fakeHost) { h.tagImage(h.findImage("app"), images.KeptPrefix+"other") },
 		"another project":  func(s *fakeSite, h *fakeHost) { s.asOtherProject(h.name, "app", "up") },
 		"a container": func(_ *fakeSite, h *fakeHost) {
-			own := placement.Container{ID: "own", Names: []string{"/own"}, ImageID: h.findImage("app").ID}
+			own := survey.Container{ID: "own", Names: []string{"/own"}, ImageID: h.findImage("app").ID}
 			h.containers = append(h.containers, &fakeContainer{Container: own})
 		},
 	}

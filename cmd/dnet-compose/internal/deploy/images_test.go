@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -441,10 +442,10 @@ func TestUnreadableRecordOfImages(t *testing.T) {
 		s.succeeds("up")
 		store := s.newAgent(s.host("host2")).store
 
-		s.must(store.WriteBlob(story.Name, recordBlob, []byte(`{"Format": 1, "Da`)))
+		s.must(store.WriteBlob(story.Name, record.RecordBlob, []byte(`{"Format": 1, "Da`)))
 		s.succeeds("up", "host2: ignoring a damaged record of images", "changed: none")
 
-		s.must(store.WriteBlob(story.Name, recordBlob, []byte(`{"Format": 2, "Data": []}`)))
+		s.must(store.WriteBlob(story.Name, record.RecordBlob, []byte(`{"Format": 2, "Data": []}`)))
 		s.fails("up", "a later release of dnet has written it")
 	})
 }

@@ -11,9 +11,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/multihost"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -29,17 +31,17 @@ func (j *job) printContainers(ctx context.Context) error {
 		err = j.printLines(ctx, format)
 	}
 
-	return errors.Join(err, j.fleet.unreachableError())
+	return errors.Join(err, j.fleet.UnreachableError())
 }
 
 // choosePsFormat returns the format of ps: that of --format, or else the configured one, or else "table". It returns ""
 // with --quiet or --services, which print only IDs or names.
 func (j *job) choosePsFormat(ctx context.Context) string {
-	if j.options.quiet || j.options.onlyServices {
+	if j.options.Quiet || j.options.OnlyServices {
 		return ""
 	}
-	if j.options.format != "" {
-		return j.options.format
+	if j.options.Format != "" {
+		return j.options.Format
 	}
 
 	return cmp.Or(j.readConfiguredFormat(ctx), "table")
@@ -61,7 +63,7 @@ func (j *job) readConfiguredFormat(ctx context.Context) string {
 	}
 
 	// Compose 2 ignores the setting, because its flag has a default.
-	help, _ := j.compose.readOutput(ctx, nil, dockerCall{args: []string{"compose", "ps", "--help"}})
+	help, _ := j.compose.ReadOutput(ctx, nil, fleet.DockerCall{Args: []string{"compose", "ps", "--help"}})
 	if strings.Contains(strings.Join(strings.Fields(help), " "), `(default "table")`) {
 		return ""
 	}
@@ -71,20 +73,20 @@ func (j *job) readConfiguredFormat(ctx context.Context) string {
 
 // readLists runs "docker compose ps" for all hosts in parallel, and returns each host's lines of output, even if some
 // hosts fail. A format that is not empty replaces the user's --format.
-func (j *job) readLists(ctx context.Context, hosts []*host, format string) ([][]string, error) {
-	flags := j.options.forwardFlags()
+func (j *job) readLists(ctx context.Context, hosts []*fleet.Host, format string) ([][]string, error) {
+	flags := j.options.ForwardFlags()
 	if format != "" {
-		flags = append(j.options.forwardFlags("format"), "--format="+format)
+		flags = append(j.options.ForwardFlags("format"), "--format="+format)
 	}
 
 	lists := make([][]string, len(hosts))
-	errs := forEachHost(hosts, func(i int, h *host) error {
-		call, err := j.compose.prepareCall(h, "ps", flags, j.options.args)
+	errs := fleet.ForEachHost(hosts, func(i int, h *fleet.Host) error {
+		call, err := j.compose.PrepareCall(h, "ps", flags, j.options.Args)
 		if err != nil {
 			return cnm.Wrap(h.Name, err)
 		}
 
-		text, err := j.compose.readOutput(ctx, h, call)
+		text, err := j.compose.ReadOutput(ctx, h, call)
 		lists[i] = strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
 
 		return cnm.Wrap(h.Name, err)
@@ -96,12 +98,7 @@ func (j *job) readLists(ctx context.Context, hosts []*host, format string) ([][]
 // printLines prints the output of "docker compose ps" for all hosts as one list, without repeated headings or service
 // names. In JSON, each object gains the field Host.
 func (j *job) printLines(ctx context.Context, format string) error {
-	// Docker does not know the ports that dnet publishes. Package multihost adds them to its answers.
-	var virtualHosts []*host
-	for _, h := range j.fleet.hosts {
-		docker := multihost.New(multihost.Config{Hosts: []multihost.Host{{Name: h.Name, Transport: h.gate}}})
-		virtualHosts = append(virtualHosts, j.fleet.newVirtualHost(h.Name, docker))
-	}
+	virtualHosts := j.fleet.ListWithPublishedPorts()
 	lists, readErr := j.readLists(ctx, virtualHosts, format)
 
 	var lines []string
@@ -109,7 +106,7 @@ func (j *job) printLines(ctx context.Context, format string) error {
 		for n, line := range list {
 			isHeading := n == 0 && strings.HasPrefix(format, "table ")
 			repeatsHeading := isHeading && len(lines) > 0
-			repeatsService := j.options.onlyServices && slices.Contains(lines, line)
+			repeatsService := j.options.OnlyServices && slices.Contains(lines, line)
 			if repeatsHeading || repeatsService {
 				continue
 			}
@@ -123,7 +120,7 @@ func (j *job) printLines(ctx context.Context, format string) error {
 	if len(lines) == 0 {
 		return readErr
 	}
-	_, err := fmt.Fprintln(j.stdout, strings.Join(lines, "\n"))
+	_, err := fmt.Fprintln(j.Stdout, strings.Join(lines, "\n"))
 
 	return errors.Join(err, readErr)
 }
@@ -131,14 +128,14 @@ func (j *job) printLines(ctx context.Context, format string) error {
 // printTable prints the containers of all hosts as one table. It prints the rows that it can get, and returns the
 // errors for the rest.
 func (j *job) printTable(ctx context.Context) error {
-	lists, err := j.readLists(ctx, j.fleet.hosts, "json")
+	lists, err := j.readLists(ctx, j.fleet.Hosts, "json")
 
-	shortensIDs := isTerminal(j.stdout) && !j.options.noTrunc // scripts may read the piped table
+	shortensIDs := console.IsTerminal(j.Stdout) && !j.options.NoTrunc // scripts may read the piped table
 
 	var rows [][]string
-	for i, h := range j.fleet.hosts {
+	for i, h := range j.fleet.Hosts {
 		for _, line := range lists[i] {
-			row, rowErr := h.formatRow(line, shortensIDs)
+			row, rowErr := formatRow(h, line, shortensIDs)
 			if rowErr != nil {
 				err = errors.Join(err, rowErr)
 				continue
@@ -146,14 +143,14 @@ func (j *job) printTable(ctx context.Context) error {
 			rows = append(rows, row)
 		}
 	}
-	j.table([]string{"HOST", "NAME", "IMAGE", "SERVICE", "STATUS", "PORTS"}, rows, j.options.noTrunc)
+	j.Table([]string{"HOST", "NAME", "IMAGE", "SERVICE", "STATUS", "PORTS"}, rows, j.options.NoTrunc)
 
 	return err
 }
 
 // formatRow converts a line of "docker compose ps --format=json" to a row of the table. Docker does not know the ports
 // that dnet publishes, so they are added from the container's label.
-func (h *host) formatRow(line string, shortensIDs bool) ([]string, error) {
+func formatRow(h *fleet.Host, line string, shortensIDs bool) ([]string, error) {
 	var entry struct{ Name, Image, Service, Status, Ports string }
 	if err := json.Unmarshal([]byte(line), &entry); err != nil {
 		return nil, cnm.Wrap(h.Name, err)
@@ -162,13 +159,13 @@ func (h *host) formatRow(line string, shortensIDs bool) ([]string, error) {
 	ports := []string{entry.Ports}
 	for _, c := range h.Containers {
 		if c.Name() == entry.Name && isRunningReplica(c) {
-			ports = append(strings.Split(c.Labels[placement.LabelPublish], ","), ports...)
+			ports = append(strings.Split(c.Labels[project.LabelPublish], ","), ports...)
 		}
 	}
 	ports = slices.DeleteFunc(ports, func(text string) bool { return text == "" })
 
 	if images.IsKept(entry.Image) { // a rollback has created the container, from an internal tag
-		entry.Image = h.findReadableImageName(entry.Image)
+		entry.Image = findReadableImageName(h, entry.Image)
 	} else if shortensIDs && strings.HasPrefix(entry.Image, "sha256:") { // its tag has moved
 		entry.Image = images.ShortID(entry.Image)
 	}
@@ -179,8 +176,8 @@ func (h *host) formatRow(line string, shortensIDs bool) ([]string, error) {
 
 // isRunningReplica reports whether a container runs as a regular replica of a Compose service, unlike the one-off
 // container of "docker compose run".
-func isRunningReplica(c placement.Container) bool {
-	projectName := c.Labels[placement.LabelProject]
+func isRunningReplica(c survey.Container) bool {
+	projectName := c.Labels[project.LabelProject]
 	belongsToService := c.Service(projectName) != ""
 
 	return belongsToService && c.Running()
@@ -188,8 +185,8 @@ func isRunningReplica(c placement.Container) bool {
 
 // findReadableImageName returns what ps shows instead of name, an internal tag that keeps an image for rollbacks: one
 // of the user's tags for the same image, or else its short ID.
-func (h *host) findReadableImageName(name string) string {
-	i := slices.IndexFunc(h.Containers, func(c placement.Container) bool { return c.Image == name })
+func findReadableImageName(h *fleet.Host, name string) string {
+	i := slices.IndexFunc(h.Containers, func(c survey.Container) bool { return c.Image == name })
 	if i < 0 {
 		return name
 	}

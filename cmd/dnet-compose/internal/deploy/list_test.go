@@ -5,18 +5,21 @@ import (
 	"io"
 	"testing"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 )
 
 // fixedOutput is a Docker client that always prints the same text.
 type fixedOutput struct {
-	programs
+	fleet.Programs
 	text string
 }
 
-func (f fixedOutput) docker(_ context.Context, _ *host, call dockerCall) error {
-	_, err := io.WriteString(call.stdout, f.text)
+func (f fixedOutput) Docker(_ context.Context, _ *fleet.Host, call fleet.DockerCall) error {
+	_, err := io.WriteString(call.Stdout, f.text)
 
 	return err
 }
@@ -24,20 +27,15 @@ func (f fixedOutput) docker(_ context.Context, _ *host, call dockerCall) error {
 func TestTableOmitsALineThatIsNotJSON(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.place("{services: {web: {image: app}}}", "host1 web")
-		placed, err := placement.New(s.project, s.lines)
+		placed, err := project.New(s.project, s.lines)
 		s.must(err)
 
 		var printed [][]string
-		j := &job{
-			console: &console{table: func(_ []string, rows [][]string, _ bool) { printed = rows }},
-			fleet:   &fleet{hosts: []*host{{Facts: placement.Facts{Name: "host1"}}}},
-			compose: &composeRunner{
-				console:  &console{},
-				programs: fixedOutput{text: "a stray line\n" + `{"Name":"app-web-1"}`},
-				project:  &project{Project: &composefile.Project{Project: s.project}, placement: placed},
-				scratch:  s.scratch,
-			},
-		}
+		call := command.ComposeCall{Verb: "ps", Table: func(_ []string, rows [][]string, _ bool) { printed = rows }}
+		loaded := &source{Project: &composefile.Project{Project: s.project}, placed: placed}
+		j := newJob(call, loaded, environment{programs: fixedOutput{text: "a stray line\n" + `{"Name":"app-web-1"}`}, scratch: s.scratch})
+		j.fleet.Hosts = []*fleet.Host{{Facts: survey.Facts{Name: "host1"}}}
+		j.compose = j.compose.WithOverrides(j.chooseOverrides(survey.Survey{}, nil))
 
 		if j.printTable(s.t.Context()) == nil {
 			s.t.Error("the stray line is not reported")

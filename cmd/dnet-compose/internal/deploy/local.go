@@ -7,7 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/cmdline"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
@@ -44,16 +49,16 @@ func asksForOverride(ctx context.Context, call command.ComposeCall) bool {
 		return true
 	}
 
-	text, err := inputfile.Read(filepath.Join(files.WorkingDir, placement.FileName), nil, inputfile.MaxSize)
+	text, err := inputfile.Read(filepath.Join(files.WorkingDir, project.FileName), nil, inputfile.MaxSize)
 	if errors.Is(err, cnm.NotFound) {
 		return false
 	}
-	placed, err := placement.New(files.Project, string(text))
+	placed, err := project.New(files.Project, string(text))
 	if err != nil {
 		return true // loadProject reports the error
 	}
 
-	return slices.ContainsFunc(placed.Hosts, func(h placement.Host) bool { return h.Name == name })
+	return slices.ContainsFunc(placed.Hosts, func(h project.Host) bool { return h.Name == name })
 }
 
 // runLocally runs plain Compose on the user's files, without the saved override. It does not load the project, since
@@ -73,34 +78,36 @@ func runLocally(ctx context.Context, call command.ComposeCall) error {
 		selectors["project-directory"] = []string{call.Directory}
 	}
 
-	args := slices.Concat([]string{"compose"}, formatFlags(selectors), formatFlags(call.Global))
+	args := slices.Concat([]string{"compose"}, cmdline.FormatFlags(selectors), cmdline.FormatFlags(call.Global))
 	if call.DryRun {
 		args = append(args, "--dry-run")
 	}
-	args = slices.Concat(args, []string{call.Verb}, formatFlags(call.Flags), call.Args)
+	args = slices.Concat(args, []string{call.Verb}, cmdline.FormatFlags(call.Flags), call.Args)
 
-	return asExitStatus(system{}.docker(ctx, nil, dockerCall{args: args, stdin: call.Stdin, stdout: call.Stdout, stderr: call.Stderr}))
+	return console.AsExitStatus(fleet.System{}.Docker(ctx, nil, fleet.DockerCall{Args: args, Stdin: call.Stdin, Stdout: call.Stdout, Stderr: call.Stderr}))
 }
 
 // config prints the override of a host.
 func (j *job) config(ctx context.Context) error {
-	name := j.options.args[0]
-	if err := j.project.checkHostName(name); err != nil {
+	name := j.options.Args[0]
+	if err := j.project.CheckHostName(name); err != nil {
 		return err
 	}
 
-	if j.project.placement.HasExternal() { // the survey tells the placement which external networks are dnet's
-		_, err := j.survey(ctx, scope{})
-		if err := errors.Join(err, j.fleet.unreachableError()); err != nil {
-			j.notef("warning: cannot tell which external networks are dnet's: %v\n", err)
+	var found survey.Survey
+	if j.project.HasExternal() { // only the hosts know which external networks are dnet's
+		var err error
+		found, err = j.survey(ctx, surveyor.Scope{})
+		if err := errors.Join(err, j.fleet.UnreachableError()); err != nil {
+			j.Notef("warning: cannot tell which external networks are dnet's: %v\n", err)
 		}
 	}
 
-	text, err := j.project.placement.Override(name)
+	text, err := j.chooseOverrides(found, nil).Encode(name)
 	if err != nil {
 		return err
 	}
-	_, err = j.stdout.Write(text)
+	_, err = j.Stdout.Write(text)
 
 	return err
 }

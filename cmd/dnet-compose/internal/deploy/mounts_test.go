@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 )
 
 const (
@@ -40,7 +40,7 @@ func (s *fakeSite) cycled(want string) {
 func (s *fakeSite) dropMountLabels() {
 	for _, h := range s.hosts {
 		for _, c := range h.containers {
-			delete(c.Labels, placement.LabelMounts)
+			delete(c.Labels, project.LabelMounts)
 			c.Labels[labelConfigHash] = hashService(s.project.Services[c.service()], c.Labels)
 		}
 	}
@@ -127,8 +127,8 @@ func TestMountLabelDependsOnTheEngine(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		s.deployWithMounts()
 
-		first := s.hosts[0].containers[0].Labels[placement.LabelMounts]
-		second := s.hosts[1].containers[0].Labels[placement.LabelMounts]
+		first := s.hosts[0].containers[0].Labels[project.LabelMounts]
+		second := s.hosts[1].containers[0].Labels[project.LabelMounts]
 		if first == "" || first == second {
 			t.Errorf("the labels are %q and %q", first, second)
 		}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -88,7 +88,7 @@ func TestAbandonedMoveRestoresTheRestartPolicy(t *testing.T) {
 	withSite(t, func(s *fakeSite) {
 		data := s.prepareMove()
 
-		s.after(30*time.Second, func() { s.signals.requestAbort(nil) })
+		s.after(30*time.Second, func() { s.signals.RequestAbort(nil) })
 		s.fails(move)
 		if policy := s.hosts[1].containers[0].policy.Name; policy != "no" {
 			s.t.Errorf("during the copy, the restart policy is %q", policy)
@@ -125,12 +125,12 @@ func TestMoveIsRefusedBeforeTheStop(t *testing.T) {
 		},
 		"container backup can write to volume app_data": func(s *fakeSite) {
 			h := s.hosts[1]
-			backup := placement.Container{ID: "backup", Mounts: h.containers[0].Mounts}
+			backup := survey.Container{ID: "backup", Mounts: h.containers[0].Mounts}
 			h.containers = append(h.containers, &fakeContainer{Container: backup, started: time.Now()})
 		},
 		"container viewer can write to volume app_data": func(s *fakeSite) {
 			h := s.hosts[1]
-			viewer := placement.Container{ID: "viewer", Mounts: []placement.Mount{{Type: "bind", Source: "/var/lib/docker", RW: true}}}
+			viewer := survey.Container{ID: "viewer", Mounts: []survey.Mount{{Type: "bind", Source: "/var/lib/docker", RW: true}}}
 			h.containers = append(h.containers, &fakeContainer{Container: viewer, started: time.Now()})
 		},
 		"no longer mounts volume app_data": func(s *fakeSite) { // a worker might claim that

@@ -5,14 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/cmdline"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
@@ -34,16 +36,16 @@ func (e otherOutlineError) Error() string {
 // projectFinder finds the project of a command.
 type projectFinder struct {
 	call     command.ComposeCall
-	programs programs
+	programs fleet.Programs
 	scratch  string
 	// These are hasProjectFiles, loadProject and loadProjectWithHosts. Tests substitute them.
 	hasFiles  func(command.ComposeCall) bool
-	loadFiles func(context.Context, command.ComposeCall) (*project, error)
-	loadText  func(ctx context.Context, call command.ComposeCall, hosts string) (*project, error)
+	loadFiles func(context.Context, command.ComposeCall) (*source, error)
+	loadText  func(ctx context.Context, call command.ComposeCall, hosts string) (*source, error)
 }
 
 // run finds the project, and calls perform with it. It does so again if the hosts turn out to have another outline.
-func (f projectFinder) run(ctx context.Context, perform func(*project) error) error {
+func (f projectFinder) run(ctx context.Context, perform func(*source) error) error {
 	const maxAttempts = 3
 
 	loaded, err := f.find(ctx)
@@ -65,14 +67,14 @@ func (f projectFinder) run(ctx context.Context, perform func(*project) error) er
 }
 
 // find returns the project of the files or, if there are none or --host names a host, that of the record.
-func (f projectFinder) find(ctx context.Context) (*project, error) {
+func (f projectFinder) find(ctx context.Context) (*source, error) {
 	call := f.call
 	name := cmp.Or(call.Project.ProjectName, os.Getenv("COMPOSE_PROJECT_NAME"))
-	needsFiles := placement.NeedsFiles(call.Verb)
+	needsFiles := plan.NeedsFiles(call.Verb)
 
 	if call.ViaIsFlag && needsFiles {
-		return nil, invalidf("%s needs the project's files, and takes its hosts from %s; run it in the project's directory, "+
-			"without --host", call.Verb, placement.FileName)
+		return nil, project.Invalidf("%s needs the project's files, and takes its hosts from %s; run it in the project's directory, "+
+			"without --host", call.Verb, project.FileName)
 	}
 
 	isSelected := name != "" || call.Verb == "ls"
@@ -99,20 +101,20 @@ func hasProjectFiles(call command.ComposeCall) bool {
 		return len(call.Files) > 0 || !errors.Is(err, cnm.NotFound)
 	}
 
-	_, err = os.Stat(filepath.Join(cmp.Or(call.Directory, filepath.Dir(files.Files[0])), placement.FileName))
+	_, err = os.Stat(filepath.Join(cmp.Or(call.Directory, filepath.Dir(files.Files[0])), project.FileName))
 
 	return call.Verb != "ls" || err == nil
 }
 
 // fetch loads the outline that this host, or the host of --host, has of a project.
-func (f projectFinder) fetch(ctx context.Context, name string) (*project, error) {
-	line := placement.Host{Name: "localhost"}
+func (f projectFinder) fetch(ctx context.Context, name string) (*source, error) {
+	line := project.Host{Name: "localhost"}
 	if f.call.Via != "" {
 		login, err := sshlogin.Parse(f.call.Via)
 		if err != nil {
 			return nil, err
 		}
-		line = placement.Host{Name: login.Host, Address: "ssh://" + f.call.Via}
+		line = project.Host{Name: login.Host, Address: "ssh://" + f.call.Via}
 	}
 
 	outlines, err := f.readOutlines(ctx, line, name)
@@ -121,7 +123,7 @@ func (f projectFinder) fetch(ctx context.Context, name string) (*project, error)
 	}
 
 	if f.call.Verb == "ls" {
-		loaded, err := f.loadOutline(ctx, placement.JoinOutlines(line, outlines))
+		loaded, err := f.loadOutline(ctx, project.JoinOutlines(line, outlines))
 		if err == nil {
 			loaded.outline = nil // no record has it
 		}
@@ -137,33 +139,27 @@ func (f projectFinder) fetch(ctx context.Context, name string) (*project, error)
 }
 
 // readOutlines returns the outline that a host has of a project, if any. For ls, it returns those of all projects.
-func (f projectFinder) readOutlines(ctx context.Context, line placement.Host, name string) ([]versions.Outline, error) {
-	ctx, cancel := withRequestTimeout(ctx)
+func (f projectFinder) readOutlines(ctx context.Context, line project.Host, name string) (outlines []versions.Outline, _ error) {
+	ctx, cancel := fleet.WithRequestTimeout(ctx)
 	defer cancel()
 
-	one := &fleet{programs: f.programs, ownDaemon: f.call.Daemon, withdrawer: &withdrawer{}}
-	defer one.close()
+	err := fleet.WithAgentOf(ctx, f.programs, f.call.Daemon, line, func(hostAgent agent.Host) (err error) {
+		if f.call.Verb != "ls" {
+			outlines, err = readOutline(ctx, hostAgent, name)
+			return err
+		}
 
-	h := one.newHost(line.Name)
-	if err := f.programs.connect(ctx, h, line); err != nil {
-		return nil, err
-	}
-	one.treatAsRemote(h)
-	if h.link.agent == nil {
-		return nil, errors.New("dnet is not installed there, or is too old to keep a project's record")
-	}
+		parts, err := hostAgent.ReadBlobs(ctx, versions.PartBlob)
+		outlines = parseOutlines(parts...)
+		return err
+	})
 
-	if f.call.Verb == "ls" {
-		parts, err := h.link.agent.ReadBlobs(ctx, versions.PartBlob)
-		return parseOutlines(parts...), err
-	}
-
-	return readOutline(ctx, h.link.agent, name)
+	return outlines, err
 }
 
 // readOutline returns the outline in a host's part of a project's record, or nothing.
-func readOutline(ctx context.Context, blobs agent.Blobs, project string) ([]versions.Outline, error) {
-	part, err := blobs.ReadBlob(ctx, project, versions.PartBlob)
+func readOutline(ctx context.Context, blobs agent.Blobs, projectName string) ([]versions.Outline, error) {
+	part, err := blobs.ReadBlob(ctx, projectName, versions.PartBlob)
 	if err != nil || len(part) == 0 {
 		return nil, err
 	}
@@ -187,8 +183,8 @@ func parseOutlines(parts ...[]byte) []versions.Outline {
 }
 
 // loadOutline loads an outline as a project, for which no host is the local one.
-func (f projectFinder) loadOutline(ctx context.Context, outline versions.Outline) (*project, error) {
-	text, err := placement.OutlineFile(outline, f.call.Verb)
+func (f projectFinder) loadOutline(ctx context.Context, outline versions.Outline) (*source, error) {
+	text, err := project.OutlineFile(outline, f.call.Verb)
 	if err != nil {
 		return nil, cnm.Wrap("the project's record", err)
 	}
@@ -217,7 +213,7 @@ func (f projectFinder) loadOutline(ctx context.Context, outline versions.Outline
 
 	loaded.outline = &outline
 	loaded.selectors = []string{"--project-name=" + outline.Project}
-	loaded.useCheckout(outline.Directory, placement.Checkout{})
+	loaded.useCheckout(outline.Directory, project.Checkout{})
 
 	return loaded, nil
 }
@@ -227,46 +223,35 @@ func writeVariables(path string, outline versions.Outline, secrets map[string]st
 	escaper := strings.NewReplacer(`\`, `\\`, `"`, `\"`, `$`, `\$`, "\n", `\n`, "\r", `\r`)
 
 	text := fmt.Appendf(nil, "COMPOSE_COMPATIBILITY=%t\n", outline.Compatible)
-	for _, name := range slices.Sorted(maps.Keys(secrets)) {
+	for _, name := range lists.SortedKeys(secrets) {
 		text = fmt.Appendf(text, "%s=\"%s\"\n", name, escaper.Replace(secrets[name]))
 	}
 
 	return os.WriteFile(path, text, 0o600)
 }
 
-// formatSelectors returns the flags with which a printed command selects the project.
-func (p *project) formatSelectors(call command.ComposeCall) []string {
-	if !p.placement.HasFiles() {
+// FormatSelectors returns the flags with which a printed command selects the project.
+func (p *source) formatSelectors(call command.ComposeCall) []string {
+	if !p.placed.HasFiles() {
 		return p.selectors
 	}
 
-	return formatSelectors(call, p.withUserFiles())
+	return cmdline.FormatSelectors(call, p.withUserFiles())
 }
 
 // checkOutline returns an otherOutlineError if the command has loaded an outline that a later deployment has replaced.
 // A rollback from a checkout needs the outline too, because the checkout need not be the one that was deployed.
 func (j *job) checkOutline() error {
-	if j.history == nil || j.history.record == nil || j.history.record.Outline == nil {
+	if j.store == nil || j.store.Record == nil || j.store.Record.Outline == nil {
 		return nil
 	}
 
-	recorded := *j.history.record.Outline
-	isOutdated := j.project.outline != nil && *j.project.outline != recorded
-	rollsBackFromCheckout := j.options.verb == "rollback" && j.project.placement.Checkout != nil && j.project.outline == nil
+	recorded := *j.store.Record.Outline
+	isOutdated := j.source.outline != nil && *j.source.outline != recorded
+	rollsBackFromCheckout := j.options.Kind == plan.Restore && j.project.Checkout != nil && j.source.outline == nil
 	if isOutdated || rollsBackFromCheckout {
 		return otherOutlineError{recorded}
 	}
 
 	return nil
-}
-
-// updateOutline puts the outline of the command's project into the record.
-func (hist *history) updateOutline() {
-	outline, err := hist.project.placement.Outline(hist.record.ListServices())
-	if err != nil {
-		hist.warnOnce("commands without the project's files may fail: %v", err)
-		return
-	}
-
-	hist.record.Outline = &outline
 }

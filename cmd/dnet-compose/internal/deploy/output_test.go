@@ -3,10 +3,7 @@ package deploy
 import (
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/docker/libnetwork/cmd/internal/command"
-	"github.com/docker/libnetwork/internal/util/faketime"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -65,28 +62,4 @@ func TestLogsAreAdvisedOnlyForAContainerThatRemains(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestTerminalShowsAWait(t *testing.T) {
-	faketime.Test(t, func(t *testing.T) {
-		var screen strings.Builder
-		c := newConsole(command.ComposeCall{Notef: func(text string, _ ...any) { screen.WriteString(text) }})
-		c.status.terminal = &screen
-		c.status.width = func() int { return 24 }
-
-		wait := c.beginWait()
-		wait.show("web\x1b[2J is starting")
-		advanceClock(time.Second + redrawTime/2)
-		c.notef("note\n")
-		wait.show("db")
-		advanceClock(redrawTime)
-		wait.end()
-
-		erase := func(columns int) string { return "\r" + strings.Repeat(" ", columns) + "\r" }
-		want := strings.Repeat("\rwaiting: web?[2J  (0 s)", 3) + "\rwaiting: web?[2J  (1 s)" + erase(23) + "note\n" +
-			"\rwaiting: db (1 s)" + erase(17)
-		if screen.String() != want {
-			t.Errorf("the terminal gets\n%q, want\n%q", screen.String(), want)
-		}
-	})
 }

@@ -3,6 +3,8 @@ package deploy
 import (
 	"strings"
 	"testing"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
 )
 
 func TestPsShowsTheLastOutputOfACrash(t *testing.T) {
@@ -14,7 +16,7 @@ func TestPsShowsTheLastOutputOfACrash(t *testing.T) {
 			s.Image("host1", "app", image)
 			s.place("services: {web: {image: app}}", "host1 web")
 			s.succeeds("up --wait=false")
-			advanceClock(recentRestart / 2)
+			advanceClock(surveyor.RecentRestart / 2)
 
 			s.succeeds("ps", want)
 		})
@@ -26,7 +28,7 @@ func TestPsForgetsAnOldCrash(t *testing.T) {
 		s.Image("host1", "app", retries)
 		s.place("services: {web: {image: app}}", "host1 web")
 		s.succeeds("up")
-		advanceClock(2 * recentRestart)
+		advanceClock(2 * surveyor.RecentRestart)
 
 		if out := s.succeeds("ps"); out != "" {
 			t.Errorf("ps prints %s", out)

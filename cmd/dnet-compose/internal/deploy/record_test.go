@@ -10,6 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/dotenv"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/deploy/story"
@@ -382,7 +383,7 @@ func TestKilledReleaseKeepsTheWayBack(t *testing.T) {
 			_, _ = s.run("up")
 			finished = s.changes < request
 			s.fault = ""
-			advanceClock(markTime)
+			advanceClock(fleet.MarkTime)
 
 			s.succeeds("up")
 			s.via("host2", func() { s.succeeds("rollback") })

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -13,7 +13,7 @@ func (s *fakeSite) publishes(host, want string) {
 	s.t.Helper()
 
 	labels := s.host(host).containers[0].Labels
-	got := labels[placement.LabelService] + " " + labels[placement.LabelPublish]
+	got := labels[project.LabelService] + " " + labels[project.LabelPublish]
 	if labels["dnet.service.publish-local"] != "" {
 		got += " local"
 	}

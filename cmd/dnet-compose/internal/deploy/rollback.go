@@ -11,9 +11,15 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/netplan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/recorder"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/rollout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
-	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -22,37 +28,39 @@ import (
 
 // rollback is the return of some services to their previous versions.
 type rollback struct {
-	*history
-	job   *job
-	found placement.Survey
+	*job
+	record *versions.Record
+	found  survey.Survey
 
 	restorations []versions.Restoration
-	// filesOnly lists the services that do not go back as a whole. Only their old containers get their files again.
+	// filesOnly lists the services that are not rolled back as a whole. Only their old containers get their files again.
 	filesOnly []string
 	// layout says what differs between the hosts.
-	layout placement.Rollback
+	layout project.Rollback
+	// pinCopies sends the kept files to the hosts that lack them.
+	pinCopies []plan.Action
 }
 
-func (j *job) newRollback(found placement.Survey) *rollback {
-	r := &rollback{history: j.history, job: j, found: found}
-	r.layout.Untouched = map[placement.Replica]bool{}
+func (j *job) newRollback(found survey.Survey) *rollback {
+	r := &rollback{job: j, record: found.Record, found: found}
+	r.layout.Untouched = map[project.Replica]bool{}
 	r.layout.Versions = map[string]*versions.Version{}
-	r.layout.Mounts = map[placement.Replica][]types.ServiceVolumeConfig{}
+	r.layout.Mounts = map[project.Replica][]types.ServiceVolumeConfig{}
 
 	return r
 }
 
 // rollBack implements the verb rollback.
 func (j *job) rollBack(ctx context.Context) error {
-	named := sortUnique(j.options.args)
-	if err := j.project.placement.CheckNames(named...); err != nil {
+	named := lists.SortUnique(j.options.Args)
+	if err := j.project.CheckNames(named...); err != nil {
 		return err
 	}
-	if err := j.options.checkUpFlags(named); err != nil {
+	if err := j.options.CheckUpFlags(named); err != nil {
 		return err
 	}
 
-	found, err := j.survey(ctx, scope{lock: true, cluster: true, record: true})
+	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Cluster: true, Record: true})
 	if err != nil {
 		return err
 	}
@@ -72,7 +80,7 @@ func (j *job) rollBack(ctx context.Context) error {
 		return err
 	}
 
-	return e.summarize(err)
+	return e.Summarize(err)
 }
 
 // addServices adds services to the rollback. A service that has a reason to stay is skipped with a note or, if the user
@@ -84,7 +92,7 @@ func (r *rollback) addServices(ctx context.Context, services []string, areNamed 
 			return cnm.E("", cnm.Forbidden, fmt.Errorf("service %q cannot go back: %s", service, reason))
 		}
 		if reason != "" {
-			r.notef("%s stays as it is: %s\n", service, reason)
+			r.Notef("%s stays as it is: %s\n", service, reason)
 			continue
 		}
 
@@ -104,31 +112,31 @@ func (r *rollback) addServices(ctx context.Context, services []string, areNamed 
 // selectServices returns the named services, or else those of the last change. It fails if the record does not show
 // what has happened last. If the user has named services, foreign containers of other services do not count.
 func (r *rollback) selectServices(named []string) ([]string, error) {
-	advice := "restore the project's files, and run: " + r.job.options.Command("up")
+	advice := "restore the project's files, and run: " + r.options.Command("up")
 	isAffected := func(service string) bool { return len(named) == 0 || slices.Contains(named, service) }
 
 	switch {
-	case !r.isWritable():
-		return nil, errors.Join(r.fleet.unreachableError(), r.explainUnwritable())
+	case !r.store.IsWritable():
+		return nil, errors.Join(r.fleet.UnreachableError(), r.store.ExplainUnwritable())
 	case r.record.HasDiverged:
 		return nil, cnm.E("", cnm.Conflict, fmt.Errorf("project %s has been deployed to some hosts while others were left out, "+
 			"and then the other way round, so its last change is unknown; %s", r.project.Name, advice))
 	case len(r.record.Services) == 0:
 		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("the hosts have recorded no deployment of project %s; %s", r.project.Name, advice))
-	case slices.ContainsFunc(r.foreign, isAffected):
+	case slices.ContainsFunc(r.store.Foreign, isAffected):
 		return nil, cnm.E("", cnm.Conflict, fmt.Errorf("project %s has been deployed from elsewhere since the hosts have recorded it, "+
 			"such as by plain Compose or an older dnet; %s", r.project.Name, advice))
-	case len(named) > 0 || r.record.LastChange == nil:
+	case len(named) > 0 || r.record.LastDeployment == nil:
 		return named, nil
 	default:
-		return r.record.LastChange.Services, nil
+		return r.record.LastDeployment.Services, nil
 	}
 }
 
 // announce names the deployments that the rollback undoes.
 func (r *rollback) announce(areNamed bool) {
 	if !areNamed {
-		r.notef("undoing the deployment of %s\n", r.record.LastChange)
+		r.Notef("undoing the deployment of %s\n", r.record.LastDeployment)
 		return
 	}
 
@@ -138,8 +146,8 @@ func (r *rollback) announce(areNamed bool) {
 			origins = append(origins, current.Origin().String())
 		}
 	}
-	for _, origin := range sortUnique(origins) {
-		r.notef("undoing the deployment of %s\n", origin)
+	for _, origin := range lists.SortUnique(origins) {
+		r.Notef("undoing the deployment of %s\n", origin)
 	}
 }
 
@@ -149,11 +157,11 @@ func (r *rollback) findReasonToStay(service string, isNamed bool) string {
 	const isJob = "it is a job, and what it has done cannot be undone"
 
 	from, to := r.record.Of(service).Current, r.record.Of(service).Previous
-	runsAsJob := r.project.placement.IsJob(service) || (from != nil && from.IsJob)
-	byName := r.job.options.RollbackCommand(service)
+	runsAsJob := r.project.IsJob(service) || (from != nil && from.IsJob)
+	byName := r.options.RollbackCommand(service)
 
 	switch {
-	case !r.project.hasService(service):
+	case !r.project.HasService(service):
 		return "the Compose file no longer has it"
 	case to == nil && runsAsJob, to != nil && to.IsJob:
 		return isJob
@@ -161,7 +169,7 @@ func (r *rollback) findReasonToStay(service string, isNamed bool) string {
 		return "the hosts have recorded no earlier version of it that was healthy"
 	case !to.IsComplete():
 		return "no host that answers has its earlier version"
-	case to.Equal(from) && !from.IsRestored && r.isEverywhere(service, from):
+	case to.Equal(from) && !from.IsRestored && r.store.IsEverywhere(service, from):
 		return "its last change has left its version as it was, because secrets, networks and placement do not go back"
 	case !isNamed && runsAsJob:
 		return isJob + "; if it is meant to keep running, run: " + byName
@@ -178,9 +186,9 @@ func (r *rollback) addService(ctx context.Context, service string) error {
 	from, to := r.record.Of(service).Current, r.record.Of(service).Previous
 
 	// The return must be safe both from the deployed version and from the one in the Compose file.
-	for _, current := range []versions.Traits{from.Traits, r.project.placement.TraitsOf(service, nil)} {
+	for _, current := range []versions.Traits{from.Traits, r.project.TraitsOf(service, nil)} {
 		if err := current.CheckReturn(to.Traits); err != nil {
-			return fmt.Errorf("%w; if you want that, edit the Compose file, and run: %s", err, r.job.options.Command("up"))
+			return fmt.Errorf("%w; if you want that, edit the Compose file, and run: %s", err, r.options.Command("up"))
 		}
 	}
 
@@ -196,8 +204,8 @@ func (r *rollback) addRestoration(ctx context.Context, restoration versions.Rest
 		return err
 	}
 
-	for _, h := range r.fleet.hosts {
-		if !r.project.placement.IsPlacedOn(h.Name, service) {
+	for _, h := range r.fleet.Hosts {
+		if !r.project.IsPlacedOn(h.Name, service) {
 			continue
 		}
 		if err := r.addReplica(ctx, h, restoration); err != nil {
@@ -211,46 +219,43 @@ func (r *rollback) addRestoration(ctx context.Context, restoration versions.Rest
 	return nil
 }
 
-// deploy plans and runs the rollback as an "up", over the command's connections and under its lock. It returns the
+// deploy plans and runs the rollback, over the command's connections and under its lock. It returns the
 // executor, which knows what has changed, or nil if it has failed before the first action.
-func (r *rollback) deploy(ctx context.Context) (*executor, error) {
+func (r *rollback) deploy(ctx context.Context) (*rollout.Executor, error) {
 	var services []string
 	for _, restoration := range r.restorations {
 		services = append(services, restoration.Service)
-		r.notef("%s goes back to its version of %s\n", restoration.Service, restoration.Version.Origin())
+		r.Notef("%s goes back to its version of %s\n", restoration.Service, restoration.Version.Origin())
 	}
 
 	r.layout.Services = services
 
 	// Services that share a namespace or volumes with these keep their version, but must be recreated with them.
-	services = r.project.placement.IncludeSharers(&r.layout, services)
+	services = r.project.IncludeSharers(&r.layout, services)
 
 	if err := r.addSharersFromRecord(ctx, services[len(r.restorations):]); err != nil {
 		return nil, err
 	}
 
-	upJob, err := r.newJob(ctx, services)
+	restore, err := r.newRestoringJob(ctx, services)
 	if err != nil {
 		return nil, err
 	}
 
-	planned, err := upJob.planDeployment(ctx, services)
+	d, watched, err := restore.planDeployment(ctx, services)
 	if err != nil {
 		return nil, err
 	}
-	if err := upJob.approve(ctx, planned.plan); err != nil {
+	if err := restore.approve(ctx, d.Plan); err != nil {
 		return nil, err
 	}
 
-	e := upJob.newExecutor()
-	e.inputs = planned.inputs
+	d.Restored = r.describeNextVersions(services)
+	e := restore.newExecutor(d.Plan, watched)
+	err = e.ExecuteRecorded(ctx, recorder.New(r.store, r.fleet, d))
 
-	release := upJob.newRelease(planned)
-	release.rollout = versions.Rollout{Next: r.describeNextVersions(services), KeepsContainers: true, IsRollback: true}
-	err = release.execute(ctx, e)
-
-	if err == nil && !upJob.options.dryRun {
-		r.notef("the project's files are unchanged, so the next up deploys them again, with the newer images\n")
+	if err == nil && !r.options.DryRun {
+		r.Notef("the project's files are unchanged, so the next up deploys them again, with the newer images\n")
 	}
 
 	return e, err
@@ -259,11 +264,11 @@ func (r *rollback) deploy(ctx context.Context) (*executor, error) {
 // addSharersFromRecord gives the services that are only recreated along with others their current versions, if the
 // command has no files that could define them.
 func (r *rollback) addSharersFromRecord(ctx context.Context, sharers []string) error {
-	if r.project.outline == nil {
+	if r.source.outline == nil {
 		return nil
 	}
 
-	untouched := maps.Clone(r.layout.Untouched) // their owners decide that
+	untouched := maps.Clone(r.layout.Untouched) // IncludeSharers has chosen these steps, and addRestoration would change them
 	for _, service := range sharers {
 		current := r.record.Of(service).Current
 		if current == nil || !current.IsComplete() {
@@ -295,7 +300,7 @@ func (r *rollback) describeNextVersions(services []string) map[string]*versions.
 
 // completeOutline adds what the outline omits of the services that get new containers, if the command has no files.
 func (r *rollback) completeOutline(present *versions.Present) error {
-	if r.project.outline == nil {
+	if r.source.outline == nil {
 		return nil
 	}
 
@@ -310,75 +315,46 @@ func (r *rollback) completeOutline(present *versions.Present) error {
 		maps.Copy(secrets, details.Secrets)
 	}
 
-	return writeVariables(r.project.EnvFiles[0], *r.project.outline, secrets)
+	return writeVariables(r.source.EnvFiles[0], *r.source.outline, secrets)
 }
 
-// newJob returns a copy of the command's job that runs "up" for some services. Its project is loaded with one more
-// Compose file, written here, which replaces the services' definitions with their earlier versions.
-func (r *rollback) newJob(ctx context.Context, services []string) (*job, error) {
+// newRestoringJob returns a job that shares the command's connections, and restores some services. Its project is loaded with
+// one more Compose file, written here, which replaces the services' definitions with their earlier versions.
+func (r *rollback) newRestoringJob(ctx context.Context, services []string) (*job, error) {
 	j := r.job
 
-	model, err := j.compose.render(ctx, services)
+	model, err := j.compose.Render(ctx, services)
 	if err != nil {
 		return nil, err
 	}
 
 	// Policies are not rolled back, so the labels by which they select containers must keep their present values.
-	policies, err := j.project.Policies()
+	policies, err := j.source.Policies()
 	if err != nil {
 		return nil, err
 	}
-	labels := placement.PolicyLabels(r.found, placement.Request{Policies: policies})
+	labels := netplan.PolicyLabels(r.found, plan.Request{Policies: policies})
 
 	present := versions.Present{Name: j.project.Name, Model: model, PolicyLabels: labels}
 	if err := r.completeOutline(&present); err != nil {
 		return nil, err
 	}
 
-	path := filepath.Join(j.compose.scratch, "rollback.yaml")
+	path := filepath.Join(j.scratch, "rollback.yaml")
 	if err := os.WriteFile(path, versions.ComposeFile(present, r.restorations), 0o600); err != nil {
 		return nil, err
 	}
 
-	earlier, err := j.project.loadWith(ctx, path)
+	earlier, err := j.source.loadWith(ctx, path)
 	if err != nil {
 		return nil, cnm.Wrap("the earlier versions do not fit the project's files", err)
 	}
-	earlier.placement.Rollback = &r.layout
 
-	compose := *j.compose
-	compose.project = earlier
+	restore := *j
+	restore.options = j.options.ForRollback(services, r.pinCopies)
+	restore.source = earlier
+	restore.project = earlier.placed.WithRollback(r.layout)
+	restore.compose = j.compose.WithProject(earlier.Project, restore.project)
 
-	upJob := *j
-	upJob.options = j.options.forRollback(services)
-	upJob.project = earlier
-	upJob.compose = &compose
-
-	return &upJob, nil
-}
-
-// forRollback returns the options of the "up" that deploys the earlier versions of some services. The user's flags for
-// building, pulling and recreating do not apply to it.
-func (o options) forRollback(services []string) options {
-	upOptions := options{
-		Request: placement.Request{
-			Named:     services,
-			Selectors: o.Selectors,
-			Via:       o.Via,
-			LeaveData: o.LeaveData,
-			Without:   o.Without,
-			Scales:    o.Scales,
-			Terminal:  o.Terminal,
-			NoBuild:   true,
-		},
-		verb:         "up",
-		args:         services,
-		composeFlags: command.ComposeFlags{"timeout": o.composeFlags["timeout"]},
-		dryRun:       o.dryRun,
-		waitTimeout:  o.waitTimeout,
-		stopTimeout:  o.stopTimeout,
-	}
-	upOptions.yes = o.yes || o.verb != "rollback" // the failed command has asked its questions
-
-	return upOptions
+	return &restore, nil
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -121,7 +122,7 @@ func TestRollbackSurvivesAKillAtAnyRequest(t *testing.T) {
 				_, _ = s.run("rollback")
 				finished = s.changes < request
 				s.fault = ""
-				advanceClock(markTime)
+				advanceClock(fleet.MarkTime)
 
 				s.succeeds(verb)
 				s.runsVersions(want)

@@ -3,11 +3,9 @@ package deploy
 import (
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/internal/util/faketime"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -49,27 +47,6 @@ func TestFirstSignalLeavesNoServiceStopped(t *testing.T) {
 	}
 }
 
-func TestCommandAfterACancelledDrainKeepsTheNewContainer(t *testing.T) {
-	for _, verb := range []string{"up", "start", "restart"} {
-		withSite(t, func(s *fakeSite) {
-			s.Image("host1", "app", "1")
-			s.place("services: {web: {image: app, stop_grace_period: 60s}}", "host1;service web: start-first")
-			s.succeeds("up")
-
-			s.Image("host1", "app", "2")
-			s.after(20*time.Second, func() { s.signals.requestAbort(nil) })
-			s.fails("up")
-			successor := s.hosts[0].containers[1]
-
-			s.succeeds(verb+" --dry-run", "would remove container app-web-1-retired")
-			s.succeeds(verb)
-			if left := s.hosts[0].containers; len(left) != 1 || left[0] != successor {
-				s.t.Errorf("%s leaves %+v", verb, s.Observe("host1").Containers)
-			}
-		})
-	}
-}
-
 // after calls a function in the course of the next command.
 func (s *fakeSite) after(delay time.Duration, do func()) {
 	time.AfterFunc(delay, func() {
@@ -107,39 +84,6 @@ func TestEditDuringTheCommandStopsIt(t *testing.T) {
 			s.after(usualRequestTime, func() { s.must(os.WriteFile(filepath.Join(s.scratch, name), []byte("A=1"), 0o600)) })
 			s.fails("up", name+`" has changed during the command`, "unchanged: host2")
 			s.cycled("host1 stops web; host1 starts web")
-		})
-	}
-}
-
-func TestSecondSignalAborts(t *testing.T) {
-	tests := []struct {
-		name    string
-		signals []os.Signal
-		gap     time.Duration
-		aborts  bool
-	}{
-		{name: "one", signals: []os.Signal{syscall.SIGTERM}},
-		{name: "two", signals: []os.Signal{os.Interrupt, syscall.SIGTERM}, gap: time.Second, aborts: true},
-		{name: "a copy for the process group", signals: []os.Signal{syscall.SIGTERM, syscall.SIGTERM}},
-		{name: "hangups", signals: []os.Signal{syscall.SIGHUP, syscall.SIGHUP, syscall.SIGTERM}, gap: time.Second},
-	}
-
-	for _, test := range tests {
-		faketime.Test(t, func(t *testing.T) {
-			received := make(chan os.Signal)
-			go func() {
-				defer close(received)
-				for _, one := range test.signals {
-					received <- one
-					time.Sleep(test.gap)
-				}
-			}()
-
-			i := newInterruption(t.Context())
-			i.handle(received)
-			if i.stop.Err() == nil || (i.abort.Err() != nil) != test.aborts {
-				t.Errorf("%s: stop has %v, and abort %v", test.name, i.stop.Err(), i.abort.Err())
-			}
 		})
 	}
 }

@@ -6,131 +6,187 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dataplan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/planner"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/recorder"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/rollout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
 )
 
 // up plans a deployment, has the user approve it, and carries it out. If it fails after the project's Docker bridge
 // networks have begun to be removed, the error lists the commands that bring them back.
 func (j *job) up(ctx context.Context) error {
-	services, err := j.project.placement.Select(j.options.args, !j.options.noDeps)
+	services, err := j.project.Select(j.options.Args, !j.options.NoDeps)
 	if err != nil {
 		return err
 	}
-	if err := j.options.checkUpFlags(services); err != nil {
+	if err := j.options.CheckUpFlags(services); err != nil {
 		return err
 	}
-	if err := j.project.placement.CheckNames(slices.Concat(j.options.LeaveData, j.options.MoveData)...); err != nil {
+	if err := j.project.CheckNames(slices.Concat(j.options.LeaveData, j.options.MoveData)...); err != nil {
 		return err
 	}
 
-	d, err := j.planDeployment(ctx, services)
+	d, watched, err := j.planDeployment(ctx, services)
 	if err != nil {
 		return err
 	}
-	if err := j.approve(ctx, d.plan); err != nil {
+	if err := j.approve(ctx, d.Plan); err != nil {
 		return err
 	}
-	j.noteDetachedMode(d.plan)
+	j.noteDetachedMode(d.Plan)
 
-	e := j.newExecutor()
-	e.inputs = d.inputs
+	e := j.newExecutor(d.Plan, watched)
 
-	err = e.summarize(j.executeRelease(ctx, e, d))
-	if err != nil && e.leftBridge {
+	err = e.Summarize(j.executeDeployment(ctx, e, d))
+	if err != nil && e.LeftBridge {
 		return fmt.Errorf("%w\nto go on, correct that and run the command again; to go back to Docker's bridge, run:\n%s",
-			err, placement.Numbered(d.plan.WayBack))
+			err, plan.Numbered(d.Plan.ReturnToBridge))
 	}
 
 	return err
 }
 
-// deployment is the plan of a command, with the facts from which it was made.
-type deployment struct {
-	request placement.Request
-	inputs  inputs
-	found   placement.Survey
-	plan    *placement.Plan
-}
+// planDeployment locks the project, surveys the hosts, and plans to give some services their definitions. It also returns the
+// state of the files from which it has made the plan.
+func (j *job) planDeployment(ctx context.Context, services []string) (recorder.Deployment, rollout.Inputs, error) {
+	watched := rollout.ReadInputs(j.source.Project, j.project, services)
+	request := j.options.RequestFor(services)
 
-// planDeployment locks the project, surveys the hosts, and plans the "up" of some services.
-func (j *job) planDeployment(ctx context.Context, services []string) (d deployment, err error) {
-	d.inputs = j.project.readInputs(services)
-
-	d.request = j.options.requestFor(services)
-	if d.request.Policies, err = j.project.Policies(); err != nil {
-		return d, err
+	var err error
+	if request.Policies, err = j.source.Policies(); err != nil {
+		return recorder.Deployment{}, nil, err
 	}
 
-	d.found, err = j.survey(ctx, scope{lock: true, cluster: true, record: true, images: services, files: services, render: services})
+	want := surveyor.Scope{Lock: true, Cluster: true, Record: true, Images: services, Files: services, Again: request.Kind == plan.Restore}
+	found, err := j.surveyAndRender(ctx, want, services)
 	if err != nil {
-		return d, err
+		return recorder.Deployment{}, nil, err
 	}
 
-	j.describeDoubtfulData(ctx, d)
-	if err := j.findKeptImages(ctx); err != nil {
-		return d, err
+	j.describeDoubtfulData(ctx, found, request)
+	if err := j.findKeptImages(ctx, found); err != nil {
+		return recorder.Deployment{}, nil, err
 	}
 
 	// The hashes tell which containers Compose will recreate. Reading them costs less than the steps that would change
 	// nothing, which they make it possible to skip.
-	j.compose.readHashes(ctx, j.fleet.hosts, services)
-	d.plan = j.project.placement.Up(d.found, d.request)
-	d.plan.Questions = append(d.plan.Questions, j.listCheckoutQuestions(ctx, d.found.Record, services)...)
+	j.compose.WithOverrides(j.chooseOverrides(found, services)).ReadHashes(ctx, j.fleet.Hosts, services)
 
-	return d, nil
+	planned := planner.Up(j.project, found, request)
+	planned.Questions = append(planned.Questions, j.listCheckoutQuestions(ctx, found.Record, services)...)
+
+	return j.newDeployment(request, found, planned), watched, nil
 }
 
-// executeRelease runs a deployment and, if possible, records its versions. If it fails, it rolls back the services that
+// newDeployment describes the command for the project's record.
+func (j *job) newDeployment(request plan.Request, found survey.Survey, planned *plan.Plan) recorder.Deployment {
+	return recorder.Deployment{
+		Project:  j.project,
+		Request:  request,
+		Survey:   found,
+		Plan:     planned,
+		Model:    j.model,
+		IsDryRun: j.options.DryRun,
+		ReadCommit: func(ctx context.Context) string {
+			if !j.project.HasFiles() {
+				return ""
+			}
+
+			return j.readCommit(ctx, j.source.WorkingDir)
+		},
+	}
+}
+
+// ExecuteRecorded carries out a deployment other than a rollback, and keeps the record. It returns the recorder, or nil if
+// nothing was recorded.
+func (j *job) executeRecorded(ctx context.Context, e *rollout.Executor, d recorder.Deployment) (*recorder.Recorder, error) {
+	r := recorder.New(j.store, j.fleet, d)
+	if r == nil && j.options.Kind == plan.Deploy {
+		j.WarnOnce("this deployment cannot be rolled back: %v", j.store.ExplainUnwritable())
+	}
+	if r == nil || !r.MayChangeRecord() {
+		return nil, e.Execute(ctx, d.Plan.Actions)
+	}
+
+	r.Prepare(ctx)
+
+	return r, e.ExecuteRecorded(ctx, r)
+}
+
+// executeDeployment runs a deployment and, if possible, records its versions. If it fails, it rolls back the services that
 // are configured for that.
-func (j *job) executeRelease(ctx context.Context, e *executor, d deployment) error {
-	release, err := j.executeRecorded(ctx, e, d)
-	if err == nil || release == nil {
+func (j *job) executeDeployment(ctx context.Context, e *rollout.Executor, d recorder.Deployment) error {
+	recorded, err := j.executeRecorded(ctx, e, d)
+	if err == nil || recorded == nil {
 		return err
 	}
 
-	return errors.Join(err, j.newRollback(d.found).recoverFrom(ctx, e))
+	return errors.Join(err, j.newRollback(d.Survey).recoverFrom(ctx, e, recorded))
 }
 
 // noteDetachedMode tells a user who has not chosen a mode that "up" differs from Compose's, at a project's first
 // deployment.
-func (j *job) noteDetachedMode(plan *placement.Plan) {
-	startsContainers := !j.options.NoStart && !j.options.dryRun
-	hasChosenMode := j.options.follow || j.options.composeFlags.IsSet("detach")
+func (j *job) noteDetachedMode(planned *plan.Plan) {
+	startsContainers := !j.options.NoStart && !j.options.DryRun
+	hasChosenMode := j.options.Follow || j.options.ComposeFlags.IsSet("detach")
 
-	hasContainers := slices.ContainsFunc(j.fleet.hosts, func(h *host) bool { return len(h.Services(j.project.Name)) > 0 })
-	leavesBridge := len(plan.WayBack) > 0
+	hasContainers := slices.ContainsFunc(j.fleet.Hosts, func(h *fleet.Host) bool { return len(h.Services(j.project.Name)) > 0 })
+	leavesBridge := len(planned.ReturnToBridge) > 0
 
 	if startsContainers && !hasChosenMode && (!hasContainers || leavesBridge) {
-		j.notef("the containers will run in the background, as with --detach; to see their logs, add --follow\n")
+		j.Notef("the containers will run in the background, as with --detach; to see their logs, add --follow\n")
 	}
 }
 
 // start implements start and restart.
 func (j *job) start(ctx context.Context) error {
-	verb := j.options.verb
+	verb := j.options.Verb
 
 	withDependencies := verb == "start"
-	services, err := j.project.placement.Select(j.options.args, withDependencies)
+	services, err := j.project.Select(j.options.Args, withDependencies)
 	if err != nil {
 		return err
 	}
-	if verb == "restart" && !j.options.noDeps {
-		services = j.project.placement.WithRestarted(services) // add the dependents that have "restart: true"
+	if verb == "restart" && !j.options.NoDeps {
+		services = j.project.WithRestarted(services) // add the dependents that have "restart: true"
 	}
 
-	found, err := j.survey(ctx, scope{lock: true, record: true, files: services})
+	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Record: true, Files: services})
 	if err != nil {
 		return err
 	}
 
-	request := j.options.requestFor(services)
-	plan := j.project.placement.Restart(found, request, verb)
-	if err := j.approve(ctx, plan); err != nil {
-		return errors.Join(j.fleet.unreachableError(), err)
+	request := j.options.RequestFor(services)
+	planned := planner.Restart(j.project, found, request, verb)
+	if err := j.approve(ctx, planned); err != nil {
+		return errors.Join(j.fleet.UnreachableError(), err)
 	}
 
-	e := j.newExecutor()
-	_, err = j.executeRecorded(ctx, e, deployment{request: request, found: found, plan: plan})
+	e := j.newExecutor(planned, nil)
+	_, err = j.executeRecorded(ctx, e, j.newDeployment(request, found, planned))
 
-	return errors.Join(j.fleet.unreachableError(), e.summarize(err))
+	return errors.Join(j.fleet.UnreachableError(), e.Summarize(err))
+}
+
+// describeDoubtfulData measures the copies of data about which the record says too little, for the plan. A copy that
+// cannot be measured, as without root, counts as data.
+func (j *job) describeDoubtfulData(ctx context.Context, found survey.Survey, request plan.Request) {
+	wanted := dataplan.ListPathsToDescribe(j.project, found, request)
+
+	hosts := j.fleet.ListWithUnlistedLocal()
+
+	fleet.ForEachHost(hosts, func(_ int, h *fleet.Host) error {
+		h.Data = map[string]datamove.Info{}
+		for _, path := range wanted[h.Name] {
+			if info, err := h.DescribeData(ctx, datamove.Query{Path: path}); err == nil {
+				h.Data[path] = info
+			}
+		}
+		return nil
+	})
 }

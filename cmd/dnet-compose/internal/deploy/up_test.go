@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/health"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
@@ -152,14 +154,14 @@ func TestWaitForListening(t *testing.T) {
 		s.Image("host1", "app", deaf)
 		began := time.Now()
 		s.succeeds("up") // nothing says that it is a server
-		s.took(began, 0, 3*settleTime)
+		s.took(began, 0, 3*health.SettleTime)
 
 		s.Image("host1", "app", "1")
 		s.succeeds("up")
 		s.Image("host1", "app", slow)
 		began = time.Now()
 		s.succeeds("up")
-		s.took(began, 2*(resendTime+10*time.Second), 30*time.Second)
+		s.took(began, 2*(fleet.ResendTime+10*time.Second), 30*time.Second)
 		s.Image("host1", "app", deaf)
 		s.succeeds("up", "warning: host1: container app-web-1 does not listen")
 	})
@@ -173,13 +175,13 @@ func TestPauseOnlyWhereItHelps(t *testing.T) {
 		for line, pauses := range map[string]time.Duration{"stop db": 0, "stop web": 1} {
 			began := time.Now()
 			s.succeeds(line)
-			s.took(began, pauses*resendTime, pauses*resendTime+time.Second/3)
+			s.took(began, pauses*fleet.ResendTime, pauses*fleet.ResendTime+time.Second/3)
 		}
 		s.succeeds("start")
 		s.unconfirmed = []string{"host3"}
 		began := time.Now()
 		s.succeeds("restart web", "host3 did not confirm")
-		s.took(began, confirmTime+2*pauseTime, confirmTime+2*pauseTime+trialTime+settleTime+2*time.Second)
+		s.took(began, fleet.ConfirmTime+2*fleet.MaxDrainTime, fleet.ConfirmTime+2*fleet.MaxDrainTime+health.MinReadyTime+health.SettleTime+2*time.Second)
 	})
 }
 

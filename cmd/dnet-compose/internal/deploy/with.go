@@ -7,7 +7,11 @@ import (
 	"os/exec"
 	"syscall"
 
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/dropin"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
 	"github.com/docker/libnetwork/cmd/internal/setup"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -15,30 +19,30 @@ import (
 // with implements the verb with. It runs the user's program with DOCKER_HOST set to a socket that shows all hosts as
 // one Docker, and with "docker compose" going to dnet compose.
 func (j *job) with(ctx context.Context) error {
-	if j.options.dryRun {
-		return invalidf("with has no dry run, because it cannot tell what the command would do")
+	if j.options.DryRun {
+		return project.Invalidf("with has no dry run, because it cannot tell what the command would do")
 	}
 
-	return j.runWithMergedHost(ctx, scope{}, forDockerClient, func(merged *host) error {
-		socket, err := system{scratch: j.compose.scratch}.serve(merged)
+	return j.runWithMergedHost(ctx, surveyor.Scope{}, fleet.ForDockerClient, func(merged *fleet.Host) error {
+		socket, err := fleet.System{Scratch: j.scratch}.Serve(merged)
 		if err != nil {
 			return err
 		}
-		env, err := dropin.NewEnvironment(j.compose.scratch, j.project.Name, "unix://"+socket)
+		env, err := dropin.NewEnvironment(j.scratch, j.project.Name, "unix://"+socket)
 		if err != nil {
 			return err
 		}
 
-		cmd := exec.CommandContext(ctx, env.LookPath(j.options.args[0]), j.options.args[1:]...)
+		cmd := exec.CommandContext(ctx, env.LookPath(j.options.Args[0]), j.options.Args[1:]...)
 		cmd.Env = env.Variables
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-		cmd.Stdin = j.stdin
-		cmd.Stdout = j.stdout
-		cmd.Stderr = j.stderr
-		status := asExitStatus(cmd.Run())
+		cmd.Stdin = j.Stdin
+		cmd.Stdout = j.Stdout
+		cmd.Stderr = j.Stderr
+		status := console.AsExitStatus(cmd.Run())
 
 		if err := env.SaveSettings(); err != nil {
-			j.notef("warning: the command's changes to Docker's config.json are lost: %v\n", err)
+			j.Notef("warning: the command's changes to Docker's config.json are lost: %v\n", err)
 		}
 
 		return status
@@ -54,13 +58,4 @@ func checkCaller() error {
 	}
 
 	return dropin.RestoreDocker()
-}
-
-// stopAt makes the command stop, as after a signal, when a channel is closed.
-func (i *interruption) stopAt(interrupted <-chan struct{}) {
-	select {
-	case <-interrupted:
-		i.requestStop(errors.New("interrupted by a signal"))
-	case <-i.stop.Done():
-	}
 }

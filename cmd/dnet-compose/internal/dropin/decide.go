@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/internal/setup"
 )
 
@@ -56,7 +56,7 @@ func decide(verb string, f facts) verdict {
 	case f.hasHostsFile && (isFromHere || f.isSessionProject), hasNoFiles && isKnown:
 		return verdict{toDnet: true}
 	case f.isSessionProject:
-		reason = fmt.Sprintf("%q has no %s, but project %s runs on several hosts", f.directory, placement.FileName, f.name)
+		reason = fmt.Sprintf("%q has no %s, but project %s runs on several hosts", f.directory, project.FileName, f.name)
 	case isKnown && !isFromHere:
 		reason = fmt.Sprintf("project %s was deployed with dnet, from %q and not from %q",
 			f.name, strings.Join(f.deployedFrom, ", "), f.directory)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
@@ -33,9 +33,9 @@ func gatherFacts(ctx context.Context, line commandLine, s session) facts {
 	var f facts
 	f.name, f.directory = composefile.Identify(line.files, line.directory, line.project)
 	if f.directory != "" {
-		text, err := inputfile.Read(filepath.Join(f.directory, placement.FileName), nil, inputfile.MaxSize)
+		text, err := inputfile.Read(filepath.Join(f.directory, project.FileName), nil, inputfile.MaxSize)
 		f.hasHostsFile = !errors.Is(err, cnm.NotFound)
-		f.hostDirectory = placement.FindHostDirectory(string(text))
+		f.hostDirectory = project.FindHostDirectory(string(text))
 	}
 	f.isSessionProject = f.name != "" && f.name == s.Project
 
@@ -79,7 +79,7 @@ type clusterFacts struct {
 	doubt string
 }
 
-func askDaemon(ctx context.Context, project string) clusterFacts {
+func askDaemon(ctx context.Context, projectName string) clusterFacts {
 	ctx, cancel := context.WithTimeout(ctx, daemonTimeout)
 	defer cancel()
 
@@ -107,7 +107,7 @@ func askDaemon(ctx context.Context, project string) clusterFacts {
 	}
 
 	cluster := clusterFacts{hasNetwork: slices.ContainsFunc(networks, func(n httpapi.Network) bool {
-		return n.Type == "overlay" && strings.HasPrefix(n.Name, project+"_")
+		return n.Type == "overlay" && strings.HasPrefix(n.Name, projectName+"_")
 	})}
 	if members[self].Worker {
 		cluster.doubt = "this host is a worker, which keeps no record of projects"
@@ -118,13 +118,13 @@ func askDaemon(ctx context.Context, project string) clusterFacts {
 
 // readDirectories returns the directories from which dnet compose has deployed a project, by this host's record.
 // isRecorded is true if there is a record, which names no directory if an earlier release has written it.
-func readDirectories(ctx context.Context, blobs agent.Blobs, project string) (_ []string, isRecorded bool, _ error) {
-	part, err := blobs.ReadBlob(ctx, project, versions.PartBlob)
+func readDirectories(ctx context.Context, blobs agent.Blobs, projectName string) (_ []string, isRecorded bool, _ error) {
+	part, err := blobs.ReadBlob(ctx, projectName, versions.PartBlob)
 	if err != nil {
 		return nil, false, err
 	}
 	if len(part) == 0 {
-		first, err := blobs.ReadBlob(ctx, project, versions.FirstRecordBlob)
+		first, err := blobs.ReadBlob(ctx, projectName, versions.FirstRecordBlob)
 		return nil, len(first) > 0, err
 	}
 

@@ -86,7 +86,7 @@ type Environment struct {
 // NewEnvironment returns an environment in which Docker's client uses the socket at address, and in which this package
 // stands in for Compose. It creates its files in a private directory. Docker's client looks for plugins only where its
 // configuration says, so the command gets a copy of that; see Environment.SaveSettings.
-func NewEnvironment(directory, project, address string) (*Environment, error) {
+func NewEnvironment(directory, projectName, address string) (*Environment, error) {
 	userDirectory, err := filepath.Abs(setup.DockerConfig(os.Getenv))
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func NewEnvironment(directory, project, address string) (*Environment, error) {
 		s.Plugin = setup.FindComposePlugin(userDirectory)
 		s.Standalone, _ = exec.LookPath(setup.ComposeName) // without it, the plugin does its work
 	}
-	s.Project = project
+	s.Project = projectName
 	s.Address = address
 	s.Docker = nil
 

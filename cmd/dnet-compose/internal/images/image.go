@@ -1,5 +1,5 @@
 // Package images compares, copies and removes the images of Docker hosts, and defines the records that dnet compose
-// keeps of them. Package placement decides which image a service gets.
+// keeps of them. Package imageplan decides which image a service gets.
 package images
 
 import (

@@ -9,9 +9,9 @@ import (
 
 // Record is what a host remembers about the images of one project.
 type Record struct {
-	Choices    []Choice   `json:",omitempty"`
-	Releases   []Release  `json:",omitempty"`
-	Deliveries []Delivery `json:",omitempty"`
+	Choices    []Choice         `json:",omitempty"`
+	Deployed   []DeployedImages `json:"Releases,omitempty"`
+	Deliveries []Delivery       `json:",omitempty"`
 }
 
 // Use is a place in the Compose file that names an image.
@@ -82,8 +82,8 @@ type Choice struct {
 	Outdated []string `json:",omitempty"`
 }
 
-// Release has the last two images that were deployed successfully.
-type Release struct {
+// DeployedImages has the last two images that were deployed successfully.
+type DeployedImages struct {
 	Use
 	Current, Previous Fingerprint
 }
@@ -111,17 +111,17 @@ func (r *Record) SetChoice(choice Choice) {
 	r.Choices = append(r.Choices, choice)
 }
 
-// SetRelease records the image that a service, or an image mount, was deployed with. If that differs from the current
+// SetDeployed records the image that a service, or an image mount, was deployed with. If that differs from the current
 // image, the current one becomes the previous one.
-func (r *Record) SetRelease(use Use, image Fingerprint) {
-	i := slices.IndexFunc(r.Releases, func(release Release) bool { return release.Use == use })
+func (r *Record) SetDeployed(use Use, image Fingerprint) {
+	i := slices.IndexFunc(r.Deployed, func(deployed DeployedImages) bool { return deployed.Use == use })
 	if i < 0 {
-		r.Releases = append(r.Releases, Release{Use: use, Current: image})
+		r.Deployed = append(r.Deployed, DeployedImages{Use: use, Current: image})
 		return
 	}
 
-	if current := r.Releases[i].Current; current != image {
-		r.Releases[i] = Release{Use: use, Current: image, Previous: current}
+	if current := r.Deployed[i].Current; current != image {
+		r.Deployed[i] = DeployedImages{Use: use, Current: image, Previous: current}
 	}
 }
 
@@ -151,9 +151,9 @@ func (r *Record) Superseded() []Delivery {
 	for _, choice := range r.Choices {
 		needed[choice.Image] = true
 	}
-	for _, release := range r.Releases {
-		needed[release.Current] = true
-		needed[release.Previous] = true
+	for _, deployed := range r.Deployed {
+		needed[deployed.Current] = true
+		needed[deployed.Previous] = true
 	}
 
 	var superseded []Delivery
@@ -175,9 +175,9 @@ func (r *Record) NeededIn(repository string) []Fingerprint {
 		}
 
 		needed = append(needed, choice.Image)
-		for _, release := range r.Releases {
-			if release.Use == choice.Use {
-				needed = append(needed, release.Current, release.Previous)
+		for _, deployed := range r.Deployed {
+			if deployed.Use == choice.Use {
+				needed = append(needed, deployed.Current, deployed.Previous)
 			}
 		}
 	}

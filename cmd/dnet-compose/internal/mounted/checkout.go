@@ -13,8 +13,8 @@ import (
 // maxMarks is how many marks a host remembers for one file.
 const maxMarks = 8
 
-// Checkout identifies where a deployment comes from: a host and a project's name, whatever the login or directory.
-type Checkout struct {
+// CheckoutID identifies where a deployment comes from: a host and a project's name, whatever the login or directory.
+type CheckoutID struct {
 	// HostID is the ID of the host's daemon, or stands for a machine outside the cluster. It is empty if the daemon does
 	// not answer.
 	HostID   string `json:"id,omitempty"`
@@ -26,7 +26,7 @@ type Checkout struct {
 
 // isSame reports whether two checkouts count as one: they are on the same host, and share the directory or the
 // project's name.
-func (c Checkout) isSame(other Checkout) bool {
+func (c CheckoutID) isSame(other CheckoutID) bool {
 	switch {
 	case c.isSameDirectory(other): // one directory may be deployed under several project names
 		return true
@@ -38,14 +38,14 @@ func (c Checkout) isSame(other Checkout) bool {
 	return c.HostName == other.HostName
 }
 
-func (c Checkout) isSameDirectory(other Checkout) bool {
+func (c CheckoutID) isSameDirectory(other CheckoutID) bool {
 	return c.HostName == other.HostName && c.Directory == other.Directory
 }
 
 // Mark says that a checkout has had a version of a file. The host of the file stores it, so that it holds for every
 // login of the deploying host.
 type Mark struct {
-	Checkout
+	CheckoutID
 	Version string `json:"version"`
 	// Identity is set for a directory, and changes if the directory is recreated in the checkout.
 	Identity string `json:"identity,omitempty"`
@@ -70,7 +70,7 @@ func checkoutIdentity(directory string) string {
 
 // markOf returns a mark which says that the report's checkout has the present version of the named file.
 func (r *Report) markOf(tree Tree, name string) Mark {
-	return Mark{Checkout: r.Checkout, Version: tree.Entries[name].version(), Identity: tree.Identities[name]}
+	return Mark{CheckoutID: r.Checkout, Version: tree.Entries[name].version(), Identity: tree.Identities[name]}
 }
 
 // withMark adds a mark, in place of the same checkout's earlier one for that version. Only the newest maxMarks stay.
@@ -81,7 +81,7 @@ func withMark(marks []Mark, added Mark) (out []Mark) {
 
 	for _, mark := range marks {
 		// isSame is also true for one directory under two project names, but each of these keeps its own mark.
-		isSuperseded := mark.Version == added.Version && mark.Project == added.Project && mark.isSame(added.Checkout)
+		isSuperseded := mark.Version == added.Version && mark.Project == added.Project && mark.isSame(added.CheckoutID)
 		if !isSuperseded {
 			out = append(out, mark)
 		}

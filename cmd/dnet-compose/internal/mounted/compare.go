@@ -250,7 +250,7 @@ func (c *comparison) isUntracked(name string) bool {
 	}
 
 	path := filepath.Join(c.projectTree.Real, name)
-	return c.originOf(name) != fromThisDirectory && c.project.history.untracked[path]
+	return c.originOf(name) != fromThisDirectory && c.project.git.untracked[path]
 }
 
 // compareEntry decides what happens to one file. It either adds a change, or skips the file with all that is below it,
@@ -347,7 +347,7 @@ func (c *comparison) addChange(name string, change Change) {
 	}
 
 	discarded := fileVersion{path: change.From, version: change.Was.version()}
-	if !c.project.history.committed[discarded] {
+	if !c.project.git.committed[discarded] {
 		c.Foreign = append(c.Foreign, change.Path)
 	}
 }

@@ -74,7 +74,7 @@ func (p *pair) scan(directory, root string, writable []string) *Report {
 
 func (p *pair) compare(root string) (Batch, Difference) {
 	project, host := p.scan(p.project, root, nil), p.scan(p.host, root, p.writable)
-	project.ReadHistory(p.t.Context(), host)
+	project.AskGit(p.t.Context(), host)
 	d := Difference{Kept: Differing(project, host, root)}
 	if Copies(project, host, root) {
 		d = Compare(project, host, root)

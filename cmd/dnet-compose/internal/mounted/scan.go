@@ -2,7 +2,7 @@
 // replaced or deleted only if it is unchanged since dnet wrote it or found it equal to the project's, and if the
 // deploying checkout has had that version. Each host has a list of checksums for that, and keeps the old files.
 //
-// A copy has five steps: [Store.Scan] on both hosts, [Report.ReadHistory], [Compare], [Store.Stage] and
+// A copy has five steps: [Store.Scan] on both hosts, [Report.AskGit], [Compare], [Store.Stage] and
 // [Store.Install].
 package mounted
 
@@ -157,11 +157,11 @@ type Report struct {
 
 	// State is the directory of the project's private state.
 	State string
-	// Checkout and history matter only for the deploying host.
-	Checkout Checkout
-	history  history
-	// isDetached is set by Detach.
-	isDetached bool
+	// Checkout and git matter only for the deploying host.
+	Checkout CheckoutID
+	git      gitFacts
+	// isCheckout is set by Detach.
+	isCheckout bool
 }
 
 // IsOld reports whether the host runs dnet 0.7.0, whose reports have no State. That release neither stores marks, nor
@@ -217,7 +217,7 @@ func (s *Store) Scan(q Query) (Report, error) {
 	report.Mounts = resolveAll(q.Mounts)
 	report.Writable = resolveAll(q.Writable)
 	report.State = s.projectState(q.Project)
-	report.Checkout = Checkout{
+	report.Checkout = CheckoutID{
 		HostID:    q.HostID,
 		HostName:  s.Host,
 		Project:   q.Project,

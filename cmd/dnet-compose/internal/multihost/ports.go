@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/placement"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/httpapi"
 )
 
@@ -30,7 +30,7 @@ func servicePorts(c container) []port {
 	}
 
 	var ports []port
-	for text := range strings.SplitSeq(c.labels[placement.LabelPublish], ",") {
+	for text := range strings.SplitSeq(c.labels[project.LabelPublish], ",") {
 		// Without the label, text is empty and fails to parse. A host port of 0 means that the label specifies none.
 		mapping, err := httpapi.ParsePortMapping(strings.TrimSpace(text))
 		hasFixedPort := err == nil && mapping.HostPort != 0

@@ -7,8 +7,8 @@ import (
 
 // This file tells whether a checkout is about to undo what another checkout has deployed.
 
-// maxWitnesses bounds History.Witnesses.
-const maxWitnesses = 16
+// maxMarks bounds ServiceVersions.Marks.
+const maxMarks = 16
 
 // Source says where the last successful deployment has come from.
 type Source struct {
@@ -37,27 +37,28 @@ func (d Definition) ListChangedVariables(next Definition) []string {
 	return slices.Sorted(maps.Keys(changed))
 }
 
-// witness returns the entry of History.Witnesses which says that a checkout has had the variables of a definition.
-func (r *Record) witness(checkout string, d Definition) string {
+// mark returns the checksum by which the record remembers that a checkout has deployed a definition's variables and image.
+// Without that mark, up asks before the checkout replaces these values, because it may be undoing a colleague's change.
+func (r *Record) mark(checkout string, d Definition) string {
 	return r.sum(encode(checkout), encode(d.environment()), encode(d.Image()))
 }
 
-// AddWitness notes that a checkout has set out to deploy a definition of a service.
-func (r *Record) AddWitness(service, checkout string, d Definition) {
-	history := r.Of(service)
-	added := r.witness(checkout, d)
+// AddMark notes that a checkout has set out to deploy a definition of a service.
+func (r *Record) AddMark(service, checkout string, d Definition) {
+	recorded := r.Of(service)
+	added := r.mark(checkout, d)
 
-	others := slices.DeleteFunc(history.Witnesses, func(entry string) bool { return entry == added })
-	history.Witnesses = append(others[max(0, len(others)+1-maxWitnesses):], added)
+	others := slices.DeleteFunc(recorded.Marks, func(entry string) bool { return entry == added })
+	recorded.Marks = append(others[max(0, len(others)+1-maxMarks):], added)
 }
 
 // FindUnseen returns the deployed definition of a service if a checkout has never had its variables. It returns nil if
 // the checkout has had them, or if no host that has answered stores them.
 func (r *Record) FindUnseen(service, checkout string) Definition {
-	history := r.Of(service)
-	if history.Current == nil || slices.Contains(history.Witnesses, r.witness(checkout, history.Current.Definition)) {
+	recorded := r.Of(service)
+	if recorded.Current == nil || slices.Contains(recorded.Marks, r.mark(checkout, recorded.Current.Definition)) {
 		return nil
 	}
 
-	return history.Current.Definition
+	return recorded.Current.Definition
 }

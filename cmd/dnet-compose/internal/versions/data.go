@@ -78,7 +78,8 @@ func (c *Copies) Set(entry Copy) {
 	c.AddIfNewer(entry)
 }
 
-// Supersede marks a copy as left behind by its service, which goes on on the host successor.
+// Supersede marks a copy as outdated, because its service now runs on the host successor. A later deployment then refuses
+// to start the service on this copy.
 func (c *Copies) Supersede(entry Copy, successor string) {
 	entry.State = Superseded
 	entry.Successor = successor

@@ -57,7 +57,7 @@ func (d Definition) listSources(key string) []string {
 	return sources
 }
 
-// resolveConfig replaces the variable from which a config takes its content by that content, so that it can go back.
+// resolveConfig replaces the variable from which a config takes its content by that content, so that a rollback restores it.
 func (m Model) resolveConfig(config Definition) Definition {
 	content := m.Variables[decodeKey[string](config, "environment")]
 	if content == "" {

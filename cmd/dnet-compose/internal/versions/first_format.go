@@ -13,11 +13,11 @@ type firstRecord struct {
 	ID string
 	// Deployment numbers the last deployment that has changed something.
 	Deployment int
-	Services   map[string]*firstHistory
+	Services   map[string]*firstVersions
 	Hosts      map[string]Containers
 }
 
-type firstHistory struct {
+type firstVersions struct {
 	// Good has the last two versions that were found healthy, the older first.
 	Good []*Version
 	// Attempt is a version that some hosts may run in the place of the last good one, or nil.
@@ -41,22 +41,22 @@ func parseFirstFormat(data []byte) (*Record, error) {
 	record.ID = first.ID
 	record.Hosts = first.Hosts
 
-	var change Change
+	var change Deployment
 	for _, service := range slices.Sorted(maps.Keys(first.Services)) {
-		history := first.Services[service].convert(record)
-		if history.Current == nil {
+		recorded := first.Services[service].convert(record)
+		if recorded.Current == nil {
 			continue
 		}
-		record.Services[service] = history
-		record.Details[service] = Details{Labels: decodeKey[map[string]string](history.Current.Definition, "labels")}
+		record.Services[service] = recorded
+		record.Details[service] = Details{Labels: decodeKey[map[string]string](recorded.Current.Definition, "labels")}
 
 		if first.Services[service].Deployment == first.Deployment {
 			change.Services = append(change.Services, service)
-			change.Time = history.Current.Deployed
+			change.Time = recorded.Current.Deployed
 		}
 	}
 	if len(change.Services) > 0 {
-		record.LastChange = &change
+		record.LastDeployment = &change
 	}
 
 	return record, nil
@@ -65,8 +65,8 @@ func parseFirstFormat(data []byte) (*Record, error) {
 func (r firstRecord) isComplete() bool {
 	isBroken := func(v *Version) bool { return v == nil || !v.IsComplete() || v.Replicas == nil }
 
-	for _, history := range r.Services {
-		if history == nil || slices.ContainsFunc(history.Good, isBroken) {
+	for _, recorded := range r.Services {
+		if recorded == nil || slices.ContainsFunc(recorded.Good, isBroken) {
 			return false
 		}
 	}
@@ -74,8 +74,8 @@ func (r firstRecord) isComplete() bool {
 	return r.ID != "" && r.Services != nil && r.Hosts != nil
 }
 
-// convert returns the history in the present format, for a record that has the same ID.
-func (h firstHistory) convert(record *Record) *History {
+// convert returns the versions in the present format, for a record that has the same ID.
+func (h firstVersions) convert(record *Record) *ServiceVersions {
 	for _, good := range h.Good {
 		good.HasWorked = true
 	}
@@ -87,16 +87,16 @@ func (h firstHistory) convert(record *Record) *History {
 		oldestFirst = append(oldestFirst, h.Good[len(h.Good)-1].Restored())
 	}
 
-	var history History
+	var recorded ServiceVersions
 	for _, version := range oldestFirst {
 		version.Sum = record.sumDefinition(version)
 		for id, fingerprints := range version.Replicas { // the first format has repeated them for each container
 			version.Replicas[id] = slices.Compact(fingerprints)
 		}
 
-		history.Previous = history.Current
-		history.Current = version
+		recorded.Previous = recorded.Current
+		recorded.Current = version
 	}
 
-	return &history
+	return &recorded
 }

@@ -91,7 +91,7 @@ func (r *Record) lastWritten() int64 {
 // addDiverged adds what a part knows of the data, so that the record can replace that part.
 func (r *Record) addDiverged(other *Record) {
 	r.HasDiverged = true
-	r.LastChange = nil
+	r.LastDeployment = nil
 
 	for id, written := range other.Clock {
 		r.Clock[id] = max(r.Clock[id], written)

@@ -10,7 +10,7 @@ func newPart(id string, clock map[string]int64, state State, since int64) *Recor
 	record := NewRecord()
 	record.ID = id
 	record.Clock = clock
-	record.LastChange = &Change{}
+	record.LastDeployment = &Deployment{}
 	record.Data = Copies{{Service: "db", HostID: "a", State: state, Since: time.Unix(since, 0)}, {Service: "db", HostID: id}}
 
 	return record
@@ -37,7 +37,7 @@ func TestMerge(t *testing.T) {
 		first := newPart("first", test.first, Superseded, 2)
 		merged := Merge([]*Record{first, newPart("other", test.other, Live, 1)})
 
-		if merged.ID != test.winner || merged.HasDiverged != test.hasDiverged || (merged.LastChange == nil) != test.hasDiverged {
+		if merged.ID != test.winner || merged.HasDiverged != test.hasDiverged || (merged.LastDeployment == nil) != test.hasDiverged {
 			t.Errorf("%s: got %+v", test.name, merged)
 		}
 		if test.hasDiverged && (len(merged.Data) != 3 || merged.Data.Find("db", Location{}, "a").State != Superseded) {

@@ -1,5 +1,5 @@
-// Package versions defines the record that a project's hosts keep: what runs, what ran before the last change, and
-// where the data is. It decides what may go back. It reads no file and asks no host.
+// Package versions defines the record that a project's hosts keep: each service's current version and rollback target, and
+// where the data is. It decides which services may be rolled back. It reads no file and asks no host.
 package versions
 
 import (
@@ -43,15 +43,15 @@ type Record struct {
 	// Details completes the outline, by service.
 	Details map[string]Details `json:"details"`
 
-	Services map[string]*History `json:"services"`
-	// LastChange is nil if none is known.
-	LastChange *Change `json:"last_change,omitempty"`
-	Source     Source  `json:"source,omitzero"`
+	Services map[string]*ServiceVersions `json:"services"`
+	// LastDeployment is nil if none is known.
+	LastDeployment *Deployment `json:"last_change,omitempty"`
+	Source         Source      `json:"source,omitzero"`
 	// Hosts has the containers that the last command has found or left on each host, by the host's ID. An entry is nil
 	// if they are unknown.
 	Hosts map[string]Containers `json:"hosts"`
-	// Rollout is set while a command changes containers, and after that command was killed.
-	Rollout *Rollout `json:"rollout,omitempty"`
+	// Pending is set while a command changes containers, and after that command was killed.
+	Pending *PendingDeployment `json:"rollout,omitempty"`
 
 	Data Copies `json:"data,omitempty"`
 
@@ -63,19 +63,19 @@ type Record struct {
 // and images, in order.
 type Containers map[string][]string
 
-// History has the versions of one service.
-type History struct {
+// ServiceVersions has the versions of one service.
+type ServiceVersions struct {
 	// Current is the version that was deployed last, whether or not it works.
 	Current *Version `json:"current"`
-	// Previous is the version to which a rollback returns, or nil: the last one that was found healthy on all
+	// Previous is the rollback target, or nil: the last version that was found healthy on all
 	// replicas when a change began.
 	Previous *Version `json:"previous,omitempty"`
-	// Witnesses has a checksum for each checkout and each set of variables that it has deployed, the newest last.
-	Witnesses []string `json:"witnesses,omitempty"`
+	// Marks has a checksum for each checkout and each set of variables that it has deployed, the newest last.
+	Marks []string `json:"witnesses,omitempty"`
 }
 
-// Change describes a command that has changed containers or their files.
-type Change struct {
+// Deployment identifies a deployment that has changed containers or their files.
+type Deployment struct {
 	Time time.Time `json:"time"`
 	// Commit is the Git commit of the project's directory, if it has one.
 	Commit   string   `json:"commit,omitempty"`
@@ -83,7 +83,7 @@ type Change struct {
 }
 
 // String returns the time and the commit, for a message.
-func (c Change) String() string {
+func (c Deployment) String() string {
 	text := FormatTime(c.Time)
 	if c.Commit != "" {
 		text += " (commit " + c.Commit[:min(len(c.Commit), 12)] + ")"
@@ -102,7 +102,7 @@ func NewRecord() *Record {
 		ID:       rand.Text(),
 		Clock:    map[string]int64{},
 		Details:  map[string]Details{},
-		Services: map[string]*History{},
+		Services: map[string]*ServiceVersions{},
 		Hosts:    map[string]Containers{},
 	}
 }
@@ -133,32 +133,32 @@ func Parse(data []byte) (*Record, error) {
 
 // isComplete reports whether a decoded record has all the fields that the other methods rely on.
 func (r *Record) isComplete() bool {
-	for _, history := range r.Services {
-		if history == nil || history.Current == nil {
+	for _, recorded := range r.Services {
+		if recorded == nil || recorded.Current == nil {
 			return false
 		}
 	}
-	if r.Rollout != nil && slices.Contains(slices.Collect(maps.Values(r.Rollout.Next)), nil) {
+	if r.Pending != nil && slices.Contains(slices.Collect(maps.Values(r.Pending.Next)), nil) {
 		return false
 	}
 
 	return r.Format == format && r.ID != "" && r.Clock != nil && r.Details != nil && r.Services != nil && r.Hosts != nil
 }
 
-// Of returns a service's history, which is empty if the record has none. The record may be nil.
-func (r *Record) Of(service string) *History {
+// Of returns a service's versions. The result is empty if the record has none. The record may be nil.
+func (r *Record) Of(service string) *ServiceVersions {
 	if r == nil {
-		return &History{}
+		return &ServiceVersions{}
 	}
 
-	return cmp.Or(r.Services[service], &History{})
+	return cmp.Or(r.Services[service], &ServiceVersions{})
 }
 
-// VersionsOf returns the versions of a service that the record has, including that of an unfinished rollout.
+// VersionsOf returns the versions of a service that the record has, including that of an unfinished deployment.
 func (r *Record) VersionsOf(service string) []*Version {
 	all := []*Version{r.Of(service).Current, r.Of(service).Previous}
-	if r.Rollout != nil {
-		all = append(all, r.Rollout.Next[service])
+	if r.Pending != nil {
+		all = append(all, r.Pending.Next[service])
 	}
 
 	return slices.DeleteFunc(all, func(v *Version) bool { return v == nil })
@@ -167,8 +167,8 @@ func (r *Record) VersionsOf(service string) []*Version {
 // ListServices returns the services that have a version, in order.
 func (r *Record) ListServices() []string {
 	services := slices.Collect(maps.Keys(r.Services))
-	if r.Rollout != nil {
-		services = slices.AppendSeq(services, maps.Keys(r.Rollout.Next))
+	if r.Pending != nil {
+		services = slices.AppendSeq(services, maps.Keys(r.Pending.Next))
 	}
 	slices.Sort(services)
 
@@ -200,7 +200,7 @@ func (r *Record) AdoptVersions(first *Record) {
 	r.ID = first.ID
 	r.Services = first.Services
 	r.Details = first.Details
-	r.LastChange = first.LastChange
+	r.LastDeployment = first.LastDeployment
 	r.Hosts = first.Hosts
 }
 
@@ -208,6 +208,6 @@ func (r *Record) AdoptVersions(first *Record) {
 func (r *Record) Forget(services []string) {
 	for _, service := range services {
 		delete(r.Services, service)
-		r.LastChange = nil
+		r.LastDeployment = nil
 	}
 }

@@ -56,7 +56,7 @@ func TestFirstFormatOpensWhole(t *testing.T) {
 	}
 
 	const want = `["RECORD",{"cut off":null,"host":{"web":["hash image"]}},{"time":"2027-01-02T09:30:00Z","services":["web"]}]`
-	if got := string(encode([]any{record.ID, record.Hosts, record.LastChange})); got != want {
+	if got := string(encode([]any{record.ID, record.Hosts, record.LastDeployment})); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

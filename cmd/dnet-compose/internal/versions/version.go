@@ -67,7 +67,7 @@ type Port struct {
 	Protocol  string `json:"protocol"`
 }
 
-// Mount is a read-only mount whose files go back with the service.
+// Mount is a read-only mount whose files are rolled back with the service.
 type Mount struct {
 	Root    string `json:"root"`
 	Target  string `json:"target"`
@@ -150,7 +150,7 @@ func (v *Version) RunsOn(hostID string, fingerprints []string) bool {
 }
 
 // Origin describes the change that has brought the version.
-func (v *Version) Origin() Change { return Change{Time: v.Deployed, Commit: v.Commit} }
+func (v *Version) Origin() Deployment { return Deployment{Time: v.Deployed, Commit: v.Commit} }
 
 // PinName returns the name under which the hosts keep the files of a mount. Versions with the same files share it.
 func (r *Record) PinName(m Mount) string { return r.sum(encode(m.Root), encode(m.Sum)) }
@@ -188,7 +188,7 @@ func (v *Version) MayHaveConvertedData(older *Version) bool {
 	return (v.HasData || older.HasData) && runsOtherProgram
 }
 
-// CheckReturn returns an error if going back to older traits would change a writable mount, or open a port wider.
+// CheckReturn returns an error if a rollback to older traits would change a writable mount, or open a port wider.
 func (t Traits) CheckReturn(older Traits) error {
 	for _, mount := range slices.Concat(t.Writable, older.Writable) {
 		if slices.Contains(t.Writable, mount) != slices.Contains(older.Writable, mount) {

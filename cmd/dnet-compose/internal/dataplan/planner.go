@@ -1,0 +1,87 @@
+// Package dataplan decides whether each service gets its data, and plans the moves of data between hosts. It also computes the
+// entries of the record that say where the data is. It reads no file and asks no host.
+package dataplan
+
+import (
+	"fmt"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+)
+
+// Planner decides whether the services get their data, and plans its moves.
+type Planner struct {
+	project *project.Project
+	survey.Survey
+	plan.Request
+	plan.Plan
+
+	// copies says where the record has the data.
+	copies versions.Copies
+
+	// Moves has the copies that --move-data asks for. movable lists the refused services that the flag could move.
+	Moves   []*plan.MoveData
+	movable []string
+	// MovingPaths lists the paths that a service has on its old host, and that its new host may therefore lack.
+	MovingPaths []string
+	// toDescribe has, by the name of the host, the paths for which the checks have consulted Facts.Data.
+	toDescribe map[string][]string
+}
+
+// New returns a planner for one command.
+func New(p *project.Project, s survey.Survey, r plan.Request) *Planner {
+	return &Planner{project: p, Survey: s, Request: r, copies: readCopies(p, s.Record), toDescribe: map[string][]string{}}
+}
+
+// reachableHostsOf returns the hosts of a service that have answered.
+func (p *Planner) reachableHostsOf(service string) []*survey.Facts {
+	return p.HostsOf(p.project, service)
+}
+
+// describeLocation names the location for a message. kinds tells files from directories.
+func describeLocation(d project.DataLocation, kinds map[string]survey.PathKind) string {
+	switch {
+	case d.IsAnonymousVolume():
+		return fmt.Sprintf("the volume at %q", d.Target)
+	case d.Volume != "":
+		return "volume " + d.Volume
+	case kinds[d.Path] == survey.File:
+		return fmt.Sprintf("file %q", d.Path)
+	}
+	return fmt.Sprintf("directory %q", d.Path)
+}
+
+// CheckVolumes warns of volumes and directories that each host has separately, and of volumes whose definition has
+// changed.
+func (p *Planner) CheckVolumes() plan.Plan {
+	for _, name := range p.Services {
+		for _, v := range p.project.Services[name].Volumes {
+			if v.Source != "" { // an anonymous volume or a tmpfs is neither shared nor defined in the file
+				p.checkPerHostCopies(name, v)
+				p.warnOfChangedVolume(name, v)
+			}
+		}
+	}
+
+	return p.Take()
+}
+
+// warnOfChangedVolume warns if an existing volume differs from its definition. Compose could apply that only by
+// deleting the data.
+func (p *Planner) warnOfChangedVolume(service string, v types.ServiceVolumeConfig) {
+	declared := p.project.Model.Volumes[v.Source]
+	if v.Type != types.VolumeTypeVolume || bool(declared.External) {
+		return
+	}
+
+	for _, h := range p.reachableHostsOf(service) {
+		if existing := h.FindVolume(declared.Name); existing != nil && !existing.HasDefinition(declared) {
+			p.Warn("%s: volume %s keeps its data, so its new definition is not applied; "+
+				"to apply it, give the volume another name, and copy the data", h.Name, declared.Name)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+)
+
+// listCheckoutQuestions returns the questions that keep a stale checkout from undoing a colleague's deployment. Only a
+// project with the line "project: directory" is expected to have several checkouts.
+func (j *job) listCheckoutQuestions(ctx context.Context, record *versions.Record, services []string) []string {
+	if j.project.HostDirectory == "" || j.options.Kind != plan.Deploy || record == nil {
+		return nil
+	}
+
+	var questions []string
+	if question := j.askAboutCommit(ctx, record.Source); question != "" {
+		questions = append(questions, question)
+	}
+
+	for _, service := range services {
+		deployed := record.FindUnseen(service, j.fleet.CheckoutID())
+		if names := j.listRevertedVariables(deployed, j.model.Services[service]); len(names) > 0 {
+			questions = append(questions, fmt.Sprintf("Service %q runs with values of %s that this checkout has never had. "+
+				"Replace them with this checkout's?", service, strings.Join(names, ", ")))
+		}
+	}
+
+	return questions
+}
+
+// askAboutCommit returns a question if the checkout's commit may lack the deployed one, and otherwise "".
+func (j *job) askAboutCommit(ctx context.Context, deployed versions.Source) string {
+	const shortCommit = "%.12s"
+
+	switch j.findCommit(ctx, j.source.WorkingDir, deployed.Commit) {
+	case mounted.CommitMissing:
+		return fmt.Sprintf("This checkout lacks the deployed commit "+shortCommit+", and may undo its changes. Go on?",
+			deployed.Commit)
+	case mounted.CommitBeyondHistory:
+		if deployed.Checkout != j.fleet.CheckoutID() { // otherwise each run of a CI job would ask
+			return fmt.Sprintf("This shallow clone may lack the deployed commit "+shortCommit+", and undo its changes. Go on?",
+				deployed.Commit)
+		}
+	}
+
+	return ""
+}
+
+// listRevertedVariables returns the variables whose deployed values a service's next definition would replace: those of
+// its environment, and those of an env file that name its image or tag. deployed may be nil.
+func (j *job) listRevertedVariables(deployed, next versions.Definition) []string {
+	names := deployed.ListChangedVariables(next)
+	if deployed.Image() == "" || deployed.Image() == next.Image() {
+		return names
+	}
+
+	for _, name := range lists.SortedKeys(j.source.Environment) {
+		value := j.source.Environment[name]
+		namesImage := value != "" && (next.Image() == value || strings.HasSuffix(next.Image(), ":"+value))
+
+		if _, isFromShell := os.LookupEnv(name); namesImage && !isFromShell && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+
+	return names
+}

@@ -1,0 +1,109 @@
+package fileplan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+)
+
+// This file has the checks and the printed commands that are particular to a deployment from a Checkout.
+
+// warnOfCheckoutPaths explains the mounts for which the hosts do not get what a container gets in the checkout.
+func (p *Planner) warnOfCheckoutPaths(service string) {
+	home := p.project.Checkout.Home
+
+	for _, path := range lists.SortedKeys(p.project.MountedPaths(p.project.Services[service])) {
+		isPersonal := home != "" && home != "/" && mounted.Below(path, home) && !mounted.Below(path, p.project.Directory())
+		if isPersonal {
+			p.Warn("service %q mounts %q, which is in your home directory but outside the project, so the hosts use "+
+				"that very path; move it into the project, or write the path that it has on the hosts", service, path)
+		}
+	}
+
+	if slices.Contains(p.project.CopiedMounts([]string{service}), p.project.Directory()) {
+		p.Note("service %q mounts the whole project, without .git, Compose files, env files and secrets; "+
+			"if it reads one of these, mount that by its name", service)
+	}
+}
+
+// planReaderChecks plans a CheckReaders for each service that mounts private files on a host. In the checkout, such a
+// file belongs to the developer, who may be the container's user. Its copy does not.
+func (p *Planner) planReaderChecks(h *survey.Facts, services []string) {
+	for _, service := range services {
+		check := plan.CheckReaders{Replica: project.Replica{Host: h.Name, Service: service}, User: p.project.Services[service].User}
+
+		for _, root := range p.project.CopiedMounts([]string{service}) {
+			if !p.copiesPath(h, root) {
+				continue
+			}
+
+			private := mounted.PrivateFiles(p.Files, h.Files, root)
+			for _, path := range lists.SortedKeys(private) {
+				file := plan.PrivateFile{Path: path, Entry: private[path], Remedy: p.allowReadCommand(h, path)}
+				check.Files = append(check.Files, file)
+			}
+		}
+
+		if len(check.Files) > 0 {
+			p.Add(check)
+		}
+	}
+}
+
+// allowReadCommand returns the command after which a deployment lets every user of a container read a path.
+func (p *Planner) allowReadCommand(h *survey.Facts, path string) string {
+	if path == p.project.Directory() { // it does not take its mode from the checkout
+		return survey.CommandOn(h, withSudo(h.Files, lists.CommandLine("chmod", "a+rx", path)))
+	}
+
+	return lists.CommandLine("chmod", "-R", "a+rX", p.project.LocalPath(path))
+}
+
+// refuseUncopiedData refuses the command because a host lacks writable paths that the checkout has. They usually hold
+// the data of the user's development, so the message first offers to start without them.
+func (p *Planner) refuseUncopiedData(h *survey.Facts, paths []string) {
+	create := withSudo(h.Files, lists.CommandLine(append([]string{"mkdir", "-p"}, paths...)...))
+
+	p.Refuse("%s lacks %s; only read-only mounts in the project's directory are copied\n"+
+		"to start with an empty directory, run: %s\nto start with this machine's files, run: %s",
+		h.Name, summarizePaths(paths), survey.CommandOn(h, p.createDirectoryCommand(h)+" && "+create), p.copyCommand(h, paths))
+}
+
+// createDirectoryCommand returns the command with which a host creates the project's directory, unless it exists.
+func (p *Planner) createDirectoryCommand(h *survey.Facts) string {
+	return withSudo(h.Files, lists.CommandLine("mkdir", "-p", "-m", "700", p.project.Directory()))
+}
+
+// copyFromCheckoutCommand is copyCommand for a Checkout. The copies belong to the login, or to root.
+func (p *Planner) copyFromCheckoutCommand(to *survey.Facts, paths []string) string {
+	var inside, outside []string
+	for _, path := range paths {
+		if name, isInside := mounted.Rebase(path, p.project.Directory(), "."); isInside {
+			inside = append(inside, "./"+name)
+		} else {
+			outside = append(outside, "."+path)
+		}
+	}
+
+	pipe := func(from, directory string, names []string, prefix string) string {
+		pack := lists.CommandLine(append([]string{"tar", "-C", from, "-cf", "-"}, names...)...)
+		unpack := lists.CommandLine("tar", "-C", directory, "--no-same-owner", "--no-overwrite-dir", "-xpf", "-")
+
+		return pack + " | " + survey.CommandOn(to, prefix+withSudo(to.Files, unpack))
+	}
+
+	var commands []string
+	if len(inside) > 0 {
+		commands = append(commands, pipe(p.project.Checkout.Directory, p.project.Directory(), inside, p.createDirectoryCommand(to)+" && "))
+	}
+	if len(outside) > 0 {
+		commands = append(commands, pipe("/", "/", outside, ""))
+	}
+
+	return strings.Join(commands, " && ")
+}

@@ -1,0 +1,57 @@
+package fileplan
+
+import (
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+)
+
+// CheckRunMounts refuses the mounts of "run --volume" through which a container would see other files than the user.
+func (p *Planner) CheckRunMounts(h *survey.Facts, service string) plan.Plan {
+	if h.IsLocal {
+		return plan.Plan{}
+	}
+
+	for _, mount := range p.RunMounts {
+		path := mount.Source
+		describesHost := mount.ReadOnly && project.IsHostSpecificPath(path) && !mounted.Below(path, p.project.Directory())
+
+		var problem string
+		switch {
+		case describesHost || project.IsDockerSocket(mount):
+			p.Warn("service %q runs on %s, so --volume mounts %q of that host", service, h.Name, path)
+		case !mount.ReadOnly:
+			problem = "is not copied there or back, because the mount is writable"
+		case !p.copiesPath(h, path):
+			problem = "is not copied there, as only the project's own read-only files are"
+		case !p.willEqual(h, path):
+			problem = "may have other contents there"
+		}
+
+		if problem != "" {
+			p.Refuse("service %q runs on %s, and %q of --volume %s; "+
+				"use a pipe or cp, or add %s to mount that host's path",
+				service, h.Name, path, problem, lists.CommandLine("--on", h.Name))
+		}
+	}
+
+	return p.Take()
+}
+
+// willEqual reports whether a host will have the same files below a path as the project, after the plan's copies.
+func (p *Planner) willEqual(h *survey.Facts, path string) bool {
+	if p.Files.Trees[path].TooLarge || h.Files.Trees[path].TooLarge { // such a tree is not compared
+		return false
+	}
+
+	// The copy leaves out writable mounts below the path, and the host's own or edited files (Kept).
+	containsWritablePath := slices.ContainsFunc(p.project.WritablePaths(), func(data string) bool {
+		return mounted.Below(data, path)
+	})
+
+	return !containsWritablePath && len(mounted.Compare(p.Files, h.Files, path).Kept) == 0
+}

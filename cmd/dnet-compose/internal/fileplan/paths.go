@@ -1,0 +1,141 @@
+package fileplan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/internal/composefile"
+)
+
+// maxNamed is how many files a message names.
+const maxNamed = 20
+
+// copiesPath reports whether the plan keeps a host's path equal to the project's.
+func (p *Planner) copiesPath(h *survey.Facts, path string) bool {
+	if h.Files == nil || p.Files == nil || p.isFrozenByRollback(h, path) { // nil: the files were not scanned
+		return false
+	}
+	return slices.Contains(p.project.CopiedMounts(p.project.All()), path) && mounted.Copies(p.Files, h.Files, path)
+}
+
+// CheckPaths refuses to let Docker mount an empty directory in the place of files that the plan does not copy.
+// moving has the paths that come along with their services.
+func (p *Planner) CheckPaths(h *survey.Facts, services, moving []string) plan.Plan {
+	var toCopy []string
+	for _, name := range services {
+		paths := p.project.MountedPaths(p.project.Services[name])
+		if h.Paths == nil && len(paths) > 0 {
+			p.Warn("%s is not reached over SSH, so its bind-mounted files are not checked", h.Name)
+			return p.Take()
+		}
+
+		for _, path := range lists.SortedKeys(paths) {
+			if project.BelowAny(path, moving) || !p.willLackPath(h, path, paths[path]) {
+				continue
+			}
+
+			isMissingLocally := p.LocalPaths[path] == survey.Missing || !p.project.HasFiles()
+			belongsToSystem := project.IsSystemPath(path) && !mounted.Below(path, p.project.Directory())
+			if isMissingLocally || belongsToSystem { // a copy from this host is no remedy
+				p.Refuse("%s lacks %q, which service %q mounts; create it there", h.Name, path, name)
+			} else {
+				lists.AddOnce(&toCopy, path)
+			}
+		}
+	}
+
+	if len(toCopy) > 0 {
+		p.refuseUncopied(h, toCopy)
+	}
+
+	return p.Take()
+}
+
+// willLackPath reports whether a mount's source is missing on a host, and nothing is going to supply it.
+func (p *Planner) willLackPath(h *survey.Facts, path string, use project.HostPath) bool {
+	if h.Paths[path] != survey.Missing {
+		return false
+	}
+
+	// If the local host lacks the path too, the empty directory that Docker creates is what the user expects.
+	isMeantToStartEmpty := p.LocalPaths[path] == survey.Missing && use.Created
+
+	return !isMeantToStartEmpty && !p.copiesPath(h, path)
+}
+
+// refuseUncopied refuses the command because a host lacks some local paths. The message has the commands that copy
+// them.
+func (p *Planner) refuseUncopied(h *survey.Facts, toCopy []string) {
+	if p.project.Checkout != nil {
+		p.refuseUncopiedData(h, toCopy)
+		return
+	}
+
+	if writers := p.findLocalWriters(toCopy); len(writers) > 0 {
+		stop := p.Command(append([]string{"stop"}, writers...)...)
+		p.Refuse("%s lacks files that its services mount, and that a running container may write to; "+
+			"a copy would miss later writes, so use this order:\n%s",
+			h.Name, plan.Numbered([]string{stop, p.copyCommand(h, toCopy), p.Command("up")}))
+		return
+	}
+	p.Refuse("%s lacks files that its services mount; copy them: %s", h.Name, p.copyCommand(h, toCopy))
+}
+
+// findLocalWriters returns the services whose running containers on this host may write to any of some paths.
+func (p *Planner) findLocalWriters(paths []string) (services []string) {
+	if p.LocalHost() == nil {
+		return nil
+	}
+
+	canWrite := func(m survey.Mount) bool {
+		return m.RW && slices.ContainsFunc(paths, func(path string) bool { return project.PathsOverlap(path, m.Source) })
+	}
+	for _, container := range lists.Filter(p.LocalHost().Containers, survey.Container.Running) {
+		name := container.Service(p.project.Name)
+		if _, isInFile := p.project.Services[name]; isInFile && slices.ContainsFunc(container.Mounts, canWrite) {
+			lists.AddOnce(&services, name)
+		}
+	}
+
+	return services
+}
+
+// copyCommand returns a shell command that copies local paths to the same place on another host, with their owners.
+func (p *Planner) copyCommand(to *survey.Facts, paths []string) string {
+	if p.project.Checkout != nil {
+		return p.copyFromCheckoutCommand(to, paths)
+	}
+
+	pack := []string{"tar", "--numeric-owner", "-cPf", "-"}
+	containsProject := func(path string) bool { return mounted.Below(p.project.Directory(), path) }
+	if slices.ContainsFunc(paths, containsProject) {
+		// The overrides would start this host's services there.
+		pack = append(pack, "--exclude="+composefile.FoundName, "--exclude="+composefile.ListedName)
+	}
+
+	source := withSudo(p.Files, lists.CommandLine(append(pack, paths...)...))
+	unpack := strings.Fields(withSudo(p.fileReportOf(to), "tar -xpPf -"))
+	return source + " | " + lists.CommandLine(append(to.SSHCommand(), unpack...)...)
+}
+
+// fileReportOf returns the report on a host's files, or nil. A nil host is this one.
+func (p *Planner) fileReportOf(h *survey.Facts) *mounted.Report {
+	if h == nil || h.IsLocal {
+		return p.Files
+	}
+	return h.Files
+}
+
+// summarizePaths lists paths for a message.
+func summarizePaths(paths []string) string {
+	if len(paths) > maxNamed {
+		return fmt.Sprintf("%s and %d more", lists.CommandLine(paths[:maxNamed]...), len(paths)-maxNamed)
+	}
+	return lists.CommandLine(paths...)
+}

@@ -1,0 +1,98 @@
+package fleet
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/multihost"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// AllHostsName is the name of the host that stands for all hosts.
+const AllHostsName = "all hosts"
+
+// ContainerFilter says which containers a merged host lists.
+type ContainerFilter int
+
+const (
+	ShowAllContainers ContainerFilter = iota
+	// HideMisplaced omits a container if compose.hosts does not put its service on the container's host.
+	HideMisplaced
+	// ForDockerClient shows all containers, and passes the requests about images to the local Docker.
+	ForDockerClient
+)
+
+// NewVirtualHost returns a host that is no machine: its Docker API requests go to transport. Docker's client can be run
+// for it as for a real host.
+func (f *Fleet) NewVirtualHost(name string, transport http.RoundTripper) *Host {
+	h := f.newHost(name)
+	h.Link.Docker = transport
+
+	// The requests go on to a real host, whose own gate withdraws the backends.
+	h.Gate.withdraw = func(context.Context, *Host, string) func() { return func() {} }
+
+	return h
+}
+
+// ListWithPublishedPorts returns a virtual host for each host that has answered. Unlike Docker, it also reports the ports that
+// dnet publishes for a container.
+func (f *Fleet) ListWithPublishedPorts() []*Host {
+	var virtualHosts []*Host
+	for _, h := range f.Hosts {
+		docker := multihost.New(multihost.Config{Hosts: []multihost.Host{{Name: h.Name, Transport: h.Gate}}})
+		virtualHosts = append(virtualHosts, f.NewVirtualHost(h.Name, docker))
+	}
+
+	return virtualHosts
+}
+
+// ListLocalFirst returns the hosts that have answered, with the local host first.
+func (f *Fleet) ListLocalFirst() []*Host {
+	var hosts []*Host
+	for _, h := range f.Hosts {
+		if h.IsLocal {
+			hosts = slices.Insert(hosts, 0, h)
+		} else {
+			hosts = append(hosts, h)
+		}
+	}
+
+	return hosts
+}
+
+// WithMergedHost calls use once, with a virtual host whose Docker API merges those of all reachable hosts. If a host
+// stops answering meanwhile, it returns that failure instead of the error of use.
+func (f *Fleet) WithMergedHost(p *project.Project, filter ContainerFilter, use func(*Host) error) error {
+	config := multihost.Config{
+		Incomplete: len(f.Unreachable) > 0,
+		HostsOf:    p.HostsOfContainer,
+		Committed:  func(name string) { f.Notef("note: the new image is on %s\n", name) }, // after "commit"
+	}
+	switch filter {
+	case HideMisplaced: // Compose picks the first container, which is to be the local host's
+		config.Hides = p.IsMisplaced
+		config.KeepsHostOrder = true
+	case ForDockerClient:
+		config.Local = dialer(dialLocalDocker).newTransport(f.newHost("local"))
+	}
+	for _, h := range f.ListLocalFirst() {
+		transport := signalGate{host: h, withdrawer: f.withdrawer}
+		config.Hosts = append(config.Hosts, multihost.Host{Name: h.Name, Transport: transport, SSHCommand: h.SSHPrefix()})
+	}
+
+	docker := multihost.New(config)
+	err := use(f.NewVirtualHost(AllHostsName, docker))
+	if failure := docker.Err(); failure != nil {
+		return cnm.E("", cnm.Unavailable, failure) // that is the likely cause of err
+	}
+
+	return err
+}
+
+func dialLocalDocker(ctx context.Context) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "unix", agent.DockerSocket())
+}

@@ -1,0 +1,267 @@
+package fleet
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// The scripts that run on other hosts.
+const (
+	agentScript = "exec dnet compose agent"
+	// describeScript reads paths and prints "directory", "file" or "missing" for each. It prints "unknown" for a path
+	// below a directory that the user may not search.
+	describeScript = `while IFS= read -r p; do if [ -d "$p" ]; then echo directory; ` +
+		`elif [ -e "$p" ]; then echo file; else until [ -e "$p" ]; do p=$(dirname -- "$p"); done; ` +
+		`if [ -x "$p" ]; then echo missing; else echo unknown; fi; fi; done`
+	// unlistedScript runs first on hosts that are not listed in compose.hosts. It exits unless dockerd is running,
+	// because connecting to a stopped Docker would start it through socket activation.
+	unlistedScript = "grep -qsx dockerd /proc/[0-9]*/comm || exit; "
+	// loggedIn is printed after an SSH login, to separate the shell's own output from Docker's responses.
+	loggedIn = "dnet compose has logged in"
+)
+
+const (
+	// The exit codes of a shell that lacks a program, and of ssh for its own errors.
+	exitNotFound = 127
+	exitSSH      = 255
+	// maxLogins bounds the logins in progress at a host without an agent. sshd begins to refuse at ten.
+	maxLogins = 4
+	// exitTime is how long a program gets to exit after its input has ended.
+	exitTime = 2 * time.Second
+)
+
+// defaultSocket, in the place of a path, selects the Docker socket that a host uses by default.
+const defaultSocket = ""
+
+// dialer opens a connection.
+type dialer func(context.Context) (net.Conn, error)
+
+// newTransport returns an HTTP transport that dials with d. It keeps idle connections until h is closed, since a new
+// one may cost an SSH login.
+func (d dialer) newTransport(h *Host) *http.Transport {
+	transport := &http.Transport{
+		MaxIdleConnsPerHost: 64,
+		DisableCompression:  true,
+		DialContext:         func(ctx context.Context, _, _ string) (net.Conn, error) { return d(ctx) },
+	}
+	h.OnClose(transport.CloseIdleConnections)
+	return transport
+}
+
+// Connect implements programs. It reaches a host by the Docker context or the address in its line of compose.hosts. A
+// line with only a name means the local Docker if that is this machine's name, and otherwise an SSH login.
+func (System) Connect(ctx context.Context, h *Host, line project.Host) (err error) {
+	address := line.Address
+	dockerFlag := "--host=" + line.Address
+	mayBeLocal := !h.Unlisted || h.IsLocal // an unlisted host is remote, whatever its name, unless it is marked as local
+
+	switch {
+	case line.Context != "":
+		dockerFlag = "--context=" + line.Context
+		inspect := []string{"context", "inspect", "--format={{.Endpoints.docker.Host}}", line.Context}
+		if address, err = runForOutput(exec.CommandContext(ctx, "docker", inspect...)); err != nil {
+			return err
+		}
+	case address == "" && sshlogin.IsHere(line.Name) && mayBeLocal:
+		address = "unix://" + agent.DockerSocket()
+		h.IsLocal = true
+	case address == "":
+		login, err := sshlogin.Parse(line.Name)
+		if err != nil {
+			return err
+		}
+		return h.logIn(ctx, login, defaultSocket)
+	}
+
+	return h.connectToAddress(ctx, address, dockerFlag)
+}
+
+// connectToAddress fills in h.link for a Docker address such as ssh://host or unix:///path. dockerFlag is the --host
+// or --context flag with which Docker's client reaches the same address.
+func (h *Host) connectToAddress(ctx context.Context, address, dockerFlag string) error {
+	parsed, err := project.ParseAddress(address)
+	if err != nil {
+		return err
+	}
+
+	switch parsed.Scheme {
+	case "ssh":
+		login, _ := project.LoginOf(parsed) // ParseAddress has checked it
+		return h.logIn(ctx, login, strings.TrimSuffix(parsed.Path, "/"))
+	case "unix":
+		h.Socket = parsed.Path
+		h.Link.Docker = dialer(func(ctx context.Context) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "unix", parsed.Path)
+		}).newTransport(h)
+	default: // Docker's client knows the certificates
+		h.Link.Docker = dialer(func(context.Context) (net.Conn, error) {
+			tunnel, err := startTunnel(exec.Command("docker", dockerFlag, "system", "dial-stdio"))
+			if err != nil {
+				return nil, err
+			}
+			return tunnel.newConn(tunnel), nil
+		}).newTransport(h)
+	}
+	return nil
+}
+
+// logIn starts "dnet compose agent" on the host over SSH, and points h.link at it. An unlisted host, or one whose agent
+// does not start, gets only a link to its Docker. socket is the path of Docker's socket there, or defaultSocket.
+func (h *Host) logIn(ctx context.Context, login sshlogin.Target, socket string) error {
+	h.SSH = login.Words()
+	if h.Unlisted { // the user has not chosen this host, so forward no SSH agent, and ask for no password
+		h.useLoginPerConnection(login, socket, unlistedScript, "-a", "-o", "BatchMode=yes")
+		return nil
+	}
+
+	// The tunnel outlives ctx, which only bounds the login.
+	tunnel, err := startTunnel(login.Command(context.Background(), agentScript))
+	if err != nil {
+		return err
+	}
+	conn := tunnel.newConn(tunnel.pipes.Stdout)
+	remote, err := agent.Connect(ctx, conn)
+	if err != nil {
+		_ = conn.Close() // it cannot fail, and waits for ssh to exit, which sets ProcessState
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		exitCode := tunnel.cmd.ProcessState.ExitCode()
+		return h.connectWithoutAgent(login, socket, exitCode, PreferPrintedError(err, tunnel.stderr.String()))
+	}
+	h.OnClose(func() { _ = conn.Close() })
+
+	h.Link.Agent = remote
+	h.Link.exportImage = func(ctx context.Context, id string, selection images.Selection, to io.Writer) error {
+		return remote.ExportImage(ctx, agent.ImageQuery{Socket: socket, ID: id, Selection: selection}, to)
+	}
+	h.Link.Docker = dialer(func(ctx context.Context) (net.Conn, error) {
+		return remote.DialDocker(ctx, socket)
+	}).newTransport(h)
+	h.Link.Daemon, err = client.New("", client.WithTransport(func(http.RoundTripper) http.RoundTripper {
+		return dialer(remote.DialDaemon).newTransport(h)
+	}))
+	return err
+}
+
+// connectWithoutAgent is the fallback after the agent has failed to start. code and cause are the exit code and the
+// error of ssh. If the login itself has worked, Docker is still usable, so a missing dnet is reported only when a
+// survey needs it.
+func (h *Host) connectWithoutAgent(login sshlogin.Target, socket string, code int, cause error) error {
+	switch {
+	case code == exitSSH || code < 0: // ssh itself has failed, or was killed
+		return fmt.Errorf("%w; check that the host is up, and that this logs in without a password: ssh %s",
+			cause, strings.Join(h.SSH, " "))
+	case code == exitNotFound:
+		h.Link.surveyWithoutAgent = func(context.Context, []string) error {
+			return fmt.Errorf("dnet is not installed there; to install it and add the host, run: %s --package PACKAGE",
+				h.dnetCommand("cluster add", login.String()))
+		}
+	default: // dnet is too old to have an agent
+		h.Link.surveyWithoutAgent = func(ctx context.Context, paths []string) error {
+			return h.surveyOverSSH(ctx, login, paths)
+		}
+	}
+
+	const noScriptPrefix = ""
+	h.useLoginPerConnection(login, socket, noScriptPrefix)
+
+	return nil
+}
+
+// useLoginPerConnection sets h.link.docker for a host that runs no agent. Like Docker's client, it logs in over SSH for
+// each connection, and runs "docker system dial-stdio" there. scriptPrefix is shell code that runs before that.
+func (h *Host) useLoginPerConnection(login sshlogin.Target, socket, scriptPrefix string, sshOptions ...string) {
+	docker := "docker"
+	if socket != defaultSocket {
+		docker = shellcmd.New("docker").Flag("--host", "unix://"+socket).String()
+	}
+	script := scriptPrefix + "echo " + loggedIn + "; exec " + docker + " system dial-stdio"
+
+	loginSlots := make(chan struct{}, maxLogins)
+	h.Link.Docker = dialer(func(ctx context.Context) (net.Conn, error) {
+		loginSlots <- struct{}{}
+		defer func() { <-loginSlots }()
+
+		tunnel, err := startTunnel(login.Command(context.Background(), script, sshOptions...))
+		if err != nil {
+			return nil, err
+		}
+
+		input := bufio.NewReader(tunnel)
+		conn := tunnel.newConn(input)
+
+		// ctx may interrupt the login, but must not close the connection once that is returned.
+		cancelClose := context.AfterFunc(ctx, func() { _ = conn.Close() })
+		defer cancelClose()
+
+		if err := skipLoginOutput(input); err != nil {
+			return nil, errors.Join(err, conn.Close())
+		}
+		return conn, nil
+	}).newTransport(h)
+}
+
+// skipLoginOutput discards what the remote shell prints, up to and including the marker loggedIn.
+func skipLoginOutput(input *bufio.Reader) error {
+	for {
+		line, err := input.ReadSlice('\n')
+		if err != nil {
+			return err
+		}
+		if bytes.HasSuffix(line, []byte(loggedIn+"\n")) {
+			return nil
+		}
+	}
+}
+
+// surveyOverSSH sets h.Paths (is each path a file, a directory or missing?) and the daemon's identity, by running a
+// shell script on the host. It is the fallback for a dnet too old to have an agent.
+func (h *Host) surveyOverSSH(ctx context.Context, login sshlogin.Target, paths []string) error {
+	if i := slices.IndexFunc(paths, func(path string) bool { return strings.ContainsAny(path, "\n\x00") }); i >= 0 {
+		return fmt.Errorf("path %q has a line break or a NUL; rename it", paths[i])
+	}
+
+	cmd := login.Command(ctx, describeScript+"; dnet info --format json")
+	cmd.Stdin = strings.NewReader(strings.Join(paths, "\n") + "\n")
+	out, err := runForOutput(cmd)
+	if err != nil {
+		return err
+	}
+
+	// The output has one line for each path, followed by the JSON.
+	h.Paths = make(map[string]survey.PathKind)
+	for _, path := range paths {
+		var kind string
+		if kind, out, _ = strings.Cut(out, "\n"); kind != "unknown" {
+			h.Paths[path] = survey.PathKind(kind)
+		}
+	}
+
+	var info httpapi.Info
+	if err := json.Unmarshal([]byte(out), &info); err != nil {
+		return fmt.Errorf("unexpected output of its shell: %w", err)
+	}
+	h.setInfo(info)
+	return nil
+}

@@ -1,0 +1,328 @@
+// Package fleet holds a command's connections to the hosts: to each host's Docker, agent and dnet daemon. It takes the project's
+// lock. All requests to Docker pass a Gate, which withdraws a backend and drains its connections before Docker stops it.
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// AllNetworks, in the place of a network, makes the daemon list the objects of every network.
+const AllNetworks = ""
+
+// Fleet holds the command's connections to the hosts.
+type Fleet struct {
+	Config
+	// ownDaemon is the dnet daemon of this machine.
+	ownDaemon *client.Client
+	// Listed are the hosts in compose.hosts.
+	Listed     []project.Host
+	withdrawer *withdrawer
+
+	// FromCheckout is true if no host counts as the local one. Daemon is then that of the host at DaemonAddress.
+	FromCheckout  bool
+	DaemonAddress string
+
+	// relabeler lacks its transport, which differs for each host.
+	relabeler relabeler
+
+	// Self describes Daemon, if that answers.
+	Self httpapi.Info
+	// Hosts are the hosts in compose.hosts that have answered. Unreachable has the errors of the others, by name.
+	Hosts       []*Host
+	Unreachable map[string]error
+	// UnlistedLocal is the local host, if it has Docker but is not listed.
+	UnlistedLocal *Host
+	// opened has all hosts that are to be closed.
+	opened []*Host
+
+	// locked has the hosts whose lock LockProject has taken.
+	locked []*Host
+}
+
+// Config says how a command reaches the hosts.
+type Config struct {
+	*console.Console
+	Programs Programs
+	// Local is the agent of this machine. Daemon gets the requests about the cluster: it is this machine's, until a fleet in a
+	// checkout has borrowed that of a host.
+	Local  agent.Host
+	Daemon *client.Client
+	// RunsUsersExecs is true if the command runs the user's programs in containers, and not only Compose's hooks.
+	RunsUsersExecs bool
+
+	// These matter only in a checkout. MachineID identifies this machine, and WorkingDir is the project's directory as
+	// Compose sees it here.
+	MachineID  func() string
+	WorkingDir string
+}
+
+// New returns a fleet for the hosts of a project. It has no connections yet.
+func New(p *project.Project, config Config) *Fleet {
+	return &Fleet{
+		Config:     config,
+		ownDaemon:  config.Daemon,
+		Listed:     p.Hosts,
+		withdrawer: &withdrawer{Console: config.Console, daemon: config.Daemon},
+
+		FromCheckout: p.Checkout != nil,
+
+		relabeler:   relabeler{checkout: config.WorkingDir, onHosts: p.Directory()},
+		Unreachable: map[string]error{},
+	}
+}
+
+func (f *Fleet) newHost(name string) *Host {
+	h := &Host{Facts: survey.Facts{Name: name}, Index: len(f.opened), dnetCommand: f.DnetCommand}
+	h.Gate = &gate{host: h, withdraw: f.withdrawer.withdraw}
+	h.Gate.hooks.enabled = !f.RunsUsersExecs
+	f.opened = append(f.opened, h)
+
+	return h
+}
+
+// Connect logs in to the hosts in compose.hosts that it has not tried yet, and adds each to f.hosts or to
+// f.unreachable. It skips the hosts of --without and, if onlyHost is not empty, all hosts but that one. Unless
+// needsDaemons is set, a host's dnet daemon may be down. Only a problem with f.daemon is returned as an error.
+func (f *Fleet) Connect(ctx context.Context, onlyHost string, without []string, needsDaemons bool) error {
+	ctx, cancel := WithRequestTimeout(ctx)
+	defer cancel()
+
+	if err := f.identifySelf(ctx, needsDaemons); err != nil {
+		return err
+	}
+
+	newHosts := map[*Host]project.Host{}
+	for _, line := range f.Listed {
+		isNew := f.FindHost(line.Name) == nil && f.Unreachable[line.Name] == nil
+		isWanted := onlyHost == "" || onlyHost == line.Name
+		if isNew && isWanted && !line.IsExcused(without) {
+			h := f.newHost(line.Name)
+			newHosts[h] = line
+			f.Hosts = append(f.Hosts, h)
+		}
+	}
+
+	restoreTerminal := f.SaveTerminal()
+	errs := ForEachHost(f.Hosts, func(_ int, h *Host) error {
+		if line, isNew := newHosts[h]; isNew {
+			return f.connectHost(ctx, h, line, needsDaemons)
+		}
+		return nil
+	})
+	f.DropUnreachable(errs)
+	if ctx.Err() != nil { // ssh may have been killed at a prompt, with the echo off
+		restoreTerminal()
+	}
+	if f.FromCheckout {
+		return f.borrowDaemon(ctx, needsDaemons)
+	}
+
+	return nil
+}
+
+// identifySelf sets f.self from the local dnet daemon. If the daemon is down, or the user has selected a remote one,
+// that is an error with needsDaemon, and otherwise leaves f.self empty.
+func (f *Fleet) identifySelf(ctx context.Context, needsDaemon bool) (err error) {
+	if f.FromCheckout { // see borrowDaemon
+		return nil
+	}
+	if !f.Daemon.Local() {
+		if needsDaemon {
+			return project.Invalidf("the daemon must be this host's; run the command on a host of the cluster, without --host and DNET_HOST")
+		}
+		return nil
+	}
+
+	f.Self, err = readDaemonInfo(ctx, f.Daemon, needsDaemon)
+	if err != nil {
+		return fmt.Errorf("%w\nto deploy from a machine outside the cluster, add a line such as this to %s:\n%s",
+			err, project.FileName, project.DirectoryLine("NAME"))
+	}
+
+	return nil
+}
+
+// connectHost connects to one host, and reads the identity of its dnet daemon, which may be down unless needsDaemon is
+// set.
+func (f *Fleet) connectHost(ctx context.Context, h *Host, line project.Host, needsDaemon bool) error {
+	if err := f.Programs.Connect(ctx, h, line); err != nil {
+		return err
+	}
+
+	if f.FromCheckout {
+		f.treatAsRemote(h)
+
+		relabeler := f.relabeler
+		relabeler.docker = h.Link.Docker
+		h.Link.Docker = relabeler
+	}
+
+	if h.Link.Daemon != nil {
+		info, err := readDaemonInfo(ctx, h.Link.Daemon, needsDaemon)
+		if err != nil {
+			return fmt.Errorf("%w; check that dnet runs there, "+
+				"and that a login other than root is in the group of its setting socketgroup", err)
+		}
+		h.setInfo(info)
+	}
+	f.UseLocalClientsIfLocal(h)
+
+	return nil
+}
+
+// readDaemonInfo describes a daemon. If the daemon is not required and does not answer soon, the result is empty.
+func readDaemonInfo(ctx context.Context, daemon *client.Client, required bool) (httpapi.Info, error) {
+	if required {
+		return daemon.Info(ctx)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, OptionalTimeout)
+	defer cancel()
+	info, _ := daemon.Info(ctx)
+
+	return info, nil
+}
+
+// UseLocalClientsIfLocal checks whether h is the local host. If so, it sets h.IsLocal, and makes h use the in-process
+// agent and the local daemon, however its Docker is reached.
+func (f *Fleet) UseLocalClientsIfLocal(h *Host) {
+	hasLocalDaemonID := h.ID != "" && h.ID == f.Self.ControllerID
+	if f.FromCheckout || (!h.IsLocal && !hasLocalDaemonID) {
+		return
+	}
+
+	h.IsLocal = true
+	h.Link.Agent = f.Local
+	h.Link.Daemon = f.Daemon
+	h.Link.surveyWithoutAgent = nil
+	h.setInfo(f.Self)
+}
+
+// DropUnreachable removes the hosts that have an error. errs is in the order of f.hosts.
+func (f *Fleet) DropUnreachable(errs []error) {
+
+	for i, h := range f.Hosts {
+		if errs[i] != nil {
+			f.Unreachable[h.Name] = survey.UnreachableError(h.Name, errs[i])
+		}
+	}
+
+	f.Hosts = SelectSucceeded(f.Hosts, errs)
+}
+
+// UnreachableError returns the errors of the hosts that do not answer, or nil.
+func (f *Fleet) UnreachableError() error {
+	var err error
+	for _, line := range f.Listed {
+		err = errors.Join(err, f.Unreachable[line.Name])
+	}
+	if err == nil {
+		return nil
+	}
+
+	return cnm.E("", cnm.Unavailable, err)
+}
+
+// FindHost returns a host by its name in a plan, or nil if it has not answered.
+func (f *Fleet) FindHost(name string) *Host {
+	return lists.Find(f.ListWithUnlistedLocal(), func(h *Host) bool { return h.Name == name })
+}
+
+// FindListedLocalHost returns the local host, or nil if compose.hosts does not list it.
+func (f *Fleet) FindListedLocalHost() *Host {
+	return lists.Find(f.Hosts, func(h *Host) bool { return h.IsLocal })
+}
+
+// ListWithUnlistedLocal returns the listed hosts that have answered, and the local host even if it is not listed.
+func (f *Fleet) ListWithUnlistedLocal() []*Host {
+	if f.UnlistedLocal == nil {
+		return f.Hosts
+	}
+
+	return append(slices.Clone(f.Hosts), f.UnlistedLocal)
+}
+
+// DisableWithdrawal lets containers stop without being withdrawn from load balancing first.
+func (f *Fleet) DisableWithdrawal() { f.withdrawer.disabled = true }
+
+// ForgetFacts clears the facts that depend on the selected services. A second survey, for other services, might not
+// overwrite them.
+func (f *Fleet) ForgetFacts() {
+	f.UnlistedLocal = nil
+
+	for _, h := range f.Hosts {
+		h.Files = nil
+		h.Hashes = nil
+		h.Images = survey.ImageFacts{}
+		h.Mounts = survey.MountFacts{}
+	}
+}
+
+// WaitForCluster waits until all hosts have learned of the latest changes. Otherwise a host might know only the
+// backend that is stopped next.
+func (f *Fleet) WaitForCluster(ctx context.Context) {
+	if _, err := f.Daemon.WaitCluster(ctx, clusterWaitTime); err != nil && ctx.Err() == nil {
+		f.WarnOnce("%v", err)
+	}
+}
+
+// Close ends all connections, and so releases the project's locks.
+func (f *Fleet) Close() {
+	ForEachHost(f.opened, func(_ int, h *Host) error {
+		h.close()
+		return nil
+	})
+}
+
+// OptionalTimeout is the timeout for requests that are allowed to fail: requests to hosts that are not listed in
+// compose.hosts, and to dnet daemons that the command does not need.
+const OptionalTimeout = 10 * time.Second
+
+// clusterWaitTime bounds the wait for the other hosts to learn of a change.
+const clusterWaitTime = 10 * time.Second
+
+// IsTrusted reports whether h is the local host, or a member of the cluster that does not have the restricted role of a
+// worker.
+func (f *Fleet) IsTrusted(ctx context.Context, h *Host) bool {
+	if h.IsLocal {
+		return true
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, OptionalTimeout)
+	defer cancel()
+	members, _ := f.Daemon.Hosts(ctx) // without them, no host is trusted
+
+	return slices.ContainsFunc(members, func(member httpapi.Host) bool { return member.ID == h.ID && !member.Worker })
+}
+
+// FindHosts returns the hosts with the given names. All of them must have answered.
+func (f *Fleet) FindHosts(names []string) []*Host { return lists.Map(names, f.FindHost) }
+
+// ListFacts returns the facts of the listed hosts that have answered.
+func (f *Fleet) ListFacts() []*survey.Facts {
+	return lists.Map(f.Hosts, func(h *Host) *survey.Facts { return &h.Facts })
+}
+
+// ForEachHost calls a function for all hosts at once, and returns its results in their order.
+func ForEachHost(hosts []*Host, do func(int, *Host) error) []error {
+	return fanout.Each(hosts, len(hosts), do)
+}
+
+// SelectSucceeded returns the hosts that have no error. errs is a result of ForEachHost.
+func SelectSucceeded(hosts []*Host, errs []error) []*Host {
+	return lists.Filter(hosts, func(h *Host) bool { return errs[slices.Index(hosts, h)] == nil })
+}

@@ -1,0 +1,219 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// link holds the clients for a host's Docker, agent and dnet daemon.
+type link struct {
+	Docker http.RoundTripper
+	// Agent and Daemon are nil on a host without a shell, and on one whose dnet is too old.
+	Agent  agent.Host
+	Daemon *client.Client
+	// exportImage is the value for images.Docker.Export. It is nil unless the agent is reached over SSH.
+	exportImage func(ctx context.Context, id string, selection images.Selection, to io.Writer) error
+	// surveyWithoutAgent is the fallback for agent and daemon on a host that has a shell, but whose dnet is too old
+	// to have an agent.
+	surveyWithoutAgent func(ctx context.Context, paths []string) error
+}
+
+// Host holds the connections to a host, and the facts that the host has reported.
+type Host struct {
+	survey.Facts
+	// Index names its temporary files.
+	Index int
+	Link  link
+	// Gate is in front of link.docker, for Compose and for this program.
+	Gate *gate
+	// Socket is the path of Docker's Unix socket if that is on the local machine, and empty otherwise.
+	Socket string
+	// dnetCommand is fleet.DnetCommand.
+	dnetCommand func(command string, operands ...string) string
+
+	mu sync.Mutex
+	// served is the path of the gate's socket, once that exists.
+	served  string
+	closers []func()
+}
+
+// ListedName returns the host's name in compose.hosts, or "" if h is nil or is not listed there.
+func (h *Host) ListedName() string {
+	if h == nil || h.Unlisted {
+		return ""
+	}
+
+	return h.Name
+}
+
+// RequestLimit returns how many requests to send to the host at once. Without an agent, each may cost a login.
+func (h *Host) RequestLimit() int {
+	const withAgent = 32
+
+	if h.Link.Agent == nil {
+		return maxLogins
+	}
+
+	return withAgent
+}
+
+// OnClose adds a function that runs when the fleet closes. The last one runs first.
+func (h *Host) OnClose(f func()) { h.closers = append(h.closers, f) }
+
+func (h *Host) close() {
+	for _, f := range slices.Backward(h.closers) {
+		f()
+	}
+}
+
+func (h *Host) setInfo(info httpapi.Info) {
+	h.ID = info.ControllerID
+	h.Version = info.Version
+	h.DockerAPI = info.DockerAPI
+}
+
+// Identify sets h.ID to the ID of the cluster member whose name the host's Docker reports, if there is one. It is for a
+// host whose dnet daemon cannot be asked. h.ID must be empty before the call.
+func (h *Host) Identify(ctx context.Context, members []httpapi.Host) error {
+	info, err := Get[struct{ Name string }](ctx, h, "/info")
+	if err != nil {
+		return err
+	}
+
+	for _, member := range members {
+		if member.Name != info.Name {
+			continue
+		}
+		if h.ID != "" {
+			return errors.New("several hosts of the cluster have its host name")
+		}
+		h.ID = member.ID
+	}
+
+	return nil
+}
+
+// Refresh reads the host's containers and networks.
+func (h *Host) Refresh(ctx context.Context) error {
+	return fanout.Run(func() error { return h.RefreshContainers(ctx) }, func() error { return h.RefreshNetworks(ctx) })
+}
+
+// RefreshContainers reads h.Containers. After an error, the earlier list stays.
+func (h *Host) RefreshContainers(ctx context.Context) error {
+	containers, err := Get[[]survey.Container](ctx, h, "/containers/json?all=1")
+	if err == nil {
+		h.Containers = containers
+	}
+	return err
+}
+
+// RefreshNetworks reads h.Networks.
+func (h *Host) RefreshNetworks(ctx context.Context) (err error) {
+	h.Networks, err = Get[[]survey.Network](ctx, h, "/networks")
+	return err
+}
+
+// ReadVolumes reads h.Volumes.
+func (h *Host) ReadVolumes(ctx context.Context) error {
+	list, err := Get[struct{ Volumes []survey.Volume }](ctx, h, "/volumes")
+	h.Volumes = list.Volumes
+	return err
+}
+
+// ReadVersion reads h.DockerVersion and h.Architecture.
+func (h *Host) ReadVersion(ctx context.Context) error {
+	version, err := Get[struct{ Version, Arch string }](ctx, h, "/version")
+	h.DockerVersion = version.Version
+	h.Architecture = version.Arch
+
+	return err
+}
+
+// ContainerPath returns the path of a container in Docker's API.
+func ContainerPath(id string) string { return "/containers/" + url.PathEscape(id) }
+
+// ReadSystemFacts reads into h what Docker's API does not offer: whether each path is a file, a directory or missing
+// and, if the host has an agent, its routes, its sockets and Docker's bridge defaults. It reads nothing from a host of
+// which only Docker is reachable.
+func (h *Host) ReadSystemFacts(ctx context.Context, paths []string) error {
+	if h.Link.surveyWithoutAgent != nil {
+		return h.Link.surveyWithoutAgent(ctx, paths)
+	}
+	if h.Link.Agent == nil {
+		return nil
+	}
+
+	facts, err := h.Link.Agent.Survey(ctx, paths)
+	h.Routes = facts.Routes
+	h.Sockets = facts.Sockets
+	h.BridgeDefaults = facts.BridgeDefaults
+
+	h.Paths = map[string]survey.PathKind{}
+	for path, kind := range facts.Paths {
+		h.Paths[path] = survey.PathKind(kind)
+	}
+	return err
+}
+
+// RemoveNetwork removes one of Docker's networks.
+func (h *Host) RemoveNetwork(ctx context.Context, n survey.Network) error {
+	return cnm.Wrap(h.Name+": remove network "+n.Name, h.Do(ctx, http.MethodDelete, "/networks/"+url.PathEscape(n.ID), nil))
+}
+
+// DescribeData asks the host's agent for the size and the checksums of a volume or directory.
+func (h *Host) DescribeData(ctx context.Context, query datamove.Query) (datamove.Info, error) {
+	if h.Link.Agent == nil {
+		return datamove.Info{}, fmt.Errorf("%s: moving data needs an SSH login and the current release of dnet", h.Name)
+	}
+
+	info, err := h.Link.Agent.DescribeData(ctx, query)
+
+	return info, cnm.Wrap(h.Name+": move data", err)
+}
+
+// CallIfAgentKeepsState runs call, which uses the state that the host's agent stores. It succeeds without effect if the
+// host has no agent, or if call finds the agent too old to store state (release 0.7.0).
+func (h *Host) CallIfAgentKeepsState(call func() error) error {
+	if h.Link.Agent == nil {
+		return nil
+	}
+	if err := call(); !errors.Is(err, agent.ErrOldAgent) {
+		return cnm.Wrap(h.Name, err)
+	}
+
+	return nil
+}
+
+// Rename gives a container another name.
+func (h *Host) Rename(ctx context.Context, id, name string) error {
+	return h.Do(ctx, http.MethodPost, ContainerPath(id)+"/rename?name="+url.QueryEscape(name), nil)
+}
+
+// setAside frees a container's name for its successor.
+func (h *Host) setAside(ctx context.Context, id string) error {
+	container, err := h.Inspect(ctx, id)
+	if err != nil {
+		return err
+	}
+	if strings.HasSuffix(container.Name, survey.AsideSuffix) { // it is already set aside
+		return nil
+	}
+
+	return h.Rename(ctx, id, strings.TrimPrefix(container.Name, "/")+survey.AsideSuffix)
+}

@@ -1,0 +1,93 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+// lockInterval is the time between two attempts to take a lock. The agents of older releases cannot wait for one.
+const lockInterval = 200 * time.Millisecond
+
+// noProject, in the place of a project's name, makes an agent release its lock.
+const noProject = ""
+
+// LockProject takes a project's lock on this host and on all others. If another command has it, LockProject fails or,
+// with WaitsForLock, waits. All commands lock the hosts in one order, so those that wait cannot block each other.
+func (f *Fleet) LockProject(ctx context.Context, name string, waitsForLock bool) error {
+	announce := sync.OnceFunc(func() { f.Notef("waiting for another command that is changing project %s\n", name) })
+
+	for _, h := range f.listHostsToLock() {
+		err := h.setLock(ctx, name)
+		for waitsForLock && errors.Is(err, cnm.Conflict) {
+			announce()
+			if err := backoff.Sleep(ctx, lockInterval); err != nil {
+				return err
+			}
+			err = h.setLock(ctx, name)
+		}
+
+		if errors.Is(err, cnm.Conflict) {
+			err = fmt.Errorf("another command is changing project %s, and holds its lock on %s; wait until it has ended", name, h.Name)
+			return cnm.E("", cnm.Conflict, err)
+		}
+		if err != nil {
+			return cnm.Wrap(h.Name, err)
+		}
+		f.locked = append(f.locked, h)
+	}
+
+	return nil
+}
+
+// UnlockProject releases the project's locks without waiting for the command to end. It also tries the hosts that have
+// become unreachable since they were locked, but ignores their errors.
+func (f *Fleet) UnlockProject(ctx context.Context) error {
+	for _, h := range slices.Backward(f.locked) {
+		if err := h.setLock(ctx, noProject); err != nil && f.Unreachable[h.Name] == nil {
+			return cnm.Wrap(h.Name, err)
+		}
+	}
+	f.locked = nil
+
+	return nil
+}
+
+// setLock takes the lock of a project on a host, or releases it if name is noProject.
+func (h *Host) setLock(ctx context.Context, name string) error {
+	ctx, cancel := WithRequestTimeout(ctx)
+	defer cancel()
+
+	return h.Link.Agent.Lock(ctx, name)
+}
+
+// listHostsToLock returns the hosts that have an agent. They are in the order of their IDs, so that one of two
+// competing commands gets all the locks.
+func (f *Fleet) listHostsToLock() []*Host {
+	// The local host is locked even if compose.hosts does not list it, so it gets an entry of its own.
+	local := f.NewAgentOnlyHost()
+
+	var hosts []*Host
+	if !f.FromCheckout {
+		hosts = append(hosts, local)
+	}
+	for _, h := range f.Hosts {
+		// Two lines of compose.hosts may lead to the same machine, whose lock can be taken only once.
+		isDuplicate := h.ID != "" && slices.ContainsFunc(hosts, func(other *Host) bool { return other.ID == h.ID })
+		hasRemoteAgent := h.Link.Agent != nil && !h.IsLocal
+		if hasRemoteAgent && !isDuplicate {
+			hosts = append(hosts, h)
+		}
+	}
+
+	slices.SortStableFunc(hosts, func(a, b *Host) int { return strings.Compare(a.ID, b.ID) })
+
+	return hosts
+}

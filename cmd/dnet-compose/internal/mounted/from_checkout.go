@@ -1,0 +1,124 @@
+package mounted
+
+import (
+	"io/fs"
+	"maps"
+	"path/filepath"
+)
+
+const (
+	// privateMode is the mode of a project's directory on the hosts, if its files come from a checkout.
+	privateMode fs.FileMode = 0o700
+	// umaskBits differ between users who have the same commit. Git does not record them.
+	umaskBits fs.FileMode = 0o022
+)
+
+// Rebase returns the path that has the same place below the directory to as path has below from. If path is not below
+// from, Rebase returns it unchanged, and false.
+func Rebase(path, from, to string) (_ string, isBelow bool) {
+	if !filepath.IsAbs(path) || !Below(filepath.Clean(path), from) {
+		return path, false
+	}
+
+	return filepath.Join(to, relative(from, path)), true
+}
+
+// MarkAsCheckout marks the report as that of a checkout whose path and users mean nothing on the hosts. The directories above
+// the checkout then have no counterparts. Instead, the project's directory on a host is closed to all but its owner.
+func (r *Report) MarkAsCheckout() {
+	r.isCheckout = true
+	r.Ancestors = nil
+
+	maps.DeleteFunc(r.Parents, func(path string, _ Entry) bool { return !Below(path, r.Directory) })
+	r.Parents[r.Directory] = Entry{Kind: Directory, Mode: privateMode}
+
+	// The Finder of macOS leaves this file in each directory that it has shown.
+	for _, tree := range r.Trees {
+		maps.DeleteFunc(tree.Entries, func(name string, _ Entry) bool { return filepath.Base(name) == ".DS_Store" })
+	}
+}
+
+// forHost returns the report with the owners and modes that the files of one mount are to have on a host. Only the
+// report of a checkout changes.
+func (r *Report) forHost(host *Report, root string) *Report {
+	if !r.isCheckout {
+		return r
+	}
+
+	tree := r.Trees[root]
+	onHost := host.Trees[root].Entries
+	tree.Entries = host.adoptAll(tree.Entries, onHost)
+
+	if tree.Real == r.Directory { // a mount of the whole directory must not open it
+		top := tree.Entries["."]
+		top.Mode = privateMode
+		if onHost["."].exists() {
+			top.Mode = onHost["."].Mode
+		}
+		tree.Entries["."] = top
+	}
+
+	adapted := *r
+	adapted.Trees = map[string]Tree{root: tree}
+	adapted.Parents = host.adoptAll(r.Parents, nil)
+
+	return &adapted
+}
+
+// adoptAll calls adopt for each of a checkout's entries. existing has the host's entries under the same keys.
+func (r *Report) adoptAll(entries, existing map[string]Entry) map[string]Entry {
+	adopted := make(map[string]Entry, len(entries))
+	for name, entry := range entries {
+		adopted[name] = r.adopt(entry, existing[name])
+	}
+
+	return adopted
+}
+
+// adopt returns a checkout's entry as it is to be on the report's host. A new file belongs to the login, and only its
+// owner may write to it. A file that replaces old keeps the owner and the write permissions of old.
+func (r *Report) adopt(entry, old Entry) Entry {
+	if entry.Kind != Link { // a link has no permissions of its own
+		entry.Mode &^= umaskBits
+	}
+	if old.Kind == entry.Kind {
+		entry.Mode |= old.Mode & umaskBits
+	}
+
+	entry.UID = r.UID
+	entry.GID = defaultID
+	if len(r.Groups) > 0 {
+		entry.GID = r.Groups[len(r.Groups)-1] // the primary group
+	}
+	if old.exists() && r.mayOwn(old) {
+		entry.UID = old.UID
+		entry.GID = old.GID
+	}
+
+	return entry
+}
+
+// PrivateFiles returns the files and directories of a mount that other users cannot read on a host once they are
+// copied, by their paths there. It leaves out those inside such a directory.
+func PrivateFiles(project, host *Report, root string) map[string]Entry {
+	tree := project.forHost(host, root).Trees[root]
+	hostTree := host.Trees[root]
+
+	private := map[string]Entry{}
+	isClosed := map[string]bool{}
+	for _, name := range sortedNames(tree) {
+		entry := tree.Entries[name]
+		if onHost := hostTree.Entries[name]; onHost.sameContent(entry) && !onHost.Unchanged { // its mode was set there
+			entry = onHost
+		}
+
+		if name != "." && isClosed[filepath.Dir(name)] {
+			isClosed[name] = true
+		} else if entry.isFileOrDirectory() && entry.audience() != allUsers {
+			isClosed[name] = true
+			private[filepath.Join(root, name)] = entry
+		}
+	}
+
+	return private
+}

@@ -1,0 +1,163 @@
+package netplan
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// This file compares the project's networks with those that each host's Docker has.
+
+// CheckNetworks compares each of the project's networks with the one in a host's Docker. It refuses changes that cannot
+// be made in place, and adds the bridges that must be replaced to p.bridges. services are those that start on the host.
+func (p *Planner) CheckNetworks(h *survey.Facts, services []string) plan.Plan {
+	for _, key := range lists.SortedKeys(p.project.Model.Networks) {
+		declared := p.project.Model.Networks[key]
+		existing, exists := h.FindNetwork(declared.Name)
+		switch {
+		case bool(declared.External):
+			p.checkExternalNetwork(h, key, services)
+		case !p.project.ConvertsToOverlay(key):
+			if p.project.HasNetworkOption(key, project.OptLocal) && existing.Driver == project.DriverPlugin {
+				// An overlay that is to be a bridge again.
+				p.refuseNetworkChange(h, existing)
+			}
+		case !exists: // it is created as an overlay
+			p.warnOfIgnoredOptions(key)
+		case existing.Driver == project.DriverBridge:
+			p.warnOfIgnoredOptions(key)
+			p.markBridgeForReplacement(h, existing)
+		case !p.matchesOverride(key, existing): // it is no bridge, and Compose cannot use it as it is
+			p.refuseNetworkChange(h, existing)
+		}
+	}
+
+	return p.Take()
+}
+
+// refuseNetworkChange keeps Compose from replacing a network. It would reconnect the containers without their aliases.
+func (p *Planner) refuseNetworkChange(h *survey.Facts, n survey.Network) {
+	p.Refuse("%s: network %s exists with other settings, which cannot change while it is in use; first run: %s",
+		h.Name, n.Name, p.Command("down"))
+}
+
+// matchesOverride reports whether an existing Docker network has the settings that the override gives to a network of
+// the project, so that Compose would not recreate it.
+func (p *Planner) matchesOverride(key string, existing survey.Network) bool {
+	declared := p.project.Model.Networks[key]
+	if existing.Labels[project.LabelProject] != p.project.Name { // Compose uses such a network as it is
+		return existing.OverlayName() == declared.Name
+	}
+
+	sameFlags := existing.Internal == declared.Internal && existing.EnableIPv6 == project.HasIPv6(declared)
+	// Docker and Compose add options and labels of their own.
+	sameOptions := maps.Equal(lists.WithoutPrefixed("com.docker.network.", existing.Options), p.project.PluginOptions(key))
+	sameLabels := maps.Equal(lists.WithoutPrefixed("com.docker.compose.", existing.Labels), declared.Labels)
+
+	return existing.Driver == project.DriverPlugin && sameFlags && sameOptions && sameLabels
+}
+
+// warnOfIgnoredOptions names the settings that a bridge network loses when it becomes an overlay.
+func (p *Planner) warnOfIgnoredOptions(key string) {
+	n := p.project.Model.Networks[key]
+	ignored := slices.Concat(lists.SortedKeys(n.DriverOpts), lists.SortedKeys(n.Ipam.Options))
+	if cmp.Or(n.Ipam.Driver, "default") != "default" {
+		ignored = append(ignored, "IPAM driver "+n.Ipam.Driver)
+	}
+	for _, pool := range n.Ipam.Config {
+		// An overlay has a gateway only with one_interface.
+		if pool.Gateway != "" && !p.project.HasNetworkOption(key, cnm.OptOneInterface) {
+			ignored = append(ignored, "gateway "+pool.Gateway)
+		}
+	}
+
+	if len(ignored) > 0 {
+		p.Warn("network %q becomes an overlay, without: %s", key, lists.Join(ignored))
+	}
+}
+
+// markBridgeForReplacement adds a bridge network to p.bridges. It refuses the command if a running container outside
+// the project's services would keep Docker from removing that network.
+func (p *Planner) markBridgeForReplacement(h *survey.Facts, n survey.Network) {
+	p.Bridges[h.Name] = append(p.Bridges[h.Name], n)
+	for _, container := range h.Containers {
+		_, attached := container.NetworkSettings.Networks[n.Name]
+		_, isProjectService := p.project.Services[container.Service(p.project.Name)]
+		if attached && !isProjectService && container.Running() {
+			p.Refuse("%s: network %s has to be replaced, and container %s uses it too; stop that first",
+				h.Name, n.Name, container.Name())
+		}
+	}
+}
+
+// checkExternalNetwork checks an external network, if one of the services on a host uses it. The host must have the
+// network. It must not be a bridge where it has to connect hosts, unless compose.hosts marks it as local.
+func (p *Planner) checkExternalNetwork(h *survey.Facts, key string, services []string) {
+	if !slices.ContainsFunc(services, func(name string) bool { return project.IsOnNetwork(p.project.Services[name], key) }) {
+		return
+	}
+
+	name := p.project.Model.Networks[key].Name
+	spansHosts := !p.project.HasNetworkOption(key, project.OptLocal)
+
+	// The refusals below advise this command.
+	create := shellcmd.New("docker network create", name)
+	if spansHosts {
+		create = create.Flag("-d", project.DriverPlugin).Flag("--ipam-driver", "null").
+			Flag("-o", "driver=overlay", "network="+cmp.Or(p.overrides.Overlays[key], name))
+	}
+
+	// Check every host: a service joins an external network to reach other projects' containers, which may run
+	// anywhere.
+	for _, other := range p.Hosts {
+		if spansHosts && other != h && p.usesBridge(other, name) {
+			p.Refuse("on %s, the external network %s is a bridge, so services on %s cannot reach its containers; "+
+				"replace it on each host by: %s\nif each host is to have a bridge of its own, "+
+				"add to %s: network %s: local",
+				other.Name, name, h.Name, create, project.FileName, key)
+			return
+		}
+	}
+
+	switch existing, exists := h.FindNetwork(name); {
+	case !exists:
+		p.Refuse("%s lacks the external network %s; run there: %s", h.Name, name, create)
+	case existing.Driver == project.DriverBridge && len(p.project.HostsOnNetwork(key)) > 1 && spansHosts:
+		p.Refuse("%s: the external network %s is a bridge, which reaches no other host; remove it there, and run: %s",
+			h.Name, name, create)
+	}
+}
+
+// usesBridge reports whether a host's network is a bridge with a running container that stays on that host.
+func (p *Planner) usesBridge(h *survey.Facts, name string) bool {
+	if n, _ := h.FindNetwork(name); n.Driver != project.DriverBridge {
+		return false
+	}
+
+	leaving := p.FindLeavingServices(p.project, h, p.project.All())
+	return slices.ContainsFunc(h.Containers, func(container survey.Container) bool {
+		_, attached := container.NetworkSettings.Networks[name]
+		return attached && container.Running() && !slices.Contains(leaving, container.Service(p.project.Name))
+	})
+}
+
+// checkConversion finds what a project would lose if one of its bridge networks became the given overlay.
+func (p *Planner) checkConversion(key string, create httpapi.NetworkCreate) {
+	if !p.project.ConvertsToOverlay(key) {
+		return
+	}
+
+	for _, h := range p.Hosts {
+		p.checkBridgeDefaults(h, key)
+	}
+	p.warnOfIPv6(key)
+	p.warnOfSubnets(key, create)
+}

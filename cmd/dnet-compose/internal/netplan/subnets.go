@@ -1,0 +1,176 @@
+package netplan
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// requestedSubnets returns the valid subnets of a network that is to be created. The daemon reports the others.
+func requestedSubnets(n httpapi.NetworkCreate) (out []netip.Prefix) {
+	for _, config := range slices.Concat(n.IPv4Conf, n.IPv6Conf) {
+		if prefix, err := netip.ParsePrefix(config.PreferredPool); err == nil {
+			out = append(out, prefix.Masked())
+		}
+	}
+	return out
+}
+
+func (p *Planner) clusterNetwork(name string) *httpapi.Network {
+	if i := slices.IndexFunc(p.Cluster.Networks, func(n httpapi.Network) bool { return n.Name == name }); i >= 0 {
+		return &p.Cluster.Networks[i]
+	}
+	return nil
+}
+
+// PlanNetworks checks the subnets on all hosts, creates the networks that must exist before Compose runs, and adds the
+// new policies. The caller must remove the replaced bridges between the two results, because a network that reuses a bridge's
+// subnet can be created only after that.
+func (p *Planner) PlanNetworks() (beforeRemoval, afterRemoval plan.Plan) {
+	var created, afterBridges []httpapi.NetworkCreate
+	var fixedSubnets []netip.Prefix
+	withPolicies := p.policyNetworks()
+	for _, key := range lists.SortedKeys(p.overrides.Overlays) {
+		create, isOwn := p.project.NetworkOf(key)
+		if !isOwn {
+			continue
+		}
+
+		fixedSubnets = append(fixedSubnets, requestedSubnets(create)...)
+		p.checkConversion(key, create)
+		overlapsOldBridge := p.checkSubnets(key, create)
+
+		// The plugin creates a network on demand. That is too late for fixed subnets, policies and replaced bridges.
+		leftToPlugin := len(requestedSubnets(create)) == 0 && !slices.Contains(withPolicies, create.Name) &&
+			len(p.Bridges) == 0
+		if p.clusterNetwork(create.Name) != nil || leftToPlugin {
+			continue
+		}
+
+		created = append(created, create)
+		if overlapsOldBridge {
+			afterBridges = append(afterBridges, create)
+		} else {
+			p.Add(plan.CreateNetwork{NetworkCreate: create})
+		}
+	}
+
+	lacksQuorum := func(h httpapi.Host) bool { return h.Self && h.Status == httpapi.HostNoQuorum }
+	if len(created) > 0 && slices.ContainsFunc(p.Cluster.Hosts, lacksQuorum) {
+		p.Refuse("network %s cannot be created, because the cluster has no quorum; see: %s",
+			created[0].Name, p.Cluster.Command("doctor"))
+	}
+
+	p.planGateways(fixedSubnets)
+
+	// Add the policies before the project is stopped, so that a failure does no harm. But policies need their networks,
+	// so they come last if one of those has to wait for the removal of a bridge.
+	if len(afterBridges) == 0 {
+		p.planNewPolicies(created)
+		return p.Take(), plan.Plan{}
+	}
+
+	beforeRemoval = p.Take()
+	for _, create := range afterBridges {
+		p.Add(plan.CreateNetwork{NetworkCreate: create})
+	}
+	p.planNewPolicies(created)
+
+	return beforeRemoval, p.Take()
+}
+
+// checkSubnets refuses the subnets of a network that overlap another dnet network, or a route on one of its hosts. An
+// overlap with a bridge that the plan removes is allowed: the result is then true, and the network must be created
+// after that removal.
+func (p *Planner) checkSubnets(key string, create httpapi.NetworkCreate) (overlapsOldBridge bool) {
+	// An empty network, which has no interfaces (HostLinks), stands in for one that the cluster lacks.
+	existing := cmp.Or(p.clusterNetwork(create.Name), &httpapi.Network{})
+	isNew := existing.Name == ""
+
+	for _, subnet := range requestedSubnets(create) {
+		for _, other := range p.Cluster.Networks {
+			taken := slices.ContainsFunc(other.Subnets, func(s httpapi.Subnet) bool { return s.Pool.Overlaps(subnet) })
+			if taken && isNew { // an existing network would overlap itself
+				p.Refuse("network %q: subnet %s overlaps that of dnet's network %s; choose another subnet",
+					key, subnet, other.Name)
+			}
+		}
+
+		for _, h := range p.ListedHosts() {
+			if onHost, _ := h.FindNetwork(create.Name); onHost.Driver == project.DriverPlugin { // it has the overlay already
+				continue
+			}
+			if p.checkRoutes(h, key, subnet, existing.HostLinks) {
+				overlapsOldBridge = true
+			}
+		}
+	}
+	return overlapsOldBridge
+}
+
+// checkRoutes refuses a network's subnet if it overlaps a route of a host that uses the network. It ignores routes
+// through ownLinks, the network's own interfaces. It returns true instead of refusing if the route belongs to a bridge
+// that the plan removes.
+func (p *Planner) checkRoutes(h *survey.Facts, key string, subnet netip.Prefix, ownLinks []string) (overlapsOldBridge bool) {
+	for _, route := range h.ListRoutes() {
+		// A wider route, such as a VPN's, keeps working for the other addresses. It does conflict if the host is
+		// directly on that subnet (Connected), or with one_interface, where the host itself routes to the overlay.
+		isWider := route.Prefix.Bits() < subnet.Bits()
+		isHarmless := isWider && !route.Connected && !p.project.HasNetworkOption(key, cnm.OptOneInterface)
+		if !route.Prefix.Overlaps(subnet) || isHarmless || slices.Contains(ownLinks, route.Link) {
+			continue
+		}
+
+		switch {
+		case slices.ContainsFunc(p.Bridges[h.Name], func(n survey.Network) bool { return n.BridgeInterface() == route.Link }):
+			overlapsOldBridge = true
+		case slices.Contains(p.project.HostsOnNetwork(key), h.Name):
+			p.Refuse("network %q: %s already reaches %s by its link %s%s; give the network another subnet than %s",
+				key, h.Name, route.Prefix, route.Link, h.DescribeLinkOwner(route.Link), subnet)
+		}
+	}
+
+	return overlapsOldBridge
+}
+
+// planGateways plans to create docker_gwbridge on the hosts that lack it, away from the overlays' fixed subnets. Docker
+// does not know those, and might choose one of them if it created the network itself.
+func (p *Planner) planGateways(fixedSubnets []netip.Prefix) {
+	// Docker gives docker_gwbridge only an IPv4 subnet.
+	if !slices.ContainsFunc(fixedSubnets, func(subnet netip.Prefix) bool { return subnet.Addr().Is4() }) {
+		return
+	}
+
+	for _, h := range p.ListedHosts() {
+		_, hasGateway := h.FindNetwork(cnm.GatewayNetwork)
+		hasServices := len(p.project.ServicesOn(h.Name, p.project.All())) > 0
+		if hasGateway || !hasServices {
+			continue
+		}
+
+		taken := slices.Clone(fixedSubnets)
+		for _, route := range h.ListRoutes() {
+			taken = append(taken, route.Prefix)
+		}
+		p.Add(plan.CreateGateway{Host: h.Name, Avoid: fixedSubnets, Spare: findSpareSubnet(taken)})
+	}
+}
+
+// findSpareSubnet returns a free /16 of Docker's default pool, or the zero prefix. It searches from 172.31 down to
+// 172.17, because the low ones are more often in use.
+func findSpareSubnet(taken []netip.Prefix) netip.Prefix {
+	for secondOctet := byte(31); secondOctet >= 17; secondOctet-- {
+		subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte{172, secondOctet}), 16)
+		if !slices.ContainsFunc(taken, subnet.Overlaps) {
+			return subnet
+		}
+	}
+	return netip.Prefix{}
+}

@@ -1,0 +1,111 @@
+// Package override generates each host's override: the Compose file that limits the project to the host's services, turns its
+// networks into overlays, and gives replicas a dnet service.
+package override
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+)
+
+// Set has the override of each host. Besides the project, the overrides depend on the state of the hosts before the
+// command. An Set never changes, so all steps of a deployment agree.
+type Set struct {
+	project *project.Project
+	// Overlays maps the keys of the networks that span the hosts to dnet's names for them.
+	Overlays map[string]string
+	// keptBalancers lists, by Compose service, the dnet services that earlier deployments have created. They stay until down.
+	keptBalancers map[string]keptBalancer
+	// mountLabels holds the values of LabelMounts.
+	mountLabels map[project.Replica]string
+	// isForOneOff leaves the names of OptNamed out.
+	isForOneOff bool
+}
+
+// NewSet returns the overrides of a project on the surveyed hosts. mountLabels holds the values of LabelMounts.
+func NewSet(p *project.Project, s survey.Survey, mountLabels map[project.Replica]string) *Set {
+	set := &Set{project: p, Overlays: findOverlays(p, s), mountLabels: mountLabels}
+	set.keptBalancers = set.findKeptBalancers(s)
+
+	return set
+}
+
+// findOverlays returns the project's own overlays, and the external networks that are overlays on a host which uses them.
+func findOverlays(p *project.Project, s survey.Survey) map[string]string {
+	overlays := maps.Clone(p.DeclaredOverlays)
+	for key, n := range p.Model.Networks {
+		for _, h := range s.ListedHosts() {
+			found, _ := h.FindNetwork(n.Name)
+			if bool(n.External) && found.OverlayName() != "" && slices.Contains(p.HostsOnNetwork(key), h.Name) {
+				overlays[key] = found.OverlayName()
+			}
+		}
+	}
+
+	return overlays
+}
+
+// ForOneOff returns the overrides without the names of OptNamed. With such a name, a one-off container would get some of the
+// connections to the replica on its host.
+func (o Set) ForOneOff() *Set {
+	o.isForOneOff = true
+
+	return &o
+}
+
+// FindStartFirstObstacle returns why two containers of a service cannot run side by side, or "".
+func (o *Set) FindStartFirstObstacle(s types.ServiceConfig) string {
+	return o.project.ExplainStopFirst(s, o.Overlays)
+}
+
+// Encode returns the Compose override file that limits the project to the services placed on a host. A host that is
+// not listed in compose.hosts gets no containers.
+func (o *Set) Encode(host string) ([]byte, error) {
+	return o.buildOverride(o.project.Name, host).encode()
+}
+
+// EncodeNameless is like Override, but omits the project's name. It is for the file that Compose loads automatically,
+// which must not affect how Compose names the project.
+func (o *Set) EncodeNameless(host string) ([]byte, error) {
+	return o.buildOverride("", host).encode()
+}
+
+// buildOverride returns a host's override. It turns bridge networks into overlays, and scales other hosts' services to
+// zero. An empty projectName is omitted.
+func (o *Set) buildOverride(projectName, host string) override {
+	out := override{Name: projectName, Services: map[string]serviceOverride{}, Networks: map[string]networkOverride{}}
+
+	for key := range o.project.Model.Networks {
+		if o.project.ConvertsToOverlay(key) {
+			n := networkOverride{Driver: project.DriverPlugin}
+			n.Options.Value = o.project.PluginOptions(key)
+			n.IPAM.Value = map[string]string{"driver": "null"} // dnet assigns the addresses, not Docker
+			out.Networks[key] = n
+		}
+	}
+
+	for name, s := range o.project.Services {
+		if !o.project.IsPlacedOn(host, name) {
+			out.Services[name] = overrideAbsentService(s)
+			continue
+		}
+
+		// In a rollback, the service also mounts the saved ("pinned") copies of its earlier files.
+		out.Services[name] = o.addPinnedMounts(o.overrideOwnService(s), project.Replica{Host: host, Service: name})
+		out.Services[name] = o.addReplicaName(out.Services[name], project.Replica{Host: host, Service: name})
+		if label := o.mountLabels[project.Replica{Host: host, Service: name}]; label != "" {
+			out.Services[name].Labels[project.LabelMounts] = label
+		}
+	}
+
+	return out
+}
+
+// StartsFirst reports whether a service's new containers start before the old ones stop. Its override depends on that.
+func (o *Set) StartsFirst(s types.ServiceConfig) bool {
+	return o.project.AsksStartFirst(s) && o.FindStartFirstObstacle(s) == ""
+}

@@ -1,0 +1,35 @@
+package plan
+
+import (
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+)
+
+// RecordFiles notes the checksums of the project's own files on the local host.
+type RecordFiles struct {
+	Batch mounted.Batch
+}
+
+// Describe implements Action.
+func (RecordFiles) Describe() (string, []string) { return "", nil }
+
+// CheckReaders warns if a service's user may be unable to read some of its mounted files. It is an action because the
+// image, which can name that user, may have to be pulled or built first.
+type CheckReaders struct {
+	project.Replica
+	// User is the service's own setting, or empty.
+	User string
+	// Files are closed to all but their owner or group.
+	Files []PrivateFile
+}
+
+// PrivateFile is a mounted file or directory that not every user can read.
+type PrivateFile struct {
+	Path string
+	mounted.Entry
+	// Remedy is the command that lets every user of a container read it.
+	Remedy string
+}
+
+// Describe implements Action.
+func (CheckReaders) Describe() (string, []string) { return "", nil }

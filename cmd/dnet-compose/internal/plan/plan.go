@@ -1,0 +1,111 @@
+// Package plan defines the request that goes into a plan, and the refusals, questions and actions that come out.
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/override"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/readiness"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Plan is what a command will do. If Err returns an error, none of its actions may run.
+type Plan struct {
+	problems []error
+	kind     cnm.Kind
+	// Notes explain choices, Warnings name risks, and Questions need the user's consent.
+	Notes, Warnings, Questions []string
+	Actions                    []Action
+	// Overrides has the Compose file with which the actions run Compose for each host.
+	Overrides *override.Set
+	// Readiness says when the containers that the actions start are ready.
+	Readiness *readiness.Rules
+
+	// PolicyCheck has the policies with their missing networks, for the daemon to check before anything changes. It is nil
+	// without policies.
+	PolicyCheck *httpapi.Apply
+	// ReturnToBridge lists the commands that return the project to Docker's bridge, if the actions leave it.
+	ReturnToBridge []string
+}
+
+// Err returns all reasons to change nothing, or nil.
+func (p *Plan) Err() error {
+	if len(p.problems) == 0 {
+		return nil
+	}
+	if p.kind == "" {
+		return cnm.E("", cnm.Forbidden, errors.Join(p.problems...))
+	}
+	return cnm.E("", p.kind, errors.Join(p.problems...))
+}
+
+// Refuse records a reason why the plan must not run. Planning goes on, to find further reasons.
+func (p *Plan) Refuse(format string, args ...any) {
+	err := fmt.Errorf(format, args...)
+
+	isDuplicate := slices.ContainsFunc(p.problems, func(other error) bool { return other.Error() == err.Error() })
+	if !isDuplicate {
+		p.problems = append(p.problems, err)
+	}
+}
+
+// RefuseAs is refuse for a kind of error other than Forbidden.
+func (p *Plan) RefuseAs(kind cnm.Kind, format string, args ...any) {
+	p.Refuse(format, args...)
+	p.kind = kind
+}
+
+// Warn adds a warning, unless the plan has the same text already.
+func (p *Plan) Warn(format string, args ...any) {
+	lists.AddOnce(&p.Warnings, fmt.Sprintf(format, args...))
+}
+
+// Note adds a note, unless the plan has the same text already.
+func (p *Plan) Note(format string, args ...any) {
+	lists.AddOnce(&p.Notes, fmt.Sprintf(format, args...))
+}
+
+// Ask adds a question, unless the plan has the same text already.
+func (p *Plan) Ask(format string, args ...any) {
+	lists.AddOnce(&p.Questions, fmt.Sprintf(format, args...))
+}
+
+// Add appends actions.
+func (p *Plan) Add(actions ...Action) { p.Actions = append(p.Actions, actions...) }
+
+// Take returns the actions and messages so far, and starts an empty plan.
+func (p *Plan) Take() Plan {
+	taken := *p
+	*p = Plan{}
+
+	return taken
+}
+
+// Include appends the actions and messages of a part of the plan.
+func (p *Plan) Include(part Plan) {
+	for _, problem := range part.problems {
+		p.Refuse("%w", problem)
+	}
+	p.kind = cmp.Or(part.kind, p.kind)
+
+	lists.AddOnce(&p.Notes, part.Notes...)
+	lists.AddOnce(&p.Warnings, part.Warnings...)
+	lists.AddOnce(&p.Questions, part.Questions...)
+
+	p.Add(part.Actions...)
+	p.PolicyCheck = cmp.Or(part.PolicyCheck, p.PolicyCheck)
+}
+
+// WarnOrRefuse reports a fault. It only warns if the deployed project has that fault already, and refuses otherwise.
+func (p *Plan) WarnOrRefuse(isAlreadyDeployed bool, format string, args ...any) {
+	if isAlreadyDeployed {
+		p.Warn(format, args...)
+	} else {
+		p.Refuse(format, args...)
+	}
+}

@@ -1,0 +1,80 @@
+package planner
+
+import (
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/imageplan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/override"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+)
+
+// FindChanging returns the services of a step whose containers Compose may change. Unlike the plan's forecast, it is
+// meant for the time of the step, when h has its images. recreated lists the replicas that earlier steps have replaced.
+func FindChanging(p *project.Project, overrides *override.Set, h *survey.Facts, r plan.Request, step plan.Start, recreated []project.Replica) []string {
+	if step.Verb != "up" {
+		return step.Services
+	}
+
+	check := stepCheck{project: p, overrides: overrides, Request: r}
+	causes := slices.Clone(recreated)
+
+	var changing []string
+	for _, service := range step.Services {
+		replica := project.Replica{Host: step.Host, Service: service}
+		follows := func(cause project.Replica) bool {
+			sharesWithIt := cause.Host == step.Host && slices.Contains(project.SharedServicesOf(p.Services[service]), cause.Service)
+			return sharesWithIt || p.RestartsAfter(replica, cause)
+		}
+
+		if !check.isUpToDate(h, service) || slices.ContainsFunc(causes, follows) {
+			changing = append(changing, service)
+			causes = append(causes, replica)
+		}
+	}
+
+	return changing
+}
+
+// stepCheck compares a host's present containers with those that a command wants.
+type stepCheck struct {
+	project   *project.Project
+	overrides *override.Set
+	plan.Request
+}
+
+// isUpToDate reports whether it is certain that a service on a host runs as the command wants it.
+func (p stepCheck) isUpToDate(h *survey.Facts, service string) bool {
+	containers := h.ContainersOf(p.project, service)
+	if len(containers) == 0 || len(containers) != p.ScaleOf(p.project.Services[service]) {
+		return false
+	}
+
+	return !slices.ContainsFunc(containers, func(c survey.Container) bool {
+		return c.State != "running" || (!p.NoRecreate && p.mayBeOutdated(h, service, c))
+	})
+}
+
+// mayBeOutdated reports whether Compose may recreate a container, given the images that its host has now.
+func (p stepCheck) mayBeOutdated(h *survey.Facts, service string, c survey.Container) bool {
+	hasOldImage := slices.ContainsFunc(p.project.ImageUses([]string{service}), func(use project.ImageUse) bool {
+		image := h.Images.Find(use.Name)
+		if use.Mount != "" {
+			return !use.IsHook() && !imageplan.IsDeployed(h, use.Use, image)
+		}
+		return !c.HasImage(image)
+	})
+
+	return hasOldImage || p.ForcesRecreation(service) || p.overrides.CompareSettings(h, service, c) != survey.Unchanged ||
+		p.overrides.HasOldMounts(h, service, c) || hasOldNetworkOrVolume(p.project, service, c, nil)
+}
+
+// NeedsComposeAnyway reports whether Compose has something to say about a step that changes no container: a container
+// that is not healthy may fail a condition of depends_on, and Compose warns of orphans.
+func NeedsComposeAnyway(p *project.Project, h *survey.Facts, step plan.Start) bool {
+	return slices.ContainsFunc(h.Containers, func(c survey.Container) bool {
+		isInStep := slices.Contains(step.Services, c.Service(p.Name))
+		return (isInStep && !c.LooksWell()) || c.IsOrphan(p)
+	})
+}

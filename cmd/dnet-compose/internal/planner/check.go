@@ -1,0 +1,134 @@
+package planner
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+const (
+	// minDocker is the first Docker whose containers resolve the names of all hosts.
+	minDocker = "28"
+	// minLocalPorts is the first dnet that can keep a service's ports to one host.
+	minLocalPorts = "0.7"
+)
+
+// checkStart checks all that is needed to create the containers of the command's services.
+func (p *planner) checkStart() {
+	p.checkHosts()
+	p.checkUnlistedHosts()
+	p.Include(p.data.CheckMoves())
+	p.checkScheduledJobs()
+
+	for _, h := range p.ListedHosts() {
+		services := p.project.ServicesOn(h.Name, p.Services)
+		p.checkVersions(h)
+		p.checkDockerAPI(h, p.Services)
+		p.Include(p.networks.CheckNetworks(h, services))
+		p.Include(p.files.CheckPaths(h, services, p.data.MovingPaths))
+		p.Include(p.data.CheckDataStays(h, services))
+		p.checkRequirements(h, services)
+		p.warnOfExternalLinks(h, services)
+	}
+	for _, name := range p.Services {
+		p.checkOlderHosts(name)
+		p.warnOfDockerSocket(p.project.Services[name])
+	}
+
+	// CheckNetworks has found bridge networks that overlays must replace.
+	if len(p.networks.Bridges) > 0 {
+		p.Ask("Project %s is on Docker's bridge on %s. Take it down to move it? Its volumes stay.",
+			p.project.Name, lists.Join(lists.SortedKeys(p.networks.Bridges)))
+		p.planReturnToBridge()
+	}
+}
+
+// checkHosts checks that each listed host is a distinct member of this cluster, and that no unlisted host has the
+// project.
+func (p *planner) checkHosts() {
+	nameByID := map[string]string{}
+
+	for _, h := range p.Hosts {
+		switch {
+		case h.Unlisted:
+			if services := h.Services(p.project.Name); len(services) > 0 {
+				p.refuseUnlistedHost(h.Name, services)
+			}
+		case p.FindMember(h) == nil:
+			add := p.Cluster.Command("cluster add", p.project.SSHDestinationOf(h.Name))
+			p.Refuse("%s is not in this host's cluster; to add it, run: %s", h.Name, add)
+		case nameByID[h.ID] != "":
+			p.Refuse("%s and %s are the same host; give it one line in %s", nameByID[h.ID], h.Name, project.FileName)
+		default:
+			p.askIfSameProject(h)
+		}
+
+		nameByID[h.ID] = h.Name
+	}
+}
+
+// askIfSameProject guards against a different project with the same name. It asks the user for confirmation if all of
+// the project's containers on a host were started from another directory.
+func (p *planner) askIfSameProject(h *survey.Facts) {
+	var directory string
+	for _, container := range h.Containers {
+		if container.Service(p.project.Name) == "" {
+			continue
+		}
+		if directory = container.Labels[project.LabelWorkingDir]; directory == p.project.Directory() {
+			return
+		}
+	}
+	if directory != "" {
+		p.Ask("On %s, a project called %s was started from %q. Is that this project?",
+			h.Name, p.project.Name, directory)
+	}
+}
+
+func (p *planner) checkVersions(h *survey.Facts) {
+	if survey.IsVersionBefore(h.DockerVersion, minDocker) {
+		p.Refuse("%s has Docker %s; install %s or later", h.Name, h.DockerVersion, minDocker)
+	}
+	if member := p.FindMember(h); member != nil && runsUnsupportedRelease(*member) {
+		p.Refuse("%s runs release %s of dnet; upgrade it to 0.6.0 or later",
+			h.Name, cmp.Or(h.Version, "0.5.0 or earlier"))
+	}
+	if h.Paths[project.PluginSocket] == survey.Missing {
+		p.Refuse("%s: Docker lacks the network driver; run there: dnet setup docker --restart", h.Name)
+	}
+}
+
+// runsUnsupportedRelease reports whether a host runs dnet 0.5.0 or earlier, judging by its data format. A format of 0
+// is unknown.
+func runsUnsupportedRelease(h httpapi.Host) bool {
+	return h.Format != 0 && h.Format < cnm.CanProxyIPv6.Format()
+}
+
+// checkOlderHosts refuses a service whose labels need a newer dnet than some host runs. For IPv6 ports it checks the
+// whole cluster, because every host publishes the service's ports.
+func (p *planner) checkOlderHosts(service string) {
+	labels := p.overrides.LabelsOf(service)
+
+	needsLocalPorts := labels[project.LabelLocal] != "" // a start-first service with ports, on a single host
+	for _, h := range p.reachableHostsOf(service) {
+		// checkHosts refuses a host that is no member. One without a shell reports no Version, so the cluster's record
+		// stands in.
+		member := p.FindMember(h)
+		if needsLocalPorts && member != nil && survey.IsVersionBefore(cmp.Or(h.Version, member.Release), minLocalPorts) {
+			p.Refuse("service %q: %s needs dnet %s or later to start a new container first; upgrade that host",
+				service, h.Name, minLocalPorts)
+		}
+	}
+
+	publishesIPv6 := strings.Contains(labels[project.LabelPublish], "[::]")
+	if older := lists.Filter(p.Cluster.Hosts, runsUnsupportedRelease); len(older) > 0 && publishesIPv6 {
+		p.Refuse("service %q: host %q runs 0.5.0 or earlier, which cannot publish its ports for IPv6; "+
+			"upgrade that host",
+			service, older[0].Name)
+	}
+}

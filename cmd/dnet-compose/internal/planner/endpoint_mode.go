@@ -1,0 +1,83 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/httpapi"
+)
+
+// minDNSRR is the first dnet that knows LabelEndpointMode.
+const minDNSRR = "0.9"
+
+// checkEndpointModes checks the endpoint mode of each of the command's services.
+func (p *planner) checkEndpointModes() {
+	for _, name := range p.Services {
+		s := p.project.Services[name]
+		modes := p.project.ListEndpointModes(s)
+		balancer, _ := p.overrides.BalancerOf(s)
+
+		switch {
+		case len(modes) == 0:
+			p.announceVIP(s, balancer)
+		case len(modes) > 1:
+			p.Refuse("service %q has the endpoint modes %q and %q; remove one from %s, deploy.endpoint_mode or its labels",
+				name, modes[0], modes[1], project.FileName)
+		case modes[0] != project.OptDNSRR && modes[0] != httpapi.ModeVIP:
+			p.Refuse("service %q has the unknown endpoint mode %q; want vip or dnsrr", name, modes[0])
+		case modes[0] == httpapi.ModeVIP && balancer == "":
+			p.Warn("service %q: endpoint_mode vip has no effect, because it is not load-balanced between hosts", name)
+		case modes[0] == project.OptDNSRR && balancer != "":
+			p.checkDNSRR(s)
+		}
+	}
+}
+
+// announceVIP tells the user if a service with several containers on a host is about to get a VIP. With Docker alone,
+// its name lists the containers, and clients such as nginx with ip_hash rely on that.
+func (p *planner) announceVIP(s types.ServiceConfig, balancer string) {
+	isUsersOwn := s.Labels[project.LabelService] != ""
+	if balancer == "" || isUsersOwn || p.ScaleOf(s) < 2 {
+		return
+	}
+
+	existing := lists.FlatMap(p.ListedHosts(), func(h *survey.Facts) []survey.Container { return h.ContainersOf(p.project, s.Name) })
+	if slices.ContainsFunc(existing, func(c survey.Container) bool { return c.Labels[project.LabelService] != "" }) {
+		return
+	}
+
+	text := fmt.Sprintf("the name %q will resolve to one VIP instead of each container; "+
+		"if its clients choose a container, as nginx does with ip_hash, add this line to %s: service %[1]s: %[3]s",
+		s.Name, project.FileName, project.OptDNSRR)
+	if len(existing) > 0 {
+		p.Warn("%s", text)
+	} else {
+		p.Note("%s", text)
+	}
+}
+
+// checkDNSRR checks a load-balanced service that uses DNS round robin. An older daemon rejects the label, so its
+// containers would not become backends. It also gives its own clients the VIP.
+func (p *planner) checkDNSRR(s types.ServiceConfig) {
+	for _, h := range p.ListedHosts() {
+		member := p.FindMember(h)
+		switch {
+		case member == nil || !survey.IsVersionBefore(cmp.Or(h.Version, member.Release), minDNSRR):
+		case p.project.IsPlacedOn(h.Name, s.Name):
+			p.Refuse("service %q: %s needs dnet %s or later for dnsrr; upgrade that host", s.Name, h.Name, minDNSRR)
+		default:
+			p.Warn("service %q: on %s, its name resolves to the VIP until that host has dnet %s or later",
+				s.Name, h.Name, minDNSRR)
+		}
+	}
+
+	if p.project.HasServiceOption(s.Name, project.OptPreferLocal) || prefersLocal(s.Labels) {
+		p.Warn("service %q: with dnsrr, prefer-local applies only to its published ports", s.Name)
+	}
+}

@@ -1,0 +1,169 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fileplan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+)
+
+// forecast predicts what a step does to a service's containers, without duplicates. step.Changes must have the
+// forecasts for the step's earlier services.
+func (p *planner) forecast(h *survey.Facts, service string, step plan.Start) []plan.Forecast {
+	containers := h.ContainersAfterCleanUp(p.project, service)
+
+	var changes []plan.Forecast
+	for _, container := range containers {
+		change := p.forecastContainer(h, service, container, step)
+		change.Service = service
+		lists.AddOnce(&changes, change)
+	}
+
+	if step.Verb != "up" { // start and restart do not scale
+		return changes
+	}
+
+	scale := p.ScaleOf(p.project.Services[service])
+	scaling := fmt.Sprintf("its scale goes from %d to %d", len(containers), scale)
+
+	switch {
+	case scale == len(containers):
+		return changes
+	case len(containers) == 0 && !p.project.Replicated(service) && p.HasContainerAnywhere(p.project, service):
+		return []plan.Forecast{{Service: service, Outcome: plan.Created, Moves: true, Reason: "it moves there"}}
+	case len(containers) == 0:
+		return []plan.Forecast{{Service: service, Outcome: plan.Created, Reason: "it has no container there"}}
+	case scale == 0:
+		return []plan.Forecast{{Service: service, Outcome: plan.Removed, Reason: scaling}}
+	case scale > len(containers):
+		return append(changes, plan.Forecast{Service: service, Outcome: plan.Created, Reason: scaling})
+	default:
+		return append(changes, plan.Forecast{Service: service, Outcome: plan.Removed, Reason: scaling})
+	}
+}
+
+// forecastContainer predicts what a step does to one existing container. The caller fills in Change.Service.
+func (p *planner) forecastContainer(h *survey.Facts, service string, container survey.Container, step plan.Start) plan.Forecast {
+	if step.Verb == "restart" {
+		return plan.Forecast{Outcome: plan.Restarted}
+	}
+
+	if step.Verb == "up" && !p.NoRecreate {
+		fromOwnChanges := p.forecastRecreation(h, service, container)
+		fromDependencies := p.forecastFromDependencies(project.Replica{Host: h.Name, Service: service}, step)
+
+		if fromOwnChanges.Stops() {
+			return fromOwnChanges
+		}
+		if fromDependencies.Stops() {
+			if step.KeepOld { // a start-first service is recreated instead, as a restart would interrupt it
+				fromDependencies.Outcome = plan.Recreated
+			}
+			return fromDependencies
+		}
+	}
+
+	switch {
+	case container.Running() || p.NoStart:
+		return plan.Forecast{Outcome: plan.Kept}
+	case p.project.IsJob(service):
+		return plan.Forecast{Outcome: plan.Started, Reason: "a job runs again each time"}
+	default:
+		return plan.Forecast{Outcome: plan.Started, Reason: "it is stopped"}
+	}
+}
+
+// forecastRecreation says whether "up" recreates a container because of the service's own changes.
+func (p *planner) forecastRecreation(h *survey.Facts, service string, container survey.Container) plan.Forecast {
+	if p.ForcesRecreation(service) {
+		return plan.Forecast{Outcome: plan.Recreated, Reason: "a flag asks for that"}
+	}
+
+	settings := p.overrides.CompareSettings(h, service, container)
+	image := p.images.ForecastImage(h, service, container)
+
+	var reasons []string
+	if settings == survey.Differs {
+		reasons = append(reasons, "its settings have changed")
+	}
+	if image == survey.Differs {
+		reasons = append(reasons, "its image has changed")
+	}
+	if p.overrides.HasOldMounts(h, service, container) {
+		reasons = append(reasons, fileplan.DescribeOldMounts(p.project, h, service, container))
+	}
+	if hasOldNetworkOrVolume(p.project, service, container, p.networks.Bridges[h.Name]) {
+		reasons = append(reasons, "it gets another network or volume")
+	}
+
+	switch {
+	case len(reasons) > 0:
+		return plan.Forecast{Outcome: plan.Recreated, Reason: strings.Join(reasons, ", and ")}
+	case image == survey.Undecided:
+		return plan.Forecast{Outcome: plan.Recreated, Uncertain: true, Reason: "the build or pull may change its image"}
+	case settings == survey.Undecided:
+		return plan.Forecast{Outcome: plan.Recreated, Uncertain: true, Reason: "its settings cannot be compared in advance"}
+	default:
+		return plan.Forecast{Outcome: plan.Kept}
+	}
+}
+
+// hasOldNetworkOrVolume reports whether a container lacks one of its service's networks or named volumes, or is on a
+// bridge network that an overlay replaces. Compose's checksum covers their keys, but not their names.
+func hasOldNetworkOrVolume(p *project.Project, service string, container survey.Container, replacedBridges []survey.Network) bool {
+	s := p.Services[service]
+	for key := range s.Networks {
+		network := survey.Network{Name: p.Model.Networks[key].Name}
+		_, isAttached := container.NetworkSettings.Networks[network.Name]
+		isReplacedBridge := slices.ContainsFunc(replacedBridges, network.HasSameName)
+		if (container.Running() && !isAttached) || isReplacedBridge {
+			return true
+		}
+	}
+
+	for _, v := range s.Volumes {
+		name := p.Model.Volumes[v.Source].Name // "" unless v is a named volume
+		if name != "" && !slices.ContainsFunc(container.Mounts, func(m survey.Mount) bool { return m.Name == name }) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// forecastFromDependencies says what happens to a service because earlier services are recreated.
+func (p *planner) forecastFromDependencies(service project.Replica, step plan.Start) plan.Forecast {
+	result := plan.Forecast{Outcome: plan.Kept}
+	shared := project.SharedServicesOf(p.project.Services[service.Service])
+
+	for _, action := range append(slices.Clone(p.Actions), step) {
+		earlier, _ := action.(plan.Start) // other actions have no changes
+
+		for _, cause := range earlier.Forecasts {
+			if cause.Outcome != plan.Recreated && !cause.Moves {
+				continue
+			}
+
+			if earlier.Host == service.Host && slices.Contains(shared, cause.Service) {
+				reason := "it shares a namespace or volumes with " + cause.Service
+				return plan.Forecast{Outcome: plan.Recreated, Uncertain: cause.Uncertain, Reason: reason}
+			}
+
+			// Keep looking after this: a later cause may recreate the service, which outweighs a restart.
+			if p.project.RestartsAfter(service, project.Replica{Host: earlier.Host, Service: cause.Service}) {
+				result = plan.Forecast{
+					Outcome:   plan.Restarted,
+					Uncertain: cause.Uncertain,
+					Reason:    "it depends on " + cause.Service,
+				}
+			}
+		}
+	}
+
+	return result
+}

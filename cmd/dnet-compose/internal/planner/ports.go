@@ -1,0 +1,75 @@
+package planner
+
+import (
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+)
+
+// This file handles host ports that move from one service to another. Docker cannot publish a port that a dnet service
+// holds, and a dnet service holds its ports on all hosts until its last backend is gone.
+
+// findPortHolders returns the containers of the project's other services on a host that block the given service: their
+// dnet service publishes a port that Docker is to publish for it.
+func (p *planner) findPortHolders(h *survey.Facts, service string) (holders []survey.Container) {
+	ports := p.overrides.DockerPorts(service)
+	for _, container := range h.Containers {
+		name := container.Service(p.project.Name)
+		blocks := slices.ContainsFunc(ports, func(port project.HostPort) bool {
+			_, byService := container.HoldsPort(port)
+			return byService
+		})
+		if name != "" && name != service && blocks {
+			holders = append(holders, container)
+		}
+	}
+	return holders
+}
+
+// blocksPort reports whether another service waits for a port of this one.
+func (p *planner) blocksPort(service string) bool {
+	for _, holders := range p.portHolders {
+		if slices.Contains(holders, service) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkPorts refuses a port that Docker or dnet would refuse only after the old container has stopped. It also fills
+// p.portHolders, so that a service which gives up a port is updated before the one that takes it.
+func (p *planner) checkPorts() {
+	for _, name := range p.Services {
+		for _, h := range p.reachableHostsOf(name) {
+			p.checkPortsAreFree(h, p.project.Services[name])
+			p.checkIPv4Only(h, p.project.Services[name])
+		}
+
+		// A backend on any host keeps its dnet service, and so the port, in use.
+		for _, h := range p.ListedHosts() {
+			for _, holder := range p.findPortHolders(h, name) {
+				p.portHolders[name] = append(p.portHolders[name], holder.Service(p.project.Name))
+				if holder.IsOrphan(p.project) && !p.RemoveOrphans {
+					p.Refuse("service %q needs a port of service %q, which the project no longer has; "+
+						"add --remove-orphans",
+						name, holder.Service(p.project.Name))
+				}
+			}
+		}
+	}
+}
+
+// planOrphansWithPorts removes early the orphans whose ports Docker needs. Compose would remove them only in each
+// host's step.
+func (p *planner) planOrphansWithPorts() {
+	for _, h := range p.ListedHosts() {
+		orphans := lists.Filter(h.Containers, func(container survey.Container) bool {
+			return container.IsOrphan(p.project) && p.blocksPort(container.Service(p.project.Name))
+		})
+		if len(orphans) > 0 {
+			p.planRemovalOfOrphans(h, orphans)
+		}
+	}
+}

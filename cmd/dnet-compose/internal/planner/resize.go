@@ -1,0 +1,130 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+)
+
+// This file handles a service whose number of hosts changes. A service that has a VIP keeps it until "down", because
+// clients such as nginx resolve a name only once. Its containers' labels are the memory of that.
+
+// hostsRunning returns the listed hosts on which a service has a running container.
+func (p *planner) hostsRunning(service string) []*survey.Facts {
+	return lists.Filter(p.ListedHosts(), func(h *survey.Facts) bool {
+		return slices.ContainsFunc(h.ContainersOf(p.project, service), survey.Container.Running)
+	})
+}
+
+// hasReplicas reports whether a service has backends on several hosts, whatever compose.hosts says now.
+func (p *planner) hasReplicas(service string) bool {
+	hosts := lists.Filter(p.ListedHosts(), func(h *survey.Facts) bool {
+		return slices.ContainsFunc(h.ContainersOf(p.project, service), survey.Container.IsBackend)
+	})
+
+	return len(hosts) > 1
+}
+
+// findLastHosts returns, for each service with several hosts that only one of them serves so far, that host. Its step
+// comes last, so that another replica serves meanwhile. That also holds after a failed attempt to start one.
+func (p *planner) findLastHosts(services []string) map[string]string {
+	last := map[string]string{}
+	if len(p.networks.Bridges) > 0 { // the project stops before the first step
+		return last
+	}
+
+	signsOfOnlyHost := []func(survey.Container) bool{
+		func(c survey.Container) bool { return !c.IsBackend() && c.Running() },
+		survey.Container.LooksWell,
+	}
+	for _, service := range lists.Filter(services, p.project.Replicated) {
+		for _, hasSign := range signsOfOnlyHost {
+			hosts := lists.Filter(p.ListedHosts(), func(h *survey.Facts) bool { return slices.ContainsFunc(h.ContainersOf(p.project, service), hasSign) })
+			if len(hosts) == 1 {
+				last[service] = hosts[0].Name
+				break
+			}
+		}
+	}
+
+	return last
+}
+
+// checkResizes says what clients notice of the services whose hosts change.
+func (p *planner) checkResizes() {
+	if len(p.networks.Bridges) > 0 || p.NoRecreate {
+		return
+	}
+
+	for _, name := range p.Services {
+		switch {
+		case p.project.Replicated(name):
+			p.warnOfFirstBalancer(p.project.Services[name])
+		case p.overrides.KeepsBalancer(name):
+			p.checkKeptPorts(p.project.Services[name])
+		}
+	}
+}
+
+// warnOfFirstBalancer warns of the outage that remains when a running container is replaced with a backend.
+func (p *planner) warnOfFirstBalancer(s types.ServiceConfig) {
+	if balancer, _ := p.overrides.BalancerOf(s); balancer == "" || p.project.IsJob(s.Name) {
+		return
+	}
+
+	for _, h := range p.hostsRunning(s.Name) {
+		containers := h.ContainersOf(p.project, s.Name)
+		hasDockerPort := slices.ContainsFunc(p.project.FixedPorts(s.Name), func(port project.HostPort) bool {
+			byDocker, _ := containers[0].HoldsPort(port)
+			return byDocker && !slices.Contains(p.overrides.DockerPorts(s.Name), port)
+		})
+
+		if !slices.ContainsFunc(containers, survey.Container.IsBackend) {
+			p.Warn("service %q becomes load-balanced, which replaces its container on %s. That interrupts clients that "+
+				"have resolved its name only once, as nginx does; restart them afterwards", s.Name, h.Name)
+		}
+		if hasDockerPort {
+			p.Warn("service %q: its ports on %s are closed for a moment, while they pass from Docker to dnet", s.Name, h.Name)
+		}
+	}
+}
+
+// checkKeptPorts checks the ports of a service on one host that keeps its dnet service. It notes that they are open on
+// every host, when the service leaves a host or its ports change.
+func (p *planner) checkKeptPorts(s types.ServiceConfig) {
+	published, _ := project.SplitPorts(s.Ports)
+	if _, publishes := p.overrides.BalancerOf(s); !publishes || len(published) == 0 {
+		return
+	}
+
+	startAfresh := p.Command("down", s.Name) + " && " + p.Command("up", s.Name)
+	if len(published) > project.MaxPorts {
+		p.Refuse("service %q keeps its VIP, which publishes at most %d ports or ranges, counting IPv4 and IPv6 apart; "+
+			"to have Docker publish them, run: %s", s.Name, project.MaxPorts, startAfresh)
+	}
+
+	changes := slices.ContainsFunc(p.ListedHosts(), func(h *survey.Facts) bool {
+		return slices.ContainsFunc(h.ContainersOf(p.project, s.Name), func(c survey.Container) bool {
+			return !p.project.IsPlacedOn(h.Name, s.Name) || c.Labels[project.LabelPublish] != strings.Join(published, ",")
+		})
+	})
+	if changes && p.overrides.PublishesEverywhere(s.Name) {
+		p.Note("service %q keeps its VIP, and its ports stay open on every host; to open them only on %s, run: %s",
+			s.Name, p.project.HostsByService[s.Name][0], startAfresh)
+	}
+}
+
+// noteMoveOutage notes that a service is down while it moves, because it stops before it starts on its new host.
+func (p *planner) noteMoveOutage(service string) {
+	running := p.hostsRunning(service)
+	target := p.reachableHostsOf(service)
+
+	if len(running) == 1 && len(target) == 1 && running[0] != target[0] && !p.project.IsJob(service) {
+		p.Note("service %q is down while it moves from %s to %s", service, running[0].Name, target[0].Name)
+	}
+}

@@ -1,0 +1,263 @@
+package planner
+
+import (
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// planRollout plans the steps of "up", and the removal of services from the hosts that they leave.
+//
+// A single-host service leaves before the steps: it must never run twice, and its ports must be free. If it waits for
+// a job, or its data moves, it serves until its own step. Replicas, also those of a service that shrinks to one host,
+// and start-first services leave after the steps, unless another service needs one of their ports.
+func (p *planner) planRollout(steps []project.Step) {
+	var leaveFirst, leaveAtStep, leaveLast []string
+	for _, name := range p.Services {
+		movesData := p.data.FindDataMove(name) != nil
+
+		switch {
+		case p.blocksPort(name):
+			leaveFirst = append(leaveFirst, name)
+		case p.project.Replicated(name), (p.hasReplicas(name) || p.updatesStartFirst(name)) && !movesData:
+			leaveLast = append(leaveLast, name)
+		case (p.waitsForJob(name) || movesData) && !p.holdsWantedPort(name):
+			leaveAtStep = append(leaveAtStep, name)
+		default:
+			leaveFirst = append(leaveFirst, name)
+		}
+	}
+
+	for _, name := range slices.Concat(leaveFirst, leaveAtStep) {
+		p.noteMoveOutage(name)
+	}
+
+	p.planRemovals(leaveFirst)
+	p.planOrphansWithPorts()
+
+	visited := map[string]bool{}
+	for _, group := range p.groupSteps(steps) {
+		// All steps of a group have the same services.
+		p.planDependencies(group[0], "up")
+		p.planRemovals(lists.Intersect(group[0].Services, leaveAtStep))
+
+		for _, step := range group {
+			if !visited[step.Host] { // a host's orphans go before its first step
+				p.planOrphans(p.FindHost(step.Host))
+				visited[step.Host] = true
+			}
+		}
+
+		p.planGroup(group, "up")
+	}
+
+	p.planRemovals(leaveLast)
+	p.planIdleHosts()
+}
+
+// orderSteps returns the steps in which "up" starts some services on the hosts that have answered.
+func (p *planner) orderSteps(services []string) []project.Step {
+	precedence := project.Precedence{
+		After:     p.portHolders,
+		NotBefore: p.findImplicitDependencies(services),
+		LastHosts: p.findLastHosts(services),
+		Grouped:   lists.Filter(services, p.updatesInGroups),
+	}
+
+	// If the rules form a cycle, drop the implicit dependencies, and then the order for ports. depends_on always holds.
+	steps, err := p.project.Order(services, precedence)
+	if err != nil {
+		precedence.NotBefore = nil
+		steps, err = p.project.Order(services, precedence)
+	}
+	if err != nil {
+		precedence.After = nil
+		steps, err = p.project.Order(services, precedence)
+	}
+	if err != nil {
+		p.RefuseAs(cnm.KindOf(err), "%w", err)
+	}
+
+	reachable := lists.Filter(steps, func(step project.Step) bool { return p.FindHost(step.Host) != nil })
+
+	// A rollback gives no step to the replicas that it leaves untouched.
+	return project.Split(p.withoutUntouched(reachable), p.stepKeyOf)
+}
+
+// stepKeyOf returns a key that is the same for services that may share one run of Compose. A start-first service, a job
+// and a service whose data moves each run alone. So does a service that may be restarted after its run, if others would
+// otherwise start before that. If a flag forces recreation, the named services run apart from their dependencies.
+func (p *planner) stepKeyOf(service string) string {
+	switch {
+	case p.updatesStartFirst(service), p.project.IsJob(service), p.data.FindDataMove(service) != nil:
+		return "only " + service
+	case p.hasDependents(service) && p.mayRestartAfterRun(service):
+		return "only " + service
+	case p.RecreatesByName() && slices.Contains(p.Named, service):
+		return "named"
+	default:
+		return "others"
+	}
+}
+
+// hasDependents reports whether one of the command's services has a service in its depends_on.
+func (p *planner) hasDependents(service string) bool {
+	return slices.ContainsFunc(p.Services, func(other string) bool {
+		_, dependsOnIt := p.project.Services[other].DependsOn[service]
+		return dependsOnIt
+	})
+}
+
+// mayRestartAfterRun reports whether a service has a dependency with "restart: true" that an earlier run of Compose may
+// recreate. Compose does not see that, so the service is restarted after its own run.
+func (p *planner) mayRestartAfterRun(service string) bool {
+	for dependency, rule := range p.project.Services[service].DependsOn {
+		if !rule.Restart || !slices.Contains(p.Services, dependency) {
+			continue
+		}
+
+		lacksDependency := func(host string) bool { return !p.project.IsPlacedOn(host, dependency) }
+		runsAlone := p.stepKeyOf(dependency) == "only "+dependency
+		if runsAlone || slices.ContainsFunc(p.project.HostsByService[service], lacksDependency) {
+			return true
+		}
+	}
+
+	return false
+}
+
+// planAwaitHealth plans a wait until some services are ready. It skips the services that no planned step has started
+// yet.
+func (p *planner) planAwaitHealth(services []string) {
+	started := lists.Filter(services, func(name string) bool { return len(p.hostsWithStep(name)) > 0 })
+	if len(started) > 0 {
+		p.Add(plan.AwaitHealth{Services: started})
+	}
+}
+
+// hostsWithStep returns the hosts on which the actions so far start a service.
+func (p *planner) hostsWithStep(service string) []string {
+	var hosts []string
+	for _, action := range p.Actions {
+		if start, isStart := action.(plan.Start); isStart && slices.Contains(start.Services, service) {
+			hosts = append(hosts, start.Host)
+		}
+	}
+
+	return hosts
+}
+
+// planGroup plans some steps that run at once, after a wait for the containers that must be ready first.
+func (p *planner) planGroup(steps []project.Step, verb string) {
+	group := lists.Map(steps, func(step project.Step) plan.Start { return p.buildStart(step, verb) })
+
+	p.planHealthOfInstances(group)
+	p.planStarts(group)
+}
+
+// planStep plans a step that stops no container, and therefore waits for none.
+func (p *planner) planStep(step project.Step, verb string) {
+	p.planStarts([]plan.Start{p.buildStart(step, verb)})
+}
+
+// planStarts plans the runs of Compose of a group, after the clean-up and the files of all its hosts.
+func (p *planner) planStarts(group []plan.Start) {
+	for _, start := range group {
+		p.checkStepHasContainers(start.Step)
+
+		for _, service := range start.Services {
+			for _, update := range p.FindHost(start.Host).FindUnfinishedUpdates(p.project, service) {
+				p.Add(plan.CleanUpUpdate(update))
+			}
+		}
+		p.planInstallFiles(start.Step)
+	}
+
+	for i, start := range group {
+		start.RunsWithNext = i < len(group)-1
+		p.Add(start)
+	}
+}
+
+// buildStart returns the action for one run of Compose with the verb up, start or restart.
+func (p *planner) buildStart(step project.Step, verb string) plan.Start {
+	h := p.FindHost(step.Host)
+	isUnfinished := slices.ContainsFunc(step.Services, func(service string) bool {
+		return len(h.FindUnfinishedUpdates(p.project, service)) > 0
+	})
+
+	start := plan.Start{Step: step, Verb: verb}
+	// Compose cannot preview a step that needs the networks, images or clean-up of earlier actions.
+	start.SkipComposeDryRun = len(p.networks.Bridges) > 0 || p.skipsComposeDryRun[step.Host] || isUnfinished
+	if verb == "up" && len(step.Services) == 1 { // a start-first service has a step of its own
+		service := step.Services[0]
+		start.KeepOld = p.updatesStartFirst(service) && p.checkCanKeepOld(h, service)
+	}
+	for _, service := range step.Services {
+		start.Forecasts = append(start.Forecasts, p.forecast(h, service, start)...)
+	}
+
+	return start
+}
+
+// planMoves plans the moves of some services, unless an earlier action has moved them.
+func (p *planner) planMoves(services []string) {
+	for _, move := range p.data.Moves {
+		isPlanned := slices.ContainsFunc(p.Actions, func(action plan.Action) bool {
+			earlier, isMove := action.(plan.MoveData)
+			return isMove && earlier.From == move.From && earlier.To == move.To
+		})
+
+		if !isPlanned && len(lists.Intersect(move.Services, services)) > 0 {
+			p.Add(*move)
+			p.skipsComposeDryRun[move.To] = true // Compose's dry run would not see the data
+		}
+	}
+}
+
+// planRestartsAfterRollback plans to restart the running services that depend with "restart: true" on a service that
+// the rollback recreates, as the deployment has done. They keep their versions and their files.
+func (p *planner) planRestartsAfterRollback() {
+	if p.Kind != plan.Restore {
+		return
+	}
+
+	recreated := lists.Filter(p.Services, func(name string) bool {
+		return slices.ContainsFunc(p.Actions, func(action plan.Action) bool {
+			start, _ := action.(plan.Start) // other actions have no changes
+			return slices.ContainsFunc(start.Forecasts, func(c plan.Forecast) bool { return c.Service == name && c.Outcome == plan.Recreated })
+		})
+	})
+	dependents := lists.Filter(p.project.WithRestarted(recreated), func(name string) bool { return !slices.Contains(p.Services, name) })
+
+	steps, _ := p.project.Order(dependents, project.Precedence{JobsShareSteps: true}) // Order fails only for a cycle, which Up has refused
+	for _, step := range p.narrowToExisting(steps) {
+		step.Services = lists.Filter(step.Services, func(name string) bool {
+			return slices.ContainsFunc(p.FindHost(step.Host).ContainersOf(p.project, name), survey.Container.Running)
+		})
+		if len(step.Services) == 0 {
+			continue
+		}
+
+		start := p.buildStart(step, "restart")
+		p.planAwaitHealth(recreated)
+		p.planHealthOfInstances([]plan.Start{start})
+		p.Add(start)
+	}
+}
+
+// withoutUntouched removes the replicas that a rollback leaves alone from steps.
+func (p *planner) withoutUntouched(steps []project.Step) []project.Step {
+
+	for i, step := range steps {
+		steps[i].Services = lists.Filter(step.Services, func(name string) bool {
+			return !p.project.Rollback.Untouched[project.Replica{Host: step.Host, Service: name}]
+		})
+	}
+
+	return steps
+}

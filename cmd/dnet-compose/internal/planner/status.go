@@ -1,0 +1,112 @@
+package planner
+
+import (
+	"strings"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/imageplan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+)
+
+// Status returns notes on the ways in which the hosts differ from the files.
+func Status(p *project.Project, s survey.Survey, r plan.Request) []string {
+	planner := newPlanner(p, s, r)
+
+	// A second planner finds what an "up" without pulls and builds would change. Its own messages are dropped.
+	r.NoBuild = true
+	r.Pull = "never"
+	nextUp := newPlanner(p, s, r)
+	nextUp.planImages(r.Services)
+	nextUp.planFiles(r.Services)
+
+	planner.noteDownHosts()
+	planner.noteOrphans()
+	for _, name := range r.Services {
+		planner.noteRollback(name)
+		for _, h := range planner.ListedHosts() {
+			planner.noteService(nextUp, h, name)
+			planner.noteOldNamespace(h, name)
+		}
+		planner.Include(planner.data.NotePerHostCopies(name))
+		planner.noteImages(name)
+		planner.Include(nextUp.files.NoteKeptFiles(name))
+	}
+	return planner.Notes
+}
+
+// noteService notes whether a service on a host is misplaced, not running or outdated. nextUp has planned the images
+// and files of the next "up".
+func (p *planner) noteService(nextUp *planner, h *survey.Facts, name string) {
+	containers := h.ContainersOf(p.project, name)
+	if !p.project.IsPlacedOn(h.Name, name) {
+		if len(containers) > 0 {
+			p.Note("%s still has a container of service %q, which %s puts elsewhere", h.Name, name, project.FileName)
+		}
+		return
+	}
+
+	var isUp, hasStateNote bool
+	for _, container := range containers {
+		completed := p.project.IsJob(name) && strings.HasPrefix(container.Status, "Exited (0)")
+		if completed || container.State == "running" {
+			isUp = true
+		}
+
+		if problem := h.States[container.ID].Problem; problem != "" && !completed {
+			p.Note("container %q on %s: %s", container.Name(), h.Name, problem)
+			hasStateNote = true
+		}
+	}
+
+	if !isUp {
+		service := p.project.Services[name]
+		shouldRun := service.GetScale() > 0 && service.Provider == nil // a provider service has no container
+		if shouldRun && !hasStateNote {
+			p.Note("service %q has no running container on %s; to start it, run: %s", name, h.Name, p.Command("up"))
+		}
+		return
+	}
+
+	if reasons := nextUp.listOutdatedParts(h, name); len(reasons) > 0 {
+		p.Note("%s runs an older or different version of service %q, with other %s; to update it, run: %s",
+			h.Name, name, strings.Join(reasons, " and "), p.Command("up"))
+	}
+}
+
+// listOutdatedParts lists what the next "up" would change in a service on a host. The caller must have planned images
+// and files first.
+func (p *planner) listOutdatedParts(h *survey.Facts, service string) (reasons []string) {
+	if p.RolledBackTo(p.project, service) != "" || !p.project.HasFiles() { // it differs on purpose, or there is nothing to compare
+		return nil
+	}
+
+	for _, container := range h.ContainersOf(p.project, service) {
+		if p.overrides.CompareSettings(h, service, container) == survey.Differs {
+			lists.AddOnce(&reasons, "settings")
+		}
+		if p.images.ForecastImage(h, service, container) == survey.Differs {
+			lists.AddOnce(&reasons, "image contents")
+		}
+		if p.overrides.HasOldMounts(h, service, container) || len(p.files.FileChangesOf(h, service)) > 0 {
+			lists.AddOnce(&reasons, "files")
+		}
+	}
+
+	return reasons
+}
+
+// noteImages names the replicas of a service that run different images.
+func (p *planner) noteImages(service string) {
+	if err := imageplan.CompareReplicas(p.project, p.ListedHosts(), service); err != nil {
+		p.Note("%v", err)
+	}
+}
+
+func (p *planner) noteRollback(service string) {
+	if deployed := p.RolledBackTo(p.project, service); deployed != "" {
+		p.Note("service %q is rolled back to its version of %s; the next up deploys the project's files again",
+			service, deployed)
+	}
+}

@@ -1,0 +1,71 @@
+package planner
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/httpapi"
+)
+
+// This file has the notes of ps on faults that leave every container running.
+
+// noteDownHosts notes the hosts that answer over SSH, but not through the cluster's tunnels.
+func (p *planner) noteDownHosts() {
+	observer := "the other hosts"
+	if i := slices.IndexFunc(p.Cluster.Hosts, func(member httpapi.Host) bool { return member.Self }); i >= 0 {
+		observer = p.Cluster.Hosts[i].Name
+	}
+
+	for _, h := range p.ListedHosts() {
+		if member := p.FindMember(h); member != nil && member.Status == httpapi.HostDown {
+			p.Note("%s is down in the cluster, so containers on %s cannot reach it; for the cause, run on both hosts: dnet doctor",
+				h.Name, observer)
+		}
+	}
+}
+
+// noteOrphans notes the services that still run although the Compose files no longer have them.
+func (p *planner) noteOrphans() {
+	isIgnored, _ := strconv.ParseBool(p.project.Model.Environment["COMPOSE_IGNORE_ORPHANS"]) // Compose reads it likewise
+	if isIgnored || len(p.Named) > 0 {
+		return
+	}
+
+	for _, h := range p.ListedHosts() {
+		orphans := survey.Facts{Containers: lists.Filter(h.Containers, func(c survey.Container) bool { return c.IsOrphan(p.project) && c.Running() })}
+		for _, name := range orphans.Services(p.project.Name) {
+			p.Note("%s still runs service %q, which the Compose files no longer have; to remove it, run: %s",
+				h.Name, name, p.Command("up", "--remove-orphans"))
+		}
+	}
+}
+
+// noteOldNamespace notes a container with "network_mode: service:NAME" that has started before the container of NAME.
+// Docker gives that container a new network namespace at each start, and leaves the other in the old one.
+func (p *planner) noteOldNamespace(h *survey.Facts, service string) {
+	ownerService, shares := strings.CutPrefix(p.project.Services[service].NetworkMode, types.ServicePrefix)
+	owners := h.ContainersOf(p.project, ownerService)
+	if !shares || len(owners) == 0 {
+		return
+	}
+
+	owner := owners[0] // Compose chooses it too
+	for _, c := range h.ContainersOf(p.project, service) {
+		started := h.States[c.ID].StartedAt
+		if c.State != "running" || started.IsZero() || !h.States[owner.ID].StartedAt.After(started) {
+			continue
+		}
+
+		remedy := p.Command("restart", service)
+		if owner.Created > c.Created { // it refers to a container that no longer exists
+			remedy = p.Command("up")
+		}
+		p.Note("container %q on %s has no network, because %q has restarted since it joined its namespace; to fix that, run: %s",
+			c.Name(), h.Name, owner.Name(), remedy)
+	}
+}

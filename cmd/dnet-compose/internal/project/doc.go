@@ -1,0 +1,20 @@
+// Package project holds a project: the Compose model, and the lines of compose.hosts that give its services their hosts. A
+// Project never changes once it has been loaded. The package reads no file and asks no host.
+//
+// The packages of dnet compose use these terms, each with one meaning:
+//
+//   - A project is a Compose project with its compose.hosts. Its name identifies it on the hosts.
+//   - A checkout is a copy of the project's files that is not the project's directory on a host, as on a laptop or a CI
+//     runner. A command without the project's files counts as running in an empty checkout.
+//   - A deployment is one command that may change containers or their mounted files. Its plan.Kind says whether it deploys
+//     definitions, restores earlier versions, or only delivers files. Its rollout is the part that replaces containers.
+//   - A step is one run of Docker Compose on one host, within a deployment.
+//   - A version is all that is needed to deploy one service again: its definition, its image and its mounted files. The
+//     rollback target of a service is the last version that was healthy when a deployment began to change the service.
+//   - The record is what the project's hosts remember of it: each service's current version and rollback target, the last
+//     deployment, and where the data is.
+//
+// A service is "placed" on the hosts that compose.hosts gives it. The "local" host is the one on which the command runs. A
+// network's "key" is its name within the Compose file, without the project's prefix. A "release" is a release of dnet, Docker
+// or Compose.
+package project

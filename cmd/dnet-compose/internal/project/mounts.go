@@ -1,0 +1,161 @@
+package project
+
+import (
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+)
+
+// IsSystemPath reports whether a path is part of a host itself, so that each host rightly has its own.
+func IsSystemPath(path string) bool {
+	return path == "/" || BelowAny(path, []string{"/dev", "/proc", "/sys", "/run", "/var/run", "/lib/modules"})
+}
+
+// IsHostSpecificPath reports whether a path is expected to differ between hosts: a system path, or a path such as
+// /etc/hostname that containers mount to learn about their host.
+func IsHostSpecificPath(path string) bool {
+	return IsSystemPath(path) || path == "/etc" || BelowAny(path, []string{
+		"/usr", "/lib", "/var/log", "/var/lib/docker", "/etc/group", "/etc/hostname", "/etc/hosts", "/etc/localtime",
+		"/etc/machine-id", "/etc/os-release", "/etc/passwd", "/etc/resolv.conf", "/etc/timezone",
+	})
+}
+
+// BelowAny reports whether a path is one of some directories, or is inside one.
+func BelowAny(path string, directories []string) bool {
+	return slices.ContainsFunc(directories, func(directory string) bool { return mounted.Below(path, directory) })
+}
+
+// PathsOverlap reports whether one of two paths contains the other.
+func PathsOverlap(one, other string) bool {
+	return mounted.Below(one, other) || mounted.Below(other, one)
+}
+
+// HostPath is a path of the host that a service mounts.
+type HostPath struct {
+	// Writable is true if the container may write to it, and created if Docker creates it when it is missing.
+	Writable, Created bool
+}
+
+// MountedPaths returns the host paths that a service mounts.
+func (p *Project) MountedPaths(s types.ServiceConfig) map[string]HostPath {
+	paths := map[string]HostPath{}
+	add := func(path string, use HostPath) {
+		if path != "" {
+			path = filepath.Clean(path)
+			use.Writable = use.Writable || paths[path].Writable // a path may be mounted twice
+			paths[path] = use
+		}
+	}
+
+	for _, hook := range s.PreStart { // s is a copy
+		s.Volumes = slices.Concat(s.Volumes, hook.Volumes)
+		s.Secrets = slices.Concat(s.Secrets, hook.Secrets)
+		s.Configs = slices.Concat(s.Configs, hook.Configs)
+	}
+
+	for _, v := range s.Volumes {
+		isCreated := v.Type == types.VolumeTypeBind && v.Bind != nil && bool(v.Bind.CreateHostPath)
+		add(p.SourcePath(v), HostPath{Writable: !v.ReadOnly, Created: isCreated})
+	}
+	for _, secret := range s.Secrets {
+		add(p.Model.Secrets[secret.Source].File, HostPath{})
+	}
+	for _, config := range s.Configs {
+		add(p.Model.Configs[config.Source].File, HostPath{})
+	}
+	return paths
+}
+
+// SourcePath returns the host path behind a bind mount, or behind a named volume with the option "o: bind". It returns
+// "" for other mounts.
+func (p *Project) SourcePath(v types.ServiceVolumeConfig) string {
+	if v.Type == types.VolumeTypeBind {
+		return filepath.Clean(v.Source)
+	}
+	return BindDevice(p.Model.Volumes[v.Source].DriverOpts)
+}
+
+// Paths returns the paths about which a plan needs to know on every host.
+func (p *Project) Paths() []string {
+	out := []string{PluginSocket} // it shows whether Docker has dnet's network driver
+	for _, s := range p.Services {
+		out = append(out, lists.SortedKeys(p.MountedPaths(s))...)
+	}
+	return lists.SortUnique(out)
+}
+
+// WritablePaths returns the paths that the services of all profiles may write to.
+func (p *Project) WritablePaths() (out []string) {
+	for _, s := range p.Services {
+		for path, use := range p.MountedPaths(s) {
+			if use.Writable {
+				out = append(out, path)
+			}
+		}
+	}
+	return lists.SortUnique(out)
+}
+
+// CopiedMounts returns the mount sources of some services that a deployment copies to other hosts: the paths in the
+// project's directory that no service mounts writable.
+func (p *Project) CopiedMounts(services []string) (out []string) {
+	writable := p.WritablePaths()
+	for _, name := range services {
+		for path := range p.MountedPaths(p.Services[name]) {
+			if mounted.Below(path, p.Directory()) && !slices.Contains(writable, path) {
+				out = append(out, path)
+			}
+		}
+	}
+	return lists.SortUnique(out)
+}
+
+// LocalFileQuery returns what a plan for some services needs to know about the project's own files.
+func (p *Project) LocalFileQuery(services []string) mounted.Query {
+	return mounted.Query{
+		Project:   p.Name,
+		Directory: p.Directory(),
+		Copied:    p.CopiedMounts(services),
+		Mounts:    p.CopiedMounts(p.All()),
+		Data:      append(p.WritablePaths(), p.privatePaths()...),
+		Writable:  p.WritablePaths(),
+	}
+}
+
+// BindDevice returns the path that a volume of the local driver binds, or "".
+func BindDevice(options map[string]string) string {
+	if !strings.Contains(options["o"], "bind") || options["device"] == "" {
+		return ""
+	}
+	return filepath.Clean(options["device"])
+}
+
+// WatchedMounts returns the sources whose replacement recreates the containers of some services. It leaves out the
+// sources that a container can write to, since those change while the service runs.
+func (p *Project) WatchedMounts(services ...string) []string {
+	writable := p.WritablePaths()
+
+	return lists.Filter(p.CopiedMounts(services), func(root string) bool { return !BelowAny(root, writable) })
+}
+
+// WithRunMounts returns the project in which a service also has the bind mounts of "run --volume" that can be copied. The
+// survey and the plan then treat them like the mounts in the Compose file.
+func (p Project) WithRunMounts(service string, mounts []types.ServiceVolumeConfig) *Project {
+	s := p.Services[service]
+	for _, mount := range mounts {
+		if mount.ReadOnly && mounted.Below(mount.Source, p.Directory()) {
+			s.Volumes = append(slices.Clip(s.Volumes), mount)
+		}
+	}
+
+	p.Services = maps.Clone(p.Services)
+	p.Services[service] = s
+
+	return &p
+}

@@ -1,0 +1,276 @@
+// Package record reads and stores the project's record, of which each administrator host keeps a part, and the hosts' records
+// of images. Package versions defines the record's contents.
+package record
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Store is the project's record during one command.
+type Store struct {
+	*console.Console
+	project *project.Project
+	fleet   *fleet.Fleet
+	// Record is nil if a later release has written it, and err then says so.
+	Record *versions.Record
+	err    error
+
+	// Keepers are the hosts that store parts of the record.
+	Keepers []*fleet.Host
+	// hasFirstRecord is true if one of them still has a versions.FirstRecordBlob.
+	hasFirstRecord bool
+	// Foreign lists the services with containers that something else has created, such as plain Compose.
+	Foreign []string
+}
+
+// storedRecords has what a host stores of a project. Each field may be nil.
+type storedRecords struct{ part, first *versions.Record }
+
+// Read merges the parts of the project's record, and compares it with the surveyed containers. members are the
+// hosts of the cluster.
+func Read(ctx context.Context, f *fleet.Fleet, p *project.Project, members []httpapi.Host) *Store {
+	ctx, cancel := fleet.WithRequestTimeout(ctx)
+	defer cancel()
+
+	s := &Store{Console: f.Console, project: p, fleet: f}
+	candidates := listAdministrators(f, members)
+
+	stored := make([]storedRecords, len(candidates))
+	errs := fleet.ForEachHost(candidates, func(i int, h *fleet.Host) error {
+		return fanout.Run(
+			func() (err error) {
+				stored[i].part, err = s.readRecord(ctx, h, versions.PartBlob)
+				return err
+			},
+			func() (err error) {
+				stored[i].first, err = s.readRecord(ctx, h, versions.FirstRecordBlob)
+				return err
+			},
+		)
+	})
+
+	var parts, firstRecords []*versions.Record
+	for i, h := range candidates {
+		switch {
+		case errors.Is(errs[i], versions.ErrNewerFormat): // unlike a damaged record, this one is not replaced
+			s.err = cnm.Wrap(h.Name+": the project's record", errs[i])
+			return s
+		case errors.Is(errs[i], agent.ErrOldAgent):
+		case errs[i] != nil:
+			f.WarnOnce("%s: cannot read its part of the project's record: %v", h.Name, errs[i])
+		default:
+			s.Keepers = append(s.Keepers, h)
+			parts = append(parts, stored[i].part)
+			firstRecords = append(firstRecords, stored[i].first)
+		}
+	}
+
+	isNil := func(record *versions.Record) bool { return record == nil }
+	s.Record = versions.Merge(slices.DeleteFunc(parts, isNil))
+	s.compareWithHosts(slices.DeleteFunc(firstRecords, isNil))
+
+	return s
+}
+
+// listAdministrators returns the hosts that may keep a part of the record: the administrators in compose.hosts, and then
+// the local host if it is one too. A worker must not decide what other hosts run, and is never asked.
+func listAdministrators(f *fleet.Fleet, members []httpapi.Host) []*fleet.Host {
+	candidates := slices.Clone(f.Hosts)
+	if !f.FromCheckout {
+		candidates = append(candidates, f.NewAgentOnlyHost())
+	}
+
+	var administrators []*fleet.Host
+	for _, h := range candidates {
+		isAdministrator := slices.ContainsFunc(members, func(m httpapi.Host) bool { return m.ID == h.ID && !m.Worker })
+		isDuplicate := slices.ContainsFunc(administrators, func(other *fleet.Host) bool { return other.ID == h.ID })
+		if isAdministrator && !isDuplicate && h.Link.Agent != nil {
+			administrators = append(administrators, h)
+		}
+	}
+
+	return administrators
+}
+
+// readRecord returns the record in one of a host's blobs, or nil if there is none. It leaves a damaged one out, with a
+// warning, so that the next save replaces it.
+func (s *Store) readRecord(ctx context.Context, h *fleet.Host, blob string) (*versions.Record, error) {
+	data, err := h.Link.Agent.ReadBlob(ctx, s.project.Name, blob)
+	if err != nil || len(data) == 0 {
+		return nil, err
+	}
+
+	record, err := versions.Parse(data)
+	if err != nil && !errors.Is(err, versions.ErrNewerFormat) {
+		s.WarnOnce("%s: its part of the project's record is damaged, and is left out: %v", h.Name, err)
+		return nil, nil
+	}
+
+	return record, err
+}
+
+// compareWithHosts settles the deployment of a killed command, and sets s.foreign. If a record of release 0.8.0 explains
+// the containers better than the parts, that release has deployed last, and its versions count.
+func (s *Store) compareWithHosts(firstRecords []*versions.Record) {
+	found := s.FingerprintHosts(s.fleet.Hosts)
+
+	s.Record.Settle(versions.Outcome{Containers: found})
+	s.Foreign = s.Record.FindForeign(found)
+	s.hasFirstRecord = len(firstRecords) > 0
+
+	for _, first := range firstRecords {
+		foreign := first.FindForeign(found)
+		if len(s.Record.Services) == 0 || len(foreign) < len(s.Foreign) {
+			s.Record.AdoptVersions(first)
+			s.Foreign = foreign
+		}
+	}
+}
+
+// ForgetForeign drops the versions of the services that something else has deployed since.
+func (s *Store) ForgetForeign() {
+	s.Record.Forget(s.Foreign)
+	s.Foreign = nil
+}
+
+// FingerprintHosts returns the project's containers on some hosts, by the ID of the host.
+func (s *Store) FingerprintHosts(hosts []*fleet.Host) map[string]versions.Containers {
+	found := map[string]versions.Containers{}
+	for _, h := range hosts {
+		if h.ID != "" { // a host whose daemon is down has no ID
+			found[h.ID] = FingerprintContainers(s.project, h)
+		}
+	}
+
+	return found
+}
+
+// FingerprintContainers returns, by service, the distinct fingerprints of the containers on a host: the hash of a
+// container's settings and its image ID, both shortened.
+func FingerprintContainers(p *project.Project, h *fleet.Host) versions.Containers {
+	containers := versions.Containers{}
+	for _, c := range h.ContainersOf(p, h.Services(p.Name)...) {
+		if !c.IsPlaceholder() {
+			service := c.Service(p.Name)
+			containers[service] = lists.SortUnique(append(containers[service], fmt.Sprintf("%.16s %s", c.Hash(), images.ShortID(c.ImageID))))
+		}
+	}
+
+	return containers
+}
+
+// IsWritable reports whether the command can store the record. s may be nil.
+func (s *Store) IsWritable() bool {
+	return s != nil && s.Record != nil && len(s.Keepers) > 0
+}
+
+// ExplainUnwritable returns why the command cannot store the record.
+func (s *Store) ExplainUnwritable() error {
+	return cmp.Or(s.err, cnm.E("", cnm.Unavailable, errors.New("no administrator host that answers can keep the project's record")))
+}
+
+// Save gives each keeper its part of the record. A host gets the definitions of its own services, whose variables its
+// Docker has anyway. The first keeper also gets those of the services that run on no keeper.
+func (s *Store) Save(ctx context.Context) error {
+	if !s.IsWritable() {
+		return nil
+	}
+
+	ctx, cancel := fleet.WithRequestTimeout(ctx)
+	defer cancel()
+
+	ids := lists.Map(s.Keepers, func(h *fleet.Host) string { return h.ID })
+	s.Record.Advance(ids)
+
+	errs := fleet.ForEachHost(s.Keepers, func(i int, h *fleet.Host) error {
+		part, err := s.Record.Part(func(service string) bool {
+			runsService := func(keeper *fleet.Host) bool { return s.isHostOf(keeper, service) }
+			return runsService(h) || (i == 0 && !slices.ContainsFunc(s.Keepers, runsService))
+		})
+		if err == nil {
+			err = h.Link.Agent.WriteBlob(ctx, s.project.Name, versions.PartBlob, part)
+		}
+		return cnm.Wrap(h.Name+": store the project's record", err)
+	})
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+
+	return s.deleteFirstRecords(ctx)
+}
+
+// isHostOf reports whether a host has a service in compose.hosts, or still has one of its containers.
+func (s *Store) isHostOf(h *fleet.Host, service string) bool {
+	return s.project.IsPlacedOn(h.ListedName(), service) || len(h.ContainersOf(s.project, service)) > 0
+}
+
+// deleteFirstRecords deletes what release 0.8.0 has stored, which has the variables of all services.
+func (s *Store) deleteFirstRecords(ctx context.Context) error {
+	if !s.hasFirstRecord {
+		return nil
+	}
+
+	deleteBlob := func(name string, hosts []*fleet.Host) []error {
+		return fleet.ForEachHost(hosts, func(_ int, h *fleet.Host) error {
+			return h.CallIfAgentKeepsState(func() error { return h.Link.Agent.WriteBlob(ctx, s.project.Name, name, nil) })
+		})
+	}
+
+	err := cmp.Or(slices.Concat(deleteBlob(versions.FirstDeployerBlob, s.fleet.Hosts), deleteBlob(versions.FirstRecordBlob, s.Keepers))...)
+	s.hasFirstRecord = err != nil
+
+	return err
+}
+
+// WarnOfFailure prints an error in keeping the record, if any, as a warning. Such an error may prevent a rollback, but
+// does not harm the deployment.
+func (s *Store) WarnOfFailure(err error) {
+	if err != nil {
+		s.WarnOnce("a rollback may not be possible: %v", err)
+	}
+}
+
+// UpdateOutline puts the outline of the command's project into the record.
+func (s *Store) UpdateOutline() {
+	outline, err := s.project.Outline(s.Record.ListServices())
+	if err != nil {
+		s.WarnOnce("commands without the project's files may fail: %v", err)
+		return
+	}
+
+	s.Record.Outline = &outline
+}
+
+// IsEverywhere reports whether all containers that a service has on the reachable hosts run a version, which may be nil.
+func (s *Store) IsEverywhere(service string, version *versions.Version) bool {
+	return version != nil && !slices.ContainsFunc(s.fleet.Hosts, func(h *fleet.Host) bool {
+		fingerprints := FingerprintContainers(s.project, h)[service]
+		return len(fingerprints) > 0 && !version.RunsOn(h.ID, fingerprints)
+	})
+}
+
+// BuildPinSet names the pins of some mounts.
+func (s *Store) BuildPinSet(mounts []versions.Mount) mounted.PinSet {
+	set := mounted.PinSet{Project: s.project.Name, Roots: map[string]string{}, Skipped: s.project.UnversionedPaths()}
+	for _, m := range mounts {
+		set.Roots[s.Record.PinName(m)] = m.Root
+	}
+
+	return set
+}

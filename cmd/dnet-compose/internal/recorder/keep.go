@@ -1,0 +1,181 @@
+package recorder
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// This file has the hosts keep what a rollback needs: a tag on each version's image, and a copy of its mounted files,
+// which is called a pin.
+
+// keepRunningImages tags the images of the versions that run and work. The last command has done that too, but "docker
+// system prune --all" removes such a tag, and a killed command has set none.
+func (r *Recorder) keepRunningImages(ctx context.Context) error {
+	tagged := make([][]string, len(r.fleet.Hosts))
+	errs := fleet.ForEachHost(r.fleet.Hosts, func(i int, h *fleet.Host) (err error) {
+		tagged[i], err = r.tagCurrentImages(ctx, h, r.pending.Healthy)
+		return cnm.Wrap(h.Name, err)
+	})
+
+	for i, h := range r.fleet.Hosts {
+		r.tagged[h] = tagged[i]
+	}
+
+	return cmp.Or(errs...)
+}
+
+// tagCurrentImages gives the images of some services' containers on a host their kept tags, if these containers run the
+// current version. It returns the tags that it has added.
+func (r *Recorder) tagCurrentImages(ctx context.Context, h *fleet.Host, services []string) (added []string, _ error) {
+	fingerprints := record.FingerprintContainers(r.Project, h)
+
+	for _, service := range services {
+		current := r.record.Of(service).Current
+		if !current.RunsOn(h.ID, fingerprints[service]) {
+			continue
+		}
+
+		container := h.ContainersOf(r.Project, service)[0]
+		if err := h.ReadUnknownImages(ctx, []string{container.ImageID}); err != nil {
+			return added, err
+		}
+
+		image := h.Images.OfContainer(container)
+		tag := current.KeptTag(r.Project.Name, service)
+		if image == nil || slices.Contains(image.RepoTags, tag) || slices.Contains(r.tagged[h], tag) {
+			continue
+		}
+
+		if err := h.ImageStore().Tag(ctx, image.ID, tag); err != nil {
+			return added, err
+		}
+		added = append(added, tag)
+	}
+
+	return added, nil
+}
+
+// keepOriginalFiles pins the files of the next versions on the local host, before the user can edit them again. It
+// also keeps them for hosts that get a service later.
+//
+// Another host still has the files of the running versions. It pins those that a killed command has left unpinned.
+func (r *Recorder) keepOriginalFiles(ctx context.Context) error {
+	var next []versions.Mount
+	for _, version := range r.pending.Next {
+		next = append(next, version.Mounts...)
+	}
+
+	// If compose.hosts does not list the local host, an empty one stands in: only its containers matter.
+	if localHost := cmp.Or(r.fleet.FindListedLocalHost(), &fleet.Host{}); len(next) > 0 {
+		if err := r.fleet.Local.UpdatePins(ctx, r.buildPinUpdate(localHost, next)); err != nil {
+			return err
+		}
+	}
+
+	return cmp.Or(fleet.ForEachHost(r.fleet.Hosts, func(_ int, h *fleet.Host) error {
+		replaced := r.findReplacedMounts(h)
+		if len(replaced) == 0 {
+			return nil
+		}
+		return h.CallIfAgentKeepsState(func() error { return h.Link.Agent.UpdatePins(ctx, r.buildPinUpdate(h, replaced)) })
+	})...)
+}
+
+// findReplacedMounts returns the mounts of the running versions that a remote host has unchanged, and that the command
+// is about to change.
+func (r *Recorder) findReplacedMounts(h *fleet.Host) []versions.Mount {
+	if h.Files == nil {
+		return nil
+	}
+
+	var replaced []versions.Mount
+	for _, service := range r.Project.ServicesOn(h.Name, r.pending.Healthy) {
+		for _, m := range r.record.Of(service).Current.Mounts {
+			next := r.pending.Next[service]
+			isPresent := h.Files.Trees[m.Root].Checksum(m.Root, r.Project.UnversionedPaths()) == m.Sum
+			if isPresent && next != nil && !slices.Contains(next.Mounts, m) {
+				replaced = append(replaced, m)
+			}
+		}
+	}
+
+	return replaced
+}
+
+// keepVersions has each host keep the images and files of the versions that the command has brought it. If the command
+// has changed a service, the hosts also drop those of the versions that the record no longer has.
+func (r *Recorder) keepVersions(ctx context.Context, hasChanged bool) error {
+	services := lists.SortedKeys(r.pending.Next)
+
+	var needed []string
+	for _, service := range r.record.ListServices() {
+		for _, version := range r.record.VersionsOf(service) {
+			needed = append(needed, version.KeptTag(r.Project.Name, service))
+		}
+	}
+
+	return cmp.Or(fleet.ForEachHost(r.fleet.Hosts, func(_ int, h *fleet.Host) error {
+		added, err := r.tagCurrentImages(ctx, h, services)
+		if err == nil && (hasChanged || len(added) > 0) {
+			const withImages = false // only RetireImages knows whether an image may be removed
+			err = h.ImageStore().RemoveTags(ctx, versions.KeptRepository(r.Project.Name), needed, withImages)
+		}
+		if err != nil {
+			return cnm.Wrap(h.Name, err)
+		}
+
+		mounts := r.findDeliveredMounts(h, services)
+		if len(mounts) == 0 && !hasChanged {
+			return nil
+		}
+		return h.CallIfAgentKeepsState(func() error { return h.Link.Agent.UpdatePins(ctx, r.buildPinUpdate(h, mounts)) })
+	})...)
+}
+
+// findDeliveredMounts returns the mounts of the services' current versions whose files the command has put on a remote
+// host.
+func (r *Recorder) findDeliveredMounts(h *fleet.Host, services []string) []versions.Mount {
+	if h.IsLocal || r.Request.Kind == plan.Restore { // a rolled-back container mounts pins, and not the host's usual files
+		return nil
+	}
+
+	fingerprints := record.FingerprintContainers(r.Project, h)
+
+	var mounts []versions.Mount
+	for _, service := range services {
+		if current := r.record.Of(service).Current; current.RunsOn(h.ID, fingerprints[service]) && current.Equal(r.pending.Next[service]) {
+			mounts = append(mounts, current.Mounts...)
+		}
+	}
+
+	return mounts
+}
+
+// buildPinUpdate returns the request that has a host pin some mounts. The host removes its other pins, so the request
+// also lists the pins of all recorded versions, and the paths that containers still mount.
+func (r *Recorder) buildPinUpdate(h *fleet.Host, mounts []versions.Mount) mounted.PinUpdate {
+	update := mounted.PinUpdate{PinSet: r.store.BuildPinSet(mounts)}
+
+	for _, service := range r.record.ListServices() {
+		for _, version := range r.record.VersionsOf(service) {
+			update.Keep = slices.AppendSeq(update.Keep, maps.Keys(r.store.BuildPinSet(version.Mounts).Roots))
+		}
+	}
+	for _, c := range h.Containers {
+		for _, m := range c.Mounts {
+			update.Mounted = append(update.Mounted, m.Source)
+		}
+	}
+
+	return update
+}

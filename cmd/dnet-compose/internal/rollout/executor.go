@@ -1,0 +1,220 @@
+// Package rollout carries out the actions of a plan, mostly by running Docker Compose for one host at a time.
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/cmdline"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/compose"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/delivery"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/health"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/override"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/recorder"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Executor carries out the actions of a plan.
+type Executor struct {
+	Config
+	overrides *override.Set
+	Images    *delivery.Provider
+	watcher   *health.Watcher
+	// recorder is nil if the command records no versions.
+	recorder *recorder.Recorder
+
+	// formerServices holds the values of the label "dnet.service" that the project's containers had before the first
+	// action.
+	formerServices []string
+	// remaining has the actions that follow the current one.
+	remaining []plan.Action
+	// changedHosts lists the hosts whose containers or files have changed so far.
+	changedHosts []string
+	// changedServices lists the services of these containers and files.
+	changedServices []string
+	// gotFiles lists, by the ID of the host, the services whose mounted files are in place there.
+	gotFiles map[string][]string
+	// recreated lists the replicas whose containers Compose has replaced.
+	recreated []project.Replica
+	// stoppedForMove lists the replicas that were stopped so that their data could be copied.
+	stoppedForMove []project.Replica
+	// LeftBridge is true once the project has begun to leave Docker's bridge networks.
+	LeftBridge bool
+	// KeptOld is the service whose old containers still serve after a failed start-first update, or is empty.
+	KeptOld string
+	// position counts the groups of steps that have run Compose, and lastPosition is their expected number.
+	position, lastPosition int
+}
+
+// Config has the parts of a command with which an executor works.
+type Config struct {
+	*console.Console
+	Options cmdline.Options
+	Project *project.Project
+	Fleet   *fleet.Fleet
+	Compose *compose.Runner
+	Signals *console.Interruption
+	// Store is nil if the survey has not read the project's record.
+	Store *record.Store
+	// Inputs must not change while steps remain. It is nil for a command that deploys no new version.
+	Inputs Inputs
+	// Began is the start of the command.
+	Began time.Time
+}
+
+// NewExecutor returns an executor for the actions of a plan, on the hosts as the survey has found them.
+func NewExecutor(planned *plan.Plan, config Config) *Executor {
+	config.Compose = config.Compose.WithOverrides(planned.Overrides)
+
+	e := &Executor{Config: config, overrides: planned.Overrides, gotFiles: map[string][]string{}}
+	e.Images = delivery.NewProvider(e.Compose, e.Project, e.Fleet, e.Options)
+	e.watcher = health.NewWatcher(e.Project, e.Fleet, planned.Readiness, e.Options)
+
+	for _, h := range e.Fleet.Hosts {
+		for _, c := range h.ContainersOf(e.Project, h.Services(e.Project.Name)...) {
+			e.formerServices = append(e.formerServices, c.Labels[project.LabelService])
+		}
+	}
+
+	return e
+}
+
+// Execute carries out actions in their order, or shows them in a dry run. When ctx ends, it stops at the next point
+// at which no service is half updated.
+func (e *Executor) Execute(ctx context.Context, actions []plan.Action) error {
+	e.remaining = actions
+
+	for len(e.remaining) > 0 {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+
+		// count is the number of actions that must now run as a unit, or 0 if the next one may be interrupted.
+		var err error
+		if count := plan.CountIndivisible(e.remaining); count > 0 && !e.Options.DryRun {
+			err = e.runIndivisible(ctx, count)
+		} else {
+			err = e.runNext(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	return context.Cause(ctx)
+}
+
+// runIndivisible runs the next count actions as a unit, because stopping between them would leave a service down or
+// half updated. The first signal, which ends ctx, only prints a notice. The second aborts the actions. It fails if the
+// project's files have been edited.
+func (e *Executor) runIndivisible(ctx context.Context, count int) error {
+	if err := e.Inputs.checkUnchanged(); err != nil {
+		return err
+	}
+
+	noticePrinted := make(chan struct{})
+	cancelNotice := context.AfterFunc(ctx, func() {
+		e.Notef("finishing the current step; to stop at once, interrupt the command again\n")
+		close(noticePrinted)
+	})
+	defer func() {
+		if isPrinting := !cancelNotice(); isPrinting {
+			<-noticePrinted
+		}
+	}()
+
+	for later := len(e.remaining) - count; len(e.remaining) > later; { // a group takes several actions at once
+		if err := e.runNext(e.Signals.Abort); err != nil {
+			return err
+		}
+	}
+
+	return e.Inputs.checkUnchanged() // Compose may have read an edit
+}
+
+// runNext takes the first action off e.remaining and runs it. A dry run only shows the action, unless it is read-only.
+func (e *Executor) runNext(ctx context.Context) error {
+	action := e.remaining[0]
+	e.remaining = e.remaining[1:]
+
+	if _, onlyReads := action.(plan.CheckMove); e.Options.DryRun && !onlyReads {
+		return e.showAction(ctx, action)
+	}
+
+	return e.runAction(ctx, action)
+}
+
+// announce prints what an action is about to do.
+func (e *Executor) announce(action plan.Action) {
+	e.announceWithPrefix(action, "")
+}
+
+// announceWithPrefix prints each phrase of an action as "HOST: " + prefix + phrase. A phrase that already begins with
+// "may" gets no prefix.
+func (e *Executor) announceWithPrefix(action plan.Action, prefix string) {
+	name, phrases := action.Describe()
+	for _, phrase := range phrases {
+		if !strings.HasPrefix(phrase, plan.Uncertainly) {
+			phrase = prefix + phrase
+		}
+		e.Notef("%s: %s\n", cmp.Or(name, "cluster"), phrase)
+	}
+}
+
+// showAction prints what an action would do, in a dry run. Where Compose can add details, it also runs Compose, which
+// then gets --dry-run.
+func (e *Executor) showAction(ctx context.Context, action plan.Action) error {
+	e.announceWithPrefix(action, "would ")
+
+	if down, isDown := action.(plan.TakeDown); isDown && down.RemovesImages { // only Compose knows which images
+		return e.Compose.Run(ctx, e.Fleet.FindHost(down.Host), "down", e.Options.ForwardFlags(), e.Options.Args)
+	}
+
+	step, isStep := action.(plan.Start)
+	if !isStep || step.SkipComposeDryRun { // Compose cannot preview a step that needs the earlier actions
+		return nil
+	}
+
+	return e.Compose.Run(ctx, e.Fleet.FindHost(step.Host), step.Verb, e.Options.StepFlags(step), step.Services)
+}
+
+// verify runs the final checks: the containers that the command started must be ready and, after "up", no
+// published port may be in conflict.
+func (e *Executor) verify(ctx context.Context) error {
+	if err := e.watcher.AwaitServices(ctx, e.Project.All()); err != nil {
+		return err
+	}
+	if err := e.watcher.Recheck(ctx); err != nil {
+		return err
+	}
+
+	// A container that was failing before the command must recover, unless the command was about other services.
+	mustRecover := func(service string) bool {
+		isNamedOrChanged := slices.Contains(e.Options.Named, service) || slices.Contains(e.changedServices, service)
+		return isNamedOrChanged || !e.hasUpdatedServices()
+	}
+	if err := e.watcher.AwaitRecovery(ctx, mustRecover); err != nil {
+		return err
+	}
+	e.watcher.WarnOfFailing()
+
+	if !e.Options.Kind.ReplacesDefinitions() {
+		return nil
+	}
+
+	conflicts, err := e.releasePorts(ctx)
+	for _, conflict := range conflicts { // Docker too fails if a port is taken
+		err = errors.Join(err, cnm.E("", cnm.Forbidden, errors.New(conflict)))
+	}
+
+	return err
+}

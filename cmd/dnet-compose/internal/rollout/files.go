@@ -1,0 +1,132 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// recordFiles saves the checksums of the local mounted files, which a later deployment from another host needs in order
+// to update them.
+func (e *Executor) recordFiles(ctx context.Context, action plan.RecordFiles) error {
+	noContents := strings.NewReader("") // the files are already here
+	err := e.Fleet.Local.Stage(ctx, action.Batch, noContents)
+	if isUnwritable(err) { // the user has no home directory
+		e.WarnOnce("a deployment from another host will not update this host's mounted files: %v", err)
+		return nil
+	}
+
+	return err
+}
+
+// stageFiles sends mounted files to a host's staging area. Containers do not see them until installFiles.
+func (e *Executor) stageFiles(ctx context.Context, h *fleet.Host, action plan.StageFiles) error {
+	err := fanout.Pipe(
+		func(contents io.Writer) error { return e.Fleet.Local.Send(ctx, action.Batch, contents) },
+		func(contents io.Reader) error { return h.Link.Agent.Stage(ctx, action.Batch, contents) },
+	)
+
+	return cnm.Wrap(h.Name, err)
+}
+
+// installFiles moves a host's staged files into place, unless a container that the command has started has failed
+// meanwhile. On the local host nothing is staged, and the agent only records the user's own edits.
+func (e *Executor) installFiles(ctx context.Context, h *fleet.Host, action plan.InstallFiles) (err error) {
+	if err := e.watcher.Recheck(ctx); err != nil {
+		return err
+	}
+
+	e.announce(action)
+	if len(action.Changes) > 0 {
+		e.markChanged(h, action.Changed...)
+	}
+
+	_, err = h.Link.Agent.Install(ctx, agent.Mounts{Directory: e.Project.Directory(), Roots: action.Roots})
+	hasNoHomeDirectory := h.IsLocal && isUnwritable(err)
+	if err != nil && !hasNoHomeDirectory {
+		return cnm.Wrap(h.Name, err)
+	}
+	e.gotFiles[h.ID] = append(e.gotFiles[h.ID], action.Services...)
+
+	return nil
+}
+
+// isUnwritable reports whether a write has failed for lack of permission, or on a read-only file system.
+func isUnwritable(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
+}
+
+// checkReaders warns if a service does not run as root, and its user may be unable to read a mounted file.
+func (e *Executor) checkReaders(a plan.CheckReaders) {
+	user := a.User
+	if image := e.Images.FindServiceImage(e.Fleet.FindHost(a.Host), a.Service); user == "" && image != nil {
+		user = image.Config.User
+	}
+
+	for _, file := range a.Files {
+		if mayBeDenied(user, file) {
+			e.WarnOnce("service %q runs as user %q, and may be unable to read %q, which belongs to user %d on the hosts; "+
+				"to let it, run: %s", a.Service, user, file.Path, file.UID, file.Remedy)
+			return // one example is enough
+		}
+	}
+}
+
+// mayBeDenied reports whether a container's user, as in USER[:GROUP], may lack the right to read a private file.
+func mayBeDenied(user string, file plan.PrivateFile) bool {
+	const groupMayRead = 0o040
+
+	name, group, _ := strings.Cut(user, ":")
+	if name == "" || name == "root" || name == "0" {
+		return false
+	}
+	if group == strconv.Itoa(file.GID) && file.Mode&groupMayRead != 0 {
+		return false
+	}
+
+	uid, err := strconv.Atoi(name)
+	if err != nil { // only the image knows the ID, which may well be that of the login
+		return file.UID == 0
+	}
+
+	return uid != file.UID
+}
+
+// copyPinned sends a pin (mounted files kept for a rollback) from an administrator to h. It copies the pin's parent
+// directory, which also holds the marker that protects the pin from eviction.
+func (e *Executor) copyPinned(ctx context.Context, h *fleet.Host, action plan.CopyPinned) error {
+	e.announce(action)
+	from := filepath.Dir(action.From)
+
+	keepers := e.Store.Keepers
+	source := keepers[slices.IndexFunc(keepers, func(keeper *fleet.Host) bool { return keeper.ID == action.SourceID })].Link.Agent
+
+	original, err := source.DescribeData(ctx, datamove.Query{Path: from})
+	if err != nil {
+		return err
+	}
+
+	target := datamove.Target{Path: filepath.Dir(action.To), Original: original}
+	err = fanout.Pipe(
+		func(archive io.Writer) error { return source.ExportData(ctx, from, archive) },
+		func(archive io.Reader) error { return h.Link.Agent.ImportData(ctx, target, archive) },
+	)
+	if err != nil {
+		return cnm.Wrap(h.Name, err)
+	}
+
+	return cnm.Wrap(h.Name, h.Link.Agent.CommitData(ctx, target.Path))
+}

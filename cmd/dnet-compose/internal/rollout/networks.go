@@ -1,0 +1,150 @@
+package rollout
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// createNetwork creates a dnet network, waits until all hosts know it, and prints its subnets.
+func (e *Executor) createNetwork(ctx context.Context, action plan.CreateNetwork) error {
+	e.announce(action)
+
+	if _, err := e.Fleet.Daemon.CreateNetwork(ctx, action.NetworkCreate); err != nil {
+		return err
+	}
+	e.Fleet.WaitForCluster(ctx)
+
+	networks, err := e.Fleet.Daemon.Networks(ctx, client.NetworkFilter{})
+	for _, n := range networks {
+		for _, subnet := range n.Subnets {
+			if n.Name == action.Name {
+				e.Notef("cluster: network %s has the subnet %s\n", n.Name, subnet.Pool)
+			}
+		}
+	}
+
+	return err
+}
+
+func (e *Executor) applyPolicies(ctx context.Context, action plan.ApplyPolicies) error {
+	e.announce(action)
+
+	const dryRun = false
+	if _, err := e.Fleet.Daemon.Apply(ctx, action.Apply, dryRun); err != nil {
+		return err
+	}
+	e.Fleet.WaitForCluster(ctx)
+
+	return nil
+}
+
+// createGateway creates docker_gwbridge. If Docker chooses one of the project's subnets for it, the network is created
+// again with the spare subnet.
+func createGateway(ctx context.Context, h *fleet.Host, action plan.CreateGateway) error {
+	if err := createGatewayNetwork(ctx, h, survey.IPAM{}); err != nil {
+		return err
+	}
+
+	created, err := fleet.Get[survey.Network](ctx, h, "/networks/"+cnm.GatewayNetwork)
+	if err != nil {
+		return err
+	}
+	collides := slices.ContainsFunc(created.IPAM.Config, func(pool survey.Pool) bool {
+		subnet, _ := netip.ParsePrefix(pool.Subnet) // an invalid one overlaps none
+		return slices.ContainsFunc(action.Avoid, subnet.Overlaps)
+	})
+	if !collides {
+		return nil
+	}
+
+	// Remove it even after an interruption, because the next command would accept the existing network.
+	if err := h.RemoveNetwork(context.WithoutCancel(ctx), created); err != nil {
+		return err
+	}
+	if !action.Spare.IsValid() { // the plan has found no free subnet
+		return errors.New("its subnet would be one of the project's; give the project's network another")
+	}
+
+	return createGatewayNetwork(ctx, h, survey.IPAM{Config: []survey.Pool{{Subnet: action.Spare.String()}}})
+}
+
+// createGatewayNetwork creates docker_gwbridge with the options that Docker gives it.
+func createGatewayNetwork(ctx context.Context, h *fleet.Host, ipam survey.IPAM) error {
+	type networkCreate struct {
+		Name    string
+		Options map[string]string
+		IPAM    survey.IPAM
+	}
+
+	body, err := json.Marshal(networkCreate{
+		Name: cnm.GatewayNetwork,
+		IPAM: ipam,
+		Options: map[string]string{
+			"com.docker.network.bridge.name":                 cnm.GatewayNetwork,
+			"com.docker.network.bridge.enable_icc":           "false",
+			"com.docker.network.bridge.enable_ip_masquerade": "true",
+		},
+	})
+	if err != nil {
+		return err
+	}
+
+	return h.Do(ctx, http.MethodPost, "/networks/create", bytes.NewReader(body))
+}
+
+// removeBridgeNetworks stops the project's services on a host and removes its Docker bridge networks, which dnet
+// networks are about to replace. The containers stay, so that their successors get their anonymous volumes.
+func (e *Executor) removeBridgeNetworks(ctx context.Context, h *fleet.Host, action plan.RemoveBridgeNetworks) error {
+	e.markChanged(h)
+	e.LeftBridge = true
+
+	if len(action.Services) > 0 { // Compose would take an empty list for all services
+		if err := e.Compose.Run(ctx, h, "stop", e.Options.TimeoutFlag(), action.Services); err != nil {
+			return err
+		}
+	}
+
+	for _, n := range action.Networks {
+		if err := h.RemoveNetwork(ctx, n); err != nil {
+			return err
+		}
+	}
+
+	return h.Refresh(ctx)
+}
+
+// endPreferLocal turns the option prefer-local off for the action's load-balanced services. They would keep it even
+// though the label that set it is gone.
+func (e *Executor) endPreferLocal(ctx context.Context, action plan.EndPreferLocal) error {
+	e.announce(action)
+
+	services, err := e.Fleet.Daemon.BalancedServices(ctx, fleet.AllNetworks)
+	if err != nil {
+		return err
+	}
+
+	for _, s := range services {
+		if !s.PreferLocal || !slices.Contains(action.Balancers, s.Name+"."+s.Network) {
+			continue
+		}
+
+		update := httpapi.BalancedServiceUpdate{PreferLocal: new(false)}
+		if err := e.Fleet.Daemon.UpdateBalancedService(ctx, s.ID, update); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}

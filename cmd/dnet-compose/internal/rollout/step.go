@@ -1,0 +1,228 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/health"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// stepRun is a step that is being carried out.
+type stepRun struct {
+	plan.Start
+	host *fleet.Host
+	// before has the step's containers as it found them.
+	before []survey.Container
+	// named lists the services in the step's heading. Without any, the step needs no run of Compose.
+	named []string
+	// sharesOutput is true if other steps run at the same time.
+	sharesOutput bool
+
+	// replaced has the IDs of the old containers that still run, though Compose believes them removed.
+	replaced []string
+	// ended is when Compose had finished.
+	ended time.Time
+	// isUnread is true if the host's containers could not be read after the run.
+	isUnread bool
+}
+
+func (run *stepRun) runsCompose() bool { return len(run.named) > 0 }
+
+// runStep runs Compose for some services on one host, and reads the host's containers again, also after a failure. After
+// a successful "up", it restarts the containers whose dependencies were recreated. The steps of a group call it
+// concurrently, so it changes only run and its host.
+func (e *Executor) runStep(ctx context.Context, run *stepRun) error {
+	if !run.runsCompose() {
+		return nil
+	}
+
+	// In a start-first step, the host's gate fakes the removal of the running containers.
+	if run.KeepOld {
+		spareServing(run.host, run.before)
+	}
+	defer func() {
+		run.replaced = run.host.Gate.EndSparing()
+		run.ended = time.Now()
+	}()
+
+	if err := e.runCompose(ctx, run, e.Options.StepFlags(run.Start)); err != nil {
+		return err
+	}
+	if run.Verb != "up" || e.Options.NoStart {
+		return nil
+	}
+
+	return e.restartDependents(ctx, run)
+}
+
+// markMovedAsRecreated adds the services that a step brings from another host to e.recreated, so that their dependents
+// restart as after any other replacement.
+func (e *Executor) markMovedAsRecreated(h *fleet.Host, step plan.Start) {
+	for _, change := range step.Forecasts {
+		if change.Moves && !e.Options.NoRecreate {
+			e.recreated = append(e.recreated, project.Replica{Host: h.Name, Service: change.Service})
+		}
+	}
+}
+
+// runCompose runs a step's verb with some flags, and reads the host's containers again, also after a failure.
+func (e *Executor) runCompose(ctx context.Context, run *stepRun, flags []string) error {
+	runVerb := e.Compose.RunWithoutHeading
+	if run.sharesOutput {
+		runVerb = e.Compose.RunWithHostPrefix
+	}
+	err := runVerb(ctx, run.host, run.Verb, flags, run.Services)
+
+	refreshErr := run.host.RefreshContainers(ctx)
+	run.isUnread = refreshErr != nil
+
+	return cmp.Or(err, cnm.Wrap(run.host.Name, refreshErr))
+}
+
+// restartDependents implements "restart: true" of depends_on across steps; within one step, Compose does that itself.
+// It restarts the step's services that have kept running although an earlier step has recreated a dependency of theirs.
+func (e *Executor) restartDependents(ctx context.Context, run *stepRun) error {
+	h := run.host
+
+	var toRestart []string
+	for _, c := range survey.SelectRunning(run.before) {
+		replica := project.Replica{Host: h.Name, Service: c.Service(e.Project.Name)}
+		restartsAfter := func(dependency project.Replica) bool {
+			return e.Project.RestartsAfter(replica, dependency)
+		}
+
+		// A container that this step has stopped or replaced needs no further restart.
+		if slices.ContainsFunc(e.recreated, restartsAfter) && !h.Gate.WasAskedToStop(c.ID) {
+			toRestart = append(toRestart, replica.Service)
+		}
+	}
+	if len(toRestart) == 0 {
+		return nil
+	}
+
+	if run.KeepOld { // a restart would leave the service without a container for a moment
+		return e.runCompose(ctx, run, append(e.Options.StepFlags(run.Start), "--force-recreate"))
+	}
+
+	return e.Compose.Run(ctx, h, "restart", append(e.Options.TimeoutFlag(), "--no-deps"), lists.SortUnique(toRestart))
+}
+
+// watchStep compares a step's containers with those from before it. It records which services have changed or were
+// recreated, hands the containers to the watcher, and reports whether any has changed. stopped has the IDs of the
+// containers that the step's group has stopped. The old containers that a start-first step has kept are not watched.
+func (e *Executor) watchStep(run *stepRun, stopped []string) (changed bool) {
+	h := run.host
+	before := run.before
+	after := h.ContainersOf(e.Project, run.Services...)
+	wasRunning := survey.ListIDs(survey.SelectRunning(before))
+
+	if run.isUnread { // it may have changed
+		e.markChanged(h)
+	}
+
+	var changedServices []string
+	for _, c := range before {
+		if isRemoved := !slices.Contains(survey.ListIDs(after), c.ID); isRemoved {
+			changedServices = append(changedServices, c.Service(e.Project.Name))
+		}
+	}
+
+	for _, c := range after {
+		if slices.Contains(run.replaced, c.ID) {
+			continue
+		}
+
+		service := c.Service(e.Project.Name)
+		isNew := !slices.Contains(survey.ListIDs(before), c.ID)
+		wasStopped := slices.Contains(stopped, c.ID)
+
+		// The step has started each container that was not running before, and restarted each one that it has stopped.
+		// An old container that was down and is down again, such as a finished job, does not count as a change.
+		started := !slices.Contains(wasRunning, c.ID) || wasStopped
+		hasComeUp := started && c.Running()
+
+		if isNew || hasComeUp || wasStopped {
+			changedServices = append(changedServices, service)
+		}
+		if isNew && e.hasPredecessor(c, before) {
+			e.recreated = append(e.recreated, project.Replica{Host: h.Name, Service: service})
+		}
+
+		mustSucceed := started || len(run.replaced) > 0 // a start-first update needs all remaining containers healthy
+		e.watcher.Watch(&health.Watched{Host: h, Container: c, Started: started, StartedBy: run.ended, MustSucceed: mustSucceed})
+	}
+
+	if len(changedServices) > 0 {
+		e.markChanged(h, changedServices...)
+	}
+
+	return len(changedServices) > 0
+}
+
+// hasPredecessor reports whether a new container takes the place of one of the earlier containers.
+func (e *Executor) hasPredecessor(c survey.Container, earlier []survey.Container) bool {
+	return slices.ContainsFunc(earlier, func(old survey.Container) bool {
+		sameService := old.Service(e.Project.Name) == c.Service(e.Project.Name)
+		return sameService && old.Labels[project.LabelNumber] == c.Labels[project.LabelNumber]
+	})
+}
+
+// publishChanges passes published ports on to the new containers, and waits until all hosts can resolve their names.
+func (e *Executor) publishChanges(ctx context.Context) error {
+	if e.Options.Kind.ReplacesDefinitions() {
+		if _, err := e.releasePorts(ctx); err != nil { // verify reports the conflicts that remain at the end
+			return err
+		}
+	}
+	if !e.Options.NoStart {
+		e.Fleet.WaitForCluster(ctx)
+	}
+
+	return nil
+}
+
+// awaitHealth waits until the services' containers from earlier steps are ready, before the rollout stops further
+// replicas. If a remaining action may disturb a service, even its containers that were failing before the command must
+// recover: they may come from a failed update, which would otherwise spread.
+func (e *Executor) awaitHealth(ctx context.Context, wait plan.AwaitHealth) error {
+	if err := e.watcher.AwaitServices(ctx, wait.Services); err != nil {
+		return err
+	}
+
+	err := e.watcher.AwaitRecovery(ctx, func(service string) bool {
+		mayBeDisturbed := slices.Contains(wait.Services, service) && plan.MayDisturb(e.remaining, service)
+		return mayBeDisturbed || slices.Contains(wait.MustRecover, service)
+	})
+	if err != nil {
+		return err
+	}
+
+	return e.watcher.AwaitMinReady(ctx, e.listNextToStop())
+}
+
+// listNextToStop returns the containers that the next step or removal may stop. A start-first step does its own waiting.
+func (e *Executor) listNextToStop() []*health.Watched {
+	for _, action := range e.remaining {
+		switch a := action.(type) {
+		case plan.CleanUpUpdate, plan.InstallFiles: // they prepare a step
+			continue
+		case plan.Remove:
+			return e.watcher.ListContainers(e.Fleet.FindHost(a.Host), a.Services...)
+		case plan.Start:
+			if !a.KeepOld && a.Verb != "start" {
+				return e.watcher.ListContainers(e.Fleet.FindHost(a.Host), e.findServicesToName(a, e.recreated)...)
+			}
+		}
+		break
+	}
+
+	return nil
+}

@@ -1,0 +1,91 @@
+package survey
+
+import (
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+)
+
+// ImageFacts is what a host has reported about the project's images.
+type ImageFacts struct {
+	// Record is the project's. Tags has the records that all projects share, by repository.
+	Record images.Record
+	Tags   map[string]images.Tags
+	// CreatedFrom has, by container ID, the normalized name of the image from which the container was created.
+	CreatedFrom map[string]string
+
+	// inspected has images by their normalized names and by their IDs.
+	inspected map[string]*images.Image
+}
+
+// Find returns the image with a name or an ID, or nil if the host lacks it or was not asked for it.
+func (f *ImageFacts) Find(name string) *images.Image {
+	if image, found := f.inspected[name]; found {
+		return image
+	}
+
+	return f.inspected[images.Normalize(name)]
+}
+
+// Set records an image under name, and also under its ID. A nil image means that the host lacks it.
+func (f *ImageFacts) Set(name string, image *images.Image) {
+	if f.inspected == nil {
+		f.inspected = map[string]*images.Image{}
+	}
+
+	f.inspected[images.Normalize(name)] = image
+	if image != nil {
+		f.inspected[image.ID] = image
+	}
+}
+
+// FindVersion returns the image with a fingerprint, or nil.
+func (f *ImageFacts) FindVersion(fingerprint images.Fingerprint) *images.Image {
+	for _, name := range lists.SortedKeys(f.inspected) {
+		if image := f.inspected[name]; image != nil && image.Fingerprint() == fingerprint {
+			return image
+		}
+	}
+
+	return nil
+}
+
+// OfContainer returns a container's image, or nil. containerd's store may drop an image that a container still runs.
+func (f *ImageFacts) OfContainer(c Container) *images.Image {
+	if image := f.inspected[c.ImageID]; image != nil {
+		return image
+	}
+
+	for _, name := range lists.SortedKeys(f.inspected) {
+		// A rebuild that changes nothing may give the image another ID, but keeps the digest of its manifest.
+		if image := f.inspected[name]; image.HasID(c.ImageManifestDescriptor.Digest) {
+			return image
+		}
+	}
+
+	return nil
+}
+
+// FindTagMove returns the record of how dnet pointed a tag at its present image. found is false if dnet did not do
+// that.
+func (f *ImageFacts) FindTagMove(name string) (_ images.Move, found bool) {
+	tags := f.Tags[images.Repository(name)]
+	return tags.FindMove(name, f.Find(name))
+}
+
+// HasImage reports whether Compose considers a container to run an image, and so would not recreate it. Newer releases
+// of Compose compare a label with the digest of the image's manifest, which survives a rebuild that changes nothing.
+func (c Container) HasImage(image *images.Image) bool {
+	label := c.Labels["com.docker.compose.image"]
+	return image.HasID(c.ImageID) || (label != "" && image.HasID(label))
+}
+
+// HasBuilt reports whether the host has built an image. It may also have a copy of that under another ID.
+func (f *ImageFacts) HasBuilt(fingerprint images.Fingerprint) bool {
+	for _, image := range f.inspected {
+		if image.IsBuilt() && image.Fingerprint() == fingerprint {
+			return true
+		}
+	}
+
+	return false
+}

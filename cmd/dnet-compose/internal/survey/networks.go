@@ -1,0 +1,88 @@
+package survey
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Route is a subnet that a host reaches.
+type Route = agent.Route
+
+// Network is an entry of Docker's list of networks.
+type Network struct {
+	ID, Name, Driver     string
+	Internal, EnableIPv6 bool
+	Options, Labels      map[string]string
+	IPAM                 IPAM
+}
+
+// IPAM holds the subnets of a network.
+type IPAM struct{ Config []Pool }
+
+// Pool is one subnet of a network.
+type Pool struct{ Subnet string }
+
+// HasSameName reports whether two networks have one name.
+func (n Network) HasSameName(other Network) bool { return n.Name == other.Name }
+
+// OverlayName returns the name of the dnet overlay behind a Docker network, or "" if the network does not span hosts.
+func (n Network) OverlayName() string { return project.FindOverlayName(n.Driver, n.Options) }
+
+// CreatedOverlay returns the name of the dnet overlay that the plugin creates on demand for this Docker network. It
+// returns "" without the option "driver": the Docker network then only refers to an existing overlay.
+func (n Network) CreatedOverlay() string {
+	if n.Options[project.OptDriver] == "" {
+		return ""
+	}
+	return n.OverlayName()
+}
+
+// FindNetwork returns the Docker network with a name, and whether the host has it.
+func (h *Facts) FindNetwork(name string) (Network, bool) {
+	if i := slices.IndexFunc(h.Networks, func(n Network) bool { return n.Name == name }); i >= 0 {
+		return h.Networks[i], true
+	}
+	return Network{}, false
+}
+
+// BridgeInterface returns the name of a bridge network's interface.
+func (n Network) BridgeInterface() string {
+	return cmp.Or(n.Options["com.docker.network.bridge.name"], "br-"+n.ID[:min(len(n.ID), 12)])
+}
+
+// ListRoutes returns the subnets that a host reaches. The subnets of Docker's bridges come from Docker's API, so they are
+// known even for a host without shell access.
+func (h *Facts) ListRoutes() (out []Route) {
+	for _, n := range h.Networks {
+		for _, config := range n.IPAM.Config {
+			if prefix, err := netip.ParsePrefix(config.Subnet); err == nil && n.Driver == project.DriverBridge {
+				out = append(out, Route{Prefix: prefix, Link: n.BridgeInterface(), Connected: true})
+			}
+		}
+	}
+	return append(out, h.Routes...)
+}
+
+// DescribeLinkOwner returns a suffix for a message that names the Docker network behind a bridge interface, or "".
+func (h *Facts) DescribeLinkOwner(link string) string {
+	for _, n := range h.Networks {
+		if n.Driver == project.DriverBridge && n.BridgeInterface() == link && n.Name != link {
+			return " (Docker's network " + n.Name + ")"
+		}
+	}
+	return ""
+}
+
+// PublishesByPlugin reports whether a container is on a network where dnet publishes its ports, instead of Docker.
+func (h *Facts) PublishesByPlugin(container Container) bool {
+	return slices.ContainsFunc(lists.SortedKeys(container.NetworkSettings.Networks), func(name string) bool {
+		n, _ := h.FindNetwork(name)
+		return n.Driver == project.DriverPlugin && (n.OverlayName() == "" || n.Options[cnm.OptOneInterface] != "")
+	})
+}

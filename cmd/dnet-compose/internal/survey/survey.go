@@ -1,0 +1,130 @@
+// Package survey defines the facts that the hosts report before a command, and answers questions about a project's containers,
+// volumes and networks from them. Package surveyor reads the facts.
+package survey
+
+import (
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
+	"github.com/docker/libnetwork/httpapi"
+)
+
+// Survey is the state of the hosts before a command.
+type Survey struct {
+	Cluster Cluster
+	// Hosts are the hosts that have answered. Unreachable holds the error of each host in compose.hosts that was asked
+	// and did not answer.
+	Hosts       []*Facts
+	Unreachable map[string]error
+	// LocalPaths describes Project.Paths on the local host. Files describes the local originals of the mounts that were
+	// scanned on the other hosts, or is nil.
+	LocalPaths map[string]PathKind
+	Files      *mounted.Report
+	// ComposeVersion is that of the Docker Compose that runs the steps.
+	ComposeVersion string
+	// IsComplete is true if the survey has read the cluster, and the hosts' volumes and paths.
+	IsComplete bool
+	// Record is the project's record, or nil if the command has not read it.
+	Record *versions.Record
+	Now    time.Time
+}
+
+// Cluster is what the command's daemon knows.
+type Cluster struct {
+	// Address is the value of --host for that daemon. It is empty for the daemon of this host.
+	Address   string
+	Hosts     []httpapi.Host
+	Endpoints []httpapi.Endpoint
+	Networks  []httpapi.Network
+	// Policies has the ingress and the egress policies.
+	Policies []httpapi.Policy
+}
+
+// Facts is what a host has reported.
+type Facts struct {
+	// Name is the host's name in compose.hosts. Unlisted is true for a cluster host that the file does not list.
+	Name     string
+	Unlisted bool
+	// IsLocal is true for the host of the command.
+	IsLocal bool
+	// SSH holds the arguments with which ssh reaches it, if it does.
+	SSH []string
+	// ID and Version are those of its dnet. Version is empty on a host without a shell.
+	ID, Version                 string
+	DockerVersion, Architecture string
+	// DockerAPI is the socket of its read-only Docker API, or empty.
+	DockerAPI string
+	// Containers, Networks and Volumes are all that its Docker has.
+	Containers []Container
+	Networks   []Network
+	Volumes    []Volume
+	// Mounts describes the sources of the mounts of its services.
+	Mounts MountFacts
+	// Data describes the data at the paths that dataplan.ListPathsToDescribe names.
+	Data map[string]datamove.Info
+	// Hashes has Compose's checksum of the settings of each service, under EncodeForHash. It is nil unless the command
+	// needs a forecast.
+	Hashes map[string]string
+	Images ImageFacts
+	// States describes the containers of the command's services, by ID. Only "ps" reads it.
+	States map[string]ContainerState
+	// Paths describes those of Project.Paths. It is nil on a host without a shell.
+	Paths   map[string]PathKind
+	Routes  []Route
+	Sockets []agent.Socket
+	// BridgeDefaults are the options that its Docker gives to a new bridge network. It is nil if they are unknown.
+	BridgeDefaults map[string]string
+	// Files answers Survey.FileQuery. It is nil for the host of the command, and for one that cannot receive files.
+	Files *mounted.Report
+}
+
+// ListedHosts returns the hosts that are listed in compose.hosts and have answered.
+func (s Survey) ListedHosts() []*Facts {
+	return lists.Filter(s.Hosts, func(h *Facts) bool { return !h.Unlisted })
+}
+
+// FindHost returns the facts of the host with this name in compose.hosts, or nil.
+func (s Survey) FindHost(name string) *Facts {
+	return lists.Find(s.Hosts, func(h *Facts) bool { return h.Name == name && !h.Unlisted })
+}
+
+// LocalHost returns the facts of the command's host, or nil if its Docker has not answered.
+func (s Survey) LocalHost() *Facts {
+	return lists.Find(s.Hosts, func(h *Facts) bool { return h.IsLocal })
+}
+
+// HostsOf returns the hosts on which a service is placed.
+func (s Survey) HostsOf(p *project.Project, service string) []*Facts {
+	return lists.Filter(s.ListedHosts(), func(h *Facts) bool { return p.IsPlacedOn(h.Name, service) })
+}
+
+// FindMember returns the cluster's record of a host, or nil if the host is not in the cluster.
+func (s Survey) FindMember(h *Facts) *httpapi.Host {
+	for i := range s.Cluster.Hosts {
+		if s.Cluster.Hosts[i].ID == h.ID {
+			return &s.Cluster.Hosts[i]
+		}
+	}
+
+	return nil
+}
+
+// PathKind says what is at a path. It is empty if that is unknown.
+type PathKind string
+
+// Kinds of paths.
+const (
+	Missing   PathKind = "missing"
+	Directory PathKind = "directory"
+	File      PathKind = "file"
+)
+
+// FindByID returns the facts of the host with an ID, or nil.
+func (s Survey) FindByID(id string) *Facts {
+	return lists.Find(s.Hosts, func(h *Facts) bool { return h.ID == id })
+}

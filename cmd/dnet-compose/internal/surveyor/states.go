@@ -1,0 +1,93 @@
+package surveyor
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/internal/runtimes/containerstate"
+)
+
+const (
+	// statesTime bounds ReadStates. Docker answers no inspect request for a container while it starts that container.
+	statesTime = 10 * time.Second
+	// maxStateRequests is the number of containers that ReadStates inspects at once on one host.
+	maxStateRequests = 8
+	// RecentRestart is how long a container counts as crashing after its restart policy has started it again.
+	RecentRestart = time.Minute
+)
+
+// ReadStates inspects the containers of the services, and sets each host's States. It leaves out a container that
+// cannot be inspected.
+func ReadStates(ctx context.Context, f *fleet.Fleet, p *project.Project, services []string) {
+	ctx, cancel := context.WithTimeout(ctx, statesTime)
+	defer cancel()
+
+	fleet.ForEachHost(f.Hosts, func(_ int, h *fleet.Host) error {
+		containers := h.ContainersOf(p, services...)
+		booted := sync.OnceValue(func() time.Time { return readBootTime(ctx, h) })
+
+		states := make([]survey.ContainerState, len(containers))
+		fanout.Each(containers, maxStateRequests, func(i int, c survey.Container) error {
+			states[i] = readState(ctx, f, h, c, booted)
+			return nil
+		})
+
+		h.States = map[string]survey.ContainerState{}
+		for i, c := range containers {
+			h.States[c.ID] = states[i]
+		}
+		return nil
+	})
+}
+
+// readState inspects one container. The result is zero if that fails.
+func readState(ctx context.Context, f *fleet.Fleet, h *fleet.Host, c survey.Container, booted func() time.Time) survey.ContainerState {
+	inspection, now, err := fleet.GetWithHostTime[containerstate.Inspection](ctx, h, fleet.ContainerPath(c.ID)+"/json")
+	if err != nil {
+		return survey.ContainerState{}
+	}
+
+	// Between two crashes, Docker lists a container as running.
+	started := inspection.State.StartedAt
+	hasJustRestarted := inspection.State.Status == "running" && inspection.RestartCount > 0 && now.Sub(started) < RecentRestart
+
+	state := survey.ContainerState{StartedAt: started}
+	if c.LooksWell() && inspection.State.Status == "running" && !hasJustRestarted {
+		return state
+	}
+
+	description := containerstate.Describe(inspection, booted())
+	state.Problem = description.Text
+
+	switch {
+	case hasJustRestarted: // the cause is at the end of the previous run
+		state.Problem += containerstate.DescribeOutput(f.ReadLogTail(ctx, h, c.ID, "--until="+started.Format(time.RFC3339Nano)))
+	case description.Cause == "" && hasCrashed(inspection.State):
+		state.Problem += containerstate.DescribeOutput(f.ReadLogTail(ctx, h, c.ID))
+	}
+
+	return state
+}
+
+// hasCrashed reports whether a container's process has ended by itself, rather than by "docker stop" or with success.
+func hasCrashed(state containerstate.State) bool {
+	const success, killed, terminated = 0, 137, 143
+
+	return state.Status == "restarting" || !slices.Contains([]int{success, killed, terminated}, state.ExitCode)
+}
+
+// readBootTime returns when the host last booted, or zero if that is unknown.
+func readBootTime(ctx context.Context, h *fleet.Host) time.Time {
+	if h.Link.Agent == nil {
+		return time.Time{}
+	}
+
+	facts, _ := h.Link.Agent.Survey(ctx, nil) // zero after an error
+	return facts.Booted
+}

@@ -1,0 +1,297 @@
+// Package surveyor connects to the hosts, takes the project's lock, and reads the facts of package survey. It changes nothing on
+// the hosts.
+package surveyor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/record"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Scope says what a survey reads besides containers and networks.
+type Scope struct {
+	// Only is the one host to ask, or empty for all.
+	Only string
+	// Without holds the values of --without.
+	Without []string
+	// Again reuses the connections and the lock of an earlier survey, as a rollback does once it has chosen its services.
+	Again bool
+	// Lock keeps other commands from changing the project, from before the survey until the command ends. WaitsForLock
+	// waits for another command to release the lock, instead of failing. With IsDryRun, the lock is not taken.
+	Lock, WaitsForLock, IsDryRun bool
+	// Cluster reads everything that the plan's checks need. Without it, the survey succeeds even if dnet's daemons
+	// are down.
+	Cluster bool
+	// Record reads the project's record.
+	Record bool
+	// Images and files list the services whose images and mounted files are compared.
+	Images, Files []string
+	// OwnImages reads the images of the user's own Docker, for --local-images in a checkout.
+	OwnImages bool
+}
+
+// Survey connects to the hosts, takes the project's lock if want says so, and reads the hosts' facts. It also returns the
+// project's record, which a command reads only once: known is the record from an earlier survey, or nil.
+func Survey(ctx context.Context, f *fleet.Fleet, p *project.Project, want Scope, known *record.Store) (survey.Survey, *record.Store, error) {
+	s := &surveyor{fleet: f, project: p, want: want, store: known}
+
+	err := s.connectAndLock(ctx)
+	if err == nil {
+		err = s.readAll(ctx)
+	}
+
+	return s.found, s.store, err
+}
+
+func (s *surveyor) connectAndLock(ctx context.Context) error {
+	if s.want.Again {
+		s.fleet.ForgetFacts()
+		return nil
+	}
+
+	if err := s.fleet.Connect(ctx, s.want.Only, s.want.Without, s.want.Cluster); err != nil {
+		return err
+	}
+	if !s.want.Lock || s.want.IsDryRun {
+		return nil
+	}
+
+	return s.fleet.LockProject(ctx, s.project.Name, s.want.WaitsForLock)
+}
+
+// surveyor reads the facts of a connected fleet.
+type surveyor struct {
+	fleet   *fleet.Fleet
+	project *project.Project
+	want    Scope
+
+	found survey.Survey
+	// store is read only once for a command.
+	store *record.Store
+}
+
+// readAll fills s.found in stages, each of which needs the earlier ones: the cluster and the listed hosts, then the
+// hosts that compose.hosts does not list, and then the mounted files.
+func (s *surveyor) readAll(ctx context.Context) error {
+	s.found = survey.Survey{Unreachable: s.fleet.Unreachable, IsComplete: s.want.Cluster, Now: time.Now()}
+
+	err := fanout.Run(
+		func() error { return s.readCluster(ctx) },
+		func() error {
+			s.askEachHost(ctx, s.readHost)
+			return nil
+		},
+	)
+	if err != nil {
+		return err
+	}
+
+	if s.want.Cluster {
+		s.askEachHost(ctx, s.identifyHost)
+	}
+	for _, h := range s.fleet.Hosts {
+		s.found.Hosts = append(s.found.Hosts, &h.Facts)
+	}
+
+	if !s.fleet.FromCheckout && (s.want.Cluster || len(s.want.Images) > 0) {
+		s.readUnlistedLocalHost(ctx)
+	}
+	if s.fleet.FromCheckout && s.want.OwnImages {
+		if err := s.readOwnImages(ctx); err != nil {
+			return err
+		}
+	}
+	if s.want.Cluster {
+		s.readUnlistedHosts(ctx)
+	}
+	if err := fanout.Run(func() error { return s.readFiles(ctx) }, func() error { return s.readRecord(ctx) }); err != nil {
+		return err
+	}
+	if s.store != nil {
+		s.found.Record = s.store.Record
+	}
+
+	errs := fleet.ForEachHost(s.fleet.Hosts, func(_ int, h *fleet.Host) error { return cmp.Or(s.readMounts(ctx, h), s.readInjected(ctx, h)) })
+
+	// An interruption must fail the survey, although above it may only have made hosts look unreachable.
+	return cmp.Or(append(errs, ctx.Err())...)
+}
+
+// readRecord sets s.store, if the scope asks for it.
+func (s *surveyor) readRecord(ctx context.Context) error {
+	if s.want.Record && s.store == nil {
+		s.store = record.Read(ctx, s.fleet, s.project, s.found.Cluster.Hosts)
+	}
+
+	return ctx.Err()
+}
+
+// askEachHost calls read for all listed hosts at once, and drops the hosts for which it fails.
+func (s *surveyor) askEachHost(ctx context.Context, read func(context.Context, *fleet.Host) error) {
+	errs := fleet.ForEachHost(s.fleet.Hosts, func(_ int, h *fleet.Host) error { return read(ctx, h) })
+	s.fleet.DropUnreachable(errs)
+}
+
+// readCluster reads the cluster's hosts, endpoints, networks and policies from fleet.daemon into s.found, along
+// with the kinds of the project's local paths. Without want.cluster it reads at most the hosts, whose roles matter for
+// images and the record.
+func (s *surveyor) readCluster(ctx context.Context) error {
+	ctx, cancel := fleet.WithRequestTimeout(ctx)
+	defer cancel()
+
+	daemon := s.fleet.Daemon
+	cluster := &s.found.Cluster
+	cluster.Address = s.fleet.DaemonAddress
+
+	if !s.want.Cluster {
+		daemonAnswers := s.fleet.Self.ControllerID != ""
+		if (len(s.want.Images) > 0 || s.want.Record) && daemonAnswers {
+			cluster.Hosts, _ = daemon.Hosts(ctx) // after an error, no host is trusted with an image or the record
+		}
+		return nil
+	}
+
+	localHost := s.fleet.NewAgentOnlyHost()
+	err := fanout.Run(
+		func() (err error) {
+			cluster.Hosts, err = daemon.Hosts(ctx)
+			if errors.Is(err, cnm.Unsupported) { // it has no cluster store, which is reported below
+				return nil
+			}
+			return err
+		},
+		func() (err error) {
+			cluster.Endpoints, err = daemon.Services(ctx, client.EndpointFilter{}) // the legacy name for endpoints
+			return err
+		},
+		func() (err error) {
+			cluster.Networks, err = daemon.Networks(ctx, client.NetworkFilter{})
+			return err
+		},
+		func() (err error) {
+			cluster.Policies, err = listPolicies(ctx, daemon, fleet.AllNetworks)
+			return err
+		},
+		func() error { return localHost.ReadSystemFacts(ctx, s.project.Paths()) },
+	)
+	if err != nil {
+		return err
+	}
+	s.found.LocalPaths = localHost.Paths
+
+	if !slices.ContainsFunc(cluster.Hosts, func(h httpapi.Host) bool { return h.Self }) {
+		err := errors.New("this host is in no cluster; to create one with your other hosts, run: dnet cluster add HOST")
+		return cnm.E("", cnm.Forbidden, err)
+	}
+
+	return nil
+}
+
+// listPolicies returns the ingress and egress policies of a network, or of all networks if networkID is empty.
+func listPolicies(ctx context.Context, daemon *client.Client, networkID string) ([]httpapi.Policy, error) {
+	ingress, err := daemon.Policies(ctx, networkID)
+	if err != nil {
+		return nil, err
+	}
+
+	egress, err := daemon.EgressPolicies(ctx, networkID)
+
+	return append(ingress, egress...), err
+}
+
+// readHost reads the facts of one host.
+func (s *surveyor) readHost(ctx context.Context, h *fleet.Host) error {
+	ctx, cancel := fleet.WithRequestTimeout(ctx)
+	defer cancel()
+
+	var reads []func() error
+	if s.want.Cluster {
+		reads = append(reads, func() error { return h.ReadSystemFacts(ctx, s.project.Paths()) })
+	}
+	reads = append(reads, func() error { return h.Refresh(ctx) })
+	if s.want.Cluster || len(s.want.Files) > 0 {
+		reads = append(reads, func() error { return h.ReadVolumes(ctx) })
+	}
+	if s.want.Cluster || len(s.want.Images) > 0 {
+		reads = append(reads, func() error { return h.ReadVersion(ctx) })
+		reads = append(reads, func() error { return s.readTaggedImages(ctx, h) })
+	}
+	if err := fanout.Run(reads...); err != nil {
+		return err
+	}
+
+	return s.readUntaggedImages(ctx, h)
+}
+
+// identifyHost finds the cluster ID of a host whose daemon has not reported one, because only its Docker is reachable.
+// If it turns out to be the local host, the local agent supplies the facts that Docker could not.
+func (s *surveyor) identifyHost(ctx context.Context, h *fleet.Host) error {
+	if h.ID != "" {
+		return nil
+	}
+	if err := h.Identify(ctx, s.found.Cluster.Hosts); err != nil {
+		return err
+	}
+
+	s.fleet.UseLocalClientsIfLocal(h)
+	if !h.IsLocal {
+		return nil
+	}
+
+	return h.ReadSystemFacts(ctx, s.project.Paths())
+}
+
+// readUnlistedLocalHost surveys the local host if it is not listed in compose.hosts, because it may still have the
+// project's containers or images. Errors are ignored, since the host need not have Docker.
+func (s *surveyor) readUnlistedLocalHost(ctx context.Context) {
+	if s.fleet.FindListedLocalHost() != nil {
+		return
+	}
+
+	h, err := s.fleet.ConnectUnlistedLocal(ctx)
+	if err != nil {
+		return
+	}
+	if err := s.readHost(ctx, h); err != nil {
+		return
+	}
+	s.found.Hosts = append(s.found.Hosts, &h.Facts)
+	s.fleet.UnlistedLocal = h
+}
+
+// readUnlistedHosts surveys cluster hosts that are not listed in compose.hosts but may hold parts of the project. The
+// cluster's records show only running containers, not stopped ones, volumes or bridges. A host is skipped unless
+// "ssh NAME" logs in without a password.
+func (s *surveyor) readUnlistedHosts(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, fleet.OptionalTimeout)
+	defer cancel()
+
+	members := s.found.UnlistedHostsToSurvey(s.project, s.want.Without)
+	for _, h := range s.fleet.AskUnlisted(ctx, members, readUnlistedHost) {
+		s.found.Hosts = append(s.found.Hosts, &h.Facts)
+	}
+}
+
+// readUnlistedHost reads the containers, networks and volumes of a host that is not in compose.hosts. It sends the
+// requests one by one, so that they share one SSH login.
+func readUnlistedHost(ctx context.Context, h *fleet.Host) error {
+	if err := h.RefreshContainers(ctx); err != nil {
+		return err
+	}
+	if err := h.RefreshNetworks(ctx); err != nil {
+		return err
+	}
+
+	return h.ReadVolumes(ctx)
+}
