@@ -9,43 +9,46 @@ import (
 	"testing"
 )
 
-// flakyTests has a test that fails in each second run, and counts its runs in a file.
-const flakyTests = `package p
+// flakyTests has a test that fails in each second run, and counts its runs in a file. This source and the next are
+// indented, or readTree would take their functions for tests of this package.
+const flakyTests = `
+	package p
 
-import (
-	"os"
-	"testing"
-)
+	import (
+		"os"
+		"testing"
+	)
 
-func TestSteady(t *testing.T) { t.Log("steady output") }
+	func TestSteady(t *testing.T) { t.Log("steady output") }
 
-func TestFlaky(t *testing.T) {
-	runs, _ := os.ReadFile("runs")
-	runs = append(runs, 'x')
-	os.WriteFile("runs", runs, 0o644)
+	func TestFlaky(t *testing.T) {
+		runs, _ := os.ReadFile("runs")
+		runs = append(runs, 'x')
+		os.WriteFile("runs", runs, 0o644)
 
-	t.Run("sub", func(t *testing.T) {
-		if len(runs)%2 == 1 {
-			t.Errorf("lost the race in call %d", len(runs))
-		}
-	})
-}
+		t.Run("sub", func(t *testing.T) {
+			if len(runs)%2 == 1 {
+				t.Errorf("lost the race in call %d", len(runs))
+			}
+		})
+	}
 `
 
 // crashingTests ends its process in the first run, so that no test reports a failure.
-const crashingTests = `package p
+const crashingTests = `
+	package p
 
-import (
-	"os"
-	"testing"
-)
+	import (
+		"os"
+		"testing"
+	)
 
-func TestCrashes(t *testing.T) {
-	if os.Mkdir("crashed", 0o755) == nil {
-		println("last words")
-		os.Exit(3)
+	func TestCrashes(t *testing.T) {
+		if os.Mkdir("crashed", 0o755) == nil {
+			println("last words")
+			os.Exit(3)
+		}
 	}
-}
 `
 
 func TestFlakesListsEachFailure(t *testing.T) {
