@@ -46,7 +46,19 @@ absent /etc/docker/daemon.json
 [ "$(cksum /usr/bin/dnet 2>&1)" = "$other" ]
 [ -d /var/lib/libnetwork/cluster ]
 
-package --purge libnetwork-dnet
+# A purge keeps the record of where a project's data is, and names the rules and the group of "dnet cluster add".
+state=/var/lib/dnet-compose/projects/shop
+mkdir -p $state/state $state/deleted/1 $state/replaced/1 $state/pinned/1
+echo '{}' >$state/state/record
+groupadd --force --system dnet
+iptables -A INPUT -s 192.0.2.2 -p tcp --dport 2386:2388 -j ACCEPT
+package --purge libnetwork-dnet 2>/run/purge || { cat /run/purge; false; }
+grep -q '/var/lib/dnet-compose stays' /run/purge
+[ -s $state/state/record ]
+absent $state/deleted $state/replaced $state/pinned
+sed -n 's/^  //p' /run/purge | grep -e '^iptables ' -e '^groupdel ' | sh -e
+none getent group dnet
+none sh -c 'iptables -S INPUT | grep 2386'
 await none ours dnet
 await same_links
 none sh -c '{ nft list tables; iptables-save; ip6tables-save; } | grep -e libnetwork -e LN-'
