@@ -63,7 +63,8 @@ ports 2386-2388 and UDP ports 4786-4787. To relay for hosts behind NAT, also ope
 		}
 		a.notef("Cluster created. ")
 		a.invite(invitation)
-		a.notef("\nOpen TCP ports 2386-2388 and UDP ports 4786-4787 on this host. To relay for hosts behind NAT, also open port 2389, TCP and UDP.\n")
+		a.notef("\nOpen TCP ports 2386-2388 and UDP ports 4786-4787 to the hosts that will join; a single host needs no open port.\n" +
+			"To relay for hosts behind NAT, also open port 2389, TCP and UDP.\n")
 		a.notef("\nThen create a cluster network:\n\n    dnet network create --driver overlay app\n")
 		a.adviseFirewall(ctx, c)
 		return nil

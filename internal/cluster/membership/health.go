@@ -30,6 +30,8 @@ type Health struct {
 	Moved *Moved
 	// FormerID is the ID under which the cluster admitted this host, if the host has another one now.
 	FormerID string
+	// Inviting is true while a join token of this host is valid.
+	Inviting bool
 }
 
 // Standby is the state of this host's standby backup.

@@ -49,6 +49,12 @@ func (f Directory) invitations() ([]storedToken, error) {
 	return slices.DeleteFunc(out, func(i storedToken) bool { return !time.Now().Before(i.Expires) }), nil
 }
 
+// HasInvitations reports whether a join token of this host is valid. It is also true if the tokens cannot be read.
+func (f Directory) HasInvitations() bool {
+	all, err := f.invitations()
+	return len(all) > 0 || err != nil
+}
+
 func (f Directory) saveInvitations(all []storedToken) error {
 	text, err := json.Marshal(all)
 	if err != nil {
