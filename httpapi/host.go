@@ -11,6 +11,9 @@ type Host struct {
 	ID string `json:"id"`
 	// Name is the host's name; empty if the host has never sent a heartbeat.
 	Name string `json:"name"`
+	// Login is the [USER@]HOST[:PORT] by which "dnet cluster add" has last reached the host. It is empty if the host
+	// that served the request does not know one.
+	Login string `json:"login,omitempty"`
 	// Address is where other hosts send this host's overlay traffic.
 	Address netip.Addr `json:"address,omitzero"`
 	// Seen is the time of the last heartbeat or probe received from the host's daemon. For a running daemon, one

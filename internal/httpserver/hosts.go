@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
 	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,11 +27,33 @@ func (s *Server) listHosts(r *request) (any, error) {
 	if s.Membership != nil && err == nil {
 		members = s.Membership.MemberStates(r.Context())
 	}
+	logins := s.readLogins()
 	for _, h := range hosts {
 		h.Etcd = members[h.Address]
+		h.Login = logins[h.ID]
 		out = append(out, h.Host)
 	}
 	return reply(out, err)
+}
+
+func (s *Server) readLogins() map[string]string {
+	if s.Logins == nil {
+		return nil
+	}
+	return s.Logins()
+}
+
+// spellLogin returns the names that an SSH login gives a host: the login itself, and its HOST without a user or a port.
+func spellLogin(login string) []string {
+	if login == "" {
+		return nil
+	}
+
+	name := login[strings.IndexByte(login, '@')+1:]
+	if withoutPort, _, err := net.SplitHostPort(name); err == nil {
+		name = withoutPort
+	}
+	return []string{login, name}
 }
 
 // clusterReach measures the connectivity between all hosts of the cluster.
@@ -198,7 +222,11 @@ func (s *Server) removeHost(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	h, err := find("host", r.PathValue("host"), hosts, func(h engine.ClusterHost) string { return h.ID }, func(h engine.ClusterHost) []string { return []string{h.Name} })
+	logins := s.readLogins()
+	namesOf := func(h engine.ClusterHost) []string { // find's messages show the first or the last name
+		return slices.Concat([]string{h.Name}, spellLogin(logins[h.ID]), []string{h.Name})
+	}
+	h, err := find("host", r.PathValue("host"), hosts, func(h engine.ClusterHost) string { return h.ID }, namesOf)
 	if err != nil {
 		return nil, err
 	}

@@ -33,6 +33,8 @@ type Options struct {
 	DockerAPI string
 	// DefaultNetwork is the network used when a request names none. It is never pruned.
 	DefaultNetwork string
+	// Logins returns the SSH logins by which hosts were added, by host ID. It may be nil.
+	Logins func() map[string]string
 	// Lifetimes deletes a sandbox when the process that it is tied to exits.
 	Lifetimes Lifetimes
 	// Describe, if not nil, adds information from the container's runtime to an endpoint that is about to be created.

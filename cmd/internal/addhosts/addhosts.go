@@ -1,5 +1,5 @@
-// Package addhosts implements "dnet cluster add", which installs dnet on other hosts over SSH and joins them to this
-// host's cluster.
+// Package addhosts implements "dnet cluster add", which installs dnet on hosts over SSH and joins them to a cluster, and
+// "dnet cluster upgrade".
 //
 // A survey reads each host's state, a pure plan derives the steps from it, and only then does anything change. It needs
 // nothing from the daemon that a user's commands do not.
@@ -20,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// Options holds the arguments and flags of "dnet cluster add", and the dependencies that the command needs to run.
+// Options holds the arguments and flags of "dnet cluster add" or "upgrade", and the dependencies that they need to run.
 type Options struct {
 	// Hosts are SSH destinations. Addresses are ADDRESS for this host, or HOST=ADDRESS.
 	Hosts, Addresses []string
@@ -34,13 +34,16 @@ type Options struct {
 	// Version is that of this program.
 	Version string
 	Shell   Shell
-	// Patience is how long new tunnels may take to carry traffic.
+	// Patience is how long new tunnels may take to carry traffic, and an upgraded host to become healthy.
 	Patience time.Duration
 	// Confirm asks the user whether to go on, and returns an error if not.
 	Confirm func() error
 	// Printf prints the plan and the result, and Notef the progress.
 	Printf, Notef func(format string, args ...any)
 }
+
+// nothingChanged follows the refusals of a plan.
+const nothingChanged = "nothing was changed; correct that, and run this command again"
 
 // Run surveys the hosts, prints a plan, asks for consent if a step needs it, runs the steps, and tests the tunnels.
 func Run(ctx context.Context, o Options) error {
@@ -54,7 +57,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 
 	f.surveyHosts(ctx, o.Shell)
-	wanted := request{version: o.Version, packages: packages, dockerAPI: o.DockerAPI}
+	wanted := request{version: o.Version, packages: packages, packagePath: o.Package, dockerAPI: o.DockerAPI}
 
 	// Plan twice. The draft chooses the hosts' addresses. Each firewall is then tested against its peers' addresses,
 	// and the final plan opens the firewalls that block them.
@@ -63,14 +66,14 @@ func Run(ctx context.Context, o Options) error {
 
 	p := makePlan(f, wanted)
 	if len(p.refusals) > 0 {
-		advice := errors.New("nothing was changed; correct that, and run this command again")
+		advice := errors.New(nothingChanged)
 		if f.localLooksLikeClient() {
 			advice = fmt.Errorf("%w\nif %s is not meant to join the cluster, name the first host with --host ssh://HOST", advice, f.local.name)
 		}
 		return cnm.E("", cnm.Invalid, errors.Join(append(p.refusals, advice)...))
 	}
 
-	o.printPlan(f, p)
+	o.printPlan(f.hostsToSetUp(), f.others, p)
 	if o.DryRun {
 		return nil
 	}
@@ -86,16 +89,22 @@ func Run(ctx context.Context, o Options) error {
 			return cnm.E("", cnm.Unavailable, fmt.Errorf("%s: %w\n%s", s.host.name, err, advice))
 		}
 	}
+	o.rememberLogins(ctx, f, p)
+
+	if len(p.added) == 0 {
+		o.reportWithoutTunnels(ctx, f)
+		return nil
+	}
 	return o.verifyTunnels(ctx, f, p)
 }
 
-// printPlan prints the plan, host by host. It mentions a host of f.others only if that host has steps.
-func (o Options) printPlan(f *fleet, p plan) {
-	for _, h := range f.allHosts() {
+// printPlan prints the plan, host by host. It mentions one of the others only if that host has steps.
+func (o Options) printPlan(named, others []*host, p plan) {
+	for _, h := range slices.Concat(named, others) {
 		steps := p.stepsOn(h)
 		if len(steps) > 0 {
 			o.Printf("%s:\n", h.name)
-		} else if !slices.Contains(f.others, h) {
+		} else if !slices.Contains(others, h) {
 			o.Printf("%s: nothing to change\n", h.name)
 		}
 		for _, s := range steps {

@@ -48,6 +48,10 @@ type facts struct {
 	hasUnit        bool
 	unitEnabled    bool
 	hasCredentials bool
+	// daemonVersion differs from version between an installation and the daemon's restart.
+	daemonVersion string
+	// isInUsrLocal is true if the program is the tarball's or that of "make install", which would hide a package.
+	isInUsrLocal bool
 	// socketGroup and socketGID own the daemon's socket now. configuredGroup is the setting socketgroup.
 	socketGroup     string
 	socketGID       string
@@ -107,6 +111,8 @@ func parseFacts(text string) facts {
 		defaultLink:     first("uplink"),
 		version:         first("version"),
 		id:              first("id"),
+		daemonVersion:   first("daemon-version"),
+		isInUsrLocal:    has("in-usr-local"),
 		halfInstalled:   has("unfinished"),
 		hasUnit:         has("unit"),
 		unitEnabled:     has("enabled"),

@@ -44,6 +44,10 @@ var openPortsScript string //nolint:gochecknoglobals // embed needs a variable
 
 // planFirewalls opens the ports between each added host and all others, to their addresses only.
 func (p *planner) planFirewalls() {
+	if len(p.added) == 0 {
+		return
+	}
+
 	for _, h := range p.allHosts() {
 		peers := p.peersOf(h)
 		p.peers[h] = peers

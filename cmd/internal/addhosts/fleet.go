@@ -35,6 +35,9 @@ type host struct {
 	err error
 }
 
+// operand returns the word by which a command line names the host.
+func (h *host) operand() string { return cmp.Or(h.target.String(), "localhost") }
+
 func (h *host) inCluster() bool { return len(h.cluster) > 0 }
 
 // hasQuorum reports whether the host's cluster has quorum. It is also true for a host that is in no cluster.
@@ -77,6 +80,9 @@ func (f *fleet) localLooksLikeClient() bool {
 	return !f.isOutside() && !facts.daemonRuns() && !isServer
 }
 
+// isAlone reports whether the local host is, or will be, the only host of its cluster.
+func (f *fleet) isAlone() bool { return len(f.named) == 0 && len(f.local.cluster) <= 1 }
+
 // hostsToSetUp returns this host and the named ones.
 func (f *fleet) hostsToSetUp() []*host { return append([]*host{f.local}, f.named...) }
 
@@ -108,9 +114,13 @@ func newFleet(via sshlogin.Target, hosts, addresses []string) (*fleet, error) {
 			return nil, fmt.Errorf("host %d: %w", i+1, err)
 		}
 
+		if target == via { // a list of all hosts has the first one too
+			continue
+		}
+
 		h := &host{name: target.String(), target: target}
 		machine := machineOf(target)
-		if !f.isOutside() && target.Port == "" && sshlogin.IsHere(target.Host) { // with a port it may be a virtual machine
+		if !f.isOutside() && isThisMachine(target) {
 			h = f.local
 			h.user = target.User
 			machine = sshlogin.Target{}
@@ -128,9 +138,6 @@ func newFleet(via sshlogin.Target, hosts, addresses []string) (*fleet, error) {
 			byName[name] = append(byName[name], h)
 		}
 	}
-	if len(f.named) == 0 {
-		return nil, errors.New("name a host other than this one")
-	}
 
 	for _, text := range addresses {
 		if err := assignAddress(text, byName); err != nil {
@@ -138,6 +145,12 @@ func newFleet(via sshlogin.Target, hosts, addresses []string) (*fleet, error) {
 		}
 	}
 	return f, nil
+}
+
+// isThisMachine reports whether a login names the machine on which the command runs. With a port, it may be that of a
+// virtual machine.
+func isThisMachine(login sshlogin.Target) bool {
+	return login.Port == "" && sshlogin.IsHere(login.Host)
 }
 
 // machineOf returns the part of a login that identifies the machine.

@@ -20,7 +20,7 @@ esac
 
 install_it() {
 	case $format in
-	deb) dpkg --install "$file" ;;
+	deb) dpkg --force-confold --install "$file" ;;
 	rpm) rpm --upgrade --replacepkgs "$file" ;;
 	tar) sh "$work/files/install" ;;
 	esac

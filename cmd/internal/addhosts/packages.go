@@ -33,6 +33,21 @@ func releaseOf(version string) string {
 	return number
 }
 
+// compareVersions orders versions as dpkg and rpm do: by the numbers of the release, with a pre-release before its release.
+func compareVersions(a, b string) int {
+	compareNumbers := func(x, y string) int { return cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(x, y)) }
+	if order := slices.CompareFunc(strings.Split(releaseOf(a), "."), strings.Split(releaseOf(b), "."), compareNumbers); order != 0 {
+		return order
+	}
+
+	_, suffixA, _ := strings.Cut(a, "~")
+	_, suffixB, _ := strings.Cut(b, "~")
+	if suffixA == "" || suffixB == "" {
+		return cmp.Compare(len(suffixB), len(suffixA))
+	}
+	return cmp.Compare(suffixA, suffixB)
+}
+
 // goArchitecture translates the names of uname and rpm.
 func goArchitecture(name string) string {
 	return cmp.Or(map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[name], name)
@@ -95,15 +110,18 @@ func findPackages(path string) ([]packageFile, error) {
 	return packages, nil
 }
 
-// pickPackage chooses the package to install on a host. It prefers the host's own format to a tarball. Any build of
-// version's release fits, but an exact match wins. A renamed file is assumed to fit; install.sh checks its release.
+// pickPackage chooses the package to install on a host without dnet. It prefers the host's own format to a tarball.
 func pickPackage(files []packageFile, version string, f facts) (packageFile, error) {
-	architecture := goArchitecture(f.machine)
-	formats := []string{f.packageFormat, tarball}
-	if f.halfInstalled {
-		formats = []string{f.packageFormat} // only the package manager can finish an interrupted installation
+	if f.halfInstalled { // only the package manager can finish an interrupted installation
+		return pickAmongFormats(files, version, f, f.packageFormat)
 	}
+	return pickAmongFormats(files, version, f, f.packageFormat, tarball)
+}
 
+// pickAmongFormats returns a package in the first format that has one for a host. Any build of version's release fits,
+// but an exact match wins. A renamed file is assumed to fit; install.sh checks its release.
+func pickAmongFormats(files []packageFile, version string, f facts, formats ...string) (packageFile, error) {
+	architecture := goArchitecture(f.machine)
 	build := "make " + cmp.Or(f.packageFormat, deb) + " ARCHITECTURE=" + architecture // "make deb" builds the tarball too
 	if len(files) == 0 {
 		return packageFile{}, errors.New("dnet is not installed; name its package with --package, " +

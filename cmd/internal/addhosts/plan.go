@@ -53,8 +53,10 @@ func (p plan) stepsOn(h *host) []step {
 // request holds the options that a plan depends on.
 type request struct {
 	// version is that of this program.
-	version  string
-	packages []packageFile
+	version string
+	// packages are the files in packagePath, the value of --package.
+	packages    []packageFile
+	packagePath string
 	// dockerAPI turns on that setting on all hosts.
 	dockerAPI bool
 }

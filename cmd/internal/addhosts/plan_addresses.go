@@ -71,6 +71,9 @@ func (p *planner) chooseAddress(h *host) (netip.Addr, error) {
 		if address := p.guessLocalAddress(); address.IsValid() {
 			return address, nil
 		}
+		if address, err := h.facts.resolveAddress(h.facts.defaultLink); err == nil && p.isAlone() {
+			return address, nil // as "dnet cluster init" would choose
+		}
 		return netip.Addr{}, errors.New("SSH does not show at which address the other hosts reach it; give that with --address")
 	}
 	return h.addressTowards(p.addresses[p.inviter])

@@ -139,6 +139,11 @@ func (p *planner) planInit() {
 	command := shellcmd.New("dnet cluster init").Flag("--address", address.String())
 	s := step{host: p.local, text: "create the cluster as " + address.String(), script: command.String() + " >/dev/null"}
 
+	// While the token of "init" is valid, doctor would advise opening the cluster ports to everyone.
+	if p.isAlone() {
+		s.script += "\ndnet cluster token --revoke"
+	}
+
 	// The NAT address is a guess from SSH connections. They do not prove that the router forwards the cluster's
 	// ports too, so the user must confirm it.
 	if p.local.addressFlag == "" && address == p.local.natAddress {

@@ -1,6 +1,7 @@
 package addhosts
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -25,8 +26,14 @@ func (p *planner) checkRelease(h *host) error {
 	if h.facts.version == "" || releaseOf(h.facts.version) == releaseOf(p.version) {
 		return nil
 	}
-	return fmt.Errorf("it has dnet %s, and this command is %s; upgrade the older one first, "+
-		"as with: apt install ./libnetwork-dnet_*.deb", h.facts.version, p.version)
+
+	problem := fmt.Sprintf("it has dnet %s, and this command is %s", h.facts.version, p.version)
+	if compareVersions(h.facts.version, p.version) > 0 {
+		return errors.New(problem + "; upgrade dnet on this machine first")
+	}
+
+	upgrade := shellcmd.New("dnet cluster upgrade", h.operand()).Flag("--package", cmp.Or(p.packagePath, "bin"))
+	return fmt.Errorf("%s; to upgrade it, run: %s", problem, upgrade)
 }
 
 // planInstall plans to install dnet on a host and to start its daemon, as far as that is still needed.
@@ -55,16 +62,17 @@ func (p *planner) planInstall(h *host) error {
 		if err != nil {
 			return err
 		}
-		variables := fmt.Sprintf("format=%s release=%s\n", file.format, shellcmd.Word(releaseOf(p.version)))
-		p.addStep(step{
-			host:   h,
-			text:   "install " + filepath.Base(file.path),
-			upload: file.path,
-			script: variables + installScript,
-		})
+		p.addStep(installStep(h, file, p.version))
 	}
 	p.addStep(step{host: h, text: "enable and start the daemon", script: startDaemon})
 	return nil
+}
+
+// installStep returns the step that installs a package, which must be of the release of version.
+func installStep(h *host, file packageFile, version string) step {
+	variables := fmt.Sprintf("format=%s release=%s\n", file.format, shellcmd.Word(releaseOf(version)))
+
+	return step{host: h, text: "install " + filepath.Base(file.path), upload: file.path, script: variables + installScript}
 }
 
 // chooseSocketGroup returns the group that should have access to the daemon's socket, and whether the socket already

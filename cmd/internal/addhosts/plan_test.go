@@ -1,6 +1,7 @@
 package addhosts
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -137,7 +138,8 @@ func TestPlan(t *testing.T) {
 		"a cluster, and none here":             {local: newHost(1, ready), named: newHost(2, ready, 2), refusal: "another cluster"},
 		"a stopped member":                     {named: newHost(2, "credentials\n"+fresh), refusal: "has been in a cluster"},
 		"a clone":                              {named: newHost(2, "id host1\n"+ready), refusal: "the ID of host1"},
-		"another release":                      {named: newHost(2, "version 0.6.0\n"+ready), refusal: "upgrade the older one first"},
+		"another release":                      {named: newHost(2, "version 0.6.0\n"+ready), refusal: "run: dnet cluster upgrade host2 --package bin"},
+		"a newer release":                      {named: newHost(2, "version 0.10.0\n"+ready), refusal: "upgrade dnet on this machine"},
 		"no Docker":                            {named: newHost(2, bare+"systemd\n"), refusal: "install Docker 28"},
 		"no systemd":                           {named: newHost(2, bare+"docker 28.0.0\n"), refusal: "no systemd"},
 		"another architecture":                 {named: newHost(2, "machine aarch64\n"+fresh), refusal: "make deb ARCHITECTURE=arm64"},
@@ -169,6 +171,36 @@ func TestPlan(t *testing.T) {
 		}
 		if got != test.want {
 			t.Errorf("%s: got\n%swant\n%s", name, got, test.want)
+		}
+	}
+}
+
+// A single server has no peer whose SSH connection would show its address.
+func TestPlanForOneServer(t *testing.T) {
+	for _, local := range []*host{
+		newHost(1, "firewall ufw\nuplink eth1\n"+ready),
+		outside(newHost(1, "source 127.0.0.1\nuplink eth1\n"+ready)),
+	} {
+		wantPlan(t, makePlan(fleetOf(local), request{version: version}), "host1: create the cluster as 10.0.0.1")
+	}
+}
+
+func TestHostCannotClaimAnotherLogin(t *testing.T) {
+	worker := newHost(2, ready, 1, 2, 3)
+	p := makePlan(fleetOf(newHost(1, ready, 1, 2, 3), worker), request{version: version})
+
+	if !p.mayHaveID(worker, "host2") || p.mayHaveID(worker, "host3") {
+		t.Error("want that host2 may have its own ID, and not that of host3")
+	}
+}
+
+func TestCompareVersions(t *testing.T) {
+	ordered := []string{"", "0.9.0~dev", "0.9.0", "0.9.1", "0.10.0~dev", "0.10.0~git20270101.b", "0.10.0~git20270102.a", "0.10.0~rc1", "0.10.0", "1.0.0"}
+	for i, a := range ordered {
+		for j, b := range ordered {
+			if got, want := compareVersions(a, b), cmp.Compare(i, j); got != want {
+				t.Errorf("%q and %q: got %d, want %d", a, b, got, want)
+			}
 		}
 	}
 }
@@ -221,7 +253,9 @@ func TestCommandLine(t *testing.T) {
 		"ssh://me@server1 Server1":                "named twice",
 		"ssh://server1 server2 | server1=eth1":    "<nil>",
 		"ssh://server1 server2 | server1=x eth1":  `"eth1": want`,
-		"localhost":                               "other than this one",
+		"localhost":                               "<nil>",
+		"ssh://server1":                           "<nil>",
+		"ssh://me@server1 me@server1 server2":     "<nil>",
 		"server2 server2":                         "named twice",
 		"server2 deploy@Server2":                  "named twice",
 		"me@localhost you@localhost server2":      "named twice",

@@ -36,6 +36,8 @@ type lab struct {
 	cut  bool
 	// isOutside makes this machine a laptop without root, which the hosts see at its router's address.
 	isOutside bool
+	// logins has the destination of each script.
+	logins []string
 }
 
 func check(t *testing.T, err error) {
@@ -51,10 +53,10 @@ func newLab(t *testing.T) *lab {
 	program, err := filepath.Abs("testdata/program.sh")
 	check(t, err)
 	check(t, os.Mkdir(l.path("bin"), 0o755))
-	for name := range strings.FieldsSeq("flock timeout uname id ip stat getent groupadd usermod docker dpkg dpkg-query dpkg-deb systemctl ufw firewall-cmd dnet") {
+	for name := range strings.FieldsSeq("flock timeout uname id ip stat getent groupadd usermod docker dpkg dpkg-query dpkg-deb systemctl ufw firewall-cmd readlink dnet") {
 		check(t, os.Symlink(program, l.path("bin", name)))
 	}
-	for name := range strings.FieldsSeq("sed grep sort cat rm mktemp sha256sum") {
+	for name := range strings.FieldsSeq("sed grep sort cat rm mktemp sha256sum sync mv") {
 		path, err := exec.LookPath(name)
 		check(t, err)
 		check(t, os.Symlink(path, l.path("bin", name)))
@@ -65,6 +67,7 @@ func newLab(t *testing.T) *lab {
 	for _, name := range []string{"host1", "host2", "host3"} {
 		check(t, os.MkdirAll(l.path(name, "run/systemd/system"), 0o755))
 		check(t, os.MkdirAll(l.path(name, "var/tmp"), 0o755))
+		check(t, os.MkdirAll(l.path(name, "var/lib/libnetwork"), 0o755))
 	}
 	l.write("host1/version", version+"\n")
 	l.write("packages/libnetwork-dnet_"+version+"_amd64.deb", version+"\n")
@@ -106,6 +109,7 @@ func (l *lab) Run(ctx context.Context, on sshlogin.Target, script string, input 
 		user = "root"
 	}
 	l.mu.Lock()
+	l.logins = append(l.logins, on.String())
 	dead := l.cut
 	if l.left > 0 && !strings.HasSuffix(script, surveyScript) && !strings.Contains(script, "json --from") {
 		l.left--
@@ -211,6 +215,72 @@ func TestAddFromOutside(t *testing.T) {
 
 	check(t, Run(t.Context(), o))
 	l.wantAdded()
+}
+
+// One server needs no other host, and no open port until the second one comes.
+func TestAddOneServerAndGrow(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	o := l.options()
+	l.moveOutside(&o)
+	o.Via.Host = "server2"
+	o.Confirm = func() error { return errors.New("nothing needs consent") }
+
+	for range 2 {
+		check(t, Run(t.Context(), o))
+		l.wantChanges("2 install", "2 start", "2 setup", "2 init", "2 revoke")
+	}
+	if out := l.out.String(); strings.Count(out, "The cluster has one host") != 2 || strings.Contains(out, "warning") {
+		t.Errorf("the runs say:\n%s", out)
+	}
+
+	l = newLab(t)
+	o = l.options()
+	l.moveOutside(&o)
+	check(t, Run(t.Context(), o))
+	l.wantChanges("1 setup", "1 init", "1 revoke")
+
+	o.Hosts = []string{"server1", "server3"}
+	check(t, Run(t.Context(), o))
+	l.wantChanges("1 setup", "1 init", "1 revoke", "3 install", "3 start", "3 setup",
+		"1 ufw allow from 192.0.2.3 to any port 2386:2388 proto tcp", "1 ufw allow from 192.0.2.3 to any port 4786:4787 proto udp",
+		"1 ufw allow in on wg-+ to any port 4788 proto udp", "3 join")
+}
+
+// wantChanges compares all changes so far. Each begins with the number of its host.
+func (l *lab) wantChanges(want ...string) {
+	l.t.Helper()
+
+	var got []string
+	for line := range strings.Lines(l.read("changes")) {
+		got = append(got, strings.TrimPrefix(strings.TrimSpace(line), "192.0.2."))
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		l.t.Fatalf("the changes (-want +got):\n%s\n%s", diff, &l.out)
+	}
+}
+
+// A later run reaches a host that it does not name by the login with which that host was added.
+func TestLoginsAreRemembered(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	o := l.options("root@server2:2222")
+	l.moveOutside(&o)
+	check(t, Run(t.Context(), o))
+
+	l.logins = nil
+	o.Hosts = []string{"server3"}
+	check(t, Run(t.Context(), o))
+	if !slices.Contains(l.logins, "root@server2:2222") || slices.Contains(l.logins, "host2") {
+		t.Errorf("the second run has logged in to %q", l.logins)
+	}
+
+	want := map[string]string{"host1": "server1", "host2": "root@server2:2222", "host3": "server3"}
+	for name := range want {
+		if diff := cmp.Diff(want, sshlogin.ReadRemembered(l.path(name, "var/lib/libnetwork"))); diff != "" {
+			t.Errorf("the logins on %s (-want +got):\n%s", name, diff)
+		}
+	}
 }
 
 // The lab fakes the probe's connection, so this test runs the real one.

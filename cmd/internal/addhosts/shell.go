@@ -38,7 +38,7 @@ const prelude = `set -eu
 echo ` + startMarker + `export LC_ALL=C
 unset DNET_HOST DOCKER_HOST DOCKER_CONTEXT
 exec 9>/run/dnet-cluster-add.lock
-flock -w 600 9 || { echo 'another "dnet cluster add" is still at work there' >&2; exit 1; }
+flock -w 600 9 || { echo 'another "dnet cluster add" or "upgrade" is still at work there' >&2; exit 1; }
 `
 
 // Shell runs scripts as root on hosts.

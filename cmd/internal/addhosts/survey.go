@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -97,7 +96,7 @@ func (f *fleet) surveyOtherHosts(ctx context.Context, shell Shell, cluster []htt
 		name := cmp.Or(entry.Name, entry.Address.String())
 		f.others = append(f.others, &host{name: name, cluster: []httpapi.Host{entry}})
 	}
-	forEachHost(f.others, func(h *host) { h.surveyByNameOrAddress(ctx, shell) })
+	forEachHost(f.others, func(h *host) { h.surveyUnnamed(ctx, shell) })
 }
 
 // findNATAddresses sets natAddress for each host that seems to be behind 1:1 NAT. For a named host, the candidate is
@@ -163,8 +162,13 @@ func isPublic(address netip.Addr) bool {
 	return public
 }
 
-// commonSSHClient returns the address from which all named hosts see this one connect, or zero if they differ.
+// commonSSHClient returns the address from which all named hosts see this one connect, or zero if they differ or
+// there are none.
 func (f *fleet) commonSSHClient() netip.Addr {
+	if len(f.named) == 0 {
+		return netip.Addr{}
+	}
+
 	seen := f.named[0].facts.sshClient
 	if slices.ContainsFunc(f.named, func(h *host) bool { return h.facts.sshClient != seen }) {
 		return netip.Addr{}
@@ -192,20 +196,14 @@ func (h *host) surveyPorts(ctx context.Context, shell Shell, peers []netip.Addr)
 	h.portsClosed = slices.ContainsFunc(findings, func(f httpapi.Finding) bool { return f.Level == httpapi.LevelWarning })
 }
 
-// surveyByNameOrAddress surveys a cluster host whose SSH destination is unknown, and replaces *h with the result, or
-// sets h.err. It tries the host's name, which the configuration of ssh may know, and then its address. Both are
-// self-reported and could lead to another machine, so the answer must have the expected host ID.
-func (h *host) surveyByNameOrAddress(ctx context.Context, shell Shell) {
+// surveyUnnamed surveys a cluster host that the command line does not name, and replaces *h with the result, or sets
+// h.err. It tries the login by which the host was added, then its name, which the configuration of ssh may know, and
+// then its address. Each could lead to another machine, so the answer must have the expected host ID.
+func (h *host) surveyUnnamed(ctx context.Context, shell Shell) {
 	entry := h.ownEntry()
 	h.err = errors.New("another machine answers at its name or address") // an attempt below may replace it
 
-	for _, name := range []string{entry.Name, entry.Address.String()} {
-		target, err := sshlogin.Parse(name)
-		isBareHost := target == sshlogin.Target{Host: name} // a self-reported name must not choose a user or port
-		if err != nil || !isBareHost {
-			continue
-		}
-
+	for _, target := range guessLogins(entry) {
 		found := host{name: h.name, target: target}
 		found.readFacts(ctx, shell, netip.Addr{})
 		if found.err != nil {

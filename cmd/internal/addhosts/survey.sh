@@ -47,6 +47,8 @@ stat -c 'socket-group %G %g' /run/libnetwork/dnet.sock 2>/dev/null || true
 version=$(dnet --version 2>/dev/null | sed -n 's/^dnet version //p')
 if [ -n "$version" ]; then
 	echo "version $version"
+	case $(readlink -f "$(command -v dnet)") in /usr/local/*) echo in-usr-local ;; esac
+	dnet info --format 'daemon-version {{.Version}}' 2>/dev/null || true
 	dnet setup docker --dry-run --format 'setup {{json .}}' 2>/dev/null ||
 		dnet setup docker --dry-run --format json 2>&1 | each setup-error
 	if dnet info --format 'id {{.ControllerID}}' 2>/dev/null; then

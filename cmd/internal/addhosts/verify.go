@@ -64,6 +64,19 @@ func (o Options) checkPorts(ctx context.Context, inviter *host, address netip.Ad
 	return nil
 }
 
+// reportWithoutTunnels ends a run that has added no host to the first one, and so has no tunnel to test.
+func (o Options) reportWithoutTunnels(ctx context.Context, f *fleet) {
+	for _, warning := range o.firewallWarnings(ctx, f) {
+		o.Notef("warning: %s\n", warning)
+	}
+
+	if f.isAlone() {
+		o.Printf("The cluster has one host, which needs no open cluster port.\n")
+	} else {
+		o.Printf("The cluster has %d hosts.\n", len(f.local.cluster))
+	}
+}
+
 // verifyTunnels checks that the tunnels between the added hosts and all others carry traffic.
 func (o Options) verifyTunnels(ctx context.Context, f *fleet, p plan) error {
 	o.Notef("checking the tunnels\n")

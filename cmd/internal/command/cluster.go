@@ -26,7 +26,7 @@ Without SSH, run "init" on the first host, and the join command that it prints o
   host1$ dnet cluster init
   host2$ dnet cluster join 192.0.2.1:2386 dnet-1-...
   host1$ dnet network create --driver overlay app`,
-	}, a.clusterAddCommand(), a.clusterInitCommand(), a.clusterJoinCommand(), a.clusterTokenCommand(), a.clusterListCommand(), a.clusterTopCommand(), a.clusterLeaveCommand(), a.clusterRemoveCommand(),
+	}, a.clusterAddCommand(), a.clusterUpgradeCommand(), a.clusterInitCommand(), a.clusterJoinCommand(), a.clusterTokenCommand(), a.clusterListCommand(), a.clusterTopCommand(), a.clusterLeaveCommand(), a.clusterRemoveCommand(),
 		a.clusterWaitCommand(), a.clusterRotateCommand(), a.clusterBackupCommand(), a.clusterRestoreCommand(), a.clusterRecoverCommand())
 }
 
@@ -90,6 +90,7 @@ func hostView() view[httpapi.Host] {
 			{"DAEMON", func(h httpapi.Host, _ bool) string { return h.Daemon }},
 			{"ETCD", func(h httpapi.Host, _ bool) string { return h.Etcd }},
 			{"RELEASE", func(h httpapi.Host, _ bool) string { return h.Release }},
+			{"LOGIN", func(h httpapi.Host, _ bool) string { return h.Login }},
 		},
 		filters: map[string]func(httpapi.Host, string) bool{
 			"name": func(h httpapi.Host, v string) bool { return h.Name == v },
@@ -109,7 +110,7 @@ SEEN is when a host's daemon was last heard, STATUS whether the host answers pro
 tunnels, and FORMAT the highest version of shared records that it reads. PATH says whether
 encrypted traffic from this host goes there directly or through a relay. DAEMON is "running" or
 "silent" by its heartbeats: if a host is down and its daemon is running, its tunnel is blocked.
-RELEASE is the release of its daemon.
+RELEASE is the release of its daemon, and LOGIN the SSH login by which "dnet cluster add" reached it.
 
 In a cluster created by "dnet cluster init", STORE shows which hosts are etcd members, and ETCD
 whether each member is "running" or "stopped".`,
@@ -130,6 +131,9 @@ whether each member is "running" or "stopped".`,
 		}
 		if haveDistinctNames(hosts) {
 			v.hidden = []string{"HOST ID"}
+		}
+		if !slices.ContainsFunc(hosts, func(h httpapi.Host) bool { return h.Login != "" && h.Login != h.Name }) {
+			v.hidden = append(v.hidden, "LOGIN")
 		}
 		return v.show(a, &flags, hosts)
 	})
@@ -248,7 +252,8 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use: "rm HOST...", Aliases: []string{"remove"}, Short: "Remove hosts from the cluster",
-		Long:    "Revoke the access of lost or untrusted hosts, and release their names and addresses.",
+		Long: `Revoke the access of lost or untrusted hosts, and release their names and addresses. HOST is a name,
+an ID, or the login by which "dnet cluster add" reached the host.`,
 		Example: "  dnet cluster rm rack7",
 		Args:    atLeast("HOST"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, args []string) error {

@@ -63,6 +63,9 @@ func (t Target) String() string {
 	return t.destination()
 }
 
+// Address returns the value of --host with which dnet reaches the target's daemon.
+func (t Target) Address() string { return "ssh://" + t.String() }
+
 // Words returns the arguments with which ssh reaches the target.
 func (t Target) Words() []string {
 	if t.Port != "" {
@@ -80,6 +83,28 @@ func (t Target) Command(ctx context.Context, script string, options ...string) *
 	cmd := exec.CommandContext(ctx, "ssh", slices.Concat(options, always, t.Words(), []string{"sh -c " + shellcmd.Word(script)})...)
 	cmd.WaitDelay = 100 * time.Millisecond // the master of a shared connection keeps the pipes open
 	return cmd
+}
+
+// TryUnattended logs in as a cron job would: without a terminal, and without the caller's SSH agent. Its error is the last
+// line that ssh has printed.
+func (t Target) TryUnattended(ctx context.Context) error {
+	const limit = 30 * time.Second
+
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	cmd := t.Command(ctx, "true", "-o", "BatchMode=yes")
+	cmd.Env = append(os.Environ(), "SSH_AUTH_SOCK=")
+	out, err := cmd.CombinedOutput()
+	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
+		return nil
+	}
+
+	text := strings.TrimSpace(string(out))
+	if lastLine := text[strings.LastIndexByte(text, '\n')+1:]; lastLine != "" {
+		return errors.New(strings.TrimSuffix(lastLine, "."))
+	}
+	return err
 }
 
 // IsHere reports whether a name or an address is this machine's.

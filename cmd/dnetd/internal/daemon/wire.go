@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 
+	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/diag"
@@ -32,6 +33,7 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		DockerAPI:      d.dockerAPI.path,
 		DefaultNetwork: d.config.Daemon.DefaultNetwork,
 		Labels:         func() []string { return *d.labels.Load() },
+		Logins:         func() map[string]string { return sshlogin.ReadRemembered(d.config.Daemon.DataDir) },
 		Lifetimes:      s.life,
 		Membership:     d.cluster,
 		Log:            d.log,

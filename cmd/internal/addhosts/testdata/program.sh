@@ -31,13 +31,16 @@ case $line in
 "dpkg-query -W dpkg") ;;
 "dpkg-query "*) [ ! -e status ] || show "" <status ;;
 "dpkg-deb --field "*) cat "$2" ;;
-"dpkg --install "*) show "" <"$2" >version && echo install ok installed >status && change "$address install" ;;
+"dpkg --force-confold --install "*) show "" <"$3" >version && echo install ok installed >status && change "$address install" ;;
+"readlink -f "*) if [ -e tarball ]; then echo /usr/local/bin/dnet; else echo /usr/bin/dnet; fi ;;
 "systemctl show "*) [ ! -e version ] || echo LoadState=loaded ;;
 "systemctl is-enabled "*) [ -e enabled ] ;;
 "systemctl is-active "*) [ -e running ] ;;
 "systemctl daemon-reload") ;;
 "systemctl --quiet enable "*) : >enabled ;;
-"systemctl start "*) [ -e version ] && : >running && change "$address start" ;;
+"systemctl start "*) [ -e version ] && show "" <version >running && change "$address start" ;;
+"systemctl restart dnet.service") change "$address restart" && if [ -e crashes ]; then rm -f running; else show "" <version >running; fi ;;
+"systemctl reset-failed "* | "systemctl try-restart dnet-plugin.service") ;;
 
 "ufw status") [ -e ufw ] && echo Status: active ;;
 "ufw show added") show "" <ufw ;;
@@ -57,16 +60,24 @@ case $line in
 "dnet setup docker --dry-run --format {{.RestartDocker}}") if [ -e restarts-docker ]; then echo true; else echo false; fi ;;
 "dnet setup docker --restart") : >plugin && change "$address setup" ;;
 "dnet setup docker --socket-group dnet --restart") [ -e group ] && : >plugin >socketgroup && change "$address setup with a group" ;;
+"dnet info --format daemon-version "*) [ -e running ] && show "daemon-version " <running ;;
 "dnet info "*) [ -e running ] && echo "id ${HOST##*/}" ;;
 "dnet cluster ls "*)
 	[ -e member ] || exit 10
 	for file in ../*/member; do
 		other=${file#../host} && other=${other%/*} && self=false
 		[ "192.0.2.$other" != "$address" ] || self=true
-		echo "host {\"id\":\"host$other\",\"name\":\"host$other\",\"address\":\"192.0.2.$other\",\"store\":true,\"self\":$self}"
+		etcd=stopped status=up login=
+		[ ! -e "../host$other/running" ] || etcd=running
+		[ ! -e "../host$other/no-tunnel" ] || status=down
+		[ ! -e var/lib/libnetwork/logins ] || login=$(sed -n "s/^host$other //p" var/lib/libnetwork/logins)
+		printf 'host {"id":"host%s","name":"host%s","address":"192.0.2.%s","store":true,' "$other" "$other" "$other"
+		printf '"self":%s,"etcd":"%s","status":"%s","login":"%s",' $self $etcd $status "$login"
+		printf '"release":"%s"}\n' "$(sed 's/~.*//' "../host$other/version")"
 	done
 	;;
 "dnet cluster init --address $address") [ ! -e member ] && : >member && change "$address init" ;;
+"dnet cluster token --revoke") change "$address revoke" ;;
 "dnet cluster token --ttl 5m") [ -e member ] && echo "dnet cluster join $address:2386 dnet-1-secret" ;;
 "dnet cluster join --address $address 192.0.2.1:2386 -")
 	read -r token && [ "$token" = dnet-1-secret ] && [ -e running ] && [ ! -e member ] && : >member && change "$address join"
@@ -75,6 +86,6 @@ case $line in
 "dnet network create --driver overlay dnet-cluster-add") [ ! -e network ] && : >network ;;
 "dnet network rm dnet-cluster-add") rm network ;;
 "dnet cluster top "*) if [ -e network ]; then show "" <../reach; else echo {}; fi ;;
-"dnet doctor "*) echo [] ;;
+"dnet doctor "*) if [ -e findings ]; then show "" <findings; else echo []; fi ;;
 *) echo "unexpected: $line" >>../changes && exit 1 ;;
 esac
