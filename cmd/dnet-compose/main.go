@@ -25,9 +25,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// main runs in one of four roles, by its first arguments: as the root agent that sudo starts, in place of Docker
-// Compose, as dnet with the command line of "dnet compose" or of an ssh:// address, or as the reader of Compose files
-// for "dnet apply".
+// main runs in one of five roles, by its first arguments: as the root agent that sudo starts, in place of Docker
+// Compose, as dnet with the command line of "dnet compose" or of an ssh:// address, as the reader of a project's hosts
+// for dnet, or as the reader of Compose files for "dnet apply".
 func main() {
 	if len(os.Args) == 3 && os.Args[1] == agent.RootFlag {
 		if err := agent.ServeRoot(context.Background(), os.Args[2]); err != nil {
@@ -49,6 +49,10 @@ func main() {
 		os.Exit(runDnet(os.Args[2:], deploy.Deployer{}))
 	}
 
+	if len(os.Args) > 1 && os.Args[1] == command.LoginsFlag {
+		os.Exit(printLogins(context.Background(), os.Args[2:]))
+	}
+
 	printNetworking()
 }
 
@@ -56,7 +60,7 @@ func main() {
 func runDnet(args []string, deployer deploy.Deployer) int {
 	return command.Run(context.Background(), command.Options{
 		Args: args, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
-		Getenv: os.Getenv, Version: version.Version(), Deployer: deployer, SSH: deployer, Compose: reader{},
+		Getenv: os.Getenv, Version: version.Version(), Deployer: deployer, SSH: deployer, Compose: reader{}, Projects: projects{},
 	})
 }
 

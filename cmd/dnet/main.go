@@ -24,6 +24,6 @@ func main() {
 	os.Exit(command.Run(context.Background(), command.Options{
 		Args: os.Args[1:], Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		Getenv: os.Getenv, Version: version.Version(),
-		Daemon: daemon, Plugin: daemon, Compose: daemon, Deployer: daemon, SSH: daemon,
+		Daemon: daemon, Plugin: daemon, Compose: daemon, Deployer: daemon, SSH: daemon, Projects: daemon,
 	}))
 }

@@ -34,6 +34,8 @@ type Options struct {
 	Deployer Deployer
 	// SSH is required for an ssh:// address.
 	SSH SSH
+	// Projects may be nil. Commands then do not use the hosts of compose.hosts.
+	Projects Projects
 }
 
 // Daemon implements `dnet daemon` and `dnet config`. An implementation may exec another program; its methods then return only on
@@ -61,6 +63,8 @@ type app struct {
 	answers *bufio.Reader
 	// tunnels are the open connections of an ssh:// address.
 	tunnels []Tunnel
+	// daemonTraces are paths of which one exists on a machine on which the daemon runs or has run.
+	daemonTraces []string
 }
 
 // output is a writer that remembers its first error.
@@ -156,11 +160,11 @@ func (a *app) execute(ctx context.Context, root *cobra.Command, args []string) i
 	if err == nil {
 		err = a.out.err
 	}
-	return a.end(ran, err)
+	return a.end(ran, a.adviseHost(ctx, ran, err))
 }
 
 func newApp(options Options) *app {
-	a := &app{Options: options, out: &output{to: options.Stdout}}
+	a := &app{Options: options, out: &output{to: options.Stdout}, daemonTraces: listDaemonTraces()}
 	if options.Stdout != nil {
 		a.outTerminal = term.IsTerminal(int(options.Stdout.Fd()))
 	}
@@ -197,7 +201,7 @@ func (a *app) client(ctx context.Context) (*client.Client, error) {
 // then closes the client.
 func (a *app) asking(do func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		c, err := a.client(cmd.Context())
+		c, err := a.clientFor(cmd)
 		if err != nil {
 			return err
 		}

@@ -122,24 +122,28 @@ func (a *app) versionCommand() *cobra.Command {
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	bindFormat[versions](a, cmd, &form, "table", "f")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		c, err := a.clientFor(cmd) // for a login, this runs the command again in another program
 		if form.text == "table" {
-			a.printf("Client: %s\n", a.Version) // print this first, so that it appears even without a daemon
+			a.printf("Client: %s\n", a.Version) // print this even without a daemon
 		}
-		return a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
-			version, err := c.Version(ctx)
-			if err != nil {
-				return err
-			}
-			if form.text != "table" {
-				return form.print(versions{a.Version, version})
-			}
-			a.printf("Daemon: %s\n", version)
-			if strings.HasPrefix(version, "0.0.1~") { // releases had no numbers then
-				a.notef("the daemon is of release 0.4.0 or earlier; the changelog names each release's commit\n")
-			}
-			return nil
-		})(cmd, args)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+
+		version, err := c.Version(cmd.Context())
+		if err != nil {
+			return err
+		}
+		if form.text != "table" {
+			return form.print(versions{a.Version, version})
+		}
+		a.printf("Daemon: %s\n", version)
+		if strings.HasPrefix(version, "0.0.1~") { // releases had no numbers then
+			a.notef("the daemon is of release 0.4.0 or earlier; the changelog names each release's commit\n")
+		}
+		return nil
 	}
 	return cmd
 }

@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
@@ -42,7 +41,8 @@ func explainMissingAgent(login sshlogin.Target, code int, cause error) error {
 	case code == exitSSH || code < 0:
 		return fmt.Errorf("%w; check that the host is up, and that this logs in: %s", cause, shellcmd.Line("ssh", login.Words()...))
 	case code == exitNotFound:
-		return errors.New(`dnet is not installed there; "dnet cluster add" installs it`)
+		return fmt.Errorf("dnet is not installed there; to install it and create a cluster, run: %s cluster add --package PACKAGE",
+			shellcmd.New("dnet").Flag("--host", login.Address()))
 	}
 
 	return fmt.Errorf("%w; the host needs dnet 0.7.0 or later", cause)

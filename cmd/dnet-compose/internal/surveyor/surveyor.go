@@ -191,7 +191,7 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 	s.found.LocalPaths = localHost.Paths
 
 	if !slices.ContainsFunc(cluster.Hosts, func(h httpapi.Host) bool { return h.Self }) {
-		err := errors.New("this host is in no cluster; to create one with your other hosts, run: dnet cluster add HOST")
+		err := errors.New("this host is in no cluster; to create one, run this with any other hosts added: dnet cluster add localhost")
 		return cnm.E("", cnm.Forbidden, err)
 	}
 

@@ -23,6 +23,38 @@ func (d Daemon) LogIn(context.Context, sshlogin.Target) (command.Tunnel, error) 
 	return command.Tunnel{}, become("connect over SSH", Compose, append([]string{command.DeployFlag}, d.Args...))
 }
 
+// ReadLogins runs dnet-compose to read a file such as compose.hosts.
+func (Daemon) ReadLogins(ctx context.Context, path string) ([]sshlogin.Target, error) {
+	return askForLogins(ctx, command.LoginsFlag, path)
+}
+
+// ListDeployedLogins runs dnet-compose to read this host's records of projects.
+func (Daemon) ListDeployedLogins(ctx context.Context) ([]sshlogin.Target, error) {
+	return askForLogins(ctx, command.LoginsFlag)
+}
+
+func askForLogins(ctx context.Context, args ...string) ([]sshlogin.Target, error) {
+	self, _ := os.Executable() // without it, find skips that directory
+	path, err := find(Compose, self, Folder)
+	if err != nil {
+		return nil, cnm.E("read the project's hosts", cnm.Unavailable, err)
+	}
+
+	text, err := exec.CommandContext(ctx, path, args...).Output()
+	if err != nil {
+		return nil, cnm.E("read the project's hosts", cnm.Internal, err)
+	}
+
+	var answer command.LoginsAnswer
+	if err := json.Unmarshal(text, &answer); err != nil {
+		return nil, cnm.E("read the project's hosts", cnm.Internal, err)
+	}
+	if answer.Error != nil {
+		return nil, answer.Error
+	}
+	return answer.Logins, nil
+}
+
 // ReadCompose runs dnet-compose to read a Compose project.
 func (Daemon) ReadCompose(ctx context.Context, request declaration.ComposeRequest) (declaration.ComposeProject, error) {
 	const operation = "read compose files"
