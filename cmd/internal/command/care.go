@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/internal/setup"
 	"github.com/docker/libnetwork/httpapi"
 )
 
@@ -140,7 +141,11 @@ func (a *app) examine(ctx context.Context, c *client.Client, fix, rollback bool)
 	case rollback && fix:
 		return nil, invalid("flag", "--fix", "cannot be combined with --rollback")
 	case rollback:
-		return c.CheckRollback(ctx)
+		findings, err := c.CheckRollback(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return a.addOwnComposeWarnings(c, findings, rollback), nil
 	}
 
 	findings, err := c.Doctor(ctx)
@@ -155,7 +160,7 @@ func (a *app) examine(ctx context.Context, c *client.Client, fix, rollback bool)
 			return nil, err
 		}
 	}
-	return a.addVersionWarning(ctx, c, findings)
+	return a.addVersionWarning(ctx, c, a.addOwnComposeWarnings(c, findings, rollback))
 }
 
 // addVersionWarning adds a warning after the other problems if the daemon's version differs from this program's. The
@@ -176,15 +181,7 @@ func (a *app) addVersionWarning(ctx context.Context, c *client.Client, findings 
 		Message: fmt.Sprintf("this command has the version %q, and the daemon %q", a.Version, daemonVersion),
 		Fix:     "install one release, and restart the daemon; programs in /usr/local hide those of the package until you run: make uninstall",
 	}
-	// The daemon has a check of the same name, which must not be shown as passed beside this warning.
-	findings = slices.DeleteFunc(findings, func(f httpapi.Finding) bool { return f.Check == warning.Check && f.Level == httpapi.LevelOK })
-
-	// The daemon lists its problems first.
-	problems := 0
-	for problems < len(findings) && isProblem(findings[problems]) {
-		problems++
-	}
-	return slices.Insert(findings, problems, warning), nil
+	return setup.InsertWarnings(findings, warning), nil
 }
 
 func isProblem(f httpapi.Finding) bool {

@@ -46,6 +46,8 @@ type Change struct {
 	Link bool
 	// Executable is true if the file is a script.
 	Executable bool
+	// Private is true if the file is for one user, whose umask then applies to new directories.
+	Private bool
 	// From, unless it is empty, is the path of a file that is renamed to Path. The other fields are then unused.
 	From string
 }
@@ -83,7 +85,7 @@ func (p *Plan) Apply() error {
 		for _, done := range slices.Backward(p.Changes[:i]) {
 			err = errors.Join(err, done.revert())
 		}
-		if errors.Is(err, fs.ErrPermission) {
+		if errors.Is(err, fs.ErrPermission) && !c.Private { // root does not change a user's files
 			return cnm.E("", cnm.Forbidden, fmt.Errorf("%w; run it as root", err))
 		}
 		return err
@@ -120,7 +122,7 @@ func (c Change) write(content string) error {
 		}
 		return err
 	}
-	if err := durable.MkdirAll(filepath.Dir(c.Path), 0o755); err != nil {
+	if err := c.createDirectory(filepath.Dir(c.Path)); err != nil {
 		return err
 	}
 	if c.Link {
@@ -140,6 +142,22 @@ func (c Change) write(content string) error {
 		}
 	}
 	return durable.WriteFile(path, []byte(content), mode)
+}
+
+// createDirectory creates a directory and its missing parents. All users can read them whatever the umask is, unless the
+// change is private.
+func (c Change) createDirectory(path string) error {
+	if _, err := os.Stat(path); c.Private || !errors.Is(err, fs.ErrNotExist) || filepath.Dir(path) == path {
+		return durable.MkdirAll(path, 0o755)
+	}
+
+	if err := c.createDirectory(filepath.Dir(path)); err != nil {
+		return err
+	}
+	if err := durable.MkdirAll(path, 0o755); err != nil {
+		return err
+	}
+	return os.Chmod(path, 0o755)
 }
 
 // edit plans a change to the file at path, without writing the file. The callback gets the current content and returns

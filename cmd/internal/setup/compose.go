@@ -74,6 +74,10 @@ func IsComposeScript(path string) bool { return readComposeScript(path) != "" }
 func readComposeScript(path string) string {
 	const maxScript = 64 << 10
 
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // opening a user's pipe would block
+		return ""
+	}
+
 	file, err := os.Open(path)
 	if err != nil {
 		return ""
@@ -88,39 +92,6 @@ func readComposeScript(path string) string {
 	return string(text)
 }
 
-// Compose returns the plan for "dnet setup compose". It puts scripts before Docker's Compose, which pass the commands
-// for dnet's projects to dnet compose. config is the user's DockerConfig.
-func Compose(o Options, config string) (*Plan, error) {
-	programs := []string{"/usr/libexec/dnet/dnet-compose", "/usr/local/bin/dnet-compose"}
-	if self, err := os.Executable(); err == nil && o.live() { // dnet looks there first too
-		programs = slices.Insert(programs, 0, filepath.Join(filepath.Dir(self), "dnet-compose"))
-	}
-	program := o.installed(programs...)
-	if program == "" && !o.Undo {
-		return nil, errNotInstalled("dnet-compose")
-	}
-
-	p := &Plan{}
-	system := systemPlugins()
-	p.placeComposeScript(o, system[0], program, system[1:])
-
-	// A plugin of the user's own comes before all others.
-	var own []string
-	if o.live() {
-		own = slices.DeleteFunc(userPlugins(config), func(path string) bool {
-			return o.installed(path) == "" || slices.ContainsFunc(system, func(other string) bool { return isSameEntry(path, other) })
-		})
-	}
-	for _, path := range own {
-		p.placeComposeScript(o, path, program, system)
-	}
-	p.placeComposeScript(o, standalonePath, program, slices.Concat([]string{"/usr/bin/" + ComposeName}, own, system))
-
-	p.noteOtherComposes(o, own)
-
-	return p, nil
-}
-
 // isSameEntry reports whether two paths name one entry of one directory.
 func isSameEntry(one, other string) bool {
 	first, firstErr := os.Lstat(one)
@@ -129,10 +100,13 @@ func isSameEntry(one, other string) bool {
 	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
 }
 
+// asideOf returns the path to which the setup renames the Compose whose place a script takes.
+func asideOf(path string) string { return filepath.Join(filepath.Dir(path), asideName) }
+
 // placeComposeScript plans to put a script at a path, or to remove it. A Compose that is there is renamed, and becomes
 // the first of the script's fallbacks.
 func (p *Plan) placeComposeScript(o Options, path, program string, fallbacks []string) {
-	aside := filepath.Join(filepath.Dir(path), asideName)
+	aside := asideOf(path)
 	script := composeScript(program, slices.Concat([]string{aside}, fallbacks))
 
 	path = filepath.Join(o.Root, path)
@@ -152,6 +126,8 @@ func (p *Plan) placeComposeScript(o Options, path, program string, fallbacks []s
 		p.Changes = append(p.Changes, Change{Path: path, Was: installed, Executable: true}, Change{Path: path, From: aside})
 	case o.Undo && installed != "":
 		p.Changes = append(p.Changes, Change{Path: path, Was: installed, Executable: true})
+	case o.Undo && exists && hasAside:
+		p.note("%s has been replaced since the setup, and stays; you may delete the older %s", path, aside)
 	case o.Undo || installed == script:
 	case exists && installed == "":
 		p.Changes = append(p.Changes, Change{Path: aside, From: path}, Change{Path: path, Is: script, Executable: true})
@@ -181,26 +157,4 @@ done
 echo "$0: Docker Compose is not installed" >&2
 exit 127
 `, ComposeBypass, shellcmd.Word(program), ComposeFlag, strings.Join(words, " "))
-}
-
-// noteOtherComposes names the programs that the plan leaves alone although they can come before its scripts. Root does
-// not write into the directories of other users.
-func (p *Plan) noteOtherComposes(o Options, own []string) {
-	command := "dnet setup compose"
-	if o.Undo {
-		command += " --undo"
-	}
-
-	for _, home := range []string{"/root", "/home/*"} {
-		paths, _ := filepath.Glob(filepath.Join(o.Root, home, ".docker/cli-plugins", ComposeName)) // the pattern is valid
-		for _, path := range paths {
-			if !slices.Contains(own, path) && IsComposeScript(path) == o.Undo {
-				p.note("%s comes first for its user, who must also run: %s", path, command)
-			}
-		}
-	}
-
-	if packaged := "/usr/bin/" + ComposeName; !o.Undo && o.installed(packaged) != "" {
-		p.note("%s stays Docker's own, so a crontab that uses docker-compose needs /usr/local/bin first in its PATH", packaged)
-	}
 }

@@ -27,7 +27,7 @@ func TestComposeIsSetAsideAndRestored(t *testing.T) {
 
 	apply := func(undo bool) *Plan {
 		t.Helper()
-		plan, err := Compose(Options{Root: root, Undo: undo}, "")
+		plan, err := Compose(Options{Root: root, Undo: undo}, Caller{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +37,7 @@ func TestComposeIsSetAsideAndRestored(t *testing.T) {
 		return plan
 	}
 
-	if _, err := Compose(Options{Root: root}, ""); err == nil {
+	if _, err := Compose(Options{Root: root}, Caller{}); err == nil {
 		t.Error("the setup does not need dnet-compose")
 	}
 	writeProgram(t, filepath.Join(root, "/usr/libexec/dnet/dnet-compose"), "dnet")

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 
+	"github.com/docker/libnetwork/cmd/internal/setup"
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -19,6 +20,15 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes"
 	"github.com/docker/libnetwork/internal/runtimes/containerstate"
 )
+
+// examine returns the findings of "dnet doctor": those about the engine, and those about the scripts of "dnet setup compose".
+func examine(ctx context.Context, o diag.Options) ([]httpapi.Finding, error) {
+	findings, err := doctor.Doctor(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	return setup.InsertWarnings(findings, setup.CheckSystemCompose("/")...), nil
+}
 
 // handler returns the REST API handler for a session's engine. It also starts answering other hosts' requests.
 func (d *daemon) handler(s *session) *httpserver.Server {
@@ -39,7 +49,7 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		Log:            d.log,
 		Describe:       d.containerd().Describe,
 		CheckRollback:  func(context.Context) ([]httpapi.Finding, error) { return d.checkRollback(e), nil },
-		Doctor:         func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.Doctor(ctx, o) },
+		Doctor:         func(ctx context.Context) ([]httpapi.Finding, error) { return examine(ctx, o) },
 		CheckFirewall:  func(ctx context.Context) ([]httpapi.Finding, error) { return doctor.CheckFirewall(ctx, o) },
 		CheckClusterPorts: func(ctx context.Context, from []netip.Addr) ([]httpapi.Finding, error) {
 			return doctor.CheckClusterPorts(ctx, o, from)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/docker/libnetwork/cmd/internal/setup"
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -23,6 +24,8 @@ type Host struct {
 	Engine engine.Inside
 	// Settings reads the configuration as the next daemon would, and returns the path of its file.
 	Settings func() (*configfile.File, string, error)
+	// ComposeScripts are the paths of the scripts that "dnet setup compose" has installed for all users.
+	ComposeScripts []string
 }
 
 // report is a set of findings, so that duplicates are reported only once.
@@ -43,6 +46,10 @@ func CheckRollback(h Host) []httpapi.Finding {
 	if shared := h.Engine.Shared; shared != nil && (!shared.Synced() || shared.Failing()) {
 		findings.add(httpapi.LevelError, "restore quorum first; see dnet doctor",
 			"not checked: the cluster's current services, because its store does not answer")
+	}
+
+	if len(h.ComposeScripts) > 0 {
+		findings[setup.WarnOfRollback(h.ComposeScripts, "sudo dnet setup compose --undo")] = true
 	}
 
 	v := h.Engine.View()

@@ -140,6 +140,9 @@ func TestCheckRollback(t *testing.T) {
 	// When you add a feature to the table "reported", use it here.
 	want(slices.Collect(maps.Values(reported))...)
 
+	h.ComposeScripts = []string{"/usr/local/bin/docker-compose"}
+	want(`warning the scripts of "dnet setup compose" are installed, at /usr/local/bin/docker-compose`)
+
 	failure = errors.New("unreadable")
 	want("error not checked: the configuration")
 }
