@@ -48,10 +48,11 @@ version=$(dnet --version 2>/dev/null | sed -n 's/^dnet version //p')
 if [ -n "$version" ]; then
 	echo "version $version"
 	case $(readlink -f "$(command -v dnet)") in /usr/local/*) echo in-usr-local ;; esac
-	dnet info --format 'daemon-version {{.Version}}' 2>/dev/null || true
 	dnet setup docker --dry-run --format 'setup {{json .}}' 2>/dev/null ||
 		dnet setup docker --dry-run --format json 2>&1 | each setup-error
-	if dnet info --format 'id {{.ControllerID}}' 2>/dev/null; then
+	# systemd's socket keeps a client waiting for as long as it restarts a daemon that crashes.
+	if timeout 30 dnet info --format 'id {{.ControllerID}}' 2>/dev/null; then
+		dnet info --format 'daemon-version {{.Version}}'
 		status=0
 		dnet cluster ls --format 'host {{json .}}' 2>/dev/null || status=$?
 		# 10 is the exit code outside a cluster.

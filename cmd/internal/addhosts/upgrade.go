@@ -17,7 +17,7 @@ import (
 // restartDaemon restarts the daemon unless it has the version of the installed program. The deb and the rpm restart a
 // running daemon themselves, but the tarball does not.
 const restartDaemon = `installed=$(dnet --version | sed -n 's/^dnet version //p')
-if [ "$(dnet info --format 'daemon-version {{.Version}}' 2>/dev/null)" != "daemon-version $installed" ]; then
+if [ "$(timeout 30 dnet info --format 'daemon-version {{.Version}}' 2>/dev/null)" != "daemon-version $installed" ]; then
 	systemctl daemon-reload
 	systemctl reset-failed dnet.socket dnet.service || true # or the limit on failed starts may refuse this one
 	systemctl restart dnet.service
@@ -158,18 +158,17 @@ func (p *planner) planHostUpgrade(h *host) error {
 		return err
 	}
 
+	// A renamed file may be any build of its release, so it is always installed.
+	isRenamed := file.version == ""
 	order := compareVersions(f.version, file.version)
-	if file.version == "" { // a renamed file may be any build of its release
+	if isRenamed {
 		order = compareVersions(releaseOf(f.version), releaseOf(p.version))
-		if order == 0 && f.version != p.version {
-			order = -1
-		}
 	}
 	if order > 0 {
 		return fmt.Errorf("it has dnet %s, which is newer than the package; to roll back, see docs/operations/upgrade.md", f.version)
 	}
 
-	needsInstall := order < 0 || f.halfInstalled
+	needsInstall := order < 0 || isRenamed || f.halfInstalled
 	if needsInstall {
 		p.addStep(installStep(h, file, p.version))
 	}

@@ -83,7 +83,7 @@ func TestUpgradeStopsAtUnhealthyHost(t *testing.T) {
 
 			for range 2 {
 				l.wantUpgradeToFail(o, test.says)
-				if changes := l.read("changes"); strings.Contains(changes, "192.0.2.3") {
+				if changes := l.read("changes"); strings.Contains(changes, "192.0.2.3") || strings.Contains(changes, "hang") {
 					t.Fatalf("the changes are:\n%s", changes)
 				}
 			}
@@ -93,6 +93,23 @@ func TestUpgradeStopsAtUnhealthyHost(t *testing.T) {
 			l.wantAllUpgraded()
 		})
 	}
+}
+
+// A file's name does not say whether the host has that package already.
+func TestUpgradeInstallsRenamedPackage(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.write("host1/running", version+"\n")
+	l.write("dnet.deb", "0.7.0~git3.c\n")
+	o := l.options()
+	l.moveOutside(&o)
+	o.Package = l.path("dnet.deb")
+
+	check(t, Upgrade(t.Context(), o))
+	l.wantChanges("1 install", "1 restart")
+
+	l.write("dnet.deb", olderVersion+"\n")
+	l.wantUpgradeToFail(o, "the package is dnet 0.6.0, not 0.7.0")
 }
 
 func TestUpgradeKeepsQuorum(t *testing.T) {

@@ -9,10 +9,13 @@ change() { echo "$1" >>../changes; }
 show() { while IFS= read -r text; do echo "$1$text"; done; }
 address=192.0.2.${HOST##*host}
 [ "$name" != dnet ] || [ -e version ] || exit 127
+# systemd's socket would keep a client of a crashing daemon waiting for ever.
+if [ "$name $1" = "dnet info" ] && [ -e crashes ] && [ ! -e running ] && [ -z "${has_timeout:-}" ]; then change "$address hang"; fi
 
 case $line in
 "flock "*) [ ! -e locked ] ;;
 "timeout 10 bash -c "*) if [ -e "drops-$6" ]; then exit 124; else echo "connect: Connection refused" && exit 1; fi ;;
+"timeout 30 dnet "*) export has_timeout=1 && shift && exec "$@" ;;
 "uname -m") echo x86_64 ;;
 "id -u root") echo 0 ;;
 "id -u "*) echo 1000 ;;
