@@ -45,8 +45,9 @@ func TestUnhealthyBackendResolvesItsServiceToItself(t *testing.T) {
 	})
 }
 
-// A server may bind the address of its Compose service's name, which a VIP would make impossible.
-func TestStartingBackendResolvesItsServiceToItself(t *testing.T) {
+// A server may bind the first address of its Compose service's name, which a VIP would make impossible. It may also try
+// each address to find its peers.
+func TestStartingBackendResolvesItsServiceToItselfFirst(t *testing.T) {
 	rig.Run(t, 1, func(c *rig.Cluster) {
 		shop := c.CreateNetwork("shop", false)
 		h := c.Hosts()[0]
@@ -64,15 +65,17 @@ func TestStartingBackendResolvesItsServiceToItself(t *testing.T) {
 			setListening(backend, false)
 			return backend
 		}
-		want := func(asker *rig.Container, address netip.Addr) {
+		want := func(asker *rig.Container, addresses ...netip.Addr) {
 			t.Helper()
-			if got, _ := h.Naming.Sees(asker.Sandbox.ID).Lookup("web"); !slices.Equal(got, []netip.Addr{address}) {
-				t.Errorf("%s resolves web to %v, want %s", asker.Endpoint.Name, got, address)
+			for range 3 { // round robin must not change the order
+				if got, _ := h.Naming.Sees(asker.Sandbox.ID).Lookup("web"); !slices.Equal(got, addresses) {
+					t.Errorf("%s resolves web to %v, want %s", asker.Endpoint.Name, got, addresses)
+				}
 			}
 		}
 
 		server := start("server", "web")
-		want(server, addressOf(server))
+		want(server, addressOf(server), service.IPv4.Addr())
 		setListening(server, true)
 		want(server, service.IPv4.Addr())
 
@@ -80,8 +83,12 @@ func TestStartingBackendResolvesItsServiceToItself(t *testing.T) {
 
 		standby := start("never-listens", "web")
 		c.Advance(time.Minute)
-		want(standby, addressOf(standby))
+		want(standby, addressOf(standby), service.IPv4.Addr())
 		c.Advance(time.Minute)
 		want(standby, service.IPv4.Addr())
+
+		member := h.MustAttach(shop, engine.Endpoint{Name: "member", Service: "web", MyAliases: []string{"web"}, DNSRR: true})
+		setListening(member, false)
+		want(member, addressOf(member), addressOf(server))
 	})
 }

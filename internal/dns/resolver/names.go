@@ -20,6 +20,9 @@ type Record struct {
 	// Reverse, if true, makes PTR queries for the addresses in Addrs return Name. If several records with Reverse set
 	// share an address, the first record wins.
 	Reverse bool
+	// Ordered, if true, turns round robin off for the name, so that answers list its addresses in the order given. It is
+	// meant for NewNames: a later Update of the name turns round robin on again.
+	Ordered bool
 }
 
 // Service is a service's port, published as SRV records (RFC 2782) under _Port._Proto.Name. All targets have priority 0
@@ -94,6 +97,8 @@ type addresses struct {
 	// next is the round-robin counter. IPv4 and IPv6 have separate counters: clients query A and AAAA alternately, so
 	// with a shared counter and two addresses they would always get the same address first.
 	next atomic.Uint32
+	// ordered is Record.Ordered.
+	ordered bool
 }
 
 // target is an SRV record.
@@ -105,7 +110,7 @@ type target struct {
 
 // turn returns the round-robin index of the address to list first.
 func (a *addresses) turn() int {
-	if a.count < 2 {
+	if a.count < 2 || a.ordered {
 		return 0
 	}
 	return int(a.next.Add(1) % uint32(a.count))

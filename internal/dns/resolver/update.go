@@ -81,6 +81,9 @@ func (e *edit) record(r Record, delta int) {
 	}
 	at := e.node(wire)
 	at.records += delta
+	if r.Ordered {
+		at.v4.ordered, at.v6.ordered = true, true
+	}
 	for _, addr := range r.Addrs {
 		addr = addr.Unmap().WithZone("")
 		of := &at.v4

@@ -21,12 +21,13 @@ func bindingEnds(sb *cnm.Sandbox) time.Time {
 	return sb.Created.Add(bindingTime)
 }
 
-// ownServices returns DNS records that resolve a backend's own service names to the backend itself, or nil. It has two uses:
+// ownServices returns DNS records that lead a backend's own service names to the backend itself, or nil. It has two uses:
 //
 //   - An unhealthy backend may have a health check that calls the service by name. Such a check could never pass while no
-//     backend is ready, and would test a different backend while one is.
+//     backend is ready, and would test a different backend while one is. So the answer has only the backend's address.
 //   - A server that does not listen yet may be about to bind the address of that name, as "redis-server --bind redis" does.
-//     That works on Docker's bridge if the name is also the container's alias, as the name of a Compose service is.
+//     That works on Docker's bridge if the name is also the container's alias, as the name of a Compose service is. It may
+//     also be looking for its peers. So its address comes first, and the usual answer follows.
 func (f *Feature) ownServices(s *dnsScope, n *networkNames) *resolver.Names {
 	i := slices.IndexFunc(s.endpoints, func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.id && len(ep.MemberOf()) > 0 })
 	if i < 0 {
@@ -38,6 +39,7 @@ func (f *Feature) ownServices(s *dnsScope, n *networkNames) *resolver.Names {
 	if own == nil || network == nil || sb == nil {
 		return nil
 	}
+
 	// A backend that is only stopping or disabled does not count. It is still finishing requests, and may need to call the
 	// other backends.
 	unhealthy := sb.Runtime.Health == "starting" || sb.Runtime.Health == "unhealthy"
@@ -47,16 +49,20 @@ func (f *Feature) ownServices(s *dnsScope, n *networkNames) *resolver.Names {
 			names = append(names, directory.Service(name).Names...)
 		}
 	}
+	records := namesFor(network.Name, names, own.Addresses)
+
 	mayBind := slices.Contains(own.NotListening, ep.Service) && slices.Contains(ep.MyAliases, ep.Service)
-	if mayBind && !bindingEnds(sb).IsZero() {
-		names = append(names, ep.Service)
+	if mayBind && !bindingEnds(sb).IsZero() && !slices.Contains(names, ep.Service) {
+		usual, _ := resolver.NewView(nil, f.current(n, s.outside)).Lookup(ep.Service)
+		records = append(records, namesFor(network.Name, []string{ep.Service}, slices.Concat(own.Addresses, usual))...)
 	}
-	if len(names) == 0 {
+	if len(records) == 0 {
 		return nil
 	}
-	records := namesFor(network.Name, names, own.Addresses)
+
 	for i := range records {
 		records[i].Reverse = false
+		records[i].Ordered = true
 	}
 	return resolver.NewNames(records, nil, nil)
 }
