@@ -151,6 +151,11 @@ func (e opening) assemble(ctx context.Context) error {
 	e.identity.Load(e.View())
 	e.attach.Load(e.View())
 	e.service.Load(e.View())
+	if e.shared != nil {
+		for _, n := range e.View().Networks() {
+			e.service.LoadHealth(e.shared.OwnPlaces(n.ID))
+		}
+	}
 	if err := e.core.Take(ctx); err != nil {
 		return err
 	}

@@ -31,6 +31,18 @@ type runningCheck struct {
 	tried chan struct{}
 }
 
+// backendKey identifies an endpoint as the backend of one service.
+type backendKey struct{ endpointID, service string }
+
+// checkTarget is a backend under one health check.
+type checkTarget struct {
+	backendKey
+	check string
+	// wasReady is true if the backend is known to have passed the check, and has only timed out since. Only such a backend
+	// is a last resort. Another may be a standby whose refusal has become slow.
+	wasReady bool
+}
+
 // markUnchecked marks each backend that joins a health-checked service in this change as not ready, so that it gets no
 // connection before it passes the check. A backend that was already there when the check was added stays ready until
 // it fails.
@@ -74,7 +86,10 @@ func (f *Feature) syncChecks(endpointID string) {
 		ctx, cancel := context.WithCancel(f.running)
 		r := runningCheck{check, cancel, make(chan struct{})}
 		running[service] = r
-		f.group.Go(func() { f.runCheck(ctx, endpointID, service, check, sync.OnceFunc(func() { close(r.tried) })) })
+		key := backendKey{endpointID, service}
+		target := checkTarget{backendKey: key, check: check, wasReady: f.readyBefore[key]}
+		delete(f.readyBefore, key)
+		f.group.Go(func() { f.runCheck(ctx, target, sync.OnceFunc(func() { close(r.tried) })) })
 	}
 	f.checks[endpointID] = running
 	if len(running) == 0 {
@@ -117,13 +132,13 @@ func (f *Feature) awaitChecks() {
 }
 
 // runCheck checks a backend until ctx is done. It calls signalAttempt after each attempt, and when it returns.
-func (f *Feature) runCheck(ctx context.Context, endpointID, service, check string, signalAttempt func()) {
+func (f *Feature) runCheck(ctx context.Context, target checkTarget, signalAttempt func()) {
 	defer signalAttempt() // nobody must keep waiting for a first check that never happens
 	failurePause := backoff.Backoff{First: firstPause, Max: checkTimeout, Factor: 1.5}
 
 	for {
 		v := f.Core.View()
-		ep := v.Endpoint(endpointID)
+		ep := v.Endpoint(target.endpointID)
 		if ep == nil {
 			return
 		}
@@ -131,7 +146,7 @@ func (f *Feature) runCheck(ctx context.Context, endpointID, service, check strin
 		pause := readyPause
 		if sb := v.Sandbox(ep.SandboxID); sb == nil || !cnm.IsConfigured(sb) {
 			pause = firstPause // the runtime has not reported the container's start yet
-		} else if passed := f.checkOnce(ctx, ep, sb, service, check); passed {
+		} else if passed := f.checkOnce(ctx, ep, sb, &target); passed {
 			failurePause.Reset()
 		} else {
 			pause = failurePause.Next()
@@ -146,7 +161,8 @@ func (f *Feature) runCheck(ctx context.Context, endpointID, service, check strin
 
 // checkOnce runs one health check on a backend, and reports whether the backend is ready. It records the result only if
 // the result differs from the previous one.
-func (f *Feature) checkOnce(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbox, service, check string) (ready bool) {
+func (f *Feature) checkOnce(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbox, target *checkTarget) (ready bool) {
+	service, check := target.service, target.check
 	deadline := time.Now().Add(checkTimeout)
 	limited, cancel := context.WithDeadline(ctx, deadline)
 	err := f.runHealthCheck(limited, f.Core.View().Network(ep.NetworkID), sb.NamespacePath(), cnm.Addresses(ep), check)
@@ -154,11 +170,13 @@ func (f *Feature) checkOnce(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandb
 	pair, reason := cnm.Pair[cnm.Health]{Was: cnm.HealthOf(f.Core.View(), ep.ID, service)}, ""
 	if err != nil {
 		reason = err.Error()
-		if timedOut := !time.Now().Before(deadline); timedOut && pair.Was.IsReadyOrSlow() {
+		if timedOut := !time.Now().Before(deadline); timedOut && target.wasReady {
 			reason = cnm.BackendSlow
 		}
 		pair.Is = &cnm.Health{EndpointID: ep.ID, Service: service, Reason: reason}
 	}
+	target.wasReady = pair.Is.IsReadyOrSlow()
+
 	switch {
 	case ctx.Err() != nil: // the check was cancelled, so ignore its result
 	case !pair.Was.RanksLike(pair.Is):

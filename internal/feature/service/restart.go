@@ -20,6 +20,22 @@ func (f *Feature) Load(v *cnm.View) {
 	}
 }
 
+// LoadHealth takes the last state of this host's backends from the records that the previous daemon process has published,
+// by endpoint ID. Health is not stored otherwise. Call LoadHealth before Start.
+func (f *Feature) LoadHealth(published map[string]*cnm.RemoteEndpoint) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	for id, r := range published {
+		for _, name := range r.Names {
+			f.readyBefore[backendKey{id, name}] = true
+		}
+		for name, reason := range r.Withheld {
+			f.readyBefore[backendKey{id, name}] = reason == cnm.BackendSlow || reason == cnm.BackendStopping
+		}
+	}
+}
+
 // rewriteInherited queues a one-time rewrite of the VIP rules in a network's containers. The previous daemon process
 // may have left rules there, so the rewrite is needed even if the network now has no services or backends. The caller
 // must hold catalogMu, and must first update the network's service index.

@@ -55,6 +55,8 @@ type Feature struct {
 	clients  map[string]*client // by sandbox ID
 	// checks has the running health checks, by endpoint ID and service name.
 	checks map[string]map[string]runningCheck
+	// readyBefore has the backends that the previous daemon process has published as ready, until their checks start.
+	readyBefore map[backendKey]bool
 	// suspects has the addresses whose connections checkSuspects is still to check, and how many more times.
 	suspects map[suspect]int
 	// running is the context passed to Start. It is nil before Start, and after that context is done.
@@ -75,7 +77,7 @@ func New(options Options) *Feature {
 		Options: options, writers: make(chan struct{}, maxWriters), catalogs: make(map[string]*catalog),
 		due: make(map[string]bool), networks: make(map[string]bool), clients: make(map[string]*client),
 		checks: make(map[string]map[string]runningCheck), inherited: make(map[string]bool),
-		suspects: make(map[suspect]int),
+		suspects: make(map[suspect]int), readyBefore: make(map[backendKey]bool),
 	}
 
 	f.Core.Queue.Handle(kindCatalog, func(_ context.Context, networkID string) error {
@@ -315,6 +317,11 @@ func (f *Feature) Start(ctx context.Context) (wait func()) {
 		f.followStopping(nil, ep)
 		f.syncChecks(ep.ID)
 	}
+
+	f.mu.Lock()
+	clear(f.readyBefore) // a check that is added later knows nothing of these backends
+	f.mu.Unlock()
+
 	f.awaitChecks()
 	return func() {
 		<-ctx.Done()
