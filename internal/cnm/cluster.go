@@ -81,6 +81,9 @@ type RemoteEndpoints struct {
 	Down, Fenced map[string]bool
 	// Lost holds the IDs of the hosts that have been down for so long that TCP connections to their backends are reset.
 	Lost map[string]bool
+	// Unpublished holds the IDs of the hosts whose containers may run although Endpoints lacks them, because a restore of
+	// the cluster store has dropped their records.
+	Unpublished map[string]bool
 	// Cursor marks the latest update from the cluster store that Endpoints includes. Once the kernel is programmed for
 	// those endpoints, this host reports the cursor to the other hosts as an acknowledgement. It is nil while the
 	// endpoints come from the snapshot on disk or from gossip.

@@ -95,6 +95,7 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.RemoteEndpoints {
 	if !clustered {
 		return out
 	}
+	out.Unpublished = a.Table.Unpublished()
 	mark := func(set map[string]bool, node string, is bool) {
 		if is {
 			set[node] = true

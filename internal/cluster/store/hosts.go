@@ -138,6 +138,9 @@ func (t *Table) Heard(node string) {
 		h.Seen = time.Now()
 		t.others[keyHost+node], t.heard[keyHost+node] = h, h.Seen
 	}
+	if t.noteBack(node) {
+		t.local.HostsChanged()
+	}
 }
 
 // WasHeard reports whether another host's daemon has shown a sign of life since the watch of the host records began.
@@ -294,6 +297,7 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 		}
 		if !first {
 			t.heard[change.Key] = now
+			changed = t.noteBack(strings.TrimPrefix(change.Key, keyHost)) || changed
 		}
 		h, bad := t.vetHost(change)
 		if bad {

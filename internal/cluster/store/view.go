@@ -55,6 +55,8 @@ type view struct {
 	// rolledBack holds the IDs of the networks in which this host's counter of address releases has gone backwards, which indicates a
 	// restore. revived holds the keys of the deleted services in these networks that this host has adopted again.
 	rolledBack, revived map[string]bool
+	// droppedAt has the time at which the store has dropped endpoint records of a host, by host ID; see noteDropped.
+	droppedAt map[string]time.Time
 	// placesLive and hostsLive are true once the endpoints and hosts have been read from the store.
 	placesLive, hostsLive bool
 	// savedWhole is true once the table's copy on disk is complete, including its format version. The mutex Table.saving
@@ -83,7 +85,7 @@ func newView() view {
 		backends: make(map[string]map[string]int), ofFirstVersion: make(map[string]int), sides: make(map[side]cnm.Remotes),
 		keys: make(map[*cluster.RemoteEndpoint]string), publishers: make(map[string]int), present: make(map[string]map[string]int),
 		tunneling: make(map[string]map[string]int), newest: make(map[string]known),
-		rolledBack: make(map[string]bool), revived: make(map[string]bool),
+		rolledBack: make(map[string]bool), revived: make(map[string]bool), droppedAt: make(map[string]time.Time),
 	}
 }
 
@@ -210,6 +212,7 @@ func (t *Table) note(first bool, changes []cnm.StoreChange) {
 	t.mu.Lock()
 	changes = t.remember(keyEndpoints, first, changes)
 	t.placesLive = true
+	t.noteDropped(first, changes)
 	u := t.notePlaces(changes, t.dirty)
 	t.mu.Unlock()
 	t.announce(u)

@@ -20,15 +20,25 @@ const (
 	// so one search covers all containers that have ended in that time.
 	suspectPause = 3 * time.Second
 	// suspectChecks is how often an address is checked. A container that has the address is probed each time, because the path to
-	// a host that has just booted may not work yet. Otherwise the sockets are aborted, but only in the last check, because the
-	// record of a running container can vanish for a moment when the cluster store is restored.
+	// a host that has just booted may not work yet. Otherwise the sockets are aborted, but only in the last check, because a
+	// host needs a moment to publish its running containers again after a restore of the cluster store.
 	suspectChecks = 4
 )
 
 // suspect is the address of another host's container that may have ended.
 type suspect struct {
-	networkID string
-	address   netip.Addr
+	networkID, node string
+	address         netip.Addr
+}
+
+func (s suspect) isInUse(v *cnm.View) bool {
+	return len(slices.Collect(cnm.DirectoryOf(v, s.networkID).At(s.address))) > 0
+}
+
+// isUnpublished reports whether the container's record may be missing only because a restore has dropped it.
+func (s suspect) isUnpublished(v *cnm.View) bool {
+	remote := v.Elsewhere(s.networkID)
+	return remote != nil && remote.Unpublished[s.node] && !s.isInUse(v)
 }
 
 // followEnded schedules a check of the connections to each container of another host that has left its network, or was
@@ -72,7 +82,7 @@ func (f *Feature) addSuspect(networkID string, r *cnm.RemoteEndpoint) {
 		if len(f.suspects) == 0 {
 			f.group.Go(func() { f.checkSuspects(ctx) })
 		}
-		f.suspects[suspect{networkID, address}] = suspectChecks
+		f.suspects[suspect{networkID, r.Node, address}] = suspectChecks
 	}
 }
 
@@ -80,9 +90,9 @@ func (f *Feature) addSuspect(networkID string, r *cnm.RemoteEndpoint) {
 func (f *Feature) checkSuspects(ctx context.Context) {
 	for more := true; more && backoff.Sleep(ctx, suspectPause) == nil; {
 		var due map[suspect]int
-		due, more = f.takeSuspects()
-
 		v := f.Core.View()
+		due, more = f.takeSuspects(v)
+
 		for networkID, departed := range classifySuspects(v, due) {
 			for _, id := range sandboxesIn(v, networkID) {
 				f.endConnections(ctx, v.Sandbox(id), departed)
@@ -92,12 +102,18 @@ func (f *Feature) checkSuspects(ctx context.Context) {
 }
 
 // takeSuspects returns each suspect address with the number of its later checks, and reports whether there are any later ones.
-func (f *Feature) takeSuspects() (due map[suspect]int, more bool) {
+// The checks of an unpublished container begin only when its host is back.
+func (f *Feature) takeSuspects(v *cnm.View) (due map[suspect]int, more bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
 	due = make(map[suspect]int, len(f.suspects))
 	for s := range f.suspects {
+		if s.isUnpublished(v) {
+			f.suspects[s] = suspectChecks
+			continue
+		}
+
 		f.suspects[s]--
 		due[s] = f.suspects[s]
 		if due[s] == 0 {
@@ -112,10 +128,8 @@ func classifySuspects(v *cnm.View, due map[suspect]int) map[string]sys.Departed 
 	byNetwork := make(map[string]sys.Departed)
 	for s, laterChecks := range due {
 		departed := byNetwork[s.networkID]
-		isInUse := len(slices.Collect(cnm.DirectoryOf(v, s.networkID).At(s.address))) > 0
-
 		switch {
-		case isInUse:
+		case s.isInUse(v):
 			departed.Suspect = append(departed.Suspect, s.address)
 		case laterChecks == 0:
 			departed.Ended = append(departed.Ended, s.address)
