@@ -67,6 +67,16 @@ groups:
         annotations:
           summary: "{{ $labels.host }} answers no probes from {{ $value }} other hosts."
 
+      # Every host reports each service. A service without any backend has been stopped.
+      - alert: DnetServiceNotReady
+        expr: |
+          max by (network, service) (libnetwork_service_members{state="ready"}) == 0
+          and max by (network, service) (libnetwork_service_members{state="out"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Service {{ $labels.service }}.{{ $labels.network }} has no ready backend, so its connections fail or go to a last resort."
+
       # A certificate is renewed when it has four months left.
       - alert: DnetCertificateExpires
         expr: libnetwork_cluster_certificate_expiry_timestamp_seconds - time() < 90 * 86400

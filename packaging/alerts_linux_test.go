@@ -52,7 +52,7 @@ func TestAlertsFire(t *testing.T) {
 		}
 	}
 	promtool := filepath.Join(strings.TrimSpace(string(prefix)), "promtool")
-	if out := output(t, exec.Command(promtool, "check", "config", filepath.Join(dir, "prometheus.yml"))); !strings.Contains(out, "11 rules found") {
+	if out := output(t, exec.Command(promtool, "check", "config", filepath.Join(dir, "prometheus.yml"))); !strings.Contains(out, "12 rules found") {
 		t.Errorf("the page's configuration does not load the rules:\n%s", out)
 	}
 	output(t, exec.Command(promtool, "test", "rules", "testdata/alerts_test.yml"))

@@ -15,6 +15,13 @@ tests:
       - {series: 'libnetwork_etcd_alarm{instance="host1", alarm="CORRUPT"}', values: 0+0x70}
       - {series: 'libnetwork_etcd_alarm{instance="host1", alarm="NOSPACE"}', values: 1+0x70}
       - {series: 'libnetwork_etcd_alarm{instance="host2", alarm="NOSPACE"}', values: 1+0x70}
+      # The backend of web hangs, api has one ready backend left, and jobs is stopped.
+      - {series: 'libnetwork_service_members{instance="host1", network="shop", service="web", state="ready"}', values: 0+0x70}
+      - {series: 'libnetwork_service_members{instance="host1", network="shop", service="web", state="out"}', values: 1+0x70}
+      - {series: 'libnetwork_service_members{instance="host1", network="shop", service="api", state="ready"}', values: 1+0x70}
+      - {series: 'libnetwork_service_members{instance="host1", network="shop", service="api", state="out"}', values: 1+0x70}
+      - {series: 'libnetwork_service_members{instance="host1", network="shop", service="jobs", state="ready"}', values: 0+0x70}
+      - {series: 'libnetwork_service_members{instance="host1", network="shop", service="jobs", state="out"}', values: 0+0x70}
       # Nobody holds .100, and the holder of .101 is off. host2 does not see that host1 holds .102.
       - {series: 'libnetwork_cluster_floating_address_held{instance="host1", address="192.0.2.100", holder=""}', values: 0+0x70}
       - {series: 'libnetwork_cluster_floating_address_held{instance="host2", address="192.0.2.100", holder=""}', values: 0+0x70}
@@ -83,6 +90,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, host: host3, id: "3"}
             exp_annotations: {summary: "host3 answers no probes from 2 other hosts."}
+      - alertname: DnetServiceNotReady
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, network: shop, service: web}
+            exp_annotations: {summary: "Service web.shop has no ready backend, so its connections fail or go to a last resort."}
       - alertname: DnetCertificateExpires
         eval_time: 61m
         exp_alerts:

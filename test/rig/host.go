@@ -27,6 +27,8 @@ type Host struct {
 	Routed []engine.RoutedAddress
 	// Configure, if it is not nil, changes the engine's configuration at each Start.
 	Configure func(*engine.Config)
+	// Servers stands for the servers in the host's containers, and for their clients' sockets.
+	Servers Servers
 
 	cluster      *Cluster
 	number       int

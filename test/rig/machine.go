@@ -121,7 +121,7 @@ func (p *process) WireGuard(string) (sys.WireGuard, error) { return wireGuard{p.
 func (p *process) Ports() kernel.Ports { return ports{p.Fake.Ports(), p.machine, p} }
 
 // Container implements kernel.Host.
-func (p *process) Container() kernel.Container { return container{p.Fake.Container()} }
+func (p *process) Container() kernel.Container { return container{p.Fake.Container(), &p.machine.host.Servers} }
 
 // Namespaces implements kernel.Host.
 func (p *process) Namespaces() kernel.Namespaces { return namespaces{p.Fake.Namespaces()} }
@@ -150,7 +150,10 @@ func (p ports) Probes(_ context.Context, link string) (kernel.ProbeSocket, error
 	return p.machine.openProbes(link)
 }
 
-type container struct{ kernel.Container }
+type container struct {
+	kernel.Container
+	servers *Servers
+}
 
 // Listen implements kernel.Container, without the fake's real sockets.
 func (c container) Listen(ctx context.Context, namespace string, address netip.AddrPort) (net.PacketConn, net.Listener, error) {
