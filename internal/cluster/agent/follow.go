@@ -22,6 +22,7 @@ func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		a.awaitOthers(v, c)
 		a.recheckNetworks(c)
 		a.holdAddresses(v, c)
+		a.followProbations(v, c)
 		a.logUnrecognised(v, c)
 		a.acknowledge(c.Programmed)
 	}
@@ -61,14 +62,44 @@ func (a *Agent) holdAddresses(v *cnm.View, c *cnm.Change) {
 		if !ended || a.options.Transient || !isGlobal(v.Network(p.Was.NetworkID)) {
 			continue
 		}
-		sb := v.Sandbox(p.Was.SandboxID)
-		for _, changed := range c.Sandboxes {
-			if changed.Was != nil && changed.Was.ID == p.Was.SandboxID {
-				sb = changed.Was
-			}
-		}
-		a.claims.Hold(p.Was, cnm.HolderOf(p.Was, sb))
+		a.claims.Hold(p.Was, formerSandbox(v, c, p.Was))
 	}
+}
+
+// formerSandbox returns the record that an endpoint's sandbox had before a change, or nil.
+func formerSandbox(v *cnm.View, c *cnm.Change, was *cnm.Endpoint) *cnm.Sandbox {
+	for _, changed := range c.Sandboxes {
+		if changed.Was != nil && changed.Was.ID == was.SandboxID {
+			return changed.Was
+		}
+	}
+	return v.Sandbox(was.SandboxID)
+}
+
+// followProbations lifts the fences that have waited for a runtime's report on a returning container.
+func (a *Agent) followProbations(v *cnm.View, c *cnm.Change) {
+	if !a.claims.OnProbation() {
+		return
+	}
+
+	for _, p := range c.Endpoints {
+		if p.Was != nil && (p.Is == nil || cnm.Leaves(p)) {
+			a.claims.EndProbation(p.Was, formerSandbox(v, c, p.Was), p.Is == nil)
+		}
+	}
+	for _, id := range c.SandboxIDs() {
+		for _, ep := range v.Members(id) {
+			a.claims.Confirm(ep, v.Sandbox(id))
+		}
+	}
+}
+
+// Unacknowledged returns the identities of a holder's former containers whose addresses still wait for acknowledgements.
+func (a *Agent) Unacknowledged(n *cnm.Network, holder string) []cnm.Identity {
+	if a.claims == nil {
+		return nil
+	}
+	return a.claims.Unacknowledged(n, holder)
 }
 
 // logUnrecognised warns about Docker containers that did not get their previous addresses back because their names were unknown when the

@@ -35,7 +35,9 @@ const (
 type hold struct {
 	// holder is the result of cnm.HolderOf for the endpoint that had the address.
 	holder string
-	since  time.Time
+	// identity is that of the container that other hosts may still know at the address. It may be incomplete.
+	identity cnm.Identity
+	since    time.Time
 	// order is higher for a later hold.
 	order int
 }
@@ -46,29 +48,39 @@ func (h hold) lasts() bool { return h.holder != "" && time.Since(h.since) < hold
 type heldAddress struct {
 	key
 	Holder string `json:"holder"`
+	// Identity is hold.identity.
+	Identity cnm.Identity `json:"identity,omitzero"`
 	order  int    // the record lists the oldest hold first
 }
 
 // newHold returns a hold that starts now, and schedules the release of its address. The caller holds mu.
-func (l *Ledger) newHold(holder string) hold {
+func (l *Ledger) newHold(holder string, identity cnm.Identity) hold {
 	time.AfterFunc(holdTime, l.Changed)
 	l.holds++
-	return hold{holder, time.Now(), l.holds}
+	return hold{holder, identity, time.Now(), l.holds}
 }
 
 // Hold reserves the addresses of an endpoint that has left its container, or was deleted, for the next endpoint with the same holder. The
 // holder is a name, by default the container's (see cnm.HolderOf). Replicas can share a holder, which then has several addresses. Call
-// Hold before the endpoint's deletion is published.
-func (l *Ledger) Hold(ep *cnm.Endpoint, holder string) {
+// Hold before the endpoint's deletion is published. sb is the sandbox that the endpoint has left, or nil.
+func (l *Ledger) Hold(ep *cnm.Endpoint, sb *cnm.Sandbox) {
+	holder, identity := cnm.HolderOf(ep, sb), cnm.IdentityOf(ep, sb)
 	if holder == "" {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, at := range []key{{ep.Pool4, ep.IPv4.Addr()}, {ep.Pool6, ep.IPv6.Addr()}} {
-		if c := l.claims[at]; c != nil && (c.endpoint == ep.ID || c.state == spare) {
-			c.hold = l.newHold(holder)
+		c := l.claims[at]
+		if c == nil || (c.endpoint != ep.ID && c.state != spare) {
+			continue
 		}
+
+		// A start that has failed before the runtime's report leaves the identity of the container before it.
+		if identity.Contradicts(c.lastIdentity) {
+			c.lastIdentity = identity
+		}
+		c.hold = l.newHold(holder, c.lastIdentity)
 	}
 }
 
@@ -85,12 +97,15 @@ func (l *Ledger) Holders(n *cnm.Network) (out []string) {
 	return slices.Compact(out)
 }
 
-// heldFor returns the pool's unused address that was most recently reserved for holder; the claim is nil if there is none. Choosing the
-// most recent gives a restarting replica its own address back, rather than the address of a replica that stopped earlier. The caller
-// holds mu.
-func (l *Ledger) heldFor(poolID, holder string) (newest key, held *claim) {
+// heldFor returns the pool's unused address that is reserved for a request's holder; the claim is nil if there is none. Of several, it
+// chooses that of the returning container, or else the most recent. That gives a restarting replica its own address back, rather than
+// the address of a replica that stopped earlier. The caller holds mu.
+func (l *Ledger) heldFor(r cnm.AddressRequest) (newest key, held *claim) {
 	for at, c := range l.claims {
-		fits := at.Pool == poolID && c.state != used && c.hold.lasts() && c.hold.holder == holder
+		fits := at.Pool == r.PoolID && c.state != used && c.hold.lasts() && c.hold.holder == r.Holder
+		if fits && c.hold.isExpectedBy(r) {
+			return at, c
+		}
 		if fits && (held == nil || c.hold.order > held.hold.order) {
 			newest, held = at, c
 		}
@@ -103,17 +118,21 @@ func (l *Ledger) heldFor(poolID, holder string) (newest key, held *claim) {
 func (k *Keeper) held(r cnm.AddressRequest) (_ key, _ *claim, patience time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	at, held := k.heldFor(r.PoolID, r.Holder)
+	at, held := k.heldFor(r)
 	if held == nil {
 		return at, nil, 0
 	}
 	if held.acknowledged { // it may still be busy
 		return at, new(*held), markTime
 	}
-	patience = ackTime
+	limit := ackTime
+	if held.hold.isExpectedBy(r) {
+		limit = returnTime
+	}
+	patience = limit
 	for other, c := range k.claims {
 		if other.Pool == r.PoolID && c.state == resting && len(c.unaware) > 0 && c.release != nil {
-			patience = min(patience, ackTime-time.Since(c.release.At))
+			patience = min(patience, limit-time.Since(c.release.At))
 		}
 	}
 	return at, new(*held), patience
@@ -123,8 +142,8 @@ func (k *Keeper) held(r cnm.AddressRequest) (_ key, _ *claim, patience time.Dura
 func (c *claim) reusable() bool { return c.state == spare || (c.acknowledged && !c.busy) }
 
 // takeHeld takes an address that is held for the request's holder, once all hosts have acknowledged its release. The
-// new endpoint may have other labels, so it must not get the address earlier. takeHeld returns the zero Addr if no
-// address is held, or if a host does not answer.
+// new endpoint may have other labels, so it gets the address earlier only behind a fence; see seizeHeld.
+// takeHeld returns the zero Addr if no address is held, or if a host does not answer.
 func (k *Keeper) takeHeld(ctx context.Context, n *cnm.Network, r cnm.AddressRequest) (netip.Addr, error) {
 	if r.Holder == "" || r.Address.IsValid() {
 		return netip.Addr{}, nil
@@ -139,11 +158,12 @@ func (k *Keeper) takeHeld(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 		case k.Table.NoQuorum():
 			k.logLost(n, at, r.Holder, noQuorum)
 			return netip.Addr{}, nil
-		case !c.reusable():
+		case !c.reusable() && !k.mayReturn(c, r):
 			k.logLost(n, at, r.Holder, k.unacknowledged(c))
 			return netip.Addr{}, ctx.Err()
 		}
-		taken, err := k.seize(ctx, shared.Claim{Pool: at.Pool, Address: at.Address, Node: k.Node, Idle: c.mark()}, r)
+
+		taken, err := k.seizeHeld(ctx, at, c, r)
 		switch {
 		case taken:
 			return at.Address, nil
@@ -168,10 +188,19 @@ func (k *Keeper) awaitHeld(ctx context.Context, r cnm.AddressRequest) (key, *cla
 	// acknowledge the address's release until it is written there.
 	k.Table.AwaitFor(ctx, syncTime, func() bool { return k.Table.Synced() || k.Table.Failing() })
 	at, c, patience := k.held(r)
-	k.Table.AwaitFor(ctx, patience, func() bool {
+	isDecided := func() bool {
 		at, c, _ = k.held(r)
-		return c == nil || k.Table.Failing() || c.reusable() || slices.ContainsFunc(c.unaware, k.Table.Down)
-	})
+		return c == nil || k.Table.Failing() || c.reusable()
+	}
+
+	if c == nil || !c.hold.mayBeFor(r) {
+		k.Table.AwaitFor(ctx, patience, func() bool { return isDecided() || slices.ContainsFunc(c.unaware, k.Table.Down) })
+		return at, c
+	}
+
+	// A fence interrupts a host's traffic, so give the hosts that are up their time to acknowledge.
+	k.Table.AwaitFor(ctx, patience, func() bool { return isDecided() || (c.isMarked() && k.allDown(c.unaware)) })
+	k.Table.AwaitFor(ctx, markTime, func() bool { return isDecided() || c.isMarked() })
 	return at, c
 }
 
@@ -199,7 +228,7 @@ const lostMessage = "a container does not get its previous address; restart the 
 func (l *Ledger) LogUnrecognised(log *slog.Logger, n *cnm.Network, ep *cnm.Endpoint, name string) {
 	for _, poolID := range []string{ep.Pool4, ep.Pool6} {
 		l.mu.Lock()
-		at, held := l.heldFor(poolID, name)
+		at, held := l.heldFor(cnm.AddressRequest{PoolID: poolID, Holder: name})
 		l.mu.Unlock()
 		if held != nil {
 			log.Warn(lostMessage, "holder", name, "network", n.Name, "address", at.Address,

@@ -107,6 +107,8 @@ type claim struct {
 	unaware      []string
 	acknowledged bool
 	hold         hold
+	// lastIdentity is that of the container that has last used the address. It is the identity of the address's next hold.
+	lastIdentity cnm.Identity
 	// stored is the claim's state in the cluster store, or nil if unknown.
 	stored *shared.Idle
 	// busy is true while the claim is being changed in the store.
@@ -127,6 +129,8 @@ type claim struct {
 type fence struct {
 	Host string `json:"host"`
 	store.Release
+	// Probation is set if the fence may be lifted before the acknowledgement. Earlier releases ignore it, and wait.
+	Probation probation `json:"probation,omitzero"`
 }
 
 // NewLedger returns an empty ledger.
@@ -249,7 +253,7 @@ func (k *Keeper) Load(ctx context.Context, shared func(*cnm.Network) bool) error
 			k.claims[held.key] = &claim{state: resting, offered: true}
 		}
 		if c := k.claims[held.key]; c != nil && c.state != used {
-			c.hold = k.newHold(held.Holder)
+			c.hold = k.newHold(held.Holder, held.Identity)
 		}
 	}
 	if errors.Is(err, cnm.NotFound) {
@@ -311,7 +315,7 @@ func (l *Ledger) current() record {
 			r.Spares = append(r.Spares, at)
 		}
 		if c.state != used && c.hold.lasts() {
-			r.Held = append(r.Held, heldAddress{at, c.hold.holder, c.hold.order})
+			r.Held = append(r.Held, heldAddress{at, c.hold.holder, c.hold.identity, c.hold.order})
 		}
 	}
 	l.mu.Unlock()

@@ -369,10 +369,10 @@ func (k *Keeper) fence(ctx context.Context, release store.Release, hosts []strin
 	k.mu.Lock()
 	for _, host := range hosts {
 		i := slices.IndexFunc(k.fences, func(f fence) bool {
-			return f.Host == host && f.NetworkID == release.NetworkID && f.Node == release.Node
+			return f.Host == host && f.NetworkID == release.NetworkID && f.Node == release.Node && f.Probation == (probation{})
 		})
 		if i < 0 {
-			k.fences = append(k.fences, fence{host, release})
+			k.fences = append(k.fences, fence{Host: host, Release: release})
 			k.Log.Warn("a host that is down is cut off from a network until its daemon is back, because addresses that it knows are being reused",
 				"host", k.Table.NameOf(host), "network", release.NetworkID)
 		} else if k.fences[i].Count < release.Count {

@@ -34,8 +34,9 @@ type Setup struct {
 	Engine *engine.Engine
 	// EngineSocket is the path of Docker's API socket, if the daemon watches containers through it; otherwise empty.
 	EngineSocket string
-	// Starting and CoverPorts are passed on in server.Options. They may be nil.
+	// Starting, Unchanged and CoverPorts are passed on in server.Options. They may be nil.
 	Starting   func(ctx context.Context, networkID string, exposed, names []string) string
+	Unchanged  func(ctx context.Context, former []cnm.Identity) (names []string, isKnown bool)
 	CoverPorts func(ctx context.Context, sandboxID string, requested []engine.PortBinding) error
 	Log        *slog.Logger
 }
@@ -78,7 +79,8 @@ func (p *Plugin) open(ctx context.Context) error {
 		return err
 	}
 	p.handler, err = server.New(server.Options{
-		Name: s.Name, Controller: s.Engine, Leases: book, EngineSocket: s.EngineSocket, Starting: s.Starting, CoverPorts: s.CoverPorts, Log: s.Log,
+		Name: s.Name, Controller: s.Engine, Leases: book, EngineSocket: s.EngineSocket, Log: s.Log,
+		Starting: s.Starting, Unchanged: s.Unchanged, CoverPorts: s.CoverPorts,
 	})
 	if err != nil {
 		return err

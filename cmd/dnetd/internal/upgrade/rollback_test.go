@@ -35,7 +35,9 @@ var record = flag.String("record", "", "write "+knownFile+" from this checkout o
 var reported = map[string]string{}
 
 // harmless lists the new features that CheckRollback need not report, each with the reason.
-var harmless = map[string]string{}
+var harmless = map[string]string{
+	"field identity": "the previous release waits for all acknowledgements before it reuses an address or lifts a fence",
+}
 
 // vocabulary returns the settings, abilities, options, labels and stored fields that a source tree declares.
 func vocabulary(t *testing.T, dir string) []string {

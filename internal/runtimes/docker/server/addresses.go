@@ -97,7 +97,7 @@ func (s *Server) identify(ctx context.Context, n *engine.Network, r *protocol.Cr
 	}
 	holder := draft.Labels[cnm.LabelHolder]
 	if holder == "" {
-		if name := s.expectedName(ctx, n, r, draft); name != "" {
+		if name := s.expectedName(ctx, r, draft, s.controller.Agent.Holders(n)); name != "" {
 			draft.Labels[cnm.LabelExpectedName] = name
 		}
 		return
@@ -108,9 +108,37 @@ func (s *Server) identify(ctx context.Context, n *engine.Network, r *protocol.Cr
 	}
 }
 
-// expectedName returns the name of the container that an endpoint is requested for, if addresses are held for that name
-// because the container has been stopped or recreated. Otherwise it returns "", and the endpoint gets unused addresses.
-func (s *Server) expectedName(ctx context.Context, n *engine.Network, r *protocol.CreateEndpointRequest, draft *engine.Endpoint) string {
+// predictReturn sets cnm.LabelReturning on a new endpoint whose held address still waits for acknowledgements. A wrong
+// prediction costs an address or leaves a fence, but gives no rights.
+func (s *Server) predictReturn(ctx context.Context, n *engine.Network, r *protocol.CreateEndpointRequest, draft *engine.Endpoint) {
+	if s.Unchanged == nil || hasAddress(draft) {
+		return
+	}
+	former := s.controller.Agent.Unacknowledged(n, cnm.HolderOf(draft, nil))
+	if len(former) == 0 {
+		return
+	}
+
+	var name string
+	switch names, isKnown := s.Unchanged(ctx, former); {
+	case !isKnown && len(former) == 1: // until its API answers, Docker only restarts the containers that it has
+		name = former[0].Name
+	case !isKnown:
+	case len(names) == 0:
+		name = cnm.NobodyReturns
+	case draft.Labels[cnm.LabelExpectedName] != "":
+		name = names[0]
+	default: // a replica or a one-off container has the same holder
+		name = s.expectedName(ctx, r, draft, names)
+	}
+	if name != "" {
+		draft.Labels[cnm.LabelReturning] = name
+	}
+}
+
+// expectedName returns the name of the container that an endpoint is requested for, if it is one of the names. Otherwise it
+// returns "".
+func (s *Server) expectedName(ctx context.Context, r *protocol.CreateEndpointRequest, draft *engine.Endpoint, names []string) string {
 	if s.Starting == nil {
 		return ""
 	}
@@ -121,5 +149,5 @@ func (s *Server) expectedName(ctx context.Context, n *engine.Network, r *protoco
 	for _, p := range draft.ExposedPorts {
 		exposed = append(exposed, fmt.Sprintf("%d/%s", p.Port, netstate.Protocol(p.Protocol)))
 	}
-	return s.Starting(ctx, r.NetworkID, exposed, s.controller.Agent.Holders(n))
+	return s.Starting(ctx, r.NetworkID, exposed, names)
 }

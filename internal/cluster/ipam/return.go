@@ -1,0 +1,174 @@
+package ipam
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/ipams/shared"
+)
+
+// This file gives a held address back to the same container although some hosts have not acknowledged its release.
+//
+// Docker and podman report a container's names and labels only after it has its address. Until then, the hosts that may
+// still know the previous container are fenced. The fence is lifted as soon as the report shows the same identity.
+// Otherwise it stays until those hosts have acknowledged the release, so a wrong prediction passes on no rights.
+
+// returnTime is how long after a release a container that is expected back waits for the acknowledgements of hosts that are
+// up. They usually take milliseconds, and then no fence is needed.
+const returnTime = 2 * time.Second
+
+// probation is the condition on which a fence is lifted early. The zero value means none.
+type probation struct {
+	// Endpoint is the ID of the endpoint that has got the address.
+	Endpoint string `json:"endpoint"`
+	// Identity is what its container must turn out to be.
+	Identity cnm.Identity `json:"identity"`
+}
+
+// isExpectedBy reports whether a request is predicted to come from the container for which the address is held.
+func (h hold) isExpectedBy(r cnm.AddressRequest) bool {
+	return h.identity.IsComplete() && r.Returning == h.identity.Name
+}
+
+// mayBeFor is like isExpectedBy, but is also true for a request without a prediction.
+func (h hold) mayBeFor(r cnm.AddressRequest) bool {
+	return h.isExpectedBy(r) || (h.identity.IsComplete() && r.Returning == "")
+}
+
+// isMarked reports whether the cluster store shows the address as resting, and some hosts have yet to acknowledge that.
+func (c *claim) isMarked() bool { return len(c.unaware) > 0 && c.release != nil && !c.busy }
+
+func (k *Keeper) allDown(nodes []string) bool {
+	return !slices.ContainsFunc(nodes, func(node string) bool { return !k.Table.Down(node) })
+}
+
+// mayReturn reports whether a request may take a held address whose release is not acknowledged. Without a prediction,
+// that needs all unaware hosts to be down, because a fence that stays would cut off a host that works.
+func (k *Keeper) mayReturn(c *claim, r cnm.AddressRequest) bool {
+	return c.isMarked() && (c.hold.isExpectedBy(r) || (c.hold.mayBeFor(r) && k.allDown(c.unaware)))
+}
+
+// seizeHeld takes a held address, of whose claim c is a copy. It first fences the hosts that have not acknowledged the release.
+func (k *Keeper) seizeHeld(ctx context.Context, at key, c *claim, r cnm.AddressRequest) (bool, error) {
+	condition := probation{Endpoint: r.Endpoint, Identity: c.hold.identity}
+	var added []fence
+	var err error
+	if !c.acknowledged {
+		added, err = k.fenceUnaware(ctx, *c.release, condition)
+	}
+
+	taken := false
+	if err == nil {
+		taken, err = k.seize(ctx, shared.Claim{Pool: at.Pool, Address: at.Address, Node: k.Node, Idle: c.mark()}, r)
+	}
+	if !taken {
+		k.editFences(func(f *fence) bool { return !slices.Contains(added, *f) })
+		return false, err
+	}
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if now := k.claims[at]; now != nil {
+		now.lastIdentity = c.hold.identity
+	}
+	return true, err
+}
+
+// fenceUnaware fences the hosts that have not acknowledged a release. It returns the fences that it has added, also after
+// an error.
+func (k *Keeper) fenceUnaware(ctx context.Context, release store.Release, condition probation) (added []fence, _ error) {
+	const urgent = true
+	hosts, err := k.Table.Acks.Unaware(ctx, release, urgent)
+	if err != nil || len(hosts) == 0 {
+		return nil, err
+	}
+
+	k.mu.Lock()
+	for _, host := range hosts {
+		if f := (fence{Host: host, Release: release, Probation: condition}); !slices.Contains(k.fences, f) {
+			added = append(added, f)
+		}
+	}
+	k.fences = append(k.fences, added...)
+	k.mu.Unlock()
+
+	k.Changed()
+	return added, errors.Join(k.save(ctx), k.applyFences(ctx, release.NetworkID))
+}
+
+// editFences passes each fence to keep, which may change it. It lifts those for which keep returns false.
+func (k *Keeper) editFences(keep func(*fence) bool) {
+	k.mu.Lock()
+	before := k.fences
+	k.fences = nil
+	for _, f := range before {
+		if keep(&f) {
+			k.fences = append(k.fences, f)
+		}
+	}
+	after := slices.Clone(k.fences)
+	k.mu.Unlock()
+
+	for _, f := range before {
+		if !slices.Contains(after, f) {
+			k.Local.EndpointsChanged(f.NetworkID)
+			k.Changed() // saves the fences
+		}
+	}
+}
+
+// OnProbation reports whether any fence waits for a runtime's report.
+func (l *Ledger) OnProbation() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.fences, func(f fence) bool { return f.Probation.Endpoint != "" })
+}
+
+// Confirm lifts the fences of an endpoint whose container has turned out to be the one that had its address before.
+func (k *Keeper) Confirm(ep *cnm.Endpoint, sb *cnm.Sandbox) {
+	met := probation{Endpoint: ep.ID, Identity: cnm.IdentityOf(ep, sb)}
+	k.editFences(func(f *fence) bool { return f.Probation != met })
+}
+
+// EndProbation handles an endpoint that has left the sandbox sb, which may be nil, or has been deleted.
+//
+// A Docker container may exit before it has been inspected, again and again. Its fences then go with its endpoint, unless
+// it has shown another name or other labels. Other runtimes' fences stay, because takeBack would return the address to such a
+// container without a fence.
+func (k *Keeper) EndProbation(ep *cnm.Endpoint, sb *cnm.Sandbox, isDeleted bool) {
+	identity := cnm.IdentityOf(ep, sb)
+	hasRights := sb != nil && sb.Namespace.Kind != cnm.Handover
+
+	k.editFences(func(f *fence) bool {
+		if f.Probation.Endpoint != ep.ID {
+			return true
+		}
+		if hasRights || identity.Contradicts(f.Probation.Identity) {
+			f.Probation = probation{}
+			return true
+		}
+		return !isDeleted
+	})
+}
+
+// Unacknowledged returns the identities of the containers whose addresses are held for a holder in a network, and whose
+// release some host has not acknowledged yet.
+func (l *Ledger) Unacknowledged(n *cnm.Network, holder string) (out []cnm.Identity) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for at, c := range l.claims {
+		isHeld := c.state == resting && c.hold.lasts() && c.hold.holder == holder
+		if !isHeld || c.acknowledged || cnm.PoolOf(n, at.Address).ID != at.Pool {
+			continue
+		}
+		if c.hold.identity.IsComplete() && !slices.Contains(out, c.hold.identity) {
+			out = append(out, c.hold.identity)
+		}
+	}
+	return out
+}

@@ -1,0 +1,75 @@
+package cnm
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// LabelReturning is a label on a Docker container's endpoint. It predicts which of the containers whose addresses are held
+// is starting again: its value is that container's name, or NobodyReturns. It is absent if the plugin cannot tell.
+const LabelReturning = "dnet.plugin.returning"
+
+// NobodyReturns is the value of LabelReturning for a container with another name or other labels. No container has this name.
+const NobodyReturns = "-"
+
+// Identity sums up the names and labels of a runtime's container on one network. Unlike [RightsOf], it leaves out the IDs
+// that change with each start. A field is empty until the runtime has reported it.
+type Identity struct {
+	// Name is the container's name.
+	Name string `json:"name,omitempty"`
+	// Labels is the [DigestLabels] of the container's own labels.
+	Labels string `json:"labels,omitempty"`
+	// Access is a digest of all names and labels by which DNS, services and policies match the endpoint.
+	Access string `json:"access,omitempty"`
+}
+
+// IdentityOf returns what is known of the identity of an endpoint's container. The sandbox may be nil.
+func IdentityOf(ep *Endpoint, sb *Sandbox) Identity {
+	if sb == nil {
+		return Identity{}
+	}
+
+	out := Identity{Name: RuntimeName(sb, []*Endpoint{ep})}
+	isReported := sb.Runtime.ID != "" && ep.Labels[LabelRuntimeLabels] != LabelsPending
+	if isReported || len(sb.Runtime.Labels) > 0 {
+		out.Labels = DigestLabels(sb.Runtime.Labels)
+	}
+	if !isReported {
+		return out
+	}
+
+	labels := LabelsOf(ep, sb)
+	maps.DeleteFunc(labels, func(key, _ string) bool { return strings.HasPrefix(key, "dnet.plugin.") || key == LabelCNIContainer })
+
+	isID := func(name string) bool { return name == sb.Runtime.ID || name == NameOfContainer(sb.Runtime.ID) }
+	names := slices.DeleteFunc(strings.Split(ep.names(), "\n"), isID)
+	if labels[LabelName] == ep.names() { // otherwise the container has a label of that name
+		delete(labels, LabelName)
+	}
+	labels["\nnames"] = strings.Join(slices.Sorted(slices.Values(names)), "\n") // no label has this key
+
+	out.Access = DigestLabels(labels)
+	return out
+}
+
+// IsComplete reports whether the runtime has reported all of the container's names and labels.
+func (i Identity) IsComplete() bool { return i.Access != "" }
+
+// Contradicts reports whether the known fields of i differ from those of a complete identity.
+func (i Identity) Contradicts(other Identity) bool {
+	differs := func(own, others string) bool { return own != "" && own != others }
+	return differs(i.Name, other.Name) || differs(i.Labels, other.Labels) || differs(i.Access, other.Access)
+}
+
+// DigestLabels returns a hash of a set of labels.
+func DigestLabels(labels map[string]string) string {
+	sum := sha256.New()
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		_, _ = fmt.Fprintf(sum, "%q=%q,", key, labels[key])
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:16])
+}
