@@ -46,6 +46,21 @@ func (c *Client) ReleaseKeptPorts(ctx context.Context, service string) error {
 	return c.execute(ctx, remove("balanced-services", service, "kept-ports"))
 }
 
+// ReserveService keeps a service and its VIPs without backends, and creates the service if needed. A daemon before 0.10.0
+// causes an Unsupported error.
+func (c *Client) ReserveService(ctx context.Context, network string, reserve httpapi.ServiceReserve) error {
+	if err := c.requireField(ctx, "BalancedService", "reservations"); err != nil {
+		return err
+	}
+	return c.execute(ctx, post(reserve, "networks", network, "reservations"))
+}
+
+// ReleaseService ends an owner's reservation of a service. A service that no user has created or changed is deleted once it
+// has neither backends nor reservations.
+func (c *Client) ReleaseService(ctx context.Context, service, owner string) error {
+	return c.execute(ctx, remove("balanced-services", service, "reservations", owner))
+}
+
 // DeleteBalancedService deletes a service. Its backends keep running.
 func (c *Client) DeleteBalancedService(ctx context.Context, service string) error {
 	return c.execute(ctx, remove("balanced-services", service))

@@ -141,12 +141,13 @@ func (e *Engine) setScope(ctx context.Context, n *Network) error {
 	return e.agent.MayCreate(ctx, n, tunnel)
 }
 
-// DeleteNetwork deletes a network from all hosts. It fails if the network has endpoints.
+// DeleteNetwork deletes a network from all hosts. It fails if the network has endpoints, other than reserved services
+// without backends.
 func (e *Engine) DeleteNetwork(ctx context.Context, n *Network) (err error) {
 	defer e.begin("delete network")(&err)
 	if n.Ingress {
 		err = e.swarm.DeleteIngress(ctx, n)
-	} else {
+	} else if err = e.deleteIdleServices(ctx, n); err == nil {
 		err = e.core.DeleteNetwork(ctx, n.ID, false)
 	}
 	if active := new(cnm.ActiveEndpointsError); !n.Ingress && errors.As(err, &active) {

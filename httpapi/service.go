@@ -32,7 +32,26 @@ type BalancedService struct {
 	// KeptFor lists the services, as NAME.NETWORK, that keep one of IngressPorts although none of their backends
 	// publishes it any more.
 	KeptFor []string `json:"kept_for,omitempty"`
+	// Reservations keep the service and its VIPs while it has no backends.
+	Reservations []Reservation `json:"reservations,omitempty"`
 	ServiceStatus
+}
+
+// Reservation keeps a service and its VIPs for a project, whether or not a backend runs.
+type Reservation struct {
+	// Owner names the project. Each owner has one reservation of a service.
+	Owner string `json:"owner"`
+	// Links are aliases of the service's backends that resolve like the service's name. They make no container a backend.
+	Links []string `json:"links,omitempty"`
+	// DNSRR is true if the backends will ask for DNS round robin. The name then does not resolve without them.
+	DNSRR bool `json:"dnsrr,omitempty"`
+}
+
+// ServiceReserve is the body of POST /networks/{network}/reservations.
+type ServiceReserve struct {
+	// Service is the service's name in the network.
+	Service string `json:"service"`
+	Reservation
 }
 
 // ServiceStatus holds a service's balancing settings and the current state of its backends.

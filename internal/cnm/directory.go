@@ -237,6 +237,7 @@ func named(v *View, networkID, id string, remote *RemoteEndpoints) *Named {
 	one := &Named{
 		ID: id, Host: r.Node, Names: r.Names, Addresses: r.Addresses, Service: r.Service, ServiceOptions: r.ServiceOptions, Withheld: r.Withheld, Ended: r.Ended,
 		Down: !r.Service && remote.Down[r.Node], Lost: !r.Service && remote.Lost[r.Node], Listing: r.Listing, NotListening: r.NotListening,
+		Implied: r.Implied, Reservations: r.Reservations,
 	}
 	if r.DNSRR && slices.Contains(one.AllNames(), r.MemberOf) {
 		one.DNSRRFor = r.MemberOf

@@ -40,6 +40,9 @@ type Named struct {
 	Addresses []netip.Addr
 	Service   bool
 	ServiceOptions
+	// Implied and Reservations are those of a service's record.
+	Implied      bool          `json:"-"`
+	Reservations []Reservation `json:"-"`
 	// Withheld holds, by service name, the reason why the endpoint is not a ready backend of that service. These service
 	// names are omitted from Names.
 	Withheld map[string]string
@@ -64,7 +67,8 @@ type Named struct {
 func (n Named) Equal(o Named) bool {
 	return n.ID == o.ID && n.Host == o.Host && n.Service == o.Service && n.Ended == o.Ended && n.Down == o.Down && n.Bypassed == o.Bypassed && n.Lost == o.Lost &&
 		slices.Equal(n.Names, o.Names) && slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld) &&
-		slices.Equal(n.NotListening, o.NotListening) && n.Listing.Equal(o.Listing) && n.DNSRRFor == o.DNSRRFor
+		slices.Equal(n.NotListening, o.NotListening) && n.Listing.Equal(o.Listing) && n.DNSRRFor == o.DNSRRFor &&
+		n.Implied == o.Implied && SameReservations(n.Reservations, o.Reservations)
 }
 
 // AllNames returns the names of a container or service, including those that are withheld from it. It may be nil.
@@ -166,6 +170,7 @@ func NamesOf(v *View, ep *Endpoint) (out Named, is bool) {
 	out = Named{ID: ep.ID, Addresses: Addresses(ep)}
 	if ep.Balanced {
 		out.Service, out.Names, out.ServiceOptions = true, serviceNames(ep), ep.ServiceOptions
+		out.Implied, out.Reservations = ep.Implied, ep.Reservations
 		return out, true
 	}
 	sb := v.Sandbox(ep.SandboxID)

@@ -206,6 +206,8 @@ type Endpoint struct {
 	Balanced bool `json:"balanced,omitempty"`
 	// Implied marks a service that was created automatically with its first backend, and is deleted with its last.
 	Implied bool `json:"implied,omitempty"`
+	// Reservations keep an implied service without backends. They are sorted by owner.
+	Reservations []Reservation `json:"reservations,omitempty"`
 	// IngressPorts are the ports that all hosts publish for a service. They may be set on the service itself, or on one
 	// of its backends.
 	IngressPorts []PortBinding `json:"ingressPorts,omitempty"`

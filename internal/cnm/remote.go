@@ -59,6 +59,8 @@ type RemoteEndpoint struct {
 	OtherPolicies bool `json:"otherPolicies,omitempty"`
 	// Implied is true for a service that was created with its first backend and is deleted with its last.
 	Implied bool `json:"implied,omitempty"`
+	// Reservations is [Endpoint.Reservations]. A host before 0.10.0 drops them if it takes the service over.
+	Reservations []Reservation `json:"reservations,omitempty"`
 	// ServiceOptions is set if the endpoint is a service.
 	ServiceOptions
 	// Withheld holds, by service name, the reason why this endpoint is not a ready backend of that service.
@@ -93,7 +95,7 @@ func (p *RemoteEndpoint) ServiceRecord(n *Network, id string) *Endpoint {
 	ep := &Endpoint{
 		Schema: SchemaVersion, ID: id, Name: p.Name, NetworkID: n.ID, Created: p.Declared.Created, Labels: p.Declared.Labels, Source: p.Declared.Source,
 		MyAliases: p.Names[min(1, len(p.Names)):], Balanced: true, Implied: p.Implied, ServiceOptions: p.ServiceOptions,
-		IngressPorts: p.Ports(), PortClaims: p.PortClaims,
+		IngressPorts: p.Ports(), PortClaims: p.PortClaims, Reservations: p.Reservations,
 	}
 	for _, address := range p.Addresses {
 		switch pool := PoolOf(n, address); {
@@ -128,7 +130,7 @@ func (p *RemoteEndpoint) Equal(o *RemoteEndpoint) bool {
 }
 
 func (p *RemoteEndpoint) sameService(o *RemoteEndpoint) bool {
-	return p.Service == o.Service && p.ServiceOptions.Equal(o.ServiceOptions) && p.HandedOver == o.HandedOver &&
+	return p.Service == o.Service && p.ServiceOptions.Equal(o.ServiceOptions) && p.HandedOver == o.HandedOver && SameReservations(p.Reservations, o.Reservations) &&
 		p.Implied == o.Implied && p.Declared.Source == o.Declared.Source && maps.Equal(p.Declared.Labels, o.Declared.Labels)
 }
 

@@ -38,7 +38,7 @@ func balancedRoutes() []route {
 			status: 200, handle: (*Server).releaseKeptPorts,
 		},
 		{method: "DELETE", path: of + "/{service}", summary: "delete a service; its backends keep running", status: 200, handle: (*Server).deleteBalanced},
-	}, memberRoutes()...)
+	}, slices.Concat(reservationRoutes(), memberRoutes())...)
 }
 
 // networksOf returns the network named in the "network" query parameter, or all networks if the parameter is empty.
@@ -156,6 +156,9 @@ func (s *Server) createBalanced(r *request) (any, error) {
 	if err := s.checkHosts(in.IngressHosts); err != nil {
 		return nil, err
 	}
+	if id, err := s.declareIdle(r.Context(), n, draft); id != "" {
+		return id, cnm.Wrap("create "+quote("service", in.Name+"."+n.Name), err)
+	}
 	ep, err := s.engine.CreateEndpoint(r.Context(), draft)
 	if errors.Is(err, cnm.Exists) {
 		// Containers that name a service create it, so the user may not know that it exists.
@@ -236,6 +239,7 @@ func (s *Server) balancedView(n *engine.Network, status engine.ServiceStatus) ht
 		Floating:        s.floatingOf(n.ID, status.Names[0]),
 		Warnings:        s.portWarnings(n, status.Names[0]),
 		KeptFor:         s.portKeepers(status.Names[0] + "." + n.Name),
+		Reservations:    reservationsView(status.Reservations),
 	}
 }
 

@@ -56,7 +56,7 @@ func (s *Server) deleteNetwork(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !force && !s.engine.View().InUse(n.ID) {
+	if !force && !cnm.HasUsers(s.engine.View(), n.ID) {
 		if err := s.checkUnneeded(n); err != nil {
 			return nil, cnm.E("delete "+quote("network", n.Name), cnm.Forbidden, err)
 		}
@@ -81,7 +81,7 @@ func (s *Server) pruneNetworks(r *request) (any, error) {
 	report := httpapi.PruneReport{Deleted: []httpapi.Network{}}
 	var errs []error
 	for _, n := range s.engine.View().Networks() {
-		if s.checkUnneeded(n) != nil || !r.matchLabels(n.Labels) || s.engine.View().InUse(n.ID) {
+		if s.checkUnneeded(n) != nil || !r.matchLabels(n.Labels) || cnm.HasUsers(s.engine.View(), n.ID) {
 			continue
 		}
 		view := s.networkView(n, false) // build the view first, because the deletion removes the network's links

@@ -62,7 +62,7 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 }
 
 // MayLeave returns an error if this host still has endpoints on cluster networks. A service's endpoint does not count
-// if another host can take the service over.
+// if another host can take the service over, or if only a reservation may keep it.
 func (a *Agent) MayLeave() error {
 	_, endpoints := a.clusterNetworks()
 	var blocking []*cnm.Endpoint
@@ -71,7 +71,7 @@ func (a *Agent) MayLeave() error {
 			return errWorkerManages(ep)
 		}
 		transferableService := ep.Balanced && a.hasHeir()
-		if !transferableService {
+		if !transferableService && !cnm.IsReserved(ep) {
 			blocking = append(blocking, ep)
 		}
 	}

@@ -86,11 +86,14 @@ func isDeclared(ep *cnm.Endpoint) bool { return ep != nil && ep.Balanced && !ep.
 
 func changesService(m *cnm.Message) bool { return m.Claim == cnm.ClaimService && m.Endpoint != nil }
 
-// changeServices adds an outbox message to c for each edit or deletion of a declared service. Until the message is delivered, the cluster
+// changeServices adds an outbox message to c for each edit or deletion of a declared or reserved service. Until the message is delivered, the cluster
 // store's outdated record cannot overwrite the local change, even after a crash.
 func (a *Agent) changeServices(u *undo.Stack, before *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
-		if p.Was == nil || p.Was == p.Is || !isDeclared(cmp.Or(p.Is, p.Was)) {
+		if p.Was == nil || p.Was == p.Is {
+			continue
+		}
+		if last := cmp.Or(p.Is, p.Was); !isDeclared(last) && !cnm.IsReserved(last) && !cnm.IsReserved(p.Was) {
 			continue
 		}
 		n := before.Network(p.Was.NetworkID)

@@ -129,6 +129,7 @@ func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote
 		}
 		r.MemberOf = ep.Service
 		r.DNSRR = ep.DNSRR
+		r.Reservations = ep.Reservations
 		r.SetPorts(ep)
 		four, six := h.Drivers.Reached(v, ep.SandboxID)
 		r.Reached4, r.Reached6 = four.IsValid(), six.IsValid()

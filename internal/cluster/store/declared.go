@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// The cluster store is the source of truth for declared services, which are the services that a user has created or edited. If a host's
-// record differs from the store's, the store wins, unless the host has an unpublished change. If the store lacks a service, as after a
+// The cluster store is the source of truth for declared services, which are the services that a user has created, edited or
+// reserved. If a host's record differs from the store's, the store wins, unless the host has an unpublished change. If the store lacks a service, as after a
 // restore, the host publishes it again, unless the store lists it as deleted.
 
 const (
@@ -52,7 +52,7 @@ func readable(tx cnm.Tx, key string) (*cluster.RemoteEndpoint, error) {
 // isDeclared reports whether p, which may be nil, is the record of a declared service. Swarm services do not count, because the swarm's
 // managers are their source of truth.
 func (t *Table) isDeclared(p *cluster.RemoteEndpoint) bool {
-	if p == nil || !p.Service || p.Implied {
+	if p == nil || !p.Service || (p.Implied && len(p.Reservations) == 0) {
 		return false
 	}
 	n := t.local.Core.View().Network(p.NetworkID)
@@ -61,7 +61,7 @@ func (t *Table) isDeclared(p *cluster.RemoteEndpoint) bool {
 
 // sameDeclaration reports whether two records of a service agree in all that a user can set.
 func sameDeclaration(p, q *cluster.RemoteEndpoint) bool {
-	sameNames := p.Name == q.Name && slices.Equal(p.Names, q.Names)
+	sameNames := p.Name == q.Name && slices.Equal(p.Names, q.Names) && cnm.SameReservations(p.Reservations, q.Reservations)
 	sameOptions := p.Implied == q.Implied && p.ServiceOptions.Equal(q.ServiceOptions) && slices.Equal(p.Ports(), q.Ports())
 	return sameNames && sameOptions && p.Declared.Source == q.Declared.Source && maps.Equal(p.Declared.Labels, q.Declared.Labels)
 }

@@ -26,7 +26,7 @@ func (s *dnsScope) reported(report *dockerReport, l layer) cnm.DockerEndpoint {
 
 // link returns the name to look up for a query on a layer's network: a link's target if the name is a link alias, and
 // otherwise the name itself. The second result is true for a link alias.
-func (s *dnsScope) link(report *dockerReport, l layer, name string) (target string, linked bool) {
+func (s *dnsScope) link(v *cnm.View, report *dockerReport, l layer, name string) (target string, linked bool) {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	for _, a := range s.aliases {
 		if s.networks[a.network] == l.ours && strings.EqualFold(a.alias, name) {
@@ -35,7 +35,9 @@ func (s *dnsScope) link(report *dockerReport, l layer, name string) (target stri
 	}
 	ep := s.reported(report, l)
 	for _, alias := range []string{name, strings.TrimSuffix(name, "."+strings.ToLower(ep.Network))} {
-		if target, linked := ep.Links[alias]; linked {
+		if target, linked := ep.Links[alias]; linked && l.followsService(v, alias, target) {
+			return alias, true
+		} else if linked {
 			return target, true
 		}
 	}
@@ -50,17 +52,21 @@ type match struct {
 
 // having returns those of a scope's networks in which a name resolves, in the order in which they are searched.
 func (f *Feature) having(s *dnsScope, report *dockerReport, name string) []match {
-	var links, others []match
+	var links, others, idle []match
 	for _, l := range s.layers(report) {
-		target, linked := s.link(report, l, name)
+		target, linked := s.link(f.Core.View(), report, l, name)
 		switch addresses, known := resolver.NewView(nil, f.namesIn(s, l, report, false)...).Lookup(target); {
 		case known && linked:
 			links = append(links, match{l, addresses})
 		case known:
 			others = append(others, match{l, addresses})
+		default:
+			if addresses, known := resolver.NewView(nil, s.idleNames(report, l)).Lookup(target); known {
+				idle = append(idle, match{l, addresses})
+			}
 		}
 	}
-	return append(links, others...)
+	return slices.Concat(links, others, idle)
 }
 
 // dockerLinks returns the name tables that answer queries for a Docker container's link aliases. For delegate, see

@@ -70,6 +70,11 @@ func (f *Feature) viewOf(s *dnsScope, report *dockerReport, delegate bool) *reso
 	for _, l := range s.layers(report) {
 		names = append(names, f.namesIn(s, l, report, delegate)...)
 	}
+	for _, l := range s.layers(report) {
+		if idle := s.idleNames(report, l); idle != nil {
+			names = append(names, idle.Final(false))
+		}
+	}
 	if len(s.aliases) == 0 {
 		return resolver.NewView(nil, names...)
 	}

@@ -35,6 +35,9 @@ type tables struct {
 	prefixes []netip.Prefix
 	// inside is served to containers. outside is for clients that cannot reach VIPs: in it, services resolve to their backends.
 	inside, outside *resolver.Names
+	// idle has the VIPs of the services that only a reservation keeps. It is searched after all of a container's networks, so
+	// that such a service never hides a running container on another network.
+	idle *resolver.Names
 }
 
 // current returns a network's names. If outside is true, it returns the variant for clients that cannot reach VIPs. A process
@@ -82,6 +85,7 @@ func (f *Feature) update(n *networkNames) {
 	if t == nil || t.name != fresh.name || !slices.Equal(t.prefixes, fresh.prefixes) {
 		t, n.directory = fresh, cnm.Directory{}
 		t.inside, t.outside = resolver.NewNames(nil, nil, t.prefixes), resolver.NewNames(nil, nil, t.prefixes)
+		t.idle = resolver.NewNames(nil, nil, nil)
 	}
 	// Serve no names for the gateway network, because containers of unrelated networks share it. Still list that
 	// network's subnets, so that reverse queries for their addresses are not forwarded upstream.
@@ -90,6 +94,7 @@ func (f *Feature) update(n *networkNames) {
 		ids := affected(was, is, t.name)
 		resolver.Update(t.inside, horizon{was, t.name, false}.zone(ids), horizon{is, t.name, false}.zone(ids))
 		resolver.Update(t.outside, horizon{was, t.name, true}.zone(ids), horizon{is, t.name, true}.zone(ids))
+		resolver.Update(t.idle, idleZone(was.Directory, t.name, ids), idleZone(is.Directory, t.name, ids))
 		n.directory = is.Directory
 	}
 	n.docker.Store(new(sync.OnceValue(func() *resolver.Names { return dockerNames(v, n.id) })))
@@ -129,6 +134,7 @@ func affected(was, is ranking, network string) []string {
 			names[name] = true
 		}
 		sameNames := p.Was != nil && p.Is != nil && p.Was.Service == p.Is.Service && p.Was.RoundRobin == p.Is.RoundRobin && slices.Equal(p.Was.Names, p.Is.Names)
+		sameNames = sameNames && len(p.Was.Reservations)+len(p.Is.Reservations) == 0 // link aliases resolve to the VIP
 		for _, one := range []*cnm.Named{p.Was, p.Is} {
 			if one == nil {
 				continue
@@ -144,6 +150,9 @@ func affected(was, is ranking, network string) []string {
 			if was.ResolvesToBackends(service) != is.ResolvesToBackends(service) {
 				ids[service.ID] = true
 				addDependents(ids, is.Directory, service, network)
+			}
+			if cnm.IsIdle(was.Directory, service) != cnm.IsIdle(is.Directory, service) {
+				ids[service.ID] = true
 			}
 		}
 
@@ -201,6 +210,7 @@ func (h horizon) zone(ids []string) (out resolver.Zone) {
 	for _, id := range ids {
 		if one := h.Get(id); one != nil {
 			out.Records = append(out.Records, namesFor(h.network, h.names(one), one.Addresses)...)
+			out.Records = append(out.Records, h.links(one)...)
 			out.Services = append(out.Services, h.ports(one)...)
 		}
 	}
@@ -212,12 +222,15 @@ func (h horizon) zone(ids []string) (out resolver.Zone) {
 // resolves only to the containers with the best rank; but see [horizon.standsIn].
 func (h horizon) names(one *cnm.Named) (out []string) {
 	if one.Service {
-		if h.outside || h.ResolvesToBackends(one) {
+		if h.outside || h.ResolvesToBackends(one) || cnm.IsIdle(h.Directory, one) {
 			return nil
 		}
 		return one.Names
 	}
 	for i, name := range one.AllNames() {
+		if i > 0 && cnm.LinkedService(h.Directory, one, name) != nil {
+			continue
+		}
 		if own := i == 0 && !h.IsService(name); !own && !h.answers(one, name) {
 			if h.standsIn(one, name) {
 				out = append(out, name)

@@ -61,5 +61,8 @@ func (f *Feature) recreate(ctx context.Context, n *cnm.Network, service *cnm.End
 		return cnm.Wrap(fmt.Sprintf("service %q", service.Name), err)
 	}
 	f.Log.Warn("another endpoint has the VIP of a service, which gets a new VIP", "service", service.Name, "network", n.Name, "vip", vip)
+	if cnm.IsReserved(service) {
+		return f.CreateImplied(ctx, n.ID, service.Name, service.Reservations...)
+	}
 	return f.reconcileImplied(ctx, n.ID, service.Name)
 }

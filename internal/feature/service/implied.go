@@ -21,8 +21,9 @@ func (f *Feature) canSettle(n *cnm.Network) bool {
 	return c.Live && c.Outage == ""
 }
 
-func (f *Feature) createImplied(ctx context.Context, networkID, name string) error {
-	service, err := core.DraftEndpoint(cnm.Endpoint{Name: name, NetworkID: networkID, Balanced: true, Implied: true})
+// CreateImplied creates a service that is deleted when it has neither backends nor reservations.
+func (f *Feature) CreateImplied(ctx context.Context, networkID, name string, reservations ...cnm.Reservation) error {
+	service, err := core.DraftEndpoint(cnm.Endpoint{Name: name, NetworkID: networkID, Balanced: true, Implied: true, Reservations: reservations})
 	if err != nil {
 		return err
 	}
@@ -30,7 +31,7 @@ func (f *Feature) createImplied(ctx context.Context, networkID, name string) err
 }
 
 // reconcileImplied creates the named service as an implied service if it has backends but does not exist. It deletes an
-// implied service of this host that has no backends left, and claims no published port.
+// implied service of this host that has no backends left, no reservation, and no claim on a published port.
 func (f *Feature) reconcileImplied(ctx context.Context, networkID, name string) error {
 	if n := f.Core.View().Network(networkID); n != nil && !f.canSettle(n) {
 		return core.ErrPending
@@ -52,12 +53,12 @@ func (f *Feature) reconcileImplied(ctx context.Context, networkID, name string) 
 			localService = v.Endpoint(candidate.ID)
 		}
 	}
-	deletable := localService != nil && localService.Implied && len(localService.PortClaims) == 0
+	deletable := localService != nil && localService.Implied && len(localService.PortClaims)+len(localService.Reservations) == 0
 
 	var err error
 	switch {
 	case hasBackends && !exists:
-		err = f.createImplied(ctx, networkID, name)
+		err = f.CreateImplied(ctx, networkID, name)
 	case !hasBackends && deletable:
 		err = f.Core.DeleteImplied(ctx, localService.ID)
 	}
@@ -88,7 +89,7 @@ func (f *Feature) settleAll(ctx context.Context, networkID string) error {
 	serviceNames := make(map[string]bool)
 	for _, ep := range v.EndpointsOf(networkID) {
 		switch {
-		case ep.Implied:
+		case ep.Implied && !cnm.IsReserved(ep):
 			serviceNames[ep.Name] = true
 		case ep.Service != "" && ep.SandboxID != "":
 			serviceNames[ep.Service] = true

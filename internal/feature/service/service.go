@@ -228,8 +228,8 @@ func (f *Feature) followServices(c *cnm.Change, p cnm.Pair[cnm.Endpoint]) {
 		f.queueCatalogAndImplied(ep.NetworkID)
 	}
 
-	// An implied service outlives its backends while it claims a port. That claim may have just ended.
-	if p.Was != nil && p.Was.Implied && len(p.Was.PortClaims) > 0 {
+	// An implied service outlives its backends while it claims a port or is reserved. That may have just ended.
+	if p.Was != nil && p.Was.Implied && len(p.Was.PortClaims)+len(p.Was.Reservations) > 0 {
 		f.Core.Queue.Add(kindImplied, p.Was.NetworkID)
 	}
 }

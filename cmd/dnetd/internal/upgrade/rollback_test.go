@@ -36,7 +36,10 @@ var reported = map[string]string{}
 
 // harmless lists the new features that CheckRollback need not report, each with the reason.
 var harmless = map[string]string{
-	"field identity": "the previous release waits for all acknowledgements before it reuses an address or lifts a fence",
+	"field reservation":         "the previous release deletes a reserved service with its last backend, as it does any other",
+	"field record.reservations": "see reservation",
+	"field remote.reservations": "see reservation",
+	"field identity":            "the previous release waits for all acknowledgements before it reuses an address or lifts a fence",
 }
 
 // vocabulary returns the settings, abilities, options, labels and stored fields that a source tree declares.

@@ -1,0 +1,75 @@
+package cnm
+
+import (
+	"slices"
+)
+
+// maxLinks limits the link aliases of one reservation, since all hosts store them.
+const maxLinks = 64
+
+// Reservation keeps a service, and with it its VIP, while the service has no backends. Clients such as nginx resolve a name
+// only once. Each project that uses the service has its own reservation.
+type Reservation struct {
+	// Owner names the project.
+	Owner string `json:"owner"`
+	// Links are aliases of the service's backends that resolve like the service's name. Unlike the aliases of the service
+	// itself, they make no container a backend, so one that is out of date does no harm.
+	Links []string `json:"links,omitempty"`
+	// DNSRR is true if the backends will ask for DNS round robin. The name then does not resolve without them.
+	DNSRR bool `json:"dnsrr,omitempty"`
+}
+
+// Equal reports whether all fields are equal.
+func (r Reservation) Equal(o Reservation) bool {
+	return r.Owner == o.Owner && r.DNSRR == o.DNSRR && slices.Equal(r.Links, o.Links)
+}
+
+// SameReservations reports whether two lists are equal.
+func SameReservations(a, b []Reservation) bool { return slices.EqualFunc(a, b, Reservation.Equal) }
+
+// CheckReservation validates a reservation.
+func CheckReservation(r Reservation) error {
+	if err := CheckNewName("owner", r.Owner); err != nil {
+		return err
+	}
+	if len(r.Links) > maxLinks {
+		return invalid("links: there are %d, and the limit is %d", len(r.Links), maxLinks)
+	}
+
+	for _, link := range r.Links {
+		if err := CheckHostName(link); err != nil {
+			return Wrap("link", err)
+		}
+	}
+	return nil
+}
+
+// IsReserved reports whether an endpoint is an implied service that a reservation keeps.
+func IsReserved(ep *Endpoint) bool { return ep.Implied && len(ep.Reservations) > 0 }
+
+// HasUsers is like [View.InUse], but does not count reserved services, which are deleted with their network.
+func HasUsers(v *View, networkID string) bool {
+	return slices.ContainsFunc(v.EndpointsOf(networkID), func(ep *Endpoint) bool { return !v.IsHostAccess(ep) && !IsReserved(ep) })
+}
+
+// IsIdle reports whether only its reservations keep a service, because it has no backends.
+func IsIdle(d Directory, service *Named) bool {
+	return service.Implied && len(service.Reservations) > 0 && !d.HasBackends(service.Names[0])
+}
+
+// LinkedService returns the service whose name a container's alias stands for, or nil; see [Reservation.Links].
+func LinkedService(d Directory, container *Named, alias string) *Named {
+	for _, name := range container.AllNames() {
+		for service := range d.ServicesCalled(name) {
+			if service.Names[0] == name && HasLink(service, alias) && !d.IsService(alias) {
+				return service
+			}
+		}
+	}
+	return nil
+}
+
+// HasLink reports whether a reservation of a service lists a link alias.
+func HasLink(service *Named, alias string) bool {
+	return slices.ContainsFunc(service.Reservations, func(r Reservation) bool { return slices.Contains(r.Links, alias) })
+}

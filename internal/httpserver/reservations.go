@@ -1,0 +1,70 @@
+package httpserver
+
+import (
+	"context"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// reservationRoutes returns the routes with which a project keeps its VIPs.
+func reservationRoutes() []route {
+	return []route{
+		{
+			method: "POST", path: "/networks/{network}/reservations", summary: "keep a service and its VIP without backends; creates the service if needed",
+			in: body[httpapi.ServiceReserve], status: 200, handle: (*Server).reserveService,
+		},
+		{
+			method: "DELETE", path: "/balanced-services/{service}/reservations/{owner}", summary: "end an owner's reservation of a service",
+			status: 200, handle: (*Server).releaseService,
+		},
+	}
+}
+
+func (s *Server) reserveService(r *request) (any, error) {
+	in := r.body.(*httpapi.ServiceReserve)
+	n, err := s.network(r.Context(), r.PathValue("network"))
+	if err != nil {
+		return nil, err
+	}
+
+	err = s.engine.ReserveService(r.Context(), n, in.Service, cnm.Reservation(in.Reservation))
+	return nil, cnm.Wrap("reserve "+quote("service", in.Service+"."+n.Name), err)
+}
+
+func (s *Server) releaseService(r *request) (any, error) {
+	n, one, err := s.balanced(r.Context(), r.PathValue("service"))
+	if err != nil {
+		return nil, err
+	}
+
+	err = s.engine.ReleaseService(r.Context(), n, one.ID, r.PathValue("owner"))
+	return nil, cnm.Wrap("release "+quote("service", one.Names[0]+"."+n.Name), err)
+}
+
+func reservationsView(all []cnm.Reservation) (out []httpapi.Reservation) {
+	for _, r := range all {
+		out = append(out, httpapi.Reservation(r))
+	}
+	return out
+}
+
+// declareIdle gives the settings of a new service to a service of that name that only a reservation keeps, and returns
+// its ID. The VIP stays, for the project's clients. The ID is empty if there is no such service, or if the draft needs
+// another VIP or none.
+func (s *Server) declareIdle(ctx context.Context, n *engine.Network, draft engine.Endpoint) (string, error) {
+	d := cnm.DirectoryOf(s.engine.View(), n.ID)
+	existing := d.Service(draft.Name)
+	if !cnm.IsIdle(d, &existing) || draft.RoundRobin || len(cnm.Addresses(&draft)) > 0 {
+		return "", nil
+	}
+
+	return existing.ID, s.engine.UpdateService(ctx, n, existing.ID, func(service *engine.Endpoint) error {
+		service.Labels = draft.Labels
+		service.MyAliases = draft.MyAliases
+		service.ServiceOptions = draft.ServiceOptions
+		service.IngressPorts = draft.IngressPorts
+		return nil
+	})
+}
