@@ -36,6 +36,15 @@ func (c *Client) UpdateNetwork(ctx context.Context, network string, update httpa
 	return c.execute(ctx, post(update, "networks", network, "update"))
 }
 
+// SetSuperseded replaces an owner's list of the containers that run on superseded data. A daemon before 0.10.0 causes an
+// Unsupported error.
+func (c *Client) SetSuperseded(ctx context.Context, network string, update httpapi.SupersededUpdate) error {
+	if err := c.requireField(ctx, "Network", "superseded"); err != nil {
+		return err
+	}
+	return c.execute(ctx, post(update, "networks", network, "superseded"))
+}
+
 // DeleteNetwork deletes a network that has no endpoints. Deleting the daemon's default network requires force.
 func (c *Client) DeleteNetwork(ctx context.Context, network string, force bool) error {
 	return c.execute(ctx, remove("networks", network).forced(force))

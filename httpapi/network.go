@@ -50,6 +50,26 @@ type Network struct {
 	Encryption string `json:"encryption,omitempty"`
 	// HostAccess is true if processes running directly on any cluster host can reach this overlay network.
 	HostAccess bool `json:"host_access,omitempty"`
+	// Superseded lists the containers that run on old copies of their data.
+	Superseded []Supersession `json:"superseded,omitempty"`
+}
+
+// Supersession selects containers that run on a superseded copy of their data. They get no DNS name and no service traffic.
+type Supersession struct {
+	// Owner names the project. It may be omitted in a SupersededUpdate.
+	Owner string `json:"owner,omitempty"`
+	// Host is the ID of the host with the copy.
+	Host string `json:"host"`
+	// Labels selects that host's containers, which must have all of them.
+	Labels map[string]string `json:"labels"`
+}
+
+// SupersededUpdate is the body of POST /networks/{network}/superseded.
+type SupersededUpdate struct {
+	// Owner names the project whose entries are replaced.
+	Owner string `json:"owner"`
+	// Superseded is the owner's new list, which may be empty.
+	Superseded []Supersession `json:"superseded,omitempty"`
 }
 
 // Values of Network.Encryption.

@@ -84,6 +84,8 @@ type RemoteEndpoints struct {
 	// Unpublished holds the IDs of the hosts whose containers may run although Endpoints lacks them, because a restore of
 	// the cluster store has dropped their records.
 	Unpublished map[string]bool
+	// Superseded is the network's list, which selects some of the Endpoints.
+	Superseded []Supersession
 	// Cursor marks the latest update from the cluster store that Endpoints includes. Once the kernel is programmed for
 	// those endpoints, this host reports the cursor to the other hosts as an acknowledgement. It is nil while the
 	// endpoints come from the snapshot on disk or from gossip.
@@ -104,9 +106,12 @@ func ChangedRemotes(p Pair[RemoteEndpoints]) iter.Seq2[string, immutable.Differe
 }
 
 // HostsChanged reports whether a pair makes a network's remote endpoints known or unknown, or changes which of their hosts are
-// down or lost.
+// down or lost, or have superseded data.
 func HostsChanged(p Pair[RemoteEndpoints]) bool {
-	return p.Was == nil || p.Is == nil || !maps.Equal(p.Was.Down, p.Is.Down) || !maps.Equal(p.Was.Lost, p.Is.Lost)
+	if p.Was == nil || p.Is == nil {
+		return true
+	}
+	return !maps.Equal(p.Was.Down, p.Is.Down) || !maps.Equal(p.Was.Lost, p.Is.Lost) || !SameSupersessions(p.Was.Superseded, p.Is.Superseded)
 }
 
 // Programmed says that the kernel has the entries for a version of a network's remote endpoints, and enforces a revision of

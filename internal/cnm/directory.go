@@ -203,7 +203,8 @@ func (r *Records) directoryCache(networkID string) *directoryCache {
 	return cache
 }
 
-// changedElsewhere iterates over the IDs of the remote endpoints that have changed, or whose host has gone down or come up.
+// changedElsewhere iterates over the IDs of the remote endpoints that have changed, whose host has gone down or come up,
+// or which a changed supersession may select.
 func changedElsewhere(p Pair[RemoteEndpoints]) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for id := range ChangedRemotes(p) {
@@ -214,8 +215,10 @@ func changedElsewhere(p Pair[RemoteEndpoints]) iter.Seq[string] {
 		if p.Was == nil || p.Is == nil || !HostsChanged(p) {
 			return
 		}
+		changesAll := !SameSupersessions(p.Was.Superseded, p.Is.Superseded)
 		for id, r := range p.Is.Endpoints.All() {
-			if (p.Was.Down[r.Node] != p.Is.Down[r.Node] || p.Was.Lost[r.Node] != p.Is.Lost[r.Node]) && !yield(id) {
+			hostChanged := p.Was.Down[r.Node] != p.Is.Down[r.Node] || p.Was.Lost[r.Node] != p.Is.Lost[r.Node]
+			if (changesAll || hostChanged) && !yield(id) {
 				return
 			}
 		}
@@ -241,6 +244,9 @@ func named(v *View, networkID, id string, remote *RemoteEndpoints) *Named {
 	}
 	if r.DNSRR && slices.Contains(one.AllNames(), r.MemberOf) {
 		one.DNSRRFor = r.MemberOf
+	}
+	if !r.Service && isSuperseded(remote.Superseded, r.Node, r.Labels) {
+		one.supersede()
 	}
 	return one
 }

@@ -96,6 +96,7 @@ func (v *View) drainEnded(ep *Endpoint) bool {
 // endpoint records are unchanged. The list is set when the change is committed. The possible causes are:
 //   - a health check result, or a report from the container runtime;
 //   - the end of connection draining;
+//   - a change of the network's supersessions;
 //   - the creation or deletion of a service, or a change of its health check.
 func (c *Change) Backends() []*Endpoint { return c.backends }
 
@@ -222,6 +223,16 @@ func (r *Records) putHealth(c *Change, changes backendChanges) {
 		if p.Was != nil && p.Is != nil && !p.Was.Runtime.sameReadiness(&p.Is.Runtime) {
 			for id := range r.in[p.Is.ID] {
 				changes.endpoints[id] = true
+			}
+		}
+	}
+	for _, p := range c.Networks {
+		if !ChangesSupersessions(p) {
+			continue
+		}
+		for _, ep := range r.of[p.Is.ID] {
+			if ep.SandboxID != "" {
+				changes.endpoints[ep.ID] = true
 			}
 		}
 	}

@@ -204,6 +204,9 @@ func NamesOf(v *View, ep *Endpoint) (out Named, is bool) {
 	}
 	out.Ended = ep.Disabled && v.drainEnded(ep)
 	out.Listing = listingOf(ep, sb)
+	if n := v.Network(ep.NetworkID); n != nil && len(n.Superseded) > 0 && isSuperseded(n.Superseded, v.Self().ID, LabelsOf(ep, sb)) {
+		out.supersede()
+	}
 	return out, true
 }
 

@@ -11,6 +11,8 @@ import (
 const (
 	// hostAccessEntry stands for Network.HostAccess in a PolicyHistory. It is not a valid policy name.
 	hostAccessEntry = "/host-access"
+	// supersededEntry stands for Network.Superseded in the same way.
+	supersededEntry = "/superseded"
 	// maxDeletedPolicies is the number of deleted policies that a PolicyHistory remembers.
 	maxDeletedPolicies = 50
 )
@@ -73,6 +75,9 @@ func RecordPolicyChanges(previous, draft *Network, now time.Time) {
 	if previous.HostAccess != draft.HostAccess {
 		markChanged(hostAccessEntry)
 	}
+	if !SameSupersessions(previous.Superseded, draft.Superseded) {
+		markChanged(supersededEntry)
+	}
 
 	draft.PolicyHistory = previous.PolicyHistory.withChanges(changes, draft)
 }
@@ -85,7 +90,7 @@ func (h PolicyHistory) withChanges(changes map[string]int64, n *Network) PolicyH
 
 	// List the deleted policies, oldest deletion first.
 	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(h.Changed)), func(name string) bool {
-		return name == hostAccessEntry || n.Policy(name) != nil
+		return name == hostAccessEntry || name == supersededEntry || n.Policy(name) != nil
 	})
 	slices.SortStableFunc(deleted, func(a, b string) int { return cmp.Compare(h.Changed[a], h.Changed[b]) })
 
@@ -120,6 +125,9 @@ func MergePolicies(own, stored *Network) (merged *Network, lost []string) {
 		case name == hostAccessEntry && own.HostAccess != stored.HostAccess:
 			merged.HostAccess = own.HostAccess
 			lost = append(lost, "the host access setting of network "+own.Name)
+		case name == supersededEntry && !SameSupersessions(own.Superseded, stored.Superseded):
+			merged.Superseded = own.Superseded
+			lost = append(lost, "the list of superseded data of network "+own.Name)
 		case p != nil:
 			merged.Policies = append(merged.Policies, *p)
 			lost = append(lost, "policy "+name+"."+own.Name)

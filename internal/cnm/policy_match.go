@@ -126,7 +126,8 @@ func RightsOf(ep *Endpoint, sb *Sandbox) string {
 // Policy.Number, because each host assigns its own numbers.
 func SamePolicies(a, b *Network) bool {
 	sameVersion := a.PolicyRevision == b.PolicyRevision && a.PolicyHistory.equal(b.PolicyHistory)
-	return sameVersion && a.Source == b.Source && a.HostAccess == b.HostAccess && slices.EqualFunc(a.Policies, b.Policies, samePolicy)
+	sameSettings := a.Source == b.Source && a.HostAccess == b.HostAccess && SameSupersessions(a.Superseded, b.Superseded)
+	return sameVersion && sameSettings && slices.EqualFunc(a.Policies, b.Policies, samePolicy)
 }
 
 func samePolicy(p, q Policy) bool {

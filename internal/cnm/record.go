@@ -75,7 +75,9 @@ type Network struct {
 
 	// Policies are the network's ingress and egress policies, sorted by name.
 	Policies []Policy `json:"policies,omitempty"`
-	// PolicyRevision is incremented whenever the field Policies, Source or HostAccess changes.
+	// Superseded lists the containers of an overlay network that run on old copies of their data.
+	Superseded []Supersession `json:"superseded,omitempty"`
+	// PolicyRevision is incremented whenever the field Policies, Source, HostAccess or Superseded changes.
 	PolicyRevision int `json:"policyRevision,omitempty"`
 	// PolicyHistory says when the policies of a cluster network were changed. The engine maintains it.
 	PolicyHistory PolicyHistory `json:"policyHistory,omitzero"`

@@ -1,8 +1,6 @@
 package cnm
 
-import (
-	"slices"
-)
+import "slices"
 
 // maxLinks limits the link aliases of one reservation, since all hosts store them.
 const maxLinks = 64
@@ -57,19 +55,33 @@ func IsIdle(d Directory, service *Named) bool {
 	return service.Implied && len(service.Reservations) > 0 && !d.HasBackends(service.Names[0])
 }
 
-// LinkedService returns the service whose name a container's alias stands for, or nil; see [Reservation.Links].
-func LinkedService(d Directory, container *Named, alias string) *Named {
-	for _, name := range container.AllNames() {
+// LinksOf returns those of a container's aliases that stand for the name of one of its services, each with that service; see
+// [Reservation.Links].
+func LinksOf(d Directory, container *Named) (links map[string]*Named) {
+	if container.Service || !d.HasServices() {
+		return nil
+	}
+
+	names := container.AllNames()
+	for _, name := range names {
 		for service := range d.ServicesCalled(name) {
-			if service.Names[0] == name && HasLink(service, alias) && !d.IsService(alias) {
-				return service
+			for _, alias := range linksOfService(service) {
+				if service.Names[0] != name || !slices.Contains(names[1:], alias) || d.IsService(alias) {
+					continue
+				}
+				if links == nil {
+					links = make(map[string]*Named)
+				}
+				links[alias] = service
 			}
 		}
 	}
-	return nil
+	return links
 }
 
-// HasLink reports whether a reservation of a service lists a link alias.
-func HasLink(service *Named, alias string) bool {
-	return slices.ContainsFunc(service.Reservations, func(r Reservation) bool { return slices.Contains(r.Links, alias) })
+func linksOfService(service *Named) (links []string) {
+	for _, r := range service.Reservations {
+		links = append(links, r.Links...)
+	}
+	return links
 }

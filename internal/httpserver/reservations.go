@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/docker/libnetwork/engine"
@@ -8,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// reservationRoutes returns the routes with which a project keeps its VIPs.
+// reservationRoutes returns the routes with which a project keeps its VIPs, and keeps its names from superseded data.
 func reservationRoutes() []route {
 	return []route{
 		{
@@ -18,6 +19,10 @@ func reservationRoutes() []route {
 		{
 			method: "DELETE", path: "/balanced-services/{service}/reservations/{owner}", summary: "end an owner's reservation of a service",
 			status: 200, handle: (*Server).releaseService,
+		},
+		{
+			method: "POST", path: "/networks/{network}/superseded", summary: "replace an owner's list of the containers that run on superseded data",
+			in: body[httpapi.SupersededUpdate], status: 200, handle: (*Server).setSuperseded,
 		},
 	}
 }
@@ -41,6 +46,21 @@ func (s *Server) releaseService(r *request) (any, error) {
 
 	err = s.engine.ReleaseService(r.Context(), n, one.ID, r.PathValue("owner"))
 	return nil, cnm.Wrap("release "+quote("service", one.Names[0]+"."+n.Name), err)
+}
+
+func (s *Server) setSuperseded(r *request) (any, error) {
+	in := r.body.(*httpapi.SupersededUpdate)
+	n, err := s.network(r.Context(), r.PathValue("network"))
+	if err != nil {
+		return nil, err
+	}
+
+	var all []cnm.Supersession
+	for _, one := range in.Superseded {
+		one.Owner = cmp.Or(one.Owner, in.Owner)
+		all = append(all, cnm.Supersession(one))
+	}
+	return nil, s.engine.SetSuperseded(r.Context(), n, in.Owner, all)
 }
 
 func reservationsView(all []cnm.Reservation) (out []httpapi.Reservation) {

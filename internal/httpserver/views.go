@@ -27,6 +27,9 @@ func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 		DNS: n.DNS, IPAMDriver: n.IPAM.Driver, IPAMOpts: n.IPAM.Options, Subnets: []httpapi.Subnet{},
 	}
 	out.HostLinks, out.Encryption = hostLinks(s.engine.DriverParts(n)), encryptionOf(s.engine.Plan(n))
+	for _, one := range n.Superseded {
+		out.Superseded = append(out.Superseded, httpapi.Supersession(one))
+	}
 	for _, ep := range s.endpoints(n.ID) {
 		out.Endpoints = append(out.Endpoints, s.summary(ep))
 	}

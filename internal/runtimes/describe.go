@@ -147,8 +147,8 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
 	}
 	// Fetch the container's labels while it is still starting if connections are being recorded, or if any network has
-	// policies. Any network counts, because the container may be about to join that network.
-	urgent := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies) > 0 })
+	// policies or superseded data. Any network counts, because the container may be about to join that network.
+	urgent := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies)+len(n.Superseded) > 0 })
 	if urgent && !absent(r) && slices.ContainsFunc(members, joined) {
 		starting, started := context.WithCancel(ctx)
 		var group sync.WaitGroup

@@ -96,6 +96,7 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.RemoteEndpoints {
 		return out
 	}
 	out.Unpublished = a.Table.Unpublished()
+	out.Superseded = n.Superseded
 	mark := func(set map[string]bool, node string, is bool) {
 		if is {
 			set[node] = true

@@ -137,6 +137,7 @@ func (t *Table) ChangePolicies(ctx context.Context, expectedRevision int, to *cn
 		updated.Source = to.Source
 		updated.PolicyRevision = expectedRevision + 1
 		updated.HostAccess = to.HostAccess
+		updated.Superseded = to.Superseded
 		updated.PolicyHistory = to.PolicyHistory
 
 		// The record version rises with egress policies, and falls without them.

@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -32,4 +34,44 @@ func (*examination) checkBackends(_ context.Context, e engine.Inside) (out []com
 		}
 	}
 	return out
+}
+
+// checkSuperseded reports the running containers, on any host, that get no names because their data is superseded.
+func (*examination) checkSuperseded(_ context.Context, e engine.Inside) (out []complaint) {
+	v := e.View()
+	reported := make(map[string]bool) // a container may be on several networks
+
+	for _, n := range v.Networks() {
+		if len(n.Superseded) == 0 {
+			continue
+		}
+
+		for _, one := range v.Names(n.ID) {
+			if one.Down || len(cnm.SupersededNames(&one)) == 0 {
+				continue
+			}
+
+			container := describeContainer(e, n.ID, one)
+			if !reported[container] {
+				reported[container] = true
+				out = append(out, warn("run dnet compose up in its project, with dnet 0.10 or later, which removes the container or makes its copy live",
+					"%s runs on a superseded copy of its data, so it gets no name and no VIP traffic", container))
+			}
+		}
+	}
+	return out
+}
+
+// describeContainer names a container and its host.
+func describeContainer(e engine.Inside, networkID string, one cnm.Named) string {
+	v := e.View()
+	if r := cnm.RemotesOf(v, networkID).Get(one.ID); r != nil && e.Shared != nil {
+		return fmt.Sprintf("container %q on host %q", cmp.Or(cnm.RemoteName(r), one.Names[0]), e.Shared.NameOf(r.Node))
+	}
+
+	name := one.Names[0]
+	if ep := v.Endpoint(one.ID); ep != nil {
+		name = cmp.Or(v.Sandbox(ep.SandboxID), &cnm.Sandbox{ContainerID: name}).Called()
+	}
+	return fmt.Sprintf("container %q on this host", name)
 }

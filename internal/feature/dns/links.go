@@ -35,9 +35,10 @@ func (s *dnsScope) link(v *cnm.View, report *dockerReport, l layer, name string)
 	}
 	ep := s.reported(report, l)
 	for _, alias := range []string{name, strings.TrimSuffix(name, "."+strings.ToLower(ep.Network))} {
-		if target, linked := ep.Links[alias]; linked && l.followsService(v, alias, target) {
-			return alias, true
-		} else if linked {
+		if target, linked := ep.Links[alias]; linked {
+			if l.followsService(v, alias, target) {
+				target = alias
+			}
 			return target, true
 		}
 	}

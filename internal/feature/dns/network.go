@@ -209,8 +209,12 @@ type horizon struct {
 func (h horizon) zone(ids []string) (out resolver.Zone) {
 	for _, id := range ids {
 		if one := h.Get(id); one != nil {
-			out.Records = append(out.Records, namesFor(h.network, h.names(one), one.Addresses)...)
-			out.Records = append(out.Records, h.links(one)...)
+			links := cnm.LinksOf(h.Directory, one)
+			names := slices.DeleteFunc(h.names(one), func(name string) bool { return links[name] != nil })
+
+			out.Records = append(out.Records, namesFor(h.network, names, one.Addresses)...)
+			out.Records = append(out.Records, h.links(one, links)...)
+			out.Records = append(out.Records, h.blanks(one)...)
 			out.Services = append(out.Services, h.ports(one)...)
 		}
 	}
@@ -225,12 +229,9 @@ func (h horizon) names(one *cnm.Named) (out []string) {
 		if h.outside || h.ResolvesToBackends(one) || cnm.IsIdle(h.Directory, one) {
 			return nil
 		}
-		return one.Names
+		return slices.Clone(one.Names)
 	}
 	for i, name := range one.AllNames() {
-		if i > 0 && cnm.LinkedService(h.Directory, one, name) != nil {
-			continue
-		}
 		if own := i == 0 && !h.IsService(name); !own && !h.answers(one, name) {
 			if h.standsIn(one, name) {
 				out = append(out, name)
@@ -245,6 +246,15 @@ func (h horizon) names(one *cnm.Named) (out []string) {
 		}
 	}
 	return slices.Compact(out)
+}
+
+// blanks returns records without addresses for the names of a container on superseded data. If the names were unknown while
+// the live container restarts, queries would be forwarded to Docker's server, which still knows the superseded one.
+func (h horizon) blanks(one *cnm.Named) (out []resolver.Record) {
+	for _, name := range cnm.SupersededNames(one) {
+		out = append(out, resolver.Record{Name: name}, resolver.Record{Name: name + "." + h.network})
+	}
+	return out
 }
 
 // standsIn reports whether a name resolves to a backend that is not ready. That is so if the backend asks for DNS round robin, and

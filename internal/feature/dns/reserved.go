@@ -32,14 +32,10 @@ func (s *dnsScope) idleNames(report *dockerReport, l layer) *resolver.Names {
 }
 
 // links returns the records of a backend's link aliases, which resolve like the name of its service.
-func (h horizon) links(one *cnm.Named) (out []resolver.Record) {
-	if one.Service {
-		return nil
-	}
-
-	for _, alias := range one.AllNames()[1:] {
-		switch service := cnm.LinkedService(h.Directory, one, alias); {
-		case service == nil:
+func (h horizon) links(one *cnm.Named, links map[string]*cnm.Named) (out []resolver.Record) {
+	for alias, service := range links {
+		switch {
+		case one.Withheld[alias] == cnm.BackendSuperseded:
 		case !h.outside && !h.ResolvesToBackends(service):
 			out = append(out, forwardNames(h.network, []string{alias}, service)...)
 		case h.answers(one, service.Names[0]) || h.standsIn(one, service.Names[0]):
@@ -68,7 +64,7 @@ func (l layer) followsService(v *cnm.View, alias, target string) bool {
 
 	service := d.Service(alias)
 	for container := range d.ContainersCalled(alias) {
-		if linked := cnm.LinkedService(d, container, alias); linked != nil {
+		if linked := cnm.LinksOf(d, container)[alias]; linked != nil {
 			service = *linked
 			break
 		}

@@ -70,6 +70,13 @@ func CheckRollback(h Host) []httpapi.Finding {
 func (r report) checkNetwork(e engine.Inside, v *cnm.View, n *cnm.Network) {
 	r.checkRequirements(fmt.Sprintf("network %q", n.Name), n.Requirements())
 
+	for _, one := range v.Names(n.ID) {
+		if names := cnm.SupersededNames(&one); len(names) > 0 {
+			r.add(httpapi.LevelError, "run dnet compose up in its project, which removes the container",
+				"a container runs on a superseded copy of its data, and %s would give it the names %q", previous, names)
+		}
+	}
+
 	for _, ep := range v.EndpointsOf(n.ID) {
 		name := ep.Name
 		if sb := v.Sandbox(ep.SandboxID); sb != nil {

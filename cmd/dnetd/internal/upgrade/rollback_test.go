@@ -32,13 +32,16 @@ const (
 var record = flag.String("record", "", "write "+knownFile+" from this checkout of the previous release")
 
 // reported lists the new features that CheckRollback must report, each with a part of the expected finding.
-var reported = map[string]string{}
+var reported = map[string]string{
+	"field record.superseded": "superseded copy of its data",
+}
 
 // harmless lists the new features that CheckRollback need not report, each with the reason.
 var harmless = map[string]string{
 	"field reservation":         "the previous release deletes a reserved service with its last backend, as it does any other",
 	"field record.reservations": "see reservation",
 	"field remote.reservations": "see reservation",
+	"field superseded":          "see record.superseded",
 	"field identity":            "the previous release waits for all acknowledgements before it reuses an address or lifts a fence",
 }
 
@@ -143,6 +146,11 @@ func TestCheckRollback(t *testing.T) {
 	want("ok no setting or record")
 
 	// When you add a feature to the table "reported", use it here.
+	old := cnm.Supersession{Owner: "blog", Host: e.View().Self().ID, Labels: map[string]string{"app": "db"}}
+	moved, err := e.Inside().CreateNetwork(t.Context(), engine.Network{Name: "moved", Driver: "bridge", EnableIPv4: true, Superseded: []cnm.Supersession{old}})
+	check(t, err)
+	_, _, err = e.Inside().Attach(t.Context(), engine.Sandbox{ContainerID: "old"}, engine.Endpoint{Name: "db", NetworkID: moved.ID, Labels: old.Labels})
+	check(t, err)
 	want(slices.Collect(maps.Values(reported))...)
 
 	h.ComposeScripts = []string{"/usr/local/bin/docker-compose"}

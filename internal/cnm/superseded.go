@@ -1,0 +1,81 @@
+package cnm
+
+import (
+	"maps"
+	"slices"
+)
+
+// BackendSuperseded is the reason why a container that a [Supersession] selects is not a ready backend. Do not change the
+// text: hosts compare it in each other's records.
+const BackendSuperseded = "it runs on a superseded copy of its data"
+
+// Supersession says that a host's copy of some data is out of date, because its service has gone on elsewhere. The containers
+// that it selects get no DNS name and no service traffic, or clients would write to both copies. All hosts enforce it, since
+// the host itself may be down, or may have been restored from an old snapshot.
+type Supersession struct {
+	// Owner names the project.
+	Owner string `json:"owner"`
+	// Host is the ID of the host with the copy.
+	Host string `json:"host"`
+	// Labels selects that host's containers.
+	Labels map[string]string `json:"labels"`
+}
+
+// SameSupersessions reports whether two lists are equal.
+func SameSupersessions(a, b []Supersession) bool {
+	return slices.EqualFunc(a, b, func(p, q Supersession) bool {
+		return p.Owner == q.Owner && p.Host == q.Host && maps.Equal(p.Labels, q.Labels)
+	})
+}
+
+// CheckSupersession validates a supersession.
+func CheckSupersession(s Supersession) error {
+	if err := CheckID(s.Host); err != nil {
+		return Wrap("host", err)
+	}
+	if len(s.Labels) == 0 {
+		return invalid("labels: must not be empty, or all containers of the host would lose their names")
+	}
+	return CheckSelector(s.Labels)
+}
+
+// ChangesSupersessions reports whether a pair edits the supersessions of a network.
+func ChangesSupersessions(p Pair[Network]) bool {
+	return p.Was != nil && p.Is != nil && !SameSupersessions(p.Was.Superseded, p.Is.Superseded)
+}
+
+// isSuperseded reports whether one of the supersessions selects a container. Labels from an untrusted image count too,
+// because Compose puts the project's labels into the images that it builds.
+func isSuperseded(all []Supersession, host string, labels map[string]string) bool {
+	return slices.ContainsFunc(all, func(s Supersession) bool {
+		return s.Host == host && len(s.Labels) > 0 && Selected(s.Labels, withImageLabels(labels))
+	})
+}
+
+// supersede withholds all of a container's names, except for the last, which is its ID.
+func (n *Named) supersede() {
+	last := len(n.Names) - 1
+	withheld := make(map[string]string)
+	for _, name := range n.AllNames() {
+		if name != n.Names[last] {
+			withheld[name] = BackendSuperseded
+		}
+	}
+
+	n.Names = n.Names[last:]
+	n.Withheld = withheld
+	n.NotListening = nil
+	n.DNSRRFor = ""
+	n.Listing = nil // a proxy that reads the Docker API would send it traffic
+}
+
+// SupersededNames returns the sorted names that a container has lost to a [Supersession].
+func SupersededNames(container *Named) (names []string) {
+	for name, reason := range container.Withheld {
+		if reason == BackendSuperseded {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
