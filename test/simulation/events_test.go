@@ -81,6 +81,8 @@ type containerSpec struct {
 	address                   netip.Addr
 	// heirOf is the ID of an earlier container, whose IPv4 address it asks for.
 	heirOf int
+	// holder is set for a container whose runtime reports it after its start. prediction is its cnm.LabelReturning.
+	holder, prediction string
 }
 
 // event is one step. Its kind says which fields count. An event that does not apply when its turn comes is skipped.
@@ -217,7 +219,7 @@ func generate(seed uint64) history {
 	for range 20 + g.IntN(30) {
 		g.step()
 	}
-	return addSplit(seed, addStaleDecision(seed, extend(seed, g.history)))
+	return addReturns(seed, addSplit(seed, addStaleDecision(seed, extend(seed, g.history))))
 }
 
 func (g *generator) add(e event) {

@@ -88,6 +88,9 @@ func TestSeeds(t *testing.T) {
 	if ran.Load() >= uint64(len(fixedSeeds())) && 2*judged < all { // the share of a few seeds says little
 		t.Error("more than half of the starts are excused, whatever their outcome")
 	}
+	if ran.Load() >= uint64(len(fixedSeeds())) && stats.counts[earlyReturns] == 0 {
+		t.Error("no address has returned before all hosts had acknowledged its release")
+	}
 }
 
 func TestFixedListHasEveryEvent(t *testing.T) {

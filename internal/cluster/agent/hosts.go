@@ -38,14 +38,6 @@ func (a *Agent) probe(ctx context.Context) {
 	}
 }
 
-// Probe reports whether a host answers a probe now, through any tunnel. Its kernel answers even while its daemon is stopped.
-func (a *Agent) Probe(ctx context.Context, node string) bool {
-	return slices.ContainsFunc(a.core.View().Self().IngressTunnels, func(tunnel cnm.IngressTunnel) bool {
-		answers, _ := liveness.Once(ctx, a.options.Host.Ports(), tunnel, node) // false after an error
-		return answers
-	})
-}
-
 // hasClients reports whether anything on this host can look up or connect to the services of a network. That is the
 // case if the host serves the names of all networks, or has an endpoint in the network. The endpoint may belong to a
 // container, a WireGuard peer or the host itself (host access).

@@ -158,7 +158,7 @@ func (k *Keeper) takeHeld(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 		case k.Table.NoQuorum():
 			k.logLost(n, at, r.Holder, noQuorum)
 			return netip.Addr{}, nil
-		case !c.reusable() && !k.mayReturn(c, r):
+		case !c.reusable() && !k.mayReturn(ctx, c, r):
 			k.logLost(n, at, r.Holder, k.unacknowledged(c))
 			return netip.Addr{}, ctx.Err()
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/store"
@@ -48,8 +50,27 @@ func (k *Keeper) allDown(nodes []string) bool {
 
 // mayReturn reports whether a request may take a held address whose release is not acknowledged. Without a prediction,
 // that needs all unaware hosts to be down, because a fence that stays would cut off a host that works.
-func (k *Keeper) mayReturn(c *claim, r cnm.AddressRequest) bool {
-	return c.isMarked() && (c.hold.isExpectedBy(r) || (c.hold.mayBeFor(r) && k.allDown(c.unaware)))
+func (k *Keeper) mayReturn(ctx context.Context, c *claim, r cnm.AddressRequest) bool {
+	if !c.isMarked() || !c.hold.mayBeFor(r) {
+		return false
+	}
+	return c.hold.isExpectedBy(r) || !k.anyAnswers(ctx, c.unaware)
+}
+
+// anyAnswers reports whether one of the hosts answers a probe. Soon after a boot, the regular probes have not judged any host yet.
+func (k *Keeper) anyAnswers(ctx context.Context, nodes []string) bool {
+	var isAnswered atomic.Bool
+	var probes sync.WaitGroup
+	for _, node := range nodes {
+		probes.Go(func() {
+			if !k.Table.Down(node) && k.Table.Probe(ctx, node) {
+				isAnswered.Store(true)
+			}
+		})
+	}
+
+	probes.Wait()
+	return isAnswered.Load()
 }
 
 // seizeHeld takes a held address, of whose claim c is a copy. It first fences the hosts that have not acknowledged the release.

@@ -42,3 +42,11 @@ func Once(ctx context.Context, ports sys.Ports, tunnel cnm.IngressTunnel, node s
 	}
 	return false, nil
 }
+
+// Probe reports whether a host answers a probe now, through any tunnel. Its kernel answers even while its daemon is stopped.
+func (m *Monitor) Probe(ctx context.Context, node string) bool {
+	return slices.ContainsFunc(m.view.Self().IngressTunnels, func(tunnel cnm.IngressTunnel) bool {
+		answers, _ := Once(ctx, m.ports, tunnel, node) // false after an error
+		return answers
+	})
+}

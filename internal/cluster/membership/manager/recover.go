@@ -188,7 +188,7 @@ func (m *Manager) checkDown(ctx context.Context, host *membership.Host, ownData 
 		if !slices.Contains(members, peer.Address) {
 			continue
 		}
-		if m.engine().Agent.Probe(ctx, peer.ID) || m.Answers(ctx, peer.ID, peer.Address) {
+		if m.engine().Agent.Table.Probe(ctx, peer.ID) || m.Answers(ctx, peer.ID, peer.Address) {
 			problem := fmt.Sprintf("host %q (%s) still answers, and its etcd data may be newer than this host's %s", peer.Name, peer.Address, ownData)
 			steps := []string{fmt.Sprintf("Start the daemon on %s. If it already runs, find the fault on that host with:", peer.Address), "  dnet doctor"}
 
