@@ -58,8 +58,9 @@ type Options struct {
 	// Answers reports whether the machine at an address proves to be the given host. It applies to clusters with the built-in etcd, and
 	// may be nil.
 	Answers func(ctx context.Context, hostID string, at netip.Addr) bool
-	// Strays returns the names of the containers that have service labels, but no network of the engine. It may be nil.
-	Strays func(context.Context) ([]string, error)
+	// Strays returns the names of the containers that have service labels, but no network of the engine, and of those that
+	// have lost their endpoints; see runtimes.Strays. It may be nil.
+	Strays func(context.Context) (strays, detached []string, err error)
 	// Inspect asks the runtime for the state of a container of this host. It may be nil.
 	Inspect func(context.Context, containerstate.Query) containerstate.Description
 	// Unlisted describes the containers that the read-only Docker API leaves out. It is nil if that API is off.

@@ -25,6 +25,46 @@ func (s *Scene) NotForwarding(links ...string) Obstacle {
 	return Obstacle{}
 }
 
+// BrokenBridgePort returns an obstacle if a container's port on its runtime's own bridge, such as docker_gwbridge, is down or
+// has been taken off that bridge. No repair restores it, because the runtime configures it.
+func (s *Scene) BrokenBridgePort(sb *cnm.Sandbox) Obstacle {
+	uplink := sb.Runtime.Uplink
+	port, exists := s.Machine.Host.Link(uplink.BridgePort)
+	if !exists || (port.Up && port.Master == uplink.Bridge) { // without the link, the container has just ended
+		return Obstacle{}
+	}
+
+	fault := "is no longer a port of"
+	if port.Master == uplink.Bridge {
+		fault = "is down, on"
+	}
+	return Obstacle{
+		What: fmt.Sprintf("link %q of container %q %s bridge %q, which cuts off its published ports and its way out",
+			port.Name, sb.Called(), fault, uplink.Bridge),
+		Fix: "keep network managers away from veth links, and run: " + shellcmd.Line("docker restart", sb.Called()),
+	}
+}
+
+// DivertedNeighbour returns an obstacle if an address is in the subnet of one of the host's links, but a routing rule, such
+// as a VPN's, sends its packets by another link.
+func (s *Scene) DivertedNeighbour(e engine.Inside, address netip.Addr) Obstacle {
+	main, found := s.Machine.Host.Way(address)
+	if !found || main.Gateway.IsValid() || main.Destination.Bits() == 0 || s.Machine.Host.Local(address) {
+		return Obstacle{}
+	}
+	actual, err := survey.RouteOf(e.HostNamespace(), "", netip.Addr{}, address)
+	if err != nil || actual.Link == "" || actual.Link == main.Link {
+		return Obstacle{}
+	}
+
+	family := map[bool]string{false: "-4", true: "-6"}[address.Is6()]
+	return Obstacle{
+		What: fmt.Sprintf("a routing rule, such as a VPN's, sends packets for %s by link %q, although its subnet %s is on link %q",
+			address, actual.Link, main.Destination, main.Link),
+		Fix: fmt.Sprintf("ip %s rule add to %s lookup main", family, main.Destination), // without a priority, it precedes all other added rules
+	}
+}
+
 // detour is a route that takes the packets for a container away from its bridge.
 type detour struct {
 	address netip.Addr

@@ -29,6 +29,9 @@ func (s *Scene) localObstacle(e engine.Inside, p agent.Peer, encrypted bool) Obs
 	if way.Link == "" || way.Link == "lo" || s.Bridges[way.Link] != nil {
 		return Obstacle{fmt.Sprintf("this host has no route that leads to %s", p.Address), "check the host's links and routes: ip route get " + p.Address.String()}
 	}
+	if diverted := s.DivertedNeighbour(e, p.Address); diverted.What != "" {
+		return diverted
+	}
 	out := survey.Packet{Out: way.Link, IPv6: p.Address.Is6(), Protocol: netstate.UDP, Port: overlay.UDPPort, Source: s.HostAddress(way.Link, p.Address.Is6()), Destination: p.Address}
 	if encrypted {
 		out.Port = cluster.EncryptedPort

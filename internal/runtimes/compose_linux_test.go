@@ -75,21 +75,28 @@ func TestStrays(t *testing.T) {
 		{"Id": "2", "Names": ["/kibana"], "Labels": {"dnet.service": "kibana"}, "NetworkSettings": {"Networks": {"elk": {}}}},
 		{"Id": "3", "Names": ["/half"], "Labels": {"dnet.service.publish": "80"}},
 		{"Id": "4", "Names": ["/task"], "Labels": {"dnet.service": "kibana", "com.docker.compose.oneoff": "True"}},
+		{"Id": "6", "Names": ["/crashes"], "State": "restarting", "Labels": {"dnet.service": "shop"}},
+		{"Id": "7", "Names": ["/left"], "NetworkSettings": {"Networks": {"app": {"NetworkID": "n1", "EndpointID": "lost"}}}},
 		{"Id": "5", "Names": ["/plain"], "Labels": {"role": "web"}}]`, starting))
+	a.replies.Store("/networks", `[{"Id": "n1"}]`)
 	want := func(when string, o Options, names ...string) {
 		t.Helper()
 		o.Engine = h.Engine
-		if got, err := Strays(t.Context(), o); err != nil || !slices.Equal(got, names) {
+		got, detached, err := Strays(t.Context(), o)
+		for _, name := range detached {
+			got = append(got, "detached "+name)
+		}
+		if err != nil || !slices.Equal(got, names) {
 			t.Errorf("%s: got %q, %v; want %q", when, got, err, names)
 		}
 	}
 	want("podman", Options{Podman: h.socket}, "half", "kibana")
 	newSocketUnit(t)
 	want("a stopped Docker", Options{Containers: NewContainers(unitSocket), Plugin: "dnet"})
-	want("Docker", Options{Containers: NewContainers(h.socket), Plugin: "dnet"}, "half", "kibana")
+	want("Docker", Options{Containers: NewContainers(h.socket), Plugin: "dnet"}, "half", "kibana", "detached left")
 	want("Docker without the plugin", Options{Containers: NewContainers(h.socket)})
 	a.replies.Store("/containers/json", "broken")
-	if _, err := Strays(t.Context(), Options{Engine: h.Engine, Podman: h.socket}); err == nil {
+	if _, _, err := Strays(t.Context(), Options{Engine: h.Engine, Podman: h.socket}); err == nil {
 		t.Error("a runtime that fails counts as having none")
 	}
 }

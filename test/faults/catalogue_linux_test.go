@@ -118,6 +118,12 @@ func hostFaults() []fault {
 		undo:  on(2, "ip -6 rule del pref 5270; ip link delete vpn0"),
 		first: []finding{{2, "routing-rules", `by link "vpn0"`}, {1, "peer-faults", `by link "vpn0"`}}, lost: []route{toDB()}, command: whole,
 	}, {
+		name: "vpn-subnet", cause: "A VPN's routing rule takes the hosts' subnet",
+		do: on(3, `ip link add vpn0 up type veth peer name vpn1; ip link set vpn1 up
+			ip route add 192.0.2.0/24 dev vpn0 table 52; ip rule add pref 5270 lookup 52`),
+		undo:  on(3, "ip rule del to 192.0.2.0/24 lookup main; ip rule del pref 5270; ip link delete vpn0"),
+		first: []finding{{3, "routing-rules", `by link "vpn0", although its subnet 192.0.2.0/24 is on link "eth0"`}}, lost: []route{toCache()}, command: whole,
+	}, {
 		name: "container-link", cause: "A container's interface was set down",
 		do: on(2, "dnet exec db -- ip link set eth0 down"), undo: inOrder(),
 		first: []finding{{2, "records", "eth0"}}, lost: []route{toDB().saying("is down")}, command: whole,

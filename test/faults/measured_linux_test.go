@@ -65,6 +65,13 @@ func wayOutFaults() []fault {
 		undo:  on(2, "ip address restore </run/saved"),
 		first: []finding{{2, "outbound", `"docker_gwbridge" is down or has lost its address`}}, lost: []route{toService().saying("has lost its address")},
 	}, {
+		name: "bridge-port", cause: "A network manager has taken a container's veth off `docker_gwbridge`",
+		do: on(2, `index=$(docker exec www busybox cat /sys/class/net/eth1/iflink)
+			ip link set "$(ip -o link | sed -n "s/^$index: \([^@]*\).*/\1/p")" nomaster`),
+		undo: inOrder(), command: `docker restart .*`,
+		first: []finding{{2, "bridge-ports", `"www" is no longer a port of bridge "docker_gwbridge"`}},
+		told:  []route{{"www", internet + ":80", "is no longer a port of"}},
+	}, {
 		name: "no-default-route", cause: "A host has no default route", do: on(1, "ip route delete default"), undo: on(1, defaultRoute),
 		first: []finding{{1, "outbound", "no default route"}}, lost: []route{toOutside().saying("no route")},
 	}, {

@@ -17,6 +17,7 @@ const httpd = "busybox httpd -f -h /www"
 // applicationFaults returns faults inside a server or its client, which no firewall rule reveals.
 func applicationFaults() []fault {
 	const ports = "dnet exec client -- sysctl -q net.ipv4.ip_local_port_range="
+	const replica = "--cap-add NET_ADMIN --label com.docker.compose.service=front --label com.docker.compose.project=shop"
 	const rebooted = "has not run since its host rebooted; it has no restart policy"
 	project := func(name string) string {
 		return "--network-alias pg --label com.docker.compose.service=pg --label com.docker.compose.project=" + name
@@ -79,6 +80,22 @@ func applicationFaults() []fault {
 		do: inOrder(remote("extra", "", httpd), whySays(1, "client extra:80", ": arrives\n"), on(1, "echo "+address("extra")+" >/run/old"),
 			noRemote("extra"), extra("--network shop")),
 		told: []route{{"client", "$(cat /run/old):80", "that name now has the address"}, {"client", "extra:80", "it has also used"}},
+	}, {
+		name: "one-replica", cause: "One replica's host cannot reach the server",
+		do: inOrder(on(1, "docker run -d --name front1 --network shop "+replica+" box "+httpd), remote("front2", replica, httpd),
+			whySays(1, "front client:80", "its packet arrives too"), on(2, "docker exec front2 busybox ip link set eth0 down")),
+		undo: inOrder(on(1, "docker rm --force front1"), noRemote("front2")),
+		told: []route{{"front", "client:80", "this replica may fail"}},
+	}, {
+		name: "hung-backend", cause: "All backends of a service hang",
+		do: inOrder(on(1, "dnet service create --check http:80/ api.shop; dnet cluster wait"), remote("stuck", "--label dnet.service=api", httpd),
+			whySays(1, "client api:80", ": arrives\n"), on(2, "docker kill --signal STOP stuck")),
+		undo:  inOrder(noRemote("stuck"), on(1, "dnet service rm api.shop")),
+		first: []finding{{1, "service-backends", `"api.shop" has no ready backend`}, {2, "service-backends", `"api.shop" has no ready backend`}},
+	}, {
+		name: "docker-hangs", cause: "Docker hangs",
+		do: on(2, "kill -STOP $(cat /run/docker.pid)"), undo: on(2, "kill -CONT $(cat /run/docker.pid)"),
+		first: []finding{{2, "runtimes", "Docker has not answered within"}},
 	}, {
 		name: "docker-stopped", cause: "Docker is stopped on the server's host",
 		do:   func(t *testing.T, s *site) { check(t, s.hosts[2].StopDocker(syscall.SIGTERM)) },

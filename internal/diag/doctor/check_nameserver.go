@@ -83,6 +83,9 @@ func (x *examination) whySilent(e engine.Inside, q diag.Query) diag.Obstacle {
 	if way, err := survey.RouteOf(e.HostNamespace(), "", netip.Addr{}, server); err == nil && way.Link == "" && !x.hasDefaultRoute() {
 		return diag.Obstacle{What: "the host has no default route", Fix: fixDefaultRoute}
 	}
+	if diverted := x.DivertedNeighbour(e, server); diverted.What != "" {
+		return diverted
+	}
 	switch found := why.BlockedOnHost(x.Scene, x.options, server); {
 	case found.What != "":
 		return found

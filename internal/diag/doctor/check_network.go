@@ -280,6 +280,11 @@ func (x *examination) checkBridgePorts() []complaint {
 		count[l.Master]++
 	}
 	var out []complaint
+	for _, sb := range x.Records.Sandboxes {
+		if broken := x.BrokenBridgePort(sb); broken.What != "" {
+			out = append(out, wrong(broken.Fix, "%s", broken.What))
+		}
+	}
 	for _, n := range x.Records.Networks {
 		bridge := diag.BridgeOf(x.Records, n).Name
 		if bridge == "" || count[bridge] < cnm.MostBridgePorts*9/10 {

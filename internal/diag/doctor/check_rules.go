@@ -8,6 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -17,7 +18,21 @@ import (
 const fixRoutingRules = "ip -6 rule add pref 100 to fd48:abaf:7430::/44 lookup main; ip rule add pref 100 to 247.88.0.0/15 lookup main"
 
 func (x *examination) checkRoutingRules(ctx context.Context, e engine.Inside) []complaint {
-	return append(x.divertedTunnel(ctx, e), x.divertedContainers(ctx, e)...)
+	return slices.Concat(x.divertedHosts(e), x.divertedTunnel(ctx, e), x.divertedContainers(ctx, e))
+}
+
+// divertedHosts returns a finding if a routing rule takes the subnet that this host shares with a host that is down. That host
+// then only seems to be off, and so may the etcd members.
+func (x *examination) divertedHosts(e engine.Inside) []complaint {
+	for _, p := range diag.ClusterStateOf(e).Peers {
+		if !p.Down() || !p.Address.IsValid() {
+			continue
+		}
+		if found := x.DivertedNeighbour(e, p.Address.WithZone("")); found.What != "" {
+			return []complaint{wrong(found.Fix, "host %q cannot be reached: %s", diag.Plain(p.Name), found.What)}
+		}
+	}
+	return nil
 }
 
 // divertedTunnel returns a finding if a routing rule, such as a VPN's, diverts packets from the encrypted tunnel to

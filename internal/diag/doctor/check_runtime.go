@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
@@ -10,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/ifname"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 func (x *examination) checkRuntimes(ctx context.Context, e engine.Inside) []complaint {
@@ -102,17 +104,24 @@ func bypassedHostDNS(e *engine.Engine, sb *cnm.Sandbox, name string) []complaint
 	return nil
 }
 
-// strayComplaints reports the containers whose service labels the daemon never reads.
+// strayComplaints reports the containers that the daemon does not know, and a runtime that hangs.
 func strayComplaints(ctx context.Context, o diag.Options) (out []complaint) {
 	if o.Strays == nil {
 		return nil
 	}
-	names, err := o.Strays(ctx)
+	names, detached, err := o.Strays(ctx)
+	for _, name := range detached {
+		out = append(out, warn(shellcmd.Line("docker restart", name),
+			"container %q: has lost its endpoint on a network of dnet, as happens when its host leaves the cluster", name))
+	}
 	for _, name := range names {
 		out = append(out, warn("connect it to a network with the driver dnet; in a Compose file, give that driver to a network that the service lists",
 			"container %q: its service labels have no effect, because it is on no network of dnet", name))
 	}
-	if err != nil {
+	if errors.Is(err, cnm.Timeout) {
+		out = append(out, warn("read its log, as with: journalctl -u docker; restart it if it hangs",
+			"%v, so its containers cannot be started or stopped, and their health is not known", err))
+	} else if err != nil {
 		out = append(out, unchecked("service labels of containers on other networks: %v", err))
 	}
 	return out

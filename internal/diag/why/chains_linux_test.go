@@ -82,6 +82,7 @@ func TestWhyBesideForeignRules(t *testing.T) {
 	for _, backend := range []string{"nftables", "iptables"} {
 		t.Run(backend, func(t *testing.T) {
 			lan := kerneltest.NewLan(t)
+			diagtest.Shell(t, lan.Host, "ip route add default via "+kerneltest.NeighborIPv4) // for the replies to "outside"
 			m := diagtest.NewMachine(t, lan.Host, engine.Config{Firewall: backend})
 			sb, _ := m.Attach(t, m.CreateNetwork(t, engine.Network{Name: "web"}), "web", diagtest.Binding(netstate.TCP, "", diagtest.PortWeb, diagtest.PortPublished))
 			kerneltest.Serve(t, m.Engine.Key(sb), "web", diagtest.PortWeb)

@@ -51,7 +51,7 @@ type Forward = func(ctx context.Context, q httpapi.Question) (httpapi.Explanatio
 // The source is a container (by name, alias, Compose service, ID or ID prefix), an address, "host" or "outside".
 // "outside" stands for a machine that routes packets for containers to this host, over a link that no network trusts.
 // If the source is a container on another host, or an outside client sends to another host's address, Answer passes the
-// question to forward, which may be nil.
+// question to forward, which may be nil. For a Compose service, it does so for a replica on each host.
 //
 // Besides the test connections that q.Connect selects, Answer sends only these packets:
 //   - For a container on another host: pings, or else a probe through the tunnel, and a request to that host's daemon.
@@ -80,6 +80,8 @@ type question struct {
 	httpapi.Question
 	forward    Forward
 	sharedOnly bool
+	// isRepeated is true for the trace of one of the destination's further addresses.
+	isRepeated bool
 }
 
 // walkForQuestion takes a snapshot of this host, and returns a walk whose packet has the question's protocol and port.
@@ -138,7 +140,8 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 		return httpapi.Explanation{}, err
 	}
 	if source.isRemote() {
-		return w.traceOnSourceHost(ctx, q, source)
+		out, err := w.traceOnSourceHost(ctx, q, source)
+		return w.traceOtherReplicas(ctx, q, out), err
 	}
 
 	if w.packet.from == placeContainer {
@@ -162,7 +165,8 @@ func answer(ctx context.Context, o diag.Options, q question) (httpapi.Explanatio
 			return w.traceOnDestinationHost(ctx, q, host, out), nil
 		}
 	}
-	return w.traceHere(ctx, q, test, out)
+	out, err = w.traceHere(ctx, q, test, out)
+	return w.traceOtherReplicas(ctx, q, out), err
 }
 
 // traceHere is the part of answer that follows the packet through this host. out has the fields that repeat the question. Its

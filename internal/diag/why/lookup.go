@@ -97,6 +97,7 @@ func (l nameLookup) chooseContainer(ctx context.Context, name string) (container
 	}
 
 	chosen := l.firstOnLiveHost(candidates)
+	l.trace.otherReplicas = replicasOnOtherHosts(chosen, matches)
 	if len(matches) > 1 {
 		what := fmt.Sprintf("%d containers have it: %s; the trace is for %s",
 			len(matches), l.describeAll(matches), l.describeContainer(chosen))

@@ -70,6 +70,9 @@ func (l nameLookup) resolveName(ctx context.Context, name string) (resolved bool
 		return false, nil
 	}
 
+	if len(answer.Addresses) == 0 && l.dropIfNameIsWithheld(name) { // as for a container on superseded data
+		return false, nil
+	}
 	if !l.takeAnswer(ctx, name, answer, config.ResolvConf) {
 		return false, nil
 	}

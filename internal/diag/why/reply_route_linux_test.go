@@ -43,3 +43,17 @@ func TestRepliesByAnotherLinkAreNoArrival(t *testing.T) {
 		ip route add default dev vpn table 7; ip rule add priority 11 lookup 7; ip rule add priority 10 lookup main suppress_prefixlength 0`)
 	want(false, 50*time.Millisecond)
 }
+
+func TestRepliesWithoutARouteAreNoArrival(t *testing.T) {
+	p := diagtest.NewHost(t)
+	kerneltest.Serve(t, p.Engine.Key(p.Sandbox), "web", diagtest.PortWeb)
+	diagtest.Shell(t, p.Namespace, "ip route flush default")
+
+	for from, arrives := range map[string]bool{"outside": false, "203.0.113.7": false, kerneltest.NeighborIPv4: true} {
+		e := fixture.Must[httpapi.Explanation](t)(why.Explain(t.Context(), p.Options(), from, kerneltest.HostIPv4, diagtest.PortPublished, "tcp"))
+		namesRoute := strings.Contains(fmt.Sprint(e.Steps), "route for the replies")
+		if (e.Outcome == httpapi.OutcomeArrives) != arrives || namesRoute == arrives {
+			t.Errorf("from %s, why says %+v", from, e)
+		}
+	}
+}

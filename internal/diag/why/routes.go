@@ -1,6 +1,7 @@
 package why
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,8 +56,8 @@ func (w *walk) dropUnrouted() {
 	w.trace.drop(diag.PlaceHost, what, advice)
 }
 
-// checkRuntimeBridge reports whether the runtime's own bridge for a container, such as docker0, is up and has an
-// address in the container's subnet. If not, it ends the trace. It returns true if sb is nil.
+// checkRuntimeBridge reports whether the runtime's own bridge for a container, such as docker0, is up, has an
+// address in the container's subnet, and has the container's port. If not, it ends the trace. It returns true if sb is nil.
 func (w *walk) checkRuntimeBridge(sb *cnm.Sandbox) bool {
 	if sb == nil {
 		return true
@@ -72,8 +73,15 @@ func (w *walk) checkRuntimeBridge(sb *cnm.Sandbox) bool {
 		return link.Up && link.Kind == string(netstate.Bridge) && inSubnet
 	}
 	// Without an address of the packet's IP family there, the container does not use the bridge.
-	if !address.IsValid() || slices.ContainsFunc(w.Machine.Host.Links, servesAddress) {
+	if !address.IsValid() {
 		return true
+	}
+	if slices.ContainsFunc(w.Machine.Host.Links, servesAddress) {
+		broken := w.BrokenBridgePort(sb)
+		if broken.What != "" {
+			w.trace.drop(diag.PlaceHost, broken.What, broken.Fix)
+		}
+		return broken.What == ""
 	}
 
 	bridge := "Docker's bridge"
@@ -140,14 +148,21 @@ func (w *walk) doubtReversePath(returnRoute survey.Route) {
 	}
 }
 
-// doubtHostReplyRoute adds a step if this host sends its replies to an outside client by another link than the one with the
-// address that the client has dialed, as it does when a VPN has the default route. The client then gets no reply, or one from
-// another address. client is the zero Addr if the user has given none.
+// doubtHostReplyRoute adds a step if this host has no route for its replies to an outside client, or sends them by another link
+// than the one with the address that the client has dialed, as it does when a VPN has the default route. The client then gets no
+// reply, or one from another address. client is the zero Addr if the user has given none.
 func (w *walk) doubtHostReplyRoute(client, dialed netip.Addr) {
+	if w.packet.from != diag.PlaceOutside || w.trace.outcome != (outcome{end: arrived, certainty: certain}) {
+		return
+	}
+	if w.doubtMissingReplyRoute(client, dialed) {
+		return
+	}
+
 	inLink, _ := w.Machine.Host.Link(diag.LinkWith(w.Machine.Host, dialed))
 	// An address on the loopback, a dummy link or a network's bridge does not tell on which link its packets arrive.
 	isUplink := inLink.Name != "" && !inLink.Loop && inLink.Kind != "dummy" && w.Bridges[inLink.Name] == nil
-	if w.packet.from != diag.PlaceOutside || w.trace.outcome != (outcome{end: arrived, certainty: certain}) || !isUplink {
+	if !isUplink {
 		return
 	}
 
@@ -167,6 +182,30 @@ func (w *walk) doubtHostReplyRoute(client, dialed netip.Addr) {
 	what := fmt.Sprintf("its routes send the replies to %s by link %q, as a VPN's do, and not back by link %q, which has the address %s",
 		who, route.Link, inLink.Name, dialed)
 	w.trace.doubt(diag.PlaceHost, what, advice+"ip rule; ip route show table all")
+}
+
+// doubtMissingReplyRoute adds a step if this host has no route to an outside client, and reports whether it did.
+func (w *walk) doubtMissingReplyRoute(client, dialed netip.Addr) bool {
+	if !w.Machine.Host.Local(dialed) { // the host routes for a container, which only its neighbours may expect
+		return false
+	}
+	route, err := w.replyRoute(cmp.Or(client, diag.AnywhereLike(dialed)), dialed)
+	if err != nil || route.Link != "" {
+		return false
+	}
+
+	advice := "restore the host's default route; see: ip route"
+	if dialed.Is6() {
+		advice = "restore the host's IPv6 default route; forwarding turns router advertisements off, unless accept_ra is 2; see: ip -6 route"
+	}
+
+	if client.IsValid() {
+		w.trace.doubt(diag.PlaceHost, fmt.Sprintf("it has no route for the replies to %s", client), advice)
+	} else {
+		w.trace.doubt(diag.PlaceHost, "it has no default route for the replies, so only clients on the networks that it has a route to get them",
+			"for such a client, retry with its address; otherwise "+advice)
+	}
+	return true
 }
 
 // replyRoute asks the kernel for the route of the replies to an outside client. A container's reply is routed before NAT gives it

@@ -22,6 +22,8 @@ type trace struct {
 	firstBackend netip.Addr
 	// otherAddresses are the further addresses of the destination's name, or the further backends of its VIP.
 	otherAddresses []netip.Addr
+	// otherReplicas has one further replica of the source for each other host.
+	otherReplicas []container
 	// senderLacksRoute is true if the sending container's main routing table has no route to the destination, whatever
 	// the records say.
 	senderLacksRoute bool

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -35,9 +34,7 @@ func (an annotator) traceOtherAddresses(ctx context.Context, q question, failed 
 		}
 	}
 
-	isFault := func(s httpapi.Step) bool {
-		return s.Verdict == drop || strings.HasPrefix(s.What, noProcess) || strings.HasPrefix(s.What, fullQueue)
-	}
+	q.isRepeated = true
 	q.Connect = new(false) // no further test connections
 
 	for _, address := range addresses[:min(len(addresses), maxTraces)] {

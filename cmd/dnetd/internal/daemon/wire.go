@@ -93,7 +93,9 @@ func (d *daemon) diagOptions(s *session) diag.Options {
 
 	// Strays are the containers that have service labels, but are on no network of the engine.
 	containers := runtimes.Options{Engine: s.engine, Plugin: d.config.Dnet.Plugin, Containers: d.docker, Podman: cnm.PodmanSocket}
-	o.Strays = func(ctx context.Context) ([]string, error) { return runtimes.Strays(ctx, containers) }
+	o.Strays = func(ctx context.Context) (strays, detached []string, _ error) {
+		return runtimes.Strays(ctx, containers)
+	}
 	o.Inspect = func(ctx context.Context, q containerstate.Query) containerstate.Description {
 		return runtimes.ContainerState(ctx, containers, q)
 	}
