@@ -301,6 +301,31 @@ func balancedStory() []step {
 	}
 }
 
+// reservationStory is that of a project that keeps its VIPs.
+func reservationStory() []step {
+	const reserve, release = "/networks/fair/reservations", "/balanced-services/api.fair/reservations/"
+	return []step{
+		{"POST", "/networks", `{"name":"fair","ipv4_configuration":[{"PreferredPool":"10.77.0.0/24"}]}`, 201, ``, ""},
+		{"POST", reserve, `{"service":"api","owner":"shop","links":["backend"]}`, 200, `^$`, ""},
+		{"POST", reserve, `{"service":"api","owner":"blog"}`, 200, `^$`, ""},
+		{"POST", reserve, `{"service":"api"}`, 400, `owner`, ""},
+		{"POST", "/networks/nothing/reservations", `{"service":"api","owner":"shop"}`, 404, `network "nothing"`, ""},
+		{"DELETE", release + "blog", "", 200, `^$`, ""},
+		{"DELETE", "/balanced-services/nothing/reservations/shop", "", 404, `service "nothing": not found`, ""},
+		{"GET", "/balanced-services/api.fair", "", 200, `"10.77.0.2.*"reservations":\[\{"owner":"shop","links":\["backend"\]\}\]`, ""},
+
+		// A service that only a reservation keeps does not stand in the way of a new one, which takes over its VIP.
+		{"POST", "/balanced-services", `{"name":"api","network":"fair","health_check":"tcp:80"}`, 201, ``, "api"},
+		{"DELETE", release + "shop", "", 200, `^$`, ""},
+		{"GET", "/balanced-services/api.fair", "", 200, `"id":"{api}".*"10.77.0.2.*"health_check":"tcp:80"`, ""},
+		{"DELETE", "/balanced-services/api.fair", "", 200, `^$`, ""},
+
+		{"POST", "/networks/fair/superseded", `{"owner":"shop"}`, 400, `only for an overlay network`, ""},
+		{"POST", "/networks/nothing/superseded", `{"owner":"shop"}`, 404, `network "nothing"`, ""},
+		{"DELETE", "/networks/fair", "", 200, ``, ""},
+	}
+}
+
 // policyStory is that of who may reach whom.
 func policyStory() []step {
 	return []step{
@@ -358,7 +383,7 @@ func TestConformance(t *testing.T) {
 					}
 					return text
 				}
-				for i, s := range slices.Concat(applyStory(), balancedStory(), policyStory(), accessStory(), story(), carelessStory(), connectStory(), systemStory()) {
+				for i, s := range slices.Concat(applyStory(), balancedStory(), reservationStory(), policyStory(), accessStory(), story(), carelessStory(), connectStory(), systemStory()) {
 					path := fill(s.path)
 					answer := d.ask(s.method, prefix+path, fill(s.body), "Accept: "+accept)
 					text := answer.Body.String()

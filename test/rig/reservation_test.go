@@ -89,7 +89,7 @@ func TestIdleServiceBlocksNothing(t *testing.T) {
 		client := s.here.MustAttach(front, engine.Endpoint{Name: "client"})
 		second, err := s.here.CreateEndpoint(ctx, engine.Endpoint{Name: "client", NetworkID: s.shop.ID})
 		must(s.Cluster, err)
-		must(s.Cluster, s.here.Join(ctx, engine.Attachment{Endpoint: second, Sandbox: client.Sandbox}))
+		must(s.Cluster, s.here.Inside().Join(ctx, engine.Attachment{Endpoint: second, Sandbox: client.Sandbox}))
 		s.wantAnswer("beside a reservation on its first network", client, "web", addressOf(web))
 
 		if err := s.there.DeleteNetwork(ctx, front); !errors.Is(err, cnm.Forbidden) || len(lookup(client, "web.front")) != 1 {
