@@ -103,6 +103,7 @@ func (p *Planner) findLeftData(h *survey.Facts, s types.ServiceConfig, staysInPl
 
 		if len(mounts) > 0 && len(data.locations) == 0 && h.HasRealContainerOn(p.project, s.Name) {
 			p.warnOfOldCopy(h, s.Name, mounts)
+			p.warnOfLateWrites(h, s.Name, mounts)
 		}
 	case !staysInPlace:
 		data.locations = p.findUnmountedData(h, s)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/planner"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/recorder"
@@ -53,9 +52,6 @@ func (j *job) down(ctx context.Context) error {
 		Volumes:      j.options.ComposeFlags.IsSet("volumes"),
 		Images:       j.options.ComposeFlags.Value("rmi") != "",
 		AllResources: slices.Contains(j.compose.Global, "--all-resources=true"),
-	}
-	if removal.Balanced, err = j.fleet.Daemon.BalancedServices(ctx, fleet.AllNetworks); err != nil {
-		return err
 	}
 
 	planned := planner.Down(j.project, found, j.options.RequestFor(services), removal)

@@ -83,6 +83,12 @@ func (s *fakeSite) members(self *fakeHost) (hosts []httpapi.Host, endpoints []ht
 
 // serveDaemon answers a request to a host's dnet.
 func (s *fakeSite) serveDaemon(h *fakeHost, r *http.Request, body []byte) (status int, reply any) {
+	if s.names != nil {
+		if status, reply := s.serveNames(h, r, body); status != 0 {
+			return status, reply
+		}
+	}
+
 	path := r.URL.Path
 	switch r.Method + " " + path {
 	case "GET /info":

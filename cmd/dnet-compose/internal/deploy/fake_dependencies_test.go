@@ -124,6 +124,11 @@ type dockerTransport struct {
 }
 
 func (t dockerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if t.host.hangs {
+		<-r.Context().Done()
+		return nil, r.Context().Err()
+	}
+
 	r = r.Clone(r.Context())
 	r.URL.Path = strings.TrimPrefix(r.URL.Path, apiVersion)
 

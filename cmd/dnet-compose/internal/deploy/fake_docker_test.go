@@ -37,6 +37,8 @@ const (
 type fakeHost struct {
 	name, architecture string
 	off, worker        bool
+	// hangs is true if its Docker answers no request.
+	hangs bool
 	// reinstalls counts how often it was reinstalled.
 	reinstalls int
 	// release is that of its dnet, if that is not the current one.
@@ -74,6 +76,8 @@ type fakeContainer struct {
 	// started is zero unless it is running. sick is set by tests.
 	started time.Time
 	sick    bool
+	// isDetached is true if the daemon lacks its endpoint, until it starts again.
+	isDetached bool
 	// marked is when it was withdrawn, and markEnd when that lapses.
 	marked, markEnd time.Time
 }
@@ -136,6 +140,7 @@ func (h *fakeHost) container(id string) *fakeContainer {
 }
 
 func (h *fakeHost) start(c *fakeContainer) {
+	c.isDetached = false
 	if state, _ := c.state(); state.Status == "running" {
 		return
 	}
@@ -219,7 +224,7 @@ func (s *fakeSite) serveContainer(h *fakeHost, r *http.Request, path string) (st
 		d.HostConfig.RestartPolicy = c.policy
 		return 200, d
 	case "POST stop", "POST restart":
-		if c.exited == nil && s.hasOtherReady(c) && (s.isReady(c) || s.mayBeInUse(c)) {
+		if serves := c.exited == nil && !c.isDetached; serves && s.hasOtherReady(c) && (s.isReady(c) || s.mayBeInUse(c)) {
 			s.cutOff = append(s.cutOff, h.name+" "+c.Name())
 		}
 		if state.Status == "running" {

@@ -60,6 +60,8 @@ type fakeSite struct {
 	// unconfirmed names the hosts that confirm no withdrawal.
 	unconfirmed []string
 	clients     fakeClients
+	// names is nil unless the daemons are of 0.10.0.
+	names *fakeNames
 	// portKeeper is a service without backends that keeps a port for which all other services wait, or is empty.
 	portKeeper string
 	serial     int

@@ -16,6 +16,7 @@ func (j *job) printStatus(ctx context.Context, found survey.Survey, services []s
 	var reads sync.WaitGroup
 	var complaints []string
 	reads.Go(func() { surveyor.ReadStates(ctx, j.fleet, j.project, services) })
+	reads.Go(func() { found.Cluster.Networks = surveyor.ReadNames(ctx, j.fleet, j.project) })
 	if j.project.HasFiles() {
 		reads.Go(func() { j.compose.ReadHashes(ctx, j.fleet.Hosts, services) })
 		reads.Go(func() { complaints = j.compose.ListComplaints(ctx, services) })

@@ -36,7 +36,13 @@ func (p *Planner) clusterNetwork(name string) *httpapi.Network {
 func (p *Planner) PlanNetworks() (beforeRemoval, afterRemoval plan.Plan) {
 	var created, afterBridges []httpapi.NetworkCreate
 	var fixedSubnets []netip.Prefix
-	withPolicies := p.policyNetworks()
+	neededEarly := p.policyNetworks()
+	for _, r := range p.overrides.ListReservations(p.Services) {
+		if len(r.Links) > 0 && p.Cluster.KeepsNames() { // a client may resolve a link in the first step
+			neededEarly = append(neededEarly, r.Network)
+		}
+	}
+
 	for _, key := range lists.SortedKeys(p.overrides.Overlays) {
 		create, isOwn := p.project.NetworkOf(key)
 		if !isOwn {
@@ -47,8 +53,8 @@ func (p *Planner) PlanNetworks() (beforeRemoval, afterRemoval plan.Plan) {
 		p.checkConversion(key, create)
 		overlapsOldBridge := p.checkSubnets(key, create)
 
-		// The plugin creates a network on demand. That is too late for fixed subnets, policies and replaced bridges.
-		leftToPlugin := len(requestedSubnets(create)) == 0 && !slices.Contains(withPolicies, create.Name) &&
+		// The plugin creates a network on demand. That is too late for fixed subnets, policies, links and replaced bridges.
+		leftToPlugin := len(requestedSubnets(create)) == 0 && !slices.Contains(neededEarly, create.Name) &&
 			len(p.Bridges) == 0
 		if p.clusterNetwork(create.Name) != nil || leftToPlugin {
 			continue

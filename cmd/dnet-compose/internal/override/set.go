@@ -30,6 +30,7 @@ type Set struct {
 func NewSet(p *project.Project, s survey.Survey, mountLabels map[project.Replica]string) *Set {
 	set := &Set{project: p, Overlays: findOverlays(p, s), mountLabels: mountLabels}
 	set.keptBalancers = set.findKeptBalancers(s)
+	set.addReservedBalancers(s)
 
 	return set
 }

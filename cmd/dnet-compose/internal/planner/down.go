@@ -19,8 +19,6 @@ import (
 type Removal struct {
 	// Volumes, Images and AllResources stand for --volumes, --rmi and --all-resources.
 	Volumes, Images, AllResources bool
-	// Balanced has all dnet services of the cluster.
-	Balanced []httpapi.BalancedService
 }
 
 // Stop plans the verb stop. It has no checks, since it must work on a damaged cluster.
@@ -110,11 +108,13 @@ func (d *downPlanner) planRemoval() plan.Plan {
 	for _, h := range slices.Backward(d.ListedHosts()) {
 		d.planTakeDown(h)
 	}
-	if services := lists.Filter(d.removal.Balanced, d.deletesService); len(services) > 0 {
+	d.planReleases()
+	if services := lists.Filter(d.Cluster.Balanced, d.deletesService); len(services) > 0 {
 		d.Add(plan.DeleteServices{Services: services})
 	}
 
 	if len(d.remaining) == 0 {
+		d.planEndOfSupersessions()
 		d.Add(plan.DeleteProject{Networks: d.listProjectNetworks()}, plan.ForgetVersions{WithImages: d.removal.Images})
 	} else if len(d.Named) == 0 { // the user meant everything, but orphans or inactive profiles remain
 		d.Warn("the networks stay, for the containers of %s; to remove all, run: %s",
@@ -263,9 +263,13 @@ func (d *downPlanner) removesAddress(network string, address netip.Addr) bool {
 	return false
 }
 
-// deletesService reports whether down deletes a dnet service: it removes all backends, and the Compose service that
-// declared it keeps no container.
+// deletesService reports whether down deletes a dnet service: it removes all backends and reservations, and the Compose
+// service that declared it keeps no container.
 func (d *downPlanner) deletesService(s httpapi.BalancedService) bool {
+	if d.staysReserved(s) {
+		return false
+	}
+
 	for _, member := range s.Members {
 		if !slices.ContainsFunc(member.Addresses, func(a netip.Addr) bool { return d.removesAddress(s.Network, a) }) {
 			return false
@@ -296,7 +300,7 @@ func (d *downPlanner) listProjectNetworks() []plan.ProjectNetwork {
 func (d *downPlanner) describeProjectNetwork(n httpapi.Network) plan.ProjectNetwork {
 	network := plan.ProjectNetwork{ID: n.ID, Name: n.Name}
 	network.Policies = lists.Filter(d.Cluster.Policies, func(p httpapi.Policy) bool { return p.NetworkID == n.ID })
-	network.Services = lists.Filter(d.removal.Balanced, func(s httpapi.BalancedService) bool {
+	network.Services = lists.Filter(d.Cluster.Balanced, func(s httpapi.BalancedService) bool {
 		return s.NetworkID == n.ID && !d.deletesService(s)
 	})
 

@@ -29,7 +29,8 @@ volumes: {data: , lent: {external: true}}`), "a web;b web db")
 	s.Cluster.Networks = []httpapi.Network{{ID: "1", Name: "app_default"}, {ID: "2", Name: "other"}}
 	s.Cluster.Policies = []httpapi.Policy{{Name: "by-hand", NetworkID: "1"}, {Name: "foreign", NetworkID: "2"}}
 	web := httpapi.BalancedService{EndpointSummary: httpapi.EndpointSummary{Name: "web", Network: "app_default"}, NetworkID: "1"}
-	removal := Removal{Volumes: true, Balanced: []httpapi.BalancedService{web}}
+	s.Cluster.Balanced = []httpapi.BalancedService{web}
+	removal := Removal{Volumes: true}
 
 	everything := Down(p, s.Survey, plan.Request{Services: p.All(), RemoveOrphans: true}, removal)
 	projecttest.Prints(t, "down", outline(everything), strings.Join([]string{

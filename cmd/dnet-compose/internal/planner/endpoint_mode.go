@@ -22,6 +22,7 @@ func (p *planner) checkEndpointModes() {
 		s := p.project.Services[name]
 		modes := p.project.ListEndpointModes(s)
 		balancer, _ := p.overrides.BalancerOf(s)
+		p.warnOfAliases(s, balancer)
 
 		switch {
 		case len(modes) == 0:

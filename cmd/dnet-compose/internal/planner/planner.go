@@ -85,6 +85,7 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner.planFiles(r.Services)
 	planner.planNetworksAndPolicies()
 	planner.planPreferLocal()
+	afterRollout := planner.planReservations()
 
 	// A rollback leaves the saved override as it is. It sends the earlier versions' files to the hosts that lack them.
 	if r.Kind != plan.Restore {
@@ -95,7 +96,9 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 
 	// BeginDeployment and ConfirmDeployment record the services' versions, for a later rollback.
 	planner.Add(plan.BeginDeployment{})
+	planner.planReconnects()
 	planner.planRollout(steps)
+	planner.Add(afterRollout...)
 	planner.planRestartsAfterRollback()
 	planner.checkLogPorts()
 	planner.Add(plan.Verify{})

@@ -52,10 +52,12 @@ func (p *planner) planRollout(steps []project.Step) {
 			}
 		}
 
+		p.planSupersessionsBeforeStart(group[0].Services, leaveLast)
 		p.planGroup(group, "up")
 	}
 
 	p.planRemovals(leaveLast)
+	p.planFinalSupersessions()
 	p.planIdleHosts()
 }
 

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/imageplan"
@@ -9,6 +10,9 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 )
+
+// otherImage is one of the results of listOutdatedParts.
+const otherImage = "image contents"
 
 // Status returns notes on the ways in which the hosts differ from the files.
 func Status(p *project.Project, s survey.Survey, r plan.Request) []string {
@@ -28,6 +32,9 @@ func Status(p *project.Project, s survey.Survey, r plan.Request) []string {
 		for _, h := range planner.ListedHosts() {
 			planner.noteService(nextUp, h, name)
 			planner.noteOldNamespace(h, name)
+			planner.noteSuperseded(h, name)
+			planner.noteDetached(h, name)
+			planner.noteTakenPorts(h, name)
 		}
 		planner.Include(planner.data.NotePerHostCopies(name))
 		planner.noteImages(name)
@@ -69,7 +76,12 @@ func (p *planner) noteService(nextUp *planner, h *survey.Facts, name string) {
 		return
 	}
 
-	if reasons := nextUp.listOutdatedParts(h, name); len(reasons) > 0 {
+	reasons := nextUp.listOutdatedParts(h, name)
+	if stray := nextUp.images.DescribeStrayImage(h, name, containers[0]); stray != "" && slices.Contains(reasons, otherImage) {
+		p.Note("%s", stray)
+		reasons = lists.Filter(reasons, func(reason string) bool { return reason != otherImage })
+	}
+	if len(reasons) > 0 {
 		p.Note("%s runs an older or different version of service %q, with other %s; to update it, run: %s",
 			h.Name, name, strings.Join(reasons, " and "), p.Command("up"))
 	}
@@ -87,7 +99,7 @@ func (p *planner) listOutdatedParts(h *survey.Facts, service string) (reasons []
 			lists.AddOnce(&reasons, "settings")
 		}
 		if p.images.ForecastImage(h, service, container) == survey.Differs {
-			lists.AddOnce(&reasons, "image contents")
+			lists.AddOnce(&reasons, otherImage)
 		}
 		if p.overrides.HasOldMounts(h, service, container) || len(p.files.FileChangesOf(h, service)) > 0 {
 			lists.AddOnce(&reasons, "files")

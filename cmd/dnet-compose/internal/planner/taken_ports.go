@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // This file finds the host ports that a service needs, and that something outside the project has.
@@ -69,6 +70,9 @@ func (p *planner) describeForeignHolder(h *survey.Facts, port project.HostPort) 
 		if !isBlockedBy(port, socket) || p.mayOwnSocket(h, socket) {
 			continue
 		}
+		if backend := p.findForeignBackend(port); backend != nil && (socket.Process == "" || strings.HasPrefix(socket.Process, "dnet")) {
+			return describeBackend(*backend)
+		}
 		if socket.Process == "" {
 			return "another process (see there: sudo ss -lntup)"
 		}
@@ -76,6 +80,46 @@ func (p *planner) describeForeignHolder(h *survey.Facts, port project.HostPort) 
 	}
 
 	return ""
+}
+
+// findForeignBackend returns a container outside the project whose dnet service publishes a port, or nil. The daemons listen
+// on that port for it, also on the hosts without a backend.
+func (p *planner) findForeignBackend(port project.HostPort) *survey.Container {
+	for _, h := range p.Hosts {
+		for _, container := range h.Containers {
+			if _, byService := container.HoldsPort(port); byService && container.Service(p.project.Name) == "" {
+				return &container
+			}
+		}
+	}
+
+	return nil
+}
+
+// describeBackend names a container by its Compose service and project, if it has them.
+func describeBackend(c survey.Container) string {
+	owner := c.Labels[project.LabelProject]
+	if service := c.Service(owner); service != "" {
+		return fmt.Sprintf("service %q of project %q", service, owner)
+	}
+
+	return "the service of container " + c.Name()
+}
+
+// noteTakenPorts notes that a service without containers has a namesake in another project, which has its port. That is how a
+// running project looks from a checkout whose directory has been renamed.
+func (p *planner) noteTakenPorts(h *survey.Facts, service string) {
+	if p.HasContainerAnywhere(p.project, service) {
+		return
+	}
+
+	for _, c := range h.Containers {
+		owner := c.Labels[project.LabelProject]
+		if c.Service(owner) == service && slices.ContainsFunc(p.project.FixedPorts(service), c.HasPort) {
+			p.Note("%s has a port that service %q needs; if that is this project under another name, add: -p %s",
+				describeBackend(c), service, shellcmd.Word(owner))
+		}
+	}
 }
 
 // mayOwnSocket reports whether a listening socket on a host may belong to the project. Such a socket is no conflict,

@@ -67,7 +67,7 @@ func TestTakenPorts(t *testing.T) {
 		"without root":    {single, usual, all, "", fresh, "which another process (see"},
 		"own container":   {single, usual, all, "", published, ""},
 		"own service":     {replicas, usual, all, "", elsewhere, ""},
-		"other service":   {single, usual, all, "dnetd", foreign, `which process "dnetd"`},
+		"other service":   {single, usual, all, "dnetd", foreign, `which service "web" of project "wiki" has`},
 		"host network":    {single, usual + ", network_mode: host", all, "httpd", onHost, ""},
 		"leaves the host": {single, usual, all, "httpd", onHost, ""},
 	} {
@@ -76,6 +76,17 @@ func TestTakenPorts(t *testing.T) {
 		test.change(s)
 		wantVerdict(t, name, surveytest.Place(t, projecttest.Load(t, "services: {web: {image: x, "+test.keys+"}}"), test.hosts), s, test.want)
 	}
+}
+
+func TestStatusNotesTheProjectUnderAnotherName(t *testing.T) {
+	s := surveytest.NewSite()
+	labels := surveytest.StartContainer(s.A, "web").Labels
+	labels[project.LabelPublish] = "80:80/tcp"
+	labels[project.LabelProject] = "wiki"
+	p := surveytest.Place(t, projecttest.Load(t, `services: {web: {image: x, ports: ["80:80"]}}`), "a web;b web")
+
+	notes := strings.Join(Status(p, s.Survey, plan.Request{Services: p.All()}), "\n")
+	projecttest.Contains(t, "the notes", notes, `service "web" of project "wiki" has a port that service "web" needs`, "add: -p wiki")
 }
 
 func TestReplicasAtAllIPv4Addresses(t *testing.T) {

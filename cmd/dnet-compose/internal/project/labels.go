@@ -3,6 +3,11 @@ package project
 // LabelService is the container label that names the dnet service of which it is a backend.
 const LabelService = "dnet.service"
 
+// NamesService reports whether a value of LabelService applies to the dnet service with a name on a network.
+func NamesService(label, name, network string) bool {
+	return label == name || label == name+"."+network
+}
+
 // LabelLocal keeps a service's ports to the hosts of its backends.
 const LabelLocal = LabelService + ".publish-local"
 

@@ -53,7 +53,7 @@ func (e *Executor) runPreparation(ctx context.Context, h *fleet.Host, action pla
 		e.Compose.SavedOverride().Write(e.Fleet.FindListedLocalHost().ListedName(), e.Options.Selectors)
 		return nil
 	default:
-		return e.runRollout(ctx, h, action)
+		return e.runNaming(ctx, h, action)
 	}
 }
 

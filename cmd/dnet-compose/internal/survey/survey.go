@@ -43,6 +43,8 @@ type Cluster struct {
 	Networks  []httpapi.Network
 	// Policies has the ingress and the egress policies.
 	Policies []httpapi.Policy
+	// Balanced has the dnet services.
+	Balanced []httpapi.BalancedService
 }
 
 // Facts is what a host has reported.
@@ -73,6 +75,8 @@ type Facts struct {
 	Images ImageFacts
 	// States describes the containers of the command's services, by ID. Only "ps" reads it.
 	States map[string]ContainerState
+	// Detached is the set of the IDs of the project's running containers that have lost an endpoint.
+	Detached map[string]bool
 	// Paths describes those of Project.Paths. It is nil on a host without a shell.
 	Paths   map[string]PathKind
 	Routes  []Route

@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -96,5 +97,16 @@ func (s Survey) mayHoldProject(p *project.Project, member httpapi.Host) bool {
 
 // UnreachableError describes a host that does not answer.
 func UnreachableError(host string, cause error) error {
+	if errors.As(cause, &SilentDockerError{}) {
+		host = "Docker on " + host
+	}
+
 	return cnm.E("", cnm.Unavailable, fmt.Errorf("%s does not answer: %w", host, cause))
 }
+
+// SilentDockerError is the error of a host that has accepted the login, but whose Docker hangs.
+type SilentDockerError struct{ Cause error }
+
+func (e SilentDockerError) Error() string { return e.Cause.Error() }
+
+func (e SilentDockerError) Unwrap() error { return e.Cause }

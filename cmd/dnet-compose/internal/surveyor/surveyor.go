@@ -97,8 +97,13 @@ func (s *surveyor) readAll(ctx context.Context) error {
 		return err
 	}
 
+	if ctx.Err() != nil { // a later stage would blame a host that has answered
+		return cmp.Or(s.fleet.UnreachableError(), ctx.Err())
+	}
+
 	if s.want.Cluster {
 		s.askEachHost(ctx, s.identifyHost)
+		readDetached(ctx, s.fleet, s.project, s.found.Cluster.Endpoints)
 	}
 	for _, h := range s.fleet.Hosts {
 		s.found.Hosts = append(s.found.Hosts, &h.Facts)
@@ -183,6 +188,10 @@ func (s *surveyor) readCluster(ctx context.Context) error {
 			cluster.Policies, err = listPolicies(ctx, daemon, fleet.AllNetworks)
 			return err
 		},
+		func() (err error) {
+			cluster.Balanced, err = daemon.BalancedServices(ctx, fleet.AllNetworks)
+			return err
+		},
 		func() error { return localHost.ReadSystemFacts(ctx, s.project.Paths()) },
 	)
 	if err != nil {
@@ -215,11 +224,10 @@ func (s *surveyor) readHost(ctx context.Context, h *fleet.Host) error {
 	ctx, cancel := fleet.WithRequestTimeout(ctx)
 	defer cancel()
 
-	var reads []func() error
+	reads := []func() error{func() error { return s.readContainers(ctx, h) }}
 	if s.want.Cluster {
 		reads = append(reads, func() error { return h.ReadSystemFacts(ctx, s.project.Paths()) })
 	}
-	reads = append(reads, func() error { return h.Refresh(ctx) })
 	if s.want.Cluster || len(s.want.Files) > 0 {
 		reads = append(reads, func() error { return h.ReadVolumes(ctx) })
 	}

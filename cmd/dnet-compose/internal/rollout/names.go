@@ -1,0 +1,90 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// runNaming handles the actions that decide what the project's names resolve to.
+func (e *Executor) runNaming(ctx context.Context, h *fleet.Host, action plan.Action) error {
+	switch a := action.(type) {
+	case plan.ReserveServices:
+		e.reserveServices(ctx, a)
+		return nil
+	case plan.ReleaseServices:
+		return e.releaseServices(ctx, a)
+	case plan.SetSuperseded:
+		return e.setSuperseded(ctx, a)
+	case plan.Reconnect:
+		return e.reconnect(ctx, h, a)
+	default:
+		return e.runRollout(ctx, h, action)
+	}
+}
+
+// reserveServices only warns of a failure, because the services work without their reservations.
+func (e *Executor) reserveServices(ctx context.Context, action plan.ReserveServices) {
+	for _, r := range action.Reservations {
+		err := e.Fleet.Daemon.ReserveService(ctx, r.Network, r.ServiceReserve)
+		if err != nil && !errors.Is(err, cnm.NotFound) && ctx.Err() == nil { // no step may have created the network
+			e.WarnOnce("service %s.%s loses its VIP if all its backends stop, until the next up: %v", r.Service, r.Network, err)
+		}
+	}
+	e.Fleet.WaitForCluster(ctx)
+}
+
+func (e *Executor) releaseServices(ctx context.Context, action plan.ReleaseServices) error {
+	for _, s := range action.Services {
+		if err := e.Fleet.Daemon.ReleaseService(ctx, s.ID, e.Project.PolicyOwner()); err != nil && !errors.Is(err, cnm.NotFound) {
+			return err
+		}
+	}
+	e.Fleet.WaitForCluster(ctx)
+
+	return nil
+}
+
+// setSuperseded fails only if a service would start without its name. Otherwise a failure must not keep the service down.
+func (e *Executor) setSuperseded(ctx context.Context, action plan.SetSuperseded) error {
+	e.announce(action)
+
+	update := httpapi.SupersededUpdate{Owner: e.Project.PolicyOwner(), Superseded: action.Superseded}
+	switch err := e.Fleet.Daemon.SetSuperseded(ctx, action.Network, update); {
+	case err == nil:
+		e.Fleet.WaitForCluster(ctx)
+	case errors.Is(err, cnm.NotFound): // no step may have created the network
+	case action.Lifts:
+		return fmt.Errorf("%w\nto go on, run the command again", err)
+	default:
+		e.WarnOnce("the cluster's list of superseded data is out of date until the next up: %v", err)
+	}
+
+	return nil
+}
+
+// reconnect restarts containers, so that Docker requests new endpoints for them.
+func (e *Executor) reconnect(ctx context.Context, h *fleet.Host, action plan.Reconnect) error {
+	e.announce(action)
+	e.markChanged(h)
+
+	restart := "/restart"
+	if e.Options.StopTimeout != "" {
+		restart += "?t=" + url.QueryEscape(e.Options.StopTimeout)
+	}
+	errs := fanout.Each(action.Containers, len(action.Containers), func(_ int, c plan.HostContainer) error {
+		return h.Do(ctx, http.MethodPost, fleet.ContainerPath(c.ID)+restart, nil)
+	})
+	e.Fleet.WaitForCluster(ctx)
+
+	return cnm.Wrap(h.Name, errors.Join(cmp.Or(errs...), h.RefreshContainers(ctx)))
+}

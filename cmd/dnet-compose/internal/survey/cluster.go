@@ -1,0 +1,33 @@
+package survey
+
+import (
+	"slices"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/httpapi"
+)
+
+// minReservations is the first dnet that reserves services, and withholds the names of containers on superseded data.
+const minReservations = "0.10"
+
+// KeepsNames reports whether the command's daemon knows reservations and superseded data.
+func (c Cluster) KeepsNames() bool {
+	return slices.ContainsFunc(c.Hosts, func(h httpapi.Host) bool { return h.Self && !IsVersionBefore(h.Release, minReservations) })
+}
+
+// IsWritable reports whether the command's daemon can change the cluster's networks and services now.
+func (c Cluster) IsWritable() bool {
+	return slices.ContainsFunc(c.Hosts, func(h httpapi.Host) bool { return h.Self && !h.Worker && h.Status != httpapi.HostNoQuorum })
+}
+
+// ListSupersessions returns a project's entries in a network's list of the containers on superseded data.
+func (c Cluster) ListSupersessions(p *project.Project, network string) []httpapi.Supersession {
+	for _, n := range c.Networks {
+		if n.Name == network {
+			return lists.Filter(n.Superseded, func(entry httpapi.Supersession) bool { return entry.Owner == p.PolicyOwner() })
+		}
+	}
+
+	return nil
+}

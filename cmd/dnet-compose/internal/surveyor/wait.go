@@ -1,0 +1,25 @@
+package surveyor
+
+import (
+	"context"
+	"time"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+)
+
+// noticeTime is how long a host's Docker may be silent before the user is told whom the command waits for.
+const noticeTime = 5 * time.Second
+
+// readContainers reads a host's containers and networks, and blames Docker if that takes long. The host itself has just
+// answered the login.
+func (s *surveyor) readContainers(ctx context.Context, h *fleet.Host) error {
+	notice := time.AfterFunc(noticeTime, func() { s.fleet.Notef("waiting for Docker on %s\n", h.Name) })
+	err := h.Refresh(ctx)
+
+	if wasSlow := !notice.Stop(); wasSlow && err != nil {
+		return survey.SilentDockerError{Cause: err}
+	}
+
+	return err
+}
