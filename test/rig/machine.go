@@ -121,7 +121,9 @@ func (p *process) WireGuard(string) (sys.WireGuard, error) { return wireGuard{p.
 func (p *process) Ports() kernel.Ports { return ports{p.Fake.Ports(), p.machine, p} }
 
 // Container implements kernel.Host.
-func (p *process) Container() kernel.Container { return container{p.Fake.Container(), &p.machine.host.Servers} }
+func (p *process) Container() kernel.Container {
+	return container{p.Fake.Container(), &p.machine.host.Servers}
+}
 
 // Namespaces implements kernel.Host.
 func (p *process) Namespaces() kernel.Namespaces { return namespaces{p.Fake.Namespaces()} }

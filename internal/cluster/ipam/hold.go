@@ -50,7 +50,7 @@ type heldAddress struct {
 	Holder string `json:"holder"`
 	// Identity is hold.identity.
 	Identity cnm.Identity `json:"identity,omitzero"`
-	order  int    // the record lists the oldest hold first
+	order    int          // the record lists the oldest hold first
 }
 
 // newHold returns a hold that starts now, and schedules the release of its address. The caller holds mu.
