@@ -219,7 +219,7 @@ func TestPsNamesADockerThatHangs(t *testing.T) {
 		s.fails("ps", "waiting for Docker on host2\n", "Docker on host2 does not answer")
 
 		go func() {
-			advanceClock(10 * time.Second)
+			advanceClock(40 * time.Second) // before the request times out
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.signals.RequestStop(errors.New("interrupted"))
