@@ -57,6 +57,8 @@ dnet-swarm: ## build the program dnet-swarm, static, into bin/, which brings a h
 # A machine that only deploys over SSH needs no daemon.
 CLIENT = dnet dnet-compose
 BINDIR ?= $(HOME)/.local/bin
+# zsh leaves the tilde in BINDIR=~/bin.
+override BINDIR := $(if $(filter ~ ~/%,$(firstword $(BINDIR))),$(subst ~,$(HOME),$(BINDIR)),$(BINDIR))
 
 client:
 	@$(MAKE) --no-print-directory dnet BUILT='$(CLIENT)'
