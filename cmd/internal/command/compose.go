@@ -28,7 +28,8 @@ type ComposeCall struct {
 	// Docker Compose parses, Args has the flags too.
 	Verb string
 	Args []string
-	// Files, Directory and Project hold the flags that select the project.
+	// Target, Files, Directory and Project hold the flags that select the project.
+	Target string
 	Files     []string
 	Directory string
 	Project   declaration.ComposeOptions
@@ -136,12 +137,15 @@ Each line of compose.hosts is a host and its services. The first host also runs 
   host1 web
   host2 web worker
 
-A host that runs nothing needs no line. To retire one, leave its line without services for one "up".`,
-		Example: "  dnet compose up\n  dnet compose --profile tools run --rm migrate\n  dnet compose logs -f web",
+A host that runs nothing needs no line. To retire one, leave its line without services for one "up".
+
+The lines "project: name", "project: file", "project: env-file" and "project: profile" stand for the flags of those names.`,
+		Example: "  dnet compose up\n  dnet compose --target staging up\n  dnet compose --profile tools run --rm migrate\n  dnet compose logs -f web",
 	}
 
 	call := &ComposeCall{Stdin: a.Stdin, Stdout: a.Stdout, Stderr: a.Stderr, Notef: a.notef, Table: a.table, Confirm: a.askYesNo}
 	flags := cmd.Flags()
+	flags.StringVar(&call.Target, "target", "", "`name` of a deployment, such as staging: read compose.NAME.hosts (default $DNET_TARGET)")
 	flags.StringArrayVarP(&call.Files, "file", "f", nil, "Compose `file`; repeatable")
 	flags.StringVar(&call.Directory, "project-directory", "", "`directory` of the project and of compose.hosts (default that of the first file)")
 	flags.StringVarP(&call.Project.ProjectName, "project-name", "p", "", "`name` of the project")
@@ -311,7 +315,7 @@ func composeHabits() map[string]string {
 	flagsByHint := map[string]string{
 		"containers always run in the background; to see their logs, use up with --follow": "abort-on-container-exit abort-on-container-failure " +
 			"attach attach-dependencies exit-code-from menu no-attach no-log-prefix timestamps w watch",
-		"put it before the command, as in: dnet compose -f prod.yaml up": "f file p project-name project-directory profile env-file",
+		"put it before the command, as in: dnet compose -f prod.yaml up": "f file p project-name project-directory profile env-file target",
 	}
 
 	hintByFlag := map[string]string{}

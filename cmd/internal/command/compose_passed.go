@@ -30,7 +30,7 @@ func passedVerbs() []composeVerb {
 		{use: "pause [SERVICE...]", short: "Pause containers on all hosts"},
 		{use: "port SERVICE PORT", short: "Print where a container's port is published"},
 		{use: "publish REPOSITORY", short: "Publish the Compose files to a registry"},
-		{use: "push [SERVICE...]", short: "Push the images that this host has built"},
+		{use: "push [SERVICE...]", short: "Push the images that build has built"},
 		{use: "rm [SERVICE...]", short: "Remove stopped containers on all hosts"},
 		{use: "stats [SERVICE]", short: "Show the resource usage of the containers on all hosts"},
 		{use: "top [SERVICE...]", short: "List the processes of the containers on all hosts"},

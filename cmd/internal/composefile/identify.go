@@ -36,7 +36,7 @@ func Identify(files []string, directory string, options declaration.ComposeOptio
 	}
 	if err != nil && len(files) == 0 { // Compose may accept an .env that find has refused
 		here, _ := filepath.Abs(directory)
-		files = defaultFiles(here)
+		files = DefaultFiles(here)
 	}
 	if s.workingDir == "" && len(s.Files) == 0 && len(files) > 0 {
 		s.workingDir = filepath.Dir(files[0])

@@ -176,7 +176,7 @@ func (s *sources) find(paths []string) (*Project, error) {
 			out.Listed = append(out.Listed, within(here, path))
 		}
 	}
-	defaults := defaultFiles(start)
+	defaults := DefaultFiles(start)
 	switch {
 	case len(paths) > 0:
 	case len(out.Listed) > 0:
@@ -205,9 +205,9 @@ func (s *sources) find(paths []string) (*Project, error) {
 	return out, err
 }
 
-// defaultFiles returns the files that Compose loads by default: the Compose file in the directory or in its nearest parent
+// DefaultFiles returns the files that Compose loads by default: the Compose file in the directory or in its nearest parent
 // that has one, and the user's override file.
-func defaultFiles(directory string) []string {
+func DefaultFiles(directory string) []string {
 	first := func(names []string) []string {
 		for _, name := range names {
 			path := filepath.Join(directory, name)
@@ -222,7 +222,7 @@ func defaultFiles(directory string) []string {
 		return append(found, first(overrides)...)
 	}
 	if parent := filepath.Dir(directory); parent != directory {
-		return defaultFiles(parent)
+		return DefaultFiles(parent)
 	}
 	return nil
 }

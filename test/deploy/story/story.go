@@ -53,6 +53,8 @@ type Host struct {
 	// Volumes holds the content of each volume's file "id". Files holds the files in the project's directory, except for the
 	// Compose files.
 	Volumes, Files map[string]string
+	// NeighbourFiles holds the files in the directory of the project DefaultName, if a Laptop has deployed it.
+	NeighbourFiles map[string]string
 	// Events are the starts and exits since the last observation.
 	Events []Event
 }
@@ -92,6 +94,8 @@ type story struct {
 	serial int
 	// off is the host that is off, or empty.
 	off string
+	// commands counts the runs of up.
+	commands int
 	// images records, for each tag, the serial number of the image that the first host has under that tag.
 	images map[string]int
 	oracle
@@ -112,6 +116,7 @@ func Run(t testing.TB, site Site, seed uint64, edits int, tally Tally) {
 	for i := range edits {
 		if i%4 == 1 && s.off == "" {
 			s.deployNeighbour()
+			s.makeMistakes()
 		}
 		last := s.project.clone()
 		s.edit()
@@ -319,6 +324,7 @@ func (s *story) up(fault Fault, flags []string) (output string, ok bool) {
 
 // runUp runs the command, and checks the rules that hold whatever its outcome.
 func (s *story) runUp(fault Fault, flags []string) (output string, ok bool) {
+	s.changeCompose()
 	s.observe(false)
 	before := s.state
 	output, ok = s.site.Up(fault, flags...)

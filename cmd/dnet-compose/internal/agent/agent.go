@@ -34,6 +34,7 @@ type Host interface {
 	DataMover
 	Pins
 	Blobs
+	Owners
 	// Lock takes the lock of a project, or returns a Conflict error. An empty name releases it.
 	Lock(ctx context.Context, project string) error
 	// Survey returns the facts about the host, including the type of the file at each of the paths.

@@ -1,6 +1,16 @@
 package agent
 
-import "context"
+import (
+	"context"
+
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
+)
+
+const (
+	// encodingSize is what the encoding adds to a blob at most, and maxAllBlobs bounds the blobs of all projects, in bytes.
+	encodingSize = 1 << 10
+	maxAllBlobs  = 8 * mounted.MaxBlobSize
+)
 
 // Blobs stores the private state of projects on a host. Root and all logins with sudo see the same state; any other
 // login has its own. An agent of 0.7.0 returns ErrOldAgent.
@@ -45,12 +55,12 @@ func (l *Local) WriteBlob(ctx context.Context, project, name string, data []byte
 
 // ReadBlob implements Blobs.
 func (c *Client) ReadBlob(ctx context.Context, project, name string) ([]byte, error) {
-	return call[[]byte](ctx, c, "/blob/read", blob{Project: project, Name: name}, nil)
+	return callWithLimit[[]byte](ctx, c, "/blob/read", blob{Project: project, Name: name}, nil, mounted.MaxBlobSize+encodingSize)
 }
 
 // ReadBlobs implements Blobs.
 func (c *Client) ReadBlobs(ctx context.Context, name string) ([][]byte, error) {
-	return call[[][]byte](ctx, c, "/blob/all", name, nil)
+	return callWithLimit[[][]byte](ctx, c, "/blob/all", name, nil, maxAllBlobs)
 }
 
 // WriteBlob implements Blobs.

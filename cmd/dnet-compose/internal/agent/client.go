@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/gob"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -108,7 +109,12 @@ func (c *Client) roundTrip(ctx context.Context, path string, body io.Reader) (*h
 
 // call sends a gob-encoded argument to a route of the agent, and decodes the result. payload, which may be nil, is raw
 // data that follows the argument in the request's body.
-func call[Out, In any](ctx context.Context, c *Client, path string, in In, payload io.Reader) (out Out, _ error) {
+func call[Out, In any](ctx context.Context, c *Client, path string, in In, payload io.Reader) (Out, error) {
+	return callWithLimit[Out](ctx, c, path, in, payload, maxAnswer)
+}
+
+// callWithLimit is call for an answer of at most limit bytes.
+func callWithLimit[Out, In any](ctx context.Context, c *Client, path string, in In, payload io.Reader, limit int64) (out Out, _ error) {
 	var argument bytes.Buffer
 	if err := gob.NewEncoder(&argument).Encode(in); err != nil {
 		return out, err
@@ -123,7 +129,12 @@ func call[Out, In any](ctx context.Context, c *Client, path string, in In, paylo
 		return out, err
 	}
 	defer reply.Close() //nolint:errcheck // read only
-	err = gob.NewDecoder(io.LimitReader(reply, maxAnswer)).Decode(&out)
+
+	limited := &io.LimitedReader{R: reply, N: limit}
+	if err = gob.NewDecoder(limited).Decode(&out); err != nil && limited.N == 0 {
+		err = fmt.Errorf("its answer is larger than the limit of %d MiB", limit>>20)
+	}
+
 	return out, err
 }
 

@@ -53,6 +53,9 @@ func newHandler(local *Local, daemonSocket string) http.Handler {
 	}))
 	routes.Handle("POST /install", handleCall(local.Install))
 
+	routes.Handle("POST /owners/read", handleCall(local.ReadOwnership))
+	routes.Handle("POST /owners/claim", handleCall(local.ClaimDirectory))
+
 	routes.Handle("POST /blob/read", handleCall(local.serveReadBlob))
 	routes.Handle("POST /blob/all", handleCall(local.ReadBlobs))
 	routes.Handle("POST /blob/write", handleCall(local.serveWriteBlob))

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/target"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 )
@@ -142,7 +143,7 @@ func parseRequest(call command.ComposeCall) plan.Request {
 
 // FormatSelectors returns the flags with which a printed command selects the same project. It turns variables such as
 // COMPOSE_FILE into flags, because the shell in which the user pastes the command may not have them.
-func FormatSelectors(call command.ComposeCall, loaded *composefile.Project) []string {
+func FormatSelectors(call command.ComposeCall, selection target.Selection, loaded *composefile.Project) []string {
 	selectors := command.ComposeFlags{
 		"file":          call.Files,
 		"env-file":      call.Project.EnvFiles,
@@ -159,7 +160,10 @@ func FormatSelectors(call command.ComposeCall, loaded *composefile.Project) []st
 	addVariable("COMPOSE_ENV_FILES", "env-file", loaded.EnvFiles)
 	addVariable("COMPOSE_PROFILES", "profile", loaded.Profiles)
 
-	if call.Project.ProjectName != "" || loaded.Name != loaded.PlainName {
+	if selection.Target != "" {
+		selectors["target"] = []string{selection.Target}
+	}
+	if call.Project.ProjectName != "" || (loaded.Name != loaded.PlainName && selection.UsedLines.Name == "") {
 		selectors["project-name"] = []string{loaded.Name}
 	}
 	if call.Directory != "" {

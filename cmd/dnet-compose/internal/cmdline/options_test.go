@@ -6,6 +6,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/target"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 )
@@ -19,7 +20,7 @@ func TestPrintedCommandsKeepTheProjectOfVariables(t *testing.T) {
 		Files:     []string{"/my app/staging.yaml"},
 		PlainName: "shop",
 	}
-	request := plan.Request{Selectors: FormatSelectors(command.ComposeCall{}, loaded)}
+	request := plan.Request{Selectors: FormatSelectors(command.ComposeCall{}, target.Selection{}, loaded)}
 
 	const want = "dnet compose '--file=/my app/staging.yaml' --profile=tools --project-name=staging down"
 	if got := request.Command("down"); got != want {

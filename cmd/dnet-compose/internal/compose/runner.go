@@ -83,6 +83,9 @@ func (r Runner) WithOverrides(overrides *override.Set) *Runner {
 	return &r
 }
 
+// ForOwnPlatform returns a runner whose verb build makes only the image that a host runs.
+func (r Runner) ForOwnPlatform() *Runner { return r.WithOverrides(r.overrides.ForOwnPlatform()) }
+
 // BuildArguments returns the arguments of docker for a verb of Compose. override is the path of one more Compose file.
 // All files are named explicitly, so that Compose does not load the override that is saved in the project's directory.
 func (r *Runner) BuildArguments(overrideFile, verb string, flags, operands []string) []string {
@@ -123,7 +126,7 @@ func (r *Runner) PrepareCall(h *fleet.Host, verb string, flags, operands []strin
 		Args:   r.BuildArguments(overrideFile, verb, flags, operands),
 		Stdout: r.Stdout,
 		Stderr: r.Stderr,
-		Builds: verb == "build",
+		Builds: verb == "build" && !r.dryRun,
 	}, nil
 }
 
@@ -148,7 +151,7 @@ func (r *Runner) RunWithoutHeading(ctx context.Context, h *fleet.Host, verb stri
 	}
 	call.Stdout = r.Progress
 
-	if verb != "build" && verb != "pull" { // these change no container, and may ask for a passphrase
+	if !slices.Contains([]string{"build", "pull", "push"}, verb) { // these change no container, and may ask for a passphrase
 		call.Shielded = true
 		call.Stdout = r.signals.ShieldOutput(r.Progress)
 		call.Stderr = r.FilterWarnings(r.signals.ShieldOutput(r.Stderr))

@@ -62,7 +62,7 @@ func (p *Planner) checkRecordedDataStays(s types.ServiceConfig) {
 func (p *Planner) refuseOtherDirectory(service, host, current, next string) {
 	p.Refuse("service %q has its data in %q on %s, and would get %q instead; "+
 		"check its volumes and the line \"project: directory\" in %s, or to start without that data, run: %s",
-		service, current, host, next, project.FileName, p.UpCommand("--leave-data", service))
+		service, current, host, next, p.project.FileName(), p.UpCommand("--leave-data", service))
 }
 
 // findNewSource returns the path that a service is to mount in the place of a container's writable bind mount. It

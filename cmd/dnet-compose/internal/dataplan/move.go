@@ -26,12 +26,12 @@ func (p *Planner) checkMoveDataFlags() {
 			p.RefuseAs(cnm.Invalid, "--move-data %s: the command does not start that service; name it, or its profile",
 				name)
 		case p.project.Replicated(name):
-			p.RefuseAs(cnm.Invalid, "--move-data %s: %s gives that service several hosts; give it one", name, project.FileName)
+			p.RefuseAs(cnm.Invalid, "--move-data %s: %s gives that service several hosts; give it one", name, p.project.FileName())
 		case len(p.reachableHostsOf(name)) == 0:
 			p.Refuse("--move-data %s: its new host is left out", name)
 		case p.MoveFrom[name] != "" && (p.FindHost(p.MoveFrom[name]) == nil || p.project.IsPlacedOn(p.MoveFrom[name], name)):
 			p.RefuseAs(cnm.Invalid, "--move-data %s=%q: want a host that answers, and that %s lists without that service",
-				name, p.MoveFrom[name], project.FileName)
+				name, p.MoveFrom[name], p.project.FileName())
 		case p.FindDataMove(name) == nil && p.MoveFrom[name] != "" && !p.hasMovedFrom(name, p.FindHost(p.MoveFrom[name])):
 			p.Refuse("--move-data %s=%s: that host has no data of the service", name, p.MoveFrom[name])
 		case p.FindDataMove(name) == nil:
@@ -58,7 +58,7 @@ func (p *Planner) findMoveObstacle(from *survey.Facts, s types.ServiceConfig, le
 		return "it is to run on several hosts"
 	}
 	if from.Unlisted {
-		return fmt.Sprintf("%s has no line for %s, not even one without services", project.FileName, from.Name)
+		return fmt.Sprintf("%s has no line for %s, not even one without services", p.project.FileName(), from.Name)
 	}
 
 	for _, d := range leftData {

@@ -58,7 +58,7 @@ func (p *Planner) describePerHostCopies(service string, v types.ServiceVolumeCon
 	if readerHosts := p.hostsWithoutWriter(service, v, createsCopy); len(readerHosts) > 0 {
 		return fmt.Sprintf("service %q fills %s only on %s, so the containers on %s do not see its files; "+
 			"if it may run on each host, add %[1]s to their lines in %[5]s",
-			service, data, lists.Join(p.project.HostsByService[service]), lists.Join(readerHosts), project.FileName)
+			service, data, lists.Join(p.project.HostsByService[service]), lists.Join(readerHosts), p.project.FileName())
 	}
 	if !createsCopy || p.project.HasServiceOption(service, project.OptNamed) { // a named replica is meant to have its own
 		return ""

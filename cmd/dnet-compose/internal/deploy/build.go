@@ -3,9 +3,12 @@ package deploy
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/console"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/imageplan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/planner"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
@@ -67,4 +70,43 @@ func (j *job) build(ctx context.Context) error {
 	}
 
 	return errors.Join(err, j.fleet.UnreachableError())
+}
+
+// push implements the verb push for a project with the line "project: directory". Each image is pushed by the host on which
+// the verb build builds it.
+func (j *job) push(ctx context.Context) error {
+	isFlag := func(word string) bool { return strings.HasPrefix(word, "-") }
+	flags := lists.Filter(j.options.Args, func(word string) bool { return isFlag(word) && word != "--" && word != "--include-deps" })
+	j.options.WithDeps = slices.Contains(j.options.Args, "--include-deps")
+	j.options.Args = slices.DeleteFunc(slices.Clone(j.options.Args), isFlag)
+
+	services, found, err := j.surveyImages(ctx)
+	if err != nil {
+		return err
+	}
+	if err := j.fleet.UnreachableError(); err != nil { // another host would push an older image
+		return err
+	}
+
+	planned := planner.Build(j.project, found, j.options.RequestFor(services))
+	if err := j.approve(ctx, planned); err != nil {
+		return err
+	}
+
+	// With hosts of several architectures, the first builder pushes. The others would replace its image.
+	var pushed []string
+	for _, action := range planned.Actions {
+		build, _ := action.(plan.Build) // other actions build nothing
+
+		next := lists.Filter(build.Services, func(name string) bool { return !slices.Contains(pushed, name) })
+		if len(next) == 0 {
+			continue
+		}
+		if err := j.compose.WithOverrides(planned.Overrides).Run(ctx, j.fleet.FindHost(build.Host), "push", flags, next); err != nil {
+			return err
+		}
+		pushed = append(pushed, next...)
+	}
+
+	return nil
 }

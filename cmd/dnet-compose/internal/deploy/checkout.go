@@ -13,7 +13,6 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
-	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 )
 
@@ -77,6 +76,11 @@ func (p *source) withUserFiles() *composefile.Project {
 	return &written
 }
 
+// isOutside reports whether the command runs on a machine that is none of the project's hosts, and not in its directory.
+func (p *source) isOutside() bool {
+	return p.placed.Checkout != nil && !slices.ContainsFunc(p.placed.Hosts, namesLocalHost)
+}
+
 // newLocalAgent returns this machine's agent, which the caller must close. It uses no sudo in a checkout.
 func newLocalAgent(p *source) *agent.Local {
 	if p.placed.Checkout != nil {
@@ -118,11 +122,11 @@ func moveVolumeFlag(value, from, to string) string {
 	return value
 }
 
-// findUnnamedOverride returns the path of a checkout's compose.override.yaml if Compose has loaded it although neither
-// --file nor COMPOSE_FILE names it. Otherwise it returns "".
-func findUnnamedOverride(call command.ComposeCall, p *source) string {
+// findUnnamedOverride returns the path of a checkout's compose.override.yaml if Compose has loaded it although no
+// flag, line or variable names it. Otherwise it returns "".
+func findUnnamedOverride(p *source) string {
 	checkout := p.placed.Checkout
-	if checkout == nil || len(call.Files) > 0 || len(p.Listed) > 0 || len(checkout.ComposeFiles) < 2 {
+	if checkout == nil || p.selection.NamesFiles(p.Project) || len(checkout.ComposeFiles) < 2 {
 		return ""
 	}
 

@@ -40,7 +40,12 @@ func (j *job) listCheckoutQuestions(ctx context.Context, record *versions.Record
 func (j *job) askAboutCommit(ctx context.Context, deployed versions.Source) string {
 	const shortCommit = "%.12s"
 
-	switch j.findCommit(ctx, j.source.WorkingDir, deployed.Commit) {
+	ancestry, err := j.findCommit(ctx, j.source.WorkingDir, deployed.Commit)
+	if err != nil {
+		return fmt.Sprintf("Git cannot read this checkout (%v), which may lack the deployed commit "+shortCommit+". Go on?", err, deployed.Commit)
+	}
+
+	switch ancestry {
 	case mounted.CommitMissing:
 		return fmt.Sprintf("This checkout lacks the deployed commit "+shortCommit+", and may undo its changes. Go on?",
 			deployed.Commit)

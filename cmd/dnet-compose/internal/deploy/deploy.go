@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/cmdline"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/compose"
@@ -54,8 +55,13 @@ func (d Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCod
 		call = cmdline.FollowUnlessDetached(call)
 		go signals.StopAt(d.Interrupted) // it ends with stopListening
 	}
-	if needsNoOtherHost(ctx, call) {
-		return console.SplitExitStatus(runLocally(ctx, call))
+
+	selection, err := selectProject(call)
+	if err != nil && call.Verb != "version" {
+		return 0, err
+	}
+	if needsNoOtherHost(ctx, call, selection) {
+		return console.SplitExitStatus(runLocally(ctx, call, selection))
 	}
 
 	scratch, err := makeScratchDir()
@@ -64,27 +70,53 @@ func (d Deployer) Deploy(ctx context.Context, call command.ComposeCall) (exitCod
 	}
 	defer os.RemoveAll(scratch) //nolint:errcheck // it is temporary
 
+	logins := fleet.NewLogins()
+	defer logins.Close()
+
+	env := environment{scratch: scratch, signals: signals}
+	env.machineID = sync.OnceValue(agent.MachineID)
+	env.readCommit = mounted.ReadCommit
+	env.findCommit = mounted.FindCommit
+
+	return console.SplitExitStatus(findAndPerform(ctx, call, env, fleet.System{Scratch: scratch, Logins: logins}))
+}
+
+// findAndPerform finds a command's project, and runs its verb with the programs of this machine.
+func findAndPerform(ctx context.Context, call command.ComposeCall, env environment, system fleet.System) error {
 	finder := projectFinder{
 		call:      call,
-		programs:  fleet.System{Scratch: scratch},
-		scratch:   scratch,
+		programs:  system,
+		scratch:   env.scratch,
 		hasFiles:  hasProjectFiles,
 		loadFiles: loadProject,
 		loadText:  loadProjectWithHosts,
 	}
-	err = finder.run(ctx, func(loaded *source) error {
+
+	loaded, err := finder.find(ctx)
+	if err == nil && loaded.isOutside() && fleet.ForgetDefaultPlatform() {
+		env.hadDefaultPlatform = true
+		loaded, err = finder.find(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	settings, err := os.MkdirTemp(env.scratch, "client")
+	if err != nil {
+		return err
+	}
+	if system.Client, err = fleet.NewClientSettings(settings, loaded.isOutside()); err != nil {
+		return cnm.Wrap("prepare the settings of Docker's client", err)
+	}
+	env.programs = system
+
+	return finder.runWith(ctx, loaded, func(loaded *source) error {
 		local := newLocalAgent(loaded)
 		defer local.Close()
-
-		env := environment{programs: fleet.System{Scratch: scratch}, local: local, scratch: scratch, signals: signals}
-		env.machineID = sync.OnceValue(agent.MachineID)
-		env.readCommit = mounted.ReadCommit
-		env.findCommit = mounted.FindCommit
+		env.local = local
 
 		return newJob(call, loaded, env).perform(ctx)
 	})
-
-	return console.SplitExitStatus(err)
 }
 
 // makeScratchDir creates a temporary directory whose path leaves room for the name of a Unix socket.
@@ -109,7 +141,9 @@ type environment struct {
 	// readCommit returns the Git commit of a directory, or "".
 	readCommit func(ctx context.Context, directory string) string
 	// findCommit tells whether the commit of a directory includes another.
-	findCommit func(ctx context.Context, directory, commit string) mounted.Ancestry
+	findCommit func(ctx context.Context, directory, commit string) (mounted.Ancestry, error)
+	// hadDefaultPlatform is true if the user has exported a default platform, which release 0.9.0 passed on to Compose.
+	hadDefaultPlatform bool
 	// scratch is a private directory for the overrides.
 	scratch string
 	signals *console.Interruption
@@ -120,12 +154,16 @@ type job struct {
 	*console.Console
 	environment
 	options cmdline.Options
-	source  *source
+	// typedVerb differs from the verb of options for create and scale.
+	typedVerb string
+	source    *source
 	// project is that of source. The verb run replaces it with a copy that also has the one-off container's host and mounts.
 	project *project.Project
 	fleet   *fleet.Fleet
-	compose *compose.Runner
-	began   time.Time
+	// ownDaemon is the daemon of this machine, which need not run.
+	ownDaemon *client.Client
+	compose   *compose.Runner
+	began     time.Time
 	// store is nil unless the survey has read the project's record.
 	store *record.Store
 	// model has the services that the survey has had Compose render.
@@ -135,16 +173,19 @@ type job struct {
 }
 
 func newJob(call command.ComposeCall, loaded *source, env environment) *job {
+	typedVerb := call.Verb
 	call = cmdline.ExpandCall(call, loaded.Environment)
 
 	j := &job{
 		Console:         console.New(call),
 		environment:     env,
 		options:         cmdline.Parse(call),
+		typedVerb:       typedVerb,
+		ownDaemon:       call.Daemon,
 		source:          loaded,
 		project:         loaded.placed,
 		began:           time.Now(),
-		unnamedOverride: findUnnamedOverride(call, loaded),
+		unnamedOverride: findUnnamedOverride(loaded),
 	}
 	j.options.Selectors = loaded.formatSelectors(call)
 	if call.ViaIsFlag {
@@ -161,6 +202,7 @@ func newJob(call command.ComposeCall, loaded *source, env environment) *job {
 		MachineID:      j.machineID,
 		WorkingDir:     loaded.WorkingDir,
 	})
+	call.Project.Profiles = loaded.selection.Options.Profiles
 	j.compose = compose.NewRunner(call, j.Console, j.signals, j.programs, j.scratch).WithProject(loaded.Project, j.project)
 
 	return j
@@ -198,6 +240,7 @@ func (j *job) perform(ctx context.Context) error {
 		"logs":     j.logs,
 		"ps":       j.ps,
 		"pull":     j.pull,
+		"push":     j.push,
 		"restart":  j.start,
 		"rollback": j.rollBack,
 		"run":      j.run,

@@ -53,7 +53,7 @@ func (s *fakeSite) Docker(ctx context.Context, h *fleet.Host, call fleet.DockerC
 		return nil
 	}
 	if h == nil {
-		_, err := fmt.Fprintln(call.Stdout, "2.40.3")
+		_, err := fmt.Fprintln(call.Stdout, s.composeVersion()+"-1")
 		return err
 	}
 	c := fakeCompose{site: s, way: h, host: s.hostOf(h)}
@@ -181,7 +181,7 @@ func (c *fakeCompose) converge(ctx context.Context, s types.ServiceConfig, name 
 	s.Volumes = slices.Concat(s.Volumes, own.Volumes)
 	scale := *cmp.Or(own.Scale, new(s.GetScale()))
 	version := *cmp.Or(s.Environment["VERSION"], new(""))
-	hash := hashService(s, own.Labels)
+	hash := c.site.hashService(s, own.Labels)
 	isOutdated := func(one *fakeContainer) bool {
 		return !c.has("--no-recreate", "--no-recreate=true") && (one.Hash() != hash || one.ImageID != image.ID || c.has("--force-recreate", "--force-recreate=true"))
 	}
@@ -251,8 +251,9 @@ func (c *fakeCompose) create(s types.ServiceConfig, name string) *fakeContainer 
 	serial := c.site.next()
 	out := &fakeContainer{hasCheck: s.HealthCheck != nil, Container: survey.Container{
 		ID: fmt.Sprint("c", serial), Names: []string{"/" + name}, State: "created", Created: time.Now().Unix(),
-		Labels: map[string]string{project.LabelProject: c.site.project.Name, project.LabelProject + ".working_dir": fakeDirectory, "com.docker.compose.service": s.Name},
+		Labels: map[string]string{project.LabelProject: c.site.project.Name, project.LabelWorkingDir: cmp.Or(c.site.otherDirectory, fakeDirectory), "com.docker.compose.service": s.Name},
 	}}
+	out.Labels[project.LabelComposeVersion] = c.site.composeVersion()
 	if s.StopGracePeriod != nil {
 		out.stopTime = time.Duration(*s.StopGracePeriod)
 	}
@@ -299,8 +300,9 @@ func lastFile(args []string) (path string) {
 
 const labelConfigHash = "com.docker.compose.config-hash"
 
-// hashService returns a checksum of a service's settings, and of the labels that the override adds.
-func hashService(s types.ServiceConfig, labels map[string]string) string {
+// hashService returns a checksum of a service's settings, and of the labels that the override adds. It differs between the releases of
+// Compose, as the real one does for some services.
+func (s *fakeSite) hashService(service types.ServiceConfig, labels map[string]string) string {
 	own := map[string]string{}
 	for key, value := range labels {
 		if strings.HasPrefix(key, "dnet.") || key == project.LabelMounts {
@@ -308,7 +310,7 @@ func hashService(s types.ServiceConfig, labels map[string]string) string {
 		}
 	}
 
-	text, _ := json.Marshal([]any{s.Image, s.Command, s.Environment, own, s.Volumes, s.Ports})
+	text, _ := json.Marshal([]any{s.composeVersion(), service.Image, service.Command, service.Environment, own, service.Volumes, service.Ports})
 
 	return fmt.Sprintf("%.8x", sha256.Sum256(text))
 }
@@ -322,10 +324,12 @@ func (s *fakeSite) printHashes(call fleet.DockerCall) error {
 
 	for name, service := range s.project.AllServices() {
 		service.Volumes = slices.Concat(service.Volumes, c.override.Services[name].Volumes)
-		if _, err := fmt.Fprintln(call.Stdout, name, hashService(service, c.override.Services[name].Labels)); err != nil {
+		if _, err := fmt.Fprintln(call.Stdout, name, s.hashService(service, c.override.Services[name].Labels)); err != nil {
 			return err
 		}
 	}
 
 	return nil
 }
+
+func (s *fakeSite) composeVersion() string { return cmp.Or(s.composeRelease, "2.40.3") }

@@ -16,7 +16,9 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/mounted"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/target"
 	"github.com/docker/libnetwork/test/deploy/story"
 )
 
@@ -28,6 +30,9 @@ type fakeLaptop struct {
 	files []string
 	// variables are those of its .env. No Compose file is interpolated with them.
 	variables map[string]string
+	// selection stands for the flags and lines that have selected the project. namesFiles is true if a flag has named the files.
+	selection  target.Selection
+	namesFiles bool
 }
 
 // useLaptop makes the following commands run on a user's laptop, which it creates if need be.
@@ -106,6 +111,7 @@ func (s *fakeSite) loadOnLaptop(ctx context.Context, original *source, added ...
 	}
 	files.Sources = append(slices.Clone(files.Files), filepath.Join(s.laptop.directory, ".env"))
 	files.Files = append(files.Files, added...)
+	files.EnvFiles = s.laptop.selection.Options.EnvFiles
 
 	lines := s.lines
 	if !strings.Contains(lines, "project: directory") {
@@ -114,6 +120,8 @@ func (s *fakeSite) loadOnLaptop(ctx context.Context, original *source, added ...
 
 	loaded := *original
 	loaded.Project = &files
+	loaded.selection = s.laptop.selection
+	loaded.namesFiles = s.laptop.namesFiles
 	loaded.loadWith = func(ctx context.Context, file string) (*source, error) {
 		return s.loadOnLaptop(ctx, original, append(slices.Clone(added), file)...)
 	}
@@ -143,12 +151,53 @@ func (s laptopSite) Image(_, tag, content string) {
 
 // Up implements story.Site.
 func (s laptopSite) Up(fault story.Fault, flags ...string) (output string, ok bool) {
+	s.useEnvFile("production.env")
+
 	return s.fakeSite.Up(fault, append(slices.Clone(flags), "--local-images")...)
 }
 
+// stagingDirectory is the directory of a second target on every fake host.
+const stagingDirectory = "/srv/staging"
+
 // DeployNeighbour implements story.Site.
 func (s laptopSite) DeployNeighbour(file, hosts string) {
-	s.asProject(story.DefaultName, file, hosts, "up --remove-orphans --local-images")
+	s.laptop.selection = target.Selection{Flags: target.Flags{Target: "staging"}}
+	s.otherDirectory = stagingDirectory
+	s.asProject(story.DefaultName, file, hosts+"\nproject: directory "+stagingDirectory, "up --remove-orphans --local-images")
+
+	s.laptop.selection = target.Selection{}
+	s.otherDirectory = ""
+}
+
+// UseCompose implements story.Laptop.
+func (s laptopSite) UseCompose(isNewest bool) {
+	s.composeRelease = map[bool]string{true: "5.5.1"}[isNewest]
+}
+
+// RunWithoutEnvFile implements story.Laptop.
+func (s laptopSite) RunWithoutEnvFile(verb string, words ...string) (output string, ok bool) {
+	s.useEnvFile("")
+
+	return s.runWithFault(verb, story.Fault{}, words)
+}
+
+// RunAsOtherProject implements story.Laptop.
+func (s laptopSite) RunAsOtherProject(verb string, words ...string) (output string, ok bool) {
+	defer func(model *types.Project) { s.project = model }(s.project)
+
+	renamed := *s.project
+	renamed.Name = "other"
+	s.project = &renamed
+
+	return s.runWithFault(verb, story.Fault{}, words)
+}
+
+// useEnvFile gives the following commands --env-file with a file of the checkout, or no such flag if name is empty.
+func (s *fakeSite) useEnvFile(name string) {
+	s.laptop.selection.Options.EnvFiles = nil
+	if name != "" {
+		s.laptop.selection.Options.EnvFiles = []string{filepath.Join(s.laptop.directory, name)}
+	}
 }
 
 // findOnHost returns the paths of a host's files, including its private state, that contain a text.
@@ -167,3 +216,22 @@ func (s *fakeSite) findOnHost(h *fakeHost, text string) (paths []string) {
 type refusingTransport struct{ err error }
 
 func (t refusingTransport) RoundTrip(*http.Request) (*http.Response, error) { return nil, t.err }
+
+func (a *fakeAgent) ReadOwnership(_ context.Context, directory string) (mounted.Ownership, error) {
+	ownership := mounted.ReadOwnership(a.host.root + directory)
+	for i, claim := range ownership.Claims {
+		ownership.Claims[i].Directory = strings.TrimPrefix(claim.Directory, a.host.root)
+	}
+
+	return ownership, nil
+}
+
+func (a *fakeAgent) ClaimDirectory(ctx context.Context, claim mounted.Claim) (owners []string, _ error) {
+	claim.Directory = a.host.root + claim.Directory
+	err := a.site.step(ctx, true, func() (err error) {
+		owners, err = mounted.ClaimDirectory(claim)
+		return err
+	})
+
+	return owners, err
+}

@@ -1,11 +1,11 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -43,13 +43,23 @@ type fakeSite struct {
 	login int
 	// projectFlag is the value of -p, or empty.
 	projectFlag string
+	// composeRelease is the version of the Compose that runs, if that is not the usual one. isTerminal is true if a person can answer.
+	composeRelease string
+	isTerminal     bool
+	// otherDirectory replaces fakeDirectory in the labels of new containers.
+	otherDirectory string
 	// viaHost is the host in --host ssh://HOST, or empty. commit is the Git commit of the project's files.
 	viaHost, commit string
 	// ancestry says whether that commit includes others.
 	ancestry map[string]mounted.Ancestry
+	gitError error
 	// laptop is where the commands run, or nil for the first host. laptops has all of them, by user.
 	laptop  *fakeLaptop
 	laptops map[string]*fakeLaptop
+
+	// aliases has the host to which a name of compose.hosts leads, if that has another name.
+	aliases map[string]string
+	aliasMu sync.Mutex
 
 	mu       sync.Mutex
 	hosts    []*fakeHost
@@ -89,7 +99,7 @@ func withSite(t *testing.T, test func(*fakeSite)) {
 	faketime.Test(t, func(t *testing.T) {
 		s := &fakeSite{
 			t: t, scratch: scratch, networks: map[string]bool{}, policies: map[string]httpapi.Policy{},
-			registry: map[string]string{},
+			registry: map[string]string{}, aliases: map[string]string{},
 		}
 		for _, name := range story.Hosts() {
 			s.addHost(name)
@@ -134,7 +144,11 @@ func (s *fakeSite) hostOf(h *fleet.Host) *fakeHost {
 	if h.IsLocal {
 		return s.localHost()
 	}
-	return s.host(h.Name)
+
+	s.aliasMu.Lock()
+	defer s.aliasMu.Unlock()
+
+	return cmp.Or(s.host(s.aliases[h.Name]), s.host(h.Name))
 }
 
 // step runs one request under the lock. A mutating request (changes is true) takes 10 ms, and may trigger the injected fault.
@@ -162,8 +176,14 @@ func (s *fakeSite) step(ctx context.Context, changes bool, do func() error) erro
 	return do()
 }
 
-func (s *fakeSite) Connect(_ context.Context, h *fleet.Host, _ project.Host) error {
-	h.IsLocal = h.IsLocal || h.Name == s.localHost().name
+func (s *fakeSite) Connect(_ context.Context, h *fleet.Host, line project.Host) error {
+	h.IsLocal = h.IsLocal || h.Name == s.localHost().name || (line.Name == "localhost" && line.Address == "")
+	if destination, isSSH := strings.CutPrefix(line.Address, "ssh://"); isSSH && destination != h.Name {
+		s.aliasMu.Lock()
+		s.aliases[h.Name] = destination
+		s.aliasMu.Unlock()
+	}
+
 	there := s.hostOf(h)
 	if there == nil || there.off {
 		return errors.New("no route to host")
@@ -310,7 +330,7 @@ func (s *fakeSite) Power(host string, on bool) {
 // Observe implements story.Site.
 func (s *fakeSite) Observe(host string) story.Host {
 	h := s.host(host)
-	out := story.Host{Volumes: map[string]string{}, Files: map[string]string{}, Events: h.events}
+	out := story.Host{Volumes: map[string]string{}, Events: h.events}
 	h.events = nil
 	for _, c := range h.containers {
 		seen := story.Container{ID: c.ID, Name: c.Name(), Service: c.service(), Version: c.version, Image: c.image, Secret: c.secret}
@@ -331,14 +351,8 @@ func (s *fakeSite) Observe(host string) story.Host {
 	for name, v := range h.volumes {
 		out.Volumes[name] = v.id
 	}
-	directory := filepath.Join(h.root, fakeDirectory)
-	_ = filepath.WalkDir(directory, func(path string, d fs.DirEntry, err error) error { // a host need not have the directory
-		if err == nil && !d.IsDir() {
-			text, _ := os.ReadFile(path)
-			out.Files[strings.TrimPrefix(path, directory+"/")] = string(text)
-		}
-		return nil
-	})
+	out.Files = story.ReadFiles(filepath.Join(h.root, fakeDirectory))
+	out.NeighbourFiles = story.ReadFiles(filepath.Join(h.root, stagingDirectory))
 	return out
 }
 
@@ -433,13 +447,21 @@ func (s *fakeSite) run(verb string, words ...string) (output string, _ error) {
 		}
 		return s.loadOnLaptop(ctx, loaded)
 	}
-	err := finder.run(ctx, func(found *source) error {
+	perform := func(found *source) error {
 		env := environment{programs: s, local: local, scratch: s.scratch, signals: s.signals}
 		env.machineID = func() string { return s.localHost().name }
 		env.readCommit = func(context.Context, string) string { return s.commit }
-		env.findCommit = func(_ context.Context, _, commit string) mounted.Ancestry { return s.ancestry[commit] }
-		return newJob(call, found, env).perform(ctx)
-	})
+		env.findCommit = func(_ context.Context, _, commit string) (mounted.Ancestry, error) {
+			return s.ancestry[commit], s.gitError
+		}
+		j := newJob(call, found, env)
+		j.options.Terminal = s.isTerminal
+		return j.perform(ctx)
+	}
+	found, err := finder.find(ctx)
+	if err == nil {
+		err = finder.runWith(ctx, found, perform)
+	}
 	if verb == "down" && len(call.Args) == 0 { // no backend is left that could take over
 		s.cutOff = nil
 	}

@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,21 +12,22 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/target"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
-	"github.com/docker/libnetwork/cmd/internal/inputfile"
-	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // needsNoOtherHost reports whether a command needs no other host, and thus no compose.hosts.
-func needsNoOtherHost(ctx context.Context, call command.ComposeCall) bool {
+func needsNoOtherHost(ctx context.Context, call command.ComposeCall, selection target.Selection) bool {
 	switch call.Verb {
-	case "bridge", "publish", "push", "version":
+	case "bridge", "publish", "version":
 		return true
+	case "push": // in a checkout, a host has built the images
+		return selection.File.FindHostDirectory("any") == ""
 	case "build":
 		return call.Flags.IsSet("check") || call.Flags.IsSet("print")
 	case "config":
-		return !asksForOverride(ctx, call)
+		return !asksForOverride(ctx, call, selection)
 	default:
 		return false
 	}
@@ -35,13 +35,13 @@ func needsNoOtherHost(ctx context.Context, call command.ComposeCall) bool {
 
 // asksForOverride reports whether the command is "config HOST", which prints a host's override, rather than Compose's
 // own "config [SERVICE...]". A single argument counts as a host unless it names a service and no host.
-func asksForOverride(ctx context.Context, call command.ComposeCall) bool {
+func asksForOverride(ctx context.Context, call command.ComposeCall, selection target.Selection) bool {
 	if len(call.Args) != 1 || strings.HasPrefix(call.Args[0], "-") {
 		return false
 	}
 	name := call.Args[0]
 
-	files, err := composefile.Load(ctx, call.Files, call.Directory, call.Project)
+	files, err := composefile.Load(ctx, selection.Files, selection.Directory, selection.Options)
 	if err != nil {
 		return true // loadProject reports the error
 	}
@@ -49,11 +49,10 @@ func asksForOverride(ctx context.Context, call command.ComposeCall) bool {
 		return true
 	}
 
-	text, err := inputfile.Read(filepath.Join(files.WorkingDir, project.FileName), nil, inputfile.MaxSize)
-	if errors.Is(err, cnm.NotFound) {
+	if !selection.HasFile {
 		return false
 	}
-	placed, err := project.New(files.Project, string(text))
+	placed, err := selection.File.Place(files.Project)
 	if err != nil {
 		return true // loadProject reports the error
 	}
@@ -63,7 +62,13 @@ func asksForOverride(ctx context.Context, call command.ComposeCall) bool {
 
 // runLocally runs plain Compose on the user's files, without the saved override. It does not load the project, since
 // commands such as "config --variables" work on one that cannot be loaded.
-func runLocally(ctx context.Context, call command.ComposeCall) error {
+func runLocally(ctx context.Context, call command.ComposeCall, selection target.Selection) error {
+	if selection.LacksTarget() && call.Verb != "version" {
+		return selection.ExplainMissingFile()
+	}
+	call.Files = selection.Files
+	call.Project = selection.Options
+
 	// If the files cannot be found, Compose either needs none or reports that itself.
 	if files, err := composefile.Find(call.Files, call.Directory, call.Project); err == nil {
 		call.Files = files.Files

@@ -41,7 +41,7 @@ func (s *fakeSite) dropMountLabels() {
 	for _, h := range s.hosts {
 		for _, c := range h.containers {
 			delete(c.Labels, project.LabelMounts)
-			c.Labels[labelConfigHash] = hashService(s.project.Services[c.service()], c.Labels)
+			c.Labels[labelConfigHash] = s.hashService(s.project.Services[c.service()], c.Labels)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/cmdline"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
@@ -19,6 +20,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -26,11 +28,14 @@ import (
 // the project's record as its project.
 
 // otherOutlineError ends a command before it has changed anything, so that it starts again with the record's outline.
-type otherOutlineError struct{ outline versions.Outline }
+type otherOutlineError struct {
+	record *versions.Record
+	view   project.Viewpoint
+}
 
 // Error implements error.
 func (e otherOutlineError) Error() string {
-	return "the hosts disagree about project " + e.outline.Project + "; run up in its directory"
+	return "the hosts disagree about project " + e.record.Outline.Project + "; run up in its directory"
 }
 
 // projectFinder finds the project of a command.
@@ -44,11 +49,10 @@ type projectFinder struct {
 	loadText  func(ctx context.Context, call command.ComposeCall, hosts string) (*source, error)
 }
 
-// run finds the project, and calls perform with it. It does so again if the hosts turn out to have another outline.
-func (f projectFinder) run(ctx context.Context, perform func(*source) error) error {
+// runWith calls perform with a project that find has returned. It does so again if the hosts turn out to have another outline.
+func (f projectFinder) runWith(ctx context.Context, loaded *source, perform func(*source) error) (err error) {
 	const maxAttempts = 3
 
-	loaded, err := f.find(ctx)
 	for attempt := 1; err == nil; attempt++ {
 		err = perform(loaded)
 
@@ -58,7 +62,7 @@ func (f projectFinder) run(ctx context.Context, perform func(*source) error) err
 		}
 
 		selectors := loaded.formatSelectors(f.call)
-		if loaded, err = f.loadOutline(ctx, other.outline); err == nil {
+		if loaded, err = f.loadRecord(ctx, other.record, other.view); err == nil {
 			loaded.selectors = selectors
 		}
 	}
@@ -93,17 +97,19 @@ func (f projectFinder) find(ctx context.Context) (*source, error) {
 	return loaded.relocate(ctx, f.scratch)
 }
 
-// hasProjectFiles reports whether a command names Compose files, or runs in the directory of a project. For ls, that
-// project must have a compose.hosts.
+// hasProjectFiles reports whether a command has a target, names Compose files, or runs in the directory of a project. For
+// ls, that project must have a compose.hosts.
 func hasProjectFiles(call command.ComposeCall) bool {
-	files, err := composefile.Find(call.Files, call.Directory, call.Project)
-	if err != nil {
-		return len(call.Files) > 0 || !errors.Is(err, cnm.NotFound)
+	selection, err := selectProject(call)
+	if err != nil || selection.LacksTarget() { // loadProject reports that
+		return true
 	}
 
-	_, err = os.Stat(filepath.Join(cmp.Or(call.Directory, filepath.Dir(files.Files[0])), project.FileName))
+	if _, err := composefile.Find(selection.Files, selection.Directory, selection.Options); err != nil {
+		return len(selection.Files) > 0 || !errors.Is(err, cnm.NotFound)
+	}
 
-	return call.Verb != "ls" || err == nil
+	return call.Verb != "ls" || selection.HasFile
 }
 
 // fetch loads the outline that this host, or the host of --host, has of a project.
@@ -117,69 +123,109 @@ func (f projectFinder) fetch(ctx context.Context, name string) (*source, error) 
 		line = project.Host{Name: login.Host, Address: "ssh://" + f.call.Via}
 	}
 
-	outlines, err := f.readOutlines(ctx, line, name)
+	records, view, err := f.readRecords(ctx, line, name)
 	if err != nil {
 		return nil, cnm.Wrap(line.Name, err)
 	}
 
 	if f.call.Verb == "ls" {
-		loaded, err := f.loadOutline(ctx, project.JoinOutlines(line, outlines))
+		loaded, err := f.loadOutline(ctx, project.JoinOutlines(line, records, view))
 		if err == nil {
 			loaded.outline = nil // no record has it
 		}
 		return loaded, err
 	}
 
-	if len(outlines) == 0 {
+	if len(records) == 0 {
 		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("%s has no record of project %q; go to the project's directory, "+
 			"or name one of its administrator hosts with --host ssh://HOST", line.Name, name))
 	}
 
-	return f.loadOutline(ctx, outlines[0])
+	return f.loadRecord(ctx, records[0], view)
 }
 
-// readOutlines returns the outline that a host has of a project, if any. For ls, it returns those of all projects.
-func (f projectFinder) readOutlines(ctx context.Context, line project.Host, name string) (outlines []versions.Outline, _ error) {
+// readRecords returns a host's part of a project's record, if that has an outline, and what the host knows of the cluster. For
+// ls, it returns the parts of all projects. A worker has none that counts.
+func (f projectFinder) readRecords(ctx context.Context, line project.Host, name string) (records []*versions.Record, view project.Viewpoint, _ error) {
 	ctx, cancel := fleet.WithRequestTimeout(ctx)
 	defer cancel()
 
-	err := fleet.WithAgentOf(ctx, f.programs, f.call.Daemon, line, func(hostAgent agent.Host) (err error) {
-		if f.call.Verb != "ls" {
-			outlines, err = readOutline(ctx, hostAgent, name)
-			return err
+	err := fleet.WithHost(ctx, f.programs, f.call.Daemon, line, func(h *fleet.Host) (err error) {
+		members := listMembers(ctx, h.Link.Daemon)
+		asked := findSelf(members)
+
+		view = newViewpoint(members, findSelf(listMembers(ctx, f.call.Daemon)).ID)
+		view.IsOwnRecord = line.Address == ""
+		view.Addresses[asked.ID] = line.Address
+
+		switch {
+		case asked.Worker:
+		case f.call.Verb == "ls":
+			var parts [][]byte
+			parts, err = h.Link.Agent.ReadBlobs(ctx, versions.PartBlob)
+			records = versions.ParseOutlined(parts)
+		default:
+			records, err = readOutlinedRecord(ctx, h.Link.Agent, name)
 		}
 
-		parts, err := hostAgent.ReadBlobs(ctx, versions.PartBlob)
-		outlines = parseOutlines(parts...)
 		return err
 	})
 
-	return outlines, err
+	return records, view, err
 }
 
-// readOutline returns the outline in a host's part of a project's record, or nothing.
-func readOutline(ctx context.Context, blobs agent.Blobs, projectName string) ([]versions.Outline, error) {
+// listMembers returns the hosts of a daemon's cluster. It returns none if the daemon is nil, or does not answer soon.
+func listMembers(ctx context.Context, daemon *client.Client) []httpapi.Host {
+	if daemon == nil {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, fleet.OptionalTimeout)
+	defer cancel()
+	members, _ := daemon.Hosts(ctx)
+
+	return members
+}
+
+// findSelf returns the member whose daemon has listed the members, or the zero value.
+func findSelf(members []httpapi.Host) httpapi.Host {
+	return lists.Find(members, func(member httpapi.Host) bool { return member.Self })
+}
+
+// newViewpoint returns the viewpoint of a machine that has reached no host yet. selfID is empty if it has no daemon.
+func newViewpoint(members []httpapi.Host, selfID string) project.Viewpoint {
+	return project.Viewpoint{
+		Members:   lists.Map(members, func(member httpapi.Host) versions.Member { return versions.Member{ID: member.ID, Name: member.Name} }),
+		Addresses: map[string]string{},
+		SelfID:    selfID,
+		IsHere:    sshlogin.IsHere,
+	}
+}
+
+// readOutlinedRecord returns a host's part of a project's record if that has an outline, or nothing.
+func readOutlinedRecord(ctx context.Context, blobs agent.Blobs, projectName string) ([]*versions.Record, error) {
 	part, err := blobs.ReadBlob(ctx, projectName, versions.PartBlob)
 	if err != nil || len(part) == 0 {
 		return nil, err
 	}
-	if _, err := versions.Parse(part); err != nil {
+
+	record, err := versions.ParseFor(projectName, part)
+	if err != nil || record.Outline == nil {
 		return nil, cnm.Wrap("the project's record", err)
 	}
 
-	return parseOutlines(part), nil
+	return []*versions.Record{record}, nil
 }
 
-// parseOutlines returns the outlines in those of some parts that are readable and have one.
-func parseOutlines(parts ...[]byte) []versions.Outline {
-	var outlines []versions.Outline
-	for _, part := range parts {
-		if record, err := versions.Parse(part); err == nil && record.Outline != nil {
-			outlines = append(outlines, *record.Outline)
-		}
+// loadRecord loads the outline of a record as a project, whose lines lead only to the recorded hosts.
+func (f projectFinder) loadRecord(ctx context.Context, record *versions.Record, view project.Viewpoint) (*source, error) {
+	loaded, err := f.loadOutline(ctx, *record.Outline)
+	if err != nil {
+		return nil, err
 	}
+	loaded.placed, err = loaded.placed.WithRecordedHosts(record, view)
 
-	return outlines
+	return loaded, cnm.Wrap("the project's record", err)
 }
 
 // loadOutline loads an outline as a project, for which no host is the local one.
@@ -224,34 +270,42 @@ func writeVariables(path string, outline versions.Outline, secrets map[string]st
 
 	text := fmt.Appendf(nil, "COMPOSE_COMPATIBILITY=%t\n", outline.Compatible)
 	for _, name := range lists.SortedKeys(secrets) {
-		text = fmt.Appendf(text, "%s=\"%s\"\n", name, escaper.Replace(secrets[name]))
+		text = fmt.Appendf(text, "%s=\"%s\"\n", project.SecretVariable(name), escaper.Replace(secrets[name]))
 	}
 
 	return os.WriteFile(path, text, 0o600)
 }
 
-// FormatSelectors returns the flags with which a printed command selects the project.
+// formatSelectors returns the flags with which a printed command selects the project.
 func (p *source) formatSelectors(call command.ComposeCall) []string {
 	if !p.placed.HasFiles() {
 		return p.selectors
 	}
 
-	return cmdline.FormatSelectors(call, p.withUserFiles())
+	return cmdline.FormatSelectors(call, p.selection, p.withUserFiles())
 }
 
 // checkOutline returns an otherOutlineError if the command has loaded an outline that a later deployment has replaced.
 // A rollback from a checkout needs the outline too, because the checkout need not be the one that was deployed.
-func (j *job) checkOutline() error {
+func (j *job) checkOutline(ctx context.Context, members []httpapi.Host) error {
 	if j.store == nil || j.store.Record == nil || j.store.Record.Outline == nil {
 		return nil
 	}
 
 	recorded := *j.store.Record.Outline
-	isOutdated := j.source.outline != nil && *j.source.outline != recorded
+	isOutdated := j.source.outline != nil && !j.source.outline.Equal(recorded)
 	rollsBackFromCheckout := j.options.Kind == plan.Restore && j.project.Checkout != nil && j.source.outline == nil
-	if isOutdated || rollsBackFromCheckout {
-		return otherOutlineError{recorded}
+	if !isOutdated && !rollsBackFromCheckout {
+		return nil
 	}
 
-	return nil
+	view := newViewpoint(members, findSelf(listMembers(ctx, j.ownDaemon)).ID)
+	for _, line := range j.fleet.Listed {
+		if h := j.fleet.FindHost(line.Name); h != nil && len(h.SSH) > 0 && line.Context == "" {
+			view.Addresses[h.ID] = line.DaemonAddress()
+		}
+	}
+	j.fleet.KeepLogins()
+
+	return otherOutlineError{record: j.store.Record, view: view}
 }

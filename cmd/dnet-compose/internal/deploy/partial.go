@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -16,27 +15,31 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// placeProject applies the text of compose.hosts to a project. If the user has named the Compose files, a verb that
+// placeProject applies compose.hosts to a project. If the user has named the Compose files, a verb that
 // concerns only its own services accepts files with a part of the project. Verbs such as up and down would take that
 // part for the whole.
-func placeProject(call command.ComposeCall, files *composefile.Project, text string) (*project.Project, error) {
-	namesFiles := len(call.Files) > 0 || os.Getenv("COMPOSE_FILE") != ""
-	if namesFiles && slices.Contains([]string{"build", "cp", "exec", "logs", "pull", "run"}, call.Verb) {
-		return project.NewPartial(files.Project, text)
+func placeProject(call command.ComposeCall, files *composefile.Project, hosts project.File) (*project.Project, error) {
+	if namesFiles(call) && slices.Contains([]string{"build", "cp", "exec", "logs", "pull", "run"}, call.Verb) {
+		return hosts.PlacePartial(files.Project)
 	}
 
-	return project.New(files.Project, text)
+	return hosts.Place(files.Project)
+}
+
+// namesFiles reports whether a flag or an exported variable chooses a command's Compose files.
+func namesFiles(call command.ComposeCall) bool {
+	return len(call.Files) > 0 || os.Getenv("COMPOSE_FILE") != ""
 }
 
 // readCurrentPlacement reads compose.hosts again, because the user may move a service while a command follows its logs. If
 // the file is missing or invalid by now, it returns the project as the command has loaded it.
 func (p *source) readCurrentPlacement() *project.Project {
-	text, err := inputfile.Read(filepath.Join(p.WorkingDir, project.FileName), nil, inputfile.MaxSize)
+	text, err := inputfile.Read(p.selection.Path, nil, inputfile.MaxSize)
 	if err != nil {
 		return p.placed
 	}
 
-	current, err := project.NewPartial(p.Project.Project, string(text))
+	current, err := project.File{Target: p.selection.Target, Text: string(text)}.PlacePartial(p.Project.Project)
 	if err != nil {
 		return p.placed
 	}
@@ -49,7 +52,7 @@ func (p *source) readCurrentPlacement() *project.Project {
 func (j *job) placeTask(ctx context.Context, service string, services []string) error {
 	placed := j.project
 	if j.options.RemoveOrphans {
-		return project.Invalidf("--remove-orphans would remove the services of %s that these files lack", project.FileName)
+		return project.Invalidf("--remove-orphans would remove the services of %s that these files lack", placed.FileName())
 	}
 	if placed.IsNamed(service) {
 		return nil

@@ -6,12 +6,22 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/planner"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/recorder"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/surveyor"
 )
 
 // printStatus prints the notes of ps: what "up" would warn of, and how the hosts differ from the files.
 func (j *job) printStatus(ctx context.Context, found survey.Survey, services []string) {
+	// With other files than the deployed ones, each comparison would advise a harmful "up".
+	if difference := j.explainOtherSelection(found.Record); difference != "" {
+		surveyor.ReadStates(ctx, j.fleet, j.project, services)
+		for _, note := range append(planner.ListFaults(j.project, found, j.options.RequestFor(services)), difference) {
+			j.Notef("note: %s\n", note)
+		}
+		return
+	}
+
 	// A fact that cannot be read only costs its note.
 	var reads sync.WaitGroup
 	var complaints []string
@@ -33,6 +43,7 @@ func (j *job) printStatus(ctx context.Context, found survey.Survey, services []s
 		})
 	}
 	reads.Wait()
+	recorder.AdoptSettings(j.project, found, j.chooseOverrides(found, services), j.hadDefaultPlatform)
 
 	for _, line := range complaints {
 		j.Notef("%s\n", line)
@@ -54,7 +65,7 @@ func (j *job) ps(ctx context.Context) error {
 	showsDetails := !j.options.Quiet && !j.options.OnlyServices
 	hasFiles := j.project.HasFiles()
 	if showsDetails && hasFiles {
-		want = surveyor.Scope{Images: services, Files: services}
+		want = surveyor.Scope{Images: services, Files: services, Record: true}
 	}
 	found, err := j.survey(ctx, want)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/dotenv"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/deploy/story"
@@ -159,7 +160,7 @@ func TestSecretsFromVariablesSurviveTheEnvironmentFile(t *testing.T) {
 
 	read, err := dotenv.UnmarshalBytesWithLookup(text, nil)
 	for name, want := range secrets {
-		if got, has := read[name]; err != nil || !has || got != want {
+		if got, has := read[project.SecretVariable(name)]; err != nil || !has || got != want {
 			t.Errorf("%s is %q, want %q: %v", name, got, want, err)
 		}
 	}

@@ -340,6 +340,13 @@ func (r *rollback) newRestoringJob(ctx context.Context, services []string) (*job
 		return nil, err
 	}
 
+	for _, restoration := range r.restorations {
+		if err := restoration.Check(present); err != nil {
+			return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("the recorded version of service %q is refused: %w; restore the project's files, and run: %s",
+				restoration.Service, err, r.options.Command("up")))
+		}
+	}
+
 	path := filepath.Join(j.scratch, "rollback.yaml")
 	if err := os.WriteFile(path, versions.ComposeFile(present, r.restorations), 0o600); err != nil {
 		return nil, err

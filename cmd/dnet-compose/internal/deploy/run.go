@@ -48,6 +48,10 @@ func (j *job) run(ctx context.Context) error {
 		return err
 	}
 
+	if _, err := j.checkSelection(found.Record); err != nil {
+		return err
+	}
+
 	hasDependencies := len(services) > 1
 	h, err := j.chooseRunHost(service, hasDependencies)
 	if err != nil {
@@ -120,7 +124,7 @@ func (j *job) chooseRunHost(service string, hasDependencies bool) (*fleet.Host, 
 		return nil, fmt.Errorf("%w\nwith --no-deps, one host of the service is enough", err)
 	}
 	if len(hosts) == 0 {
-		return nil, project.Invalidf("%s does not put service %q on %s; choose one of its hosts", project.FileName, service, j.options.On)
+		return nil, project.Invalidf("%s does not put service %q on %s; choose one of its hosts", j.project.FileName(), service, j.options.On)
 	}
 
 	return hosts[0], nil

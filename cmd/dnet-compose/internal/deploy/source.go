@@ -1,16 +1,16 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/target"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/command"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
@@ -22,6 +22,10 @@ import (
 type source struct {
 	*composefile.Project
 	placed *project.Project
+	// selection has led to the files.
+	selection target.Selection
+	// namesFiles is true if the user has chosen the Compose files for this command.
+	namesFiles bool
 	// outline is set if the project was loaded from that, and not from its files. selectors then select it.
 	outline   *versions.Outline
 	selectors []string
@@ -29,38 +33,50 @@ type source struct {
 	loadWith func(ctx context.Context, file string) (*source, error)
 }
 
+// selectProject returns the project that a command's flags mean.
+func selectProject(call command.ComposeCall) (target.Selection, error) {
+	return target.Select(target.Flags{Target: call.Target, Directory: call.Directory, Files: call.Files, Options: call.Project})
+}
+
 // loadProject reads the Compose files and compose.hosts. If compose.hosts is missing, it prints one to start from.
 func loadProject(ctx context.Context, call command.ComposeCall) (*source, error) {
-	files, err := composefile.Load(ctx, call.Files, call.Directory, call.Project)
+	selection, err := selectProject(call)
 	if err != nil {
 		return nil, err
 	}
-
-	text, err := inputfile.Read(filepath.Join(files.WorkingDir, project.FileName), nil, inputfile.MaxSize)
-	if errors.Is(err, cnm.NotFound) {
-		_, _ = fmt.Fprint(call.Stdout, project.Starter(files.Project, listClusterNames(ctx, call.Daemon)))
-		return nil, fmt.Errorf("%w; create it from the lines above, and add each host's services", err)
+	if selection.HasFile {
+		return loadSelection(ctx, call, selection)
 	}
+	if selection.LacksTarget() {
+		return nil, selection.ExplainMissingFile()
+	}
+
+	files, err := composefile.Load(ctx, selection.Files, selection.Directory, selection.Options)
 	if err != nil {
 		return nil, err
 	}
+	_, _ = fmt.Fprint(call.Stdout, project.Starter(files.Project, listClusterNames(ctx, call.Daemon)))
 
-	return newProject(call, files, string(text))
+	_, err = inputfile.Read(selection.Path, nil, inputfile.MaxSize)
+
+	return nil, fmt.Errorf("%w; create it from the lines above, and add each host's services", cmp.Or(err, error(cnm.NotFound)))
 }
 
-// loadProjectWithHosts is loadProject with the text of compose.hosts.
+// loadProjectWithHosts loads the project of a command's flags, with the text of a compose.hosts that has no selector lines.
 func loadProjectWithHosts(ctx context.Context, call command.ComposeCall, hosts string) (*source, error) {
-	files, err := composefile.Load(ctx, call.Files, call.Directory, call.Project)
+	flags := target.Flags{Directory: call.Directory, Files: call.Files, Options: call.Project}
+
+	return loadSelection(ctx, call, target.Selection{Flags: flags, File: project.File{Text: hosts}})
+}
+
+// loadSelection loads a project, and places it by its compose.hosts.
+func loadSelection(ctx context.Context, call command.ComposeCall, selection target.Selection) (*source, error) {
+	files, err := composefile.Load(ctx, selection.Files, selection.Directory, selection.Options)
 	if err != nil {
 		return nil, err
 	}
 
-	return newProject(call, files, hosts)
-}
-
-// newProject returns the project of some loaded files, with the text of its compose.hosts.
-func newProject(call command.ComposeCall, files *composefile.Project, hosts string) (*source, error) {
-	placed, err := placeProject(call, files, hosts)
+	placed, err := placeProject(call, files, selection.File)
 	if err != nil {
 		return nil, err
 	}
@@ -69,15 +85,21 @@ func newProject(call command.ComposeCall, files *composefile.Project, hosts stri
 	placed = placed.WithFiles(files.Files, compatible || slices.Contains(call.Global["compatibility"], "true"))
 
 	loadWith := func(ctx context.Context, file string) (*source, error) {
-		extended := call
+		extended := selection
 		extended.Files = slices.Concat(files.Files, []string{file})
 		extended.Directory = files.WorkingDir
-		extended.Project.ProjectName = files.Name
-		extended.Project.EnvFiles = files.EnvFiles
-		return loadProjectWithHosts(ctx, extended, hosts)
+		extended.Options.ProjectName = files.Name
+		extended.Options.EnvFiles = files.EnvFiles
+
+		loaded, err := loadSelection(ctx, call, extended)
+		if err == nil {
+			loaded.selection = selection
+		}
+
+		return loaded, err
 	}
 
-	return &source{Project: files, placed: placed, loadWith: loadWith}, nil
+	return &source{Project: files, placed: placed, selection: selection, namesFiles: namesFiles(call), loadWith: loadWith}, nil
 }
 
 // listClusterNames returns the names of the cluster's hosts, this one first. It returns none on a machine without a

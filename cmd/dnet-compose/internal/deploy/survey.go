@@ -45,7 +45,7 @@ func (j *job) surveyAndRender(ctx context.Context, want surveyor.Scope, rendered
 		return found, err
 	}
 
-	return found, j.checkOutline()
+	return found, j.checkOutline(ctx, found.Cluster.Hosts)
 }
 
 // chooseOverrides returns the overrides for a command without a plan. withFiles lists the services whose mounted files the

@@ -68,6 +68,11 @@ func (j *job) planDeployment(ctx context.Context, services []string) (recorder.D
 		return recorder.Deployment{}, nil, err
 	}
 
+	checked, err := j.checkSelection(found.Record)
+	if err != nil {
+		return recorder.Deployment{}, nil, err
+	}
+
 	j.describeDoubtfulData(ctx, found, request)
 	if err := j.findKeptImages(ctx, found); err != nil {
 		return recorder.Deployment{}, nil, err
@@ -75,10 +80,15 @@ func (j *job) planDeployment(ctx context.Context, services []string) (recorder.D
 
 	// The hashes tell which containers Compose will recreate. Reading them costs less than the steps that would change
 	// nothing, which they make it possible to skip.
-	j.compose.WithOverrides(j.chooseOverrides(found, services)).ReadHashes(ctx, j.fleet.Hosts, services)
+	overrides := j.chooseOverrides(found, services)
+	j.compose.WithOverrides(overrides).ReadHashes(ctx, j.fleet.Hosts, services)
+	if request.Kind == plan.Deploy {
+		recorder.AdoptSettings(j.project, found, overrides, j.hadDefaultPlatform)
+	}
 
 	planned := planner.Up(j.project, found, request)
-	planned.Questions = append(planned.Questions, j.listCheckoutQuestions(ctx, found.Record, services)...)
+	planned.Questions = slices.Concat(checked.Questions, planned.Questions, j.listCheckoutQuestions(ctx, found.Record, services))
+	planned.Include(checked)
 
 	return j.newDeployment(request, found, planned), watched, nil
 }
@@ -86,12 +96,13 @@ func (j *job) planDeployment(ctx context.Context, services []string) (recorder.D
 // newDeployment describes the command for the project's record.
 func (j *job) newDeployment(request plan.Request, found survey.Survey, planned *plan.Plan) recorder.Deployment {
 	return recorder.Deployment{
-		Project:  j.project,
-		Request:  request,
-		Survey:   found,
-		Plan:     planned,
-		Model:    j.model,
-		IsDryRun: j.options.DryRun,
+		Project:   j.project,
+		Request:   request,
+		Survey:    found,
+		Plan:      planned,
+		Model:     j.model,
+		Selection: j.describeSelection(),
+		IsDryRun:  j.options.DryRun,
 		ReadCommit: func(ctx context.Context) string {
 			if !j.project.HasFiles() {
 				return ""
@@ -158,6 +169,9 @@ func (j *job) start(ctx context.Context) error {
 
 	found, err := j.survey(ctx, surveyor.Scope{Lock: true, Record: true, Files: services})
 	if err != nil {
+		return err
+	}
+	if _, err := j.checkSelection(found.Record); err != nil {
 		return err
 	}
 

@@ -6,17 +6,15 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/target"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/composefile"
-	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -31,11 +29,15 @@ const (
 // gatherFacts finds out what dnet knows of the project that a command selects. It asks no other host.
 func gatherFacts(ctx context.Context, line commandLine, s session) facts {
 	var f facts
-	f.name, f.directory = composefile.Identify(line.files, line.directory, line.project)
+
+	// If the command goes to dnet compose, that reports the error.
+	flags := target.Flags{Directory: line.directory, Files: line.files, Options: line.project}
+	selection, _ := target.Select(flags)
+
+	f.name, f.directory = composefile.Identify(selection.Files, selection.Directory, selection.Options)
 	if f.directory != "" {
-		text, err := inputfile.Read(filepath.Join(f.directory, project.FileName), nil, inputfile.MaxSize)
-		f.hasHostsFile = !errors.Is(err, cnm.NotFound)
-		f.hostDirectory = project.FindHostDirectory(string(text))
+		f.hasHostsFile = selection.HasFile || selection.LacksTarget()
+		f.hostDirectory = selection.File.FindHostDirectory(f.name)
 	}
 	f.isSessionProject = f.name != "" && f.name == s.Project
 

@@ -151,11 +151,17 @@ func (e *Environment) linkProgram() error {
 	return os.Symlink(self, filepath.Join(e.programs, setup.ComposeName))
 }
 
-// copyConfig creates a configuration directory whose first place for plugins is e.programs. Its other entries are links
-// to those of the user's.
+// copyConfig creates a configuration directory whose first place for plugins is e.programs.
 func (e *Environment) copyConfig() error {
-	userDirectory := filepath.Dir(e.userConfig)
-	directory := filepath.Dir(e.privateConfig)
+	original, _ := os.ReadFile(e.userConfig)
+	e.copied = editPluginDirectories(original, func(paths []string) []string { return slices.Insert(paths, 0, e.programs) })
+
+	return CopyConfig(filepath.Dir(e.userConfig), filepath.Dir(e.privateConfig), e.copied)
+}
+
+// CopyConfig creates a configuration directory for Docker's client that has some text as its config.json. Its other entries
+// are links to those of the user's directory, whose path must be absolute.
+func CopyConfig(userDirectory, directory string, text []byte) error {
 	if err := os.Mkdir(directory, 0o700); err != nil {
 		return err
 	}
@@ -170,10 +176,7 @@ func (e *Environment) copyConfig() error {
 		}
 	}
 
-	original, _ := os.ReadFile(e.userConfig)
-	e.copied = editPluginDirectories(original, func(paths []string) []string { return slices.Insert(paths, 0, e.programs) })
-
-	return os.WriteFile(e.privateConfig, e.copied, 0o600)
+	return os.WriteFile(filepath.Join(directory, configName), text, 0o600)
 }
 
 // SaveSettings writes the private config.json back to the user's if the command has changed it, as docker login does.

@@ -91,7 +91,8 @@ func (p *Planner) copyFromCheckoutCommand(to *survey.Facts, paths []string) stri
 	}
 
 	pipe := func(from, directory string, names []string, prefix string) string {
-		pack := lists.CommandLine(append([]string{"tar", "-C", from, "-cf", "-"}, names...)...)
+		// Without the variable, the tar of macOS adds a file for the extended attributes of each file.
+		pack := "COPYFILE_DISABLE=1 " + lists.CommandLine(append([]string{"tar", "-C", from, "-cf", "-"}, names...)...)
 		unpack := lists.CommandLine("tar", "-C", directory, "--no-same-owner", "--no-overwrite-dir", "-xpf", "-")
 
 		return pack + " | " + survey.CommandOn(to, prefix+withSudo(to.Files, unpack))

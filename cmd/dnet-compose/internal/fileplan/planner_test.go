@@ -40,7 +40,7 @@ func TestFileQuery(t *testing.T) {
 		{Type: "volume", Name: "bound", Source: "/var/lib/docker/volumes/bound/_data", RW: true},
 	}}}
 
-	q := s.Survey.FileQuery(placeFiles(t), s.B, []string{"web"})
+	q := s.FileQuery(placeFiles(t), s.B, []string{"web"})
 	if want := []string{confPath, "/srv/app/key", "/srv/app/site"}; !slices.Equal(q.Copied, want) {
 		t.Errorf("the copied paths are %v, want %v", q.Copied, want)
 	}

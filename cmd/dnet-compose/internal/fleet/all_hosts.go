@@ -19,6 +19,7 @@ const AllHostsName = "all hosts"
 type ContainerFilter int
 
 const (
+	// ShowAllContainers omits nothing.
 	ShowAllContainers ContainerFilter = iota
 	// HideMisplaced omits a container if compose.hosts does not put its service on the container's host.
 	HideMisplaced

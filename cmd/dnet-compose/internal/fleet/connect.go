@@ -70,7 +70,7 @@ func (d dialer) newTransport(h *Host) *http.Transport {
 
 // Connect implements programs. It reaches a host by the Docker context or the address in its line of compose.hosts. A
 // line with only a name means the local Docker if that is this machine's name, and otherwise an SSH login.
-func (System) Connect(ctx context.Context, h *Host, line project.Host) (err error) {
+func (s System) Connect(ctx context.Context, h *Host, line project.Host) (err error) {
 	address := line.Address
 	dockerFlag := "--host=" + line.Address
 	mayBeLocal := !h.Unlisted || h.IsLocal // an unlisted host is remote, whatever its name, unless it is marked as local
@@ -90,15 +90,15 @@ func (System) Connect(ctx context.Context, h *Host, line project.Host) (err erro
 		if err != nil {
 			return err
 		}
-		return h.logIn(ctx, login, defaultSocket)
+		return h.logIn(ctx, s.Logins, login, defaultSocket)
 	}
 
-	return h.connectToAddress(ctx, address, dockerFlag)
+	return h.connectToAddress(ctx, s.Logins, address, dockerFlag)
 }
 
 // connectToAddress fills in h.link for a Docker address such as ssh://host or unix:///path. dockerFlag is the --host
 // or --context flag with which Docker's client reaches the same address.
-func (h *Host) connectToAddress(ctx context.Context, address, dockerFlag string) error {
+func (h *Host) connectToAddress(ctx context.Context, logins *Logins, address, dockerFlag string) error {
 	parsed, err := project.ParseAddress(address)
 	if err != nil {
 		return err
@@ -107,7 +107,7 @@ func (h *Host) connectToAddress(ctx context.Context, address, dockerFlag string)
 	switch parsed.Scheme {
 	case "ssh":
 		login, _ := project.LoginOf(parsed) // ParseAddress has checked it
-		return h.logIn(ctx, login, strings.TrimSuffix(parsed.Path, "/"))
+		return h.logIn(ctx, logins, login, strings.TrimSuffix(parsed.Path, "/"))
 	case "unix":
 		h.Socket = parsed.Path
 		h.Link.Docker = dialer(func(ctx context.Context) (net.Conn, error) {
@@ -127,31 +127,31 @@ func (h *Host) connectToAddress(ctx context.Context, address, dockerFlag string)
 
 // logIn starts "dnet compose agent" on the host over SSH, and points h.link at it. An unlisted host, or one whose agent
 // does not start, gets only a link to its Docker. socket is the path of Docker's socket there, or defaultSocket.
-func (h *Host) logIn(ctx context.Context, login sshlogin.Target, socket string) error {
+func (h *Host) logIn(ctx context.Context, logins *Logins, login sshlogin.Target, socket string) (err error) {
 	h.SSH = login.Words()
 	if h.Unlisted { // the user has not chosen this host, so forward no SSH agent, and ask for no password
 		h.useLoginPerConnection(login, socket, unlistedScript, "-a", "-o", "BatchMode=yes")
 		return nil
 	}
 
-	// The tunnel outlives ctx, which only bounds the login.
-	tunnel, err := startTunnel(login.Command(context.Background(), agentScript))
-	if err != nil {
-		return err
+	remote, failure := logins.open(ctx, login, h.hasSiblings)
+	switch {
+	case failure == nil:
+	case failure.exitCode == notStarted:
+		return failure.cause
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	default:
+		return h.connectWithoutAgent(login, socket, failure.exitCode, failure.cause)
 	}
-	conn := tunnel.newConn(tunnel.pipes.Stdout)
-	remote, err := agent.Connect(ctx, conn)
-	if err != nil {
-		_ = conn.Close() // it cannot fail, and waits for ssh to exit, which sets ProcessState
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		exitCode := tunnel.cmd.ProcessState.ExitCode()
-		return h.connectWithoutAgent(login, socket, exitCode, PreferPrintedError(err, tunnel.stderr.String()))
-	}
-	h.OnClose(func() { _ = conn.Close() })
 
-	h.Link.Agent = remote
+	h.OnClose(func() {
+		if !h.keepsLogin || !logins.keep(login, remote) {
+			_ = remote.conn.Close() // it cannot fail
+		}
+	})
+
+	h.Link.Agent = remote.Client
 	h.Link.exportImage = func(ctx context.Context, id string, selection images.Selection, to io.Writer) error {
 		return remote.ExportImage(ctx, agent.ImageQuery{Socket: socket, ID: id, Selection: selection}, to)
 	}

@@ -16,11 +16,12 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// AllNetworks, in the place of a network, makes the daemon list the objects of every network.
+// AllNetworks makes the daemon list the objects of every network, if it is given in the place of one.
 const AllNetworks = ""
 
 // Fleet holds the command's connections to the hosts.
@@ -28,8 +29,9 @@ type Fleet struct {
 	Config
 	// ownDaemon is the dnet daemon of this machine.
 	ownDaemon *client.Client
-	// Listed are the hosts in compose.hosts.
+	// Listed are the hosts in compose.hosts, and hostsFile is the name that this file has.
 	Listed     []project.Host
+	hostsFile  string
 	withdrawer *withdrawer
 
 	// FromCheckout is true if no host counts as the local one. Daemon is then that of the host at DaemonAddress.
@@ -76,6 +78,7 @@ func New(p *project.Project, config Config) *Fleet {
 		Config:     config,
 		ownDaemon:  config.Daemon,
 		Listed:     p.Hosts,
+		hostsFile:  p.FileName(),
 		withdrawer: &withdrawer{Console: config.Console, daemon: config.Daemon},
 
 		FromCheckout: p.Checkout != nil,
@@ -111,6 +114,7 @@ func (f *Fleet) Connect(ctx context.Context, onlyHost string, without []string, 
 		isWanted := onlyHost == "" || onlyHost == line.Name
 		if isNew && isWanted && !line.IsExcused(without) {
 			h := f.newHost(line.Name)
+			h.hasSiblings = onlyHost == "" && len(f.Listed) > 1
 			newHosts[h] = line
 			f.Hosts = append(f.Hosts, h)
 		}
@@ -150,7 +154,7 @@ func (f *Fleet) identifySelf(ctx context.Context, needsDaemon bool) (err error) 
 	f.Self, err = readDaemonInfo(ctx, f.Daemon, needsDaemon)
 	if err != nil {
 		return fmt.Errorf("%w\nto deploy from a machine outside the cluster, add a line such as this to %s:\n%s",
-			err, project.FileName, project.DirectoryLine("NAME"))
+			err, f.hostsFile, project.DirectoryLine("NAME"))
 	}
 
 	return nil
@@ -180,6 +184,30 @@ func (f *Fleet) connectHost(ctx context.Context, h *Host, line project.Host, nee
 		h.setInfo(info)
 	}
 	f.UseLocalClientsIfLocal(h)
+
+	return checkIdentity(ctx, h, line)
+}
+
+// checkIdentity refuses a host that a recorded line does not mean. A name, an address or a Docker context may lead
+// elsewhere on this machine than on the one that has deployed.
+func checkIdentity(ctx context.Context, h *Host, line project.Host) error {
+	if len(line.Members) == 0 {
+		return nil
+	}
+
+	isMeant := func(member versions.Member) bool { return member.ID == h.ID }
+	if h.ID == "" { // its dnet is down, or it has none
+		info, err := Get[struct{ Name string }](ctx, h, "/info")
+		if err != nil {
+			return err
+		}
+		isMeant = func(member versions.Member) bool { return member.Name == info.Name }
+	}
+
+	if !slices.ContainsFunc(line.Members, isMeant) {
+		return errors.New("from here, that name leads to another machine than the project's host; " +
+			"correct your SSH or Docker configuration, or run the command in the project's directory")
+	}
 
 	return nil
 }
@@ -214,7 +242,6 @@ func (f *Fleet) UseLocalClientsIfLocal(h *Host) {
 
 // DropUnreachable removes the hosts that have an error. errs is in the order of f.hosts.
 func (f *Fleet) DropUnreachable(errs []error) {
-
 	for i, h := range f.Hosts {
 		if errs[i] != nil {
 			f.Unreachable[h.Name] = survey.UnreachableError(h.Name, errs[i])
@@ -277,6 +304,13 @@ func (f *Fleet) ForgetFacts() {
 func (f *Fleet) WaitForCluster(ctx context.Context) {
 	if _, err := f.Daemon.WaitCluster(ctx, clusterWaitTime); err != nil && ctx.Err() == nil {
 		f.WarnOnce("%v", err)
+	}
+}
+
+// KeepLogins makes Close leave the SSH logins open, with their locks, for a command that starts again with another fleet.
+func (f *Fleet) KeepLogins() {
+	for _, h := range f.Hosts {
+		h.keepsLogin = true
 	}
 }
 

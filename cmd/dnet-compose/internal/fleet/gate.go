@@ -6,10 +6,14 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // containerCall matches the path of a request that stops, restarts or removes a container.
 var containerCall = regexp.MustCompile(`^(?:/v[\d.]+)?/containers/([\w.-]+)(/stop|/restart)?$`)
+
+// buildCall matches the path of a request that builds an image, or brings one from a builder.
+var buildCall = regexp.MustCompile(`^(/v[\d.]+)?/(build|grpc|session|images/load)$`)
 
 // gate is a proxy in front of a host's Docker API. It intercepts Compose's requests to stop containers, so each backend can be withdrawn
 // just before it stops, without predicting which containers Compose will replace.
@@ -26,6 +30,8 @@ type gate struct {
 	spared map[string]bool
 
 	hooks stopHooks
+	// buildRequests counts the requests that match buildCall.
+	buildRequests atomic.Int64
 }
 
 // RoundTrip passes a request on to Docker, with three exceptions. A request to stop or remove a spared container only
@@ -33,6 +39,9 @@ type gate struct {
 // backend gets its first health check sooner.
 func (g *gate) RoundTrip(r *http.Request) (*http.Response, error) {
 	g.watchForStopHook(r)
+	if buildCall.MatchString(r.URL.Path) {
+		g.buildRequests.Add(1)
+	}
 
 	var id, verb string
 	if match := containerCall.FindStringSubmatch(r.URL.Path); match != nil {

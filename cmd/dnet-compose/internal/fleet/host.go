@@ -47,6 +47,9 @@ type Host struct {
 	// dnetCommand is fleet.DnetCommand.
 	dnetCommand func(command string, operands ...string) string
 
+	// hasSiblings is true if other hosts are connected at the same time. keepsLogin leaves the SSH login open for the next fleet.
+	hasSiblings, keepsLogin bool
+
 	mu sync.Mutex
 	// served is the path of the gate's socket, once that exists.
 	served  string

@@ -149,13 +149,13 @@ func (f *Fleet) chooseLender(lists []memberList) (*Host, error) {
 func (f *Fleet) explainNoLender(hasWorkers bool) error {
 	if hasWorkers || len(f.Hosts) == 0 {
 		return cnm.E("", cnm.Unavailable, fmt.Errorf("no administrator host of the cluster answers; "+
-			"%s must list one that is reached over SSH, even if it has no services", project.FileName))
+			"%s must list one that is reached over SSH, even if it has no services", f.hostsFile))
 	}
 
 	others := lists.Map(f.Listed[1:], project.Host.SSHDestination)
 	add := survey.Cluster{Address: f.Listed[0].DaemonAddress()}.Command("cluster add", others...)
 
-	return cnm.E("", cnm.Forbidden, fmt.Errorf("no host in %s is in a cluster; to create one, run: %s", project.FileName, add))
+	return cnm.E("", cnm.Forbidden, fmt.Errorf("no host in %s is in a cluster; to create one, run: %s", f.hostsFile, add))
 }
 
 // DnetCommand returns a command line of dnet, such as "cluster ls", for the fleet's daemon.

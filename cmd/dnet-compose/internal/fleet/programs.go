@@ -5,16 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
-	"github.com/docker/libnetwork/cmd/internal/setup"
 )
 
 // Programs abstracts the operations that run ssh or docker, so that tests can substitute simulated hosts.
@@ -41,25 +38,25 @@ type DockerCall struct {
 type System struct {
 	// Scratch is a private directory for the sockets.
 	Scratch string
+	Client  ClientSettings
+	// Logins may be nil.
+	Logins *Logins
 }
 
 // Docker runs Docker's client against a host, or against the user's own Docker if h is nil.
-func (s System) Docker(ctx context.Context, h *Host, call DockerCall) error {
+func (s System) Docker(ctx context.Context, h *Host, call DockerCall) (err error) {
 	args := call.Args
-	env := append(os.Environ(), setup.ComposeBypass+"=1") // so that "docker compose" does not come back here
+
+	var socket string
 	if h != nil {
-		socket, err := s.chooseSocket(h, call)
-		if err != nil {
+		if socket, err = s.chooseSocket(h, call); err != nil {
 			return err
 		}
 		args = append([]string{"--host=unix://" + socket}, args...)
-
-		// A host is reached through a plain local socket.
-		env = slices.DeleteFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "DOCKER_TLS") })
 	}
 
 	cmd := exec.CommandContext(ctx, "docker", args...)
-	cmd.Env = env
+	cmd.Env = s.Client.buildEnvironment(h, socket, call)
 	cmd.Stdin = call.Stdin
 	cmd.Stdout = call.Stdout
 	cmd.Stderr = call.Stderr
@@ -69,11 +66,26 @@ func (s System) Docker(ctx context.Context, h *Host, call DockerCall) error {
 		startInOwnSession(cmd)
 	}
 
+	if h != nil && call.Builds && socket != h.Socket {
+		return runBuild(cmd, h)
+	}
+
 	return cmd.Run()
 }
 
+// runBuild runs a build, and fails if none of it has passed the host's gate. The host would otherwise keep its old image, which
+// looks like a build that has changed nothing.
+func runBuild(cmd *exec.Cmd, h *Host) error {
+	before := h.Gate.buildRequests.Load()
+	if err := cmd.Run(); err != nil || h.Gate.buildRequests.Load() > before {
+		return err
+	}
+
+	return errors.New("the build has not reached this host, but another Docker engine or builder; upgrade Docker Compose and buildx")
+}
+
 // chooseSocket returns the socket through which Docker's client reaches a host: that of the host's gate or, for a local
-// build, Docker's own (see DockerCall.builds).
+// build, Docker's own (see DockerCall.Builds).
 func (s System) chooseSocket(h *Host, call DockerCall) (string, error) {
 	if call.Builds && h.Socket != "" {
 		return h.Socket, nil

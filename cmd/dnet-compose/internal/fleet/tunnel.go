@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"os/exec"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,7 +17,7 @@ type tunnel struct {
 	cmd   *exec.Cmd
 	pipes process.Pipes
 	// stderr may be read once wait has returned.
-	stderr   strings.Builder
+	stderr   lastOutput
 	wait     func() error
 	answered bool
 }
@@ -70,3 +69,19 @@ func (t *tunnel) Read(text []byte) (int, error) {
 
 	return n, err
 }
+
+// lastOutput keeps the end of what a program prints, so that a host cannot fill this machine's memory.
+type lastOutput struct{ text []byte }
+
+// Write implements io.Writer.
+func (o *lastOutput) Write(text []byte) (int, error) {
+	const maxSize = 16 << 10
+
+	o.text = append(o.text, text...)
+	o.text = o.text[max(0, len(o.text)-maxSize):]
+
+	return len(text), nil
+}
+
+// String implements fmt.Stringer.
+func (o *lastOutput) String() string { return string(o.text) }

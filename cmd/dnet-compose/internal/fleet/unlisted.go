@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/client"
-	"github.com/docker/libnetwork/cmd/dnet-compose/internal/agent"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/httpapi"
@@ -72,9 +71,9 @@ func (f *Fleet) AskUnlisted(ctx context.Context, members []httpapi.Host, read fu
 	return SelectSucceeded(hosts, errs)
 }
 
-// WithAgentOf calls use with the agent of one host, for a command that does not know its project's hosts yet. daemon is this
+// WithHost calls use with one host that has an agent, for a command that does not know its project's hosts yet. daemon is this
 // machine's.
-func WithAgentOf(ctx context.Context, programs Programs, daemon *client.Client, line project.Host, use func(agent.Host) error) error {
+func WithHost(ctx context.Context, programs Programs, daemon *client.Client, line project.Host, use func(*Host) error) error {
 	one := &Fleet{Config: Config{Programs: programs}, ownDaemon: daemon, withdrawer: &withdrawer{}}
 	defer one.Close()
 
@@ -88,5 +87,7 @@ func WithAgentOf(ctx context.Context, programs Programs, daemon *client.Client, 
 		return errors.New("dnet is not installed there, or is too old to keep a project's record")
 	}
 
-	return use(h.Link.Agent)
+	h.keepsLogin = true
+
+	return use(h)
 }

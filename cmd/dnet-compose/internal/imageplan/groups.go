@@ -120,7 +120,7 @@ func (p *Planner) groupImages(services []string) []*imageGroup {
 				})
 			}
 
-			groups[i].hasPlatform = groups[i].hasPlatform || p.project.Services[use.Service].Platform != ""
+			groups[i].hasPlatform = groups[i].hasPlatform || p.project.PlatformOf(use.Service) != ""
 			groups[i].addMember(imageMember{Use: use.Use, host: h, selected: selected})
 		}
 	}
@@ -130,7 +130,7 @@ func (p *Planner) groupImages(services []string) []*imageGroup {
 
 // architectureOf returns the architecture of a service on a host, under the name that Docker reports.
 func (p *Planner) architectureOf(service string, h *survey.Facts) (string, error) {
-	text := p.project.Services[service].Platform
+	text := p.project.PlatformOf(service)
 	if text == "" {
 		return h.Architecture, nil
 	}

@@ -61,7 +61,7 @@ func (p *Planner) findPullOrBuild(g *imageGroup) (allowed, demanded pullOrBuild)
 	allowed.pull = isNamed && policy != types.PullPolicyNever && policy != types.PullPolicyBuild
 	allowed.build = g.builder != nil && !p.NoBuild
 
-	if allowed.build && (p.Request.Build || policy == types.PullPolicyBuild) {
+	if allowed.build && (p.Build || policy == types.PullPolicyBuild) {
 		demanded.build = true
 	} else if allowed.pull && policy == types.PullPolicyAlways {
 		demanded = allowed // a build, if allowed, is the fallback for a failed pull

@@ -2,7 +2,6 @@ package mounted
 
 import (
 	"context"
-	"path/filepath"
 	"regexp"
 )
 
@@ -21,23 +20,24 @@ const (
 
 var commitID = regexp.MustCompile(`^[0-9a-f]{40,64}$`)
 
-// FindCommit tells whether a commit is the one that is checked out in a directory, or one of its ancestors.
-func FindCommit(ctx context.Context, directory, commit string) Ancestry {
+// FindCommit tells whether a commit is the one that is checked out in a directory, or one of its ancestors. It returns an error
+// if the directory is in a repository that Git cannot read.
+func FindCommit(ctx context.Context, directory, commit string) (Ancestry, error) {
 	if !commitID.MatchString(commit) { // it has come from another machine
-		return CommitUnknown
+		return CommitUnknown, nil
 	}
 
-	head := ReadCommit(ctx, directory)
-	repo := repository{top: findWorkTree(filepath.Join(directory, ".git"))} // it looks above the path
+	repo := openProjectRepository(directory)
+	head, err := repo.readHead(ctx, directory)
 
 	switch {
 	case head == "":
-		return CommitUnknown
+		return CommitUnknown, err
 	case head == commit || repo.command(ctx, "merge-base", "--is-ancestor", commit, head).Run() == nil:
-		return CommitIncluded
+		return CommitIncluded, nil
 	case repo.hasFullHistory(ctx):
-		return CommitMissing
+		return CommitMissing, nil
 	default:
-		return CommitBeyondHistory
+		return CommitBeyondHistory, nil
 	}
 }

@@ -39,8 +39,8 @@ func TestFindCommit(t *testing.T) {
 		{"shallow", commits[0], CommitBeyondHistory},
 		{".", commits[0], CommitUnknown},
 	} {
-		if got := FindCommit(t.Context(), filepath.Join(top, test.directory), test.commit); got != test.want {
-			t.Errorf("%s in %s: got %d, want %d", test.commit, test.directory, got, test.want)
+		if got, err := FindCommit(t.Context(), filepath.Join(top, test.directory), test.commit); got != test.want || err != nil {
+			t.Errorf("%s in %s: got %d and %v, want %d", test.commit, test.directory, got, err, test.want)
 		}
 	}
 }

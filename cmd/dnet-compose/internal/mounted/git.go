@@ -31,6 +31,12 @@ type blob struct {
 	kind Kind
 }
 
+// openRepository returns the repository of a work tree that has files of the project in a directory. Git distrusts a
+// repository of another user, as in many CI jobs. But the owner of the project can run anything through Docker anyway.
+func openRepository(top, projectDirectory string) repository {
+	return repository{top: top, isTrusted: describe(filepath.Join(top, ".git")).UID == describe(Resolve(projectDirectory)).UID}
+}
+
 // findWorkTree returns the top of the innermost work tree above a path, or "".
 func findWorkTree(path string) string {
 	for _, directory := range ancestorsOf(path) {
@@ -45,7 +51,7 @@ func findWorkTree(path string) string {
 func (r repository) command(ctx context.Context, args ...string) *exec.Cmd {
 	options := []string{"-C", r.top, "-c", "core.fsmonitor=false"}
 	if r.isTrusted { // otherwise Git refuses a repository that another user owns
-		options = append(options, "-c", "safe.directory="+r.top)
+		options = append(options, "-c", "safe.directory="+Resolve(r.top))
 	}
 	cmd := exec.CommandContext(ctx, "git", slices.Concat(options, r.options, args)...)
 

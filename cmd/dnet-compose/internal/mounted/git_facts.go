@@ -93,9 +93,7 @@ func deletedPaths(questions []gitQuestion) (out []string) {
 // askGit answers the questions about the files of one work tree: it adds the untracked paths and the committed versions
 // to r.git. top is the work tree's top directory, or empty for files outside any repository.
 func (r *Report) askGit(ctx context.Context, top string, questions []gitQuestion) error {
-	// Git distrusts a repository of another user. But the owner of the project can run anything through Docker anyway.
-	hasProjectsOwner := describe(filepath.Join(top, ".git")).UID == describe(r.Directory).UID
-	repo := repository{top: top, isTrusted: hasProjectsOwner}
+	repo := openRepository(top, r.Directory)
 	if top == "" || repo.isUnrelatedTo(ctx, r.Directory) {
 		return r.readIgnoreFiles(ctx, deletedPaths(questions))
 	}

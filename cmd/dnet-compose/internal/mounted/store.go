@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/url"
 	"os"
@@ -15,6 +16,9 @@ import (
 
 // systemState is the state directory of root, and so of every login with sudo.
 const systemState = "/var/lib/dnet-compose"
+
+// MaxBlobSize bounds a blob, in bytes. The record of a hundred services has less than a tenth of that.
+const MaxBlobSize = 8 << 20
 
 // Store scans, stages and installs the mounted files of one host, and holds that host's private state.
 // It is not safe for concurrent use.
@@ -86,13 +90,25 @@ func (s *Store) blobPath(project, name string) string {
 	return filepath.Join(s.projectState(project), "state", fileName(name))
 }
 
-// ReadBlob returns what WriteBlob has stored under a name, or nil.
+// ReadBlob returns what WriteBlob has stored under a name, or nil. It cuts a file that is too large, which its
+// reader then takes for damaged.
 func (s *Store) ReadBlob(project, name string) ([]byte, error) {
-	data, err := os.ReadFile(s.blobPath(project, name))
+	data, err := readBlobFile(s.blobPath(project, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	return data, err
+}
+
+// readBlobFile returns the first MaxBlobSize bytes of a file.
+func readBlobFile(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close() //nolint:errcheck // read only
+
+	return io.ReadAll(io.LimitReader(file, MaxBlobSize))
 }
 
 // ReadBlobs returns the blobs that all projects have under a name.
@@ -105,7 +121,7 @@ func (s *Store) ReadBlobs(name string) ([][]byte, error) {
 
 	var blobs [][]byte
 	for _, project := range projects {
-		data, readErr := os.ReadFile(filepath.Join(parent, project.Name(), "state", fileName(name)))
+		data, readErr := readBlobFile(filepath.Join(parent, project.Name(), "state", fileName(name)))
 		if readErr == nil {
 			blobs = append(blobs, data)
 		} else if !errors.Is(readErr, fs.ErrNotExist) {
@@ -126,6 +142,9 @@ func (s *Store) WriteBlob(project, name string, data []byte) error {
 		return nil
 	}
 
+	if len(data) > MaxBlobSize {
+		return fmt.Errorf("it is larger than the limit of %d MiB", MaxBlobSize>>20)
+	}
 	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (p *Planner) warnOfIPv6(key string) {
 	if len(hosts) > 0 {
 		p.Warn("network %q: its containers on %s lose outbound IPv6; "+
 			"to keep it, add to %s: network %[1]s: one_interface",
-			key, lists.Join(hosts), project.FileName)
+			key, lists.Join(hosts), p.project.FileName())
 	}
 }
 

@@ -60,7 +60,7 @@ func (p *Planner) checkBridgeDefaults(h *survey.Facts, key string) {
 		p.WarnOrRefuse(isConverted, "network %q: Docker on %s has the default %s=%s, which an overlay cannot obey; "+
 			"to do without it, set that option to %q in the network's driver_opts; "+
 			"to keep a bridge on each host, add to %s: network %[1]s: local",
-			key, h.Name, option, value, unrestricted, project.FileName)
+			key, h.Name, option, value, unrestricted, p.project.FileName())
 	}
 }
 

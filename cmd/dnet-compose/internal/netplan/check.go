@@ -122,7 +122,7 @@ func (p *Planner) checkExternalNetwork(h *survey.Facts, key string, services []s
 			p.Refuse("on %s, the external network %s is a bridge, so services on %s cannot reach its containers; "+
 				"replace it on each host by: %s\nif each host is to have a bridge of its own, "+
 				"add to %s: network %s: local",
-				other.Name, name, h.Name, create, project.FileName, key)
+				other.Name, name, h.Name, create, p.project.FileName(), key)
 			return
 		}
 	}

@@ -48,10 +48,16 @@ type serviceOverride struct {
 	Ports       *project.Replaced[[]types.ServicePortConfig] `yaml:"ports,omitempty"`
 	Networks    map[string]attachmentOverride                `yaml:"networks,omitempty"`
 
+	Build *buildOverride `yaml:"build,omitempty"`
+
 	// Only EncodeForHash sets these.
 	Profiles    reset                   `yaml:"profiles,omitempty"`
 	EnvFile     reset                   `yaml:"env_file,omitempty"`
 	Environment types.MappingWithEquals `yaml:"environment,omitempty"`
+}
+
+type buildOverride struct {
+	Platforms reset `yaml:"platforms"`
 }
 
 type attachmentOverride struct {

@@ -79,9 +79,13 @@ func (o *Set) HasOldMounts(h *survey.Facts, service string, container survey.Con
 	return container.Labels[project.LabelMounts] != o.mountLabels[project.Replica{Host: h.Name, Service: service}]
 }
 
-// CompareSettings compares a container's settings with the Compose file, by Compose's own checksum.
+// CompareSettings compares a container's settings with the Compose file, by Compose's own checksum, or else by the record's.
 func (o *Set) CompareSettings(h *survey.Facts, service string, container survey.Container) survey.Verdict {
 	if container.Hash() == h.Hashes[service] {
+		return survey.Unchanged
+	}
+
+	if o.MayHaveOtherHash(h, service, container) && o.hasRecordedSettings(h, service, container) {
 		return survey.Unchanged
 	}
 

@@ -10,10 +10,11 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 )
 
 // Set has the override of each host. Besides the project, the overrides depend on the state of the hosts before the
-// command. An Set never changes, so all steps of a deployment agree.
+// command. A Set never changes, so all steps of a deployment agree.
 type Set struct {
 	project *project.Project
 	// Overlays maps the keys of the networks that span the hosts to dnet's names for them.
@@ -24,11 +25,17 @@ type Set struct {
 	mountLabels map[project.Replica]string
 	// isForOneOff leaves the names of OptNamed out.
 	isForOneOff bool
+	// buildsOnePlatform leaves the lists of build.platforms out.
+	buildsOnePlatform bool
+
+	// record may be nil. composeVersion is that of the Docker Compose that runs the steps.
+	record         *versions.Record
+	composeVersion string
 }
 
 // NewSet returns the overrides of a project on the surveyed hosts. mountLabels holds the values of LabelMounts.
 func NewSet(p *project.Project, s survey.Survey, mountLabels map[project.Replica]string) *Set {
-	set := &Set{project: p, Overlays: findOverlays(p, s), mountLabels: mountLabels}
+	set := &Set{project: p, Overlays: findOverlays(p, s), mountLabels: mountLabels, record: s.Record, composeVersion: s.ComposeVersion}
 	set.keptBalancers = set.findKeptBalancers(s)
 	set.addReservedBalancers(s)
 
@@ -54,6 +61,14 @@ func findOverlays(p *project.Project, s survey.Survey) map[string]string {
 // connections to the replica on its host.
 func (o Set) ForOneOff() *Set {
 	o.isForOneOff = true
+
+	return &o
+}
+
+// ForOwnPlatform returns the overrides with which the verb build makes only the image that a host runs, as Compose's own
+// "up --build" does.
+func (o Set) ForOwnPlatform() *Set {
+	o.buildsOnePlatform = true
 
 	return &o
 }
@@ -95,12 +110,27 @@ func (o *Set) buildOverride(projectName, host string) override {
 			continue
 		}
 
-		// In a rollback, the service also mounts the saved ("pinned") copies of its earlier files.
-		out.Services[name] = o.addPinnedMounts(o.overrideOwnService(s), project.Replica{Host: host, Service: name})
-		out.Services[name] = o.addReplicaName(out.Services[name], project.Replica{Host: host, Service: name})
-		if label := o.mountLabels[project.Replica{Host: host, Service: name}]; label != "" {
-			out.Services[name].Labels[project.LabelMounts] = label
+		out.Services[name] = o.overrideReplica(project.Replica{Host: host, Service: name})
+	}
+
+	for name, service := range out.Services { // a host may build for another
+		if build := o.project.Services[name].Build; o.buildsOnePlatform && build != nil && len(build.Platforms) > 1 {
+			service.Build = &buildOverride{Platforms: true}
+			out.Services[name] = service
 		}
+	}
+
+	return out
+}
+
+// overrideReplica returns the override of a service on one of its hosts.
+func (o *Set) overrideReplica(replica project.Replica) serviceOverride {
+	s := o.project.Services[replica.Service]
+
+	// In a rollback, the service also mounts the saved ("pinned") copies of its earlier files.
+	out := o.addReplicaName(o.addPinnedMounts(o.overrideOwnService(s), replica), replica)
+	if label := o.mountLabels[replica]; label != "" {
+		out.Labels[project.LabelMounts] = label
 	}
 
 	return out

@@ -163,7 +163,7 @@ func (p *planner) checkUnlistedHosts() {
 			p.refuseUnlistedHost(absent.name, slices.Sorted(slices.Values(absent.containers)))
 		case len(absent.containers)+len(absent.visitors) > 0:
 			p.Warn("%s has no line in %s, and has containers on the project's networks: %s",
-				absent.name, project.FileName, lists.Join(slices.Concat(absent.containers, absent.visitors)))
+				absent.name, p.project.FileName(), lists.Join(slices.Concat(absent.containers, absent.visitors)))
 		}
 	}
 }
@@ -174,7 +174,7 @@ func (p *planner) refuseUnlistedHost(host string, names []string) {
 		"list that host without services for one run\n"+
 		"if the host is down, run: %s; if it is gone for good, run: %s\n"+
 		"if they belong to another project of that name, give this one another with --project-name",
-		p.project.Name, host, lists.Join(names), project.FileName,
+		p.project.Name, host, lists.Join(names), p.project.FileName(),
 		p.commandWithout(host), p.Cluster.Command("cluster rm", host))
 }
 
@@ -192,7 +192,7 @@ func (p *planner) checkWithoutFlags() {
 			p.RefuseAs(cnm.Invalid, "--without %q: that is this host; run the command on another", value)
 		case !isMember && !slices.ContainsFunc(p.project.Hosts, matchesLine):
 			p.RefuseAs(cnm.Invalid, "--without %q: neither %s nor the cluster has that host; %s",
-				value, project.FileName, spelling.Hint(value, listedNames))
+				value, p.project.FileName(), spelling.Hint(value, listedNames))
 		}
 	}
 }
@@ -228,7 +228,7 @@ func (p *planner) checkAbsentHost(absent *absentHost) {
 	case isNamedLikeService && len(p.project.ServicesOn(absent.name, p.project.All())) == 0: // probably a service on a line of its own
 		p.RefuseAs(cnm.Unavailable, "%w\n%s is also a service's name; "+
 			"in %s, a service follows its host on the same line",
-			p.Unreachable[absent.name], absent.name, project.FileName)
+			p.Unreachable[absent.name], absent.name, p.project.FileName())
 	case len(services) > 0 || slices.ContainsFunc(absent.services, p.actsOnService):
 		p.RefuseAs(cnm.Unavailable, "%w\nto deploy to the other hosts, run: %s",
 			p.Unreachable[absent.name], p.commandWithout(absent.name))
@@ -259,7 +259,7 @@ func (p *planner) warnOfAbsent(absent *absentHost, services []string) {
 		if p.actsOnService(name) && !p.project.IsPlacedOn(absent.name, name) {
 			p.Warn("if %s returns, its old copy of %q runs again until the next up; "+
 				"keep a line for that host in %s until then",
-				absent.name, name, project.FileName)
+				absent.name, name, p.project.FileName())
 			if absent.alive {
 				p.Warn("%s still answers the cluster's probes, so its copy of %q is probably running now; "+
 					"stop it there", absent.name, name)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/imageplan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/override"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
@@ -77,4 +78,53 @@ func NeedsComposeAnyway(p *project.Project, h *survey.Facts, step plan.Start) bo
 		isInStep := slices.Contains(step.Services, c.Service(p.Name))
 		return (isInStep && !c.LooksWell()) || c.IsOrphan(p)
 	})
+}
+
+// Protection lists the services of a step whose containers have the wanted settings and image, but that the local Compose may
+// recreate because another release has created them.
+type Protection struct {
+	// Idle services need nothing. Needy ones must be started, scaled, restarted or waited for.
+	Idle, Needy []string
+}
+
+// FindProtected returns the services that a step must keep Compose from recreating. Its arguments are those of FindChanging.
+func FindProtected(p *project.Project, overrides *override.Set, h *survey.Facts, r plan.Request, step plan.Start, recreated []project.Replica) Protection {
+	var protection Protection
+	if step.Verb != "up" || r.NoRecreate || r.Kind != plan.Deploy {
+		return protection
+	}
+
+	check := stepCheck{project: p, overrides: overrides, Request: r}
+	var replaced []project.Replica
+
+	for _, service := range step.Services {
+		replica := project.Replica{Host: step.Host, Service: service}
+		containers := h.ContainersOf(p, service)
+
+		losesPartner := slices.ContainsFunc(slices.Concat(recreated, replaced), func(cause project.Replica) bool {
+			return cause.Host == step.Host && slices.Contains(project.SharedServicesOf(p.Services[service]), cause.Service)
+		})
+		if losesPartner || slices.ContainsFunc(containers, func(c survey.Container) bool { return check.mayBeOutdated(h, service, c) }) {
+			replaced = append(replaced, replica)
+			continue
+		}
+
+		isWell := check.isUpToDate(h, service) && !slices.ContainsFunc(containers, func(c survey.Container) bool { return !c.LooksWell() })
+		mayRestart := slices.ContainsFunc(replaced, func(cause project.Replica) bool { return p.RestartsAfter(replica, cause) })
+
+		switch {
+		case !slices.ContainsFunc(containers, func(c survey.Container) bool { return overrides.MayHaveOtherHash(h, service, c) }):
+		case isWell && !mayRestart:
+			protection.Idle = append(protection.Idle, service)
+		default:
+			protection.Needy = append(protection.Needy, service)
+		}
+	}
+
+	return protection
+}
+
+// SelectOthers returns the services that are not protected.
+func (p Protection) SelectOthers(services []string) []string {
+	return lists.Filter(services, func(name string) bool { return !slices.Contains(p.Idle, name) && !slices.Contains(p.Needy, name) })
 }

@@ -63,7 +63,7 @@ func (p *planner) checkHosts() {
 			add := p.Cluster.Command("cluster add", p.project.SSHDestinationOf(h.Name))
 			p.Refuse("%s is not in this host's cluster; to add it, run: %s", h.Name, add)
 		case nameByID[h.ID] != "":
-			p.Refuse("%s and %s are the same host; give it one line in %s", nameByID[h.ID], h.Name, project.FileName)
+			p.Refuse("%s and %s are the same host; give it one line in %s", nameByID[h.ID], h.Name, p.project.FileName())
 		default:
 			p.askIfSameProject(h)
 		}

@@ -352,7 +352,7 @@ func TestChecksOfPorts(t *testing.T) {
 			name: "port of a container with a built image's labels", hosts: "a web;b",
 			change: func(s *surveytest.Site) {
 				delete(surveytest.StartContainer(s.A, "web").Labels, project.LabelHash)
-				s.A.Containers[0].Ports = []survey.Port{{"0.0.0.0", "tcp", 80}}
+				s.A.Containers[0].Ports = []survey.Port{{IP: "0.0.0.0", Type: "tcp", PublicPort: 80}}
 			},
 			refusal: `a: service "web" needs port 80/tcp`,
 		},
@@ -360,7 +360,7 @@ func TestChecksOfPorts(t *testing.T) {
 			name: "port of docker compose run", hosts: "a web;b",
 			change: func(s *surveytest.Site) {
 				surveytest.StartContainer(s.A, "web").Labels["com.docker.compose.oneoff"] = "True"
-				s.A.Containers[0].Ports = []survey.Port{{"0.0.0.0", "tcp", 80}}
+				s.A.Containers[0].Ports = []survey.Port{{IP: "0.0.0.0", Type: "tcp", PublicPort: 80}}
 			},
 			refusal: `a: service "web" needs port 80/tcp`,
 		},

@@ -33,10 +33,10 @@ func (p *planner) warnOfDockerSocket(s types.ServiceConfig) {
 	switch {
 	case len(labelled) > 0 && (mayBeProxy(s) || isFirstDeployment):
 		p.Warn("service %q mounts docker.sock, so it does not see the labels of %s on other hosts; "+
-			"if it is the proxy, add to %s: service %[1]s: dockerapi", s.Name, lists.Join(labelled), project.FileName)
+			"if it is the proxy, add to %s: service %[1]s: dockerapi", s.Name, lists.Join(labelled), p.project.FileName())
 	case len(onOtherHosts) > 0 && isFirstDeployment:
 		p.Warn("service %q mounts docker.sock, and sees only the containers of its own host; "+
-			"if it only reads, add to %s: service %[1]s: dockerapi", s.Name, project.FileName)
+			"if it only reads, add to %s: service %[1]s: dockerapi", s.Name, p.project.FileName())
 	}
 }
 

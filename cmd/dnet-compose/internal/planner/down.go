@@ -2,8 +2,10 @@ package planner
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -95,7 +97,6 @@ func Down(p *project.Project, s survey.Survey, r plan.Request, removal Removal) 
 
 // planRemoval plans to remove the containers and, if none remains, the project's networks.
 func (d *downPlanner) planRemoval() plan.Plan {
-
 	for _, h := range d.ListedHosts() {
 		for _, container := range lists.Filter(h.Containers, d.keepsContainer) {
 			if name := container.Service(d.project.Name); name != "" {
@@ -108,6 +109,8 @@ func (d *downPlanner) planRemoval() plan.Plan {
 	for _, h := range slices.Backward(d.ListedHosts()) {
 		d.planTakeDown(h)
 	}
+	d.askAboutVolumes()
+
 	d.planReleases()
 	if services := lists.Filter(d.Cluster.Balanced, d.deletesService); len(services) > 0 {
 		d.Add(plan.DeleteServices{Services: services})
@@ -122,6 +125,31 @@ func (d *downPlanner) planRemoval() plan.Plan {
 	}
 
 	return d.Plan
+}
+
+// askAboutVolumes names the volumes that the planned actions delete, and asks for consent. In a checkout, "down --volumes" is
+// also a developer's everyday command for the local Docker. A script gets no question.
+func (d *downPlanner) askAboutVolumes() {
+	if d.project.HostDirectory == "" || !d.Terminal {
+		return
+	}
+
+	var losses []string
+	for _, action := range d.Actions {
+		down, _ := action.(plan.TakeDown) // other actions have no volumes
+
+		names := slices.Clone(down.Volumes)
+		if count := len(down.AnonymousVolumes); count > 0 {
+			names = append(names, fmt.Sprintf("anonymous volumes (%d)", count))
+		}
+		if len(names) > 0 {
+			losses = append(losses, strings.Join(names, ", ")+" on "+down.Host)
+		}
+	}
+
+	if len(losses) > 0 {
+		d.Ask("This deletes the data of project %s: %s. Go on?", d.project.Name, strings.Join(losses, "; "))
+	}
 }
 
 // removesWithService reports whether Compose removes a container as a part of one of the command's services.

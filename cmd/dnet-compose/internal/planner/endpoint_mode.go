@@ -29,7 +29,7 @@ func (p *planner) checkEndpointModes() {
 			p.announceVIP(s, balancer)
 		case len(modes) > 1:
 			p.Refuse("service %q has the endpoint modes %q and %q; remove one from %s, deploy.endpoint_mode or its labels",
-				name, modes[0], modes[1], project.FileName)
+				name, modes[0], modes[1], p.project.FileName())
 		case modes[0] != project.OptDNSRR && modes[0] != httpapi.ModeVIP:
 			p.Refuse("service %q has the unknown endpoint mode %q; want vip or dnsrr", name, modes[0])
 		case modes[0] == httpapi.ModeVIP && balancer == "":
@@ -55,7 +55,7 @@ func (p *planner) announceVIP(s types.ServiceConfig, balancer string) {
 
 	text := fmt.Sprintf("the name %q will resolve to one VIP instead of each container; "+
 		"if its clients choose a container, as nginx does with ip_hash, add this line to %s: service %[1]s: %[3]s",
-		s.Name, project.FileName, project.OptDNSRR)
+		s.Name, p.project.FileName(), project.OptDNSRR)
 	if len(existing) > 0 {
 		p.Warn("%s", text)
 	} else {

@@ -99,7 +99,7 @@ func (p *planner) checkLogPorts() {
 			keepsRunning := runs && (!target.isNeededAtStart || !p.mayStop(project.Replica{Host: h.Name, Service: name}))
 			p.WarnOrRefuse(keepsRunning, "service %q logs to port %d/%s on loopback, which service %q does not publish on %s; "+
 				"add %s to that host's line in %s",
-				name, target.Port, target.Protocol, collectors[0], h.Name, collectors[0], project.FileName)
+				name, target.Port, target.Protocol, collectors[0], h.Name, collectors[0], p.project.FileName())
 		}
 	}
 }

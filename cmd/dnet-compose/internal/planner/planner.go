@@ -67,7 +67,8 @@ func newPlanner(p *project.Project, s survey.Survey, r plan.Request) *planner {
 func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	planner := newPlanner(p, s, r)
 	planner.checkAbsentHosts()
-	if planner.Err() != nil { // the other checks would lack the facts of a host that matters
+	planner.Include(planner.files.CheckOwners())
+	if planner.Err() != nil { // the other checks would lack the facts of a host, or advise on another project's files
 		return &planner.Plan
 	}
 
@@ -93,6 +94,8 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 	} else {
 		planner.Add(r.PinCopies...)
 	}
+
+	planner.Add(planner.files.PlanClaims()...)
 
 	// BeginDeployment and ConfirmDeployment record the services' versions, for a later rollback.
 	planner.Add(plan.BeginDeployment{})
@@ -120,6 +123,10 @@ func Up(p *project.Project, s survey.Survey, r plan.Request) *plan.Plan {
 func Run(p *project.Project, s survey.Survey, r plan.Request, host, service string) *plan.Plan {
 	r.IsOneOff = true
 	planner := newPlanner(p, s, r)
+	if planner.Include(planner.files.CheckOwners()); planner.Err() != nil {
+		return &planner.Plan
+	}
+
 	planner.NoRecreate = true // dependencies that have containers keep them
 	planner.files.FreezeRolledBackFiles()
 	if planner.RolledBackTo(planner.project, service) != "" {
@@ -137,13 +144,14 @@ func Run(p *project.Project, s survey.Survey, r plan.Request, host, service stri
 		return len(planner.FindLeavingServices(planner.project, h, dependencies)) > 0
 	}
 	if len(planner.networks.Bridges) > 0 || slices.ContainsFunc(planner.ListedHosts(), hasMisplaced) {
-		planner.Refuse("the project does not run as %s says; first run: %s", project.FileName, r.Command("up"))
+		planner.Refuse("the project does not run as %s says; first run: %s", p.FileName(), r.Command("up"))
 	}
 
 	planner.planImages(r.Services)
 	planner.planFiles(r.Services)
 	planner.planNetworksAndPolicies()
 	planner.planSavedOverride()
+	planner.Add(planner.files.PlanClaims()...)
 	planner.Add(plan.BeginDeployment{})
 
 	for _, step := range planner.orderSteps(dependencies) {
@@ -164,6 +172,10 @@ func Run(p *project.Project, s survey.Survey, r plan.Request, host, service stri
 // Restart plans the verb start or restart, for the services that have containers.
 func Restart(p *project.Project, s survey.Survey, r plan.Request, verb string) *plan.Plan {
 	planner := newPlanner(p, s, r)
+
+	if planner.Include(planner.files.CheckOwners()); planner.Err() != nil {
+		return &planner.Plan
+	}
 
 	// "docker compose start" also starts a service's dependencies, so a job in an earlier step would run twice.
 	steps, err := p.Order(r.Services, project.Precedence{JobsShareSteps: true})

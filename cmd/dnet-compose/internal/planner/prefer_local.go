@@ -27,7 +27,7 @@ func (p *planner) planPreferLocal() {
 		switch {
 		case inHostsFile && hasOwnLabel && !prefersLocal(s.Labels):
 			p.Refuse("service %q has prefer-local in %s, and its label %s says otherwise; remove one",
-				name, project.FileName, project.LabelPreferLocal)
+				name, p.project.FileName(), project.LabelPreferLocal)
 		case inHostsFile && balancer == "":
 			p.Warn("service %q: prefer-local has no effect, because it is not load-balanced between hosts", name)
 		case !inHostsFile && !hasOwnLabel:

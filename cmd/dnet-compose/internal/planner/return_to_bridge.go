@@ -26,7 +26,7 @@ func (p *planner) planReturnToBridge() {
 		p.ReturnToBridge = []string{p.Command("stop")}
 	}
 	if p.HasDropIn {
-		hostsFile := filepath.Join(p.project.Directory(), project.FileName)
+		hostsFile := filepath.Join(p.project.Directory(), p.project.FileName())
 		p.ReturnToBridge = append(p.ReturnToBridge, lists.CommandLine("mv", hostsFile, hostsFile+".off"))
 	}
 

@@ -43,19 +43,24 @@ func Status(p *project.Project, s survey.Survey, r plan.Request) []string {
 	return planner.Notes
 }
 
-// noteService notes whether a service on a host is misplaced, not running or outdated. nextUp has planned the images
-// and files of the next "up".
-func (p *planner) noteService(nextUp *planner, h *survey.Facts, name string) {
-	containers := h.ContainersOf(p.project, name)
-	if !p.project.IsPlacedOn(h.Name, name) {
-		if len(containers) > 0 {
-			p.Note("%s still has a container of service %q, which %s puts elsewhere", h.Name, name, project.FileName)
+// ListFaults returns only the notes of Status that do not depend on the project's files.
+func ListFaults(p *project.Project, s survey.Survey, r plan.Request) []string {
+	planner := newPlanner(p, s, r)
+
+	planner.noteDownHosts()
+	for _, name := range r.Services {
+		for _, h := range planner.ListedHosts() {
+			planner.noteStates(h, name)
 		}
-		return
 	}
 
-	var isUp, hasStateNote bool
-	for _, container := range containers {
+	return planner.Notes
+}
+
+// noteStates notes each container of a service on a host that does not work. It reports whether any container runs or has
+// completed, and whether it has added a note.
+func (p *planner) noteStates(h *survey.Facts, name string) (isUp, hasStateNote bool) {
+	for _, container := range h.ContainersOf(p.project, name) {
 		completed := p.project.IsJob(name) && strings.HasPrefix(container.Status, "Exited (0)")
 		if completed || container.State == "running" {
 			isUp = true
@@ -67,6 +72,21 @@ func (p *planner) noteService(nextUp *planner, h *survey.Facts, name string) {
 		}
 	}
 
+	return isUp, hasStateNote
+}
+
+// noteService notes whether a service on a host is misplaced, not running or outdated. nextUp has planned the images
+// and files of the next "up".
+func (p *planner) noteService(nextUp *planner, h *survey.Facts, name string) {
+	containers := h.ContainersOf(p.project, name)
+	if !p.project.IsPlacedOn(h.Name, name) {
+		if len(containers) > 0 {
+			p.Note("%s still has a container of service %q, which %s puts elsewhere", h.Name, name, p.project.FileName())
+		}
+		return
+	}
+
+	isUp, hasStateNote := p.noteStates(h, name)
 	if !isUp {
 		service := p.project.Services[name]
 		shouldRun := service.GetScale() > 0 && service.Provider == nil // a provider service has no container

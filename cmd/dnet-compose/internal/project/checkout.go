@@ -20,6 +20,9 @@ import (
 // directoryLine matches the line that names the project's directory on the hosts.
 var directoryLine = regexp.MustCompile(`^\s*project\s*:\s*directory(?:\s+(.*?))?\s*$`)
 
+// nameVariable matches the only variable that a directoryLine may have.
+var nameVariable = regexp.MustCompile(`\$(\{COMPOSE_PROJECT_NAME\}|COMPOSE_PROJECT_NAME\b)`)
+
 // Checkout is where a project's files are, if that is not the project's directory on one of its hosts.
 type Checkout struct {
 	// Directory is on the local machine. It is empty if the command has none of the project's files.
@@ -33,15 +36,9 @@ type Checkout struct {
 // DirectoryLine returns a line for compose.hosts that suggests a directory for a project.
 func DirectoryLine(project string) string { return "project: directory /srv/" + project }
 
-// FindHostDirectory returns the directory that a compose.hosts names, or "".
-func FindHostDirectory(text string) string {
-	file, _ := parseHosts(text) // a command that uses the file reports its errors
-
-	return file.HostDirectory
-}
-
 // setDirectory sets f.HostDirectory from the path in a directoryLine.
-func (f *hostsFile) setDirectory(text string) error {
+func (f *hostsFile) setDirectory(text, projectName string) error {
+	text = nameVariable.ReplaceAllLiteralString(text, projectName)
 	directory := path.Clean(text)
 
 	// dnet closes the directory to other users, and deletes files in it, so it must not be one such as /srv.
@@ -50,7 +47,7 @@ func (f *hostsFile) setDirectory(text string) error {
 		return errors.New("want an absolute path that only this project uses, as in: " + DirectoryLine("shop"))
 	}
 	if strings.ContainsAny(text, `:$"'`) {
-		return errors.New("the directory must have no colon, variable or quotation mark")
+		return errors.New("the directory must have no colon, variable or quotation mark, except ${COMPOSE_PROJECT_NAME}")
 	}
 	if f.HostDirectory != "" {
 		return errors.New("an earlier line names the project's directory too")

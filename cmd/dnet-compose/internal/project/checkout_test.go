@@ -21,7 +21,7 @@ func TestDirectoryLine(t *testing.T) {
 		"project: directory /srv/$NAME":                           "no colon, variable or quotation mark",
 		"project: directory /srv/shop\nproject: directory /srv/b": "compose.hosts:3: an earlier line",
 	} {
-		file, err := parseHosts("h1\n" + lines)
+		file, err := File{Text: "h1\n" + lines}.parse("shop")
 		if got := file.HostDirectory + fmt.Sprint(err); !strings.Contains(got, want) || len(file.Hosts) != 1 {
 			t.Errorf("%q: got %s and the hosts %v, want %s", lines, got, file.Hosts, want)
 		}
@@ -43,7 +43,7 @@ func TestDaemonAddress(t *testing.T) {
 		"far=ssh://root@192.0.2.2:2": "ssh://root@192.0.2.2:2",
 		"far=tcp://192.0.2.2:2376":   "ssh://far",
 	} {
-		file, err := parseHosts(line)
+		file, err := File{Text: line}.parse("shop")
 		if err != nil {
 			t.Fatal(err)
 		}

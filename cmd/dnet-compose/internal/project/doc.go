@@ -6,6 +6,8 @@
 //   - A project is a Compose project with its compose.hosts. Its name identifies it on the hosts.
 //   - A checkout is a copy of the project's files that is not the project's directory on a host, as on a laptop or a CI
 //     runner. A command without the project's files counts as running in an empty checkout.
+//   - A target is one of several deployments that a checkout describes, such as staging. It has a file of its own in the
+//     place of compose.hosts.
 //   - A deployment is one command that may change containers or their mounted files. Its plan.Kind says whether it deploys
 //     definitions, restores earlier versions, or only delivers files. Its rollout is the part that replaces containers.
 //   - A step is one run of Docker Compose on one host, within a deployment.

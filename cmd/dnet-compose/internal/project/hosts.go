@@ -10,14 +10,11 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/docker/libnetwork/cmd/internal/inputfile"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/versions"
 	"github.com/docker/libnetwork/cmd/internal/sshlogin"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
-
-// FileName is the file in a project's directory that says which host runs what.
-const FileName = "compose.hosts"
 
 // OptLocal leaves a network on Docker's bridge.
 const OptLocal = "local"
@@ -26,8 +23,8 @@ var (
 	// hostName matches an SSH destination or a Docker context. No part of it can be taken for a flag, or means anything
 	// to a shell.
 	hostName = regexp.MustCompile(`^(\w[\w.-]*@)?\w[\w.+-]*$`)
-	// keepImagesLine matches an option of the whole project. Any other line that begins so, except a directoryLine, is a
-	// host's.
+	// keepImagesLine matches an option of the whole project. Any other line that begins so, except a directoryLine or a
+	// selectorLine, is a host's.
 	keepImagesLine = regexp.MustCompile(`^\s*project\s*:\s*keep-images\s*$`)
 	// optionLine matches "KIND NAME: OPTION...". No service's name has a colon.
 	optionLine = regexp.MustCompile(`^\s*(\S+)\s+([^\s:]+)\s*:(.*)$`)
@@ -39,6 +36,8 @@ type Host struct {
 	// Address is a Docker address, and Context the name of a Docker context. With neither, Name is this host or an SSH
 	// destination.
 	Address, Context string
+	// Members has the hosts of the cluster that a recorded line may lead to. Without any, the line is not checked.
+	Members []versions.Member
 
 	services []string
 	line     int
@@ -52,8 +51,8 @@ type lineOption struct {
 
 // hostsFile is a parsed compose.hosts.
 type hostsFile struct {
-	hostsText string
-	Hosts     []Host
+	source File
+	Hosts  []Host
 	// networkOptions are those of networks.
 	networkOptions, serviceOptions []lineOption
 	// KeepsImages turns the removal of old images off.
@@ -62,20 +61,19 @@ type hostsFile struct {
 	HostDirectory string
 }
 
-func lineError(line int, format string, args ...any) error {
-	return Invalidf("%s:%d: %s", FileName, line, inputfile.Shorten(fmt.Sprintf(format, args...)))
-}
+// parse parses all lines of a project's file.
+func (f File) parse(projectName string) (file hostsFile, err error) {
+	file.source = f
 
-// parseHosts parses the text of a compose.hosts.
-func parseHosts(text string) (file hostsFile, err error) {
-	file.hostsText = text
+	for i, line := range f.splitLines() {
+		if selectorLine.MatchString(line) { // see ParseSelectors
+			continue
+		}
 
-	for i, line := range strings.Split(text, "\n") {
-		line, _, _ = strings.Cut(line, "#")
 		if keepImagesLine.MatchString(line) {
 			file.KeepsImages = true
 		} else if match := directoryLine.FindStringSubmatch(line); match != nil {
-			err = file.setDirectory(match[1])
+			err = file.setDirectory(match[1], projectName)
 		} else if match := optionLine.FindStringSubmatch(line); match != nil {
 			err = file.addOptions(match[1], match[2], splitWords(match[3]), i+1)
 		} else if words := strings.Fields(line); len(words) > 0 {
@@ -84,11 +82,11 @@ func parseHosts(text string) (file hostsFile, err error) {
 			err = file.addHost(append([]string{host}, services...), i+1)
 		}
 		if err != nil {
-			return file, lineError(i+1, "%v", err)
+			return file, lineError(f.Name(), i+1, "%v", err)
 		}
 	}
 	if len(file.Hosts) == 0 {
-		return file, Invalidf("%s: names no host; write a line for each, such as: host1 web", FileName)
+		return file, Invalidf("%s: names no host; write a line for each, such as: host1 web", f.Name())
 	}
 	return file, nil
 }

@@ -1,6 +1,8 @@
 package project
 
 import (
+	"cmp"
+
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/images"
@@ -78,4 +80,12 @@ func (p *Project) ArePeers(service, other string) bool {
 
 	return service != other && image != "" && images.Repository(image) == images.Repository(p.ImageOf(other)) &&
 		!p.IsJob(service) && !p.IsJob(other)
+}
+
+// EnvDefaultPlatform names the variable with the platform of the services that name none.
+const EnvDefaultPlatform = "DOCKER_DEFAULT_PLATFORM"
+
+// PlatformOf returns the platform for which Compose builds, pulls and runs a service, or "" for that of its host.
+func (p *Project) PlatformOf(service string) string {
+	return cmp.Or(p.Services[service].Platform, p.Model.Environment[EnvDefaultPlatform])
 }

@@ -43,3 +43,6 @@ const LabelMounts = "dnet-compose.mounts"
 
 // LabelComposeService is the label in which Compose names the service of a container.
 const LabelComposeService = "com.docker.compose.service"
+
+// LabelComposeVersion is the label in which Compose names its own release.
+const LabelComposeVersion = "com.docker.compose.version"

@@ -9,7 +9,7 @@ import (
 // ListRemoteLogins returns the SSH logins in the text of a compose.hosts. It leaves out this machine, and the hosts that
 // are reached through a Docker context or another kind of address.
 func ListRemoteLogins(text string) ([]sshlogin.Target, error) {
-	file, err := parseHosts(text)
+	file, err := File{Text: text}.parse("any") // only the directory depends on the name of the project
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func (p *Project) checkNamed() (problems []error) {
 		checked[o.key] = true
 
 		if obstacle := p.findNamedObstacle(o.key); obstacle != "" {
-			problems = append(problems, lineError(o.line, "service %q cannot be named, because it has %s", o.key, obstacle))
+			problems = append(problems, lineError(p.FileName(), o.line, "service %q cannot be named, because it has %s", o.key, obstacle))
 			continue
 		}
 
@@ -50,9 +50,9 @@ func (p *Project) checkNamed() (problems []error) {
 
 			switch {
 			case len(name) > maxLabel:
-				problems = append(problems, lineError(o.line, "the name %s has more than %d characters; %s", name, maxLabel, advice))
+				problems = append(problems, lineError(p.FileName(), o.line, "the name %s has more than %d characters; %s", name, maxLabel, advice))
 			case owners[name] != "":
-				problems = append(problems, lineError(o.line, "%s has the name %s too; %s", owners[name], name, advice))
+				problems = append(problems, lineError(p.FileName(), o.line, "%s has the name %s too; %s", owners[name], name, advice))
 			}
 			owners[name] = fmt.Sprintf("the replica of %q on %s", o.key, host)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
+// The names of the network drivers, and of the plugin's options.
 const (
 	DriverPlugin  = "dnet"
 	DriverBridge  = "bridge"
@@ -78,7 +79,7 @@ func (p *Project) assignOverlays() (problems []error) {
 				problems = append(problems, fmt.Errorf(
 					"network %q: an overlay cannot obey %s=%s; "+
 						"to keep a bridge on each host, add to %s: network %[1]s: local",
-					key, option, n.DriverOpts[option], FileName))
+					key, option, n.DriverOpts[option], p.FileName()))
 			}
 		}
 	}
@@ -90,14 +91,14 @@ func (p *Project) checkNetworkOptions() (problems []error) {
 	for _, o := range p.networkOptions {
 		switch n, exists := p.Model.Networks[o.key]; {
 		case !exists:
-			problems = append(problems, lineError(o.line,
+			problems = append(problems, lineError(p.FileName(), o.line,
 				"the project has no network %q; %s", o.key, spelling.Hint(o.key, lists.SortedKeys(p.Model.Networks))))
 		case o.option == cnm.OptOneInterface && (n.Internal || !p.ConvertsToOverlay(o.key)):
-			problems = append(problems, lineError(o.line,
+			problems = append(problems, lineError(p.FileName(), o.line,
 				"network %q is internal, external, local or unused, or has its own driver; remove one_interface",
 				o.key))
 		case !isOwnBridge(n) && !bool(n.External):
-			problems = append(problems, lineError(o.line,
+			problems = append(problems, lineError(p.FileName(), o.line,
 				"network %q has its own driver, and stays as it is; remove the line", o.key))
 		}
 	}

@@ -51,33 +51,10 @@ func (p *Project) Outline(deployed []string) (versions.Outline, error) {
 	return versions.Outline{
 		Project:    p.Name,
 		Directory:  p.Directory(),
-		Hosts:      p.hostsText,
+		Hosts:      p.formatForRecord(),
 		Compose:    strings.ReplaceAll(string(text), "$", "$$"),
 		Compatible: p.Separator == "_",
 	}, err
-}
-
-// OutlineFile returns the Compose file of an outline for a verb. Only a rollback creates containers, and needs secrets.
-// For "start", Compose would write those from variables into the containers again, and an outline has no values.
-func OutlineFile(outline versions.Outline, verb string) ([]byte, error) {
-	if verb == "rollback" {
-		return []byte(outline.Compose), nil
-	}
-
-	var file struct {
-		Services map[string]map[string]yaml.Node `yaml:"services"`
-		Others   map[string]yaml.Node            `yaml:",inline"`
-	}
-	if err := yaml.Unmarshal([]byte(outline.Compose), &file); err != nil {
-		return nil, err
-	}
-
-	delete(file.Others, "secrets")
-	for _, service := range file.Services {
-		delete(service, "secrets")
-	}
-
-	return yaml.Marshal(file)
 }
 
 // keepOwnExtension returns only x-dnet. Other extensions often hold a shared environment.
@@ -133,25 +110,4 @@ func outlineVolume(volume types.VolumeConfig) types.VolumeConfig {
 	}
 
 	return outline
-}
-
-// JoinOutlines returns an outline without services that has the hosts of some projects, or else the asked host.
-func JoinOutlines(asked Host, outlines []versions.Outline) versions.Outline {
-	var hosts []Host
-	for _, outline := range outlines {
-		file, _ := parseHosts(outline.Hosts) // a deployment has accepted it
-		hosts = append(hosts, file.Hosts...)
-	}
-	if len(hosts) == 0 {
-		hosts = []Host{asked}
-	}
-
-	lines := map[string]string{}
-	for _, h := range hosts {
-		lines[h.Name] = strings.TrimSuffix(h.Name+"="+h.Address+h.Context, "=")
-	}
-
-	text := strings.Join(slices.Sorted(maps.Values(lines)), "\n")
-
-	return versions.Outline{Project: "ls", Directory: "/", Hosts: text, Compose: "services: {}"}
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
-// NewPartial is like New, for Compose files that may have only a part of the project, such as a file with one task. It
+// PlacePartial is like Place, for Compose files that may have only a part of the project, such as a file with one task. It
 // ignores what compose.hosts says of the services and networks that the files lack.
-func NewPartial(project *types.Project, text string) (*Project, error) {
-	file, err := parseHosts(text)
+func (f File) PlacePartial(project *types.Project) (*Project, error) {
+	file, err := f.parse(project.Name)
 	if err != nil {
 		return nil, err
 	}

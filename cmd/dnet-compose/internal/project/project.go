@@ -56,7 +56,7 @@ type Project struct {
 	// images.
 	ComposeFiles []string
 	Separator    string
-	// Partial is true if the Compose files lack services or networks that compose.hosts names; see NewPartial.
+	// Partial is true if the Compose files lack services or networks that compose.hosts names; see File.PlacePartial.
 	Partial bool
 	// Rollback is empty unless the project has earlier versions of some services.
 	Rollback Rollback
@@ -69,14 +69,9 @@ func Invalidf(format string, args ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
 }
 
-// New places a project by the text of its compose.hosts. It refuses a placement that cannot work.
+// New is File.Place for the text of a compose.hosts.
 func New(project *types.Project, text string) (*Project, error) {
-	file, err := parseHosts(text)
-	if err != nil {
-		return nil, err
-	}
-
-	return newPlacement(project, file)
+	return File{Text: text}.Place(project)
 }
 
 func newPlacement(project *types.Project, file hostsFile) (*Project, error) {
@@ -119,10 +114,10 @@ func (p *Project) assignHosts() error {
 	for _, h := range p.Hosts {
 		for _, name := range h.services {
 			if err := p.CheckNames(name); err != nil {
-				return lineError(h.line, "%v", err)
+				return lineError(p.FileName(), h.line, "%v", err)
 			}
 			if p.IsPlacedOn(h.Name, name) {
-				return lineError(h.line, "service %q is named twice; for more containers on each host, use scale", name)
+				return lineError(p.FileName(), h.line, "service %q is named twice; for more containers on each host, use scale", name)
 			}
 			p.HostsByService[name] = append(p.HostsByService[name], h.Name)
 		}
@@ -233,7 +228,7 @@ func (p *Project) CheckHostName(name string) error {
 		return nil
 	}
 
-	return cnm.E("", cnm.NotFound, fmt.Errorf("%s has no host %q; %s", FileName, name, spelling.Hint(name, names)))
+	return cnm.E("", cnm.NotFound, fmt.Errorf("%s has no host %q; %s", p.FileName(), name, spelling.Hint(name, names)))
 }
 
 // checkHookPartners returns an error if a pre_start hook refers to the namespaces or volumes of a service of another

@@ -21,10 +21,10 @@ func mustPlace(t *testing.T, model *types.Project, lines string) *Project {
 }
 
 func TestHostLines(t *testing.T) {
-	file, err := parseHosts("# all\r\n\r\nh1\tweb  db # more\r\nme@h2\nssh://me@h3:22 web\nfar=ssh://[2001:db8::1]\nc=prod\nnetwork default : one_interface")
+	file, err := File{Text: "# all\r\n\r\nh1\tweb  db # more\r\nme@h2\nssh://me@h3:22 web\nfar=ssh://[2001:db8::1]\nc=prod\nnetwork default : one_interface"}.parse("shop")
 	projecttest.Prints(t, "the error", err, "<nil>")
-	file.hostsText = ""
-	projecttest.Prints(t, "the file", file, "{ [{h1   [web db] 3} {me@h2   [] 4} {h3 ssh://me@h3:22  [web] 5} {far ssh://[2001:db8::1]  [] 6} {c  prod [] 7}] [{default one_interface 8}] [] false }")
+	file.source = File{}
+	projecttest.Prints(t, "the file", file, "{{ } [{h1   [] [web db] 3} {me@h2   [] [] 4} {h3 ssh://me@h3:22  [] [web] 5} {far ssh://[2001:db8::1]  [] [] 6} {c  prod [] [] 7}] [{default one_interface 8}] [] false }")
 }
 
 func TestHostSpellings(t *testing.T) {
@@ -42,7 +42,7 @@ func TestHostSpellings(t *testing.T) {
 		"far=root@2001:db8::2 web":       "root@2001:db8::2 [web]",
 		"far=ssh://root@192.0.2.2:2: db": "-p 2 root@192.0.2.2 [db]",
 	} {
-		file, err := parseHosts(text)
+		file, err := File{Text: text}.parse("shop")
 		if err != nil {
 			t.Errorf("%s: %v", text, err)
 			continue
@@ -109,7 +109,7 @@ func TestRestrictedBridgeIsNotOpened(t *testing.T) {
 func FuzzHosts(f *testing.F) {
 	f.Add("h1 web\nme@h2\nx=ssh://me@h:22\nc=prod\nnetwork default: local")
 	f.Fuzz(func(t *testing.T, text string) {
-		file, _ := parseHosts(text)
+		file, _ := File{Text: text}.parse("shop")
 		for _, h := range file.Hosts {
 			words := []string{h.Name, h.Context}
 			if u, err := ParseAddress(h.Address); err == nil && u.Scheme == "ssh" {

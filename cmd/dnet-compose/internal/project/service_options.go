@@ -31,9 +31,9 @@ func IsDockerSocket(v types.ServiceVolumeConfig) bool {
 func (p *Project) checkServiceOptions() (problems []error) {
 	for _, o := range p.serviceOptions {
 		if err := p.CheckNames(o.key); err != nil {
-			problems = append(problems, lineError(o.line, "%v", err))
+			problems = append(problems, lineError(p.FileName(), o.line, "%v", err))
 		} else if o.option == OptDockerAPI && !slices.ContainsFunc(p.Services[o.key].Volumes, IsDockerSocket) {
-			problems = append(problems, lineError(o.line,
+			problems = append(problems, lineError(p.FileName(), o.line,
 				"service %q mounts no docker.sock to replace; if it asks a socket proxy, name that service", o.key))
 		}
 	}

@@ -27,6 +27,8 @@ type Store struct {
 	*console.Console
 	project *project.Project
 	fleet   *fleet.Fleet
+	// members are the hosts of the cluster.
+	members []httpapi.Host
 	// Record is nil if a later release has written it, and err then says so.
 	Record *versions.Record
 	err    error
@@ -48,7 +50,7 @@ func Read(ctx context.Context, f *fleet.Fleet, p *project.Project, members []htt
 	ctx, cancel := fleet.WithRequestTimeout(ctx)
 	defer cancel()
 
-	s := &Store{Console: f.Console, project: p, fleet: f}
+	s := &Store{Console: f.Console, project: p, fleet: f, members: members}
 	candidates := listAdministrators(f, members)
 
 	stored := make([]storedRecords, len(candidates))
@@ -116,7 +118,7 @@ func (s *Store) readRecord(ctx context.Context, h *fleet.Host, blob string) (*ve
 		return nil, err
 	}
 
-	record, err := versions.Parse(data)
+	record, err := versions.ParseFor(s.project.Name, data)
 	if err != nil && !errors.Is(err, versions.ErrNewerFormat) {
 		s.WarnOnce("%s: its part of the project's record is damaged, and is left out: %v", h.Name, err)
 		return nil, nil
@@ -254,7 +256,29 @@ func (s *Store) UpdateOutline() {
 		return
 	}
 
+	outline.Members = s.identifyLines()
 	s.Record.Outline = &outline
+}
+
+// identifyLines returns the member of the cluster that each line of compose.hosts means. The line of a host that has not
+// answered keeps its recorded member, if that is still in the cluster.
+func (s *Store) identifyLines() map[string]versions.Member {
+	identified := map[string]versions.Member{}
+
+	for _, line := range s.project.Hosts {
+		var id string
+		if h := s.fleet.FindHost(line.Name); h != nil && !h.Unlisted {
+			id = h.ID
+		} else if s.Record.Outline != nil {
+			id = s.Record.Outline.Members[line.Name].ID
+		}
+
+		if i := slices.IndexFunc(s.members, func(member httpapi.Host) bool { return member.ID == id }); i >= 0 {
+			identified[line.Name] = versions.Member{ID: id, Name: s.members[i].Name}
+		}
+	}
+
+	return identified
 }
 
 // IsEverywhere reports whether all containers that a service has on the reachable hosts run a version, which may be nil.
@@ -273,4 +297,18 @@ func (s *Store) BuildPinSet(mounts []versions.Mount) mounted.PinSet {
 	}
 
 	return set
+}
+
+// ReadAllProjects returns the keepers' parts of the records of all projects, if they are readable and have an outline.
+func (s *Store) ReadAllProjects(ctx context.Context) ([]*versions.Record, error) {
+	records := make([][]*versions.Record, len(s.Keepers))
+	errs := fleet.ForEachHost(s.Keepers, func(i int, h *fleet.Host) error {
+		return h.CallIfAgentKeepsState(func() error {
+			parts, err := h.Link.Agent.ReadBlobs(ctx, versions.PartBlob)
+			records[i] = versions.ParseOutlined(parts)
+			return err
+		})
+	})
+
+	return slices.Concat(records...), errors.Join(errs...)
 }

@@ -31,6 +31,8 @@ type Deployment struct {
 	Plan    *plan.Plan
 	// Model has the rendered definitions of the services, if the command deploys definitions.
 	Model versions.Model
+	// Selection is nil unless the project has the line "project: directory".
+	Selection *versions.Selection
 	// ReadCommit returns the Git commit of the project's files, or "".
 	ReadCommit func(context.Context) string
 	IsDryRun   bool
@@ -207,6 +209,7 @@ func (r *Recorder) Begin(ctx context.Context) error {
 	}
 	if r.Request.Kind == plan.Deploy {
 		r.store.UpdateOutline()
+		r.record.Selection = r.Selection
 		for service := range r.pending.Next {
 			r.record.Details[service] = r.Model.DetailsOf(service)
 		}
@@ -301,6 +304,8 @@ func (r *Recorder) recordCheckout(hasSucceeded bool) {
 	}
 
 	if hasSucceeded {
+		// Without a commit, the next stale checkout would get no question.
+		source.Commit = cmp.Or(source.Commit, r.record.Source.Commit)
 		r.record.Source = source
 	}
 }

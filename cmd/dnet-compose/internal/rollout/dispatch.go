@@ -37,6 +37,8 @@ func (e *Executor) runPreparation(ctx context.Context, h *fleet.Host, action pla
 		return nil
 	case plan.RecordFiles:
 		return e.recordFiles(ctx, a)
+	case plan.ClaimDirectory:
+		return e.claimDirectory(ctx, h, a)
 	case plan.CopyPinned:
 		return e.copyPinned(ctx, h, a)
 	case plan.CreateGateway:

@@ -184,6 +184,10 @@ func (e *Executor) showAction(ctx context.Context, action plan.Action) error {
 		return nil
 	}
 
+	if step.Services = e.findProtected(step).SelectOthers(step.Services); len(step.Services) == 0 {
+		return nil
+	}
+
 	return e.Compose.Run(ctx, e.Fleet.FindHost(step.Host), step.Verb, e.Options.StepFlags(step), step.Services)
 }
 

@@ -3,6 +3,7 @@ package rollout
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/datamove"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fanout"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/fleet"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -129,4 +131,17 @@ func (e *Executor) copyPinned(ctx context.Context, h *fleet.Host, action plan.Co
 	}
 
 	return cnm.Wrap(h.Name, h.Link.Agent.CommitData(ctx, target.Path))
+}
+
+// claimDirectory fails if another project has claimed the directory since the survey.
+func (e *Executor) claimDirectory(ctx context.Context, h *fleet.Host, a plan.ClaimDirectory) error {
+	return h.CallIfAgentKeepsState(func() error {
+		owners, err := h.Link.Agent.ClaimDirectory(ctx, a.Claim)
+		if err == nil && len(owners) > 0 && !slices.Contains(owners, e.Project.Name) {
+			return cnm.E("", cnm.Conflict, fmt.Errorf("project %s has just taken the directory %q; give each project its own",
+				lists.Join(owners), a.Claim.Directory))
+		}
+
+		return err
+	})
 }

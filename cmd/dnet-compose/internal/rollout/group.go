@@ -75,6 +75,7 @@ func (e *Executor) prepareRuns(ctx context.Context, steps []plan.Start) ([]*step
 			host:         h,
 			before:       h.ContainersOf(e.Project, step.Services...),
 			named:        e.findServicesToName(step, e.recreated),
+			protected:    e.findProtected(step),
 			sharesOutput: len(steps) > 1,
 		})
 	}
@@ -93,6 +94,11 @@ func (e *Executor) findServicesToName(step plan.Start, recreated []project.Repli
 	}
 
 	return changing
+}
+
+// findProtected returns the services of a step that Compose must not recreate.
+func (e *Executor) findProtected(step plan.Start) planner.Protection {
+	return planner.FindProtected(e.Project, e.overrides, &e.Fleet.FindHost(step.Host).Facts, e.Options.Request, step, e.recreated)
 }
 
 // runAndWatch runs Compose on a group's hosts at once, and hands the containers to the watcher.

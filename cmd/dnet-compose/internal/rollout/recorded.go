@@ -44,6 +44,9 @@ func (e *Executor) endDeployment(hasSucceeded bool) {
 		outcome.Running = running
 	}
 
+	if e.Inputs.checkUnchanged() == nil { // otherwise Compose may have read either version of a file
+		e.recorder.NoteSettings(hasSucceeded)
+	}
 	e.recorder.End(e.Signals.Abort, outcome)
 }
 

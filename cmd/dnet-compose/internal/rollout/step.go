@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/health"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/lists"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/plan"
+	"github.com/docker/libnetwork/cmd/dnet-compose/internal/planner"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/project"
 	"github.com/docker/libnetwork/cmd/dnet-compose/internal/survey"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -23,6 +24,8 @@ type stepRun struct {
 	before []survey.Container
 	// named lists the services in the step's heading. Without any, the step needs no run of Compose.
 	named []string
+	// protected has the services that Compose must not recreate.
+	protected planner.Protection
 	// sharesOutput is true if other steps run at the same time.
 	sharesOutput bool
 
@@ -53,7 +56,7 @@ func (e *Executor) runStep(ctx context.Context, run *stepRun) error {
 		run.ended = time.Now()
 	}()
 
-	if err := e.runCompose(ctx, run, e.Options.StepFlags(run.Start)); err != nil {
+	if err := e.converge(ctx, run); err != nil {
 		return err
 	}
 	if run.Verb != "up" || e.Options.NoStart {
@@ -61,6 +64,35 @@ func (e *Executor) runStep(ctx context.Context, run *stepRun) error {
 	}
 
 	return e.restartDependents(ctx, run)
+}
+
+// converge runs a step's verb. If protected services need Compose too, it divides "up" into its two phases: one run replaces
+// the other services' containers, and a second, which recreates nothing, starts all in their order.
+func (e *Executor) converge(ctx context.Context, run *stepRun) error {
+	others := run.protected.SelectOthers(run.Services)
+	if len(run.protected.Needy) == 0 {
+		return e.runCompose(ctx, run, others)
+	}
+
+	if err := e.runCompose(ctx, run, others, "--no-start"); err != nil {
+		return err
+	}
+
+	// In a single run, Compose would stop these itself.
+	toRestart := lists.Filter(run.protected.Needy, func(service string) bool {
+		return slices.ContainsFunc(run.before, func(old survey.Container) bool {
+			dependency := project.Replica{Host: run.Host, Service: old.Service(e.Project.Name)}
+			isReplaced := !slices.Contains(survey.ListIDs(run.host.Containers), old.ID)
+			return isReplaced && e.Project.RestartsAfter(project.Replica{Host: run.Host, Service: service}, dependency)
+		})
+	})
+	if len(toRestart) > 0 {
+		if err := e.Compose.RunWithoutHeading(ctx, run.host, "stop", e.Options.TimeoutFlag(), toRestart); err != nil {
+			return err
+		}
+	}
+
+	return e.runCompose(ctx, run, run.Services, "--no-recreate")
 }
 
 // markMovedAsRecreated adds the services that a step brings from another host to e.recreated, so that their dependents
@@ -73,13 +105,21 @@ func (e *Executor) markMovedAsRecreated(h *fleet.Host, step plan.Start) {
 	}
 }
 
-// runCompose runs a step's verb with some flags, and reads the host's containers again, also after a failure.
-func (e *Executor) runCompose(ctx context.Context, run *stepRun, flags []string) error {
+// runCompose runs a step's verb for some of its services, with further flags. It then reads the host's containers again, also
+// after a failure.
+func (e *Executor) runCompose(ctx context.Context, run *stepRun, services []string, flags ...string) error {
+	if len(services) == 0 { // Compose would take that for all services
+		return nil
+	}
+
+	step := run.Start
+	step.Services = services
+
 	runVerb := e.Compose.RunWithoutHeading
 	if run.sharesOutput {
 		runVerb = e.Compose.RunWithHostPrefix
 	}
-	err := runVerb(ctx, run.host, run.Verb, flags, run.Services)
+	err := runVerb(ctx, run.host, run.Verb, append(e.Options.StepFlags(step), flags...), services)
 
 	refreshErr := run.host.RefreshContainers(ctx)
 	run.isUnread = refreshErr != nil
@@ -109,7 +149,7 @@ func (e *Executor) restartDependents(ctx context.Context, run *stepRun) error {
 	}
 
 	if run.KeepOld { // a restart would leave the service without a container for a moment
-		return e.runCompose(ctx, run, append(e.Options.StepFlags(run.Start), "--force-recreate"))
+		return e.runCompose(ctx, run, run.Services, "--force-recreate")
 	}
 
 	return e.Compose.Run(ctx, h, "restart", append(e.Options.TimeoutFlag(), "--no-deps"), lists.SortUnique(toRestart))

@@ -85,6 +85,7 @@ func (c Container) Running() bool {
 // Verdict says whether a part of a container is as the command wants it.
 type Verdict int
 
+// The verdicts.
 const (
 	Unchanged Verdict = iota
 	Differs
@@ -192,4 +193,17 @@ type ContainerState struct {
 func (c Container) HasPort(port project.HostPort) bool {
 	byDocker, byService := c.HoldsPort(port)
 	return byDocker || byService
+}
+
+// ListProjectsIn returns the Compose projects that have a container on the host, and were started from a directory.
+func (h *Facts) ListProjectsIn(directory string) []string {
+	var projects []string
+	for _, c := range h.Containers {
+		name := c.Labels[project.LabelProject]
+		if c.Service(name) != "" && c.Labels[project.LabelWorkingDir] == directory {
+			lists.AddOnce(&projects, name)
+		}
+	}
+
+	return projects
 }

@@ -26,6 +26,11 @@ func IsVersionBefore(version, other string) bool {
 	return slices.Compare(parseRelease(version), parseRelease(other)) < 0
 }
 
+// IsSameRelease reports whether two versions are known to be of one release. Some builds report "dev" instead of a number.
+func IsSameRelease(version, other string) bool {
+	return releaseNumber.MatchString(version) && slices.Equal(parseRelease(version), parseRelease(other))
+}
+
 // CheckCompose returns an error if a version of Docker Compose is too old.
 func CheckCompose(version string) error {
 	if IsVersionBefore(version, minCompose) {

@@ -83,6 +83,10 @@ type Facts struct {
 	Sockets []agent.Socket
 	// BridgeDefaults are the options that its Docker gives to a new bridge network. It is nil if they are unknown.
 	BridgeDefaults map[string]string
+	// Ownership says to which projects the project's directory belongs there, by its files. RecordedClaims is what the
+	// records of all projects say, if the files say nothing. Both are empty without the line "project: directory".
+	Ownership      mounted.Ownership
+	RecordedClaims []mounted.Claim
 	// Files answers Survey.FileQuery. It is nil for the host of the command, and for one that cannot receive files.
 	Files *mounted.Report
 }

@@ -127,10 +127,17 @@ func (s *surveyor) readAll(ctx context.Context) error {
 		s.found.Record = s.store.Record
 	}
 
-	errs := fleet.ForEachHost(s.fleet.Hosts, func(_ int, h *fleet.Host) error { return cmp.Or(s.readMounts(ctx, h), s.readInjected(ctx, h)) })
+	err = fanout.Run(
+		func() error { return s.readOwners(ctx) },
+		func() error {
+			return cmp.Or(fleet.ForEachHost(s.fleet.Hosts, func(_ int, h *fleet.Host) error {
+				return cmp.Or(s.readMounts(ctx, h), s.readInjected(ctx, h))
+			})...)
+		},
+	)
 
 	// An interruption must fail the survey, although above it may only have made hosts look unreachable.
-	return cmp.Or(append(errs, ctx.Err())...)
+	return cmp.Or(err, ctx.Err())
 }
 
 // readRecord sets s.store, if the scope asks for it.

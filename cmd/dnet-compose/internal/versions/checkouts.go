@@ -2,6 +2,7 @@ package versions
 
 import (
 	"maps"
+	"path/filepath"
 	"slices"
 )
 
@@ -61,4 +62,21 @@ func (r *Record) FindUnseen(service, checkout string) Definition {
 	}
 
 	return recorded.Current.Definition
+}
+
+// Selection says which of a checkout's files a command has used. The paths are relative to compose.hosts.
+type Selection struct {
+	Target string   `json:"target,omitempty"`
+	Files  []string `json:"files"`
+	// EnvFiles is empty for the default .env.
+	EnvFiles []string `json:"env_files,omitempty"`
+}
+
+// AreSameFiles reports whether two lists of a Selection name the same files. Of a file outside the checkout, only the
+// name counts, because its directory differs between machines.
+func AreSameFiles(some, others []string) bool {
+	return slices.EqualFunc(some, others, func(one, other string) bool {
+		areOutside := !filepath.IsLocal(one) && !filepath.IsLocal(other)
+		return one == other || (areOutside && filepath.Base(one) == filepath.Base(other))
+	})
 }

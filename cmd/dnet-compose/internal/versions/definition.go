@@ -73,14 +73,7 @@ func (m Model) resolveConfig(config Definition) Definition {
 
 // restorablePart returns the part of a service that a rollback restores.
 func (d Definition) restorablePart(image *images.Image) Definition {
-	restored := Definition{}
-	maps.Copy(restored, d)
-
-	// A rollback uses a kept image, and Compose has already merged the files into the environment and the labels.
-	unneededKeys := []string{"build", "develop", "env_file", "label_file", "pull_policy"}
-	for _, key := range slices.Concat(keysNotRolledBack(), unneededKeys) {
-		delete(restored, key)
-	}
+	restored := d.withRestorableKeys()
 
 	// A variable without a value has an effect only if it unsets one of the image's.
 	environment := decodeKey[map[string]*string](d, "environment")
@@ -90,6 +83,20 @@ func (d Definition) restorablePart(image *images.Image) Definition {
 	})
 	if environment != nil {
 		restored["environment"] = encode(environment)
+	}
+
+	return restored
+}
+
+// withRestorableKeys returns a service with only the keys that a version has.
+func (d Definition) withRestorableKeys() Definition {
+	restored := Definition{}
+	maps.Copy(restored, d)
+
+	// A rollback uses a kept image, and Compose has already merged the files into the environment and the labels.
+	unneededKeys := []string{"build", "develop", "env_file", "label_file", "pull_policy"}
+	for _, key := range slices.Concat(keysNotRolledBack(), unneededKeys) {
+		delete(restored, key)
 	}
 
 	return restored
@@ -179,7 +186,7 @@ func ComposeFile(present Present, restorations []Restoration) []byte {
 func (r Restoration) buildDefinition(present Present) Definition {
 	current := present.Model.Services[r.Service]
 
-	definition := maps.Clone(r.Version.Definition)
+	definition := r.Version.Definition.withRestorableKeys() // a host may have added others
 	for _, key := range keysNotRolledBack() {
 		if value, has := current[key]; has {
 			definition[key] = value

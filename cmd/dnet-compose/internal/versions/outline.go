@@ -16,6 +16,20 @@ type Outline struct {
 	Compose string `json:"compose"`
 	// Compatible is true if the containers are named as in Compose 1.
 	Compatible bool `json:"compatible,omitempty"`
+	// Members says which host of the cluster each line of Hosts has meant, by the line's name. Release 0.9.0 leaves it out.
+	Members map[string]Member `json:"members,omitempty"`
+}
+
+// Member is a host of the cluster.
+type Member struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+}
+
+// Equal reports whether two outlines are the same.
+func (o Outline) Equal(other Outline) bool {
+	return o.Project == other.Project && o.Directory == other.Directory && o.Hosts == other.Hosts && o.Compose == other.Compose &&
+		o.Compatible == other.Compatible && maps.Equal(o.Members, other.Members)
 }
 
 // Details has the settings of a service that a rollback leaves as they are, but that may hold a password. So only the

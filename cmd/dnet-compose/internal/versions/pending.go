@@ -66,6 +66,8 @@ func (r *Record) Settle(outcome Outcome) (changed []string) {
 		r.Hosts[id] = outcome.Containers[id]
 	}
 
+	r.forgetUnusedSettings()
+
 	if len(changed) > 0 && !pending.IsRollback {
 		r.LastDeployment = &Deployment{Time: pending.Time, Commit: pending.Commit, Services: changed}
 	}

@@ -40,6 +40,8 @@ type Record struct {
 	Clock map[string]int64 `json:"clock"`
 	// Outline is nil until a command with the project's files has stored the record.
 	Outline *Outline `json:"outline,omitempty"`
+	// Selection is that of the last deployment. It is nil without "project: directory", and after release 0.9.0 has written.
+	Selection *Selection `json:"selection,omitempty"`
 	// Details completes the outline, by service.
 	Details map[string]Details `json:"details"`
 
@@ -50,6 +52,9 @@ type Record struct {
 	// Hosts has the containers that the last command has found or left on each host, by the host's ID. An entry is nil
 	// if they are unknown.
 	Hosts map[string]Containers `json:"hosts"`
+	// Settings says, by service, from which settings the containers with a hash of Compose were created. It is nil after
+	// release 0.9.0 has written.
+	Settings map[string]map[string]string `json:"settings,omitzero"`
 	// Pending is set while a command changes containers, and after that command was killed.
 	Pending *PendingDeployment `json:"rollout,omitempty"`
 
@@ -131,6 +136,28 @@ func Parse(data []byte) (*Record, error) {
 	return &record, nil
 }
 
+// ParseFor is Parse for the record of one project. It refuses that of another.
+func ParseFor(project string, data []byte) (*Record, error) {
+	record, err := Parse(data)
+	if err == nil && record.Outline != nil && record.Outline.Project != project {
+		return nil, errors.New("it names another project")
+	}
+
+	return record, err
+}
+
+// ParseOutlined returns the records in the parts that are readable and have an outline.
+func ParseOutlined(parts [][]byte) []*Record {
+	var records []*Record
+	for _, part := range parts {
+		if record, err := Parse(part); err == nil && record.Outline != nil {
+			records = append(records, record)
+		}
+	}
+
+	return records
+}
+
 // isComplete reports whether a decoded record has all the fields that the other methods rely on.
 func (r *Record) isComplete() bool {
 	for _, recorded := range r.Services {
@@ -210,4 +237,9 @@ func (r *Record) Forget(services []string) {
 		delete(r.Services, service)
 		r.LastDeployment = nil
 	}
+}
+
+// HasUsedHost reports whether the last deployment has left containers on a host, or the project has data there.
+func (r *Record) HasUsedHost(id string) bool {
+	return len(r.Hosts[id]) > 0 || slices.ContainsFunc(r.Data, func(c Copy) bool { return c.HostID == id })
 }

@@ -131,3 +131,22 @@ func TestProjectsHaveTheirOwnValidRepositories(t *testing.T) {
 		seen[tag] = true
 	}
 }
+
+func TestDefinitionsOfTwoReleasesOfCompose(t *testing.T) {
+	const byCompose2 = `{"command": null, "environment": {"A": ""}, "volumes": [{"source": "/a", "bind": {"create_host_path": true}}]}`
+
+	for other, want := range map[string]bool{
+		`{"environment": {"A": ""}, "volumes": [{"source": "/a", "bind": {}}]}`:                true,
+		`{"environment": {}, "volumes": [{"source": "/a", "bind": {}}]}`:                       false,
+		`{"command": [], "environment": {"A": ""}, "volumes": [{"source": "/a", "bind": {}}]}`: false,
+		`{"environment": {"A": ""}, "volumes": [{"source": "/a", "bind": {"selinux": "z"}}]}`:  false,
+	} {
+		var first, second Definition
+		if err := errors.Join(json.Unmarshal([]byte(byCompose2), &first), json.Unmarshal([]byte(other), &second)); err != nil {
+			t.Fatal(err)
+		}
+		if first.IsEquivalent(second) != want {
+			t.Errorf("%s should be equivalent: %t", other, want)
+		}
+	}
+}

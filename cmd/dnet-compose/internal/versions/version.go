@@ -92,8 +92,20 @@ func (r *Record) NewVersion(model Model, service string, replicaImages []*images
 	}
 
 	version.Sum = r.sumDefinition(version)
+	if current := r.Of(service).Current; version.isRespellingOf(current) {
+		version.Sum = current.Sum
+	}
 
 	return r.WithMounts(version, traits.Mounts)
+}
+
+// isRespellingOf reports whether the version differs from another at most in how Compose has printed it. other may be nil.
+func (v *Version) isRespellingOf(other *Version) bool {
+	if other == nil || !other.IsComplete() || v.Image != other.Image {
+		return false
+	}
+
+	return v.Definition.IsEquivalent(other.Definition) && bytes.Equal(normalize(v.Configs), normalize(other.Configs))
 }
 
 // sumDefinition returns the value for Version.Sum.
