@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -22,20 +21,23 @@ func newLaptopSite(t *testing.T) laptopSite {
 	laptop := newLaptop(t, s.fleet, func(h *host) { h.Docker = true })
 	check(t, laptop.AwaitDocker())
 
-	return laptopSite{site: s, laptop: laptop}
+	onLaptop := laptopSite{site: s, laptop: laptop}
+	onLaptop.writeInCheckout("production.env", "ROLE=production")
+
+	return onLaptop
 }
 
-// checkout returns a project's directory on the laptop, whose path differs from that on the hosts.
-func (s laptopSite) checkout(name string) project {
-	return project{fleet: fleet{s.laptop}, t: s.t, name: filepath.Join("alice", name)}
+// checkout returns the project's directory on the laptop, whose path differs from that on the hosts.
+func (s laptopSite) checkout() project {
+	return project{fleet: fleet{s.laptop}, t: s.t, name: filepath.Join("alice", story.Name)}
 }
 
-func (s laptopSite) writeInCheckout(project, name, content string) {
+func (s laptopSite) writeInCheckout(name, content string) {
 	if name == "compose.hosts" {
-		content += "\nproject: directory /var/lib/my projects/" + project
+		content += "\nproject: directory /var/lib/my projects/" + story.Name
 	}
 
-	replaceFile(s.t, s.laptop, filepath.Join(s.checkout(project).name, name), content)
+	replaceFile(s.t, s.laptop, filepath.Join(s.checkout().name, name), content)
 }
 
 func (s laptopSite) Write(host, name, content string) {
@@ -44,23 +46,37 @@ func (s laptopSite) Write(host, name, content string) {
 		return
 	}
 
-	s.writeInCheckout(story.Name, name, content)
+	s.writeInCheckout(name, content)
 }
 
 func (s laptopSite) Image(_, tag, content string) { image(s.t, s.laptop, tag, content) }
 
 func (s laptopSite) Up(fault story.Fault, flags ...string) (string, bool) {
-	return s.runWithFault(s.checkout(story.Name), "up", fault, append(slices.Clone(flags), "--local-images"))
+	return s.runWithFault(s.checkout(), "--env-file production.env up", fault, append(slices.Clone(flags), "--local-images"))
 }
 
 func (s laptopSite) RollBack(fault story.Fault, flags ...string) (string, bool) {
-	return s.runWithFault(s.checkout(story.Name), "rollback", fault, flags)
+	return s.runWithFault(s.checkout(), "rollback", fault, flags)
 }
 
 func (s laptopSite) DeployNeighbour(file, hosts string) {
-	s.writeInCheckout(story.DefaultName, "compose.yaml", file)
-	s.writeInCheckout(story.DefaultName, "compose.hosts", strings.TrimSpace(hosts))
-	s.checkout(story.DefaultName).run("dnet compose up --remove-orphans --local-images")
+	lines := "project: name " + story.DefaultName + "\nproject: file compose.staging.yaml\nproject: directory /var/lib/my projects/staging\n"
+
+	s.writeInCheckout("compose.staging.yaml", file)
+	s.writeInCheckout("compose.staging.hosts", lines+hosts)
+	s.checkout().run("dnet compose --target staging up --remove-orphans --local-images")
+}
+
+func (s laptopSite) UseCompose(isNewest bool) {
+	useCompose(s.t, s.laptop, map[bool]string{true: "compose", false: "runner-compose"}[isNewest])
+}
+
+func (s laptopSite) RunWithoutEnvFile(verb string, words ...string) (string, bool) {
+	return s.runWithFault(s.checkout(), verb, story.Fault{}, words)
+}
+
+func (s laptopSite) RunAsOtherProject(verb string, words ...string) (string, bool) {
+	return s.runWithFault(s.checkout(), "-p other --env-file production.env "+verb, story.Fault{}, words)
 }
 
 // TestGeneratedDeploymentsFromLaptop runs stories of TestGeneratedDeployments from outside the cluster.

@@ -3,7 +3,6 @@ package deploy
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -116,7 +115,7 @@ docker events --since %s --until %s --filter label=com.docker.compose.project=` 
 
 func (s *site) Observe(name string) story.Host {
 	h, now := s.host(name), time.Now()
-	out := story.Host{Volumes: map[string]string{}, Files: map[string]string{}}
+	out := story.Host{Volumes: map[string]string{}}
 	for line := range strings.Lines(h.Run(s.t, fmt.Sprintf(observeScript, s.observed[name].Format(time.RFC3339Nano), now.Format(time.RFC3339Nano)))) {
 		f := append(strings.Fields(line), "", "", "", "")
 		if f[0] == "container" {
@@ -138,13 +137,8 @@ func (s *site) Observe(name string) story.Host {
 		id, _ := os.ReadFile(filepath.Join(volume, "id")) // no container may have started yet
 		out.Volumes[filepath.Base(filepath.Dir(volume))] = string(id)
 	}
-	_ = fs.WalkDir(os.DirFS(s.directory(name)), ".", func(path string, d fs.DirEntry, err error) error { // a host need not have the directory
-		if err == nil && !d.IsDir() && !strings.HasPrefix(path, "compose.") {
-			text, _ := os.ReadFile(filepath.Join(s.directory(name), path))
-			out.Files[path] = string(text)
-		}
-		return nil
-	})
+	out.Files = story.ReadFiles(s.directory(name))
+	out.NeighbourFiles = story.ReadFiles(filepath.Join(h.Dir, "my projects", "staging"))
 	return out
 }
 

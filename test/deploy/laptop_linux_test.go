@@ -18,8 +18,13 @@ import (
 func newLaptop(t testing.TB, hosts fleet, changes ...func(*host)) *host {
 	const number = 9
 
+	return newOutsider(t, hosts, "laptop", number, changes...)
+}
+
+// newOutsider is newLaptop for a machine with another name and number.
+func newOutsider(t testing.TB, hosts fleet, name string, number int, changes ...func(*host)) *host {
 	laptop := testhost.NewServer(t, testhost.ServerConfig{
-		Name:       "laptop",
+		Name:       name,
 		Number:     number,
 		BootScript: fmt.Sprintf("mount --bind '%s' %s; chmod 600 /etc/ssh/key", hosts[0].Programs, testhost.ProgramsDir),
 	})
@@ -43,6 +48,21 @@ func installBuildx(t testing.TB, h *host) {
 	}
 
 	check(t, os.Symlink(filepath.Join(dir, "docker-buildx"), filepath.Join(h.Dir, "client/cli-plugins/docker-buildx")))
+}
+
+// useCompose gives a machine's Docker client the Compose of a set of scripts/install-conda.
+func useCompose(t testing.TB, h *host, set string) {
+	cache, err := os.UserCacheDir()
+	check(t, err)
+
+	program := filepath.Join(cache, "libnetwork-conda", set, "bin/docker-compose")
+	if _, err := os.Stat(program); err != nil {
+		t.Fatalf("needs scripts/install-conda %s, which make long runs: %v", set, err)
+	}
+
+	link := filepath.Join(h.Dir, "client/cli-plugins/docker-compose")
+	check(t, os.Remove(link))
+	check(t, os.Symlink(program, link))
 }
 
 // checkOut copies a project of testdata to a user's directory on a laptop. lines are those of compose.hosts, to which

@@ -1,0 +1,3 @@
+FROM box
+COPY code /
+RUN env >/build-environment
