@@ -82,19 +82,11 @@ func (s *firewallSite) wantPrivate(container, network string) {
 	s.sh(s.Host, "nft delete table ip other")
 }
 
-// wantArrivalFromOutside checks that dnet why finds no obstacle for any client, once the host has a route for the replies.
-func (s *firewallSite) wantArrivalFromOutside() {
-	s.t.Helper()
-	s.sh(s.Host, "ip route add default via "+kerneltest.NeighborIPv4)
-	ok(s.t, s.says("arrives", "why", "--format", "{{.Outcome}}", "outside", "host:8080"))
-	s.sh(s.Host, "ip route delete default")
-}
-
 // checkWhy checks that dnet why agrees with real connections that pass Docker's rules, including one to a port that Docker
 // publishes.
 func (s *firewallSite) checkWhy() {
 	s.t.Helper()
-	s.wantArrivalFromOutside()
+	ok(s.t, s.says("arrives", "why", "--format", "{{.Outcome}}", "outside", "host:8080"))
 	for _, target := range []string{"DROP", "RETURN"} { // the effect of RETURN depends on whose rules come first in FORWARD
 		rule := " DOCKER-USER -s " + kerneltest.NeighborIPv4 + " -j " + target
 		s.sh(s.Host, "iptables -I"+rule)
@@ -259,7 +251,7 @@ func TestPublishedServiceBesideDockerNFTables(t *testing.T) {
 	s.end(&s.engine, syscall.SIGTERM)
 	s.startWithNFTables(true)
 	s.awaitWeb(s.Neighbor, servicePort, "www")
-	s.wantArrivalFromOutside()
+	ok(t, s.says("arrives", "why", "outside", "host:8080"))
 	if s.says("bridge-accept-fwmark", "doctor") == nil {
 		t.Error("doctor still asks for the option")
 	}

@@ -94,7 +94,7 @@ func TestVPNSparesDockersBridges(t *testing.T) {
 		s.says(cause, "why", "www", kerneltest.NeighborIPv4+":80"), s.says(cure, "doctor")))
 	s.sh(s.Host, cure)
 	s.wantWeb(s.Neighbor, servicePort, "www")
-	s.wantArrivalFromOutside()
+	ok(t, s.says("arrives", "why", "--format", "{{.Outcome}}", "outside", "host:8080"))
 }
 
 // wantUpload sends a request of several segments from the remote machine. The server answers only when it has all of them.
